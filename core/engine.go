@@ -40,6 +40,8 @@ type EngineConfig struct {
 	Gate      *Gate      // shared by all engines of the OS process; nil = its own
 	Listeners []Listener // called in this order
 	Logger    *slog.Logger
+
+	Extensions []Extension // optional features; Publisher gets them through WithExtensions
 }
 
 // RetryRule is a retry policy for the types that match Pattern.
@@ -141,6 +143,7 @@ func NewEngine(cfg EngineConfig) (*Engine, error) {
 	if cfg.Gate == nil {
 		cfg.Gate = NewGate()
 	}
+	cfg.applyExtensions()
 	def(&cfg.Binding.Concurrency, 16)
 	def(&cfg.Binding.Priority, PriorityNone)
 	def(&cfg.Binding.Ordering, OrderingNone)

@@ -190,13 +190,18 @@ func (e *Engine) accept(ctx context.Context, ds []*Delivery) {
 
 	var suspect *task
 	tasks := e.admit(ds)
-	ready := tasks[:0]
+	prepared := tasks[:0]
 	for _, t := range tasks {
 		switch {
 		case halted:
 			e.decide(t, released())
-		case !e.prepare(t):
-			// decided without a handler
+		case e.prepare(t):
+			prepared = append(prepared, t)
+		}
+	}
+	ready := tasks[:0]
+	for _, t := range e.check(ctx, prepared) {
+		switch {
 		case suspect == nil && e.isSuspect(t):
 			suspect = t
 		default:

@@ -13,6 +13,7 @@ type Publisher struct {
 	event     Event // what every EventPublished carries
 	format    Format
 	listeners []Listener
+	publish   PublishFunc // send, inside its interceptors
 }
 
 // PublisherOption changes a publisher at its making.
@@ -34,6 +35,7 @@ func WithFormat(f Format) PublisherOption {
 // NewPublisher makes a publisher over a driver's port.
 func NewPublisher(port PublishPort, options ...PublisherOption) *Publisher {
 	p := &Publisher{port: port}
+	p.publish = p.send
 	for _, option := range options {
 		option(p)
 	}
@@ -74,9 +76,19 @@ func (p *Publisher) PublishBatch(ctx context.Context, jobs []Outgoing) []error {
 	if errs := checkAll(jobs); errs != nil {
 		return errs
 	}
+	for _, out := range jobs {
+		out.Job.fill()
+	}
+	return p.publish(ctx, jobs)
+}
+
+// send encodes jobs and passes them to the port.
+func (p *Publisher) send(ctx context.Context, jobs []Outgoing) []error {
+	if len(jobs) == 0 { // an interceptor kept them all
+		return nil
+	}
 	msgs := make([]Message, len(jobs))
 	for i, out := range jobs {
-		out.Job.fill()
 		msgs[i] = p.message(out)
 	}
 	errs := p.port.Publish(ctx, msgs)

@@ -168,6 +168,9 @@ func (w *worker) end(t *task, err error) (alive bool) {
 // (nil if it was not). A handler that names a result is believed; a plain error
 // after a cancellation only says that it was cancelled.
 func (e *Engine) judge(job *Job, err, cause error, limit time.Duration) Decision {
+	if err != nil && errors.Is(cause, ErrCancelled) {
+		return cancelled()
+	}
 	r := ResultOf(err)
 	if cause != nil && (r.Status == StatusRetry) {
 		switch {

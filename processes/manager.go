@@ -42,6 +42,7 @@ type Options struct {
 	DeadSink    DeadSinkFunc          // nil: redis_list on another transport is a setup fault
 	Registry    *core.Registry        // nil = an empty one
 	Listeners   []core.Listener
+	Extensions  []ExtensionFunc // optional features; the first is outermost
 	Hooks       Hooks
 	GiveUpAfter time.Duration // not ready for so long ends Run with a *GiveUpError; 0 = never
 	Logger      *slog.Logger  // default slog.Default()

@@ -232,14 +232,17 @@ func (r *replica) newEngine(ctx context.Context, recycler *recycler, watch core.
 	if err != nil {
 		return nil, nil, fmt.Errorf("open publisher: %w", err)
 	}
-	publisher := core.NewPublisher(port, core.WithFormat(p.spec.Format),
+	extensions := p.extensions()
+	publisher := core.NewPublisher(port, core.WithFormat(p.spec.Format), core.WithExtensions(extensions...),
 		core.WithListeners(p.spec.Name, p.spec.Transport, p.spec.Queue, p.host.opts.Listeners...))
 	sink, err := p.deadSink()
 	if err != nil {
 		r.closePublisher(publisher)
 		return nil, nil, err
 	}
-	engine, err := p.host.newEngine(p.engineConfig(r, driver, publisher, sink, watch))
+	config := p.engineConfig(r, driver, publisher, sink, watch)
+	config.Extensions = extensions
+	engine, err := p.host.newEngine(config)
 	if err != nil { // what it was given is wrong, and stays so
 		r.closePublisher(publisher)
 		return nil, nil, &core.SetupError{Sentence: err.Error(), Err: err}

@@ -1,0 +1,108 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+)
+
+// Extension attaches an optional feature, such as tracking or tracing, to one
+// process. Every field may be nil. Of several extensions, the first is outermost.
+type Extension struct {
+	Check      BatchCheck         // sees each fetched batch before its jobs start
+	Middleware Middleware         // wraps every handler, outside the registry's middleware
+	Listener   Listener           // receives the engine's events
+	Publish    PublishInterceptor // wraps every publish to the process's queue
+}
+
+// BatchCheck decides which jobs of a fetched batch run. It returns nil to run
+// them all, or one error per job: nil runs the job, ErrCancelled discards it, and
+// any other error is treated as if the handler had returned it.
+//
+// Fetching waits for the check, so it must limit its own run time. It must not
+// modify the jobs. If it panics, the jobs run.
+type BatchCheck func(ctx context.Context, jobs []*Job) []error
+
+// PublishFunc publishes jobs. It returns nil when all are confirmed, and otherwise
+// one error (or nil) per job.
+type PublishFunc func(ctx context.Context, jobs []Outgoing) []error
+
+// PublishInterceptor wraps publishing. The jobs it receives are valid and have
+// their ids. It may change their meta, and may pass only some of them to next.
+type PublishInterceptor func(next PublishFunc) PublishFunc
+
+// WithExtensions installs the extensions' publish interceptors.
+func WithExtensions(extensions ...Extension) PublisherOption {
+	return func(p *Publisher) {
+		for _, x := range slices.Backward(extensions) {
+			if x.Publish != nil {
+				p.publish = x.Publish(p.publish)
+			}
+		}
+	}
+}
+
+// applyExtensions adds the extensions' middleware and listeners to cfg.
+func (cfg *EngineConfig) applyExtensions() {
+	var middleware []Middleware
+	for _, x := range cfg.Extensions {
+		if x.Middleware != nil {
+			middleware = append(middleware, x.Middleware)
+		}
+		if x.Listener != nil {
+			cfg.Listeners = append(slices.Clip(cfg.Listeners), x.Listener)
+		}
+	}
+	if len(middleware) > 0 {
+		view := *cfg.Handlers
+		view.handlers = view.handlers.mapped(func(h Handler) Handler { return chain(h, middleware) })
+		cfg.Handlers = &view
+	}
+}
+
+// check runs the batch checks, settles the tasks they reject and returns the rest.
+func (e *Engine) check(ctx context.Context, tasks []*task) []*task {
+	for _, x := range e.cfg.Extensions {
+		if x.Check == nil || len(tasks) == 0 {
+			continue
+		}
+		errs := e.callCheck(ctx, x.Check, tasks)
+		if errs == nil {
+			continue
+		}
+		passed := tasks[:0]
+		for i, t := range tasks {
+			switch {
+			case i >= len(errs) || errs[i] == nil:
+				passed = append(passed, t)
+			case errors.Is(errs[i], ErrCancelled):
+				e.decide(t, cancelled())
+			default:
+				e.decide(t, e.policy.After(t.job, ResultOf(errs[i])))
+			}
+		}
+		tasks = passed
+	}
+	if len(e.cfg.Extensions) > 0 && ctx.Err() != nil { // shutdown may have interrupted a check
+		for _, t := range tasks {
+			e.decide(t, released())
+		}
+		return nil
+	}
+	return tasks
+}
+
+func (e *Engine) callCheck(ctx context.Context, check BatchCheck, tasks []*task) []error {
+	defer func() {
+		if v := recover(); v != nil {
+			e.cfg.Logger.Error("check.panic", "process", e.cfg.Binding.Process, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+		}
+	}()
+	jobs := make([]*Job, len(tasks))
+	for i, t := range tasks {
+		jobs[i] = t.job
+	}
+	return check(ctx, jobs)
+}

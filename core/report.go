@@ -1,0 +1,60 @@
+package core
+
+import (
+	"context"
+	"encoding/json"
+)
+
+// Reporter receives the progress, log lines and result of one handler run. Its
+// methods may be called concurrently and must not block. They copy the bytes they
+// keep. Go handlers normally report through package tracking.
+type Reporter interface {
+	// Progress records that done of total steps are finished. data may be nil.
+	Progress(done, total int64, data json.RawMessage)
+	// Log appends a line to the job's log.
+	Log(line string)
+	// Result sets the job's result. The last call wins.
+	Result(value json.RawMessage)
+}
+
+type reporterKey struct{}
+
+// WithReporter returns a handler context whose reports go to r.
+func WithReporter(ctx context.Context, r Reporter) context.Context {
+	return context.WithValue(ctx, reporterKey{}, r)
+}
+
+// ReportProgress restarts the handler's time limit and passes the progress to the
+// context's Reporter, if it has one.
+func ReportProgress(ctx context.Context, done, total int64, data json.RawMessage) {
+	RestartTimeout(ctx)
+	if r, ok := ctx.Value(reporterKey{}).(Reporter); ok {
+		r.Progress(done, total, data)
+	}
+}
+
+// ReportLog passes a log line to the context's Reporter, if it has one.
+func ReportLog(ctx context.Context, line string) {
+	if r, ok := ctx.Value(reporterKey{}).(Reporter); ok {
+		r.Log(line)
+	}
+}
+
+// ReportResult passes a result to the context's Reporter, if it has one.
+func ReportResult(ctx context.Context, value json.RawMessage) {
+	if r, ok := ctx.Value(reporterKey{}).(Reporter); ok {
+		r.Result(value)
+	}
+}
+
+// RestartTimeout is Extend by the handler's current time limit.
+func RestartTimeout(ctx context.Context) bool {
+	t, ok := ctx.Value(runKey{}).(*task)
+	if !ok {
+		return false
+	}
+	t.worker.timing.Lock()
+	limit := t.limit
+	t.worker.timing.Unlock()
+	return t.extend(limit)
+}
