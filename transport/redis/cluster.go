@@ -83,7 +83,7 @@ func (c *cluster) node(addr string) *goredis.Client {
 	if client == nil {
 		o := c.template
 		o.Addr = addr
-		o.OnConnect = func(ctx context.Context, conn *goredis.Conn) error { return c.meet(ctx, conn, addr) }
+		onConnect(&o, func(ctx context.Context, conn *goredis.Conn) error { return c.meet(ctx, conn, addr) })
 		client = goredis.NewClient(&o)
 		addHooks(client, &redirect{cluster: c, addr: addr})
 		if c.closed {

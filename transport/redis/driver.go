@@ -66,7 +66,12 @@ func newDriver(e *endpoint, options Options) (*Driver, error) {
 	o.PipelinePoolSize = -1
 	o.PoolSize = options.Pool
 	if options.TLS != nil && o.TLSConfig != nil {
-		o.TLSConfig = options.TLS // without a ServerName the host of each address is expected
+		config := options.TLS.Clone() // without a ServerName the host of each address is expected
+		config.InsecureSkipVerify = config.InsecureSkipVerify || o.TLSConfig.InsecureSkipVerify
+		o.TLSConfig = config
+	}
+	if o.Dialer == nil {
+		o.Dialer = dialer(o)
 	}
 	o.DisableIdentity = true
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}

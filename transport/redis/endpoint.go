@@ -53,6 +53,10 @@ func CheckURL(text string) error {
 
 func parseURL(text string) (*endpoint, error) {
 	scheme, rest, _ := strings.Cut(text, "://")
+	scheme = strings.Replace(strings.ToLower(scheme), "valkey", "redis", 1)
+	if scheme == "unix" || scheme == "redis+unix" {
+		return parseSocket(rest)
+	}
 	base, kind, _ := strings.Cut(scheme, "+")
 	e, port, example := &endpoint{}, "6379", "redis://127.0.0.1:6379/0"
 	switch kind {
@@ -94,6 +98,43 @@ func parseURL(text string) (*endpoint, error) {
 	return e, e.read(u)
 }
 
+// parseSocket reads what follows unix:// in a URL.
+func parseSocket(rest string) (*endpoint, error) {
+	u, err := url.Parse("unix://" + rest)
+	if err != nil || u.Fragment != "" {
+		return nil, errEncoding
+	}
+	if u.Host != "" || len(u.Path) < 2 {
+		return nil, errors.New("must have the absolute path of a socket, for example unix:///run/redis.sock?db=0")
+	}
+	e := &endpoint{hosts: []string{u.Path}}
+	return e, e.read(u)
+}
+
+// translateParameters rewrites the parameters of other Redis clients, which providers
+// put into their URLs, to the form that go-redis reads.
+func translateParameters(u *url.URL, query url.Values) error {
+	if query.Has("username") || query.Has("password") {
+		password, _ := u.User.Password()
+		u.User = url.UserPassword(cmp.Or(query.Get("username"), u.User.Username()), cmp.Or(query.Get("password"), password))
+	}
+	if (query.Has("skip_verify") || query.Has("ssl_cert_reqs")) && u.Scheme != "rediss" {
+		return errors.New("has a TLS parameter but does not use TLS: write rediss://")
+	}
+	switch strings.TrimPrefix(strings.ToLower(query.Get("ssl_cert_reqs")), "cert_") {
+	case "none":
+		query.Set("skip_verify", "true")
+	case "", "required", "optional":
+	default:
+		return errors.New("has a wrong parameter: ssl_cert_reqs must be required or none")
+	}
+	// family selects IPv4 or IPv6 in ioredis; Go tries both.
+	for _, key := range [...]string{"username", "password", "ssl_cert_reqs", "family"} {
+		query.Del(key)
+	}
+	return nil
+}
+
 var errEncoding = errors.New("is not a valid URL; special characters in the password must be percent-encoded (@ is %40, / is %2F, # is %23)")
 
 func parseHost(host, port, example string) (address string, err error) {
@@ -113,7 +154,7 @@ func parseHost(host, port, example string) (address string, err error) {
 
 // read takes what stands around the hosts.
 func (e *endpoint) read(u *url.URL) error {
-	if db := strings.Trim(u.Path, "/"); strings.Trim(db, "0123456789") != "" {
+	if db := strings.Trim(u.Path, "/"); u.Scheme != "unix" && strings.Trim(db, "0123456789") != "" {
 		return errors.New("must end in the number of a database, for example /0")
 	}
 	query := u.Query()
@@ -125,8 +166,11 @@ func (e *endpoint) read(u *url.URL) error {
 		for _, key := range [...]string{"master", "sentinel_username", "sentinel_password"} {
 			query.Del(key)
 		}
-		u.RawQuery = query.Encode()
 	}
+	if err := translateParameters(u, query); err != nil {
+		return err
+	}
+	u.RawQuery = query.Encode()
 	parsed, err := goredis.ParseURL(u.String())
 	if err != nil {
 		what := strings.TrimPrefix(err.Error(), "redis: ")

@@ -33,14 +33,11 @@ type servers interface {
 // connections of w are broken when their server loses its place.
 func newServers(e *endpoint, w *waiters) servers {
 	o := e.options
-	if o.Dialer == nil {
-		o.Dialer = dialer(&o)
-	}
 	switch e.topology {
 	case clustered:
 		return newCluster(o, e.hosts, w)
 	case sentinel:
-		return newWatched(o, e, w)
+		return newWatched(e, w)
 	}
 	client := goredis.NewClient(&o)
 	addHooks(client, readOnly{})
@@ -57,7 +54,7 @@ type single struct {
 func (s *single) of(int) *goredis.Client { return s.client }
 
 func (s *single) dial(ctx context.Context, _ int) (net.Conn, string, error) {
-	conn, err := s.dialer(ctx, "tcp", s.addr)
+	conn, err := s.dialer(ctx, s.client.Options().Network, s.addr)
 	return conn, s.addr, err
 }
 
@@ -78,18 +75,9 @@ type watched struct {
 	waiters *waiters
 }
 
-func newWatched(o goredis.Options, e *endpoint, w *waiters) *watched {
+func newWatched(e *endpoint, w *waiters) *watched {
 	s := &watched{name: e.master, waiters: w}
-	s.client = goredis.NewFailoverClient(&goredis.FailoverOptions{
-		MasterName: e.master, SentinelAddrs: e.hosts, SentinelUsername: e.sentinelUsername, SentinelPassword: e.sentinelPassword,
-		ClientName: o.ClientName, Dialer: o.Dialer, Protocol: o.Protocol, Username: o.Username, Password: o.Password, DB: o.DB,
-		MaxRetries: o.MaxRetries, DialTimeout: o.DialTimeout, DialerRetries: o.DialerRetries,
-		ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout, ContextTimeoutEnabled: o.ContextTimeoutEnabled,
-		PipelinePoolSize: o.PipelinePoolSize, PoolSize: o.PoolSize, PoolTimeout: o.PoolTimeout,
-		MinIdleConns: o.MinIdleConns, MaxIdleConns: o.MaxIdleConns,
-		ConnMaxIdleTime: o.ConnMaxIdleTime, ConnMaxLifetime: o.ConnMaxLifetime,
-		TLSConfig: o.TLSConfig, DisableIdentity: o.DisableIdentity,
-	})
+	s.client = goredis.NewFailoverClient(e.universal().Failover())
 	s.dialer = s.client.Options().Dialer // asks the sentinels
 	addHooks(s.client, readOnly{}, s)
 	return s
@@ -200,5 +188,18 @@ func dialer(o *goredis.Options) func(context.Context, string, string) (net.Conn,
 			return plain.DialContext(ctx, network, address)
 		}
 		return tlsdial.Dial(ctx, plain, o.TLSConfig, network, address)
+	}
+}
+
+// onConnect adds a step to the setup of new connections, after the user's own OnConnect.
+func onConnect(o *goredis.Options, step func(context.Context, *goredis.Conn) error) {
+	user := o.OnConnect
+	o.OnConnect = func(ctx context.Context, conn *goredis.Conn) error {
+		if user != nil {
+			if err := user(ctx, conn); err != nil {
+				return err
+			}
+		}
+		return step(ctx, conn)
 	}
 }

@@ -55,7 +55,7 @@ func newWaiter(d *Driver, slot int, block time.Duration, watch *watch) *waiter {
 		}
 		return conn, err
 	}
-	o.OnConnect = func(ctx context.Context, c *goredis.Conn) error {
+	onConnect(&o, func(ctx context.Context, c *goredis.Conn) error {
 		id, err := c.ClientID(ctx).Result()
 		w.id.Store(id)
 		if err != nil && !isReply(err) {
@@ -66,7 +66,7 @@ func newWaiter(d *Driver, slot int, block time.Duration, watch *watch) *waiter {
 			return watch.track(ctx, c)
 		}
 		return nil
-	}
+	})
 	w.client = goredis.NewClient(&o)
 	addHooks(w.client, w)
 	if watch != nil {
