@@ -12,7 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // TestNoContainerStaysBehind runs itself as the test process whose test ends in each way.
@@ -84,6 +85,7 @@ func endAs(t *testing.T, end string) {
 // requireContainers ends the test where no container can run.
 func requireContainers(t *testing.T) {
 	t.Helper()
+	testenv.Full(t)
 	broker, err := Start(t.Context(), KindRedis, Image(redisSpec.image))
 	if err != nil {
 		testserver.Missing(t, "containers", err.Error())

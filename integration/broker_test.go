@@ -12,9 +12,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/goconsumer/consumer/internal/testproxy"
-	"github.com/goconsumer/consumer/internal/testrabbit"
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // broker is one kind of broker with the queues of one test, seen from outside.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // TestASentinelFailoverUnderLoadLosesNoConfirmedJob: publishers and a worker that

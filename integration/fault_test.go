@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/internal/testrabbit"
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // scene brings a program with fault points to its death at a point. It returns

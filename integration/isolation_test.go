@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testredis"
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // newIsolated is a lab whose process play runs its replicas in OS processes of their

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/goconsumer/consumer/internal/testcert"
-	"github.com/goconsumer/consumer/internal/testkafka"
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 func TestVerbsOnKafkaPublishCountPauseAndReplay(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/goconsumer/consumer/internal/testkafka"
-	"github.com/goconsumer/consumer/internal/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
 // kafkas is the server that the tests share; those that end one start their own.

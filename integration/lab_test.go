@@ -23,8 +23,8 @@ import (
 	// The programs under test are built by a go command of their own: this makes
 	// their code part of the test binary, so that no result is cached past a change.
 	_ "github.com/goconsumer/consumer/cmd/consumer/cli"
-	"github.com/goconsumer/consumer/internal/testredis"
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // full is the acceptance size: `make acceptance`.

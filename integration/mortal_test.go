@@ -3,9 +3,9 @@ package integration
 import (
 	"testing"
 
-	"github.com/goconsumer/consumer/internal/testkafka"
-	"github.com/goconsumer/consumer/internal/testrabbit"
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // mortal is a broker of the test's own, which it may end and start again.

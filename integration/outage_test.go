@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
 // outage is a fault of a broker, or of the way to it, under load.

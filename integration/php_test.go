@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 const swoolefyConfig = `

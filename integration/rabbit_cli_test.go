@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testrabbit"
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // addUser makes a user whose rights on the vhost are these patterns, and returns its

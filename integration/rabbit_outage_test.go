@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testproxy"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 func TestB05_AChannelThatTheBrokerClosesAloneIsOpenedAgain(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/goconsumer/consumer/internal/testproxy"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 // rabbits are the servers that the tests share; those that end one start their own.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testcert"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 func TestARabbitWithTLSLetsInByCertificateAndWhoIsNotTrustedReadsWhatToChange(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // redisOutages are what only Redis has; args are of the server.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/internal/mask"
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Kind is a kind of broker.

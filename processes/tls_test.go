@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
 )
 
 func TestTLSNamesThePartThatIsWrong(t *testing.T) {

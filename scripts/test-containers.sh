@@ -22,6 +22,6 @@ suite() {
 	suite 4.3.1 '^TestConformance' ./transport/amqp ./transport/kafka
 	suite 4.0.1 '^TestConformance' ./transport/redis ./transport/kafka
 	suite 4.3.1 'TestAContainer|TestNoContainer|TestPackagesShare|TestProgramEnds|TestFaultsOfBrokersUnderLoad|TestB01_Cuts|SentinelFailover|TestNodesOfKafka|ReplicaOfTheCluster|FailoverWithAReplica|BrokerThatIsKilled|ShortOfMemory' \
-		./internal/testserver ./transport/amqp ./transport/redis ./integration
+		./internal/testenv/testserver ./transport/amqp ./transport/redis ./integration
 	[ ! "$failed" ]
 } | go run ./internal/versions

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp"
 )
 

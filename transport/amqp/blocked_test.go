@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testproxy"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 func TestABrokerShortOfMemoryKeepsItsConnectionsAndGetsARetryTwiceAtMost(t *testing.T) {

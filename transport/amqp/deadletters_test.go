@@ -13,7 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 const deadQueue = queue + ".dead"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 func TestJobsThatAreFetchedAheadCountAsInFlight(t *testing.T) {

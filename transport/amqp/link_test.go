@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testproxy"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 // openOK is connection.open-ok on the wire, the end of a handshake.

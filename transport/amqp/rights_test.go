@@ -9,7 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 // as is a driver whose user may do what these patterns say.

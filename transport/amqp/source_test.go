@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 func TestWhatAnyProducerPublishesIsDeliveredAndSettled(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 // A job waits its whole delay in a queue whose TTL is shorter, and no longer than its

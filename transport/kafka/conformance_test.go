@@ -16,7 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 )
 
 // harness gives each process of a case a network of its own to one server.

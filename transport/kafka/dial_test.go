@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
 )
 
 // fake is an in-process server; it answers as a real one does until somebody is let in.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
 // TestWhoWasFrozenForLongerThanASessionStoresNothing: others have the job then.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 )
 
 func TestWhatIsInFlightIsKnownToItsOwnProcessAlone(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
-	"github.com/goconsumer/consumer/internal/testkafka"
-	"github.com/goconsumer/consumer/internal/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
 func TestB40_ARetryKeepsKeyHeadersAndWhereTheJobCameFrom(t *testing.T) {

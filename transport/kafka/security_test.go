@@ -17,8 +17,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/testcert"
-	"github.com/goconsumer/consumer/internal/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
 // hexNoise is text that does not shrink to less than n bytes.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 )
 
 // worker is an engine over a driver of its own, and when its handler ran.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 )
 
 // world is one topic and one group, seen from outside the driver too.

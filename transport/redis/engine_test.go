@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
 // ledger counts the runs of each job.

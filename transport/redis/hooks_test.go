@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // Where the server refuses the connection, not the call, a pipeline has no answer of its

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // newReplicated is a world whose server has one replica in sync.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // documentedRights are the words of a user's ACL SETUSER line in doc.go, after the

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
 )
 
 func secure(url, tls string) string {

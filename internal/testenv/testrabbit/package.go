@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Package is the servers that the tests of one Go package share: one of each
@@ -18,7 +18,7 @@ import (
 //
 //	func TestMain(m *testing.M) { os.Exit(rabbits.Around(m).Run()) }
 //
-// Safe for concurrent use.
+// Under withservers it uses the servers that all packages share. Safe for concurrent use.
 type Package struct {
 	mu      sync.Mutex
 	dir     string
@@ -42,18 +42,25 @@ func (p *Package) Server(t testing.TB, release Release) *Server {
 		if s, err = p.start(release, found); err != nil {
 			t.Fatalf("start RabbitMQ: %v", err)
 		}
+		if p.servers == nil {
+			p.servers = map[Release]*Server{}
+		}
+		p.servers[release] = s
 	}
 	testserver.TellVersion(t, "RabbitMQ", s.Version)
 	return s
 }
 
 func (p *Package) start(release Release, found commands) (*Server, error) {
+	if s, err := attach(release, found); s != nil || err != nil {
+		return s, err
+	}
 	if p.dir == "" {
 		dir, err := os.MkdirTemp("", "testrabbit-")
 		if err != nil {
 			return nil, err
 		}
-		p.dir, p.servers = dir, map[Release]*Server{}
+		p.dir = dir
 	}
 	dir := filepath.Join(p.dir, fmt.Sprint(release))
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -64,7 +71,6 @@ func (p *Package) start(release Release, found commands) (*Server, error) {
 		os.RemoveAll(dir)
 		return nil, err
 	}
-	p.servers[release] = s
 	return s, nil
 }
 

@@ -5,7 +5,8 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Release is one of the RabbitMQ releases that tests run on, by the word that
@@ -32,6 +33,10 @@ type commands struct {
 // required.
 func (r Release) find(t testing.TB) commands {
 	t.Helper()
+	testenv.Transport(t, "amqp")
+	if r != V3 {
+		testenv.Full(t)
+	}
 	c, err := r.lookPath()
 	if err == nil {
 		return c

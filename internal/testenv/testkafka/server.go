@@ -3,7 +3,7 @@
 // test process in whatever way that ends. No topic is made by itself.
 //
 // A server takes seconds to start and 200 MiB, so that tests share one where they
-// can: see Package.
+// can: see Package. A test that starts its own runs in the full tier only.
 package testkafka
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Server is one node: broker and controller.
@@ -188,7 +188,7 @@ func (s *Server) readVersion() error {
 // environment makes the server small and quick to start.
 func (s *Server) environment() []string {
 	return []string{
-		"KAFKA_HEAP_OPTS=-Xms64m -Xmx384m",
+		"KAFKA_HEAP_OPTS=-Xms64m -Xmx768m",
 		"KAFKA_JVM_PERFORMANCE_OPTS=-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData",
 		"KAFKA_LOG4J_OPTS=-Dlog4j2.configurationFile=file:" + s.file("log4j2.properties"),
 		"EXTRA_ARGS=", // a distribution's script would write logs of garbage collections

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Package is the server that the tests of one Go package share, started when first
@@ -15,7 +15,7 @@ import (
 //
 //	func TestMain(m *testing.M) { os.Exit(kafka.Around(m).Run()) }
 //
-// Safe for concurrent use.
+// Under withservers it uses the server that all packages share. Safe for concurrent use.
 type Package struct {
 	mu     sync.Mutex
 	server *Server
@@ -43,7 +43,14 @@ func (p *Package) Server(t testing.TB) *Server {
 	return p.server
 }
 
-func (p *Package) start() error {
+func (p *Package) start() (err error) {
+	if p.server, err = attach(); err != nil {
+		return err
+	}
+	if p.server != nil {
+		p.stop = p.server.deleteOwnTopics
+		return nil
+	}
 	dir, err := os.MkdirTemp("", "testkafka-")
 	if err != nil {
 		return err

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // opLimit bounds each operation of Access; a cluster that lost a node needs seconds.
@@ -39,7 +41,7 @@ func (a *Access) Name(t testing.TB) string {
 		}
 		return '-'
 	}, t.Name())
-	return fmt.Sprintf("%s-%d", readable[:min(len(readable), 100)], a.names.Add(1))
+	return fmt.Sprintf("%s-%s-%d", readable[:min(len(readable), 90)], testserver.RunID, a.names.Add(1))
 }
 
 // Client is a raw client with opts, closed with the test. Produced records are

@@ -17,8 +17,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/goconsumer/consumer/internal/testcert"
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // patience bounds every wait for what servers do among themselves.
@@ -105,6 +106,10 @@ func newServer(t testing.TB, p program, dir string) *Server {
 // find ends the test where there is no such server.
 func (k Kind) find(t testing.TB) program {
 	t.Helper()
+	testenv.Transport(t, "redis")
+	if k != Redis {
+		testenv.Full(t)
+	}
 	if image := testserver.ImageOf(string(k)); image != "" {
 		return program{strings.TrimSuffix(string(k), "8") + "-server", image}
 	}

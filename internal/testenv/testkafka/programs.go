@@ -5,7 +5,8 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // commands are Kafka's programs.
@@ -20,6 +21,7 @@ var errMissing = fmt.Errorf("kafka-server-start: %w: run make test, which provid
 // CONSUMER_REQUIRE_BROKERS has the word kafka.
 func find(t testing.TB) {
 	t.Helper()
+	testenv.Transport(t, "kafka")
 	if _, err := lookPath(); err != nil {
 		testserver.Missing(t, "kafka", err.Error())
 	}

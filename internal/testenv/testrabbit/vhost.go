@@ -11,6 +11,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Vhost is a test's own part of a server: names of queues and exchanges are apart
@@ -24,13 +26,15 @@ type Vhost struct {
 // Vhost makes a vhost that is deleted with the test.
 func (s *Server) Vhost(t testing.TB) *Vhost {
 	t.Helper()
-	name := fmt.Sprintf("test-%d", s.vhosts.Add(1))
+	name := fmt.Sprintf("test-%s-%d", testserver.RunID, s.vhosts.Add(1))
 	if err := s.AddVhost(t.Context(), name); err != nil {
 		t.Fatalf("make a vhost: %v", err)
 	}
 	t.Cleanup(func() {
 		// A server that the test has ended keeps the vhost, which nobody minds.
-		if err := s.api(context.Background(), http.MethodDelete, "vhosts/"+name, ""); err != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		defer cancel()
+		if err := s.api(ctx, http.MethodDelete, "vhosts/"+name, ""); err != nil {
 			t.Logf("delete the test's vhost: %v", err)
 		}
 	})
@@ -84,7 +88,7 @@ func (v *Vhost) CloseConnections(t testing.TB) {
 
 // api calls the server's HTTP API, path without its leading /api/.
 func (s *Server) api(ctx context.Context, method, path, body string) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, s.Management()+"/api/"+path, strings.NewReader(body))
 	if err != nil {

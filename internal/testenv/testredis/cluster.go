@@ -9,7 +9,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // slots is how many a Cluster has.
@@ -26,6 +27,7 @@ type Cluster struct {
 // StartCluster runs three masters and, if asked for, one replica of each.
 func StartCluster(t testing.TB, replicas bool, args ...string) *Cluster {
 	t.Helper()
+	testenv.Full(t)
 	const masters = 3
 	c := &Cluster{t: t}
 	for range masters {

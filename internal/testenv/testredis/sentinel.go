@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // MasterName is what the sentinels call their master.
@@ -34,6 +36,7 @@ type Watched struct {
 // each other. args are of both servers.
 func StartSentinel(t testing.TB, args ...string) *Watched {
 	t.Helper()
+	testenv.Full(t)
 	w := &Watched{t: t}
 	master := Start(t, append([]string{"--repl-diskless-sync-delay", "0"}, args...)...)
 	w.Servers = []*Server{master, Start(t, append([]string{"--replicaof", "127.0.0.1 " + master.port(), "--repl-diskless-sync-delay", "0"}, args...)...)}

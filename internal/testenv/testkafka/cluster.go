@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Cluster is servers that replicate each other's partitions. With three or more a
@@ -32,6 +33,7 @@ func StartCluster(t testing.TB, n int) *Cluster {
 
 func startCluster(t testing.TB, n int, dir string) *Cluster {
 	t.Helper()
+	testenv.Full(t)
 	find(t)
 	c, err := newCluster(n, dir)
 	if err != nil {

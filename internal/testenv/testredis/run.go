@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Run runs a Redis with its files in dir, for a program that is no test. stop ends it

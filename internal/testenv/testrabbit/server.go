@@ -3,7 +3,7 @@
 // test, or with the test process in whatever way that ends.
 //
 // A server takes 6 to 10 s to start, so that tests share one where they can: see
-// Package.
+// Package. A test that starts its own runs in the full tier only.
 package testrabbit
 
 import (
@@ -18,7 +18,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Server is one RabbitMQ node.
@@ -50,6 +51,7 @@ func Start(t testing.TB, release Release) *Server {
 // StartIn is Start for a server with its files in dir, e.g. on a small disk.
 func StartIn(t testing.TB, release Release, dir string) *Server {
 	t.Helper()
+	testenv.Full(t)
 	s, err := start(release.find(t), dir)
 	if err != nil {
 		t.Fatalf("start RabbitMQ: %v", err)

@@ -5,8 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/testcert"
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // StartTLS runs a server as Start does that speaks TLS at the address secure, too. It
@@ -14,6 +15,7 @@ import (
 // mechanism EXTERNAL.
 func StartTLS(t testing.TB, release Release, ca *testcert.CA) (s *Server, secure string) {
 	t.Helper()
+	testenv.Full(t)
 	ports, err := testserver.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)

@@ -14,8 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/goconsumer/consumer/internal/testcert"
-	"github.com/goconsumer/consumer/internal/testserver"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Secured is a server that wants to know who its clients are and what they may do.
@@ -39,6 +40,7 @@ const (
 // is skipped, or fails where CONSUMER_REQUIRE_BROKERS names kafka.
 func StartSecured(t testing.TB) *Secured {
 	t.Helper()
+	testenv.Full(t)
 	find(t)
 	c, err := newCluster(1, t.TempDir())
 	if err != nil {
