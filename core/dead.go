@@ -15,7 +15,7 @@ const (
 // DeadRecord is a job that will not be tried again, with why. Its wire form is
 // in package deadletter.
 type DeadRecord struct {
-	Job       *Job   // nil for malformed and too large input
+	Job       *Job   // nil when the body is not an envelope
 	Raw       []byte // the body as it came, when Job is nil
 	Error     string // at most 4 KiB of valid UTF-8
 	Reason    string

@@ -77,6 +77,9 @@ func (p *Policy) After(job *Job, r Result) Decision {
 	case StatusFail:
 		return dead(ReasonFailed, text)
 	case StatusDefer:
+		if r.postponed {
+			return Decision{Verdict: VerdictDefer, Outcome: OutcomeDeferred, Reason: ReasonPostponed, Error: text, Next: job, Delay: r.Delay}
+		}
 		if job.Meta.Deferred() < p.MaxDefers {
 			return p.deferred(job, r, text)
 		}

@@ -102,6 +102,15 @@ type Binding struct {
 	Logger      *slog.Logger     // never nil; names the process
 }
 
+// Validate returns a *SetupError if the binding names no queue. Drivers call it
+// before they use a binding.
+func (b Binding) Validate() error {
+	if b.Queue == "" {
+		return Setupf("no queue name: set Binding.Queue")
+	}
+	return nil
+}
+
 // OptionsOf returns the binding's own options of a driver whose options are of type O,
 // or fallback when it brings none. Options of another type are a *SetupError.
 func OptionsOf[O any](b Binding, fallback O) (O, error) {
@@ -210,6 +219,8 @@ type Settlement struct {
 	Next  []byte
 	Delay time.Duration // Retry, Defer: never cut short
 	Dead  *DeadRecord   // Dead only
+	// Postponed marks a VerdictDefer that Delivery.Deferred must not count; see [Postpone].
+	Postponed bool
 }
 
 // Notices is what a source tells its engine unasked. All methods may be called
@@ -340,7 +351,7 @@ type QueueStats struct {
 	Delayed       *int64
 	InFlight      *int64
 	Dead          *int64
-	OldestSeconds *float64 // age of the oldest ready job
+	OldestSeconds *float64 // time since the oldest ready job became due; see Job.DueAt
 	Lag           *int64
 	Paused        *bool // by QueuePauser
 }

@@ -52,8 +52,9 @@ func (e *Engine) emitStarted(t *task) {
 	}
 	ev := events.Get().(*Event)
 	*ev = Event{Kind: EventStarted, Job: t.job, Type: t.pattern, Time: t.started}
-	if t.job.Attempt == 1 && t.job.CreatedAt > 0 {
-		ev.Wait = max(t.started.Sub(time.Unix(t.job.CreatedAt, 0)), 0)
+	// A broker that counts runs itself may redeliver the body with its first due time.
+	if due, ok := t.job.DueAt(); ok && t.d.Attempt <= 1 && t.d.Deferred == 0 {
+		ev.Wait = max(t.started.Sub(due), 1)
 	}
 	e.emit(ev)
 	events.Put(ev)
@@ -61,7 +62,7 @@ func (e *Engine) emitStarted(t *task) {
 
 // emitFinished tells that a decision is durable.
 func (e *Engine) emitFinished(t *task) {
-	if len(e.cfg.Listeners) == 0 {
+	if len(e.cfg.Listeners) == 0 || t.state.Load() == taskRequeued {
 		return
 	}
 	d := &t.decision

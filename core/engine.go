@@ -80,6 +80,8 @@ type Engine struct {
 	settle settler
 	loss   lossGroups
 
+	prefetch prefetchControl
+
 	hard       context.Context // ends handlers at a hard stop
 	hardCancel context.CancelCauseFunc
 	aborting   chan struct{} // closed by Abort
@@ -145,6 +147,7 @@ func NewEngine(cfg EngineConfig) (*Engine, error) {
 	}
 	cfg.applyExtensions()
 	def(&cfg.Binding.Concurrency, 16)
+	cfg.Binding.Concurrency = cfg.Handlers.limitConcurrency(cfg.Binding.Concurrency)
 	def(&cfg.Binding.Priority, PriorityNone)
 	def(&cfg.Binding.Ordering, OrderingNone)
 	def(&cfg.Binding.Timeout, cfg.Timeout)
@@ -203,6 +206,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
+	defer e.attachPools()()
 	e.mu.Lock()
 	e.source = source
 	e.flows.init(source, e.caps)
@@ -223,6 +227,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	if x, ok := source.(Extender); ok {
 		e.helpers.Go(func() { e.extendLoop(x) })
 	}
+	e.prefetch.start(fetchCtx, e)
 	e.helpers.Go(func() { e.fetchLoop(fetchCtx) })
 
 	select {

@@ -1,9 +1,9 @@
 package core
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
-	"time"
 	"unicode/utf8"
 )
 
@@ -42,7 +42,8 @@ func (f *fields) scan(body []byte) error {
 	if !utf8.Valid(body) {
 		return &MalformedError{"not UTF-8 at byte " + strconv.Itoa(invalidUTF8(body))}
 	}
-	start := skipSpace(body, 0)
+	// .NET and PowerShell start UTF-8 text with a byte order mark.
+	start := skipSpace(body, len(body)-len(bytes.TrimPrefix(body, []byte("\ufeff"))))
 	end, ok := start, false
 	switch {
 	case start == len(body):
@@ -125,9 +126,10 @@ func (f *fields) job(body []byte) (*Job, error) {
 	case payload[0] != '{' && payload[0] != '[':
 		return nil, &MalformedError{"payload is not an object or list"}
 	}
-	j := &Job{V: 1, Type: unquote(f.typ.of(body)), Payload: payload, Attempt: 1}
+	j := &Job{V: 1, Payload: payload, Attempt: 1}
+	j.Type = j.readString(f.typ.of(body))
 	if !f.id.absent() && body[f.id.start] == '"' {
-		j.ID = unquote(f.id.of(body))
+		j.ID = j.readString(f.id.of(body))
 	}
 	if !f.meta.absent() && body[f.meta.start] == '{' {
 		j.Meta.raw = f.meta.of(body)
@@ -156,13 +158,7 @@ func (j *Job) readNumbers(f *fields, body []byte) {
 			j.MaxAttempts = n
 		}
 	}
-	if !f.createdAt.absent() {
-		if at, present := toInt(f.createdAt.of(body)); present {
-			j.CreatedAt = at
-			return
-		}
-	}
-	j.CreatedAt = time.Now().Unix()
+	j.readCreated(f.createdAt.of(body))
 }
 
 // joinExtra writes unknown members one after the other, each behind a comma.
@@ -215,10 +211,10 @@ func (j *Job) Append(dst []byte) []byte {
 	dst = strconv.AppendInt(dst, j.V, 10)
 	if j.ID != "" {
 		dst = append(dst, `,"jobId":`...)
-		dst = appendString(dst, j.ID)
+		dst = j.appendString(dst, j.ID)
 	}
 	dst = append(dst, `,"jobType":`...)
-	dst = appendString(dst, j.Type)
+	dst = j.appendString(dst, j.Type)
 	dst = append(dst, `,"payload":`...)
 	if len(j.Payload) == 0 {
 		dst = append(dst, "{}"...)
@@ -233,7 +229,7 @@ func (j *Job) Append(dst []byte) []byte {
 		dst = strconv.AppendInt(dst, int64(j.MaxAttempts), 10)
 	}
 	dst = append(dst, `,"createdAt":`...)
-	dst = strconv.AppendInt(dst, j.CreatedAt, 10)
+	dst = j.appendCreated(dst)
 	dst = append(dst, j.extra...)
 	return append(dst, '}')
 }

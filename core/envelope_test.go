@@ -25,7 +25,7 @@ func TestDecodeSaysWhyABodyIsNoEnvelope(t *testing.T) {
 		` `:                            "not JSON at byte 1",
 		`hello`:                        "not JSON at byte 0",
 		`nul`:                          "not JSON at byte 3",
-		"\ufeff{}":                     "not JSON at byte 0",
+		"\ufeff{}":                     "no jobType",
 		`{"jobType":"t"`:               "not JSON at byte 14",
 		`{"jobType":"t",}`:             "not JSON at byte 15",
 		`{"jobType":"t"}x`:             "not JSON at byte 15",

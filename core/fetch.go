@@ -51,6 +51,7 @@ func (e *Engine) fetchLoop(ctx context.Context) {
 		}
 		ds, err := e.receive(ctx, room)
 		e.accept(ctx, ds)
+		e.prefetch.onFetch(e.bodySize)
 		if err == nil {
 			backoff.reset()
 			e.setReceiving(nil)
@@ -75,10 +76,11 @@ func (e *Engine) fetchLoop(ctx context.Context) {
 // the gate is open, and counts one Receive as on hand. 0: ctx ended.
 func (e *Engine) waitRoom(ctx context.Context) int {
 	for {
+		e.prefetch.requeueOverdue()
 		closed := e.gate.isClosed()
 		e.mu.Lock()
 		room := e.roomLocked()
-		paused, stopping := e.pausedLocked(), e.stopping
+		paused, stopping := e.haltedLocked(), e.stopping
 		e.mu.Unlock()
 		if stopping || ctx.Err() != nil {
 			return 0
@@ -122,7 +124,7 @@ func (e *Engine) roomLocked() int {
 func (e *Engine) windowLocked() int {
 	slots := e.cfg.Binding.Concurrency
 	avg := time.Duration(e.avgCost.Load())
-	if avg == 0 || e.cfg.Prefetch <= 0 || e.caps.NoPrefetch {
+	if avg == 0 || e.prefetch.tooSlow(avg) || e.cfg.Prefetch <= 0 || e.caps.NoPrefetch {
 		return slots
 	}
 	within := func(lead time.Duration) int { return int(time.Duration(slots) * lead / avg) }
@@ -160,9 +162,9 @@ func (e *Engine) receive(ctx context.Context, room int) ([]*Delivery, error) {
 	defer cancel()
 	e.mu.Lock()
 	e.cancelReceive = cancel
-	halted := e.pausedLocked() || e.stopping
+	halted := e.haltedLocked() || e.stopping
 	e.mu.Unlock()
-	if halted || e.gate.isClosed() {
+	if halted || e.prefetch.overdue.Load() || e.gate.isClosed() {
 		cancel()
 	}
 	ds, err := e.source.Receive(ctx, room)
@@ -184,7 +186,7 @@ func (e *Engine) accept(ctx context.Context, ds []*Delivery) {
 	e.learnSize(ds)
 	ferr := fault.At(fault.EngineReceived)
 	e.mu.Lock()
-	halted := e.pausedLocked() || e.stopping
+	halted := e.haltedLocked() || e.stopping
 	e.mu.Unlock()
 	halted = halted || ferr != nil || e.gate.isClosed()
 
@@ -247,11 +249,12 @@ func (e *Engine) admit(ds []*Delivery) []*task {
 // without one.
 func (e *Engine) prepare(t *task) bool {
 	d := t.d
+	job, err := e.decode(d)
 	if len(d.Body) > e.cfg.MaxSize {
+		t.job = job // nil if malformed; otherwise the dead letter can be replayed
 		e.decide(t, dead(ReasonTooLarge, fmt.Sprintf("body has %d bytes, max_size is %d", len(d.Body), e.cfg.MaxSize)))
 		return false
 	}
-	job, err := e.decode(d)
 	if ferr := fault.At(fault.EngineDecoded); ferr != nil {
 		e.decide(t, released())
 		return false

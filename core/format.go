@@ -111,10 +111,10 @@ func (j *Job) appendDelayQueue(dst []byte) []byte {
 	dst = append(dst, '{')
 	if j.ID != "" {
 		dst = append(dst, `"id":`...)
-		dst = append(appendString(dst, j.ID), ',')
+		dst = append(j.appendString(dst, j.ID), ',')
 	}
 	dst = append(dst, `"topic":`...)
-	dst = append(appendString(dst, j.Type), `,"payload":`...)
+	dst = append(j.appendString(dst, j.Type), `,"payload":`...)
 	if len(j.Payload) == 0 {
 		dst = append(dst, "{}"...)
 	}
@@ -125,7 +125,7 @@ func (j *Job) appendDelayQueue(dst []byte) []byte {
 		dst = strconv.AppendInt(dst, int64(j.MaxAttempts), 10)
 	}
 	dst = append(dst, `,"born_at":`...)
-	dst = strconv.AppendInt(dst, j.CreatedAt, 10)
+	dst = j.appendCreated(dst)
 	if len(j.Meta.raw) > len("{}") {
 		dst = append(append(dst, `,"meta":`...), j.Meta.raw...)
 	}

@@ -21,7 +21,10 @@ func FuzzDecode(f *testing.F) {
 		if !bytes.Equal(body, original) {
 			t.Fatal("Decode changed the body")
 		}
-		checkSyntax(t, body, err)
+		if bytes.HasPrefix(original, []byte("\ufeff")) { // encoding/json rejects it
+			copy(original, "   ")
+		}
+		checkSyntax(t, original, err)
 		checkWrap(t, body, job)
 		if err != nil {
 			return
@@ -36,6 +39,7 @@ func seeds(f *testing.F) []string {
 	return []string{
 		canonical, `{}`, `[]`, `null`, `"a"`, ``, ` `, `{"jobType":"t"}`, `{"jobType":"\ud83d\ude00\ud800"}`,
 		`{"jobType":"t","payload":[1.5e-3,true,false,null,"\u0041\n",{"a":{}}],"meta":{"priority":"high","a":1,"a":2},"x":1,"\u0078":2}`,
+		"\ufeff" + `{"jobType":"t","createdAt":"2024-07-12T06:00:00Z","meta":{"dueAt":1720764000.5}}`,
 		`{"jobType":"t","attempt":"12abc","maxAttempts":2.5,"createdAt":1e400,"v":true}`,
 		`{"jobType":"t","meta":{"backoff":{"type":"fixed","delay":5},"timeoutMs":1e9,"deadline":-1,"crashes":"x"}}`,
 		`{"jobType":"t","payload":` + strings.Repeat("[", 70) + strings.Repeat("]", 70) + `}`,

@@ -5,6 +5,7 @@ type health struct {
 	source    Status // the source's own word
 	receiving error  // the last Receive failed
 	settling  error  // nothing gets settled
+	pool      error  // a Pool cannot run jobs
 	last      Status // as announced
 }
 
@@ -30,6 +31,8 @@ func (e *Engine) statusLocked() Status {
 		return notReady("settlements on " + e.cfg.Binding.Queue + " do not get through: " + h.settling.Error())
 	case h.receiving != nil:
 		return notReady("fetching from " + e.cfg.Binding.Queue + " does not work: " + h.receiving.Error())
+	case h.pool != nil:
+		return notReady(h.pool.Error())
 	case !h.source.Ready:
 		return notReady(h.source.Reason)
 	}
@@ -39,6 +42,9 @@ func (e *Engine) statusLocked() Status {
 // pausedLocked says whether this engine was paused, or its whole queue was at the
 // broker.
 func (e *Engine) pausedLocked() bool { return e.paused || e.health.source.Paused }
+
+// haltedLocked reports whether the engine must not fetch for now.
+func (e *Engine) haltedLocked() bool { return e.pausedLocked() || e.health.pool != nil }
 
 func (e *Engine) setReceiving(err error) {
 	e.mu.Lock()

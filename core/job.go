@@ -12,7 +12,8 @@ type Job struct {
 	Meta        Meta
 	Attempt     int    // from 1
 	MaxAttempts int    // 0 = the envelope has none: the process's policy decides
-	CreatedAt   int64  // unix seconds; 0 is a legal value
+	CreatedAt   int64  // unix seconds; 0 is a legal value; Created also reads other units
 	Format      Format // how Append writes it; Decode's are envelopes
 	extra       []byte // unknown top-level members in arrival order, each as `,"key":value`
+	original    *original
 }

@@ -11,7 +11,7 @@ type metaKnown struct {
 	priority                    Priority
 	hasPriority                 bool
 	timeout                     time.Duration
-	deadline                    int64
+	deadline, dueAt             int64
 	backoff                     *Backoff
 	partitionKey                string
 	crashes, deferred, replayed int
@@ -37,7 +37,12 @@ func (m *Meta) read() {
 		case "timeoutMs":
 			k.timeout = max(readMilliseconds(value), 0)
 		case "deadline":
-			k.deadline = saturate(readNumber(value))
+			k.deadline = readDeadline(value)
+		case "dueAt":
+			k.dueAt = 0
+			if at, ok := readTimestamp(value); ok {
+				k.dueAt = at.UnixMilli()
+			}
 		case "backoff":
 			k.backoff = readBackoff(value)
 		case "partitionKey":

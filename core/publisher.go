@@ -58,7 +58,8 @@ func (p *Publisher) Publish(ctx context.Context, job *Job) error {
 	return p.PublishAfter(ctx, job, 0)
 }
 
-// PublishAfter is Publish for a job that is due after delay.
+// PublishAfter is Publish for a job that is due after delay. The stored envelope
+// gets meta.dueAt.
 func (p *Publisher) PublishAfter(ctx context.Context, job *Job, delay time.Duration) error {
 	if errs := p.PublishBatch(ctx, []Outgoing{{job, delay}}); errs != nil {
 		return errs[0]
@@ -133,10 +134,13 @@ func (j *Job) fill() {
 }
 
 func (p *Publisher) message(out Outgoing) Message {
-	j := out.Job
+	j := out.Job.As(p.format)
+	if out.Delay > 0 {
+		j = j.dueAfter(out.Delay)
+	}
 	priority, _ := j.Meta.Priority() // normal when unset
 	return Message{
-		Body:     j.As(p.format).Append(nil),
+		Body:     j.Append(nil),
 		ID:       j.ID,
 		Type:     j.Type,
 		Key:      j.Meta.PartitionKey(),

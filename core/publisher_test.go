@@ -39,7 +39,9 @@ func TestPublishSendsTheEnvelopeWithItsKeyAndPriority(t *testing.T) {
 	before := string(job.Append(nil))
 	must(t, publisher.PublishAfter(t.Context(), job, 3*time.Second))
 	got := port.msgs[0]
-	if string(got.Body) != before || string(job.Append(nil)) != before {
+	sent := decode(t, string(got.Body))
+	sent.Meta.Delete("dueAt")
+	if string(sent.Append(nil)) != before || string(job.Append(nil)) != before {
 		t.Errorf("sent %s, want %s", got.Body, before)
 	}
 	if got.ID != job.ID || got.Type != "order.paid" || got.Key != "o-1" || got.Priority != PriorityHigh || got.Delay != 3*time.Second {

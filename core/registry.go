@@ -14,6 +14,7 @@ import (
 type Registry struct {
 	handlers   patternTable[Handler]
 	middleware []Middleware
+	pools      map[string]Pool // by pattern; replaced, never modified
 }
 
 // NewRegistry returns an empty registry.
@@ -43,7 +44,7 @@ func (r *Registry) Use(mw ...Middleware) { r.middleware = append(r.middleware, m
 // middleware, so that more can be added for one use.
 func (r *Registry) Clone() *Registry {
 	same := func(h Handler) Handler { return h }
-	return &Registry{handlers: r.handlers.mapped(same), middleware: slices.Clone(r.middleware)}
+	return &Registry{handlers: r.handlers.mapped(same), middleware: slices.Clone(r.middleware), pools: r.pools}
 }
 
 // Types lists the registered patterns, sorted.
@@ -67,7 +68,7 @@ func (r *Registry) View(types []string) (*RegistryView, error) {
 			return nil, unknownFilter(filter, known)
 		}
 	}
-	v := &RegistryView{filters: slices.Clone(types)}
+	v := &RegistryView{filters: slices.Clone(types), pools: r.pools}
 	for _, pattern := range known {
 		if len(types) == 0 || slices.ContainsFunc(types, func(f string) bool { return patternsMeet(f, pattern) }) {
 			v.types = append(v.types, pattern)
@@ -92,6 +93,7 @@ type RegistryView struct {
 	handlers patternTable[Handler]
 	filters  []string // none = every type
 	types    []string
+	pools    map[string]Pool // of the whole registry
 }
 
 // Lookup returns the handler with all its middleware and the pattern that

@@ -31,6 +31,8 @@ type Result struct {
 	Delay    time.Duration
 	HasDelay bool  // false: the policy's delay
 	Err      error // the cause; may be nil
+
+	postponed bool
 }
 
 // Error returns the cause's text, or the status in lower case without one.
@@ -66,6 +68,15 @@ func Defer(cause error) error { return &Result{Status: StatusDefer, Err: cause} 
 // DeferAfter is Defer with a delay of its own (floor 0).
 func DeferAfter(d time.Duration, cause error) error {
 	return &Result{Status: StatusDefer, Delay: max(d, 0), HasDelay: true, Err: cause}
+}
+
+// ReasonPostponed is the Event.Reason of a job deferred by [Postpone].
+const ReasonPostponed = "postponed"
+
+// Postpone is DeferAfter that does not count towards max_defers, so the job may
+// wait indefinitely. It is meant for middleware such as a rate limiter.
+func Postpone(d time.Duration, cause error) error {
+	return &Result{Status: StatusDefer, Delay: max(d, 0), HasDelay: true, Err: cause, postponed: true}
 }
 
 // ResultOf reads what a handler returned.

@@ -58,6 +58,9 @@ func (e *Engine) decide(t *task, d Decision) {
 	if err := fault.At(fault.EngineDecided); err != nil {
 		d = released()
 	}
+	if d.Next != nil {
+		d.Next = d.Next.dueAfter(d.Delay)
+	}
 	t.decision = d
 	e.lighten(t.flow)
 	abandoned := t.state.Load() == taskAbandoned
@@ -96,6 +99,14 @@ func (s *settler) add(t *task) {
 		return
 	}
 	s.pending = append(s.pending, t)
+	s.mu.Unlock()
+	signal(s.work)
+}
+
+// addAll queues decisions together. None of them may be a dead letter.
+func (s *settler) addAll(tasks []*task) {
+	s.mu.Lock()
+	s.pending = append(s.pending, tasks...)
 	s.mu.Unlock()
 	signal(s.work)
 }
@@ -199,7 +210,7 @@ func (s *settler) takeAnswers() []settleAnswer {
 // settlement puts a decision into the driver's terms.
 func (s *settler) settlement(t *task) Settlement {
 	d := t.decision
-	out := Settlement{D: t.d, Verdict: d.Verdict, Delay: t.delayLeft()}
+	out := Settlement{D: t.d, Verdict: d.Verdict, Delay: t.delayLeft(), Postponed: d.Reason == ReasonPostponed}
 	switch d.Verdict {
 	case VerdictRetry, VerdictDefer:
 		// A broker that retries in place gets a body only where it must change.

@@ -22,6 +22,7 @@ type task struct {
 	flow      *flow
 	loss      *lossGroup
 	place     int // in the engine's tasks
+	queuedAt  int // the queue's ticks at push; under the queue's mu
 	publisher *Publisher
 
 	ran     chan struct{} // suspects only: closed by endAlone
@@ -49,6 +50,7 @@ const (
 	taskRunning
 	taskReturned  // the handler's word counts
 	taskAbandoned // the handler was given up; its word is dropped
+	taskRequeued  // waited too long for a slot
 )
 
 // extend moves the deadline, see Extend.
@@ -137,6 +139,7 @@ type taskQueue struct {
 	idle   int  // workers that wait
 	waking bool // one of them was woken and has not come yet
 	closed bool
+	ticks  int // calls of tick
 }
 
 func newTaskQueue() *taskQueue {
@@ -153,8 +156,23 @@ func (q *taskQueue) push(tasks ...*task) {
 		clear(q.items[n:])
 		q.items, q.head = q.items[:n], 0
 	}
+	for _, t := range tasks {
+		t.queuedAt = q.ticks
+	}
 	q.items = append(q.items, tasks...)
 	q.wakeLocked()
+}
+
+// tick advances the queue's clock and returns how many ticks the oldest task has
+// waited, or 0 if the queue is empty.
+func (q *taskQueue) tick() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.ticks++
+	if q.head == len(q.items) {
+		return 0
+	}
+	return q.ticks - q.items[q.head].queuedAt
 }
 
 // wakeLocked wakes one more worker if there is a task and a worker for it.

@@ -155,6 +155,7 @@ func (w *worker) end(t *task, err error) (alive bool) {
 	t.cost = time.Since(t.started)
 	e.running.Add(-1)
 	e.learnCost(t.cost)
+	e.prefetch.onReturn()
 	cause := t.ctx.cause()
 	t.ctx.cancel(nil)
 	if ferr := fault.At(fault.EngineHandled); ferr != nil {

@@ -195,6 +195,9 @@ func Revive(job *core.Job, now time.Time) (*core.Job, error) {
 	if deadline, set := fresh.Meta.Deadline(); set && !now.Before(deadline) {
 		fresh.Meta.Delete("deadline")
 	}
+	if fresh.Meta.Get("dueAt") != nil {
+		_ = fresh.Meta.Set("dueAt", now.UnixMilli()) // a number always encodes
+	}
 	if err := fresh.Meta.Set("replayed", job.Meta.Replayed()+1); err != nil {
 		return nil, errors.New("replay job " + job.ID + ": its meta cannot be written")
 	}

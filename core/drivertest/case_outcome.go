@@ -211,6 +211,10 @@ func (k *kit) checkDead(o outcome, dead []core.DeadRecord) {
 		k.Errorf("dead letter is %v old", age)
 	}
 	switch {
+	case o.reason == core.ReasonTooLarge && r.Job != nil: // a driver may also keep the body as it came
+		if r.Job.Type != "kit.job" || len(r.Job.Payload) == 0 || !strings.Contains(o.body, string(r.Job.Payload)) {
+			k.Errorf("dead letter has type %q and payload %.60q, want those of the job", r.Job.Type, r.Job.Payload)
+		}
 	case o.body != "" && (r.Job != nil || string(r.Raw) != o.body):
 		k.Errorf("dead letter has job %v and raw %.60q, want the body as it came", r.Job, r.Raw)
 	case o.body == "" && (r.Job == nil || r.Job.ID != "job"):

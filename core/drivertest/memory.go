@@ -183,6 +183,9 @@ func (d *MemoryDriver) subscribe(b core.Binding, n core.Notices) *source {
 
 // OpenPublisher opens a port on b's queue.
 func (d *MemoryDriver) OpenPublisher(ctx context.Context, b core.Binding) (core.PublishPort, error) {
+	if err := b.Validate(); err != nil {
+		return nil, err
+	}
 	if err := d.m.meet(ctx, OpOpen, nil); err != nil {
 		return nil, err
 	}

@@ -48,6 +48,7 @@ func (m *Metrics) WatchQueue(process string, inspect func(ctx context.Context) (
 
 // UnwatchQueue undoes WatchQueue.
 func (m *Metrics) UnwatchQueue(process string) {
+	m.risks.DeletePartialMatch(prometheus.Labels{"process": process})
 	m.gauges.mu.Lock()
 	defer m.gauges.mu.Unlock()
 	// A copy: a scrape may be reading the slice.
@@ -76,7 +77,7 @@ func newGauges() *gauges {
 		ready:    desc("queue_ready", "Jobs waiting to run, as the broker tells."),
 		delayed:  desc("queue_delayed", "Jobs waiting to become due."),
 		dead:     desc("queue_dead", "Dead letters."),
-		oldest:   desc("queue_oldest_seconds", "Age of the oldest ready job."),
+		oldest:   desc("queue_oldest_seconds", "Time since the oldest ready job became due."),
 		lag:      desc("kafka_lag", "Records behind the end of the topic."),
 		queued:   desc("queue_in_flight", "Jobs taken by consumers and not settled, as the broker tells."),
 	}
@@ -113,12 +114,13 @@ func (g *gauges) collectProcesses(processes func() []ProcessSample, out chan<- p
 }
 
 func (g *gauges) collectQueues(queues []*queue, out chan<- prometheus.Metric) {
-	deadline := time.After(scrapeWait)
+	scrape, cancel := context.WithTimeout(context.Background(), scrapeWait)
+	defer cancel()
 	for _, q := range queues {
 		q.refresh()
 	}
 	for _, q := range queues {
-		stats, ok := q.read(deadline)
+		stats, ok := q.read(scrape.Done())
 		if !ok {
 			continue
 		}
@@ -128,6 +130,9 @@ func (g *gauges) collectQueues(queues []*queue, out chan<- prometheus.Metric) {
 			if value != nil {
 				out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(*value), q.process)
 			}
+		}
+		if stats.OldestSeconds == nil && stats.Ready != nil && *stats.Ready == 0 {
+			stats.OldestSeconds = new(0.0)
 		}
 		if stats.OldestSeconds != nil {
 			out <- prometheus.MustNewConstMetric(g.oldest, prometheus.GaugeValue, *stats.OldestSeconds, q.process)
@@ -183,7 +188,7 @@ func (q *queue) ask() (stats core.QueueStats, ok bool) {
 
 // read waits for a question under way until deadline and returns the last
 // answer, if it is not too old.
-func (q *queue) read(deadline <-chan time.Time) (core.QueueStats, bool) {
+func (q *queue) read(deadline <-chan struct{}) (core.QueueStats, bool) {
 	q.mu.Lock()
 	asking := q.asking
 	q.mu.Unlock()

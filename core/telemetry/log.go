@@ -16,7 +16,7 @@ func LogListener(logger *slog.Logger, logSuccess func(process string) bool) core
 	if logSuccess == nil {
 		logSuccess = func(string) bool { return false }
 	}
-	l := &logListener{logger, logSuccess}
+	l := &logListener{logger: logger, logSuccess: logSuccess}
 	return l.log
 }
 
@@ -26,6 +26,7 @@ const maxIDs = 20
 type logListener struct {
 	logger     *slog.Logger
 	logSuccess func(process string) bool
+	risks      riskLog
 }
 
 func (l *logListener) log(e *core.Event) {
@@ -50,6 +51,10 @@ func (l *logListener) log(e *core.Event) {
 		l.line(slog.LevelWarn, "jobs.redelivered", e, slog.String("cause", e.Cause), slog.Int("jobs", e.N), someIDs(e))
 	case core.EventDeadOverflow: // all of them: nobody else will name these
 		l.line(slog.LevelError, "dead_letter.overflow", e, slog.Int("jobs", e.N), slog.Any("ids", e.IDs))
+	case core.EventRisks:
+		l.risks.update(l.logger, e)
+	case core.EventPrefetchRequeued:
+		l.line(slog.LevelDebug, "prefetch.requeued", e, slog.Int("jobs", e.N))
 	case core.EventStatus:
 		l.status(e)
 	}
@@ -78,6 +83,9 @@ func (l *logListener) finished(e *core.Event) {
 		level, message = slog.LevelInfo, "job.discarded"
 	case core.OutcomeDeferred:
 		level, message = slog.LevelInfo, "job.deferred"
+		if e.Reason == core.ReasonPostponed {
+			level = slog.LevelDebug
+		}
 	case core.OutcomeReleased:
 		level, message = slog.LevelInfo, "job.released"
 	}

@@ -32,6 +32,8 @@ type Metrics struct {
 	deadLetterOverflow *prometheus.CounterVec
 	priorityIgnored    *prometheus.CounterVec
 	published          *prometheus.CounterVec
+	prefetchRequeued   *prometheus.CounterVec
+	risks              *prometheus.GaugeVec
 
 	mu     sync.RWMutex
 	series map[seriesKey]*series // found once, since labels cost more than counting
@@ -54,7 +56,7 @@ func NewMetrics() *Metrics {
 	m := &Metrics{registry: prometheus.NewRegistry(), gauges: newGauges(), series: map[seriesKey]*series{}}
 	m.jobs = m.counter("jobs_total", "Jobs whose outcome is durable.", "type", "outcome")
 	m.duration = m.histogram("job_duration_seconds", "Run time of handlers.", prometheus.ExponentialBuckets(0.001, 2.5, 14), "type")
-	m.wait = m.histogram("job_wait_seconds", "From a job's creation or due time to its start.", prometheus.ExponentialBuckets(0.001, 4, 12))
+	m.wait = m.histogram("job_wait_seconds", "From a job's due time to its start.", prometheus.ExponentialBuckets(0.001, 4, 12))
 	m.delayError = m.histogram("delay_error_seconds", "How late a delayed job became ready.", prometheus.ExponentialBuckets(0.001, 2, 14))
 	m.settleErrors = m.counter("settle_errors_total", "Settlements that failed and were tried again.")
 	m.staleSettlements = m.counter("stale_settlements_total", "Results dropped because the job was no longer ours.")
@@ -62,7 +64,11 @@ func NewMetrics() *Metrics {
 	m.deadLetterOverflow = m.counter("dead_letter_overflow_total", "Dead letters dropped by on_full: drop_oldest.")
 	m.priorityIgnored = m.counter("priority_ignored_total", "Jobs with a priority on a process that ignores it.")
 	m.published = m.counter("published_total", "Jobs stored by this host's publishers.")
-	m.registry.MustRegister(m.gauges, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.prefetchRequeued = m.counter("prefetch_requeued_total", "Prefetched jobs requeued because no slot became free.")
+	m.risks = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "broker_risks", Help: "Broker settings that can lose or strand jobs; the broker.risk log lines name them.",
+	}, []string{"process", "check"})
+	m.registry.MustRegister(m.risks, m.gauges, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
@@ -84,11 +90,25 @@ func (m *Metrics) histogram(name, help string, buckets []float64, labels ...stri
 // startAtZero makes the series that have no label but the process, so that a
 // scrape before the first fault already shows them and rate() sees that fault.
 func (m *Metrics) startAtZero(process string) {
-	for _, counter := range []*prometheus.CounterVec{m.settleErrors, m.staleSettlements, m.deadLetterOverflow, m.priorityIgnored, m.published} {
+	for _, counter := range []*prometheus.CounterVec{m.settleErrors, m.staleSettlements, m.deadLetterOverflow, m.priorityIgnored, m.published, m.prefetchRequeued} {
 		counter.WithLabelValues(process)
 	}
 	for _, histogram := range []*prometheus.HistogramVec{m.wait, m.delayError} {
 		histogram.WithLabelValues(process)
+	}
+	m.redeliveries.WithLabelValues(process, "orphan")
+	m.ExpectTypes(process, "other")
+}
+
+// ExpectTypes exports jobs_total as 0 for every outcome of the given registered
+// types, so that increase() sees the first job of each.
+func (m *Metrics) ExpectTypes(process string, types ...string) {
+	for _, jobType := range types {
+		for _, outcome := range []core.Outcome{
+			core.OutcomeSuccess, core.OutcomeRequeued, core.OutcomeDead, core.OutcomeDiscarded, core.OutcomeDeferred, core.OutcomeReleased,
+		} {
+			m.seriesOf(seriesKey{process, jobType, outcome})
+		}
 	}
 }
 
@@ -109,7 +129,7 @@ func (m *Metrics) count(e *core.Event) {
 	case core.EventFinished:
 		s := m.seriesOf(seriesKey{e.Process, e.Type, e.Outcome})
 		s.jobs.Inc()
-		if e.Cost > 0 { // 0: no handler ran
+		if e.Cost > 0 && e.Reason != core.ReasonPostponed { // otherwise no handler ran
 			s.duration.Observe(e.Cost.Seconds())
 		}
 	case core.EventDelayLate:
@@ -124,6 +144,10 @@ func (m *Metrics) count(e *core.Event) {
 		m.deadLetterOverflow.WithLabelValues(e.Process).Add(float64(e.N))
 	case core.EventPriorityIgnored:
 		m.priorityIgnored.WithLabelValues(e.Process).Inc()
+	case core.EventRisks:
+		m.risks.WithLabelValues(e.Process, e.Cause).Set(float64(e.N))
+	case core.EventPrefetchRequeued:
+		m.prefetchRequeued.WithLabelValues(e.Process).Add(float64(e.N))
 	case core.EventPublished:
 		m.published.WithLabelValues(e.Process).Add(float64(e.N))
 	}

@@ -1,0 +1,61 @@
+package core_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+)
+
+func TestPostponeCostsNoAttemptAndNoDeferral(t *testing.T) {
+	onEveryBroker(t, func(s *stage) {
+		var runs atomic.Int32
+		s.push(envelope("j", "t"))
+		s.start(map[string]core.Handler{"t": func(_ context.Context, job *core.Job) error {
+			s.want("attempt", job.Attempt, 1)
+			s.want("deferred", job.Meta.Deferred(), 0)
+			if runs.Add(1) <= 3 {
+				return core.Postpone(time.Second, nil)
+			}
+			return nil
+		}}, func(c *core.EngineConfig) { c.MaxDefers = 1 })
+		s.pass(5 * time.Second)
+		s.wantOutcomes("j", core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeDeferred, core.OutcomeSuccess)
+	})
+}
+
+func TestTooLargeJobKeepsItsIDAndType(t *testing.T) {
+	onEveryBroker(t, func(s *stage) {
+		s.push(envelope("big", "t"))
+		s.start(map[string]core.Handler{"t": succeed}, func(c *core.EngineConfig) { c.MaxSize = 10 })
+		s.pass(time.Second)
+		if r := s.dead("big"); r.Reason != core.ReasonTooLarge || string(r.Job.Append(nil)) != envelope("big", "t") {
+			s.Errorf("dead letter %s: %s", r.Reason, r.Job.Append(nil))
+		}
+	})
+}
+
+func TestWaitIsMeasuredFromTheDueTime(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *stage) {
+		if err := core.NewPublisher(s.pub).PublishAfter(s.Context(), &core.Job{Type: "t"}, 5*time.Second); err != nil {
+			s.Fatal(err)
+		}
+		s.pass(7 * time.Second)
+		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { return core.RetryAfter(time.Minute, nil) }})
+		s.pass(90 * time.Second)
+		started := s.events(core.EventStarted)
+		if len(started) != 2 || started[0].Wait != 2*time.Second || started[1].Wait != time.Nanosecond {
+			s.Errorf("want a wait of 2s and then the minimum, got %+v", started)
+		}
+	})
+}
+
+func TestBindingWithoutQueueIsASetupError(t *testing.T) {
+	t.Parallel()
+	if _, err := drivertest.NewMemory(drivertest.Republishing()).Open().OpenPublisher(t.Context(), core.Binding{}); !core.IsSetup(err) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,88 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Pool is a handler backed by a fixed number of long-lived workers, such as child
+// processes. An engine fetches nothing and is not ready while one of its pools is
+// unavailable. A pool may serve several engines.
+type Pool interface {
+	// Handle runs one job; see [Handler].
+	Handle(ctx context.Context, job *Job) error
+	// Size is the number of jobs that the pool can run at once. An engine whose
+	// handlers are all pools lowers its concurrency to their total size.
+	Size() int
+	// Attach is called by each engine before it fetches, and detach after it has
+	// stopped. In between the pool calls report, from one goroutine at a time, with
+	// nil when it can run jobs and otherwise with the reason why it cannot.
+	Attach(report func(error)) (detach func())
+}
+
+// HandlePool is [Registry.Handle] for a [Pool].
+func (r *Registry) HandlePool(pattern string, pool Pool, mw ...Middleware) error {
+	if pool == nil {
+		return r.Handle(pattern, nil)
+	}
+	if err := r.Handle(pattern, pool.Handle, mw...); err != nil {
+		return err
+	}
+	pools := map[string]Pool{pattern: pool} // a copy, because clones and views share the map
+	maps.Copy(pools, r.pools)
+	r.pools = pools
+	return nil
+}
+
+// limitConcurrency lowers concurrency to the number of jobs that the handlers can run.
+func (v *RegistryView) limitConcurrency(concurrency int) int {
+	total := 0
+	for _, pattern := range v.types {
+		pool := v.pools[pattern]
+		if pool == nil {
+			return concurrency
+		}
+		total += pool.Size()
+	}
+	if total == 0 {
+		return concurrency
+	}
+	return min(concurrency, total)
+}
+
+var errPoolStarting = errors.New("starting")
+
+// attachPools attaches the engine to the pools among its handlers.
+func (e *Engine) attachPools() (detach func()) {
+	view := e.cfg.Handlers
+	states := make([]error, len(view.types)) // guarded by e.mu
+	var detachers []func()
+	for i, pattern := range view.types {
+		pool := view.pools[pattern]
+		if pool == nil {
+			continue
+		}
+		report := func(err error) {
+			if err != nil {
+				err = fmt.Errorf("handler for %s: %w", pattern, err)
+			}
+			e.mu.Lock()
+			states[i] = err
+			e.health.pool = cmp.Or(states...)
+			e.mu.Unlock()
+			e.interrupt()
+			e.refreshStatus()
+		}
+		report(errPoolStarting)
+		detachers = append(detachers, pool.Attach(report))
+	}
+	return func() {
+		for _, detach := range slices.Backward(detachers) {
+			detach()
+		}
+	}
+}

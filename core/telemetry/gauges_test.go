@@ -1,0 +1,47 @@
+package telemetry_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/telemetry"
+)
+
+func TestSeriesAreZeroBeforeTheFirstJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := telemetry.NewMetrics()
+		m.WatchQueue("p", func(context.Context) (core.QueueStats, error) { return core.QueueStats{Ready: new(int64)}, nil })
+		m.ExpectTypes("p", "order.*")
+		got := scrape(t, m)
+		for _, series := range []string{
+			`jobs_total{outcome="dead",process="p",type="order.*"}`, `jobs_total{outcome="dead",process="p",type="other"}`,
+			`redeliveries_total{cause="orphan",process="p"}`, `queue_oldest_seconds{process="p"}`,
+		} {
+			if !strings.Contains(got, "consumer_"+series+" 0") {
+				t.Errorf("%s is missing", series)
+			}
+		}
+	})
+}
+
+func TestFrozenBrokersShareOneScrapeDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := telemetry.NewMetrics()
+		for _, process := range []string{"a", "b", "c"} {
+			m.WatchQueue(process, func(ctx context.Context) (core.QueueStats, error) {
+				<-ctx.Done()
+				return core.QueueStats{}, ctx.Err()
+			})
+		}
+		start := time.Now()
+		scrape(t, m)
+		if took := time.Since(start); took != time.Second {
+			t.Errorf("the scrape took %v, want 1s", took)
+		}
+		time.Sleep(time.Minute) // lets the inspections time out
+	})
+}
