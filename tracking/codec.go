@@ -1,0 +1,145 @@
+package tracking
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// formatVersion is the first byte of every stored value. The fields follow in a fixed
+// order, as varints and length-prefixed strings. Every job is decoded and encoded on each
+// write, so the format avoids reflection.
+const formatVersion = 1
+
+var errUnreadable = errors.New("unreadable value")
+
+// codec reads or writes fields, so that one function defines both directions of a layout.
+type codec struct {
+	reading bool
+	in      string
+	out     []byte
+	corrupt bool
+}
+
+func encode[T any](dst []byte, value *T, layout func(*codec, *T)) []byte {
+	c := codec{out: append(dst, formatVersion)}
+	layout(&c, value)
+	return c.out
+}
+
+func decode[T any](data string, value *T, layout func(*codec, *T)) error {
+	if data == "" {
+		return errUnreadable
+	}
+	if data[0] != formatVersion {
+		return fmt.Errorf("%w: it has format version %d, this program reads version %d", errUnreadable, data[0], formatVersion)
+	}
+	c := codec{reading: true, in: data[1:]}
+	if layout(&c, value); c.corrupt {
+		return errUnreadable
+	}
+	return nil
+}
+
+func ints[T ~int | ~int64](c *codec, fields ...*T) {
+	for _, field := range fields {
+		if !c.reading {
+			c.out = binary.AppendVarint(c.out, int64(*field))
+			continue
+		}
+		n, size := binary.Varint([]byte(c.in[:min(len(c.in), binary.MaxVarintLen64)]))
+		if size <= 0 {
+			c.corrupt = true
+			return
+		}
+		*field, c.in = T(n), c.in[size:]
+	}
+}
+
+// length writes n, or reads a length that the remaining input can hold.
+func (c *codec) length(n int) int {
+	if ints(c, &n); c.reading && (n < 0 || n > len(c.in)) {
+		c.corrupt = true
+		return 0
+	}
+	return n
+}
+
+func texts[T ~string | json.RawMessage](c *codec, fields ...*T) {
+	for _, field := range fields {
+		if n := c.length(len(*field)); !c.reading {
+			c.out = append(c.out, *field...)
+		} else if n > 0 {
+			*field, c.in = T(c.in[:n]), c.in[n:]
+		}
+	}
+}
+
+func times(c *codec, fields ...*time.Time) {
+	for _, field := range fields {
+		var micros int64
+		if !field.IsZero() {
+			micros = field.UnixMicro()
+		}
+		if ints(c, &micros); c.reading && micros != 0 {
+			*field = time.UnixMicro(micros).UTC()
+		}
+	}
+}
+
+func flags(c *codec, fields ...*bool) {
+	bits := 0
+	for i, field := range fields {
+		if *field {
+			bits |= 1 << i
+		}
+	}
+	ints(c, &bits)
+	for i, field := range fields {
+		*field = bits&(1<<i) != 0
+	}
+}
+
+func items[T any](c *codec, list *[]T, layout func(*codec, *T)) {
+	if n := c.length(len(*list)); c.reading && n > 0 {
+		*list = make([]T, n)
+	}
+	for i := range *list {
+		layout(c, &(*list)[i])
+	}
+}
+
+func recordLayout(c *codec, r *record) {
+	ints(c, &r.Seq, &r.revision, &r.Progress.Done, &r.Progress.Total)
+	ints(c, &r.Attempt, &r.MaxAttempts, &r.Progress.Percent, &r.step, (*int)(&r.Priority))
+	texts(c, &r.Process, &r.Type, (*string)(&r.State), &r.Error, &r.Reason)
+	texts(c, &r.Result, &r.Progress.Data)
+	times(c, &r.CreatedAt, &r.UpdatedAt, &r.RunAt, &r.StartedAt, &r.FailedAt, &r.FinishedAt)
+	times(c, &r.stepAt, &r.due, &r.markerUntil, &r.lockedUntil)
+	flags(c, &r.Cancelled, &r.removed, &r.removeOnComplete, &r.hasPayload, &r.hasLogs)
+	markerLayout(c, &r.marker)
+	items(c, &r.outstanding, func(c *codec, revision *int64) { ints(c, revision) })
+	items(c, &r.Attempts, func(c *codec, a *Attempt) {
+		ints(c, &a.Number, &a.version)
+		texts(c, &a.Worker, (*string)(&a.Outcome), &a.Error)
+		times(c, &a.StartedAt, &a.FinishedAt)
+	})
+}
+
+func markerLayout(c *codec, m *marker) { ints(c, &m.cancelBelow, &m.reports) }
+
+func logLayout(c *codec, l *LogLine) {
+	times(c, &l.Time)
+	ints(c, &l.Attempt)
+	texts(c, &l.Text)
+}
+
+func eventsLayout(c *codec, events *[]Event) {
+	items(c, events, func(c *codec, e *Event) {
+		texts(c, (*string)(&e.Name), &e.JobID, &e.Process, &e.Type, (*string)(&e.State), &e.Error)
+		ints(c, &e.Attempt, &e.Progress)
+		times(c, &e.Time)
+	})
+}

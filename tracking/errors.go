@@ -1,0 +1,32 @@
+package tracking
+
+import (
+	"errors"
+	"fmt"
+)
+
+var (
+	// ErrDisabled is returned by job operations when tracking is not configured.
+	ErrDisabled = errors.New("job tracking is off: add a tracking section to the configuration")
+	// ErrNotFound means that the job was never recorded, was removed or has expired.
+	ErrNotFound = errors.New("job not found")
+	// ErrWrongState means that the job's current state does not allow the operation.
+	ErrWrongState = errors.New("operation not allowed")
+	// ErrInvalid means that an argument, such as a cursor, state or report, is not valid.
+	ErrInvalid = errors.New("invalid argument")
+	// ErrFailed is returned by Wait for a job that is dead or was discarded.
+	ErrFailed = errors.New("job did not complete")
+)
+
+func notFound(id string) error { return fmt.Errorf("%w: %q", ErrNotFound, id) }
+
+func wrongState(r *record) error {
+	return fmt.Errorf("%w: job %q is %s", ErrWrongState, r.ID, r.State)
+}
+
+func storeError(err error) error {
+	if err == nil || errors.Is(err, ErrInvalid) {
+		return err
+	}
+	return fmt.Errorf("tracking store: %w", err)
+}

@@ -1,0 +1,118 @@
+package tracking
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// State is a job's position in its life cycle.
+type State string
+
+// The states of a job. The package comment lists the transitions.
+const (
+	StateInactive  State = "inactive"  // waiting for a worker
+	StateDelayed   State = "delayed"   // not due yet
+	StateActive    State = "active"    // a handler is running
+	StateFailed    State = "failed"    // the last attempt failed; the retry is not due yet
+	StateComplete  State = "complete"  // succeeded
+	StateDead      State = "dead"      // failed for good and became a dead letter
+	StateDiscarded State = "discarded" // cancelled, expired or discarded by its handler
+)
+
+// States lists all states in life-cycle order.
+func States() []State {
+	return []State{StateInactive, StateDelayed, StateActive, StateFailed, StateComplete, StateDead, StateDiscarded}
+}
+
+// ParseState reads a state's name in any case.
+func ParseState(name string) (State, error) {
+	state := State(strings.ToLower(name))
+	if !slices.Contains(States(), state) {
+		return "", fmt.Errorf("%w: state %q is not one of %v", ErrInvalid, name, States())
+	}
+	return state, nil
+}
+
+// Finished reports whether s is complete, dead or discarded.
+func (s State) Finished() bool { return s.rank() > 0 }
+
+// rank decides between the final states of two copies of a job: the higher one wins.
+func (s State) rank() int {
+	switch s {
+	case StateDiscarded:
+		return 1
+	case StateDead:
+		return 2
+	case StateComplete:
+		return 3
+	}
+	return 0
+}
+
+// Job is the tracked state of one job.
+type Job struct {
+	ID       string        `json:"id"`
+	Seq      int64         `json:"seq"` // numeric id, in order of recording; may have gaps
+	Process  string        `json:"process"`
+	Type     string        `json:"type"`
+	State    State         `json:"state"`
+	Priority core.Priority `json:"priority"`
+
+	// Payload is nil if payloads are not stored or this one is too large.
+	Payload  json.RawMessage `json:"payload,omitempty"`
+	Meta     json.RawMessage `json:"meta,omitempty"`
+	Result   json.RawMessage `json:"result,omitempty"`
+	Progress JobProgress     `json:"progress"`
+
+	Attempt     int       `json:"attempt"`      // number of the latest attempt; 0 before the first
+	MaxAttempts int       `json:"max_attempts"` // 0 until known
+	Attempts    []Attempt `json:"attempts"`     // the last 25 runs, oldest first
+	Error       string    `json:"error,omitempty"`
+	Reason      string    `json:"reason,omitempty"`    // why it is dead or discarded
+	Cancelled   bool      `json:"cancelled,omitempty"` // cancellation was requested
+
+	CreatedAt  time.Time `json:"created_at"`
+	UpdatedAt  time.Time `json:"updated_at"`
+	RunAt      time.Time `json:"run_at,omitzero"` // when its latest delay ends
+	StartedAt  time.Time `json:"started_at,omitzero"`
+	FailedAt   time.Time `json:"failed_at,omitzero"`
+	FinishedAt time.Time `json:"finished_at,omitzero"`
+}
+
+// JobProgress is the latest progress report of a job.
+type JobProgress struct {
+	Done    int64           `json:"done"`
+	Total   int64           `json:"total"`
+	Percent int             `json:"percent"` // 0 to 100
+	Data    json.RawMessage `json:"data,omitempty"`
+}
+
+// OutcomeLost is the outcome of an attempt whose worker crashed or lost the job.
+const OutcomeLost core.Outcome = "lost"
+
+// Attempt is one run of a job's handler.
+type Attempt struct {
+	Number     int          `json:"number"`
+	Worker     string       `json:"worker"` // host:pid
+	StartedAt  time.Time    `json:"started_at"`
+	FinishedAt time.Time    `json:"finished_at,omitzero"`
+	Outcome    core.Outcome `json:"outcome,omitempty"` // empty while it runs
+	Error      string       `json:"error,omitempty"`
+
+	version int // of the last update applied, to recognise duplicates
+}
+
+// Duration is the run time of a finished attempt, and 0 for a running one.
+func (a Attempt) Duration() time.Duration { return max(a.FinishedAt.Sub(a.StartedAt), 0) }
+
+// LogLine is one line of a job's log.
+type LogLine struct {
+	Time    time.Time `json:"time"`
+	Attempt int       `json:"attempt"`
+	Text    string    `json:"text"`
+}

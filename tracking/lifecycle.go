@@ -1,0 +1,115 @@
+package tracking
+
+import (
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// transition returns the state and event that follow the outcome of a run.
+func transition(outcome core.Outcome) (State, EventName) {
+	switch outcome {
+	case core.OutcomeSuccess:
+		return StateComplete, EventComplete
+	case core.OutcomeDead:
+		return StateDead, EventFailed
+	case core.OutcomeDiscarded:
+		return StateDiscarded, EventDiscard
+	case core.OutcomeRequeued:
+		return StateFailed, EventFailedAttempt
+	case core.OutcomeDeferred:
+		return StateDelayed, EventEnqueue
+	case core.OutcomeReleased:
+		return StateInactive, EventEnqueue
+	case OutcomeLost:
+		return StateInactive, EventError
+	}
+	return StateActive, EventStart
+}
+
+// conclude moves a record to the state that follows an outcome.
+func (e *edit) conclude(outcome core.Outcome, reason, errText string, at time.Time) {
+	state, event := transition(outcome)
+	if e.Cancelled && !state.Finished() { // the marker will stop the next delivery
+		state, event = StateDiscarded, EventDiscard
+		reason, errText = core.ReasonCancelled, core.ErrCancelled.Error()
+	}
+	e.State, e.Reason, e.Error, e.reports = state, reason, errText, 0
+	switch state {
+	case StateComplete:
+		e.Progress.Done, e.Progress.Percent = e.Progress.Total, 100
+	case StateFailed:
+		e.FailedAt, e.Result = at, nil
+	case StateDead:
+		e.FailedAt = at
+	}
+	if state.Finished() {
+		e.FinishedAt = at
+	}
+	e.emit(event, at)
+	if state == StateComplete && e.removeOnComplete {
+		e.remove(at)
+	}
+}
+
+// remove hides a record. Its state and result stay for callers of Wait.
+func (e *edit) remove(now time.Time) {
+	e.removed, e.Attempts, e.Progress.Data = true, nil, nil
+	e.emit(EventRemove, now)
+}
+
+// cancelRevision stops a revision that is due at runAt, and all older ones, from running.
+func (o *Options) cancelRevision(e *edit, revision int64, runAt, now time.Time) {
+	e.cancelBelow = max(e.cancelBelow, revision+1)
+	if !slices.Contains(e.outstanding, revision) {
+		e.outstanding = append(e.outstanding, revision)
+	}
+	e.markerUntil = later(e.markerUntil, later(runAt, now).Add(o.retention(StateInactive)))
+}
+
+// touch marks a record as changed and schedules its next sweep.
+func (o *Options) touch(e *edit, now time.Time) {
+	e.changed, e.UpdatedAt = true, now
+	switch {
+	case e.removed:
+		e.due = now.Add(min(time.Minute, o.Retention))
+	case e.State == StateActive:
+		e.due = now.Add(activeLease)
+	case e.State == StateDelayed || e.State == StateFailed:
+		e.due = e.RunAt
+	case e.State.Finished():
+		e.due = e.FinishedAt.Add(o.retention(e.State))
+	default:
+		e.due = now.Add(o.retention(e.State))
+	}
+}
+
+// expire handles a record whose due time has passed: its delay, its worker's lease or its
+// retention has ended.
+func (o *Options) expire(e *edit, now time.Time) {
+	e.changed = true
+	switch {
+	case e.due.After(now): // changed since it was listed
+	case e.visible() && e.State == StateActive:
+		e.closeLostAttempts(time.Time{})
+		e.conclude(OutcomeLost, "", "the worker stopped reporting", now)
+		o.touch(e, now)
+	case e.visible() && (e.State == StateDelayed || e.State == StateFailed):
+		e.State = StateInactive
+		e.emit(EventPromotion, now)
+		o.touch(e, now)
+	case len(e.outstanding) > 0 && e.markerUntil.After(now):
+		e.Job = Job{ID: e.ID, Seq: e.Seq, State: StateInactive}
+		e.removed, e.due = true, e.markerUntil
+	default:
+		e.removed, e.deleted = true, true
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

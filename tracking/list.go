@@ -1,0 +1,176 @@
+package tracking
+
+import (
+	"bytes"
+	"encoding/json"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// MaxPageSize is the largest Query.Limit.
+const MaxPageSize = 1000
+
+const (
+	searchLimit = 10_000 // jobs that one List call examines
+	searchBatch = 250
+	lastSeq     = 1 << 53
+)
+
+// Query selects jobs. The zero value selects the newest 50.
+type Query struct {
+	Process string
+	Type    string
+	State   State
+
+	// Priority and Text are not indexed. One call examines at most 10,000 jobs, so a page
+	// can be short or empty and still have a Next cursor.
+	Priority *core.Priority
+	// Text must occur in the id, type, meta, payload or error, in any case. The job with
+	// exactly this id comes first, however old it is.
+	Text string
+
+	Ascending bool   // oldest first
+	Limit     int    // default 50
+	Cursor    string // Page.Next of the previous page
+	Offset    int    // jobs to skip; not with Priority or Text
+}
+
+// Page is one page of a listing.
+type Page struct {
+	Jobs []Job  `json:"jobs"`
+	Next string `json:"next,omitempty"` // empty on the last page
+}
+
+func (q *Query) searches() bool { return q.Text != "" || q.Priority != nil }
+
+// normalize validates q, fills its defaults and returns the sequence number to start after.
+func (q *Query) normalize() (from int64, err error) {
+	if q.State != "" {
+		if q.State, err = ParseState(string(q.State)); err != nil {
+			return 0, err
+		}
+	}
+	switch q.Limit = cmp.Or(q.Limit, 50); {
+	case q.Limit < 0 || q.Limit > MaxPageSize:
+		return 0, fmt.Errorf("%w: limit %d is not between 1 and %d", ErrInvalid, q.Limit, MaxPageSize)
+	case q.Offset < 0:
+		return 0, fmt.Errorf("%w: offset %d is negative", ErrInvalid, q.Offset)
+	case q.Offset > 0 && q.searches():
+		return 0, fmt.Errorf("%w: a search by text or priority takes a cursor, not an offset", ErrInvalid)
+	case q.Cursor != "":
+		if from, err = strconv.ParseInt(q.Cursor, 10, 64); err != nil || from < 0 || from > lastSeq {
+			return 0, fmt.Errorf("%w: cursor %q is not from a previous page", ErrInvalid, q.Cursor)
+		}
+	case !q.Ascending:
+		from = lastSeq
+	}
+	return from, nil
+}
+
+// index names the jobs that share a process, type and state.
+type index struct {
+	process, jobType string
+	state            State
+}
+
+// index returns the zero index for a record that is not listed.
+func (r *record) index() index {
+	if !r.visible() {
+		return index{}
+	}
+	return index{r.Process, r.Type, r.State}
+}
+
+func (q *Query) covers(i index) bool {
+	return i.state != "" && (q.Process == "" || q.Process == i.process) &&
+		(q.Type == "" || q.Type == i.jobType) && (q.State == "" || q.State == i.state)
+}
+
+func (q *Query) matches(job *Job) bool {
+	if !q.covers(index{job.Process, job.Type, job.State}) || q.Priority != nil && *q.Priority != job.Priority {
+		return false
+	}
+	if q.Text == "" {
+		return true
+	}
+	text := strings.Join([]string{job.ID, job.Type, job.Error, searchable(job.Meta), searchable(job.Payload)}, "\n")
+	return strings.Contains(strings.ToLower(text), strings.ToLower(q.Text))
+}
+
+// searchable returns JSON text followed by its unescaped values, because PHP and Python
+// write non-ASCII characters as \u escapes.
+func searchable(raw json.RawMessage) string {
+	var value any
+	if bytes.IndexByte(raw, '\\') < 0 || json.Unmarshal(raw, &value) != nil {
+		return string(raw)
+	}
+	return fmt.Sprintln(string(raw), value)
+}
+
+// List returns a page of jobs, ordered by Seq.
+func (t *Tracker) List(ctx context.Context, q Query) (Page, error) {
+	from, err := q.normalize()
+	if err != nil {
+		return Page{}, err
+	}
+	t.flushForRead(ctx)
+	jobs, err := t.exactMatch(ctx, q)
+	if err != nil {
+		return Page{}, err
+	}
+	batch := q
+	if batch.Limit++; q.searches() { // one extra job shows whether there is a next page
+		batch.Limit = searchBatch
+	}
+	for examined := 0; examined < searchLimit; examined += batch.Limit {
+		entries, records, err := t.loadRange(ctx, batch, from)
+		if err != nil {
+			return Page{}, storeError(err)
+		}
+		for _, r := range records {
+			if len(jobs) == q.Limit {
+				return Page{Jobs: jobs, Next: strconv.FormatInt(from, 10)}, nil
+			}
+			if job := r.job(); r.visible() && job.ID != q.Text && q.matches(&job) {
+				jobs = append(jobs, job)
+			}
+			from = r.Seq
+		}
+		if len(entries) < batch.Limit {
+			return Page{Jobs: jobs}, nil
+		}
+		from, batch.Offset = entries[len(entries)-1].seq, 0
+	}
+	return Page{Jobs: jobs, Next: strconv.FormatInt(from, 10)}, nil
+}
+
+// exactMatch starts the first page of a search with the job whose id is the search text.
+func (t *Tracker) exactMatch(ctx context.Context, q Query) ([]Job, error) {
+	if q.Text == "" || q.Cursor != "" {
+		return []Job{}, nil
+	}
+	job, err := t.Get(ctx, q.Text)
+	if errors.Is(err, ErrNotFound) || err == nil && !q.matches(&job) {
+		return []Job{}, nil
+	}
+	return []Job{job}, err
+}
+
+func (t *Tracker) loadRange(ctx context.Context, q Query, from int64) ([]indexEntry, []*record, error) {
+	entries, err := t.store.scan(ctx, q, from)
+	if err != nil || len(entries) == 0 {
+		return nil, nil, err
+	}
+	ids := make([]string, len(entries))
+	for i, entry := range entries {
+		ids[i] = entry.id
+	}
+	records, err := t.store.load(ctx, ids)
+	return entries, records, err
+}
