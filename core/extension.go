@@ -106,3 +106,13 @@ func (e *Engine) callCheck(ctx context.Context, check BatchCheck, tasks []*task)
 	}
 	return check(ctx, jobs)
 }
+
+// DeliveredJob returns the engine's own copy of the job that ctx's handler runs, or nil
+// outside a handler. Batch checks and events carry the same pointer, so it identifies one
+// delivery. It must not be modified.
+func DeliveredJob(ctx context.Context) *Job {
+	if t, ok := ctx.Value(runKey{}).(*task); ok {
+		return t.job
+	}
+	return nil
+}

@@ -97,4 +97,3 @@ func (t *Tracker) Purged(ctx context.Context, jobs []*core.Job) error {
 		}
 	}))
 }
-

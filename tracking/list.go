@@ -2,9 +2,9 @@ package tracking
 
 import (
 	"bytes"
-	"encoding/json"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
