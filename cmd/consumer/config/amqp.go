@@ -13,7 +13,7 @@ type AMQP struct {
 	Delay          string          // tiers, plugin, ttl; default tiers
 	DelayQueue     string          // for ttl
 	DelayTiers     []time.Duration // nil = the driver's default
-	Prefetch       int             // 0 = max(2 × concurrency, 64)
+	Prefetch       int             // 0 = the driver's default
 	Exchange       string
 	RoutingKey     string
 	Arguments      Arguments
@@ -44,30 +44,4 @@ func (a *Arguments) UnmarshalJSON(text []byte) error {
 	}
 	*a = values
 	return nil
-}
-
-func (p *Process) fillAMQP(l layers) {
-	p.AMQP = AMQP{
-		QueueType:      take[string](l, "amqp", "queue_type"),
-		Declare:        take[string](l, "amqp", "declare"),
-		Delay:          take[string](l, "amqp", "delay"),
-		DelayQueue:     take[string](l, "amqp", "delay_queue"),
-		DelayTiers:     takeDurations(l, "delay_tiers"),
-		Prefetch:       take[int](l, "amqp", "prefetch"),
-		Exchange:       take[string](l, "amqp", "exchange"),
-		RoutingKey:     take[string](l, "amqp", "routing_key"),
-		DeadExchange:   take[string](l, "amqp", "dead_exchange"),
-		DeadRoutingKey: take[string](l, "amqp", "dead_routing_key"),
-		DeadQueue:      take[string](l, "amqp", "dead_queue"),
-	}
-	arguments := l.process.at("amqp", "arguments")
-	if arguments == nil {
-		arguments = l.defaults.at("amqp", "arguments")
-	}
-	for _, name := range keysOf(arguments) {
-		if p.AMQP.Arguments == nil {
-			p.AMQP.Arguments = Arguments{}
-		}
-		p.AMQP.Arguments[name] = arguments.at(name).data
-	}
 }

@@ -82,8 +82,8 @@ func TestWhatRabbitMQCannotDoIsAFaultOfTheFile(t *testing.T) {
 		want string // all its faults
 	}{
 		"a typo":                     {onRabbit("amqp: {que_type: quorum}"), `7: unknown key "que_type" in processes.p.amqp; did you mean "queue_type"?`},
-		"an unknown queue type":      {onRabbit("amqp: {queue_type: stream}"), `7: processes.p.amqp.queue_type must be quorum or classic`},
-		"an unknown delay":           {onRabbit("amqp: {delay: tier}"), `7: processes.p.amqp.delay must be tiers or plugin or ttl`},
+		"an unknown queue type":      {onRabbit("amqp: {queue_type: stream}"), `7: processes.p.amqp.queue_type must be quorum or classic, not "stream"`},
+		"an unknown delay":           {onRabbit("amqp: {delay: tier}"), `7: processes.p.amqp.delay must be tiers or plugin or ttl, not "tier"; did you mean "tiers"?`},
 		"too large a prefetch":       {onRabbit("amqp: {prefetch: 70000}"), `7: processes.p.amqp.prefetch must be a whole number from 0 to 65535`},
 		"ttl without a queue":        {onRabbit("accept: [delay]", "amqp: {delay: ttl}"), `8: processes.p.amqp.delay is ttl, which needs amqp.delay_queue: the existing queue with TTL and DLX that holds retries`},
 		"ttl not accepted":           {onRabbit("amqp: {delay: ttl, delay_queue: wait}"), `7: processes.p.amqp.delay is ttl, where a job waits behind ones that are due later: agree with accept: [delay], or use tiers`},
@@ -94,7 +94,7 @@ func TestWhatRabbitMQCannotDoIsAFaultOfTheFile(t *testing.T) {
 		"a routing key alone":        {onRabbit("amqp: {routing_key: k}"), `7: processes.p.amqp.routing_key has no effect without amqp.exchange: name the exchange, or leave it out`},
 		"a dead routing key alone":   {onRabbit("amqp: {dead_routing_key: k}"), `7: processes.p.amqp.dead_routing_key has no effect without amqp.dead_exchange: name the exchange, or leave it out`},
 		"the queue as its own dead":  {onRabbit("amqp: {dead_queue: q}"), `7: processes.p.amqp.dead_queue is the work queue: dead letters would run again; name another one`},
-		"a tier twice":               {onRabbit("delay_tiers: [1m, 60s]"), `7: processes.p.delay_tiers has a fault: delay tier 1m is there twice`},
+		"a tier twice":               {onRabbit("delay_tiers: [1m, 60s]"), `7: processes.p.delay_tiers is invalid: delay tier 1m is there twice`},
 		"a tier without a unit":      {onRabbit("delay_tiers: [10]"), `7: each item of processes.p.delay_tiers needs a unit: 500ms, 30s, 5m or 1h`},
 		"no tiers":                   {onRabbit("delay_tiers: []"), `7: processes.p.delay_tiers is empty: leave it out for the default, or name at least one tier`},
 		"a misspelt argument":        {onRabbit("amqp: {arguments: {x-max-lenght: 5}}"), `7: the name of a queue argument "x-max-lenght" is unknown to RabbitMQ; did you mean "x-max-length"?`},

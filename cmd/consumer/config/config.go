@@ -1,16 +1,18 @@
-// Package config reads the YAML file of the stock binary: every value is
-// resolved, every fault is reported with its line.
+// Package config reads a config file for the three built-in transports. Its structs
+// have a fixed set of keys; other keys are validated and listed by Config.Values.
+//
+// Deprecated: build clients and workers from a config file with package consumer, and
+// add transports with cli.Options.Transports.
 package config
 
 import (
-	"errors"
-	"io/fs"
-	"os"
-	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 // Config is a file with every value resolved.
@@ -21,8 +23,7 @@ type Config struct {
 	Handlers   []Handler            // in file order
 	Admin      *Admin               // nil: no admin address
 
-	notBuilt []notBuilt
-	values   []Value
+	loaded config.Config
 }
 
 // Process is one process of the file. Spec.Options is not set: the program puts
@@ -96,47 +97,31 @@ type Options struct {
 	Registry *core.Registry
 }
 
-// FindPath is where the file is: flag, else $CONSUMER_CONFIG, else
-// ./consumer.yaml. A nil lookupEnv is os.LookupEnv.
+// FindPath returns flag, else $CONSUMER_CONFIG, else the file in the working directory.
+// A nil lookupEnv is os.LookupEnv.
 func FindPath(flag string, lookupEnv func(string) (string, bool)) string {
-	if flag != "" {
-		return flag
-	}
-	if lookupEnv == nil {
-		lookupEnv = os.LookupEnv
-	}
-	if path, _ := lookupEnv("CONSUMER_CONFIG"); path != "" {
-		return path
-	}
-	return "consumer.yaml"
+	return config.FindPath(flag, lookupEnv)
 }
 
-// Load reads and checks the file. Its error is Faults, sorted by line; a file
-// that can't be read is one fault.
+// Embedded returns the URL of the in-process broker that replaces an endpoint: Kafka
+// for Kafka, Redis for everything else.
+func Embedded(address string) string { return all.Transports().EmbeddedURL(address) }
+
+// Load reads and checks the file. Its error is Faults, sorted by line.
 func Load(path string, opts Options) (*Config, error) {
-	if opts.LookupEnv == nil {
-		opts.LookupEnv = os.LookupEnv
+	transports := all.Transports()
+	for _, scheme := range opts.Schemes {
+		if _, known := transports.Find(scheme + "://"); !known {
+			transports = append(transports, transport.Transport{Name: scheme, Schemes: []string{scheme}, DeadLetterCap: true})
+		}
 	}
-	body, err := os.ReadFile(path)
+	loaded, err := config.Load(path, config.Options{
+		Transports: transports, LookupEnv: opts.LookupEnv, Embedded: opts.Embedded, Registry: opts.Registry,
+	})
 	if err != nil {
-		return nil, Faults{{File: path, Text: "can't be read (" + reason(err) + "); name the file with --config or $CONSUMER_CONFIG"}}
+		return nil, err
 	}
-	l := newLoader(path, opts)
-	l.load(body)
-	if len(l.faults) > 0 {
-		own, _ := l.config.Select(nil) // they would be next
-		l.faults = append(l.faults, own...)
-		l.faults.sort()
-		return nil, l.faults
-	}
-	return l.config, nil
-}
-
-func reason(err error) string {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		return e.Err.Error()
-	}
-	return err.Error()
+	return convert(loaded), nil
 }
 
 // Process finds a process by name, nil when there is none.
@@ -149,32 +134,15 @@ func (c *Config) Process(name string) *Process {
 	return nil
 }
 
-// Select checks what the named processes (nil = all enabled ones) would use:
-// faults are the keys and values among it that are not built yet, warnings
-// those of the rest of the file and keys without effect.
-func (c *Config) Select(names []string) (faults, warnings Faults) {
-	selected := map[string]bool{}
-	for _, p := range c.Processes {
-		selected[p.Name] = names == nil && p.Enabled || slices.Contains(names, p.Name)
-	}
-	for _, n := range c.notBuilt {
-		if selected[n.process] {
-			faults = append(faults, n.fault)
-		} else {
-			warnings = append(warnings, n.fault)
-		}
-	}
-	faults.sort()
-	warnings.sort()
-	return slices.Compact(faults), slices.Compact(warnings)
-}
+// Select returns the problems that keep the named processes from running as faults, and
+// all other problems of the file as warnings. nil names every enabled process.
+func (c *Config) Select(names []string) (faults, warnings Faults) { return c.loaded.Select(names) }
 
 // Values lists every effective value: transports, processes, handlers, the rest.
-func (c *Config) Values() []Value { return c.values }
-
-// notBuilt is a key or value that this version knows and does nothing with yet, or
-// one that does not work out.
-type notBuilt struct {
-	fault   Fault
-	process string // "" = no process needs it
+func (c *Config) Values() []Value {
+	var values []Value
+	for _, v := range c.loaded.Values() {
+		values = append(values, Value(v))
+	}
+	return values
 }

@@ -73,8 +73,8 @@ func TestEmbeddedBrokersStandInForEveryTransport(t *testing.T) {
 	}
 	faults, warnings := c.Select([]string{"good", "amqp"})
 	want := []string{
-		`7: processes.amqp.delay_tiers has no effect: rabbit is not such a transport`,
-		`7: processes.amqp.amqp has no effect: rabbit is not such a transport`,
+		`7: processes.amqp.delay_tiers has no effect: rabbit is not such a transport (with --embedded, embedded Redis replaces RabbitMQ)`,
+		`7: processes.amqp.amqp has no effect: rabbit is not such a transport (with --embedded, embedded Redis replaces RabbitMQ)`,
 	}
 	if len(faults) > 0 || !slices.Equal(texts(warnings)[:2], want) {
 		t.Errorf("faults %q, warnings %q", texts(faults), texts(warnings))

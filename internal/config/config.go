@@ -1,0 +1,111 @@
+// Package config loads the YAML config file. It resolves every value and reports
+// every error with its line. It knows no broker: transports bring their own keys.
+//
+// Loading has two steps. The reader checks the YAML against the keys in keys.go and
+// builds a tree of entries. The loader turns that tree into a Config and checks the
+// rules that span several keys.
+package config
+
+import (
+	"os"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// Config is a file with every value resolved. Lists are in file order.
+type Config struct {
+	Path       string
+	Transports []processes.Endpoint // may hold passwords
+	Processes  []*Process
+	Handlers   []Handler
+	Admin      *Admin // nil: no admin server
+
+	problems []problem
+	values   []Value
+	snapshot Snapshot
+}
+
+// Options describe the program that loads the file.
+type Options struct {
+	Transports transport.Set
+	LookupEnv  func(string) (string, bool) // default os.LookupEnv
+	// Embedded configures every process for an embedded broker. Config.Transports keeps
+	// the URLs of the file; see transport.Set.EmbeddedURL.
+	Embedded bool
+	// Registry has the program's Go handlers. If it is nil, the types of a process are
+	// not checked against the handlers.
+	Registry *core.Registry
+	// Partial accepts a file that also uses transports which the program does not link.
+	// Select then fails only for the processes on those transports.
+	Partial bool
+}
+
+// FindPath returns flag, else $CONSUMER_CONFIG, else the file in the working directory.
+// A nil lookupEnv is os.LookupEnv.
+func FindPath(flag string, lookupEnv func(string) (string, bool)) string {
+	if flag != "" {
+		return flag
+	}
+	if lookupEnv == nil {
+		lookupEnv = os.LookupEnv
+	}
+	if path, _ := lookupEnv("CONSUMER_CONFIG"); path != "" {
+		return path
+	}
+	for _, path := range []string{"consumer.yaml", "consumer.yml"} {
+		if _, err := os.Stat(path); err == nil {
+			return path
+		}
+	}
+	return "consumer.yaml"
+}
+
+// Load reads and checks a file. Its error is Errors.
+func Load(path string, opts Options) (*Config, error) {
+	body, err := readLimited(path)
+	if err != nil {
+		return nil, Errors{{File: path, Text: "can't be read (" + reason(err) + "); name the file with --config or $CONSUMER_CONFIG"}}
+	}
+	return Parse(path, body, opts)
+}
+
+// Parse is Load for the content of a file.
+func Parse(path string, body []byte, opts Options) (*Config, error) {
+	if opts.LookupEnv == nil {
+		opts.LookupEnv = os.LookupEnv
+	}
+	return load(path, body, opts, readLimited)
+}
+
+// Process returns the named process, or nil.
+func (c *Config) Process(name string) *Process {
+	for _, p := range c.Processes {
+		if p.Name == name {
+			return p
+		}
+	}
+	return nil
+}
+
+// Select returns the problems that keep the named processes from running as errs, and
+// all other problems of the file as warnings. nil names every enabled process.
+func (c *Config) Select(names []string) (errs, warnings Errors) {
+	selected := map[string]bool{}
+	for _, p := range c.Processes {
+		selected[p.Name] = names == nil && p.Enabled || slices.Contains(names, p.Name)
+	}
+	for _, p := range c.problems {
+		if selected[p.process] {
+			errs = append(errs, p.err)
+		} else {
+			warnings = append(warnings, p.err)
+		}
+	}
+	return errs.sorted(), warnings.sorted()
+}
+
+// Values lists every effective value.
+func (c *Config) Values() []Value { return c.values }

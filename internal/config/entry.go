@@ -1,0 +1,48 @@
+package config
+
+// position is a place in the file. Its zero value is outside the file.
+type position struct{ line, column int }
+
+// entry is one valid value from the file or the environment. Reading methods accept nil.
+type entry struct {
+	position
+	source  string // for config show
+	data    any    // a scalar, a list as []any, or nil for a section
+	written string // a scalar or list before expansion
+
+	keys     []string // of children, in file order
+	children map[string]*entry
+	invalid  map[string]bool // keys that were written but have an error
+	unknown  Errors          // one for each unknown key
+}
+
+// at returns the entry below e, or nil.
+func (e *entry) at(path ...string) *entry {
+	for _, key := range path {
+		if e == nil {
+			return nil
+		}
+		e = e.children[key]
+	}
+	return e
+}
+
+// has reports whether a key was written, valid or not.
+func (e *entry) has(key string) bool {
+	return e != nil && (e.children[key] != nil || e.invalid[key])
+}
+
+func (e *entry) set(key string, child *entry) {
+	if e.children == nil {
+		e.children = map[string]*entry{}
+	}
+	e.keys = append(e.keys, key)
+	e.children[key] = child
+}
+
+func (e *entry) markInvalid(key string) {
+	if e.invalid == nil {
+		e.invalid = map[string]bool{}
+	}
+	e.invalid[key] = true
+}

@@ -1,0 +1,21 @@
+package config
+
+import (
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// Keys returns the top-level keys of the file for a program with the given transports.
+func Keys(transports transport.Set) []schema.Key { return fileKeys(Options{Transports: transports}) }
+
+func fileKeys(opts Options) []schema.Key {
+	process := append(processKeys(), transportKeys(opts.Transports)...)
+	return []schema.Key{
+		endpointsKey(opts),
+		{Name: "defaults", Keys: process, Doc: "Values for every process that does not set them."},
+		{Name: "processes", Each: &schema.Key{Name: "process", Keys: process}, Doc: "Named consumers. Each reads one queue on one transport."},
+		handlersKey(),
+		adminKey(),
+		trackingKey(),
+	}
+}

@@ -1,0 +1,81 @@
+package config
+
+import (
+	"fmt"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// loader builds a Config from the entries of a file.
+type loader struct {
+	reader
+	opts     Options
+	root     section
+	config   *Config
+	registry *core.Registry // the program's handlers and those of the file
+
+	computedDefaults map[string]any    // by path; set by transports
+	endpointErrors   map[string]Errors // by endpoint; they stop the processes that use it
+}
+
+// load continues after errors, so that one run shows them all.
+func load(path string, body []byte, opts Options, readFile func(string) ([]byte, error)) (*Config, error) {
+	c := &Config{Path: path, snapshot: Snapshot{Path: path, Body: body, Embedded: opts.Embedded}}
+	l := &loader{
+		reader: reader{file: path, inputs: c.snapshot.record(inputs{opts.LookupEnv, readFile})},
+		opts:   opts, config: c, registry: core.NewRegistry(),
+		computedDefaults: map[string]any{}, endpointErrors: map[string]Errors{},
+	}
+	if opts.Registry != nil {
+		l.registry = opts.Registry.Clone()
+	}
+	keys := fileKeys(opts)
+	l.root = section{loader: l, key: schema.Key{Keys: keys}, parent: fileStart, own: l.read(body, keys)}
+	if l.root.exists() {
+		l.loadSections()
+	}
+	if len(l.errs) > 0 {
+		next, _ := c.Select(nil)
+		return nil, append(l.errs, next...).sorted()
+	}
+	l.collectValues()
+	return c, nil
+}
+
+// loadSections loads each section after those that it refers to.
+func (l *loader) loadSections() {
+	l.loadEndpoints()
+	l.loadHandlers()
+	l.loadProcesses()
+	l.loadAdmin()
+	l.loadTracking()
+	l.reportUnusedEndpoints()
+}
+
+// addProblem records an error that stops one process. An empty name makes it a warning.
+func (l *loader) addProblem(process string, errs ...Error) {
+	for _, err := range errs {
+		l.config.problems = append(l.config.problems, problem{err, process})
+	}
+}
+
+// reference returns the value of key if it names an entry of the top-level section
+// target, such as "transports". It reports a name that does not.
+func (s section) reference(key, target string) (name string, ok bool) {
+	name, targets := get[string](s, key), s.loader.root.at(target)
+	if name == "" || targets.has(name) || s.loader.root.isInvalid(target) {
+		return name, targets.child(name).exists()
+	}
+	var names []string
+	for _, child := range targets.children() {
+		names = append(names, child.name)
+	}
+	hint := fmt.Sprintf("name it under %s:", target)
+	if best, near := nearest.Of(name, names); near {
+		hint = fmt.Sprintf("did you mean %q?", best)
+	}
+	s.errorf(key, "names an unknown %s %q; %s", targets.key.Each.Name, name, hint)
+	return name, false
+}

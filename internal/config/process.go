@@ -1,0 +1,114 @@
+package config
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/processes/builtin"
+)
+
+// Process is one entry of the processes section. Spec.Options has its driver options.
+type Process struct {
+	processes.Spec
+	Enabled bool   // false: --all leaves it out
+	Family  string // Name of its transport.Transport
+
+	section section
+}
+
+// manySlots is the number of handler goroutines above which a host is likely to starve
+// its own broker connections.
+const manySlots = 100_000
+
+func (l *loader) loadProcesses() {
+	defaults := l.root.at("defaults")
+	environment := l.readEnvironment(defaults.key.Keys)
+	for _, s := range l.root.at("processes").children() {
+		s.environment, s.defaults = environment, defaults.own
+		l.config.Processes = append(l.config.Processes, l.loadProcess(s))
+	}
+	if len(l.config.Processes) == 0 && len(l.errs) == 0 {
+		l.errorf(fileStart, "there are no processes; name at least one under processes:")
+	}
+}
+
+func (l *loader) loadProcess(s section) *Process {
+	s.require("transport", "queue")
+	p := &Process{Spec: processes.Spec{Name: s.name}, Enabled: get[bool](s, "enabled"), section: s}
+	t, configured := l.configureTransport(p) // first, because it may change defaults
+	p.loadSpec(s)
+	p.loadRetry(s)
+	if configured {
+		l.loadDeadLetter(p, t)
+	}
+	if l.runsCommands(p.Types) {
+		p.Grace = builtin.KillAfter + 500*time.Millisecond
+	}
+	p.checkCombinations(s)
+	l.checkTypes(p)
+	return p
+}
+
+func (p *Process) loadSpec(s section) {
+	p.Transport = get[string](s, "transport")
+	p.Queue = get[string](s, "queue")
+	p.Types = getStrings(s, "types")
+	p.Replicas = get[int](s, "replicas")
+	p.Concurrency = get[int](s, "concurrency")
+	p.Priority = core.PriorityMode(get[string](s, "priority"))
+	p.Ordering = core.Ordering(get[string](s, "ordering"))
+	p.HandlerTimeout = cmp.Or(get[time.Duration](s, "handler_timeout"), -1) // 0s means none
+	p.ShutdownTimeout = get[time.Duration](s, "shutdown_timeout")
+	p.MaxCrashes = get[int](s, "max_crashes")
+	p.MaxDefers = get[int](s, "max_defers")
+	p.MaxStuck = get[int](s, "max_stuck")
+	p.MaxSize = get[int](s, "max_size")
+	p.DefaultJobType = get[string](s, "default_job_type")
+	p.Format = core.Format(get[string](s, "format"))
+	p.RetryUnregistered = get[string](s, "unregistered") == "retry"
+	p.LogSuccess = get[bool](s, "log_success")
+	p.Accept = getStrings(s, "accept")
+	p.Isolation = processes.Isolation(get[string](s, "isolation"))
+	p.MemoryLimit = int64(get[int](s, "memory_limit"))
+	p.Restart = processes.Restart{
+		Initial: get[time.Duration](s, "restart.initial"),
+		Max:     get[time.Duration](s, "restart.max"),
+		Limit:   get[int](s, "restart.limit"),
+	}
+	p.Recycle = processes.Recycle{
+		Jobs:   get[int](s, "recycle.jobs"),
+		Memory: int64(get[int](s, "recycle.memory")),
+		After:  get[time.Duration](s, "recycle.after"),
+	}
+}
+
+func (p *Process) checkCombinations(s section) {
+	for _, key := range []string{"memory_limit", "recycle.memory"} {
+		if s.at(key).exists() && p.Isolation != processes.IsolationOS {
+			s.errorf(key, "needs isolation: os, since the memory of goroutines can't be told apart")
+		}
+	}
+	if p.DefaultJobType != "" && p.Format == core.FormatDelayQueue {
+		s.errorf("default_job_type", "does not go with format: delayqueue; leave one of them out")
+	}
+	if slots := p.Replicas * p.Concurrency; slots > manySlots {
+		s.warnf("replicas", "× concurrency is %d × %d = %d jobs at once, which can overload this host and time out its broker connections; lower one of them",
+			p.Replicas, p.Concurrency, slots)
+	}
+}
+
+// checkTypes requires a handler for each of the process's types, unless an invalid
+// handler entry may have been the missing one.
+func (l *loader) checkTypes(p *Process) {
+	handlers := l.root.at("handlers")
+	if l.opts.Registry == nil || l.root.isInvalid("handlers") || handlers.exists() && len(handlers.own.invalid) > 0 {
+		return
+	}
+	for _, filter := range p.Types {
+		if _, err := l.registry.View([]string{filter}); err != nil {
+			l.addProblem(p.Name, l.errorAt(p.section.at("types").position(), "%s.%s", p.section.path, err))
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package config
+
+import (
+	"math"
+	"time"
+
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// minMemory is the least memory with which a child process starts.
+const minMemory = 32 << 20
+
+func positive() *schema.Type { return schema.Int(1, math.MaxInt32) }
+
+// processKeys are the keys that a process has on every transport.
+func processKeys() []schema.Key {
+	d := processes.DefaultSpec()
+	return []schema.Key{
+		{Name: "enabled", Type: schema.Bool(), Default: true, Doc: "Whether run --all includes the process."},
+		{Name: "transport", Type: schema.Name(), Doc: "Name of an entry in transports. Required."},
+		{Name: "queue", Type: schema.NonEmpty(), Doc: "Name of the list, queue or topic. Required."},
+		{Name: "types", List: schema.NonEmpty(), Doc: "Job types or patterns to run. The default is every registered type."},
+		{Name: "replicas", Type: schema.Int(1, 1000), Default: d.Replicas, Doc: "Independent consumers on this host."},
+		{Name: "concurrency", Type: schema.Int(1, 100_000), Default: d.Concurrency, Doc: "Jobs that run at once in each replica."},
+		{Name: "isolation", Type: schema.Enum("goroutine", "os"), Default: string(d.Isolation), Doc: "os runs each replica in a child process."},
+		{Name: "priority", Type: schema.Enum("none", "levels"), Default: string(d.Priority), Doc: "levels runs jobs by meta.priority."},
+		{Name: "ordering", Type: schema.Enum("none", "key", "partition", "queue"), Default: string(d.Ordering),
+			Doc: "Which jobs run one after another. Kafka consumer groups default to key."},
+		{Name: "handler_timeout", Type: schema.Duration(0), Default: d.HandlerTimeout,
+			Env: "JOB_HANDLER_TIMEOUT_SECONDS", EnvType: wholeUnits(time.Second, 0), Doc: "Time limit of one attempt. 0s means none."},
+		{Name: "shutdown_timeout", Type: schema.Duration(time.Millisecond), Default: d.ShutdownTimeout,
+			Doc: "How long running jobs may finish at shutdown before they are requeued."},
+		{Name: "max_crashes", Type: positive(), Default: d.MaxCrashes, Doc: "Worker crashes that one job may cause before it is dead-lettered."},
+		{Name: "max_defers", Type: positive(), Default: d.MaxDefers, Doc: "Deferrals of one job before a deferral counts as a retry."},
+		{Name: "max_stuck", Type: positive(), Default: d.MaxStuck, Doc: "Handlers that may ignore their timeout before the process is not ready."},
+		{Name: "max_size", Type: schema.Size(1), Default: d.MaxSize, Doc: "Largest message. Larger ones are dead-lettered."},
+		{Name: "default_job_type", Type: schema.NonEmpty(), Doc: "Job type for messages that are not envelopes."},
+		{Name: "format", Type: schema.Enum("job", "delayqueue"), Default: string(d.Format), Doc: "Wire format of the messages."},
+		{Name: "unregistered", Type: schema.Enum("dead", "retry"), Default: "dead", Doc: "retry defers jobs without a handler, for rolling deploys."},
+		{Name: "log_success", Type: schema.Bool(), Default: d.LogSuccess, Doc: "Log successful jobs at info level instead of debug."},
+		{Name: "accept", List: schema.Enum("delay", "priority", "order", "retention"), Doc: "Guarantees that the transport may weaken."},
+		retryKey(),
+		retryTypesKey(),
+		deadLetterKey(),
+		{Name: "restart", Doc: "Backoff for restarting a crashed replica.", Keys: []schema.Key{
+			{Name: "initial", Type: schema.Duration(time.Millisecond), Default: d.Restart.Initial, Doc: "First delay before a restart."},
+			{Name: "max", Type: schema.Duration(time.Millisecond), Default: d.Restart.Max, Doc: "Longest delay before a restart."},
+			{Name: "limit", Type: positive(), Default: d.Restart.Limit, Doc: "Consecutive crashes before the process stops."},
+		}},
+		{Name: "recycle", Doc: "When to restart a replica gracefully, for handlers that leak.", Keys: []schema.Key{
+			{Name: "jobs", Type: positive(), Doc: "Restart after this many jobs."},
+			{Name: "memory", Type: schema.Size(minMemory), Doc: "Restart at this memory use. Needs isolation: os."},
+			{Name: "after", Type: schema.Duration(time.Second), Doc: "Restart after this time, plus up to 10 % of jitter."},
+		}},
+		{Name: "memory_limit", Type: schema.Size(minMemory), Doc: "Memory use at which a replica is killed and restarted. Needs isolation: os."},
+	}
+}

@@ -1,0 +1,237 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/goccy/go-yaml/ast"
+
+	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// reader turns YAML into entries and collects every error on the way.
+type reader struct {
+	inputs
+	file    string
+	anchors anchors
+	errs    Errors
+
+	expandedValues, expandedBytes int
+	aborted                       bool // a limit was exceeded
+}
+
+func (r *reader) errorAt(at position, format string, args ...any) Error {
+	return Error{File: r.file, Line: at.line, Column: at.column, Text: fmt.Sprintf(format, args...)}
+}
+
+func (r *reader) errorf(at position, format string, args ...any) {
+	if !r.aborted {
+		r.errs = append(r.errs, r.errorAt(at, format, args...))
+	}
+}
+
+// read returns the root entry of a file, or nil if the loader cannot continue.
+func (r *reader) read(body []byte, keys []schema.Key) *entry {
+	document := r.document(body)
+	if document == nil {
+		return &entry{}
+	}
+	r.anchors = anchors{}
+	ast.Walk(r.anchors, document)
+	root := r.section(schema.Key{Keys: keys}, document, fileStart, "")
+	if r.aborted {
+		return nil
+	}
+	return root
+}
+
+func (r *reader) newEntry(at position) *entry {
+	return &entry{position: at, source: fmt.Sprintf("%s:%d", r.file, at.line)}
+}
+
+// value reads the value of one pair. It returns nil after an error.
+func (r *reader) value(key schema.Key, pair *ast.MappingValueNode, path string) *entry {
+	n, keyAt := r.resolve(pair.Value), positionOf(pair.Key)
+	switch {
+	case key.List != nil:
+		return r.list(key.List, n, keyAt, path)
+	case key.Type == nil:
+		return r.section(key, n, keyAt, path)
+	case key.Type.Kind == schema.KindJSON:
+		text, err := r.toJSON(n, 0)
+		if err != nil {
+			r.errorf(keyAt, "%s %s", path, err)
+			return nil
+		}
+		return r.convert(key.Type, "", text, keyAt, path)
+	}
+	return r.scalar(key.Type, n, keyAt, path)
+}
+
+func (r *reader) section(key schema.Key, n ast.Node, keyAt position, path string) *entry {
+	pairs, ok := r.pairs(n, 0)
+	if !ok {
+		r.errorf(positionOf(n), "%s must be a section of keys and values", cmp.Or(path, "the file"))
+		return nil
+	}
+	e := r.newEntry(keyAt)
+	firstLine := map[string]int{}
+	for _, pair := range pairs {
+		name, at := keyOf(pair), positionOf(pair.Key)
+		if !r.spend(at, 0) {
+			return nil
+		}
+		if line, twice := firstLine[name]; twice {
+			r.errorf(at, "%q is there twice, first in line %d", name, line)
+			continue
+		}
+		firstLine[name] = at.line
+		child, ok := r.definition(key, e, name, at, path)
+		if !ok {
+			continue
+		}
+		if value := r.value(child, pair, join(path, name)); value != nil {
+			e.set(name, value)
+		} else {
+			e.markInvalid(name)
+		}
+	}
+	return e
+}
+
+// definition looks up a key of a section. The intended key of a typo counts as
+// written, so that one mistake gives one error.
+func (r *reader) definition(parent schema.Key, e *entry, name string, at position, path string) (schema.Key, bool) {
+	if each := parent.Each; each != nil {
+		_, err := cmp.Or(each.NameType, schema.Name()).Parse(name)
+		if err != nil {
+			r.errorf(at, "the name of a %s %s", each.Name, err)
+		}
+		return *each, err == nil
+	}
+	if path == "" && (strings.HasPrefix(name, "x-") || strings.HasPrefix(name, ".") || name == "$schema") {
+		return schema.Key{}, false // a place for anchors, or an editor hint
+	}
+	known := make([]string, len(parent.Keys))
+	for i, key := range parent.Keys {
+		if key.Name == name {
+			return key, true
+		}
+		known[i] = key.Name
+	}
+	where, hint := "", ", which has no keys"
+	if path != "" {
+		where = " in " + path
+	}
+	if best, near := nearest.Of(strings.ToLower(name), known); near {
+		e.markInvalid(best)
+		hint = fmt.Sprintf("; did you mean %q?", best)
+	} else if len(known) > 0 {
+		hint = "; known are " + strings.Join(known, ", ")
+	}
+	err := r.errorAt(at, "unknown key %q%s%s", mask.URL(name), where, hint)
+	r.errs, e.unknown = append(r.errs, err), append(e.unknown, err)
+	return schema.Key{}, false
+}
+
+func (r *reader) scalar(t *schema.Type, n ast.Node, keyAt position, path string) *entry {
+	if _, null := n.(*ast.NullNode); null { // its token may be far below the key
+		r.errorf(keyAt, "%s has no value", path)
+		return nil
+	}
+	at := positionOf(n)
+	written, ok := scalarText(n)
+	if !ok {
+		r.errorf(at, "%s must be a single value", path)
+		return nil
+	}
+	text, err := r.expand(written)
+	if err != nil {
+		r.errorf(at, "%s %s", path, err)
+		return nil
+	}
+	if t.Kind == schema.KindScalar && quoted(n) {
+		t = schema.String()
+	}
+	return r.convert(t, written, text, at, path)
+}
+
+// convert parses the expanded text of a value.
+func (r *reader) convert(t *schema.Type, written, text string, at position, path string) *entry {
+	if !r.spend(at, len(text)) {
+		return nil
+	}
+	data, err := t.Parse(text)
+	if err != nil {
+		r.errorf(at, "%s %s%s", path, err, enumHint(t, written, text))
+		return nil
+	}
+	e := r.newEntry(at)
+	e.data, e.written = data, written
+	return e
+}
+
+// enumHint quotes a wrong word and suggests the nearest one. It quotes the word before
+// expansion, because a variable may hold a secret.
+func enumHint(t *schema.Type, written, text string) string {
+	if t.Enum == nil {
+		return ""
+	}
+	hint := fmt.Sprintf(", not %.60q", mask.URL(written))
+	if best, near := nearest.Of(strings.ToLower(text), t.Enum); near {
+		hint += fmt.Sprintf("; did you mean %q?", best)
+	}
+	return hint
+}
+
+// list returns nil if any item is invalid, so that later checks see no partial list.
+func (r *reader) list(t *schema.Type, n ast.Node, keyAt position, path string) *entry {
+	sequence, ok := n.(*ast.SequenceNode)
+	if !ok {
+		r.errorf(keyAt, "%s must be a list%s", path, listHint(n))
+		return nil
+	}
+	items, written := []any{}, []string{}
+	for _, item := range sequence.Values {
+		if !r.spend(keyAt, 0) {
+			return nil
+		}
+		if e := r.scalar(t, r.resolve(item), positionOf(item), "each item of "+path); e != nil {
+			items, written = append(items, e.data), append(written, e.written)
+		}
+	}
+	if len(items) < len(sequence.Values) {
+		return nil
+	}
+	e := r.newEntry(positionOf(n))
+	e.data, e.written = items, formatList(written)
+	return e
+}
+
+// listHint shows how to write a string as a list.
+func listHint(n ast.Node) string {
+	text, _ := scalarText(n)
+	text = mask.URL(text)
+	words := strings.Fields(text)
+	if len(words) == 0 || len(text) > 200 {
+		return ", for example [a, b]"
+	}
+	for i, word := range words {
+		words[i] = strconv.Quote(strings.TrimSuffix(word, ","))
+	}
+	if strings.ContainsAny(text, `|&;<>"'`) { // a shell command line
+		words = []string{"sh", "-c", strconv.Quote(text)}
+	}
+	return fmt.Sprintf(", not %q; write %s", text, formatList(words))
+}
+
+func join(path, key string) string {
+	if path == "" || key == "" {
+		return path + key
+	}
+	return path + "." + key
+}

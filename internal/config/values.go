@@ -1,0 +1,98 @@
+package config
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/units"
+)
+
+// Value is one effective value as config show prints it.
+type Value struct {
+	Key    string // for example processes.job-redis.concurrency
+	Text   string // secrets are masked
+	Source string // consumer.yaml:12, JOB_MAX_ATTEMPTS, defaults (consumer.yaml:5) or built-in
+}
+
+func (l *loader) collectValues() {
+	for _, key := range l.root.key.Keys {
+		switch s := l.root.child(key.Name); {
+		case key.Name == "processes":
+			for _, p := range l.config.Processes {
+				l.collectProcess(p)
+			}
+		case key.Name != "defaults" && s.exists():
+			l.collect(s)
+		}
+	}
+}
+
+func (l *loader) collectProcess(p *Process) {
+	for _, key := range p.section.key.Keys {
+		if !l.isForeignKey(p, key.Name) {
+			l.collect(p.section.child(key.Name))
+		}
+	}
+}
+
+func (l *loader) collect(s section) {
+	switch {
+	case s.key.Each != nil:
+		for _, child := range s.children() {
+			l.collect(child)
+		}
+	case s.key.Optional && !s.exists():
+	case len(s.key.Keys) > 0:
+		for _, key := range s.key.Keys {
+			l.collect(s.child(key.Name))
+		}
+	case s.exists() || s.value() != nil:
+		l.config.values = append(l.config.values, Value{Key: s.path, Text: mask.URL(s.text()), Source: s.source()})
+	}
+}
+
+func (s section) text() string {
+	text := Format(s.value())
+	switch {
+	case s.key.Secret && text != "":
+		return "***"
+	case s.key.Unexpanded && s.exists():
+		return s.entry().written
+	}
+	return text
+}
+
+func (s section) source() string {
+	switch e := s.entry(); e {
+	case nil:
+		return "built-in"
+	case s.defaults:
+		return fmt.Sprintf("defaults (%s)", e.source)
+	default:
+		return e.source
+	}
+}
+
+// Format prints a value as the file would have it.
+func Format(value any) string {
+	switch v := value.(type) {
+	case nil: // a section without keys
+		return "{}"
+	case time.Duration:
+		return units.FormatDuration(v)
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64)
+	case []any:
+		items := make([]string, len(v))
+		for i, item := range v {
+			items[i] = Format(item)
+		}
+		return formatList(items)
+	}
+	return fmt.Sprint(value)
+}
+
+func formatList(items []string) string { return "[" + strings.Join(items, ", ") + "]" }

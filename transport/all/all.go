@@ -1,0 +1,15 @@
+// Package all lists the built-in transports. Importing it links all three broker
+// clients and the embedded brokers; import a single transport for a smaller program.
+package all
+
+import (
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/amqp"
+	embeddedkafka "github.com/goconsumer/consumer/transport/kafka/embedded"
+	embeddedredis "github.com/goconsumer/consumer/transport/redis/embedded"
+)
+
+// Transports returns Redis, RabbitMQ and Kafka.
+func Transports() transport.Set {
+	return transport.Set{embeddedredis.Transport(), amqp.Transport(), embeddedkafka.Transport()}
+}

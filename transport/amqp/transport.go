@@ -1,0 +1,141 @@
+package amqp
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// Transport makes RabbitMQ selectable in a config file.
+func Transport() transport.Transport {
+	return transport.Transport{
+		Name:       "amqp",
+		Title:      "RabbitMQ",
+		Schemes:    []string{"amqp", "amqps"},
+		TLSSchemes: map[string]string{"amqp": "amqps"},
+		CheckURL:   CheckURL,
+		Keys:       []schema.Key{transport.DelayTiersKey(), {Name: "amqp", Keys: configKeys(), Doc: "Options of a process on RabbitMQ."}},
+		Configure:  configure,
+		Management: true,
+		Open: func(e transport.Endpoint) (core.Driver, error) {
+			return New(e.URL, Options{TLS: e.TLS, Management: e.Management})
+		},
+	}
+}
+
+func configKeys() []schema.Key {
+	return []schema.Key{
+		{Name: "queue_type", Type: schema.Enum("quorum", "classic"), Default: "quorum", Doc: "Type of the declared queues."},
+		{Name: "declare", Type: schema.Enum("auto", "passive", "none"), Default: "auto",
+			Doc: "auto declares queues and exchanges, passive checks that they exist, none does neither."},
+		{Name: "delay", Type: schema.Enum("tiers", "plugin", "ttl"), Default: "tiers", Doc: "Where delayed jobs wait."},
+		{Name: "delay_queue", Type: schema.Name(), Doc: "Existing TTL queue for delay: ttl."},
+		{Name: "prefetch", Type: schema.Int(0, math.MaxUint16), Default: 0, Doc: "Unacknowledged messages per replica. 0 lets the driver choose."},
+		{Name: "exchange", Type: schema.NonEmpty(), Doc: "Exchange for published jobs, instead of the default exchange."},
+		{Name: "routing_key", Type: schema.String(), Doc: "Routing key of published jobs. The default is the queue name."},
+		{Name: "arguments", Doc: "Arguments of the job queue.",
+			Each: &schema.Key{Name: "queue argument", NameType: schema.Checked(validateArgumentName), Type: schema.Scalar()}},
+		{Name: "dead_exchange", Type: schema.NonEmpty(), Doc: "Exchange for dead letters."},
+		{Name: "dead_routing_key", Type: schema.String(), Doc: "Routing key in dead_exchange. The default is dead_queue."},
+		{Name: "dead_queue", Type: schema.Name(), Doc: "Dead-letter queue. The default is QUEUE.dead."},
+	}
+}
+
+func configure(p transport.Process) any {
+	o := Options{
+		QueueType:      QueueType(transport.Get[string](p, "amqp.queue_type")),
+		Declare:        Declare(transport.Get[string](p, "amqp.declare")),
+		Delay:          DelayMode(transport.Get[string](p, "amqp.delay")),
+		DelayQueue:     transport.Get[string](p, "amqp.delay_queue"),
+		DelayTiers:     transport.DelayTiers(p),
+		Prefetch:       transport.Get[int](p, "amqp.prefetch"),
+		Exchange:       transport.Get[string](p, "amqp.exchange"),
+		RoutingKey:     transport.Get[string](p, "amqp.routing_key"),
+		Arguments:      transport.Get[map[string]any](p, "amqp.arguments"),
+		DeadExchange:   transport.Get[string](p, "amqp.dead_exchange"),
+		DeadRoutingKey: transport.Get[string](p, "amqp.dead_routing_key"),
+		DeadQueue:      transport.Get[string](p, "amqp.dead_queue"),
+	}
+	validateRouting(p, o)
+	validateDelay(p, o)
+	validateArguments(p, o)
+	levels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
+	if levels && o.QueueType == QueueQuorum && !slices.Contains(transport.List[string](p, "accept"), "priority") {
+		p.Errorf("priority", "is weaker on a quorum queue (two levels, not strict, from RabbitMQ 4): set amqp.queue_type: classic, or agree with accept: [priority]")
+	}
+	if ordering := core.Ordering(transport.Get[string](p, "ordering")); ordering == core.OrderingKey || ordering == core.OrderingPartition {
+		p.Errorf("ordering", "cannot be %s on RabbitMQ: use queue (one job of the whole queue at a time) or none", ordering)
+	}
+	return o
+}
+
+func validateRouting(p transport.Process, o Options) {
+	queue := transport.Get[string](p, "queue")
+	if o.RoutingKey != "" && o.Exchange == "" {
+		p.Errorf("amqp.routing_key", "has no effect without amqp.exchange: name the exchange, or leave it out")
+	}
+	if o.DeadRoutingKey != "" && o.DeadExchange == "" {
+		p.Errorf("amqp.dead_routing_key", "has no effect without amqp.dead_exchange: name the exchange, or leave it out")
+	}
+	if o.DeadQueue != "" && o.DeadQueue == queue {
+		p.Errorf("amqp.dead_queue", "is the work queue: dead letters would run again; name another one")
+	}
+	if o.DelayQueue != "" && (o.DelayQueue == queue || o.DelayQueue == o.DeadQueue) {
+		p.Errorf("amqp.delay_queue", "is also the work queue or the dead queue: name the queue with TTL and DLX that holds retries")
+	}
+}
+
+func validateDelay(p transport.Process, o Options) {
+	switch {
+	case o.Delay != DelayTTL:
+		p.Warnf("amqp.delay_queue", "has no effect without amqp.delay: ttl")
+	case o.DelayQueue == "":
+		p.Errorf("amqp.delay", "is ttl, which needs amqp.delay_queue: the existing queue with TTL and DLX that holds retries")
+	case !slices.Contains(transport.List[string](p, "accept"), "delay"):
+		p.Errorf("amqp.delay", "is ttl, where a job waits behind ones that are due later: agree with accept: [delay], or use tiers")
+	}
+	if o.Delay != DelayTiers {
+		p.Warnf("delay_tiers", "has no effect with amqp.delay: %s", o.Delay)
+	}
+}
+
+func validateArguments(p transport.Process, o Options) {
+	for name, value := range o.Arguments {
+		key := "amqp.arguments." + name
+		switch {
+		case name == "x-queue-type":
+			p.Errorf(key, "is set by amqp.queue_type: write it there")
+		case name == "x-max-priority" && o.QueueType == QueueQuorum:
+			p.Errorf(key, "needs amqp.queue_type: classic")
+		case name == "x-delivery-limit" && o.QueueType == QueueClassic:
+			p.Errorf(key, "needs amqp.queue_type: quorum")
+		case name == "x-delivery-limit" && value == int64(-1):
+			p.Errorf(key, "is -1, which RabbitMQ before 4.0 reads as 0: every job that comes back would be gone; leave it out (1000000)")
+		}
+	}
+}
+
+// validateArgumentName rejects likely typos, because RabbitMQ silently ignores
+// arguments that it does not know.
+func validateArgumentName(name string) error {
+	known := []string{
+		"x-consumer-timeout", "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-dead-letter-strategy",
+		"x-delivery-limit", "x-expires", "x-max-in-memory-bytes", "x-max-in-memory-length", "x-max-length",
+		"x-max-length-bytes", "x-max-priority", "x-message-ttl", "x-overflow", "x-queue-leader-locator",
+		"x-queue-master-locator", "x-queue-mode", "x-queue-type", "x-queue-version", "x-quorum-initial-group-size",
+		"x-single-active-consumer", "ha-mode", "ha-params", "ha-sync-mode",
+	}
+	if name == "" || len(name) > 255 {
+		return errors.New("must be 1 to 255 characters")
+	}
+	if best, near := nearest.Of(name, known); near && best != name {
+		return fmt.Errorf("%q is unknown to RabbitMQ; did you mean %q?", name, best)
+	}
+	return nil
+}

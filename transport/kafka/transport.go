@@ -1,0 +1,113 @@
+package kafka
+
+import (
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// Transport makes Kafka selectable in a config file.
+func Transport() transport.Transport {
+	return transport.Transport{
+		Name:       "kafka",
+		Title:      "Kafka",
+		Schemes:    []string{"kafka", "kafka+tls"},
+		TLSSchemes: map[string]string{"kafka": "kafka+tls"},
+		CheckURL:   CheckURL,
+		Keys:       []schema.Key{transport.DelayTiersKey(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
+		Configure:  configure,
+		Open:       func(e transport.Endpoint) (core.Driver, error) { return New(e.URL, Options{TLS: e.TLS}) },
+	}
+}
+
+func configKeys() []schema.Key {
+	d := Options{}.withDefaults()
+	return []schema.Key{
+		{Name: "group", Type: schema.Name(), Doc: "Consumer group, without a dot. The default is the process name."},
+		{Name: "start", Type: schema.Enum("earliest", "latest"), Default: string(d.Start), Doc: "Where a group without committed offsets starts."},
+		{Name: "declare", Type: schema.Enum("auto", "passive", "none"), Default: string(d.Declare),
+			Doc: "auto creates missing topics, passive checks that they exist, none does neither."},
+		{Name: "partitions", Type: schema.Int(1, 10_000), Doc: "Partitions of created topics. The default is the broker's."},
+		{Name: "replication", Type: schema.Int(1, 100), Doc: "Replication factor of created topics. The default is 3, or the number of brokers if lower."},
+		{Name: "retry_order", Type: schema.Enum("relaxed", "strict"), Default: string(d.RetryOrder), Doc: "strict makes later jobs of a key wait for its retry."},
+		{Name: "window", Type: schema.Int(1, maxWindow), Default: d.Window, Doc: "Unfinished records held per partition."},
+		{Name: "protocol", Type: schema.Enum("classic", "next"), Default: string(d.Protocol), Doc: "Group protocol. next is KIP-848 and needs Kafka 4."},
+		{Name: "mode", Type: schema.Enum("group", "share"), Default: string(d.Mode), Doc: "Consumer group, or experimental share group (KIP-932)."},
+		{Name: "static_id", Type: schema.Name(), Doc: "Static member id, unique per host. A restarted worker then rejoins at once."},
+		{Name: "session_timeout", Type: schema.Duration(time.Second), Default: d.SessionTimeout, Doc: "How long a crashed member keeps its partitions."},
+		{Name: "rebalance_timeout", Type: schema.Duration(time.Second), Default: d.RebalanceTimeout,
+			Doc: "How long a rebalance waits for a member. Running jobs get half of it."},
+	}
+}
+
+func configure(p transport.Process) any {
+	p.SetDefault("kafka.group", p.Name())
+	o := Options{
+		Group:            transport.Get[string](p, "kafka.group"),
+		Start:            Start(transport.Get[string](p, "kafka.start")),
+		Declare:          Declare(transport.Get[string](p, "kafka.declare")),
+		Partitions:       transport.Get[int](p, "kafka.partitions"),
+		Replication:      transport.Get[int](p, "kafka.replication"),
+		RetryOrder:       RetryOrder(transport.Get[string](p, "kafka.retry_order")),
+		Window:           transport.Get[int](p, "kafka.window"),
+		Protocol:         Protocol(transport.Get[string](p, "kafka.protocol")),
+		Mode:             Mode(transport.Get[string](p, "kafka.mode")),
+		StaticID:         transport.Get[string](p, "kafka.static_id"),
+		SessionTimeout:   transport.Get[time.Duration](p, "kafka.session_timeout"),
+		RebalanceTimeout: transport.Get[time.Duration](p, "kafka.rebalance_timeout"),
+		DelayTiers:       transport.DelayTiers(p),
+	}
+	if transport.IsEmbedded(p.URL()) { // a single node without topics
+		o.Replication, o.Declare = 0, DeclareAuto
+	}
+	if o.Mode == ModeShare {
+		validateShareMode(p, o)
+	} else {
+		p.SetDefault("ordering", string(core.OrderingKey))
+	}
+	validateNames(p, o)
+	validateOrdering(p, o)
+	return o
+}
+
+func validateNames(p transport.Process, o Options) {
+	switch queue := transport.Get[string](p, "queue"); {
+	case queue == "." || queue == "..":
+		p.Errorf("queue", "cannot be . or .., which Kafka does not take as a topic's name: choose another")
+	case strings.Contains(o.Group, ".") && o.Group == p.Name():
+		p.Errorf("kafka.group", "is the process's name, which has a dot: set a group without one, since topics are named after it")
+	case strings.Contains(o.Group, "."):
+		p.Errorf("kafka.group", "has a dot: choose a name without one, since topics are named after it")
+	case len(queue)+len(o.Group) > maxNames:
+		p.Errorf("queue", "and kafka.group %s have %d characters together: shorten them to %d, since topics are named after both", o.Group, len(queue)+len(o.Group), maxNames)
+	}
+}
+
+func validateOrdering(p transport.Process, o Options) {
+	if transport.Get[string](p, "priority") == string(core.PriorityLevels) {
+		p.Errorf("priority", "cannot be levels on Kafka, which knows no priorities: leave it out, or use a process and a topic for each level")
+	}
+	switch ordering := core.Ordering(transport.Get[string](p, "ordering")); {
+	case ordering == core.OrderingQueue:
+		p.Errorf("ordering", "cannot be queue on Kafka: use partition with a topic of one partition, key or none")
+	case o.Mode == ModeShare && ordering != core.OrderingNone:
+		p.Errorf("ordering", "cannot be %s with kafka.mode: share, which keeps no order: leave it out or set none, or use mode: group", ordering)
+	case o.Mode != ModeShare && o.RetryOrder == RetryStrict && ordering == core.OrderingNone:
+		p.Errorf("kafka.retry_order", "cannot be strict with ordering: none: set ordering to key or partition, or leave retry_order out")
+	}
+}
+
+func validateShareMode(p transport.Process, o Options) {
+	if o.RetryOrder == RetryStrict {
+		p.Errorf("kafka.retry_order", "cannot be strict with kafka.mode: share, which keeps no order: leave it out, or use mode: group")
+	}
+	if o.Protocol == ProtocolNext {
+		p.Errorf("kafka.protocol", "is of consumer groups: leave it out with kafka.mode: share, or use mode: group")
+	}
+	if o.StaticID != "" {
+		p.Errorf("kafka.static_id", "keeps partitions, which members of a share group do not own: leave it out with kafka.mode: share, or use mode: group")
+	}
+}

@@ -1,0 +1,115 @@
+package redis
+
+import (
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// Transport makes Redis selectable in a config file.
+func Transport() transport.Transport {
+	return transport.Transport{
+		Name:          "redis",
+		Title:         "Redis",
+		Schemes:       []string{"redis", "rediss", "redis+sentinel", "rediss+sentinel", "redis+cluster", "rediss+cluster"},
+		TLSSchemes:    map[string]string{"redis": "rediss", "redis+sentinel": "rediss+sentinel", "redis+cluster": "rediss+cluster"},
+		CheckURL:      CheckURL,
+		Keys:          []schema.Key{{Name: "redis", Keys: configKeys(), Doc: "Options of a process on Redis."}},
+		Configure:     configure,
+		PoolKey:       "redis.pool",
+		DeadLetterCap: true,
+		Open: func(e transport.Endpoint) (core.Driver, error) {
+			return New(e.URL, Options{TLS: e.TLS, Pool: e.Pool})
+		},
+	}
+}
+
+func configKeys() []schema.Key {
+	d := Options{}.withDefaults()
+	return []schema.Key{
+		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]*$`, "must not contain braces or spaces"), Default: d.Prefix,
+			Doc: "Prefix of every key except the dead-letter list."},
+		{Name: "key_style", Type: schema.Enum("hashtag", "plain", "swoolefy"), Default: string(d.KeyStyle),
+			Doc: "Naming scheme of the keys. A Cluster needs hashtag."},
+		{Name: "keys", Doc: "Key names that replace those of key_style.", Keys: []schema.Key{
+			{Name: "ready", Type: schema.NonEmpty(), Doc: "List of ready jobs."},
+			{Name: "priority", Type: schema.NonEmpty(), Doc: "One list for all priorities above normal."},
+			{Name: "delay", Type: schema.NonEmpty(), Doc: "Sorted set of delayed jobs."},
+			{Name: "dead", Type: schema.NonEmpty(), Doc: "List of dead letters."},
+		}},
+		{Name: "lease", Type: schema.Duration(time.Second), Default: d.Lease,
+			Doc: "A worker that is silent for this long counts as crashed, and its jobs are requeued."},
+		{Name: "delay_poll", Type: schema.Duration(time.Millisecond), Default: d.DelayPoll,
+			Doc: "Polling interval for delayed jobs that other programs add."},
+		{Name: "sweep", Type: schema.Duration(time.Millisecond), Doc: "Interval between checks for crashed workers. The default is half of lease."},
+		{Name: "block", Type: schema.Duration(time.Millisecond), Default: d.Block, Doc: "Timeout of one blocking wait for a job."},
+		{Name: "pool", Type: schema.Int(1, 100_000), Default: d.Pool, Doc: "Connections for commands. Processes on one transport share the largest pool."},
+		{Name: "wait_replicas", Type: schema.Int(0, 1000), Default: 0, Doc: "Replicas that must confirm each publish and acknowledgement."},
+	}
+}
+
+func configure(p transport.Process) any {
+	p.SetDefault("redis.sweep", transport.Get[time.Duration](p, "redis.lease")/2)
+	o := Options{
+		Prefix:   transport.Get[string](p, "redis.prefix"),
+		KeyStyle: KeyStyle(transport.Get[string](p, "redis.key_style")),
+		Keys: Keys{
+			Ready:    transport.Get[string](p, "redis.keys.ready"),
+			Priority: transport.Get[string](p, "redis.keys.priority"),
+			Delay:    transport.Get[string](p, "redis.keys.delay"),
+			Dead:     transport.Get[string](p, "redis.keys.dead"),
+		},
+		DeadPrefix:   transport.Get[string](p, "dead_letter.prefix"),
+		Lease:        transport.Get[time.Duration](p, "redis.lease"),
+		DelayPoll:    transport.Get[time.Duration](p, "redis.delay_poll"),
+		Sweep:        transport.Get[time.Duration](p, "redis.sweep"),
+		Block:        transport.Get[time.Duration](p, "redis.block"),
+		Pool:         transport.Get[int](p, "redis.pool"),
+		WaitReplicas: transport.Get[int](p, "redis.wait_replicas"),
+	}
+	if ordering := transport.Get[string](p, "ordering"); ordering != string(core.OrderingNone) {
+		p.Unsupportedf("ordering", "cannot be %s on Redis, which keeps no order: use none, or a transport that does (Kafka: key and partition, RabbitMQ: queue)", ordering)
+	}
+	validateKeyNames(p, o)
+	return o
+}
+
+// validateKeyNames reports keys that have two uses or lie in another Cluster slot.
+func validateKeyNames(p transport.Process, o Options) {
+	queue := transport.Get[string](p, "queue")
+	scheme, _, _ := strings.Cut(p.URL(), "://")
+	onCluster := strings.HasSuffix(scheme, "+cluster")
+	clash := Clash(core.Binding{Queue: queue, Priority: core.PriorityMode(transport.Get[string](p, "priority"))}, o)
+	roles := map[string]string{}
+	for _, role := range []string{"ready", "priority", "delay", "dead"} {
+		key := transport.Get[string](p, "redis.keys."+role)
+		if key == "" {
+			continue
+		}
+		if other, taken := roles[key]; taken {
+			p.Errorf("redis.keys."+role, "is the same key as %s; give each a name of its own", other)
+			clash = ""
+		}
+		roles[key] = role
+		if onCluster && !SameSlot(key, "{"+queue+"}") {
+			p.Errorf("redis.keys."+role, "must have {%s} in it on a Cluster, so that all keys of the queue are in one slot", queue)
+		}
+	}
+	if role := roles[clash]; role != "" {
+		p.Errorf("redis.keys."+role, "is a key that the queue has already; give it a name of its own")
+	}
+	if onCluster && o.KeyStyle != KeyStyleHashtag {
+		p.Errorf("redis.key_style", "must be hashtag on a Cluster, so that all keys of the queue are in one slot")
+	}
+}
+
+var _ transport.DeadLetterHost = (*Driver)(nil)
+
+// HostDeadLetters implements transport.DeadLetterHost.
+func (d *Driver) HostDeadLetters(b core.Binding, prefix string, dropped func(n int, ids []string)) (core.DeadSink, error) {
+	b.Options = Options{DeadPrefix: prefix}
+	return d.DeadLetters(b, dropped)
+}

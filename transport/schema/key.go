@@ -1,0 +1,26 @@
+// Package schema describes the keys of the config file. The loader, config show, the
+// JSON Schema and the configuration reference all work from these definitions.
+package schema
+
+// Key is one key of the config file. Exactly one of Type, List, Keys and Each is set.
+type Key struct {
+	Name string
+	Doc  string // one or two sentences for editors and the reference
+
+	Type *Type // a single value
+	List *Type // a list of such values
+	Keys []Key // a section; empty but not nil for a section without keys
+	// Each makes a section with user-chosen keys, all defined by Each. Each.Name says
+	// what such a key names, for example "process", and Each.NameType validates it.
+	Each     *Key
+	NameType *Type // the default is Name
+	// Optional marks a section that is off unless written, so its defaults do not apply.
+	Optional bool
+
+	Default any    // of the Go type that Type produces; nil means none
+	Env     string // environment variable that overrides the defaults section
+	EnvType *Type  // type of that variable, if it differs from Type
+
+	Secret     bool // config show prints ***
+	Unexpanded bool // config show prints the value before ${VAR} expansion
+}

@@ -1,0 +1,35 @@
+package transport
+
+import (
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// maxSmallestTier bounds the smallest tier, because shorter delays are held in memory.
+const maxSmallestTier = 10 * time.Minute
+
+// DelayTiersKey is the delay_tiers key, shared by transports that use package tier.
+func DelayTiersKey() schema.Key {
+	return schema.Key{Name: "delay_tiers", List: schema.Duration(time.Millisecond),
+		Doc: "Waiting times of the delay queues or topics. The default is [10s, 1m, 10m, 1h, 24h]."}
+}
+
+// DelayTiers validates and returns the process's delay_tiers. nil means the default.
+func DelayTiers(p Process) []time.Duration {
+	const key = "delay_tiers"
+	tiers := List[time.Duration](p, key)
+	_, err := tier.NewLadder(tiers)
+	switch {
+	case tiers == nil:
+	case len(tiers) == 0:
+		p.Errorf(key, "is empty: leave it out for the default, or name at least one tier")
+	case err != nil:
+		p.Errorf(key, "is invalid: %s", err)
+	case slices.Min(tiers) > maxSmallestTier:
+		p.Errorf(key, "has no tier of at most %s: jobs with less to wait than the smallest are held in memory; add one", tier.Name(maxSmallestTier))
+	}
+	return tiers
+}
