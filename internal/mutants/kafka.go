@@ -6,7 +6,7 @@ func kafkaMutants() []mutant {
 	return []mutant{
 		{
 			bug: "Kafka: a commit past a gap", file: "transport/kafka/commit.go", pkg: pkg, test: "TestWhatIsFinishedAboveAStuckRecordIsCommittedHeldByNobodyAndSkipped",
-			old: "Offset: p.progress.base}", new: "Offset: p.progress.top()}",
+			old: "Offset: p.progress.Base}", new: "Offset: p.progress.Top()}",
 		},
 		{
 			bug: "Kafka: a mark after the revoke", file: "transport/kafka/settle.go", pkg: pkg, test: "TestB14_WhatIsDrainedInTimeIsCommittedAndWhatComesLaterIsStale",
@@ -14,7 +14,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: the finished set is not read", file: "transport/kafka/assign.go", pkg: pkg, test: "TestWhatIsFinishedAboveAStuckRecordIsCommittedHeldByNobodyAndSkipped",
-			old: "	p.progress.runs = meta.finished\n", new: "",
+			old: "	p.progress.Runs = meta.Finished\n", new: "",
 		},
 		{
 			bug: "Kafka: an early commit before the retry is acknowledged", file: "transport/kafka/settle.go", pkg: pkg, test: "TestB23_ADeadTopicThatIsMissingLeavesTheJobUntilThereIsOne",
@@ -22,11 +22,11 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a topic that was made again is skipped as far as the old one was read", file: "transport/kafka/assign.go", pkg: pkg, test: "TestATopicThatWasMadeAgainIsReadFromItsBeginning",
-			old: "meta.topic != log.id && ", new: "meta.topic != meta.topic && ",
+			old: "meta.TopicID != log.id && ", new: "meta.TopicID != meta.TopicID && ",
 		},
 		{
 			bug: "Kafka: what was in flight at a crash is not counted", file: "transport/kafka/assign.go", pkg: pkg, test: "TestACleanEndChargesNobodyAndACrashOnlyWhatMayHaveBeenOut",
-			old: "p.found = afterCrash(meta, c.offset, log.end)", new: "p.found = afterReturn(meta)",
+			old: "p.found = offsets.AfterCrash(meta, c.offset, log.end)", new: "p.found = offsets.AfterHandover(meta)",
 		},
 		{
 			bug: "Kafka: a partition goes while its jobs change tiers", file: "transport/kafka/waiting.go", pkg: pkg, test: "TestWhatIsMovingOnWhenItsPartitionGoesIsNotMovedAgain",
@@ -34,11 +34,11 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a clean end leaves a mark", file: "transport/kafka/commit.go", pkg: pkg, test: "TestACleanEndChargesNobodyAndACrashOnlyWhatMayHaveBeenOut",
-			old: "	if clean {\n		meta.charges = afterReturn(meta).charges\n	} else if", new: "	if",
+			old: "	if clean {\n		meta.Records = offsets.AfterHandover(meta).Records\n	} else if", new: "	if",
 		},
 		{
 			bug: "Kafka: a charged job counts as found although it did not run", file: "transport/kafka/receive.go", pkg: pkg, test: "TestAChargedJobIsFoundOnlyIfItRan",
-			old: "		s.alone = e\n		return nil\n", new: "		s.alone = e\n		p.found.setOut(e.record.Offset, true)\n		p.member.commitSoonLocked(p)\n		return nil\n",
+			old: "		s.alone = e\n		return nil\n", new: "		s.alone = e\n		p.found.SetInFlight(e.record.Offset, true)\n		p.member.commitSoonLocked(p)\n		return nil\n",
 		},
 		{
 			bug: "Kafka: records that retention deleted are skipped in silence", file: "transport/kafka/assign.go", pkg: pkg, test: "TestRecordsThatRetentionHasDeletedAreToldOf",
@@ -58,14 +58,14 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a mark reaches far into what was found once", file: "transport/kafka/receive.go", pkg: pkg, test: "TestOfWhatWasFoundOnceLittleIsOutAtOnceSoThatFewBecomeSuspects",
-			old: "return min(p.high+p.block, p.found.next(p.high)+p.handful())", new: "return p.high + max(p.block, p.handful())",
+			old: "return min(p.high+p.block, p.found.Next(p.high)+p.handful())", new: "return p.high + max(p.block, p.handful())",
 		},
 		{
-			bug: "Kafka: a group that has no topic to read is waited for", file: "transport/kafka/topics.go", pkg: pkg, test: "TestWhatIsMissingWithDeclareNoneIsNamedWhereNothingCouldBeDoneWithoutIt",
-			old: "			needed = append(needed, t.due())\n", new: "",
+			bug: "Kafka: a group that has no topic to read is waited for", file: "transport/kafka/internal/topics/ensure.go", pkg: pkg, test: "TestWhatIsMissingWithDeclareNoneIsNamedWhereNothingCouldBeDoneWithoutIt",
+			old: "			needed = append(needed, t.Due())\n", new: "",
 		},
 		{
-			bug: "Kafka: a topic that was made again is refused for ever", file: "transport/kafka/producer.go", pkg: pkg, test: "TestB23_ADeadLetterIsStoredOnceItsTopicIsThereWithoutARestart",
+			bug: "Kafka: a topic that was made again is refused for ever", file: "transport/kafka/internal/producer/options.go", pkg: pkg, test: "TestB23_ADeadLetterIsStoredOnceItsTopicIsThereWithoutARestart",
 			old: "if errors.Is(err, kerr.UnknownTopicID) {", new: "if err != nil && err == nil {",
 		},
 		{
@@ -73,8 +73,8 @@ func kafkaMutants() []mutant {
 			old: "if o.Protocol == ProtocolNext && m.instance", new: "if o.Protocol != o.Protocol && m.instance",
 		},
 		{
-			bug: "Kafka: a retry keeps the job's timestamp", file: "transport/kafka/message.go", pkg: pkg, test: "TestB40_ARetryKeepsKeyHeadersAndWhereTheJobCameFrom",
-			old: "c := &kgo.Record{Key: r.Key, Value: body, Headers: foreignHeaders(r.Headers)}\n	add(c, headerOrigin", new: "c := &kgo.Record{Key: r.Key, Value: body, Timestamp: r.Timestamp, Headers: foreignHeaders(r.Headers)}\n	add(c, headerOrigin",
+			bug: "Kafka: a retry keeps the job's timestamp", file: "transport/kafka/internal/message/message.go", pkg: pkg, test: "TestB40_ARetryKeepsKeyHeadersAndWhereTheJobCameFrom",
+			old: "c := &kgo.Record{Key: r.Key, Value: body, Headers: UserHeaders(r.Headers)}\n	AddHeader(c, HeaderOrigin", new: "c := &kgo.Record{Key: r.Key, Value: body, Timestamp: r.Timestamp, Headers: UserHeaders(r.Headers)}\n	AddHeader(c, HeaderOrigin",
 		},
 		{
 			bug: "Kafka, strict order: a retry lets its key go on", file: "transport/kafka/hold.go", pkg: pkg, test: "TestLaterJobsOfAKeyWaitForARetryAlsoAtTheNextOwner",
@@ -82,7 +82,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka, strict order: the next owner starts a retry over", file: "transport/kafka/assign.go", pkg: pkg, test: "TestLaterJobsOfAKeyWaitForARetryAlsoAtTheNextOwner",
-			old: "	p.holds = meta.holds.below(truncated)\n", new: "",
+			old: "	p.holds = meta.Holds.Below(truncated)\n", new: "",
 		},
 		{
 			bug: "Kafka, strict order: a job runs before a commit says so", file: "transport/kafka/receive.go", pkg: pkg, test: "TestARunIsHandedOutAfterACommitThatSaysSo",
@@ -98,7 +98,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a suspect's copy goes through a tier", file: "transport/kafka/isolate.go", pkg: pkg, test: "TestACopyOfASuspectGoesThroughNoTier",
-			old: "placeDue(c, time.Now().Add(crashPause))", new: "place(c, time.Now().Add(crashPause), crashPause)",
+			old: "RouteDue(c, time.Now().Add(crashPause))", new: "Route(c, time.Now().Add(crashPause), crashPause)",
 		},
 		{
 			bug: "Kafka share groups: a job may kill a second worker before its first record is done with", file: "transport/kafka/share_settle.go", pkg: pkg, test: "TestACleanEndOfAShareMemberChargesNobodyAndACrashWhatItHeld",
@@ -110,18 +110,18 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka, strict order: more is held than a commit has room for", file: "transport/kafka/partition.go", pkg: pkg, test: "TestAStrictPartitionHoldsNoMoreThanACommitHasRoomForInWhateverOrderTheyEnd",
-			old: " - (offset+maxHoldBytes)*held", new: " - 0*held",
+			old: " - (offset+offsets.HoldBytes)*held", new: " - 0*held",
 		},
 		{
 			bug: "Kafka: what is unfinished below a cut is skipped", file: "transport/kafka/place.go", pkg: pkg, test: "TestWhatIsUnfinishedBelowACutRunsAndWhatIsThereFromTheCutOn",
-			old: "	q.progress.truncate(end)\n", new: "	q.progress = progress{base: end}\n",
+			old: "	q.progress.Truncate(end)\n", new: "	q.progress = offsets.Progress{Base: end}\n",
 		},
 		{
 			bug: "Kafka: what was held in its place below a cut starts over", file: "transport/kafka/place.go", pkg: pkg, test: "TestWhatIsHeldBelowACutKeepsItsPlaceAndItsAttempt",
-			old: "p.holds.below(end), ", new: "p.holds.below(0), ",
+			old: "p.holds.Below(end), ", new: "p.holds.Below(0), ",
 		},
 		{
-			bug: "Kafka: a record is too large by its size before compression", file: "transport/kafka/large.go", pkg: pkg, test: "TestWhatFitsIntoATopicCompressedFitsIntoItsRetriesAndDeadLetters",
+			bug: "Kafka: a record is too large by its size before compression", file: "transport/kafka/internal/producer/sender.go", pkg: pkg, test: "TestWhatFitsIntoATopicCompressedFitsIntoItsRetriesAndDeadLetters",
 			old: "		if isTooLarge(err) {", new: "		if isTooLarge(err) && r == nil {",
 		},
 		{
@@ -129,8 +129,8 @@ func kafkaMutants() []mutant {
 			old: "	if m.source.topology.options.Protocol == ProtocolNext {", new: "	if true {",
 		},
 		{
-			bug: "Kafka: a due store that was full at a crash is never handed out again", file: "transport/kafka/found.go", pkg: pkg, test: "TestADueStoreThatWasFullAtACrashGoesOn",
-			old: "	return is || len", new: "	return is && len(f.charges) < maxCharges || len",
+			bug: "Kafka: a due store that was full at a crash is never handed out again", file: "transport/kafka/internal/offsets/crashes.go", pkg: pkg, test: "TestADueStoreThatWasFullAtACrashGoesOn",
+			old: "	return is || len", new: "	return is && len(f.Records) < MaxCrashRecords || len",
 		},
 		{
 			bug: "Kafka: what a poll brought beyond the first jobs is never run", file: "transport/kafka/receive.go", pkg: pkg, test: "TestWhatAPollBringsIsReadOnAsItIsRun",

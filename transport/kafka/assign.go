@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 // The client calls onAssigned, takeOver, onRevoked and onLost one at a time, beside the
@@ -101,25 +103,25 @@ func (m *member) isIn() bool {
 
 // takeOver begins the ownership of partitions: where they start and what is finished
 // from there on, as the owner before has left it, checked against the log.
-func (m *member) takeOver(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
-	if len(offsets) == 0 {
-		return offsets, nil
+func (m *member) takeOver(ctx context.Context, assigned map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	if len(assigned) == 0 {
+		return assigned, nil
 	}
 	<-m.made
 	m.barrier()
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
 	m.source.mu.Lock()
 	fetched := m.fetched
 	m.source.mu.Unlock()
-	logs, err := m.lookAtLogs(ctx, offsets, fetched)
+	logs, err := m.lookAtLogs(ctx, assigned, fetched)
 	for err != nil { // a leader may be on its way to another broker
-		if !pause(ctx, metadataMinAge) {
+		if !cluster.Sleep(ctx, cluster.MetadataMinAge) {
 			return nil, err
 		}
-		logs, err = m.lookAtLogs(ctx, offsets, fetched)
+		logs, err = m.lookAtLogs(ctx, assigned, fetched)
 	}
-	for topic, parts := range offsets {
+	for topic, parts := range assigned {
 		for number := range parts {
 			commit, has := fetched[topic][number]
 			p := newPartition(m, topic, number)
@@ -129,18 +131,18 @@ func (m *member) takeOver(ctx context.Context, offsets map[string]map[int32]kgo.
 			case has:
 				m.resume(p, commit, log)
 			case p.kind == kindJobs && m.source.begins == StartLatest:
-				p.progress.base, p.changed = log.end, true
+				p.progress.Base, p.changed = log.end, true
 			default:
-				p.progress.base, p.changed = log.start, true
+				p.progress.Base, p.changed = log.start, true
 			}
-			p.next, p.high, p.from, p.mark = p.progress.base, p.progress.base, p.progress.base, p.progress.base
+			p.next, p.high, p.from, p.mark = p.progress.Base, p.progress.Base, p.progress.Base, p.progress.Base
 			parts[number] = kgo.NewOffset().At(p.next)
 			m.own(p)
 		}
 	}
 	m.nudge()
 	wake(m.hungry)
-	return offsets, nil
+	return assigned, nil
 }
 
 // own puts a new ownership in the place of an older one of the same partition.
@@ -166,39 +168,39 @@ func (m *member) ownLocked(p *partition) {
 
 // resume reads a commit. What does not fit the log is never skipped in silence.
 func (m *member) resume(p *partition, c committed, log logState) {
-	p.progress.base, p.epoch = c.offset, c.epoch
+	p.progress.Base, p.epoch = c.offset, c.epoch
 	loud := func(format string, args ...any) {
 		m.source.binding.Logger.Error("kafka.offset", "topic", p.topic, "partition", p.number,
 			"committed", c.offset, "log_start", log.start, "log_end", log.end, "error", fmt.Sprintf(format, args...))
 	}
-	meta, err := decodeMetadata(c.metadata, c.offset)
+	meta, err := offsets.Decode(c.metadata, c.offset)
 	if err != nil {
-		if isMetadata(c.metadata) {
+		if offsets.IsMetadata(c.metadata) {
 			loud("the metadata of the commit cannot be read (a newer version's?): what is finished above it is run again, and retries that are held start over")
 		}
-		meta = &metadata{}
+		meta = &offsets.Metadata{}
 	}
-	if err == nil && meta.topic != log.id && meta.topic != [16]byte{} && log.id != [16]byte{} {
+	if err == nil && meta.TopicID != log.id && meta.TopicID != [16]byte{} && log.id != [16]byte{} {
 		loud("the topic was deleted and made again: all that is in it is run, from offset %d", log.start)
-		p.progress.base, p.epoch, p.changed = log.start, -1, true
+		p.progress.Base, p.epoch, p.changed = log.start, -1, true
 		return
 	}
-	p.progress.runs = meta.finished
+	p.progress.Runs = meta.Finished
 	truncated := min(log.epochEnd, log.end)
-	p.holds = meta.holds.below(truncated)
-	switch known := max(p.progress.top(), meta.holds.end()); {
+	p.holds = meta.Holds.Below(truncated)
+	switch known := max(p.progress.Top(), meta.Holds.End()); {
 	case truncated < known:
 		loud("the log was cut at offset %d, below what the group had finished or held (%d): what is there from %d on is run", truncated, known, truncated)
-		p.progress.truncate(truncated)
+		p.progress.Truncate(truncated)
 		p.changed = true
-	case p.progress.base < log.start:
-		loud("the broker has deleted %d records that had not been finished (retention): set the topic's retention longer than the group's backlog", log.start-p.progress.base)
-		p.finish(p.progress.base, log.start)
+	case p.progress.Base < log.start:
+		loud("the broker has deleted %d records that had not been finished (retention): set the topic's retention longer than the group's backlog", log.start-p.progress.Base)
+		p.finish(p.progress.Base, log.start)
 	}
-	if meta.owner == m.source.owner {
-		p.found = afterReturn(meta)
+	if meta.Owner == m.source.owner {
+		p.found = offsets.AfterHandover(meta)
 	} else {
-		p.found = afterCrash(meta, c.offset, log.end)
+		p.found = offsets.AfterCrash(meta, c.offset, log.end)
 	}
 }
 
@@ -316,11 +318,11 @@ func (l logStates) of(topic string, number int32) logState {
 
 // lookAtLogs asks for the logs of partitions. All of them must answer: without that a
 // commit cannot be told from one of another log.
-func (m *member) lookAtLogs(ctx context.Context, offsets map[string]map[int32]kgo.Offset, fetched map[string]map[int32]committed) (logStates, error) {
+func (m *member) lookAtLogs(ctx context.Context, assigned map[string]map[int32]kgo.Offset, fetched map[string]map[int32]committed) (logStates, error) {
 	adm := kadm.NewClient(m.client)
 	var names []string
 	var epochs kadm.OffsetForLeaderEpochRequest
-	for topic, parts := range offsets {
+	for topic, parts := range assigned {
 		names = append(names, topic)
 		for number := range parts {
 			if c, has := fetched[topic][number]; has && c.epoch >= 0 {
@@ -347,7 +349,7 @@ func (m *member) lookAtLogs(ctx context.Context, offsets map[string]map[int32]kg
 		}
 	}
 	logs := logStates{}
-	for topic, parts := range offsets {
+	for topic, parts := range assigned {
 		logs[topic] = map[int32]logState{}
 		for number := range parts {
 			start, known := starts.Lookup(topic, number)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 func TestWhatACommitSaysIsCheckedAgainstTheLog(t *testing.T) {
@@ -18,12 +19,12 @@ func TestWhatACommitSaysIsCheckedAgainstTheLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		log   logState
 		base  int64
-		runs  []run
+		runs  []offsets.Range
 		error string
 	}{
-		"as it was left":             {whole, 10, []run{{12, 20}}, ""},
-		"cut above all":              {cut(20), 10, []run{{12, 20}}, ""},
-		"cut among what is finished": {cut(15), 10, []run{{12, 15}}, "cut at offset 15"},
+		"as it was left":             {whole, 10, []offsets.Range{{From: 12, To: 20}}, ""},
+		"cut above all":              {cut(20), 10, []offsets.Range{{From: 12, To: 20}}, ""},
+		"cut among what is finished": {cut(15), 10, []offsets.Range{{From: 12, To: 15}}, "cut at offset 15"},
 		"cut below the commit":       {cut(8), 8, nil, "cut at offset 8"},
 		"shorter than the commit":    {logState{id: whole.id, end: 7, epochEnd: math.MaxInt64}, 7, nil, "cut at offset 7"},
 		"retention":                  {logState{id: whole.id, start: 12, end: 40, epochEnd: math.MaxInt64}, 20, nil, "deleted 2 records"},
@@ -32,9 +33,9 @@ func TestWhatACommitSaysIsCheckedAgainstTheLog(t *testing.T) {
 		log := &logs{}
 		m := &member{source: &source{binding: core.Binding{Process: "p", Logger: slog.New(slog.NewTextHandler(log, nil))}}}
 		p := newPartition(m, "orders", 0)
-		text, _ := (&metadata{topic: [16]byte{1}, owner: [8]byte{9}, mark: 14, finished: []run{{12, 20}}}).encode(10)
+		text, _ := (&offsets.Metadata{TopicID: [16]byte{1}, Owner: [8]byte{9}, Mark: 14, Finished: []offsets.Range{{From: 12, To: 20}}}).Encode(10)
 		m.resume(p, committed{offset: 10, epoch: 3, metadata: text}, c.log)
-		if p.progress.base != c.base || !slices.Equal(p.progress.runs, c.runs) {
+		if p.progress.Base != c.base || !slices.Equal(p.progress.Runs, c.runs) {
 			t.Errorf("%s: %+v, want base %d and %v", name, p.progress, c.base, c.runs)
 		}
 		if told := log.has("level=ERROR", c.error); told != (c.error != "") {
@@ -45,7 +46,7 @@ func TestWhatACommitSaysIsCheckedAgainstTheLog(t *testing.T) {
 
 func TestACommitThatIsNotWholeIsToldOf(t *testing.T) {
 	t.Parallel()
-	held, _ := (&metadata{holds: holds{{offset: 10, attempt: 2}, {offset: 14, attempt: 3}}}).encode(10)
+	held, _ := (&offsets.Metadata{Holds: offsets.Holds{{Offset: 10, Attempt: 2}, {Offset: 14, Attempt: 3}}}).Encode(10)
 	for name, c := range map[string]struct {
 		text  string
 		end   int64
@@ -74,11 +75,11 @@ func TestAMemberThatGetsItsPartitionBackHasNotVanished(t *testing.T) {
 	log := logState{end: 40, epochEnd: math.MaxInt64}
 	m := &member{source: &source{owner: [8]byte{9}, binding: core.Binding{Logger: slog.New(slog.DiscardHandler)}}}
 	for owner, want := range map[[8]byte]int{{9}: 2, {8}: 3} {
-		meta := &metadata{owner: owner, mark: 12, counts: []count{{10, 11, 2}}, charges: []charge{{offset: 11, n: 2, out: true}}}
-		text, _ := meta.encode(10)
+		meta := &offsets.Metadata{Owner: owner, Mark: 12, Ranges: []offsets.CrashRange{{From: 10, To: 11, N: 2}}, Records: []offsets.CrashRecord{{Offset: 11, N: 2, InFlight: true}}}
+		text, _ := meta.Encode(10)
 		p := newPartition(m, "orders", 0)
 		m.resume(p, committed{offset: 10, metadata: text}, log)
-		if n, charged := p.found.of(10), p.found.chargeOf(11); n != want || charged != want {
+		if n, charged := p.found.RangeCount(10), p.found.RecordCount(11); n != want || charged != want {
 			t.Errorf("committed by %v: found %d and %d times, want %d", owner[0], n, charged, want)
 		}
 	}
@@ -110,10 +111,10 @@ func TestWhatIsMovingOnWhenItsPartitionGoesIsNotMovedAgain(t *testing.T) {
 				return len(waiting) == 1
 			})
 			s.due(waiting) // as if the tier's time was over
-			tier := w.topology().tier(step)
+			tier := w.topology().Tier(step)
 			giveUp(t.Context(), s.retries, tier)
-			if got, _ := w.committed(tier, 0); got.base != 1 {
-				t.Errorf("the group has finished what is below %d, want 1: the next owner moves the job again", got.base)
+			if got, _ := w.committed(tier, 0); got.Base != 1 {
+				t.Errorf("the group has finished what is below %d, want 1: the next owner moves the job again", got.Base)
 			}
 			if n := len(w.server.Records(t, tier)); n != 2 {
 				t.Errorf("%d records are in the tier, want the job and where it has moved to", n)

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // TestAPartitionThatIsAddedIsReadFromItsBeginning: soon, and also where a new group begins at
@@ -52,7 +54,7 @@ func TestACommitThatCannotBeToldIsNotNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	begun, err := topology{topic: "orders", group: "g"}.hasBegun(t.Context(), kadm.NewClient(client))
+	begun, err := topology{Set: topics.Set{Topic: "orders", Group: "g"}}.hasBegun(t.Context(), kadm.NewClient(client))
 	if !errors.Is(err, kerr.UnstableOffsetCommit) {
 		t.Errorf("begun %v, error %v: want that it cannot be told", begun, err)
 	}

@@ -2,108 +2,40 @@ package kafka
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"os"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/tlsdial"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
-// Time limits of one exchange with a broker.
+// Delivery timeouts of a produced record.
 const (
-	dialTimeout    = 5 * time.Second
-	moveTimeout    = 5 * time.Second  // of a record that takes another's place, from handing it to the client until it is given up; the engine tries again
-	publishTimeout = 15 * time.Second // of one that is published: longer than the election of a partition's leader
-	adminTimeout   = 15 * time.Second
+	moveTimeout    = 5 * time.Second  // retries and dead letters, which the engine sends again
+	publishTimeout = 15 * time.Second // new jobs; longer than a leader election
 )
 
-// metadataMinAge bounds how soon the client asks again where a topic is: a new topic is
-// known to brokers some milliseconds after it was created.
-const metadataMinAge = 250 * time.Millisecond
+// clusterOf returns the connection settings of a binding.
+func (d *Driver) clusterOf(core.Binding) *cluster.Config { return &d.cluster }
 
-// openClient makes a client of the cluster; nothing is connected yet.
 func (d *Driver) openClient(b core.Binding, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
-	opts := []kgo.Opt{
-		kgo.SeedBrokers(d.address.hosts...),
-		kgo.ClientID(fmt.Sprintf("%s-%d-%s-%d", b.Process, b.Replica, purpose, os.Getpid())),
-		kgo.Dialer(d.dial),
-		kgo.MetadataMinAge(metadataMinAge),
-		kgo.DisableClientMetrics(),
-	}
-	if login := d.address.login(); login != nil {
-		opts = append(opts, kgo.SASL(login))
-	}
-	client, err := kgo.NewClient(append(opts, more...)...)
+	return d.clusterOf(b).Client(b, purpose, more...)
+}
+
+// withAdmin calls f with a temporary admin client and a context with a timeout.
+func (d *Driver) withAdmin(ctx context.Context, b core.Binding, f func(context.Context, topology, *kadm.Client) error) error {
+	t, err := d.topologyOf(b)
 	if err != nil {
-		return nil, core.Setupf("the Kafka client of process %s cannot be made: %v", b.Process, err)
-	}
-	return client, nil
-}
-
-func (a address) login() sasl.Mechanism {
-	switch a.sasl {
-	case saslPlain:
-		return plain.Auth{User: a.user, Pass: a.password}.AsMechanism()
-	case saslSCRAM256:
-		return scram.Auth{User: a.user, Pass: a.password}.AsSha256Mechanism()
-	case saslSCRAM512:
-		return scram.Auth{User: a.user, Pass: a.password}.AsSha512Mechanism()
-	}
-	return nil
-}
-
-// sorted makes a *core.SetupError of what no retry can mend; doing says what was being
-// done, to what.
-func sorted(doing string, err error) error {
-	if err == nil || core.IsSetup(err) {
 		return err
 	}
-	fix := ""
-	switch {
-	case errors.Is(err, kerr.InvalidTopicException):
-		fix = "Kafka does not take this topic's name: choose another queue"
-	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.IllegalSaslState), errors.Is(err, kerr.UnsupportedSaslMechanism):
-		fix = "the broker refuses the login: check user, password and sasl in the transport's URL"
-	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		fix = "the user lacks a right on the topic: grant what transport/kafka's documentation lists"
-	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		fix = "the user lacks the right READ on the group: grant it"
-	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		fix = "the user lacks a right on the cluster: grant what transport/kafka's documentation lists"
-	case errors.Is(err, kerr.UnsupportedVersion):
-		fix = "the broker is too old for this: use Kafka 2.5 or newer, 4.0 for protocol: next"
-	case errors.Is(err, kerr.FencedInstanceID):
-		fix = "another member has this static_id: give each process its own"
-	case errors.Is(err, kerr.InvalidSessionTimeout):
-		fix = "the broker does not allow this session_timeout: keep within its group.min.session.timeout.ms and group.max.session.timeout.ms"
-	case errors.Is(err, kerr.InconsistentGroupProtocol):
-		fix = "the group has members of another protocol: give all the same kafka.protocol, or another kafka.group"
-	case errors.Is(err, kerr.UnreleasedInstanceID):
-		return fmt.Errorf("%s: the member with this static_id has not left, and if it was killed its session must end first (the broker's group.consumer.session.timeout.ms): wait, or give each process a static_id of its own: %w: %w", doing, core.ErrUnavailable, err)
-	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%s: no broker has answered in time: check the hosts and ports in the transport's URL: %w", doing, err)
-	case kerr.IsRetriable(err): // and the client has tried again already
-		return fmt.Errorf("%s: %w: %w", doing, core.ErrUnavailable, err)
-	case strings.Contains(err.Error(), "tls alert record"): // the library has no type for it
-		fix = "the broker speaks TLS there: use kafka+tls:// in the transport's URL, or the port where it does not"
-	default:
-		if fix = tlsdial.Remedy(err, "kafka://"); fix == "" {
-			return fmt.Errorf("%s: %w", doing, err)
-		}
+	client, err := d.openClient(b, "admin")
+	if err != nil {
+		return err
 	}
-	return &core.SetupError{Sentence: fmt.Sprintf("%s: %s (%v)", doing, fix, err), Err: err}
-}
-
-// bounded is ctx with a limit for an exchange with the cluster.
-func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, adminTimeout)
+	defer client.Close()
+	ctx, cancel := cluster.WithTimeout(ctx)
+	defer cancel()
+	return f(ctx, t, kadm.NewClient(client))
 }

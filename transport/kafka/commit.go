@@ -13,6 +13,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 // How often is committed: at once when nothing is in flight any more or a hand-out
@@ -65,7 +67,7 @@ func (m *member) commitLoop() {
 		m.forgetFault(time.Now())
 		delay, some := m.commitDelay(time.Now())
 		if some && delay <= 0 {
-			if err := m.commitChanged(); err != nil && !pause(m.source.quit, commitPause(err)) {
+			if err := m.commitChanged(); err != nil && !cluster.Sleep(m.source.quit, commitPause(err)) {
 				return
 			}
 			continue
@@ -139,22 +141,22 @@ func (m *member) snapshots(parts []*partition, clean bool) map[string]map[int32]
 
 func (p *partition) snapshotLocked(clean bool) *snapshot {
 	s := p.member.source
-	p.found.forget(&p.progress)
-	p.holds.forget(&p.progress)
+	p.found.Prune(&p.progress)
+	p.holds.Prune(&p.progress)
 	if clean {
 		p.unchargeLocked()
 	}
-	snap := &snapshot{part: p, offset: kgo.EpochOffset{Epoch: p.epoch, Offset: p.progress.base}, asked: p.asked, answers: p.answers, last: clean}
-	meta := &metadata{owner: s.owner, topic: p.topicID, counts: p.found.counts, charges: p.found.charges, holds: p.holds, finished: p.progress.runs}
+	snap := &snapshot{part: p, offset: kgo.EpochOffset{Epoch: p.epoch, Offset: p.progress.Base}, asked: p.asked, answers: p.answers, last: clean}
+	meta := &offsets.Metadata{Owner: s.owner, TopicID: p.topicID, Ranges: p.found.Ranges, Records: p.found.Records, Holds: p.holds, Finished: p.progress.Runs}
 	if clean {
-		meta.charges = afterReturn(meta).charges
+		meta.Records = offsets.AfterHandover(meta).Records
 	} else if !p.notes() && p.kind == kindJobs {
 		p.sizeBlock(time.Now())
 		snap.mark = p.markAheadLocked()
-		meta.mark = snap.mark
+		meta.Mark = snap.mark
 	}
 	var whole bool
-	snap.text, whole = meta.encode(p.progress.base)
+	snap.text, whole = meta.Encode(p.progress.Base)
 	p.cut = !whole
 	p.changed, p.asked, p.answers = false, nil, nil
 	return snap
@@ -261,11 +263,11 @@ func (m *member) commitClassic(ctx context.Context, all map[string]map[int32]*sn
 // commitNext leaves it to the client, which knows what to do while the group changes a
 // member's epoch.
 func (m *member) commitNext(ctx context.Context, all map[string]map[int32]*snapshot, heard func(*kgo.Client, *kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse, error)) {
-	offsets := map[string]map[int32]kgo.EpochOffset{}
+	commits := map[string]map[int32]kgo.EpochOffset{}
 	for topic, parts := range all {
-		offsets[topic] = map[int32]kgo.EpochOffset{}
+		commits[topic] = map[int32]kgo.EpochOffset{}
 		for number, snap := range parts {
-			offsets[topic][number] = snap.offset
+			commits[topic][number] = snap.offset
 		}
 	}
 	ctx = kgo.PreCommitFnContext(ctx, func(req *kmsg.OffsetCommitRequest) error {
@@ -280,7 +282,7 @@ func (m *member) commitNext(ctx context.Context, all map[string]map[int32]*snaps
 		}
 		return nil
 	})
-	m.client.CommitOffsetsSync(ctx, offsets, heard)
+	m.client.CommitOffsetsSync(ctx, commits, heard)
 }
 
 // anyLost says whether a partition was lost since its snapshot. One that was given up is

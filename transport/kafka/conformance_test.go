@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
@@ -16,7 +15,10 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 // harness gives each process of a case a network of its own to one server.
@@ -25,9 +27,6 @@ type harness struct {
 	variant
 	admin  *kadm.Client
 	client *kgo.Client
-
-	mu     sync.Mutex
-	number int // names topics
 }
 
 // osProcess is a driver as one OS process has it.
@@ -80,10 +79,8 @@ const (
 )
 
 func (h *harness) Binding(t testing.TB) core.Binding {
-	h.mu.Lock()
-	h.number++
-	name := fmt.Sprintf("%s-%s-%s-%s-%d", h.mode, h.protocol, h.ordering, h.retryOrder, h.number)
-	h.mu.Unlock()
+	topic := h.server.Name(t)
+	name := topic[max(len(topic)-60, 0):]
 	if h.protocol == ProtocolNext {
 		quickGroup(t, h.client, name)
 	}
@@ -92,7 +89,7 @@ func (h *harness) Binding(t testing.TB) core.Binding {
 		partitions = 1
 		setGroup(t, h.client, name, "share.record.lock.duration.ms", strconv.Itoa(int(kitLock.Milliseconds())))
 	}
-	return core.Binding{Queue: "orders-" + name, Ordering: h.ordering, Options: Options{
+	return core.Binding{Queue: topic, Ordering: h.ordering, Options: Options{
 		Group: name, Partitions: partitions, Protocol: h.protocol, RetryOrder: h.retryOrder, Mode: h.mode, DelayTiers: kitTiers,
 		SessionTimeout: kitSession, RebalanceTimeout: kitRebalance,
 	}}
@@ -121,31 +118,31 @@ func (h *harness) Held(t testing.TB, b core.Binding) drivertest.Held {
 	}
 	// A job that moves meanwhile is in its old place at least: so the commits come first.
 	commits := h.server.Committed(t, top.ownerGroup())
-	ends, err := h.admin.ListEndOffsets(t.Context(), top.all()...)
+	ends, err := h.admin.ListEndOffsets(t.Context(), top.All()...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, topic := range append(top.retries(), top.topic) {
+	for _, topic := range append(top.Retries(), top.Topic) {
 		if allCommitted(commits, ends[topic]) {
 			continue // for most looks
 		}
 		var shared testkafka.Shared
-		if topic == top.topic && h.mode == ModeShare {
-			shared = h.server.Shared(t, top.group, topic)
+		if topic == top.Topic && h.mode == ModeShare {
+			shared = h.server.Shared(t, top.Group, topic)
 		}
 		for _, r := range h.server.Records(t, topic) {
-			p, due := progress{}, dueOf(r)
+			p, due := offsets.Progress{}, message.Due(r)
 			if commit, has := commits.Lookup(r.Topic, r.Partition); has && commit.At >= 0 {
-				p.base = commit.At
-				if meta, err := decodeMetadata(commit.Metadata, commit.At); err == nil {
-					p.runs = meta.finished
-					if held := meta.holds.of(r.Offset); held != nil {
-						due = time.UnixMilli(held.due)
+				p.Base = commit.At
+				if meta, err := offsets.Decode(commit.Metadata, commit.At); err == nil {
+					p.Runs = meta.Finished
+					if held := meta.Holds.Of(r.Offset); held != nil {
+						due = time.UnixMilli(held.Due)
 					}
 				}
 			}
 			switch {
-			case p.isFinished(r.Offset), shared.Has(r):
+			case p.IsFinished(r.Offset), shared.Has(r):
 			case due.After(time.Now()):
 				held.Delayed = append(held.Delayed, r.Value)
 			default:
@@ -153,8 +150,8 @@ func (h *harness) Held(t testing.TB, b core.Binding) drivertest.Held {
 			}
 		}
 	}
-	if _, exists := ends.Lookup(top.dead(), 0); exists {
-		for _, r := range h.server.Records(t, top.dead()) {
+	if _, exists := ends.Lookup(top.Dead(), 0); exists {
+		for _, r := range h.server.Records(t, top.Dead()) {
 			held.Dead = append(held.Dead, deadRecord(r))
 		}
 	}
@@ -176,12 +173,12 @@ func allCommitted(commits kadm.OffsetResponses, ends map[int32]kadm.ListedOffset
 // deadRecord reads a dead letter.
 func deadRecord(m *kgo.Record) core.DeadRecord {
 	text := func(name string) string {
-		value, _ := header(m, name)
+		value, _ := message.Header(m, name)
 		return value
 	}
 	r := core.DeadRecord{
-		Error: text(headerError), Reason: text(headerReason), Queue: text(headerQueue), Process: text(headerProcess),
-		Transport: text(headerTransport), Source: text(headerOrigin), At: time.Unix(number(m, headerAt), 0),
+		Error: text(message.HeaderError), Reason: text(message.HeaderReason), Queue: text(message.HeaderQueue), Process: text(message.HeaderProcess),
+		Transport: text(message.HeaderTransport), Source: text(message.HeaderOrigin), At: time.Unix(message.IntHeader(m, message.HeaderAt), 0),
 	}
 	j, err := core.Decode(m.Value)
 	if err != nil || r.Reason == core.ReasonTooLarge {
@@ -233,9 +230,12 @@ func variants() (all []variant) {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	for _, v := range variants() {
+	for i, v := range variants() {
 		t.Run(fmt.Sprintf("%s %s %s %s", v.mode, v.protocol, v.ordering, v.retryOrder), func(t *testing.T) {
 			t.Parallel()
+			if i > 0 {
+				testenv.Full(t)
+			}
 			server := servers.Server(t)
 			client := server.Client(t)
 			if v.mode == ModeShare {

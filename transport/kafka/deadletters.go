@@ -3,10 +3,10 @@ package kafka
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/transport/kafka/internal/dlq"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // DeadLetters are those of one group on one topic, to look at, replay and purge: what
@@ -14,9 +14,7 @@ import (
 // ever taken out of the dead topic. Each call has connections of its own. It is safe for
 // concurrent use.
 type DeadLetters struct {
-	driver   *Driver
-	binding  core.Binding
-	topology topology
+	store *dlq.Store
 }
 
 var (
@@ -31,63 +29,22 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 	if err != nil {
 		return nil, err
 	}
-	return &DeadLetters{driver: d, binding: b, topology: t}, nil
+	return &DeadLetters{store: d.deadLetterStore(b, t)}, nil
 }
 
-// Count implements deadletter.Store by the ends of the dead topic and its marks, without
-// reading a dead letter.
-func (l *DeadLetters) Count(ctx context.Context) (n int64, err error) {
-	err = l.administer(func(adm *kadm.Client) error {
-		state, err := l.readState(ctx, adm)
-		if err == nil {
-			n = state.live()
+func (d *Driver) deadLetterStore(b core.Binding, t topology) *dlq.Store {
+	return &dlq.Store{Cluster: d.clusterOf(b), Binding: b, Topics: t.Set, Local: func(to deadletter.Target) (topics.Set, bool) {
+		if p, ok := to.(*port); ok && d.cluster.SameAs(&p.driver.cluster) {
+			return p.topology.Set, true
 		}
-		return err
-	})
-	return n, err
+		return topics.Set{}, false
+	}}
 }
 
-// administer makes calls on a client that is closed after them.
-func (l *DeadLetters) administer(call func(*kadm.Client) error) error {
-	client, err := l.driver.openClient(l.binding, "dead-letters")
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	return call(kadm.NewClient(client))
-}
+// Count implements deadletter.Store without reading a dead letter.
+func (l *DeadLetters) Count(ctx context.Context) (int64, error) { return l.store.Count(ctx) }
 
-// Visit implements deadletter.Store: oldest first by the time at which they were
-// produced, each partition in its own order.
+// Visit implements deadletter.Store. Entries come oldest first by record timestamp.
 func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
-	var state *deadState
-	if err := l.administer(func(adm *kadm.Client) (err error) {
-		state, err = l.readState(ctx, adm)
-		return err
-	}); err != nil {
-		return err
-	}
-	r, err := l.openReader(state)
-	if err != nil {
-		return err
-	}
-	defer r.close()
-	w := &deadWriter{letters: l, seen: state}
-	defer w.close()
-	for {
-		graves, err := r.next(ctx)
-		if err != nil || len(graves) == 0 {
-			return err
-		}
-		page := &deadPage{writer: w, entries: make([]*deadletter.Entry, len(graves))}
-		for i, g := range graves {
-			page.entries[i] = entryOf(g)
-		}
-		switch err := visit(page); {
-		case err == deadletter.ErrEnough:
-			return nil
-		case err != nil:
-			return err
-		}
-	}
+	return l.store.Visit(ctx, visit)
 }

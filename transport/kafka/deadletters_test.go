@@ -16,7 +16,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // cemetery is the dead letters of one group, seen from outside the driver too.
@@ -33,6 +35,7 @@ type cemetery struct {
 // dead topic.
 func newCemetery(t *testing.T, partitions int32) *cemetery {
 	t.Helper()
+	testenv.Full(t)
 	return newCemeteryOn(t, servers.Server(t), partitions)
 }
 
@@ -90,10 +93,10 @@ func (c *cemetery) letters(d *Driver) deadletter.Store {
 func (c *cemetery) corpse(partition int32, i int, body string) *kgo.Record {
 	r := &kgo.Record{Topic: c.dead(), Partition: partition, Key: fmt.Appendf(nil, "k%d", i), Value: []byte(body), Timestamp: time.UnixMilli(1720764000000 + int64(i))}
 	for name, value := range map[string]string{
-		headerReason: "failed", headerError: "no", headerAt: "1720764000", headerQueue: c.topic, headerProcess: "job",
-		headerOrigin: fmt.Sprintf("%s/1/%d", c.topic, i), headerTimestamp: strconv.Itoa(1720760000000 + i), "trace": "kept",
+		message.HeaderReason: "failed", message.HeaderError: "no", message.HeaderAt: "1720764000", message.HeaderQueue: c.topic, message.HeaderProcess: "job",
+		message.HeaderOrigin: fmt.Sprintf("%s/1/%d", c.topic, i), message.HeaderTimestamp: strconv.Itoa(1720760000000 + i), "trace": "kept",
 	} {
-		add(r, name, value)
+		message.AddHeader(r, name, value)
 	}
 	return r
 }
@@ -240,7 +243,7 @@ func TestAReplayBringsWhatItsFilterChoosesToItsGroupAlone(t *testing.T) {
 		switch {
 		case i%10 == 3:
 			body = "unreadable"
-			others = append(others, idOf(fmt.Sprintf("%s/1/%d", c.topic, i)))
+			others = append(others, message.ID(fmt.Sprintf("%s/1/%d", c.topic, i)))
 		case i%4 == 2:
 			body = strings.Replace(body, `"meta":{}`, `"meta":{"crashes":2,"deferred":3,"lastError":"x","replayed":1,"own":9007199254740993}`, 1)
 			chosen = append(chosen, id)
@@ -278,7 +281,7 @@ func TestAReplayBringsWhatItsFilterChoosesToItsGroupAlone(t *testing.T) {
 		for _, h := range r.Headers {
 			got[h.Key] = string(h.Value)
 		}
-		if got["trace"] != "kept" || got[headerOrigin] != fmt.Sprintf("%s/1/%d", c.topic, i) || got[headerReason] != "" || got[headerError] != "" || time.Since(r.Timestamp) > time.Hour {
+		if got["trace"] != "kept" || got[message.HeaderOrigin] != fmt.Sprintf("%s/1/%d", c.topic, i) || got[message.HeaderReason] != "" || got[message.HeaderError] != "" || time.Since(r.Timestamp) > time.Hour {
 			t.Errorf("a replayed job has the headers %v and the time %s", got, r.Timestamp)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,6 +18,9 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/dlq"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // onceEach checks that each of n jobs is either replayed or a live dead letter, once,
@@ -31,21 +33,18 @@ func (c *cemetery) onceEach(n int) (replayed int) {
 	return len(back)
 }
 
-// writer is one that is open.
-func (c *cemetery) writer(s deadletter.Store) *deadWriter {
+// markRecord returns a state record that marks the offsets [from, to) of partition 0.
+func (c *cemetery) markRecord(from, to int) *kgo.Record {
 	c.Helper()
-	w := &deadWriter{letters: s.(*DeadLetters)}
-	err := w.letters.administer(func(adm *kadm.Client) (err error) {
-		w.seen, err = w.letters.readState(c.Context(), adm)
-		return err
-	})
-	if err == nil {
-		err = w.ready(c.Context())
-	}
+	bounds, err := cluster.BoundsOf(c.Context(), c.admin, c.dead())
 	if err != nil {
 		c.Fatal(err)
 	}
-	return w
+	version, epoch, bitmap := []byte{1}, make([]byte, 4), make([]byte, dlq.BlockSize/8)
+	for offset := from; offset < to; offset++ {
+		bitmap[offset/8] |= 1 << (offset % 8)
+	}
+	return &kgo.Record{Topic: c.state(), Key: []byte("0/0"), Value: slices.Concat(version, bounds.TopicID[:], epoch, bitmap)}
 }
 
 // firstPage lets do work on the first page of a visit.
@@ -111,20 +110,14 @@ func TestWhatAKilledReplayLeavesOpenIsUndoneByTheNextOne(t *testing.T) {
 	d := c.driver()
 	port := c.port(d)
 	s := c.letters(d)
-	w := c.writer(s)
-	if err := c.firstPage(s, func(p deadletter.Page) error {
-		g := p.Entries()[0].Native.(*grave)
-		job := nextOf(g.record, []byte(deadJob(0)))
-		job.Topic = c.due()
-		changed := w.state.parts[0].set(0, 10, 0)
-		if err := w.client.BeginTransaction(); err != nil {
-			return err
-		}
-		return w.client.ProduceSync(t.Context(), append(w.state.records(c.state(), 0, changed, nil), job)...).FirstErr()
-	}); err != nil {
+	killed := c.server.Client(t, kgo.TransactionalID(c.dead()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err := killed.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
-	w.client.Close() // with its transaction open
+	if err := killed.ProduceSync(t.Context(), c.markRecord(0, 10), record(c.due(), []byte(deadJob(0)))).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	killed.Close() // with its transaction open
 	if c.onceEach(n) != 0 {
 		t.Error("what was never committed is shown")
 	}
@@ -153,10 +146,7 @@ func TestWhatWasNotCommittedCountsForNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w := c.writer(l)
-	defer w.close()
-	changed := w.state.parts[0].set(0, 10, 0)
-	produce(kgo.TryAbort, w.state.records(c.state(), 0, changed, nil)...)
+	produce(kgo.TryAbort, c.markRecord(0, 10))
 	produce(kgo.TryAbort, c.corpse(0, 1000, deadJob(1000)))
 	produce(kgo.TryCommit, c.corpse(0, n, deadJob(n)))
 	c.sameIDs("shown", c.ids(l), numbered(0, n+1))
@@ -309,12 +299,7 @@ func TestMarksOfRecordsThatTheTopicHasLostAreToldOf(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := c.writer(s)
-	defer w.close()
-	changed := w.state.parts[0].set(10, 40, 0)
-	if err := w.commit(t.Context(), w.state.records(c.state(), 0, changed, nil)); err != nil {
-		t.Fatal(err)
-	}
+	c.server.Produce(t, c.markRecord(10, 40))
 	c.sameIDs("shown", c.ids(s), numbered(0, 10))
 	if !strings.Contains(log.String(), "the log was cut: 20 dead letters") {
 		t.Errorf("logged is %s", log.String())
@@ -349,7 +334,7 @@ func TestAJobThatItsTargetNeverTakesIsNamedAndNothingIsMarked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer to.Close(context.Background())
-	c.server.SetTopicConfig(t, small+".g.retry.due", settingMaxBytes, "2000")
+	c.server.SetTopicConfig(t, small+".g.retry.due", topics.ConfigMaxBytes, "2000")
 	report, err := deadletter.Replay(t.Context(), c.letters(d), to, deadletter.Filter{}, deadletter.ReplayOptions{})
 	if err == nil || report.Replayed != 0 || !strings.Contains(err.Error(), "max.message.bytes") {
 		t.Errorf("replay: %+v, %v", report, err)
@@ -387,7 +372,7 @@ func TestLargeDeadLettersAreReplayedTogetherWithSmallOnes(t *testing.T) {
 func TestTheStateTopicStaysSmallWhateverIsReplayed(t *testing.T) {
 	t.Parallel()
 	c := newCemetery(t, 1)
-	const n = blockSize + 100
+	const n = dlq.BlockSize + 100
 	c.bury(0, n, 1)
 	s := c.letters(c.driver())
 	keys := func() (live map[string]int) {
@@ -415,8 +400,8 @@ func TestTheStateTopicStaysSmallWhateverIsReplayed(t *testing.T) {
 	if live, err := s.Count(t.Context()); live != 0 || err != nil || len(c.ids(s)) != 0 {
 		t.Errorf("count: %d, %v", live, err)
 	}
-	if got := c.server.TopicConfigs(t, c.state()); got[settingCleanup] != "compact" || got[settingSegmentBytes] != stateSegmentBytes {
-		t.Errorf("the state topic has %s and %s", got[settingCleanup], got[settingSegmentBytes])
+	if got := c.server.TopicConfigs(t, c.state()); got[topics.ConfigCleanup] != "compact" || got["segment.bytes"] != "2097152" {
+		t.Errorf("the state topic has %s and %s", got[topics.ConfigCleanup], got["segment.bytes"])
 	}
 }
 
@@ -427,10 +412,10 @@ func TestDeadAndStateTopicsThatWouldForgetAreRefusedWithTheFix(t *testing.T) {
 		state                bool
 		want                 string
 	}{
-		{"a dead topic with a retention time", settingRetentionTime, "604800000", false, "retention.ms 604800000"},
-		{"a dead topic with a retention size", settingRetentionBytes, "1000000", false, "retention.bytes 1000000"},
-		{"a dead topic that compacts", settingCleanup, "compact", false, "cleanup.policy compact"},
-		{"a state topic that does not compact", settingCleanup, "delete", true, "cleanup.policy delete"},
+		{"a dead topic with a retention time", topics.ConfigRetentionTime, "604800000", false, "retention.ms 604800000"},
+		{"a dead topic with a retention size", topics.ConfigRetentionBytes, "1000000", false, "retention.bytes 1000000"},
+		{"a dead topic that compacts", topics.ConfigCleanup, "compact", false, "cleanup.policy compact"},
+		{"a state topic that does not compact", topics.ConfigCleanup, "delete", true, "cleanup.policy delete"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -452,7 +437,7 @@ func TestDeadAndStateTopicsThatWouldForgetAreRefusedWithTheFix(t *testing.T) {
 			if err := open(); err == nil || !core.IsSetup(err) || !strings.Contains(err.Error(), topic+" has "+tc.want) {
 				t.Errorf("a start says %v", err)
 			}
-			if err := open("retention"); (err != nil) != (tc.setting == settingCleanup) {
+			if err := open("retention"); (err != nil) != (tc.setting == topics.ConfigCleanup) {
 				t.Errorf("with accept: [retention]: %v", err)
 			}
 		})

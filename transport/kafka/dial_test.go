@@ -15,6 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // fake is an in-process server; it answers as a real one does until somebody is let in.
@@ -89,7 +90,7 @@ func TestWhatAUserGetsWrongAboutAConnectionIsSaidAtOnce(t *testing.T) {
 			b := core.Binding{Process: "p", Queue: "orders", Concurrency: 1}
 			started := time.Now()
 			_, err = d.Inspect(t.Context(), b)
-			if took := time.Since(started); took > adminTimeout/2 {
+			if took := time.Since(started); took > cluster.AdminTimeout/2 {
 				t.Errorf("the answer came after %s", took)
 			}
 			if err == nil || core.IsSetup(err) != test.setup || !strings.Contains(err.Error(), test.want) || strings.Contains(err.Error(), canary) {
@@ -102,7 +103,7 @@ func TestWhatAUserGetsWrongAboutAConnectionIsSaidAtOnce(t *testing.T) {
 
 func TestABrokerThatDoesNotAnswerMayBeAnotherOne(t *testing.T) {
 	t.Parallel()
-	err := sorted("look at topics", context.DeadlineExceeded)
+	err := cluster.Wrap("look at topics", context.DeadlineExceeded)
 	if core.IsSetup(err) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "check the hosts and ports") {
 		t.Error(err)
 	}

@@ -4,14 +4,17 @@ import (
 	"context"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // Driver is one Kafka cluster. Each source and each publisher has a client of its own.
 // It is safe for concurrent use.
 type Driver struct {
 	options Options
-	address address
+	cluster cluster.Config
 
 	mu      sync.Mutex
 	sources map[*source]struct{} // that are open
@@ -25,15 +28,38 @@ var (
 // New reads a kafka:// or kafka+tls:// URL; nothing is connected yet. options are the
 // defaults for bindings that bring none of their own.
 func New(url string, options Options) (*Driver, error) {
-	address, err := parseURL(url)
+	address, err := cluster.ParseURL(url)
 	if err != nil {
 		return nil, core.Setupf("the URL of the kafka transport %v", err)
 	}
+	return newDriver(cluster.Config{Address: address, TLS: options.TLS}, options)
+}
+
+// NewFromOptions returns a driver that connects with franz-go options, such as those
+// that (*kgo.Client).Opts returns: seed brokers, TLS, dialer, SASL, hooks and logger.
+// Producer, consumer and group options are ignored, because the delivery guarantees
+// depend on the driver's own. Options.TLS is not used.
+func NewFromOptions(client []kgo.Opt, options Options) (*Driver, error) {
+	custom := []kgo.Opt{}
+	for _, opt := range client {
+		switch opt.(type) {
+		case kgo.ProducerOpt, kgo.ConsumerOpt, kgo.GroupOpt:
+		default:
+			custom = append(custom, opt)
+		}
+	}
+	if err := kgo.ValidateOpts(custom...); err != nil {
+		return nil, core.Setupf("invalid franz-go options: %v", err)
+	}
+	return newDriver(cluster.Config{Custom: custom}, options)
+}
+
+func newDriver(config cluster.Config, options Options) (*Driver, error) {
 	options = options.withDefaults()
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	return &Driver{options: options, address: address, sources: map[*source]struct{}{}}, nil
+	return &Driver{options: options, cluster: config, sources: map[*source]struct{}{}}, nil
 }
 
 // Close implements core.Driver. What has connections was closed before.
@@ -66,11 +92,18 @@ func (d *Driver) inFlight(t topology) (n int64, known bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for s := range d.sources {
-		if s.topology.topic == t.topic && s.topology.group == t.group {
+		if s.topology.Topic == t.Topic && s.topology.Group == t.Group {
 			s.mu.Lock()
 			n, known = n+int64(s.inFlight), true
 			s.mu.Unlock()
 		}
 	}
 	return n, known
+}
+
+// CheckURL says what is wrong with a transport's URL, as the rest of a sentence
+// that begins with its name ("has no host"). It shows nothing that may be a password.
+func CheckURL(text string) error {
+	_, err := cluster.ParseURL(text)
+	return err
 }

@@ -38,7 +38,7 @@ func TestWhoWasFrozenForLongerThanASessionStoresNothing(t *testing.T) {
 					t.Errorf("a late result got %v, want that it is stale", err)
 				}
 			}
-			for _, topic := range []string{w.topology().due(), w.topology().dead()} {
+			for _, topic := range []string{w.topology().Due(), w.topology().Dead()} {
 				if n := len(w.server.Records(t, topic)); n > 0 {
 					t.Errorf("%d records of late results are in %s", n, topic)
 				}

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 func TestWhatIsFinishedAboveAStuckRecordIsCommittedHeldByNobodyAndSkipped(t *testing.T) {
@@ -27,12 +29,12 @@ func TestWhatIsFinishedAboveAStuckRecordIsCommittedHeldByNobodyAndSkipped(t *tes
 		left -= len(ds)
 	}
 	got, _ := w.committed(w.topic, 0)
-	if want := (progress{base: 0, runs: []run{{1, n}}}); got.base != want.base || !slices.Equal(got.runs, want.runs) {
+	if want := (offsets.Progress{Base: 0, Runs: []offsets.Range{{From: 1, To: n}}}); got.Base != want.Base || !slices.Equal(got.Runs, want.Runs) {
 		t.Errorf("committed is %+v, want %+v", got, want)
 	}
 	s.mu.Lock()
-	if p := s.jobs.parts[w.topic][0]; p.unfinished != 1 || len(p.progress.runs) != 1 {
-		t.Errorf("%d unfinished entries and %d runs are held, want 1 and 1", p.unfinished, len(p.progress.runs))
+	if p := s.jobs.parts[w.topic][0]; p.unfinished != 1 || len(p.progress.Runs) != 1 {
+		t.Errorf("%d unfinished entries and %d runs are held, want 1 and 1", p.unfinished, len(p.progress.Runs))
 	}
 	s.mu.Unlock()
 	crash(proxy)
@@ -43,7 +45,7 @@ func TestWhatIsFinishedAboveAStuckRecordIsCommittedHeldByNobodyAndSkipped(t *tes
 	}
 	w.receiveNothing(next, 300*time.Millisecond)
 	w.done(next, again)
-	if got, _ := w.committed(w.topic, 0); got.base != n || len(got.runs) != 0 {
+	if got, _ := w.committed(w.topic, 0); got.Base != n || len(got.Runs) != 0 {
 		t.Errorf("committed is %+v, want %d", got, n)
 	}
 }
@@ -74,7 +76,7 @@ func TestAFullWindowHoldsWhatOneFetchBroughtAndGoesOn(t *testing.T) {
 		w.done(s, ds...)
 		left -= len(ds)
 	}
-	if got, _ := w.committed(w.topic, 0); got.base != n {
+	if got, _ := w.committed(w.topic, 0); got.Base != n {
 		t.Errorf("committed is %+v, want %d", got, n)
 	}
 }
@@ -144,9 +146,9 @@ func TestOfWhatWasFoundOnceLittleIsOutAtOnceSoThatFewBecomeSuspects(t *testing.T
 	first := w.receive(s, 1)
 	s.mu.Lock()
 	suspects := int64(0)
-	for _, c := range first[0].Native.(*entry).part.found.counts {
-		if c.n >= suspectAfter {
-			suspects += c.to - c.from
+	for _, c := range first[0].Native.(*entry).part.found.Ranges {
+		if c.N >= suspectAfter {
+			suspects += c.To - c.From
 		}
 	}
 	s.mu.Unlock()
@@ -178,7 +180,7 @@ func TestAChargedJobIsFoundOnlyIfItRan(t *testing.T) {
 		if !charged.Charged || charged.Found.N != found {
 			t.Fatalf("charged %v, found %d times, want %d: it did not run before", charged.Charged, charged.Found.N, found)
 		}
-		if r := charged.Native.(*entry).record; dueOf(r).Sub(r.Timestamp) < crashPause/2 {
+		if r := charged.Native.(*entry).record; message.Due(r).Sub(r.Timestamp) < crashPause/2 {
 			t.Fatal("it could run, and kill its worker, before a commit says that it has moved")
 		}
 		if err := s.MarkAlone(t.Context(), charged); err != nil {
@@ -244,7 +246,7 @@ func TestOnlyCommittedRecordsRunAndMarkersLeaveNoLag(t *testing.T) {
 	w.receiveNothing(s, 200*time.Millisecond)
 	eventually(t, "nothing of the log is left, markers included", func() bool {
 		got, _ := w.committed(w.topic, 0)
-		return got.base == 6
+		return got.Base == 6
 	})
 }
 
@@ -274,9 +276,9 @@ func noise(n int) string {
 
 func (w *world) deleteBelow(offset int64) {
 	w.Helper()
-	offsets := kadm.Offsets{}
-	offsets.AddOffset(w.topic, 0, offset, -1)
-	if _, err := w.admin.DeleteRecords(w.Context(), offsets); err != nil {
+	at := kadm.Offsets{}
+	at.AddOffset(w.topic, 0, offset, -1)
+	if _, err := w.admin.DeleteRecords(w.Context(), at); err != nil {
 		w.Fatal(err)
 	}
 }
@@ -321,7 +323,7 @@ func TestATopicThatWasMadeAgainIsReadFromItsBeginning(t *testing.T) {
 	s, _, _ := w.open()
 	w.done(s, w.receive(s, 5)...)
 	w.close(s)
-	old, _ := w.server.Committed(t, w.topology().group).Lookup(w.topic, 0)
+	old, _ := w.server.Committed(t, w.topology().Group).Lookup(w.topic, 0)
 	if _, err := w.admin.DeleteTopic(t.Context(), w.topic); err != nil {
 		t.Fatal(err)
 	}
@@ -337,9 +339,9 @@ func TestATopicThatWasMadeAgainIsReadFromItsBeginning(t *testing.T) {
 	for range 6 {
 		w.push(0, job("new"))
 	}
-	offsets := kadm.Offsets{} // as one that came late, or a tool, leaves it
-	offsets.Add(kadm.Offset{Topic: w.topic, Partition: 0, At: old.At, LeaderEpoch: -1, Metadata: old.Metadata})
-	if err := w.admin.CommitAllOffsets(t.Context(), w.topology().group, offsets); err != nil {
+	at := kadm.Offsets{} // as one that came late, or a tool, leaves it
+	at.Add(kadm.Offset{Topic: w.topic, Partition: 0, At: old.At, LeaderEpoch: -1, Metadata: old.Metadata})
+	if err := w.admin.CommitAllOffsets(t.Context(), w.topology().Group, at); err != nil {
 		t.Fatal(err)
 	}
 	s, _, _ = w.open()
@@ -358,7 +360,7 @@ func TestLatestIsForAGroupWithoutACommit(t *testing.T) {
 	s, _, _ := w.open()
 	eventually(t, "where the group begins is committed", func() bool {
 		got, _ := w.committed(w.topic, 0)
-		return got.base == 1
+		return got.Base == 1
 	})
 	w.close(s)
 	w.push(0, job("while nobody is there"))
@@ -430,5 +432,5 @@ func TestAStaticMemberOfProtocolNextThatWasKilledIsBackWhenItsSessionIsOver(t *t
 func owns(s *source) []int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Sorted(maps.Keys(s.jobs.parts[s.topology.topic]))
+	return slices.Sorted(maps.Keys(s.jobs.parts[s.topology.Topic]))
 }

@@ -143,3 +143,12 @@ func (l *links) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.D
 		}
 	}
 }
+
+// moveFault is what an answer to a record says of the way to the broker: one that is too
+// large for its topic stops no other.
+func moveFault(err error) error {
+	if errors.Is(err, core.ErrTooLarge) {
+		return nil
+	}
+	return err
+}

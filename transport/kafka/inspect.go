@@ -5,9 +5,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 // Inspect implements core.Inspector: what the group has not finished of its topics, by
@@ -25,36 +26,35 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		return stats, err
 	}
 	defer client.Close()
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
 	adm := kadm.NewClient(client)
 	existing, err := adm.ListTopics(ctx)
 	if err != nil {
-		return stats, sorted("look at the topics of the cluster", err)
+		return stats, cluster.Wrap("look at the topics of the cluster", err)
 	}
 	// Before the ends: a job that moves on meanwhile counts twice, and not never.
-	commits, err := commitsOf(ctx, adm, t.ownerGroup())
+	commits, err := cluster.Commits(ctx, adm, t.ownerGroup())
 	if err != nil {
-		return stats, sorted("read the commits of group "+t.ownerGroup(), err)
+		return stats, cluster.Wrap("read the commits of group "+t.ownerGroup(), err)
 	}
 	var shared shared
 	if t.options.Mode == ModeShare {
 		shared = t.sharedOf(ctx, adm)
 	}
-	names := t.consumed(existing)
+	names := t.Consumed(existing)
 	starts, err := adm.ListStartOffsets(ctx, names...)
 	if err != nil {
-		return stats, sorted("look at the beginning of topics", err)
+		return stats, cluster.Wrap("look at the beginning of topics", err)
 	}
 	ends, err := adm.ListEndOffsets(ctx, names...)
 	if err != nil {
-		return stats, sorted("look at the end of topics", err)
+		return stats, cluster.Wrap("look at the end of topics", err)
 	}
-	buried, err := (&DeadLetters{driver: d, binding: b, topology: t}).readState(ctx, adm)
+	dead, err := d.deadLetterStore(b, t).CountWith(ctx, adm)
 	if err != nil {
 		return stats, err
 	}
-	dead := buried.live()
 	var ready, delayed, held int64
 	starts.Each(func(start kadm.ListedOffset) {
 		end, known := ends.Lookup(start.Topic, start.Partition)
@@ -64,15 +64,15 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		left := end.Offset - start.Offset
 		if commit, has := commits.Lookup(start.Topic, start.Partition); has && commit.At >= start.Offset {
 			left = max(end.Offset-commit.At, 0)
-			if meta, err := decodeMetadata(commit.Metadata, commit.At); err == nil {
-				for _, r := range meta.finished {
-					left -= r.to - r.from
+			if meta, err := offsets.Decode(commit.Metadata, commit.At); err == nil {
+				for _, r := range meta.Finished {
+					left -= r.To - r.From
 				}
-				held += int64(meta.holds.waiting(time.Now()))
+				held += int64(meta.Holds.Waiting(time.Now()))
 			}
 		}
 		switch {
-		case start.Topic != t.topic:
+		case start.Topic != t.Topic:
 			delayed += left
 		case t.options.Mode == ModeShare:
 			ready += shared.left(start.Partition, end.Offset, left)
@@ -91,26 +91,4 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		stats.Ready, stats.Lag = &ready, &lag
 	}
 	return stats, nil
-}
-
-// coordinatorPatience is how long a group's coordinator is waited for. A cluster that has
-// had no group yet makes the topic of commits when it is first asked for one, and has no
-// coordinator until then; the client does not wait for it.
-const coordinatorPatience = 3 * time.Second
-
-// patiently asks a group's coordinator, which may not be there yet.
-func patiently(ctx context.Context, ask func() error) error {
-	for until := time.Now().Add(coordinatorPatience); ; {
-		if err := ask(); !kerr.IsRetriable(err) || time.Now().After(until) || !pause(ctx, 50*time.Millisecond) {
-			return err
-		}
-	}
-}
-
-func commitsOf(ctx context.Context, adm *kadm.Client, group string) (commits kadm.OffsetResponses, err error) {
-	err = patiently(ctx, func() (err error) {
-		commits, err = adm.FetchOffsets(ctx, group)
-		return err
-	})
-	return commits, err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // crashPause is how long a job that may kill its worker waits when it has been moved: the
@@ -36,9 +37,9 @@ func (s *source) Isolate(ctx context.Context, d *core.Delivery, charged []byte) 
 
 // chargedOf is a suspect's charged copy.
 func (s *source) chargedOf(r *kgo.Record, charged []byte) *kgo.Record {
-	c := nextOf(r, charged)
-	add(c, headerCharged, "1")
-	s.topology.placeDue(c, time.Now().Add(crashPause))
+	c := message.NextAttempt(r, charged)
+	message.AddHeader(c, message.HeaderCharged, "1")
+	s.topology.RouteDue(c, time.Now().Add(crashPause))
 	return c
 }
 
@@ -69,7 +70,7 @@ func (s *source) mark(e *entry, runs bool, done func(error)) bool {
 	if e.part.gone {
 		return false
 	}
-	e.part.found.setOut(e.record.Offset, runs)
+	e.part.found.SetInFlight(e.record.Offset, runs)
 	e.part.changed = true
 	if e.hold != nil {
 		e.part.charged = e

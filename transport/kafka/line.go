@@ -71,8 +71,8 @@ func (s *source) advanceLocked(e *entry) {
 func (s *source) readyLocked(e *entry) {
 	switch {
 	case e.part.gone || e.part.revoking:
-	case e.hold != nil && e.hold.due > time.Now().UnixMilli():
-		s.window.Add(time.UnixMilli(e.hold.due), e)
+	case e.hold != nil && e.hold.Due > time.Now().UnixMilli():
+		s.window.Add(time.UnixMilli(e.hold.Due), e)
 	default:
 		e.part.putBack(e)
 	}

@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // Limits of what is fetched ahead: one answer of a broker, and of one partition in it.
@@ -67,7 +70,7 @@ type committed struct {
 	metadata string
 }
 
-func (s *source) openMember(p part, seen topics, names ...string) (*member, error) {
+func (s *source) openMember(p part, seen topics.Info, names ...string) (*member, error) {
 	m := &member{
 		source: s, part: p, made: make(chan struct{}), joined: make(chan struct{}), refused: make(chan error, 1),
 		polled: make(chan struct{}), nudged: make(chan struct{}, 1), hungry: make(chan struct{}, 1),
@@ -82,7 +85,7 @@ func (s *source) openMember(p part, seen topics, names ...string) (*member, erro
 			instance += "-retries"
 		}
 	}
-	opts := append(producerOptions(seen.maxBytes, moveTimeout),
+	opts := append(producer.Options(seen.MaxBytes, moveTimeout),
 		kgo.MaxBufferedRecords(1<<20), // bounded by the windows
 		kgo.ConsumerGroup(s.topology.ownerGroup()),
 		kgo.ConsumeTopics(names...),
@@ -136,7 +139,7 @@ var errNoAnswer = errors.New("no answer yet")
 // for longer is the caller's to try again.
 func (m *member) join(ctx context.Context) error {
 	o := m.source.topology.options
-	ctx, cancel := context.WithTimeout(ctx, max(o.RebalanceTimeout, o.SessionTimeout)+adminTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(o.RebalanceTimeout, o.SessionTimeout)+cluster.AdminTimeout)
 	defer cancel()
 	var last error
 	slow := time.NewTimer(joinWarning)

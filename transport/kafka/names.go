@@ -1,20 +1,20 @@
 package kafka
 
 import (
-	"strings"
-	"time"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // topology names the topics of one process. It is immutable.
 type topology struct {
-	topic   string // jobs
-	group   string
+	topics.Set
 	options Options
-	ladder  tier.Ladder
-	accept  []string
 }
 
 // topologyOf is the one of a binding; the error is a *core.SetupError.
@@ -23,20 +23,22 @@ func (d *Driver) topologyOf(b core.Binding) (topology, error) {
 	if err != nil {
 		return topology{}, err
 	}
-	t := topology{topic: b.Queue, group: o.Group, options: o, accept: b.Accept}
-	if t.group == "" {
-		t.group = b.Process
+	t := topology{options: o, Set: topics.Set{
+		Topic: b.Queue, Group: o.Group, Accept: b.Accept, Declare: string(o.Declare), Partitions: o.Partitions, Replication: o.Replication,
+	}}
+	if t.Group == "" {
+		t.Group = b.Process
 	}
-	t.ladder, _ = o.ladder() // check has refused what is none
+	t.Ladder, _ = o.ladder() // check has refused what is none
 	switch {
-	case t.topic == "." || t.topic == "..":
-		return t, core.Setupf("process %s: its queue is %s, which Kafka does not take as a topic's name: choose another", b.Process, t.topic)
+	case t.Topic == "." || t.Topic == "..":
+		return t, core.Setupf("process %s: its queue is %s, which Kafka does not take as a topic's name: choose another", b.Process, t.Topic)
 	case o.Mode == ModeShare && b.Ordering != "" && b.Ordering != core.OrderingNone:
 		return t, core.Setupf("process %s: ordering cannot be %s with kafka.mode: share, which keeps no order: set ordering: none, or use kafka.mode: group", b.Process, b.Ordering)
-	case !groupName.MatchString(t.group):
+	case !groupName.MatchString(t.Group):
 		return t, core.Setupf("process %s: its name is no Kafka group's name (letters, digits, _ and -, without a dot): set kafka.group", b.Process)
-	case len(t.topic)+len(t.group) > maxNames:
-		return t, core.Setupf("process %s: topic %s and group %s have %d characters together: shorten them to %d", b.Process, t.topic, t.group, len(t.topic)+len(t.group), maxNames)
+	case len(t.Topic)+len(t.Group) > maxNames:
+		return t, core.Setupf("process %s: topic %s and group %s have %d characters together: shorten them to %d", b.Process, t.Topic, t.Group, len(t.Topic)+len(t.Group), maxNames)
 	}
 	return t, nil
 }
@@ -53,49 +55,35 @@ func (t topology) checkOrder(b core.Binding) error {
 // the retry topics alone. No process can have a group with a dot in its name.
 func (t topology) ownerGroup() string {
 	if t.options.Mode == ModeShare {
-		return t.topic + "." + t.group + ".retry"
+		return t.Topic + "." + t.Group + ".retry"
 	}
-	return t.group
+	return t.Group
 }
 
-func (t topology) retryPrefix() string { return t.topic + "." + t.group + ".retry." }
-
-// due is the topic of jobs that are due soon; they run from there.
-func (t topology) due() string { return t.retryPrefix() + "due" }
-
-// tier is the topic of jobs that wait for one step of the ladder.
-func (t topology) tier(step time.Duration) string { return t.retryPrefix() + tier.Name(step) }
-
-func (t topology) dead() string { return t.topic + "." + t.group + ".dead" }
-
-// deadState is the compacted topic of which dead letters were replayed or purged.
-func (t topology) deadState() string { return t.dead() + ".state" }
-
-// tiers are the topics of the ladder, shortest first.
-func (t topology) tiers() []string {
-	var names []string
-	for _, step := range t.ladder.Steps() {
-		names = append(names, t.tier(step))
-	}
-	return names
+// ensureTopics creates or checks the topics of a publisher, or with reads of a consumer.
+func (d *Driver) ensureTopics(ctx context.Context, b core.Binding, reads bool) (info topics.Info, err error) {
+	err = d.withAdmin(ctx, b, func(ctx context.Context, t topology, adm *kadm.Client) error {
+		if reads {
+			if err := t.checkProtocol(ctx, adm); err != nil {
+				return err
+			}
+		}
+		info, err = t.Ensure(ctx, adm, reads)
+		return err
+	})
+	return info, err
 }
 
-// retries are the topics where jobs of the group wait.
-func (t topology) retries() []string { return append(t.tiers(), t.due()) }
-
-// stepOf is the tier of a topic's name, which may be of no configured one; ok is
-// false where the name is of no tier of the group.
-func (t topology) stepOf(topic string) (step time.Duration, ok bool) {
-	name, ok := strings.CutPrefix(topic, t.retryPrefix())
-	if !ok {
-		return 0, false
+// checkProtocol refuses protocol next where a broker has only the classic one, to which
+// the client would fall back in silence.
+func (t topology) checkProtocol(ctx context.Context, adm *kadm.Client) error {
+	if t.options.Protocol != ProtocolNext {
+		return nil
 	}
-	step, err := time.ParseDuration(name)
-	return step, err == nil && step > 0 && tier.Name(step) == name
-}
-
-// isOurs says whether the group reads a topic.
-func (t topology) isOurs(topic string) bool {
-	_, isTier := t.stepOf(topic)
-	return topic == t.topic || topic == t.due() || isTier
+	return cluster.EachBroker(ctx, adm, func(b kadm.BrokerApiVersions) error {
+		if most, has := b.KeyMaxVersion(kmsg.ConsumerGroupHeartbeat.Int16()); !has || most < 1 {
+			return core.Setupf("broker %d has no groups of protocol next: use Kafka 4.0 or newer, or kafka.protocol: classic", b.NodeID)
+		}
+		return nil
+	})
 }

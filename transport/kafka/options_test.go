@@ -63,7 +63,7 @@ func TestAGroupKnowsItsOwnTopicsByTheirNames(t *testing.T) {
 		"orders.g.dead": false, "orders.g.dead.state": false, "orders.h.retry.10s": false, "orders.g.retry.x.dead": false,
 		"orders.g.retry.60s": false, "orders.g.retry.": false, "orders.g.retry.-1s": false,
 	} {
-		if top.isOurs(name) != want {
+		if top.Reads(name) != want {
 			t.Errorf("%s is ours: %v, want %v", name, !want, want)
 		}
 	}

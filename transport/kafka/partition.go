@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 // kind is what the records of a topic are to the group.
@@ -46,9 +48,9 @@ type partition struct {
 
 	misplaced bool // where its log goes on is looked for: what comes of it is ignored
 
-	progress progress
-	found    found
-	holds    holds
+	progress offsets.Progress
+	found    offsets.Crashes
+	holds    offsets.Holds
 	next     int64 // the offset after the last one that was read
 	epoch    int32 // leader epoch of the last one that was polled
 
@@ -84,19 +86,19 @@ type entry struct {
 	record   *kgo.Record
 	found    int
 	charged  bool
-	line     *line // strict order: its key's; nil = it has none
-	hold     *hold // for the run to come; nil = the record says all
-	out      bool  // handed out
-	noted    bool  // where records are noted: a commit says so, or will
-	allowed  bool  // where records are noted: the commit is made
-	counted  bool  // the engine was told that it was found
-	finished bool  // or another entry of its record is in its place
-	detached bool  // record is its own
+	line     *line         // strict order: its key's; nil = it has none
+	hold     *offsets.Hold // for the run to come; nil = the record says all
+	out      bool          // handed out
+	noted    bool          // where records are noted: a commit says so, or will
+	allowed  bool          // where records are noted: the commit is made
+	counted  bool          // the engine was told that it was found
+	finished bool          // or another entry of its record is in its place
+	detached bool          // record is its own
 }
 
 // isSuspect says whether the engine runs it alone.
 func (e *entry) isSuspect() bool {
-	return e.found >= suspectAfter || e.hold != nil && e.hold.crashes > 0
+	return e.found >= suspectAfter || e.hold != nil && e.hold.Crashes > 0
 }
 
 func newPartition(m *member, topic string, number int32) *partition {
@@ -106,10 +108,10 @@ func newPartition(m *member, topic string, number int32) *partition {
 		block: m.source.leastBlock(),
 	}
 	t := m.source.topology
-	switch step, isTier := t.stepOf(topic); {
+	switch step, isTier := t.StepOf(topic); {
 	case isTier:
 		p.kind, p.step = kindTier, step
-	case topic == t.due():
+	case topic == t.Due():
 		p.kind = kindDue
 	default:
 		if p.strict = t.options.RetryOrder == RetryStrict; p.strict {
@@ -133,7 +135,7 @@ func (p *partition) window() int {
 
 // isFull says whether no more should be fetched.
 func (p *partition) isFull() bool {
-	return p.onHand() >= p.window() || p.readyBytes() >= fetchBytes || p.kind == kindDue && p.next-p.progress.base >= maxWindow
+	return p.onHand() >= p.window() || p.readyBytes() >= fetchBytes || p.kind == kindDue && p.next-p.progress.Base >= maxWindow
 }
 
 // onHand is how many records are not finished, unread ones included.
@@ -150,7 +152,7 @@ func (p *partition) readyBytes() int {
 // hasRoom says whether a partition that was full may be fetched again: when half of what
 // does not wait in a line is finished.
 func (p *partition) hasRoom() bool {
-	return p.onHand()-p.behind <= (p.window()-p.behind)/2 && p.readyBytes() <= fetchBytes/2 && (p.kind != kindDue || p.next-p.progress.base <= maxWindow/2)
+	return p.onHand()-p.behind <= (p.window()-p.behind)/2 && p.readyBytes() <= fetchBytes/2 && (p.kind != kindDue || p.next-p.progress.Base <= maxWindow/2)
 }
 
 // fits says whether a commit has room for whatever is finished, in any order, when the
@@ -159,12 +161,12 @@ func (p *partition) hasRoom() bool {
 // the latest with the last one in flight or held: the lowest one may always run, and closes
 // a gap.
 func (p *partition) fits(offset int64) bool {
-	if p.inFlight == 0 && len(p.holds) == 0 || offset == p.progress.base {
+	if p.inFlight == 0 && len(p.holds) == 0 || offset == p.progress.Base {
 		return true
 	}
 	room := int64(p.room())
-	reach := max(offset+1, p.progress.top()) - p.progress.base
-	runs := int64(len(p.progress.runs) + p.inFlight + 1)
+	reach := max(offset+1, p.progress.Top()) - p.progress.Base
+	runs := int64(len(p.progress.Runs) + p.inFlight + 1)
 	return !p.cut && (reach <= 8*room || runs*2*varintSize(reach) <= room)
 }
 
@@ -172,14 +174,14 @@ func (p *partition) fits(offset int64) bool {
 // more, is held in its place.
 func (p *partition) room() int {
 	if p.kind == kindDue {
-		return maxPacked - metadataHead - maxChargeBytes*maxCharges
+		return offsets.MaxPacked - offsets.HeaderBytes - offsets.CrashRecordBytes*offsets.MaxCrashRecords
 	}
 	held := len(p.holds)
 	if p.strict {
 		held += p.inFlight + 1
 	}
-	offset := int(varintSize(p.next - p.progress.base))
-	return maxPacked - metadataHead - maxCountBytes*min(len(p.found.counts), maxCounts) - (offset+1)*len(p.found.charges) - (offset+maxHoldBytes)*held
+	offset := int(varintSize(p.next - p.progress.Base))
+	return offsets.MaxPacked - offsets.HeaderBytes - offsets.CrashRangeBytes*min(len(p.found.Ranges), offsets.MaxCrashRanges) - (offset+1)*len(p.found.Records) - (offset+offsets.HoldBytes)*held
 }
 
 func varintSize(n int64) int64 { return int64(bits.Len64(uint64(n))+6) / 7 }
@@ -220,24 +222,24 @@ func (p *partition) read(r *kgo.Record) *entry {
 		p.finish(r.Offset, p.next)
 		return nil
 	}
-	if p.progress.isFinished(r.Offset) { // by the owner before
+	if p.progress.IsFinished(r.Offset) { // by the owner before
 		return nil
 	}
 	p.unfinished++
 	if p.kind == kindJobs {
-		disown(r)
+		message.StripReserved(r)
 	}
 	e := &entry{part: p, record: r}
 	if p.kind != kindJobs || p.strict { // it may wait for long
 		e.detach()
 	}
-	e.hold, e.found = p.holds.of(r.Offset), p.found.chargeOf(r.Offset)
+	e.hold, e.found = p.holds.Of(r.Offset), p.found.RecordCount(r.Offset)
 	switch {
 	case p.kind == kindDue:
-		e.found += foundBefore(r)
-		_, e.charged = header(r, headerCharged)
+		e.found += message.Redeliveries(r)
+		_, e.charged = message.Header(r, message.HeaderCharged)
 	case e.hold == nil: // else its run has ended since
-		e.found = max(e.found, p.found.of(r.Offset))
+		e.found = max(e.found, p.found.RangeCount(r.Offset))
 	}
 	return e
 }
@@ -268,7 +270,7 @@ func (e *entry) detach() {
 
 // finish notes that offsets are finished, to be committed.
 func (p *partition) finish(from, to int64) {
-	p.progress.finish(from, to)
+	p.progress.Finish(from, to)
 	p.changed = true
 }
 
@@ -284,25 +286,25 @@ func (p *partition) putBack(e *entry) {
 
 // JobID implements core.Identifier. A body that came to the due store as it was keeps the
 // id that it had before.
-func (e *entry) JobID() string { return idOf(originOf(e.record)) }
+func (e *entry) JobID() string { return message.ID(message.Origin(e.record)) }
 
 // delivery is what the engine gets.
 func (e *entry) delivery() *core.Delivery {
 	d := deliveryOf(e.record)
 	d.Lane, d.Found, d.Charged, d.Lost, d.Native = e.part.lane, core.Count{N: e.found}, e.charged, e.part.lost, e
 	if h := e.hold; h != nil {
-		d.Attempt, d.Deferred, d.Crashes = h.attempt, h.deferred, h.crashes
+		d.Attempt, d.Deferred, d.Crashes = h.Attempt, h.Deferred, h.Crashes
 	}
 	return d
 }
 
 // deliveryOf is what a record says by itself, but for an id.
 func deliveryOf(r *kgo.Record) *core.Delivery {
-	d := &core.Delivery{Body: r.Value, Key: string(r.Key), Ref: refOf(r)}
+	d := &core.Delivery{Body: r.Value, Key: string(r.Key), Ref: message.Ref(r)}
 	if len(r.Headers) == 0 {
 		return d
 	}
-	for _, h := range foreignHeaders(r.Headers) {
+	for _, h := range message.UserHeaders(r.Headers) {
 		d.Headers = append(d.Headers, core.Header{Name: h.Key, Value: h.Value})
 	}
 	return d

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // placePause is how long is waited before a look at the log of a partition whose place is
@@ -32,14 +34,14 @@ func (m *member) misplace(topic string, number int32, cut int64, cause error) {
 // findPlace asks for the log of a partition until it is told, and goes on with it.
 func (m *member) findPlace(p *partition, cut int64, cause error) {
 	s := m.source
-	for pause(s.quit, placePause) {
+	for cluster.Sleep(s.quit, placePause) {
 		s.mu.Lock()
 		gone, epoch := p.gone, p.epoch
 		s.mu.Unlock()
 		if gone {
 			return
 		}
-		ctx, cancel := bounded(s.quit)
+		ctx, cancel := cluster.WithTimeout(s.quit)
 		logs, err := m.lookAtLogs(ctx, map[string]map[int32]kgo.Offset{p.topic: {p.number: {}}},
 			map[string]map[int32]committed{p.topic: {p.number: {epoch: epoch}}})
 		cancel()
@@ -101,10 +103,10 @@ func (p *partition) cutLocked(start, end int64) *partition {
 	delete(p.member.spent, p) // other records may be there now
 	q := newPartition(p.member, p.topic, p.number)
 	q.topicID, q.misplaced, q.changed = p.topicID, true, true
-	q.progress, q.holds, q.found = p.progress, p.holds.below(end), p.found.below(end)
-	q.progress.truncate(end)
-	q.progress.finish(q.progress.base, start)
-	q.next, q.high, q.from, q.mark = q.progress.base, q.progress.base, q.progress.base, q.progress.base
+	q.progress, q.holds, q.found = p.progress, p.holds.Below(end), p.found.Below(end)
+	q.progress.Truncate(end)
+	q.progress.Finish(q.progress.Base, start)
+	q.next, q.high, q.from, q.mark = q.progress.Base, q.progress.Base, q.progress.Base, q.progress.Base
 	p.member.ownLocked(q)
 	return q
 }

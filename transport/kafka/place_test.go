@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 // cut tells a source what the client says when a log was cut.
@@ -51,7 +53,7 @@ func TestWhatIsUnfinishedBelowACutRunsAndWhatIsThereFromTheCutOn(t *testing.T) {
 	w.done(s, again...)
 	w.push(0, job("later"))
 	w.done(s, w.receive(s, 1)...)
-	if got, _ := w.committed(w.topic, 0); got.base != 11 || len(got.runs) != 0 {
+	if got, _ := w.committed(w.topic, 0); got.Base != 11 || len(got.Runs) != 0 {
 		t.Errorf("committed is %+v, want 11", got)
 	}
 	eventually(t, "the source is ready", func() bool { return n.now().Ready })
@@ -76,7 +78,7 @@ func TestWhatIsHeldBelowACutKeepsItsPlaceAndItsAttempt(t *testing.T) {
 		t.Errorf("%s came first, in attempt %d; want %s in attempt 3", ds[0].Ref, ds[0].Attempt, first.Ref)
 	}
 	for offset := range 3 {
-		if ds[0].Ref != refOf(&kgo.Record{Topic: w.topic, Offset: int64(offset)}) {
+		if ds[0].Ref != message.Ref(&kgo.Record{Topic: w.topic, Offset: int64(offset)}) {
 			t.Errorf("%s came as number %d", ds[0].Ref, offset)
 		}
 		if w.done(s, ds...); offset < 2 {
@@ -96,11 +98,11 @@ func TestALeaderThatDoesNotKnowThePlaceForAMomentLosesNothing(t *testing.T) {
 	eventually(t, "the place is found", func() bool { return w.log.has("kafka.offset", "goes_on_at=4") })
 	w.push(0, job("later"))
 	later := w.receive(s, 1)
-	if got, _ := w.committed(w.topic, 0); got.base != 0 || !slices.Equal(got.runs, []run{{1, 2}}) {
+	if got, _ := w.committed(w.topic, 0); got.Base != 0 || !slices.Equal(got.Runs, []offsets.Range{{From: 1, To: 2}}) {
 		t.Errorf("committed is %+v, want 0 and 1", got)
 	}
 	w.done(s, ds[0], ds[2], ds[3], later[0])
-	if got, _ := w.committed(w.topic, 0); got.base != 5 {
+	if got, _ := w.committed(w.topic, 0); got.Base != 5 {
 		t.Errorf("committed is %+v, want 5", got)
 	}
 	eventually(t, "the source is ready", func() bool { return n.now().Ready })

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // pollLoop reads records into their partitions until the source closes.
@@ -132,10 +134,10 @@ func (s *source) sortLocked(e *entry) {
 	case kindJobs:
 		s.queueLocked(e)
 	case kindDue:
-		s.window.Add(dueOf(e.record), e)
+		s.window.Add(message.Due(e.record), e)
 	case kindTier:
 		// Until the tier is over; a record whose time comes before has no more to wait.
-		end, due := e.record.Timestamp.Add(e.part.step), dueOf(e.record)
+		end, due := e.record.Timestamp.Add(e.part.step), message.Due(e.record)
 		if due.Before(end) {
 			end = due
 		}
@@ -158,7 +160,7 @@ func (m *member) hearError(topic string, number int32, err error) {
 		if _, group := errors.AsType[*kgo.ErrGroupSession](err); group {
 			of, doing = groupOf(m.part), "be a member of group "+s.topology.ownerGroup()
 		}
-		err = sorted(doing, err)
+		err = cluster.Wrap(doing, err)
 		s.health.report(of, err)
 		if of == m.part {
 			s.mu.Lock()

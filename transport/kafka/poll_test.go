@@ -57,8 +57,8 @@ func TestWhatAPollBringsIsReadOnAsItIsRun(t *testing.T) {
 			m.source.finishLocked(e, func(error) {})
 		}
 	}
-	if p.progress.base != n || p.onHand() != 0 {
-		t.Errorf("%d of %d records are finished and %d on hand", p.progress.base, n, p.onHand())
+	if p.progress.Base != n || p.onHand() != 0 {
+		t.Errorf("%d of %d records are finished and %d on hand", p.progress.Base, n, p.onHand())
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/transport/kafka/internal/dlq"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
 )
 
 // port publishes jobs of one queue.
@@ -17,7 +20,7 @@ type port struct {
 	driver   *Driver
 	topology topology
 	client   *kgo.Client
-	sender   *sender
+	sender   *producer.Sender
 }
 
 var (
@@ -32,32 +35,21 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 	if err != nil {
 		return nil, err
 	}
-	seen, err := d.look(ctx, b, t, false)
+	seen, err := d.ensureTopics(ctx, b, false)
 	if err != nil {
 		return nil, err
 	}
-	client, err := d.openClient(b, "publisher", producerOptions(seen.maxBytes, publishTimeout)...)
+	client, err := d.openClient(b, "publisher", producer.Options(seen.MaxBytes, publishTimeout)...)
 	if err != nil {
 		return nil, err
 	}
-	return &port{driver: d, topology: t, client: client, sender: d.newSender(b, client, publishTimeout)}, nil
-}
-
-// look creates or checks the topics on a connection of its own, for one who reads or only
-// writes.
-func (d *Driver) look(ctx context.Context, b core.Binding, t topology, reads bool) (topics, error) {
-	client, err := d.openClient(b, "admin")
-	if err != nil {
-		return topics{}, err
-	}
-	defer client.Close()
-	return t.ensure(ctx, client, reads)
+	return &port{driver: d, topology: t, client: client, sender: producer.NewSender(d.clusterOf(b), b, client, publishTimeout)}, nil
 }
 
 // Publish implements core.PublishPort.
 func (p *port) Publish(ctx context.Context, msgs []core.Message) []error {
 	return p.publish(ctx, msgs, func(r *kgo.Record, delay time.Duration) {
-		r.Topic = p.topology.topic
+		r.Topic = p.topology.Topic
 		if delay > 0 {
 			p.later(r, delay)
 		}
@@ -72,8 +64,8 @@ func (p *port) PublishRevived(ctx context.Context, msgs []core.Message) []error 
 
 // later makes a new record one that waits.
 func (p *port) later(r *kgo.Record, delay time.Duration) {
-	addAttempt(r)
-	p.topology.place(r, time.Now().Add(delay), delay)
+	message.AddAttempt(r)
+	p.topology.Route(r, time.Now().Add(delay), delay)
 }
 
 func (p *port) publish(ctx context.Context, msgs []core.Message, place func(*kgo.Record, time.Duration)) []error {
@@ -84,7 +76,7 @@ func (p *port) publish(ctx context.Context, msgs []core.Message, place func(*kgo
 	for i, m := range msgs {
 		r := newRecord(m)
 		place(r, m.Delay)
-		p.sender.send(ctx, r, func(err error) {
+		p.sender.Send(ctx, r, func(err error) {
 			if errs[i] = err; err != nil {
 				failed.Store(true)
 			}
@@ -101,7 +93,20 @@ func (p *port) publish(ctx context.Context, msgs []core.Message, place func(*kgo
 // Close implements core.PublishPort.
 func (p *port) Close(ctx context.Context) error {
 	err := p.client.Flush(ctx)
-	p.sender.close()
+	p.sender.Close()
 	p.client.Close()
 	return err
+}
+
+// newRecord is a job that is published, or that was a dead letter (of another cluster, see
+// package dlq): then it keeps its key and the headers of its producer.
+func newRecord(m core.Message) *kgo.Record {
+	if g, ok := m.Native.(*dlq.Letter); ok {
+		return message.Copy(g.Record, m.Body)
+	}
+	r := &kgo.Record{Value: m.Body}
+	if m.Key != "" {
+		r.Key = []byte(m.Key)
+	}
+	return r
 }

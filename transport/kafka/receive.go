@@ -202,7 +202,7 @@ func (p *partition) reserveLocked(offset int64) {
 	if p.high < offset { // holes
 		p.high = offset
 	}
-	p.starved = p.starved || p.found.of(offset) == 0
+	p.starved = p.starved || p.found.RangeCount(offset) == 0
 	p.member.commitSoonLocked(p)
 }
 
@@ -211,7 +211,7 @@ func (p *partition) reserveLocked(offset int64) {
 // takes its time: so few of such records are out at once, and few more are allowed. s.mu is
 // held.
 func (p *partition) markAheadLocked() int64 {
-	return min(p.high+p.block, p.found.next(p.high)+p.handful())
+	return min(p.high+p.block, p.found.Next(p.high)+p.handful())
 }
 
 // mostFound is how many records that were found once are out at most: enough for all that
@@ -232,12 +232,12 @@ func (p *partition) askLocked() {
 		next = next[:min(int64(len(next)), p.member.source.leastBlock())]
 	}
 	for _, e := range next {
-		if e.charged || !e.noted && !p.found.hasRoom(e.record.Offset, e.record.Offset == p.progress.base) || e.found > 0 && len(p.asked) >= int(p.handful()) { // see markAheadLocked
+		if e.charged || !e.noted && !p.found.HasRoom(e.record.Offset, e.record.Offset == p.progress.Base) || e.found > 0 && len(p.asked) >= int(p.handful()) { // see markAheadLocked
 			break
 		}
 		if !e.noted {
 			e.noted = true
-			p.found.setOut(e.record.Offset, true)
+			p.found.SetInFlight(e.record.Offset, true)
 			p.asked = append(p.asked, e)
 		}
 	}

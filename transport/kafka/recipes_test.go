@@ -17,6 +17,8 @@ import (
 	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 func TestB14_WhatIsDrainedInTimeIsCommittedAndWhatComesLaterIsStale(t *testing.T) {
@@ -55,7 +57,7 @@ func TestB14_WhatIsDrainedInTimeIsCommittedAndWhatComesLaterIsStale(t *testing.T
 		}
 	}
 	gone, stayed := partitionOf(going[0]), 1-partitionOf(going[0])
-	if got, _ := w.committed(w.topic, gone); got.base != half || len(got.runs) > 0 {
+	if got, _ := w.committed(w.topic, gone); got.Base != half || len(got.Runs) > 0 {
 		t.Errorf("committed is %+v, want the first %d alone, which were finished in time", got, half)
 	}
 	var refs []string
@@ -74,11 +76,11 @@ func TestB14_WhatIsDrainedInTimeIsCommittedAndWhatComesLaterIsStale(t *testing.T
 	w.done(second, again...)
 	<-time.After(quietInterval) // the first owner commits now, if at all
 	for number, owner := range map[int32]*source{gone: second, stayed: first} {
-		if got, meta := w.committed(w.topic, number); got.base != 2*half || meta.owner != owner.owner {
-			t.Errorf("of partition %d %+v is committed, by its owner: %v", number, got, meta.owner == owner.owner)
+		if got, meta := w.committed(w.topic, number); got.Base != 2*half || meta.Owner != owner.owner {
+			t.Errorf("of partition %d %+v is committed, by its owner: %v", number, got, meta.Owner == owner.owner)
 		}
 	}
-	if n := len(w.server.Records(t, w.topology().due())) + len(w.server.Records(t, w.topology().dead())); n != 0 {
+	if n := len(w.server.Records(t, w.topology().Due())) + len(w.server.Records(t, w.topology().Dead())); n != 0 {
 		t.Errorf("late results stored %d records", n)
 	}
 }
@@ -121,7 +123,7 @@ func TestB16_ACommitWithoutAnAnswerHoldsUpNoRebalance(t *testing.T) {
 	eventually(t, "everything is committed", func() bool {
 		zero, _ := w.committed(w.topic, 0)
 		one, _ := w.committed(w.topic, 1)
-		return zero.base == 4 && one.base == 4
+		return zero.Base == 4 && one.Base == 4
 	})
 }
 
@@ -139,8 +141,8 @@ func TestB17_ASlowHandlerKeepsItsPartitionAndALostOneIsFenced(t *testing.T) {
 	})
 	var joins atomic.Int64
 	eventually(t, "the handler runs in a group that is at rest", func() bool {
-		described, err := w.admin.DescribeGroups(t.Context(), w.topology().group)
-		group := described[w.topology().group]
+		described, err := w.admin.DescribeGroups(t.Context(), w.topology().Group)
+		group := described[w.topology().Group]
 		return err == nil && group.State == "Stable" && len(group.Members) == 2 && first.engine.Running() == 1 && first.engine.Status().Ready
 	})
 	first.proxy.FilterMessages(func(m testkafka.Message) testproxy.Action {
@@ -158,7 +160,7 @@ func TestB17_ASlowHandlerKeepsItsPartitionAndALostOneIsFenced(t *testing.T) {
 	}
 	eventually(t, "its result is committed", func() bool {
 		got, _ := w.committed(w.topic, 0)
-		return got.base == 1
+		return got.Base == 1
 	})
 }
 
@@ -187,12 +189,12 @@ func TestB17_AHandlerThatOutlivesTheDrainIsFencedAndAnotherMemberDoesTheJob(t *t
 	}
 	eventually(t, "the job is committed as done", func() bool {
 		got, _ := w.committed(w.topic, number)
-		return got.base == 1
+		return got.Base == 1
 	})
-	if got, _ := w.committed(w.topic, 1-number); got.base != 0 {
+	if got, _ := w.committed(w.topic, 1-number); got.Base != 0 {
 		t.Errorf("of the other job's partition %+v is committed, and it still runs", got)
 	}
-	if n := len(w.server.Records(t, w.topology().dead())) + len(w.server.Records(t, w.topology().due())); n != 0 {
+	if n := len(w.server.Records(t, w.topology().Dead())) + len(w.server.Records(t, w.topology().Due())); n != 0 {
 		t.Errorf("the late result stored %d records", n)
 	}
 }
@@ -219,7 +221,7 @@ func TestB19_ARetryThatWaitsRunsAlthoughItsPartitionMovesAwayAndBack(t *testing.
 			eventually(t, "the passing member owns half of the partitions where jobs wait", func() bool {
 				passing.mu.Lock()
 				defer passing.mu.Unlock()
-				return len(passing.retries.parts[w.topology().tier(step)])+len(passing.retries.parts[w.topology().due()]) == 2
+				return len(passing.retries.parts[w.topology().Tier(step)])+len(passing.retries.parts[w.topology().Due()]) == 2
 			})
 			<-time.After(time.Until(published.Add(leaves)))
 			w.close(passing)
@@ -324,16 +326,16 @@ func TestB22_RecordsThatAreNoJobsBecomeDeadLettersAndHoldUpNothing(t *testing.T)
 	k := w.work(succeed)
 	eventually(t, "the good job has run and everything is committed", func() bool {
 		got, _ := w.committed(w.topic, 0)
-		return len(k.of("good")) == 1 && got.base == int64(len(bad)+1)
+		return len(k.of("good")) == 1 && got.Base == int64(len(bad)+1)
 	})
-	dead := w.server.Records(t, w.topology().dead())
+	dead := w.server.Records(t, w.topology().Dead())
 	if len(dead) != len(bad) || k.count() != 1 {
 		t.Fatalf("%d dead letters and %d runs, want %d and 1", len(dead), k.count(), len(bad))
 	}
 	seen := map[string]string{}
 	for _, r := range dead {
-		source, _ := header(r, headerOrigin)
-		if reason, _ := header(r, headerReason); reason != core.ReasonMalformed {
+		source, _ := message.Header(r, message.HeaderOrigin)
+		if reason, _ := message.Header(r, message.HeaderReason); reason != core.ReasonMalformed {
 			t.Errorf("the dead letter of %s has the reason %q", source, reason)
 		}
 		seen[source] = fmt.Sprintf("%q %v", r.Value, r.Value == nil)
@@ -352,10 +354,10 @@ func TestB23_ADeadLetterGoesToATopicWithFewerPartitionsAndKeepsItsSource(t *test
 	w.work(func(context.Context, *core.Job) error { return core.Fail(errors.New("no")) })
 	eventually(t, "the job is settled", func() bool {
 		got, _ := w.committed(w.topic, 5)
-		return got.base == 1
+		return got.Base == 1
 	})
-	r := w.server.Records(t, w.topology().dead())[0]
-	if source, _ := header(r, headerOrigin); source != w.topic+"/5/0" {
+	r := w.server.Records(t, w.topology().Dead())[0]
+	if source, _ := message.Header(r, message.HeaderOrigin); source != w.topic+"/5/0" {
 		t.Errorf("its source is %s", source)
 	}
 }
@@ -366,7 +368,7 @@ func TestB23_ADeadTopicThatIsMissingLeavesTheJobUntilThereIsOne(t *testing.T) {
 	w.push(0, jobs(2)...)
 	s, n, _ := w.open()
 	ds := w.receive(s, 2)
-	w.deleteTopic(w.topology().dead())
+	w.deleteTopic(w.topology().Dead())
 	item := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, At: time.Now()}}
 	started := time.Now()
 	if err := w.settle(s, item)[0]; err == nil {
@@ -379,12 +381,12 @@ func TestB23_ADeadTopicThatIsMissingLeavesTheJobUntilThereIsOne(t *testing.T) {
 		t.Error("the source says that it is ready while nothing gets through")
 	}
 	w.done(s, ds[1])
-	if got, _ := w.committed(w.topic, 0); got.base != 0 {
+	if got, _ := w.committed(w.topic, 0); got.Base != 0 {
 		t.Errorf("committed is %+v, want 0: the job is not settled", got)
 	}
-	w.server.AddTopic(t, w.topology().dead(), 1)
+	w.server.AddTopic(t, w.topology().Dead(), 1)
 	eventually(t, "the dead letter is stored", func() bool { return w.settle(s, item)[0] == nil })
-	if n := len(w.server.Records(t, w.topology().dead())); n != 1 {
+	if n := len(w.server.Records(t, w.topology().Dead())); n != 1 {
 		t.Errorf("%d dead letters, want 1", n)
 	}
 }
@@ -398,11 +400,11 @@ func TestB23_ADeadLetterIsStoredOnceItsTopicIsThereWithoutARestart(t *testing.T)
 		}
 		return nil
 	})
-	dead := w.topology().dead()
+	dead := w.topology().Dead()
 	w.push(0, job("first")) // so that the client knows the topic
 	eventually(t, "a dead letter is stored", func() bool {
 		got, _ := w.committed(w.topic, 0)
-		return got.base == 1
+		return got.Base == 1
 	})
 	w.deleteTopic(dead)
 	w.push(0, job("fails"), job("good"))
@@ -412,13 +414,13 @@ func TestB23_ADeadLetterIsStoredOnceItsTopicIsThereWithoutARestart(t *testing.T)
 	})
 	eventually(t, "the other job is committed above it", func() bool {
 		got, _ := w.committed(w.topic, 0)
-		return got.base == 1 && slices.Equal(got.runs, []run{{2, 3}})
+		return got.Base == 1 && slices.Equal(got.Runs, []offsets.Range{{From: 2, To: 3}})
 	})
 	w.server.AddTopic(t, dead, 1)
 	made := time.Now()
 	eventually(t, "the dead letter is stored and committed", func() bool {
 		got, _ := w.committed(w.topic, 0)
-		return got.base == 3
+		return got.Base == 3
 	})
 	if took := time.Since(made); took > 10*time.Second {
 		t.Errorf("it was stored %s after its topic was there", took)

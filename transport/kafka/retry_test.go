@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,9 @@ import (
 	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 func TestB40_ARetryKeepsKeyHeadersAndWhereTheJobCameFrom(t *testing.T) {
@@ -50,59 +54,17 @@ func TestB40_ARetryKeepsKeyHeadersAndWhereTheJobCameFrom(t *testing.T) {
 	}
 	check(d)
 	w.mustSettle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, Error: "no", At: time.Now(), Source: d.Ref}})
-	for _, topic := range []string{w.topology().due(), w.topology().dead()} {
+	for _, topic := range []string{w.topology().Due(), w.topology().Dead()} {
 		for _, r := range w.server.Records(t, topic) {
 			if r.Timestamp.Before(started) {
-				t.Errorf("%s has the timestamp %s of the job, from which retention would count", refOf(r), r.Timestamp)
+				t.Errorf("%s has the timestamp %s of the job, from which retention would count", message.Ref(r), r.Timestamp)
 			}
-			if got := number(r, headerTimestamp); got != born.UnixMilli() {
-				t.Errorf("%s says the job is from %d, want %d", refOf(r), got, born.UnixMilli())
+			if got := message.IntHeader(r, message.HeaderTimestamp); got != born.UnixMilli() {
+				t.Errorf("%s says the job is from %d, want %d", message.Ref(r), got, born.UnixMilli())
 			}
-			if got, want := originOf(r), w.topic+"/1/0"; got != want {
-				t.Errorf("%s says the job came from %s, want %s", refOf(r), got, want)
+			if got, want := message.Origin(r), w.topic+"/1/0"; got != want {
+				t.Errorf("%s says the job came from %s, want %s", message.Ref(r), got, want)
 			}
-		}
-	}
-}
-
-func TestHeadersOfAProducerThatLookLikeOursTakeNothingFromANote(t *testing.T) {
-	t.Parallel()
-	text := func(n int) []byte { return bytes.Repeat([]byte("x"), n) }
-	for name, c := range map[string]struct {
-		jobType string
-		headers []kgo.RecordHeader
-		keeps   []string // of the headers, at its death
-	}{
-		"forged notes":        {"t", []kgo.RecordHeader{{Key: headerOrigin, Value: text(5000)}, {Key: headerTimestamp, Value: []byte("7")}, {Key: headerReason, Value: []byte("forged")}}, nil},
-		"names that are free": {"t", []kgo.RecordHeader{{Key: "x-job-tenant", Value: []byte("acme")}, {Key: "x-job-blob", Value: text(5000)}, {Key: "trace", Value: text(5000)}}, []string{"x-job-tenant", "trace"}},
-		"a long type":         {string(text(5000)), nil, nil},
-	} {
-		born := time.UnixMilli(1720764000000)
-		r := &kgo.Record{Topic: "orders", Partition: 1, Offset: 7, Timestamp: born, Headers: slices.Clone(c.headers),
-			Value: fmt.Appendf(nil, `{"jobType":%q,"payload":{}}`, c.jobType)}
-		disown(r)
-		if next := nextOf(r, r.Value); len(c.keeps) > 0 && !slices.EqualFunc(next.Headers[:len(c.headers)], c.headers, func(a, b kgo.RecordHeader) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }) {
-			t.Errorf("%s: a retry has the headers %v", name, next.Headers)
-		}
-		dead := deadLetter(&core.Delivery{}, r, &core.DeadRecord{Job: jobOf(r), Reason: "failed", Error: strings.Repeat("é", 5000), At: born, Queue: "orders", Process: "job", Transport: "kafka"})
-		size, keeps := 0, []string(nil)
-		for _, h := range dead.Headers {
-			if strings.HasPrefix(h.Key, headerPrefix) {
-				size += len(h.Value)
-			}
-			if !isOwn(h) {
-				keeps = append(keeps, h.Key)
-			}
-		}
-		if !slices.Equal(keeps, c.keeps) || size > maxNotes {
-			t.Errorf("%s: a dead letter keeps %v and has %d bytes of notes, want %v and at most %d", name, keeps, size, c.keeps, maxNotes)
-		}
-		e := entryOf(&grave{record: dead})
-		if e.Record.Source != "orders/1/7" || e.Record.Reason != "failed" || e.Record.Queue != "orders" || len(e.Record.Error) < leastError-1 || timestampOf(dead) != born.UnixMilli() {
-			t.Errorf("%s: the dead letter says %+v", name, e.Record)
-		}
-		if e.ID != idOf("orders/1/7") || e.Record.Job.Type != c.jobType || string(e.Record.Job.Payload) != "{}" {
-			t.Errorf("%s: the job is %s of type %.10s with %s", name, e.ID, e.Record.Job.Type, e.Record.Job.Payload)
 		}
 	}
 }
@@ -127,9 +89,9 @@ func TestHowLateADelayedJobIsWasToldWhenItComes(t *testing.T) {
 // own.
 func TestACopyOfASuspectGoesThroughNoTier(t *testing.T) {
 	t.Parallel()
-	top := topology{topic: "orders", group: "g"}
+	top := topology{Set: topics.Set{Topic: "orders", Group: "g"}}
 	var err error
-	if top.ladder, err = tier.NewLadder([]time.Duration{time.Millisecond, crashPause}); err != nil {
+	if top.Ladder, err = tier.NewLadder([]time.Duration{time.Millisecond, crashPause}); err != nil {
 		t.Fatal(err)
 	}
 	s := &source{topology: top}
@@ -138,24 +100,24 @@ func TestACopyOfASuspectGoesThroughNoTier(t *testing.T) {
 		"charged":                     s.chargedOf(of, of.Value),
 		"given out in vain, by share": (&shareSource{group: s}).movedOf(&claim{record: of, found: 1}),
 	} {
-		if r.Topic != top.due() || dueOf(r).Before(time.Now().Add(crashPause/2)) {
-			t.Errorf("%s: it goes to %s, due %v, want %s in %v", what, r.Topic, dueOf(r), top.due(), crashPause)
+		if r.Topic != top.Due() || message.Due(r).Before(time.Now().Add(crashPause/2)) {
+			t.Errorf("%s: it goes to %s, due %v, want %s in %v", what, r.Topic, message.Due(r), top.Due(), crashPause)
 		}
 	}
 }
 
 func TestSixtyHopsAddNothingToARecord(t *testing.T) {
 	t.Parallel()
-	top := topology{topic: "orders", group: "g"}
-	top.ladder, _ = Options{}.ladder()
+	top := topology{Set: topics.Set{Topic: "orders", Group: "g"}}
+	top.Ladder, _ = Options{}.ladder()
 	r := &kgo.Record{Topic: "orders", Offset: 7, Value: []byte(job("a")), Headers: []kgo.RecordHeader{{Key: "own", Value: []byte("x")}}, Timestamp: time.Now()}
 	size := 0
 	for i := range 60 {
-		next := hopOf(r)
+		next := message.Forward(r)
 		if i%7 == 0 {
-			next = nextOf(r, []byte(job("a")))
+			next = message.NextAttempt(r, []byte(job("a")))
 		}
-		top.place(next, time.Now().Add(50*time.Hour), 50*time.Hour)
+		top.Route(next, time.Now().Add(50*time.Hour), 50*time.Hour)
 		r = next
 		n := 0
 		for _, h := range r.Headers {
@@ -173,7 +135,7 @@ func TestSixtyHopsAddNothingToARecord(t *testing.T) {
 func TestWhatTheBrokerWillNeverTakeIsTooLargeAndStopsNothingElse(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{})
-	w.server.AddTopic(t, w.topology().due(), 1, "max.message.bytes=2000", "retention.ms=-1")
+	w.server.AddTopic(t, w.topology().Due(), 1, "max.message.bytes=2000", "retention.ms=-1")
 	w.push(0, jobs(3)...)
 	s, _, _ := w.open()
 	ds := w.receive(s, 3)
@@ -185,7 +147,7 @@ func TestWhatTheBrokerWillNeverTakeIsTooLargeAndStopsNothingElse(t *testing.T) {
 	if !errors.Is(errs[0], core.ErrTooLarge) || errs[1] != nil || errs[2] != nil {
 		t.Errorf("answers are %v, want ErrTooLarge, nil, nil", errs)
 	}
-	if got, _ := w.committed(w.topic, 0); got.base != 0 || !slices.Equal(got.runs, []run{{1, 3}}) {
+	if got, _ := w.committed(w.topic, 0); got.Base != 0 || !slices.Equal(got.Runs, []offsets.Range{{From: 1, To: 3}}) {
 		t.Errorf("committed is %+v, want 0 and 1 to 3", got)
 	}
 	w.done(s, ds[0])
@@ -212,7 +174,7 @@ func TestWhatFitsIntoATopicCompressedFitsIntoItsRetriesAndDeadLetters(t *testing
 	w.mustSettle(s, core.Settlement{D: d, Verdict: core.VerdictRetry, Next: d.Body})
 	again := w.receive(s, 1)[0]
 	w.mustSettle(s, core.Settlement{D: again, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonTooLarge, At: time.Now()}})
-	dead := w.server.Records(t, w.topology().dead())
+	dead := w.server.Records(t, w.topology().Dead())
 	if len(dead) != 1 || string(dead[0].Value) != spacious() {
 		t.Errorf("there are %d dead letters, want the job as it came", len(dead))
 	}
@@ -233,7 +195,7 @@ func TestWhatFitsIntoATopicCompressedFitsIntoItsRetriesAndDeadLetters(t *testing
 func TestADeadLetterThatIsTooLargeWaitsForALargerLimitAndStopsNothingElse(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{})
-	dead := w.topology().dead()
+	dead := w.topology().Dead()
 	w.server.AddTopic(t, dead, 1, "max.message.bytes=2000", "retention.ms=-1")
 	w.push(0, job(hexNoise(4000)), job("small"))
 	s, n, _ := w.open()
@@ -250,12 +212,12 @@ func TestADeadLetterThatIsTooLargeWaitsForALargerLimitAndStopsNothingElse(t *tes
 	if status := n.now(); !status.Ready {
 		t.Errorf("the source is not ready: %s", status.Reason)
 	}
-	w.server.SetTopicConfig(t, dead, settingMaxBytes, "20000")
+	w.server.SetTopicConfig(t, dead, topics.ConfigMaxBytes, "20000")
 	eventually(t, "the dead letter is taken", func() bool { return bury(ds[0]) == nil })
 	if got := w.server.Records(t, dead); len(got) != 2 {
 		t.Errorf("there are %d dead letters, want 2", len(got))
 	}
-	if got, _ := w.committed(w.topic, 0); got.base != 2 {
+	if got, _ := w.committed(w.topic, 0); got.Base != 2 {
 		t.Errorf("committed is %+v, want 2", got)
 	}
 }
@@ -277,7 +239,7 @@ func TestGroupsOnOneTopicSeeNothingOfEachOther(t *testing.T) {
 	other.done(o, theirs...)
 	w.done(s, w.receive(s, 1)...)
 	other.receiveNothing(o, 300*time.Millisecond)
-	if n := len(w.server.Records(t, other.topology().dead())); n != 0 {
+	if n := len(w.server.Records(t, other.topology().Dead())); n != 0 {
 		t.Errorf("the other group has %d dead letters", n)
 	}
 }
@@ -296,11 +258,11 @@ func TestACrashLetsFewRecordsMoveOutOfATierOnceMore(t *testing.T) {
 	})
 	waiting := make([]*kgo.Record, n)
 	for i, body := range jobs(n) {
-		waiting[i] = &kgo.Record{Topic: top.tier(time.Second), Value: []byte(body)}
-		setDue(waiting[i], time.Now())
+		waiting[i] = &kgo.Record{Topic: top.Tier(time.Second), Value: []byte(body)}
+		message.SetDue(waiting[i], time.Now())
 	}
 	w.produce(waiting...)
-	moved := func() int { return len(w.server.Records(t, top.due())) }
+	moved := func() int { return len(w.server.Records(t, top.Due())) }
 	eventually(t, "records move on", func() bool { return moved() >= mostMoved })
 	w.receiveNothing(s, 500*time.Millisecond) // no commit says that they may run
 	crash(proxy)
@@ -344,29 +306,29 @@ func TestTopicsAreMadeWithoutRetentionAndOnesWithItAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range top.retries() {
+	for _, name := range top.Retries() {
 		if n := len(existing[name].Partitions); n != 3 {
 			t.Errorf("%s has %d partitions, want 3 as the jobs' topic", name, n)
 		}
 	}
-	source := w.server.TopicConfigs(t, w.topic)
-	for _, name := range append(top.retries(), top.dead()) {
+	limit, _ := strconv.Atoi(w.server.TopicConfigs(t, w.topic)[topics.ConfigMaxBytes])
+	for _, name := range append(top.Retries(), top.Dead()) {
 		got := w.server.TopicConfigs(t, name)
-		if got[settingCleanup] != "delete" || got[settingRetentionTime] != "-1" || got[settingRetentionBytes] != "-1" ||
-			numberOf(got[settingMaxBytes], 0) <= numberOf(source[settingMaxBytes], 0) {
-			t.Errorf("%s has %s %s, %s %s, %s %s, %s %s", name, settingCleanup, got[settingCleanup], settingRetentionTime, got[settingRetentionTime],
-				settingRetentionBytes, got[settingRetentionBytes], settingMaxBytes, got[settingMaxBytes])
+		if got[topics.ConfigCleanup] != "delete" || got[topics.ConfigRetentionTime] != "-1" || got[topics.ConfigRetentionBytes] != "-1" ||
+			got[topics.ConfigMaxBytes] != strconv.Itoa(limit+topics.HeaderAllowance) {
+			t.Errorf("%s has %s %s, %s %s, %s %s, %s %s", name, topics.ConfigCleanup, got[topics.ConfigCleanup], topics.ConfigRetentionTime, got[topics.ConfigRetentionTime],
+				topics.ConfigRetentionBytes, got[topics.ConfigRetentionBytes], topics.ConfigMaxBytes, got[topics.ConfigMaxBytes])
 		}
 	}
-	if got := w.server.TopicConfigs(t, top.deadState())[settingCleanup]; got != "compact" {
-		t.Errorf("%s has cleanup.policy %s", top.deadState(), got)
+	if got := w.server.TopicConfigs(t, top.DeadState())[topics.ConfigCleanup]; got != "compact" {
+		t.Errorf("%s has cleanup.policy %s", top.DeadState(), got)
 	}
-	for _, name := range []string{top.due(), top.dead()} {
-		w.server.SetTopicConfig(t, name, settingRetentionTime, "86400000")
+	for _, name := range []string{top.Due(), top.Dead()} {
+		w.server.SetTopicConfig(t, name, topics.ConfigRetentionTime, "86400000")
 		if _, err := w.refused(); !strings.Contains(fmt.Sprint(err), name) || !strings.Contains(fmt.Sprint(err), "retention") {
 			t.Errorf("with a finite retention of %s the start says %v", name, err)
 		}
-		w.server.SetTopicConfig(t, name, settingRetentionTime, "-1")
+		w.server.SetTopicConfig(t, name, topics.ConfigRetentionTime, "-1")
 	}
 }
 
@@ -388,7 +350,7 @@ func (w *world) refused() (*core.SetupError, error) {
 func TestWhatIsMissingWithDeclarePassiveIsNamed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{Declare: DeclarePassive})
-	if _, err := w.refused(); !strings.Contains(fmt.Sprint(err), w.topology().dead()+" does not exist") {
+	if _, err := w.refused(); !strings.Contains(fmt.Sprint(err), w.topology().Dead()+" does not exist") {
 		t.Errorf("the start says %v", err)
 	}
 }
@@ -396,7 +358,7 @@ func TestWhatIsMissingWithDeclarePassiveIsNamed(t *testing.T) {
 func TestWhatIsMissingWithDeclareNoneIsNamedWhereNothingCouldBeDoneWithoutIt(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{Declare: DeclareNone})
-	if _, err := w.refused(); !strings.Contains(fmt.Sprint(err), w.topology().due()+" does not exist: create it, or set kafka.declare: auto") {
+	if _, err := w.refused(); !strings.Contains(fmt.Sprint(err), w.topology().Due()+" does not exist: create it, or set kafka.declare: auto") {
 		t.Errorf("without a due store the start says %v", err)
 	}
 	publish := func() error {
@@ -410,7 +372,7 @@ func TestWhatIsMissingWithDeclareNoneIsNamedWhereNothingCouldBeDoneWithoutIt(t *
 	if err := publish(); err != nil {
 		t.Errorf("a publisher needs the jobs' topic alone: %v", err)
 	}
-	w.server.AddTopic(t, w.topology().due(), 1)
+	w.server.AddTopic(t, w.topology().Due(), 1)
 	s, _, _ := w.open() // the others may come later
 	w.done(s, w.receive(s, 1)...)
 	w.topic += "-other"

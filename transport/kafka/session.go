@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // groupSession is what the broker keeps of a group of protocol next, whose members do not
@@ -31,15 +32,15 @@ func (d *Driver) setSession(ctx context.Context, b core.Binding, t topology) err
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
 	why := fmt.Errorf("kafka.declare is %s", o.Declare)
 	if o.Declare == DeclareAuto {
-		why = alterGroup(ctx, client, t.group, groupSession, strconv.FormatInt(o.SessionTimeout.Milliseconds(), 10))
+		why = alterGroup(ctx, client, t.Group, groupSession, strconv.FormatInt(o.SessionTimeout.Milliseconds(), 10))
 	}
 	if why != nil {
-		b.Logger.Warn("kafka.session", "group", t.group, "session_timeout", o.SessionTimeout.String(),
-			"hint", fmt.Sprintf("with protocol: next session_timeout is the group's config %s, which was not set: set it with kafka-configs.sh --alter --group %s within the brokers' group.consumer.min.session.timeout.ms and group.consumer.max.session.timeout.ms, or what it is now holds (group.consumer.session.timeout.ms)", groupSession, t.group),
+		b.Logger.Warn("kafka.session", "group", t.Group, "session_timeout", o.SessionTimeout.String(),
+			"hint", fmt.Sprintf("with protocol: next session_timeout is the group's config %s, which was not set: set it with kafka-configs.sh --alter --group %s within the brokers' group.consumer.min.session.timeout.ms and group.consumer.max.session.timeout.ms, or what it is now holds (group.consumer.session.timeout.ms)", groupSession, t.Group),
 			"error", why)
 	}
 	return nil

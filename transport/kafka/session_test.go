@@ -90,8 +90,8 @@ func TestWorkIsCommittedWhileARebalanceWaitsForAMemberThatHasVanished(t *testing
 	}
 	eventually(t, "a rebalance waits", waits)
 	w.done(s, held...)
-	if at, _ := w.committed(w.topic, 0); at.base != 1 || !waits() {
-		t.Errorf("offset %d is committed, want 1 before the rebalance is over", at.base)
+	if at, _ := w.committed(w.topic, 0); at.Base != 1 || !waits() {
+		t.Errorf("offset %d is committed, want 1 before the rebalance is over", at.Base)
 	}
 	if third := <-opened; third != nil {
 		w.close(third)
@@ -129,7 +129,7 @@ func TestAPublisherSaysWhichTopicIsMissing(t *testing.T) {
 	}
 	defer p.Close(context.Background())
 	errs := p.Publish(t.Context(), []core.Message{{Body: []byte(job("a"))}, {Body: []byte(job("b")), Delay: time.Millisecond}})
-	if len(errs) != 2 || errs[0] != nil || errs[1] == nil || !strings.Contains(errs[1].Error(), "topic "+w.topology().due()+" does not exist: create it") {
+	if len(errs) != 2 || errs[0] != nil || errs[1] == nil || !strings.Contains(errs[1].Error(), "topic "+w.topology().Due()+" does not exist: create it") {
 		t.Errorf("publish: %v, want that the due store does not exist", errs)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // Settle implements core.Source. What takes the place of a record is produced and
@@ -52,14 +53,14 @@ func (s *source) successor(item *core.Settlement, of *kgo.Record) *kgo.Record {
 	var r *kgo.Record
 	switch item.Verdict {
 	case core.VerdictRetry, core.VerdictDefer:
-		r = nextOf(of, item.Next)
-		s.topology.place(r, time.Now().Add(item.Delay), item.Delay)
+		r = message.NextAttempt(of, item.Next)
+		s.topology.Route(r, time.Now().Add(item.Delay), item.Delay)
 	case core.VerdictRelease:
-		r = nextOf(of, item.Next)
-		s.topology.placeDue(r, time.Now())
+		r = message.NextAttempt(of, item.Next)
+		s.topology.RouteDue(r, time.Now())
 	case core.VerdictDead:
-		r = deadLetter(item.D, of, item.Dead)
-		r.Topic = s.topology.dead()
+		r = message.DeadLetter(item.D, of, item.Dead)
+		r.Topic = s.topology.Dead()
 	}
 	return r
 }
@@ -87,7 +88,7 @@ func (s *source) produce(r *kgo.Record, done func(error)) {
 		done(err)
 		return
 	}
-	s.sender.send(context.Background(), r, func(err error) {
+	s.sender.Send(context.Background(), r, func(err error) {
 		if err == nil {
 			err = fault.At(fault.KafkaProduced)
 		}
@@ -164,7 +165,7 @@ func (s *source) release(e *entry) error {
 	}
 	s.returnLocked(e)
 	if e.charged {
-		e.part.found.setOut(e.record.Offset, false)
+		e.part.found.SetInFlight(e.record.Offset, false)
 		e.part.changed = true
 	}
 	if !e.part.revoking {

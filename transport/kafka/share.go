@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // shareSource is one subscription by a share group: a member of it that takes jobs one by
@@ -59,7 +61,7 @@ const shareWait = 100 * time.Millisecond
 
 // openShare opens a source in share mode. It returns when both groups have taken their
 // member in, which for the share group takes one of its heartbeats, some 5s.
-func (d *Driver) openShare(ctx context.Context, b core.Binding, t topology, n core.Notices, seen topics) (core.Source, error) {
+func (d *Driver) openShare(ctx context.Context, b core.Binding, t topology, n core.Notices, seen topics.Info) (core.Source, error) {
 	if err := d.prepareShare(ctx, b, t); err != nil {
 		return nil, err
 	}
@@ -76,7 +78,7 @@ func (d *Driver) openShare(ctx context.Context, b core.Binding, t topology, n co
 	s.fetching, s.stop = context.WithCancel(group.quit)
 	s.told, s.silence = context.WithCancel(group.quit)
 	if err = s.openClient(); err == nil {
-		group.retries, err = group.openMember(partRetries, seen, seen.consumed[1:]...)
+		group.retries, err = group.openMember(partRetries, seen, seen.Consumed[1:]...)
 	}
 	if err == nil {
 		group.start(seen)
@@ -103,8 +105,8 @@ func (s *shareSource) openClient() error {
 	living, abandon := context.WithCancel(context.Background())
 	client, err := s.group.driver.openClient(b, "jobs",
 		kgo.WithContext(living),
-		kgo.ShareGroup(t.group),
-		kgo.ConsumeTopics(t.topic),
+		kgo.ShareGroup(t.Group),
+		kgo.ConsumeTopics(t.Topic),
 		// What is fetched is locked, and counts as in flight when this process vanishes:
 		// so a fetch only while a slot is free, of few records.
 		kgo.ShareMaxRecords(mostFetched(b.Concurrency)), kgo.ShareMaxRecordsStrict(), kgo.MaxConcurrentFetches(0),
@@ -141,7 +143,7 @@ func (s *shareSource) join(ctx context.Context) error {
 			}
 		case <-ctx.Done():
 			if last == nil {
-				last = fmt.Errorf("share group %s does not answer: %w", s.group.topology.group, ctx.Err())
+				last = fmt.Errorf("share group %s does not answer: %w", s.group.topology.Group, ctx.Err())
 			}
 			return last
 		}
@@ -203,7 +205,7 @@ func (s *shareSource) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	if err := s.client.LeaveGroupContext(ctx); err != nil {
-		s.group.binding.Logger.Warn("kafka.leave", "group", s.group.topology.group, "error", err)
+		s.group.binding.Logger.Warn("kafka.leave", "group", s.group.topology.Group, "error", err)
 	}
 	s.abandon()
 	s.client.Close()
@@ -220,7 +222,7 @@ type laneless struct {
 func (n *laneless) Revoking(lanes []core.Lane, until time.Time) <-chan struct{} {
 	ctx, cancel := context.WithDeadline(n.source.quit, until)
 	defer cancel()
-	for n.source.busy(lanes) && pause(ctx, 10*time.Millisecond) {
+	for n.source.busy(lanes) && cluster.Sleep(ctx, 10*time.Millisecond) {
 	}
 	drained := make(chan struct{})
 	close(drained)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // beginLatest makes it durable that the share group begins at the end of the topic, and
@@ -30,19 +31,19 @@ func (t topology) beginLatest(ctx context.Context, adm *kadm.Client, log *slog.L
 		return "", nil
 	case passive:
 		return "", core.Setupf("share group %s has no offset for partitions %v of topic %s, so that with start latest jobs could be skipped at each start: "+
-			"store one while the group has no members (kafka-share-groups.sh --group %s --topic %s --reset-offsets --to-latest --execute), or set kafka.declare: auto", t.group, open, t.topic, t.group, t.topic)
+			"store one while the group has no members (kafka-share-groups.sh --group %s --topic %s --reset-offsets --to-latest --execute), or set kafka.declare: auto", t.Group, open, t.Topic, t.Group, t.Topic)
 	case has:
 		return StartEarliest, nil
 	}
 	err = t.beginAtEnd(ctx, adm, open)
 	if !errors.Is(err, kerr.NonEmptyGroup) {
-		return StartEarliest, sorted("store where share group "+t.group+" begins", err)
+		return StartEarliest, cluster.Wrap("store where share group "+t.Group+" begins", err)
 	}
 	open, _, err = t.unbegun(ctx, adm)
 	if err != nil || len(open) == 0 { // another process was quicker
 		return StartEarliest, err
 	}
-	log.Warn("kafka.share", "group", t.group, "partitions", open,
+	log.Warn("kafka.share", "group", t.Group, "partitions", open,
 		"hint", "the group has members of another program and no offset for these partitions: until a job of each is done, the group begins at the end again when all members start anew; stop them all once")
 	return StartLatest, nil
 }
@@ -50,20 +51,20 @@ func (t topology) beginLatest(ctx context.Context, adm *kadm.Client, log *slog.L
 // unbegun are the partitions of the jobs' topic of which the group's coordinator does not
 // know where to begin, and whether it knows the group.
 func (t topology) unbegun(ctx context.Context, adm *kadm.Client) (open []int32, exists bool, err error) {
-	doing := "look where share group " + t.group + " begins"
-	details, err := adm.ListTopics(ctx, t.topic)
+	doing := "look where share group " + t.Group + " begins"
+	details, err := adm.ListTopics(ctx, t.Topic)
 	if err == nil {
-		err = details[t.topic].Err
+		err = details[t.Topic].Err
 	}
 	if err != nil {
-		return nil, false, sorted(doing, err)
+		return nil, false, cluster.Wrap(doing, err)
 	}
 	stored, err := t.sharedOffsets(ctx, adm)
 	if err != nil {
-		return nil, false, sorted(doing, err)
+		return nil, false, cluster.Wrap(doing, err)
 	}
-	for number := range details[t.topic].Partitions {
-		if of, known := stored[t.topic][number]; !known || of.Err != nil || of.StartOffset < 0 {
+	for number := range details[t.Topic].Partitions {
+		if of, known := stored[t.Topic][number]; !known || of.Err != nil || of.StartOffset < 0 {
 			open = append(open, number)
 		}
 	}
@@ -73,23 +74,23 @@ func (t topology) unbegun(ctx context.Context, adm *kadm.Client) (open []int32, 
 
 // beginAtEnd stores that the group begins at the end of partitions.
 func (t topology) beginAtEnd(ctx context.Context, adm *kadm.Client, partitions []int32) error {
-	ends, err := adm.ListCommittedOffsets(ctx, t.topic)
+	ends, err := adm.ListCommittedOffsets(ctx, t.Topic)
 	if err != nil {
 		return err
 	}
 	offsets := kadm.Offsets{}
 	for _, number := range partitions {
-		end, told := ends.Lookup(t.topic, number)
+		end, told := ends.Lookup(t.Topic, number)
 		switch {
 		case end.Err != nil:
 			return end.Err
 		case !told: // a partition that is this moment added
 			return kerr.UnknownTopicOrPartition
 		}
-		offsets.AddOffset(t.topic, number, end.Offset, -1)
+		offsets.AddOffset(t.Topic, number, end.Offset, -1)
 	}
-	return patiently(ctx, func() error {
-		stored, err := adm.AlterShareGroupOffsets(ctx, t.group, offsets)
+	return cluster.RetryCoordinator(ctx, func() error {
+		stored, err := adm.AlterShareGroupOffsets(ctx, t.Group, offsets)
 		return cmp.Or(err, stored.Error())
 	})
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // claim is one record that the share group has given to this source, until the broker has
@@ -76,7 +78,7 @@ func (s *shareSource) fetchLoop() {
 		}
 	}
 	// What a fetch that was under way has brought is on hand now, or never comes.
-	if pause(s.told, 2*shareWait) {
+	if cluster.Sleep(s.told, 2*shareWait) {
 		s.take(s.client.PollFetches(s.fetching))
 	}
 }
@@ -106,7 +108,7 @@ func (s *shareSource) take(fetches kgo.Fetches) {
 	s.hearErrors(fetches)
 	if fetches.NumRecords() == 0 {
 		if fetches.Err() != nil {
-			pause(s.fetching, 100*time.Millisecond)
+			cluster.Sleep(s.fetching, 100*time.Millisecond)
 		}
 		return
 	}
@@ -115,7 +117,7 @@ func (s *shareSource) take(fetches kgo.Fetches) {
 	s.group.mu.Lock()
 	fetches.EachRecord(func(r *kgo.Record) {
 		r.Context = r.Context.(unseen).kept
-		disown(r)
+		message.StripReserved(r)
 		c := &claim{record: r, lost: make(chan struct{}), found: int(r.DeliveryCount()) - 1, lease: r.AcquisitionDeadline().Sub(now), renewed: now}
 		s.claims[c] = struct{}{}
 		if c.found > 0 {
@@ -154,9 +156,9 @@ func (s *shareSource) hearError(topic string, _ int32, err error) {
 	}
 	of, doing := partJobs, "read topic "+topic
 	if _, group := errors.AsType[*kgo.ErrGroupSession](err); group {
-		of, doing = partJobsGroup, "be a member of share group "+s.group.topology.group
+		of, doing = partJobsGroup, "be a member of share group "+s.group.topology.Group
 	}
-	err = sorted(doing, err)
+	err = cluster.Wrap(doing, err)
 	s.group.health.report(of, err)
 	s.faulty = s.faulty || of == partJobs
 	if core.IsSetup(err) {
@@ -216,7 +218,7 @@ func (s *shareSource) takeLocked(most int) []*core.Delivery {
 		c.out = true
 		r.inFlight++
 		d := deliveryOf(c.record)
-		d.ID = idOf(d.Ref)
+		d.ID = message.ID(d.Ref)
 		d.Found, d.Lost, d.Native = core.Count{N: c.found}, c.lost, c
 		ds = append(ds, d)
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // shared is what the broker tells of how far a share group has come in its topic.
@@ -19,16 +21,16 @@ type shared struct {
 // broker that cannot tell is no error.
 func (t topology) sharedOf(ctx context.Context, adm *kadm.Client) shared {
 	offsets, err := t.sharedOffsets(ctx, adm)
-	return shared{offsets: offsets[t.topic], untold: err != nil}
+	return shared{offsets: offsets[t.Topic], untold: err != nil}
 }
 
 // sharedOffsets are what the group's coordinator knows of its partitions; nil of a group
 // that does not exist.
 func (t topology) sharedOffsets(ctx context.Context, adm *kadm.Client) (kadm.ShareOffsets, error) {
 	var group kadm.DescribedShareGroupOffsets
-	err := patiently(ctx, func() error {
-		groups, err := adm.DescribeShareGroupOffsets(ctx, t.group)
-		group = groups[t.group]
+	err := cluster.RetryCoordinator(ctx, func() error {
+		groups, err := adm.DescribeShareGroupOffsets(ctx, t.Group)
+		group = groups[t.Group]
 		return cmp.Or(err, group.Err)
 	})
 	if errors.Is(err, kerr.GroupIDNotFound) {

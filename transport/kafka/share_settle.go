@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // Settle implements core.Source. What takes the place of a record is produced and
@@ -100,12 +102,12 @@ func (s *shareSource) move(c *claim, done func(error)) {
 // before says that it may have run once; and no more than that, however often it was: each
 // time after the first it was to be moved and not run.
 func (s *shareSource) movedOf(c *claim) *kgo.Record {
-	r, pause := copyOf(c.record, c.record.Value), time.Duration(0)
+	r, pause := message.Copy(c.record, c.record.Value), time.Duration(0)
 	if c.found > 0 {
-		add(r, headerFound, "1")
+		message.AddHeader(r, message.HeaderFound, "1")
 		pause = crashPause
 	}
-	s.group.topology.placeDue(r, time.Now().Add(pause))
+	s.group.topology.RouteDue(r, time.Now().Add(pause))
 	return r
 }
 
@@ -151,8 +153,8 @@ func (s *shareSource) giveBack(ctx context.Context) error {
 		switch n := s.holds(); {
 		case n == 0:
 			return nil
-		case !pause(ctx, 5*time.Millisecond):
-			return fmt.Errorf("%d jobs could not be given back in time: share group %s hands them out again, and they count as found", n, s.group.topology.group)
+		case !cluster.Sleep(ctx, 5*time.Millisecond):
+			return fmt.Errorf("%d jobs could not be given back in time: share group %s hands them out again, and they count as found", n, s.group.topology.Group)
 		}
 	}
 }

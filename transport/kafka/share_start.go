@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // shareVersion is of the requests of share groups in which locks can be renewed.
@@ -40,7 +41,7 @@ func (d *Driver) prepareShare(ctx context.Context, b core.Binding, t topology) e
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, 3*adminTimeout) // one that is away takes its time of two steps
+	ctx, cancel := context.WithTimeout(ctx, 3*cluster.AdminTimeout) // one that is away takes its time of two steps
 	defer cancel()
 	adm := kadm.NewClient(client)
 	if err := checkShareGroups(ctx, client, adm); err != nil {
@@ -54,16 +55,16 @@ func (d *Driver) prepareShare(ctx context.Context, b core.Binding, t topology) e
 			return err
 		}
 	}
-	b.Logger.Warn("kafka.experimental", "mode", string(ModeShare), "group", t.group,
+	b.Logger.Warn("kafka.experimental", "mode", string(ModeShare), "group", t.Group,
 		"hint", "share groups are an experiment here: keep kafka.mode: group for what must not surprise you")
-	b.Logger.Info("kafka.share", "group", t.group, "retry_group", t.ownerGroup(), "hint", shareNote)
+	b.Logger.Info("kafka.share", "group", t.Group, "retry_group", t.ownerGroup(), "hint", shareNote)
 	return nil
 }
 
 // checkShareGroups refuses a cluster without share groups, or with those of a version in
 // which a long job would lose its lock.
 func checkShareGroups(ctx context.Context, client *kgo.Client, adm *kadm.Client) error {
-	err := eachBroker(ctx, adm, func(b kadm.BrokerApiVersions) error {
+	err := cluster.EachBroker(ctx, adm, func(b kadm.BrokerApiVersions) error {
 		for _, key := range []kmsg.Key{kmsg.ShareFetch, kmsg.ShareAcknowledge} {
 			if most, has := b.KeyMaxVersion(key.Int16()); !has || most < shareVersion {
 				return core.Setupf("broker %d has no share groups that can renew their locks: use Kafka 4.2 or newer, or kafka.mode: group", b.NodeID)
@@ -76,7 +77,7 @@ func checkShareGroups(ctx context.Context, client *kgo.Client, adm *kadm.Client)
 	}
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client)
 	if err != nil {
-		return sorted("ask the brokers for their features", err)
+		return cluster.Wrap("ask the brokers for their features", err)
 	}
 	for _, f := range resp.FinalizedFeatures {
 		if f.Name == "share.version" && f.MaxVersionLevel >= 1 {
@@ -90,7 +91,7 @@ func checkShareGroups(ctx context.Context, client *kgo.Client, adm *kadm.Client)
 func (t topology) checkKind(ctx context.Context, adm *kadm.Client) error {
 	kind, err := t.kind(ctx, adm)
 	if err == nil && kind != "" && kind != "share" {
-		err = core.Setupf("group %s is a %s group, and no share group can have its name: set another kafka.group, or use kafka.mode: group", t.group, kind)
+		err = core.Setupf("group %s is a %s group, and no share group can have its name: set another kafka.group, or use kafka.mode: group", t.Group, kind)
 	}
 	return err
 }
@@ -104,7 +105,7 @@ func (d *Driver) whyRefused(ctx context.Context, b core.Binding, t topology, err
 	}
 	defer client.Close()
 	if kind, _ := t.kind(ctx, kadm.NewClient(client)); kind == "share" {
-		return core.Setupf("group %s is a share group, and no consumer group can have its name: set another kafka.group, or use kafka.mode: share", t.group)
+		return core.Setupf("group %s is a share group, and no consumer group can have its name: set another kafka.group, or use kafka.mode: share", t.Group)
 	}
 	return err
 }
@@ -112,19 +113,19 @@ func (d *Driver) whyRefused(ctx context.Context, b core.Binding, t topology, err
 // kind is what kind of group has the group's name, as far as the brokers that answer
 // know; "" = none.
 func (t topology) kind(ctx context.Context, adm *kadm.Client) (string, error) {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
 	groups, err := adm.ListGroups(ctx)
 	if shards, is := errors.AsType[*kadm.ShardErrors](err); err != nil && (!is || shards.AllFailed) {
-		return "", sorted("look at the groups of the cluster", err)
+		return "", cluster.Wrap("look at the groups of the cluster", err)
 	}
-	return strings.ToLower(groups[t.group].GroupType), nil
+	return strings.ToLower(groups[t.Group].GroupType), nil
 }
 
 // configure makes the group begin where start says, read nothing that is not committed
 // and let locks be renewed, or checks that it does.
 func (t topology) configure(ctx context.Context, client *kgo.Client, log *slog.Logger) error {
-	doing := "read the configs of share group " + t.group
+	doing := "read the configs of share group " + t.Group
 	has, err := t.groupConfigs(ctx, client)
 	if err != nil {
 		return groupSorted(doing, err)
@@ -137,7 +138,7 @@ func (t topology) configure(ctx context.Context, client *kgo.Client, log *slog.L
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, t.group
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, t.Group
 	for _, want := range []struct{ name, value string }{
 		{groupOffsetReset, string(start)}, {groupIsolation, "read_committed"}, {groupRenewal, "true"},
 	} {
@@ -145,7 +146,7 @@ func (t topology) configure(ctx context.Context, client *kgo.Client, log *slog.L
 			continue
 		}
 		if t.options.Declare == DeclarePassive {
-			return core.Setupf("share group %s has %s %s: set it to %s (kafka-configs.sh --alter --group %s), or set kafka.declare: auto", t.group, want.name, has[want.name], want.value, t.group)
+			return core.Setupf("share group %s has %s %s: set it to %s (kafka-configs.sh --alter --group %s), or set kafka.declare: auto", t.Group, want.name, has[want.name], want.value, t.Group)
 		}
 		config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		config.Name, config.Value = want.name, &want.value
@@ -159,13 +160,13 @@ func (t topology) configure(ctx context.Context, client *kgo.Client, log *slog.L
 	if err == nil && len(resp.Resources) == 1 {
 		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 	}
-	return groupSorted("set the configs of share group "+t.group, err)
+	return groupSorted("set the configs of share group "+t.Group, err)
 }
 
 func (t topology) groupConfigs(ctx context.Context, client *kgo.Client) (map[string]string, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, t.group
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, t.Group
 	resource.ConfigNames = []string{groupOffsetReset, groupIsolation, groupRenewal}
 	req.Resources = append(req.Resources, resource)
 	resp, err := req.RequestWith(ctx, client)
@@ -192,5 +193,5 @@ func groupSorted(doing string, err error) error {
 		return &core.SetupError{Err: err, Sentence: doing + ": the user lacks a right on the group: grant what transport/kafka's documentation lists for mode share, " +
 			"or set them yourself (share.auto.offset.reset, share.isolation.level read_committed) and kafka.declare: none"}
 	}
-	return sorted(doing, err)
+	return cluster.Wrap(doing, err)
 }

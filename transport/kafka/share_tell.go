@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // answerTo is what the broker is to hear about a claim; done hears what it says to that.
@@ -179,7 +181,7 @@ func (s *shareSource) ours(claims []*claim) []*claim {
 // leaseLoop gives up each claim whose lock is over, also while the broker is away, and
 // whatever is being told to it.
 func (s *shareSource) leaseLoop() {
-	for next := time.Duration(0); pause(s.told, next); {
+	for next := time.Duration(0); cluster.Sleep(s.told, next); {
 		var over []*claim
 		next = leaseCheck
 		s.group.mu.Lock()
@@ -201,7 +203,7 @@ func (c *claim) left() time.Duration { return c.lease - time.Since(c.renewed) }
 // lose says that claims are no longer ours.
 func (s *shareSource) lose(why error, claims ...*claim) {
 	for _, c := range claims {
-		s.group.binding.Logger.Warn("kafka.lost", "ref", refOf(c.record), "error", why)
+		s.group.binding.Logger.Warn("kafka.lost", "ref", message.Ref(c.record), "error", why)
 		s.group.mu.Lock()
 		s.loseLocked(c)
 		s.group.mu.Unlock()

@@ -14,6 +14,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // newShared makes a topic of one partition for a share group whose locks last for lock.
@@ -94,11 +96,11 @@ func TestACleanEndOfAShareMemberChargesNobodyAndACrashWhatItHeld(t *testing.T) {
 		if d.Found.N != 1 {
 			t.Errorf("%s, in flight at the crash, was found %d times, want once", d.Ref, d.Found.N)
 		}
-		if !strings.HasPrefix(d.Ref, w.topology().due()+"/") {
+		if !strings.HasPrefix(d.Ref, w.topology().Due()+"/") {
 			t.Errorf("%s came a second time from the share group, which would drop it in the end", d.Ref)
 			continue
 		}
-		if r := d.Native.(*entry).record; foundBefore(r) > 0 && dueOf(r).Sub(r.Timestamp) < crashPause/2 {
+		if r := d.Native.(*entry).record; message.Redeliveries(r) > 0 && message.Due(r).Sub(r.Timestamp) < crashPause/2 {
 			t.Errorf("%s could run, and kill its worker, before the share group has heard that it moved", d.Ref)
 		}
 	}
@@ -114,7 +116,7 @@ func TestAJobWithoutAnIDKeepsTheOneThatItWasGivenWhereverAShareMemberLeavesIt(t 
 	w.close(s) // which moves it to the due store as it is
 	s, _ = w.openSource(&ear{})
 	again := w.receive(s, 1)[0]
-	if got, want := again.Native.(core.Identifier).JobID(), idOf(w.topic+"/0/0"); got != want || first.ID != want {
+	if got, want := again.Native.(core.Identifier).JobID(), message.ID(w.topic+"/0/0"); got != want || first.ID != want {
 		t.Errorf("the job is %s at first and %s then, want %s", first.ID, got, want)
 	}
 	w.done(s, again)
@@ -167,7 +169,7 @@ func TestAJobOfAShareGroupWhoseDeadLetterCannotBeStoredStaysWithIt(t *testing.T)
 	w.push(0, jobs(2)...)
 	s, _ := w.openSource(&ear{})
 	ds := w.receive(s, 2)
-	dead := w.topology().dead()
+	dead := w.topology().Dead()
 	w.deleteTopic(dead)
 	item := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, At: time.Now()}}
 	if err := w.settle(s, item)[0]; err == nil {
@@ -316,8 +318,8 @@ func TestAShareMemberHasFewRecordsMoreThanSlots(t *testing.T) {
 
 func TestWhatAShareGroupHasGivenOutOftenCountsAsFoundOnce(t *testing.T) {
 	t.Parallel()
-	s := &shareSource{group: &source{topology: topology{topic: "orders", group: "g"}}}
-	if n := foundBefore(s.movedOf(&claim{record: record("orders", nil), found: 3})); n != 1 {
+	s := &shareSource{group: &source{topology: topology{Set: topics.Set{Topic: "orders", Group: "g"}}}}
+	if n := message.Redeliveries(s.movedOf(&claim{record: record("orders", nil), found: 3})); n != 1 {
 		t.Errorf("it was found %d times, want 1: it ran once at most", n)
 	}
 }

@@ -5,12 +5,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // source is one subscription: two members of the group, one that reads jobs and one
@@ -32,7 +33,7 @@ type source struct {
 	jobs     *member     // nil in share mode
 	reader   *kgo.Client // of jobs
 	retries  *member
-	sender   *sender // of what takes the place of jobs
+	sender   *producer.Sender // of what takes the place of jobs
 	tasks    sync.WaitGroup
 	quit     context.Context
 	stop     context.CancelFunc
@@ -67,11 +68,11 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if err := t.checkOrder(b); err != nil {
 		return nil, err
 	}
-	seen, err := d.look(ctx, b, t, true)
+	seen, err := d.ensureTopics(ctx, b, true)
 	if err != nil {
 		return nil, err
 	}
-	for _, weakness := range seen.weak {
+	for _, weakness := range seen.Warnings {
 		b.Logger.Warn("kafka.topic", "warning", weakness)
 	}
 	if err := d.setSession(ctx, b, t); err != nil {
@@ -87,9 +88,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if s.begins, err = d.begin(ctx, b, t); err != nil {
 		return nil, err
 	}
-	if s.jobs, err = s.openMember(partJobs, seen, t.topic); err == nil {
+	if s.jobs, err = s.openMember(partJobs, seen, t.Topic); err == nil {
 		s.reader = s.jobs.client
-		s.retries, err = s.openMember(partRetries, seen, seen.consumed[1:]...)
+		s.retries, err = s.openMember(partRetries, seen, seen.Consumed[1:]...)
 	}
 	if err == nil {
 		s.start(seen)
@@ -111,7 +112,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 func (d *Driver) newSource(ctx context.Context, b core.Binding, t topology, n core.Notices) (*source, error) {
 	s := &source{
 		driver: d, topology: t, binding: b, notices: n, wake: make(chan struct{}, 1),
-		health: &health{notices: n, topic: t.topic},
+		health: &health{notices: n, topic: t.Topic},
 	}
 	if _, err := rand.Read(s.owner[:]); err != nil {
 		return nil, err
@@ -121,14 +122,14 @@ func (d *Driver) newSource(ctx context.Context, b core.Binding, t topology, n co
 	return s, nil
 }
 
-func (s *source) start(seen topics) {
+func (s *source) start(seen topics.Info) {
 	mover := s.retries
 	if s.jobs != nil { // not in share mode
 		mover = s.jobs
 	}
-	s.sender = s.driver.newSender(s.binding, mover.client, moveTimeout)
+	s.sender = producer.NewSender(s.driver.clusterOf(s.binding), s.binding, mover.client, moveTimeout)
 	s.tasks.Go(func() { s.window.Run(s.quit) })
-	s.tasks.Go(func() { s.watchTopics(seen.consumed, seen.parts) })
+	s.tasks.Go(func() { s.watchTopics(seen.Consumed, seen.Partitions) })
 	for _, m := range s.members() {
 		s.tasks.Go(m.pollLoop)
 		s.tasks.Go(m.commitLoop)
@@ -155,7 +156,7 @@ const mostHeld = 20_480
 
 // dueWindow is the share of one partition of the due store. s.mu is held.
 func (s *source) dueWindow() int {
-	owned := max(len(s.retries.parts[s.topology.due()]), 1)
+	owned := max(len(s.retries.parts[s.topology.Due()]), 1)
 	return min(max(mostHeld/owned, s.topology.options.Window), maxWindow)
 }
 
@@ -188,7 +189,7 @@ func (s *source) Close(ctx context.Context) error {
 	}
 	s.stop()
 	if s.sender != nil {
-		s.sender.close()
+		s.sender.Close()
 	}
 	for _, m := range s.members() {
 		m.close(ctx)
@@ -209,18 +210,6 @@ func wake(ch chan struct{}) {
 func wait(ctx context.Context, ch <-chan struct{}) bool {
 	select {
 	case <-ch:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// pause waits for a while and says whether the context still lives.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
 		return true
 	case <-ctx.Done():
 		return false

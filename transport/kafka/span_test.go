@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // looks hears of the answers about offsets. The third one of boundsOf says how far the
@@ -43,14 +45,14 @@ func TestALookWaitsForTheEndOfWhatIsBeingCommitted(t *testing.T) {
 			wait(t.Context(), seen.third)
 			committed <- writer.EndTransaction(t.Context(), kgo.TryCommit)
 		}()
-		b, err := boundsOf(t.Context(), adm, w.topic)
+		b, err := cluster.BoundsOf(t.Context(), adm, w.topic)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := <-committed; err != nil {
 			t.Fatal(err)
 		}
-		if b.end[0] > r.Offset {
+		if b.End[0] > r.Offset {
 			return
 		}
 	}

@@ -14,6 +14,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // hexNoise is text that does not shrink to less than n bytes.
@@ -99,10 +102,10 @@ func TestLaterJobsOfAKeyWaitForARetryAlsoAtTheNextOwner(t *testing.T) {
 	w.done(s, a1)
 	w.done(s, w.expect(s, "a2")...)
 	w.done(s, w.expect(s, "a3")...)
-	if got, meta := w.committed(w.topic, 0); got.base != 5 || len(meta.holds) > 0 {
-		t.Errorf("committed is %+v with holds %v, want 5 and none", got, meta.holds)
+	if got, meta := w.committed(w.topic, 0); got.Base != 5 || len(meta.Holds) > 0 {
+		t.Errorf("committed is %+v with holds %v, want 5 and none", got, meta.Holds)
 	}
-	if n := len(w.server.Records(t, w.topology().due())); n != 0 {
+	if n := len(w.server.Records(t, w.topology().Due())); n != 0 {
 		t.Errorf("%d retries were stored elsewhere", n)
 	}
 }
@@ -157,7 +160,7 @@ func TestAGroupChangesBetweenStrictAndRelaxedOrder(t *testing.T) {
 	w.done(s, all[1])
 	w.mustSettle(s, retried(t, a1, 3, 0))
 	a1 = w.expect(s, "a1")[0]
-	if !strings.HasPrefix(a1.Ref, w.topology().due()) {
+	if !strings.HasPrefix(a1.Ref, w.topology().Due()) {
 		t.Errorf("in relaxed order the retry came from %s", a1.Ref)
 	}
 	w.done(s, a1)
@@ -169,7 +172,7 @@ func TestAGroupChangesBetweenStrictAndRelaxedOrder(t *testing.T) {
 		t.Errorf("%s was found %d times after a clean end", again.Ref, again.Found.N)
 	}
 	w.done(s, again)
-	if got, _ := w.committed(w.topic, 0); got.base != 3 {
+	if got, _ := w.committed(w.topic, 0); got.Base != 3 {
 		t.Errorf("committed is %+v, want 3", got)
 	}
 }
@@ -228,7 +231,7 @@ func TestARetryThatIsHeldKeepsWhatItsEnvelopeCounts(t *testing.T) {
 	j.Attempt = 4 // as the engine makes it of the delivery
 	w.mustSettle(s, core.Settlement{D: d, Verdict: core.VerdictDead, Dead: &core.DeadRecord{Job: j, Reason: core.ReasonExhausted, At: time.Now()}})
 	w.done(s, w.expect(s, "a2")...)
-	dead := w.server.Records(t, w.topology().dead())
+	dead := w.server.Records(t, w.topology().Dead())
 	if len(dead) != 1 || string(dead[0].Value) != string(j.Append(nil)) {
 		t.Errorf("the dead letters are %v, want %s", dead, j.Append(nil))
 	}
@@ -240,7 +243,7 @@ func (w *world) dueNow(s *source) *source {
 	s.mu.Lock()
 	held := s.jobs.parts[w.topic][0].holds
 	for i := range held {
-		held[i].due = time.Now().UnixMilli()
+		held[i].Due = time.Now().UnixMilli()
 	}
 	s.mu.Unlock()
 	w.close(s)
@@ -252,7 +255,7 @@ func TestADeadLetterThatIsRefusedKeepsItsKeyWaiting(t *testing.T) {
 	t.Parallel()
 	w := newStrictWorld(t, Options{})
 	s, _, _ := w.open()
-	w.server.SetTopicConfig(t, w.topology().dead(), settingMaxBytes, "1000")
+	w.server.SetTopicConfig(t, w.topology().Dead(), topics.ConfigMaxBytes, "1000")
 	w.pushKeyed("a1", "a2", "b1")
 	ds := w.expect(s, "a1", "b1")
 	dead := core.Settlement{D: ds[0], Verdict: core.VerdictDead, Dead: &core.DeadRecord{Reason: core.ReasonFailed, Error: hexNoise(1500), At: time.Now()}}
@@ -418,14 +421,14 @@ func TestAKillerIsStoppedInItsPlaceAndItsKeyGoesOn(t *testing.T) {
 			t.Error("a later job of its key ran before the killer had its end")
 		}
 	}
-	if n := len(w.server.Records(t, w.topology().due())); n != 0 {
+	if n := len(w.server.Records(t, w.topology().Due())); n != 0 {
 		t.Errorf("%d copies of the killer left its place in its key", n)
 	}
-	dead := w.server.Records(t, w.topology().dead())
+	dead := w.server.Records(t, w.topology().Dead())
 	if len(dead) != 1 {
 		t.Fatalf("%d dead letters, want the killer alone", len(dead))
 	}
-	if reason, _ := header(dead[0], headerReason); reason != core.ReasonCrashed || !strings.Contains(string(dead[0].Value), `"crashes":2`) {
+	if reason, _ := message.Header(dead[0], message.HeaderReason); reason != core.ReasonCrashed || !strings.Contains(string(dead[0].Value), `"crashes":2`) {
 		t.Errorf("it is dead as %s: %s", reason, dead[0].Value)
 	}
 }
@@ -454,8 +457,8 @@ func TestJobsWithoutAKeyAreRetriedInRelaxedOrder(t *testing.T) {
 	w.mustSettle(s, retried(t, ds[0], 2, time.Hour), retried(t, ds[1], 2, time.Hour))
 	w.done(s, ds[2])
 	got, meta := w.committed(w.topic, 0)
-	if got.base != 1 || len(meta.holds) != 1 || meta.holds[0].offset != 1 {
-		t.Errorf("committed is %+v with holds %v, want the second record held alone", got, meta.holds)
+	if got.Base != 1 || len(meta.Holds) != 1 || meta.Holds[0].Offset != 1 {
+		t.Errorf("committed is %+v with holds %v, want the second record held alone", got, meta.Holds)
 	}
 }
 
@@ -475,13 +478,13 @@ func TestARunIsHandedOutAfterACommitThatSaysSo(t *testing.T) {
 	proxy.Resume(testproxy.ToServer)
 	ds := w.expect(s, "a1", "b1")
 	_, meta := w.committed(w.topic, 0)
-	if want := []charge{{offset: 0, out: true}, {offset: 2, out: true}}; !slices.Equal(meta.charges, want) || meta.mark > 0 {
-		t.Errorf("the commit says %+v and mark %d, want %+v", meta.charges, meta.mark, want)
+	if want := []offsets.CrashRecord{{Offset: 0, InFlight: true}, {Offset: 2, InFlight: true}}; !slices.Equal(meta.Records, want) || meta.Mark > 0 {
+		t.Errorf("the commit says %+v and mark %d, want %+v", meta.Records, meta.Mark, want)
 	}
 	w.mustSettle(s, retried(t, ds[0], 2, 0))
 	w.expect(s, "a1")
-	if _, meta = w.committed(w.topic, 0); len(meta.holds) != 1 || meta.holds[0].attempt != 2 || !meta.charges[0].out {
-		t.Errorf("before the second run the commit says %+v, %+v", meta.holds, meta.charges)
+	if _, meta = w.committed(w.topic, 0); len(meta.Holds) != 1 || meta.Holds[0].Attempt != 2 || !meta.Records[0].InFlight {
+		t.Errorf("before the second run the commit says %+v, %+v", meta.Holds, meta.Records)
 	}
 }
 
@@ -510,8 +513,8 @@ func TestADueStoreThatWasFullAtACrashGoesOn(t *testing.T) {
 	s := &source{}
 	p := newPartition(&member{source: s, hungry: make(chan struct{}, 1), nudged: make(chan struct{}, 1)}, "orders", 0)
 	p.kind = kindDue
-	for o := range int64(maxCharges) {
-		p.found.charges = append(p.found.charges, charge{offset: o, n: 1})
+	for o := range int64(offsets.MaxCrashRecords) {
+		p.found.Records = append(p.found.Records, offsets.CrashRecord{Offset: o, N: 1})
 		p.ready = append(p.ready, &entry{part: p, record: &kgo.Record{Offset: o}, found: 1})
 	}
 	if e := s.offerLocked(p, true); e != nil || len(p.asked) != int(p.handful()) {
@@ -525,14 +528,14 @@ func TestTheLowestJobRunsBesideAsManyAsACommitNames(t *testing.T) {
 	s := &source{}
 	p := newPartition(&member{source: s, hungry: make(chan struct{}, 1), nudged: make(chan struct{}, 1)}, "orders", 0)
 	p.strict, p.cut = true, true // nothing but the lowest has room
-	p.holds = holds{{offset: 0, attempt: 2}}
+	p.holds = offsets.Holds{{Offset: 0, Attempt: 2}}
 	lowest := &entry{part: p, record: &kgo.Record{Offset: 0}, hold: &p.holds[0]}
 	p.ready = []*entry{lowest}
-	for o := range int64(maxCharges) {
+	for o := range int64(offsets.MaxCrashRecords) {
 		e := &entry{part: p, record: &kgo.Record{Offset: o + 1}}
 		p.ready = append(p.ready, e)
-		if p.found.hasRoom(e.record.Offset, false) {
-			p.found.setOut(e.record.Offset, true)
+		if p.found.HasRoom(e.record.Offset, false) {
+			p.found.SetInFlight(e.record.Offset, true)
 			e.noted, e.allowed = true, true
 		}
 	}

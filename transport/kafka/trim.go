@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // trimInterval is how often what is finished is deleted from the retry topics.
@@ -19,7 +21,7 @@ const trimInterval = time.Minute
 // limit and would grow for ever; and brokers forget the offsets of a group that has had no
 // members for a week (offsets.retention.minutes), after which all that is there runs again.
 func (m *member) trimLoop() {
-	for pause(m.source.quit, trimInterval) {
+	for cluster.Sleep(m.source.quit, trimInterval) {
 		if !m.trim(m.source.quit) {
 			return
 		}
@@ -41,7 +43,7 @@ func (m *member) trim(ctx context.Context) bool {
 	if len(below) == 0 {
 		return true
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
 	ids, err := m.idsOf(ctx, maps.Keys(below))
 	for p := range spent {

@@ -19,7 +19,7 @@ func TestWhatIsFinishedIsDeletedFromTheRetryTopics(t *testing.T) {
 	w.mustSettle(s, core.Settlement{D: ds[0], Verdict: core.VerdictRetry, Next: []byte(job("a"))}, core.Settlement{D: ds[1], Verdict: core.VerdictRetry, Next: []byte(job("b"))})
 	w.done(s, w.receive(s, 2)[:1]...) // the other one stays
 	w.close(s)
-	left := w.server.Records(t, w.topology().due())
+	left := w.server.Records(t, w.topology().Due())
 	if len(left) != 1 {
 		t.Errorf("%d records are left of two, one of which is finished", len(left))
 	}
@@ -30,7 +30,7 @@ func TestWhatIsInARetryTopicThatWasMadeAgainIsNotTrimmed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{})
 	s, _, _ := w.open()
-	due := w.topology().due()
+	due := w.topology().Due()
 	before, err := w.admin.ListTopics(t.Context(), due)
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func TestACommitFromBeforeALogWasCutTrimsNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, Options{})
 	s, _, _ := w.open()
-	cut := newPartition(s.retries, w.topology().due(), 0)
+	cut := newPartition(s.retries, w.topology().Due(), 0)
 	cut.gone = true
 	_ = s.retries.book(map[string]map[int32]*snapshot{cut.topic: {cut.number: {part: cut, offset: kgo.EpochOffset{Offset: 7}}}}, nil)
 	s.mu.Lock()

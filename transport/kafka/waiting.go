@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // How long a record waits that could not move on, and one that is too large for where it
@@ -31,12 +32,12 @@ func (s *source) due(entries []*entry) {
 		case p.gone || p.revoking:
 		case p.kind == kindDue:
 			p.ready = append(p.ready, e)
-			if due := dueOf(e.record); !due.IsZero() {
+			if due := message.Due(e.record); !due.IsZero() {
 				late = append(late, now.Sub(due))
 			}
 		case p.kind == kindJobs:
 			p.putBack(e)
-			late = append(late, now.Sub(time.UnixMilli(e.hold.due)))
+			late = append(late, now.Sub(time.UnixMilli(e.hold.Due)))
 		default:
 			p.hops = append(p.hops, e)
 			hops[p] = true
@@ -108,9 +109,9 @@ func (s *source) hop(e *entry) {
 			s.endHop(e.part)
 			return
 		}
-		r, due := hopOf(e.record), dueOf(e.record)
-		s.topology.place(r, due, time.Until(due))
-		s.sender.send(context.Background(), r, func(err error) {
+		r, due := message.Forward(e.record), message.Due(e.record)
+		s.topology.Route(r, due, time.Until(due))
+		s.sender.Send(context.Background(), r, func(err error) {
 			defer e.part.moving.Done()
 			s.health.report(partMove, moveFault(err))
 			switch {
@@ -118,7 +119,7 @@ func (s *source) hop(e *entry) {
 				s.hopped(e)
 				return
 			case errors.Is(err, core.ErrTooLarge):
-				s.binding.Logger.Error("kafka.move", "ref", refOf(e.record), "error", err)
+				s.binding.Logger.Error("kafka.move", "ref", message.Ref(e.record), "error", err)
 				s.hopLater(e, largePause)
 			default:
 				s.hopLater(e, hopPause)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // A source looks at its own topics often, and for those of other tiers less often.
@@ -27,26 +29,26 @@ func (s *source) watchTopics(known []string, partitions int) {
 		if n%watchAll == 0 {
 			names = nil
 		}
-		ctx, cancel := bounded(s.quit)
+		ctx, cancel := cluster.WithTimeout(s.quit)
 		existing, err := adm.ListTopics(ctx, names...)
 		cancel()
 		if err == nil { // a broker that cannot be reached is known elsewhere
-			s.health.report(partTopic, unreadable(existing, s.topology.topic))
+			s.health.report(partTopic, unreadable(existing, s.topology.Topic))
 			s.readRemade(ids, existing)
-			if n := len(existing[s.topology.topic].Partitions); n > partitions {
+			if n := len(existing[s.topology.Topic].Partitions); n > partitions {
 				if partitions > 0 { // else they were made just now
 					s.shareOut()
 				}
 				partitions = n
 			}
-			for _, name := range s.topology.consumed(existing) {
+			for _, name := range s.topology.Consumed(existing) {
 				if !slices.Contains(known, name) {
 					known = append(known, name)
 					s.retries.client.AddConsumeTopics(name)
 				}
 			}
 		}
-		if !pause(s.quit, watchInterval) {
+		if !cluster.Sleep(s.quit, watchInterval) {
 			return
 		}
 	}
@@ -66,7 +68,7 @@ func (s *source) shareOut() {
 // readRemade reads topics anew whose ids are others than when they were seen last.
 func (s *source) readRemade(ids map[string]kadm.TopicID, existing kadm.TopicDetails) {
 	for name, detail := range existing {
-		if detail.Err != nil || !s.topology.isOurs(name) {
+		if detail.Err != nil || !s.topology.Reads(name) {
 			continue
 		}
 		old, seen := ids[name]
@@ -75,7 +77,7 @@ func (s *source) readRemade(ids map[string]kadm.TopicID, existing kadm.TopicDeta
 		}
 		s.binding.Logger.Error("kafka.offset", "topic", name, "error", "the topic was deleted and made again: all that is in it is run")
 		reader := s.retries.client
-		if name == s.topology.topic {
+		if name == s.topology.Topic {
 			reader = s.reader
 		}
 		reader.PurgeTopicsFromConsuming(name)

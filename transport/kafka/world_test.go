@@ -15,7 +15,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
 // world is one topic and one group, seen from outside the driver too.
@@ -31,8 +33,10 @@ type world struct {
 }
 
 // newWorld makes a topic with so many partitions. Tests of crashes set a short session.
+// Tests that use a world belong to the full tier.
 func newWorld(t *testing.T, partitions int32, o Options) *world {
 	t.Helper()
+	testenv.Full(t)
 	server := servers.Server(t)
 	w := &world{T: t, server: server, topic: server.Topic(t, partitions), options: o, log: &logs{}}
 	w.options.Group = "g"
@@ -159,23 +163,23 @@ func jobs(n int) []string {
 }
 
 // committed is what the group has committed of a partition.
-func (w *world) committed(topic string, partition int32) (progress, *metadata) {
+func (w *world) committed(topic string, partition int32) (offsets.Progress, *offsets.Metadata) {
 	w.Helper()
 	var all kadm.OffsetResponses
 	eventually(w, "the group coordinator answers", func() (ok bool) {
 		var err error
-		all, err = w.admin.FetchOffsets(w.Context(), w.topology().group)
+		all, err = w.admin.FetchOffsets(w.Context(), w.topology().Group)
 		return err == nil
 	})
 	commit, has := all.Lookup(topic, partition)
 	if !has || commit.At < 0 {
-		return progress{base: -1}, nil
+		return offsets.Progress{Base: -1}, nil
 	}
-	meta, err := decodeMetadata(commit.Metadata, commit.At)
+	meta, err := offsets.Decode(commit.Metadata, commit.At)
 	if err != nil {
 		w.Fatalf("the commit of %s/%d has the metadata %q", topic, partition, commit.Metadata)
 	}
-	return progress{base: commit.At, runs: meta.finished}, meta
+	return offsets.Progress{Base: commit.At, Runs: meta.Finished}, meta
 }
 
 // receive takes exactly n jobs, in as many calls as it needs.

@@ -1,4 +1,4 @@
-package kafka
+package cluster
 
 import (
 	"errors"
@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// mechanism is a way to log in by SASL.
+// mechanism is a SASL mechanism that a URL can select.
 type mechanism string
 
 const (
@@ -17,10 +17,10 @@ const (
 	saslSCRAM512 mechanism = "scram-sha-512"
 )
 
-// address is a parsed URL: who to reach, as whom, and how.
-type address struct {
+// Address is a parsed transport URL.
+type Address struct {
 	secure   bool
-	hosts    []string // host:port of the brokers that are asked first
+	hosts    []string // seed brokers as host:port
 	sasl     mechanism
 	user     string // "" = no login
 	password string
@@ -30,10 +30,10 @@ const defaultPort = "9092"
 
 var errURL = errors.New("cannot be read: write kafka:// or kafka+tls://user:password@host:port,host:port?sasl=scram-sha-512 and percent-encode special characters of the password")
 
-// parseURL reads kafka:// and kafka+tls:// URLs. Its error is that of CheckURL. What
-// net/url says may quote the password and is left out.
-func parseURL(text string) (address, error) {
-	var a address
+// ParseURL parses a transport URL. Its errors leave out those of net/url, which may quote
+// the password.
+func ParseURL(text string) (Address, error) {
+	var a Address
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok || scheme != "kafka" && scheme != "kafka+tls" {
 		return a, errURL
@@ -82,7 +82,7 @@ func hostPort(host string) (string, error) {
 	return net.JoinHostPort(u.Hostname(), port), nil
 }
 
-func (a *address) readQuery(q url.Values) error {
+func (a *Address) readQuery(q url.Values) error {
 	for name, values := range q {
 		if name != "sasl" {
 			return errors.New("has an unknown parameter: it takes sasl (plain, scram-sha-256, scram-sha-512); certificates belong into the tls section")
@@ -98,11 +98,4 @@ func (a *address) readQuery(q url.Values) error {
 		return errors.New("has sasl and no user: write user:password@ before the hosts")
 	}
 	return nil
-}
-
-// CheckURL says what is wrong with a transport's URL, as the rest of a sentence
-// that begins with its name ("has no host"). It shows nothing that may be a password.
-func CheckURL(text string) error {
-	_, err := parseURL(text)
-	return err
 }

@@ -1,25 +1,25 @@
-package kafka
+package dlq
 
 import (
 	"math/bits"
 	"slices"
 )
 
-// blockSize is how many neighbours share one record of the state topic.
-const blockSize = 8 << 10
+// BlockSize is the number of offsets covered by one record of the state topic.
+const BlockSize = 8 << 10
 
 // block has a bit for each of its offsets that is marked.
 type block struct {
-	bits  [blockSize / 8]byte
-	epoch int32 // the highest leader epoch of what is marked; -1 = not known
+	bits  [BlockSize / 8]byte
+	epoch int32 // highest leader epoch of a marked record; -1 if unknown
 }
 
-// marks are which offsets of one partition of the dead topic were replayed or purged.
-// Their size is a bit for each offset above the oldest dead letter that is live.
+// marks is the set of replayed or purged offsets of one partition. It takes one bit per
+// offset above the oldest live dead letter.
 type marks struct {
-	low    int64 // everything below is marked; a multiple of blockSize
-	epoch  int32 // of what is below; -1 = not known
-	moved  bool  // low is not what the state topic says
+	low    int64 // all lower offsets are marked; a multiple of BlockSize
+	epoch  int32 // highest leader epoch below low; -1 if unknown
+	moved  bool  // low is not yet written to the state topic
 	blocks map[int64]*block
 }
 
@@ -30,15 +30,15 @@ func (m *marks) has(offset int64) bool {
 	if offset < m.low {
 		return true
 	}
-	b, at := m.blocks[offset/blockSize], offset%blockSize
+	b, at := m.blocks[offset/BlockSize], offset%BlockSize
 	return b != nil && b.bits[at/8]>>(at%8)&1 == 1
 }
 
-// set marks the offsets from, …, to-1, the last of which has a leader epoch, and
-// returns the numbers of the blocks that changed, ascending.
+// set marks [from, to) and returns the numbers of the changed blocks, ascending. epoch is
+// the leader epoch of the last record.
 func (m *marks) set(from, to int64, epoch int32) (changed []int64) {
 	for offset := max(from, m.low); offset < to; offset++ {
-		number, at := offset/blockSize, offset%blockSize
+		number, at := offset/BlockSize, offset%BlockSize
 		b := m.blocks[number]
 		if b == nil {
 			b = &block{epoch: -1}
@@ -53,44 +53,44 @@ func (m *marks) set(from, to int64, epoch int32) (changed []int64) {
 	return changed
 }
 
-// rise lifts low over what lies below the start of the log and over blocks that are
-// whole, and returns the numbers of the blocks that it has dropped.
-func (m *marks) rise(start int64) (dropped []int64) {
-	if floor := start / blockSize * blockSize; floor > m.low {
+// advance moves low past the log start and past full blocks, and returns the numbers of
+// the dropped blocks.
+func (m *marks) advance(start int64) (dropped []int64) {
+	if floor := start / BlockSize * BlockSize; floor > m.low {
 		m.low, m.moved = floor, true
 	}
 	for number, b := range m.blocks {
-		if number < m.low/blockSize {
+		if number < m.low/BlockSize {
 			m.epoch = max(m.epoch, b.epoch)
 			delete(m.blocks, number)
 			dropped = append(dropped, number)
 		}
 	}
 	for {
-		number := m.low / blockSize
+		number := m.low / BlockSize
 		b := m.blocks[number]
-		if b == nil || b.count(0) < blockSize {
+		if b == nil || b.count(0) < BlockSize {
 			return dropped
 		}
 		m.epoch = max(m.epoch, b.epoch)
 		delete(m.blocks, number)
 		dropped = append(dropped, number)
-		m.low, m.moved = m.low+blockSize, true
+		m.low, m.moved = m.low+BlockSize, true
 	}
 }
 
-// count is how many offsets from one on are marked.
+// count returns the number of marked offsets that are at least from.
 func (m *marks) count(from int64) int64 {
 	n := max(m.low-from, 0)
 	for number, b := range m.blocks {
-		if first := number * blockSize; first+blockSize > from {
+		if first := number * BlockSize; first+BlockSize > from {
 			n += int64(b.count(max(from-first, 0)))
 		}
 	}
 	return n
 }
 
-// count is how many of a block's offsets from one on are marked.
+// count returns the number of set bits at positions that are at least from.
 func (b *block) count(from int64) (n int) {
 	for i, set := range b.bits {
 		switch first := int64(8 * i); {
@@ -103,7 +103,7 @@ func (b *block) count(from int64) (n int) {
 	return n
 }
 
-// first is the lowest offset from one on that is not marked.
+// first returns the lowest unmarked offset that is at least from.
 func (m *marks) first(from int64) int64 {
 	for offset := max(from, m.low); ; offset++ {
 		if !m.has(offset) {
@@ -112,7 +112,7 @@ func (m *marks) first(from int64) int64 {
 	}
 }
 
-// epochs are those of all that is marked, each once.
+// epochs returns the distinct leader epochs of the marks.
 func (m *marks) epochs() []int32 {
 	all := []int32{m.epoch}
 	for _, b := range m.blocks {
@@ -123,18 +123,18 @@ func (m *marks) epochs() []int32 {
 	return all
 }
 
-// cut forgets marks that are for records of a log that has others in their places
-// now: endOf says where the records of a leader epoch end. lost is how many they were.
-func (m *marks) cut(endOf func(epoch int32) int64) (lost int64) {
+// truncate removes the marks of records lost to a log truncation and returns their number.
+// endOf returns the end offset of a leader epoch.
+func (m *marks) truncate(endOf func(epoch int32) int64) (lost int64) {
 	if end := endOf(m.epoch); end < m.low {
 		lost = m.low - end
-		top := end / blockSize * blockSize
+		top := end / BlockSize * BlockSize
 		m.low, m.moved = top, true
 		m.set(top, end, m.epoch)
 	}
 	for number, b := range m.blocks {
-		first := number * blockSize
-		for at := max(endOf(b.epoch)-first, 0); at < blockSize; at++ {
+		first := number * BlockSize
+		for at := max(endOf(b.epoch)-first, 0); at < BlockSize; at++ {
 			if b.bits[at/8]>>(at%8)&1 == 1 {
 				b.bits[at/8] &^= 1 << (at % 8)
 				lost++

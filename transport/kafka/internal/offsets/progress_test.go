@@ -1,4 +1,4 @@
-package kafka
+package offsets
 
 import (
 	"math/rand/v2"
@@ -11,26 +11,26 @@ func TestProgressMovesOverClosedGapsOnly(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
 		const n = 60
-		p := progress{base: 100}
+		p := Progress{Base: 100}
 		finished := map[int64]bool{}
 		for _, i := range random.Perm(n) {
 			o := 100 + int64(i)
-			p.finish(o, o+1)
+			p.Finish(o, o+1)
 			finished[o] = true
 			base := int64(100)
 			for finished[base] {
 				base++
 			}
-			if p.base != base {
-				t.Fatalf("base %d, want %d", p.base, base)
+			if p.Base != base {
+				t.Fatalf("base %d, want %d", p.Base, base)
 			}
 			for o := int64(95); o < 165; o++ {
-				if want := o < base || finished[o]; p.isFinished(o) != want {
+				if want := o < base || finished[o]; p.IsFinished(o) != want {
 					t.Fatalf("offset %d finished %v, want %v (%+v)", o, !want, want, p)
 				}
 			}
 		}
-		if len(p.runs) != 0 || p.top() != 100+n {
+		if len(p.Runs) != 0 || p.Top() != 100+n {
 			t.Fatalf("at the end %+v", p)
 		}
 	}
@@ -38,13 +38,13 @@ func TestProgressMovesOverClosedGapsOnly(t *testing.T) {
 
 func TestTruncateForgetsWhatTheLogNoLongerHas(t *testing.T) {
 	t.Parallel()
-	p := progress{base: 10, runs: []run{{12, 15}, {20, 30}}}
-	p.truncate(22)
-	if want := []run{{12, 15}, {20, 22}}; p.base != 10 || !slices.Equal(p.runs, want) {
+	p := Progress{Base: 10, Runs: []Range{{12, 15}, {20, 30}}}
+	p.Truncate(22)
+	if want := []Range{{12, 15}, {20, 22}}; p.Base != 10 || !slices.Equal(p.Runs, want) {
 		t.Errorf("%+v, want base 10 and %v", p, want)
 	}
-	p.truncate(5)
-	if p.base != 5 || len(p.runs) != 0 {
+	p.Truncate(5)
+	if p.Base != 5 || len(p.Runs) != 0 {
 		t.Errorf("%+v, want base 5 and no runs", p)
 	}
 }

@@ -1,4 +1,4 @@
-package kafka
+package cluster
 
 import (
 	"context"
@@ -18,29 +18,28 @@ import (
 	"github.com/goconsumer/consumer/internal/tlsdial"
 )
 
-// probeTimeout bounds the question what a broker that hung up would have wanted.
+// probeTimeout limits each probe of a broker that closed a connection.
 const probeTimeout = 2 * time.Second
 
-// dial connects to a broker. One that hangs up at once gives no reason: where it is that
-// one end speaks TLS and the other does not, or that a login is missing, the error says
-// so, and is a *core.SetupError.
-func (d *Driver) dial(ctx context.Context, network, host string) (net.Conn, error) {
+// dial connects to a broker. A broker closes the connection without a reason on a TLS
+// mismatch or a missing login, so dial probes for those and returns a *core.SetupError.
+func (c *Config) dial(ctx context.Context, network, host string) (net.Conn, error) {
 	plain := &net.Dialer{Timeout: dialTimeout}
-	opened, err := d.connect(ctx, plain, network, host)
+	opened, err := c.connect(ctx, plain, network, host)
 	switch {
-	case err != nil && d.address.secure && hungUp(err) && speaks(ctx, plain.DialContext, host):
+	case err != nil && c.secure && hungUp(err) && speaks(ctx, plain.DialContext, host):
 		return nil, core.Setupf("the broker at %s does not speak TLS there: use the port where it does, or kafka:// for one that does not", host)
 	case err != nil:
 		return nil, err
 	}
-	return &fresh{Conn: opened, refused: func() error { return d.refusal(host) }}, nil
+	return &probingConn{Conn: opened, refused: func() error { return c.refusal(host) }}, nil
 }
 
-func (d *Driver) connect(ctx context.Context, plain *net.Dialer, network, host string) (net.Conn, error) {
-	if !d.address.secure {
+func (c *Config) connect(ctx context.Context, plain *net.Dialer, network, host string) (net.Conn, error) {
+	if !c.secure {
 		return plain.DialContext(ctx, network, host)
 	}
-	config := d.options.TLS
+	config := c.TLS
 	if config == nil {
 		config = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
@@ -51,35 +50,33 @@ func hungUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// speaks says whether a broker answers on connections of this kind.
+// speaks reports whether a broker answers on connections made by dial.
 func speaks(ctx context.Context, dial dialFunc, host string) bool {
 	_, err := ask(ctx, dial, host, kmsg.NewPtrApiVersionsRequest())
 	return err == nil
 }
 
-// refusal says why a broker has hung up: it wants a login, or it speaks TLS and we do not;
-// nil where that is not so, or it is gone.
-func (d *Driver) refusal(host string) error {
+// refusal returns an error if the broker requires a login or TLS that is not configured.
+func (c *Config) refusal(host string) error {
 	switch {
-	case d.address.login() == nil && d.asksForLogin(host):
+	case c.login() == nil && c.asksForLogin(host):
 		return core.Setupf("the broker at %s wants a login: put user and password into the transport's URL, and sasl where it is not PLAIN", host)
-	case !d.address.secure && speaksTLS(host):
+	case !c.secure && speaksTLS(host):
 		return core.Setupf("the broker at %s speaks TLS there: use kafka+tls:// in the transport's URL, or the port where it does not", host)
 	}
 	return nil
 }
 
-func (d *Driver) asksForLogin(host string) bool {
+func (c *Config) asksForLogin(host string) bool {
 	request := kmsg.NewPtrSASLHandshakeRequest()
 	request.Mechanism = "PLAIN"
 	answer, err := ask(context.Background(), func(ctx context.Context, network, host string) (net.Conn, error) {
-		return d.connect(ctx, &net.Dialer{}, network, host)
+		return c.connect(ctx, &net.Dialer{}, network, host)
 	}, host, request)
 	return err == nil && answer.(*kmsg.SASLHandshakeResponse).ErrorCode != kerr.IllegalSaslState.Code
 }
 
-// speaksTLS says whether a server answers as one of TLS does: by a handshake, with a
-// certificate that is not trusted here, or with an alert.
+// speaksTLS reports whether a server answers with a TLS handshake or alert.
 func speaksTLS(host string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
@@ -107,26 +104,25 @@ func ask(ctx context.Context, dial dialFunc, host string, request kmsg.Request) 
 	return client.SeedBrokers()[0].Request(ctx, request)
 }
 
-// firstRequests is how many requests a client has made on a connection when a broker that
-// wants a login hangs up: which versions it speaks, again where the client's own is too
-// new for it, and something else.
+// firstRequests is the most requests that are sent before a broker that requires a login
+// closes the connection: ApiVersions, its retry with an older version, and one more.
 const firstRequests = 3
 
-// fresh is a connection that may turn out to be refused.
-type fresh struct {
+// probingConn looks for the cause when the broker closes it during the first requests.
+type probingConn struct {
 	net.Conn
-	refused func() error // asks whether that is why
+	refused func() error
 	asked   atomic.Int32
 }
 
 // Write implements net.Conn.
-func (c *fresh) Write(b []byte) (int, error) {
+func (c *probingConn) Write(b []byte) (int, error) {
 	c.asked.Add(1)
 	return c.Conn.Write(b)
 }
 
 // Read implements net.Conn.
-func (c *fresh) Read(b []byte) (int, error) {
+func (c *probingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if err != nil && hungUp(err) && c.asked.Load() <= firstRequests {
 		if refusal := c.refused(); refusal != nil {

@@ -1,4 +1,4 @@
-package kafka
+package dlq
 
 import (
 	"math"
@@ -9,7 +9,7 @@ import (
 func TestMarksAreWhatWasSetAndNothingElse(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
-	const n = 5 * blockSize
+	const n = 5 * BlockSize
 	m, want := newMarks(), make([]bool, n)
 	for range 3000 {
 		from := random.Int64N(n)
@@ -19,11 +19,11 @@ func TestMarksAreWhatWasSetAndNothingElse(t *testing.T) {
 			to = random.Int64N(n)
 		}
 		for _, number := range m.set(from, to, 1) {
-			if number < from/blockSize || number > (to-1)/blockSize {
+			if number < from/BlockSize || number > (to-1)/BlockSize {
 				t.Fatalf("marking %d to %d changes block %d", from, to, number)
 			}
 		}
-		m.rise(0)
+		m.advance(0)
 		for i := from; i < to; i++ {
 			want[i] = true
 		}
@@ -48,15 +48,15 @@ func TestMarksAreWhatWasSetAndNothingElse(t *testing.T) {
 func TestMarksOfAWholeBeginningNeedNoMemory(t *testing.T) {
 	t.Parallel()
 	m := newMarks()
-	m.set(0, 10*blockSize+5, 3)
-	if over := m.rise(0); len(over) != 10 || m.low != 10*blockSize || len(m.blocks) != 1 {
+	m.set(0, 10*BlockSize+5, 3)
+	if over := m.advance(0); len(over) != 10 || m.low != 10*BlockSize || len(m.blocks) != 1 {
 		t.Errorf("low is %d over %d blocks, and %d blocks are left", m.low, len(over), len(m.blocks))
 	}
-	m.set(20*blockSize, 20*blockSize+1, 3)
-	if m.rise(12*blockSize - 1); m.low != 11*blockSize {
+	m.set(20*BlockSize, 20*BlockSize+1, 3)
+	if m.advance(12*BlockSize - 1); m.low != 11*BlockSize {
 		t.Errorf("low is %d, want the last block before the start of the log", m.low)
 	}
-	if first := m.first(0); first != 11*blockSize {
+	if first := m.first(0); first != 11*BlockSize {
 		t.Errorf("the first that is live is %d", first)
 	}
 }
@@ -64,16 +64,16 @@ func TestMarksOfAWholeBeginningNeedNoMemory(t *testing.T) {
 func TestMarksOfRecordsThatALogHasLostAreForgotten(t *testing.T) {
 	t.Parallel()
 	m := newMarks()
-	m.set(0, 2*blockSize+100, 4)
-	m.rise(0)
-	m.set(2*blockSize+200, 2*blockSize+300, 6)
-	ends := map[int32]int64{4: math.MaxInt64, 6: 2*blockSize + 250}
-	if lost := m.cut(func(epoch int32) int64 { return ends[epoch] }); lost != 50 || m.has(2*blockSize+250) || !m.has(2*blockSize+249) || !m.has(0) {
-		t.Errorf("%d were lost, marked from the cut on: %v", lost, m.has(2*blockSize+250))
+	m.set(0, 2*BlockSize+100, 4)
+	m.advance(0)
+	m.set(2*BlockSize+200, 2*BlockSize+300, 6)
+	ends := map[int32]int64{4: math.MaxInt64, 6: 2*BlockSize + 250}
+	if lost := m.truncate(func(epoch int32) int64 { return ends[epoch] }); lost != 50 || m.has(2*BlockSize+250) || !m.has(2*BlockSize+249) || !m.has(0) {
+		t.Errorf("%d were lost, marked from the cut on: %v", lost, m.has(2*BlockSize+250))
 	}
-	ends[4], ends[6] = blockSize+7, blockSize+7
-	m.cut(func(epoch int32) int64 { return ends[epoch] })
-	if m.count(0) != blockSize+7 || m.first(0) != blockSize+7 {
+	ends[4], ends[6] = BlockSize+7, BlockSize+7
+	m.truncate(func(epoch int32) int64 { return ends[epoch] })
+	if m.count(0) != BlockSize+7 || m.first(0) != BlockSize+7 {
 		t.Errorf("%d are marked, the first live one is %d", m.count(0), m.first(0))
 	}
 }

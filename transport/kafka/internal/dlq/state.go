@@ -1,4 +1,4 @@
-package kafka
+package dlq
 
 import (
 	"context"
@@ -12,44 +12,43 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
-// The state topic says which dead letters were replayed or purged. Only its partition 0
-// is used, and of each key the last value counts:
+// snapshot is the content of the state topic. Only partition 0 is used, and the last value
+// of each key counts:
 //
-//	key "3"     value: version, topic id, leader epoch, low      every offset of partition 3 below low is marked
-//	key "3/17"  value: version, topic id, leader epoch, 1 KiB    a bit for each of the offsets 17×8192, …, 18×8192-1
+//	"3"     version, topic id, leader epoch, low     partition 3 is marked below low
+//	"3/17"  version, topic id, leader epoch, bitmap  offsets [17*8192, 18*8192) of partition 3
 //
-// So a step of a replay writes one or two records, whatever it chooses, and what the topic
-// keeps after compaction is a bit for each offset above the oldest live dead letter: a
-// block below low gets a null value, by which compaction removes it. The topic's id and
-// the leader epoch tell marks of a topic that was deleted and made again, and of a log
-// that was cut, from those of the records that are in these places now.
-type deadState struct {
-	bounds bounds // of the dead topic
+// Blocks below low get a tombstone. The topic id and leader epoch invalidate marks after
+// the dead-letter topic is recreated or truncated.
+type snapshot struct {
+	bounds cluster.Bounds // of the dead topic
 	parts  map[int32]*marks
 }
 
 const (
-	stateVersion  = 1
-	stateHeader   = 1 + 16 + 4
-	statePosition = 0 // the partition
+	stateVersion   = 1
+	stateHeader    = 1 + 16 + 4
+	statePartition = 0
 )
 
-// readState reads all marks of the dead letters that are there now.
-func (l *DeadLetters) readState(ctx context.Context, adm *kadm.Client) (*deadState, error) {
-	dead, err := boundsOf(ctx, adm, l.topology.dead())
+// readState reads the current bounds and marks.
+func (l *Store) readState(ctx context.Context, adm *kadm.Client) (*snapshot, error) {
+	dead, err := cluster.BoundsOf(ctx, adm, l.Topics.Dead())
 	if err != nil {
 		return nil, err
 	}
-	s := &deadState{bounds: dead, parts: map[int32]*marks{}}
-	for number := range dead.start {
+	s := &snapshot{bounds: dead, parts: map[int32]*marks{}}
+	for number := range dead.Start {
 		s.parts[number] = newMarks()
 	}
 	if len(s.parts) == 0 {
 		return s, nil
 	}
-	kept, err := boundsOf(ctx, adm, l.topology.deadState())
+	kept, err := cluster.BoundsOf(ctx, adm, l.Topics.DeadState())
 	if err != nil {
 		return nil, err
 	}
@@ -60,39 +59,38 @@ func (l *DeadLetters) readState(ctx context.Context, adm *kadm.Client) (*deadSta
 		return nil, err
 	}
 	for number, m := range s.parts {
-		m.rise(dead.start[number])
+		m.advance(dead.Start[number])
 	}
 	return s, nil
 }
 
 // readMarks reads the state topic into s.
-func (l *DeadLetters) readMarks(ctx context.Context, kept bounds, s *deadState) error {
+func (l *Store) readMarks(ctx context.Context, kept cluster.Bounds, s *snapshot) error {
 	only := map[int32]int64{}
-	if start, exists := kept.start[statePosition]; exists {
-		only[statePosition] = start
+	if start, exists := kept.Start[statePartition]; exists {
+		only[statePartition] = start
 	}
-	span, err := l.driver.openSpan(l.binding, l.topology.deadState(), only, kept.end)
+	span, err := l.Cluster.OpenReader(l.Binding, l.Topics.DeadState(), only, kept.End)
 	if err != nil {
 		return err
 	}
-	defer span.close()
-	for len(span.next) > 0 {
-		records, err := span.read(ctx)
+	defer span.Close()
+	for len(span.Next) > 0 {
+		records, err := span.Read(ctx)
 		if err != nil {
 			return err
 		}
 		for _, r := range records {
-			if err := s.take(r); err != nil {
-				return fmt.Errorf("read topic %s: %w", l.topology.deadState(), err)
+			if err := s.apply(r); err != nil {
+				return fmt.Errorf("read topic %s: %w", l.Topics.DeadState(), err)
 			}
 		}
 	}
 	return nil
 }
 
-// take reads one record of the state topic. What it says of partitions and topics that
-// are no longer there counts for nothing.
-func (s *deadState) take(r *kgo.Record) error {
+// apply applies one state record. It ignores partitions and topics that no longer exist.
+func (s *snapshot) apply(r *kgo.Record) error {
 	part, number, isBlock := strings.Cut(string(r.Key), "/")
 	partition, err := strconv.ParseInt(part, 10, 32)
 	m := s.parts[int32(partition)]
@@ -111,13 +109,13 @@ func (s *deadState) take(r *kgo.Record) error {
 		return nil
 	case r.Value[0] != stateVersion:
 		return fmt.Errorf("offset %d has version %d of what this program writes: use the program that wrote it", r.Offset, r.Value[0])
-	case len(r.Value) < stateHeader, [16]byte(r.Value[1:]) != s.bounds.id:
+	case len(r.Value) < stateHeader, [16]byte(r.Value[1:]) != s.bounds.TopicID:
 		return nil
 	}
 	epoch, body := int32(binary.BigEndian.Uint32(r.Value[17:])), r.Value[stateHeader:]
 	switch {
-	case isBlock && len(body) == blockSize/8:
-		m.blocks[n] = &block{bits: [blockSize / 8]byte(body), epoch: epoch}
+	case isBlock && len(body) == BlockSize/8:
+		m.blocks[n] = &block{bits: [BlockSize / 8]byte(body), epoch: epoch}
 	case !isBlock && len(body) == 8:
 		m.low, m.epoch = int64(binary.BigEndian.Uint64(body)), epoch
 	}
@@ -125,10 +123,10 @@ func (s *deadState) take(r *kgo.Record) error {
 }
 
 // checkLogs forgets marks of records that a partition's log has lost.
-func (l *DeadLetters) checkLogs(ctx context.Context, adm *kadm.Client, s *deadState) error {
-	ctx, cancel := bounded(ctx)
+func (l *Store) checkLogs(ctx context.Context, adm *kadm.Client, s *snapshot) error {
+	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
-	topic := l.topology.dead()
+	topic := l.Topics.Dead()
 	for number, m := range s.parts {
 		ends := map[int32]int64{}
 		for _, epoch := range m.epochs() {
@@ -140,14 +138,14 @@ func (l *DeadLetters) checkLogs(ctx context.Context, adm *kadm.Client, s *deadSt
 			ask.Add(topic, number, epoch)
 			answers, err := adm.OffsetForLeaderEpoch(ctx, ask)
 			if err != nil {
-				return sorted("look at the leader epochs of topic "+topic, err)
+				return cluster.Wrap("look at the leader epochs of topic "+topic, err)
 			}
 			if a := answers[topic][number]; a.Err == nil && a.EndOffset >= 0 {
 				ends[epoch] = a.EndOffset
 			}
 		}
-		if lost := m.cut(func(epoch int32) int64 { return ends[epoch] }); lost > 0 {
-			l.binding.Logger.Error("kafka.offset", "topic", topic, "partition", number, "error",
+		if lost := m.truncate(func(epoch int32) int64 { return ends[epoch] }); lost > 0 {
+			l.Binding.Logger.Error("kafka.offset", "topic", topic, "partition", number, "error",
 				fmt.Sprintf("the log was cut: %d dead letters that had been replayed or purged are gone from it", lost))
 		}
 	}
@@ -156,29 +154,28 @@ func (l *DeadLetters) checkLogs(ctx context.Context, adm *kadm.Client, s *deadSt
 
 // live is how many dead letters are neither replayed nor purged. Offsets that hold no
 // record, such as the markers of transactions, count until a later one is marked.
-func (s *deadState) live() (n int64) {
+func (s *snapshot) live() (n int64) {
 	for number, m := range s.parts {
-		start, end := s.bounds.start[number], s.bounds.end[number]
+		start, end := s.bounds.Start[number], s.bounds.End[number]
 		n += max(end-start-m.count(start), 0)
 	}
 	return n
 }
 
 // marked is how many offsets are marked.
-func (s *deadState) marked() (n int64) {
+func (s *snapshot) marked() (n int64) {
 	for _, m := range s.parts {
 		n += m.count(0)
 	}
 	return n
 }
 
-// records are what says in the state topic that blocks of a partition have changed and
-// dropped ones lie below low.
-func (s *deadState) records(topic string, number int32, changed, dropped []int64) []*kgo.Record {
+// records encodes the changed and dropped blocks of a partition.
+func (s *snapshot) records(topic string, number int32, changed, dropped []int64) []*kgo.Record {
 	m := s.parts[number]
 	key := strconv.Itoa(int(number))
 	record := func(key string, value []byte) *kgo.Record {
-		return &kgo.Record{Topic: topic, Partition: statePosition, Key: []byte(key), Value: value}
+		return &kgo.Record{Topic: topic, Partition: statePartition, Key: []byte(key), Value: value}
 	}
 	var out []*kgo.Record
 	if m.moved {
@@ -197,16 +194,16 @@ func (s *deadState) records(topic string, number int32, changed, dropped []int64
 	return out
 }
 
-// value begins a record's value.
-func (s *deadState) value(epoch int32) []byte {
-	b := make([]byte, 0, stateHeader+blockSize/8)
-	b = append(append(b, stateVersion), s.bounds.id[:]...)
+// value returns the header of a state record's value.
+func (s *snapshot) value(epoch int32) []byte {
+	b := make([]byte, 0, stateHeader+BlockSize/8)
+	b = append(append(b, stateVersion), s.bounds.TopicID[:]...)
 	return binary.BigEndian.AppendUint32(b, uint32(epoch))
 }
 
 // from is where each partition has its first live dead letter.
-func (s *deadState) from() map[int32]int64 {
-	first := maps.Clone(s.bounds.start)
+func (s *snapshot) from() map[int32]int64 {
+	first := maps.Clone(s.bounds.Start)
 	for number, m := range s.parts {
 		first[number] = m.first(first[number])
 	}

@@ -1,0 +1,75 @@
+// Package cluster connects to a Kafka cluster and classifies its errors.
+package cluster
+
+import (
+	"crypto/tls"
+	"fmt"
+	"os"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// MetadataMinAge is the shortest interval between metadata refreshes. Brokers learn of a
+// new topic some milliseconds after its creation.
+const MetadataMinAge = 250 * time.Millisecond
+
+const dialTimeout = 5 * time.Second
+
+// Config holds the settings for connecting to one cluster.
+type Config struct {
+	Address
+	TLS  *tls.Config    // nil selects the system's CAs
+	SASL sasl.Mechanism // replaces the login of Address
+	// Custom are the user's own connection options. They replace Address and TLS.
+	Custom []kgo.Opt
+	// Overrides take precedence over the options passed to Client.
+	Overrides []kgo.Opt
+}
+
+// Client returns a new client that is not connected yet. purpose is part of its id.
+func (c *Config) Client(b core.Binding, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
+	opts := []kgo.Opt{
+		kgo.ClientID(fmt.Sprintf("%s-%d-%s-%d", b.Process, b.Replica, purpose, os.Getpid())),
+		kgo.DisableClientMetrics(),
+	}
+	if c.Custom == nil {
+		opts = append(opts, kgo.SeedBrokers(c.hosts...), kgo.Dialer(c.dial))
+	}
+	if login := c.login(); login != nil {
+		opts = append(opts, kgo.SASL(login))
+	}
+	client, err := kgo.NewClient(slices.Concat(opts, c.Custom, []kgo.Opt{kgo.MetadataMinAge(MetadataMinAge)}, more, c.Overrides)...)
+	if err != nil {
+		return nil, core.Setupf("the Kafka client of process %s cannot be made: %v", b.Process, err)
+	}
+	return client, nil
+}
+
+// SameAs reports whether c and other are known to reach the same cluster as the same user.
+func (c *Config) SameAs(other *Config) bool {
+	fromURLs := c.Custom == nil && other.Custom == nil && c.SASL == nil && other.SASL == nil
+	return c == other || fromURLs && reflect.DeepEqual(c.Address, other.Address)
+}
+
+func (c *Config) login() sasl.Mechanism {
+	if c.SASL != nil {
+		return c.SASL
+	}
+	switch c.sasl {
+	case saslPlain:
+		return plain.Auth{User: c.user, Pass: c.password}.AsMechanism()
+	case saslSCRAM256:
+		return scram.Auth{User: c.user, Pass: c.password}.AsSha256Mechanism()
+	case saslSCRAM512:
+		return scram.Auth{User: c.user, Pass: c.password}.AsSha512Mechanism()
+	}
+	return nil
+}

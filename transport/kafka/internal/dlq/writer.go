@@ -1,0 +1,234 @@
+package dlq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
+)
+
+// writer marks each batch of dead letters in one transaction with the replayed jobs. All
+// writers of a topic share a transactional id: a new writer fences the others, resolves
+// their open transaction and then reads their marks, so no dead letter is replayed twice.
+//
+// It connects on first use and is unusable after an error, since only a new writer can
+// learn the outcome.
+type writer struct {
+	store  *Store
+	seen   *snapshot // when the visit began
+	client *kgo.Client
+	limits map[string]int32 // of one batch, by topic
+	state  *snapshot
+	lock   *replayLock // nil = not needed
+	err    error
+}
+
+const (
+	// transactionTimeout is when the broker aborts the transaction of a crashed writer, which
+	// blocks readers until then. Brokers check every 10s.
+	transactionTimeout = 10 * time.Second
+	// writeTimeout limits one transaction, including the wait for another writer.
+	writeTimeout = 30 * time.Second
+)
+
+// mark atomically marks the entries that are still live, produces their jobs if there are
+// any, and returns their number. It ignores cancellation, which would leave the outcome
+// unknown.
+func (w *writer) mark(ctx context.Context, entries []*deadletter.Entry, jobs []*kgo.Record) (n int, err error) {
+	if len(entries) == 0 {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+	defer cancel()
+	if err := w.ready(ctx); err != nil {
+		return 0, err
+	}
+	var records []*kgo.Record
+	changed := map[int32][]int64{}
+	for i, e := range entries {
+		g := e.Native.(*Letter)
+		m := w.state.parts[g.Record.Partition]
+		if m == nil || m.has(g.Record.Offset) { // another writer marked it, or the topic is gone
+			continue
+		}
+		n++
+		changed[g.Record.Partition] = append(changed[g.Record.Partition], m.set(g.from, g.Record.Offset+1, g.Record.LeaderEpoch)...)
+		if jobs != nil {
+			records = append(records, jobs[i])
+		}
+	}
+	if n == 0 {
+		return 0, nil
+	}
+	for number, blocks := range changed {
+		dropped := w.state.parts[number].advance(w.state.bounds.Start[number])
+		records = append(records, w.state.records(w.store.Topics.DeadState(), number, slices.Compact(blocks), dropped)...)
+	}
+	if w.err = w.commit(ctx, records); w.err != nil {
+		return 0, w.err
+	}
+	if w.lock != nil && !w.lock.await(ctx) { // before the next ones are published
+		w.err = w.store.errLocked()
+	}
+	return n, w.err
+}
+
+// ready opens the writer if necessary and returns its first error.
+func (w *writer) ready(ctx context.Context) error {
+	if w.err == nil && w.client == nil {
+		w.err = w.open(ctx, false)
+	}
+	return w.err
+}
+
+// reserve takes the replay lock. It must precede the first write.
+func (w *writer) reserve(ctx context.Context) error {
+	if w.err != nil || w.client != nil {
+		return w.err
+	}
+	if w.err = w.open(ctx, true); w.err == nil && w.state.marked() != w.seen.marked() {
+		w.err = w.outdated()
+	}
+	return w.err
+}
+
+// open fences other writers and reads their marks. alone also takes the replay lock.
+func (w *writer) open(ctx context.Context, alone bool) error {
+	l := w.store
+	err := l.withAdmin(func(adm *kadm.Client) error {
+		info, err := l.Topics.Ensure(ctx, adm, false)
+		w.limits = info.MaxBytes
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if w.client, err = l.Cluster.Client(l.Binding, "dead-letters", append(producer.BatchOptions(nil),
+		kgo.BrokerMaxWriteBytes(producer.MaxBatchBytes), kgo.ProducerBatchMaxBytes(producer.MaxBatchBytes), // see commit
+		kgo.ProducerBatchCompression(kgo.ZstdCompression().WithLevel(1)), // the level that needs the least memory
+		kgo.RecordDeliveryTimeout(writeTimeout),
+		kgo.TransactionalID(l.Topics.Dead()),
+		kgo.TransactionTimeout(transactionTimeout),
+		kgo.RecordPartitioner(marksPartitioner{kgo.StickyKeyPartitioner(nil), l.Topics.DeadState()}),
+	)...); err != nil {
+		return err
+	}
+	adm := kadm.NewClient(w.client)
+	if err := l.awaitUnlocked(ctx, adm); err != nil {
+		return err
+	}
+	if alone {
+		if w.lock, err = l.lock(ctx); err != nil {
+			return err
+		}
+	}
+	if _, _, err := w.client.ProducerID(ctx); err != nil {
+		return w.explain(err)
+	}
+	w.state, err = l.readState(ctx, adm)
+	if err == nil && w.state.bounds.TopicID != w.seen.bounds.TopicID {
+		return w.outdated()
+	}
+	return err
+}
+
+func (w *writer) outdated() error {
+	return fmt.Errorf("the dead letters in topic %s are not those of a moment ago, another dlq command or somebody who deletes topics was quicker: try again", w.store.Topics.Dead())
+}
+
+// commit produces the records in one transaction. It flushes before a batch would exceed
+// the topic's limit uncompressed, so that a large record is sent alone (see
+// producer.Sender).
+func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
+	if err := w.client.BeginTransaction(); err != nil {
+		return w.explain(err)
+	}
+	var mu sync.Mutex
+	var failed error
+	sent := map[string]int{} // bytes that may go into one batch, by topic
+	for _, r := range records {
+		size, limit := sizeOf(r), cmp.Or(w.limits[r.Topic], producer.DefaultBatchBytes)
+		if n := sent[r.Topic]; n > 0 && n+size > int(limit) {
+			if w.client.Flush(ctx) != nil {
+				break // the final Flush returns the error
+			}
+			clear(sent)
+		}
+		sent[r.Topic] += size
+		w.client.Produce(ctx, r, func(r *kgo.Record, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			if err = producer.Error(r, err); err != nil && failed == nil {
+				failed = err
+			}
+		})
+	}
+	err := w.client.Flush(ctx)
+	if err == nil {
+		err = failed
+	}
+	if err == nil {
+		err = fault.At(fault.KafkaTakeAsked)
+	}
+	if err != nil {
+		_ = w.client.EndTransaction(ctx, kgo.TryAbort) // on failure the broker aborts it after the timeout
+		return w.explain(err)
+	}
+	if err = w.client.EndTransaction(ctx, kgo.TryCommit); err == nil {
+		err = fault.At(fault.KafkaTaken)
+	}
+	return w.explain(err)
+}
+
+// explain replaces the errors of a fenced producer with a clear message.
+func (w *writer) explain(err error) error {
+	dead := w.store.Topics.Dead()
+	for _, fence := range []error{
+		kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidProducerIDMapping, kerr.InvalidTxnState, kerr.OperationNotAttempted,
+		kerr.UnknownServerError, // Kafka 4.3 answers so to a commit while the fence is being put up
+	} {
+		if errors.Is(err, fence) {
+			return fmt.Errorf("another dlq verb has taken the dead letters in topic %s over, or this one was held up for more than %s: wait for the end of the other and try again (%w)", dead, transactionTimeout, err)
+		}
+	}
+	if err == nil || errors.Is(err, core.ErrTooLarge) {
+		return err
+	}
+	return cluster.Wrap("mark dead letters of topic "+dead, err)
+}
+
+// marksPartitioner sends marks to statePartition and partitions jobs as usual.
+type marksPartitioner struct {
+	kgo.Partitioner
+	state string
+}
+
+// ForTopic implements kgo.Partitioner.
+func (p marksPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	if topic == p.state {
+		return kgo.ManualPartitioner().ForTopic(topic)
+	}
+	return p.Partitioner.ForTopic(topic)
+}
+
+func (w *writer) close() {
+	if w.lock != nil {
+		w.lock.client.Close()
+	}
+	if w.client != nil {
+		w.client.Close()
+	}
+}

@@ -1,0 +1,222 @@
+// Package message encodes jobs, retries and dead letters as Kafka records.
+package message
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Reserved headers. Other headers that start with HeaderPrefix belong to the producer.
+const (
+	HeaderPrefix    = "x-job-"
+	HeaderDue       = "x-job-due"       // unix ms
+	HeaderAttempt   = "x-job-attempt"   // informational; the envelope decides
+	HeaderCharged   = "x-job-charged"   // the body already counts a crash for the next attempt
+	HeaderFound     = "x-job-found"     // failed share group deliveries
+	HeaderOrigin    = "x-job-source"    // topic/partition/offset of the original record
+	HeaderTimestamp = "x-job-timestamp" // unix ms of that record
+	HeaderError     = "x-job-error"
+	HeaderAt        = "x-job-at" // unix seconds
+	HeaderReason    = "x-job-reason"
+	HeaderQueue     = "x-job-queue"
+	HeaderProcess   = "x-job-process"
+	HeaderTransport = "x-job-transport"
+	HeaderType      = "x-job-type" // the body has no type under default_job_type
+)
+
+// MaxDeadHeaderBytes limits the total size of a dead letter's HeaderPrefix values, of
+// which minErrorBytes are reserved for the error.
+const (
+	MaxDeadHeaderBytes = 4 << 10
+	minErrorBytes      = 256
+)
+
+func isReserved(h kgo.RecordHeader) bool {
+	switch h.Key {
+	case HeaderDue, HeaderAttempt, HeaderCharged, HeaderFound, HeaderOrigin, HeaderTimestamp,
+		HeaderError, HeaderAt, HeaderReason, HeaderQueue, HeaderProcess, HeaderTransport, HeaderType:
+		return true
+	}
+	return false
+}
+
+// UserHeaders returns the producer's headers, which stay with the job, in order.
+func UserHeaders(headers []kgo.RecordHeader) []kgo.RecordHeader {
+	out := make([]kgo.RecordHeader, 0, len(headers)+4)
+	for _, h := range headers {
+		if !isReserved(h) {
+			out = append(out, h)
+		}
+	}
+	return out
+}
+
+// StripReserved removes the driver's headers from a producer's record. They are trusted
+// only in the group's own topics.
+func StripReserved(r *kgo.Record) {
+	if slices.ContainsFunc(r.Headers, isReserved) {
+		r.Headers = UserHeaders(r.Headers)
+	}
+}
+
+// Header returns the value of a record's header.
+func Header(r *kgo.Record, name string) (value string, ok bool) {
+	for _, h := range r.Headers {
+		if h.Key == name {
+			return string(h.Value), true
+		}
+	}
+	return "", false
+}
+
+// IntHeader returns a decimal header, or 0 if it is missing or invalid.
+func IntHeader(r *kgo.Record, name string) int64 {
+	text, _ := Header(r, name)
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+// Ref returns a record's position as topic/partition/offset.
+func Ref(r *kgo.Record) string {
+	b := append(make([]byte, 0, 128), r.Topic...) // on the stack, for most
+	b = strconv.AppendInt(append(b, '/'), int64(r.Partition), 10)
+	return string(strconv.AppendInt(append(b, '/'), r.Offset, 10))
+}
+
+// ID derives the id of a job that has none from its position.
+func ID(ref string) string {
+	sum := sha256.Sum256([]byte(ref))
+	return "job_" + hex.EncodeToString(sum[:12])
+}
+
+// Origin returns the position of a job's original record.
+func Origin(r *kgo.Record) string {
+	if origin, ok := Header(r, HeaderOrigin); ok {
+		return origin
+	}
+	return Ref(r)
+}
+
+// timestampOf is when a job was first produced.
+func timestampOf(r *kgo.Record) int64 {
+	if ms := IntHeader(r, HeaderTimestamp); ms != 0 {
+		return ms
+	}
+	return r.Timestamp.UnixMilli()
+}
+
+// Redeliveries returns the number of failed deliveries before a record reached the due
+// topic.
+func Redeliveries(r *kgo.Record) int { return int(min(max(IntHeader(r, HeaderFound), 0), 1<<20)) }
+
+// Due returns a record's due time, or the zero time if it has none.
+func Due(r *kgo.Record) time.Time {
+	ms := IntHeader(r, HeaderDue)
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
+}
+
+// AddHeader appends a header.
+func AddHeader(r *kgo.Record, name, value string) {
+	r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+}
+
+// SetDue adds the due time, rounded up.
+func SetDue(r *kgo.Record, due time.Time) {
+	AddHeader(r, HeaderDue, strconv.FormatInt(CeilMillis(due), 10))
+}
+
+// CeilMillis returns t in unix milliseconds, rounded up.
+func CeilMillis(t time.Time) int64 {
+	ms := t.UnixMilli()
+	if t.Sub(time.UnixMilli(ms)) > 0 {
+		ms++
+	}
+	return ms
+}
+
+// Copy returns a record with r's key, user headers and origin, and a new body. The copy
+// gets a new timestamp, because retention counts from it.
+func Copy(r *kgo.Record, body []byte) *kgo.Record {
+	c := &kgo.Record{Key: r.Key, Value: body, Headers: UserHeaders(r.Headers)}
+	AddHeader(c, HeaderOrigin, Origin(r))
+	AddHeader(c, HeaderTimestamp, strconv.FormatInt(timestampOf(r), 10))
+	return c
+}
+
+// Forward returns the copy of a delayed record for its next retry topic.
+func Forward(r *kgo.Record) *kgo.Record {
+	c := Copy(r, r.Value)
+	if value, ok := Header(r, HeaderAttempt); ok {
+		AddHeader(c, HeaderAttempt, value)
+	}
+	return c
+}
+
+// NextAttempt returns the record of a job's next attempt.
+func NextAttempt(r *kgo.Record, body []byte) *kgo.Record {
+	c := Copy(r, body)
+	AddAttempt(c)
+	return c
+}
+
+// AddAttempt copies the envelope's attempt into a header.
+func AddAttempt(r *kgo.Record) {
+	if job, err := core.DecodeAny(r.Value); err == nil {
+		AddHeader(r, HeaderAttempt, strconv.Itoa(job.Attempt))
+	}
+}
+
+// DeadLetter returns the original record with the cause of death in its headers. The body
+// is re-encoded only if its crash or attempt count is out of date.
+func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Record {
+	body := r.Value
+	if (d.Charged || d.Attempt > 0) && dead.Job != nil {
+		body = dead.Job.Append(nil)
+	}
+	c := &kgo.Record{Key: r.Key, Value: body}
+	room := MaxDeadHeaderBytes
+	var notes []kgo.RecordHeader
+	note := func(name, value string) {
+		value = core.CutText(strings.ToValidUTF8(value, "\uFFFD"), room)
+		room -= len(value)
+		if value != "" || name == HeaderError {
+			notes = append(notes, kgo.RecordHeader{Key: name, Value: []byte(value)})
+		}
+	}
+	note(HeaderAt, strconv.FormatInt(dead.At.Unix(), 10))
+	note(HeaderTimestamp, strconv.FormatInt(timestampOf(r), 10))
+	note(HeaderOrigin, Origin(r))
+	note(HeaderReason, dead.Reason)
+	note(HeaderQueue, dead.Queue)
+	note(HeaderProcess, dead.Process)
+	note(HeaderTransport, dead.Transport)
+	if dead.Job != nil && len(dead.Job.Type) <= room-minErrorBytes { // a part of it would be another type
+		note(HeaderType, dead.Job.Type)
+	}
+	for _, h := range UserHeaders(r.Headers) {
+		if strings.HasPrefix(h.Key, HeaderPrefix) {
+			if len(h.Value) > room-minErrorBytes {
+				continue
+			}
+			room -= len(h.Value)
+		}
+		c.Headers = append(c.Headers, h)
+	}
+	note(HeaderError, dead.Error)
+	c.Headers = append(c.Headers, notes...)
+	return c
+}

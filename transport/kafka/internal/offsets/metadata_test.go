@@ -1,0 +1,137 @@
+package offsets
+
+import (
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func roundTrip(t *testing.T, m *Metadata, base int64) (*Metadata, bool) {
+	t.Helper()
+	text, whole := m.Encode(base)
+	got, err := Decode(text, base)
+	if err != nil || len(text) > MaxMetadata {
+		t.Fatalf("decode %d bytes: %v", len(text), err)
+	}
+	return got, whole
+}
+
+func TestMetadataComesBackAsItWasWritten(t *testing.T) {
+	t.Parallel()
+	m := &Metadata{
+		TopicID: [16]byte{1, 2, 3}, Owner: [8]byte{9}, Mark: 5_000_000_100,
+		Ranges:   []CrashRange{{5_000_000_000, 5_000_000_010, 2}, {5_000_000_010, 5_000_000_020, 1}},
+		Records:  []CrashRecord{{Offset: 5_000_000_004, N: 3}, {Offset: 5_000_000_007, InFlight: true}},
+		Finished: []Range{{5_000_000_001, 5_000_000_003}, {5_000_000_008, 5_000_090_000}},
+	}
+	got, whole := roundTrip(t, m, 5_000_000_000)
+	if !whole || !reflect.DeepEqual(got, m) {
+		t.Errorf("whole %v: %+v, want %+v", whole, got, m)
+	}
+}
+
+func TestMetadataOfHeldRecordsComesBackAndThatOfTheVersionBeforeIsRead(t *testing.T) {
+	t.Parallel()
+	const base, now = 5_000_000_000, 1_796_000_000_000
+	m := &Metadata{
+		Owner: [8]byte{9}, Mark: base, Records: []CrashRecord{{Offset: base + 4, InFlight: true}},
+		Holds: Holds{
+			{Offset: base, Due: now + 86_400_000, Attempt: 2},
+			{Offset: base + 4, Due: now, Attempt: 1, Deferred: 1000},
+			{Offset: base + 90_007, Due: now + 5, Attempt: 70_000, Deferred: 3, Crashes: 5},
+		},
+		Finished: []Range{{base + 1, base + 4}, {base + 8, base + 90_000}},
+	}
+	if got, whole := roundTrip(t, m, base); !whole || !reflect.DeepEqual(got, m) {
+		t.Errorf("whole %v: %+v, want %+v", whole, got, m)
+	}
+	m.Holds = nil
+	if text, _ := m.Encode(base); !strings.HasPrefix(text, "c1:") {
+		t.Errorf("without holds %.10s… is written, which the version before does not read", text)
+	}
+	// As the version before wrote it: mark 20, found 2 once to 4, charge 5, finished 7 to 9.
+	const old = "c1:AQIDAAAAAAAAAAAAAAAAAAkAAAAAAAAAFAECAgEBBQIABwI"
+	want := &Metadata{
+		TopicID: [16]byte{1, 2, 3}, Owner: [8]byte{9}, Mark: 20, Ranges: []CrashRange{{2, 4, 1}},
+		Records: []CrashRecord{{Offset: 5, N: 1}}, Finished: []Range{{7, 9}},
+	}
+	if got, err := Decode(old, 0); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%v: %+v, want %+v", err, got, want)
+	}
+}
+
+func TestAHundredThousandFinishedAboveOneGapAreAFewBytes(t *testing.T) {
+	t.Parallel()
+	m := &Metadata{Finished: []Range{{11, 100_011}}}
+	if text, whole := m.Encode(10); !whole || len(text) > 60 {
+		t.Errorf("%d bytes, whole %v", len(text), whole)
+	}
+}
+
+func TestWhatDoesNotFitIsLeftOutFromTheTop(t *testing.T) {
+	t.Parallel()
+	p := Progress{Base: 0}
+	for o := int64(1); o < 400_000; o += 100 {
+		p.Finish(o, o+50)
+	}
+	got, whole := roundTrip(t, &Metadata{Finished: p.Runs}, 0)
+	if whole || len(got.Finished) == 0 || !slices.Equal(got.Finished, p.Runs[:len(got.Finished)]) {
+		t.Errorf("whole %v with %d of %d runs, want the lowest ones", whole, len(got.Finished), len(p.Runs))
+	}
+}
+
+func TestForeignAndBrokenMetadataIsRefused(t *testing.T) {
+	t.Parallel()
+	text, _ := (&Metadata{Finished: []Range{{3, 9}}}).Encode(1)
+	for _, bad := range []string{"", "consumer-1-abc", "c1:", "c1:AAAA", text[:len(text)-3] + "///", "c1:" + text} {
+		if m, err := Decode(bad, 1); err == nil && !slices.Equal(m.Finished, []Range{{3, 9}}) && len(m.Finished) > 0 {
+			t.Errorf("%q was read as %+v", bad, m)
+		}
+	}
+	if _, err := Decode("consumer-1-abc", 1); err == nil {
+		t.Error("a member's id was read as metadata")
+	}
+}
+
+func TestCountsRiseWhereRecordsMayHaveBeenHandedOut(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(5, 6))
+	for range 500 {
+		var counts []CrashRange
+		want := map[int64]int{}
+		for range 6 {
+			from := random.Int64N(40)
+			to := from + random.Int64N(20)
+			counts = increment(counts, from, to)
+			for o := from; o < to; o++ {
+				want[o]++
+			}
+			f := Crashes{Ranges: counts}
+			for o := range int64(64) {
+				if f.RangeCount(o) != want[o] {
+					t.Fatalf("offset %d was found %d times, want %d: %v", o, f.RangeCount(o), want[o], counts)
+				}
+			}
+		}
+	}
+}
+
+func TestCoarserCountsAreUpperBounds(t *testing.T) {
+	t.Parallel()
+	var counts []CrashRange
+	for i := range int64(333) {
+		counts = append(counts, CrashRange{10 + 3*i, 12 + 3*i, 1 + int(i%4)})
+	}
+	got := coarsen(counts, 20)
+	if len(got) > MaxCrashRanges {
+		t.Fatalf("%d ranges", len(got))
+	}
+	exact, coarse := Crashes{Ranges: counts}, Crashes{Ranges: got}
+	for o := int64(20); o < 1010; o++ {
+		if coarse.RangeCount(o) < exact.RangeCount(o) {
+			t.Errorf("offset %d: %d, less than %d", o, coarse.RangeCount(o), exact.RangeCount(o))
+		}
+	}
+}

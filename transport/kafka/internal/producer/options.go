@@ -1,0 +1,74 @@
+// Package producer produces records with confirmation from all in-sync replicas.
+package producer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+)
+
+// Options configure an idempotent producer with acks=all. A record that is not confirmed
+// within timeout fails; the caller sends it again, which may duplicate it but never loses
+// it.
+func Options(maxBytes map[string]int32, timeout time.Duration) []kgo.Opt {
+	return append(BatchOptions(maxBytes),
+		kgo.RecordDeliveryTimeout(timeout),
+		kgo.AllowIdempotentProduceCancellation(),
+		kgo.UnknownTopicRetries(int(timeout/cluster.MetadataMinAge)/2), // so that the error names a missing topic
+	)
+}
+
+// BatchOptions are shared by plain and transactional producers.
+func BatchOptions(maxBytes map[string]int32) []kgo.Opt {
+	return []kgo.Opt{
+		kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.ProducerLinger(0), // records batch up while a request is in flight
+		kgo.ProducerBatchMaxBytesFn(func(topic string) int32 {
+			if n, known := maxBytes[topic]; known {
+				return min(max(n, minBatchBytes), MaxBatchBytes)
+			}
+			return DefaultBatchBytes
+		}),
+	}
+}
+
+// The client's limits and default for the batch size.
+const (
+	minBatchBytes     = 512
+	MaxBatchBytes     = 1 << 30
+	DefaultBatchBytes = 1_000_012
+)
+
+// purgeRecreated makes the client forget a topic that was deleted and recreated, to which
+// it would refuse to produce. It does not block, so produce callbacks may call it.
+func purgeRecreated(client *kgo.Client, topic string, err error) {
+	if errors.Is(err, kerr.UnknownTopicID) {
+		go client.PurgeTopicsFromProducing(topic)
+	}
+}
+
+// Error translates the result of producing r to the errors of package core.
+func Error(r *kgo.Record, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case isTooLarge(err):
+		return fmt.Errorf("topic %s does not take a record of %d bytes, not even compressed: raise its max.message.bytes: %w", r.Topic, len(r.Key)+len(r.Value), core.ErrTooLarge)
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return fmt.Errorf("topic %s does not exist: create it, or set kafka.declare: auto and start again: %w", r.Topic, err)
+	case errors.Is(err, kerr.InvalidTopicException):
+		return cluster.Wrap("produce to topic "+r.Topic, err)
+	case errors.Is(err, kgo.ErrRecordTimeout):
+		return fmt.Errorf("topic %s: the broker did not confirm a record in time", r.Topic)
+	case errors.Is(err, kgo.ErrClientClosed), errors.Is(err, context.Canceled):
+		return core.ErrClosed
+	}
+	return fmt.Errorf("topic %s: %w", r.Topic, err)
+}

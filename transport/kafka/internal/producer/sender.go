@@ -1,0 +1,91 @@
+package producer
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+)
+
+// Sender produces records. The client checks a record's size before compression, the
+// broker rejects whole batches, and the limit may have changed since it was read. So a
+// record that fails as too large is sent again, alone and compressed, and only that result
+// counts.
+type Sender struct {
+	client *kgo.Client
+	open   func() (*kgo.Client, error) // the client for large records
+	ends   context.Context
+	end    context.CancelFunc
+	turn   chan struct{} // semaphore for one large record at a time
+	large  *kgo.Client   // guarded by turn; opened on first use
+}
+
+// largeLevel is a zstd level that compresses better than producers do by default.
+const largeLevel = 3
+
+// NewSender returns a sender that uses client, which the caller closes.
+func NewSender(config *cluster.Config, b core.Binding, client *kgo.Client, timeout time.Duration) *Sender {
+	s := &Sender{client: client, turn: make(chan struct{}, 1)}
+	s.ends, s.end = context.WithCancel(context.Background())
+	s.open = func() (*kgo.Client, error) {
+		return config.Client(b, "large", append(Options(nil, timeout),
+			kgo.BrokerMaxWriteBytes(MaxBatchBytes), kgo.ProducerBatchMaxBytes(MaxBatchBytes),
+			kgo.ProducerBatchCompression(kgo.ZstdCompression().WithLevel(largeLevel)),
+		)...)
+	}
+	return s
+}
+
+// Send produces r and calls done with the result, translated by Error.
+func (s *Sender) Send(ctx context.Context, r *kgo.Record, done func(error)) {
+	s.client.Produce(ctx, r, func(r *kgo.Record, err error) {
+		purgeRecreated(s.client, r.Topic, err)
+		if isTooLarge(err) { // this callback must not block
+			go func() { done(Error(r, s.sendLarge(ctx, r))) }()
+			return
+		}
+		done(Error(r, err))
+	})
+}
+
+func (s *Sender) sendLarge(ctx context.Context, r *kgo.Record) (err error) {
+	select {
+	case s.turn <- struct{}{}:
+	case <-s.ends.Done():
+		return kgo.ErrClientClosed
+	}
+	defer func() { <-s.turn }()
+	if s.ends.Err() != nil {
+		return kgo.ErrClientClosed
+	}
+	if s.large == nil {
+		if s.large, err = s.open(); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ends, cancel)()
+	err = s.large.ProduceSync(ctx, r).FirstErr()
+	purgeRecreated(s.large, r.Topic, err)
+	return err
+}
+
+// Close cancels the large records that are not sent yet.
+func (s *Sender) Close() {
+	s.end()
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	if s.large != nil {
+		s.large.Close()
+	}
+}
+
+func isTooLarge(err error) bool {
+	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
+}

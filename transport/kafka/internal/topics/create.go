@@ -1,0 +1,114 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+)
+
+// stateSegmentBytes bounds the uncompacted part of the state topic, which every dlq
+// command reads: only closed segments are compacted.
+const stateSegmentBytes = "2097152"
+
+// Create creates the missing topics. Retry topics get as many partitions as the job topic.
+// The dead-letter topic gets one, to keep its order.
+func (t Set) Create(ctx context.Context, adm *kadm.Client, existing kadm.TopicDetails) error {
+	if !slices.ContainsFunc(t.All(), func(name string) bool { return !existing.Has(name) }) {
+		return nil
+	}
+	replication, settings, err := t.replication(ctx, adm)
+	if err != nil {
+		return err
+	}
+	partitions := int32(-1)
+	if t.Partitions > 0 {
+		partitions = int32(t.Partitions)
+	}
+	partitions, err = t.createEach(ctx, adm, existing, partitions, replication, settings, t.Topic)
+	if err != nil {
+		return err
+	}
+	if existing.Has(t.Topic) {
+		partitions = int32(len(existing[t.Topic].Partitions))
+	}
+	source, err := t.sourceMaxBytes(ctx, adm)
+	if err != nil {
+		return err
+	}
+	settings[ConfigMaxBytes] = kadm.StringPtr(strconv.Itoa(int(source) + HeaderAllowance))
+	settings[ConfigCleanup] = kadm.StringPtr("delete")
+	settings[ConfigRetentionTime] = kadm.StringPtr("-1")
+	settings[ConfigRetentionBytes] = kadm.StringPtr("-1")
+	if _, err := t.createEach(ctx, adm, existing, partitions, replication, settings, t.Retries()...); err != nil {
+		return err
+	}
+	if _, err := t.createEach(ctx, adm, existing, 1, replication, settings, t.Dead()); err != nil {
+		return err
+	}
+	settings[ConfigCleanup] = kadm.StringPtr("compact")
+	settings[configSegmentBytes] = kadm.StringPtr(stateSegmentBytes)
+	settings[configDirtyRatio] = kadm.StringPtr("0.1")
+	if _, err = t.createEach(ctx, adm, existing, 1, replication, settings, t.DeadState()); err != nil {
+		return err
+	}
+	return t.awaitLeaders(ctx, adm)
+}
+
+// awaitLeaders waits until the topics are usable: a broker lists a new topic before it
+// accepts records for it.
+func (t Set) awaitLeaders(ctx context.Context, adm *kadm.Client) error {
+	for {
+		ends, err := adm.ListEndOffsets(ctx, t.All()...)
+		ends.Each(func(end kadm.ListedOffset) { err = cmp.Or(err, end.Err) })
+		err = cluster.Wrap("wait for the topics that were created", err)
+		if err == nil || core.IsSetup(err) || !cluster.Sleep(ctx, cluster.MetadataMinAge/4) {
+			return err
+		}
+	}
+}
+
+// createEach creates the named topics that are missing and returns their partition count.
+func (t Set) createEach(ctx context.Context, adm *kadm.Client, existing kadm.TopicDetails, partitions int32, replication int16, settings map[string]*string, names ...string) (int32, error) {
+	names = slices.DeleteFunc(names, func(name string) bool { return existing.Has(name) })
+	if len(names) == 0 {
+		return partitions, nil
+	}
+	made, err := adm.CreateTopics(ctx, partitions, replication, settings, names...)
+	if err != nil {
+		return 0, cluster.Wrap("create topics "+strings.Join(names, ", "), err)
+	}
+	for _, name := range names {
+		switch err := made[name].Err; {
+		case err == nil:
+			if n := made[name].NumPartitions; n > 0 {
+				partitions = n
+			}
+		case errors.Is(err, kerr.TopicAlreadyExists):
+		case errors.Is(err, kerr.InvalidTopicException): // its message names the topic that is in the way
+			return 0, core.Setupf("topic %s cannot be created: %s; of names that differ in . and _ alone Kafka takes one: choose another queue, or create the topic yourself", name, made[name].ErrMessage)
+		case errors.Is(err, kerr.InvalidReplicationFactor), errors.Is(err, kerr.InvalidPartitions), errors.Is(err, kerr.PolicyViolation), errors.Is(err, kerr.InvalidConfig):
+			return 0, core.Setupf("topic %s cannot be created with %d partitions and a replication factor of %d: change kafka.partitions or kafka.replication, or create it yourself (%s)", name, partitions, replication, made[name].ErrMessage)
+		default:
+			return 0, cluster.Wrap("create topic "+name, err)
+		}
+	}
+	return partitions, nil
+}
+
+// sourceMaxBytes returns the batch size limit of the job topic.
+func (t Set) sourceMaxBytes(ctx context.Context, adm *kadm.Client) (int32, error) {
+	settings, err := describe(ctx, adm, t.Topic)
+	if err != nil {
+		return 0, err
+	}
+	return max(numberOf(settings[t.Topic][ConfigMaxBytes], defaultMaxBytes), 1), nil
+}
