@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 func TestAContainerThatIsStartedAgainKeepsItsAddress(t *testing.T) {
@@ -19,7 +22,7 @@ func TestAContainerThatIsStartedAgainKeepsItsAddress(t *testing.T) {
 			t.Parallel()
 			url := forTest(t, kind, []Option{Image(s.image)})
 			docker(t, "restart", "--time=0", containerAt(t, url))
-			eventually(t, startLimit, url+" answers again", func() bool {
+			e2e.Eventually(t, startLimit, url+" answers again", func() bool {
 				_, err := s.ask(t.Context(), url)
 				return err == nil
 			})
@@ -43,13 +46,13 @@ func TestPackagesShareABroker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out lockedBuffer
+	var out e2e.Buffer
 	goTest.Stdout, goTest.Stderr = &out, &out
 	if err := goTest.Start(); err != nil {
 		t.Fatal(err)
 	}
 	var urls []string
-	eventually(t, time.Minute, "two packages have a broker", func() bool {
+	e2e.Eventually(t, time.Minute, "two packages have a broker", func() bool {
 		urls = regexp.MustCompile(`(?m)^broker .*`).FindAllString(out.String(), -1)
 		return len(urls) == 2
 	})
@@ -59,13 +62,14 @@ func TestPackagesShareABroker(t *testing.T) {
 	container := containerAt(t, urls[1])
 	goOn.Close()
 	goTest.Wait()
-	eventually(t, 30*time.Second, "the shared container is gone", func() bool {
+	e2e.Eventually(t, 30*time.Second, "the shared container is gone", func() bool {
 		return len(docker(t, "ps", "--all", "--quiet", "--filter", "id="+container)) == 0
 	})
 }
 
 func TestWhatIsAskedForIsTakenOrFails(t *testing.T) {
-	t.Setenv("CONSUMER_IT_KAFKA_URL", "kafka://user:secret@127.0.0.1:1")
+	testenv.Full(t)
+	t.Setenv("CONSUMER_IT_KAFKA_URL", "kafka://user:secret@"+e2e.FreeAddress(t))
 	broker, err := Start(t.Context(), KindKafka)
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,10 @@
+// Package access tests TLS, logins, permissions and the masking of secrets.
+package access
+
+import (
+	"testing"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }

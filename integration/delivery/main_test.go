@@ -1,0 +1,10 @@
+// Package delivery tests job outcomes, delays and foreign producers.
+package delivery
+
+import (
+	"testing"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }

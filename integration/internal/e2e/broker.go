@@ -1,0 +1,101 @@
+package e2e
+
+import (
+	"testing"
+
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+)
+
+// Broker is one kind of broker with the queues of one test, seen from outside.
+type Broker interface {
+	// URL is the transport's URL.
+	URL() string
+	// Transport is the transport's name in a translated config: redis, rabbit or kafka.
+	Transport() string
+	// Queue is the broker's name for a queue. Kafka topics get a suffix that is unique to the test.
+	Queue(name string) string
+	// Translate rewrites a config for this broker. The config must be laid out like
+	// PlayConfig, with "REDIS" as the URL.
+	Translate(config string) string
+	// Push stores bodies as a foreign producer would.
+	Push(t *testing.T, queue string, bodies []string)
+	// PushDead stores dead letters, oldest first: envelopes with their reason exhausted, and
+	// what is none.
+	PushDead(t *testing.T, queue string, bodies []string)
+	// Counts are how many jobs of a queue wait and how many are dead.
+	Counts(t *testing.T, queue string) (ready, dead int)
+	// Contents is what a queue that nobody consumes holds.
+	Contents(t *testing.T, queue string) Contents
+	// DeadLetters are a queue's dead letters, oldest first.
+	DeadLetters(t *testing.T, queue string) []DeadLetter
+	// empty returns a poll for whether nothing waits in a queue any more, jobs in
+	// flight included; runs is how many runs were noted so far.
+	empty(t *testing.T, queue string, runs func() int) func() bool
+	// CanPeek: Contents leaves no trace on the jobs, so it may look between two
+	// workers.
+	CanPeek() bool
+	// Addr is what clients dial, host:port.
+	Addr() string
+	// Proxy is in front of that until the end of the test.
+	Proxy(t *testing.T) *testproxy.Proxy
+	// DeadLettersAtomically: a dead letter is stored and its job settled in one step, so that no kill
+	// buries a job twice.
+	DeadLettersAtomically() bool
+	// ReplaysAtomically: a job is replayed and its dead letter gone in one step, so that
+	// no interruption doubles it.
+	ReplaysAtomically() bool
+}
+
+// DeadLetter is a dead letter as the broker stores it.
+type DeadLetter struct {
+	ID, Reason, Err, Queue, Process, Transport string
+	At                                         int64
+	Body                                       string // the job's, as it came
+}
+
+// variants are the brokers by subtest name. Those of RabbitMQ 4 run in the full tier only.
+var variants = map[string]func(t *testing.T) Broker{
+	"Redis":            func(t *testing.T) Broker { return NewRedis(testredis.Start(t)) },
+	"RabbitMQ":         func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V3, "quorum") },
+	"RabbitMQClassic":  func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V3, "classic") },
+	"RabbitMQ4":        func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V4, "quorum") },
+	"RabbitMQ4Classic": func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V4, "classic") },
+	"Kafka":            func(t *testing.T) Broker { return NewKafka(t) },
+	"KafkaShare":       func(t *testing.T) Broker { return NewKafkaShare(t, 4) },
+}
+
+// On runs a parallel subtest on each of the named variants.
+func On(t *testing.T, test func(t *testing.T, b Broker), names ...string) {
+	t.Helper()
+	for _, name := range names {
+		open, ok := variants[name]
+		if !ok {
+			t.Fatalf("unknown broker variant %q", name)
+		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, open(t))
+		})
+	}
+}
+
+// EachBroker runs a parallel subtest on Redis, RabbitMQ and Kafka.
+func EachBroker(t *testing.T, test func(t *testing.T, b Broker)) {
+	t.Helper()
+	On(t, test, "Redis", "RabbitMQ", "Kafka")
+}
+
+// EachVersion is EachBroker plus, in the full tier, both queue types of RabbitMQ 4.
+func EachVersion(t *testing.T, test func(t *testing.T, b Broker)) {
+	t.Helper()
+	EachBroker(t, test)
+	On(t, test, "RabbitMQ4", "RabbitMQ4Classic")
+}
+
+// EachRabbitMQ runs a parallel subtest on each RabbitMQ release and queue type.
+func EachRabbitMQ(t *testing.T, test func(t *testing.T, b *RabbitMQ)) {
+	t.Helper()
+	On(t, func(t *testing.T, b Broker) { test(t, b.(*RabbitMQ)) }, "RabbitMQ", "RabbitMQ4", "RabbitMQ4Classic")
+}

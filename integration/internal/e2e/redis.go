@@ -1,0 +1,225 @@
+package e2e
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+)
+
+// Redis inspects a server that uses the default key layout.
+type Redis struct {
+	url    string
+	client *redis.Client
+	Server *testredis.Server // the test's own; nil = of others
+	disk   *disk             // set on a Private broker
+}
+
+var _ Broker = Redis{}
+
+// NewRedis returns a Broker on the given server.
+func NewRedis(server *testredis.Server) Redis {
+	return Redis{url: server.URL(), client: server.Client(), Server: server}
+}
+
+// Translate implements Broker.
+func (b Redis) Translate(config string) string {
+	return strings.ReplaceAll(config, "REDIS", b.url)
+}
+
+// Push implements Broker.
+func (b Redis) Push(t *testing.T, queue string, bodies []string) {
+	t.Helper()
+	args := make([]any, len(bodies))
+	for i, body := range bodies {
+		args[i] = body
+	}
+	if err := b.client.LPush(t.Context(), "dq:ready:{"+queue+"}", args...).Err(); err != nil {
+		t.Fatalf("push: %v", err)
+	}
+}
+
+// Contents implements Broker.
+func (b Redis) Contents(t *testing.T, queue string) Contents {
+	t.Helper()
+	return holds(t, b.client, queue)
+}
+
+// DeadLetters implements Broker.
+func (b Redis) DeadLetters(t *testing.T, queue string) []DeadLetter {
+	t.Helper()
+	var found []DeadLetter
+	records, err := b.client.LRange(t.Context(), "job:dead:{"+queue+"}", 0, -1).Result()
+	if err != nil {
+		t.Fatalf("read dead letters: %v", err)
+	}
+	for _, text := range slices.Backward(records) {
+		var record struct {
+			Job                                           json.RawMessage
+			Raw, Error, Reason, Queue, Process, Transport string
+			At                                            int64
+		}
+		if err := json.Unmarshal([]byte(text), &record); err != nil { // a foreign one
+			found = append(found, DeadLetter{ID: text, Body: text})
+			continue
+		}
+		raw, err := base64.StdEncoding.DecodeString(record.Raw)
+		if err != nil {
+			t.Fatalf("dead letter %s: %v", text, err)
+		}
+		body := cmp.Or(string(raw), string(record.Job))
+		found = append(found, DeadLetter{IDOf(body), record.Reason, record.Error, record.Queue, record.Process, record.Transport, record.At, body})
+	}
+	return found
+}
+
+func (b Redis) empty(t *testing.T, queue string, _ func() int) func() bool {
+	return func() bool { return b.Contents(t, queue).Waiting() == 0 }
+}
+
+// PushDead implements Broker.
+func (b Redis) PushDead(t *testing.T, queue string, bodies []string) {
+	t.Helper()
+	for batch := range slices.Chunk(bodies, 1000) {
+		var records []any
+		for _, body := range batch {
+			if strings.HasPrefix(body, "{") {
+				body = `{"job":` + body + `,"error":"it failed","at":1720764000,"reason":"exhausted","queue":"` + queue + `","process":"play","transport":"redis"}`
+			}
+			records = append(records, body)
+		}
+		if err := b.client.LPush(t.Context(), "job:dead:{"+queue+"}", records...).Err(); err != nil {
+			t.Fatalf("bury: %v", err)
+		}
+	}
+}
+
+// Counts implements Broker.
+func (b Redis) Counts(t *testing.T, queue string) (ready, dead int) {
+	t.Helper()
+	return int(b.client.LLen(t.Context(), "dq:ready:{"+queue+"}").Val()), int(b.client.LLen(t.Context(), "job:dead:{"+queue+"}").Val())
+}
+
+// Addr implements Broker.
+func (b Redis) Addr() string { return b.Server.Addr }
+
+// Proxy implements Broker.
+func (b Redis) Proxy(t *testing.T) *testproxy.Proxy { return testproxy.Start(t, b.Addr()) }
+
+// CanPeek implements Broker.
+func (b Redis) CanPeek() bool { return true }
+
+// DeadLettersAtomically implements Broker.
+func (b Redis) DeadLettersAtomically() bool { return true }
+
+// ReplaysAtomically implements Broker.
+func (b Redis) ReplaysAtomically() bool { return true }
+
+// URL implements Broker.
+func (b Redis) URL() string { return b.url }
+
+// Transport implements Broker.
+func (b Redis) Transport() string { return "redis" }
+
+// Queue implements Broker.
+func (b Redis) Queue(name string) string { return name }
+
+// PushDeadRecords LPUSHes n records to the dead letters of queue play.
+func PushDeadRecords(l *Lab, n int, record func(i int) string) {
+	l.T.Helper()
+	for batch := range slices.Chunk(Numbers(0, n), 1000) {
+		var records []any
+		for _, i := range batch {
+			records = append(records, record(i))
+		}
+		if err := l.Client.LPush(l.T.Context(), "job:dead:{play}", records...).Err(); err != nil {
+			l.T.Fatal(err)
+		}
+	}
+}
+
+// DeadRecord wraps an envelope in a dead-letter record of the queue play.
+func DeadRecord(job string) string {
+	return `{"job":` + job + `,"error":"it failed","at":1720764000,"reason":"failed","queue":"play","process":"play","transport":"redis"}`
+}
+
+// RedisList is a list's elements, first in first.
+func RedisList(l *Lab, key string) []string {
+	l.T.Helper()
+	all, err := l.Client.LRange(l.T.Context(), key, 0, -1).Result()
+	if err != nil {
+		l.T.Fatal(err)
+	}
+	slices.Reverse(all)
+	return all
+}
+
+// DeadRecords returns the dead-letter records of the queue play, oldest first.
+func DeadRecords(l *Lab) []string { l.T.Helper(); return RedisList(l, "job:dead:{play}") }
+
+// snapshot reads every place of a queue in one step, so that no job moves from a
+// place that is still to be read to one that was read.
+var snapshot = redis.NewScript(`
+local q = ARGV[1]
+local processing = {}
+for _, key in ipairs(redis.call('KEYS', 'dq:processing:{' .. q .. '}:*')) do
+	for _, body in ipairs(redis.call('LRANGE', key, 0, -1)) do
+		table.insert(processing, body)
+	end
+end
+return {
+	redis.call('LRANGE', 'dq:ready:{' .. q .. '}', 0, -1),
+	redis.call('ZRANGE', 'dq:delay:{' .. q .. '}', 0, -1),
+	processing,
+	redis.call('LRANGE', 'job:dead:{' .. q .. '}', 0, -1),
+}`)
+
+// holds is what a queue (hash-tagged keys, prefix dq) holds now.
+func holds(t *testing.T, client *redis.Client, queue string) Contents {
+	t.Helper()
+	reply, err := snapshot.Run(t.Context(), client, nil, queue).Slice()
+	if err != nil {
+		t.Fatalf("read queue %s: %v", queue, err)
+	}
+	places := make([][]string, len(reply))
+	for i, place := range reply {
+		bodies, _ := place.([]any)
+		for _, body := range bodies {
+			text, _ := body.(string)
+			places[i] = append(places[i], IDOf(text))
+		}
+	}
+	return Contents{Ready: places[0], Delayed: places[1], Processing: places[2], Dead: places[3]}
+}
+
+// Keys returns the keys that match a pattern.
+func Keys(t *testing.T, client *redis.Client, pattern string) []string {
+	t.Helper()
+	var found []string
+	scan := client.Scan(t.Context(), 0, pattern, 1000).Iterator()
+	for scan.Next(t.Context()) {
+		found = append(found, scan.Val())
+	}
+	if err := scan.Err(); err != nil {
+		t.Fatalf("scan %s: %v", pattern, err)
+	}
+	return found
+}
+
+// Now is the server's clock.
+func (l *Lab) Now() time.Time {
+	l.T.Helper()
+	now, err := l.Client.Time(l.T.Context()).Result()
+	if err != nil {
+		l.T.Fatal(err)
+	}
+	return now
+}
