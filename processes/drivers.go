@@ -22,19 +22,20 @@ func setupError(format string, args ...any) *core.SetupError {
 // it.
 type drivers struct {
 	makers map[string]DriverFunc
+	shared Resources // replaces makers; may be nil
 
 	mu     sync.Mutex
 	made   map[Endpoint]core.Driver
 	closed bool
 }
 
-func newDrivers(makers map[string]DriverFunc) *drivers {
-	return &drivers{makers: makers, made: map[Endpoint]core.Driver{}}
+func newDrivers(makers map[string]DriverFunc, shared Resources) *drivers {
+	return &drivers{makers: makers, shared: shared, made: map[Endpoint]core.Driver{}}
 }
 
 // check reports what would keep open from working.
 func (d *drivers) check(e Endpoint) error {
-	if scheme, _, _ := strings.Cut(e.URL, "://"); d.makers[scheme] == nil {
+	if scheme, _, _ := strings.Cut(e.URL, "://"); d.shared == nil && d.makers[scheme] == nil {
 		return setupError("transport %s: this program has no driver for %s://", e.Name, scheme)
 	}
 	return nil
@@ -48,6 +49,9 @@ func (d *drivers) open(e Endpoint) (core.Driver, error) {
 	defer d.mu.Unlock()
 	if d.closed {
 		return nil, core.ErrClosed
+	}
+	if d.shared != nil {
+		return d.shared.Driver(e)
 	}
 	if driver := d.made[e]; driver != nil {
 		return driver, nil
@@ -85,4 +89,7 @@ func (d *drivers) close(logger *slog.Logger) {
 	d.closed = true
 	d.mu.Unlock()
 	d.keep(nil, logger)
+	if d.shared != nil {
+		d.shared.Release()
+	}
 }

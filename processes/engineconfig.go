@@ -57,6 +57,8 @@ func (p *process) makeDeadSink() (core.DeadSink, error) {
 	switch {
 	case dead.Driver == DeadLogOnly:
 		return deadletter.NewLogOnly(p.host.opts.Logger, p.spec.Name), nil
+	case p.host.opts.Resources != nil:
+		return p.host.opts.Resources.DeadSink(p.spec)
 	case p.deadEndpoint == Endpoint{}:
 		return nil, nil
 	case p.host.opts.DeadSink == nil:

@@ -40,6 +40,7 @@ type Options struct {
 	Endpoints   []Endpoint
 	Drivers     map[string]DriverFunc // by URL scheme: redis, rediss, embedded, …
 	DeadSink    DeadSinkFunc          // nil: redis_list on another transport is a setup fault
+	Resources   Resources             // if set, replaces Drivers and DeadSink
 	Registry    *core.Registry        // nil = an empty one
 	Listeners   []core.Listener
 	Extensions  []ExtensionFunc // optional features; the first is outermost
@@ -95,7 +96,7 @@ func New(specs []Spec, opts Options) (*Manager, error) {
 		opts.Registry = core.NewRegistry()
 	}
 	m := &Manager{
-		opts: opts, drivers: newDrivers(opts.Drivers), gate: core.NewGate(), changed: make(chan struct{}, 1),
+		opts: opts, drivers: newDrivers(opts.Drivers, opts.Resources), gate: core.NewGate(), changed: make(chan struct{}, 1),
 		newEngine: func(cfg core.EngineConfig) (engine, error) { return core.NewEngine(cfg) },
 	}
 	m.stopping, m.stop = context.WithCancel(context.Background())

@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"sync"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 

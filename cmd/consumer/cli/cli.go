@@ -21,6 +21,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // Options describes a program. Its zero value is the stock binary.
@@ -30,6 +31,9 @@ type Options struct {
 	// Registry holds the program's Go handlers; the config's handlers are added
 	// to them. nil = none.
 	Registry *core.Registry
+	// Transports are added to Redis, RabbitMQ and Kafka, and replace a built-in
+	// transport that has the same URL scheme.
+	Transports []transport.Transport
 	// Hooks are called around the life of each process that run hosts.
 	Hooks processes.Hooks
 	// Version is what `version` prints; default: the module's version as the Go

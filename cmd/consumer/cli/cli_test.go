@@ -65,6 +65,8 @@ transports:
   dev: {url: "embedded://redis"}
 processes:
   play: {transport: dev, queue: play}
+handlers:
+  "demo.*": {log: {}}
 `
 
 func TestCommandLines(t *testing.T) {
@@ -134,8 +136,6 @@ func TestCommandLines(t *testing.T) {
 		"dlq purge of a dead broker":       {config: twoProcesses, args: []string{"dlq", "purge", "--process=orders", "--yes"}, code: 69, stderr: []string{"127.0.0.1:1"}},
 		"dlq export of a dead broker":      {config: twoProcesses, args: []string{"dlq", "export", "--process=orders"}, code: 69, stderr: []string{"127.0.0.1:1"}},
 		"dlq export as a table":            {config: twoProcesses, args: []string{"dlq", "export", "--process=orders", "-o", "table"}, code: 2, stderr: []string{"ndjson", "json"}},
-		"doctor":                           {args: []string{"doctor", "--any"}, code: 2, stderr: []string{"doctor", "not built"}},
-		"jobs ls":                          {args: []string{"jobs", "ls"}, code: 2, stderr: []string{"jobs", "not built"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 func (p *program) configCommand() *cobra.Command {
@@ -21,9 +22,10 @@ func (p *program) configCheckCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		cfg, err := p.loadHosted(false)
 		if err == nil {
+			ops.WarnMissingCommands(cfg, p.logger)
 			_, err = p.pick(cfg, nil)
 		}
-		faults, ok := errors.AsType[config.Faults](err)
+		faults, ok := errors.AsType[config.Errors](err)
 		if err != nil && !ok {
 			return err
 		}
@@ -49,7 +51,7 @@ type shownFault struct {
 	Text   string `json:"text"`
 }
 
-func printFaults(w io.Writer, output outputFlag, faults config.Faults) error {
+func printFaults(w io.Writer, output outputFlag, faults config.Errors) error {
 	shown := []shownFault{}
 	for _, f := range faults {
 		shown = append(shown, shownFault{f.File, f.Line, f.Column, f.Text})

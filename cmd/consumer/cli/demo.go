@@ -16,8 +16,8 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // demoLimit is how long the demo may take; it needs about two seconds.
@@ -35,7 +35,7 @@ func (p *program) demoCommand() *cobra.Command {
 		if !cmd.Flags().Changed("log-level") {
 			p.logger = slog.New(slog.DiscardHandler) // the summary is the story
 		}
-		d := &demo{program: p, out: cmd.OutOrStdout(), tally: newDemoTally(), kinds: demoKinds(), stages: demoStages()}
+		d := &demo{program: p, out: cmd.OutOrStdout(), tally: newDemoTally(), kinds: demoKinds()}
 		return d.run(ctx)
 	}
 	return cmd
@@ -54,67 +54,66 @@ type demo struct {
 
 // demoStage is one process on one broker.
 type demoStage struct {
-	endpoint processes.Endpoint
-	spec     processes.Spec
+	name     string
+	binding  core.Binding
 	driver   core.Driver
 	messages []core.Message
 }
 
-func demoStages() []*demoStage {
-	stage := func(name, url string, ordering core.Ordering) *demoStage {
-		return &demoStage{
-			endpoint: processes.Endpoint{Name: name, URL: url},
-			spec: processes.Spec{
-				Name: "demo-" + name, Transport: name, Queue: "demo", Concurrency: 8, Ordering: ordering, HandlerTimeout: demoTimeout,
-				Retry: core.RetryPolicy{Type: core.RetryExponential, MaxAttempts: 3, BaseDelay: 100 * time.Millisecond, Multiplier: 2, MaxDelay: time.Second},
-			},
-		}
-	}
-	return []*demoStage{
-		stage("redis", embeddedRedis, core.OrderingNone),
-		stage("kafka", embeddedKafka, core.OrderingKey),
-	}
-}
-
-func (s *demoStage) binding(logger *slog.Logger) core.Binding {
-	return core.Binding{Process: s.spec.Name, Queue: s.spec.Queue, Concurrency: s.spec.Concurrency, Ordering: s.spec.Ordering, Logger: logger.With("process", s.spec.Name)}
-}
+// demoConfig has one process on each embedded broker.
+const demoConfig = `
+transports:
+  redis: {url: "embedded://redis"}
+  kafka: {url: "embedded://kafka"}
+defaults:
+  concurrency: 8
+  handler_timeout: 300ms
+  retry: {type: exponential, max_attempts: 3, base_delay: 100ms, multiplier: 2, max_delay: 1s, jitter: 0}
+processes:
+  demo-redis: {transport: redis, queue: demo}
+  demo-kafka: {transport: kafka, queue: demo}
+`
 
 func (d *demo) run(ctx context.Context) error {
-	brokers := d.program.newBrokers(true)
-	defer brokers.close()
-	registry, err := d.registry()
+	service, err := d.open()
 	if err != nil {
 		return err
 	}
-	var endpoints []processes.Endpoint
-	var specs []processes.Spec
+	defer service.Close()
 	published := 0
-	for _, stage := range d.stages {
-		if stage.driver, err = brokers.openEndpoint(stage.endpoint); err != nil {
+	for _, process := range service.Config().Processes {
+		stage := &demoStage{name: process.Transport, binding: service.Binding(process)}
+		d.stages = append(d.stages, stage)
+		if stage.driver, err = service.Driver(stage.name); err != nil {
 			return err
 		}
-		defer func() { _ = stage.driver.Close(context.WithoutCancel(ctx)) }()
 		if stage.messages, err = demoMessages(d.kinds); err != nil {
 			return err
 		}
-		endpoints, specs, published = append(endpoints, stage.endpoint), append(specs, stage.spec), published+len(stage.messages)
+		published += len(stage.messages)
 	}
-	manager, err := processes.New(specs, processes.Options{
-		Endpoints: endpoints,
-		Drivers:   brokers.drivers(),
-		Registry:  registry,
-		Listeners: []core.Listener{d.tally.listen, telemetry.LogListener(d.program.logger, nil)},
-		Logger:    d.program.logger,
-	})
+	running, err := service.NewHost(service.Config().Processes, ops.HostOptions{Listeners: []core.Listener{d.tally.listen}})
 	if err != nil {
 		return err
 	}
 	d.introduce()
-	if err := d.host(ctx, manager, published); err != nil {
+	if err := d.host(ctx, running, published); err != nil {
 		return err
 	}
 	return d.conclude(ctx, published)
+}
+
+func (d *demo) open() (*ops.Service, error) {
+	noEnv := func(string) (string, bool) { return "", false }
+	cfg, err := config.Parse("demo", []byte(demoConfig), config.Options{Transports: d.program.transports(), LookupEnv: noEnv})
+	if err != nil {
+		return nil, err
+	}
+	options := d.program.serviceOptions(ops.RoleHost)
+	if options.Registry, err = d.registry(); err != nil {
+		return nil, err
+	}
+	return ops.Open(cfg, options)
 }
 
 func (d *demo) registry() (*core.Registry, error) {
@@ -131,22 +130,22 @@ func (d *demo) registry() (*core.Registry, error) {
 
 // host publishes the messages while the manager runs and stops it when they have
 // all ended.
-func (d *demo) host(ctx context.Context, manager *processes.Manager, published int) error {
+func (d *demo) host(ctx context.Context, running *ops.Host, published int) error {
 	hosting, stop := context.WithCancelCause(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop(nil)
-	wg.Go(func() { stop(manager.Run(hosting)) }) // it may end by itself, with a reason
+	wg.Go(func() { stop(running.Run(hosting)) }) // it may end by itself, with a reason
 	for _, stage := range d.stages {
-		if err := stage.publish(ctx, d.program.logger); err != nil {
-			return fmt.Errorf("publish the sample jobs on %s: %w", stage.endpoint.Name, err)
+		if err := stage.publish(ctx); err != nil {
+			return fmt.Errorf("publish the sample jobs on %s: %w", stage.name, err)
 		}
 	}
 	return d.awaitAll(hosting, published)
 }
 
-func (s *demoStage) publish(ctx context.Context, logger *slog.Logger) error {
-	port, err := s.driver.OpenPublisher(ctx, s.binding(logger))
+func (s *demoStage) publish(ctx context.Context) error {
+	port, err := s.driver.OpenPublisher(ctx, s.binding)
 	if err != nil {
 		return err
 	}
@@ -214,7 +213,7 @@ func (d *demo) conclude(ctx context.Context, published int) error {
 
 	var held brokerHoldings
 	for _, stage := range d.stages {
-		if err := stage.addHoldings(ctx, d.program.logger, &held); err != nil {
+		if err := stage.addHoldings(ctx, &held); err != nil {
 			return err
 		}
 	}
@@ -231,14 +230,14 @@ func (d *demo) conclude(ctx context.Context, published int) error {
 type brokerHoldings struct{ waiting, dead int64 }
 
 // addHoldings asks the broker itself what is left.
-func (s *demoStage) addHoldings(ctx context.Context, logger *slog.Logger, held *brokerHoldings) error {
+func (s *demoStage) addHoldings(ctx context.Context, held *brokerHoldings) error {
 	inspector, ok := s.driver.(core.Inspector)
 	if !ok {
-		return fmt.Errorf("the embedded %s does not tell what it holds", s.endpoint.Name)
+		return fmt.Errorf("the embedded %s does not tell what it holds", s.name)
 	}
-	stats, err := inspector.Inspect(ctx, s.binding(logger))
+	stats, err := inspector.Inspect(ctx, s.binding)
 	if err != nil {
-		return fmt.Errorf("ask the embedded %s what it holds: %w", s.endpoint.Name, err)
+		return fmt.Errorf("ask the embedded %s what it holds: %w", s.name, err)
 	}
 	for _, n := range []*int64{stats.Ready, stats.Delayed, stats.InFlight} {
 		if n != nil {

@@ -10,9 +10,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// demoTimeout is the demo's handler_timeout.
-const demoTimeout = 300 * time.Millisecond
-
 // demoKind is one sort of sample job.
 type demoKind struct {
 	jobType string

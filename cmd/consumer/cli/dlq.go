@@ -9,10 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 func (p *program) dlqCommand() *cobra.Command {
@@ -27,11 +25,10 @@ func (p *program) dlqCommand() *cobra.Command {
 
 // dlq is one dlq verb at work: a process's dead letters and the filter.
 type dlq struct {
-	config  *config.Config
-	process *config.Process
-	store   deadletter.Store
+	*ops.DeadLetters
+	program *program
+	service *ops.Service
 	filter  deadletter.Filter
-	brokers *brokers
 	close   func()
 }
 
@@ -41,24 +38,16 @@ func (p *program) openDLQ(ctx context.Context, flags *dlqFilter) (*dlq, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := p.loadConfig()
+	service, process, err := p.openProcess(flags.process)
 	if err != nil {
 		return nil, err
 	}
-	process, err := p.pickOne(cfg, flags.process)
+	letters, err := service.DeadLetters(ctx, process.Name)
 	if err != nil {
-		return nil, err
-	}
-	var specs []processes.Spec
-	for _, other := range cfg.Processes {
-		specs = append(specs, other.Spec)
-	}
-	filter.Without = processes.StrangersTo(process.Spec, specs)
-	d := &dlq{config: cfg, process: process, filter: filter, brokers: p.newBrokers(false)}
-	if err := d.open(ctx); err != nil {
-		d.brokers.close()
+		service.Close()
 		return nil, brokerError(err)
 	}
+	d := &dlq{DeadLetters: letters, program: p, service: service, filter: filter, close: service.Close}
 	d.outlivePipe()
 	return d, nil
 }
@@ -76,62 +65,7 @@ func (d *dlq) outlivePipe() {
 	}
 }
 
-// open opens the store where the process's config puts its dead letters.
-func (d *dlq) open(ctx context.Context) error {
-	if d.process.DeadLetter.Driver == processes.DeadLogOnly {
-		return fmt.Errorf("process %s keeps no dead letters (dead_letter.driver: log_only): look into its log", d.process.Name)
-	}
-	place := deadPlace(d.process)
-	if err := d.brokers.checkShared(d.config, place); err != nil {
-		return err
-	}
-	driver, err := d.brokers.openTransport(d.config, place)
-	if err != nil {
-		return err
-	}
-	d.close = func() {
-		_ = driver.Close(context.WithoutCancel(ctx))
-		d.brokers.close()
-	}
-	d.store, err = d.brokers.deadStore(ctx, d.config, d.process, driver)
-	if err == nil && d.store == nil {
-		err = fmt.Errorf("transport %s has no dead letters that can be read", place)
-	}
-	if err != nil {
-		d.close()
-	}
-	return err
-}
-
-// deadStore opens a process's dead letters at its deadPlace, whose driver is given;
-// nil when they cannot be read.
-func (b *brokers) deadStore(ctx context.Context, cfg *config.Config, process *config.Process, driver core.Driver) (deadletter.Store, error) {
-	if place := deadPlace(process); place != process.Transport {
-		for _, endpoint := range b.endpoints(cfg) {
-			if endpoint.Name != place {
-				continue
-			}
-			sink, err := b.deadSink(endpoint, driver, process.Spec)
-			store, _ := sink.(deadletter.Store)
-			return store, err
-		}
-	}
-	opener, ok := driver.(deadletter.Opener)
-	if !ok {
-		return nil, nil
-	}
-	return opener.OpenDeadLetters(ctx, binding(process, b.program.logger))
-}
-
-// deadPlace is the transport that keeps a process's dead letters.
-func deadPlace(process *config.Process) string {
-	if place := process.DeadLetter; place.Driver == processes.DeadRedisList && place.Transport != "" {
-		return place.Transport
-	}
-	return process.Transport
-}
-
 // unknownID is the error of a verb that was given an id which is not there.
 func (d *dlq) unknownID(id string) error {
-	return fmt.Errorf("no dead letter of process %s has the id %q: see consumer dlq ls --process=%s", d.process.Name, id, d.process.Name)
+	return fmt.Errorf("no dead letter of process %s has the id %q: see consumer dlq ls --process=%s", d.Process.Name, id, d.Process.Name)
 }

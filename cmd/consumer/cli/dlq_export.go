@@ -34,8 +34,8 @@ func (p *program) dlqExportCommand() *cobra.Command {
 		if !isTerminal(p.process.Stdout) { // else the records would run through it
 			bar = d.progress(cmd, "exported")
 		}
-		store := visited{d.store, func(n int) { bar.at(n, records.count) }}
-		err = deadletter.Select(cmd.Context(), store, d.filter, records.add)
+		d.Store = visited{d.Store, func(n int) { bar.at(n, records.count) }}
+		err = d.Select(cmd.Context(), d.filter, records.add)
 		bar.end()
 		err = errors.Join(brokerError(err), records.end())
 		if err == nil && records.count == 0 && flags.id != "" {

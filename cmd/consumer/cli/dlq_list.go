@@ -15,37 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/ops"
 )
-
-// deadEntry is one dead letter as `dlq ls` prints it.
-type deadEntry struct {
-	ID         string `json:"id"`
-	Type       string `json:"type"`
-	Reason     string `json:"reason"`
-	Error      string `json:"error"`
-	At         int64  `json:"at"` // unix seconds
-	Attempt    int    `json:"attempt"`
-	Replayed   int    `json:"replayed"`
-	Queue      string `json:"queue"`
-	Process    string `json:"process"`
-	Transport  string `json:"transport"`
-	Unreadable string `json:"unreadable,omitempty"` // why it cannot be replayed
-}
-
-func newDeadEntry(e *deadletter.Entry) deadEntry {
-	r := &e.Record
-	entry := deadEntry{
-		ID: e.ID, Reason: r.Reason, Error: r.Error, At: max(r.At.Unix(), 0),
-		Queue: r.Queue, Process: r.Process, Transport: r.Transport,
-	}
-	if r.Job != nil {
-		entry.Type, entry.Attempt, entry.Replayed = r.Job.Type, r.Job.Attempt, r.Job.Meta.Replayed()
-	}
-	if e.Err != nil {
-		entry.Unreadable = e.Err.Error()
-	}
-	return entry
-}
 
 func (p *program) dlqListCommand() *cobra.Command {
 	var flags dlqFilter
@@ -59,7 +30,7 @@ func (p *program) dlqListCommand() *cobra.Command {
 		}
 		defer d.close()
 		printer := newDeadPrinter(cmd.OutOrStdout(), *output)
-		if err := deadletter.Select(cmd.Context(), d.store, d.filter, printer.add); err != nil {
+		if err := d.Select(cmd.Context(), d.filter, printer.add); err != nil {
 			return brokerError(err)
 		}
 		return printer.end()
@@ -88,7 +59,7 @@ func newDeadPrinter(out io.Writer, output outputFlag) *deadPrinter {
 }
 
 func (d *deadPrinter) add(e *deadletter.Entry) error {
-	entry := newDeadEntry(e)
+	entry := ops.NewDeadEntry(e)
 	d.count++
 	if !d.json {
 		d.rows = append(d.rows, table.Row{

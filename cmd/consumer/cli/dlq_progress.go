@@ -23,11 +23,11 @@ type dlqProgress struct {
 // progress starts the bar of a verb; done is its word, e.g. replayed.
 func (d *dlq) progress(cmd *cobra.Command, done string) *dlqProgress {
 	p := &dlqProgress{}
-	stderr := d.brokers.program.process.Stderr
+	stderr := d.program.process.Stderr
 	if !isTerminal(stderr) {
 		return p
 	}
-	total, err := d.store.Count(cmd.Context())
+	total, err := d.Count(cmd.Context())
 	if err != nil { // the verb itself will say so
 		return p
 	}

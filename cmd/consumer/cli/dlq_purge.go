@@ -65,11 +65,11 @@ var errNotPurged = errors.New("nothing was removed")
 
 // askPurge asks the terminal whether all may go.
 func (d *dlq) askPurge(cmd *cobra.Command) error {
-	total, err := d.store.Count(cmd.Context())
+	total, err := d.Count(cmd.Context())
 	if err != nil {
 		return brokerError(err)
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "Remove %s of process %s for good? [y/N] ", counted(int(total), "dead letter", "dead letters"), d.process.Name)
+	fmt.Fprintf(cmd.ErrOrStderr(), "Remove %s of process %s for good? [y/N] ", counted(int(total), "dead letter", "dead letters"), d.Process.Name)
 	answer, err := readAnswer(cmd.Context(), cmd.InOrStdin())
 	switch {
 	case err != nil:
@@ -98,7 +98,7 @@ func readAnswer(ctx context.Context, r io.Reader) (string, error) {
 
 func (d *dlq) purge(cmd *cobra.Command, flags purgeFlags) error {
 	bar := d.progress(cmd, "purged")
-	purged, err := deadletter.Purge(cmd.Context(), d.store, d.filter, deadletter.PurgeOptions{
+	purged, err := d.Purge(cmd.Context(), d.filter, deadletter.PurgeOptions{
 		DryRun: flags.dryRun, Rate: flags.rate, Progress: bar.at,
 	})
 	bar.end()
@@ -110,7 +110,7 @@ func (d *dlq) purge(cmd *cobra.Command, flags purgeFlags) error {
 		if flags.dryRun {
 			word = "would be purged"
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s of %s %s\n", counted(purged, "dead letter", "dead letters"), d.process.Name, word)
+		fmt.Fprintf(cmd.OutOrStdout(), "%s of %s %s\n", counted(purged, "dead letter", "dead letters"), d.Process.Name, word)
 	}
 	if err != nil {
 		return brokerError(fmt.Errorf("the purge was cut short, purge again for the rest: %w", err))

@@ -53,21 +53,19 @@ func (p *program) dlqReplayCommand() *cobra.Command {
 
 func (d *dlq) replay(cmd *cobra.Command, flags replayFlags) error {
 	ctx := cmd.Context()
-	target := d.process
+	target := d.Process
 	if flags.to != "" {
 		var err error
-		if target, err = d.brokers.program.pickOne(d.config, flags.to); err != nil {
+		if target, err = d.program.pickOne(d.service.Config(), flags.to); err != nil {
 			return err
 		}
 	}
-	port, closePort, err := d.brokers.port(ctx, d.config, target)
-	if err != nil {
+	if _, err := d.service.Publisher(ctx, target.Name); err != nil {
 		return brokerError(err)
 	}
-	defer closePort()
 	bar := d.progress(cmd, "replayed")
-	report, err := deadletter.Replay(ctx, d.store, port, d.filter, deadletter.ReplayOptions{
-		DryRun: flags.dryRun, Rate: flags.rate, Format: target.Format,
+	report, err := d.Replay(ctx, target.Name, d.filter, deadletter.ReplayOptions{
+		DryRun: flags.dryRun, Rate: flags.rate,
 		Progress: func(r deadletter.Report) { bar.at(r.Visited, r.Replayed) },
 	})
 	bar.end()
@@ -90,7 +88,7 @@ func (d *dlq) conclude(report deadletter.Report, err error) error {
 	case err != nil:
 		return brokerError(fmt.Errorf("the replay was cut short, replay again for the rest: %w", err))
 	case report.Unreadable > 0:
-		return fmt.Errorf("%s skipped and left: see consumer dlq ls --process=%s", counted(report.Unreadable, "entry that is no job was", "entries that are no jobs were"), d.process.Name)
+		return fmt.Errorf("%s skipped and left: see consumer dlq ls --process=%s", counted(report.Unreadable, "entry that is no job was", "entries that are no jobs were"), d.Process.Name)
 	case d.filter.ID != "" && report.Replayed == 0:
 		return d.unknownID(d.filter.ID)
 	}
@@ -104,7 +102,7 @@ func (d *dlq) print(cmd *cobra.Command) error {
 	now := time.Now()
 	all := d.filter
 	all.Limit = 0 // which counts readable ones only, as in a replay
-	err := deadletter.Select(cmd.Context(), d.store, all, func(e *deadletter.Entry) error {
+	err := d.Select(cmd.Context(), all, func(e *deadletter.Entry) error {
 		if e.Err != nil {
 			report.Unreadable++
 			return nil
@@ -113,7 +111,7 @@ func (d *dlq) print(cmd *cobra.Command) error {
 		if err != nil {
 			return err
 		}
-		if _, err = fmt.Fprintf(out, "%s\n", deadletter.OneLine(job.As(d.process.Format).Append(nil))); err != nil {
+		if _, err = fmt.Fprintf(out, "%s\n", deadletter.OneLine(job.As(d.Process.Format).Append(nil))); err != nil {
 			return err
 		}
 		if report.Replayed++; report.Replayed == d.filter.Limit {

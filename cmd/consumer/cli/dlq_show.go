@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"strings"
@@ -10,14 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/ops"
 )
-
-// shownEntry is a dead letter with all that it holds.
-type shownEntry struct {
-	deadEntry
-	Job json.RawMessage `json:"job"`           // null for malformed and too large input
-	Raw []byte          `json:"raw,omitempty"` // what came in place of a job
-}
 
 func (p *program) dlqShowCommand() *cobra.Command {
 	var flags dlqFilter
@@ -42,16 +35,9 @@ func (p *program) dlqShowCommand() *cobra.Command {
 			return err
 		}
 		defer d.close()
-		var found []shownEntry
-		err = deadletter.Select(cmd.Context(), d.store, d.filter, func(e *deadletter.Entry) error {
-			shown := shownEntry{deadEntry: newDeadEntry(e), Raw: e.Record.Raw}
-			switch {
-			case e.Record.Job != nil:
-				shown.Job = e.Record.Job.Append(nil)
-			case shown.Raw == nil: // no record, or one whose job cannot be read
-				shown.Raw = e.Stored
-			}
-			found = append(found, shown)
+		var found []ops.DeadDetail
+		err = d.Select(cmd.Context(), d.filter, func(e *deadletter.Entry) error {
+			found = append(found, ops.NewDeadDetail(e))
 			return nil
 		})
 		switch {
@@ -69,7 +55,7 @@ func (p *program) dlqShowCommand() *cobra.Command {
 	return cmd
 }
 
-func printShown(cmd *cobra.Command, found []shownEntry) error {
+func printShown(cmd *cobra.Command, found []ops.DeadDetail) error {
 	for _, e := range found {
 		t := newTable(cmd.OutOrStdout(), "member", "value")
 		t.SetColumnConfigs([]table.ColumnConfig{{Number: 2, Transformer: linesOf}})

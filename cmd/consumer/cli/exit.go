@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes"
 )
 
 // Exit codes of every verb.
@@ -62,6 +64,9 @@ func exitCode(err error) int {
 		}
 		return ExitInterrupted
 	}
+	if errors.Is(err, ops.ErrInvalid) || errors.Is(err, ops.ErrUnknownProcess) || errors.Is(err, ops.ErrEmbedded) {
+		return ExitUsage
+	}
 	if core.IsSetup(err) {
 		return ExitConfig
 	}
@@ -76,4 +81,15 @@ func interrupted(ctx context.Context, err error) error {
 		return err
 	}
 	return &exitError{exitCode(cause), fmt.Errorf("%w: %w", cause, err)}
+}
+
+// masked returns the text of err with the secrets in URLs hidden.
+func masked(err error) string { return processes.MaskURL(err.Error()) }
+
+// brokerError gives err the exit code ExitUnreachable if a broker could not be reached.
+func brokerError(err error) error {
+	if err == nil || !ops.IsUnreachable(err) {
+		return err
+	}
+	return &exitError{ExitUnreachable, err}
 }

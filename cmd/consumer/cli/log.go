@@ -1,19 +1,17 @@
 package cli
 
 import (
-	"context"
 	"io"
 	"log/slog"
 	"os"
 	"sync"
 
-	goredis "github.com/redis/go-redis/v9"
 	"golang.org/x/term"
 )
 
 // openLog makes the logger of --log-format and --log-level: lines on stderr.
 func (p *program) openLog() error {
-	goredis.SetLogger(silent{})
+	quietClients()
 	if p.logWriter == nil {
 		p.logWriter = &serialWriter{w: p.process.Stderr}
 	}
@@ -58,13 +56,6 @@ func (s *serialWriter) Write(p []byte) (int, error) {
 	defer s.mu.Unlock()
 	return s.w.Write(p)
 }
-
-// silent takes the lines that go-redis would print beside our own: the driver
-// reports the same faults as errors.
-type silent struct{}
-
-// Printf prints nothing.
-func (silent) Printf(context.Context, string, ...any) {}
 
 // isTerminal says whether a person is at the other end of a stream.
 func isTerminal(stream any) bool {

@@ -11,8 +11,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-
-	"github.com/goconsumer/consumer/processes/builtin"
 )
 
 // program is one execution of a command line.
@@ -27,8 +25,6 @@ type program struct {
 	logLevel   string
 	logWriter  io.Writer    // takes whole lines; set before a verb runs
 	logger     *slog.Logger // set before a verb runs
-
-	commands builtin.Commands // those of exec handlers
 }
 
 // run executes the command line and prints its error, if any, as one sentence.
@@ -93,7 +89,6 @@ func (p *program) rootCommand(results io.Writer) *cobra.Command {
 		p.replicaCommand(),
 	)
 	root.AddCommand(p.steerCommands()...)
-	root.AddCommand(p.unbuiltCommands()...)
 	addCompletion(root)
 	return root
 }

@@ -11,8 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // publishBatch is how many jobs are confirmed in one round trip.
@@ -68,14 +69,11 @@ func (p *program) publish(cmd *cobra.Command, flags publishFlags) error {
 	if flags.delay < 0 {
 		return usageErrorf("--delay=%s is negative", flags.delay)
 	}
-	cfg, err := p.loadConfig()
+	service, process, err := p.openProcess(flags.process)
 	if err != nil {
 		return err
 	}
-	process, err := p.pickOne(cfg, flags.process)
-	if err != nil {
-		return err
-	}
+	defer service.Close()
 	if flags.priority != "" && process.Priority == core.PriorityNone {
 		return usageErrorf("process %s has priority: none, so --priority would be ignored: leave it out, or set priority: levels", process.Name)
 	}
@@ -86,7 +84,7 @@ func (p *program) publish(cmd *cobra.Command, flags publishFlags) error {
 		}
 		defer lines.close()
 		tally := publishTally{total: lines.total}
-		if err := p.publishAll(cmd, cfg, process, batches(lines.jobs(), flags.delay), &tally); err != nil {
+		if err := p.publishAll(cmd, service, process, batches(lines.jobs(), flags.delay), &tally); err != nil {
 			return err
 		}
 		return tally.outcome(ctx, lines.read+1)
@@ -96,7 +94,7 @@ func (p *program) publish(cmd *cobra.Command, flags publishFlags) error {
 		return err
 	}
 	tally := publishTally{total: flags.count}
-	if err := p.publishAll(cmd, cfg, process, batches(copies(template, flags.count), flags.delay), &tally); err != nil {
+	if err := p.publishAll(cmd, service, process, batches(copies(template, flags.count), flags.delay), &tally); err != nil {
 		return err
 	}
 	return tally.outcome(ctx, 0)
@@ -186,19 +184,11 @@ func copies(template *core.Job, n int) iter.Seq2[*core.Job, error] {
 // publishAll publishes one batch after the other, prints the ids that are confirmed, in
 // order, and counts what became of each job. It stops at a signal, and when the broker
 // fails; a job that is too large stops no other.
-func (p *program) publishAll(cmd *cobra.Command, cfg *config.Config, process *config.Process, jobs iter.Seq2[[]core.Outgoing, error], tally *publishTally) error {
+func (p *program) publishAll(cmd *cobra.Command, service *ops.Service, process *config.Process, jobs iter.Seq2[[]core.Outgoing, error], tally *publishTally) error {
 	ctx := cmd.Context()
-	brokers := p.newBrokers(false)
-	defer brokers.close()
-	port, closePort, err := brokers.port(ctx, cfg, process)
+	publisher, err := service.Publisher(ctx, process.Name)
 	if err != nil {
 		return brokerError(err)
-	}
-	defer closePort()
-	publisher := core.NewPublisher(port, core.WithFormat(process.Format))
-	policy, err := retryPolicy(process)
-	if err != nil {
-		return err
 	}
 
 	underWay, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -208,11 +198,6 @@ func (p *program) publishAll(cmd *cobra.Command, cfg *config.Config, process *co
 	for batch, err := range jobs {
 		if err != nil {
 			return err
-		}
-		for _, out := range batch {
-			if out.Job.MaxAttempts == 0 {
-				out.Job.MaxAttempts = policy.MaxAttempts(out.Job.Type)
-			}
 		}
 		errs := publisher.PublishBatch(underWay, batch)
 		for i, out := range batch {
@@ -231,17 +216,6 @@ func (p *program) publishAll(cmd *cobra.Command, cfg *config.Config, process *co
 		}
 	}
 	return nil
-}
-
-// retryPolicy is what the process grants its jobs.
-func retryPolicy(process *config.Process) (*core.Policy, error) {
-	policy := &core.Policy{Retry: process.Retry}
-	for _, rule := range process.RetryTypes {
-		if err := policy.RetryFor(rule.Pattern, rule.Policy); err != nil {
-			return nil, &exitError{ExitConfig, err}
-		}
-	}
-	return policy, nil
 }
 
 // batches groups jobs for publishing; it stops at the first error.

@@ -2,14 +2,12 @@ package cli
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
-	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/telemetry"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // runFlags are the flags of `run`.
@@ -48,11 +46,14 @@ func (p *program) runProcesses(ctx context.Context, flags runFlags) error {
 	if err != nil {
 		return err
 	}
-	brokers := p.newBrokers(flags.embedded)
-	defer brokers.close()
-	host := &host{program: p, brokers: brokers, flags: flags, metrics: telemetry.NewMetrics()}
-	host.config.Store(cfg)
-	return host.run(ctx, cfg, picked)
+	options := p.serviceOptions(ops.RoleHost)
+	options.Embedded = flags.embedded
+	service, err := ops.Open(cfg, options)
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	return (&host{program: p, service: service, flags: flags}).run(ctx, picked)
 }
 
 // pickHosted is what --process or --all name; neither is a usage error with the
@@ -64,26 +65,11 @@ func (p *program) pickHosted(cfg *config.Config, flags runFlags) ([]*config.Proc
 	case flags.all:
 		picked, err := p.pick(cfg, nil)
 		if err == nil && len(picked) == 0 {
-			err = usageErrorf("no process is enabled in %s: %s", cfg.Path, knownProcesses(cfg))
+			err = usageErrorf("no process is enabled in %s: %s", cfg.Path, ops.KnownProcesses(cfg))
 		}
 		return picked, err
 	case len(flags.processes) == 0:
-		return nil, usageErrorf("say --process=NAME or --all: %s", knownProcesses(cfg))
+		return nil, usageErrorf("say --process=NAME or --all: %s", ops.KnownProcesses(cfg))
 	}
 	return p.pick(cfg, flags.processes)
-}
-
-// binding is what a publisher or inspector of the process's queue needs.
-func binding(process *config.Process, logger *slog.Logger) core.Binding {
-	return core.Binding{
-		Process:     process.Name,
-		Queue:       process.Queue,
-		Concurrency: process.Concurrency,
-		Priority:    process.Priority,
-		Ordering:    process.Ordering,
-		DeadLetters: process.DeadLetter.DeadLetterPolicy,
-		Accept:      process.Accept,
-		Options:     driverOptions(process),
-		Logger:      logger.With("process", process.Name),
-	}
 }

@@ -2,12 +2,12 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // lookupEnv reads the environment that the program was given.
@@ -36,7 +36,7 @@ func (p *program) loadHosted(embedded bool) (*config.Config, error) {
 }
 
 func (p *program) loadConfigWith(options config.Options) (*config.Config, error) {
-	options.LookupEnv = p.lookupEnv
+	options.LookupEnv, options.Transports = p.lookupEnv, p.transports()
 	cfg, err := config.Load(config.FindPath(p.configPath, p.lookupEnv), options)
 	if err != nil {
 		return nil, &exitError{ExitConfig, err}
@@ -49,13 +49,13 @@ func (p *program) loadConfigWith(options config.Options) (*config.Config, error)
 // is a warning in the log.
 func (p *program) pick(cfg *config.Config, names []string) ([]*config.Process, error) {
 	if names != nil && len(names) == 0 { // --process=$UNSET
-		return nil, usageErrorf("--process is empty: %s", knownProcesses(cfg))
+		return nil, usageErrorf("--process is empty: %s", ops.KnownProcesses(cfg))
 	}
 	var picked []*config.Process
 	for _, name := range names {
 		process := cfg.Process(name)
 		if process == nil {
-			return nil, usageErrorf("no process is named %q: %s", name, knownProcesses(cfg))
+			return nil, usageErrorf("no process is named %q: %s", name, ops.KnownProcesses(cfg))
 		}
 		if !slices.Contains(picked, process) {
 			picked = append(picked, process)
@@ -81,7 +81,7 @@ func (p *program) pick(cfg *config.Config, names []string) ([]*config.Process, e
 // pickOne is pick for verbs that work on the one process of --process.
 func (p *program) pickOne(cfg *config.Config, name string) (*config.Process, error) {
 	if name == "" {
-		return nil, usageErrorf("--process is missing: %s", knownProcesses(cfg))
+		return nil, usageErrorf("--process is missing: %s", ops.KnownProcesses(cfg))
 	}
 	picked, err := p.pick(cfg, []string{name})
 	if err != nil {
@@ -90,19 +90,56 @@ func (p *program) pickOne(cfg *config.Config, name string) (*config.Process, err
 	return picked[0], nil
 }
 
-func knownProcesses(cfg *config.Config) string {
-	if len(cfg.Processes) == 0 {
-		return fmt.Sprintf("%s defines none", cfg.Path)
-	}
-	var names []string
-	for _, process := range cfg.Processes {
-		names = append(names, process.Name)
-	}
-	return "the processes are " + strings.Join(names, ", ")
-}
-
 // isFaults says whether err is a faulty config, which prints a line a fault.
 func isFaults(err error) bool {
-	_, ok := errors.AsType[config.Faults](err)
+	_, ok := errors.AsType[config.Errors](err)
 	return ok
+}
+
+// serviceOptions describes this program to the operations layer.
+func (p *program) serviceOptions(role ops.Role) ops.Options {
+	return ops.Options{
+		Role: role, Transports: p.transports(), Features: p.features(),
+		Registry: p.opts.Registry, Logger: p.logger, LookupEnv: p.lookupEnv,
+	}
+}
+
+// openService loads the config for a command that runs no processes. The caller closes
+// the service.
+func (p *program) openService() (*ops.Service, error) { return p.openServiceAs(ops.RoleClient) }
+
+func (p *program) openServiceAs(role ops.Role) (*ops.Service, error) {
+	cfg, err := p.loadConfig()
+	if err != nil {
+		return nil, err
+	}
+	return ops.Open(cfg, p.serviceOptions(role))
+}
+
+// openProcesses is openService followed by pick.
+func (p *program) openProcesses(names []string) (*ops.Service, []*config.Process, error) {
+	service, err := p.openService()
+	if err != nil {
+		return nil, nil, err
+	}
+	picked, err := p.pick(service.Config(), names)
+	if err != nil {
+		service.Close()
+		return nil, nil, err
+	}
+	return service, picked, nil
+}
+
+// openProcess is openService followed by pickOne.
+func (p *program) openProcess(name string) (*ops.Service, *config.Process, error) {
+	service, err := p.openService()
+	if err != nil {
+		return nil, nil, err
+	}
+	process, err := p.pickOne(service.Config(), name)
+	if err != nil {
+		service.Close()
+		return nil, nil, err
+	}
+	return service, process, nil
 }

@@ -6,28 +6,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
 )
-
-// statsTimeout is how long a broker may take to answer.
-const statsTimeout = 5 * time.Second
-
-// processStats is one process of `stats`; null is what its broker does not tell.
-type processStats struct {
-	Process       string   `json:"process"`
-	Transport     string   `json:"transport"`
-	Queue         string   `json:"queue"`
-	Ready         *int64   `json:"ready"`
-	Delayed       *int64   `json:"delayed"`
-	InFlight      *int64   `json:"in_flight"`
-	Dead          *int64   `json:"dead"`
-	OldestSeconds *float64 `json:"oldest_seconds"`
-	Lag           *int64   `json:"lag"`
-	Rate          *float64 `json:"rate"`
-	Paused        *bool    `json:"paused"`
-
-	err     error
-	missing bool // there is no such queue
-}
 
 func (p *program) statsCommand() *cobra.Command {
 	var names []string
@@ -45,20 +26,16 @@ func (p *program) statsCommand() *cobra.Command {
 		case !watch && cmd.Flags().Changed("interval"):
 			return usageErrorf("--interval is for stats --watch")
 		}
-		cfg, err := p.loadConfig()
+		service, picked, err := p.openProcesses(names)
 		if err != nil {
 			return err
 		}
-		picked, err := p.pick(cfg, names)
-		if err != nil {
-			return err
-		}
-		o := p.newObserver(cfg, picked)
-		defer o.close()
+		defer service.Close()
+		o := service.NewObserver(picked)
 		if watch {
 			return p.watchStats(cmd, o, *output, interval)
 		}
-		all := o.lookTwice(cmd.Context())
+		all := o.SampleWithRate(cmd.Context())
 		if *output == outputJSON {
 			err = writeJSON(cmd.OutOrStdout(), all)
 		} else {
@@ -72,7 +49,7 @@ func (p *program) statsCommand() *cobra.Command {
 	return cmd
 }
 
-func printStats(w io.Writer, all []processStats) {
+func printStats(w io.Writer, all []ops.ProcessStats) {
 	t := newTable(w, "process", "transport", "queue", "ready", "delayed", "in_flight", "dead", "oldest_seconds", "lag", "rate", "paused")
 	for _, s := range all {
 		t.AppendRow([]any{
@@ -85,15 +62,15 @@ func printStats(w io.Writer, all []processStats) {
 
 // reportUnanswered says which queues do not exist, and which brokers did not answer: that
 // is the verb's error.
-func (p *program) reportUnanswered(stderr io.Writer, all []processStats) error {
+func (p *program) reportUnanswered(stderr io.Writer, all []ops.ProcessStats) error {
 	var failed error
 	for _, s := range all {
-		if s.missing {
+		if s.Missing {
 			fmt.Fprintf(stderr, "%s: process %s: queue %s does not exist yet: declare it, or let run or publish do it with amqp.declare: auto\n", p.opts.Name, s.Process, s.Queue)
 		}
-		if s.err != nil {
-			failed = s.err
-			fmt.Fprintf(stderr, "%s: process %s: %s\n", p.opts.Name, s.Process, masked(s.err))
+		if s.Err != nil {
+			failed = s.Err
+			fmt.Fprintf(stderr, "%s: process %s: %s\n", p.opts.Name, s.Process, masked(s.Err))
 		}
 	}
 	if failed == nil {

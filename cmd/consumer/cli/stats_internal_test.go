@@ -2,16 +2,12 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"math"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 func TestSparklineScalesToItsLargestValue(t *testing.T) {
@@ -33,109 +29,13 @@ func TestSparklineScalesToItsLargestValue(t *testing.T) {
 	}
 }
 
-func TestAHostTellsWhatABrokerDoesNot(t *testing.T) {
-	t.Parallel()
-	view := &hostView{inFlight: new(int64(4)), delayed: new(int64(3))}
-	for _, c := range []struct {
-		family                 string
-		ready, delayed, flight *int64 // what the broker tells
-		want                   string
-	}{
-		{"redis", new(int64(9)), new(int64(1)), new(int64(2)), "9 1 2"},
-		{"amqp", new(int64(9)), nil, nil, "9 3 4"},
-		{"amqp", new(int64(9)), new(int64(5)), new(int64(1)), "9 5 4"},
-		{"kafka", new(int64(9)), new(int64(5)), nil, "5 5 4"},
-		{"kafka", new(int64(2)), new(int64(5)), nil, "0 5 4"},
-	} {
-		s := processStats{Ready: c.ready, Delayed: c.delayed, InFlight: c.flight}
-		s.complete(c.family, view)
-		if got := fmt.Sprint(dash(s.Ready), dash(s.Delayed), dash(s.InFlight)); got != c.want {
-			t.Errorf("%s: ready, delayed, in flight %s, want %s", c.family, got, c.want)
-		}
-	}
-}
-
-func TestRateIsWhatTheHostEndedOrTheLeastThatTheBrokerShows(t *testing.T) {
-	t.Parallel()
-	start := time.Now()
-	then := func(settled *float64, waiting *int64) glance { return glance{start, settled, waiting} }
-	now := func(settled *float64, waiting *int64) glance {
-		return glance{start.Add(2 * time.Second), settled, waiting}
-	}
-	for name, c := range map[string]struct {
-		then, now glance
-		want      string
-	}{
-		"a host":                {then(new(10.0), new(int64(5))), now(new(25.0), new(int64(9))), "7.5"},
-		"an idle host":          {then(new(10.0), nil), now(new(10.0), nil), "0"},
-		"a host that restarted": {then(new(10.0), new(int64(9))), now(new(2.0), new(int64(5))), "-"},
-		"a host that came":      {then(nil, new(int64(9))), now(new(2.0), new(int64(5))), "-"},
-		"fewer waiting":         {then(nil, new(int64(9))), now(nil, new(int64(5))), "2"},
-		"more waiting":          {then(nil, new(int64(5))), now(nil, new(int64(9))), "-"},
-		"as many waiting":       {then(nil, new(int64(5))), now(nil, new(int64(5))), "-"},
-		"nothing known":         {then(nil, nil), now(nil, nil), "-"},
-		"tenths":                {then(new(0.0), nil), now(new(0.33), nil), "0.2"},
-	} {
-		if got := fmt.Sprint(dash(c.now.since(c.then))); got != c.want {
-			t.Errorf("%s: rate %s, want %s", name, got, c.want)
-		}
-	}
-}
-
-func TestHostCountersCountWhatEndedForGood(t *testing.T) {
-	t.Parallel()
-	status, body := http.StatusOK, `# TYPE consumer_jobs_total counter
-consumer_jobs_total{outcome="success",process="a",type="x"} 3
-consumer_jobs_total{outcome="success",process="a",type="y"} 4
-consumer_jobs_total{outcome="dead",process="a",type="y"} 2
-consumer_jobs_total{outcome="requeued",process="a",type="y"} 9
-consumer_jobs_total{outcome="requeued",process="b",type="other"} 1
-# TYPE consumer_queue_in_flight gauge
-consumer_queue_in_flight{process="b"} 5
-# TYPE consumer_queue_delayed gauge
-consumer_queue_delayed{process="c"} 6
-`
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(status)
-		fmt.Fprint(w, body)
-	}))
-	defer server.Close()
-	counters := newHostCounters(&config.Admin{Listen: strings.TrimPrefix(server.URL, "http://")})
-	defer counters.close()
-	views := counters.look(t.Context())
-	for name, want := range map[string]string{"a": "9 - -", "b": "0 5 -", "c": "0 - 6"} {
-		v := views[name]
-		if v == nil || fmt.Sprintf("%v %v %v", v.settled, dash(v.inFlight), dash(v.delayed)) != want {
-			t.Errorf("of %s: %+v, want %s", name, v, want)
-		}
-	}
-	if body = "no metrics {"; counters.look(t.Context()) != nil {
-		t.Error("what are no metrics gave numbers")
-	}
-	if status, body = http.StatusNotFound, ""; counters.look(t.Context()) != nil {
-		t.Error("an error page gave numbers")
-	}
-	server.Close()
-	if counters.look(t.Context()) != nil {
-		t.Error("nobody gave numbers")
-	}
-	for listen, url := range map[string]string{":9090": "http://127.0.0.1:9090/metrics", "0.0.0.0:1": "http://127.0.0.1:1/metrics", "[::]:1": "http://127.0.0.1:1/metrics", "h:1": "http://h:1/metrics"} {
-		if h := newHostCounters(&config.Admin{Listen: listen}); h.url != url {
-			t.Errorf("%s is asked at %s, want %s", listen, h.url, url)
-		}
-	}
-	if newHostCounters(nil) != nil || newHostCounters(&config.Admin{Listen: "127.0.0.1:0"}) != nil {
-		t.Error("an address that nobody knows is asked")
-	}
-}
-
 func TestBoardFitsTheTerminal(t *testing.T) {
 	t.Parallel()
 	b := &board{title: "consumer stats, every 1s; q quits"}
 	for i := range 300 {
-		b.add([]processStats{
+		b.add([]ops.ProcessStats{
 			{Process: "orders", Transport: "redis", Queue: "orders", Ready: new(int64(1000 * i)), Delayed: new(int64(12)), InFlight: new(int64(3)), Dead: new(int64(100000)), OldestSeconds: new(61.7), Rate: new(12.5)},
-			{Process: "mails", Transport: "redis", Queue: "mails", err: errors.New("redis://user:secret@127.0.0.1:1 cannot\nbe reached")},
+			{Process: "mails", Transport: "redis", Queue: "mails", Err: errors.New("redis://user:secret@127.0.0.1:1 cannot\nbe reached")},
 		})
 	}
 	if n := len(b.ready[0]); n != historyLen {
@@ -167,7 +67,7 @@ func TestStatsSaysThatAQueueDoesNotExist(t *testing.T) {
 	t.Parallel()
 	p := &program{opts: Options{Name: "consumer"}}
 	var said strings.Builder
-	err := p.reportUnanswered(&said, []processStats{{Process: "p", Queue: "nix", missing: true}, {Process: "q", Queue: "there"}})
+	err := p.reportUnanswered(&said, []ops.ProcessStats{{Process: "p", Queue: "nix", Missing: true}, {Process: "q", Queue: "there"}})
 	if err != nil || strings.Count(said.String(), "\n") != 1 || !strings.Contains(said.String(), "queue nix does not exist") {
 		t.Errorf("error %v, said %q", err, said.String())
 	}

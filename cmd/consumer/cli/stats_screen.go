@@ -12,6 +12,8 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 	"golang.org/x/term"
+
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // What a terminal is told: another screen without a cursor, and back; the start
@@ -33,7 +35,7 @@ const historyLen = 240
 
 // showStats draws the looks on the terminal until q, Ctrl-C or the end of ctx,
 // and leaves the terminal as it was.
-func (p *program) showStats(ctx context.Context, quit func(), interval time.Duration, looks <-chan []processStats) error {
+func (p *program) showStats(ctx context.Context, quit func(), interval time.Duration, looks <-chan []ops.ProcessStats) error {
 	out := p.process.Stdout.(*os.File)
 	if in, ok := p.process.Stdin.(*os.File); ok && isTerminal(in) {
 		state, err := term.MakeRaw(int(in.Fd()))
@@ -93,12 +95,12 @@ func readKeys(in io.Reader, quit func()) {
 // before.
 type board struct {
 	title string
-	last  []processStats
+	last  []ops.ProcessStats
 	ready [][]float64 // by process; NaN = unknown
 	rates [][]float64
 }
 
-func (b *board) add(all []processStats) {
+func (b *board) add(all []ops.ProcessStats) {
 	if b.last == nil {
 		b.ready, b.rates = make([][]float64, len(all)), make([][]float64, len(all))
 	}
@@ -125,19 +127,19 @@ func remember(history []float64, v float64) []float64 {
 var boardColumns = []struct {
 	name string
 	rank int
-	cell func(processStats) any
+	cell func(ops.ProcessStats) any
 }{
-	{"process", 0, func(s processStats) any { return s.Process }},
-	{"transport", 4, func(s processStats) any { return s.Transport }},
-	{"queue", 3, func(s processStats) any { return s.Queue }},
-	{"ready", 0, func(s processStats) any { return dash(s.Ready) }},
-	{"delayed", 1, func(s processStats) any { return dash(s.Delayed) }},
-	{"in_flight", 1, func(s processStats) any { return dash(s.InFlight) }},
-	{"dead", 0, func(s processStats) any { return dash(s.Dead) }},
-	{"oldest", 2, func(s processStats) any { return shortAge(s.OldestSeconds) }},
-	{"lag", 5, func(s processStats) any { return dash(s.Lag) }},
-	{"rate/s", 0, func(s processStats) any { return tenths(s.Rate) }},
-	{"paused", 3, func(s processStats) any { return dash(s.Paused) }},
+	{"process", 0, func(s ops.ProcessStats) any { return s.Process }},
+	{"transport", 4, func(s ops.ProcessStats) any { return s.Transport }},
+	{"queue", 3, func(s ops.ProcessStats) any { return s.Queue }},
+	{"ready", 0, func(s ops.ProcessStats) any { return dash(s.Ready) }},
+	{"delayed", 1, func(s ops.ProcessStats) any { return dash(s.Delayed) }},
+	{"in_flight", 1, func(s ops.ProcessStats) any { return dash(s.InFlight) }},
+	{"dead", 0, func(s ops.ProcessStats) any { return dash(s.Dead) }},
+	{"oldest", 2, func(s ops.ProcessStats) any { return shortAge(s.OldestSeconds) }},
+	{"lag", 5, func(s ops.ProcessStats) any { return dash(s.Lag) }},
+	{"rate/s", 0, func(s ops.ProcessStats) any { return tenths(s.Rate) }},
+	{"paused", 3, func(s ops.ProcessStats) any { return dash(s.Paused) }},
 }
 
 func shortAge(seconds *float64) any {
@@ -161,8 +163,8 @@ func (b *board) lines(width, height int) []string {
 	}
 	lines := append([]string{b.title, ""}, rows...)
 	for _, s := range b.last {
-		if s.err != nil {
-			lines = append(lines, fmt.Sprintf("%s: %s", s.Process, oneLine(masked(s.err), 500)))
+		if s.Err != nil {
+			lines = append(lines, fmt.Sprintf("%s: %s", s.Process, oneLine(masked(s.Err), 500)))
 		}
 	}
 	if len(lines) > height {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // minInterval is the shortest time between two looks: each costs every broker a
@@ -17,14 +19,14 @@ import (
 const minInterval = 100 * time.Millisecond
 
 // watchStats looks until somebody ends it, which is no failure.
-func (p *program) watchStats(cmd *cobra.Command, o *observer, output outputFlag, interval time.Duration) error {
+func (p *program) watchStats(cmd *cobra.Command, o *ops.Observer, output outputFlag, interval time.Duration) error {
 	ctx, quit := context.WithCancel(cmd.Context())
 	defer quit()
-	looks := make(chan []processStats)
+	looks := make(chan []ops.ProcessStats)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer quit() // before the wait
-	wg.Go(func() { o.watch(ctx, interval, looks) })
+	wg.Go(func() { watch(ctx, o, interval, looks) })
 
 	if output == outputTable && isTerminal(p.process.Stdout) {
 		return p.showStats(ctx, quit, interval, looks)
@@ -33,11 +35,11 @@ func (p *program) watchStats(cmd *cobra.Command, o *observer, output outputFlag,
 }
 
 // watch sends what it sees, once an interval, until ctx ends.
-func (o *observer) watch(ctx context.Context, interval time.Duration, looks chan<- []processStats) {
+func watch(ctx context.Context, o *ops.Observer, interval time.Duration, looks chan<- []ops.ProcessStats) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
-		all := o.look(ctx)
+		all := o.Sample(ctx)
 		select {
 		case looks <- all:
 		case <-ctx.Done():
@@ -53,10 +55,10 @@ func (o *observer) watch(ctx context.Context, interval time.Duration, looks chan
 
 // printLooks prints a line a process, or an array of all a line, each time. What
 // a broker answers in place of numbers goes to stderr when it changes.
-func (p *program) printLooks(ctx context.Context, cmd *cobra.Command, output outputFlag, looks <-chan []processStats) error {
+func (p *program) printLooks(ctx context.Context, cmd *cobra.Command, output outputFlag, looks <-chan []ops.ProcessStats) error {
 	var said string
 	for {
-		var all []processStats
+		var all []ops.ProcessStats
 		select {
 		case all = <-looks:
 		case <-ctx.Done():
@@ -80,7 +82,7 @@ func (p *program) printLooks(ctx context.Context, cmd *cobra.Command, output out
 	}
 }
 
-func printLines(w io.Writer, at time.Time, all []processStats) error {
+func printLines(w io.Writer, at time.Time, all []ops.ProcessStats) error {
 	for _, s := range all {
 		_, err := fmt.Fprintf(w, "%s process=%s transport=%s queue=%s ready=%v delayed=%v in_flight=%v dead=%v oldest_seconds=%v lag=%v rate=%v paused=%v\n",
 			at.UTC().Format(time.RFC3339), s.Process, s.Transport, s.Queue, dash(s.Ready), dash(s.Delayed), dash(s.InFlight), dash(s.Dead),

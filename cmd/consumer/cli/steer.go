@@ -7,15 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 const (
@@ -41,7 +40,7 @@ type steered struct {
 	Where   string `json:"where"` // a broker's queue, or a host's admin address
 }
 
-type steer func(ctx context.Context, verb string, cfg *config.Config, process *config.Process) (steered, error)
+type steer func(ctx context.Context, verb string, service *ops.Service, process *config.Process) (steered, error)
 
 func (p *program) steerCommand(verb, does string, do steer) *cobra.Command {
 	var named []string
@@ -49,12 +48,14 @@ func (p *program) steerCommand(verb, does string, do steer) *cobra.Command {
 	cmd.Flags().StringSliceVar(&named, "process", nil, "names of the processes")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		cfg, err := p.loadConfig()
+		service, err := p.openService()
 		if err != nil {
 			return err
 		}
+		defer service.Close()
+		cfg := service.Config()
 		if len(named) == 0 {
-			return usageErrorf("--process is missing: %s", knownProcesses(cfg))
+			return usageErrorf("--process is missing: %s", ops.KnownProcesses(cfg))
 		}
 		picked, err := p.pick(cfg, named)
 		if err != nil {
@@ -63,7 +64,7 @@ func (p *program) steerCommand(verb, does string, do steer) *cobra.Command {
 		done := []steered{}
 		var failed error
 		for _, process := range picked {
-			result, err := do(cmd.Context(), verb, cfg, process)
+			result, err := do(cmd.Context(), verb, service, process)
 			if err != nil {
 				failed = errors.Join(failed, fmt.Errorf("process %s: %w", process.Name, err))
 				continue
@@ -83,35 +84,25 @@ func (p *program) steerCommand(verb, does string, do steer) *cobra.Command {
 
 // pause pauses or resumes at the broker, or on the host where the broker does not
 // keep it.
-func (p *program) pause(ctx context.Context, verb string, cfg *config.Config, process *config.Process) (steered, error) {
-	brokers := p.newBrokers(false)
-	defer brokers.close()
-	if isEmbedded(cfg, process.Transport) {
-		return p.askHost(ctx, verb, cfg, process) // the broker is inside the host
-	}
-	driver, err := brokers.open(cfg, process)
-	if err != nil {
-		return steered{}, err
-	}
-	defer func() { _ = driver.Close(context.WithoutCancel(ctx)) }()
-	pauser, ok := driver.(core.QueuePauser)
-	if !ok {
-		return p.askHost(ctx, verb, cfg, process)
-	}
-	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
+func (p *program) pause(ctx context.Context, verb string, service *ops.Service, process *config.Process) (steered, error) {
+	bounded, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
-	if err := pauser.PauseQueue(ctx, binding(process, p.logger), verb == "pause"); err != nil {
+	switch err := service.PauseQueue(bounded, process.Name, verb == "pause"); {
+	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, ops.ErrEmbedded):
+		return p.askHost(ctx, verb, service, process)
+	case err != nil:
 		return steered{}, brokerError(err)
 	}
 	return steered{process.Name, verb + "d", "queue " + process.Queue + " on every host"}, nil
 }
 
 // askHost asks the host that answers at the config's admin address.
-func (p *program) askHost(ctx context.Context, verb string, cfg *config.Config, process *config.Process) (steered, error) {
+func (p *program) askHost(ctx context.Context, verb string, service *ops.Service, process *config.Process) (steered, error) {
+	cfg := service.Config()
 	if cfg.Admin == nil {
 		return steered{}, &exitError{ExitConfig, fmt.Errorf("%s has no admin address, so its host cannot be asked; add admin: {listen: \"127.0.0.1:9090\"} and restart it", cfg.Path)}
 	}
-	address := adminAddress(cfg.Admin.Listen)
+	address := ops.AdminAddress(cfg.Admin.Listen)
 	ctx, cancel := context.WithTimeout(ctx, process.ShutdownTimeout+steerMargin)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/api/v1/processes/"+url.PathEscape(process.Name)+"/"+verb, http.NoBody)
@@ -139,15 +130,6 @@ func (p *program) askHost(ctx context.Context, verb string, cfg *config.Config, 
 		return steered{}, fmt.Errorf("the host at %s gave an answer that is no JSON: %w", address, err)
 	}
 	return steered{process.Name, answer.State, "host at " + address}, nil
-}
-
-// adminAddress is where a host on this machine that listens at listen is reached.
-func adminAddress(listen string) string {
-	host, port, err := net.SplitHostPort(listen)
-	if ip := net.ParseIP(host); err == nil && (host == "" || ip.IsUnspecified()) {
-		return net.JoinHostPort("127.0.0.1", port)
-	}
-	return listen
 }
 
 // reason is an HTTP client's error without the request that it repeats.

@@ -1,22 +1,21 @@
-package cli
+package ops_test
 
 import (
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 
-	"github.com/goconsumer/consumer/cmd/consumer/config"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 // TestWhatPassesTheCheckOfTheFileItsDriverTakes goes through what processes can ask of
 // their transports: none of it may be refused by a driver, as far as that needs no broker.
 func TestWhatPassesTheCheckOfTheFileItsDriverTakes(t *testing.T) {
 	t.Parallel()
-	p := &program{logger: slog.New(slog.DiscardHandler)}
-	brokers := p.newBrokers(false)
 	path := filepath.Join(t.TempDir(), "consumer.yaml")
 	taken := map[string]int{}
 	for _, url := range []string{"redis://h", "amqp://h", "kafka://h"} {
@@ -30,7 +29,7 @@ func TestWhatPassesTheCheckOfTheFileItsDriverTakes(t *testing.T) {
 				if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 					t.Fatal(err)
 				}
-				cfg, err := config.Load(path, config.Options{})
+				cfg, err := config.Load(path, config.Options{Transports: all.Transports()})
 				if err != nil {
 					continue
 				}
@@ -38,7 +37,7 @@ func TestWhatPassesTheCheckOfTheFileItsDriverTakes(t *testing.T) {
 					continue
 				}
 				taken[url]++
-				if err := driverTakes(t, p, brokers, cfg); err != nil {
+				if err := driverTakes(cfg); err != nil {
 					t.Errorf("%s%v", text, err)
 				}
 			}
@@ -50,24 +49,16 @@ func TestWhatPassesTheCheckOfTheFileItsDriverTakes(t *testing.T) {
 }
 
 // driverTakes asks the driver of a file's process as its start does.
-func driverTakes(t *testing.T, p *program, brokers *brokers, cfg *config.Config) error {
-	process := cfg.Process("p")
-	driver, err := brokers.open(cfg, process)
+func driverTakes(cfg *config.Config) error {
+	service, err := ops.Open(cfg, ops.Options{Transports: all.Transports()})
 	if err != nil {
 		return err
 	}
-	defer func() { _ = driver.Close(t.Context()) }()
-	b := binding(process, p.logger)
-	var able core.Capabilities
-	switch driver := driver.(type) {
-	case interface{ Capabilities() core.Capabilities }:
-		able = driver.Capabilities()
-	case interface {
-		CapabilitiesOf(core.Binding) (core.Capabilities, error)
-	}:
-		if able, err = driver.CapabilitiesOf(b); err != nil {
-			return err
-		}
+	defer service.Close()
+	process := cfg.Process("p")
+	able, err := service.Capabilities(process)
+	if err != nil {
+		return err
 	}
-	return core.CheckCapabilities(b, able, process.Transport)
+	return core.CheckCapabilities(service.Binding(process), able, process.Transport)
 }

@@ -1,0 +1,11 @@
+package cli
+
+import (
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// features lists the optional features of the binary, outermost first. Each stays off
+// unless the config or the environment turns it on.
+func (p *program) features() []ops.Feature {
+	return []ops.Feature{}
+}

@@ -1,0 +1,15 @@
+package cli
+
+import (
+	"sync"
+
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/all"
+	"github.com/goconsumer/consumer/transport/redis"
+)
+
+// transports returns the built-in transports followed by the program's own.
+func (p *program) transports() transport.Set { return append(all.Transports(), p.opts.Transports...) }
+
+// quietClients turns off the global logger of go-redis. The driver reports the same errors.
+var quietClients = sync.OnceFunc(redis.QuietClient)

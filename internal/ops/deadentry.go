@@ -1,0 +1,59 @@
+package ops
+
+import (
+	"encoding/json"
+
+	"github.com/goconsumer/consumer/deadletter"
+)
+
+// DeadEntry summarises a dead letter for a listing.
+type DeadEntry struct {
+	ID         string `json:"id"`
+	Type       string `json:"type"`
+	Reason     string `json:"reason"`
+	Error      string `json:"error"`
+	At         int64  `json:"at"` // unix seconds
+	Attempt    int    `json:"attempt"`
+	Replayed   int    `json:"replayed"`
+	Queue      string `json:"queue"`
+	Process    string `json:"process"`
+	Transport  string `json:"transport"`
+	Unreadable string `json:"unreadable,omitempty"` // why it cannot be replayed
+}
+
+// NewDeadEntry summarises e.
+func NewDeadEntry(e *deadletter.Entry) DeadEntry {
+	r := &e.Record
+	entry := DeadEntry{
+		ID: e.ID, Reason: r.Reason, Error: r.Error, At: max(r.At.Unix(), 0),
+		Queue: r.Queue, Process: r.Process, Transport: r.Transport,
+	}
+	if r.Job != nil {
+		entry.Type, entry.Attempt, entry.Replayed = r.Job.Type, r.Job.Attempt, r.Job.Meta.Replayed()
+	}
+	if e.Err != nil {
+		entry.Unreadable = e.Err.Error()
+	}
+	return entry
+}
+
+// DeadDetail is a dead letter with its content.
+type DeadDetail struct {
+	DeadEntry
+	Job json.RawMessage `json:"job"`           // null if the message is not a job
+	Raw []byte          `json:"raw,omitempty"` // the message, if it is not a job
+}
+
+// NewDeadDetail describes e in full.
+func NewDeadDetail(e *deadletter.Entry) DeadDetail {
+	detail := DeadDetail{DeadEntry: NewDeadEntry(e)}
+	switch {
+	case e.Record.Job != nil:
+		detail.Job = e.Record.Job.Append(nil)
+	case e.Record.Raw != nil:
+		detail.Raw = e.Record.Raw
+	default:
+		detail.Raw = e.Stored
+	}
+	return detail
+}

@@ -1,0 +1,107 @@
+package ops
+
+import (
+	"context"
+	"errors"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// ProcessInfo describes a process as configured.
+type ProcessInfo struct {
+	Process      string        `json:"process"`
+	Enabled      bool          `json:"enabled"`
+	Transport    string        `json:"transport"`
+	URL          string        `json:"url"` // masked
+	Queue        string        `json:"queue"`
+	Replicas     int           `json:"replicas"`
+	Concurrency  int           `json:"concurrency"`
+	Types        []string      `json:"types"` // the filter; empty = every registered type
+	Handlers     []HandlerInfo `json:"handlers"`
+	Capabilities *Capabilities `json:"capabilities"` // null if known only after subscribing
+}
+
+// HandlerInfo describes a handler that a process can run.
+type HandlerInfo struct {
+	Type string `json:"type"` // a type or pattern
+	Kind string `json:"kind"` // its key in the config, or go
+}
+
+// Capabilities rates each feature of a transport as native, emulated, weaker or none.
+type Capabilities struct {
+	Delay          string   `json:"delay"`
+	Priority       string   `json:"priority"`
+	OrderKey       string   `json:"order_key"`
+	OrderPartition string   `json:"order_partition"`
+	OrderQueue     string   `json:"order_queue"`
+	CrashCount     string   `json:"crash_count"`
+	AtomicSettle   string   `json:"atomic_settle"`
+	Notes          []string `json:"notes"`
+}
+
+// Describe lists all processes without contacting a broker. A misconfigured process is
+// listed without handlers or capabilities.
+func (s *Service) Describe() ([]ProcessInfo, error) {
+	registry, err := s.patterns()
+	if err != nil {
+		return nil, err
+	}
+	infos := []ProcessInfo{}
+	for _, process := range s.Config().Processes {
+		infos = append(infos, s.describe(process, registry))
+	}
+	return infos, nil
+}
+
+// patterns returns a registry for looking up types. Its config handlers cannot run.
+func (s *Service) patterns() (*core.Registry, error) {
+	return s.registry(s.Config(), func(*config.Config, config.Handler) (core.Handler, error) {
+		return func(context.Context, *core.Job) error { return errors.ErrUnsupported }, nil
+	})
+}
+
+func (s *Service) describe(process *config.Process, registry *core.Registry) ProcessInfo {
+	endpoint, _ := findEndpoint(s.Config(), process.Transport)
+	info := ProcessInfo{
+		Process: process.Name, Enabled: process.Enabled, Transport: process.Transport, URL: processes.MaskURL(endpoint.URL),
+		Queue: process.Queue, Replicas: process.Replicas, Concurrency: process.Concurrency,
+		Types: append([]string{}, process.Types...), Handlers: []HandlerInfo{},
+	}
+	if view, err := registry.View(process.Types); err == nil {
+		for _, pattern := range view.Types() {
+			kind := "go"
+			if entry, ok := findHandler(s.Config(), pattern); ok {
+				kind, _ = handlerKind(entry)
+			}
+			info.Handlers = append(info.Handlers, HandlerInfo{pattern, kind})
+		}
+	}
+	if c, err := s.Capabilities(process); err == nil {
+		word := [...]string{core.SupportNone: "none", core.SupportWeaker: "weaker", core.SupportEmulated: "emulated", core.SupportNative: "native"}
+		info.Capabilities = &Capabilities{
+			Delay: word[c.Delay], Priority: word[c.Priority], OrderKey: word[c.OrderKey], OrderPartition: word[c.OrderPartition],
+			OrderQueue: word[c.OrderQueue], CrashCount: word[c.CrashCount], AtomicSettle: word[c.AtomicSettle], Notes: c.Notes,
+		}
+	}
+	return info
+}
+
+// Capabilities returns what a process's driver declares without connecting, or
+// errors.ErrUnsupported if it declares nothing before subscribing.
+func (s *Service) Capabilities(process *config.Process) (core.Capabilities, error) {
+	driver, err := s.currentDriver(process.Transport)
+	if err != nil {
+		return core.Capabilities{}, err
+	}
+	switch driver := driver.(type) {
+	case interface{ Capabilities() core.Capabilities }:
+		return driver.Capabilities(), nil
+	case interface {
+		CapabilitiesOf(core.Binding) (core.Capabilities, error)
+	}:
+		return driver.CapabilitiesOf(s.Binding(process))
+	}
+	return core.Capabilities{}, errors.ErrUnsupported
+}

@@ -1,0 +1,124 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+)
+
+// Publish stores jobs in a process's queue and waits for the broker to confirm them. It
+// returns nil if all are confirmed, and otherwise one error (or nil) per job. A job with no
+// attempt limit gets the process's. If one job exceeds max_size, none is sent.
+func (s *Service) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
+	if len(jobs) == 0 {
+		return nil
+	}
+	publisher, err := s.Publisher(ctx, process)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(jobs))
+	}
+	return publisher.PublishBatch(ctx, jobs)
+}
+
+// Publisher returns the shared publisher of a process. It is valid until the next reload.
+// Do not close it.
+func (s *Service) Publisher(ctx context.Context, process string) (*core.Publisher, error) {
+	entry, err := s.openPublisher(ctx, process)
+	if err != nil {
+		return nil, err
+	}
+	return entry.publisher, nil
+}
+
+// CheckPriority returns ErrInvalid if job has a priority that the process would ignore.
+func CheckPriority(process *config.Process, job *core.Job) error {
+	if priority, _ := job.Meta.Priority(); priority != core.PriorityNormal && process.Priority != core.PriorityLevels {
+		return errorf(ErrInvalid, "process %s has priority: none, so priority %s would be ignored: leave it out, or set priority: levels", process.Name, priority)
+	}
+	return nil
+}
+
+// CheckSize returns an error that wraps core.ErrTooLarge if the process would dead-letter
+// job for its size.
+func CheckSize(process *config.Process, job *core.Job) error {
+	if process.MaxSize <= 0 {
+		return nil
+	}
+	buffer := sizeBuffers.Get().(*[]byte)
+	defer sizeBuffers.Put(buffer)
+	*buffer = job.As(process.Format).Append((*buffer)[:0])
+	if size := len(*buffer); size > process.MaxSize {
+		return errorf(core.ErrTooLarge, "job is %d bytes, max_size of process %s is %d bytes", size, process.Name, process.MaxSize)
+	}
+	return nil
+}
+
+var sizeBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPort, *core.Publisher, error) {
+	process, driver, err := s.resolve(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	policy, err := retryPolicy(process)
+	if err != nil {
+		return nil, nil, err
+	}
+	port, err := driver.OpenPublisher(ctx, s.Binding(process))
+	if err != nil {
+		return nil, nil, err
+	}
+	// The size check is innermost because features may add to a job's meta.
+	extensions := append(s.extensions(process), core.Extension{Publish: limitSize(process)})
+	if process.Retry != (core.RetryPolicy{}) { // otherwise only the worker knows its policy
+		extensions = slices.Insert(extensions, 0, core.Extension{Publish: defaultAttempts(policy)})
+	}
+	return port, core.NewPublisher(port, core.WithFormat(process.Format), core.WithExtensions(extensions...),
+		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit)), nil
+}
+
+func retryPolicy(process *config.Process) (*core.Policy, error) {
+	policy := &core.Policy{Retry: process.Retry.WithDefaults()}
+	for _, rule := range process.RetryTypes {
+		if err := policy.RetryFor(rule.Pattern, rule.Policy); err != nil {
+			return nil, core.Setupf("process %s: %s", process.Name, err)
+		}
+	}
+	return policy, nil
+}
+
+func defaultAttempts(policy *core.Policy) core.PublishInterceptor {
+	return func(next core.PublishFunc) core.PublishFunc {
+		return func(ctx context.Context, jobs []core.Outgoing) []error {
+			for _, out := range jobs {
+				if out.Job.MaxAttempts == 0 {
+					out.Job.MaxAttempts = policy.MaxAttempts(out.Job.Type)
+				}
+			}
+			return next(ctx, jobs)
+		}
+	}
+}
+
+func limitSize(process *config.Process) core.PublishInterceptor {
+	return func(next core.PublishFunc) core.PublishFunc {
+		return func(ctx context.Context, jobs []core.Outgoing) []error {
+			var errs []error
+			for i, out := range jobs {
+				if err := CheckSize(process, out.Job); err != nil {
+					if errs == nil {
+						errs = slices.Repeat([]error{core.ErrNotSent}, len(jobs))
+					}
+					errs[i] = err
+				}
+			}
+			if errs != nil {
+				return errs
+			}
+			return next(ctx, jobs)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package ops
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"reflect"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// Reload switches to a new config and restarts only the processes that changed. After an
+// error the old config stays in effect. Calls must not overlap.
+func (h *Host) Reload(cfg *config.Config, picked []*config.Process) (processes.Changes, error) {
+	s := h.service
+	setup, err := h.setup(cfg, picked)
+	if err != nil {
+		return processes.Changes{}, err
+	}
+	before := s.config.Swap(cfg) // the processes that start now read it
+	changes, err := h.manager.Reload(setup)
+	if err != nil {
+		s.config.Store(before)
+	}
+	s.publishers.drop(func(name string) bool { return !sameQueue(before, cfg, name) })
+	if err != nil {
+		return changes, err
+	}
+	s.drivers.keep(cfg.Transports)
+	for _, name := range changes.Started {
+		h.watchQueue(name)
+	}
+	for _, name := range changes.Stopped {
+		h.metrics.UnwatchQueue(name)
+	}
+	for _, a := range s.attachments {
+		if a.Reloaded != nil {
+			a.Reloaded(cfg)
+		}
+	}
+	return changes, nil
+}
+
+// sameQueue reports whether a process and its endpoint are equal in two configs.
+func sameQueue(a, b *config.Config, name string) bool {
+	process := a.Process(name)
+	if process == nil || !reflect.DeepEqual(process, b.Process(name)) {
+		return false
+	}
+	before, _ := findEndpoint(a, process.Transport)
+	after, _ := findEndpoint(b, process.Transport)
+	return before == after
+}
+
+// setup translates a config for the process manager.
+func (h *Host) setup(cfg *config.Config, picked []*config.Process) (processes.Setup, error) {
+	registry, err := h.service.registry(cfg, h.handler)
+	if err != nil {
+		return processes.Setup{}, err
+	}
+	setup := processes.Setup{Endpoints: cfg.Transports, Registry: registry, Child: h.child(cfg)}
+	for _, process := range picked {
+		view, err := registry.View(process.Types)
+		if err != nil {
+			return setup, core.Setupf("process %s: %s", process.Name, err)
+		}
+		if len(view.Types()) == 0 {
+			return setup, core.Setupf("process %s has no handlers, so it would dead-letter every job: "+
+				"add a handlers section to the config, or register a handler in Go", process.Name)
+		}
+		spec := process.Spec
+		if spec.Revision, err = revision(cfg, *process, view.Types()); err != nil {
+			return setup, err
+		}
+		setup.Specs = append(setup.Specs, spec)
+	}
+	if h.service.Role() != RoleChild {
+		WarnMissingCommands(cfg, h.service.Logger())
+	}
+	return setup, nil
+}
+
+// revision covers the settings that the manager does not compare itself: the process's
+// handlers and its feature keys. It is a hash because handlers may hold secrets.
+func revision(cfg *config.Config, process config.Process, patterns []string) (string, error) {
+	process.Spec, process.Enabled = processes.Spec{}, true
+	parts := []any{process}
+	for _, pattern := range patterns {
+		entry, _ := findHandler(cfg, pattern)
+		parts = append(parts, entry)
+	}
+	text, err := json.Marshal(parts)
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:]), err
+}

@@ -1,0 +1,185 @@
+// Package ops implements the operations that the command line, the REST API and the Go
+// client share: publishing, statistics, dead letters, diagnostics and hosting processes.
+//
+// It imports no transport. Callers pass transports and optional features to Open.
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// Role says what a program does with a Service.
+type Role int
+
+const (
+	// RoleClient works on queues that other programs consume. It cannot use embedded brokers.
+	RoleClient Role = iota
+	// RoleHost runs processes, and owns any embedded brokers.
+	RoleHost
+	// RoleChild runs one replica of a process with isolation: os.
+	RoleChild
+)
+
+// Options configure a Service.
+type Options struct {
+	Role       Role
+	Transports transport.Set
+	Features   []Feature      // the hooks of the first are outermost
+	Registry   *core.Registry // the program's Go handlers; nil = none
+	Embedded   bool           // replace every transport with an embedded broker
+
+	// Drivers are ready-made drivers by transport name. The caller closes them.
+	Drivers map[string]core.Driver
+	// Undeclared returns a process for a name that the config does not define.
+	// If it is nil, such a name is an error.
+	Undeclared func(name string) *config.Process
+
+	Logger    *slog.Logger                // default slog.Default()
+	LookupEnv func(string) (string, bool) // default os.LookupEnv
+
+	parentBrokers map[string]string // in a child: the URLs of embedded brokers by transport name
+}
+
+// Service performs operations on the processes of one config. It connects to a broker on
+// first use and keeps the connection until Close. It is safe for concurrent use.
+type Service struct {
+	opts        Options
+	config      atomic.Pointer[config.Config]
+	host        atomic.Pointer[Host]
+	attachments []Attachment // read-only after Open
+	drivers     driverPool
+	publishers  publisherPool
+	closed      atomic.Bool
+}
+
+// Open creates a Service and attaches its features. It does not contact any broker.
+func Open(cfg *config.Config, opts Options) (*Service, error) {
+	if opts.Logger == nil {
+		opts.Logger = slog.Default()
+	}
+	if opts.LookupEnv == nil {
+		opts.LookupEnv = os.LookupEnv
+	}
+	s := &Service{opts: opts}
+	s.config.Store(cfg)
+	for _, attach := range opts.Features {
+		attachment, err := attach(s)
+		if err != nil {
+			s.Close()
+			return nil, err
+		}
+		s.attachments = append(s.attachments, attachment)
+	}
+	return s, nil
+}
+
+// Config returns the current config, which a reload replaces. Do not modify it.
+func (s *Service) Config() *config.Config { return s.config.Load() }
+
+// Logger returns the program's logger.
+func (s *Service) Logger() *slog.Logger { return s.opts.Logger }
+
+// Role returns the role that the Service was opened with.
+func (s *Service) Role() Role { return s.opts.Role }
+
+// LookupEnv reads the program's environment.
+func (s *Service) LookupEnv(key string) (string, bool) { return s.opts.LookupEnv(key) }
+
+// Host returns the host that NewHost created, or nil.
+func (s *Service) Host() *Host { return s.host.Load() }
+
+// Process finds a process by name. The error wraps ErrUnknownProcess.
+func (s *Service) Process(name string) (*config.Process, error) {
+	cfg := s.Config()
+	if process := cfg.Process(name); process != nil {
+		return process, nil
+	}
+	if s.opts.Undeclared != nil && name != "" {
+		return s.opts.Undeclared(name), nil
+	}
+	return nil, errorf(ErrUnknownProcess, "no process is named %q: %s", name, KnownProcesses(cfg))
+}
+
+// Binding describes a process's queue to its driver.
+func (s *Service) Binding(process *config.Process) core.Binding {
+	return core.Binding{
+		Process:     process.Name,
+		Queue:       process.Queue,
+		Concurrency: process.Concurrency,
+		Priority:    process.Priority,
+		Ordering:    process.Ordering,
+		DeadLetters: process.DeadLetter.DeadLetterPolicy,
+		Accept:      process.Accept,
+		Timeout:     max(process.HandlerTimeout, 0),
+		Options:     process.Options,
+		Logger:      s.Logger().With("process", process.Name),
+	}
+}
+
+// PauseQueue pauses or resumes a queue for all hosts. It returns errors.ErrUnsupported if
+// the broker has no shared pause state.
+func (s *Service) PauseQueue(ctx context.Context, name string, paused bool) error {
+	process, driver, err := s.resolve(name)
+	if err != nil {
+		return err
+	}
+	pauser, ok := driver.(core.QueuePauser)
+	if !ok {
+		return fmt.Errorf("pause a queue of transport %s: %w", process.Transport, errors.ErrUnsupported)
+	}
+	return pauser.PauseQueue(ctx, s.Binding(process), paused)
+}
+
+// Time limits for closing.
+const (
+	flushTimeout = 5 * time.Second // all features together
+	closeTimeout = time.Second     // publishers or drivers, which have nothing left to send
+)
+
+// Close frees features, connections and embedded brokers. Every publish has already been
+// confirmed or reported as failed, so errors are only logged. Further calls do nothing.
+func (s *Service) Close() {
+	if s.closed.Swap(true) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	for _, a := range slices.Backward(s.attachments) {
+		if a.Close == nil {
+			continue
+		}
+		if err := a.Close(ctx); err != nil {
+			s.Logger().Warn("feature.close_failed", "feature", a.Name, "error", masked(err))
+		}
+	}
+	s.publishers.close()
+	s.drivers.close()
+}
+
+// Handle gives other packages of this module access to the Service behind a public type
+// that embeds it, without adding to that type's exported methods.
+type Handle struct {
+	open func() (*Service, error)
+}
+
+// NewHandle returns a Handle for the Service that open returns.
+func NewHandle(open func() (*Service, error)) Handle { return Handle{open} }
+
+func (h Handle) handle() Handle { return h }
+
+// Provider is a type that embeds Handle, such as *consumer.Client.
+type Provider interface{ handle() Handle }
+
+// ServiceOf returns the Service of p.
+func ServiceOf(p Provider) (*Service, error) { return p.handle().open() }
