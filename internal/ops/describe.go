@@ -95,13 +95,18 @@ func (s *Service) Capabilities(process *config.Process) (core.Capabilities, erro
 	if err != nil {
 		return core.Capabilities{}, err
 	}
+	return DeclaredCapabilities(driver, s.Binding(process))
+}
+
+// DeclaredCapabilities is Service.Capabilities for a driver and a binding.
+func DeclaredCapabilities(driver core.Driver, b core.Binding) (core.Capabilities, error) {
 	switch driver := driver.(type) {
 	case interface{ Capabilities() core.Capabilities }:
 		return driver.Capabilities(), nil
 	case interface {
 		CapabilitiesOf(core.Binding) (core.Capabilities, error)
 	}:
-		return driver.CapabilitiesOf(s.Binding(process))
+		return driver.CapabilitiesOf(b)
 	}
 	return core.Capabilities{}, errors.ErrUnsupported
 }

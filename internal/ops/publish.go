@@ -63,7 +63,10 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 	if err != nil {
 		return nil, nil, err
 	}
-	policy, err := retryPolicy(process)
+	if errs, _ := s.Config().Select([]string{name}); len(errs) > 0 {
+		return nil, nil, &core.SetupError{Sentence: errs.Error(), Err: errs}
+	}
+	policy, err := RetryPolicy(process)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -80,7 +83,8 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit)), nil
 }
 
-func retryPolicy(process *config.Process) (*core.Policy, error) {
+// RetryPolicy returns the retry rules of a process, including those for single types.
+func RetryPolicy(process *config.Process) (*core.Policy, error) {
 	policy := &core.Policy{Retry: process.Retry.WithDefaults()}
 	for _, rule := range process.RetryTypes {
 		if err := policy.RetryFor(rule.Pattern, rule.Policy); err != nil {

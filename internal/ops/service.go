@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -60,6 +61,7 @@ type Service struct {
 	attachments []Attachment // read-only after Open
 	drivers     driverPool
 	publishers  publisherPool
+	undeclared  sync.Map // results of Options.Undeclared by name
 	closed      atomic.Bool
 }
 
@@ -98,18 +100,6 @@ func (s *Service) LookupEnv(key string) (string, bool) { return s.opts.LookupEnv
 
 // Host returns the host that NewHost created, or nil.
 func (s *Service) Host() *Host { return s.host.Load() }
-
-// Process finds a process by name. The error wraps ErrUnknownProcess.
-func (s *Service) Process(name string) (*config.Process, error) {
-	cfg := s.Config()
-	if process := cfg.Process(name); process != nil {
-		return process, nil
-	}
-	if s.opts.Undeclared != nil && name != "" {
-		return s.opts.Undeclared(name), nil
-	}
-	return nil, errorf(ErrUnknownProcess, "no process is named %q: %s", name, KnownProcesses(cfg))
-}
 
 // Binding describes a process's queue to its driver.
 func (s *Service) Binding(process *config.Process) core.Binding {

@@ -51,31 +51,11 @@ func (p *program) pick(cfg *config.Config, names []string) ([]*config.Process, e
 	if names != nil && len(names) == 0 { // --process=$UNSET
 		return nil, usageErrorf("--process is empty: %s", ops.KnownProcesses(cfg))
 	}
-	var picked []*config.Process
-	for _, name := range names {
-		process := cfg.Process(name)
-		if process == nil {
-			return nil, usageErrorf("no process is named %q: %s", name, ops.KnownProcesses(cfg))
-		}
-		if !slices.Contains(picked, process) {
-			picked = append(picked, process)
-		}
+	picked, err := ops.Pick(cfg, names, p.logger)
+	if isFaults(err) {
+		err = &exitError{ExitConfig, err}
 	}
-	if names == nil {
-		for _, process := range cfg.Processes {
-			if process.Enabled {
-				picked = append(picked, process)
-			}
-		}
-	}
-	faults, warnings := cfg.Select(names)
-	for _, w := range warnings {
-		p.logger.Warn("config.warning", "fault", w.Error())
-	}
-	if len(faults) > 0 {
-		return nil, &exitError{ExitConfig, faults}
-	}
-	return picked, nil
+	return picked, err
 }
 
 // pickOne is pick for verbs that work on the one process of --process.

@@ -1,0 +1,81 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// Client publishes jobs. It connects on first use and is safe for concurrent use; create
+// one and keep it.
+type Client struct {
+	serviceHandle
+	owned bool // false if a worker owns the service
+}
+
+type serviceHandle = ops.Handle
+
+// NewClient returns a client for all queues of a broker. An invalid option is reported by
+// every call. The driver stays yours: close it after the client.
+func NewClient(driver core.Driver, options ...Option) *Client {
+	client := borrow(newSettings(options).openDriver(driver, ops.RoleClient))
+	client.owned = true
+	return client
+}
+
+// LoadClient returns a client for the processes of a config file. Its methods take a
+// process name as their queue argument. An empty path means $CONSUMER_CONFIG or
+// ./consumer.yaml. Pass all.Transports(), or only the transports that you need.
+func LoadClient(path string, transports []transport.Transport, options ...Option) (*Client, error) {
+	service, err := newSettings(options).openFile(path, transports, ops.RoleClient)
+	if err != nil {
+		return nil, err
+	}
+	client := borrow(service, nil)
+	client.owned = true
+	return client, nil
+}
+
+// ClientFrom returns the client of the worker or host that runs the calling handler. It
+// reaches every queue or process. Outside a handler, all its calls return an error.
+func ClientFrom(ctx context.Context) *Client {
+	if service := ops.FromContext(ctx); service != nil {
+		return borrow(service, nil)
+	}
+	return borrow(nil, errors.New("the context has no client: call ClientFrom in a handler, or use Client.Context"))
+}
+
+// borrow returns a client that leaves service open.
+func borrow(service *ops.Service, err error) *Client {
+	return &Client{serviceHandle: ops.NewHandle(func() (*ops.Service, error) { return service, err })}
+}
+
+// Context returns a context in which [ClientFrom] finds c, for calling a handler directly.
+func (c *Client) Context(ctx context.Context) context.Context {
+	service, err := c.service()
+	if err != nil {
+		return ctx
+	}
+	return service.Context(ctx)
+}
+
+// Stats returns the size of a queue. Numbers that the broker does not report are nil.
+func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, error) {
+	service, err := c.service()
+	if err != nil {
+		return core.QueueStats{}, err
+	}
+	return service.Stats(ctx, queue)
+}
+
+// Close frees the client's connections. It does nothing for the client of a worker.
+func (c *Client) Close() {
+	if service, err := c.service(); err == nil && c.owned {
+		service.Close()
+	}
+}
+
+func (c *Client) service() (*ops.Service, error) { return ops.ServiceOf(c) }

@@ -1,0 +1,46 @@
+package consumer
+
+import (
+	"context"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Definition ties a queue and a job type to the payload type P. Declare it once and use it
+// in both the publisher and the worker.
+type Definition[P any] struct {
+	queue, jobType string
+	defaults       []PublishOption
+}
+
+// Define returns the definition of a job type. The options apply to each of its jobs.
+func Define[P any](queue, jobType string, defaults ...PublishOption) Definition[P] {
+	return Definition[P]{queue, jobType, defaults}
+}
+
+// Queue returns the name of the queue.
+func (d Definition[P]) Queue() string { return d.queue }
+
+// Type returns the job type.
+func (d Definition[P]) Type() string { return d.jobType }
+
+// Publish publishes one job, as [Client.Publish] does.
+func (d Definition[P]) Publish(ctx context.Context, c *Client, payload P, options ...PublishOption) (id string, err error) {
+	return c.Publish(ctx, d.queue, d.jobType, payload, slices.Concat(d.defaults, options)...)
+}
+
+// Request returns a job for [Client.PublishBatch].
+func (d Definition[P]) Request(payload P, options ...PublishOption) Request {
+	return Request{d.jobType, payload, slices.Concat(d.defaults, options)}
+}
+
+// Handle registers the handler with a worker, as [Handle] does.
+func (d Definition[P]) Handle(w *Worker, handler func(context.Context, P) error, middleware ...Middleware) {
+	Handle(w, d.jobType, handler, middleware...)
+}
+
+// Register adds the handler to a registry, for programs built on cli.Main.
+func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, P) error, middleware ...Middleware) error {
+	return core.Handle(r, d.jobType, handler, middleware...)
+}

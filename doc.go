@@ -1,0 +1,21 @@
+// Package consumer publishes and runs background jobs on Redis, RabbitMQ, Kafka or a broker
+// of your own. Import it together with one transport package.
+//
+// A [Client] publishes jobs:
+//
+//	driver, err := redis.New("redis://localhost:6379", redis.Options{})
+//	client := consumer.NewClient(driver)
+//	id, err := client.Publish(ctx, "orders", "order.close", OrderClose{ID: 7}, consumer.Delay(30*time.Minute))
+//
+// A [Worker] runs them inside your service:
+//
+//	worker := consumer.NewWorker(driver, "orders")
+//	consumer.Handle(worker, "order.close", func(ctx context.Context, order OrderClose) error { … })
+//	err := worker.Run(ctx)
+//
+// [Define] ties a queue, a job type and a payload type together, so that the compiler checks
+// both sides. [LoadClient] and [LoadWorker] read consumer.yaml instead of taking a driver.
+// Package consumertest records published jobs in unit tests.
+//
+// Jobs are delivered at least once, so handlers should be idempotent.
+package consumer

@@ -1,0 +1,44 @@
+package consumer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// Errors of publishing, for errors.Is. After any of them the job was not stored.
+var (
+	// ErrInvalid means that the job is malformed, or that the queue cannot honour an option.
+	ErrInvalid = ops.ErrInvalid
+	// ErrUnknownProcess means that the config file has no process of that name.
+	ErrUnknownProcess = ops.ErrUnknownProcess
+	// ErrTooLarge means that the job exceeds the limit of the queue or the broker.
+	ErrTooLarge = core.ErrTooLarge
+	// ErrNotSent means that another job of the batch is invalid.
+	ErrNotSent = core.ErrNotSent
+)
+
+// BatchError reports which jobs of a batch were not confirmed.
+type BatchError struct {
+	// Errors has one entry per job, in order. It is nil for a confirmed job.
+	Errors []error
+}
+
+// Error counts the failures and describes the first cause.
+func (e *BatchError) Error() string {
+	text := fmt.Sprintf("%d of %d jobs were not confirmed", len(e.Unwrap()), len(e.Errors))
+	for i, err := range e.Errors {
+		if err != nil && !errors.Is(err, ErrNotSent) {
+			return fmt.Sprintf("%s: job %d: %s", text, i, err)
+		}
+	}
+	return text
+}
+
+// Unwrap returns the errors that are not nil.
+func (e *BatchError) Unwrap() []error {
+	return slices.DeleteFunc(slices.Clone(e.Errors), func(err error) bool { return err == nil })
+}

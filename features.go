@@ -1,0 +1,11 @@
+package consumer
+
+import (
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// defaultFeatures lists the features that a config file can turn on without linking a
+// heavy dependency, outermost first. Others are added by an Option.
+func defaultFeatures() []ops.Feature {
+	return []ops.Feature{}
+}

@@ -1,0 +1,64 @@
+package consumer
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// driverTransport names the driver of NewClient and NewWorker in logs and dead letters.
+const driverTransport = "default"
+
+// openDriver opens a service on one driver, where every queue name is a process.
+func (s *settings) openDriver(driver core.Driver, role ops.Role) (*ops.Service, error) {
+	if driver == nil {
+		return nil, core.Setupf("the driver is nil")
+	}
+	cfg := &config.Config{Transports: []processes.Endpoint{{Name: driverTransport}}}
+	names := slices.AppendSeq(slices.Clone(s.consume), maps.Keys(s.queues))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if err := s.queues[name].validate(); err != nil {
+			return nil, core.Setupf("queue %s: %s", name, err)
+		}
+		cfg.Processes = append(cfg.Processes, s.queues[name].process(name, driver, s.logger))
+	}
+	return s.open(cfg, ops.Options{
+		Role:       role,
+		Drivers:    map[string]core.Driver{driverTransport: driver},
+		Undeclared: func(name string) *config.Process { return QueueConfig{}.process(name, driver, s.logger) },
+	})
+}
+
+// openFile opens a service on the processes of a config file.
+func (s *settings) openFile(path string, transports []transport.Transport, role ops.Role) (*ops.Service, error) {
+	path = config.FindPath(path, nil)
+	switch {
+	case len(transports) == 0:
+		return nil, core.Setupf("load %s: no transports given; pass all.Transports(), or a list with redis.Transport() or another one", path)
+	case len(s.queues) > 0:
+		return nil, core.Setupf("WithQueue cannot be combined with a config file: put the settings into %s", path)
+	}
+	// A worker that runs every process must not skip one silently.
+	partial := role == ops.RoleClient || len(s.consume) > 0
+	cfg, err := config.Load(path, config.Options{Transports: transports, Partial: partial})
+	if err != nil {
+		return nil, err
+	}
+	return s.open(cfg, ops.Options{Role: role, Transports: transports})
+}
+
+func (s *settings) open(cfg *config.Config, options ops.Options) (*ops.Service, error) {
+	for _, configure := range s.configure {
+		if err := configure(cfg); err != nil {
+			return nil, err
+		}
+	}
+	options.Logger, options.Registry, options.Features = s.logger, s.registry, s.features
+	return ops.Open(cfg, options)
+}

@@ -1,0 +1,70 @@
+package consumer
+
+import (
+	"cmp"
+	"log/slog"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// Option configures a [Client] or a [Worker]. One list of options can serve both: a Client
+// skips those that only concern running jobs.
+type Option func(*settings)
+
+// settings collects the options of a Client or Worker.
+type settings struct {
+	logger   *slog.Logger
+	metrics  prometheus.Registerer
+	registry *core.Registry
+	hooks    processes.Hooks
+	queues   map[string]QueueConfig
+	consume  []string
+	features []ops.Feature
+	// configure adjusts the config before the features read it.
+	configure []func(*config.Config) error
+}
+
+func newSettings(options []Option) *settings {
+	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}, features: defaultFeatures()}
+	for _, apply := range options {
+		apply(s)
+	}
+	return s
+}
+
+// WithLogger sets the logger. The default is slog.Default().
+func WithLogger(logger *slog.Logger) Option {
+	return func(s *settings) { s.logger = cmp.Or(logger, s.logger) }
+}
+
+// WithMetrics exports a Worker's consumer_* metrics through r while the Worker runs.
+// Workers on different queues can share a registry.
+func WithMetrics(r prometheus.Registerer) Option {
+	return func(s *settings) { s.metrics = r }
+}
+
+// WithHandlers starts a Worker with a copy of the handlers and middleware in r.
+func WithHandlers(r *core.Registry) Option {
+	return func(s *settings) { s.registry = r.Clone() }
+}
+
+// WithHooks sets the functions that a Worker calls when a queue starts, drains and stops.
+func WithHooks(hooks processes.Hooks) Option {
+	return func(s *settings) { s.hooks = hooks }
+}
+
+// WithQueue replaces the default settings of a queue. Pass the same settings to its clients
+// and its workers. With a config file, the file holds these settings instead.
+func WithQueue(name string, queue QueueConfig) Option {
+	return func(s *settings) { s.queues[name] = queue }
+}
+
+// Consume adds queues to a Worker. For [LoadWorker] it selects processes of the file.
+func Consume(queues ...string) Option {
+	return func(s *settings) { s.consume = append(s.consume, queues...) }
+}

@@ -1,0 +1,98 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// Request is one job of a batch.
+type Request struct {
+	Type    string
+	Payload any
+	Options []PublishOption
+}
+
+// Publish stores a job, waits for the broker to confirm it and returns its id. The payload
+// must encode to a JSON object or array; json.RawMessage and []byte are stored as they are.
+//
+// Publish never resends by itself. If the broker's reply is lost, it returns an error
+// although the job may be stored. The id is returned in that case too: pass it to [ID] when
+// you retry, so that the duplicate can be recognised.
+func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any, options ...PublishOption) (id string, err error) {
+	ids, err := c.PublishBatch(ctx, queue, []Request{{jobType, payload, options}})
+	if batch, ok := errors.AsType[*BatchError](err); ok {
+		err = batch.Errors[0]
+	}
+	if err != nil {
+		err = fmt.Errorf("publish %s to %s: %w", jobType, queue, err)
+	}
+	return ids[0], err
+}
+
+// PublishBatch is [Client.Publish] for many jobs in one round trip. It returns one id per
+// request. If a request is invalid, nothing is sent. A batch is not a transaction: a
+// [*BatchError] says which jobs were confirmed.
+func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Request) (ids []string, err error) {
+	ids = make([]string, len(requests))
+	service, err := c.service()
+	if err != nil {
+		return ids, err
+	}
+	jobs, err := prepare(service, queue, requests)
+	if err != nil {
+		return ids, err
+	}
+	errs := service.Publish(ctx, queue, jobs)
+	for i, out := range jobs {
+		ids[i] = out.Job.ID
+	}
+	if errors.Join(errs...) != nil {
+		return ids, &BatchError{errs}
+	}
+	return ids, nil
+}
+
+// prepare builds the jobs of a batch and checks that the queue can honour their options.
+func prepare(service *ops.Service, queue string, requests []Request) ([]core.Outgoing, error) {
+	if queue == "" {
+		return nil, fmt.Errorf("%w: the queue name is empty", ErrInvalid)
+	}
+	process, err := service.Process(queue)
+	if err != nil {
+		return nil, err
+	}
+	jobs := make([]core.Outgoing, len(requests))
+	var errs []error
+	for i, request := range requests {
+		if jobs[i], err = request.build(service, process); err != nil {
+			if errs == nil {
+				errs = slices.Repeat([]error{ErrNotSent}, len(requests))
+			}
+			errs[i] = fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+	}
+	if errs != nil {
+		return nil, &BatchError{errs}
+	}
+	return jobs, nil
+}
+
+func (r Request) build(service *ops.Service, process *config.Process) (core.Outgoing, error) {
+	job, err := core.NewJob(r.Type, r.Payload)
+	if err != nil || len(r.Options) == 0 {
+		return core.Outgoing{Job: job}, err
+	}
+	d := &draft{Outgoing: core.Outgoing{Job: job}, service: service, process: process}
+	for _, apply := range r.Options {
+		if err := apply(d); err != nil {
+			return d.Outgoing, err
+		}
+	}
+	return d.Outgoing, d.check()
+}

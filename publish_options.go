@@ -1,0 +1,119 @@
+package consumer
+
+import (
+	"errors"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// PublishOption sets a property of one job. If two set the same property, the later wins.
+// An option that the queue cannot honour makes publishing fail with [ErrInvalid].
+type PublishOption func(*draft) error
+
+// draft is a job while its options are applied.
+type draft struct {
+	core.Outgoing
+	service *ops.Service
+	process *config.Process
+}
+
+// The priority levels, in the order in which they run.
+const (
+	Critical = core.PriorityCritical
+	High     = core.PriorityHigh
+	Medium   = core.PriorityMedium
+	Normal   = core.PriorityNormal
+	Low      = core.PriorityLow
+)
+
+// Delay runs the job no earlier than delay from now. Zero or less means now.
+func Delay(delay time.Duration) PublishOption {
+	return func(d *draft) error {
+		d.Delay = max(delay, 0)
+		return nil
+	}
+}
+
+// At runs the job no earlier than t. A time in the past means now.
+func At(t time.Time) PublishOption {
+	return func(d *draft) error { return Delay(time.Until(t))(d) }
+}
+
+// Priority runs the job before those of lower levels. The queue needs
+// QueueConfig.Priorities, or priority: levels in the config file.
+func Priority(level core.Priority) PublishOption { return Meta("priority", level.String()) }
+
+// Key runs jobs with the same key in the order in which they were published. The queue
+// needs an ordering, which Kafka has by default.
+func Key(key string) PublishOption {
+	return func(d *draft) error {
+		switch {
+		case key == "":
+			return errors.New("the key is empty")
+		case d.process.Ordering == core.OrderingNone:
+			return errors.New("the queue keeps no order, so the key would be ignored: set QueueConfig.Ordering, or ordering in the config file")
+		}
+		return d.Job.Meta.Set("partitionKey", key)
+	}
+}
+
+// ID replaces the generated job id. It does not by itself prevent duplicates.
+func ID(id string) PublishOption {
+	return func(d *draft) error {
+		if id == "" || !utf8.ValidString(id) {
+			return fmt.Errorf("the job id %q is empty or not UTF-8", id)
+		}
+		d.Job.ID = id
+		return nil
+	}
+}
+
+// Attempts limits how often the job runs, including the first run. It can only lower the
+// limit of the queue's retry policy.
+func Attempts(n int) PublishOption {
+	return func(d *draft) error {
+		policy, err := ops.RetryPolicy(d.process)
+		if err != nil {
+			return err
+		}
+		if limit := policy.MaxAttempts(d.Job.Type); n < 1 || n > limit {
+			return fmt.Errorf("attempts must be between 1 and %d, not %d: the limit is QueueConfig.Retry.MaxAttempts, or retry.max_attempts in the config file", limit, n)
+		}
+		d.Job.MaxAttempts = n
+		return nil
+	}
+}
+
+// Timeout replaces the queue's handler timeout for each attempt of the job.
+func Timeout(limit time.Duration) PublishOption {
+	return func(d *draft) error {
+		if limit < time.Millisecond {
+			return fmt.Errorf("the timeout must be at least 1ms, not %s", limit)
+		}
+		return d.Job.Meta.Set("timeoutMs", limit.Milliseconds())
+	}
+}
+
+// Deadline discards the job instead of starting an attempt after t.
+func Deadline(t time.Time) PublishOption { return Meta("deadline", t.UnixMilli()) }
+
+// Meta sets a member of the job's meta object, such as a tenant id, to value as JSON.
+func Meta(key string, value any) PublishOption {
+	return func(d *draft) error { return ops.SetMeta(d.Job, key, value) }
+}
+
+// check validates the combination of all options.
+func (d *draft) check() error {
+	if ops.CheckPriority(d.process, d.Job) != nil {
+		return errors.New("the queue ignores priorities: set QueueConfig.Priorities, or priority: levels in the config file")
+	}
+	if deadline, set := d.Job.Meta.Deadline(); set && time.Until(deadline) <= d.Delay {
+		return fmt.Errorf("the deadline %s is before the job is due, so it would never run", deadline.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
