@@ -15,11 +15,10 @@ import (
 // replicaSetup is what a parent sends to a child process. The config is a snapshot, so a
 // restarted child is not affected by later edits of the file.
 type replicaSetup struct {
-	Process  string
-	Replica  int
-	Config   config.Snapshot
-	Embedded bool
-	Brokers  map[string]string // URLs of the parent's embedded brokers
+	Process string
+	Replica int
+	Config  config.Snapshot
+	Brokers map[string]string // URLs of the parent's embedded brokers
 }
 
 func (h *Host) child(cfg *config.Config) processes.ChildFunc {
@@ -35,7 +34,7 @@ func (h *Host) child(cfg *config.Config) processes.ChildFunc {
 		if err != nil {
 			return child, err
 		}
-		child.Setup, err = json.Marshal(replicaSetup{spec.Name, replica, cfg.Snapshot(), h.service.opts.Embedded, brokers})
+		child.Setup, err = json.Marshal(replicaSetup{spec.Name, replica, cfg.Snapshot(), brokers})
 		return child, err
 	}
 }
@@ -81,11 +80,11 @@ func openChild(link *processes.Link, opts Options) (s *Service, setup replicaSet
 	if err := json.Unmarshal(link.Setup(), &setup); err != nil {
 		return nil, setup, fmt.Errorf("read the replica's setup: %w", err)
 	}
-	cfg, err := config.Restore(setup.Config, config.Options{Transports: opts.Transports, Embedded: setup.Embedded})
+	cfg, err := config.Restore(setup.Config, config.Options{Transports: opts.Transports})
 	if err != nil {
 		return nil, setup, err
 	}
-	opts.Role, opts.Embedded, opts.parentBrokers = RoleChild, setup.Embedded, setup.Brokers
+	opts.Role, opts.Embedded, opts.parentBrokers = RoleChild, setup.Config.Embedded, setup.Brokers
 	s, err = Open(cfg, opts)
 	return s, setup, err
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // dlqFilter are the filter flags that every dlq verb has.
@@ -51,17 +52,11 @@ func (f *dlqFilter) filter() (deadletter.Filter, error) {
 	}, nil
 }
 
-// parseTime reads a duration before now or an RFC 3339 time; "" is no time.
+// parseTime reads the value of a time flag.
 func parseTime(flag, text string, now time.Time) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
-	}
-	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
-		return now.Add(-ago), nil
-	}
-	at, err := time.Parse(time.RFC3339, text)
+	at, err := ops.ParseTime(text, now)
 	if err != nil {
-		return time.Time{}, usageErrorf("--%s=%s is neither a duration like 1h nor an RFC 3339 time like 2026-07-12T15:30:00Z", flag, text)
+		return at, usageErrorf("--%s: %w", flag, err)
 	}
 	return at, nil
 }

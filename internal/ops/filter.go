@@ -1,0 +1,49 @@
+package ops
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/units"
+)
+
+// ParseTime reads a bound of a time filter: an age such as 1h or 7d, a date, a date with a
+// time, or Unix seconds. A time without a zone is UTC, as in listings. "" is the zero time.
+func ParseTime(text string, now time.Time) (time.Time, error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return time.Time{}, nil
+	}
+	if age, err := units.ParseDuration(text); err == nil && age >= 0 {
+		return now.Add(-age), nil
+	}
+	const unixDigits = 10 // shorter numbers are more likely an age without its unit
+	if seconds, err := strconv.ParseUint(text, 10, 63); err == nil && len(text) == unixDigits {
+		return time.Unix(int64(seconds), 0), nil
+	}
+	stamp := strings.Replace(strings.ToUpper(text), " ", "T", 1)
+	for _, clock := range []string{"", "T15:04", "T15:04:05"} {
+		for _, zone := range []string{"", "Z07:00", "Z0700", " Z07:00", " Z0700", " UTC"} {
+			if at, err := time.Parse(time.DateOnly+clock+zone, stamp); err == nil {
+				return at, nil
+			}
+		}
+	}
+	return time.Time{}, errorf(ErrInvalid, "%q is not a time: write an age like 1h or 7d, a date like 2026-07-12, or an RFC 3339 time like 2026-07-12T15:30:00Z", text)
+}
+
+// CheckReason rejects a misspelled dead-letter reason. Other unknown reasons pass, because
+// brokers and other tools write their own.
+func CheckReason(reason string) error {
+	known := []string{
+		core.ReasonFailed, core.ReasonExhausted, core.ReasonUnregistered, core.ReasonMalformed, core.ReasonCrashed, core.ReasonTooLarge,
+		"delivery_limit", "maxlen", "expired", "rejected",
+	}
+	if near, ok := nearest.Of(strings.ToLower(reason), known); ok && reason != "" && !slices.Contains(known, reason) {
+		return errorf(ErrInvalid, "unknown reason %q; did you mean %q?", reason, near)
+	}
+	return nil
+}
