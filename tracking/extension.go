@@ -30,7 +30,7 @@ func (t *Tracker) subjectOf(process string, job *core.Job) subject {
 	s.job = &core.Job{V: job.V, ID: job.ID, Type: job.Type, Attempt: job.Attempt, MaxAttempts: job.MaxAttempts, CreatedAt: job.CreatedAt}
 	if metaFits {
 		s.job.Meta = job.Meta
-		setRevision(s.job, s.revision) // copies the meta, which would keep the whole body in memory
+		setRevision(s.job, s.revision) // makes a copy; the original keeps the whole body in memory
 	}
 	return s
 }

@@ -53,6 +53,16 @@ func (e *edit) conclude(outcome core.Outcome, reason, errText string, at time.Ti
 	}
 }
 
+// promote ends the delay of a job and reports whether it had one.
+func (e *edit) promote(at time.Time) bool {
+	if e.State != StateDelayed && e.State != StateFailed {
+		return false
+	}
+	e.State = StateInactive
+	e.emit(EventPromotion, at)
+	return true
+}
+
 // remove hides a record. Its state and result stay for callers of Wait.
 func (e *edit) remove(now time.Time) {
 	e.removed, e.Attempts, e.Progress.Data = true, nil, nil
@@ -95,9 +105,7 @@ func (o *Options) expire(e *edit, now time.Time) {
 		e.closeLostAttempts(time.Time{})
 		e.conclude(OutcomeLost, "", "the worker stopped reporting", now)
 		o.touch(e, now)
-	case e.visible() && (e.State == StateDelayed || e.State == StateFailed):
-		e.State = StateInactive
-		e.emit(EventPromotion, now)
+	case e.visible() && e.promote(now):
 		o.touch(e, now)
 	case len(e.outstanding) > 0 && e.markerUntil.After(now):
 		e.Job = Job{ID: e.ID, Seq: e.Seq, State: StateInactive}

@@ -14,17 +14,16 @@ const revisionKey = "trackingRev"
 // revisionOf returns a job's revision: its publish time in Unix microseconds, plus one for
 // each replay or republish. Jobs from other producers fall back to createdAt.
 func revisionOf(job *core.Job) int64 {
-	const latest = 1 << 53
-	base := min(max(job.CreatedAt, 0), latest)
-	if base < latest/1_000_000 { // otherwise the producer did not use seconds
-		base *= 1_000_000
-	}
+	replays := int64(job.Meta.Replayed())
 	if raw := job.Meta.Get(revisionKey); raw != nil {
-		if n, err := strconv.ParseInt(string(raw), 10, 55); err == nil && n >= 0 {
-			base = n
+		if n, err := strconv.ParseInt(string(raw), 10, 62); err == nil && n >= 0 {
+			return n + replays
 		}
 	}
-	return base + int64(job.Meta.Replayed())
+	if created, ok := job.Created(); ok {
+		return max(created.UnixMicro(), 0) + replays
+	}
+	return replays
 }
 
 func setRevision(job *core.Job, revision int64) {

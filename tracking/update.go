@@ -129,6 +129,7 @@ func (e *edit) advance(u *update, now time.Time) {
 	e.step, e.stepAt = u.step, u.at
 	e.closeLostAttempts(u.at)
 	if u.ran {
+		e.promote(u.at) // the worker was faster than the sweeper
 		e.State, e.Attempt = StateActive, u.attempt.Number
 		if !e.StartedAt.Equal(u.at) {
 			e.StartedAt = u.at

@@ -1,0 +1,249 @@
+package tracking
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+)
+
+// slowStore delays writes and lookups by latency.
+type slowStore struct {
+	Store
+	latency atomic.Int64
+}
+
+func (s *slowStore) modify(ctx context.Context, ids []string, fn func(*edit)) error {
+	if !sleep(ctx, time.Duration(s.latency.Load())) {
+		return ctx.Err()
+	}
+	return s.Store.modify(ctx, ids, fn)
+}
+
+func (s *slowStore) markers(ctx context.Context, ids []string) (map[string]marker, error) {
+	if !sleep(ctx, time.Duration(s.latency.Load())) {
+		return nil, ctx.Err()
+	}
+	return s.Store.markers(ctx, ids)
+}
+
+// system is a client and a worker with separate trackers, on the virtual clock.
+type system struct {
+	*fixture
+	host      *fixture
+	link      *slowStore // the worker's view of the store
+	broker    *drivertest.Memory
+	publisher *core.Publisher
+	calls     atomic.Int64
+}
+
+func withSystem(t *testing.T, options Options, handler core.Handler, test func(*testing.T, *system)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &system{link: &slowStore{Store: NewMemoryStore()}, broker: drivertest.NewMemory(drivertest.Shapes()[0])}
+		s.fixture, s.host = newFixture(t, s.link.Store, options), newFixture(t, s.link, options)
+		binding := core.Binding{Process: "p", Queue: "q", Concurrency: 4}
+		port, err := s.broker.Open().OpenPublisher(s.ctx, binding)
+		must(t, err)
+		s.publisher = core.NewPublisher(port, core.WithExtensions(s.Extension("p")))
+		registry := core.NewRegistry()
+		must(t, registry.Handle("t", func(ctx context.Context, job *core.Job) error {
+			s.calls.Add(1)
+			return handler(ctx, job)
+		}))
+		view, err := registry.View(nil)
+		must(t, err)
+		engine, err := core.NewEngine(core.EngineConfig{
+			Driver: s.broker.Open(), Binding: binding, Handlers: view, Timeout: time.Minute,
+			Extensions: []core.Extension{s.host.Extension("p")},
+		})
+		must(t, err)
+		stopped := make(chan error)
+		go func() { stopped <- engine.Run(s.ctx) }()
+		t.Cleanup(func() { must(t, <-stopped) })
+		test(t, s)
+	})
+}
+
+func (s *system) publish(id string, delay time.Duration, meta map[string]any) {
+	job := newJob(id, "t", `{"n":1}`)
+	for key, value := range meta {
+		must(s.t, job.Meta.Set(key, value))
+	}
+	must(s.t, s.publisher.PublishAfter(s.ctx, job, delay))
+}
+
+// after advances the clock and checks the job's state.
+func (s *system) after(d time.Duration, id string, want State) Job {
+	s.t.Helper()
+	time.Sleep(d)
+	job := s.get(id)
+	equal(s.t, "state", job.State, want)
+	return job
+}
+
+func (s *system) republish(ctx context.Context, _ Job, job *core.Job) error {
+	return s.publisher.Publish(ctx, job)
+}
+
+func answer(ctx context.Context, _ *core.Job) error {
+	Result(ctx, 42)
+	return nil
+}
+
+func block(ctx context.Context, _ *core.Job) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestLifeCycleWithDelayBackoffProgressLogAndResult(t *testing.T) {
+	withSystem(t, Options{}, func(ctx context.Context, job *core.Job) error {
+		if job.Attempt == 1 {
+			return errors.New("not yet")
+		}
+		Progress(ctx, 1, 4, map[string]int{"page": 1})
+		Log(ctx, "attempt %d", job.Attempt)
+		slog.New(LogHandler(ctx)).Info("sent", "n", 2)
+		time.Sleep(3 * activeLease)
+		return answer(ctx, job)
+	}, func(t *testing.T, s *system) {
+		events := s.subscribe(EventFilter{JobID: "j"})
+		s.publish("j", 10100*time.Millisecond, map[string]any{"backoff": map[string]any{"type": "fixed", "delay": 10_000}})
+		equal(t, "payload", string(s.after(0, "j", StateDelayed).Payload), `{"n":1}`)
+		equal(t, "error", s.after(11*time.Second, "j", StateFailed).Error, "not yet")
+		equal(t, "progress", s.after(40*time.Second, "j", StateActive).Progress, JobProgress{1, 4, 25, []byte(`{"page":1}`)})
+		job, err := s.Wait(s.ctx, "j")
+		must(t, err)
+		equal(t, "result", string(job.Result), "42")
+		equal(t, "duration", job.Attempts[1].Duration(), 3*activeLease)
+		equal(t, "log", s.logTexts("j"), []string{"attempt 2", "level=INFO msg=sent n=2"})
+		s.expect(events, EventEnqueue, EventPromotion, EventStart, EventFailedAttempt,
+			EventPromotion, EventStart, EventProgress, EventLog, EventComplete)
+		wantError(t, s.Cancel(s.ctx, "j"), ErrWrongState)
+		wantError(t, s.AddLog(s.ctx, "j", "late"), ErrWrongState)
+	})
+}
+
+func TestCancelStopsARunningHandlerOnAnotherHost(t *testing.T) {
+	withSystem(t, Options{}, block, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(time.Second, "j", StateActive)
+		must(t, s.Cancel(s.ctx, "j"))
+		equal(t, "reason", s.after(time.Second, "j", StateDiscarded).Reason, core.ReasonCancelled)
+		must(t, s.Cancel(s.ctx, "j"))
+		_, err := s.Wait(s.ctx, "j")
+		wantError(t, err, ErrFailed)
+		wantError(t, s.Cancel(s.ctx, "unknown"), ErrNotFound)
+		_, err = s.Wait(s.ctx, "unknown")
+		wantError(t, err, ErrNotFound)
+	})
+}
+
+func TestCancelOutlivesRetentionAndSparesALaterJobWithTheSameID(t *testing.T) {
+	withSystem(t, Options{Retention: 5 * time.Second}, answer, func(t *testing.T, s *system) {
+		s.publish("removed", time.Minute, nil)
+		must(t, s.Remove(s.ctx, "removed"))
+		s.publish("j", time.Minute, nil)
+		must(t, s.Cancel(s.ctx, "j"))
+		s.publish("j", time.Second, nil)
+		s.after(2*time.Second, "j", StateComplete)
+		time.Sleep(2 * time.Minute)
+		equal(t, "handler calls", s.calls.Load(), 1)
+		left, err := s.store.load(s.ctx, []string{"j", "removed"})
+		must(t, err)
+		equal(t, "records", len(left), 0)
+	})
+}
+
+func TestRepublishRunsADelayedJobOnce(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.publish("j", time.Minute, nil)
+		refused := errors.New("broker is down")
+		wantError(t, s.Republish(s.ctx, "j", func(ctx context.Context, _ Job, _ *core.Job) error {
+			wantError(t, s.host.Republish(ctx, "j", s.republish), ErrWrongState)
+			return refused
+		}), refused)
+		s.after(time.Second, "j", StateDelayed)
+		must(t, s.Republish(s.ctx, "j", s.republish))
+		s.after(time.Second, "j", StateComplete)
+		s.after(2*time.Minute, "j", StateComplete)
+		equal(t, "handler calls", s.calls.Load(), 1)
+	})
+}
+
+func TestProgressByIDRestartsTheTimeLimit(t *testing.T) {
+	withSystem(t, Options{}, block, func(t *testing.T, s *system) {
+		s.publish("j", 0, map[string]any{"timeoutMs": 3000})
+		for i := range int64(5) {
+			equal(t, "attempt", s.after(2*time.Second, "j", StateActive).Attempt, 1)
+			must(t, s.SetProgress(s.ctx, "j", i, 5, nil))
+		}
+		time.Sleep(4 * time.Second)
+		equal(t, "error", s.get("j").Attempts[0].Error, "timed out after 3s")
+	})
+}
+
+func TestRemoveOnCompleteStillAnswersWait(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.publish("j", 0, map[string]any{"removeOnComplete": true})
+		job, err := s.Wait(s.ctx, "j")
+		must(t, err)
+		equal(t, "result", string(job.Result), "42")
+		_, err = s.Get(s.ctx, "j")
+		wantError(t, err, ErrNotFound)
+	})
+}
+
+func TestJobsFromOtherProducersAreRecordedAtDelivery(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.broker.Push("q", []byte(`{"jobId":"known","jobType":"t"}`))
+		s.broker.Push("q", []byte(`{"jobId":"unknown","jobType":"other"}`))
+		s.after(time.Second, "known", StateComplete)
+		equal(t, "reason", s.after(0, "unknown", StateDead).Reason, core.ReasonUnregistered)
+	})
+}
+
+func TestOmittedPayloadsAndLargeResultsStayOutOfTheStore(t *testing.T) {
+	withSystem(t, Options{OmitPayloads: true, MaxValueSize: 100}, func(ctx context.Context, _ *core.Job) error {
+		Result(ctx, strings.Repeat("x", 100))
+		return nil
+	}, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		job := s.after(time.Second, "j", StateComplete)
+		equal(t, "stored bytes", len(job.Payload)+len(job.Result), 0)
+		stored, err := s.loadRecord(s.ctx, "j")
+		must(t, err)
+		equal(t, "payload in the envelope", strings.Contains(string(stored.envelope), `"n"`), false)
+		equal(t, "log", s.logTexts("j"), []string{"result not stored: it has 102 bytes, tracking.max_value_size is 100"})
+		wantError(t, s.Republish(s.ctx, "j", s.republish), ErrWrongState)
+	})
+}
+
+func TestSlowStoreDoesNotHoldUpJobs(t *testing.T) {
+	const jobs = 400 // more than the buffer holds
+	payload := `["` + strings.Repeat("x", 60_000) + `"]`
+	for latency, drops := range map[time.Duration]bool{10 * time.Millisecond: false, 800 * time.Millisecond: true, time.Hour: true} {
+		t.Run(latency.String(), func(t *testing.T) {
+			withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+				s.link.latency.Store(int64(latency))
+				for i := range jobs {
+					s.broker.Push("q", newJob(strconv.Itoa(i), "t", payload).Append(nil))
+				}
+				time.Sleep(3 * time.Second)
+				equal(t, "handler calls", s.calls.Load(), jobs)
+				equal(t, "dropped updates", s.host.Dropped() > 0, drops)
+				s.link.latency.Store(0)
+				s.after(5*time.Second, "0", StateComplete)
+				equal(t, "healthy", s.host.Healthy(), true)
+			})
+		})
+	}
+}

@@ -1,0 +1,106 @@
+package tracking
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func equal[T any](t testing.TB, name string, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("%s = %v, want %v", name, got, want)
+	}
+}
+
+func wantError(t testing.TB, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Fatalf("error = %v, want %v", got, want)
+	}
+}
+
+// fixture is a tracker with shortcuts that fail the test.
+type fixture struct {
+	*Tracker
+	t   *testing.T
+	ctx context.Context
+}
+
+func newFixture(t *testing.T, store Store, options Options) *fixture {
+	options.Logger = slog.New(slog.DiscardHandler)
+	f := &fixture{New(store, options), t, t.Context()}
+	t.Cleanup(func() { must(t, f.Close(context.Background())) })
+	return f
+}
+
+func newJob(id, jobType, payload string) *core.Job {
+	return &core.Job{V: 1, ID: id, Type: jobType, Payload: []byte(payload), Attempt: 1, MaxAttempts: 3, CreatedAt: 1_700_000_000}
+}
+
+func (f *fixture) get(id string) Job {
+	f.t.Helper()
+	job, err := f.Get(f.ctx, id)
+	must(f.t, err)
+	return job
+}
+
+func (f *fixture) ids(q Query) (ids []string, next string) {
+	f.t.Helper()
+	page, err := f.List(f.ctx, q)
+	must(f.t, err)
+	for _, job := range page.Jobs {
+		ids = append(ids, job.ID)
+	}
+	return ids, page.Next
+}
+
+func (f *fixture) logTexts(id string) (texts []string) {
+	f.t.Helper()
+	lines, err := f.Logs(f.ctx, id)
+	must(f.t, err)
+	for _, line := range lines {
+		texts = append(texts, line.Text)
+	}
+	return texts
+}
+
+func (f *fixture) subscribe(filter EventFilter) <-chan Event {
+	f.t.Helper()
+	events, err := f.Subscribe(f.ctx, filter)
+	must(f.t, err)
+	return events
+}
+
+// expect reads one event per name and returns the last.
+func (f *fixture) expect(events <-chan Event, names ...EventName) (event Event) {
+	f.t.Helper()
+	for _, name := range names {
+		select {
+		case event = <-events:
+			equal(f.t, "event", event.Name, name)
+		case <-time.After(time.Minute):
+			f.t.Fatalf("no %s event", name)
+		}
+	}
+	return event
+}
+
+func outcomes(job Job) (all []core.Outcome) {
+	for _, a := range job.Attempts {
+		all = append(all, a.Outcome)
+	}
+	return all
+}

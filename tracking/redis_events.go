@@ -1,0 +1,57 @@
+package tracking
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+)
+
+const (
+	streamEntries = 2000 // writes that the stream keeps
+	streamField   = "events"
+	streamStart   = "0-0"
+	streamPage    = 16
+)
+
+// redisEventID is a stream entry's id and the event's offset in that entry.
+var redisEventID = regexp.MustCompile(`^(\d{1,18}-\d{1,18})-(\d{1,5})$`)
+
+func endOfEntry(id string) string { return id + "-" + strconv.Itoa(math.MaxUint16) }
+
+func (s *redisStore) events(ctx context.Context, after string) (events []Event, next string, err error) {
+	if after == "" {
+		last, err := s.client.XRevRangeN(ctx, s.prefix+keyEvents, "+", "-", 1).Result()
+		if len(last) == 0 {
+			return nil, endOfEntry(streamStart), err
+		}
+		return nil, endOfEntry(last[0].ID), nil
+	}
+	parts := redisEventID.FindStringSubmatch(after)
+	if parts == nil {
+		return nil, "", fmt.Errorf("%w: %q is not an event id", ErrInvalid, after)
+	}
+	from := parts[1]
+	offset, _ := strconv.Atoi(parts[2]) // digits
+	entries, err := s.client.XRangeN(ctx, s.prefix+keyEvents, from, "+", streamPage).Result()
+	if len(entries) == 0 {
+		return nil, after, err
+	}
+	if from != streamStart && entries[0].ID != from {
+		events = append(events, Event{Name: EventGap})
+	}
+	for _, entry := range entries {
+		var batch []Event
+		if data, _ := entry.Values[streamField].(string); decode(data, &batch, eventsLayout) != nil {
+			continue // written in a later format
+		}
+		for i, event := range batch {
+			if entry.ID != from || i > offset {
+				event.ID = entry.ID + "-" + strconv.Itoa(i)
+				events = append(events, event)
+			}
+		}
+	}
+	return events, endOfEntry(entries[len(entries)-1].ID), nil
+}

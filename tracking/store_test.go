@@ -1,0 +1,263 @@
+package tracking
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// testStore is the suite that every store passes. open returns an empty store.
+func testStore(t *testing.T, open func(*testing.T) Store) {
+	for name, test := range map[string]func(*testing.T, *fixture){
+		"ShuffledAndRepeatedUpdates": testShuffledUpdates,
+		"RangesAndCounts":            testRangesAndCounts,
+		"Search":                     testSearch,
+		"EventsResume":               testEventsResume,
+		"ConcurrentWriters":          testConcurrentWriters,
+		"LogIsBounded":               testLogIsBounded,
+		"LeaseExpiry":                testLeaseExpiry,
+		"RetentionAndMarkers":        testRetentionAndMarkers,
+	} {
+		t.Run(name, func(t *testing.T) {
+			test(t, newFixture(t, open(t), Options{StateRetention: map[State]time.Duration{StateDead: 72 * time.Hour}}))
+		})
+	}
+}
+
+func TestMemoryStore(t *testing.T) {
+	t.Parallel()
+	testStore(t, func(*testing.T) Store { return NewMemoryStore() })
+}
+
+func TestMemoryStoreEvictsFinishedJobsFirst(t *testing.T) {
+	t.Parallel()
+	store := NewMemoryStore().(*memoryStore)
+	store.maxBytes = 20_000
+	f := newFixture(t, store, Options{})
+	f.record("waiting", 0)
+	for i := range 200 {
+		f.send(f.runOf(strconv.Itoa(i), 1, core.OutcomeSuccess))
+	}
+	equal(t, "state", f.get("waiting").State, StateInactive)
+	equal(t, "state", f.get("199").State, StateComplete)
+	_, err := f.Get(f.ctx, "100")
+	wantError(t, err, ErrNotFound)
+}
+
+func (f *fixture) record(id string, delay time.Duration) {
+	f.Published(f.ctx, "p", core.Outgoing{Job: newJob(id, "t", "{}"), Delay: delay})
+	must(f.t, f.Flush(f.ctx))
+}
+
+// runOf returns the start and end updates of a one-second attempt, which logs its number.
+func (f *fixture) runOf(id string, attempt int, outcome core.Outcome) (start, end *update) {
+	job, now := newJob(id, "t", "{}"), f.uniqueNow()
+	job.Attempt = attempt
+	start = &update{subject: f.subjectOf("p", job), at: now, ran: true, attempt: Attempt{Number: attempt, StartedAt: now, version: 1}}
+	end = new(*start)
+	end.attempt.Outcome, end.attempt.FinishedAt, end.attempt.version = outcome, now.Add(time.Second), 2
+	end.runAt, end.logs = now.Add(time.Hour), []LogLine{newLogLine(attempt, strconv.Itoa(attempt))}
+	return start, end
+}
+
+func (f *fixture) send(updates ...*update) { must(f.t, f.write(f.ctx, updates)) }
+
+// sweepAfter sweeps as if d had passed.
+func (f *fixture) sweepAfter(d time.Duration) {
+	now := time.Now().Add(d)
+	ids, err := f.store.due(f.ctx, now, sweepBatch)
+	must(f.t, err)
+	must(f.t, f.store.modify(f.ctx, ids, func(e *edit) { f.options.expire(e, now) }))
+}
+
+func testShuffledUpdates(t *testing.T, f *fixture) {
+	const jobs = 20
+	random := rand.New(rand.NewPCG(1, 2))
+	states := []State{StateInactive, StateActive, StateFailed, StateActive, StateComplete}
+	for i := range jobs {
+		id := strconv.Itoa(i)
+		start1, end1 := f.runOf(id, 1, core.OutcomeRequeued)
+		start2, end2 := f.runOf(id, 2, core.OutcomeSuccess)
+		updates := []*update{{subject: start1.subject, at: start1.at}, start1, end1, start2, end2}
+		newest := 0
+		for _, n := range random.Perm(2 * len(updates)) {
+			f.send(updates[n/2])
+			newest = max(newest, n/2)
+			equal(t, "state", f.get(id).State, states[newest])
+		}
+		equal(t, "outcomes", outcomes(f.get(id)), []core.Outcome{core.OutcomeRequeued, core.OutcomeSuccess})
+		equal(t, "log lines", len(f.logTexts(id)), 2)
+	}
+	worked, err := f.WorkTime(f.ctx)
+	must(t, err)
+	equal(t, "work time", worked, jobs*2*time.Second)
+}
+
+func testRangesAndCounts(t *testing.T, f *fixture) {
+	processes, types := []string{"a:b", "a"}, []string{"b:c", "c", "video {x} é"}
+	var all []Job
+	for i := range 60 {
+		job := Job{ID: fmt.Sprint("j", i), Process: processes[i%2], Type: types[i%3], State: StateInactive}
+		f.Published(f.ctx, job.Process, core.Outgoing{Job: newJob(job.ID, job.Type, "{}")})
+		if i%5 == 0 {
+			must(t, f.Cancel(f.ctx, job.ID))
+			job.State = StateDiscarded
+		}
+		all = append(all, job)
+	}
+	for _, q := range []Query{
+		{}, {Ascending: true}, {Process: "a"}, {Type: types[2], Ascending: true},
+		{State: StateDiscarded}, {Process: "a:b", Type: "c", State: StateInactive},
+	} {
+		var want, got []string
+		for _, job := range all {
+			if q.matches(&job) {
+				want = append(want, job.ID)
+			}
+		}
+		if !q.Ascending {
+			slices.Reverse(want)
+		}
+		for q.Limit = 6; got == nil || q.Cursor != ""; {
+			byOffset := q
+			byOffset.Cursor, byOffset.Offset = "", len(got)
+			same, _ := f.ids(byOffset)
+			page, next := f.ids(q)
+			equal(t, "page by offset", same, page)
+			equal(t, "page size", len(page), max(min(6, len(want)-len(got)), 1))
+			got, q.Cursor = append(got, page...), next
+		}
+		equal(t, fmt.Sprintf("%+v", q), got, want)
+	}
+	beyond, _ := f.ids(Query{Offset: 61})
+	equal(t, "page beyond the end", beyond, nil)
+	counts, err := f.Counts(f.ctx, "", "c")
+	must(t, err)
+	equal(t, "counts", [3]int64{counts[StateInactive], counts[StateDiscarded], counts[StateActive]}, [3]int64{16, 4, 0})
+	listed, err := f.Types(f.ctx)
+	must(t, err)
+	equal(t, "types", listed, types)
+	job, err := f.GetBySeq(f.ctx, f.get("j7").Seq)
+	must(t, err)
+	equal(t, "job by number", job.ID, "j7")
+	_, err = f.GetBySeq(f.ctx, 0)
+	wantError(t, err, ErrNotFound)
+}
+
+func testSearch(t *testing.T, f *fixture) {
+	urgent := newJob("o-10", "mail.send", `{"to":"Zo\u00eb"}`)
+	must(t, urgent.Meta.Set("priority", "high"))
+	must(t, urgent.Meta.Set("tenantId", "acme"))
+	f.record("o-1", 0)
+	f.Published(f.ctx, "p", core.Outgoing{Job: urgent})
+	for _, q := range []Query{{Text: "ZOË"}, {Text: "mail."}, {Text: "tenantId"}, {Priority: new(core.PriorityHigh)}} {
+		ids, _ := f.ids(q)
+		equal(t, "search for "+q.Text, ids, []string{"o-10"})
+	}
+	first, next := f.ids(Query{Text: "o-1", Limit: 1})
+	rest, _ := f.ids(Query{Text: "o-1", Cursor: next})
+	equal(t, "search by id", append(first, rest...), []string{"o-1", "o-10"})
+	for _, q := range []Query{{State: "done"}, {Limit: -1}, {Limit: 1001}, {Cursor: "x"}, {Offset: -1}, {Offset: 1, Text: "x"}} {
+		_, err := f.List(f.ctx, q)
+		wantError(t, err, ErrInvalid)
+	}
+}
+
+func testEventsResume(t *testing.T, f *fixture) {
+	f.record("earlier", 0)
+	ofJob, ofProcess := f.subscribe(EventFilter{JobID: "j"}), f.subscribe(EventFilter{Process: "other"})
+	f.record("j", time.Hour)
+	f.Published(f.ctx, "other", core.Outgoing{Job: newJob("k", "t", "{}")})
+	f.sweepAfter(2 * time.Hour)
+	f.sweepAfter(2 * time.Hour) // a second host must not promote it again
+	f.send(f.runOf("j", 1, core.OutcomeDead))
+	must(t, f.Remove(f.ctx, "j"))
+	start := f.expect(ofJob, EventEnqueue, EventPromotion, EventStart)
+	f.expect(f.subscribe(EventFilter{JobID: "j", After: start.ID}), EventLog, EventFailed, EventRemove)
+	equal(t, "job", f.expect(ofProcess, EventEnqueue).JobID, "k")
+	trimmed := "1" + start.ID[10:]
+	f.expect(f.subscribe(EventFilter{After: trimmed}), EventGap, EventEnqueue)
+	_, err := f.Subscribe(f.ctx, EventFilter{After: "x"})
+	wantError(t, err, ErrInvalid)
+}
+
+func testConcurrentWriters(t *testing.T, f *fixture) {
+	ids := []string{"a", "b", "c"}
+	for _, id := range ids {
+		f.record(id, 0)
+	}
+	var writers sync.WaitGroup
+	for range 20 {
+		writers.Go(func() {
+			if err := f.store.modify(f.ctx, ids, func(e *edit) { e.Attempt, e.changed = e.Attempt+1, true }); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	writers.Wait()
+	for _, id := range ids {
+		equal(t, "increments", f.get(id).Attempt, 20)
+	}
+}
+
+func testLogIsBounded(t *testing.T, f *fixture) {
+	start, end := f.runOf("j", 1, core.OutcomeSuccess)
+	for i := range maxLogLines + 5 {
+		start.logs = append(start.logs, newLogLine(1, fmt.Sprint("line ", i)))
+	}
+	f.send(start)
+	f.send(end)
+	equal(t, "lines", len(f.logTexts("j")), maxLogLines)
+	equal(t, "first line", f.logTexts("j")[0], "line 6")
+	must(t, f.Remove(f.ctx, "j"))
+	f.send(end) // a late update must not bring the job back
+	lines, err := f.store.logs(f.ctx, "j")
+	must(t, err)
+	equal(t, "lines after removal", len(lines), 0)
+	_, err = f.Get(f.ctx, "j")
+	wantError(t, err, ErrNotFound)
+}
+
+func testLeaseExpiry(t *testing.T, f *fixture) {
+	events := f.subscribe(EventFilter{})
+	start, end := f.runOf("j", 1, core.OutcomeSuccess)
+	f.send(start)
+	f.sweepAfter(2 * activeLease)
+	equal(t, "state", f.expect(events, EventEnqueue, EventStart, EventError).State, StateInactive)
+	equal(t, "outcomes", outcomes(f.get("j")), []core.Outcome{OutcomeLost})
+	f.send(end) // the worker was only cut off
+	equal(t, "outcomes", outcomes(f.get("j")), []core.Outcome{core.OutcomeSuccess})
+}
+
+func testRetentionAndMarkers(t *testing.T, f *fixture) {
+	const day = 24 * time.Hour
+	f.send(f.runOf("complete", 1, core.OutcomeSuccess))
+	f.send(f.runOf("dead", 1, core.OutcomeDead))
+	f.record("waiting", 0)
+	f.record("cancelled", 90*day)
+	must(t, f.Cancel(f.ctx, "cancelled"))
+	for _, step := range []struct {
+		after   time.Duration
+		jobs    []string
+		markers int
+	}{
+		{day / 2, []string{"cancelled", "waiting", "dead", "complete"}, 1},
+		{2 * day, []string{"waiting", "dead"}, 1},
+		{4 * day, []string{"waiting"}, 1},
+		{100 * day, nil, 1},
+		{121 * day, nil, 0},
+	} {
+		f.sweepAfter(step.after)
+		ids, _ := f.ids(Query{})
+		equal(t, "jobs after "+step.after.String(), ids, step.jobs)
+		markers, err := f.store.markers(f.ctx, []string{"cancelled", "waiting"})
+		must(t, err)
+		equal(t, "markers after "+step.after.String(), len(markers), step.markers)
+	}
+}
