@@ -5,6 +5,8 @@ import (
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
+//go:generate go run ./reference ../../docs/configuration-reference.md
+
 // Keys returns the top-level keys of the file for a program with the given transports.
 func Keys(transports transport.Set) []schema.Key { return fileKeys(Options{Transports: transports}) }
 

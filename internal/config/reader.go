@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -103,6 +104,9 @@ func (r *reader) section(key schema.Key, n ast.Node, keyAt position, path string
 	return e
 }
 
+// ignoredKey matches top-level keys that only hold anchors or an editor hint.
+var ignoredKey = regexp.MustCompile(`^(x-|\.|\$schema$)`)
+
 // definition looks up a key of a section. The intended key of a typo counts as
 // written, so that one mistake gives one error.
 func (r *reader) definition(parent schema.Key, e *entry, name string, at position, path string) (schema.Key, bool) {
@@ -113,8 +117,8 @@ func (r *reader) definition(parent schema.Key, e *entry, name string, at positio
 		}
 		return *each, err == nil
 	}
-	if path == "" && (strings.HasPrefix(name, "x-") || strings.HasPrefix(name, ".") || name == "$schema") {
-		return schema.Key{}, false // a place for anchors, or an editor hint
+	if path == "" && ignoredKey.MatchString(name) {
+		return schema.Key{}, false
 	}
 	known := make([]string, len(parent.Keys))
 	for i, key := range parent.Keys {
