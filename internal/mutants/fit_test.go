@@ -8,9 +8,13 @@ func TestEveryPlantedBugFitsItsSourceOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &lab{root: root, dir: t.TempDir()}
-	for i, m := range planted() {
-		if _, err := l.plant(i, m); err != nil {
+	seen := map[string]bool{}
+	for _, m := range planted() {
+		if seen[m.bug] {
+			t.Errorf("two mutants are described as %q", m.bug)
+		}
+		seen[m.bug] = true
+		if _, err := newEdit(root, m); err != nil {
 			t.Errorf("%s: %v", m.bug, err)
 		}
 	}
