@@ -7,65 +7,68 @@ SHELL := /usr/bin/env bash
 GO     ?= go
 BIN    := bin/consumer
 BUILD  := .build
-# The one place where the linter's version is written.
-LINT   := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
-# Time for a package on a slow machine: several of them start servers and wait for clocks.
-GOTEST := $(GO) test -timeout 30m
+PARTS  ?= packages transports integration modules acceptance containers mutants
+
+# With -trimpath, all clones share one build cache.
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+ifdef TRANSPORT
+export CONSUMER_TEST_TRANSPORTS := $(TRANSPORT)
+endif
 
 .PHONY: help
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-22s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build the stock binary as bin/consumer
 	$(GO) build -o $(BIN) ./cmd/consumer
 
-.PHONY: brokers
-brokers: ## find or install what the tests need (a real Redis; newer ones, Valkey, RabbitMQ, Kafka and PHP where they can be had)
-	@scripts/brokers.sh env
+.PHONY: test-short
+test-short: ## tests that need no server
+	$(GO) test -short ./...
 
 .PHONY: test
-test: test-parts test-all ## every test with the race detector, on real brokers that this target provides
+test: ## unit tests, conformance and kill -9 on real servers, installed if missing
+	@scripts/test.sh default
 
-.PHONY: test-all
-test-all: ## those of all packages
-	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && \
-	$(GOTEST) -race ./...
+.PHONY: test-full
+test-full: ## all tiers; narrow it with TRANSPORT=redis,amqp,kafka and PARTS='transports mutants'
+	@scripts/test.sh $(PARTS)
 
-.PHONY: test-parts
-test-parts: ## those of test that are small and stand apart: fault points, the benchmark's own
-	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && \
-	$(GOTEST) -race -tags faults ./internal/fault && \
-	(cd integration/bench && $(GOTEST) ./...) && \
-	$(MAKE) example
+.PHONY: test-race
+test-race: ## unit tests and the conformance kit under the race detector
+	@scripts/test.sh race
 
-.PHONY: example
-example: ## the example project on real brokers, copied elsewhere as its users do
-	@root=$$PWD && dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -r integration/example/. "$$dir" && cd "$$dir" && \
-	$(GO) mod edit -replace github.com/goconsumer/consumer="$$root" && $(GOTEST) -race -v ./...
+.PHONY: test-modules
+test-modules: ## the nested modules: examples and the benchmark
+	@scripts/test.sh modules
 
-.PHONY: test-containers
-test-containers: ## the conformance kit on every version of the brokers, and outages, with each server in a container
-	@scripts/docker.sh scripts/test-containers.sh
+.PHONY: test-slice
+test-slice: ## the slice of test-full that the commit hash or SLICE=N selects
+	@scripts/test.sh slice
 
-.PHONY: faults
-faults: ## kill the program once at each named step between receive and settled
-	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && \
-	$(GOTEST) -race -tags faults ./internal/fault && $(GOTEST) -count=1 -run TestKilledOnce -v ./integration
-
-.PHONY: outages
-outages: ## strike brokers with faults while workers are under load; writes the table of integration/README.md
-	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && scripts/outages.sh
-
-.PHONY: acceptance
-acceptance: ## the black-box suites at full size (30 kills, 20,000 jobs, 10,000 due times)
-	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && \
-	CONSUMER_ACCEPTANCE=full $(GO) test -timeout 60m -count=1 -v -p 1 ./integration/...
+.PHONY: test-containers-smoke
+test-containers-smoke: ## start one broker with testcontainers
+	@scripts/docker.sh scripts/containers.sh smoke
 
 .PHONY: mutants
-mutants: ## plant every known bug in turn; each must be caught by the test that is named beside it
-	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && \
-	$(GO) run ./internal/mutants $(ARGS)
+mutants: ## mutation tests; narrow them with MUTANTS=REGEXP
+	@scripts/test.sh mutants
+
+.PHONY: compat
+compat: ## check the Go API and stored jobs against the baseline release
+	@scripts/apidiff.sh
+	@scripts/test.sh upgrade
+
+.PHONY: check-generated
+check-generated: ## check that go.mod files and generated files are up to date
+	@. scripts/common.sh && for module in . $$(nested_modules); do $(GO) -C "$$module" mod tidy -diff; done
+	$(GO) generate ./...
+	git diff --exit-code
+
+.PHONY: smoke
+smoke: build ## run the binary's demo in an empty environment and check its totals
+	env -i $(BIN) demo | awk -F'[= ]' '$$1 == "demo:" { print; ok = $$3 > 0 && $$3 == $$5 + $$7 + $$9 } END { exit !ok }'
 
 .PHONY: bench
 bench: ## this project beside the raw client loops on Redis, or with ARGS='-broker amqp' on RabbitMQ, '-broker kafka' on Kafka; ARGS='-h' lists more
@@ -88,11 +91,8 @@ bench-once: ## every Go benchmark for one iteration, so that none rots
 	$(GO) test -run '^$$' -bench . -benchtime 1x ./...
 
 .PHONY: lint
-lint: ## gofmt, go vet, golangci-lint
-	@out=$$(gofmt -l .); if [ -n "$$out" ]; then echo "not formatted, run gofmt -w on:" $$out; exit 1; fi
-	$(GO) vet ./...
-	$(GO) vet -tags faults ./...
-	@scripts/lint.sh $(LINT)
+lint: ## run the linters in scripts/lint
+	@scripts/lint.sh
 
 .PHONY: up
 up: ## Redis, RabbitMQ and Kafka in containers on their usual ports, to try things out
@@ -109,7 +109,7 @@ demo: ## jobs of every outcome on an embedded broker, nothing to install
 .PHONY: cover
 cover: ## test coverage as coverage.html
 	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && \
-	$(GOTEST) -coverpkg=./... -coverprofile=coverage.out ./...
+	$(GO) run ./internal/testenv/withservers $(GO) test -coverpkg=./... -coverprofile=coverage.out ./...
 	$(GO) tool cover -html=coverage.out -o coverage.html
 	@$(GO) tool cover -func=coverage.out | tail -1
 

@@ -19,6 +19,7 @@ func TestAContainerThatIsStartedAgainKeepsItsAddress(t *testing.T) {
 	requireContainers(t)
 	for kind, s := range specs {
 		t.Run(s.name, func(t *testing.T) {
+			testenv.Transport(t, s.word)
 			t.Parallel()
 			url := forTest(t, kind, []Option{Image(s.image)})
 			docker(t, "restart", "--time=0", containerAt(t, url))

@@ -1,36 +1,47 @@
 #!/usr/bin/env bash
-# Provides the servers that tests need and prints a directory to put in front of
-# PATH. Progress goes to stderr.
+# Finds or installs the servers and programs that tests need. Progress goes to stderr.
 #
-#   scripts/brokers.sh redis | redis8 | valkey | rabbitmq | rabbitmq4 | kafka | php
-#   eval "$(scripts/brokers.sh env)"
+#   scripts/brokers.sh NAME                     provides one; for a broker, prints its directory
+#   eval "$(scripts/brokers.sh env [full])"     provides those of a test tier and sets PATH
 #
-# redis: the redis-server of PATH; else Debian's package when root; else the
-# binary of the public image when docker works; else one sentence and exit 1.
-# redis8, valkey: a redis8-server or valkey-server of PATH; else one that runs with
-# the files of the public image when docker can have it, or of a Debian 13 when root.
-# rabbitmq: the rabbitmq-server of Debian's package or of PATH; else that package when
-# root; else one that runs inside the files of the public image when docker can have
-# it; else one sentence and exit 1.
-# rabbitmq4: a rabbitmq4-server that runs inside a Debian 13 when root, else inside the
-# public image's files; else one sentence and exit 1.
-# kafka: the kafka-server-start and kafka-storage of PATH, from Kafka 4 on; else ones that
-# run the jars of scripts/kafka/pom.xml, with the java and mvn of PATH or, when root,
-# Debian's; else ones that run inside the public image's files; else one sentence and exit 1.
-# php: the php of PATH with its redis extension; else Debian's packages when root;
-# else one sentence and exit 1.
-# env: all of them as a line for a shell, which names in CONSUMER_REQUIRE_BROKERS what
-# there is, rabbitmq and rabbitmq4 as amqp and amqp4. Exit 1 where redis, or what that variable
-# names already, cannot be had.
+# A program in PATH is preferred. Otherwise root gets Debian's package, and users with Docker
+# get the files of a broker's public image. Kafka comes from the jars in kafka/pom.xml.
+# redis8, valkey and rabbitmq4 come from an image or from a Debian 13 root that is made once.
 #
-# Files of other systems are kept in ${CONSUMER_CACHE:-$HOME/.cache/consumer}.
-set -euo pipefail
-cd "$(dirname "$0")/.."
+# env lists what it provided in CONSUMER_REQUIRE_BROKERS (rabbitmq as amqp), and fails only
+# if something that was already listed there is unavailable.
+#
+# To add a dependency, write provide_NAME and add NAME to a tier.
+. "$(dirname "$0")/common.sh"
+
+default_tier="redis rabbitmq kafka postgres"
+full_tier="$default_tier redis8 valkey rabbitmq4 mariadb php node chromium prometheus amqp-clients"
+
+provide_postgres() { packaged postgresql has_program initdb /usr/lib/postgresql/'*'/bin/initdb; }
+provide_mariadb() { packaged mariadb-server has_program mariadbd /usr/sbin/mariadbd; }
+provide_php() { packaged "php-cli php-redis" php -r 'exit(extension_loaded("redis") ? 0 : 1);'; }
+provide_node() { packaged nodejs has_program node; }
+provide_chromium() { packaged chromium has_program chromium; }
+provide_prometheus() { packaged prometheus has_program prometheus; }
+provide_amqp-clients() {
+	packaged "python3-kombu python3-pika" /usr/bin/python3 -c "import kombu, pika" &&
+		packaged "php-cli php-amqp php-amqplib php-bcmath php-mbstring" test -d /usr/share/php/PhpAmqpLib
+}
+
+# packaged PACKAGES CHECK... installs Debian packages unless the check succeeds.
+packaged() {
+	local packages
+	read -ra packages <<<"$1"
+	"${@:2}" &>/dev/null || { apt_install "${packages[@]}" && "${@:2}" &>/dev/null; } || {
+		say "not installed: $1"
+		return 1
+	}
+}
+
+# has_program NAME [GLOB] looks in PATH and then at the glob.
+has_program() { type -P "$1" || compgen -G "${2:-}"; }
 
 image=redis:7-bookworm
-cache=${CONSUMER_CACHE:-${HOME:-/root}/.cache/consumer}
-
-say() { echo "brokers: $*" >&2; }
 
 is_redis() { "$1" --version 2>/dev/null | grep -q '^Redis server v=\(7\|8\|9\)'; }
 
@@ -40,27 +51,6 @@ from_path() {
 }
 
 from_build() { is_redis .build/bin/redis-server && echo "$PWD/.build/bin"; }
-
-# apt_install PACKAGE...
-apt_install() {
-	[ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || return 1
-	say "installing $* with apt-get"
-	{
-		apt-get update -qq
-		# The packages must not start a service on the standard port.
-		RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@"
-	} >&2
-}
-
-has_php() { type -P php >/dev/null && command php -r 'exit(extension_loaded("redis") ? 0 : 1);'; }
-
-php() {
-	has_php || { apt_install php-cli php-redis && has_php; } || {
-		say "no php with its redis extension (Debian: apt-get install php-cli php-redis): the tests beside PHP are skipped"
-		return 1
-	}
-	dirname "$(type -P php)"
-}
 
 from_docker() {
 	command -v docker >/dev/null && docker info >/dev/null 2>&1 || return 1
@@ -73,7 +63,7 @@ from_docker() {
 	from_build
 }
 
-redis() {
+provide_redis() {
 	from_path || from_build || { apt_install redis-server && from_path; } || from_docker || {
 		say "no Redis 7 or newer: install redis-server (Debian: apt-get install redis-server, macOS: brew install redis) or start docker, then run this again"
 		return 1
@@ -137,9 +127,9 @@ server() {
 	"$PWD/.build/bin/$name" --version >&2 && echo "$PWD/.build/bin"
 }
 
-redis8() { server redis8-server redis-server redis:8; }
+provide_redis8() { server redis8-server redis-server redis:8; }
 
-valkey() { server valkey-server valkey-server valkey/valkey:8; }
+provide_valkey() { server valkey-server valkey-server valkey/valkey:8; }
 
 # Debian's own directory first: the scripts of the same names in its PATH change to
 # the service's user.
@@ -174,14 +164,14 @@ rabbitmq_from_docker() {
 	root=$(image_root rabbitmq:3.10) && rooted "$root" rabbitmq-server=rabbitmq-server rabbitmqctl=rabbitmqctl epmd=epmd
 }
 
-rabbitmq() {
+provide_rabbitmq() {
 	rabbitmq_from_path || { apt_install rabbitmq-server && rabbitmq_from_path; } || rabbitmq_from_docker || {
 		say "no RabbitMQ: install rabbitmq-server (Debian: apt-get install rabbitmq-server, macOS: brew install rabbitmq) or, on Linux, start docker, then run this again"
 		return 1
 	}
 }
 
-rabbitmq4() {
+provide_rabbitmq4() {
 	local root
 	{ root=$(trixie_root) || root=$(image_root rabbitmq:4.0); } &&
 		rooted "$root" rabbitmq4-server=rabbitmq-server rabbitmq4ctl=rabbitmqctl rabbitmq4-epmd=epmd || {
@@ -221,32 +211,54 @@ kafka_from_docker() {
 		rooted "$root" "kafka-server-start=$bin/kafka-server-start.sh" "kafka-storage=$bin/kafka-storage.sh"
 }
 
-kafka() {
+provide_kafka() {
 	{ is_kafka && dirname "$(type -P kafka-server-start)"; } || kafka_from_jars || kafka_from_docker || {
 		say "no Kafka 4: install Java 17 and Maven (Debian: apt-get install default-jre-headless maven), or Kafka itself (macOS: brew install kafka), or, on Linux, start docker, then run this again"
 		return 1
 	}
 }
 
-environment() {
-	local name word directory path='$PATH' have=
-	for name in redis redis8 valkey rabbitmq rabbitmq4 kafka php; do
-		word=${name/rabbitmq/amqp}
-		if directory=$("$name"); then
-			[[ ":$PATH:$path:" == *":$directory:"* ]] || path="$directory:$path"
-			have=$have,$word
-		elif [ "$name" = redis ] || [[ ",${CONSUMER_REQUIRE_BROKERS:-}," == *",$word,"* ]]; then
-			return 1
-		fi
-	done
-	echo "export PATH=\"$path\" CONSUMER_REQUIRE_BROKERS=${have#,}"
+# wanted NAME fails for the servers of a transport that is not selected.
+wanted() {
+	case $1 in
+	redis* | valkey) selected redis ;;
+	rabbitmq*) selected amqp ;;
+	kafka) selected kafka ;;
+	esac
 }
 
-case "${1:-}" in
-redis | redis8 | valkey | rabbitmq | rabbitmq4 | kafka | php) "$1" ;;
-env) environment ;;
+# environment NAMES prints the shell line of env.
+environment() {
+	local name word directory path='$PATH' required=${CONSUMER_REQUIRE_BROKERS:-}
+	[[ ${CONSUMER_TEST_TRANSPORTS:-redis}, =~ ^((redis|amqp|kafka),)+$ ]] || {
+		say "unknown transport in $CONSUMER_TEST_TRANSPORTS: choose from redis,amqp,kafka"
+		return 2
+	}
+	say "looking for $1; missing ones are installed with apt-get (as root), Maven or Docker"
+	for name in $1; do
+		wanted "$name" || continue
+		word=${name/rabbitmq/amqp}
+		if directory=$("provide_$name"); then
+			[[ -z $directory || ":$PATH:$path:" == *":$directory:"* ]] || path="$directory:$path"
+			required+=,$word
+		elif [[ ",${required// /,}," == *",$word,"* ]]; then
+			say "$word is unavailable, and CONSUMER_REQUIRE_BROKERS requires it"
+			return 1
+		else
+			say "tests that need $name will be skipped"
+		fi
+	done
+	echo "export PATH=\"$path\" CONSUMER_REQUIRE_BROKERS='${required#,}'"
+}
+
+case "$*" in
+env | "env default") environment "$default_tier" ;;
+"env full") environment "$full_tier" ;;
 *)
-	say "usage: scripts/brokers.sh redis|redis8|valkey|rabbitmq|rabbitmq4|kafka|php|env"
-	exit 2
+	declare -F "provide_$*" >/dev/null || {
+		say "usage: scripts/brokers.sh env [full] | ${full_tier// / | }"
+		exit 2
+	}
+	"provide_$1"
 	;;
 esac

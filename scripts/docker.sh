@@ -3,10 +3,8 @@
 #
 # Where none does and this is root on a Debian, its docker.io is installed and a daemon
 # started that ends with the command. Its images are kept in
-# ${CONSUMER_CACHE:-$HOME/.cache/consumer}/docker.
-set -euo pipefail
-
-say() { echo "docker: $*" >&2; }
+# the cache directory.
+. "$(dirname "$0")/common.sh"
 
 # The containers of a command that was interrupted are removed a moment later, which needs
 # the daemon, and their volumes after them.
@@ -28,14 +26,10 @@ start() {
 		say "a dockerd is running, but docker info has no answer of it"
 		exit 1
 	}
-	command -v dockerd >/dev/null || {
-		say "installing docker.io with apt-get"
-		# The package must not start a service.
-		{ apt-get update -qq && RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends docker.io; } >&2
-	}
+	command -v dockerd >/dev/null || apt_install docker.io
 	command -v docker >/dev/null || apt-get install -y -qq docker-cli >&2 # a package of its own from Debian 13 on
 	! docker info >/dev/null 2>&1 || return 0 # it was started all the same
-	local directory=${CONSUMER_CACHE:-${HOME:-/root}/.cache/consumer}/docker
+	local directory=$cache/docker
 	mkdir -p "$directory"
 	state=$(mktemp -d)
 	rm -f "$directory/pid"

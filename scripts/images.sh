@@ -1,27 +1,24 @@
 #!/usr/bin/env bash
-# Provides the brokers' images that tests run, in every version, and prints what a shell
-# needs for them:
+# Provides broker images and prints the environment that tests need for them:
 #
-#   images=$(scripts/images.sh) && eval "$images"
+#   environment=$(scripts/images.sh IMAGE...) && eval "$environment"
 #
 # The public images, where docker can pull them. Else stand-ins made from Debian's packages
 # and Kafka's jars (integration/images), as local/NAME, a prefix that testcontainers puts in
 # front of names by itself, without Ryuk then, which is a public image, too. That takes root,
 # a Debian and some minutes once. They are what those packages are: tests print the version
 # that each server says.
-set -euo pipefail
-cd "$(dirname "$0")/.."
+# CONSUMER_LOCAL_IMAGES=1 builds stand-ins without trying to pull.
+. "$(dirname "$0")/common.sh"
 
-images=(redis:7.0 redis:8.0 valkey/valkey:8.1 rabbitmq:3.10 rabbitmq:4.0 apache/kafka:4.0.1 apache/kafka:4.3.1)
-
-say() { echo "images: $*" >&2; }
+images=("$@")
 
 has() { docker image inspect "$1" >/dev/null 2>&1; }
 
 # base SUITE: a small Debian.
 base() {
 	has "local/debian:$1" && return
-	command -v mmdebstrap >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends mmdebstrap; } >&2
+	command -v mmdebstrap >/dev/null || apt_install mmdebstrap
 	say "making a Debian $1"
 	mmdebstrap --quiet --variant=apt "$1" "$tmp/$1.tar" # no pipe: docker would take what a failure leaves for an image
 	docker import "$tmp/$1.tar" "local/debian:$1" >/dev/null
@@ -38,7 +35,7 @@ build() {
 kafka() {
 	local context=$tmp/${1#*:}
 	mkdir "$context"
-	command -v mvn >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends maven; } >&2
+	command -v mvn >/dev/null || apt_install maven
 	mvn -q -B -f scripts/kafka/pom.xml dependency:copy-dependencies -Dkafka.version="${1#*:}" -DincludeScope=runtime -DoutputDirectory="$context/libs" >&2
 	cp integration/images/kafka*.sh "$context"
 	build "$1" bookworm kafka "$context"
@@ -63,7 +60,7 @@ tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 public=yes
 for image in "${images[@]}"; do
-	has "$image" || docker pull --quiet "$image" >/dev/null 2>&1 || {
+	has "$image" || { [ -z "${CONSUMER_LOCAL_IMAGES:-}" ] && docker pull --quiet "$image" >/dev/null 2>&1; } || {
 		public=
 		break
 	}

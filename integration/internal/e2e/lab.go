@@ -22,8 +22,7 @@ type Lab struct {
 	ConfigFile string
 	LedgerFile string
 	read       ledgerFile
-	// started gets a line when a run starts; "" where the broker itself tells what is in
-	// flight.
+	// started is the file in which Worker notes the start of each run.
 	started string
 }
 
@@ -56,9 +55,7 @@ func NewBareLab(t *testing.T, b Broker) *Lab {
 	testenv.NotShort(t)
 	dir := t.TempDir()
 	l := &Lab{T: t, Broker: b, ConfigFile: filepath.Join(dir, "consumer.yaml"), LedgerFile: filepath.Join(dir, "ledger")}
-	if _, ok := b.(*Kafka); ok {
-		l.started = filepath.Join(dir, "started")
-	}
+	l.started = filepath.Join(dir, "started")
 	return l
 }
 

@@ -13,7 +13,7 @@ func imageForTests(t *testing.T) Image {
 	t.Helper()
 	image := ImageOf("redis")
 	if image == "" {
-		t.Skip("CONSUMER_TEST_IMAGES names no image of Redis: make test-containers does")
+		t.Skip("CONSUMER_TEST_IMAGES names no image of Redis: make test-full does")
 	}
 	return image
 }

@@ -18,7 +18,7 @@ func Missing(t testing.TB, word, sentence string) {
 	t.Skip(sentence)
 }
 
-// TellVersion logs what a test runs on, as the server itself says. make test-containers
+// TellVersion logs what a test runs on, as the server itself says. The report command
 // counts tests by it.
 func TellVersion(t testing.TB, name, version string) {
 	t.Helper()

@@ -29,7 +29,9 @@ func (r *report) write(out io.Writer) {
 			servers[server].add(t)
 		}
 	}
-	fmt.Fprint(out, "\n| server | conformance kit | other tests | skipped | failed |\n|---|---|---|---|---|\n")
+	if len(servers) > 0 {
+		fmt.Fprint(out, "\n| server | conformance kit | other tests | skipped | failed |\n|---|---|---|---|---|\n")
+	}
 	for _, server := range slices.Sorted(maps.Keys(servers)) {
 		c := servers[server]
 		fmt.Fprintf(out, "| %s | %d | %d | %d | %d |\n", server, c.kit, c.others, c.skipped, c.failed)

@@ -53,7 +53,7 @@ func TestAFailureAndATestThatDidNotEndAreToldAndCounted(t *testing.T) {
 {"Action":"output","Package":"p","Test":"TestStop","Output":"    b_test.go:3: server: Kafka 4.0.1\n"}
 {"Action":"fail","Package":"p"}
 `)
-	if !failed || !strings.Contains(got, "a job is lost") || !strings.Contains(got, "| Kafka 4.0.1 | 0 | 0 | 0 | 2 |") {
+	if !failed || !strings.Contains(got, "b_test.go:3") || !strings.Contains(got, "a job is lost") || !strings.Contains(got, "| Kafka 4.0.1 | 0 | 0 | 0 | 2 |") {
 		t.Errorf("failed %v, got\n%s", failed, got)
 	}
 }

@@ -1,4 +1,4 @@
-// Command versions reads what go test -json prints, of one run or several, and passes on
+// Command report reads what go test -json prints, of one run or several, and passes on
 // what failed. At the end it prints how many tests passed on each server, by the version
 // that the server itself told the test (testserver.TellVersion), and why others were
 // skipped. It exits with 1 when a test failed.
@@ -74,11 +74,14 @@ func (r *report) take(e event, out io.Writer) {
 		r.runs[e.Package]++
 	}
 	if e.Test == "" {
-		// How the package ended, and what it printed outside of tests.
-		if e.Action == "build-output" || strings.HasPrefix(e.Output, "ok ") || strings.HasPrefix(e.Output, "FAIL") || strings.HasPrefix(e.Output, "panic") {
+		// The package's result, and its output outside of tests, such as leaked goroutines.
+		if e.Output != "PASS\n" && !strings.HasSuffix(e.Output, "[no test files]\n") {
 			fmt.Fprint(out, e.Output)
 		}
-		r.failed = r.failed || e.Action == "fail" || e.Action == "build-fail"
+		if e.Action == "fail" || e.Action == "build-fail" {
+			r.failed = true
+			r.writeUnfinished(e.Package, out)
+		}
 		return
 	}
 	t := r.test(e.Package, e.Test)
@@ -91,6 +94,15 @@ func (r *report) take(e event, out io.Writer) {
 	case "pass", "skip", "fail":
 		t.result = e.Action
 		if e.Action == "fail" {
+			fmt.Fprint(out, t.output.String())
+		}
+	}
+}
+
+// writeUnfinished prints the output of the tests that a panic or timeout cut short.
+func (r *report) writeUnfinished(pkg string, out io.Writer) {
+	for key, t := range r.tests {
+		if t.result == "" && strings.HasPrefix(key, pkg+":") {
 			fmt.Fprint(out, t.output.String())
 		}
 	}

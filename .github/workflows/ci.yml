@@ -1,0 +1,39 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    strategy:
+      fail-fast: false
+      matrix:
+        targets: # the same as in .ci/run
+          - test test-modules
+          - test-race
+          - check-generated lint smoke
+          - compat test-containers-smoke test-slice
+    env:
+      CONSUMER_REQUIRE_BROKERS: redis,amqp,kafka,postgres
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # make compat builds the baseline release
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache-dependency-path: "**/go.sum"
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/consumer
+          key: tools-${{ strategy.job-index }}-${{ hashFiles('scripts/**') }}
+      - name: Install servers
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server rabbitmq-server postgresql
+      - run: make --keep-going ${{ matrix.targets }}

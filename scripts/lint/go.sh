@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Runs gofmt, go vet and golangci-lint.
+. "$(dirname "$0")/../common.sh"
+
+status=0
+unformatted=$(gofmt -l .)
+if [ -n "$unformatted" ]; then
+	say "run gofmt -w on: $unformatted"
+	status=1
+fi
+for module in . $(nested_modules); do
+	go -C "$module" vet ./... || status=1
+done
+lint=$(go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0)
+"$lint" run ./... || status=1
+"$lint" run --build-tags faults ./internal/fault || status=1 # the only package with that tag
+exit "$status"

@@ -1,0 +1,114 @@
+#!/usr/bin/env bash
+# Runs parts of the test suite on shared servers: scripts/test.sh PART...
+#
+# Each part_NAME function below is a part. A failing part does not stop the others. The
+# events of go test -json are kept in .build/test/PART.json.
+. "$(dirname "$0")/common.sh"
+events=$PWD/.build/test
+
+# go_test ARGUMENT... prints failures, the tests per server version and the reasons for skips.
+go_test() {
+	go test -json -vet=off -count=1 -timeout=30m "$@" | tee -a "$events/$part.json" | "$events/report"
+}
+
+full_test() { CONSUMER_TEST_FULL=1 go_test "$@"; }
+
+# packages_except REGEXP sets the array packages.
+packages_except() {
+	local list
+	list=$(go list ./... | grep -Ev "/consumer/($1)(/|\$)")
+	read -ra packages <<<"${list//$'\n'/ }"
+}
+
+part_default() {
+	go_test -p 3 ./... # three packages at a time: they mostly wait for servers
+	go test -vet=off -count=1 -tags faults ./internal/fault
+}
+
+part_race() {
+	packages_except 'integration|examples|internal/testenv|internal/mutants'
+	go_test -race -short "${packages[@]}"
+	go_test -race -run '^TestConformance$' ./transport/{redis,amqp,kafka}
+}
+
+part_packages() {
+	packages_except 'integration|transport'
+	full_test -p 3 "${packages[@]}"
+	go test -vet=off -count=1 -tags faults ./internal/fault
+}
+
+part_transports() { full_test ./transport/...; }
+
+part_integration() { full_test ./integration/outage ./integration/...; } # the longest starts first
+
+part_upgrade() { CONSUMER_REQUIRE_BROKERS+=,baseline full_test ./integration/upgrade; }
+
+part_modules() {
+	local module status=0
+	for module in $(nested_modules); do
+		(cd "$module" && go_test ./...) || status=1
+	done
+	return "$status"
+}
+
+part_acceptance() {
+	CONSUMER_ACCEPTANCE=full full_test -p 1 ./integration/{crash,delivery} \
+		-run '^Test(WorkersKilledAtRandomMoments|ForeignEnvelopes|DueTimes)/^(Redis|RabbitMQ|Kafka)$'
+}
+
+part_soak() { CONSUMER_ACCEPTANCE=full full_test -p 1 -timeout=90m ./transport/... ./integration/...; }
+
+part_mutants() { go run ./internal/mutants -run "${MUTANTS:-}"; }
+
+part_containers() { scripts/docker.sh scripts/containers.sh all; }
+
+# part_slice runs the line of scripts/slices.txt that the commit hash, or SLICE, selects.
+part_slice() {
+	local slices count number package pattern
+	slices=$(grep '^\./' scripts/slices.txt)
+	count=$(wc -l <<<"$slices")
+	number=${SLICE:-$((0x$(git rev-parse HEAD | cut -c1-7) % count + 1))}
+	read -r package pattern < <(sed -n "${number}p" <<<"$slices")
+	echo "SLICE=$number of $count: $package -run '$pattern'"
+	full_test -timeout=8m -run "$pattern" "$package"
+	grep -q '"Action":"pass".*"Test":' "$events/slice.json" || {
+		say "the slice ran no test"
+		return 1
+	}
+}
+
+# provision PART... installs what the parts need and runs this script again beside the servers.
+provision() {
+	local part tier=default environment
+	for part; do
+		declare -F "part_$part" >/dev/null || {
+			say "unknown part $part; choose from: $(compgen -A function part_ | sed 's/^part_//' | xargs)"
+			exit 2
+		}
+		case $part in packages | transports | integration | mutants | soak) tier=full ;; esac
+	done
+	environment=$(scripts/brokers.sh env "$tier")
+	eval "$environment"
+	go build -o "$events/" ./internal/testenv/{report,withservers}
+	[ -z "${CONSUMER_TEST_SERVERS:-}" ] || exec scripts/test.sh --provisioned "$@"
+	[ "$tier" = default ] || export CONSUMER_TEST_FULL=1
+	exec "$events/withservers" scripts/test.sh --provisioned "$@"
+}
+
+[ "${1:?usage: scripts/test.sh PART...}" = --provisioned ] || provision "$@"
+shift
+unset CONSUMER_TEST_FULL
+trap 'exit 130' INT TERM
+set +e
+summary='' status=0
+for part; do
+	printf '\n== %s\n' "$part"
+	rm -f "$events/$part.json"
+	SECONDS=0 result=ok
+	# Not inside a condition, where the shell would ignore set -e.
+	(set -e && "part_$part")
+	[ $? = 0 ] || result=FAIL status=1
+	summary+=$(printf '\n%-4s  %-12s %4d s' "$result" "$part" "$SECONDS")
+done
+echo "$summary"
+exit "$status"
