@@ -22,7 +22,7 @@ func Purge(ctx context.Context, s Store, f Filter, o PurgeOptions) (purged int, 
 			o.Progress(visited, purged)
 		}
 	}
-	err = s.Visit(ctx, func(page Page) error {
+	err = search(ctx, s, f, func(page Page) error {
 		rest := page.Entries()
 		visited += len(rest)
 		for len(rest) > 0 && f.room(batch, purged) > 0 {

@@ -58,7 +58,7 @@ func Replay(ctx context.Context, s Store, to Target, f Filter, o ReplayOptions) 
 		defer release()
 		ctx = held
 	}
-	err := s.Visit(ctx, func(page Page) error { return r.page(ctx, page) })
+	err := search(ctx, s, f, func(page Page) error { return r.page(ctx, page) })
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
 		err = cause // another replay may have taken the store over
 	}

@@ -66,7 +66,7 @@ var ErrEnough = errors.New("enough entries seen")
 // filter's limit.
 func Select(ctx context.Context, s Store, f Filter, visit func(*Entry) error) error {
 	left := f.Limit
-	return s.Visit(ctx, func(page Page) error {
+	return search(ctx, s, f, func(page Page) error {
 		for _, e := range page.Entries() {
 			if !f.Match(e) {
 				continue

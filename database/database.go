@@ -1,0 +1,61 @@
+// Package database describes the SQL databases that hold the outbox and dead letters.
+//
+// Its subpackages postgres and mysql create the values, and only they link a SQL driver.
+package database
+
+import (
+	"context"
+	"database/sql"
+
+	"github.com/goconsumer/consumer/internal/sqldb"
+)
+
+// Dialect is a family of databases that accept the same SQL.
+type Dialect = sqldb.Dialect
+
+// The supported dialects. MySQL includes MariaDB.
+const (
+	Postgres = sqldb.Postgres
+	MySQL    = sqldb.MySQL
+)
+
+// DB is a connection pool with its dialect.
+type DB struct {
+	Pool    *sql.DB
+	Dialect Dialect
+	// Listen calls notify for each notification on a channel, until ctx ends or the
+	// connection fails. If it is nil, the outbox relay only polls.
+	Listen func(ctx context.Context, channel string, notify func()) error
+}
+
+// Migrate creates or updates the tables, as `consumer db migrate` does. It is safe to call
+// at every start and from several hosts at once.
+func (db *DB) Migrate(ctx context.Context) error {
+	_, err := (*sqldb.DB)(db).Migrate(ctx)
+	return err
+}
+
+// Close closes the pool.
+func (db *DB) Close() error { return db.Pool.Close() }
+
+// Tx is an open transaction of the application, which commits it or rolls it back.
+type Tx struct {
+	Dialect Dialect
+	// Exec runs one statement in the transaction.
+	Exec func(ctx context.Context, query string, args ...any) error
+}
+
+// NewTx adapts a transaction of any database/sql driver.
+func NewTx(dialect Dialect, tx *sql.Tx) Tx {
+	return Tx{Dialect: dialect, Exec: func(ctx context.Context, query string, args ...any) error {
+		_, err := tx.ExecContext(ctx, query, args...)
+		return err
+	}}
+}
+
+// Driver opens the databases of one dialect that a config file names.
+type Driver struct {
+	Dialect Dialect
+	// Open checks the URL and returns a pool without connecting.
+	Open func(url string) (*DB, error)
+}

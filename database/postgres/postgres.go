@@ -1,0 +1,79 @@
+// Package postgres connects the outbox and SQL dead letters to PostgreSQL through pgx.
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/sqldb"
+)
+
+// Driver opens the postgres:// and postgresql:// URLs of a config file.
+func Driver() database.Driver { return database.Driver{Dialect: database.Postgres, Open: Open} }
+
+// Open returns a pool for a URL that pgx accepts. It connects on first use.
+func Open(url string) (*database.DB, error) {
+	config, err := pgx.ParseConfig(url)
+	if err != nil {
+		return nil, errors.New(mask.URL(err.Error()))
+	}
+	if config.ConnectTimeout == 0 {
+		config.ConnectTimeout = 10 * time.Second
+	}
+	return New(sqldb.NewPool(stdlib.GetConnector(*config))), nil
+}
+
+// New uses an existing pool. If its driver is pgx, a relay keeps one connection for LISTEN.
+// For a pgxpool.Pool, pass stdlib.OpenDBFromPool(pool).
+func New(pool *sql.DB) *database.DB {
+	db := &database.DB{Pool: pool, Dialect: database.Postgres}
+	if _, isPgx := pool.Driver().(*stdlib.Driver); isPgx && pool.Stats().MaxOpenConnections != 1 {
+		db.Listen = func(ctx context.Context, channel string, notify func()) error {
+			return listen(ctx, pool, channel, notify)
+		}
+	}
+	return db
+}
+
+// Tx adapts a database/sql transaction for publishing through the outbox.
+func Tx(tx *sql.Tx) database.Tx { return database.NewTx(database.Postgres, tx) }
+
+// PgxTx adapts a pgx transaction for publishing through the outbox.
+func PgxTx(tx pgx.Tx) database.Tx {
+	return database.Tx{Dialect: database.Postgres, Exec: func(ctx context.Context, query string, args ...any) error {
+		_, err := tx.Exec(ctx, query, args...)
+		return err
+	}}
+}
+
+func listen(ctx context.Context, pool *sql.DB, channel string, notify func()) error {
+	pooled, err := pool.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	_ = pooled.Raw(func(raw any) error {
+		wrapper, ok := raw.(*stdlib.Conn)
+		if !ok {
+			err = errors.New("the pool wraps its pgx connections")
+			return driver.ErrBadConn
+		}
+		conn := wrapper.Conn()
+		_, err = conn.Exec(ctx, "LISTEN "+pgx.Identifier{channel}.Sanitize())
+		for err == nil {
+			notify()
+			_, err = conn.WaitForNotification(ctx)
+		}
+		// A connection that still listens must not return to the application's pool.
+		_ = conn.Close(ctx)
+		return driver.ErrBadConn
+	})
+	return err
+}

@@ -1,0 +1,105 @@
+package sqldead
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/sqldb"
+)
+
+const (
+	maxPageRows  = 500
+	maxPageBytes = 8 << 20
+)
+
+// Visit shows every dead letter, oldest first.
+func (s *Store) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
+	return s.Search(ctx, deadletter.Filter{}, visit)
+}
+
+// Search is Visit for the rows that may match the filter.
+func (s *Store) Search(ctx context.Context, filter deadletter.Filter, visit func(deadletter.Page) error) error {
+	// Stop at the newest row of this moment: a replayed job may fail again during the visit.
+	newest, err := s.aggregate(ctx, "coalesce(max(id), 0)")
+	if err != nil {
+		return err
+	}
+	where, args := s.conditions(filter)
+	query := s.db.Dialect.Bind("SELECT id, record FROM " + table + " WHERE " + where + " AND id > ? AND id <= ? ORDER BY id LIMIT ?")
+	for after, limit := int64(0), 64; after < newest; {
+		p, err := s.readPage(ctx, query, append(args, after, newest, limit))
+		if err != nil || len(p.entries) == 0 {
+			return sqldb.Wrap("read dead letters", err)
+		}
+		after, limit = p.ids[p.entries[len(p.entries)-1]], min(2*len(p.entries), maxPageRows)
+		if err := visit(p); errors.Is(err, deadletter.ErrEnough) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// conditions translates a filter to SQL that selects at least the matching rows.
+func (s *Store) conditions(f deadletter.Filter) (where string, args []any) {
+	where, args = "process = ?", []any{s.process}
+	add := func(applies bool, condition string, arg any) {
+		if applies {
+			where, args = where+" AND "+condition, append(args, arg)
+		}
+	}
+	literal := strings.NewReplacer("!", "!!", "%", "!%", "_", "!_").Replace
+	prefix, _, isPattern := strings.Cut(f.Type, "*")
+	add(f.ID != "", "job_id = ?", indexed(f.ID))
+	add(f.Reason != "", "reason = ?", indexed(f.Reason))
+	add(prefix != "" && !isPattern, "job_type = ?", indexed(prefix))
+	add(prefix != "" && isPattern, "job_type LIKE ? ESCAPE '!'", literal(indexed(prefix))+"%")
+	add(f.Error != "", "error LIKE ? ESCAPE '!'", "%"+literal(sqldb.Text(f.Error))+"%")
+	add(!f.Since.IsZero(), "failed_at >= ?", f.Since.Unix())
+	add(!f.Until.IsZero(), "failed_at <= ?", f.Until.Unix())
+	return where, args
+}
+
+type page struct {
+	store   *Store
+	entries []*deadletter.Entry
+	ids     map[*deadletter.Entry]int64
+}
+
+func (s *Store) readPage(ctx context.Context, query string, args []any) (*page, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	rows, err := s.db.Pool.QueryContext(ctx, query, args...)
+	if err != nil {
+		return nil, err
+	}
+	p, size := &page{store: s, ids: map[*deadletter.Entry]int64{}}, 0
+	return p, sqldb.Each(rows, func() (bool, error) {
+		var id int64
+		var record []byte
+		if err := rows.Scan(&id, &record); err != nil {
+			return false, err
+		}
+		entry := deadletter.Read(record)
+		p.entries, p.ids[entry] = append(p.entries, entry), id
+		size += len(record)
+		return size < maxPageBytes, nil
+	})
+}
+
+func (p *page) Entries() []*deadletter.Entry { return p.entries }
+
+func (p *page) Remove(ctx context.Context, entries []*deadletter.Entry) (int, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
+	defer cancel()
+	ids := make([]int64, len(entries))
+	for i, entry := range entries {
+		ids[i] = p.ids[entry]
+	}
+	db := p.store.db
+	removed, err := db.Dialect.Delete(ctx, db.Pool, table, p.store.process, ids)
+	return int(removed), sqldb.Wrap("delete dead letters", err)
+}
