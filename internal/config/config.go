@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/processes/schedule"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -22,6 +23,10 @@ type Config struct {
 	Processes  []*Process
 	Handlers   []Handler
 	Admin      *Admin // nil: no admin server
+	State      *State // nil: no state store
+	Schedules  []schedule.Schedule
+	Databases  []Database
+	Outbox     Outbox
 
 	problems []problem
 	values   []Value

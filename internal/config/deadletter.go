@@ -13,9 +13,10 @@ import (
 func deadLetterKey() schema.Key {
 	d := processes.DefaultSpec().DeadLetter
 	return schema.Key{Name: "dead_letter", Doc: "Where failed jobs are kept.", Keys: []schema.Key{
-		{Name: "driver", Type: schema.Enum("auto", "redis_list", "log_only"), Default: string(d.Driver),
+		{Name: "driver", Type: schema.Enum("auto", "redis_list", "sql", "log_only"), Default: string(d.Driver),
 			Env: "JOB_DLQ", EnvType: schema.Enum("redis_list", "log_only"), Doc: "auto uses the process's broker. log_only keeps nothing."},
 		{Name: "transport", Type: schema.Name(), Doc: "Redis transport for redis_list, if there are several."},
+		{Name: "database", Type: schema.Name(), Doc: "Entry of databases for the sql driver."},
 		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]*$`, "must not contain braces or spaces"), Default: d.Prefix,
 			Env: "JOB_DLQ_REDIS_PREFIX", Doc: "Prefix of the Redis list."},
 		{Name: "max_len", Type: schema.Int(0, math.MaxInt), Default: int(d.MaxLen), Doc: "Capacity of the Redis list. 0 means unlimited."},

@@ -19,5 +19,9 @@ func fileKeys(opts Options) []schema.Key {
 		handlersKey(),
 		adminKey(),
 		trackingKey(),
+		stateKey(),
+		schedulesKey(),
+		databasesKey(),
+		outboxKey(),
 	}
 }

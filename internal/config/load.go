@@ -51,6 +51,9 @@ func (l *loader) loadSections() {
 	l.loadProcesses()
 	l.loadAdmin()
 	l.loadTracking()
+	l.loadState()
+	l.loadSchedules()
+	l.loadDatabases()
 	l.reportUnusedEndpoints()
 }
 

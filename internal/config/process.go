@@ -15,6 +15,11 @@ type Process struct {
 	Enabled bool   // false: --all leaves it out
 	Family  string // Name of its transport.Transport
 
+	IdempotencyTTL time.Duration // 0 = off
+	UniqueWindow   time.Duration
+	RateLimit      RateLimit
+	DeadDatabase   Database // for DeadSQL
+
 	section section
 }
 

@@ -43,6 +43,9 @@ func processKeys() []schema.Key {
 		retryKey(),
 		retryTypesKey(),
 		deadLetterKey(),
+		idempotencyKey(),
+		uniqueKey(),
+		rateLimitKey(),
 		{Name: "restart", Doc: "Backoff for restarting a crashed replica.", Keys: []schema.Key{
 			{Name: "initial", Type: schema.Duration(time.Millisecond), Default: d.Restart.Initial, Doc: "First delay before a restart."},
 			{Name: "max", Type: schema.Duration(time.Millisecond), Default: d.Restart.Max, Doc: "Longest delay before a restart."},

@@ -1,0 +1,109 @@
+package config
+
+import (
+	"errors"
+	"time"
+
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// Defaults of the features that keep shared state.
+const (
+	DefaultStatePrefix  = "consumer:state"
+	DefaultUniqueWindow = time.Hour
+)
+
+// State says where idempotency keys, unique keys, rate limits and schedules are kept.
+type State struct {
+	Transport string // a Redis transport; "" = memory
+	Prefix    string
+}
+
+// RateLimit allows Limit jobs to start in each period Per. The zero value is no limit.
+type RateLimit struct {
+	Limit int
+	Per   time.Duration
+	Burst int
+	By    string
+}
+
+// Validate checks a limit that is not the zero value.
+func (r RateLimit) Validate() error {
+	switch {
+	case r.Limit < 1 || r.Per <= 0 || r.Per > 366*24*time.Hour:
+		return errors.New("needs a limit of at least 1 and a period of at most a year")
+	case r.Per/time.Duration(r.Limit) < time.Microsecond:
+		return errors.New("allows more than 1,000,000 jobs a second; lower the limit or remove it")
+	case r.Burst < 0 || r.Burst > r.Limit:
+		return errors.New("needs a burst between 1 and the limit")
+	}
+	return nil
+}
+
+func stateKey() schema.Key {
+	return schema.Key{Name: "state", Optional: true, Doc: "Store for idempotency keys, unique keys, rate limits and schedules.", Keys: []schema.Key{
+		{Name: "store", Type: schema.Enum("redis", "memory"), Default: "redis", Doc: "memory serves a single host and is lost when it stops."},
+		{Name: "transport", Type: schema.Name(), Doc: "Redis transport that holds the state. Required unless the store is memory."},
+		{Name: "prefix", Type: schema.NonEmpty(), Default: DefaultStatePrefix, Doc: "Prefix of the Redis keys. Applications that share a Redis need different ones."},
+	}}
+}
+
+func idempotencyKey() schema.Key {
+	return schema.Key{Name: "idempotency", Optional: true, Doc: "Discard a job whose meta.idempotencyKey, or else jobId, has succeeded. Needs state.", Keys: []schema.Key{
+		{Name: "ttl", Type: schema.Duration(time.Millisecond), Default: 24 * time.Hour, Doc: "How long a success is remembered."},
+	}}
+}
+
+func uniqueKey() schema.Key {
+	return schema.Key{Name: "unique", Optional: true, Doc: "Settings for jobs that are published with meta.uniqueKey. Needs state.", Keys: []schema.Key{
+		{Name: "window", Type: schema.Duration(time.Millisecond), Default: DefaultUniqueWindow, Doc: "How long duplicates are rejected, unless the job has meta.uniqueForMs."},
+	}}
+}
+
+func rateLimitKey() schema.Key {
+	return schema.Key{Name: "rate_limit", Optional: true, Doc: "Limit how often jobs start, across all hosts. Needs state.", Keys: []schema.Key{
+		{Name: "limit", Type: positive(), Doc: "Jobs in each period. Required."},
+		{Name: "per", Type: schema.Duration(time.Millisecond), Default: time.Second, Doc: "Length of the period."},
+		{Name: "burst", Type: positive(), Default: 1, Doc: "Jobs that may start at once after an idle time."},
+		{Name: "by", Type: schema.NonEmpty(), Doc: "Give each job type (type) or each value of a meta key (meta.tenantId) its own limit."},
+	}}
+}
+
+const needsState = "needs a state store: add state: {transport: NAME} with a Redis transport, or state: {store: memory} for a single host"
+
+func (l *loader) loadState() {
+	if s := l.root.at("state"); s.exists() {
+		l.config.State = &State{Transport: get[string](s, "transport"), Prefix: get[string](s, "prefix")}
+		if inMemory := get[string](s, "store") == "memory"; inMemory == s.has("transport") && !s.isInvalid("store") {
+			s.errorf("", "needs either transport, the name of a Redis transport, or store: memory")
+		}
+		s.redisEndpoint("transport")
+	}
+	for _, p := range l.config.Processes {
+		l.loadStateFeatures(p)
+	}
+}
+
+func (l *loader) loadStateFeatures(p *Process) {
+	p.UniqueWindow = get[time.Duration](p.section, "unique.window")
+	if s := p.section.at("idempotency"); s.exists() {
+		p.IdempotencyTTL = get[time.Duration](s, "ttl")
+	}
+	if s := p.section.at("rate_limit"); s.exists() {
+		s.require("limit")
+		p.RateLimit = RateLimit{get[int](s, "limit"), get[time.Duration](s, "per"), get[int](s, "burst"), get[string](s, "by")}
+		if err := p.RateLimit.Validate(); err != nil && s.at("limit").exists() {
+			s.errorf("", "%s", err)
+		}
+	}
+	for _, key := range []string{"idempotency", "unique", "rate_limit"} {
+		switch s := p.section.at(key); {
+		case !s.exists():
+		case !l.root.has("state"):
+			s.errorf("", needsState)
+		case p.Isolation == processes.IsolationOS && get[string](l.root, "state.store") == "memory":
+			s.errorf("", "cannot use state.store: memory with isolation: os, because child processes share no memory; set state.transport, which may be an embedded://redis")
+		}
+	}
+}

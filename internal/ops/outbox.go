@@ -1,0 +1,61 @@
+package ops
+
+import (
+	"context"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/outbox"
+)
+
+// OutboxFeature runs the outbox relay on a host. It needs DatabaseFeature.
+func OutboxFeature(s *Service) (Attachment, error) {
+	metrics := outbox.NewMetrics()
+	attachment := FollowConfig(s, "outbox",
+		func(cfg *config.Config) config.Outbox { return cfg.Outbox },
+		func(ctx context.Context, settings config.Outbox) error {
+			if settings == (config.Outbox{}) {
+				return nil
+			}
+			db, err := s.Database(settings.Database)
+			if err != nil {
+				return err
+			}
+			s.Logger().Info("outbox.start", "database", settings.Database.Name)
+			outbox.NewRelay(db, outboxTarget{s}, settings.PollInterval, s.Logger(), metrics).Run(ctx)
+			return nil
+		})
+	attachment.Collectors = append(attachment.Collectors, metrics)
+	return attachment, nil
+}
+
+// outboxTarget lets a relay publish to every process of the config.
+type outboxTarget struct{ *Service }
+
+func (t outboxTarget) Processes() (names []string) {
+	for _, process := range t.Config().Processes {
+		names = append(names, process.Name)
+	}
+	return names
+}
+
+func (t outboxTarget) Check(name string) error {
+	_, err := t.Process(name)
+	return err
+}
+
+// PublishTx is Publish into the outbox, inside the caller's transaction. It contacts no
+// broker. Features see the jobs when the relay publishes them.
+func (s *Service) PublishTx(ctx context.Context, tx database.Tx, name string, jobs []core.Outgoing) []error {
+	process, err := s.Process(name)
+	if tx.Exec == nil {
+		err = errorf(ErrInvalid, "the transaction is empty: create it with postgres.Tx, postgres.PgxTx or mysql.Tx")
+	}
+	if err != nil {
+		return slices.Repeat([]error{err}, len(jobs))
+	}
+	checks := core.WithExtensions(core.Extension{Publish: limitSize(process)})
+	return core.NewPublisher(outbox.Port{Tx: tx, Process: name}, checks).PublishBatch(ctx, jobs)
+}
