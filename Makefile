@@ -23,6 +23,10 @@ help: ## this list
 build: ## build the stock binary as bin/consumer
 	$(GO) build -o $(BIN) ./cmd/consumer
 
+.PHONY: dist
+dist: ## build release archives for Linux, macOS and Windows in dist/
+	@scripts/dist.sh
+
 .PHONY: test-short
 test-short: ## tests that need no server
 	$(GO) test -short ./...
@@ -115,4 +119,4 @@ cover: ## test coverage as coverage.html
 
 .PHONY: clean
 clean: ## remove what the targets above made
-	rm -rf bin $(BUILD) coverage.out coverage.html
+	rm -rf bin dist $(BUILD) coverage.out coverage.html

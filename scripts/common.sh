@@ -18,9 +18,10 @@ nested_modules() {
 	find . -name '.?*' -prune -o -name node_modules -prune -o -name testdata -prune -o -path './*/go.mod' -print | sed 's|/go.mod$||' | sort
 }
 
-# go_tool PACKAGE@VERSION builds a Go program once and prints its path.
+# go_tool PACKAGE@VERSION [NAME] builds a Go program once and prints its path.
 go_tool() {
 	local name=${1##*/}
+	name=${2:-${name%@*}}@${1##*@}
 	local program=$cache/tools/$name/${name%@*}
 	if [ ! -x "$program" ]; then
 		say "building $name into $cache/tools"

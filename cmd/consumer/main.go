@@ -4,4 +4,7 @@ package main
 
 import "github.com/goconsumer/consumer/cmd/consumer/cli"
 
-func main() { cli.Main(cli.Options{}) }
+// version is set by release builds with -ldflags "-X main.version=...".
+var version string
+
+func main() { cli.Main(cli.Options{Version: version}) }

@@ -1,0 +1,21 @@
+# docker build --build-arg VERSION=1.2.3 -t consumer .
+# docker run -v "$PWD/consumer.yaml:/etc/consumer/consumer.yaml:ro" consumer
+#
+# The image has no shell. For exec and worker handlers, copy the binary into your own image.
+ARG GO_IMAGE=golang:1.26
+FROM ${GO_IMAGE} AS build
+WORKDIR /src
+COPY go.mod go.sum ./
+RUN go mod download
+COPY . .
+ARG VERSION=dev
+RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w -X main.version=${VERSION}" -o /consumer ./cmd/consumer
+
+FROM scratch
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /consumer /usr/local/bin/consumer
+USER 65532:65532
+ENV CONSUMER_CONFIG=/etc/consumer/consumer.yaml
+EXPOSE 9090
+ENTRYPOINT ["/usr/local/bin/consumer"]
+CMD ["run", "--all"]
