@@ -20,9 +20,12 @@ packages_except() {
 	read -ra packages <<<"${list//$'\n'/ }"
 }
 
+# fault_points runs the tests that need the build tag faults.
+fault_points() { go_test -tags faults -run ^TestFault ./core; }
+
 part_default() {
 	go_test -p 3 ./... # three packages at a time: they mostly wait for servers
-	go test -vet=off -count=1 -tags faults ./internal/fault
+	fault_points
 }
 
 part_race() {
@@ -34,7 +37,7 @@ part_race() {
 part_packages() {
 	packages_except 'integration|transport'
 	full_test -p 3 "${packages[@]}"
-	go test -vet=off -count=1 -tags faults ./internal/fault
+	fault_points
 }
 
 part_transports() { full_test ./transport/...; }

@@ -56,6 +56,7 @@ func backpressure(k *kit) {
 		return nil
 	}}, func(c *core.EngineConfig) { c.Prefetch = -1 })
 	k.awaitLedger("every slot is busy", k.limits.Patience, func(l *ledger) bool { return l.busiest() == k.b.Concurrency })
+	<-time.After(soon) // gives a faulty engine time to fetch too much
 	// Another process gets everything else: nothing is hoarded.
 	s := k.source(k.open(), deaf{})
 	k.done(s, k.receive(s, total-k.b.Concurrency-k.limits.Prefetch)...)

@@ -13,5 +13,5 @@ for module in . $(nested_modules); do
 done
 lint=$(go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0)
 "$lint" run ./... || status=1
-"$lint" run --build-tags faults ./internal/fault || status=1 # the only package with that tag
+"$lint" run --build-tags faults ./internal/fault ./core || status=1
 exit "$status"
