@@ -1,5 +1,5 @@
 // Package builtin holds the handlers of the stock binary: an HTTP endpoint, a
-// command, a log line. All three are plain core.Handlers.
+// command per job, a pool of resident workers, and a log line.
 package builtin
 
 import (

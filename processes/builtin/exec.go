@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,10 +22,7 @@ import (
 // the handler for stuck (processes.Spec.Grace).
 const KillAfter = 2 * time.Second
 
-const (
-	stdoutTail = 64 << 10 // bytes kept to find the last line
-	stderrTail = 2 << 10  // bytes kept for the error
-)
+const stderrTail = 2 << 10 // bytes kept for the error
 
 // Commands runs commands as handlers and knows which run. The zero value is
 // ready to use.
@@ -39,40 +37,51 @@ type Commands struct {
 // last line on stdout like an HTTP handler's JSON answer decides, else the exit
 // code does: 0 SUCCESS, 65 FAIL, 75 RETRY, 76 DEFER, 100 DISCARD, everything
 // else, a signal too, RETRY. The tail of stderr is the error. When its time is
-// over the group gets TERM, and KILL after KillAfter.
+// over the group gets TERM, and KILL after KillAfter. Lines such as
+// {"progress":{"done":1,"total":4}} and {"log":"…"} go to the job's core.Reporter.
 func (c *Commands) Exec(command ...string) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
-		stdout, stderr := tail{limit: stdoutTail}, tail{limit: stderrTail}
+		stdout, stderr := newOutput(ctx), tail{limit: stderrTail}
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 		cmd.Stdin = bytes.NewReader(job.As(core.FormatJob).Append(nil))
-		cmd.Stdout, cmd.Stderr = &stdout, &stderr
+		cmd.Stdout, cmd.Stderr = stdout, &stderr
 		cmd.Env = append(os.Environ(),
 			"JOB_ID="+printable(job.ID), "JOB_TYPE="+printable(job.Type), "JOB_ATTEMPT="+strconv.Itoa(job.Attempt))
-		ownGroup(cmd)
-		cut := false // written before Wait returns, if at all
-		cmd.Cancel = func() error {
-			err := terminate(cmd.Process)
-			cut = err == nil
-			return err
-		}
-		// Bounds also the wait for pipes that a grandchild holds open.
-		cmd.WaitDelay = KillAfter
-
-		if err := cmd.Start(); err != nil {
-			if ctx.Err() != nil {
-				return core.Retry(context.Cause(ctx))
-			}
-			return core.Retry(fmt.Errorf("command did not start: %w", err))
-		}
-		c.add(cmd.Process)
-		_ = cmd.Wait() // the process's state says more
-		c.remove(cmd.Process)
-		if cut {
+		terminated, err := c.run(cmd, func() {})
+		switch {
+		case terminated:
 			kill(cmd.Process) // what is left of the group
 			return core.Retry(context.Cause(ctx))
+		case err != nil && ctx.Err() != nil:
+			return core.Retry(context.Cause(ctx))
+		case err != nil:
+			return core.Retry(fmt.Errorf("command did not start: %w", err))
 		}
-		return readExit(cmd.ProcessState, &stdout, &stderr)
+		return readExit(cmd.ProcessState, stdout.reply(ctx), &stderr)
 	}
+}
+
+// run runs cmd in its own process group and reports whether the end of its context
+// terminated it. An error means that it did not start.
+func (c *Commands) run(cmd *exec.Cmd, started func()) (terminated bool, err error) {
+	runtime.LockOSThread() // keeps the thread alive for dieWithThread
+	defer runtime.UnlockOSThread()
+	ownGroup(cmd)
+	dieWithThread(cmd)
+	cmd.Cancel = func() error { // returns before Wait does
+		err := terminate(cmd.Process)
+		terminated = err == nil
+		return err
+	}
+	cmd.WaitDelay = KillAfter // also bounds the wait for pipes that a grandchild holds open
+	if err := cmd.Start(); err != nil {
+		return false, err
+	}
+	c.add(cmd.Process)
+	defer c.remove(cmd.Process)
+	started()
+	_ = cmd.Wait() // ProcessState has the details
+	return terminated, nil
 }
 
 // Kill ends the groups of all commands that still run, at once, and of those that
@@ -107,10 +116,11 @@ func (c *Commands) remove(p *os.Process) {
 
 // readExit decides. A command that a signal ended said its last word too early to
 // be believed.
-func readExit(state *os.ProcessState, stdout, stderr *tail) error {
+func readExit(state *os.ProcessState, reply *line, stderr *tail) error {
 	code := state.ExitCode() // -1: a signal
-	if r, _, ok := parseReply(stdout.lastLine()); ok && code >= 0 {
-		return r.result(fmt.Sprintf("answered %s (%s)", r.status, state))
+	// Pretty-printed JSON may be another tool's output, so it cannot override a failure.
+	if reply.decides() && (code == 0 || code > 0 && reply.isObject && !reply.spansLines) {
+		return reply.outcome(state.String())
 	}
 	text := stderr.text()
 	if text == "" {
@@ -150,12 +160,6 @@ func (t *tail) Write(p []byte) (int, error) {
 }
 
 func (t *tail) last() []byte { return t.bytes[max(0, len(t.bytes)-t.limit):] }
-
-// lastLine is the last line that is not empty.
-func (t *tail) lastLine() []byte {
-	text := bytes.TrimSpace(t.last())
-	return text[bytes.LastIndexByte(text, '\n')+1:]
-}
 
 // text begins with a whole character, also where the limit cut through one.
 func (t *tail) text() string {

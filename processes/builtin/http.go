@@ -3,6 +3,7 @@ package builtin
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -15,9 +16,20 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// maxReply bounds how much of an answer is read. A longer body decides nothing;
-// its code does.
-const maxReply = 1 << 20
+const (
+	maxRetryAfter  = 24 * time.Hour
+	maxIgnoredBody = 1 << 20 // bytes read with ResultCode, so that the connection can be reused
+)
+
+// ResultMode selects the part of an HTTP response that decides a job's result.
+type ResultMode string
+
+// The result modes.
+const (
+	ResultAuto ResultMode = "auto" // a status in the body, or else the status code
+	ResultBody ResultMode = "body" // a status in the body; without one the job is retried
+	ResultCode ResultMode = "code" // the status code; the body is ignored
+)
 
 // HTTPConfig says where an HTTP handler posts to.
 type HTTPConfig struct {
@@ -25,16 +37,19 @@ type HTTPConfig struct {
 	Timeout     time.Duration // for one exchange; 0 = the job's own time limit alone
 	Connections int           // connections kept open when idle; give it the jobs that run at once; default 64
 	Client      *http.Client  // default: a client of its own that follows no redirects
+	Result      ResultMode    // default ResultAuto
+	Header      *http.Header  // added to every request; a pointer keeps HTTPConfig comparable
+	TLS         *tls.Config   // for the default client; nil = the system's CAs
 }
 
-// HTTP is a handler that posts the envelope as JSON. A JSON answer with a status
-// word decides, else the code does: 2xx SUCCESS, 410 DISCARD, 400, 405, 413, 415,
+// HTTP is a handler that posts the envelope as JSON. A JSON status at the end of
+// the body decides, else the code does: 2xx SUCCESS, 410 DISCARD, 400, 405, 413, 415,
 // 422 and 501 FAIL, 429 and 503 with Retry-After DEFER, everything else RETRY. No
 // answer is RETRY.
 func HTTP(cfg HTTPConfig) core.Handler {
 	client := cfg.Client
 	if client == nil {
-		client = newClient(cfg.Connections)
+		client = newClient(cfg.Connections, cfg.TLS)
 	}
 	return func(ctx context.Context, job *core.Job) error {
 		if cfg.Timeout > 0 {
@@ -42,19 +57,22 @@ func HTTP(cfg HTTPConfig) core.Handler {
 			ctx, cancel = context.WithTimeoutCause(ctx, cfg.Timeout, fmt.Errorf("no answer within %v", cfg.Timeout))
 			defer cancel()
 		}
-		response, body, err := post(ctx, client, cfg.URL, job)
+		response, reply, err := post(ctx, client, &cfg, job)
 		if err != nil {
 			return noAnswer(ctx, err)
 		}
-		return readAnswer(response, body)
+		return readAnswer(response, reply, cfg.Result)
 	}
 }
 
-func newClient(connections int) *http.Client {
+func newClient(connections int, tlsConfig *tls.Config) *http.Client {
 	if connections <= 0 {
 		connections = 64
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
+	if tlsConfig != nil {
+		transport.TLSClientConfig = tlsConfig.Clone()
+	}
 	transport.MaxIdleConns = connections
 	transport.MaxIdleConnsPerHost = connections
 	return &http.Client{
@@ -65,12 +83,18 @@ func newClient(connections int) *http.Client {
 
 // post sends the envelope and reads the answer. A body that breaks off is no
 // answer.
-func post(ctx context.Context, client *http.Client, address string, job *core.Job) (*http.Response, []byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(job.As(core.FormatJob).Append(nil)))
+func post(ctx context.Context, client *http.Client, cfg *HTTPConfig, job *core.Job) (*http.Response, *line, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, cfg.URL, bytes.NewReader(job.As(core.FormatJob).Append(nil)))
 	if err != nil {
 		return nil, nil, err
 	}
 	request.Header.Set("Content-Type", "application/json")
+	if cfg.Header != nil {
+		for name, values := range *cfg.Header {
+			request.Header[http.CanonicalHeaderKey(name)] = values
+		}
+		request.Host = request.Header.Get("Host") // "" = the URL's
+	}
 	request.Header.Set("X-Job-Id", printable(job.ID))
 	request.Header.Set("X-Job-Type", printable(job.Type))
 	request.Header.Set("X-Job-Attempt", strconv.Itoa(job.Attempt))
@@ -84,11 +108,15 @@ func post(ctx context.Context, client *http.Client, address string, job *core.Jo
 		return nil, nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxReply+1))
-	if err != nil {
+	if cfg.Result == ResultCode {
+		_, _ = io.CopyN(io.Discard, response.Body, maxIgnoredBody)
+		return response, &line{}, nil
+	}
+	body := newOutput(ctx)
+	if _, err := io.CopyBuffer(body, response.Body, make([]byte, 2<<10)); err != nil {
 		return nil, nil, fmt.Errorf("the answer broke off: %w", err)
 	}
-	return response, body, nil
+	return response, body.reply(ctx), nil
 }
 
 // noAnswer is RETRY. The client's own errors repeat the URL, which may hold a
@@ -103,28 +131,26 @@ func noAnswer(ctx context.Context, err error) error {
 	return core.Retry(fmt.Errorf("no answer: %w", err))
 }
 
-func readAnswer(response *http.Response, body []byte) error {
+func readAnswer(response *http.Response, reply *line, mode ResultMode) error {
 	code := response.StatusCode
 	answered := fmt.Sprintf("HTTP %d", code)
-	var message string
-	if len(body) <= maxReply {
-		r, text, ok := parseReply(body)
-		if ok {
-			return r.result(fmt.Sprintf("answered %s (%s)", r.status, answered))
-		}
-		message = text
-	}
-	if message != "" {
-		answered += ": " + message
-	}
-	var delay time.Duration
 	status := statusOfCode(code)
+	if reply.decides() && (reply.isObject || status == core.StatusSuccess) {
+		return reply.outcome(answered)
+	}
+	if mode == ResultBody {
+		status = core.StatusRetry
+		answered += " without a status in the body"
+	}
+	if reply.errorText != "" {
+		answered += ": " + reply.errorText
+	}
 	if code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable {
-		if delay = retryAfter(response.Header.Get("Retry-After"), time.Now()); delay > 0 {
-			status = core.StatusDefer
+		if delay, ok := retryAfter(response.Header.Get("Retry-After"), time.Now()); ok {
+			return result(core.StatusDefer, errors.New(answered), min(delay, maxRetryAfter))
 		}
 	}
-	return result(status, errors.New(answered), delay)
+	return result(status, errors.New(answered), 0)
 }
 
 func statusOfCode(code int) core.ResultStatus {
@@ -141,14 +167,12 @@ func statusOfCode(code int) core.ResultStatus {
 	return core.StatusRetry
 }
 
-// retryAfter reads seconds or an HTTP date; 0 = nothing that is still to come.
-func retryAfter(value string, now time.Time) time.Duration {
+// retryAfter reads seconds, a Unix time or an HTTP date. A time in the past gives 0.
+func retryAfter(value string, now time.Time) (delay time.Duration, ok bool) {
 	value = strings.TrimSpace(value)
-	if seconds, err := strconv.ParseUint(value, 10, 63); err == nil {
-		return milliseconds(float64(seconds) * 1000)
+	if seconds, err := strconv.ParseFloat(value, 64); err == nil && seconds >= 0 {
+		return delayOf(seconds*1000, now), true
 	}
-	if at, err := http.ParseTime(value); err == nil {
-		return max(at.Sub(now), 0)
-	}
-	return 0
+	at, err := http.ParseTime(value)
+	return max(at.Sub(now), 0), err == nil
 }

@@ -55,8 +55,8 @@ func TestHTTPAnswersDecide(t *testing.T) {
 		"429 with seconds":           {429, "7", "", answer{core.StatusDefer, 7 * time.Second, "HTTP 429"}},
 		"429 with nonsense":          {429, "soon", "", answer{core.StatusRetry, policy, "HTTP 429"}},
 		"429 with a negative number": {429, "-3", "", answer{core.StatusRetry, policy, "HTTP 429"}},
-		"503 with a date gone by":    {503, "Mon, 02 Jan 2006 15:04:05 GMT", "", answer{core.StatusRetry, policy, "HTTP 503"}},
-		"429 with no seconds":        {429, "0", "", answer{core.StatusRetry, policy, "HTTP 429"}},
+		"503 with a date gone by":    {503, "Mon, 02 Jan 2006 15:04:05 GMT", "", answer{core.StatusDefer, policy, "HTTP 503"}},
+		"429 with no seconds":        {429, "0", "", answer{core.StatusDefer, policy, "HTTP 429"}},
 		"500":                        {500, "", "", answer{core.StatusRetry, policy, "HTTP 500"}},
 		"500 with Retry-After":       {500, "7", "", answer{core.StatusRetry, policy, "HTTP 500"}},
 		"501":                        {501, "", "", answer{core.StatusFail, policy, "HTTP 501"}},
@@ -74,7 +74,10 @@ func TestHTTPAnswersDecide(t *testing.T) {
 		"a word of another type":     {200, "", `{"status":1,"error":[2]}`, answer{core.StatusSuccess, policy, ""}},
 		"a list":                     {500, "", `[{"status":"SUCCESS"}]`, answer{core.StatusRetry, policy, "HTTP 500"}},
 		"HTML":                       {502, "", `<h1>Bad gateway</h1>`, answer{core.StatusRetry, policy, "HTTP 502"}},
-		"a body without end":         {200, "", long, answer{core.StatusSuccess, policy, ""}},
+		"a very long error":          {200, "", long, answer{core.StatusFail, policy, strings.Repeat("x", 4096)}},
+		"a past Unix time":           {429, "1720764000", "", answer{core.StatusDefer, policy, "HTTP 429"}},
+		"Retry-After is capped":      {429, "7000000000", "", answer{core.StatusDefer, 24 * time.Hour, "HTTP 429"}},
+		"fractional seconds":         {429, "1.5", "", answer{core.StatusDefer, 1500 * time.Millisecond, "HTTP 429"}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -2,61 +2,168 @@ package builtin
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
 )
 
-// reply is what an endpoint or a command can say in words.
-type reply struct {
-	status core.ResultStatus
-	error  string
-	delay  time.Duration // retryAfterMs; 0 = the policy's
+// maxError is the longest error text taken from a reply, in bytes.
+const maxError = 4 << 10
+
+// line is one line of a handler's output: a reply, a progress or log report, or
+// other text.
+type line struct {
+	text       []byte // the first maxText bytes
+	isObject   bool   // exactly one complete object; otherwise the fields below are partial
+	spansLines bool
+
+	jobID     string
+	status    core.ResultStatus
+	hasStatus bool
+	errorText string
+	delay     time.Duration // retryAfterMs; 0 = the policy's
+	result    json.RawMessage
+	badResult bool // too large or not JSON
+	progress  map[string]json.RawMessage
+	log       string
 }
 
-// parseReply reads {"status":…,"error":…,"retryAfterMs":…}. ok is false for
-// everything else, also for a status that is none of the words; message is then
-// the error text of a JSON object, for people. As scripts write them, a byte order
-// mark may stand before it and retryAfterMs may be a string.
-func parseReply(body []byte) (r reply, message string, ok bool) {
-	body = bytes.TrimPrefix(body, []byte("\ufeff"))
-	if body = bytes.TrimSpace(body); len(body) == 0 || body[0] != '{' {
-		return reply{}, "", false
+// set reads one member. Unknown members and values of the wrong type are ignored.
+func (l *line) set(key, value []byte, truncated bool) {
+	switch string(bytes.ToLower(key)) {
+	case `"jobid"`:
+		l.jobID = stringOf(value, false)
+	case `"status"`:
+		l.status, l.hasStatus = statusOf(stringOf(value, false))
+	case `"error"`:
+		l.errorText = strings.Clone(core.CutText(stringOf(value, truncated), maxError))
+	case `"retryafterms"`:
+		l.delay = delayOf(numberOf(value), time.Now())
+	case `"result"`:
+		if l.badResult = truncated || !json.Valid(value) || !utf8.Valid(value); !l.badResult {
+			l.result = bytes.Clone(value)
+		}
+	case `"progress"`:
+		l.progress = core.Members(bytes.Clone(value))
+	case `"log"`:
+		l.log = stringOf(value, truncated)
 	}
-	var fields struct {
-		Status       any `json:"status"`
-		Error        any `json:"error"`
-		RetryAfterMs any `json:"retryAfterMs"`
-	}
-	if json.Unmarshal(body, &fields) != nil {
-		return reply{}, "", false
-	}
-	message, _ = fields.Error.(string)
-	word, _ := fields.Status.(string)
-	if r.status, ok = statusOf(word); !ok {
-		return reply{}, message, false
-	}
-	r.error = message
-	if ms, isNumber := numberOf(fields.RetryAfterMs); isNumber {
-		r.delay = milliseconds(ms)
-	}
-	return r, message, true
 }
 
-func numberOf(value any) (float64, bool) {
-	switch v := value.(type) {
-	case float64:
-		return v, true
-	case string:
-		n, err := strconv.ParseFloat(v, 64)
-		return n, err == nil && !math.IsNaN(n)
+// report passes on the line's progress and log text, and reports whether it had any.
+func (l *line) report(ctx context.Context) bool {
+	if !l.isReport() {
+		return false
 	}
-	return 0, false
+	if p := l.progress; p != nil {
+		count := func(key string) int64 { return int64(min(max(numberOf(p[key]), 0), math.MaxInt64/2)) }
+		core.ReportProgress(ctx, count("done"), count("total"), p["data"])
+	}
+	if l.log != "" {
+		core.ReportLog(ctx, l.log)
+	}
+	return true
+}
+
+func (l *line) isReport() bool { return l.isObject && (l.progress != nil || l.log != "") }
+
+// reportResult passes on the result of a final line.
+func (l *line) reportResult(ctx context.Context) {
+	switch {
+	case !l.isObject:
+	case l.badResult:
+		core.ReportLog(ctx, "result dropped: it must be valid JSON of less than 1 MiB")
+	case l.result != nil:
+		core.ReportResult(ctx, l.result)
+	}
+}
+
+// decides reports whether the line overrides the exit code or HTTP status. A
+// malformed line does so unless it claims success.
+func (l *line) decides() bool { return l.hasStatus && (l.isObject || l.status != core.StatusSuccess) }
+
+// outcome is the handler's result for a line that decides. source describes the
+// exit code or HTTP status, for a reply without an error text.
+func (l *line) outcome(source string) error {
+	switch {
+	case !l.isObject:
+		return core.Retry(fmt.Errorf("reply with status %s is not valid JSON (%s)", l.status, source))
+	case l.status == core.StatusSuccess:
+		return nil
+	}
+	return result(l.status, errors.New(cmp.Or(l.errorText, fmt.Sprintf("answered %s (%s)", l.status, source))), l.delay)
+}
+
+// output reads the whole output of one job: a command's stdout or an HTTP body.
+type output struct {
+	lines, objects       scanner // objects also reads pretty-printed JSON
+	lastLine, lastObject line    // reports excepted
+}
+
+func newOutput(ctx context.Context) *output {
+	o := &output{}
+	o.lines.emit = func(l *line) {
+		if !l.report(ctx) || l.hasStatus {
+			o.lastLine = *l
+		}
+	}
+	o.objects = scanner{multiline: true, emit: func(l *line) {
+		if !l.isReport() || l.hasStatus {
+			o.lastObject = *l
+		}
+	}}
+	return o
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	_, _ = o.objects.Write(p) // a scanner never fails
+	return o.lines.Write(p)
+}
+
+// reply ends the output, reports its result and returns its last line or object.
+func (o *output) reply(ctx context.Context) *line {
+	o.lines.flush()
+	o.objects.flush()
+	last := &o.lastLine
+	if !last.isObject && o.lastObject.isObject {
+		last = &o.lastObject
+	}
+	last.reportResult(ctx)
+	return last
+}
+
+// stringOf returns a JSON string's text, or "" for any other value.
+func stringOf(value []byte, truncated bool) string {
+	var text string
+	if !truncated {
+		_ = json.Unmarshal(value, &text) // stays empty
+		return text
+	}
+	// The cut may fall inside an escape sequence.
+	for n := len(value); n > max(len(value)-len(`\u0000`), 0); n-- {
+		if json.Unmarshal(append(value[:n:n], '"'), &text) == nil {
+			break
+		}
+	}
+	return text
+}
+
+// numberOf returns a JSON number or numeric string, or 0 for any other value.
+func numberOf(value []byte) float64 {
+	n, err := strconv.ParseFloat(string(bytes.Trim(value, `"`)), 64)
+	if err != nil || math.IsNaN(n) {
+		return 0
+	}
+	return n
 }
 
 func statusOf(word string) (core.ResultStatus, bool) {
@@ -68,19 +175,12 @@ func statusOf(word string) (core.ResultStatus, bool) {
 	return 0, false
 }
 
-// milliseconds saturates.
-func milliseconds(ms float64) time.Duration {
-	return time.Duration(min(max(ms, 0)*float64(time.Millisecond), math.MaxInt64/2))
-}
-
-// result is the handler's answer; fallback names what happened when the reply
-// gives no error text.
-func (r reply) result(fallback string) error {
-	text := r.error
-	if text == "" {
-		text = fallback
+// delayOf converts milliseconds to a delay. Over 31 years is taken for a Unix time.
+func delayOf(ms float64, now time.Time) time.Duration {
+	if ms >= 1e12 {
+		ms -= float64(now.UnixMilli())
 	}
-	return result(r.status, errors.New(text), r.delay)
+	return time.Duration(min(max(ms, 0)*float64(time.Millisecond), math.MaxInt64/2))
 }
 
 // result makes the error that stands for a status. Without a delay the policy's

@@ -1,0 +1,163 @@
+//go:build unix
+
+package builtin_test
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/processes/builtin"
+)
+
+// replyPID is a shell command that fails job_1 with the worker's pid as the error.
+const replyPID = `echo '{"jobId":"job_1","status":"FAIL","error":"'$$'"}'`
+
+type testPool struct {
+	core.Pool
+	t      *testing.T
+	detach func()
+	state  atomic.Value // "ready" or the reported error
+}
+
+// attachPool starts a pool with one shell worker.
+func attachPool(t *testing.T, cfg builtin.WorkerConfig, script string) *testPool {
+	t.Helper()
+	if cfg.Command == nil {
+		cfg.Command = []string{"/bin/sh", "-c", script}
+	}
+	cfg.Count, cfg.Logger = 1, slog.New(slog.DiscardHandler)
+	pool, err := new(builtin.Commands).Workers(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &testPool{Pool: pool, t: t}
+	p.detach = pool.Attach(func(err error) {
+		if err == nil {
+			p.state.Store("ready")
+		} else {
+			p.state.Store(err.Error())
+		}
+	})
+	t.Cleanup(p.detach)
+	return p
+}
+
+func startPool(t *testing.T, cfg builtin.WorkerConfig, script string) *testPool {
+	t.Helper()
+	p := attachPool(t, cfg, script)
+	p.await("ready")
+	return p
+}
+
+func (p *testPool) await(state string) {
+	p.t.Helper()
+	waitFor(p.t, func() bool { return strings.Contains(p.state.Load().(string), state) })
+}
+
+func (p *testPool) run(ctx context.Context, payload string) error {
+	return p.Handle(ctx, &core.Job{ID: "job_1", Type: "t", Payload: []byte(payload)})
+}
+
+// pid runs a job on a worker that answers with replyPID.
+func (p *testPool) pid(payload string) int {
+	p.t.Helper()
+	result := core.ResultOf(p.run(p.t.Context(), payload))
+	pid, err := strconv.Atoi(result.Error())
+	if err != nil {
+		p.t.Fatalf("got %v: %v", result.Status, result.Err)
+	}
+	return pid
+}
+
+func TestWorkerIgnoresStrayOutputAndGetsOneLinePerJob(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{}, `while read -r job; do
+		case "$job" in *'{"v"'*'\u2028'*'}') ;; *) exit 1;; esac
+		printf '%s\n' "$job" '{"status":"SUCCESS"}' '{"jobId":"other","status":"SUCCESS"}' 'x {"jobId":"job_1","status":"SUCCESS"}' '{'
+		echo '{"jobId":"job_1","status":"SUCCESS"}' >&2
+		`+replyPID+`; done`)
+	const payload = "{\r\n\"a\":\n\"\u2028\"}"
+	if first, second := p.pid(payload), p.pid(payload); first != second {
+		t.Errorf("jobs ran in processes %d and %d", first, second)
+	}
+}
+
+func TestWorkerIsReplacedAfterACrashOrTimeout(t *testing.T) {
+	t.Parallel()
+	marker := filepath.Join(t.TempDir(), "hanging")
+	p := startPool(t, builtin.WorkerConfig{}, `while read -r job; do
+		case "$job" in *crash*) echo boom >&2; exit 3;; *hang*) touch `+marker+`; sleep 60;; esac
+		`+replyPID+`; done`)
+	check(t, p.run(t.Context(), `["crash"]`), answer{core.StatusRetry, policy, "worker exited: exit status 3: boom"})
+
+	before := p.pid("{}")
+	ctx, cancel := context.WithCancelCause(t.Context())
+	done := make(chan error)
+	go func() { done <- p.run(ctx, `["hang"]`) }()
+	waitFor(t, func() bool { _, err := os.Stat(marker); return err == nil })
+	waiting, stop := context.WithTimeout(t.Context(), time.Millisecond)
+	defer stop()
+	check(t, p.run(waiting, "{}"), answer{core.StatusDefer, time.Second, ""}) // it never had a worker
+	cancel(core.ErrTimedOut)
+	check(t, <-done, answer{core.StatusRetry, policy, core.ErrTimedOut.Error()})
+	if p.pid("{}") == before || alive(before) {
+		t.Error("the timed-out worker is still running")
+	}
+}
+
+func TestJobThatAWorkerNeverReadGoesToItsReplacement(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{}, `head -n 1 >/dev/null; `+replyPID+`; sleep 0.1`)
+	large := `["` + strings.Repeat("x", 300_000) + `"]` // more than a pipe holds
+	if a, b, c := p.pid("{}"), p.pid("{}"), p.pid(large); a == b || b == c {
+		t.Errorf("jobs ran in processes %d, %d and %d", a, b, c)
+	}
+}
+
+func TestWorkersAreRecycled(t *testing.T) {
+	t.Parallel()
+	const script = `while read -r job; do ` + replyPID + `; done`
+	p := startPool(t, builtin.WorkerConfig{MaxJobs: 2}, script)
+	if a, b, c := p.pid("{}"), p.pid("{}"), p.pid("{}"); a != b || b == c {
+		t.Errorf("max_jobs: jobs ran in processes %d, %d and %d", a, b, c)
+	}
+	p = startPool(t, builtin.WorkerConfig{MaxMemory: 1}, script)
+	if a, b := p.pid("{}"), p.pid("{}"); a == b && runtime.GOOS == "linux" {
+		t.Errorf("max_memory: both jobs ran in process %d", a)
+	}
+}
+
+func TestBootFailureMakesThePoolUnavailable(t *testing.T) {
+	t.Parallel()
+	for reason, cfg := range map[string]builtin.WorkerConfig{
+		"exit status 255: no database": {Command: []string{"/bin/sh", "-c", "sleep 0.2; echo no database; exit 255"}},
+		"no such file":                 {Command: []string{"/nowhere/worker"}},
+		"boot_timeout":                 {Command: []string{"sleep", "60"}, BootTimeout: 50 * time.Millisecond},
+	} {
+		p := attachPool(t, cfg, "")
+		p.await(reason)
+		check(t, p.run(t.Context(), "{}"), answer{core.StatusDefer, time.Second, ""})
+	}
+}
+
+func TestWorkersStopWithTheLastEngine(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{}, `while read -r job; do `+replyPID+`; done; sleep 60`)
+	pid := p.pid("{}")
+	p.Attach(func(error) {})()
+	if p.pid("{}") != pid {
+		t.Error("the worker was stopped while an engine used it")
+	}
+	if p.detach(); alive(pid) {
+		t.Error("the worker outlived the last engine")
+	}
+}

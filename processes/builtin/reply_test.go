@@ -1,0 +1,107 @@
+//go:build unix
+
+package builtin_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/processes/builtin"
+)
+
+// printing returns an exec and an HTTP handler that print output and signal success.
+func printing(t *testing.T, output string) []core.Handler {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "output")
+	if err := os.WriteFile(file, []byte(output), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return []core.Handler{
+		new(builtin.Commands).Exec("cat", file),
+		serve(t, builtin.HTTPConfig{}, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, output) }),
+	}
+}
+
+func TestRetryReplyIsNeverReadAsSuccess(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ output, text string }{
+		"66 kB error":       {`{"status":"RETRY","error":"` + strings.Repeat("x", 66_000) + `"}`, strings.Repeat("x", 4096)},
+		"2 MB error first":  {`{"error":"` + strings.Repeat(`\u00e9`, 350_000) + `","status":"RETRY"}`, strings.Repeat("é", 2048)},
+		"2 MB trace first":  {`{"trace":[` + strings.Repeat(`{"status":"SUCCESS"},`, 100_000) + `1],"status":"RETRY"}`, ""},
+		"PHP warning":       {"<br />\n<b>Warning</b>: Undefined key \"a<br />\n" + `{"status":"RETRY","error":"e"}`, "e"},
+		"pretty-printed":    {"Warning\r\n{\r\n  \"status\": \"RETRY\",\r\n  \"a\": [\n{}],\n  \"error\": \"e\"\r\n}\r\n", "e"},
+		"stray brace":       {"{ debug\n" + `{"status":"RETRY","error":"e"}`, "e"},
+		"cut-off dump":      {"{\"a\":[1,\n" + `{"status":"RETRY","error":"e"}`, "e"},
+		"Python NaN":        {`{"result": NaN, "status": "RETRY", "error": "e"}`, "e"},
+		"unescaped quote":   {`{"status":"RETRY","error":"5" disk"}`, ""},
+		"log line after it": {`{"status":"RETRY","error":"e"}` + "\n" + `{"log":"bye"}`, "e"},
+		"capitalised keys":  {`{"Status":"Retry","Error":"e"}`, "e"},
+		"past Unix time":    {`{"status":"RETRY","retryAfterMs":1720764000000}`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, handler := range printing(t, c.output) {
+				check(t, handler(t.Context(), decode(t, envelope)), answer{core.StatusRetry, policy, c.text})
+			}
+		})
+	}
+}
+
+func TestHTTPResultModes(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		mode builtin.ResultMode
+		code int
+		body string
+		want answer
+	}{
+		{builtin.ResultAuto, 200, "<b>Fatal error</b>", answer{core.StatusSuccess, policy, ""}},
+		{builtin.ResultBody, 200, "<b>Fatal error</b>", answer{core.StatusRetry, policy, "HTTP 200 without a status in the body"}},
+		{builtin.ResultBody, 410, "", answer{core.StatusRetry, policy, ""}},
+		{builtin.ResultBody, 200, `{"status":"SUCCESS"}`, answer{core.StatusSuccess, policy, ""}},
+		{builtin.ResultAuto, 429, `{"status":"fail"}`, answer{core.StatusFail, policy, ""}},
+		{builtin.ResultCode, 429, `{"status":"fail"}`, answer{core.StatusDefer, 7 * time.Second, "HTTP 429"}},
+	} {
+		t.Run(fmt.Sprint(c.mode, c.code), func(t *testing.T) {
+			handler := serve(t, builtin.HTTPConfig{Result: c.mode}, func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Retry-After", "7")
+				w.WriteHeader(c.code)
+				_, _ = io.WriteString(w, c.body)
+			})
+			check(t, handler(t.Context(), decode(t, envelope)), c.want)
+		})
+	}
+}
+
+// reports is a core.Reporter that records its calls.
+type reports []string
+
+func (r *reports) Progress(done, total int64, data json.RawMessage) {
+	r.Log(fmt.Sprintf("%d/%d %s", done, total, data))
+}
+func (r *reports) Result(value json.RawMessage) { r.Log("result " + string(value)) }
+func (r *reports) Log(line string)              { *r = append(*r, line) }
+
+func TestHandlersReportProgressLogsAndResult(t *testing.T) {
+	t.Parallel()
+	const output = `{"progress":{"done":1,"total":4,"data":[1]}}
+noise
+{"log":"half way"}
+{"jobId":"job_1","status":"SUCCESS","result":{"n":9007199254740993}}`
+	pool := startPool(t, builtin.WorkerConfig{}, `while read -r job; do echo '`+output+`'; done`)
+	for _, handler := range append(printing(t, output), pool.Handle) {
+		var got reports
+		err := handler(core.WithReporter(t.Context(), &got), decode(t, envelope))
+		if want := (reports{"1/4 [1]", "half way", `result {"n":9007199254740993}`}); err != nil || !slices.Equal(got, want) {
+			t.Errorf("got %q, %v", got, err)
+		}
+	}
+}

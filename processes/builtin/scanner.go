@@ -1,0 +1,106 @@
+package builtin
+
+import (
+	"bytes"
+	"strings"
+)
+
+const (
+	maxMember = 1 << 20 // bytes kept of one member of a reply
+	maxText   = 8 << 10 // bytes kept of a line for the log
+)
+
+// scanner is an io.Writer that splits a handler's output into lines and reads those
+// that are JSON objects. It splits an object into its top-level members as it
+// streams by, so memory is bounded and an oversized or invalid member cannot hide
+// the status.
+type scanner struct {
+	multiline bool        // an object may span lines
+	emit      func(*line) // called for each non-blank line, which is valid during the call
+
+	line     line
+	state    scanState
+	member   []byte
+	depth    int
+	inString bool
+	escaped  bool
+}
+
+type scanState uint8
+
+const (
+	beforeLine scanState = iota
+	inText
+	inObject
+	afterObject
+)
+
+func (s *scanner) Write(p []byte) (int, error) {
+	for _, c := range p {
+		s.step(c)
+	}
+	return len(p), nil
+}
+
+func (s *scanner) step(c byte) {
+	if c == '\n' && (s.state != inObject || s.inString || !s.multiline) {
+		s.flush()
+		return
+	}
+	if len(s.line.text) < maxText {
+		s.line.text = append(s.line.text, c)
+	}
+	switch {
+	case s.state == inObject:
+		s.stepObject(c)
+	case s.state == inText || c <= ' ':
+	case s.state == beforeLine && c == '{':
+		s.state, s.depth = inObject, 1
+	case s.state == beforeLine && strings.IndexByte("\ufeff", c) >= 0: // a byte order mark
+	default:
+		s.state = inText
+	}
+}
+
+func (s *scanner) stepObject(c byte) {
+	switch {
+	case s.escaped:
+		s.escaped = false
+	case s.inString:
+		s.escaped, s.inString = c == '\\', c != '"'
+	case c == '\n':
+		s.line.spansLines = true
+	case c == '"':
+		s.inString = true
+	case c == '{' || c == '[':
+		s.depth++
+	case c == '}' || c == ']':
+		s.depth--
+	}
+	switch {
+	case s.depth == 0:
+		s.state = afterObject
+		s.endMember()
+	case s.depth == 1 && c == ',' && !s.inString:
+		s.endMember()
+	case len(s.member) < maxMember:
+		s.member = append(s.member, c)
+	}
+}
+
+func (s *scanner) endMember() {
+	if key, value, ok := bytes.Cut(s.member, []byte(":")); ok {
+		s.line.set(bytes.TrimSpace(key), bytes.TrimSpace(value), len(s.member) == maxMember)
+	}
+	s.member = s.member[:0]
+}
+
+// flush ends the current line. Call it at the end of the output.
+func (s *scanner) flush() {
+	if s.state != beforeLine {
+		s.endMember()
+		s.line.isObject = s.state == afterObject
+		s.emit(&s.line)
+	}
+	*s = scanner{multiline: s.multiline, emit: s.emit, member: s.member, line: line{text: s.line.text[:0]}}
+}
