@@ -19,11 +19,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/procfs"
 )
 
 // DriverFunc makes the driver of one endpoint. It must not wait for the broker.
@@ -147,6 +149,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	var watcher sync.WaitGroup
 	if m.opts.GiveUpAfter > 0 {
 		watcher.Go(func() { m.watchReadiness(running) })
+	}
+	if os.Getpid() == 1 { // in a container without an init process
+		watcher.Go(func() { procfs.ReapOrphans(running) })
 	}
 	asked := m.awaitEnd(running)
 	stop()

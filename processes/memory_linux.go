@@ -1,43 +1,30 @@
 package processes
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"runtime/debug"
-	"strconv"
-	"syscall"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/procfs"
 )
 
-// A memory limit has three parts. The Go runtime collects harder as the heap comes
-// near it (GOMEMLIMIT). The parent looks at the child's resident memory and kills
-// it past the limit. And what could outrun that look, one huge allocation, is
-// refused by the kernel, which ends the child as well: RLIMIT_DATA counts what is
-// mapped for writing. RLIMIT_AS is of no use here, since the Go runtime reserves
-// address space that it never fills.
+// A memory limit has two parts. The Go runtime collects garbage more often as the
+// heap nears it, and the parent kills a child whose resident memory exceeds it.
+// RLIMIT_DATA and RLIMIT_AS are not used: every command would inherit them, and
+// runtimes such as the JVM map far more memory than they use.
 
 // canLimitMemory says whether memory_limit and recycle.memory work here.
 const canLimitMemory = true
 
-const (
-	memoryEvery = 25 * time.Millisecond
-	// The kernel's limit is above ours, for what is mapped and not used: heap that
-	// was given back, arenas of 64 MiB, stacks.
-	dataSlack = 128 << 20
-)
+const memoryEvery = 25 * time.Millisecond
 
-// LimitMemory makes this OS process die when it allocates far beyond limit bytes
-// (0 = no limit) and collect garbage before. Commands that it starts inherit the
-// former.
+// LimitMemory makes the garbage collector keep this OS process below limit bytes
+// (0 = no limit). The parent's Manager enforces the limit. It does not apply to
+// commands that this process starts.
 func LimitMemory(limit int64) error {
-	if limit <= 0 {
-		return nil
-	}
-	debug.SetMemoryLimit(limit / 10 * 9)
-	most := uint64(limit + limit/4 + dataSlack)
-	if err := syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: most, Max: most}); err != nil {
-		return fmt.Errorf("limit the memory: %w", err)
+	if limit > 0 {
+		debug.SetMemoryLimit(limit / 10 * 9)
 	}
 	return nil
 }
@@ -55,7 +42,7 @@ func (c *child) watchMemory(process *os.Process, ended <-chan struct{}) {
 			return
 		case <-tick.C:
 		}
-		used, err := resident(process.Pid)
+		used, err := procfs.Resident(process.Pid)
 		switch {
 		case err != nil: // it has ended
 		case c.spec.MemoryLimit > 0 && used > c.spec.MemoryLimit:
@@ -65,18 +52,4 @@ func (c *child) watchMemory(process *os.Process, ended <-chan struct{}) {
 			c.full()
 		}
 	}
-}
-
-// resident is how many bytes of memory an OS process uses.
-func resident(pid int) (int64, error) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/statm")
-	if err != nil {
-		return 0, err
-	}
-	fields := bytes.Fields(text)
-	if len(fields) < 2 {
-		return 0, fmt.Errorf("statm of %d has %d fields", pid, len(fields))
-	}
-	pages, err := strconv.ParseInt(string(fields[1]), 10, 64)
-	return pages * int64(os.Getpagesize()), err
 }
