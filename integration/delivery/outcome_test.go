@@ -77,7 +77,7 @@ func hasItsFate(t *testing.T, b e2e.Broker) {
 		{e2e.Envelope("scalar", "play.job", `42`), "malformed", "payload is not an object or list", true},
 		{"{\"jobType\":\"\xff\"}", "malformed", "not UTF-8 at byte 12", true},
 		{e2e.Envelope("ghost", "ghost", `{}`), "unregistered", "unregistered jobType: ghost", false},
-		{large, "too_large", "", true},
+		{large, "too_large", "", false},
 		{e2e.Envelope("fails", "play.job", `{"do":["FAIL"]}`), "failed", "the script says FAIL", false},
 		{e2e.Envelope("panics", "play.job", `{"do":["PANIC"]}`), "exhausted", "", false},
 	}
@@ -97,7 +97,7 @@ func hasItsFate(t *testing.T, b e2e.Broker) {
 	found := map[string]e2e.DeadLetter{}
 	for _, dead := range b.DeadLetters(t, "play") {
 		key := dead.ID
-		if dead.Reason == "malformed" || dead.Reason == "too_large" {
+		if dead.Reason == "malformed" {
 			key = dead.Body
 		}
 		if _, twice := found[key]; twice {

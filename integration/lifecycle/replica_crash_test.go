@@ -112,7 +112,7 @@ func TestAJobPastTheMemoryLimitTakesDownOnlyItsOwnReplica(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ limit, hoard, says string }{
-		"2 GB at once":     {"512MiB", `{"do":["HOARD"],"mb":2048}`, "out of memory"},
+		"2 GB at once":     {"512MiB", `{"do":["HOARD"],"mb":2048}`, "memory_limit of 512 MiB"},
 		"little by little": {"128MiB", `{"do":["HOARD"]}`, "memory_limit of 128 MiB"},
 	} {
 		t.Run(name, func(t *testing.T) {

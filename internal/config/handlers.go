@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/processes/builtin"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -17,13 +21,18 @@ type Handler struct {
 	Pattern string
 	HTTP    *HTTPHandler
 	Exec    *ExecHandler
+	Worker  *builtin.WorkerConfig // without a Logger
 	Log     bool
 }
 
 // HTTPHandler posts the envelope to URL.
 type HTTPHandler struct {
-	URL     string        // may hold a password
-	Timeout time.Duration // 0 means only the process's handler_timeout applies
+	URL      string        // may hold a password
+	Timeout  time.Duration // 0 means only the process's handler_timeout applies
+	Result   builtin.ResultMode
+	Header   http.Header // may hold secrets
+	TLS      processes.TLS
+	TLSError string // stops a host, but not a program that only publishes or inspects
 }
 
 // ExecHandler runs a command for each job.
@@ -32,13 +41,26 @@ type ExecHandler struct {
 }
 
 func handlersKey() schema.Key {
+	command := schema.Key{Name: "command", List: schema.NonEmpty(), Unexpanded: true, Doc: "Program and arguments. No shell is involved."}
 	kinds := []schema.Key{
-		{Name: "http", Doc: "Post each job to a URL.", Keys: []schema.Key{
+		{Name: "http", Doc: "Post each job to a URL.", Optional: true, Keys: []schema.Key{
 			{Name: "url", Type: httpURL(), Doc: "Endpoint that receives the envelope."},
 			{Name: "timeout", Type: schema.Duration(time.Millisecond), Doc: "Time limit of one request."},
+			{Name: "result", Type: schema.Enum("auto", "body", "code"), Default: "auto",
+				Doc: "What decides the result: a status in the body, the status code, or (auto) the body if it has a status."},
+			{Name: "headers", Doc: "Request headers, such as Authorization. Their values are masked.", Each: &schema.Key{
+				Name: "header", NameType: schema.Pattern("^[\\w!#$%&'*+.^`|~-]+$", "is not a valid header name"), Secret: true,
+				Type: schema.Pattern(`^\P{Cc}*\s*$`, "must not contain line breaks or other control characters"),
+			}},
+			tlsKey(),
 		}},
-		{Name: "exec", Doc: "Run a command for each job.", Keys: []schema.Key{
-			{Name: "command", List: schema.NonEmpty(), Unexpanded: true, Doc: "Program and arguments. No shell is involved."},
+		{Name: "exec", Doc: "Run a command for each job.", Keys: []schema.Key{command}},
+		{Name: "worker", Doc: "Send jobs to a pool of long-lived child processes.", Optional: true, Keys: []schema.Key{
+			command,
+			{Name: "count", Type: schema.Int(1, 1024), Default: 4, Doc: "Child processes. Each runs one job at a time."},
+			{Name: "max_jobs", Type: schema.Int(0, 1<<31-1), Default: 0, Doc: "Jobs after which a worker is replaced; 0 means never."},
+			{Name: "max_memory", Type: schema.Size(1 << 20), Doc: "Resident memory above which a worker is replaced after its job. Linux only."},
+			{Name: "boot_timeout", Type: schema.Duration(time.Millisecond), Default: time.Minute, Doc: "Time from a worker's start to its first read of stdin."},
 		}},
 		{Name: "log", Doc: "Log each job and succeed.", Keys: []schema.Key{}},
 	}
@@ -51,9 +73,11 @@ func (l *loader) loadHandlers() {
 		checkHandlerKind(s)
 		checkPattern(l.registry, "handlers", s)
 		handler := Handler{Pattern: s.name, Log: s.at("log").exists()}
-		if http := s.at("http"); http.exists() {
-			http.require("url")
-			handler.HTTP = &HTTPHandler{URL: get[string](http, "url"), Timeout: get[time.Duration](http, "timeout")}
+		if s.at("http").exists() {
+			handler.HTTP = loadHTTPHandler(s.at("http"))
+		}
+		if s.at("worker").exists() {
+			handler.Worker = loadWorker(s.at("worker"))
 		}
 		if exec := s.at("exec"); exec.exists() {
 			handler.Exec = &ExecHandler{Command: loadCommand(exec)}
@@ -62,11 +86,42 @@ func (l *loader) loadHandlers() {
 	}
 }
 
+func loadHTTPHandler(s section) *HTTPHandler {
+	s.require("url")
+	h := &HTTPHandler{
+		URL: get[string](s, "url"), Timeout: get[time.Duration](s, "timeout"),
+		Result: builtin.ResultMode(get[string](s, "result")), Header: http.Header{},
+	}
+	for _, header := range s.at("headers").children() {
+		h.Header.Add(header.name, strings.TrimSpace(get[string](header, "")))
+	}
+	if s.at("tls").exists() && strings.HasPrefix(strings.ToLower(h.URL), "http:") {
+		s.errorf("tls", "needs an https:// URL")
+	}
+	var errs Errors
+	h.TLS, errs = loadTLS(s.at("tls"))
+	for _, err := range errs {
+		s.loader.addProblem("", err)
+		h.TLSError = errs.Error()
+	}
+	return h
+}
+
+func loadWorker(s section) *builtin.WorkerConfig {
+	if s.at("max_memory").exists() && runtime.GOOS != "linux" {
+		s.warnf("max_memory", "works only on Linux; use max_jobs")
+	}
+	return &builtin.WorkerConfig{
+		Command: loadCommand(s), Count: get[int](s, "count"), MaxJobs: get[int](s, "max_jobs"),
+		MaxMemory: int64(get[int](s, "max_memory")), BootTimeout: get[time.Duration](s, "boot_timeout"),
+	}
+}
+
 func checkHandlerKind(s section) {
-	kinds := slices.DeleteFunc([]string{"http", "exec", "log"}, func(kind string) bool { return !s.has(kind) })
+	kinds := slices.DeleteFunc([]string{"http", "exec", "worker", "log"}, func(kind string) bool { return !s.has(kind) })
 	switch {
 	case len(kinds) == 0:
-		s.errorf("", "needs one of http, exec and log")
+		s.errorf("", "needs one of http, exec, worker and log")
 	case len(kinds) > 1:
 		s.errorf("", "has %s; it must have one of them", strings.Join(kinds, " and "))
 	}
@@ -94,7 +149,7 @@ func checkPattern(registry *core.Registry, sectionName string, s section) {
 func (l *loader) runsCommands(types []string) bool {
 	commands := core.NewRegistry()
 	for _, h := range l.config.Handlers {
-		if h.Exec != nil && commands.Handle(h.Pattern, noopHandler) == nil && len(types) == 0 {
+		if (h.Exec != nil || h.Worker != nil) && commands.Handle(h.Pattern, noopHandler) == nil && len(types) == 0 {
 			return true
 		}
 	}

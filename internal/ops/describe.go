@@ -57,8 +57,8 @@ func (s *Service) Describe() ([]ProcessInfo, error) {
 
 // patterns returns a registry for looking up types. Its config handlers cannot run.
 func (s *Service) patterns() (*core.Registry, error) {
-	return s.registry(s.Config(), func(*config.Config, config.Handler) (core.Handler, error) {
-		return func(context.Context, *core.Job) error { return errors.ErrUnsupported }, nil
+	return s.registry(s.Config(), func(r *core.Registry, _ *config.Config, entry config.Handler) error {
+		return r.Handle(entry.Pattern, func(context.Context, *core.Job) error { return errors.ErrUnsupported })
 	})
 }
 

@@ -1,40 +1,64 @@
 package ops
 
 import (
+	"errors"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
-// registry combines the program's Go handlers with those of cfg, which build creates.
-func (s *Service) registry(cfg *config.Config, build func(*config.Config, config.Handler) (core.Handler, error)) (*core.Registry, error) {
+// registry combines the program's Go handlers with those of cfg, which register adds.
+func (s *Service) registry(cfg *config.Config, register func(*core.Registry, *config.Config, config.Handler) error) (*core.Registry, error) {
 	registry := core.NewRegistry()
 	if s.opts.Registry != nil {
 		registry = s.opts.Registry.Clone()
 	}
 	for _, entry := range cfg.Handlers {
-		handler, err := build(cfg, entry)
-		if err == nil {
-			err = registry.Handle(entry.Pattern, handler)
-		}
-		if err != nil {
+		if err := register(registry, cfg, entry); err != nil {
 			return nil, core.Setupf("%s: handlers: %s", cfg.Path, err)
 		}
 	}
 	return registry, nil
 }
 
-// handler creates one of the config's handlers.
-func (h *Host) handler(cfg *config.Config, entry config.Handler) (core.Handler, error) {
+// register adds one of the config's handlers to r.
+func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handler) error {
 	switch {
 	case entry.HTTP != nil:
-		return builtin.HTTP(builtin.HTTPConfig{URL: entry.HTTP.URL, Timeout: entry.HTTP.Timeout, Connections: slots(cfg)}), nil
+		handler, err := httpHandler(entry.HTTP, slots(cfg))
+		if err != nil {
+			return err
+		}
+		return r.Handle(entry.Pattern, handler)
 	case entry.Exec != nil:
-		return h.commands.Exec(entry.Exec.Command...), nil
+		return r.Handle(entry.Pattern, h.commands.Exec(entry.Exec.Command...))
+	case entry.Worker != nil:
+		worker := *entry.Worker
+		worker.Logger = h.service.Logger().With("handler", entry.Pattern)
+		pool, err := h.commands.Workers(worker)
+		if err != nil {
+			return err
+		}
+		return r.HandlePool(entry.Pattern, pool)
 	}
-	return builtin.Log(h.service.Logger()), nil
+	return r.Handle(entry.Pattern, builtin.Log(h.service.Logger()))
+}
+
+func httpHandler(h *config.HTTPHandler, connections int) (core.Handler, error) {
+	if h.TLSError != "" {
+		return nil, errors.New(h.TLSError)
+	}
+	tlsConfig, err := h.TLS.Config(time.Now())
+	if err != nil {
+		return nil, fmt.Errorf("tls %w", err)
+	}
+	return builtin.HTTP(builtin.HTTPConfig{
+		URL: h.URL, Timeout: h.Timeout, Connections: connections, Result: h.Result, Header: &h.Header, TLS: tlsConfig,
+	}), nil
 }
 
 // handlerKind names the kind of a config handler and returns its command, if it has one.
@@ -44,6 +68,8 @@ func handlerKind(entry config.Handler) (kind string, command []string) {
 		return "http", nil
 	case entry.Exec != nil:
 		return "exec", entry.Exec.Command
+	case entry.Worker != nil:
+		return "worker", entry.Worker.Command
 	}
 	return "log", nil
 }

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -56,7 +57,7 @@ func sameQueue(a, b *config.Config, name string) bool {
 
 // setup translates a config for the process manager.
 func (h *Host) setup(cfg *config.Config, picked []*config.Process) (processes.Setup, error) {
-	registry, err := h.service.registry(cfg, h.handler)
+	registry, err := h.service.registry(cfg, h.register)
 	if err != nil {
 		return processes.Setup{}, err
 	}
@@ -69,6 +70,9 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process) (processes.Se
 		if len(view.Types()) == 0 {
 			return setup, core.Setupf("process %s has no handlers, so it would dead-letter every job: "+
 				"add a handlers section to the config, or register a handler in Go", process.Name)
+		}
+		if h.metrics != nil {
+			h.metrics.ExpectTypes(process.Name, view.Types()...)
 		}
 		spec := process.Spec
 		if spec.Revision, err = revision(cfg, *process, view.Types()); err != nil {
@@ -90,6 +94,9 @@ func revision(cfg *config.Config, process config.Process, patterns []string) (st
 	for _, pattern := range patterns {
 		entry, _ := findHandler(cfg, pattern)
 		parts = append(parts, entry)
+		if entry.Worker != nil { // every reload restarts resident workers, so that they load new code
+			parts = append(parts, rand.Text())
+		}
 	}
 	text, err := json.Marshal(parts)
 	sum := sha256.Sum256(text)

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"os"
 	"os/signal"
 	"syscall"
 )
@@ -14,5 +15,6 @@ func keepToOurselves(descriptors ...int) {
 	for _, fd := range descriptors {
 		syscall.CloseOnExec(fd)
 	}
-	signal.Ignore(syscall.SIGPIPE)
+	// Commands would inherit an ignored signal; a handled one is reset by exec.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 }

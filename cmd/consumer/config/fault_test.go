@@ -78,7 +78,7 @@ func TestEachFaultHasItsLineAndSentence(t *testing.T) {
 		"unknown scheme":           {"transports:\n  r: {url: \"reds://h\"}\nprocesses:\n  p: {transport: r, queue: q}\n", `2: transports.r.url has the unknown scheme "reds"; did you mean "redis"?`},
 		"no scheme":                {"transports:\n  r: {url: h}\nprocesses:\n  p: {transport: r, queue: q}\n", `2: transports.r.url has no scheme: write for example redis://127.0.0.1:6379/0`},
 		"bad process name":         {"transports:\n  r: {url: \"redis://h\"}\nprocesses:\n  \"p p\": {transport: r, queue: q}\n", `4: the name of a process must be 1 to 120 of the characters A-Z a-z 0-9 . _ -`},
-		"handler of no kind":       {small() + "handlers:\n  a: {}\n", `9: handlers.a needs one of http, exec and log`},
+		"handler of no kind":       {small() + "handlers:\n  a: {}\n", `9: handlers.a needs one of http, exec, worker and log`},
 		"http without url":         {small() + "handlers:\n  a: {http: {}}\n", `9: handlers.a.http has no url`},
 		"http with a bad url":      {small() + "handlers:\n  a: {http: {url: \"ftp://x\"}}\n", `9: handlers.a.http.url must be an http:// or https:// URL with a host`},
 		"exec without command":     {small() + "handlers:\n  a: {exec: {command: []}}\n", `9: handlers.a.exec has no command`},

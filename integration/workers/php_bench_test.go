@@ -1,0 +1,101 @@
+package workers
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+)
+
+// BenchmarkPHP drains no-op jobs from Redis through the stock binary with each kind of
+// handler. Each has four PHP processes at a time. Run it with -benchtime=1x.
+func BenchmarkPHP(b *testing.B) {
+	redis, address := testredis.Start(b), startPHPServer(b)
+	for b.Loop() {
+		execRate, _ := drain(b, redis, 300, "concurrency: 4", "{exec: {command: [php, testdata/noop.php]}}")
+		httpRate, _ := drain(b, redis, 15_000, "concurrency: 16", fmt.Sprintf(`{http: {url: "http://%s/"}}`, address))
+		workerRate, peakKiB := drain(b, redis, 100_000, "concurrency: 16", "{worker: {command: [php, ../../examples/workers/worker.php], count: 4, max_jobs: 10000}}")
+		b.ReportMetric(execRate, "exec-jobs/s")
+		b.ReportMetric(httpRate, "http-jobs/s")
+		b.ReportMetric(workerRate, "worker-jobs/s")
+		b.ReportMetric(workerRate/execRate, "worker/exec")
+		b.ReportMetric(workerRate/httpRate, "worker/http")
+		b.ReportMetric(float64(peakKiB)/1024, "host-MiB")
+	}
+}
+
+// drain returns the jobs per second from the first fetch to the last settlement, and
+// the host's peak memory.
+func drain(b *testing.B, redis *testredis.Server, jobs int, settings, handler string) (rate float64, peakKiB int) {
+	const ready = "dq:ready:{play}"
+	ctx, client := b.Context(), redis.Client()
+	binary, err := e2e.Stock()
+	must(b, err)
+	bodies := make([]any, jobs)
+	for i := range bodies {
+		bodies[i] = e2e.Envelope(strconv.Itoa(i), "t", `{"name":"world"}`)
+	}
+	must(b, client.LPush(ctx, ready, bodies...).Err())
+	file := filepath.Join(b.TempDir(), "consumer.yaml")
+	writeFile(b, file, strings.Replace(config(settings+", retry: {max_attempts: 1}", handler), "REDIS", redis.URL(), 1))
+
+	host := exec.CommandContext(ctx, binary, "--config", file, "run", "--all")
+	var log e2e.Buffer
+	host.Stderr = &log
+	must(b, host.Start())
+	poll(b, func() bool { return client.LLen(ctx, ready).Val() < int64(jobs) })
+	start := time.Now()
+	poll(b, func() bool {
+		return client.LLen(ctx, ready).Val() == 0 && len(client.Keys(ctx, "*processing*").Val()) == 0
+	})
+	rate, peakKiB = float64(jobs)/time.Since(start).Seconds(), e2e.PeakKiB(host.Process.Pid)
+	must(b, host.Process.Signal(syscall.SIGTERM))
+	if err := host.Wait(); err != nil || strings.Contains(log.String(), `"msg":"job.`) {
+		b.Fatalf("not every job succeeded (%v):\n%s", err, log.Tail())
+	}
+	cpu := host.ProcessState.UserTime() + host.ProcessState.SystemTime()
+	b.Logf("%s: %v CPU per job in the host and its children", handler, cpu/time.Duration(jobs))
+	return rate, peakKiB
+}
+
+func startPHPServer(b *testing.B) (address string) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(b, err)
+	address = listener.Addr().String()
+	must(b, listener.Close())
+	server := exec.Command("php", "-q", "-S", address, "testdata/noop.php")
+	server.Env = append(os.Environ(), "PHP_CLI_SERVER_WORKERS=4")
+	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	must(b, server.Start())
+	b.Cleanup(func() {
+		_ = syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
+		_ = server.Wait()
+	})
+	poll(b, func() bool { code, _ := e2e.Get(address, "/"); return code != 0 })
+	return address
+}
+
+func poll(b *testing.B, done func() bool) {
+	b.Helper()
+	for deadline := time.Now().Add(2 * patience); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			b.Fatal("timed out")
+		}
+	}
+}
+
+func must(b *testing.B, err error) {
+	b.Helper()
+	if err != nil {
+		b.Fatal(err)
+	}
+}
