@@ -9,6 +9,9 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // A charged copy that is found again has killed its worker, or was only on its way to
@@ -30,8 +33,8 @@ var _ core.AloneMarker = (*source)(nil)
 
 // aloneQueue is the queue that says that a charged copy has begun to run; "" = its
 // publisher could not count on one.
-func (s *source) aloneQueue(h *held) string {
-	if mark, _ := h.Headers[headerCharged].(string); strings.HasPrefix(mark, alonePrefix) {
+func (s *source) aloneQueue(h *consume.Delivery) string {
+	if mark, _ := h.Headers[message.HeaderCharged].(string); strings.HasPrefix(mark, alonePrefix) {
 		return s.topology.queue + "." + mark
 	}
 	return ""
@@ -39,7 +42,7 @@ func (s *source) aloneQueue(h *held) string {
 
 // MarkAlone implements core.AloneMarker.
 func (s *source) MarkAlone(ctx context.Context, d *core.Delivery) error {
-	h := d.Native.(*held)
+	h := d.Native.(*consume.Delivery)
 	if err := s.takeTurn(ctx, h); err != nil {
 		return err
 	}
@@ -47,15 +50,15 @@ func (s *source) MarkAlone(ctx context.Context, d *core.Delivery) error {
 	if queue == "" {
 		return nil
 	}
-	err := onChannel(h.session.conn, declareQueue(queue, amqp091.Table{
+	err := broker.OnChannel(h.Session.Conn, broker.DeclareQueue(queue, amqp091.Table{
 		"x-queue-type": string(QueueClassic), "x-expires": aloneLife.Milliseconds(),
 	}))
 	said, refused := errors.AsType[*amqp091.Error](err)
 	switch {
 	case err == nil:
-		h.begun = true
+		h.HasMarker = true
 		return nil
-	case h.session.stale():
+	case h.Session.Stale():
 		return core.ErrStale
 	case refused && said.Code == amqp091.AccessRefused:
 		s.unmarked.Store(true)
@@ -66,21 +69,21 @@ func (s *source) MarkAlone(ctx context.Context, d *core.Delivery) error {
 
 // takeTurn waits until no source of this driver is giving deliveries back, and lets none
 // do so until h is settled or stale. With ordering: queue nothing else is held.
-func (s *source) takeTurn(ctx context.Context, h *held) error {
-	if h.settled == nil {
+func (s *source) takeTurn(ctx context.Context, h *consume.Delivery) error {
+	if h.Settled == nil {
 		return nil
 	}
 	select {
 	case s.driver.turn <- struct{}{}:
-	case <-h.session.lost:
+	case <-h.Session.Lost:
 		return core.ErrStale
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	go func() {
 		select {
-		case <-h.settled:
-		case <-h.session.lost:
+		case <-h.Settled:
+		case <-h.Session.Lost:
 		}
 		<-s.driver.turn
 	}()
@@ -88,41 +91,41 @@ func (s *source) takeTurn(ctx context.Context, h *held) error {
 }
 
 // hasBegun says whether a charged copy that was found again may have been running.
-func (s *source) hasBegun(h *held) bool {
+func (s *source) hasBegun(h *consume.Delivery) bool {
 	queue := s.aloneQueue(h)
 	if queue == "" {
 		return true
 	}
-	err := onChannel(h.session.conn, exists(queue))
-	h.begun = err == nil
-	return !isNotFound(err)
+	err := broker.OnChannel(h.Session.Conn, broker.CheckQueue(queue))
+	h.HasMarker = err == nil
+	return !broker.IsNotFound(err)
 }
 
 // counted is how often a message was found unsettled after somebody vanished; a
 // charged copy, after somebody vanished who ran it.
-func (s *source) counted(h *held) core.Count {
-	found := s.driver.pardons.found(s.binding.Queue, &h.Delivery)
+func (s *source) counted(h *consume.Delivery) core.Count {
+	found := s.driver.pardons.Crashes(s.binding.Queue, &h.Delivery)
 	if found.N == 0 || !isCharged(h) {
 		return found
 	}
-	if !h.asked {
-		h.asked, h.ran = true, s.hasBegun(h)
+	if !h.MarkerChecked {
+		h.MarkerChecked, h.WasRunning = true, s.hasBegun(h)
 	}
-	if !h.ran {
+	if !h.WasRunning {
 		return core.Count{}
 	}
 	return found
 }
 
 // forgetAlone deletes the queue of a copy that is settled.
-func (s *source) forgetAlone(h *held) {
-	if !h.begun {
+func (s *source) forgetAlone(h *consume.Delivery) {
+	if !h.HasMarker {
 		return
 	}
-	s.busy.add(1)
+	s.busy.Add(1)
 	go func() {
-		defer s.busy.add(-1)
-		_ = onChannel(h.session.conn, func(ch *amqp091.Channel) error { // else the broker deletes it after aloneLife
+		defer s.busy.Add(-1)
+		_ = broker.OnChannel(h.Session.Conn, func(ch *amqp091.Channel) error { // else the broker deletes it after aloneLife
 			_, err := ch.QueueDelete(s.aloneQueue(h), false, false, false)
 			return err
 		})

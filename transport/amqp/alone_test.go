@@ -10,6 +10,9 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // vanish takes a source's connections away for good, as the end of its process does.
@@ -57,7 +60,7 @@ func TestACopyThatOnlyWaitedWhenItsWorkerVanishedIsNotCharged(t *testing.T) {
 		if !copied.Charged || copied.Found.N == 0 {
 			t.Errorf("the copy is charged: %v, found %d times, and it was running when its worker vanished", copied.Charged, copied.Found.N)
 		}
-		mark := copied.Native.(*held).Headers[headerCharged].(string)
+		mark := copied.Native.(*consume.Delivery).Headers[message.HeaderCharged].(string)
 		if err := w.settle(last, core.Settlement{D: copied, Verdict: core.VerdictRelease})[0]; err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +70,7 @@ func TestACopyThatOnlyWaitedWhenItsWorkerVanishedIsNotCharged(t *testing.T) {
 		}
 		w.done(last, again)
 		w.close(last)
-		if _, err := w.channel().QueueDeclarePassive(queue+"."+mark, true, false, false, false, nil); !isNotFound(err) || !strings.HasPrefix(mark, alonePrefix) {
+		if _, err := w.channel().QueueDeclarePassive(queue+"."+mark, true, false, false, false, nil); !broker.IsNotFound(err) || !strings.HasPrefix(mark, alonePrefix) {
 			t.Errorf("queue %s.%s outlives its copy: %v", queue, mark, err)
 		}
 	})
@@ -82,7 +85,7 @@ func TestWhatCannotBeGivenBackForASuspectComesAfterIt(t *testing.T) {
 			first, _ := w.open() // declares the queue
 			w.close(first)
 			msgs := raws(4)
-			msgs[0].Headers = amqp091.Table{headerCharged: "a copy"}
+			msgs[0].Headers = amqp091.Table{message.HeaderCharged: "a copy"}
 			holder := w.channel()
 			w.push(msgs[:2]...)
 			for range 2 {
@@ -121,7 +124,7 @@ func TestACopyThatAPausedProcessHoldsKeepsNoOtherFromRunning(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testrabbit.V4, Options{})
 	d := w.driver()
-	charged := amqp091.Publishing{Body: []byte(job("j")), DeliveryMode: amqp091.Persistent, Headers: amqp091.Table{headerCharged: alonePrefix + "x"}}
+	charged := amqp091.Publishing{Body: []byte(job("j")), DeliveryMode: amqp091.Persistent, Headers: amqp091.Table{message.HeaderCharged: alonePrefix + "x"}}
 	paused, _ := w.openOn(d)
 	w.push(charged)
 	eventually(t, "the paused process holds its copy", func() bool {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
 // arguments are what a queue was declared with: numbers as int64.
@@ -44,7 +46,7 @@ func wrongValue(name string) any {
 // made anew. errUntold: the user may not declare the queue, or it
 // is gone.
 // Arguments that a policy sets are not among them.
-func (t topology) argumentsOf(c *connection, queue string, names ...string) (arguments, error) {
+func (t topology) argumentsOf(c *broker.Conn, queue string, names ...string) (arguments, error) {
 	found := arguments{}
 	for _, name := range names {
 		if _, known := found[name]; known {
@@ -58,11 +60,11 @@ func (t topology) argumentsOf(c *connection, queue string, names ...string) (arg
 }
 
 // learn finds out one argument, and on the way those that the broker compares first.
-func (t topology) learn(c *connection, queue, name string, found arguments) error {
+func (t topology) learn(c *broker.Conn, queue, name string, found arguments) error {
 	for {
 		args := amqp091.Table(maps.Clone(found))
 		args[name] = wrongValue(name)
-		err := onChannel(c, declareQueue(queue, args))
+		err := broker.OnChannel(c, broker.DeclareQueue(queue, args))
 		if err == nil { // queues of this type do not have it
 			return nil
 		}
@@ -78,7 +80,7 @@ func (t topology) learn(c *connection, queue, name string, found arguments) erro
 			return errUntold
 		}
 		if m == nil {
-			return fmt.Errorf("ask for the arguments of queue %q: %w", queue, reason(err))
+			return fmt.Errorf("ask for the arguments of queue %q: %w", queue, broker.Cause(err))
 		}
 		other, told := m[1], m[5]
 		if _, known := found[other]; known {

@@ -1,10 +1,13 @@
 package amqp
 
-import "github.com/goconsumer/consumer/core"
+import (
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+)
 
 // capabilities are those of a source on a connection: the server's version counts.
-func (s *source) capabilities(c *connection) core.Capabilities {
-	major, _ := c.version()
+func (s *source) capabilities(c *broker.Conn) core.Capabilities {
+	major, _ := c.Version()
 	return s.topology.capabilities(major)
 }
 
@@ -42,8 +45,8 @@ func (t topology) capabilities(major int) core.Capabilities {
 // keepsPlace says whether a message that is requeued comes again before those that
 // were never delivered. On a quorum queue before RabbitMQ 4 it goes to the end, unless
 // its channel is closed.
-func (s *source) keepsPlace(c *connection) bool {
-	major, _ := c.version()
+func (s *source) keepsPlace(c *broker.Conn) bool {
+	major, _ := c.Version()
 	return s.options.QueueType == QueueClassic || major >= 4
 }
 

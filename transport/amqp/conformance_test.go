@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // harness gives each process of a case a network of its own to one server.
@@ -205,8 +206,8 @@ func deadRecord(m *amqp091.Delivery) core.DeadRecord {
 		return s
 	}
 	r := core.DeadRecord{
-		Error: text(headerError), Reason: text(headerReason), Queue: text(headerQueue), Process: text(headerProcess),
-		Transport: text(headerTransport), Source: text(headerSource), At: time.Unix(m.Headers[headerAt].(int64), 0),
+		Error: text(message.HeaderError), Reason: text(message.HeaderReason), Queue: text(message.HeaderQueue), Process: text(message.HeaderProcess),
+		Transport: text(message.HeaderTransport), Source: text(message.HeaderSource), At: time.Unix(m.Headers[message.HeaderAt].(int64), 0),
 	}
 	j, err := core.Decode(m.Body)
 	if err != nil || r.Reason == core.ReasonTooLarge {

@@ -9,16 +9,18 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // entry reads what a dead letter is: the body is the message as it came, and headers
 // say why it is dead. Those of a process are x-job-*; the broker's own dead letters
 // have x-death alone.
-func (l *DeadLetters) entry(g *grave) *deadletter.Entry {
-	r := l.notesOf(&g.Delivery)
+func (l *DeadLetters) entry(g *browse.Message) *deadletter.Entry {
+	r := l.notesOf(&g.Delivery.Delivery)
 	if r.Reason == core.ReasonMalformed || r.Reason == core.ReasonTooLarge {
 		r.Raw = g.Body
-	} else if r.Job = jobOf(&g.Delivery, r.Queue); r.Job == nil {
+	} else if r.Job = jobOf(&g.Delivery.Delivery, r.Queue); r.Job == nil {
 		r.Raw = g.Body
 	}
 	e := deadletter.Read(deadletter.Append(nil, &r))
@@ -32,15 +34,15 @@ func (l *DeadLetters) entry(g *grave) *deadletter.Entry {
 // notesOf is the record of a message but for its job. What the broker took out of
 // the work queue itself is dead by the broker's word, whatever a producer wrote.
 func (l *DeadLetters) notesOf(m *amqp091.Delivery) core.DeadRecord {
-	note := func(name string) string { return textOf(m.Headers[name]) }
+	note := func(name string) string { return message.Text(m.Headers[name]) }
 	died := deathOf(m)
-	r := core.DeadRecord{At: time.Unix(0, 0), Reason: note(headerReason)}
+	r := core.DeadRecord{At: time.Unix(0, 0), Reason: note(message.HeaderReason)}
 	if r.Reason == "" || died.Queue == l.topology.queue {
 		return died
 	}
-	r.Error, r.Queue, r.Process = note(headerError), note(headerQueue), note(headerProcess)
-	r.Transport, r.Source = note(headerTransport), note(headerSource)
-	r.At = time.Unix(int64(number(m.Headers[headerAt])), 0)
+	r.Error, r.Queue, r.Process = note(message.HeaderError), note(message.HeaderQueue), note(message.HeaderProcess)
+	r.Transport, r.Source = note(message.HeaderTransport), note(message.HeaderSource)
+	r.At = time.Unix(int64(message.Number(m.Headers[message.HeaderAt])), 0)
 	return r
 }
 
@@ -53,7 +55,7 @@ func deathOf(m *amqp091.Delivery) core.DeadRecord {
 		return r
 	}
 	last, _ := deaths[0].(amqp091.Table)
-	r.Reason, r.Queue = textOf(last["reason"]), textOf(last["queue"])
+	r.Reason, r.Queue = message.Text(last["reason"]), message.Text(last["queue"])
 	if at, ok := last["time"].(time.Time); ok {
 		r.At = at
 	}
@@ -65,7 +67,7 @@ func deathOf(m *amqp091.Delivery) core.DeadRecord {
 // had wrapped (default_job_type) is wrapped in the same way.
 func jobOf(m *amqp091.Delivery, queue string) *core.Job {
 	job, err := core.DecodeAny(m.Body)
-	if wrapped := textOf(m.Headers[headerType]); wrapped != "" && (err != nil || job.Type != wrapped) {
+	if wrapped := message.Text(m.Headers[message.HeaderType]); wrapped != "" && (err != nil || job.Type != wrapped) {
 		job, _, err = core.Wrap(m.Body, wrapped)
 	}
 	if err != nil {
@@ -75,15 +77,4 @@ func jobOf(m *amqp091.Delivery, queue string) *core.Job {
 		job.ID = cmp.Or(m.MessageId, core.DeriveID(queue, m.Body))
 	}
 	return job
-}
-
-// textOf is a header that clients write as a string or as bytes.
-func textOf(value any) string {
-	switch v := value.(type) {
-	case string:
-		return v
-	case []byte:
-		return string(v)
-	}
-	return ""
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
 )
 
 // DeadLetters is the dead queue of one queue, to look at, replay and purge. Each
@@ -39,7 +41,7 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 
 // Count returns how many there are, but for those that a visit holds.
 func (l *DeadLetters) Count(ctx context.Context) (n int64, err error) {
-	err = l.connected(ctx, func(c *connection) error {
+	err = l.connected(ctx, func(c *broker.Conn) error {
 		q, err := l.state(c)
 		n = int64(q.Messages)
 		return err
@@ -50,7 +52,7 @@ func (l *DeadLetters) Count(ctx context.Context) (n int64, err error) {
 // Visit shows what was ready when it began. It waits for a visit that is under way,
 // at most readerPatience.
 func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
-	return l.connected(ctx, func(c *connection) error {
+	return l.connected(ctx, func(c *broker.Conn) error {
 		q, err := l.alone(ctx, c)
 		if err != nil || q.Name == "" {
 			return err
@@ -59,38 +61,38 @@ func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 		if err != nil || q.Messages == 0 {
 			return err
 		}
-		r := &deadReader{
-			conn: c, queue: l.topology.dead, name: nameOf(l.binding, "dead letters"),
-			most: windowMost, all: q.Messages, ring: kind != QueueClassic,
+		r := &browse.Reader{
+			Conn: c, Queue: l.topology.dead, Name: nameOf(l.binding, "dead letters"),
+			MaxWindow: browse.MaxWindow, Total: q.Messages, Quorum: kind != QueueClassic,
 		}
-		defer r.close()
+		defer r.Close()
 		err = l.pages(ctx, r, q.Messages, limit, visit)
 		if err == deadletter.ErrEnough {
 			err = nil
 		}
-		r.close()
-		awaitReturn(ctx, c, l.topology.dead, q.Messages-r.removed)
+		r.Close()
+		browse.AwaitRequeue(ctx, c, l.topology.dead, q.Messages-r.Removed)
 		return err
 	})
 }
 
 // pages shows n entries.
-func (l *DeadLetters) pages(ctx context.Context, r *deadReader, n int, limit returnLimit, visit func(deadletter.Page) error) error {
+func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit returnLimit, visit func(deadletter.Page) error) error {
 	for left := n; left > 0; {
-		graves, err := r.next(ctx, left)
+		messages, err := r.Next(ctx, left)
 		if err != nil {
 			return err
 		}
-		if len(graves) == 0 { // somebody took the others away
-			q, err := l.state(r.conn)
+		if len(messages) == 0 { // somebody took the others away
+			q, err := l.state(r.Conn)
 			if err != nil || q.Messages == 0 {
 				return err
 			}
 			return fmt.Errorf("queue %q has %d more dead letters and does not hand them out: see which consumer or unsettled basic.get holds up the queue", l.topology.dead, q.Messages)
 		}
-		left -= len(graves)
-		page := &deadPage{reader: r, entries: make([]*deadletter.Entry, len(graves))}
-		for i, g := range graves {
+		left -= len(messages)
+		page := &deadPage{reader: r, entries: make([]*deadletter.Entry, len(messages))}
+		for i, g := range messages {
 			if err := limit.check(l.topology.dead, g, l.binding.Logger); err != nil {
 				return err
 			}
@@ -104,13 +106,13 @@ func (l *DeadLetters) pages(ctx context.Context, r *deadReader, n int, limit ret
 }
 
 // connected makes calls on a connection that is closed after them.
-func (l *DeadLetters) connected(ctx context.Context, call func(*connection) error) error {
-	link, err := l.driver.openLink(ctx, nameOf(l.binding, "dead letters"), l.binding.Logger, func(*link) {})
+func (l *DeadLetters) connected(ctx context.Context, call func(*broker.Conn) error) error {
+	link, err := l.driver.dialer.OpenLink(ctx, nameOf(l.binding, "dead letters"), func(*broker.Link) {})
 	if err != nil {
 		return err
 	}
-	defer link.close(context.WithoutCancel(ctx))
-	c, err := link.wait(ctx)
+	defer link.Close(context.WithoutCancel(ctx))
+	c, err := link.Wait(ctx)
 	if err != nil {
 		return err
 	}
@@ -118,8 +120,8 @@ func (l *DeadLetters) connected(ctx context.Context, call func(*connection) erro
 }
 
 // state is what the broker tells of the dead queue; zero when there is none.
-func (l *DeadLetters) state(c *connection) (amqp091.Queue, error) {
-	q, err := stateOf(c, l.topology.dead)
+func (l *DeadLetters) state(c *broker.Conn) (amqp091.Queue, error) {
+	q, err := broker.QueueState(c, l.topology.dead)
 	if err != nil {
 		err = l.topology.sort("queue", l.topology.dead, err)
 	}
@@ -132,10 +134,10 @@ const readerPatience = 10 * time.Second
 // alone makes this connection the only reader, and returns what is in the queue. The
 // lock is an exclusive queue, which goes with its connection: exclusive consumers
 // would be simpler, but quorum queues let several of them in.
-func (l *DeadLetters) alone(ctx context.Context, c *connection) (q amqp091.Queue, err error) {
+func (l *DeadLetters) alone(ctx context.Context, c *broker.Conn) (q amqp091.Queue, err error) {
 	lock, dead := l.topology.dead+".reader", l.topology.dead
 	for until := time.Now().Add(readerPatience); ; {
-		err = onChannel(c, func(ch *amqp091.Channel) error {
+		err = broker.OnChannel(c, func(ch *amqp091.Channel) error {
 			_, err := ch.QueueDeclare(lock, false, false, true, false, amqp091.Table{"x-queue-type": string(QueueClassic)})
 			return err
 		})

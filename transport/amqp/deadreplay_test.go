@@ -14,6 +14,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
 )
 
 func TestAReplayMovesWhatItsFilterChoosesAndNothingElse(t *testing.T) {
@@ -270,24 +272,24 @@ func TestAReaderKeepsTheOrderOfMoreEntriesThanOneChannelHolds(t *testing.T) {
 		w.pushTo(deadQueue, msgs...)
 		l := w.deadLetters().(*DeadLetters)
 		for range 3 {
-			if err := l.connected(t.Context(), func(c *connection) error {
-				r := &deadReader{conn: c, queue: deadQueue, name: "test", most: 1}
-				defer r.close()
+			if err := l.connected(t.Context(), func(c *broker.Conn) error {
+				r := &browse.Reader{Conn: c, Queue: deadQueue, Name: "test", MaxWindow: 1}
+				defer r.Close()
 				var got []string
 				for len(got) < n {
-					graves, err := r.next(t.Context(), n-len(got))
+					messages, err := r.Next(t.Context(), n-len(got))
 					if err != nil {
 						return err
 					}
-					for _, g := range graves {
+					for _, g := range messages {
 						got = append(got, l.entry(g).ID)
 					}
 				}
 				if !slices.Equal(got, numbered(n)) {
 					t.Errorf("shown: %v", got)
 				}
-				if len(r.sessions) != 3 {
-					t.Errorf("%d channels, want 3", len(r.sessions))
+				if r.Channels() != 3 {
+					t.Errorf("%d channels, want 3", r.Channels())
 				}
 				return nil
 			}); err != nil {
@@ -307,24 +309,24 @@ func TestWhatIsTakenFromSeveralChannelsLeavesTheOrderOfTheRest(t *testing.T) {
 		w.bury(n)
 		l, want := w.deadLetters().(*DeadLetters), numbered(n)
 		for _, seen := range []int{n, n / 2, n / 3} { // to the end, and broken off
-			if err := l.connected(t.Context(), func(c *connection) error {
-				r := &deadReader{conn: c, queue: deadQueue, name: "test", most: 1, all: len(want), ring: kind == QueueQuorum}
-				defer r.close()
+			if err := l.connected(t.Context(), func(c *broker.Conn) error {
+				r := &browse.Reader{Conn: c, Queue: deadQueue, Name: "test", MaxWindow: 1, Total: len(want), Quorum: kind == QueueQuorum}
+				defer r.Close()
 				for i, all := 0, len(want); i < min(seen, all); i++ {
-					graves, err := r.next(t.Context(), all-i)
-					if err != nil || len(graves) != 1 {
-						return fmt.Errorf("%d entries, %w", len(graves), err)
+					messages, err := r.Next(t.Context(), all-i)
+					if err != nil || len(messages) != 1 {
+						return fmt.Errorf("%d entries, %w", len(messages), err)
 					}
 					if i%3 != 1 {
 						continue
 					}
-					if _, err := r.remove(graves); err != nil {
+					if _, err := r.Remove(messages); err != nil {
 						return err
 					}
-					want = slices.DeleteFunc(want, func(id string) bool { return id == l.entry(graves[0]).ID })
+					want = slices.DeleteFunc(want, func(id string) bool { return id == l.entry(messages[0]).ID })
 				}
-				if len(r.sessions) < 2 {
-					t.Errorf("%d channels, want several", len(r.sessions))
+				if r.Channels() < 2 {
+					t.Errorf("%d channels, want several", r.Channels())
 				}
 				return nil
 			}); err != nil {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // full says whether the suites run at full size.
@@ -118,8 +120,8 @@ func percentile(sorted []time.Duration, p int) time.Duration {
 }
 
 // waiting lists what a mover holds.
-func (m *mover) waiting() (all []*held) {
-	m.window.Drop(func(h *held) bool {
+func (m *mover) waiting() (all []*consume.Delivery) {
+	m.window.Drop(func(h *consume.Delivery) bool {
 		all = append(all, h)
 		return false
 	})
@@ -169,8 +171,8 @@ func TestAnyDelayIsAcceptedAndPlacedInTheLargestTierThatIsNotLonger(t *testing.T
 		if err != nil || !ok {
 			t.Fatalf("get: %v %v", ok, err)
 		}
-		if due := dueOf(&m); due.Before(start.Add(365*day)) || due.After(time.Now().Add(365*day+time.Second)) {
-			t.Errorf("x-job-due is %v, want a year from now", m.Headers[headerDue])
+		if due := message.Due(&m); due.Before(start.Add(365*day)) || due.After(time.Now().Add(365*day+time.Second)) {
+			t.Errorf("x-job-due is %v, want a year from now", m.Headers[message.HeaderDue])
 		}
 		if m.Expiration != "" {
 			t.Errorf("expiration is %q, want none", m.Expiration)
@@ -186,13 +188,13 @@ func TestADueTimeThatNobodyCanMeanHoldsUpNothing(t *testing.T) {
 		const far, past = math.MaxInt64, math.MinInt64
 		for i, due := range []int64{far, past} {
 			m := raws(2)[i]
-			m.Headers = amqp091.Table{headerDue: due}
+			m.Headers = amqp091.Table{message.HeaderDue: due}
 			w.push(m)
 			w.pushTo(queue+".delay", m)
 		}
 		eventually(t, "what is due in millions of years waits in the largest tier", func() bool { return w.ready("orders.delay.24h") == 2 })
 		for _, d := range w.receive(s, 2) {
-			if d.Native.(*held).Headers[headerDue] == int64(far) {
+			if d.Native.(*consume.Delivery).Headers[message.HeaderDue] == int64(far) {
 				t.Error("it came early")
 			}
 			w.done(s, d)
@@ -215,7 +217,7 @@ func TestADueTimeCountsWhateverItsTypeInTheHeader(t *testing.T) {
 			id := fmt.Sprintf("%s-%d", to, i)
 			due[id] = at
 			m := named(id)
-			m.Headers = amqp091.Table{headerDue: value}
+			m.Headers = amqp091.Table{message.HeaderDue: value}
 			w.pushTo(to, m)
 		}
 	}
@@ -270,7 +272,7 @@ func TestADelayedJobHopsThroughItsTiersAndComesWithNothingOfTheBrokers(t *testin
 		if took := time.Since(start); took < 1900*time.Millisecond {
 			t.Errorf("it came after %s, want not before 1.9s", took)
 		}
-		m := second.Native.(*held).Delivery
+		m := second.Native.(*consume.Delivery).Delivery
 		for name := range m.Headers {
 			if !slices.Contains([]string{"tenant", "x-job-tenant", "x-delivery-count", "x-acquired-count"}, name) {
 				t.Errorf("header %s is left: %v", name, m.Headers[name])

@@ -6,6 +6,8 @@ import (
 	"os"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
 )
 
 // Driver is one RabbitMQ endpoint. Each source and each publisher has connections of
@@ -13,8 +15,8 @@ import (
 // It is safe for concurrent use.
 type Driver struct {
 	options Options
-	address address
-	pardons *pardons
+	dialer  *broker.Dialer
+	pardons *redelivery.Tracker
 	open    openSources
 	turn    chan struct{} // cap 1: a charged copy runs, or what came behind one is given back; not both, since what is under way when a copy kills us comes twice
 
@@ -29,7 +31,7 @@ var (
 // New reads an amqp:// or amqps:// URL; nothing is connected yet. options are the
 // defaults for bindings that bring none of their own.
 func New(url string, options Options) (*Driver, error) {
-	address, err := parseURL(url)
+	address, err := broker.ParseURL(url)
 	if err != nil {
 		return nil, core.Setupf("the URL of the rabbit transport %v", err)
 	}
@@ -41,7 +43,7 @@ func New(url string, options Options) (*Driver, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Driver{options: options, address: address, pardons: newPardons(), turn: make(chan struct{}, 1), management: management}, nil
+	return &Driver{options: options, dialer: &broker.Dialer{Endpoint: address, TLS: options.TLS}, pardons: redelivery.NewTracker(), turn: make(chan struct{}, 1), management: management}, nil
 }
 
 // Close implements core.Driver. What has connections was closed before.
@@ -64,4 +66,11 @@ func nameOf(b core.Binding, purpose string) string {
 		host = "unknown host"
 	}
 	return fmt.Sprintf("%s/%d %s on %s, pid %d", b.Process, b.Replica, purpose, host, os.Getpid())
+}
+
+// CheckURL says what is wrong with a transport's URL, as the rest of a sentence
+// that begins with its name ("has no host"). It shows nothing that may be a password.
+func CheckURL(text string) error {
+	_, err := broker.ParseURL(text)
+	return err
 }

@@ -2,12 +2,9 @@ package amqp
 
 import (
 	"context"
-	"errors"
-	"time"
-
-	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
 // Inspect implements core.Inspector. AMQP itself tells how much is ready in a queue.
@@ -22,12 +19,12 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		return stats, err
 	}
 	t := newTopology(b, o)
-	l, err := d.openLink(ctx, nameOf(b, "inspector"), b.Logger, func(*link) {})
+	l, err := d.dialer.OpenLink(ctx, nameOf(b, "inspector"), func(*broker.Link) {})
 	if err != nil {
 		return stats, err
 	}
-	defer l.close(ctx)
-	c, err := l.wait(ctx)
+	defer l.Close(ctx)
+	c, err := l.Wait(ctx)
 	if err != nil {
 		return stats, err
 	}
@@ -41,7 +38,7 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 }
 
 // fill adds what AMQP does not tell, as far as somebody else does.
-func (d *Driver) fill(ctx context.Context, c *connection, t topology, stats *core.QueueStats) error {
+func (d *Driver) fill(ctx context.Context, c *broker.Conn, t topology, stats *core.QueueStats) error {
 	inFlight, held, known := d.open.holdings(t.queue)
 	exchange := int64(0)
 	switch {
@@ -56,7 +53,7 @@ func (d *Driver) fill(ctx context.Context, c *connection, t topology, stats *cor
 	case known:
 		stats.InFlight = &inFlight
 	default:
-		due, err := stateOf(c, t.dueStore())
+		due, err := broker.QueueState(c, t.dueStore())
 		if err != nil || due.Name == "" || due.Consumers > 0 { // whose host holds some
 			return err
 		}
@@ -95,8 +92,8 @@ func (t topology) delayQueues() []string {
 }
 
 // count is how many messages are ready in a queue; nil when there is no such queue.
-func (t topology) count(c *connection, queue string) (*int64, error) {
-	q, err := stateOf(c, queue)
+func (t topology) count(c *broker.Conn, queue string) (*int64, error) {
+	q, err := broker.QueueState(c, queue)
 	if err != nil {
 		return nil, t.sort("queue", queue, err)
 	}
@@ -105,40 +102,4 @@ func (t topology) count(c *connection, queue string) (*int64, error) {
 	}
 	n := int64(q.Messages)
 	return &n, nil
-}
-
-// busyAfter is how long RabbitMQ waits for a busy quorum queue before it says that the queue
-// is empty (rabbit_quorum_queue:stat).
-const busyAfter = 250 * time.Millisecond
-
-// errQueueBusy says that a queue did not tell what is in it.
-var errQueueBusy = errors.New("the queue is too busy to say what is in it: ask again in a moment")
-
-// stateOf is what the broker tells of a queue; zero when there is none. It asks again, for
-// callTimeout, while the queue is busy: after it has put back many messages, for example.
-func stateOf(c *connection, queue string) (q amqp091.Queue, err error) {
-	for until := time.Now().Add(callTimeout); ; {
-		busy := false
-		err = onChannel(c, func(ch *amqp091.Channel) (err error) {
-			asked := time.Now()
-			q, err = ch.QueueDeclarePassive(queue, true, false, false, false, nil)
-			took := time.Since(asked)
-			if err != nil || q.Messages > 0 || q.Consumers > 0 || took < busyAfter {
-				return err
-			}
-			asked = time.Now() // the way there and back may be as long
-			err = ch.Qos(1, 0, false)
-			busy = took-time.Since(asked) > busyAfter/2
-			return err
-		})
-		if said, ok := errors.AsType[*amqp091.Error](err); ok && said.Code == amqp091.NotFound {
-			return amqp091.Queue{}, nil
-		}
-		if err != nil || !busy {
-			return q, err
-		}
-		if time.Now().After(until) {
-			return q, errQueueBusy
-		}
-	}
 }

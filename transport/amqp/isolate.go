@@ -7,11 +7,13 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // isCharged says whether a message is a suspect's charged copy, which must be alone.
-func isCharged(h *held) bool {
-	_, charged := h.Headers[headerCharged]
+func isCharged(h *consume.Delivery) bool {
+	_, charged := h.Headers[message.HeaderCharged]
 	return charged
 }
 
@@ -21,7 +23,7 @@ func (s *source) mark(msg *amqp091.Publishing) {
 	if !s.unmarked.Load() {
 		mark = alonePrefix + mark
 	}
-	msg.Headers[headerCharged] = mark
+	msg.Headers[message.HeaderCharged] = mark
 }
 
 // Isolate implements core.Isolator: the charged job is published to the work queue,
@@ -29,10 +31,10 @@ func (s *source) mark(msg *amqp091.Publishing) {
 // delivery of its own; the consumer is cancelled before that is handed on, so that
 // nothing is held beside it while it runs.
 func (s *source) Isolate(ctx context.Context, d *core.Delivery, charged []byte) (*core.Delivery, error) {
-	h := d.Native.(*held)
-	msg := copyOf(&h.Delivery, charged)
+	h := d.Native.(*consume.Delivery)
+	msg := message.Copy(&h.Delivery, charged)
 	s.mark(&msg)
-	s.driver.pardons.charge(s.binding.Queue, &msg)
+	s.driver.pardons.CopyPublished(s.binding.Queue, &msg)
 	answer := make(chan error, 1)
 	s.move(h, s.back, "", s.topology.queue, msg, func(err error) { answer <- err })
 	select {

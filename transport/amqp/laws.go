@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
 // lawsOf are the named arguments of a queue as they work: what it was declared with
 // and, where the management API is known, what policies add to that. Without it
 // policies are not seen. errUntold: nobody tells.
-func (d *Driver) lawsOf(ctx context.Context, t topology, c *connection, log *slog.Logger, queue string, names ...string) (arguments, error) {
+func (d *Driver) lawsOf(ctx context.Context, t topology, c *broker.Conn, log *slog.Logger, queue string, names ...string) (arguments, error) {
 	args, err := t.argumentsOf(c, queue, names...)
 	if d.management == nil || err != nil && !errors.Is(err, errUntold) {
 		return args, err

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
 // management is the HTTP API of the broker (rabbitmq_management). Its counts are some
@@ -23,7 +24,7 @@ type management struct {
 }
 
 // newManagement is nil without a URL. One without a user takes that of the AMQP URL.
-func newManagement(text string, a address, trust *tls.Config) (*management, error) {
+func newManagement(text string, a broker.Endpoint, trust *tls.Config) (*management, error) {
 	if text == "" {
 		return nil, nil
 	}
@@ -32,10 +33,10 @@ func newManagement(text string, a address, trust *tls.Config) (*management, erro
 		return nil, core.Setupf("the management URL of the rabbit transport cannot be read: write http://user:password@host:15672")
 	}
 	if base.User == nil {
-		base.User = url.UserPassword(a.user, a.password)
+		base.User = url.UserPassword(a.User, a.Password)
 	}
 	transport := &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}
-	return &management{base: base, vhost: a.vhost, client: &http.Client{Transport: transport, Timeout: callTimeout}}, nil
+	return &management{base: base, vhost: a.Vhost, client: &http.Client{Transport: transport, Timeout: broker.CallTimeout}}, nil
 }
 
 // seen is what the HTTP API tells of a queue and AMQP does not.

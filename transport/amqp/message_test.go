@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 func TestHeadersAndPropertiesThatJustFitDoNotKillTheConnectionOfTheirDeadLetter(t *testing.T) {
@@ -41,7 +42,7 @@ func TestTheNotesOfADeadLetterAreAtMost4KiB(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"e", "é", "日", "\U0001f600"} {
 		r := &core.DeadRecord{Error: strings.Repeat(text, 5000), Reason: "failed", At: unix(1720764000), Queue: queue, Process: "job", Transport: "rabbit"}
-		p := deadLetter(&core.Delivery{}, &amqp091.Delivery{Body: []byte("x")}, r)
+		p := message.DeadLetter(&core.Delivery{}, &amqp091.Delivery{Body: []byte("x")}, r)
 		size := 0
 		for name, value := range p.Headers {
 			switch v := value.(type) {
@@ -91,8 +92,8 @@ func TestHeadersFitIntoTheFramesThatTheBrokerAllows(t *testing.T) {
 		t.Errorf("headers that fit are not kept: %v", all[0].Headers["small"])
 	}
 	for _, m := range all {
-		if text, _ := m.Headers[headerError].(string); len(text) < leastError || m.Headers[headerReason] != "failed" {
-			t.Errorf("the dead letter of %s says %q, %v", m.MessageId, m.Headers[headerReason], len(text))
+		if text, _ := m.Headers[message.HeaderError].(string); len(text) < message.MinErrorBytes || m.Headers[message.HeaderReason] != "failed" {
+			t.Errorf("the dead letter of %s says %q, %v", m.MessageId, m.Headers[message.HeaderReason], len(text))
 		}
 	}
 }

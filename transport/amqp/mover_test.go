@@ -12,6 +12,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 func TestAHostIsReadyOnceTheJobThatItCouldNotMoveIsAnothers(t *testing.T) {
@@ -19,12 +22,12 @@ func TestAHostIsReadyOnceTheJobThatItCouldNotMoveIsAnothers(t *testing.T) {
 	w := newWorld(t, testrabbit.V4, Options{})
 	s, n := w.open()
 	m := raws(1)[0]
-	m.Headers = amqp091.Table{headerDue: time.Now().Add(9 * time.Second).UnixMilli()}
+	m.Headers = amqp091.Table{message.HeaderDue: time.Now().Add(9 * time.Second).UnixMilli()}
 	w.pushTo(queue+".delay", m)
 	mover := s.delays.mover
 	eventually(t, "the job is held", func() bool { return mover.window.Len() == 1 })
-	for _, h := range mover.window.Drop(func(*held) bool { return true }) {
-		mover.parcel(h, func() {}).done(errNacked)
+	for _, h := range mover.window.Drop(func(*consume.Delivery) bool { return true }) {
+		mover.parcel(h, func() {}).Done(confirm.ErrNacked)
 	}
 	if n.now().Ready {
 		t.Fatal("it is ready though a job could not be moved")
@@ -59,7 +62,7 @@ func TestAJobThatAFastClockHasMovedIsNotSentBackAndForth(t *testing.T) {
 		}()
 		due := time.Now().Add(2 * time.Second)
 		m := raws(1)[0]
-		m.Headers = amqp091.Table{headerDue: due.UnixMilli()}
+		m.Headers = amqp091.Table{message.HeaderDue: due.UnixMilli()}
 		w.push(m)
 		w.receive(s, 1)
 		if early := time.Until(due); early > time.Millisecond {
@@ -151,31 +154,9 @@ func dueJobs(n int, left time.Duration, size int) []amqp091.Publishing {
 	for i := range msgs {
 		id := fmt.Sprintf("%d-%05d", size, i)
 		msgs[i] = amqp091.Publishing{
-			MessageId: id, DeliveryMode: amqp091.Persistent, Headers: amqp091.Table{headerDue: due},
+			MessageId: id, DeliveryMode: amqp091.Persistent, Headers: amqp091.Table{message.HeaderDue: due},
 			Body: []byte(job(id) + strings.Repeat(" ", size)),
 		}
 	}
 	return msgs
-}
-
-func TestALaneIsSpentWhenNothingComesAndAllThatCameIsSettled(t *testing.T) {
-	t.Parallel()
-	lane := &subscription{idle: make(chan struct{}), last: &session{lost: make(chan struct{})}}
-	if lane.spent() {
-		t.Error("it is spent while it consumes")
-	}
-	lane.last.take(1)
-	close(lane.idle)
-	if lane.spent() {
-		t.Error("it is spent with a job that is not settled: closed now, that would come twice")
-	}
-	lane.last.ack([]uint64{1})
-	if !lane.spent() {
-		t.Error("it is not spent, and stays open for good")
-	}
-	lane.last.take(2)
-	close(lane.last.lost)
-	if !lane.spent() {
-		t.Error("its session has ended, and it is not spent")
-	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 func TestWhatAPausedWorkerWasSentGoesToOthers(t *testing.T) {
@@ -24,7 +25,7 @@ func TestWhatAPausedWorkerWasSentGoesToOthers(t *testing.T) {
 		})
 		eventually(t, "the worker is ready", func() bool { return paused.engine.Status().Ready })
 		jobs := raws(n + 3)
-		jobs[n-1].Headers = amqp091.Table{headerCharged: "x"} // must be alone: the paused one waits with it
+		jobs[n-1].Headers = amqp091.Table{message.HeaderCharged: "x"} // must be alone: the paused one waits with it
 		w.push(jobs[:n]...)
 		for range slots {
 			<-begun

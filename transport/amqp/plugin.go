@@ -8,6 +8,8 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 )
 
 const (
@@ -33,17 +35,17 @@ func (s *plugin) soon(time.Duration) bool { return false }
 
 // address implements places. The exchange returns every mandatory message, also one
 // that it will deliver.
-func (s *plugin) address(p *parcel, left time.Duration) {
-	p.exchange, p.key, p.blind = s.exchange(), s.topology.queue, true
+func (s *plugin) address(p *confirm.Request, left time.Duration) {
+	p.Exchange, p.Key, p.NotMandatory = s.exchange(), s.topology.queue, true
 	if left > maxPluginDelay {
-		p.key, left = s.topology.dueStore(), maxPluginDelay
+		p.Key, left = s.topology.dueStore(), maxPluginDelay
 	}
-	p.msg.Headers[headerDelay] = wholeMillis(left)
+	p.Msg.Headers[headerDelay] = wholeMillis(left)
 }
 
 // declare implements places. What the exchange has no binding for when it is due, it
 // drops.
-func (s *plugin) declare(c *connection) error {
+func (s *plugin) declare(c *broker.Conn) error {
 	t := s.topology
 	if err := t.declare(c); err != nil { // the work queue is bound below
 		return err
@@ -54,11 +56,11 @@ func (s *plugin) declare(c *connection) error {
 	if t.options.Declare == DeclareNone || t.options.Declare == DeclarePassive && s.exists(c) {
 		return nil
 	}
-	err := onChannel(c, func(ch *amqp091.Channel) error {
+	err := broker.OnChannel(c, func(ch *amqp091.Channel) error {
 		return ch.ExchangeDeclare(s.exchange(), delayedType, true, false, false, false, amqp091.Table{"x-delayed-type": amqp091.ExchangeDirect})
 	})
 	if said, ok := errors.AsType[*amqp091.Error](err); ok && strings.Contains(said.Reason, "unknown exchange type") {
-		return core.Setupf("process %s: amqp.delay is plugin, and rabbitmq at %s has no exchange type %s: enable the plugin rabbitmq_delayed_message_exchange on every node, or use amqp.delay: tiers", t.process, c.host, delayedType)
+		return core.Setupf("process %s: amqp.delay is plugin, and rabbitmq at %s has no exchange type %s: enable the plugin rabbitmq_delayed_message_exchange on every node, or use amqp.delay: tiers", t.process, c.Host, delayedType)
 	} else if err != nil {
 		return t.sort("exchange", s.exchange(), err)
 	}
@@ -72,8 +74,8 @@ func (s *plugin) declare(c *connection) error {
 	return nil
 }
 
-func (s *plugin) exists(c *connection) bool {
-	return onChannel(c, func(ch *amqp091.Channel) error {
+func (s *plugin) exists(c *broker.Conn) bool {
+	return broker.OnChannel(c, func(ch *amqp091.Channel) error {
 		return ch.ExchangeDeclarePassive(s.exchange(), delayedType, true, false, false, false, nil)
 	}) == nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 )
 
 func TestB10_WhatTheDelayedExchangeReturnsAndDeliversIsOneJob(t *testing.T) {
@@ -81,10 +82,10 @@ func TestThePluginIsAskedForNoMoreThanItCanHold(t *testing.T) {
 		{maxPluginDelay, "orders", 4294967295},
 		{200 * 24 * time.Hour, "orders.delay", 4294967295}, // the rest of it begins there
 	} {
-		p := &parcel{msg: amqp091.Publishing{Headers: amqp091.Table{}}}
+		p := &confirm.Request{Msg: amqp091.Publishing{Headers: amqp091.Table{}}}
 		s.address(p, c.left)
-		if p.exchange != "orders.delayed" || p.key != c.key || p.msg.Headers[headerDelay] != c.ms || !p.blind {
-			t.Errorf("%s: to %s/%s with x-delay %v, want orders.delayed/%s with %d", c.left, p.exchange, p.key, p.msg.Headers[headerDelay], c.key, c.ms)
+		if p.Exchange != "orders.delayed" || p.Key != c.key || p.Msg.Headers[headerDelay] != c.ms || !p.NotMandatory {
+			t.Errorf("%s: to %s/%s with x-delay %v, want orders.delayed/%s with %d", c.left, p.Exchange, p.Key, p.Msg.Headers[headerDelay], c.key, c.ms)
 		}
 	}
 }

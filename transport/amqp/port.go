@@ -7,15 +7,21 @@ import (
 	"sync"
 	"time"
 
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // port publishes jobs of one queue.
 type port struct {
 	topology topology
-	link     *link
-	now      *publisher
+	link     *broker.Link
+	now      *confirm.Publisher
 	delays   *delays
 	timeout  time.Duration
 }
@@ -33,12 +39,12 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 		return nil, err
 	}
 	t := newTopology(b, o)
-	l, err := d.openLink(ctx, nameOf(b, "publisher"), b.Logger, func(*link) {})
+	l, err := d.dialer.OpenLink(ctx, nameOf(b, "publisher"), func(*broker.Link) {})
 	if err != nil {
 		return nil, err
 	}
-	p := &port{topology: t, link: l, timeout: o.ConfirmTimeout, now: newPublisher(l, o.ConfirmTimeout, t.declare)}
-	c, err := l.wait(ctx)
+	p := &port{topology: t, link: l, timeout: o.ConfirmTimeout, now: confirm.NewPublisher(l, o.ConfirmTimeout, t.declare)}
+	c, err := l.Wait(ctx)
 	if err == nil {
 		err = t.declare(c)
 	}
@@ -47,7 +53,7 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 		err = p.delays.places.declare(c)
 	}
 	if err != nil {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), broker.CallTimeout)
 		defer cancel()
 		_ = p.Close(closing)
 		return nil, err
@@ -75,7 +81,7 @@ func (p *port) publish(ctx context.Context, exchange, key string, msgs []core.Me
 	waiting, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	errs := make([]error, len(msgs))
-	if _, err := p.link.wait(waiting); err != nil {
+	if _, err := p.link.Wait(waiting); err != nil {
 		for i := range errs {
 			errs[i] = err
 		}
@@ -85,11 +91,11 @@ func (p *port) publish(ctx context.Context, exchange, key string, msgs []core.Me
 	for i := range open {
 		open[i] = i
 	}
-	pause := backoff{}
+	pause := broker.Backoff{}
 	for {
 		p.send(exchange, key, msgs, open, errs)
-		open = slices.DeleteFunc(open, func(i int) bool { return !errors.Is(errs[i], errNacked) })
-		if len(open) == 0 || !pause.wait(waiting) {
+		open = slices.DeleteFunc(open, func(i int) bool { return !errors.Is(errs[i], confirm.ErrNacked) })
+		if len(open) == 0 || !pause.Wait(waiting) {
 			break
 		}
 	}
@@ -103,7 +109,7 @@ func (p *port) publish(ctx context.Context, exchange, key string, msgs []core.Me
 func (p *port) send(exchange, key string, msgs []core.Message, open []int, errs []error) {
 	var answers sync.WaitGroup
 	answers.Add(len(open))
-	now := make([]*parcel, 0, len(open))
+	now := make([]*confirm.Request, 0, len(open))
 	for _, i := range open {
 		done := func(err error) {
 			errs[i] = err
@@ -118,9 +124,9 @@ func (p *port) send(exchange, key string, msgs []core.Message, open []int, errs 
 			p.delays.store(msg, m.Delay, nil, done)
 			continue
 		}
-		now = append(now, &parcel{exchange: exchange, key: key, msg: msg, done: done})
+		now = append(now, &confirm.Request{Exchange: exchange, Key: key, Msg: msg, Done: done})
 	}
-	p.now.send(now...)
+	p.now.Send(now...)
 	answers.Wait() // every confirm has a time limit
 }
 
@@ -129,7 +135,23 @@ func (p *port) Close(ctx context.Context) error {
 	if p.delays != nil {
 		p.delays.close(ctx)
 	}
-	p.now.close(ctx)
-	p.link.close(ctx)
+	p.now.Close(ctx)
+	p.link.Close(ctx)
 	return nil
+}
+
+// newMessage is a job that is published, or that was a dead letter: then it keeps the headers
+// and properties of its producer.
+func newMessage(m core.Message) amqp091.Publishing {
+	if g, ok := m.Native.(*browse.Message); ok {
+		return message.Copy(&g.Delivery.Delivery, m.Body)
+	}
+	p := amqp091.Publishing{Headers: amqp091.Table{}, Body: m.Body, DeliveryMode: amqp091.Persistent, ContentType: message.ContentType}
+	if len(m.ID) <= message.MaxShortString {
+		p.MessageId = m.ID
+	}
+	if len(m.Type) <= message.MaxShortString {
+		p.Type = m.Type
+	}
+	return p
 }

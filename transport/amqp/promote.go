@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/amqp/internal/notify"
 )
 
 // The due store is consumed by lanes, each a channel with a window of its own, since a
@@ -33,10 +37,10 @@ type promoter struct {
 	mover  *mover
 
 	mu     sync.Mutex
-	lanes  []*subscription
-	spare  []*subscription // lanes that consume no more and are closed once they are settled
-	window int             // of each lane
-	most   int64           // bytes that may be held; heldBytes
+	lanes  []*consume.Subscription
+	spare  []*consume.Subscription // lanes that consume no more and are closed once they are settled
+	window int                     // of each lane
+	most   int64                   // bytes that may be held; heldBytes
 	closed bool
 	add    bool // a lane is being added
 
@@ -69,7 +73,7 @@ func (p *promoter) open(ctx context.Context) error {
 	for _, limit := range limits {
 		s.log.Warn("delays are weaker than asked for", "queue", s.binding.Queue, "limit", limit)
 	}
-	c, err := s.consuming.wait(ctx)
+	c, err := s.consuming.Wait(ctx)
 	if err != nil {
 		return err
 	}
@@ -77,14 +81,14 @@ func (p *promoter) open(ctx context.Context) error {
 }
 
 // openLane consumes the due store by one more channel.
-func (p *promoter) openLane(ctx context.Context, prepare func(*connection) error, told func(error)) error {
-	lane := &subscription{
-		link: p.source.consuming, queue: p.source.topology.dueStore(), name: nameOf(p.source.binding, "delays"),
-		lags:     p.source.options.QueueType == QueueQuorum,
-		prefetch: p.prefetch, resized: make(chan struct{}, 1),
-		prepare: prepare, deliver: p.deliver, over: p.over, told: told,
+func (p *promoter) openLane(ctx context.Context, prepare func(*broker.Conn) error, told func(error)) error {
+	lane := &consume.Subscription{
+		Link: p.source.consuming, Queue: p.source.topology.dueStore(), Name: nameOf(p.source.binding, "delays"),
+		Quorum:   p.source.options.QueueType == QueueQuorum,
+		Prefetch: p.prefetch,
+		Prepare:  prepare, Deliver: p.deliver, OnSessionEnd: p.over, OnState: told,
 	}
-	if err := lane.start(ctx); err != nil {
+	if err := lane.Start(ctx); err != nil {
 		return err
 	}
 	p.mu.Lock()
@@ -101,7 +105,7 @@ func (p *promoter) prefetch() int {
 }
 
 // over forgets what a lane's session has held. What comes after it may be larger.
-func (p *promoter) over(ended *session) {
+func (p *promoter) over(ended *consume.Session) {
 	p.mover.drop(ended)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -112,7 +116,7 @@ func (p *promoter) over(ended *session) {
 func (p *promoter) smallLocked() int { return laneFirst / max(len(p.lanes), 1) }
 
 // deliver takes what a lane reads.
-func (p *promoter) deliver(h *held) {
+func (p *promoter) deliver(h *consume.Delivery) {
 	p.mover.accept(h)
 	p.fit()
 }
@@ -149,7 +153,7 @@ func (p *promoter) resizeLocked(window int) {
 	}
 	p.window = window
 	for _, lane := range p.lanes {
-		signal(lane.resized)
+		lane.Resize()
 	}
 }
 
@@ -157,9 +161,9 @@ func (p *promoter) resizeLocked(window int) {
 func (p *promoter) addLocked() {
 	p.add = true
 	p.changing.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), broker.CallTimeout)
 		defer cancel()
-		err := p.openLane(ctx, func(*connection) error { return nil }, func(error) {})
+		err := p.openLane(ctx, func(*broker.Conn) error { return nil }, func(error) {})
 		p.mu.Lock()
 		p.add = false
 		p.mu.Unlock()
@@ -177,8 +181,8 @@ func (p *promoter) retireLocked() {
 	p.spare = append(p.spare, idle...)
 	p.changing.Go(func() {
 		for _, lane := range idle {
-			ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
-			_ = lane.stop(ctx) // a lane that goes on is no spent one yet
+			ctx, cancel := context.WithTimeout(context.Background(), broker.CallTimeout)
+			_ = lane.Stop(ctx) // a lane that goes on is no spent one yet
 			cancel()
 		}
 		p.fit()
@@ -190,13 +194,13 @@ func (p *promoter) closeSpentLocked() {
 	if p.closed {
 		return
 	}
-	p.spare = slices.DeleteFunc(p.spare, func(lane *subscription) bool {
-		spent := lane.spent()
+	p.spare = slices.DeleteFunc(p.spare, func(lane *consume.Subscription) bool {
+		spent := lane.Drained()
 		if spent {
 			p.changing.Go(func() {
-				ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+				ctx, cancel := context.WithTimeout(context.Background(), broker.CallTimeout)
 				defer cancel()
-				lane.close(ctx)
+				lane.Close(ctx)
 			})
 		}
 		return spent
@@ -207,15 +211,15 @@ func (p *promoter) closeSpentLocked() {
 func (p *promoter) told(err error) {
 	p.source.health.report(partDelay, err)
 	if core.IsSetup(err) {
-		signal(p.source.arrived)
+		notify.Wake(p.source.arrived)
 	}
 }
 
 // early stores a job again that has reached the work queue before it is due. It
 // says whether h was one.
-func (p *promoter) early(h *held) bool {
-	due := dueOf(&h.Delivery)
-	if due.IsZero() || h.settled != nil {
+func (p *promoter) early(h *consume.Delivery) bool {
+	due := message.Due(&h.Delivery)
+	if due.IsZero() || h.Settled != nil {
 		return false
 	}
 	left := time.Until(due)
@@ -235,7 +239,7 @@ func (p *promoter) early(h *held) bool {
 // failure is why the due store is not consumed any more; nil = it is.
 func (p *promoter) failure() error {
 	for _, lane := range p.all() {
-		if err := lane.failure(); err != nil {
+		if err := lane.Failure(); err != nil {
 			return err
 		}
 	}
@@ -243,7 +247,7 @@ func (p *promoter) failure() error {
 }
 
 // all are the lanes that are open, spare ones too.
-func (p *promoter) all() []*subscription {
+func (p *promoter) all() []*consume.Subscription {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Concat(p.lanes, p.spare)
@@ -256,11 +260,11 @@ func (p *promoter) close(ctx context.Context) {
 	p.mu.Unlock()
 	p.changing.Wait()
 	for _, lane := range p.all() {
-		_ = lane.stop(ctx) // close says the same
+		_ = lane.Stop(ctx) // close says the same
 	}
 	p.mover.close(ctx)
 	for _, lane := range p.all() {
-		lane.close(ctx)
+		lane.Close(ctx)
 	}
 	p.delays.close(ctx)
 }

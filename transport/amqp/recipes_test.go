@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // basicAck is the method of an ack, and of a confirm the other way, on the wire.
@@ -235,7 +236,7 @@ func TestB05_AChannelThatTheBrokerClosesAloneIsReplacedAndItsResultsAreFenced(t 
 		eventually(t, "four jobs run", func() bool { return running.Load() == 4 })
 		connections := w.proxy.Connections()
 		// An unknown tag: the broker closes the channel with 406 and nothing else.
-		if err := d.opened().session(t).ch.Ack(1<<40, false); err != nil {
+		if err := d.opened().channel(t).Ack(1<<40, false); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "the gap is told", k.wasUnready)
@@ -265,13 +266,13 @@ func (s *spy) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (c
 
 func (s *spy) opened() *source { return s.last.Load() }
 
-// session is one that has handed something out.
-func (s *source) session(t *testing.T) *session {
+// channel returns the channel of an unsettled delivery.
+func (s *source) channel(t *testing.T) amqp091.Acknowledger {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for h := range s.given {
-		return h.session
+		return h.Acknowledger
 	}
 	t.Fatal("nothing was handed out")
 	return nil
@@ -331,7 +332,7 @@ func TestB11_RetriesThroughDelayQueuesCarryNoDeathHeaders(t *testing.T) {
 			t.Fatalf("get the dead letter: %v, %v", ok, err)
 		}
 		for name, value := range dead.Headers {
-			if brokerOwned(name) && number(value) != 0 || name == "x-death" { // basic.get counts from 0
+			if message.BrokerOwned(name) && message.Number(value) != 0 || name == "x-death" { // basic.get counts from 0
 				t.Errorf("the dead letter has the broker's header %s: %v", name, value)
 			}
 		}
@@ -391,8 +392,8 @@ func TestB13_AKillerIsStoppedAndItsInnocentNeighboursSpendNoDeliveryLimit(t *tes
 		}
 		ch := w.channel()
 		m, ok, err := ch.Get("orders.dead", true)
-		if err != nil || !ok || m.MessageId != killer || m.Headers[headerReason] != core.ReasonCrashed {
-			t.Errorf("the dead letter is %q, reason %v (%v), want the killer, crashed", m.MessageId, m.Headers[headerReason], err)
+		if err != nil || !ok || m.MessageId != killer || m.Headers[message.HeaderReason] != core.ReasonCrashed {
+			t.Errorf("the dead letter is %q, reason %v (%v), want the killer, crashed", m.MessageId, m.Headers[message.HeaderReason], err)
 		}
 		eventually(t, "nothing else is left", func() bool { return w.ready(queue) == 0 && w.ready("orders.dead") == 0 })
 	})

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // What queues that others have declared, or have made policies for, do to the messages
@@ -44,8 +47,8 @@ func (a arguments) returns(major int) (limit returnLimit, limited bool) {
 }
 
 // check refuses an entry that could be lost by one of the next looks.
-func (limit returnLimit) check(queue string, g *grave, log *slog.Logger) error {
-	count := int64(number(g.Headers["x-delivery-count"]))
+func (limit returnLimit) check(queue string, g *browse.Message, log *slog.Logger) error {
+	count := int64(message.Number(g.Headers["x-delivery-count"]))
 	switch {
 	case limit == 0 || count < int64(limit)/2:
 		return nil
@@ -61,7 +64,7 @@ func (t topology) agrees() bool { return slices.Contains(t.accept, "retention") 
 
 // readable says whether the dead queue can be looked at without losing anything, and of
 // which type it is, "" if that cannot be told.
-func (l *DeadLetters) readable(ctx context.Context, c *connection) (limit returnLimit, kind QueueType, err error) {
+func (l *DeadLetters) readable(ctx context.Context, c *broker.Conn) (limit returnLimit, kind QueueType, err error) {
 	dead := l.topology.dead
 	args, err := l.driver.lawsOf(ctx, l.topology, c, l.binding.Logger, dead, "x-queue-type", "x-delivery-limit", "x-single-active-consumer")
 	if errors.Is(err, errUntold) {
@@ -80,7 +83,7 @@ func (l *DeadLetters) readable(ctx context.Context, c *connection) (limit return
 	if kind == "stream" {
 		return 0, "", core.Setupf("queue %q is a stream, from which nothing can be removed: use a quorum or classic dead queue", dead)
 	}
-	major, _ := c.version()
+	major, _ := c.Version()
 	limit, limited := args.returns(major)
 	switch {
 	case !limited:
@@ -100,7 +103,7 @@ func (l *DeadLetters) readable(ctx context.Context, c *connection) (limit return
 
 // verify looks at queues that the process takes as they are: a dead queue that drops
 // what is in it is refused, and what may cost a job is said.
-func (d *Driver) verify(ctx context.Context, t topology, c *connection, log *slog.Logger) error {
+func (d *Driver) verify(ctx context.Context, t topology, c *broker.Conn, log *slog.Logger) error {
 	if t.options.Declare == DeclareAuto && d.management == nil { // they have the process's own arguments
 		return nil
 	}
@@ -119,7 +122,7 @@ func (d *Driver) verify(ctx context.Context, t topology, c *connection, log *slo
 	if err != nil {
 		return err
 	}
-	major, _ := c.version()
+	major, _ := c.Version()
 	if limit, limited := work.returns(major); limited && work.text("x-dead-letter-exchange") == "" {
 		log.Warn("the broker drops a job that came back so often, also by deploys and cut connections, unless a policy says otherwise: "+
 			"give the queue the arguments x-delivery-limit and x-dead-letter-exchange", "queue", t.queue, "x-delivery-limit", int64(limit))
@@ -127,7 +130,7 @@ func (d *Driver) verify(ctx context.Context, t topology, c *connection, log *slo
 	return nil
 }
 
-func (t topology) verifyDead(args arguments, c *connection, log *slog.Logger) error {
+func (t topology) verifyDead(args arguments, c *broker.Conn, log *slog.Logger) error {
 	why := args.forgets()
 	if why != "" && !t.agrees() {
 		return core.Setupf("process %s: queue %q loses dead letters, since %s: use a dead queue, and policies, without that, or agree to it with accept: [retention]", t.process, t.dead, why)
@@ -135,7 +138,7 @@ func (t topology) verifyDead(args arguments, c *connection, log *slog.Logger) er
 	if why != "" {
 		log.Warn("dead letters of this process are lost some day", "queue", t.dead, "why", why)
 	}
-	major, _ := c.version()
+	major, _ := c.Version()
 	if limit, limited := args.returns(major); limited && limit < leastReturns {
 		log.Warn("dead letters of this process cannot be looked at, since the broker would drop them after so many looks: give the dead queue a larger x-delivery-limit",
 			"queue", t.dead, "x-delivery-limit", int64(limit))

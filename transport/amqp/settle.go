@@ -6,6 +6,11 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/amqp/internal/notify"
+	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
 )
 
 // Settle implements core.Source. A retry or dead letter is published, mandatory and
@@ -13,7 +18,7 @@ import (
 // the original with the broker.
 func (s *source) Settle(batch []core.Settlement, done func(i int, err error)) {
 	for i, item := range batch {
-		h := item.D.Native.(*held)
+		h := item.D.Native.(*consume.Delivery)
 		answer := func(err error) { done(i, err) }
 		switch item.Verdict {
 		case core.VerdictDone:
@@ -22,7 +27,7 @@ func (s *source) Settle(batch []core.Settlement, done func(i int, err error)) {
 			s.again(h, item, answer)
 		case core.VerdictDead:
 			exchange, key := s.topology.deadTarget()
-			s.move(h, s.buried, exchange, key, deadLetter(item.D, &h.Delivery, item.Dead), answer)
+			s.move(h, s.buried, exchange, key, message.DeadLetter(item.D, &h.Delivery, item.Dead), answer)
 		case core.VerdictRelease:
 			s.release(h, item.Next, answer)
 		default:
@@ -32,32 +37,32 @@ func (s *source) Settle(batch []core.Settlement, done func(i int, err error)) {
 }
 
 // begin counts a settlement as under way until the answer that it returns is called.
-func (s *source) begin(h *held, answer func(error)) func(error) {
-	s.busy.add(1)
-	h.settling.Store(true)
+func (s *source) begin(h *consume.Delivery, answer func(error)) func(error) {
+	s.busy.Add(1)
+	h.Settling.Store(true)
 	return func(err error) {
-		defer s.busy.add(-1)
-		h.settling.Store(false)
+		defer s.busy.Add(-1)
+		h.Settling.Store(false)
 		answer(err)
 	}
 }
 
 // finish acks a message whose outcome is durable.
-func (s *source) finish(h *held, answer func(error)) {
+func (s *source) finish(h *consume.Delivery, answer func(error)) {
 	answer = s.begin(h, answer)
-	h.ack(func(err error) {
+	h.Ack(func(err error) {
 		s.leave(h, err)
 		answer(err)
 	})
 }
 
 // leave ends the books on a message that was settled or is stale.
-func (s *source) leave(h *held, err error) {
+func (s *source) leave(h *consume.Delivery, err error) {
 	s.mu.Lock()
 	_, given := s.given[h] // its session has not ended, or over has yet to hear of that
 	delete(s.given, h)
-	first := !h.left
-	h.left = true
+	first := !h.Finished
+	h.Finished = true
 	if s.lonely == h {
 		s.lonely = nil
 	}
@@ -67,27 +72,27 @@ func (s *source) leave(h *held, err error) {
 	}
 	switch {
 	case err == nil:
-		s.driver.pardons.forget(s.binding.Queue, &h.Delivery)
+		s.driver.pardons.Forget(s.binding.Queue, &h.Delivery)
 		s.forgetAlone(h)
 	case given:
-		s.driver.pardons.add(s.binding.Queue, &h.Delivery)
+		s.driver.pardons.Returned(s.binding.Queue, &h.Delivery)
 	}
-	if h.settled != nil {
-		close(h.settled)
+	if h.Settled != nil {
+		close(h.Settled)
 	}
 }
 
 // move publishes msg in the place of a message, then acks that.
-func (s *source) move(h *held, by *publisher, exchange, key string, msg amqp091.Publishing, answer func(error)) {
+func (s *source) move(h *consume.Delivery, by *confirm.Publisher, exchange, key string, msg amqp091.Publishing, answer func(error)) {
 	answer = s.begin(h, answer)
-	by.send(&parcel{exchange: exchange, key: key, msg: msg, unless: h.session.lost, done: s.moved(h, answer)})
+	by.Send(&confirm.Request{Exchange: exchange, Key: key, Msg: msg, Cancel: h.Session.Lost, Done: s.moved(h, answer)})
 }
 
 // moved is what follows the publish of a message's successor.
-func (s *source) moved(h *held, answer func(error)) func(error) {
+func (s *source) moved(h *consume.Delivery, answer func(error)) func(error) {
 	return func(err error) {
 		switch {
-		case h.session.stale(): // and if it was stored, it comes twice
+		case h.Session.Stale(): // and if it was stored, it comes twice
 			s.leave(h, core.ErrStale)
 			answer(core.ErrStale)
 		case err != nil:
@@ -99,14 +104,14 @@ func (s *source) moved(h *held, answer func(error)) func(error) {
 }
 
 // again stores the next envelope, for now or for later.
-func (s *source) again(h *held, item core.Settlement, answer func(error)) {
-	msg := copyOf(&h.Delivery, item.Next)
+func (s *source) again(h *consume.Delivery, item core.Settlement, answer func(error)) {
+	msg := message.Copy(&h.Delivery, item.Next)
 	if item.Delay <= 0 {
 		s.move(h, s.back, "", s.topology.queue, msg, answer)
 		return
 	}
 	answer = s.begin(h, answer)
-	s.delays.store(msg, item.Delay, h.session.lost, s.moved(h, answer))
+	s.delays.store(msg, item.Delay, h.Session.Lost, s.moved(h, answer))
 }
 
 // release gives a message back, with another body if next is set. While the source
@@ -115,7 +120,7 @@ func (s *source) again(h *held, item core.Settlement, answer func(error)) {
 // it is published again with the count that it has by rights: however often it is
 // released, that alone makes no suspect of it and spends no delivery limit. It goes
 // to the end of the queue then, unless the queue's order was promised.
-func (s *source) release(h *held, next []byte, answer func(error)) {
+func (s *source) release(h *consume.Delivery, next []byte, answer func(error)) {
 	charged := isCharged(h)
 	if next == nil && !charged && s.putBack(h) {
 		answer(nil)
@@ -123,8 +128,8 @@ func (s *source) release(h *held, next []byte, answer func(error)) {
 	}
 	if next == nil && s.mayRequeue(h) {
 		answer = s.begin(h, answer)
-		s.driver.pardons.add(s.binding.Queue, &h.Delivery) // before it can come again
-		h.requeue(func(err error) {
+		s.driver.pardons.Returned(s.binding.Queue, &h.Delivery) // before it can come again
+		h.Requeue(func(err error) {
 			s.mu.Lock()
 			delete(s.given, h)
 			s.mu.Unlock()
@@ -136,33 +141,33 @@ func (s *source) release(h *held, next []byte, answer func(error)) {
 	if next != nil {
 		body = next
 	}
-	msg := copyOf(&h.Delivery, body)
+	msg := message.Copy(&h.Delivery, body)
 	found := s.counted(h).N
 	if charged && next == nil && found == 0 { // else the charge is for a run that was
 		s.mark(&msg)
-		s.driver.pardons.charge(s.binding.Queue, &msg)
+		s.driver.pardons.CopyPublished(s.binding.Queue, &msg)
 	} else if found > 0 {
-		msg.Headers[headerFound] = int64(found)
+		msg.Headers[message.HeaderFound] = int64(found)
 	}
 	s.move(h, s.back, "", s.topology.queue, msg, answer)
 }
 
 // mayRequeue says whether a message may be returned to its queue as it is, which
 // raises its count.
-func (s *source) mayRequeue(h *held) bool {
-	return !isCharged(h) && (s.topology.oneByOne || foundBefore(&h.Delivery) == 0)
+func (s *source) mayRequeue(h *consume.Delivery) bool {
+	return !isCharged(h) && (s.topology.oneByOne || redelivery.Count(&h.Delivery) == 0)
 }
 
 // putBack makes a delivery the next that the engine gets, at its old place among
 // those that wait. false: it must go back to the broker.
-func (s *source) putBack(h *held) bool {
+func (s *source) putBack(h *consume.Delivery) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, given := s.given[h]; !given || s.yielded || s.stopped && !s.holdsBack() || s.lonely != nil || h.session.stale() {
+	if _, given := s.given[h]; !given || s.yielded || s.stopped && !s.holdsBack() || s.lonely != nil || h.Session.Stale() {
 		return false
 	}
 	delete(s.given, h)
 	s.queueLocked(h)
-	signal(s.arrived)
+	notify.Wake(s.arrived)
 	return true
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
 )
 
 func TestAStaleSettlementChangesNothingAndSaysSo(t *testing.T) {
@@ -200,8 +202,8 @@ func TestHeadersThatDoNotFitIntoAFrameAreDroppedAndTheJobGoesOn(t *testing.T) {
 		if _, kept := dead.Headers["large"]; kept || dead.Headers["small"] != int32(7) {
 			t.Errorf("headers are %d, large kept: %v, small is %v", len(dead.Headers), kept, dead.Headers["small"])
 		}
-		if text, _ := dead.Headers[headerError].(string); len(text) > maxNotes || !strings.HasSuffix(text, "é") {
-			t.Errorf("the error has %d bytes, want at most %d of whole characters", len(text), maxNotes)
+		if text, _ := dead.Headers[message.HeaderError].(string); len(text) > message.MaxRecordBytes || !strings.HasSuffix(text, "é") {
+			t.Errorf("the error has %d bytes, want at most %d of whole characters", len(text), message.MaxRecordBytes)
 		}
 	})
 }
@@ -232,7 +234,7 @@ func TestWhatIsSettledRightBeforeAStopDoesNotComeAgain(t *testing.T) {
 				t.Errorf("%d jobs come again, want the %d that were not settled", len(back), n/2+ahead)
 			}
 			for i := range back {
-				if found := foundBefore(&back[i]); found > 1 {
+				if found := redelivery.Count(&back[i]); found > 1 {
 					t.Errorf("%s counts as found %d times, which makes a suspect", back[i].Body, found)
 				}
 			}

@@ -11,6 +11,12 @@ import (
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/amqp/internal/notify"
+	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
 )
 
 // source is one subscription of the engine. Its goroutines: those of its two links,
@@ -25,11 +31,11 @@ type source struct {
 	log      *slog.Logger
 	health   *health
 
-	consuming  *link
-	publishing *link
-	work       *subscription
-	back       *publisher // to the work queue
-	buried     *publisher // dead letters
+	consuming  *broker.Link
+	publishing *broker.Link
+	work       *consume.Subscription
+	back       *confirm.Publisher // to the work queue
+	buried     *confirm.Publisher // dead letters
 	delays     *promoter
 
 	row     int           // messages of unknown count that came in a row; Receive's alone
@@ -40,12 +46,12 @@ type source struct {
 	unmarked atomic.Bool // no queue can say that a charged copy runs
 
 	mu      sync.Mutex
-	ready   []*held            // delivered by the broker, not given to the engine yet
-	given   map[*held]struct{} // given to the engine and not settled
-	lonely  *held              // given, and nothing else may be held beside it; nil = none
-	stopped bool               // nothing more is to be given
-	yielded bool               // nothing is to be given until the next Receive
-	busy    tally              // settlements under way
+	ready   []*consume.Delivery            // delivered by the broker, not given to the engine yet
+	given   map[*consume.Delivery]struct{} // given to the engine and not settled
+	lonely  *consume.Delivery              // given, and nothing else may be held beside it; nil = none
+	stopped bool                           // nothing more is to be given
+	yielded bool                           // nothing is to be given until the next Receive
+	busy    notify.Pending                 // settlements under way
 }
 
 var (
@@ -63,10 +69,10 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	s := &source{
 		driver: d, binding: b, options: o, topology: newTopology(b, o), log: b.Logger,
 		health:  &health{notices: n, queue: b.Queue},
-		arrived: make(chan struct{}, 1), given: map[*held]struct{}{},
+		arrived: make(chan struct{}, 1), given: map[*consume.Delivery]struct{}{},
 	}
 	if err := s.open(ctx); err != nil {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), broker.CallTimeout)
 		defer cancel()
 		s.end(closing)
 		return nil, err
@@ -76,32 +82,32 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 }
 
 func (s *source) open(ctx context.Context) (err error) {
-	if s.publishing, err = s.driver.openLink(ctx, nameOf(s.binding, "publisher"), s.log, s.publishingChanged); err != nil {
+	if s.publishing, err = s.driver.dialer.OpenLink(ctx, nameOf(s.binding, "publisher"), s.publishingChanged); err != nil {
 		return err
 	}
-	if s.consuming, err = s.driver.openLink(ctx, nameOf(s.binding, "consumer"), s.log, s.consumingChanged); err != nil {
+	if s.consuming, err = s.driver.dialer.OpenLink(ctx, nameOf(s.binding, "consumer"), s.consumingChanged); err != nil {
 		return err
 	}
-	c, err := s.consuming.wait(ctx)
+	c, err := s.consuming.Wait(ctx)
 	if err != nil {
 		return err
 	}
 	s.caps, s.requeues = s.capabilities(c), s.keepsPlace(c)
 	s.unmarked.Store(s.options.Declare == DeclareNone)
-	s.back = newPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.declare)
-	s.buried = newPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.declare)
+	s.back = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.declare)
+	s.buried = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.declare)
 	if s.delays, err = s.openPromoter(ctx); err != nil {
 		return err
 	}
-	work := &subscription{
-		link: s.consuming, queue: s.binding.Queue, name: nameOf(s.binding, "consumer"),
-		inOrder: s.topology.oneByOne, lags: s.options.QueueType == QueueQuorum,
-		prefetch: s.prefetch, prepare: s.topology.declare,
-		deliver: s.deliver, alone: isCharged, turn: s.driver.turn, spare: s.spare, over: s.over,
-		halted: s.giveBack, told: func(err error) { s.health.report(partConsume, err) },
+	work := &consume.Subscription{
+		Link: s.consuming, Queue: s.binding.Queue, Name: nameOf(s.binding, "consumer"),
+		InOrder: s.topology.oneByOne, Quorum: s.options.QueueType == QueueQuorum,
+		Prefetch: s.prefetch, Prepare: s.topology.declare,
+		Deliver: s.deliver, RunsAlone: isCharged, AloneLock: s.driver.turn, Requeue: s.spare, OnSessionEnd: s.over,
+		OnPaused: s.giveBack, OnState: func(err error) { s.health.report(partConsume, err) },
 	}
 	warnOfTimeout(s.binding, s.prefetch(), s.log)
-	if err := work.start(ctx); err != nil {
+	if err := work.Start(ctx); err != nil {
 		return err
 	}
 	s.work = work
@@ -113,34 +119,34 @@ func (s *source) prefetch() int { return s.options.prefetch(s.binding) }
 
 // consumingChanged tells the engine why nothing can be consumed while there is no
 // connection. What a subscription met when it was lost says less.
-func (s *source) consumingChanged(l *link) {
-	_, _, err := l.current()
+func (s *source) consumingChanged(l *broker.Link) {
+	_, _, err := l.Current()
 	s.health.report(partLink, err)
 }
 
 // publishingChanged tells the engine whether retries and dead letters can be
 // stored.
-func (s *source) publishingChanged(l *link) {
-	_, err := l.usable()
+func (s *source) publishingChanged(l *broker.Link) {
+	_, err := l.Writable()
 	s.health.report(partPublish, err)
 }
 
 // deliver takes what the subscription reads.
-func (s *source) deliver(h *held) {
+func (s *source) deliver(h *consume.Delivery) {
 	if s.delays.early(h) {
 		return
 	}
 	s.mu.Lock()
 	s.queueLocked(h)
 	s.mu.Unlock()
-	signal(s.arrived)
+	notify.Wake(s.arrived)
 }
 
 // queueLocked puts a delivery among those that wait: as the broker sent them, and
 // where priorities count a higher one before what was fetched before it. mu is held.
-func (s *source) queueLocked(h *held) {
+func (s *source) queueLocked(h *consume.Delivery) {
 	before := sent
-	if s.topology.levels && h.settled == nil {
+	if s.topology.levels && h.Settled == nil {
 		before = higher
 	}
 	if n := len(s.ready); n == 0 || before(s.ready[n-1], h) < 0 {
@@ -152,61 +158,63 @@ func (s *source) queueLocked(h *held) {
 }
 
 // sent compares deliveries of one session by when the broker sent them.
-func sent(a, b *held) int { return cmp.Compare(a.DeliveryTag, b.DeliveryTag) }
+func sent(a, b *consume.Delivery) int { return cmp.Compare(a.DeliveryTag, b.DeliveryTag) }
 
 // higher compares them by their priority first.
-func higher(a, b *held) int { return cmp.Or(cmp.Compare(b.Priority, a.Priority), sent(a, b)) }
+func higher(a, b *consume.Delivery) int {
+	return cmp.Or(cmp.Compare(b.Priority, a.Priority), sent(a, b))
+}
 
 // over forgets what an ended session has delivered. It comes again, and that is no
 // sign of a crash: we live.
-func (s *source) over(ended *session) {
+func (s *source) over(ended *consume.Session) {
 	s.delays.mover.drop(ended)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var lost []*held
-	s.ready = slices.DeleteFunc(s.ready, func(h *held) bool {
-		if h.session == ended {
+	var lost []*consume.Delivery
+	s.ready = slices.DeleteFunc(s.ready, func(h *consume.Delivery) bool {
+		if h.Session == ended {
 			lost = append(lost, h)
 		}
-		return h.session == ended
+		return h.Session == ended
 	})
 	for h := range s.given {
-		if h.session == ended {
+		if h.Session == ended {
 			lost = append(lost, h)
 			delete(s.given, h)
 		}
 	}
-	if s.lonely != nil && s.lonely.session == ended {
+	if s.lonely != nil && s.lonely.Session == ended {
 		s.lonely = nil
 	}
-	s.driver.pardons.cut(s.binding.Queue, lost)
+	s.driver.pardons.SessionLost(s.binding.Queue, lost)
 }
 
 // spare gives back deliveries that are not wanted now. The channel is closed when the
 // broker has answered them all; refused gets those that it does not take back.
-func (s *source) spare(hs []*held, refused func(*held)) <-chan struct{} {
-	var left tally
-	left.add(len(hs))
+func (s *source) spare(hs []*consume.Delivery, refused func(*consume.Delivery)) <-chan struct{} {
+	var left notify.Pending
+	left.Add(len(hs))
 	for _, h := range hs {
 		s.release(h, nil, func(err error) {
 			if err != nil {
 				refused(h)
 			}
-			left.add(-1)
+			left.Add(-1)
 		})
 	}
-	return left.none()
+	return left.Zero()
 }
 
 // retain keeps a delivery for the engine, unless it is stale.
-func (s *source) retain(h *held) {
+func (s *source) retain(h *consume.Delivery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h.session.stale() { // over may have been here
+	if h.Session.Stale() { // over may have been here
 		return
 	}
 	s.queueLocked(h)
-	signal(s.arrived)
+	notify.Wake(s.arrived)
 }
 
 // Receive implements core.Source. While the queue is not consumed it waits; Notices
@@ -218,8 +226,8 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 			ds, found := make([]*core.Delivery, len(hs)), 0
 			for i, h := range hs {
 				ds[i] = s.delivery(h)
-				if h.Redelivered && ds[i].Found.N > 0 && !h.counted {
-					h.counted = true
+				if h.Redelivered && ds[i].Found.N > 0 && !h.Reported {
+					h.Reported = true
 					found++
 				}
 			}
@@ -228,16 +236,12 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 			}
 			return ds, nil
 		}
-		if err := cmp.Or(s.work.failure(), s.delays.failure()); err != nil {
+		if err := cmp.Or(s.work.Failure(), s.delays.failure()); err != nil {
 			return nil, err
-		}
-		idle := s.work.idle
-		if s.work.wanted.Err() != nil {
-			idle = nil
 		}
 		select {
 		case <-s.arrived:
-		case <-idle:
+		case <-s.work.Failed():
 		case <-ctx.Done():
 			return nil, nil
 		}
@@ -258,22 +262,22 @@ func (s *source) setYielded(yielded bool) {
 	s.yielded = yielded
 	s.mu.Unlock()
 	if changed {
-		s.work.halt(yielded)
+		s.work.SetPaused(yielded)
 	}
 }
 
 // next takes what is there, at most limit. What must be alone comes alone; what has
 // gone stale while it waited is dropped.
-func (s *source) next(limit int) []*held {
+func (s *source) next(limit int) []*consume.Delivery {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var out []*held
+	var out []*consume.Delivery
 	for len(s.ready) > 0 && len(out) < limit && !s.stopped {
 		h := s.ready[0]
 		switch {
-		case h.session.stale(): // over sees to it
+		case h.Session.Stale(): // over sees to it
 			return out
-		case h.settled != nil && len(out) > 0:
+		case h.Settled != nil && len(out) > 0:
 			return out
 		default:
 			out = append(out, h)
@@ -281,7 +285,7 @@ func (s *source) next(limit int) []*held {
 		}
 		s.ready[0] = nil
 		s.ready = s.ready[1:]
-		if h.settled != nil {
+		if h.Settled != nil {
 			s.lonely = h
 			return out
 		}
@@ -290,14 +294,14 @@ func (s *source) next(limit int) []*held {
 }
 
 // delivery is what the engine sees of a message.
-func (s *source) delivery(h *held) *core.Delivery {
+func (s *source) delivery(h *consume.Delivery) *core.Delivery {
 	return &core.Delivery{
 		Body:    bytes.Clone(h.Body), // a handler that writes into its payload must not change what is stored again
-		Headers: foreignHeaders(h.Headers),
+		Headers: message.ForeignHeaders(h.Headers),
 		ID:      h.MessageId,
 		Found:   s.found(h),
 		Charged: isCharged(h),
-		Lost:    h.session.lost,
+		Lost:    h.Session.Lost,
 		Native:  h,
 	}
 }
@@ -305,12 +309,12 @@ func (s *source) delivery(h *held) *core.Delivery {
 // found is what the engine hears of that. After a classic queue's node was restarted,
 // all its messages say that they were delivered before: more in a row than a few
 // crashed workers can have held are no suspects.
-func (s *source) found(h *held) core.Count {
+func (s *source) found(h *consume.Delivery) core.Count {
 	found := s.counted(h)
 	switch {
 	case !h.Redelivered:
 		s.row = 0
-	case found.N == unknownCount:
+	case found.N == redelivery.Unknown:
 		if s.row++; s.row > maxRow*s.prefetch() {
 			found.N = 1
 		}
@@ -353,7 +357,7 @@ func (s *source) quieten(ctx context.Context) error {
 	s.mu.Lock()
 	s.stopped = true
 	s.mu.Unlock()
-	return s.work.stop(ctx)
+	return s.work.Stop(ctx)
 }
 
 // Close implements core.Source.
@@ -384,10 +388,10 @@ func (s *source) releaseAll(ctx context.Context) error {
 	var failed error
 	for _, h := range left {
 		switch {
-		case h.settling.Load():
+		case h.Settling.Load():
 			continue
 		case s.mayRequeue(h):
-			s.driver.pardons.add(s.binding.Queue, &h.Delivery)
+			s.driver.pardons.Returned(s.binding.Queue, &h.Delivery)
 			continue
 		}
 		s.release(h, nil, func(err error) {
@@ -399,7 +403,7 @@ func (s *source) releaseAll(ctx context.Context) error {
 		})
 	}
 	select {
-	case <-s.busy.none():
+	case <-s.busy.Zero():
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -411,8 +415,8 @@ func (s *source) releaseAll(ctx context.Context) error {
 // releaseLast makes sure that the queue has carried out what was settled, and gives back
 // what is delivered by that: it may have come back a moment ago, and twice makes a suspect.
 func (s *source) releaseLast(ctx context.Context) error {
-	defer s.consuming.killAfter(ctx)()
-	taken := s.work.carriedOut()
+	defer s.consuming.KillAfter(ctx)()
+	taken := s.work.Flush()
 	s.mu.Lock()
 	s.ready = taken
 	s.mu.Unlock()
@@ -424,49 +428,18 @@ func (s *source) end(ctx context.Context) {
 	if s.delays != nil {
 		s.delays.close(ctx)
 	}
-	for _, p := range []*publisher{s.back, s.buried} {
+	for _, p := range []*confirm.Publisher{s.back, s.buried} {
 		if p != nil {
-			p.close(ctx)
+			p.Close(ctx)
 		}
 	}
 	if s.work != nil {
-		s.work.close(ctx)
+		s.work.Close(ctx)
 	}
-	for _, l := range []*link{s.consuming, s.publishing} {
+	for _, l := range []*broker.Link{s.consuming, s.publishing} {
 		if l != nil {
-			l.close(ctx)
+			l.Close(ctx)
 		}
 	}
-	<-s.busy.none() // whatever was under way has failed by now
-}
-
-// tally counts what is under way. It is safe for concurrent use.
-type tally struct {
-	mu    sync.Mutex
-	n     int
-	empty chan struct{} // of those who wait; nil = nobody does
-}
-
-func (t *tally) add(n int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.n += n; t.n == 0 && t.empty != nil {
-		close(t.empty)
-		t.empty = nil
-	}
-}
-
-// none returns a channel that is closed once nothing is under way.
-func (t *tally) none() <-chan struct{} {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.empty == nil {
-		t.empty = make(chan struct{})
-	}
-	empty := t.empty
-	if t.n == 0 {
-		close(t.empty)
-		t.empty = nil
-	}
-	return empty
+	<-s.busy.Zero() // whatever was under way has failed by now
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 )
 
 // tiers keeps delayed jobs in the queue's own TTL queues, one for each step of the
@@ -52,16 +54,16 @@ func (s *tiers) step(left time.Duration) time.Duration {
 func (s *tiers) soon(left time.Duration) bool { return s.step(left) == 0 }
 
 // address implements places.
-func (s *tiers) address(p *parcel, left time.Duration) {
+func (s *tiers) address(p *confirm.Request, left time.Duration) {
 	if step := s.step(left); step > 0 {
-		p.key = s.topology.tierQueue(step)
+		p.Key = s.topology.tierQueue(step)
 		return
 	}
-	p.key = s.topology.dueStore()
+	p.Key = s.topology.dueStore()
 }
 
 // declare implements places.
-func (s *tiers) declare(c *connection) error {
+func (s *tiers) declare(c *broker.Conn) error {
 	if err := s.topology.own(c, s.topology.dueStore(), s.topology.storeArguments()); err != nil {
 		return err
 	}

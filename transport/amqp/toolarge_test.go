@@ -3,11 +3,8 @@ package amqp
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
-
-	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
@@ -49,32 +46,5 @@ func TestMessagesThatAreTooLargeKeepNoOtherFromBeingStoredOnce(t *testing.T) {
 				t.Errorf("stored are %v", got)
 			}
 		})
-	}
-}
-
-// The broker's word on what came before is lost with the channel: nobody may take that for
-// refused, nor send it again.
-func TestOnlyWhatWasUnconfirmedBeforeATooLargeMessageMayBeStored(t *testing.T) {
-	t.Parallel()
-	for _, said := range []string{"larger than configured max size 1000", "larger than max size 1000"} {
-		var failed []string
-		o := &outlet{conn: &connection{}, mender: &mender{}, wake: make(chan struct{}, 1)}
-		for _, m := range []struct {
-			key  string
-			size int
-		}{{"before", 1000}, {"refused", 1001}, {"after", 1}} {
-			o.pending = append(o.pending, pending{parcel: &parcel{
-				key: m.key, msg: amqp091.Publishing{Body: make([]byte, m.size)},
-				done: func(err error) { failed = append(failed, m.key+": "+err.Error()) },
-			}})
-		}
-		o.end(reason(&amqp091.Error{Code: amqp091.PreconditionFailed, Reason: "PRECONDITION_FAILED - message size 1001 is " + said}))
-		if len(failed) != 1 || !strings.HasPrefix(failed[0], "before: ") || !strings.Contains(failed[0], "may have been stored") {
-			t.Errorf("%s: failed are %q", said, failed)
-		}
-		if len(o.untaken) != 2 || !o.conn.tooLarge(o.untaken[0]) || o.conn.tooLarge(o.untaken[1]) {
-			t.Errorf("%s: %d messages go on, want the refused one and the one after it, and only that one", said, len(o.untaken))
-		}
-		<-o.wake // the writer is told
 	}
 }

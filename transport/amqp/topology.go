@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"strings"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
 // deliveryLimit keeps RabbitMQ 4 from dropping a message after 20 returns: a cut
@@ -93,7 +93,7 @@ func (t topology) workArguments() amqp091.Table {
 
 // declare makes or checks what the process needs, as declare says. The error is a
 // *core.SetupError where no retry can help.
-func (t topology) declare(c *connection) error {
+func (t topology) declare(c *broker.Conn) error {
 	switch t.options.Declare {
 	case DeclareNone:
 		return nil
@@ -104,16 +104,16 @@ func (t topology) declare(c *connection) error {
 	}
 }
 
-func (t topology) check(c *connection) error {
+func (t topology) check(c *broker.Conn) error {
 	for _, queue := range []string{t.queue, t.dead} {
-		if err := t.step(c, "queue", queue, exists(queue)); err != nil {
+		if err := t.step(c, "queue", queue, broker.CheckQueue(queue)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (t topology) create(c *connection) error {
+func (t topology) create(c *broker.Conn) error {
 	steps := []struct {
 		kind, name string
 		make       func(ch *amqp091.Channel) error
@@ -121,9 +121,9 @@ func (t topology) create(c *connection) error {
 		{"exchange", t.dlx, func(ch *amqp091.Channel) error {
 			return ch.ExchangeDeclare(t.dlx, amqp091.ExchangeFanout, true, false, false, false, nil)
 		}},
-		{"queue", t.dead, declareQueue(t.dead, t.storeArguments())},
+		{"queue", t.dead, broker.DeclareQueue(t.dead, t.storeArguments())},
 		{"queue", t.dead, func(ch *amqp091.Channel) error { return ch.QueueBind(t.dead, "", t.dlx, false, nil) }},
-		{"queue", t.queue, declareQueue(t.queue, t.workArguments())},
+		{"queue", t.queue, broker.DeclareQueue(t.queue, t.workArguments())},
 	}
 	for _, s := range steps {
 		if err := t.step(c, s.kind, s.name, s.make); err != nil {
@@ -140,51 +140,31 @@ func (t topology) create(c *connection) error {
 
 // own declares a queue that is the driver's alone. passive takes one that exists as it
 // is, whatever its arguments.
-func (t topology) own(c *connection, name string, args amqp091.Table) error {
+func (t topology) own(c *broker.Conn, name string, args amqp091.Table) error {
 	switch t.options.Declare {
 	case DeclareNone:
 		return nil
 	case DeclarePassive:
-		if err := onChannel(c, exists(name)); err == nil {
+		if err := broker.OnChannel(c, broker.CheckQueue(name)); err == nil {
 			return nil
-		} else if !isNotFound(err) {
+		} else if !broker.IsNotFound(err) {
 			return t.sort("queue", name, err)
 		}
 	}
-	return t.step(c, "queue", name, declareQueue(name, args))
-}
-
-// isNotFound says whether the broker knows no queue or exchange of that name.
-func isNotFound(err error) bool {
-	said, ok := errors.AsType[*amqp091.Error](err)
-	return ok && said.Code == amqp091.NotFound && !strings.Contains(said.Reason, nodeDown)
-}
-
-func exists(queue string) func(*amqp091.Channel) error {
-	return func(ch *amqp091.Channel) error {
-		_, err := ch.QueueDeclarePassive(queue, true, false, false, false, nil)
-		return err
-	}
-}
-
-func declareQueue(name string, args amqp091.Table) func(*amqp091.Channel) error {
-	return func(ch *amqp091.Channel) error {
-		_, err := ch.QueueDeclare(name, true, false, false, false, maps.Clone(args))
-		return err
-	}
+	return t.step(c, "queue", name, broker.DeclareQueue(name, args))
 }
 
 // route binds a queue to an exchange of the user's. One that exists keeps its type;
 // else a direct exchange is declared.
-func (t topology) route(c *connection, exchange, key, queue string) error {
+func (t topology) route(c *broker.Conn, exchange, key, queue string) error {
 	if exchange == "" {
 		return nil
 	}
-	err := onChannel(c, func(ch *amqp091.Channel) error {
+	err := broker.OnChannel(c, func(ch *amqp091.Channel) error {
 		return ch.ExchangeDeclarePassive(exchange, amqp091.ExchangeDirect, true, false, false, false, nil)
 	})
 	if said, ok := errors.AsType[*amqp091.Error](err); ok && said.Code == amqp091.NotFound {
-		err = onChannel(c, func(ch *amqp091.Channel) error {
+		err = broker.OnChannel(c, func(ch *amqp091.Channel) error {
 			return ch.ExchangeDeclare(exchange, amqp091.ExchangeDirect, true, false, false, false, nil)
 		})
 	}
@@ -198,8 +178,8 @@ func (t topology) route(c *connection, exchange, key, queue string) error {
 
 // step makes one declaration. Each has a channel of its own: the broker closes the
 // channel of one that it refuses.
-func (t topology) step(c *connection, kind, name string, declare func(ch *amqp091.Channel) error) error {
-	if err := onChannel(c, declare); err != nil {
+func (t topology) step(c *broker.Conn, kind, name string, declare func(ch *amqp091.Channel) error) error {
+	if err := broker.OnChannel(c, declare); err != nil {
 		return t.withType(c, name, t.sort(kind, name, err))
 	}
 	return nil
@@ -207,7 +187,7 @@ func (t topology) step(c *connection, kind, name string, declare func(ch *amqp09
 
 // withType adds to the refusal of a queue that its type differs. The broker names one
 // argument, and whoever has declared a queue without any looks for the type first.
-func (t topology) withType(c *connection, queue string, err error) error {
+func (t topology) withType(c *broker.Conn, queue string, err error) error {
 	setup, ok := errors.AsType[*core.SetupError](err)
 	if !ok {
 		return err
@@ -222,23 +202,6 @@ func (t topology) withType(c *connection, queue string, err error) error {
 	}
 	return err
 }
-
-// onChannel makes calls on a channel that is closed after them.
-func onChannel(c *connection, call func(ch *amqp091.Channel) error) error {
-	return c.within(callTimeout, func() error {
-		ch, err := c.amqp.Channel()
-		if err != nil {
-			return err
-		}
-		if err = call(ch); err != nil {
-			return err
-		}
-		return ch.Close()
-	})
-}
-
-// nodeDown is part of what the broker says of a classic queue whose node is away.
-const nodeDown = "down or inaccessible"
 
 // inequivalent is what the broker says of a queue or exchange that exists and
 // differs.
@@ -260,7 +223,7 @@ func (t topology) sort(kind, name string, err error) error {
 		}
 		return setup("%s %q cannot be declared: %s; change amqp.arguments", kind, name, said.Reason)
 	case amqp091.NotFound:
-		if strings.Contains(said.Reason, nodeDown) { // its node will come back
+		if strings.Contains(said.Reason, broker.NodeDown) { // its node will come back
 			break
 		}
 		return setup("%s %q does not exist: create it, or let this process do it with amqp.declare: auto", kind, name)
@@ -271,5 +234,5 @@ func (t topology) sort(kind, name string, err error) error {
 	case amqp091.NotImplemented, amqp091.NotAllowed, amqp091.CommandInvalid:
 		return setup("%s %q cannot be declared: %s", kind, name, said.Reason)
 	}
-	return fmt.Errorf("declare %s %q: %w", kind, name, reason(err))
+	return fmt.Errorf("declare %s %q: %w", kind, name, broker.Cause(err))
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 )
 
 // refused opens a source that must fail for good and returns why.
@@ -104,7 +106,7 @@ func TestQueuesThatAreDeletedWhileOnlyPublishesNeedThemAreMadeAgain(t *testing.T
 			}
 			w.push(raws(2)...)
 			eventually(t, "the engine says that it cannot settle", func() bool { return !k.engine.Status().Ready })
-			eventuallyWithin(t, mendAfter+patience, "both jobs are settled", func() bool {
+			eventuallyWithin(t, confirm.RedeclareAfter+patience, "both jobs are settled", func() bool {
 				return k.finished(core.OutcomeDead) == 1 && k.finished(core.OutcomeRequeued) == 1 && k.engine.Status().Ready
 			})
 			if n := w.ready("orders.dead"); n != 1 {
@@ -156,7 +158,7 @@ func TestAnotherExchangeAndRoutingKeyAreUsedForNewJobs(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := w.receive(s, 1)[0]
-		if m := d.Native.(*held); m.Exchange != "events" {
+		if m := d.Native.(*consume.Delivery); m.Exchange != "events" {
 			t.Errorf("the job came through exchange %q, want events", m.Exchange)
 		}
 		w.done(s, d)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 )
 
 // ttl keeps delayed jobs in one existing queue, from which the broker moves them to
@@ -21,19 +23,19 @@ func (s *ttl) soon(time.Duration) bool { return false }
 const maxExpiration = 10 * 365 * 24 * time.Hour
 
 // address implements places.
-func (s *ttl) address(p *parcel, left time.Duration) {
-	p.key = s.topology.options.DelayQueue
-	p.msg.Expiration = strconv.FormatInt(wholeMillis(min(left, maxExpiration)), 10)
+func (s *ttl) address(p *confirm.Request, left time.Duration) {
+	p.Key = s.topology.options.DelayQueue
+	p.Msg.Expiration = strconv.FormatInt(wholeMillis(min(left, maxExpiration)), 10)
 }
 
 // declare implements places: the queue is somebody else's.
-func (s *ttl) declare(c *connection) error {
+func (s *ttl) declare(c *broker.Conn) error {
 	t := s.topology
 	if t.options.Declare == DeclareNone {
 		return nil
 	}
-	err := onChannel(c, exists(t.options.DelayQueue))
-	if isNotFound(err) {
+	err := broker.OnChannel(c, broker.CheckQueue(t.options.DelayQueue))
+	if broker.IsNotFound(err) {
 		return core.Setupf("process %s: amqp.delay_queue %q does not exist: create it with x-dead-letter-exchange and x-dead-letter-routing-key that lead to queue %q, or use amqp.delay: tiers", t.process, t.options.DelayQueue, t.queue)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 // A job waits its whole delay in a queue whose TTL is shorter, and no longer than its
@@ -62,7 +63,7 @@ func TestADelayThatIsTooLongForTheBrokerIsStoredInTheTTLQueue(t *testing.T) {
 		w.open()
 		for i, due := range []int64{math.MaxInt64, time.Now().AddDate(200, 0, 0).UnixMilli()} {
 			m := raws(2)[i]
-			m.Headers = amqp091.Table{headerDue: due}
+			m.Headers = amqp091.Table{message.HeaderDue: due}
 			w.push(m)
 		}
 		eventually(t, "both are stored", func() bool { return w.ready("php_wait") == 2 })

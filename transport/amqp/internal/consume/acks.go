@@ -1,13 +1,12 @@
-package amqp
+package consume
 
 import "sync"
 
-// ledger keeps the delivery tags of one channel: which are open, and how the
-// others are acknowledged in few frames. A multiple ack covers every tag up to its
-// own, so it goes only as far as all of them are finished; a finished tag above an
-// open one is acknowledged alone, at once, so that no slow job keeps finished ones
-// unsettled. It is safe for concurrent use.
-type ledger struct {
+// ackTracker tracks one channel's open delivery tags and combines acks. A multiple ack
+// covers all lower tags, so it is used only for a finished prefix. A finished tag above an
+// open one is acked singly, so that a slow job delays no other ack. It is safe for
+// concurrent use.
+type ackTracker struct {
 	mu   sync.Mutex
 	base uint64 // the tag of open[0], 0 before the first; all tags below it are finished
 	open []bool // by tag, from base on
@@ -19,10 +18,9 @@ type ack struct {
 	multiple bool
 }
 
-// take notes that a tag was delivered. It says whether that is the next one of the
-// channel: one that was skipped is somebody's job that has not reached us, and stays
-// open for good, so that no multiple ack covers it.
-func (l *ledger) take(tag uint64) (next bool) {
+// track records a delivery and reports whether its tag is the next in sequence. A skipped
+// tag stays open forever, so that no multiple ack covers it.
+func (l *ackTracker) track(tag uint64) (next bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.base = max(l.base, 1) // a channel's first tag
@@ -34,18 +32,18 @@ func (l *ledger) take(tag uint64) (next bool) {
 }
 
 // isOpen says whether a tag waits for its settlement.
-func (l *ledger) isOpen(tag uint64) bool {
+func (l *ackTracker) isOpen(tag uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.isOpenLocked(tag)
 }
 
-func (l *ledger) isOpenLocked(tag uint64) bool {
+func (l *ackTracker) isOpenLocked(tag uint64) bool {
 	return tag >= l.base && tag-l.base < uint64(len(l.open)) && l.open[tag-l.base]
 }
 
-// unsettled is how many tags are open.
-func (l *ledger) unsettled() (n int) {
+// Unsettled is how many tags are open.
+func (l *ackTracker) Unsettled() (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, open := range l.open {
@@ -56,8 +54,8 @@ func (l *ledger) unsettled() (n int) {
 	return n
 }
 
-// finish closes tags that were settled in another way than by an ack.
-func (l *ledger) finish(tags []uint64) {
+// finish closes requeued tags.
+func (l *ackTracker) finish(tags []uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, tag := range tags {
@@ -70,7 +68,7 @@ func (l *ledger) finish(tags []uint64) {
 
 // ack closes tags and returns the acks to send, in this order. A tag that is not
 // open is left out.
-func (l *ledger) ack(tags []uint64) []ack {
+func (l *ackTracker) ack(tags []uint64) []ack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	closed := tags[:0:0]
@@ -101,7 +99,7 @@ func (l *ledger) ack(tags []uint64) []ack {
 
 // shrinkLocked forgets the finished tags below the first open one, whose tag it
 // returns, or the next tag when none is open.
-func (l *ledger) shrinkLocked() uint64 {
+func (l *ackTracker) shrinkLocked() uint64 {
 	n := 0
 	for n < len(l.open) && !l.open[n] {
 		n++

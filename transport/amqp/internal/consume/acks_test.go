@@ -1,4 +1,4 @@
-package amqp
+package consume
 
 import (
 	"errors"
@@ -8,11 +8,11 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// books is a ledger that has taken tags 1 to n.
-func books(n uint64) *ledger {
-	l := &ledger{}
+// trackerWith is a ledger that has taken tags 1 to n.
+func trackerWith(n uint64) *ackTracker {
+	l := &ackTracker{}
 	for tag := range n {
-		l.take(tag + 1)
+		l.track(tag + 1)
 	}
 	return l
 }
@@ -33,7 +33,7 @@ func TestAMultipleAckCoversAClosedPrefixAndOthersGoAlone(t *testing.T) {
 		{"twice", [][]uint64{{1}, {1}}, nil},
 		{"never delivered", [][]uint64{{99}}, nil},
 	} {
-		l := books(6)
+		l := trackerWith(6)
 		var got []ack
 		for _, tags := range c.acks {
 			got = l.ack(tags)
@@ -46,7 +46,7 @@ func TestAMultipleAckCoversAClosedPrefixAndOthersGoAlone(t *testing.T) {
 
 func TestARequeuedTagIsNeverAcked(t *testing.T) {
 	t.Parallel()
-	l := books(4)
+	l := trackerWith(4)
 	l.finish([]uint64{2})
 	if got := l.ack([]uint64{2}); len(got) != 0 {
 		t.Errorf("acks %v for a requeued tag, want none", got)
@@ -61,19 +61,19 @@ func TestARequeuedTagIsNeverAcked(t *testing.T) {
 
 func TestADeliveryThatNeverArrivedIsNotAckedByThoseBehindIt(t *testing.T) {
 	t.Parallel()
-	l := &ledger{}
-	if !l.take(1) || l.take(3) || !l.take(4) {
+	l := &ackTracker{}
+	if !l.track(1) || l.track(3) || !l.track(4) {
 		t.Error("only tag 3 does not follow the one before it")
 	}
 	if got, want := l.ack([]uint64{1, 3, 4}), []ack{{tag: 1}, {tag: 3}, {tag: 4}}; !slices.Equal(got, want) {
 		t.Errorf("acks %v, want %v: none may cover tag 2", got, want)
 	}
-	if first := (&ledger{}); first.take(2) {
+	if first := (&ackTracker{}); first.track(2) {
 		t.Error("tag 2 is the first that arrived, and tag 1 is not missed")
 	}
-	s := &session{lost: make(chan struct{})}
-	s.hold(amqp091.Delivery{DeliveryTag: 2})
-	if !s.stale() || !errors.Is(s.cause(), errSkipped) {
-		t.Errorf("the session goes on without tag 1 (cause %v)", s.cause())
+	s := &Session{Lost: make(chan struct{})}
+	s.Track(amqp091.Delivery{DeliveryTag: 2})
+	if !s.Stale() || !errors.Is(s.Cause(), errSkipped) {
+		t.Errorf("the session goes on without tag 1 (cause %v)", s.Cause())
 	}
 }

@@ -1,4 +1,4 @@
-package amqp
+package broker
 
 import (
 	"errors"
@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// address is a parsed URL: who to reach, as whom, and how.
-type address struct {
+// Endpoint is a parsed AMQP URL.
+type Endpoint struct {
 	secure    bool
 	hosts     []string // host:port, tried in this order from the last one that answered
-	vhost     string
-	user      string
-	password  string
-	external  bool // SASL EXTERNAL: the certificate says who we are
+	Vhost     string
+	User      string
+	Password  string
+	external  bool // SASL EXTERNAL: log in with the client certificate
 	heartbeat time.Duration
 
 	dialTimeout time.Duration // for one host
 }
 
-// Defaults of a URL, as every AMQP client has them.
+// Defaults for parts that a URL omits.
 const (
 	defaultUser      = "guest"
 	defaultHeartbeat = 10 * time.Second
@@ -30,10 +30,10 @@ const (
 
 var errURL = errors.New("cannot be read: write amqp:// or amqps://user:password@host:port,host:port/vhost?heartbeat=10 and percent-encode special characters of the password and the vhost")
 
-// parseURL reads amqp:// and amqps:// URLs. Its error is that of CheckURL. What
-// net/url says may quote the password and is left out.
-func parseURL(text string) (address, error) {
-	a := address{vhost: "/", user: defaultUser, password: defaultUser, heartbeat: defaultHeartbeat, dialTimeout: dialTimeout}
+// ParseURL parses an amqp:// or amqps:// URL. The error continues a sentence whose subject
+// is the URL. Errors of net/url are not passed on, because they may quote the password.
+func ParseURL(text string) (Endpoint, error) {
+	a := Endpoint{Vhost: "/", User: defaultUser, Password: defaultUser, heartbeat: defaultHeartbeat, dialTimeout: dialTimeout}
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok || scheme != "amqp" && scheme != "amqps" {
 		return a, errURL
@@ -57,11 +57,11 @@ func parseURL(text string) (address, error) {
 		return a, errURL
 	}
 	if u.User != nil {
-		a.user = u.User.Username()
-		a.password, _ = u.User.Password()
+		a.User = u.User.Username()
+		a.Password, _ = u.User.Password()
 	}
 	if name := strings.TrimPrefix(u.EscapedPath(), "/"); name != "" {
-		if a.vhost, err = url.PathUnescape(name); err != nil {
+		if a.Vhost, err = url.PathUnescape(name); err != nil {
 			return a, errURL
 		}
 	}
@@ -86,7 +86,7 @@ func hostPort(host string, secure bool) (string, error) {
 	return net.JoinHostPort(u.Hostname(), port), nil
 }
 
-func (a *address) readQuery(q url.Values) error {
+func (a *Endpoint) readQuery(q url.Values) error {
 	for name, values := range q {
 		value := values[len(values)-1]
 		switch name {
@@ -118,11 +118,4 @@ func (a *address) readQuery(q url.Values) error {
 		return errors.New("has auth_mechanism=external, which needs amqps://: the certificate says who connects")
 	}
 	return nil
-}
-
-// CheckURL says what is wrong with a transport's URL, as the rest of a sentence
-// that begins with its name ("has no host"). It shows nothing that may be a password.
-func CheckURL(text string) error {
-	_, err := parseURL(text)
-	return err
 }

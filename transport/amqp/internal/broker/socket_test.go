@@ -1,4 +1,4 @@
-package amqp
+package broker
 
 import (
 	"bytes"
@@ -28,26 +28,26 @@ func (r *recorder) Close() error { r.closed = true; return nil }
 func TestWhatIsWrittenWhileAWireIsHeldGoesOutTogetherAndInOrder(t *testing.T) {
 	t.Parallel()
 	r := &recorder{most: 100}
-	w := &wire{Conn: r}
+	w := &Socket{Conn: r}
 	write := func(text string) {
 		if n, err := w.Write([]byte(text)); n != len(text) || err != nil {
 			t.Fatalf("%d bytes, %v", n, err)
 		}
 	}
 	write("a")
-	w.hold()
+	w.Cork()
 	write("b")
-	w.hold() // somebody else
+	w.Cork() // somebody else
 	write("c")
-	w.release()
+	w.Uncork()
 	write("d")
 	if len(r.writes) != 1 {
 		t.Errorf("written while it was held: %q", r.writes)
 	}
-	w.release()
+	w.Uncork()
 	write("e")
-	w.hold()
-	w.release() // nothing waits
+	w.Cork()
+	w.Uncork() // nothing waits
 	if got := bytes.Join(r.writes, []byte("|")); string(got) != "a|bcd|e" {
 		t.Errorf("written: %s", got)
 	}
@@ -56,15 +56,15 @@ func TestWhatIsWrittenWhileAWireIsHeldGoesOutTogetherAndInOrder(t *testing.T) {
 func TestAHeldWireKeepsFewBytes(t *testing.T) {
 	t.Parallel()
 	r := &recorder{most: 100}
-	w := &wire{Conn: r}
-	large := bytes.Repeat([]byte("x"), wireMost-1)
-	w.hold()
+	w := &Socket{Conn: r}
+	large := bytes.Repeat([]byte("x"), maxCorked-1)
+	w.Cork()
 	for range 3 {
 		if _, err := w.Write(large); err != nil {
 			t.Fatal(err)
 		}
 	}
-	w.release()
+	w.Uncork()
 	if len(r.writes) != 2 || len(r.writes[0]) != 2*len(large) || len(r.writes[1]) != len(large) {
 		t.Errorf("%d writes", len(r.writes))
 	}
@@ -73,12 +73,12 @@ func TestAHeldWireKeepsFewBytes(t *testing.T) {
 func TestAWireThatCannotSendWhatItKeptEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	r := &recorder{}
-	w := &wire{Conn: r}
-	w.hold()
+	w := &Socket{Conn: r}
+	w.Cork()
 	if _, err := w.Write([]byte("a")); err != nil {
 		t.Fatal(err)
 	}
-	w.release()
+	w.Uncork()
 	if !r.closed {
 		t.Error("the connection is open, and nobody knows that the message was not sent")
 	}

@@ -1,0 +1,133 @@
+// Package broker manages connections to RabbitMQ: URLs, dialling, reconnecting and alarms.
+package broker
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+)
+
+// Time limits for the broker. An unanswered call closes its connection, as a missed
+// heartbeat would later.
+const (
+	dialTimeout = 10 * time.Second // per host, for TCP, TLS and the AMQP handshake
+	CallTimeout = 5 * time.Second
+)
+
+// Conn is one AMQP connection. It is safe for concurrent use.
+type Conn struct {
+	AMQP    *amqp091.Connection
+	Socket  *Socket
+	Host    string
+	ended   chan struct{}         // closed with the connection
+	err     error                 // the cause; valid once ended is closed
+	blocked atomic.Pointer[alarm] // nil unless publishing is blocked
+
+	MaxMessageSize atomic.Int64 // in bytes; 0 until the broker has rejected a message
+}
+
+// alarm is a memory or disk alarm. During an alarm the broker stops reading from
+// connections that publish.
+type alarm struct {
+	reason  string
+	cleared chan struct{}
+}
+
+// BlockedBy returns the resource alarm that blocks publishing, or "".
+func (c *Conn) BlockedBy() string {
+	if b := c.blocked.Load(); b != nil {
+		return b.reason
+	}
+	return ""
+}
+
+// WaitUnblocked waits until the alarm clears or the connection closes.
+func (c *Conn) WaitUnblocked() {
+	if b := c.blocked.Load(); b != nil {
+		select {
+		case <-b.cleared:
+		case <-c.ended:
+		}
+	}
+}
+
+// watch reads every notification until the connection is over.
+func (c *Conn) watch(closes <-chan *amqp091.Error, blocks <-chan amqp091.Blocking, onChange func()) {
+	for closes != nil || blocks != nil {
+		select {
+		case err, ok := <-closes:
+			if !ok {
+				closes = nil
+				close(c.ended)
+				continue
+			}
+			c.err = err
+		case b, ok := <-blocks:
+			if !ok {
+				blocks = nil
+				continue
+			}
+			var now *alarm
+			if b.Active {
+				now = &alarm{reason: b.Reason, cleared: make(chan struct{})}
+			}
+			if before := c.blocked.Swap(now); before != nil {
+				close(before.cleared)
+			}
+			onChange()
+		}
+	}
+}
+
+// Closed reports whether the connection has ended.
+func (c *Conn) Closed() bool {
+	select {
+	case <-c.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+// kill closes the socket without the closing handshake.
+func (c *Conn) kill() { _ = c.Socket.Close() }
+
+// Within runs call and closes the connection if it takes longer than limit.
+func (c *Conn) Within(limit time.Duration, call func() error) error {
+	timer := time.AfterFunc(limit, c.kill)
+	defer timer.Stop()
+	return call()
+}
+
+// close performs the closing handshake, or closes the socket if ctx ends first.
+func (c *Conn) close(ctx context.Context) {
+	stop := context.AfterFunc(ctx, c.kill)
+	defer stop()
+	_ = c.Within(CallTimeout, c.AMQP.Close) // fails only if already closed
+	c.kill()
+	<-c.ended
+}
+
+// Version returns the server's version, or zeros if it is unknown.
+func (c *Conn) Version() (major, minor int) {
+	text, _ := c.AMQP.Properties["version"].(string)
+	_, _ = fmt.Sscanf(text, "%d.%d", &major, &minor)
+	return major, minor
+}
+
+// OnChannel runs call on a temporary channel.
+func OnChannel(c *Conn, call func(ch *amqp091.Channel) error) error {
+	return c.Within(CallTimeout, func() error {
+		ch, err := c.AMQP.Channel()
+		if err != nil {
+			return err
+		}
+		if err = call(ch); err != nil {
+			return err
+		}
+		return ch.Close()
+	})
+}

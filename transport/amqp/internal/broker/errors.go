@@ -1,0 +1,35 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+)
+
+// serverError prints the broker's reply code and text without the library's decoration.
+type serverError struct{ reply *amqp091.Error }
+
+func (e serverError) Error() string {
+	return fmt.Sprintf("%d %s", e.reply.Code, strings.TrimSpace(e.reply.Reason))
+}
+
+func (e serverError) Unwrap() error { return e.reply }
+
+// Cause returns err with a readable message if it is an AMQP exception.
+func Cause(err error) error {
+	if reply, ok := errors.AsType[*amqp091.Error](err); ok {
+		return serverError{reply}
+	}
+	return err
+}
+
+// IsNotFound reports whether err says that a queue or exchange does not exist.
+func IsNotFound(err error) bool {
+	reply, ok := errors.AsType[*amqp091.Error](err)
+	return ok && reply.Code == amqp091.NotFound && !strings.Contains(reply.Reason, NodeDown)
+}
+
+// NodeDown appears in the 404 reply for a classic queue whose node is unavailable.
+const NodeDown = "down or inaccessible"

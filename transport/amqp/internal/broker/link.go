@@ -1,0 +1,187 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Link keeps one connection open. It reconnects with backoff, trying the endpoint's hosts
+// in turn. It is safe for concurrent use.
+type Link struct {
+	dialer   *Dialer
+	name     string      // connection name shown by the broker
+	onChange func(*Link) // called after every change; must not block
+
+	quit context.Context
+	stop context.CancelFunc
+	done chan struct{} // closed when the goroutine has ended
+
+	mu      sync.Mutex
+	conn    *Conn         // nil = down
+	err     error         // why it is down
+	changed chan struct{} // closed and replaced at every change
+	host    int           // index of the next host to try; owned by reconnect
+}
+
+// OpenLink connects and keeps reconnecting until Close.
+func (d *Dialer) OpenLink(ctx context.Context, name string, onChange func(*Link)) (*Link, error) {
+	l := &Link{dialer: d, name: name, onChange: onChange, done: make(chan struct{}), changed: make(chan struct{})}
+	l.quit, l.stop = context.WithCancel(context.Background())
+	c, err := l.dial(ctx)
+	if err != nil {
+		l.stop()
+		return nil, err
+	}
+	l.set(c, nil)
+	go l.reconnect(c)
+	return l, nil
+}
+
+// dial tries every host once.
+func (l *Link) dial(ctx context.Context) (*Conn, error) {
+	var failed error
+	hosts := l.dialer.Endpoint.hosts
+	for tried := range hosts {
+		limited, cancel := splitDeadline(ctx, len(hosts)-tried)
+		c, err := l.dialer.dial(limited, hosts[l.host], l.name, func() { l.onChange(l) })
+		cancel()
+		if err == nil {
+			return c, nil
+		}
+		if failed == nil {
+			failed = err
+		} else {
+			failed = fmt.Errorf("%w; %w", failed, err)
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		l.host = (l.host + 1) % len(hosts)
+	}
+	return nil, failed
+}
+
+// splitDeadline gives one of n hosts its share of ctx's remaining time, so that an
+// unresponsive host cannot use it all.
+func splitDeadline(ctx context.Context, n int) (context.Context, context.CancelFunc) {
+	end, limited := ctx.Deadline()
+	if !limited {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, time.Until(end)/time.Duration(n))
+}
+
+// reconnect is the link's goroutine.
+func (l *Link) reconnect(c *Conn) {
+	defer close(l.done)
+	pause := Backoff{}
+	for {
+		begun := time.Now()
+		select {
+		case <-c.ended:
+		case <-l.quit.Done():
+			return
+		}
+		l.set(nil, lostConnection(c))
+		if !pause.After(l.quit, begun) {
+			return
+		}
+		for c = nil; c == nil; {
+			var err error
+			if c, err = l.dial(l.quit); err == nil {
+				break
+			}
+			if l.quit.Err() != nil {
+				return
+			}
+			l.set(nil, err)
+			if !pause.Wait(l.quit) {
+				return
+			}
+		}
+		l.set(c, nil)
+	}
+}
+
+func lostConnection(c *Conn) error {
+	if c.err == nil {
+		return errors.New("the connection to rabbitmq at " + c.Host + " was closed")
+	}
+	return fmt.Errorf("the connection to rabbitmq at %s was lost: %w", c.Host, Cause(c.err))
+}
+
+func (l *Link) set(c *Conn, err error) {
+	l.mu.Lock()
+	l.conn, l.err = c, err
+	close(l.changed)
+	l.changed = make(chan struct{})
+	l.mu.Unlock()
+	l.onChange(l)
+}
+
+// Current returns the connection or the reason why there is none. The channel is closed at
+// the next change.
+func (l *Link) Current() (*Conn, <-chan struct{}, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.conn, l.changed, l.err
+}
+
+// Wait waits for a connection.
+func (l *Link) Wait(ctx context.Context) (*Conn, error) {
+	for {
+		c, changed, err := l.Current()
+		if c != nil && !c.Closed() {
+			return c, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			if err == nil {
+				return nil, context.Cause(ctx)
+			}
+			return nil, fmt.Errorf("%w: %w", err, context.Cause(ctx))
+		case <-l.quit.Done():
+			return nil, core.ErrClosed
+		}
+	}
+}
+
+// KillAfter breaks the connection when ctx ends, unless stop is called before.
+func (l *Link) KillAfter(ctx context.Context) (stop func() bool) {
+	return context.AfterFunc(ctx, func() {
+		if c, _, _ := l.Current(); c != nil {
+			c.kill()
+		}
+	})
+}
+
+// Close ends the link and its connection.
+func (l *Link) Close(ctx context.Context) {
+	l.stop()
+	<-l.done
+	if c, _, _ := l.Current(); c != nil {
+		c.close(ctx)
+	}
+	l.set(nil, core.ErrClosed)
+}
+
+// Writable returns the connection if it can publish now.
+func (l *Link) Writable() (*Conn, error) {
+	c, _, err := l.Current()
+	switch {
+	case c == nil:
+		return nil, err
+	case c.Closed():
+		return nil, lostConnection(c)
+	}
+	if b := c.blocked.Load(); b != nil {
+		return nil, fmt.Errorf("the broker takes no publishes now: %s", b.reason)
+	}
+	return c, nil
+}

@@ -1,0 +1,292 @@
+package confirm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/amqp/internal/notify"
+)
+
+// channel is one channel in confirm mode.
+type channel struct {
+	conn       *broker.Conn
+	ch         *amqp091.Channel
+	timeout    time.Duration
+	redeclarer *redeclarer
+	done       chan struct{} // closed when its goroutine has ended
+	writing    atomic.Bool   // a message is being written
+	largest    int           // largest body written so far; owned by the writer
+	wake       chan struct{} // wakes the writer when unsent is filled
+
+	mu      sync.Mutex
+	pending []pending     // unconfirmed, by sequence number
+	number  uint64        // of the last confirm
+	err     error         // nil while the channel is open
+	unsent  []*Request    // owned by the writer once err is set
+	empty   chan struct{} // set by drained; closed when nothing is pending
+	arm     chan struct{} // cap 1: starts the confirm timer
+}
+
+type pending struct {
+	*Request
+	deadline time.Time
+	returned bool
+}
+
+func openChannel(c *broker.Conn, timeout time.Duration, m *redeclarer, wake chan struct{}) (*channel, error) {
+	o := &channel{
+		conn: c, timeout: timeout, redeclarer: m, largest: safeSize, wake: wake,
+		done: make(chan struct{}), arm: make(chan struct{}, 1),
+	}
+	err := c.Within(broker.CallTimeout, func() (err error) {
+		if o.ch, err = c.AMQP.Channel(); err != nil {
+			return err
+		}
+		return o.ch.Confirm(false)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("open a channel to publish: %w", broker.Cause(err))
+	}
+	closes := o.ch.NotifyClose(make(chan *amqp091.Error, 1))
+	// Unbuffered: a return is noted before the confirm that follows it is read.
+	returns := o.ch.NotifyReturn(make(chan amqp091.Return))
+	confirms := o.ch.NotifyPublish(make(chan amqp091.Confirmation, 64))
+	go o.listen(closes, returns, confirms)
+	return o, nil
+}
+
+func (o *channel) closed() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.err != nil
+}
+
+// write publishes a batch with coalesced writes and returns the unsent rest. It stops if
+// the channel closes, or before a message larger than all earlier ones. That message may
+// close the channel, so it first waits for the pending confirms.
+func (o *channel) write(batch []*Request) (left []*Request) {
+	if size := len(batch[0].Msg.Body); size > o.largest {
+		<-o.drained()
+		o.largest = size
+	}
+	o.writing.Store(true)
+	defer o.writing.Store(false)
+	o.conn.Socket.Cork()
+	defer o.conn.Socket.Uncork()
+	for i, request := range batch {
+		if len(request.Msg.Body) > o.largest || !o.publish(request) {
+			return batch[i:]
+		}
+	}
+	return nil
+}
+
+// publish sends one request and returns false if the channel is closed. The request is
+// recorded first, because its confirm may arrive before Publish returns. No lock is held
+// during the call: the library holds its own while it waits for listen.
+func (o *channel) publish(request *Request) bool {
+	o.mu.Lock()
+	if o.err != nil {
+		o.mu.Unlock()
+		return false
+	}
+	o.pending = append(o.pending, pending{Request: request, deadline: time.Now().Add(o.timeout)})
+	first := len(o.pending) == 1
+	o.mu.Unlock()
+	if first {
+		notify.Wake(o.arm)
+	}
+	message.FitFrame(&request.Msg, o.conn.AMQP.Config.FrameSize)
+	err := o.ch.Publish(request.Exchange, request.Key, !request.NotMandatory, false, request.Msg)
+	if err != nil && !errors.Is(err, amqp091.ErrClosed) { // listen reports the cause of ErrClosed
+		o.end(fmt.Errorf("publish: %w", broker.Cause(err)))
+	}
+	return true
+}
+
+// listen handles confirms and returns until the channel closes.
+func (o *channel) listen(closes <-chan *amqp091.Error, returns <-chan amqp091.Return, confirms <-chan amqp091.Confirmation) {
+	defer close(o.done)
+	timer := time.NewTimer(o.timeout)
+	defer timer.Stop()
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	for confirms != nil {
+		select {
+		case c, ok := <-confirms:
+			if !ok {
+				confirms = nil
+				continue
+			}
+			begun := time.Now()
+			if !o.confirmed(c) || time.Since(begun) > maxListenerStall {
+				o.abandon(&closing, errListenerSlow)
+			}
+		case r, ok := <-returns:
+			if !ok {
+				returns = nil
+				continue
+			}
+			o.returned(&r)
+		case <-o.arm:
+			timer.Reset(o.timeout)
+		case <-timer.C:
+			left, expired := o.timeLeft()
+			if expired {
+				o.abandon(&closing, unconfirmedError(o.conn))
+			} else if left > 0 {
+				timer.Reset(left)
+			}
+		}
+	}
+	// Handled last, because confirms received before the close are valid.
+	if err := <-closes; err != nil {
+		o.end(fmt.Errorf("the broker closed the channel: %w", broker.Cause(err)))
+	} else {
+		o.end(errors.New("the channel was closed before the broker confirmed the message"))
+	}
+}
+
+// maxListenerStall is how long a callback may block listen. The library drops a
+// notification after 5 s, and a confirm whose return was dropped would look like success.
+const maxListenerStall = 2 * time.Second
+
+// abandon fails the pending requests and closes the channel. During an alarm it keeps the
+// connection, because each reconnect would store the buffered messages once more. A
+// connection that blocks the writer is closed anyway.
+func (o *channel) abandon(closing *sync.WaitGroup, err error) {
+	o.end(err)
+	held := o.writing.Load()
+	closing.Go(func() {
+		if !held {
+			o.conn.WaitUnblocked()
+		}
+		_ = o.conn.Within(broker.CallTimeout, o.ch.Close) // fails only if already closed
+	})
+}
+
+// timeLeft is how long the oldest unconfirmed message may still take.
+func (o *channel) timeLeft() (left time.Duration, expired bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.pending) == 0 || o.err != nil {
+		return 0, false
+	}
+	left = time.Until(o.pending[0].deadline)
+	return left, left <= 0
+}
+
+// confirmed completes the oldest request, since the library delivers confirms in order. It
+// returns false if a confirm was skipped.
+func (o *channel) confirmed(c amqp091.Confirmation) bool {
+	o.mu.Lock()
+	if o.number++; o.err != nil || len(o.pending) == 0 { // it has failed already
+		o.mu.Unlock()
+		return true
+	}
+	if c.DeliveryTag != o.number {
+		o.mu.Unlock()
+		return false
+	}
+	p := o.pending[0]
+	o.pending[0] = pending{}
+	if o.pending = o.pending[1:]; len(o.pending) == 0 {
+		o.pending = nil
+		o.signalEmptyLocked()
+	}
+	o.mu.Unlock()
+	err := fault.At(fault.AMQPPublished)
+	switch {
+	case p.returned:
+		o.redeclarer.missing()
+		err = errUnroutable(p.Exchange, p.Key)
+	case !c.Ack:
+		err = ErrNacked
+	}
+	p.Done(err)
+	return true
+}
+
+// returned marks a request as unroutable. A return has no sequence number, so all identical
+// pending requests are marked.
+func (o *channel) returned(r *amqp091.Return) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for i := range o.pending {
+		p := &o.pending[i]
+		if !p.NotMandatory && p.Exchange == r.Exchange && p.Key == r.RoutingKey && p.Msg.MessageId == r.MessageId && bytes.Equal(p.Msg.Body, r.Body) {
+			p.returned = true
+		}
+	}
+}
+
+// end fails the pending requests that may have been stored.
+func (o *channel) end(err error) {
+	if broker.IsNotFound(err) {
+		o.redeclarer.missing()
+	}
+	limit := sizeLimit(err)
+	o.mu.Lock()
+	if o.err == nil {
+		o.err = err
+	}
+	lost := o.pending
+	if limit > 0 {
+		o.conn.MaxMessageSize.Store(int64(limit))
+		if lost, o.unsent = splitAtOversized(limit, lost); o.unsent != nil {
+			err = errCutShort
+			notify.Wake(o.wake)
+		}
+	}
+	o.pending = nil
+	o.signalEmptyLocked()
+	o.mu.Unlock()
+	for _, p := range lost {
+		p.Done(err)
+	}
+}
+
+func (o *channel) signalEmptyLocked() {
+	if o.empty != nil {
+		close(o.empty)
+		o.empty = nil
+	}
+}
+
+// drained returns a channel that is closed once no confirm is pending. Only the writer
+// calls it.
+func (o *channel) drained() <-chan struct{} {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	empty := make(chan struct{})
+	if len(o.pending) == 0 {
+		close(empty)
+	} else {
+		o.empty = empty
+	}
+	return empty
+}
+
+// finish waits for the last confirms and closes the channel.
+func (o *channel) finish() {
+	<-o.drained()
+	_ = o.conn.Within(broker.CallTimeout, o.ch.Close) // fails only if already closed
+	<-o.done
+}
+
+// unconfirmedError explains a confirm timeout.
+func unconfirmedError(c *broker.Conn) error {
+	if alarm := c.BlockedBy(); alarm != "" {
+		return fmt.Errorf("%w, since it takes no publishes now: %s", errUnconfirmed, alarm)
+	}
+	return errUnconfirmed
+}

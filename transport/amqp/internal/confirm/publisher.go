@@ -1,0 +1,194 @@
+// Package confirm publishes messages with publisher confirms.
+package confirm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/notify"
+)
+
+// Publisher pipelines mandatory publishes, in order, on one channel in confirm mode.
+// Requests that are pending when the channel breaks fail, although they may have been
+// stored. A request is resent only if it was certainly not stored (size.go). It is safe for
+// concurrent use.
+type Publisher struct {
+	link    *broker.Link
+	timeout time.Duration // for each confirm
+
+	mu     sync.Mutex
+	queue  []*Request
+	closed bool
+	wake   chan struct{} // cap 1
+	done   chan struct{} // closed when the writer has ended
+
+	redeclarer *redeclarer
+	out        *channel // owned by the writer
+}
+
+// Request is one message to publish. Done is called once, from any goroutine, with nil if
+// the broker confirmed it.
+type Request struct {
+	Exchange, Key string
+	Msg           amqp091.Publishing
+	NotMandatory  bool            // for exchanges that return every mandatory message
+	Cancel        <-chan struct{} // if closed before sending, Done gets core.ErrStale
+	Done          func(error)
+}
+
+// Why a publish failed.
+var (
+	errUnconfirmed  = errors.New("the broker has not confirmed the message in time")
+	ErrNacked       = errors.New("the broker could not store the message (nack)")
+	errListenerSlow = errors.New("this program was too slow to hear every confirm of the broker")
+)
+
+// errUnroutable says that a message reached no queue.
+func errUnroutable(exchange, key string) error {
+	if exchange == "" {
+		return fmt.Errorf("unroutable: there is no queue %q", key)
+	}
+	return fmt.Errorf("unroutable: no queue is bound to exchange %q for routing key %q", exchange, key)
+}
+
+// NewPublisher starts a publisher on l. It calls declare when messages stay unroutable.
+func NewPublisher(l *broker.Link, timeout time.Duration, declare func(*broker.Conn) error) *Publisher {
+	p := &Publisher{
+		link: l, timeout: timeout, wake: make(chan struct{}, 1), done: make(chan struct{}),
+		redeclarer: &redeclarer{declare: declare},
+	}
+	go p.run()
+	return p
+}
+
+// Send queues requests without blocking.
+func (p *Publisher) Send(requests ...*Request) {
+	p.mu.Lock()
+	closed := p.closed
+	if !closed {
+		p.queue = append(p.queue, requests...)
+	}
+	p.mu.Unlock()
+	if closed {
+		fail(requests, core.ErrClosed)
+		return
+	}
+	notify.Wake(p.wake)
+}
+
+func fail(requests []*Request, err error) {
+	for _, request := range requests {
+		request.Done(err)
+	}
+}
+
+// run is the writer.
+func (p *Publisher) run() {
+	defer close(p.done)
+	for range p.wake {
+		p.mu.Lock()
+		batch, closed := p.queue, p.closed
+		p.queue = nil
+		p.mu.Unlock()
+		p.write(batch)
+		if closed {
+			break
+		}
+	}
+	for p.out != nil {
+		p.out.finish()
+		p.write(nil) // resend the requests that the channel left unsent
+	}
+}
+
+// write publishes a batch, continuing on a new channel if the current one closes.
+func (p *Publisher) write(batch []*Request) {
+	for {
+		batch = slices.DeleteFunc(append(p.takeUnsent(), batch...), rejectUnsendable)
+		if len(batch) == 0 {
+			return
+		}
+		out, err := p.channel()
+		if err != nil {
+			fail(batch, err)
+			return
+		}
+		if batch = slices.DeleteFunc(batch, out.tooLarge); len(batch) > 0 {
+			batch = out.write(batch)
+		}
+	}
+}
+
+// takeUnsent discards a closed channel and returns its requests that were certainly not
+// stored.
+func (p *Publisher) takeUnsent() []*Request {
+	if p.out == nil {
+		return nil
+	}
+	if p.out.conn.Closed() {
+		<-p.out.done // listen is about to return
+	}
+	if !p.out.closed() {
+		return nil
+	}
+	left := p.out.unsent
+	p.out = nil
+	return left
+}
+
+// rejectUnsendable fails a cancelled or invalid request and reports whether it did.
+func rejectUnsendable(p *Request) bool {
+	select {
+	case <-p.Cancel:
+		p.Done(core.ErrStale)
+		return true
+	default:
+	}
+	err := fault.At(fault.AMQPPublishAsked)
+	if err == nil {
+		err = p.Msg.Headers.Validate()
+	}
+	if err != nil {
+		p.Done(err)
+	}
+	return err != nil
+}
+
+// channel is the channel in use, or a new one. It does not wait for a connection.
+func (p *Publisher) channel() (*channel, error) {
+	c, err := p.link.Writable()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.redeclarer.redeclare(c); err != nil {
+		return nil, err
+	}
+	if p.out != nil {
+		return p.out, nil
+	}
+	out, err := openChannel(c, p.timeout, p.redeclarer, p.wake)
+	if err != nil {
+		return nil, err
+	}
+	p.out = out
+	return out, nil
+}
+
+// Close waits for pending confirms. Requests still pending when ctx ends fail.
+func (p *Publisher) Close(ctx context.Context) {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	notify.Wake(p.wake)
+	defer p.link.KillAfter(ctx)()
+	<-p.done
+}

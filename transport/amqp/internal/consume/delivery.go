@@ -1,0 +1,32 @@
+package consume
+
+import (
+	"sync/atomic"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+)
+
+// Delivery is a message received by a session. The fields after Session hold the receiver's
+// state.
+type Delivery struct {
+	amqp091.Delivery
+	Session       *Session
+	Settling      atomic.Bool   // a settlement is under way
+	Early         bool          // reached the job queue before its due time and is held
+	Settled       chan struct{} // set if it runs alone; closed once it is settled
+	HasMarker     bool          // the marker queue of this isolated job exists
+	MarkerChecked bool          // WasRunning is valid
+	WasRunning    bool          // it may have been running when its worker crashed
+	Reported      bool          // its redelivery event was emitted
+	Finished      bool          // settled or stale; guarded by the receiver
+}
+
+// Ack removes the message from its queue. done is called once, from any goroutine.
+func (h *Delivery) Ack(done func(error)) {
+	h.Session.add(settlement{tag: h.DeliveryTag, done: done})
+}
+
+// Requeue returns the message to its queue.
+func (h *Delivery) Requeue(done func(error)) {
+	h.Session.add(settlement{tag: h.DeliveryTag, requeue: true, done: done})
+}

@@ -1,0 +1,153 @@
+package consume
+
+import (
+	"fmt"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+)
+
+// consume passes deliveries on until the session ends or Stop is called.
+func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Delivery) {
+	cautious := false // prefetch is 1, because the last delivery ran alone
+	for {
+		if s.paused.Load() || deliveries == nil {
+			if !s.waitWhilePaused(session, deliveries) {
+				return
+			}
+			if deliveries = s.resume(session, s.Prefetch()); deliveries == nil {
+				return
+			}
+			cautious = false
+		}
+		select {
+		case <-s.pauseChanged:
+		case d, ok := <-deliveries:
+			if !ok {
+				<-session.Lost // the session is about to end
+				return
+			}
+			h := session.Track(d)
+			alone := s.RunsAlone != nil && !s.InOrder && s.RunsAlone(h)
+			if !alone && !cautious {
+				s.Deliver(h)
+				continue
+			}
+			if cautious = alone; !s.isolate(session, deliveries, h, alone) {
+				return
+			}
+			prefetch := 1
+			if !cautious {
+				prefetch = s.Prefetch()
+			}
+			if deliveries = s.resume(session, prefetch); deliveries == nil {
+				return
+			}
+		case <-s.resized:
+			if !s.drain(session, deliveries, s.Deliver) {
+				return
+			}
+			if deliveries = s.resume(session, s.Prefetch()); deliveries == nil {
+				return
+			}
+		case <-session.Lost:
+			return
+		case <-s.wanted.Done():
+			if !s.InOrder {
+				s.drain(session, deliveries, s.Deliver)
+			}
+			return
+		}
+	}
+}
+
+// waitWhilePaused cancels the consumer and waits for the pause to end. It returns false if
+// the session must not consume again.
+func (s *Subscription) waitWhilePaused(session *Session, deliveries <-chan amqp091.Delivery) bool {
+	if deliveries != nil && !s.drain(session, deliveries, s.Deliver) {
+		return false
+	}
+	s.OnPaused()
+	for s.paused.Load() {
+		select {
+		case <-s.pauseChanged:
+		case <-session.Lost:
+			return false
+		case <-s.wanted.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// resume starts a new consumer. On failure it ends the session and returns nil.
+func (s *Subscription) resume(session *Session, prefetch int) <-chan amqp091.Delivery {
+	deliveries, err := session.Consume(s.Queue, s.Name, prefetch)
+	if err != nil {
+		session.end(Error(s.Queue, err))
+		return nil
+	}
+	return deliveries
+}
+
+// isolate cancels the consumer so that the prefetch can change. If h runs alone, it
+// requeues the later deliveries, passes h on and waits for its settlement. It reports
+// whether to consume again.
+func (s *Subscription) isolate(session *Session, deliveries <-chan amqp091.Delivery, h *Delivery, alone bool) bool {
+	if !alone {
+		s.Deliver(h)
+		return s.drain(session, deliveries, s.Deliver)
+	}
+	select {
+	case s.AloneLock <- struct{}{}:
+	case <-session.Lost:
+		return false
+	case <-s.wanted.Done():
+		s.Deliver(h)
+		s.drain(session, deliveries, s.Deliver)
+		return false
+	}
+	h.Settled = make(chan struct{})
+	var behind []*Delivery
+	if !s.drain(session, deliveries, func(other *Delivery) { behind = append(behind, other) }) {
+		<-s.AloneLock
+		return false
+	}
+	kept := make(chan *Delivery, len(behind))
+	select {
+	case <-s.Requeue(behind, func(other *Delivery) { kept <- other }):
+	case <-session.Lost:
+	}
+	<-s.AloneLock
+	s.Deliver(h)
+	for range len(kept) { // they come after it
+		s.Deliver(<-kept)
+	}
+	for {
+		select {
+		case <-h.Settled:
+			return true
+		case <-s.pauseChanged:
+			if s.paused.Load() {
+				s.OnPaused() // also requeues h if it has not started
+			}
+		case <-session.Lost:
+			return false
+		case <-s.wanted.Done():
+			return false
+		}
+	}
+}
+
+// drain cancels the consumer and passes on its remaining deliveries.
+func (s *Subscription) drain(session *Session, deliveries <-chan amqp091.Delivery, pass func(*Delivery)) bool {
+	if err := session.Cancel(); err != nil {
+		session.end(fmt.Errorf("cancel the consumer: %w", broker.Cause(err)))
+		return false
+	}
+	for d := range deliveries {
+		pass(session.Track(d))
+	}
+	return true
+}

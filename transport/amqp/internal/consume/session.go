@@ -1,0 +1,187 @@
+package consume
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+)
+
+// Session is one consuming channel. Delivery tags are valid only on their channel, so all
+// deliveries become stale when the session ends.
+//
+// Settlements are written at once to keep the prefetch window full. AMQP has no reply to an
+// ack, so a synchronous call follows, whose reply proves that the broker has read them. One
+// such call is in flight at a time.
+type Session struct {
+	Conn *broker.Conn
+	ch   *amqp091.Channel
+	Lost chan struct{} // closed when the session ends
+	ackTracker
+
+	rpc       sync.Mutex // serialises calls: the library does not match replies to requests
+	prefetch  int        // as last set on the channel; guarded by rpc
+	tag       string     // of the last consumer; guarded by rpc
+	consumers int        // so far; guarded by rpc
+
+	sinceCancel atomic.Int64 // settlements that were written since a consumer was cancelled
+
+	mu      sync.Mutex
+	err     error          // nil while the session is open
+	waiting []settlement   // not written yet
+	written []settlement   // awaiting confirmation
+	wake    chan struct{}  // cap 1: something is waiting
+	wrote   chan struct{}  // cap 1: something is written
+	running sync.WaitGroup // watch, settle and confirm
+}
+
+var errSkipped = errors.New("a delivery of the broker has not reached the consumer")
+
+var errCancelled = errors.New("the broker cancelled the consumer (the queue was deleted, or its node went away)")
+
+// OpenSession opens a channel.
+func OpenSession(c *broker.Conn) (*Session, error) {
+	var ch *amqp091.Channel
+	err := c.Within(broker.CallTimeout, func() (err error) {
+		ch, err = c.AMQP.Channel()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("open a channel: %w", broker.Cause(err))
+	}
+	s := &Session{Conn: c, ch: ch, Lost: make(chan struct{}), wake: make(chan struct{}, 1), wrote: make(chan struct{}, 1)}
+	closes := ch.NotifyClose(make(chan *amqp091.Error, 1))
+	cancels := ch.NotifyCancel(make(chan string, 1))
+	s.running.Go(func() { s.watch(closes, cancels) })
+	s.running.Go(s.settle)
+	s.running.Go(s.confirm)
+	return s, nil
+}
+
+// call makes one call on the channel.
+func (s *Session) call(f func() error) error {
+	s.rpc.Lock()
+	defer s.rpc.Unlock()
+	return s.Conn.Within(broker.CallTimeout, f)
+}
+
+// Consume starts a consumer. Each gets a new tag, because a quorum queue would count a
+// cancelled consumer's deliveries against a new one with the same tag.
+func (s *Session) Consume(queue, name string, prefetch int) (deliveries <-chan amqp091.Delivery, err error) {
+	err = s.call(func() (err error) {
+		if err = s.ch.Qos(prefetch, 0, false); err != nil {
+			return err
+		}
+		s.prefetch = prefetch
+		s.consumers++
+		s.tag = fmt.Sprintf("%s #%d", name, s.consumers)
+		deliveries, err = s.ch.Consume(queue, s.tag, false, false, false, false, nil)
+		return err
+	})
+	return deliveries, err
+}
+
+// Cancel stops the consumer. Its Go channel yields the remaining deliveries and is then
+// closed.
+func (s *Session) Cancel() error {
+	s.sinceCancel.Store(0)
+	return s.call(func() error { return s.ch.Cancel(s.tag, false) })
+}
+
+// quorumSoftLimit is how many commands the broker's channel sends to a busy quorum queue.
+// It buffers further ones while still answering calls, and loses them if it closes.
+const quorumSoftLimit = 32
+
+// flush waits until the quorum queue has applied all settlements. The queue answers consume
+// and cancel only after earlier commands, and the first answer makes the channel send its
+// buffer. flush returns any message delivered meanwhile.
+func (s *Session) flush(queue string) (taken []*Delivery) {
+	if s.sinceCancel.Load() < quorumSoftLimit {
+		return nil
+	}
+	deliveries, err := s.Consume(queue, "last", 1)
+	if err != nil || s.Cancel() != nil {
+		return nil // the session has ended, which requeues its deliveries
+	}
+	for d := range deliveries {
+		taken = append(taken, s.Track(d))
+	}
+	return taken
+}
+
+// Track records a delivery. A gap in the tags ends the session, because only closing the
+// channel requeues the missing message.
+func (s *Session) Track(d amqp091.Delivery) *Delivery {
+	if !s.track(d.DeliveryTag) {
+		s.end(errSkipped)
+	}
+	return &Delivery{Delivery: d, Session: s}
+}
+
+// Stale says whether the session has ended.
+func (s *Session) Stale() bool {
+	select {
+	case <-s.Lost:
+		return true
+	default:
+		return false
+	}
+}
+
+// watch reads the channel's notifications until it is closed.
+func (s *Session) watch(closes <-chan *amqp091.Error, cancels <-chan string) {
+	for closes != nil || cancels != nil {
+		select {
+		case err, ok := <-closes:
+			if ok {
+				s.end(fmt.Errorf("the broker closed the channel: %w", broker.Cause(err)))
+				continue
+			}
+			closes = nil
+			s.end(core.ErrClosed)
+		case _, ok := <-cancels:
+			if !ok {
+				cancels = nil
+				continue
+			}
+			s.end(errCancelled)
+		}
+	}
+}
+
+// end makes everything that the session has delivered stale.
+func (s *Session) end(err error) {
+	s.mu.Lock()
+	first := s.err == nil
+	var late []settlement
+	if first {
+		s.err = err
+		late = slices.Concat(s.written, s.waiting)
+		s.written, s.waiting = nil, nil
+		close(s.Lost)
+	}
+	s.mu.Unlock()
+	for _, item := range late {
+		item.done(core.ErrStale)
+	}
+}
+
+// Cause is why the session has ended.
+func (s *Session) Cause() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.err
+}
+
+// Close ends the session and its channel; the broker requeues what is unsettled.
+func (s *Session) Close() {
+	s.end(core.ErrClosed)
+	_ = s.call(s.ch.Close) // fails only if already closed
+	s.running.Wait()
+}
