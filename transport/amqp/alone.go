@@ -35,7 +35,7 @@ var _ core.AloneMarker = (*source)(nil)
 // publisher could not count on one.
 func (s *source) aloneQueue(h *consume.Delivery) string {
 	if mark, _ := h.Headers[message.HeaderCharged].(string); strings.HasPrefix(mark, alonePrefix) {
-		return s.topology.queue + "." + mark
+		return s.topology.Queue + "." + mark
 	}
 	return ""
 }

@@ -34,7 +34,10 @@ func TestABrokerShortOfMemoryKeepsItsConnectionsAndGetsARetryTwiceAtMost(t *test
 	eventually(t, "it says why it is not ready", func() bool {
 		return !k.engine.Status().Ready && strings.Contains(k.engine.Status().Reason, "publishes")
 	})
-	<-time.After(20 * time.Second)
+	direct, err := New(vhost.URL, w.options)
+	w.must(err)
+	w.contains(w.diagnose(direct), "error alarms: the broker blocks publishers: low on memory") // takes broker.CallTimeout
+	<-time.After(3 * time.Second)                                                               // a call timeout would have closed a connection by now
 	if n := w.proxy.Connections() - connections; n > 0 {
 		t.Errorf("%d connections were broken while the broker was short of memory", n)
 	}

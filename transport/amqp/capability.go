@@ -3,13 +3,9 @@ package amqp
 import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/delay"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
-
-// capabilities are those of a source on a connection: the server's version counts.
-func (s *source) capabilities(c *broker.Conn) core.Capabilities {
-	major, _ := c.Version()
-	return s.topology.capabilities(major)
-}
 
 // CapabilitiesOf says what a binding can have, as far as no broker is needed to know
 // it: on RabbitMQ 4.
@@ -18,14 +14,14 @@ func (d *Driver) CapabilitiesOf(b core.Binding) (core.Capabilities, error) {
 	if err != nil {
 		return core.Capabilities{}, err
 	}
-	return newTopology(b, o).capabilities(4), nil
+	return capabilities(newTopology(b, o), 4, 0), nil
 }
 
-// capabilities are those on a major release of the server.
-func (t topology) capabilities(major int) core.Capabilities {
-	delay, limits := newPlaces(t).support()
+// capabilities are those on one version of the server.
+func capabilities(t topology.Topology, major, minor int) core.Capabilities {
+	delays, limits := delay.Support(t)
 	caps := core.Capabilities{
-		Delay:      delay,
+		Delay:      delays,
 		Priority:   core.SupportNative,
 		OrderQueue: core.SupportNative,
 		CrashCount: core.SupportWeaker,
@@ -33,10 +29,10 @@ func (t topology) capabilities(major int) core.Capabilities {
 		SettleBatches: 16,
 		Notes:         append(limits, "a job counts as found unsettled when its connection was cut, too: an upper bound"),
 	}
-	if t.options.QueueType == QueueQuorum {
+	if t.QueueType == topology.Quorum && !since43(major, minor) {
 		if caps.Priority = core.SupportNone; major >= 4 {
 			caps.Priority = core.SupportWeaker
-			caps.Notes = append(caps.Notes, "priorities of a quorum queue, from RabbitMQ 4, are two, high and medium, normal and low, and not strict: two of the higher for one of the lower")
+			caps.Notes = append(caps.Notes, "priorities of a quorum queue, on RabbitMQ 4.0 to 4.2, are two, high and medium, normal and low, and not strict: two of the higher for one of the lower")
 		}
 	}
 	return caps
@@ -50,21 +46,22 @@ func (s *source) keepsPlace(c *broker.Conn) bool {
 	return s.options.QueueType == QueueClassic || major >= 4
 }
 
-// maxPriority is x-max-priority of a classic queue: one for each level but the
-// lowest, which is what a message without a priority has.
-const maxPriority = 4
+// since43 reports whether quorum queues have strict priorities and ignore nacks in the
+// delivery count.
+func since43(major, minor int) bool { return major > 4 || major == 4 && minor >= 3 }
 
-// priorityOf is a level as a message's priority.
-func (t topology) priorityOf(level core.Priority) uint8 {
-	if !t.levels {
+// quorumNormal is the priority that a quorum queue gives a message without one. RabbitMQ
+// 4.0 to 4.2 treat everything above it as high.
+const quorumNormal = 4
+
+// priorityOf returns the AMQP priority of a level.
+func priorityOf(t *topology.Topology, level core.Priority) uint8 {
+	if !t.Priorities {
 		return 0
 	}
-	classic := map[core.Priority]uint8{core.PriorityCritical: 4, core.PriorityHigh: 3, core.PriorityMedium: 2, core.PriorityNormal: 1, core.PriorityLow: 0}
-	if t.options.QueueType == QueueClassic {
-		return classic[level]
+	rank := map[core.Priority]uint8{core.PriorityCritical: 4, core.PriorityHigh: 3, core.PriorityMedium: 2, core.PriorityNormal: 1, core.PriorityLow: 0}
+	if t.QueueType == topology.Classic {
+		return rank[level]
 	}
-	if level < core.PriorityNormal { // quorum queues take 5 and more for high
-		return 5
-	}
-	return 1
+	return quorumNormal + rank[level] - rank[core.PriorityNormal]
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
@@ -181,7 +182,7 @@ func (h *harness) look(t testing.TB, b core.Binding) drivertest.Held {
 			held.InFlight = append(held.InFlight, m.Body)
 		}
 		s.mu.Unlock()
-		for _, m := range s.delays.mover.waiting() {
+		for _, m := range s.delays.Held() {
 			held.Delayed = append(held.Delayed, m.Body)
 		}
 	}
@@ -210,7 +211,7 @@ func deadRecord(m *amqp091.Delivery) core.DeadRecord {
 		Transport: text(message.HeaderTransport), Source: text(message.HeaderSource), At: time.Unix(m.Headers[message.HeaderAt].(int64), 0),
 	}
 	j, err := core.Decode(m.Body)
-	if err != nil || r.Reason == core.ReasonTooLarge {
+	if err != nil {
 		r.Raw = m.Body
 		return r
 	}
@@ -243,7 +244,7 @@ func (h *harness) Down(t testing.TB, d core.Driver) {
 					others++
 				}
 			}
-			return h.declared(t, s.binding.Queue).Consumers <= others && h.declared(t, s.topology.dueStore()).Consumers <= others
+			return h.declared(t, s.binding.Queue).Consumers <= others && h.declared(t, s.topology.DelayQueue()).Consumers <= others
 		})
 	}
 }
@@ -259,6 +260,9 @@ var (
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
+		if kind != QueueQuorum {
+			testenv.Full(t)
+		}
 		vhost := rabbits.Server(t, release).Vhost(t)
 		drivertest.Run(t, &harness{vhost: vhost, raw: vhost.Connect(t), kind: kind})
 	})

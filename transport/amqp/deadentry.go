@@ -18,7 +18,7 @@ import (
 // have x-death alone.
 func (l *DeadLetters) entry(g *browse.Message) *deadletter.Entry {
 	r := l.notesOf(&g.Delivery.Delivery)
-	if r.Reason == core.ReasonMalformed || r.Reason == core.ReasonTooLarge {
+	if r.Reason == core.ReasonMalformed {
 		r.Raw = g.Body
 	} else if r.Job = jobOf(&g.Delivery.Delivery, r.Queue); r.Job == nil {
 		r.Raw = g.Body
@@ -37,7 +37,7 @@ func (l *DeadLetters) notesOf(m *amqp091.Delivery) core.DeadRecord {
 	note := func(name string) string { return message.Text(m.Headers[name]) }
 	died := deathOf(m)
 	r := core.DeadRecord{At: time.Unix(0, 0), Reason: note(message.HeaderReason)}
-	if r.Reason == "" || died.Queue == l.topology.queue {
+	if r.Reason == "" || died.Queue == l.topology.Queue {
 		return died
 	}
 	r.Error, r.Queue, r.Process = note(message.HeaderError), note(message.HeaderQueue), note(message.HeaderProcess)

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
 // DeadLetters is the dead queue of one queue, to look at, replay and purge. Each
@@ -21,7 +22,7 @@ import (
 type DeadLetters struct {
 	driver   *Driver
 	binding  core.Binding
-	topology topology
+	topology topology.Topology
 }
 
 var (
@@ -62,8 +63,8 @@ func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 			return err
 		}
 		r := &browse.Reader{
-			Conn: c, Queue: l.topology.dead, Name: nameOf(l.binding, "dead letters"),
-			MaxWindow: browse.MaxWindow, Total: q.Messages, Quorum: kind != QueueClassic,
+			Conn: c, Queue: l.topology.Dead, Name: nameOf(l.binding, "dead letters"),
+			MaxWindow: browse.MaxWindow, Total: q.Messages, Quorum: kind != topology.Classic,
 		}
 		defer r.Close()
 		err = l.pages(ctx, r, q.Messages, limit, visit)
@@ -71,13 +72,13 @@ func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 			err = nil
 		}
 		r.Close()
-		browse.AwaitRequeue(ctx, c, l.topology.dead, q.Messages-r.Removed)
+		browse.AwaitRequeue(ctx, c, l.topology.Dead, q.Messages-r.Removed)
 		return err
 	})
 }
 
 // pages shows n entries.
-func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit returnLimit, visit func(deadletter.Page) error) error {
+func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit deliveryLimit, visit func(deadletter.Page) error) error {
 	for left := n; left > 0; {
 		messages, err := r.Next(ctx, left)
 		if err != nil {
@@ -88,12 +89,12 @@ func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit 
 			if err != nil || q.Messages == 0 {
 				return err
 			}
-			return fmt.Errorf("queue %q has %d more dead letters and does not hand them out: see which consumer or unsettled basic.get holds up the queue", l.topology.dead, q.Messages)
+			return fmt.Errorf("queue %q has %d more dead letters and does not hand them out: see which consumer or unsettled basic.get holds up the queue", l.topology.Dead, q.Messages)
 		}
 		left -= len(messages)
 		page := &deadPage{reader: r, entries: make([]*deadletter.Entry, len(messages))}
 		for i, g := range messages {
-			if err := limit.check(l.topology.dead, g, l.binding.Logger); err != nil {
+			if err := limit.check(l.topology.Dead, g, l.binding.Logger); err != nil {
 				return err
 			}
 			page.entries[i] = l.entry(g)
@@ -105,25 +106,16 @@ func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit 
 	return nil
 }
 
-// connected makes calls on a connection that is closed after them.
+// connected runs call on a temporary connection.
 func (l *DeadLetters) connected(ctx context.Context, call func(*broker.Conn) error) error {
-	link, err := l.driver.dialer.OpenLink(ctx, nameOf(l.binding, "dead letters"), func(*broker.Link) {})
-	if err != nil {
-		return err
-	}
-	defer link.Close(context.WithoutCancel(ctx))
-	c, err := link.Wait(ctx)
-	if err != nil {
-		return err
-	}
-	return call(c)
+	return l.driver.connected(ctx, l.binding, "dead letters", func(c *broker.Conn, _ topology.Topology) error { return call(c) })
 }
 
 // state is what the broker tells of the dead queue; zero when there is none.
 func (l *DeadLetters) state(c *broker.Conn) (amqp091.Queue, error) {
-	q, err := broker.QueueState(c, l.topology.dead)
+	q, err := broker.QueueState(c, l.topology.Dead)
 	if err != nil {
-		err = l.topology.sort("queue", l.topology.dead, err)
+		err = l.topology.Explain(topology.KindQueue, l.topology.Dead, err)
 	}
 	return q, err
 }
@@ -135,7 +127,7 @@ const readerPatience = 10 * time.Second
 // lock is an exclusive queue, which goes with its connection: exclusive consumers
 // would be simpler, but quorum queues let several of them in.
 func (l *DeadLetters) alone(ctx context.Context, c *broker.Conn) (q amqp091.Queue, err error) {
-	lock, dead := l.topology.dead+".reader", l.topology.dead
+	lock, dead := l.topology.Dead+".reader", l.topology.Dead
 	for until := time.Now().Add(readerPatience); ; {
 		err = broker.OnChannel(c, func(ch *amqp091.Channel) error {
 			_, err := ch.QueueDeclare(lock, false, false, true, false, amqp091.Table{"x-queue-type": string(QueueClassic)})
@@ -146,7 +138,7 @@ func (l *DeadLetters) alone(ctx context.Context, c *broker.Conn) (q amqp091.Queu
 		case ok && said.Code == amqp091.ResourceLocked:
 			err = fmt.Errorf("another reader has the dead letters of queue %q: wait for the end of its dlq verb and try again", dead)
 		case err != nil:
-			return q, l.topology.sort("queue", lock, err)
+			return q, l.topology.Explain(topology.KindQueue, lock, err)
 		default:
 			if q, err = l.state(c); err != nil || q.Consumers == 0 {
 				return q, err

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
 const deadQueue = queue + ".dead"
@@ -29,18 +30,11 @@ func (w *world) deadLetters(change ...func(*core.Binding)) deadletter.Store {
 }
 
 // declareDead makes the dead queue.
-func (w *world) declareDead(args amqp091.Table) {
-	w.Helper()
-	ch := w.channel()
-	defer ch.Close()
-	if _, err := ch.QueueDeclare(deadQueue, true, false, false, false, args); err != nil {
-		w.Fatal(err)
-	}
-}
+func (w *world) declareDead(args amqp091.Table) { w.declare(deadQueue, args) }
 
 // ownDead are the arguments that the driver gives to its dead queue.
 func ownDead(kind QueueType) amqp091.Table {
-	return topology{options: Options{QueueType: kind}}.storeArguments()
+	return topology.Topology{QueueType: string(kind)}.DeadQueue().Arguments
 }
 
 // bury publishes n dead letters j00000 and on, as a process makes them.
@@ -243,8 +237,8 @@ func TestDeadLettersSayWhyTheyAreDead(t *testing.T) {
 		if e := got["m2"]; e == nil || e.Err != nil || e.Record.Job.Type != "order.paid" || string(e.Record.Job.Payload) != `{"n":1}` || e.Record.Reason != core.ReasonExhausted {
 			t.Errorf("wrapped: %+v", e)
 		}
-		if e := got[core.DeriveID(queue, ds[3].Body)]; e == nil || e.Record.Reason != core.ReasonTooLarge {
-			t.Errorf("too large: %+v, want it by the id that the log has for a body that is not read", e)
+		if e := got["large"]; e == nil || e.Err != nil || e.Record.Reason != core.ReasonTooLarge {
+			t.Errorf("too large: %+v, want a replayable job with its own id", e)
 		}
 	})
 }

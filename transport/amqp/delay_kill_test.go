@@ -36,7 +36,7 @@ func TestABrokerThatIsKilledLosesNoDelayedJob(t *testing.T) {
 			for id, at := range inTier {
 				due[id] = at
 			}
-			eventually(t, "the source holds what is due soon", func() bool { return len(s.delays.mover.waiting()) >= held })
+			eventually(t, "the source holds what is due soon", func() bool { return len(s.delays.Held()) >= held })
 			server.Sync(t)
 			inTiers := w.ready("orders.delay.10s")
 			server.Kill()

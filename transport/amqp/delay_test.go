@@ -119,15 +119,6 @@ func percentile(sorted []time.Duration, p int) time.Duration {
 	return sorted[(len(sorted)-1)*p/100].Round(time.Millisecond)
 }
 
-// waiting lists what a mover holds.
-func (m *mover) waiting() (all []*consume.Delivery) {
-	m.window.Drop(func(h *consume.Delivery) bool {
-		all = append(all, h)
-		return false
-	})
-	return all
-}
-
 func TestMixedDelaysInOneQueueAreExactAndNoneWaitsBehindALongerOne(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
@@ -347,7 +338,7 @@ func TestWhatTheDueStoreHeldWhenItsHostWentAwayIsMovedByTheNext(t *testing.T) {
 		w := newWorld(t, release, Options{QueueType: kind, DelayTiers: []time.Duration{time.Minute}})
 		first, _ := w.open()
 		due := w.delayed(w.port(), slices.Repeat([]time.Duration{1500 * time.Millisecond}, 200)...)
-		eventually(t, "the first host holds them", func() bool { return len(first.delays.mover.waiting()) == len(due) })
+		eventually(t, "the first host holds them", func() bool { return len(first.delays.Held()) == len(due) })
 		second, _ := w.open()
 		w.proxy.Cut() // all channels; their jobs go to whoever comes first
 		w.close(first)

@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/management"
 	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
 // Driver is one RabbitMQ endpoint. Each source and each publisher has connections of
@@ -20,7 +24,9 @@ type Driver struct {
 	open    openSources
 	turn    chan struct{} // cap 1: a charged copy runs, or what came behind one is given back; not both, since what is under way when a copy kills us comes twice
 
-	management *management // nil = its URL is not known
+	management   *management.Client // nil without a management URL
+	noManagement sync.Once          // logs that policies are not checked
+	riskInterval time.Duration
 }
 
 var (
@@ -39,11 +45,14 @@ func New(url string, options Options) (*Driver, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	management, err := newManagement(options.Management, address, options.TLS)
+	api, err := management.New(options.Management, address, options.TLS)
 	if err != nil {
 		return nil, err
 	}
-	return &Driver{options: options, dialer: &broker.Dialer{Endpoint: address, TLS: options.TLS}, pardons: redelivery.NewTracker(), turn: make(chan struct{}, 1), management: management}, nil
+	return &Driver{
+		options: options, dialer: &broker.Dialer{Endpoint: address, TLS: options.TLS}, pardons: redelivery.NewTracker(),
+		turn: make(chan struct{}, 1), management: api, riskInterval: core.RiskCheckInterval,
+	}, nil
 }
 
 // Close implements core.Driver. What has connections was closed before.
@@ -51,12 +60,33 @@ func (d *Driver) Close(context.Context) error { return nil }
 
 // optionsOf are the binding's own options, or the driver's.
 func (d *Driver) optionsOf(b core.Binding) (Options, error) {
+	if err := b.Validate(); err != nil {
+		return Options{}, err
+	}
 	o, err := core.OptionsOf(b, d.options)
 	if err != nil {
 		return o, err
 	}
 	o = o.withDefaults()
 	return o, o.check()
+}
+
+// connected runs call on a temporary connection.
+func (d *Driver) connected(ctx context.Context, b core.Binding, purpose string, call func(*broker.Conn, topology.Topology) error) error {
+	o, err := d.optionsOf(b)
+	if err != nil {
+		return err
+	}
+	link, err := d.dialer.OpenLink(ctx, nameOf(b, purpose), func(*broker.Link) {})
+	if err != nil {
+		return err
+	}
+	defer link.Close(ctx)
+	c, err := link.Wait(ctx)
+	if err != nil {
+		return err
+	}
+	return call(c, newTopology(b, o))
 }
 
 // nameOf is what the broker shows of a connection or consumer of a process.

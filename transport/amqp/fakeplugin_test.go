@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
 // fakePlugin stands between a driver and a server without the delayed-message plugin
@@ -110,7 +112,7 @@ func (w *heard) toServer(to io.Writer, frame []byte) error {
 	case frame[0] == 'A': // the protocol's name
 	case kind == frameMethod && bytes.HasPrefix(payload, method(40, 10)): // exchange.declare
 		exchange, rest := cutShort(payload[6:])
-		if name, rest := cutShort(rest); name == delayedType {
+		if name, rest := cutShort(rest); name == topology.PluginExchangeType {
 			frame = methodFrame(channel, method(40, 10), []byte{0, 0}, short(exchange), short("direct"), rest)
 		}
 	case kind == frameMethod && bytes.HasPrefix(payload, method(60, 40)): // basic.publish

@@ -15,9 +15,11 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
 var rabbits testrabbit.Package
@@ -42,6 +44,19 @@ func onEvery(t *testing.T, test func(t *testing.T, release testrabbit.Release, k
 	}
 }
 
+// onReleases runs a test on each RabbitMQ.
+func onReleases(t *testing.T, test func(*testing.T, testrabbit.Release)) {
+	for _, release := range []testrabbit.Release{testrabbit.V3, testrabbit.V4} {
+		t.Run(string(release), func(t *testing.T) {
+			t.Parallel()
+			test(t, release)
+		})
+	}
+}
+
+// fewTiers makes a test declare two tier queues instead of five.
+var fewTiers = Options{DelayTiers: []time.Duration{10 * time.Minute, time.Hour}}
+
 // world is one vhost, seen from outside the driver too.
 type world struct {
 	*testing.T
@@ -55,6 +70,7 @@ const queue = "orders"
 
 func newWorld(t *testing.T, release testrabbit.Release, o Options) *world {
 	t.Helper()
+	testenv.Full(t) // the default tier has only the conformance kit
 	server := rabbits.Server(t, release)
 	vhost := server.Vhost(t)
 	return &world{T: t, vhost: vhost, proxy: testproxy.Start(t, server.Addr), options: o, raw: vhost.Connect(t)}
@@ -251,4 +267,29 @@ func (w *world) settle(s *source, batch ...core.Settlement) []error {
 func (w *world) done(s *source, ds ...*core.Delivery) {
 	w.Helper()
 	drivertest.MustSettle(w, s, core.VerdictDone, ds...)
+}
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+// contains checks that text has all parts.
+func (w *world) contains(text string, parts ...string) {
+	w.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			w.Errorf("missing %q in:\n%s", part, text)
+		}
+	}
+}
+
+// declare creates a durable queue.
+func (w *world) declare(name string, args amqp091.Table) {
+	w.Helper()
+	ch := w.channel()
+	defer ch.Close()
+	w.must(broker.DeclareQueue(name, args)(ch))
 }

@@ -5,45 +5,32 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
-// Inspect implements core.Inspector. AMQP itself tells how much is ready in a queue.
-// What is in flight and what waits delayed is added from the sources that this driver
-// has on the queue, or from the HTTP API where the driver knows its URL; else nobody
-// tells, but for what waits delayed while no host holds any of it. An error may come with
-// what is known beside it.
-func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, error) {
-	var stats core.QueueStats
-	o, err := d.optionsOf(b)
-	if err != nil {
-		return stats, err
-	}
-	t := newTopology(b, o)
-	l, err := d.dialer.OpenLink(ctx, nameOf(b, "inspector"), func(*broker.Link) {})
-	if err != nil {
-		return stats, err
-	}
-	defer l.Close(ctx)
-	c, err := l.Wait(ctx)
-	if err != nil {
-		return stats, err
-	}
-	if stats.Ready, err = t.count(c, t.queue); err != nil {
-		return stats, err
-	}
-	if stats.Dead, err = t.count(c, t.dead); err != nil {
-		return stats, err
-	}
-	return stats, d.fill(ctx, c, t, &stats)
+// Inspect implements core.Inspector. AMQP reports only ready messages. Unacknowledged ones
+// are counted by this driver's own sources or by the management API, and are otherwise
+// unknown. An error may come with partial results.
+func (d *Driver) Inspect(ctx context.Context, b core.Binding) (stats core.QueueStats, err error) {
+	err = d.connected(ctx, b, "inspector", func(c *broker.Conn, t topology.Topology) (err error) {
+		if stats.Ready, err = countReady(c, t, t.Queue); err != nil {
+			return err
+		}
+		if stats.Dead, err = countReady(c, t, t.Dead); err != nil {
+			return err
+		}
+		return d.fill(ctx, c, t, &stats)
+	})
+	return stats, err
 }
 
 // fill adds what AMQP does not tell, as far as somebody else does.
-func (d *Driver) fill(ctx context.Context, c *broker.Conn, t topology, stats *core.QueueStats) error {
-	inFlight, held, known := d.open.holdings(t.queue)
+func (d *Driver) fill(ctx context.Context, c *broker.Conn, t topology.Topology, stats *core.QueueStats) error {
+	inFlight, held, known := d.open.holdings(t.Queue)
 	exchange := int64(0)
 	switch {
 	case d.management != nil:
-		seen, err := d.management.look(ctx, t)
+		seen, err := d.countHidden(ctx, t)
 		if err != nil {
 			return err
 		}
@@ -53,17 +40,17 @@ func (d *Driver) fill(ctx context.Context, c *broker.Conn, t topology, stats *co
 	case known:
 		stats.InFlight = &inFlight
 	default:
-		due, err := broker.QueueState(c, t.dueStore())
+		due, err := broker.QueueState(c, t.DelayQueue())
 		if err != nil || due.Name == "" || due.Consumers > 0 { // whose host holds some
 			return err
 		}
 	}
-	if t.options.Delay == DelayPlugin && d.management == nil {
+	if t.Delay == topology.DelayPlugin && d.management == nil {
 		return nil // nobody tells what the exchange has
 	}
 	delayed := held + exchange
-	for _, queue := range t.delayQueues() {
-		n, err := t.count(c, queue)
+	for _, queue := range t.DelayQueues() {
+		n, err := countReady(c, t, queue.Name)
 		if err != nil {
 			return err
 		}
@@ -75,31 +62,42 @@ func (d *Driver) fill(ctx context.Context, c *broker.Conn, t topology, stats *co
 	return nil
 }
 
-// delayQueues are the queues where jobs wait until they are due.
-func (t topology) delayQueues() []string {
-	switch t.options.Delay {
-	case DelayTTL:
-		return []string{t.options.DelayQueue}
-	case DelayPlugin:
-		return []string{t.dueStore()} // and most of them in the exchange
-	}
-	ladder, _ := t.options.ladder() // check has refused what is none
-	queues := []string{t.dueStore()}
-	for _, step := range ladder.Steps() {
-		queues = append(queues, t.tierQueue(step))
-	}
-	return queues
-}
-
-// count is how many messages are ready in a queue; nil when there is no such queue.
-func (t topology) count(c *broker.Conn, queue string) (*int64, error) {
+// countReady is how many messages are ready in a queue; nil when there is no such queue.
+func countReady(c *broker.Conn, t topology.Topology, queue string) (*int64, error) {
 	q, err := broker.QueueState(c, queue)
 	if err != nil {
-		return nil, t.sort("queue", queue, err)
+		return nil, t.Explain(topology.KindQueue, queue, err)
 	}
 	if q.Name == "" {
 		return nil, nil
 	}
 	n := int64(q.Messages)
 	return &n, nil
+}
+
+// hiddenCounts are the counts that only the management API reports.
+type hiddenCounts struct {
+	inFlight int64 // unacknowledged in the job queue
+	held     int64 // unacknowledged in the delay queues
+	exchange int64 // in the plugin's exchange
+}
+
+func (d *Driver) countHidden(ctx context.Context, t topology.Topology) (hiddenCounts, error) {
+	q, err := d.management.Queue(ctx, t.Queue)
+	counts := hiddenCounts{inFlight: q.Unacknowledged}
+	if err != nil {
+		return counts, err
+	}
+	for _, o := range t.DelayQueues() {
+		if q, err = d.management.Queue(ctx, o.Name); err != nil {
+			return counts, err
+		}
+		counts.held += q.Unacknowledged
+	}
+	if t.Delay != topology.DelayPlugin {
+		return counts, nil
+	}
+	exchange, err := d.management.Exchange(ctx, t.PluginExchange())
+	counts.exchange = exchange.Delayed
+	return counts, err
 }

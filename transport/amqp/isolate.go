@@ -36,7 +36,7 @@ func (s *source) Isolate(ctx context.Context, d *core.Delivery, charged []byte) 
 	s.mark(&msg)
 	s.driver.pardons.CopyPublished(s.binding.Queue, &msg)
 	answer := make(chan error, 1)
-	s.move(h, s.back, "", s.topology.queue, msg, func(err error) { answer <- err })
+	s.move(h, s.back, "", s.topology.Queue, msg, func(err error) { answer <- err })
 	select {
 	case err := <-answer:
 		return nil, err

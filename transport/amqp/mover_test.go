@@ -12,26 +12,16 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
-	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
-	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/delay"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
 func TestAHostIsReadyOnceTheJobThatItCouldNotMoveIsAnothers(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testrabbit.V4, Options{})
-	s, n := w.open()
-	m := raws(1)[0]
-	m.Headers = amqp091.Table{message.HeaderDue: time.Now().Add(9 * time.Second).UnixMilli()}
-	w.pushTo(queue+".delay", m)
-	mover := s.delays.mover
-	eventually(t, "the job is held", func() bool { return mover.window.Len() == 1 })
-	for _, h := range mover.window.Drop(func(*consume.Delivery) bool { return true }) {
-		mover.parcel(h, func() {}).Done(confirm.ErrNacked)
-	}
-	if n.now().Ready {
-		t.Fatal("it is ready though a job could not be moved")
-	}
+	w := newWorld(t, testrabbit.V4, Options{QueueType: QueueClassic, Arguments: map[string]any{"x-max-length": 0, "x-overflow": "reject-publish"}})
+	_, n := w.open()
+	w.pushTo(queue+".delay", raws(1)...)
+	eventually(t, "the full queue rejects the job", func() bool { return strings.Contains(n.now().Reason, "nack") })
 	ch := w.channel()
 	ds, err := ch.Consume(queue+".delay", "", false, false, false, false, amqp091.Table{"x-priority": int32(10)})
 	if err != nil {
@@ -39,7 +29,7 @@ func TestAHostIsReadyOnceTheJobThatItCouldNotMoveIsAnothers(t *testing.T) {
 	}
 	w.proxy.Cut()
 	soonFrom(t, ds) // another host has it
-	eventuallyWithin(t, 5*time.Second, "it is ready", func() bool { return n.now().Ready })
+	eventually(t, "it is ready", func() bool { return n.now().Ready })
 }
 
 func TestAJobThatAFastClockHasMovedIsNotSentBackAndForth(t *testing.T) {
@@ -79,11 +69,11 @@ func TestWhatIsHeldUntilItIsDueFitsIntoMemoryWhateverItsSize(t *testing.T) {
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newWorld(t, release, Options{QueueType: kind})
 		s, _ := w.open()
-		s.delays.mayHold(1 << 20)
-		const jobs = 3 * laneFirst
+		s.delays.SetMemoryLimit(1 << 20)
+		const jobs = 3 * delay.InitialPrefetch
 		w.pushTo(queue+".delay", dueJobs(jobs, 9*time.Second, 1<<15)...)
 		eventually(t, "a third of them are held", func() bool {
-			return s.delays.mover.window.Len() == laneFirst && w.ready(queue+".delay") == jobs-laneFirst
+			return s.delays.Len() == delay.InitialPrefetch && w.ready(queue+".delay") == jobs-delay.InitialPrefetch
 		})
 	})
 }
@@ -96,15 +86,15 @@ func TestWindowsOfDueJobsGrowWithSmallOnesAndShrinkWithLargeOnes(t *testing.T) {
 			w := newWorld(t, release, Options{QueueType: kind})
 			s, _ := w.open()
 			p := s.delays
-			p.mayHold(1 << 20)
+			p.SetMemoryLimit(1 << 20)
 			const small, large = 512, 20
 			w.pushTo(queue+".delay", dueJobs(small, 9*time.Second, 0)...)
-			eventually(t, "all are held", func() bool { return p.mover.window.Len() == small })
-			if p.prefetch() < 8*laneFirst {
-				t.Errorf("the window is %d", p.prefetch())
+			eventually(t, "all are held", func() bool { return p.Len() == small })
+			if p.Prefetch() < 8*delay.InitialPrefetch {
+				t.Errorf("the window is %d", p.Prefetch())
 			}
 			w.pushTo(queue+".delay", dueJobs(large, 9*time.Second, 1<<16)...)
-			eventually(t, "the window is small again", func() bool { return p.prefetch() == laneFirst })
+			eventually(t, "the window is small again", func() bool { return p.Prefetch() == delay.InitialPrefetch })
 			if came := w.arrivals(s, small+large, patience); len(came) != small+large {
 				t.Errorf("%d of %d came", len(came), small+large)
 			}
@@ -122,11 +112,11 @@ func TestLanesThatABurstHasNeededAreClosedAfterIt(t *testing.T) {
 		d.open.mu.Lock()
 		defer d.open.mu.Unlock()
 		for s := range d.open.all {
-			n += len(s.delays.all())
+			n += s.delays.Lanes()
 		}
 		return n
 	}
-	const jobs = laneWindow + laneWindow/4
+	const jobs = delay.MaxLanePrefetch + delay.MaxLanePrefetch/4
 	for burst := range 2 { // what was closed is opened again
 		w.pushTo(queue+".delay", dueJobs(jobs, 9*time.Second, burst)...)
 		eventually(t, "a second lane is open", func() bool { return lanes() == 2 })
@@ -138,13 +128,6 @@ func TestLanesThatABurstHasNeededAreClosedAfterIt(t *testing.T) {
 			t.Errorf("%s has run %d times", id, len(attempts))
 		}
 	}
-}
-
-// mayHold sets how many bytes may be held.
-func (p *promoter) mayHold(most int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.most = most
 }
 
 // dueJobs are due in left and as large as that.

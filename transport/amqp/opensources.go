@@ -38,7 +38,7 @@ func (o *openSources) holdings(queue string) (inFlight, delayed int64, any bool)
 		s.mu.Lock()
 		inFlight += int64(len(s.given) + len(s.ready))
 		s.mu.Unlock()
-		delayed += int64(s.delays.mover.window.Len())
+		delayed += int64(s.delays.Len())
 	}
 	return inFlight, delayed, any
 }

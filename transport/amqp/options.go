@@ -25,6 +25,8 @@ type Declare string
 const (
 	// DeclareAuto declares what the process needs.
 	DeclareAuto Declare = "auto"
+	// DeclareMissing uses existing queues and exchanges as they are and creates the rest.
+	DeclareMissing Declare = "missing"
 	// DeclarePassive checks that the queues exist and takes them as they are.
 	DeclarePassive Declare = "passive"
 	// DeclareNone neither declares nor checks.
@@ -34,7 +36,7 @@ const (
 // DelayMode says where delayed jobs wait.
 type DelayMode string
 
-// The places for delayed jobs; see doc.go.
+// The places for delayed jobs.
 const (
 	DelayTiers  DelayMode = "tiers"
 	DelayPlugin DelayMode = "plugin"
@@ -61,8 +63,8 @@ type Options struct {
 	// default 5s.
 	ConfirmTimeout time.Duration
 
-	// Management is the base URL of the broker's HTTP API, for Inspect: AMQP does not
-	// tell everything. "" = none; without a user in it, that of the AMQP URL. Read by
+	// Management is the base URL of the broker's HTTP API, which shows policies and
+	// unacknowledged messages. "" = none; without a user in it, that of the AMQP URL. Read by
 	// New alone.
 	Management string
 
@@ -88,8 +90,8 @@ func (o Options) check() error {
 	switch {
 	case o.QueueType != QueueQuorum && o.QueueType != QueueClassic:
 		return fault("amqp.queue_type %q is unknown: use quorum or classic", o.QueueType)
-	case o.Declare != DeclareAuto && o.Declare != DeclarePassive && o.Declare != DeclareNone:
-		return fault("amqp.declare %q is unknown: use auto, passive or none", o.Declare)
+	case o.Declare != DeclareAuto && o.Declare != DeclareMissing && o.Declare != DeclarePassive && o.Declare != DeclareNone:
+		return fault("amqp.declare %q is unknown: use auto, missing, passive or none", o.Declare)
 	case o.Delay != DelayTiers && o.Delay != DelayPlugin && o.Delay != DelayTTL:
 		return fault("amqp.delay %q is unknown: use tiers, plugin or ttl", o.Delay)
 	case o.Prefetch < 0 || o.Prefetch > 65535:
@@ -144,4 +146,12 @@ func (o Options) prefetch(b core.Binding) int {
 		return o.Prefetch
 	}
 	return max(2*b.Concurrency, 64)
+}
+
+// ladder returns the delay tiers.
+func (o Options) ladder() (tier.Ladder, error) {
+	if len(o.DelayTiers) == 0 {
+		return tier.NewLadder(tier.Default())
+	}
+	return tier.NewLadder(o.DelayTiers)
 }

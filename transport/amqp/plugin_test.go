@@ -10,7 +10,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
-	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 )
 
 func TestB10_WhatTheDelayedExchangeReturnsAndDeliversIsOneJob(t *testing.T) {
@@ -67,25 +66,4 @@ func TestAMissingPluginIsAnErrorThatSaysWhatToDo(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestThePluginIsAskedForNoMoreThanItCanHold(t *testing.T) {
-	t.Parallel()
-	s := &plugin{topology{queue: queue}}
-	for _, c := range []struct {
-		left time.Duration
-		key  string
-		ms   int64
-	}{
-		{time.Nanosecond, "orders", 1},
-		{1500 * time.Microsecond, "orders", 2},
-		{maxPluginDelay, "orders", 4294967295},
-		{200 * 24 * time.Hour, "orders.delay", 4294967295}, // the rest of it begins there
-	} {
-		p := &confirm.Request{Msg: amqp091.Publishing{Headers: amqp091.Table{}}}
-		s.address(p, c.left)
-		if p.Exchange != "orders.delayed" || p.Key != c.key || p.Msg.Headers[headerDelay] != c.ms || !p.NotMandatory {
-			t.Errorf("%s: to %s/%s with x-delay %v, want orders.delayed/%s with %d", c.left, p.Exchange, p.Key, p.Msg.Headers[headerDelay], c.key, c.ms)
-		}
-	}
 }

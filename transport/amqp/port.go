@@ -14,15 +14,17 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
+	"github.com/goconsumer/consumer/transport/amqp/internal/delay"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
 // port publishes jobs of one queue.
 type port struct {
-	topology topology
+	topology topology.Topology
 	link     *broker.Link
 	now      *confirm.Publisher
-	delays   *delays
+	delays   *delay.Store
 	timeout  time.Duration
 }
 
@@ -43,14 +45,14 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 	if err != nil {
 		return nil, err
 	}
-	p := &port{topology: t, link: l, timeout: o.ConfirmTimeout, now: confirm.NewPublisher(l, o.ConfirmTimeout, t.declare)}
+	p := &port{topology: t, link: l, timeout: o.ConfirmTimeout, now: confirm.NewPublisher(l, o.ConfirmTimeout, t.Declare)}
 	c, err := l.Wait(ctx)
 	if err == nil {
-		err = t.declare(c)
+		err = t.Declare(c)
 	}
 	if err == nil {
-		p.delays = newDelays(newPlaces(t), l, o.ConfirmTimeout)
-		err = p.delays.places.declare(c)
+		p.delays = delay.NewStore(t, l, o.ConfirmTimeout)
+		err = t.DeclareDelays(c)
 	}
 	if err != nil {
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), broker.CallTimeout)
@@ -58,20 +60,20 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 		_ = p.Close(closing)
 		return nil, err
 	}
+	d.logRisks(ctx, c, t, b)
 	return p, nil
 }
 
 // Publish implements core.PublishPort. While the broker is away, or cannot store a
 // message just now, it waits and tries again, as long as for a confirm.
 func (p *port) Publish(ctx context.Context, msgs []core.Message) []error {
-	exchange, key := p.topology.target()
-	return p.publish(ctx, exchange, key, msgs)
+	return p.publish(ctx, p.topology.Route.Exchange, p.topology.Route.Key, msgs)
 }
 
 // PublishRevived implements deadletter.Reviver: what is replayed is for this queue, while
 // an exchange may have others bound to it, whose jobs did not fail.
 func (p *port) PublishRevived(ctx context.Context, msgs []core.Message) []error {
-	return p.publish(ctx, "", p.topology.queue, msgs)
+	return p.publish(ctx, "", p.topology.Queue, msgs)
 }
 
 func (p *port) publish(ctx context.Context, exchange, key string, msgs []core.Message) []error {
@@ -118,10 +120,10 @@ func (p *port) send(exchange, key string, msgs []core.Message, open []int, errs 
 		m := msgs[i]
 		msg := newMessage(m)
 		if msg.Priority == 0 { // not its producer's own
-			msg.Priority = p.topology.priorityOf(m.Priority)
+			msg.Priority = priorityOf(&p.topology, m.Priority)
 		}
 		if m.Delay > 0 {
-			p.delays.store(msg, m.Delay, nil, done)
+			p.delays.Add(&confirm.Request{Msg: msg, Done: done}, m.Delay)
 			continue
 		}
 		now = append(now, &confirm.Request{Exchange: exchange, Key: key, Msg: msg, Done: done})
@@ -133,7 +135,7 @@ func (p *port) send(exchange, key string, msgs []core.Message, open []int, errs 
 // Close implements core.PublishPort.
 func (p *port) Close(ctx context.Context) error {
 	if p.delays != nil {
-		p.delays.close(ctx)
+		p.delays.Close(ctx)
 	}
 	p.now.Close(ctx)
 	p.link.Close(ctx)

@@ -174,7 +174,7 @@ func TestB10_ARetryThatReachesNoQueueLeavesItsOriginalUnacked(t *testing.T) {
 			t.Errorf("the error is %q, want one that names the queue", err)
 		}
 		mu.Unlock()
-		args := newTiers(newTopology(binding(), w.options.withDefaults())).arguments(time.Second)
+		args := newTopology(binding(), w.options.withDefaults()).DelayQueues()[1].Arguments
 		if _, err := w.channel().QueueDeclare("orders.delay.1s", true, false, false, false, args); err != nil {
 			t.Fatal(err)
 		}

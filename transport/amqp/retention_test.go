@@ -23,13 +23,14 @@ func (w *world) start(work, dead amqp091.Table, accept ...string) (warnings stri
 	}
 	w.declareDead(dead)
 	var log bytes.Buffer
+	n := &ear{}
 	s, err := w.driver().OpenSource(w.Context(), binding(func(b *core.Binding) {
 		b.Accept, b.Logger = accept, slog.New(slog.NewTextHandler(&log, nil))
-	}), &ear{})
+	}), n)
 	if err == nil {
 		w.close(s.(*source))
 	}
-	return log.String(), err
+	return log.String() + n.risks(), err
 }
 
 func TestADeadQueueThatForgetsIsRefusedAtStart(t *testing.T) {
@@ -89,47 +90,8 @@ func TestB13_AQueueThatDropsWhatComesBackIsNamedAtStart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if warned := strings.Contains(warnings, "drops a job") && strings.Contains(warnings, "queue=orders"); warned != c.warned {
+			if warned := strings.Contains(warnings, "drops a job") && strings.Contains(warnings, "queue orders:"); warned != c.warned {
 				t.Errorf("warned: %v, want %v; it says: %s", warned, c.warned, warnings)
-			}
-		})
-	}
-}
-
-func TestWhatPoliciesDoToADeadQueueIsSeenWithTheManagementAPI(t *testing.T) {
-	t.Parallel()
-	for _, release := range []testrabbit.Release{testrabbit.V3, testrabbit.V4} {
-		t.Run(string(release), func(t *testing.T) {
-			t.Parallel()
-			server := rabbits.Server(t, release)
-			w := newWorld(t, release, Options{Management: server.Management()})
-			api := w.driver().management
-			policy := func(argument, definition string) {
-				t.Helper()
-				server.Ctl(t, "set_policy", "-p", w.vhost.Name, "--apply-to", "queues", "dead", `\.dead$`, definition)
-				eventually(t, "the API tells of the policy", func() bool {
-					_, policy, err := api.laws(t.Context(), deadQueue)
-					return err == nil && policy[argument] != nil
-				})
-			}
-			s, _ := w.open()
-			w.close(s)
-			w.bury(3)
-			if got := w.ids(w.deadLetters()); len(got) != 3 {
-				t.Errorf("without a policy it shows %v", got)
-			}
-			policy("x-delivery-limit", `{"delivery-limit": 5}`)
-			for range 10 {
-				if _, err := idsOf(t.Context(), w.deadLetters()); err == nil || !strings.Contains(err.Error(), "x-delivery-limit is 5") {
-					t.Fatalf("with a small limit of a policy the error is %v", err)
-				}
-			}
-			policy("x-message-ttl", `{"message-ttl": 3600000}`)
-			if _, err := w.driver().OpenSource(t.Context(), binding(), &ear{}); err == nil || !core.IsSetup(err) || !strings.Contains(err.Error(), "x-message-ttl drops them after 1h0m0s") {
-				t.Errorf("with a time to live of a policy the error is %v", err)
-			}
-			if n := w.ready(deadQueue); n != 3 {
-				t.Errorf("%d dead letters are left", n)
 			}
 		})
 	}

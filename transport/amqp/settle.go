@@ -26,8 +26,8 @@ func (s *source) Settle(batch []core.Settlement, done func(i int, err error)) {
 		case core.VerdictRetry, core.VerdictDefer:
 			s.again(h, item, answer)
 		case core.VerdictDead:
-			exchange, key := s.topology.deadTarget()
-			s.move(h, s.buried, exchange, key, message.DeadLetter(item.D, &h.Delivery, item.Dead), answer)
+			route := s.topology.DeadRoute
+			s.move(h, s.buried, route.Exchange, route.Key, message.DeadLetter(item.D, &h.Delivery, item.Dead), answer)
 		case core.VerdictRelease:
 			s.release(h, item.Next, answer)
 		default:
@@ -107,11 +107,11 @@ func (s *source) moved(h *consume.Delivery, answer func(error)) func(error) {
 func (s *source) again(h *consume.Delivery, item core.Settlement, answer func(error)) {
 	msg := message.Copy(&h.Delivery, item.Next)
 	if item.Delay <= 0 {
-		s.move(h, s.back, "", s.topology.queue, msg, answer)
+		s.move(h, s.back, "", s.topology.Queue, msg, answer)
 		return
 	}
 	answer = s.begin(h, answer)
-	s.delays.store(msg, item.Delay, h.Session.Lost, s.moved(h, answer))
+	s.delays.Add(&confirm.Request{Msg: msg, Cancel: h.Session.Lost, Done: s.moved(h, answer)}, item.Delay)
 }
 
 // release gives a message back, with another body if next is set. While the source
@@ -128,7 +128,9 @@ func (s *source) release(h *consume.Delivery, next []byte, answer func(error)) {
 	}
 	if next == nil && s.mayRequeue(h) {
 		answer = s.begin(h, answer)
-		s.driver.pardons.Returned(s.binding.Queue, &h.Delivery) // before it can come again
+		if s.nackCounts {
+			s.driver.pardons.Returned(s.binding.Queue, &h.Delivery) // before it can come again
+		}
 		h.Requeue(func(err error) {
 			s.mu.Lock()
 			delete(s.given, h)
@@ -149,13 +151,13 @@ func (s *source) release(h *consume.Delivery, next []byte, answer func(error)) {
 	} else if found > 0 {
 		msg.Headers[message.HeaderFound] = int64(found)
 	}
-	s.move(h, s.back, "", s.topology.queue, msg, answer)
+	s.move(h, s.back, "", s.topology.Queue, msg, answer)
 }
 
 // mayRequeue says whether a message may be returned to its queue as it is, which
 // raises its count.
 func (s *source) mayRequeue(h *consume.Delivery) bool {
-	return !isCharged(h) && (s.topology.oneByOne || redelivery.Count(&h.Delivery) == 0)
+	return !isCharged(h) && (s.topology.SingleActive || redelivery.Count(&h.Delivery) == 0)
 }
 
 // putBack makes a delivery the next that the engine gets, at its old place among

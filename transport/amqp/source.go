@@ -9,34 +9,42 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
+	"github.com/goconsumer/consumer/transport/amqp/internal/delay"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/amqp/internal/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
 // source is one subscription of the engine. Its goroutines: those of its two links,
 // of the subscription and its sessions, and of its publishers.
 type source struct {
-	driver   *Driver
-	binding  core.Binding
-	options  Options
-	topology topology
-	caps     core.Capabilities
-	requeues bool // giving back keeps the place
-	log      *slog.Logger
-	health   *health
+	driver     *Driver
+	binding    core.Binding
+	options    Options
+	topology   topology.Topology
+	caps       core.Capabilities
+	requeues   bool // giving back keeps the place
+	nackCounts bool // a nack raises the delivery count
+	log        *slog.Logger
+	health     *health
 
 	consuming  *broker.Link
 	publishing *broker.Link
 	work       *consume.Subscription
 	back       *confirm.Publisher // to the work queue
 	buried     *confirm.Publisher // dead letters
-	delays     *promoter
+	delays     *delay.Promoter
+
+	monitors     sync.WaitGroup     // the policy check and the tiers' keep-alive
+	stopMonitors context.CancelFunc // nil until they run
+	expires      atomic.Int64       // shortest known x-expires of the queues in ns, or 0
 
 	row     int           // messages of unknown count that came in a row; Receive's alone
 	arrived chan struct{} // cap 1: ready is not empty
@@ -92,26 +100,71 @@ func (s *source) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.caps, s.requeues = s.capabilities(c), s.keepsPlace(c)
+	major, minor := c.Version()
+	s.caps, s.requeues = capabilities(s.topology, major, minor), s.keepsPlace(c)
+	s.nackCounts = s.options.QueueType == QueueClassic || !since43(major, minor)
 	s.unmarked.Store(s.options.Declare == DeclareNone)
-	s.back = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.declare)
-	s.buried = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.declare)
+	s.back = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
+	s.buried = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
 	if s.delays, err = s.openPromoter(ctx); err != nil {
 		return err
 	}
 	work := &consume.Subscription{
 		Link: s.consuming, Queue: s.binding.Queue, Name: nameOf(s.binding, "consumer"),
-		InOrder: s.topology.oneByOne, Quorum: s.options.QueueType == QueueQuorum,
-		Prefetch: s.prefetch, Prepare: s.topology.declare,
+		InOrder: s.topology.SingleActive, Quorum: s.options.QueueType == QueueQuorum,
+		Prefetch: s.prefetch, Prepare: s.topology.Declare,
 		Deliver: s.deliver, RunsAlone: isCharged, AloneLock: s.driver.turn, Requeue: s.spare, OnSessionEnd: s.over,
 		OnPaused: s.giveBack, OnState: func(err error) { s.health.report(partConsume, err) },
 	}
-	warnOfTimeout(s.binding, s.prefetch(), s.log)
+	warnOfTimeout(s.binding, s.options)
 	if err := work.Start(ctx); err != nil {
 		return err
 	}
 	s.work = work
-	return s.driver.verify(ctx, s.topology, c, s.log)
+	if err := s.checkRetention(ctx, c); err != nil {
+		return err
+	}
+	s.startMonitors()
+	return nil
+}
+
+func (s *source) openPromoter(ctx context.Context) (*delay.Promoter, error) {
+	if support, limits := delay.Support(s.topology); support == core.SupportWeaker {
+		for _, limit := range limits {
+			s.log.Warn("delays are weaker than asked for", "queue", s.binding.Queue, "limit", limit)
+		}
+	}
+	return delay.OpenPromoter(ctx, delay.Config{
+		Store: delay.NewStore(s.topology, s.publishing, s.options.ConfirmTimeout),
+		Link:  s.consuming, Name: nameOf(s.binding, "delays"), Publisher: s.back,
+		OnState: s.onState(partDelay),
+		OnMove:  func(err error) { s.health.report(partMove, err) },
+		OnLate: func(late time.Duration) {
+			s.health.notices.Event(&core.Event{Kind: core.EventDelayLate, N: 1, Wait: late})
+		},
+	})
+}
+
+// onState returns a subscription's state callback. A permanent failure wakes Receive.
+func (s *source) onState(p part) func(error) {
+	return func(err error) {
+		s.health.report(p, err)
+		if core.IsSetup(err) {
+			notify.Wake(s.arrived)
+		}
+	}
+}
+
+func (s *source) startMonitors() {
+	ctx, cancel := context.WithCancel(context.Background())
+	s.stopMonitors = cancel
+	if s.driver.management != nil {
+		s.monitors.Go(func() { s.watchPolicies(ctx) })
+	}
+	if s.options.Delay == DelayTiers {
+		expires := func() time.Duration { return time.Duration(s.expires.Load()) }
+		s.monitors.Go(func() { delay.KeepAlive(ctx, s.publishing, s.topology, expires) })
+	}
 }
 
 // prefetch is how many jobs of the work queue may be here.
@@ -133,7 +186,7 @@ func (s *source) publishingChanged(l *broker.Link) {
 
 // deliver takes what the subscription reads.
 func (s *source) deliver(h *consume.Delivery) {
-	if s.delays.early(h) {
+	if s.delays.TakeEarly(h, s.prefetch()/2) {
 		return
 	}
 	s.mu.Lock()
@@ -146,8 +199,8 @@ func (s *source) deliver(h *consume.Delivery) {
 // where priorities count a higher one before what was fetched before it. mu is held.
 func (s *source) queueLocked(h *consume.Delivery) {
 	before := sent
-	if s.topology.levels && h.Settled == nil {
-		before = higher
+	if s.topology.Priorities && h.Settled == nil {
+		before = s.higher
 	}
 	if n := len(s.ready); n == 0 || before(s.ready[n-1], h) < 0 {
 		s.ready = append(s.ready, h)
@@ -161,14 +214,18 @@ func (s *source) queueLocked(h *consume.Delivery) {
 func sent(a, b *consume.Delivery) int { return cmp.Compare(a.DeliveryTag, b.DeliveryTag) }
 
 // higher compares them by their priority first.
-func higher(a, b *consume.Delivery) int {
-	return cmp.Or(cmp.Compare(b.Priority, a.Priority), sent(a, b))
+func (s *source) higher(a, b *consume.Delivery) int {
+	var unset uint8
+	if s.options.QueueType == QueueQuorum {
+		unset = quorumNormal
+	}
+	return cmp.Or(cmp.Compare(cmp.Or(b.Priority, unset), cmp.Or(a.Priority, unset)), sent(a, b))
 }
 
 // over forgets what an ended session has delivered. It comes again, and that is no
 // sign of a crash: we live.
 func (s *source) over(ended *consume.Session) {
-	s.delays.mover.drop(ended)
+	s.delays.Drop(ended)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var lost []*consume.Delivery
@@ -236,7 +293,7 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 			}
 			return ds, nil
 		}
-		if err := cmp.Or(s.work.Failure(), s.delays.failure()); err != nil {
+		if err := cmp.Or(s.work.Failure(), s.delays.Failure()); err != nil {
 			return nil, err
 		}
 		select {
@@ -251,7 +308,7 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 // Yield implements core.Yielder. A single active consumer keeps its queue, and what it was
 // sent: cancelled it would let another run jobs beside those that it still has.
 func (s *source) Yield() {
-	if !s.topology.oneByOne {
+	if !s.topology.SingleActive {
 		s.setYielded(true)
 	}
 }
@@ -350,7 +407,7 @@ func (s *source) giveBack() {
 
 // holdsBack says whether what is given back waits for the end of the channel: that
 // keeps every place. A single active consumer keeps its queue until then.
-func (s *source) holdsBack() bool { return !s.requeues || s.topology.oneByOne }
+func (s *source) holdsBack() bool { return !s.requeues || s.topology.SingleActive }
 
 // quieten makes nothing more come.
 func (s *source) quieten(ctx context.Context) error {
@@ -425,8 +482,12 @@ func (s *source) releaseLast(ctx context.Context) error {
 
 // end frees everything that open made.
 func (s *source) end(ctx context.Context) {
+	if s.stopMonitors != nil {
+		s.stopMonitors()
+		defer s.monitors.Wait() // closing the links ends their calls
+	}
 	if s.delays != nil {
-		s.delays.close(ctx)
+		s.delays.Close(ctx)
 	}
 	for _, p := range []*confirm.Publisher{s.back, s.buried} {
 		if p != nil {

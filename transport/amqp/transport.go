@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/nearest"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -22,6 +26,7 @@ func Transport() transport.Transport {
 		CheckURL:   CheckURL,
 		Keys:       []schema.Key{transport.DelayTiersKey(), {Name: "amqp", Keys: configKeys(), Doc: "Options of a process on RabbitMQ."}},
 		Configure:  configure,
+		QueueName:  queueName(maxQueueName),
 		Management: true,
 		Open: func(e transport.Endpoint) (core.Driver, error) {
 			return New(e.URL, Options{TLS: e.TLS, Management: e.Management})
@@ -29,13 +34,26 @@ func Transport() transport.Transport {
 	}
 }
 
+// maxQueueName leaves room for the longest suffix, ".alone." and a mark, in AMQP's 255 bytes.
+const maxQueueName = 222
+
+// queueName accepts any UTF-8 name except control characters, some of which the broker strips.
+func queueName(limit int) *schema.Type {
+	return schema.Checked(func(name string) error {
+		if name == "" || len(name) > limit || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+			return fmt.Errorf("must be 1 to %d bytes of UTF-8 without control characters", limit)
+		}
+		return nil
+	})
+}
+
 func configKeys() []schema.Key {
 	return []schema.Key{
 		{Name: "queue_type", Type: schema.Enum("quorum", "classic"), Default: "quorum", Doc: "Type of the declared queues."},
-		{Name: "declare", Type: schema.Enum("auto", "passive", "none"), Default: "auto",
-			Doc: "auto declares queues and exchanges, passive checks that they exist, none does neither."},
+		{Name: "declare", Type: schema.Enum("auto", "missing", "passive", "none"), Default: "auto",
+			Doc: "auto declares queues and exchanges, missing creates only those that do not exist, passive checks that they exist, none does nothing."},
 		{Name: "delay", Type: schema.Enum("tiers", "plugin", "ttl"), Default: "tiers", Doc: "Where delayed jobs wait."},
-		{Name: "delay_queue", Type: schema.Name(), Doc: "Existing TTL queue for delay: ttl."},
+		{Name: "delay_queue", Type: queueName(message.MaxShortString), Doc: "Existing TTL queue for delay: ttl."},
 		{Name: "prefetch", Type: schema.Int(0, math.MaxUint16), Default: 0, Doc: "Unacknowledged messages per replica. 0 lets the driver choose."},
 		{Name: "exchange", Type: schema.NonEmpty(), Doc: "Exchange for published jobs, instead of the default exchange."},
 		{Name: "routing_key", Type: schema.String(), Doc: "Routing key of published jobs. The default is the queue name."},
@@ -43,7 +61,7 @@ func configKeys() []schema.Key {
 			Each: &schema.Key{Name: "queue argument", NameType: schema.Checked(validateArgumentName), Type: schema.Scalar()}},
 		{Name: "dead_exchange", Type: schema.NonEmpty(), Doc: "Exchange for dead letters."},
 		{Name: "dead_routing_key", Type: schema.String(), Doc: "Routing key in dead_exchange. The default is dead_queue."},
-		{Name: "dead_queue", Type: schema.Name(), Doc: "Dead-letter queue. The default is QUEUE.dead."},
+		{Name: "dead_queue", Type: queueName(maxQueueName), Doc: "Dead-letter queue. The default is QUEUE.dead."},
 	}
 }
 
@@ -67,7 +85,7 @@ func configure(p transport.Process) any {
 	validateArguments(p, o)
 	levels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
 	if levels && o.QueueType == QueueQuorum && !slices.Contains(transport.List[string](p, "accept"), "priority") {
-		p.Errorf("priority", "is weaker on a quorum queue (two levels, not strict, from RabbitMQ 4): set amqp.queue_type: classic, or agree with accept: [priority]")
+		p.Warnf("priority", "needs RabbitMQ 4.3 on a quorum queue; for older servers set amqp.queue_type: classic, or agree to the two weighted levels of 4.0 with accept: [priority]")
 	}
 	if ordering := core.Ordering(transport.Get[string](p, "ordering")); ordering == core.OrderingKey || ordering == core.OrderingPartition {
 		p.Errorf("ordering", "cannot be %s on RabbitMQ: use queue (one job of the whole queue at a time) or none", ordering)

@@ -28,8 +28,16 @@ func Cause(err error) error {
 // IsNotFound reports whether err says that a queue or exchange does not exist.
 func IsNotFound(err error) bool {
 	reply, ok := errors.AsType[*amqp091.Error](err)
-	return ok && reply.Code == amqp091.NotFound && !strings.Contains(reply.Reason, NodeDown)
+	return ok && reply.Code == amqp091.NotFound && !strings.Contains(reply.Reason, nodeDown)
 }
 
-// NodeDown appears in the 404 reply for a classic queue whose node is unavailable.
-const NodeDown = "down or inaccessible"
+// nodeDown appears in the 404 reply for a classic queue whose node is unavailable.
+const nodeDown = "down or inaccessible"
+
+// Code returns the reply code if err is an exception raised by the broker, and 0 otherwise.
+func Code(err error) int {
+	if reply, ok := errors.AsType[*amqp091.Error](err); ok && reply.Server {
+		return reply.Code
+	}
+	return 0
+}

@@ -1,4 +1,4 @@
-package amqp
+package delay
 
 import (
 	"context"
@@ -13,36 +13,35 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/notify"
 )
 
-// movePause is how long a job waits whose move has failed.
+// movePause is the wait before a failed move is retried.
 const movePause = time.Second
 
-// mover takes over deliveries that are not due and brings each to where it belongs
-// by now: a job that is due to the work queue, one with a tier or more to wait back
-// to the delays; the rest it holds, unsettled, until they are due. Every move is a
-// confirmed publish and then an ack; one that failed is tried again. One goroutine
-// runs it. The methods are safe for concurrent use.
+// mover routes the deliveries of delayed jobs. A due job goes to the job queue, and one
+// with a tier or more to wait goes back to the store. The rest stay unacknowledged in
+// memory until they are due. Each move is a confirmed publish followed by an ack. It is
+// safe for concurrent use.
 type mover struct {
-	delays *delays
+	store  *Store
 	queue  string // the work queue
 	work   *confirm.Publisher
 	window *tier.Window[*consume.Delivery]
 	busy   notify.Pending // moves under way
 	jobs   atomic.Int64   // held or on their way, and not settled
-	bytes  atomic.Int64   // of them
-	kept   atomic.Int64   // of them, that came from the work queue
-	// less hears that fewer jobs are held, from any goroutine.
-	less func()
-	// told hears nil when a move succeeds and an error when it fails.
-	told func(error)
-	// late hears how late a job has reached the work queue.
+	bytes  atomic.Int64   // memory of those jobs
+	kept   atomic.Int64   // held by keep
+	// onRemoved is called when a job is no longer held.
+	onRemoved func()
+	// onMove receives the result of each move.
+	onMove func(error)
+	// late receives the lateness of each job that reaches the job queue.
 	late func(time.Duration)
 
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the goroutine has ended
 }
 
-func newMover(d *delays, queue string, work *confirm.Publisher, less func(), told func(error), late func(time.Duration)) *mover {
-	m := &mover{delays: d, queue: queue, work: work, less: less, told: told, late: late, done: make(chan struct{})}
+func newMover(store *Store, queue string, work *confirm.Publisher, onRemoved func(), onMove func(error), late func(time.Duration)) *mover {
+	m := &mover{store: store, queue: queue, work: work, onRemoved: onRemoved, onMove: onMove, late: late, done: make(chan struct{})}
 	m.window = tier.NewWindow(m.move)
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
@@ -53,7 +52,7 @@ func newMover(d *delays, queue string, work *confirm.Publisher, less func(), tol
 	return m
 }
 
-// heldSize is about what one held job takes beside its body.
+// heldSize estimates the memory of a held job besides its body.
 const heldSize = 1 << 10
 
 // accept takes a delivery over.
@@ -62,12 +61,11 @@ func (m *mover) accept(h *consume.Delivery) {
 	m.take(h)
 }
 
-// keep takes a delivery of the work queue over that is due soon and came early: the
-// clock of whoever moved it is ahead of ours, and in the due store it would come to
-// the same host again, round and round until it is due. false: most are kept already,
-// and more would leave no room for jobs that can run.
-func (m *mover) keep(h *consume.Delivery, most int) bool {
-	if int(m.kept.Add(1)) > most {
+// keep holds a job that a host with a faster clock has moved to the job queue too early. In
+// the delay queue it would circle through that host until due. keep returns false once
+// limit jobs are held, which leaves prefetch for runnable jobs.
+func (m *mover) keep(h *consume.Delivery, limit int) bool {
+	if int(m.kept.Add(1)) > limit {
 		m.kept.Add(-1)
 		return false
 	}
@@ -76,7 +74,7 @@ func (m *mover) keep(h *consume.Delivery, most int) bool {
 	return true
 }
 
-// putOff takes a delivery over that is due at due, in left, and must not be held.
+// putOff sends an early job back to the store.
 func (m *mover) putOff(h *consume.Delivery, due time.Time, left time.Duration) {
 	m.enter(h)
 	m.postpone(h, due, left)
@@ -87,14 +85,14 @@ func (m *mover) enter(h *consume.Delivery) {
 	m.bytes.Add(int64(len(h.Body) + heldSize))
 }
 
-// left ends the books on a job that was settled, or is stale.
-func (m *mover) left(h *consume.Delivery) {
+// remove stops accounting for a settled or stale job.
+func (m *mover) remove(h *consume.Delivery) {
 	if h.Early {
 		m.kept.Add(-1)
 	}
 	m.jobs.Add(-1)
 	m.bytes.Add(-int64(len(h.Body) + heldSize))
-	m.less()
+	m.onRemoved()
 }
 
 // load is how many jobs are unsettled, and how much memory they take.
@@ -108,7 +106,7 @@ func (m *mover) take(h *consume.Delivery) {
 	}
 	due := message.Due(&h.Delivery)
 	left := time.Until(due)
-	if left <= 0 || m.delays.places.soon(left) {
+	if left <= 0 || m.store.soon(left) {
 		m.window.Add(due, h)
 		return
 	}
@@ -117,23 +115,23 @@ func (m *mover) take(h *consume.Delivery) {
 
 // postpone sends a job to where it has to wait.
 func (m *mover) postpone(h *consume.Delivery, due time.Time, left time.Duration) {
-	m.delays.send(m.parcel(h, func() {}), due, left)
+	m.store.send(m.request(h, func() {}), due, left)
 }
 
-// move is the window's: these jobs are due, or an earlier move of theirs has failed.
+// move is called by the window for due jobs and for retries of failed moves.
 func (m *mover) move(batch []*consume.Delivery) {
-	parcels := make([]*confirm.Request, 0, len(batch))
+	requests := make([]*confirm.Request, 0, len(batch))
 	for _, h := range batch {
 		due := message.Due(&h.Delivery)
 		if time.Now().Before(due) {
 			m.take(h)
 			continue
 		}
-		p := m.parcel(h, func() { m.arrived(due) })
+		p := m.request(h, func() { m.arrived(due) })
 		p.Key = m.queue
-		parcels = append(parcels, p)
+		requests = append(requests, p)
 	}
-	m.work.Send(parcels...)
+	m.work.Send(requests...)
 }
 
 // arrived notes that a job has reached the work queue.
@@ -143,14 +141,13 @@ func (m *mover) arrived(due time.Time) {
 	}
 }
 
-// parcel is a copy of a held job on its way. What the broker wrote into it while it
-// waited, and when it is due, stays behind.
-func (m *mover) parcel(h *consume.Delivery, stored func()) *confirm.Request {
+// request copies a held job without its due time and the broker's headers.
+func (m *mover) request(h *consume.Delivery, stored func()) *confirm.Request {
 	m.busy.Add(1)
 	return &confirm.Request{Msg: message.Copy(&h.Delivery, h.Body), Cancel: h.Session.Lost, Done: m.moved(h, stored)}
 }
 
-// moved is what follows a move's publish.
+// moved returns the callback for a move's confirm.
 func (m *mover) moved(h *consume.Delivery, stored func()) func(error) {
 	return func(err error) {
 		if err == nil {
@@ -158,34 +155,33 @@ func (m *mover) moved(h *consume.Delivery, stored func()) func(error) {
 		}
 		switch {
 		case h.Session.Stale(): // the broker has it still, so if it was stored, it comes twice
-			m.told(nil) // whoever gets it says more
-			m.left(h)
+			m.onMove(nil) // the next holder reports any failure
+			m.remove(h)
 			m.busy.Add(-1)
 		case err != nil:
-			m.told(err)
+			m.onMove(err)
 			m.window.Add(time.Now().Add(movePause), h)
 			m.busy.Add(-1)
 		default:
 			stored()
-			m.told(nil)
+			m.onMove(nil)
 			h.Ack(func(error) { // an error means that it comes twice
-				m.left(h)
+				m.remove(h)
 				m.busy.Add(-1)
 			})
 		}
 	}
 }
 
-// drop forgets what an ended session has delivered: it comes again.
+// drop forgets the jobs of an ended session, which the broker redelivers.
 func (m *mover) drop(ended *consume.Session) {
 	for _, h := range m.window.Drop(func(h *consume.Delivery) bool { return h.Session == ended }) {
-		m.left(h)
+		m.remove(h)
 	}
-	m.told(nil) // what could not be moved may have been among it
+	m.onMove(nil) // the job that failed to move may be among them
 }
 
-// close ends moving and waits for what is under way, at most until ctx ends. What
-// is held stays with the broker.
+// close waits for moves in flight until ctx ends. Held jobs stay at the broker.
 func (m *mover) close(ctx context.Context) {
 	m.cancel()
 	<-m.done

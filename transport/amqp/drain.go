@@ -1,0 +1,112 @@
+package amqp
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
+	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
+)
+
+var _ transport.Drainer = (*Driver)(nil)
+
+const (
+	drainBatch = 500
+	drainRound = 20 * drainBatch // jobs per browse.Reader, which keeps its channels open
+)
+
+// Drain implements transport.Drainer. It cannot take jobs that a worker holds, or that wait
+// in the plugin's exchange or in amqp.delay_queue. It logs a warning for those.
+func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
+	return d.connected(ctx, b, "move", func(c *broker.Conn, t topology.Topology) error {
+		warnOfUnreachableJobs(c, t, b.Logger)
+		queues := []string{t.Queue}
+		for _, o := range slices.Backward(t.DelayQueues()) { // the direction in which jobs expire
+			if !o.External {
+				queues = append(queues, o.Name)
+			}
+		}
+		m := drainer{conn: c, name: nameOf(b, "move"), left: cmp.Or(limit, math.MaxInt), store: store}
+		for before := 0; m.left != before; { // until a pass finds nothing
+			before = m.left
+			for _, queue := range queues {
+				if err := m.drain(ctx, queue); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func warnOfUnreachableJobs(c *broker.Conn, t topology.Topology, log *slog.Logger) {
+	if t.Delay != topology.DelayTiers {
+		log.Warn("with this amqp.delay, delayed jobs cannot be read: move again when they are due", "queue", t.Queue, "delay", t.Delay)
+	}
+	if q, err := broker.QueueState(c, t.DelayQueue()); err == nil && q.Consumers > 0 {
+		log.Warn("running workers keep the jobs that they hold: stop them to move everything", "queue", t.Queue)
+	}
+}
+
+// drainer is the state of one Drain.
+type drainer struct {
+	conn  *broker.Conn
+	name  string
+	left  int // jobs until the limit
+	store func([]transport.StoredJob) error
+}
+
+// drain empties one queue.
+func (m *drainer) drain(ctx context.Context, queue string) error {
+	for stalled := false; m.left > 0; {
+		q, err := broker.QueueState(m.conn, queue)
+		switch {
+		case err != nil:
+			return fmt.Errorf("read queue %q: %w", queue, broker.Cause(err))
+		case q.Messages == 0:
+			return nil
+		case stalled:
+			return fmt.Errorf("queue %q has %d jobs but delivers none: stop its other consumers", queue, q.Messages)
+		}
+		r := &browse.Reader{Conn: m.conn, Queue: queue, Name: m.name, MaxWindow: drainBatch}
+		err = m.round(ctx, r, min(q.Messages, m.left, drainRound))
+		r.Close()
+		if err != nil {
+			return err
+		}
+		m.left, stalled = m.left-r.Removed, r.Removed == 0
+		if q.Consumers == 0 { // Close may requeue the last jobs, which the next count must include
+			browse.AwaitRequeue(ctx, m.conn, queue, min(q.Messages-r.Removed, 1))
+		}
+	}
+	return nil
+}
+
+// round moves up to n jobs.
+func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
+	for r.Removed < n {
+		page, err := r.Next(ctx, n-r.Removed)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		jobs := make([]transport.StoredJob, len(page))
+		for i, held := range page {
+			jobs[i] = transport.StoredJob{Body: held.Body, ID: held.MessageId, Due: message.Due(&held.Delivery.Delivery)}
+		}
+		if err := m.store(jobs); err != nil {
+			return err
+		}
+		if _, err := r.Remove(page); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,171 @@
+// Package management reads from RabbitMQ's management HTTP API.
+package management
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+)
+
+// maxResponse limits the size of a response in bytes.
+const maxResponse = 16 << 20
+
+// Client reads one vhost. It is safe for concurrent use.
+type Client struct {
+	base           string // without credentials
+	user, password string
+	vhost          string
+	http           *http.Client
+}
+
+// New returns a client, or nil for an empty URL. A URL without a user takes the
+// endpoint's login.
+func New(text string, e broker.Endpoint, trust *tls.Config) (*Client, error) {
+	if text == "" {
+		return nil, nil
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, core.Setupf("the management URL of the rabbit transport cannot be read: write http://user:password@host:15672")
+	}
+	c := &Client{
+		// Providers hand out the address of the web UI or of /api.
+		base: u.Scheme + "://" + u.Host + strings.TrimSuffix(strings.TrimRight(u.EscapedPath(), "/"), "/api"),
+		user: e.User, password: e.Password, vhost: e.Vhost,
+		http: &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}, Timeout: broker.CallTimeout},
+	}
+	if u.User != nil {
+		c.user = u.User.Username()
+		c.password, _ = u.User.Password()
+	}
+	return c, nil
+}
+
+// Queue is the state of a queue. Name is empty if the queue does not exist.
+type Queue struct {
+	Name       string `json:"name"`
+	Type       string `json:"type"`
+	Durable    bool   `json:"durable"`
+	AutoDelete bool   `json:"auto_delete"`
+	Arguments  Values `json:"arguments"`
+
+	// The other fields are statistics: several seconds old, and absent for a new queue.
+	Unacknowledged int64  `json:"messages_unacknowledged"`
+	Policy         string `json:"policy"`
+	OperatorPolicy string `json:"operator_policy"`
+	Effective      Values `json:"effective_policy_definition"`
+	Consumers      []struct {
+		Timeout any `json:"consumer_timeout"` // milliseconds; older servers omit it
+	} `json:"consumer_details"`
+}
+
+// Values are arguments or a policy definition, with numbers as int64.
+type Values map[string]any
+
+// UnmarshalJSON also accepts [], which some versions send for an empty object.
+func (v *Values) UnmarshalJSON(data []byte) error {
+	*v = Values{}
+	if string(data) == "[]" {
+		return nil
+	}
+	err := json.Unmarshal(data, (*map[string]any)(v))
+	for name, value := range *v {
+		if n, ok := value.(float64); ok {
+			(*v)[name] = int64(n)
+		}
+	}
+	return err
+}
+
+// Queue returns the state of a queue.
+func (c *Client) Queue(ctx context.Context, name string) (q Queue, err error) {
+	_, err = c.get(ctx, &q, "queues", c.vhost, name)
+	return q, err
+}
+
+// Exchange is the state of an exchange.
+type Exchange struct {
+	Type    string `json:"type"`
+	Delayed int64  `json:"messages_delayed"` // held by the delayed-message plugin
+}
+
+// Exchange returns the state of an exchange, or the zero value if it does not exist.
+func (c *Client) Exchange(ctx context.Context, name string) (e Exchange, err error) {
+	_, err = c.get(ctx, &e, "exchanges", c.vhost, name)
+	return e, err
+}
+
+// Bound reports whether a binding exists.
+func (c *Client) Bound(ctx context.Context, exchange, key, queue string) (bool, error) {
+	type binding struct {
+		Key string `json:"routing_key"`
+	}
+	var bindings []binding
+	_, err := c.get(ctx, &bindings, "bindings", c.vhost, "e", exchange, "q", queue)
+	return slices.Contains(bindings, binding{key}), err
+}
+
+// Overview describes the server.
+type Overview struct {
+	ExchangeTypes []ExchangeType `json:"exchange_types"`
+	Time          time.Time      `json:"-"` // the server's clock in whole seconds; zero if unknown
+}
+
+// ExchangeType is an exchange type that the server supports.
+type ExchangeType struct {
+	Name string `json:"name"`
+}
+
+// Overview returns facts about the server.
+func (c *Client) Overview(ctx context.Context) (Overview, error) {
+	var o Overview
+	header, err := c.get(ctx, &o, "overview")
+	if err == nil && len(o.ExchangeTypes) == 0 {
+		err = fmt.Errorf("%s is not RabbitMQ's management API", c.base)
+	}
+	o.Time, _ = http.ParseTime(header.Get("Date"))
+	return o, err
+}
+
+// get decodes one resource. A 404 leaves into unchanged.
+func (c *Client) get(ctx context.Context, into any, path ...string) (http.Header, error) {
+	for i := range path {
+		path[i] = url.PathEscape(path[i])
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/api/"+strings.Join(path, "/"), http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	request.SetBasicAuth(c.user, c.password)
+	response, err := c.http.Do(request)
+	if err != nil {
+		if e, ok := errors.AsType[*url.Error](err); ok {
+			err = e.Err
+		}
+		return nil, fmt.Errorf("rabbitmq's management at %s cannot be reached: %w", c.base, err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	switch response.StatusCode {
+	case http.StatusOK:
+		if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(into); err != nil {
+			return nil, fmt.Errorf("read the reply of rabbitmq's management at %s: %w", c.base, err)
+		}
+		return response.Header, nil
+	case http.StatusNotFound:
+		return nil, nil
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return nil, core.Setupf("rabbitmq's management at %s refuses user %q: give the user the tag monitoring or management, or correct the management URL", c.base, c.user)
+	}
+	return nil, fmt.Errorf("rabbitmq's management at %s answers %s", c.base, response.Status)
+}

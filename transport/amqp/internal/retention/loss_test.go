@@ -1,0 +1,42 @@
+package retention
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/transport/amqp/internal/management"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
+)
+
+func TestLossesFollowTheBrokersPrecedence(t *testing.T) {
+	type args = topology.Arguments
+	type policy = management.Values
+	const three = int64(3)
+	for name, c := range map[string]struct {
+		queue, kind string
+		args        args
+		policy      policy
+		want        string // part of the only loss; "" for none
+	}{
+		"quorum lacks reject-publish-dlx":   {"q.dead", "quorum", args{"x-max-length": three, "x-overflow": "reject-publish-dlx"}, nil, "drops the oldest"},
+		"classic has reject-publish-dlx":    {"q.dead", "classic", args{"x-max-length": three, "x-overflow": "reject-publish-dlx"}, nil, ""},
+		"overflow policy wins on quorum":    {"q.dead", "quorum", args{"x-max-length": three, "x-overflow": "reject-publish"}, policy{"overflow": "drop-head"}, "drops the oldest"},
+		"overflow argument wins on classic": {"q.dead", "classic", args{"x-max-length": three, "x-overflow": "reject-publish"}, policy{"overflow": "drop-head"}, ""},
+		"limit by policy beats unlimited":   {"q.dead", "quorum", nil, policy{"delivery-limit": three}, "after 3 redeliveries"},
+		"limit by argument beats unlimited": {"q.dead", "quorum", args{"x-delivery-limit": three}, policy{"delivery-limit": int64(-1)}, "after 3 redeliveries"},
+		"smaller number wins":               {"q.delay", "quorum", args{"x-message-ttl": int64(9)}, policy{"message-ttl": three}, `after 3ms (policy "p")`},
+		"a tier passes expired jobs on":     {"q.delay.1h", "quorum", args{"x-dead-letter-exchange": ""}, policy{"message-ttl": three}, ""},
+		"expires ignores dead-lettering":    {"q.delay.1h", "quorum", args{"x-dead-letter-exchange": ""}, policy{"expires": three}, "deletes the whole queue"},
+		"job queue without dead-lettering":  {"q", "classic", args{"x-max-length-bytes": three}, nil, "drops the oldest"},
+		"transient queue":                   {"q", "classic", args{"durable": false}, nil, "not durable"},
+	} {
+		all := args{"x-queue-type": c.kind, "x-delivery-limit": int64(-1)}
+		maps.Copy(all, c.args)
+		losses := Resolve(c.queue, 4, all, management.Policy{Name: "p", Definition: c.policy}).Losses(topology.Topology{Queue: "q", Dead: "q.dead"}, "/")
+		if len(losses) != min(len(c.want), 1) || !strings.Contains(fmt.Sprint(losses), c.want) {
+			t.Errorf("%s: got %v, want %q", name, losses, c.want)
+		}
+	}
+}

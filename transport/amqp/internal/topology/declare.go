@@ -1,0 +1,176 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+)
+
+// Declare declares or checks the job queue, the dead-letter queue and their routes, as
+// Mode says. A permanent failure is a *core.SetupError.
+func (t Topology) Declare(c *broker.Conn) error {
+	if t.Mode != Passive {
+		return t.declareAll(c, t.jobObjects())
+	}
+	for _, queue := range []string{t.Queue, t.Dead} {
+		if err := broker.OnChannel(c, broker.CheckQueue(queue)); err != nil {
+			return t.Explain(KindQueue, queue, err)
+		}
+	}
+	return nil
+}
+
+// DeclareDelays is Declare for the objects that hold delayed jobs. They belong to the
+// driver, so Passive creates the missing ones.
+func (t Topology) DeclareDelays(c *broker.Conn) error {
+	if t.Delay == DelayPlugin { // its exchange is bound to the job queue
+		if err := t.Declare(c); err != nil {
+			return err
+		}
+	}
+	return t.declareAll(c, t.delayObjects())
+}
+
+// Creates reports whether a starting process creates o if it is missing.
+func (t Topology) Creates(o Object) bool {
+	if t.Mode == None || o.External && o.Kind == KindQueue {
+		return false
+	}
+	return t.Mode != Passive || slices.ContainsFunc(t.delayObjects(), func(d Object) bool {
+		return d.Kind == o.Kind && d.Name == o.Name && d.Route == o.Route
+	})
+}
+
+// Apply creates the missing objects, whatever Mode says.
+func (t Topology) Apply(c *broker.Conn) error {
+	t.Mode = Missing
+	return t.declareAll(c, t.Objects())
+}
+
+// Delete deletes all objects except the external ones, with their messages.
+func (t Topology) Delete(c *broker.Conn) error {
+	var failed error
+	for _, o := range slices.Backward(t.Objects()) {
+		if o.External || o.Kind == KindBinding {
+			continue
+		}
+		if err := broker.OnChannel(c, o.delete); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("delete %s %q: %w", o.Kind, o.Name, broker.Cause(err)))
+		}
+	}
+	return failed
+}
+
+// declareAll uses a channel per call, because the broker closes the channel on an error.
+func (t Topology) declareAll(c *broker.Conn, objects []Object) error {
+	if t.Mode == None {
+		return nil
+	}
+	type key struct{ kind, name string }
+	existed := map[key]bool{{KindQueue, t.Queue}: t.Mode != Auto}
+	for _, o := range objects {
+		if o.Kind != KindBinding && (o.External || t.Mode != Auto) {
+			found, err := t.Exists(c, o)
+			if err != nil {
+				return err
+			}
+			if existed[key{o.Kind, o.Name}] = found; found {
+				continue
+			}
+		}
+		if o.External && o.Kind == KindQueue {
+			return core.Setupf("process %s: amqp.delay_queue %q does not exist: create it with x-dead-letter-exchange and x-dead-letter-routing-key that lead to queue %q, or use amqp.delay: tiers", t.Process, o.Name, t.Queue)
+		}
+		err := broker.OnChannel(c, o.declare)
+		// AMQP cannot check for a binding. If both ends existed and this user may not bind
+		// them, the binding is their owner's responsibility.
+		foreign := existed[key{KindExchange, o.Route.Exchange}] && existed[key{KindQueue, o.Name}]
+		if err != nil && !(foreign && broker.Code(err) == amqp091.AccessRefused) {
+			return t.declareError(c, o, err)
+		}
+	}
+	return nil
+}
+
+// Exists reports whether a queue or exchange exists.
+func (t Topology) Exists(c *broker.Conn, o Object) (bool, error) {
+	err := broker.OnChannel(c, o.check)
+	if err != nil && !broker.IsNotFound(err) {
+		return false, t.Explain(o.Kind, o.Name, err)
+	}
+	return err == nil, nil
+}
+
+func (o Object) check(ch *amqp091.Channel) error {
+	if o.Kind == KindQueue {
+		return broker.CheckQueue(o.Name)(ch)
+	}
+	return ch.ExchangeDeclarePassive(o.Name, o.Type, true, false, false, false, nil)
+}
+
+func (o Object) declare(ch *amqp091.Channel) error {
+	switch o.Kind {
+	case KindQueue:
+		return broker.DeclareQueue(o.Name, o.Arguments)(ch)
+	case KindExchange:
+		return ch.ExchangeDeclare(o.Name, o.Type, true, false, false, false, o.Arguments)
+	}
+	return ch.QueueBind(o.Name, o.Route.Key, o.Route.Exchange, false, nil)
+}
+
+func (o Object) delete(ch *amqp091.Channel) error {
+	if o.Kind == KindExchange {
+		return ch.ExchangeDelete(o.Name, false, false)
+	}
+	_, err := ch.QueueDelete(o.Name, false, false, false)
+	return err
+}
+
+func (t Topology) declareError(c *broker.Conn, o Object, err error) error {
+	if o.Kind == KindBinding {
+		return t.Explain(KindExchange, o.Route.Exchange, err)
+	}
+	if o.Type == PluginExchangeType && strings.Contains(err.Error(), "unknown exchange type") {
+		return core.Setupf("process %s: amqp.delay is plugin, and rabbitmq at %s has no exchange type %s: enable the plugin rabbitmq_delayed_message_exchange on every node, or use amqp.delay: tiers", t.Process, c.Host, o.Type)
+	}
+	m, differs := parseMismatch(err)
+	if !differs {
+		return t.Explain(o.Kind, o.Name, err)
+	}
+	text := fmt.Sprintf("process %s: %s %q exists with another %s; delete it, change amqp.arguments or amqp.queue_type, or use it as it is with amqp.declare: missing or amqp.declare: passive", t.Process, o.Kind, o.Name, m)
+	if o.Kind == KindQueue && m.name != "x-queue-type" { // the broker names only the first difference
+		if args, err := Probe(c, o); err == nil && args.Type() != t.QueueType {
+			text += fmt.Sprintf(" (its x-queue-type differs, too: it is a %s queue)", args.Type())
+		}
+	}
+	return &core.SetupError{Sentence: text, Err: err}
+}
+
+// Explain wraps the error of a call on a queue or exchange. A permanent failure becomes a
+// *core.SetupError.
+func (t Topology) Explain(kind, name string, err error) error {
+	setup := func(format string, args ...any) error {
+		return &core.SetupError{Sentence: fmt.Sprintf("process %s: %s %q", t.Process, kind, name) + fmt.Sprintf(format, args...), Err: err}
+	}
+	switch broker.Code(err) {
+	case amqp091.PreconditionFailed:
+		return setup(" cannot be declared: %s; change amqp.arguments", broker.Cause(err))
+	case amqp091.NotFound:
+		if broker.IsNotFound(err) { // otherwise its node is down and may return
+			return setup(" does not exist: create it, or let this process do it with amqp.declare: auto or missing")
+		}
+	case amqp091.AccessRefused:
+		return setup(": the user of the URL has no right to it: %s; grant it, or set amqp.declare: missing or none", broker.Cause(err))
+	case amqp091.ResourceLocked:
+		return setup(" is exclusive to another connection: declare it without that flag")
+	case amqp091.NotImplemented, amqp091.NotAllowed, amqp091.CommandInvalid:
+		return setup(" cannot be declared: %s", broker.Cause(err))
+	}
+	return fmt.Errorf("declare %s %q: %w", kind, name, broker.Cause(err))
+}

@@ -1,0 +1,187 @@
+// Package topology names, declares and inspects the queues and exchanges of a process.
+package topology
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/core/tier"
+)
+
+// Queue types.
+const (
+	Quorum  = "quorum"
+	Classic = "classic"
+)
+
+// Values of Topology.Mode, as in amqp.declare.
+const (
+	Auto    = "auto"
+	Missing = "missing"
+	Passive = "passive"
+	None    = "none"
+)
+
+// Values of Topology.Delay, as in amqp.delay.
+const (
+	DelayTiers  = "tiers"
+	DelayPlugin = "plugin"
+	DelayTTL    = "ttl"
+)
+
+const (
+	// DeliveryLimit replaces RabbitMQ 4's default of 20, which deploys and lost connections
+	// would use up. RabbitMQ 3.10 would read -1 as 0.
+	DeliveryLimit = 1_000_000
+	// PluginExchangeType is the exchange type of the delayed-message plugin.
+	PluginExchangeType = "x-delayed-message"
+	// maxPriority gives a classic queue one priority per level.
+	maxPriority = 4
+)
+
+// Topology describes the broker objects of one process.
+type Topology struct {
+	Process   string
+	Mode      string
+	QueueType string
+
+	Queue        string        // the job queue
+	Route        Route         // of new jobs
+	Arguments    amqp091.Table // override the job queue's defaults
+	Priorities   bool
+	SingleActive bool
+
+	Dead      string // the dead-letter queue
+	DeadRoute Route
+
+	Delay    string
+	Ladder   tier.Ladder // for DelayTiers
+	TTLQueue string      // for DelayTTL
+}
+
+// Route is an exchange and a routing key.
+type Route struct{ Exchange, Key string }
+
+// Kinds of objects.
+const (
+	KindQueue    = "queue"
+	KindExchange = "exchange"
+	KindBinding  = "binding"
+)
+
+// Object is a queue, an exchange or a binding.
+type Object struct {
+	Kind      string
+	Name      string // for a binding, the queue
+	Purpose   string
+	Arguments amqp091.Table
+	Type      string // of an exchange
+	Route     Route  // of a binding
+	// External objects belong to the user. An existing exchange keeps its type, and a
+	// queue is never created.
+	External bool
+}
+
+// DelayQueue is the queue of the jobs that are due soon.
+func (t Topology) DelayQueue() string { return t.Queue + ".delay" }
+
+// TierQueue is the TTL queue in which jobs wait for step.
+func (t Topology) TierQueue(step time.Duration) string { return t.DelayQueue() + "." + tier.Name(step) }
+
+// PluginExchange is the exchange that holds delayed jobs with DelayPlugin.
+func (t Topology) PluginExchange() string { return t.Queue + ".delayed" }
+
+// Objects lists all objects in declaration order.
+func (t Topology) Objects() []Object { return append(t.jobObjects(), t.delayObjects()...) }
+
+// Queues lists the queues among Objects.
+func (t Topology) Queues() []Object { return queuesOf(t.Objects()) }
+
+// DelayQueues lists the queues that hold delayed jobs, shortest wait first.
+func (t Topology) DelayQueues() []Object { return queuesOf(t.delayObjects()) }
+
+func queuesOf(objects []Object) []Object {
+	return slices.DeleteFunc(objects, func(o Object) bool { return o.Kind != KindQueue })
+}
+
+// DeadQueue describes the dead-letter queue.
+func (t Topology) DeadQueue() Object {
+	return Object{Kind: KindQueue, Name: t.Dead, Purpose: "dead letters", Arguments: t.baseArguments()}
+}
+
+func (t Topology) jobObjects() []Object {
+	const purpose = "routes the broker's own dead letters"
+	dlx := t.Queue + ".dlx"
+	return slices.Concat([]Object{
+		{Kind: KindExchange, Name: dlx, Purpose: purpose, Type: amqp091.ExchangeFanout},
+		t.DeadQueue(),
+		{Kind: KindBinding, Name: t.Dead, Purpose: purpose, Route: Route{Exchange: dlx}},
+		{Kind: KindQueue, Name: t.Queue, Purpose: "ready jobs", Arguments: t.jobArguments(dlx)},
+	}, t.Route.objects(t.Queue, "routes new jobs"), t.DeadRoute.objects(t.Dead, "routes dead letters"))
+}
+
+func (r Route) objects(queue, purpose string) []Object {
+	if r.Exchange == "" {
+		return nil
+	}
+	return []Object{
+		{Kind: KindExchange, Name: r.Exchange, Purpose: purpose, Type: amqp091.ExchangeDirect, External: true},
+		{Kind: KindBinding, Name: queue, Purpose: purpose, Route: r, External: true},
+	}
+}
+
+func (t Topology) delayObjects() []Object {
+	if t.Delay == DelayTTL {
+		return []Object{{Kind: KindQueue, Name: t.TTLQueue, Purpose: "delayed jobs (an existing TTL queue)", External: true}}
+	}
+	objects := []Object{{Kind: KindQueue, Name: t.DelayQueue(), Purpose: "jobs that are due soon", Arguments: t.baseArguments()}}
+	if t.Delay == DelayPlugin {
+		exchange := t.PluginExchange()
+		return append(objects,
+			Object{Kind: KindExchange, Name: exchange, Purpose: "delayed jobs", Type: PluginExchangeType, Arguments: amqp091.Table{"x-delayed-type": amqp091.ExchangeDirect}},
+			Object{Kind: KindBinding, Name: t.Queue, Purpose: "routes due jobs", Route: Route{exchange, t.Queue}},
+			Object{Kind: KindBinding, Name: t.DelayQueue(), Purpose: "routes delays above 49 days", Route: Route{exchange, t.DelayQueue()}})
+	}
+	for _, step := range t.Ladder.Steps() {
+		objects = append(objects, Object{Kind: KindQueue, Name: t.TierQueue(step), Purpose: "holds delayed jobs for " + tier.Name(step), Arguments: t.tierArguments(step)})
+	}
+	return objects
+}
+
+func (t Topology) baseArguments() amqp091.Table {
+	args := amqp091.Table{"x-queue-type": t.QueueType}
+	if t.QueueType == Quorum {
+		args["x-delivery-limit"] = int64(DeliveryLimit)
+	}
+	return args
+}
+
+func (t Topology) jobArguments(dlx string) amqp091.Table {
+	args := t.baseArguments()
+	args["x-dead-letter-exchange"] = dlx
+	if t.Priorities && t.QueueType == Classic {
+		args["x-max-priority"] = int64(maxPriority)
+	}
+	if t.SingleActive {
+		args["x-single-active-consumer"] = true
+	}
+	maps.Copy(args, t.Arguments)
+	return args
+}
+
+// tierArguments make expired jobs move to the delay queue. Only quorum queues can do
+// that at least once, and only with reject-publish.
+func (t Topology) tierArguments(step time.Duration) amqp091.Table {
+	args := t.baseArguments()
+	args["x-message-ttl"] = step.Milliseconds()
+	args["x-dead-letter-exchange"] = ""
+	args["x-dead-letter-routing-key"] = t.DelayQueue()
+	if t.QueueType == Quorum {
+		args["x-dead-letter-strategy"] = "at-least-once"
+		args["x-overflow"] = "reject-publish"
+	}
+	return args
+}

@@ -1,0 +1,128 @@
+package amqp
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport"
+)
+
+func TestDeclareMissingUsesAnotherTeamsQueue(t *testing.T) {
+	t.Parallel()
+	onReleases(t, func(t *testing.T, release testrabbit.Release) {
+		w := newWorld(t, release, Options{Declare: DeclareMissing, DelayTiers: fewTiers.DelayTiers})
+		w.declare(queue, amqp091.Table{"x-max-priority": 9, "x-dead-letter-exchange": "theirs"})
+		w.doesEverything(w.as(`^orders\.`, ".*", ".*"))
+	})
+}
+
+func TestLongAndUnusualQueueNames(t *testing.T) {
+	t.Parallel()
+	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
+		w := newWorld(t, release, Options{QueueType: kind, DelayTiers: fewTiers.DelayTiers})
+		for _, name := range []string{"shop:mail/it's 邮件", strings.Repeat("n", 100), strings.Repeat("n", maxQueueName)} {
+			_, err := Transport().QueueName.Parse(name)
+			w.must(err)
+			rename := func(b *core.Binding) { b.Queue = name }
+			s, _ := w.open(rename)
+			w.pushTo(name, named("a"))
+			w.done(s, w.receive(s, 1)...)
+			w.pushTo(name+".dead", named("b"))
+			if got := w.ids(w.deadLetters(rename)); !slices.Equal(got, []string{"b"}) {
+				t.Errorf("%s: dead letters %v", name, got)
+			}
+		}
+	})
+}
+
+// diff returns the objects that are not ok, as text.
+func (w *world) diff(b core.Binding) (text string) {
+	w.Helper()
+	objects, err := w.driver().DiffTopology(w.Context(), b)
+	w.must(err)
+	for _, o := range objects {
+		if o.State != transport.ObjectOK {
+			text += fmt.Sprintf("%s %s: %s %s\n", o.Kind, o.Name, o.State, o.Detail)
+		}
+	}
+	return text
+}
+
+func TestTopologyApplyCreatesOnlyMissingObjects(t *testing.T) {
+	t.Parallel()
+	onReleases(t, func(t *testing.T, release testrabbit.Release) {
+		w := managedWorld(t, release, Options{Exchange: "events", DelayTiers: fewTiers.DelayTiers})
+		w.declareDead(amqp091.Table{"x-max-length": 7})
+		w.bury(1)
+		for range 2 { // diff creates nothing
+			w.contains(w.diff(binding()), "queue orders: missing", "exchange events: missing", "binding events -> orders: missing", "queue orders.delay.1h: missing")
+		}
+		w.must(w.driver().ApplyTopology(t.Context(), binding(func(b *core.Binding) {
+			o := w.options
+			o.Declare = DeclareNone
+			b.Options = o
+		})))
+		after := w.diff(binding())
+		w.contains(after, "queue orders.dead: different", "x-max-length is 7 (config: not set)", "x-queue-type is classic (config: quorum)")
+		if strings.Count(after, "\n") != 1 || w.ready(deadQueue) != 1 {
+			t.Errorf("%d dead letters after apply, differences:\n%s", w.ready(deadQueue), after)
+		}
+		w.must(w.channel().QueueUnbind(queue, queue, "events", nil))
+		w.contains(w.diff(binding()), "binding events -> orders: missing")
+	})
+}
+
+func TestTemporaryQueueSharesNothingAndIsRemoved(t *testing.T) {
+	t.Parallel()
+	w := managedWorld(t, testrabbit.V3, Options{Exchange: "events", DeadQueue: "shared", DelayTiers: fewTiers.DelayTiers})
+	d := w.driver()
+	temporary, remove, err := d.TemporaryQueue(binding(), "bench")
+	w.must(err)
+	w.must(d.ApplyTopology(t.Context(), binding()))
+	w.must(d.ApplyTopology(t.Context(), temporary))
+	w.must(remove(t.Context()))
+	objects, err := d.Topology(temporary)
+	w.must(err)
+	if own, gone := w.diff(binding()), w.diff(temporary); own != "" || strings.Count(gone, "missing") != len(objects) {
+		t.Errorf("the process's objects:\n%s\nthe temporary ones:\n%s", own, gone)
+	}
+}
+
+func TestDrainRemovesOnlyStoredJobsAndKeepsDueTimes(t *testing.T) {
+	t.Parallel()
+	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
+		w := newWorld(t, release, Options{QueueType: kind, DelayTiers: fewTiers.DelayTiers})
+		due := w.delayed(w.port(), 5*time.Minute, 3*time.Hour)
+		const ready = 2 * drainBatch
+		w.push(raws(ready)...)
+		d := w.driver()
+		if err := d.Drain(t.Context(), binding(), 0, func([]transport.StoredJob) error { return errBusy }); !errors.Is(err, errBusy) {
+			t.Fatalf("got %v, want the target's error", err)
+		}
+		eventually(t, "the rejected batch is back", func() bool { return w.ready(queue) == ready })
+		moved := map[string]bool{}
+		store := func(jobs []transport.StoredJob) error {
+			for _, j := range jobs {
+				if moved[string(j.Body)] || j.Due.Before(due[j.ID]) || j.Due.Sub(due[j.ID]) > patience {
+					t.Errorf("%s is a duplicate or has the wrong due time %v", j.Body, j.Due)
+				}
+				moved[string(j.Body)] = true
+			}
+			return nil
+		}
+		for _, step := range []struct{ limit, total int }{{30, 30}, {0, ready + 2}, {0, ready + 2}} {
+			w.must(d.Drain(t.Context(), binding(), step.limit, store))
+			if len(moved) != step.total {
+				t.Fatalf("limit %d: %d jobs moved, want %d", step.limit, len(moved), step.total)
+			}
+		}
+	})
+}
