@@ -11,19 +11,19 @@ func amqpMutants() []mutant {
 			new: "		default:\n			s.finish(h, answer)\n",
 		},
 		{
-			bug: "AMQP: a stale result is settled", file: "transport/amqp/session.go", pkg: pkg, test: "TestAStaleSettlementChangesNothingAndSaysSo" + one,
+			bug: "AMQP: a stale result is settled", file: "transport/amqp/internal/consume/settle.go", pkg: pkg, test: "TestAStaleSettlementChangesNothingAndSaysSo" + one,
 			old: "		s.mu.Unlock()\n		item.done(core.ErrStale)\n		return\n", new: "		s.mu.Unlock()\n		item.done(nil)\n		return\n",
 		},
 		{
-			bug: "AMQP: a stop takes the acks along that the channel has kept back", file: "transport/amqp/session.go", pkg: pkg, test: "TestWhatIsSettledRightBeforeAStopDoesNotComeAgain/^amqp$",
-			old: "	if s.late.Load() < passedOn {\n", new: "	if s.late.Load() < 1000*passedOn {\n",
+			bug: "AMQP: a stop takes the acks along that the channel has kept back", file: "transport/amqp/internal/consume/session.go", pkg: pkg, test: "TestWhatIsSettledRightBeforeAStopDoesNotComeAgain/^amqp$",
+			old: "	if s.sinceCancel.Load() < quorumSoftLimit {\n", new: "	if s.sinceCancel.Load() < 1000*quorumSoftLimit {\n",
 		},
 		{
-			bug: "AMQP: a multiple ack covers an open delivery", file: "transport/amqp/ledger.go", pkg: pkg, test: "TestAMultipleAckCoversAClosedPrefixAndOthersGoAlone|TestASlowJobAndAStalledConfirmKeepNoFinishedJobUnsettled" + one,
+			bug: "AMQP: a multiple ack covers an open delivery", file: "transport/amqp/internal/consume/acks.go", pkg: pkg, test: "TestASlowJobAndAStalledConfirmKeepNoFinishedJobUnsettled" + one,
 			old: "		if tag < below {\n", new: "		if tag < below+1<<40 {\n",
 		},
 		{
-			bug: "AMQP: a multiple ack covers a delivery that never arrived", file: "transport/amqp/ledger.go", pkg: pkg, test: "TestADeliveryThatNeverArrivedIsNotAckedByThoseBehindIt",
+			bug: "AMQP: a multiple ack covers a delivery that never arrived", file: "transport/amqp/internal/consume/acks.go", pkg: pkg + "/internal/consume", test: "TestADeliveryThatNeverArrivedIsNotAckedByThoseBehindIt",
 			old: "<= tag {\n		l.open = append(l.open, true)\n", new: "<= tag {\n		l.open = append(l.open, l.base+uint64(len(l.open)) == tag)\n",
 		},
 		{
@@ -31,44 +31,44 @@ func amqpMutants() []mutant {
 			old: "	case given:\n", new: "	case given && len(s.given) < 0:\n",
 		},
 		{
-			bug: "AMQP: the pardon of a copy goes with the other one", file: "transport/amqp/found.go", pkg: pkg, test: "TestAReturnIsPardonedAlthoughACopyOfTheMessageWasSettledFirst",
+			bug: "AMQP: the pardon of a copy goes with the other one", file: "transport/amqp/internal/redelivery/tracker.go", pkg: pkg + "/internal/redelivery", test: "TestAReturnIsPardonedAlthoughACopyOfTheMessageWasSettledFirst",
 			old: "{queue, id, mark}", new: "{queue, id, mark[:0]}",
 		},
 		{
-			bug: "AMQP: finished deliveries above an open one are not acked", file: "transport/amqp/ledger.go", pkg: pkg, test: "TestASlowJobAndAStalledConfirmKeepNoFinishedJobUnsettled" + one,
+			bug: "AMQP: finished deliveries above an open one are not acked", file: "transport/amqp/internal/consume/acks.go", pkg: pkg, test: "TestASlowJobAndAStalledConfirmKeepNoFinishedJobUnsettled" + one,
 			old: "			acks = append(acks, ack{tag: tag})\n", new: "			_ = acks\n",
 		},
 		{
-			bug: "AMQP: a multiple ack takes a requeued delivery along", file: "transport/amqp/ledger.go", pkg: pkg, test: "TestARequeuedTagIsNeverAcked",
+			bug: "AMQP: a multiple ack takes a requeued delivery along", file: "transport/amqp/internal/consume/acks.go", pkg: pkg + "/internal/consume", test: "TestARequeuedTagIsNeverAcked",
 			old: "	for _, tag := range tags {\n		if l.isOpenLocked(tag) {\n			l.open[tag-l.base] = false\n		}\n	}\n	l.shrinkLocked()\n", new: "	_ = tags\n",
 		},
 		{
-			bug: "AMQP: returned messages count as stored", file: "transport/amqp/publish.go", pkg: pkg, test: "TestB10_AnUnroutableDeadLetterLeavesTheOriginalUntilThereIsARoute" + one,
+			bug: "AMQP: returned messages count as stored", file: "transport/amqp/internal/confirm/channel.go", pkg: pkg, test: "TestB10_AnUnroutableDeadLetterLeavesTheOriginalUntilThereIsARoute" + one,
 			old: "			p.returned = true\n", new: "			p.returned = false\n",
 		},
 		{
-			bug: "AMQP: x-death is copied into retries", file: "transport/amqp/message.go", pkg: pkg, test: "TestB11_RetriesThroughDelayQueuesCarryNoDeathHeaders|TestADelayedJobHopsThroughItsTiersAndComesWithNothingOfTheBrokers" + one,
+			bug: "AMQP: x-death is copied into retries", file: "transport/amqp/internal/message/headers.go", pkg: pkg, test: "TestB11_RetriesThroughDelayQueuesCarryNoDeathHeaders|TestADelayedJobHopsThroughItsTiersAndComesWithNothingOfTheBrokers" + one,
 			old: "	case \"x-death\", ", new: "	case ",
 		},
 		{
-			bug: "AMQP: what a cut connection returned counts as a crash", file: "transport/amqp/found.go", pkg: pkg, test: "TestAStaleSettlementChangesNothingAndSaysSo" + one,
+			bug: "AMQP: what a cut connection returned counts as a crash", file: "transport/amqp/internal/redelivery/tracker.go", pkg: pkg, test: "TestAStaleSettlementChangesNothingAndSaysSo" + one,
 			old: "		seen[key] = true\n		p.addLocked(key)\n", new: "		seen[key] = true\n",
 		},
 		{
 			bug: "AMQP: releases add up", file: "transport/amqp/settle.go", pkg: pkg, test: "TestReleasesAloneNeverMakeASuspect" + one,
-			old: "(s.topology.oneByOne || foundBefore(&h.Delivery) == 0)", new: "(s.topology.oneByOne || foundBefore(&h.Delivery) >= 0)",
+			old: "(s.topology.SingleActive || redelivery.Count(&h.Delivery) == 0)", new: "(s.topology.SingleActive || redelivery.Count(&h.Delivery) >= 0)",
 		},
 		{
-			bug: "AMQP: a closed channel is not replaced", file: "transport/amqp/subscription.go", pkg: pkg, test: "TestB05_AChannelThatTheBrokerClosesAloneIsReplacedAndItsResultsAreFenced" + one,
-			old: "			s.told(session.cause())\n			session.close()\n			session = nil\n", new: "			s.told(session.cause())\n			session.close()\n			return\n",
+			bug: "AMQP: a closed channel is not replaced", file: "transport/amqp/internal/consume/subscription.go", pkg: pkg, test: "TestB05_AChannelThatTheBrokerClosesAloneIsReplacedAndItsResultsAreFenced" + one,
+			old: "			s.OnState(session.Cause())\n			session.Close()\n			session = nil\n", new: "			s.OnState(session.Cause())\n			session.Close()\n			return\n",
 		},
 		{
-			bug: "AMQP: a large header table goes on the wire", file: "transport/amqp/message.go", pkg: pkg, test: "TestHeadersThatDoNotFitIntoAFrameAreDroppedAndTheJobGoesOn" + one,
-			old: "	for tableSize(p.Headers) > most {\n", new: "	for tableSize(p.Headers) > most<<4 {\n",
+			bug: "AMQP: a large header table goes on the wire", file: "transport/amqp/internal/message/frame.go", pkg: pkg, test: "TestHeadersThatDoNotFitIntoAFrameAreDroppedAndTheJobGoesOn" + one,
+			old: "	for tableSize(p.Headers) > limit {\n", new: "	for tableSize(p.Headers) > limit<<4 {\n",
 		},
 		{
-			bug: "AMQP: a paused worker keeps what it was sent", file: "transport/amqp/subscription.go", pkg: pkg, test: "TestWhatAPausedWorkerWasSentGoesToOthers" + one,
-			old: "				s.halted() // h, too, if nobody has taken it yet\n", new: "				_ = 0\n",
+			bug: "AMQP: a paused worker keeps what it was sent", file: "transport/amqp/internal/consume/loop.go", pkg: pkg, test: "TestWhatAPausedWorkerWasSentGoesToOthers" + one,
+			old: "				s.OnPaused() // also requeues h if it has not started\n", new: "				_ = 0\n",
 		},
 	}
 }

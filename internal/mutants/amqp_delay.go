@@ -5,50 +5,50 @@ func amqpDelayMutants() []mutant {
 	const pkg = "./transport/amqp"
 	return []mutant{
 		{
-			bug: "RabbitMQ: a lane is closed with jobs that are not settled", file: "transport/amqp/subscription.go", pkg: pkg, test: "TestALaneIsSpentWhenNothingComesAndAllThatCameIsSettled",
-			old: "return s.last == nil || s.last.stale() || s.last.unsettled() == 0", new: "return true",
+			bug: "RabbitMQ: a lane is closed with jobs that are not settled", file: "transport/amqp/internal/consume/subscription.go", pkg: pkg + "/internal/consume", test: "TestALaneIsSpentWhenNothingComesAndAllThatCameIsSettled",
+			old: "return s.last == nil || s.last.Stale() || s.last.Unsettled() == 0", new: "return true",
 		},
 		{
-			bug: "RabbitMQ: a delayed job is acked before its move is confirmed", file: "transport/amqp/mover.go", pkg: pkg, test: "TestADueJobThatReachesNoQueueStaysInTheDueStore",
-			old: "	m.work.send(parcels...)\n",
-			new: "	m.work.send(parcels...)\n	for _, h := range batch {\n		h.ack(func(error) {})\n	}\n",
+			bug: "RabbitMQ: a delayed job is acked before its move is confirmed", file: "transport/amqp/internal/delay/mover.go", pkg: pkg, test: "TestADueJobThatReachesNoQueueStaysInTheDueStore",
+			old: "	m.work.Send(requests...)\n",
+			new: "	m.work.Send(requests...)\n	for _, h := range batch {\n		h.Ack(func(error) {})\n	}\n",
 		},
 		{
-			bug: "RabbitMQ: jobs are moved when they come from a tier", file: "transport/amqp/mover.go", pkg: pkg, test: "TestADelayedJobHopsThroughItsTiersAndComesWithNothingOfTheBrokers/amqp4-classic",
+			bug: "RabbitMQ: jobs are moved when they come from a tier", file: "transport/amqp/internal/delay/mover.go", pkg: pkg, test: "TestADelayedJobHopsThroughItsTiersAndComesWithNothingOfTheBrokers/amqp4-classic",
 			old: "	m.postpone(h, due, left)\n}\n\n// postpone sends",
-			new: "	p := m.parcel(h, func() {})\n	p.key = m.queue\n	m.work.send(p)\n}\n\n// postpone sends",
+			new: "	p := m.request(h, func() {})\n	p.Key = m.queue\n	m.work.Send(p)\n}\n\n// postpone sends",
 		},
 		{
-			bug: "RabbitMQ: a tier that is longer than the delay", file: "transport/amqp/tiers.go", pkg: pkg, test: "TestMixedDelaysInOneQueueAreExactAndNoneWaitsBehindALongerOne/amqp4-classic",
-			old: "const tierSlack = 20 * time.Millisecond", new: "const tierSlack = 2 * time.Second",
+			bug: "RabbitMQ: a tier that is longer than the delay", file: "transport/amqp/internal/delay/store.go", pkg: pkg, test: "TestMixedDelaysInOneQueueAreExactAndNoneWaitsBehindALongerOne/amqp4-classic",
+			old: "tierSlack = 20 * time.Millisecond", new: "tierSlack = 2 * time.Second",
 		},
 		{
-			bug: "RabbitMQ: a due time that is millions of years away counts as over soon", file: "transport/amqp/tiers.go", pkg: pkg, test: "TestADueTimeThatNobodyCanMeanHoldsUpNothing/amqp4-classic",
+			bug: "RabbitMQ: a due time that is millions of years away counts as over soon", file: "transport/amqp/internal/delay/store.go", pkg: pkg, test: "TestADueTimeThatNobodyCanMeanHoldsUpNothing/amqp4-classic",
 			old: "min(left, math.MaxInt64-tierSlack) + tierSlack", new: "min(left, math.MaxInt64) + tierSlack",
 		},
 		{
-			bug: "RabbitMQ: what is held until it is due is bounded by its count alone", file: "transport/amqp/promote.go", pkg: pkg, test: "TestWhatIsHeldUntilItIsDueFitsIntoMemoryWhateverItsSize/amqp4-classic",
-			old: "window: laneFirst,", new: "window: laneWindow,",
+			bug: "RabbitMQ: what is held until it is due is bounded by its count alone", file: "transport/amqp/internal/delay/promoter.go", pkg: pkg, test: "TestWhatIsHeldUntilItIsDueFitsIntoMemoryWhateverItsSize/amqp4-classic",
+			old: "window: InitialPrefetch,", new: "window: MaxLanePrefetch,",
 		},
 		{
-			bug: "RabbitMQ: windows never shrink", file: "transport/amqp/promote.go", pkg: pkg, test: "TestWindowsOfDueJobsGrowWithSmallOnesAndShrinkWithLargeOnes/amqp-classic",
-			old: "	case bytes > p.most+p.most/2:\n		p.resizeLocked(p.smallLocked())\n", new: "",
+			bug: "RabbitMQ: windows never shrink", file: "transport/amqp/internal/delay/promoter.go", pkg: pkg, test: "TestWindowsOfDueJobsGrowWithSmallOnesAndShrinkWithLargeOnes/amqp-classic",
+			old: "	case bytes > p.maxBytes+p.maxBytes/2:\n		p.resizeLocked(p.smallLocked())\n", new: "",
 		},
 		{
-			bug: "RabbitMQ: x-death headers copied", file: "transport/amqp/message.go", pkg: pkg, test: "TestADelayedJobHopsThroughItsTiersAndComesWithNothingOfTheBrokers/amqp-classic",
+			bug: "RabbitMQ: x-death headers copied", file: "transport/amqp/internal/message/headers.go", pkg: pkg, test: "TestADelayedJobHopsThroughItsTiersAndComesWithNothingOfTheBrokers/amqp-classic",
 			old: `	case "x-death", "x-delivery-count",`, new: `	case "x-delivery-count",`,
 		},
 		{
-			bug: "RabbitMQ: tiers dead-letter at most once", file: "transport/amqp/tiers.go", pkg: pkg, test: "TestTiersOfQuorumQueuesDeadLetterAtLeastOnce",
+			bug: "RabbitMQ: tiers dead-letter at most once", file: "transport/amqp/internal/topology/topology.go", pkg: pkg, test: "TestTiersOfQuorumQueuesDeadLetterAtLeastOnce",
 			old: `		args["x-dead-letter-strategy"] = "at-least-once"` + "\n", new: "",
 		},
 		{
-			bug: "RabbitMQ: what the delayed exchange returns counts as unroutable", file: "transport/amqp/publish.go", pkg: pkg, test: "TestB10_WhatTheDelayedExchangeReturnsAndDeliversIsOneJob/amqp4-classic",
-			old: "		if !p.blind && ", new: "		if ",
+			bug: "RabbitMQ: what the delayed exchange returns counts as unroutable", file: "transport/amqp/internal/confirm/channel.go", pkg: pkg, test: "TestB10_WhatTheDelayedExchangeReturnsAndDeliversIsOneJob/amqp4-classic",
+			old: "		if !p.NotMandatory && ", new: "		if ",
 		},
 		{
 			bug: "RabbitMQ: a job that comes out of a TTL queue early runs early", file: "transport/amqp/source.go", pkg: pkg, test: "TestDelaysInAnExistingTTLQueueAreNeverEarly/amqp4-classic",
-			old: "	if s.delays.early(h) {\n		return\n	}\n", new: "",
+			old: "	if s.delays.TakeEarly(h, s.prefetch()/2) {\n		return\n	}\n", new: "",
 		},
 	}
 }

@@ -14,40 +14,40 @@ func deadLetterMutants() []mutant {
 			old: "		if errs == nil || errs[i] == nil {\n			stored", new: "		if stored = append(stored, e); true {\n		} else if errs == nil {\n			stored",
 		},
 		{
-			bug: "RabbitMQ dead letters: nacked in place of acked", file: "transport/amqp/session.go", pkg: pkg, test: remove,
+			bug: "RabbitMQ dead letters: nacked in place of acked", file: "transport/amqp/internal/consume/settle.go", pkg: pkg, test: remove,
 			old: "s.ch.Ack(a.tag, a.multiple)", new: "s.ch.Nack(a.tag, a.multiple, true)",
 		},
 		{
-			bug: "RabbitMQ dead letters: acked together with kept ones", file: "transport/amqp/session.go", pkg: pkg, test: remove,
+			bug: "RabbitMQ dead letters: acked together with kept ones", file: "transport/amqp/internal/consume/settle.go", pkg: pkg, test: remove,
 			old: "s.ch.Ack(a.tag, a.multiple)", new: "s.ch.Ack(a.tag, true)",
 		},
 		{
-			bug: "RabbitMQ dead letters: acks are not committed", file: "transport/amqp/deadreader.go", pkg: pkg, test: remove,
+			bug: "RabbitMQ dead letters: acks are not committed", file: "transport/amqp/internal/consume/settle.go", pkg: pkg, test: remove,
 			old: "		return s.ch.TxCommit()\n", new: "		return nil\n",
 		},
 		{
-			bug: "RabbitMQ dead letters: the newest channel is closed first", file: "transport/amqp/deadreader.go", pkg: pkg, test: "TestAReaderKeepsTheOrderOfMoreEntriesThanOneChannelHolds",
+			bug: "RabbitMQ dead letters: the newest channel is closed first", file: "transport/amqp/internal/browse/close.go", pkg: pkg, test: "TestAReaderKeepsTheOrderOfMoreEntriesThanOneChannelHolds",
 			old: "	for i, s := range r.sessions {\n", new: "	slices.Reverse(r.sessions)\n	for i, s := range r.sessions {\n",
 		},
 		{
-			bug: "RabbitMQ dead letters: consumers without an order", file: "transport/amqp/deadreader.go", pkg: pkg, test: remove,
-			old: `fmt.Sprintf("%02d %s", r.consumers, r.name)`, new: `fmt.Sprintf("%02d %s", consumersMost-r.consumers, r.name)`,
+			bug: "RabbitMQ dead letters: consumers without an order", file: "transport/amqp/internal/browse/reader.go", pkg: pkg, test: remove,
+			old: `fmt.Sprintf("%02d %s", r.consumers, r.Name)`, new: `fmt.Sprintf("%02d %s", maxConsumers-r.consumers, r.Name)`,
 		},
 		{
-			bug: "RabbitMQ dead letters: a small delivery limit is used up", file: "transport/amqp/retention.go", pkg: pkg, test: looks,
-			old: "	case limit >= leastReturns:\n", new: "	case limit >= 0:\n",
+			bug: "RabbitMQ dead letters: a small delivery limit is used up", file: "transport/amqp/deadlimit.go", pkg: pkg, test: looks,
+			old: "	case n >= retention.MinDeliveryLimit:\n", new: "	case n >= 0:\n",
 		},
 		{
-			bug: "RabbitMQ dead letters: the default limit of 4.0 is forgotten", file: "transport/amqp/retention.go", pkg: pkg, test: looks,
-			old: "return defaultReturns, major >= 4", new: "return defaultReturns, major >= 40",
+			bug: "RabbitMQ dead letters: the default limit of 4.0 is forgotten", file: "transport/amqp/internal/retention/settings.go", pkg: pkg, test: looks,
+			old: "return DefaultDeliveryLimit, s.major >= 4", new: "return DefaultDeliveryLimit, s.major >= 40",
 		},
 		{
 			bug: "RabbitMQ dead letters: a producer's header over the broker's word", file: "transport/amqp/deadentry.go", pkg: pkg, test: "TestWhatTheBrokerItselfBuriesIsShownWithItsReason",
-			old: "	if r.Reason == \"\" || died.Queue == l.topology.queue {\n", new: "	if r.Reason == \"\" {\n",
+			old: "	if r.Reason == \"\" || died.Queue == l.topology.Queue {\n", new: "	if r.Reason == \"\" {\n",
 		},
 		{
 			bug: "RabbitMQ dead letters: a dead queue that forgets is taken", file: "transport/amqp/retention.go", pkg: pkg, test: "TestADeadQueueThatForgetsIsRefusedAtStart",
-			old: "	if why != \"\" && !t.agrees() {\n", new: "	if why != \"\" && t.agrees() {\n",
+			old: "	case loss.Retention:\n", new: "	case !loss.Retention:\n",
 		},
 		{
 			bug: "Kafka dead letters: marked although a job was refused", file: "transport/kafka/internal/dlq/writer.go", pkg: kafka, test: "TestAJobThatItsTargetNeverTakesIsNamedAndNothingIsMarked",

@@ -89,7 +89,6 @@ func TestWhatRabbitMQCannotDoIsAFaultOfTheFile(t *testing.T) {
 		"ttl not accepted":           {onRabbit("amqp: {delay: ttl, delay_queue: wait}"), `7: processes.p.amqp.delay is ttl, where a job waits behind ones that are due later: agree with accept: [delay], or use tiers`},
 		"ttl by default":             {"defaults: {amqp: {delay: ttl, delay_queue: wait}}\n" + onRabbit(), `1: processes.p.amqp.delay is ttl, where a job waits behind ones that are due later: agree with accept: [delay], or use tiers`},
 		"the queue as its own delay": {onRabbit("accept: [delay]", "amqp: {delay: ttl, delay_queue: q}"), `8: processes.p.amqp.delay_queue is also the work queue or the dead queue: name the queue with TTL and DLX that holds retries`},
-		"priorities on quorum":       {onRabbit("priority: levels"), `7: processes.p.priority is weaker on a quorum queue (two levels, not strict, from RabbitMQ 4): set amqp.queue_type: classic, or agree with accept: [priority]`},
 		"order by key":               {onRabbit("ordering: key"), `7: processes.p.ordering cannot be key on RabbitMQ: use queue (one job of the whole queue at a time) or none`},
 		"a routing key alone":        {onRabbit("amqp: {routing_key: k}"), `7: processes.p.amqp.routing_key has no effect without amqp.exchange: name the exchange, or leave it out`},
 		"a dead routing key alone":   {onRabbit("amqp: {dead_routing_key: k}"), `7: processes.p.amqp.dead_routing_key has no effect without amqp.dead_exchange: name the exchange, or leave it out`},

@@ -48,7 +48,7 @@ func TestWhatAProcessLacksIsItsOwnFaultWithItsLine(t *testing.T) {
 			if faults, _ := c.Select([]string{"another"}); len(faults) > 0 {
 				t.Errorf("other processes have %q", texts(faults))
 			}
-			_, err = loadHosted(t, strings.Replace(test.file, "queue: q", "queue: q/q", 1))
+			_, err = loadHosted(t, strings.Replace(test.file, "queue: q", "queue: ''", 1))
 			if got := faultLines(t, err); len(got) != 2 || !slices.Contains(got, test.want) {
 				t.Errorf("beside another fault there are %q", got)
 			}
