@@ -1,20 +1,74 @@
 package config
 
 import (
+	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
+// Tracking configures job tracking.
+type Tracking struct {
+	tracking.Options
+	Transport string // "" for the memory store
+	Prefix    string
+	Store     tracking.Store // set from Go; replaces Transport and Prefix
+}
+
 func trackingKey() schema.Key {
-	return schema.Key{Name: "tracking", Doc: "Job tracking.", Keys: []schema.Key{
+	retention := schema.Duration(time.Second)
+	return schema.Key{Name: "tracking", Optional: true, Doc: "Job tracking: states, progress, logs, results and cancellation.", Keys: []schema.Key{
+		{Name: "store", Type: schema.Enum("redis", "memory"), Default: "redis", Doc: "Where records are kept. The memory store serves one host."},
 		{Name: "transport", Type: schema.Name(), Doc: "Redis transport that stores the records."},
-		{Name: "retention", Type: schema.Duration(time.Second), Doc: "How long finished jobs are kept."},
+		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]+$`, "must not be empty or contain braces or spaces"), Default: "tracking", Doc: "Redis keys start with `{PREFIX}:`."},
+		{Name: "retention", Type: retention, Default: 24 * time.Hour, Doc: "How long finished jobs are kept."},
+		{Name: "state_retention", Doc: "Retention by state.", Keys: []schema.Key{
+			{Name: "complete", Type: retention, Doc: "Replaces `retention` for complete jobs."},
+			{Name: "dead", Type: retention, Doc: "Replaces `retention` for dead jobs."},
+			{Name: "discarded", Type: retention, Doc: "Replaces `retention` for discarded and cancelled jobs."},
+			{Name: "inactive", Type: retention, Default: 30 * 24 * time.Hour, Doc: "How long a due job may wait before its record and cancel marker expire."},
+		}},
+		{Name: "payloads", Type: schema.Bool(), Default: true, Doc: "Store job payloads."},
+		{Name: "max_value_size", Type: schema.Size(1 << 10), Default: 64 << 10, Doc: "Largest payload, meta, result or progress data that is stored, up to 1MiB."},
 	}}
 }
 
 func (l *loader) loadTracking() {
-	if s := l.root.at("tracking"); s.exists() {
-		s.warnf("", "is not built yet: jobs run without it")
+	s := l.root.at("tracking")
+	if !s.exists() {
+		return
+	}
+	t := &Tracking{Prefix: get[string](s, "prefix"), Options: tracking.Options{
+		Retention: get[time.Duration](s, "retention"), StateRetention: map[tracking.State]time.Duration{},
+		OmitPayloads: !get[bool](s, "payloads"), MaxValueSize: get[int](s, "max_value_size"),
+	}}
+	for _, state := range []tracking.State{tracking.StateComplete, tracking.StateDead, tracking.StateDiscarded, tracking.StateInactive} {
+		t.StateRetention[state] = get[time.Duration](s, "state_retention."+string(state))
+	}
+	if t.MaxValueSize > 1<<20 {
+		s.errorf("max_value_size", "must be at most 1MiB")
+	}
+	switch {
+	case get[string](s, "store") == "memory":
+		l.checkMemoryTracking(s)
+	case !s.has("transport"): // not an error, because released versions accept it
+		s.warnf("", "is off: set tracking.transport to a Redis transport, or tracking.store to memory")
+		return
+	default:
+		if endpoint := s.redisEndpoint("transport"); endpoint != nil {
+			t.Transport = endpoint.Name
+		}
+	}
+	l.config.Tracking = t
+}
+
+func (l *loader) checkMemoryTracking(s section) {
+	if s.has("transport") {
+		s.errorf("transport", "cannot be combined with store: memory")
+	}
+	if slices.ContainsFunc(l.config.Processes, func(p *Process) bool { return p.Isolation == processes.IsolationOS }) {
+		s.errorf("store", "is memory, which processes with isolation: os cannot share; use a Redis transport")
 	}
 }

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+func (p *program) jobsCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "jobs", Short: "Inspect, retry, cancel and remove tracked jobs", Example: "  consumer jobs ls --state=dead"}
+	return group(cmd,
+		p.jobsListCommand(),
+		p.jobsShowCommand(),
+		p.jobsLogsCommand(),
+		p.jobsChangeCommand("retry", "Run finished jobs again, or delayed jobs now", "queued", (*ops.Jobs).Retry),
+		p.jobsChangeCommand("cancel", "Cancel waiting, delayed or running jobs", "cancelled", (*ops.Jobs).Cancel),
+		p.jobsChangeCommand("rm", "Cancel jobs and delete their records, logs and dead letters", "removed", (*ops.Jobs).Remove),
+	)
+}
+
+// withJobs runs fn with the job operations of the config.
+func (p *program) withJobs(fn func(*ops.Service, *ops.Jobs) error) error {
+	service, err := p.openService()
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	jobs, err := service.Jobs()
+	if err != nil {
+		return &exitError{ExitConfig, err}
+	}
+	if err = fn(service, jobs); errors.Is(err, tracking.ErrInvalid) {
+		return &exitError{ExitUsage, err}
+	}
+	return brokerError(err)
+}
+
+func someJobIDs(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return usageErrorf("%s needs a job id: see consumer jobs ls", verb(cmd))
+	}
+	return nil
+}
+
+func oneJobID(cmd *cobra.Command, args []string) error {
+	if len(args) > 1 {
+		return usageErrorf("%s takes one job id", verb(cmd))
+	}
+	return someJobIDs(cmd, args)
+}
+
+// jobsChangeCommand applies change to each id. A job that refuses it does not stop the others.
+func (p *program) jobsChangeCommand(name, short, done string, change func(*ops.Jobs, context.Context, string) error) *cobra.Command {
+	cmd := &cobra.Command{Use: name + " ID...", Short: short, Args: someJobIDs, Example: "  consumer jobs " + name + " close-order-7"}
+	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
+		return p.withJobs(func(_ *ops.Service, jobs *ops.Jobs) (failures error) {
+			for _, id := range ids {
+				err := change(jobs, cmd.Context(), id)
+				if err == nil {
+					_, err = fmt.Fprintln(cmd.OutOrStdout(), done, oneLine(id, math.MaxInt))
+				}
+				failures = errors.Join(failures, err)
+				if err != nil && !errors.Is(err, tracking.ErrNotFound) && !errors.Is(err, tracking.ErrWrongState) {
+					break
+				}
+			}
+			return failures
+		})
+	}
+	return cmd
+}

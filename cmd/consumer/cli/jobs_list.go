@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+func (p *program) jobsListCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "ls", Short: "List tracked jobs, newest first", Args: noArgs,
+		Example: "  consumer jobs ls --process=orders --state=active\n  consumer jobs ls --search=A-1007 -o json",
+	}
+	var q tracking.Query
+	f := cmd.Flags()
+	f.StringVar(&q.Process, "process", "", "only jobs of this process")
+	f.StringVar(&q.Type, "type", "", "only jobs of exactly this type")
+	f.StringVar((*string)(&q.State), "state", "", "inactive, delayed, active, failed, complete, dead or discarded")
+	f.StringVar(&q.Text, "search", "", "text in the id, type, meta, payload or error")
+	f.BoolVar(&q.Ascending, "oldest-first", false, "list the oldest jobs first")
+	priority := f.String("priority", "", "critical, high, medium, normal or low")
+	limit := f.Int("limit", 50, "maximum number of jobs; 0 lists all")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if level, ok := core.ParsePriority(*priority); ok {
+			q.Priority = &level
+		} else if *priority != "" {
+			return usageErrorf("--priority=%s is not critical, high, medium, normal or low", *priority)
+		}
+		if *limit < 0 {
+			return usageErrorf("--limit=%d is negative", *limit)
+		}
+		return p.withJobs(func(service *ops.Service, jobs *ops.Jobs) error {
+			page, err := collectJobs(cmd.Context(), jobs, q, cmp.Or(*limit, math.MaxInt))
+			if err == nil && len(page.Jobs) == 0 && q.Process != "" {
+				_, err = service.Process(q.Process) // probably misspelt
+			}
+			if err != nil {
+				return err
+			}
+			if *output == outputJSON {
+				return writeJSON(cmd.OutOrStdout(), page.Jobs)
+			}
+			printJobs(cmd.OutOrStdout(), page.Jobs)
+			if page.Next != "" {
+				cmd.PrintErrf("Showing the first %d jobs; raise --limit to see more.\n", *limit)
+			}
+			return nil
+		})
+	}
+	return cmd
+}
+
+// collectJobs follows cursors until it has limit jobs or the listing ends.
+func collectJobs(ctx context.Context, jobs *ops.Jobs, q tracking.Query, limit int) (tracking.Page, error) {
+	all := []tracking.Job{}
+	for {
+		q.Limit = min(limit-len(all), tracking.MaxPageSize)
+		page, err := jobs.List(ctx, q)
+		all, q.Cursor = append(all, page.Jobs...), page.Next
+		if err != nil || page.Next == "" || len(all) >= limit {
+			return tracking.Page{Jobs: all, Next: page.Next}, err
+		}
+	}
+}
+
+func printJobs(w io.Writer, jobs []tracking.Job) {
+	t := newTable(w, "id", "process", "type", "state", "attempt", "progress", "created", "error")
+	for _, job := range jobs {
+		t.AppendRow([]any{
+			oneLine(job.ID, math.MaxInt), oneLine(job.Process, 40), oneLine(job.Type, 40), job.State,
+			attemptOf(job), fmt.Sprintf("%d%%", job.Progress.Percent), jobTime(job.CreatedAt), oneLine(job.Error, 50),
+		})
+	}
+	t.Render()
+}
+
+func attemptOf(job tracking.Job) string {
+	if job.MaxAttempts == 0 {
+		return strconv.Itoa(job.Attempt)
+	}
+	return fmt.Sprintf("%d/%d", job.Attempt, job.MaxAttempts)
+}

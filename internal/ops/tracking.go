@@ -1,0 +1,99 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// Tracking is the Feature behind the tracking section of a config.
+func Tracking(s *Service) (Attachment, error) {
+	cfg := s.Config().Tracking
+	a := Attachment{Name: "tracking", Reloaded: func(next *config.Config) {
+		if !reflect.DeepEqual(cfg, next.Tracking) {
+			s.Logger().Warn("tracking.not_reloaded", "fix", "restart the host to apply changes to the tracking section")
+		}
+	}}
+	if cfg == nil {
+		return a, nil
+	}
+	store, closeStore, err := s.openTrackingStore(cfg)
+	if errors.Is(err, ErrEmbedded) { // Jobs explains this
+		return a, nil
+	}
+	if err != nil {
+		return a, fmt.Errorf("open the tracking store: %w", err)
+	}
+	options := cfg.Options
+	if options.Logger == nil {
+		options.Logger = s.Logger()
+	}
+	jobs := &Jobs{Tracker: tracking.New(store, options), service: s}
+	a.Value = jobs
+	a.Extend = func(p *config.Process) core.Extension { return jobs.Extension(p.Name) }
+	a.Collectors = []prometheus.Collector{trackingMetrics{jobs}}
+	a.Close = func(ctx context.Context) error { return errors.Join(jobs.Close(ctx), closeStore()) }
+	return a, nil
+}
+
+// openTrackingStore returns ErrEmbedded for a store that lives inside another program.
+func (s *Service) openTrackingStore(cfg *config.Tracking) (store tracking.Store, closeStore func() error, err error) {
+	keepOpen := func() error { return nil }
+	switch {
+	case cfg.Store != nil:
+		return cfg.Store, keepOpen, nil
+	case cfg.Transport == "" && s.Role() != RoleHost:
+		return nil, nil, ErrEmbedded
+	case cfg.Transport == "":
+		return tracking.NewMemoryStore(), keepOpen, nil
+	}
+	driver, err := s.Driver(cfg.Transport)
+	if err != nil {
+		return nil, nil, err
+	}
+	source, ok := driver.(interface{ NewClient() redis.UniversalClient })
+	if !ok {
+		return nil, nil, core.Setupf("transport %s is not a Redis transport", cfg.Transport)
+	}
+	client := source.NewClient()
+	return tracking.NewRedisStore(client, cfg.Prefix), client.Close, nil
+}
+
+// The label keeps apart the series of several workers that share a registry.
+var (
+	trackingUp = prometheus.NewDesc("consumer_tracking_up",
+		"Whether the latest calls to the tracking store succeeded in time.", []string{"processes"}, nil)
+	trackingDropped = prometheus.NewDesc("consumer_tracking_dropped_total",
+		"Tracking updates dropped because the write buffer was full.", []string{"processes"}, nil)
+)
+
+type trackingMetrics struct{ jobs *Jobs }
+
+func (trackingMetrics) Describe(out chan<- *prometheus.Desc) {
+	out <- trackingUp
+	out <- trackingDropped
+}
+
+func (m trackingMetrics) Collect(out chan<- prometheus.Metric) {
+	var hosted []string
+	if host := m.jobs.service.Host(); host != nil {
+		for _, status := range host.Manager().Status() {
+			hosted = append(hosted, status.Name)
+		}
+	}
+	label, up := strings.Join(hosted, ","), 0.0
+	if m.jobs.Healthy() {
+		up = 1
+	}
+	out <- prometheus.MustNewConstMetric(trackingUp, prometheus.GaugeValue, up, label)
+	out <- prometheus.MustNewConstMetric(trackingDropped, prometheus.CounterValue, float64(m.jobs.Dropped()), label)
+}

@@ -1,0 +1,117 @@
+package consumer
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// WithTracking records jobs in store. Pass it to both clients and workers. It replaces the
+// tracking section of a config file. With neither, the job methods of [Client] return
+// [tracking.ErrDisabled].
+func WithTracking(store tracking.Store, options tracking.Options) Option {
+	return func(s *settings) {
+		s.configure = append(s.configure, func(cfg *config.Config) error {
+			if store == nil {
+				return core.Setupf("WithTracking: the store is nil")
+			}
+			cfg.Tracking = &config.Tracking{Options: options, Store: store}
+			return nil
+		})
+	}
+}
+
+// RemoveOnComplete removes the job's tracking record as soon as the job succeeds.
+func RemoveOnComplete() PublishOption { return Meta("removeOnComplete", true) }
+
+// Job returns the state, progress, result and attempts of a job, or [tracking.ErrNotFound].
+func (c *Client) Job(ctx context.Context, id string) (tracking.Job, error) {
+	return readJobs(c, func(j *ops.Jobs) (tracking.Job, error) { return j.Get(ctx, id) })
+}
+
+// Jobs returns a page of jobs, newest first by default.
+func (c *Client) Jobs(ctx context.Context, query tracking.Query) (tracking.Page, error) {
+	return readJobs(c, func(j *ops.Jobs) (tracking.Page, error) { return j.List(ctx, query) })
+}
+
+// Counts returns the number of tracked jobs by state. An empty queue or type matches all.
+func (c *Client) Counts(ctx context.Context, queue, jobType string) (map[tracking.State]int64, error) {
+	return readJobs(c, func(j *ops.Jobs) (map[tracking.State]int64, error) { return j.Counts(ctx, queue, jobType) })
+}
+
+// Logs returns the log of a job, oldest line first.
+func (c *Client) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) {
+	return readJobs(c, func(j *ops.Jobs) ([]tracking.LogLine, error) { return j.Logs(ctx, id) })
+}
+
+// Subscribe delivers the events of a job, a queue or all jobs until ctx ends.
+func (c *Client) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-chan tracking.Event, error) {
+	return readJobs(c, func(j *ops.Jobs) (<-chan tracking.Event, error) { return j.Subscribe(ctx, filter) })
+}
+
+// Tracker returns the client's tracker, which has further reads. Do not close it.
+func (c *Client) Tracker() (*tracking.Tracker, error) {
+	return readJobs(c, func(j *ops.Jobs) (*tracking.Tracker, error) { return j.Tracker, nil })
+}
+
+// Wait blocks until a job has finished, and decodes its result into result unless that is
+// nil. It returns [tracking.ErrFailed] for a dead or discarded job.
+func (c *Client) Wait(ctx context.Context, id string, result any) error {
+	job, err := readJobs(c, func(j *ops.Jobs) (tracking.Job, error) { return j.Wait(ctx, id) })
+	if err != nil || result == nil {
+		return err
+	}
+	if job.Result == nil {
+		return fmt.Errorf("job %q completed without a stored result", id)
+	}
+	if err := json.Unmarshal(job.Result, result); err != nil {
+		return fmt.Errorf("decode the result of job %q: %w", id, err)
+	}
+	return nil
+}
+
+// Cancel discards a waiting or delayed job, or cancels the context of its running handler.
+// It returns [tracking.ErrWrongState] if the job has already finished.
+func (c *Client) Cancel(ctx context.Context, id string) error {
+	return c.useJobs(func(j *ops.Jobs) error { return j.Cancel(ctx, id) })
+}
+
+// Retry runs a finished job again, or a delayed job now. The job keeps its id.
+func (c *Client) Retry(ctx context.Context, id string) error {
+	return c.useJobs(func(j *ops.Jobs) error { return j.Retry(ctx, id) })
+}
+
+// SetPriority changes the priority of a waiting or delayed job.
+func (c *Client) SetPriority(ctx context.Context, id string, level core.Priority) error {
+	return c.useJobs(func(j *ops.Jobs) error { return j.SetPriority(ctx, id, level) })
+}
+
+// Remove cancels a job if it is unfinished, and deletes its record, log and dead letter.
+func (c *Client) Remove(ctx context.Context, id string) error {
+	return c.useJobs(func(j *ops.Jobs) error { return j.Remove(ctx, id) })
+}
+
+func (c *Client) useJobs(use func(*ops.Jobs) error) error {
+	service, err := c.service()
+	if err != nil {
+		return err
+	}
+	jobs, err := service.Jobs()
+	if err != nil {
+		return err
+	}
+	return use(jobs)
+}
+
+func readJobs[T any](c *Client, read func(*ops.Jobs) (T, error)) (value T, err error) {
+	err = c.useJobs(func(j *ops.Jobs) error {
+		value, err = read(j)
+		return err
+	})
+	return value, err
+}
