@@ -7,5 +7,5 @@ import (
 // defaultFeatures lists the features that a config file can turn on without linking a
 // heavy dependency, outermost first. Others are added by an Option.
 func defaultFeatures() []ops.Feature {
-	return []ops.Feature{}
+	return []ops.Feature{ops.Tracking}
 }

@@ -54,8 +54,12 @@ func (m *Meta) JSON() []byte {
 
 // Get returns the raw JSON of a member, nil when absent. It must not be changed.
 func (m *Meta) Get(key string) []byte {
+	if len(m.raw) == 0 {
+		return nil
+	}
 	var found span
-	for _, e := range m.members() {
+	var e member
+	for o := openObject(m.raw, 0); o.next(&e); {
 		if string(e.name(m.raw)) == key {
 			found = e.value // the last of equal keys wins
 		}

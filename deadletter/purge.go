@@ -7,6 +7,7 @@ type PurgeOptions struct {
 	DryRun   bool                      // only count
 	Rate     float64                   // entries a second at most; 0 = no limit
 	Progress func(visited, purged int) // called after each step; may be nil
+	Purged   func([]*Entry)            // called with the entries of each step once they are gone; may be nil
 }
 
 // purgeBatch is how many entries are removed in one step.
@@ -41,6 +42,9 @@ func Purge(ctx context.Context, s Store, f Filter, o PurgeOptions) (purged int, 
 				defer func() { progress(visited - len(rest)) }()
 				n, err := page.Remove(ctx, part)
 				purged += n
+				if err == nil && o.Purged != nil {
+					o.Purged(part)
+				}
 				return err
 			}); err != nil {
 				return err

@@ -24,8 +24,9 @@ type ReplayOptions struct {
 	// most so many run twice after an interruption, and none where the store can
 	// move them (see Mover). Default 100, and 500 in one move.
 	Batch    int
-	Format   core.Format  // of the target's jobs; default core.FormatJob
-	Progress func(Report) // called after each step; may be nil
+	Format   core.Format     // of the target's jobs; default core.FormatJob
+	Progress func(Report)    // called after each step; may be nil
+	Replayed func(*core.Job) // called with each job that is known to be at the target; may be nil
 }
 
 // Default sizes of a batch.
@@ -149,6 +150,9 @@ func (r *replay) replay(ctx context.Context, page Page, batch []*Entry) error {
 		moved, err := mover.Move(ctx, r.to, batch, msgs)
 		if !errors.Is(err, errors.ErrUnsupported) {
 			r.report.Replayed += moved
+			if moved == len(msgs) {
+				r.notify(msgs...)
+			}
 			return err
 		}
 		r.direct = false
@@ -174,6 +178,7 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 	for i, e := range batch {
 		if errs == nil || errs[i] == nil {
 			stored = append(stored, e)
+			r.notify(msgs[i])
 		} else if failed == nil {
 			failed = fmt.Errorf("replay job %s: %w", e.ID, errs[i])
 		}
@@ -184,6 +189,17 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 	}
 	r.report.Replayed += len(stored)
 	return failed
+}
+
+func (r *replay) notify(stored ...core.Message) {
+	if r.options.Replayed == nil {
+		return
+	}
+	for _, msg := range stored {
+		if job, err := r.options.Format.Decode(msg.Body); err == nil {
+			r.options.Replayed(job)
+		}
+	}
 }
 
 // Revive is a job as a replay sends it: attempt 1, one replay more, and without

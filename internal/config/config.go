@@ -22,8 +22,9 @@ type Config struct {
 	Transports []processes.Endpoint // may hold passwords
 	Processes  []*Process
 	Handlers   []Handler
-	Admin      *Admin // nil: no admin server
-	State      *State // nil: no state store
+	Admin      *Admin    // nil: no admin server
+	Tracking   *Tracking // nil: off
+	State      *State    // nil: no state store
 	Schedules  []schedule.Schedule
 	Databases  []Database
 	Outbox     Outbox

@@ -45,6 +45,7 @@ func (d *DeadLetters) Select(ctx context.Context, filter deadletter.Filter, visi
 
 // Purge deletes the dead letters that match filter and returns their number.
 func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts deadletter.PurgeOptions) (int, error) {
+	d.service.trackPurge(ctx, &opts)
 	return deadletter.Purge(ctx, d.Store, d.own(filter), opts)
 }
 
@@ -59,6 +60,7 @@ func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.F
 	if err != nil {
 		return deadletter.Report{}, err
 	}
+	d.service.trackReplay(ctx, target.Name, &opts)
 	opts.Format = target.Format
 	return deadletter.Replay(ctx, d.Store, entry.port, d.own(filter), opts)
 }

@@ -7,5 +7,5 @@ import (
 // features lists the optional features of the binary, outermost first. Each stays off
 // unless the config or the environment turns it on.
 func (p *program) features() []ops.Feature {
-	return []ops.Feature{}
+	return []ops.Feature{ops.Tracking}
 }

@@ -37,15 +37,14 @@ func TestWhatIsNotBuiltStopsOnlyTheProcessesThatUseIt(t *testing.T) {
 	c := mustLoad(t, mixed, nil)
 	delayQueue := `7: processes.amqp.amqp.delay_queue has no effect without amqp.delay: ttl`
 	noEffect := `9: processes.late.amqp has no effect: redis is not such a transport`
-	tracking := `10: tracking is not built yet: jobs run without it`
 
 	cases := map[string]struct {
 		names            []string
 		faults, warnings []string
 	}{
-		"a good one":           {[]string{"good"}, nil, []string{delayQueue, noEffect, tracking}},
-		"one on RabbitMQ":      {[]string{"good", "amqp"}, nil, []string{delayQueue, noEffect, tracking}},
-		"all that are enabled": {nil, nil, []string{delayQueue, noEffect, tracking}},
+		"a good one":           {[]string{"good"}, nil, []string{delayQueue, noEffect}},
+		"one on RabbitMQ":      {[]string{"good", "amqp"}, nil, []string{delayQueue, noEffect}},
+		"all that are enabled": {nil, nil, []string{delayQueue, noEffect}},
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
