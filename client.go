@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -13,7 +14,8 @@ import (
 // one and keep it.
 type Client struct {
 	serviceHandle
-	owned bool // false if a worker owns the service
+	owned bool         // false if a worker owns the service
+	tx    *database.Tx // set by WithTx
 }
 
 type serviceHandle = ops.Handle

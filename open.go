@@ -59,6 +59,10 @@ func (s *settings) open(cfg *config.Config, options ops.Options) (*ops.Service, 
 			return nil, err
 		}
 	}
-	options.Logger, options.Registry, options.Features = s.logger, s.registry, s.features
+	if err := s.configureState(cfg, &options); err != nil {
+		return nil, err
+	}
+	options.Logger, options.Registry = s.logger, s.registry
+	options.Features = append(s.features, ops.DatabaseFeature(s.databases))
 	return ops.Open(cfg, options)
 }

@@ -27,6 +27,10 @@ type settings struct {
 	features []ops.Feature
 	// configure adjusts the config before the features read it.
 	configure []func(*config.Config) error
+
+	state       *config.State // nil = the default
+	stateDriver core.Driver
+	databases   ops.DatabaseOptions
 }
 
 func newSettings(options []Option) *settings {

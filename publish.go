@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // Request is one job of a batch.
@@ -48,9 +49,19 @@ func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Requ
 	if err != nil {
 		return ids, err
 	}
-	errs := service.Publish(ctx, queue, jobs)
+	var errs []error
+	if c.tx != nil {
+		errs = service.PublishTx(ctx, *c.tx, queue, jobs)
+	} else {
+		errs = service.Publish(ctx, queue, jobs)
+	}
 	for i, out := range jobs {
 		ids[i] = out.Job.ID
+	}
+	for i, err := range errs {
+		if duplicate, ok := errors.AsType[*state.DuplicateError](err); ok {
+			ids[i] = duplicate.JobID
+		}
 	}
 	if errors.Join(errs...) != nil {
 		return ids, &BatchError{errs}

@@ -33,6 +33,11 @@ type QueueConfig struct {
 	Ordering core.Ordering
 	// MaxSize limits an encoded job, in bytes. The default is 16 MiB.
 	MaxSize int
+	// IdempotencyTTL is how long a job that has succeeded keeps others with its
+	// [IdempotencyKey], or else its id, from running. The default is off.
+	IdempotencyTTL time.Duration
+	// RateLimit is off by default.
+	RateLimit RateLimit
 	// Accept names guarantees that the broker may weaken: delay, priority, order, retention.
 	Accept []string
 	// DriverOptions replace the driver's options for this queue, for example kafka.Options.
@@ -57,7 +62,7 @@ func (q QueueConfig) process(name string, driver core.Driver, logger *slog.Logge
 		spec.Ordering = core.OrderingKey
 	}
 	spec.Ordering = cmp.Or(q.Ordering, spec.Ordering)
-	return &config.Process{Spec: spec, Enabled: true}
+	return &config.Process{Spec: spec, Enabled: true, IdempotencyTTL: q.IdempotencyTTL, RateLimit: config.RateLimit(q.RateLimit)}
 }
 
 // retryPolicy keeps the zero policy, so that a client that was told nothing about retries

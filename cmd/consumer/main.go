@@ -2,9 +2,18 @@
 // handlers are the HTTP endpoints and commands of the config.
 package main
 
-import "github.com/goconsumer/consumer/cmd/consumer/cli"
+import (
+	_ "time/tzdata" // for schedules on systems without zone files
+
+	"github.com/goconsumer/consumer/cmd/consumer/cli"
+	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/database/mysql"
+	"github.com/goconsumer/consumer/database/postgres"
+)
 
 // version is set by release builds with -ldflags "-X main.version=...".
 var version string
 
-func main() { cli.Main(cli.Options{Version: version}) }
+func main() {
+	cli.Main(cli.Options{Version: version, Databases: []database.Driver{postgres.Driver(), mysql.Driver()}})
+}

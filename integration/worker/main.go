@@ -14,6 +14,9 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/database/mysql"
+	"github.com/goconsumer/consumer/database/postgres"
 )
 
 func main() {
@@ -21,7 +24,7 @@ func main() {
 	if err := registry.Handle("play.*", play); err != nil {
 		panic(err)
 	}
-	cli.Main(cli.Options{Name: "worker", Registry: registry})
+	cli.Main(cli.Options{Name: "worker", Registry: registry, Databases: []database.Driver{postgres.Driver(), mysql.Driver()}})
 }
 
 // script is the part of a payload that play reads.

@@ -26,11 +26,10 @@ type databasePool struct {
 	open map[string]*database.DB // nil once closed
 }
 
-// DatabaseFeature provides Service.Database and SQL dead letters. It reads opts when the
-// Service opens.
-func DatabaseFeature(opts *DatabaseOptions) Feature {
+// DatabaseFeature provides Service.Database and SQL dead letters.
+func DatabaseFeature(opts DatabaseOptions) Feature {
 	return func(*Service) (Attachment, error) {
-		pool := &databasePool{opts: *opts, open: map[string]*database.DB{}}
+		pool := &databasePool{opts: opts, open: map[string]*database.DB{}}
 		return Attachment{Name: "databases", Value: pool, DeadLetters: pool.deadLetters, Close: pool.close}, nil
 	}
 }

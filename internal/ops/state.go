@@ -24,8 +24,7 @@ type stateFeature struct {
 	settings config.State // of store
 }
 
-// StateFeature provides idempotency, unique publishing and rate limits. List it before
-// tracking and tracing, so that they see neither waiting time nor rejected duplicates.
+// StateFeature provides idempotency, unique publishing and rate limits.
 func StateFeature(s *Service) (Attachment, error) {
 	f := &stateFeature{service: s}
 	if s.Role() != RoleClient && s.Config().State != nil {
@@ -105,7 +104,7 @@ func (f *stateFeature) extend(process *config.Process) core.Extension {
 func (f *stateFeature) unique(process *config.Process) core.PublishInterceptor {
 	return func(next core.PublishFunc) core.PublishFunc {
 		return func(ctx context.Context, jobs []core.Outgoing) []error {
-			if !state.NeedsUnique(ctx, jobs) {
+			if !state.HasUniqueKey(jobs) {
 				return next(ctx, jobs)
 			}
 			if f.service.Config().State == nil {

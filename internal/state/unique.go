@@ -31,17 +31,9 @@ func (e *DuplicateError) Error() string {
 
 func (e *DuplicateError) Unwrap() error { return ErrDuplicate }
 
-type allowKey struct{}
-
-// AllowDuplicates returns a context in which unique keys are not checked, for publishing
-// an existing job again.
-func AllowDuplicates(ctx context.Context) context.Context {
-	return context.WithValue(ctx, allowKey{}, true)
-}
-
-// NeedsUnique reports whether publishing the jobs must check a unique key.
-func NeedsUnique(ctx context.Context, jobs []core.Outgoing) bool {
-	return slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return uniqueKey(out.Job) != "" }) && ctx.Value(allowKey{}) == nil
+// HasUniqueKey reports whether any of the jobs has meta.uniqueKey.
+func HasUniqueKey(jobs []core.Outgoing) bool {
+	return slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return uniqueKey(out.Job) != "" })
 }
 
 func uniqueKey(job *core.Job) string {

@@ -20,11 +20,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
 
-// Options describes a program. Its zero value is the stock binary.
+// Options describes a program. Its zero value is the stock binary without SQL drivers.
 type Options struct {
 	// Name is how the program calls itself; default "consumer".
 	Name string
@@ -34,6 +35,9 @@ type Options struct {
 	// Transports are added to Redis, RabbitMQ and Kafka, and replace a built-in
 	// transport that has the same URL scheme.
 	Transports []transport.Transport
+	// Databases open the databases of the config: postgres.Driver(), mysql.Driver() or
+	// both. The default is none, so that no SQL driver is linked.
+	Databases []database.Driver
 	// Hooks are called around the life of each process that run hosts.
 	Hooks processes.Hooks
 	// Version is what `version` prints; default: the module's version as the Go

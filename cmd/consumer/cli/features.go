@@ -2,10 +2,17 @@ package cli
 
 import (
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/scheduling"
 )
 
 // features lists the optional features of the binary, outermost first. Each stays off
 // unless the config or the environment turns it on.
 func (p *program) features() []ops.Feature {
-	return []ops.Feature{ops.Tracking}
+	return []ops.Feature{
+		ops.Tracking,
+		ops.StateFeature,
+		ops.DatabaseFeature(ops.DatabaseOptions{Drivers: p.opts.Databases}),
+		ops.OutboxFeature,
+		scheduling.Feature,
+	}
 }

@@ -1,0 +1,150 @@
+package consumer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// ErrDuplicate means that a job was not published because its [Unique] key is taken. The
+// id that is returned with it belongs to the first job.
+var ErrDuplicate = state.ErrDuplicate
+
+// RateLimit spaces the starts of a queue's jobs evenly, across all workers.
+type RateLimit struct {
+	// Limit is the number of jobs in each period Per.
+	Limit int
+	Per   time.Duration
+	// Burst is the number of jobs that may start at once after an idle time. The default is 1.
+	Burst int
+	// By gives each job type ("type") or each value of a meta key ("meta.tenantId") its own limit.
+	By string
+}
+
+// Schedule publishes a job periodically. See [WithSchedule].
+type Schedule = schedule.Schedule
+
+// stateTransport names the driver of WithState. No config file can use this name.
+const stateTransport = "(state)"
+
+const stateHint = "add consumer.WithState, consumer.WithMemoryState or a state section in the config file"
+
+// WithState keeps idempotency keys, unique keys, rate limits and schedules in the Redis of
+// the given driver. An empty prefix means "consumer:state". The driver stays yours.
+//
+// [NewClient] and [NewWorker] use their own driver by default, if it is a Redis driver.
+func WithState(redis core.Driver, prefix string) Option {
+	return func(s *settings) {
+		s.state, s.stateDriver = &config.State{Transport: stateTransport, Prefix: cmp.Or(prefix, config.DefaultStatePrefix)}, redis
+	}
+}
+
+// WithMemoryState is [WithState] in the memory of one Client or Worker.
+func WithMemoryState() Option {
+	return func(s *settings) { s.state = &config.State{} }
+}
+
+// WithSchedule makes a Worker publish a job periodically. Workers that share a state store
+// publish each tick once between them. Process defaults to the queue of a Worker that has only one.
+func WithSchedule(entry Schedule) Option {
+	return func(s *settings) {
+		s.configure = append(s.configure, func(cfg *config.Config) error {
+			entry := entry
+			if len(s.consume) == 1 {
+				entry.Process = cmp.Or(entry.Process, s.consume[0])
+			}
+			cfg.Schedules = append(cfg.Schedules, entry)
+			return nil
+		})
+	}
+}
+
+// Unique rejects the job with [ErrDuplicate] if the queue got one with the same key less
+// than that job's window ago. In a transaction, the relay drops the duplicate instead.
+func Unique(key string, window time.Duration) PublishOption {
+	return func(d *draft) error {
+		switch {
+		case key == "" || window < time.Millisecond:
+			return fmt.Errorf("a unique job needs a key and a window of at least 1ms, not %q and %s", key, window)
+		case d.service.Config().State == nil:
+			return errors.New("unique jobs need a state store: " + stateHint)
+		}
+		return errors.Join(d.Job.Meta.Set("uniqueKey", key), d.Job.Meta.Set("uniqueForMs", window.Milliseconds()))
+	}
+}
+
+// IdempotencyKey discards the job if one with the same key has succeeded. The queue needs
+// QueueConfig.IdempotencyTTL, or idempotency in the config file.
+func IdempotencyKey(key string) PublishOption {
+	return func(d *draft) error {
+		switch {
+		case key == "":
+			return errors.New("the idempotency key is empty")
+		case d.process.IdempotencyTTL == 0:
+			return errors.New("the queue ignores idempotency keys: set QueueConfig.IdempotencyTTL, or idempotency in the config file")
+		}
+		return d.Job.Meta.Set("idempotencyKey", key)
+	}
+}
+
+// configureState selects the state store and, for a worker, checks the features that use it.
+func (s *settings) configureState(cfg *config.Config, options *ops.Options) error {
+	if _, ok := options.Drivers[driverTransport].(ops.RedisDriver); ok {
+		cfg.State = &config.State{Transport: driverTransport, Prefix: config.DefaultStatePrefix}
+	}
+	cfg.State = cmp.Or(s.state, cfg.State)
+	if s.state != nil && s.state.Transport == stateTransport {
+		if _, ok := s.stateDriver.(ops.RedisDriver); !ok {
+			return core.Setupf("WithState needs a Redis driver, not %T", s.stateDriver)
+		}
+		if options.Drivers == nil {
+			options.Drivers = map[string]core.Driver{}
+		}
+		options.Drivers[stateTransport] = s.stateDriver
+		cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: stateTransport})
+	}
+	if options.Role == ops.RoleClient {
+		return nil
+	}
+	return cmp.Or(checkQueueState(cfg), checkSchedules(cfg, options.Undeclared != nil))
+}
+
+func checkQueueState(cfg *config.Config) error {
+	for _, p := range cfg.Processes {
+		limited := p.RateLimit != config.RateLimit{}
+		switch {
+		case limited && p.RateLimit.Validate() != nil:
+			return core.Setupf("queue %s: RateLimit %s", p.Name, p.RateLimit.Validate())
+		case p.IdempotencyTTL != 0 && p.IdempotencyTTL < time.Millisecond:
+			return core.Setupf("queue %s: IdempotencyTTL must be at least 1ms, not %s", p.Name, p.IdempotencyTTL)
+		case cfg.State == nil && (limited || p.IdempotencyTTL > 0):
+			return core.Setupf("queue %s: RateLimit and IdempotencyTTL need a state store: %s", p.Name, stateHint)
+		}
+	}
+	return nil
+}
+
+func checkSchedules(cfg *config.Config, anyQueue bool) error {
+	for i, entry := range cfg.Schedules {
+		switch err := entry.Validate(); {
+		case err != nil:
+			return core.Setupf("schedule %q: %s", entry.Name, err)
+		case slices.ContainsFunc(cfg.Schedules[:i], func(other Schedule) bool { return other.Name == entry.Name }):
+			return core.Setupf("schedule %q is defined twice", entry.Name)
+		case !anyQueue && cfg.Process(entry.Process) == nil:
+			return core.Setupf("schedule %q: no process is named %q: %s", entry.Name, entry.Process, ops.KnownProcesses(cfg))
+		case cfg.State == nil:
+			return core.Setupf("schedule %q needs a state store: %s", entry.Name, stateHint)
+		}
+	}
+	return nil
+}
