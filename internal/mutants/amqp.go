@@ -64,7 +64,7 @@ func amqpMutants() []mutant {
 		},
 		{
 			bug: "AMQP: a large header table goes on the wire", file: "transport/amqp/internal/message/frame.go", pkg: pkg, test: "TestHeadersThatDoNotFitIntoAFrameAreDroppedAndTheJobGoesOn" + one,
-			old: "	for tableSize(p.Headers) > limit {\n", new: "	for tableSize(p.Headers) > limit<<4 {\n",
+			old: "- limit; excess > 0", new: "- limit<<4; excess > 0",
 		},
 		{
 			bug: "AMQP: a paused worker keeps what it was sent", file: "transport/amqp/internal/consume/loop.go", pkg: pkg, test: "TestWhatAPausedWorkerWasSentGoesToOthers" + one,

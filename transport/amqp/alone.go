@@ -34,7 +34,7 @@ var _ core.AloneMarker = (*source)(nil)
 // aloneQueue is the queue that says that a charged copy has begun to run; "" = its
 // publisher could not count on one.
 func (s *source) aloneQueue(h *consume.Delivery) string {
-	if mark, _ := h.Headers[message.HeaderCharged].(string); strings.HasPrefix(mark, alonePrefix) {
+	if mark, _ := h.Headers[message.HeaderCharged].(string); strings.HasPrefix(mark, alonePrefix) && len(s.topology.Queue)+len(mark) < message.MaxShortString {
 		return s.topology.Queue + "." + mark
 	}
 	return ""

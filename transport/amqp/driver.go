@@ -1,11 +1,14 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"sync"
 	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
@@ -37,7 +40,9 @@ var (
 // New reads an amqp:// or amqps:// URL; nothing is connected yet. options are the
 // defaults for bindings that bring none of their own.
 func New(url string, options Options) (*Driver, error) {
-	address, err := broker.ParseURL(url)
+	config := *cmp.Or(options.Config, &amqp091.Config{})
+	config.TLSClientConfig = cmp.Or(options.TLS, config.TLSClientConfig)
+	dialer, err := broker.NewDialer(url, config)
 	if err != nil {
 		return nil, core.Setupf("the URL of the rabbit transport %v", err)
 	}
@@ -45,12 +50,12 @@ func New(url string, options Options) (*Driver, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	api, err := management.New(options.Management, address, options.TLS)
+	api, err := management.New(options.Management, dialer.Endpoint, dialer.TLS)
 	if err != nil {
 		return nil, err
 	}
 	return &Driver{
-		options: options, dialer: &broker.Dialer{Endpoint: address, TLS: options.TLS}, pardons: redelivery.NewTracker(),
+		options: options, dialer: dialer, pardons: redelivery.NewTracker(),
 		turn: make(chan struct{}, 1), management: api, riskInterval: core.RiskCheckInterval,
 	}, nil
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
 )
@@ -69,6 +71,11 @@ type Options struct {
 	Management string
 
 	TLS *tls.Config // for amqps and an https Management; default: the system's authorities; read by New alone
+
+	// Config reuses an application's amqp091 settings, such as SASL, Dial and Properties.
+	// Fields that are set override the URL. Recovery is ignored, because the driver
+	// reconnects by itself. Only New reads it.
+	Config *amqp091.Config `json:"-"`
 }
 
 func (o Options) withDefaults() Options {

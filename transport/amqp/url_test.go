@@ -1,18 +1,23 @@
 package amqp
 
 import (
+	"net"
 	"strings"
 	"testing"
 
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
 func TestAFaultyURLIsASetupErrorThatKeepsThePassword(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{
 		"", "h", "http://h", "amqp://", "amqp://u:secret@", "amqp://u:secret@h:0", "amqp://u:secret@h:99999", "amqp://u:secret@h,,i", "amqp://u:sec%ret@h",
-		"amqp://u:secret@h/%zz", "amqp://u:secret@h?heartbeat=no", "amqp://u:secret@h?heartbeat=0", "amqp://u:secret@h?auth_mechanism=magic",
+		"amqp://u:secret@h/%zz", "amqp://u:secret@h?heartbeat=no", "amqp://u:secret@h?heartbeat=-1", "amqp://u:secret@h?auth_mechanism=magic",
 		"amqp://u:secret@h?auth_mechanism=external", "amqp://u:secret@h?verify=no",
+		"amqp://u:secret@h?cacertfile=ca.pem", "amqps://u:secret@h?cacertfile=missing.pem", "amqps://u:secret@h?certfile=missing.pem", "amqp://h?secret=1",
 	} {
 		_, err := New(url, Options{})
 		if !core.IsSetup(err) {
@@ -23,4 +28,22 @@ func TestAFaultyURLIsASetupErrorThatKeepsThePassword(t *testing.T) {
 			t.Errorf("%s: the error tells the password: %v", url, err)
 		}
 	}
+}
+
+func TestExistingClientConfigIsUsedForEveryConnection(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, testrabbit.V3, fewTiers)
+	w.options.Config = &amqp091.Config{
+		Vhost: w.vhost.Name, SASL: []amqp091.Authentication{&amqp091.PlainAuth{Username: "guest", Password: "guest"}},
+		Dial: func(network, _ string) (net.Conn, error) {
+			return amqp091.DefaultDial(patience)(network, w.proxy.Addr())
+		},
+	}
+	d, err := New("amqp://wrong:wrong@"+w.vhost.Server.Addr+"/wrong", w.options)
+	w.must(err)
+	s, _ := w.openOn(d)
+	w.proxy.Cut()
+	eventually(t, "both connections are dialled again", func() bool { return w.proxy.Connections() >= 4 })
+	w.push(named("a"))
+	w.done(s, w.receive(s, 1)...)
 }

@@ -105,8 +105,8 @@ func TestWhatRabbitMQCannotDoIsAFaultOfTheFile(t *testing.T) {
 		"no management URL":          {"transports:\n  r:\n    url: \"amqp://h\"\n    management: \"h:1\"\nprocesses:\n  p: {transport: r, queue: q}\n", `4: transports.r.management must be an http:// or https:// URL with a host`},
 		"TLS on a plain URL":         {"transports:\n  r: {url: \"amqp://h\", tls: {insecure: true}}\nprocesses:\n  p: {transport: r, queue: q}\n", `2: transports.r.tls has no effect on amqp://: write amqps://`},
 		"a fault of the URL":         {urlOf("amqp://h:port/"), `2: transports.r.url cannot be read: write amqp:// or amqps://user:password@host:port,host:port/vhost?heartbeat=10 and percent-encode special characters of the password and the vhost`},
-		"an unknown parameter":       {urlOf("amqp://h/?beat=1"), `2: transports.r.url has an unknown parameter: it takes heartbeat (seconds), connection_timeout (milliseconds) and auth_mechanism (plain, external); certificates belong into the tls section`},
-		"no heartbeat":               {urlOf("amqp://h/?heartbeat=soon"), `2: transports.r.url has a heartbeat that is no number of seconds from 1 to 3600`},
+		"an unknown parameter":       {urlOf("amqp://h/?beat=1"), `2: transports.r.url has an unknown parameter: it takes heartbeat, connection_timeout, channel_max, frame_max, auth_mechanism, verify, cacertfile, certfile, keyfile and server_name_indication`},
+		"no heartbeat":               {urlOf("amqp://h/?heartbeat=soon"), `2: transports.r.url has a heartbeat that is no number of seconds from 0 to 3600`},
 		"EXTERNAL without TLS":       {urlOf("amqp://h/?auth_mechanism=external"), `2: transports.r.url has auth_mechanism=external, which needs amqps://: the certificate says who connects`},
 	} {
 		t.Run(name, func(t *testing.T) {

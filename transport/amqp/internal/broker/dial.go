@@ -6,18 +6,41 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/tlsdial"
+	"github.com/goconsumer/consumer/transport/amqp/internal/frame"
 )
 
 // Dialer opens connections to one endpoint.
 type Dialer struct {
 	Endpoint Endpoint
-	TLS      *tls.Config // for amqps; nil uses the system's certificate authorities
+	TLS      *tls.Config // for amqps
+	config   amqp091.Config
+}
+
+// NewDialer returns a dialer for a URL. The fields that are set in config override the URL.
+// Errors are worded like those of ParseURL.
+func NewDialer(url string, config amqp091.Config) (*Dialer, error) {
+	e, err := ParseURL(url)
+	if err != nil {
+		return nil, err
+	}
+	e.Vhost = cmp.Or(config.Vhost, e.Vhost)
+	for _, login := range config.SASL {
+		if plain, ok := login.(*amqp091.PlainAuth); ok {
+			e.User, e.Password = plain.Username, plain.Password
+		}
+	}
+	trust, err := e.tls.apply(config.TLSClientConfig)
+	if err != nil {
+		return nil, err
+	}
+	return &Dialer{Endpoint: e, TLS: trust, config: config}, nil
 }
 
 // dial connects to one host. A permanent failure is a *core.SetupError.
@@ -29,7 +52,7 @@ func (d *Dialer) dial(ctx context.Context, host, name string, onChange func()) (
 		return nil, tlsSetupError(fmt.Errorf("rabbitmq at %s cannot be reached: %w", host, err))
 	}
 	abort := context.AfterFunc(ctx, func() { _ = stream.Close() })
-	w := &Socket{Conn: stream}
+	w := &Socket{Conn: stream, frames: frame.NewReader(stream)}
 	opened, err := amqp091.Open(w, d.handshake(name))
 	if !abort() {
 		err = fmt.Errorf("no answer to the handshake: %w", context.Cause(ctx))
@@ -38,6 +61,7 @@ func (d *Dialer) dial(ctx context.Context, host, name string, onChange func()) (
 		_ = stream.Close()
 		return nil, d.handshakeError(host, cmp.Or(tlsdial.Refusal(stream), err))
 	}
+	w.frames.SetFrameMax(opened.Config.FrameSize)
 	c := &Conn{AMQP: opened, Socket: w, Host: host, ended: make(chan struct{})}
 	closes := opened.NotifyClose(make(chan *amqp091.Error, 1))
 	blocks := opened.NotifyBlocked(make(chan amqp091.Blocking, 1))
@@ -46,33 +70,78 @@ func (d *Dialer) dial(ctx context.Context, host, name string, onChange func()) (
 }
 
 func (d *Dialer) dialNet(ctx context.Context, host string) (net.Conn, error) {
-	plain := &net.Dialer{}
-	if !d.Endpoint.secure {
-		return plain.DialContext(ctx, "tcp", host)
+	switch {
+	case d.config.Dial != nil:
+		return d.dialCustom(ctx, host)
+	case d.Endpoint.secure:
+		return tlsdial.Dial(ctx, &net.Dialer{}, d.TLS.Clone(), "tcp", host)
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if d.TLS != nil {
-		config = d.TLS.Clone()
+	return new(net.Dialer).DialContext(ctx, "tcp", host)
+}
+
+// dialCustom calls the user's dial function, which takes no context. A connection that
+// arrives after ctx has ended is closed.
+func (d *Dialer) dialCustom(ctx context.Context, host string) (net.Conn, error) {
+	var conn net.Conn
+	result := make(chan error)
+	go func() {
+		var err error
+		conn, err = d.config.Dial("tcp", host)
+		select {
+		case result <- err:
+		case <-ctx.Done():
+			if err == nil {
+				_ = conn.Close()
+			}
+		}
+	}()
+	select {
+	case err := <-result:
+		if err != nil || !d.Endpoint.secure {
+			return conn, err
+		}
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
 	}
-	return tlsdial.Dial(ctx, plain, config, "tcp", host)
+	config := d.TLS.Clone()
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(host)
+	}
+	secure := tls.Client(conn, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return secure, nil
 }
 
 // handshake returns the client settings of a new connection.
 func (d *Dialer) handshake(name string) amqp091.Config {
-	properties := amqp091.NewConnectionProperties()
-	properties["product"] = "consumer"
-	properties.SetClientConnectionName(name)
-	var login amqp091.Authentication = &amqp091.ExternalAuth{}
-	if !d.Endpoint.external {
-		login = &amqp091.PlainAuth{Username: d.Endpoint.User, Password: d.Endpoint.Password}
+	e := d.Endpoint
+	config := amqp091.Config{
+		Vhost:      e.Vhost,
+		Heartbeat:  cmp.Or(d.config.Heartbeat, e.heartbeat),
+		ChannelMax: cmp.Or(d.config.ChannelMax, e.channelMax),
+		FrameSize:  cmp.Or(d.config.FrameSize, e.frameMax),
+		Locale:     cmp.Or(d.config.Locale, "en_US"),
+		Properties: amqp091.NewConnectionProperties(),
 	}
-	return amqp091.Config{
-		SASL:       []amqp091.Authentication{reportFailure{login, properties}},
-		Vhost:      d.Endpoint.Vhost,
-		Heartbeat:  d.Endpoint.heartbeat,
-		Properties: properties,
-		Locale:     "en_US",
+	config.Properties["product"] = "consumer"
+	config.Properties.SetClientConnectionName(name)
+	maps.Copy(config.Properties, d.config.Properties)
+	delete(config.Properties, "capabilities") // left by an earlier use of the user's table
+	logins := d.config.SASL
+	switch {
+	case len(logins) > 0:
+	case e.external:
+		logins = []amqp091.Authentication{&amqp091.ExternalAuth{}}
+	default:
+		logins = []amqp091.Authentication{&amqp091.PlainAuth{Username: e.User, Password: e.Password}}
 	}
+	for _, login := range logins {
+		config.SASL = append(config.SASL, reportFailure{login, config.Properties})
+	}
+	return config
 }
 
 // reportFailure asks the server to report a failed login. Otherwise it only closes the

@@ -3,6 +3,8 @@ package broker
 import (
 	"net"
 	"sync"
+
+	"github.com/goconsumer/consumer/transport/amqp/internal/frame"
 )
 
 // Socket wraps the network connection. The library writes each message and ack separately.
@@ -11,6 +13,7 @@ import (
 // use.
 type Socket struct {
 	net.Conn
+	frames *frame.Reader
 
 	mu     sync.Mutex
 	corks  int
@@ -20,6 +23,9 @@ type Socket struct {
 // maxCorked is the buffer size: about ten jobs, so that the broker starts on a batch while
 // the rest is being written.
 const maxCorked = 4 << 10
+
+// Read returns the incoming frames with repaired headers.
+func (w *Socket) Read(p []byte) (int, error) { return w.frames.Read(p) }
 
 // Write sends b, or buffers it while the socket is corked.
 func (w *Socket) Write(b []byte) (int, error) {

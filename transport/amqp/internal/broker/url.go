@@ -11,13 +11,16 @@ import (
 
 // Endpoint is a parsed AMQP URL.
 type Endpoint struct {
-	secure    bool
-	hosts     []string // host:port, tried in this order from the last one that answered
-	Vhost     string
-	User      string
-	Password  string
-	external  bool // SASL EXTERNAL: log in with the client certificate
-	heartbeat time.Duration
+	secure     bool
+	hosts      []string // host:port, tried in this order from the last one that answered
+	Vhost      string
+	User       string
+	Password   string
+	external   bool // SASL EXTERNAL: log in with the client certificate
+	heartbeat  time.Duration
+	channelMax uint16
+	frameMax   int
+	tls        tlsParameters
 
 	dialTimeout time.Duration // for one host
 }
@@ -84,38 +87,4 @@ func hostPort(host string, secure bool) (string, error) {
 		return "", errURL
 	}
 	return net.JoinHostPort(u.Hostname(), port), nil
-}
-
-func (a *Endpoint) readQuery(q url.Values) error {
-	for name, values := range q {
-		value := values[len(values)-1]
-		switch name {
-		case "heartbeat":
-			seconds, err := strconv.Atoi(value)
-			if err != nil || seconds < 1 || seconds > 3600 {
-				return errors.New("has a heartbeat that is no number of seconds from 1 to 3600")
-			}
-			a.heartbeat = time.Duration(seconds) * time.Second
-		case "connection_timeout":
-			ms, err := strconv.Atoi(value)
-			if err != nil || ms < 1 || ms > 3600_000 {
-				return errors.New("has a connection_timeout that is no number of milliseconds from 1 to 3600000")
-			}
-			a.dialTimeout = time.Duration(ms) * time.Millisecond
-		case "auth_mechanism":
-			switch strings.ToLower(value) {
-			case "plain":
-			case "external":
-				a.external = true
-			default:
-				return errors.New("has an unknown auth_mechanism: write plain or external")
-			}
-		default:
-			return errors.New("has an unknown parameter: it takes heartbeat (seconds), connection_timeout (milliseconds) and auth_mechanism (plain, external); certificates belong into the tls section")
-		}
-	}
-	if a.external && !a.secure {
-		return errors.New("has auth_mechanism=external, which needs amqps://: the certificate says who connects")
-	}
-	return nil
 }

@@ -1,9 +1,17 @@
 package broker
 
 import (
+	"encoding/pem"
+	"fmt"
+	"net"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
 func TestURLsAreReadAsTheyAreDocumented(t *testing.T) {
@@ -29,6 +37,51 @@ func TestURLsAreReadAsTheyAreDocumented(t *testing.T) {
 		if got.secure != c.want.secure || got.Vhost != c.want.Vhost || got.User != c.want.User || got.Password != c.want.Password ||
 			got.external != c.want.external || got.heartbeat != c.want.heartbeat {
 			t.Errorf("%s: %+v, want %+v", c.url, got, c.want)
+		}
+	}
+}
+
+func TestURLsOfProvidersAndOtherClients(t *testing.T) {
+	for url, want := range map[string]string{
+		"amqps://abcd:p-_w@fox.example/abcd":                           "[fox.example:5671] abcd 10s 0 0",
+		"amqps://b-1.mq.example:5671":                                  "[b-1.mq.example:5671] / 10s 0 0",
+		"amqp://u:p@h:5672//":                                          "[h:5672] / 10s 0 0",
+		"amqp://h/%2f?heartbeat=0&connection_attempts=3&retry_delay=5": "[h:5672] / 0s 0 0",
+		"amqp://h?channel_max=200&frame_max=8192":                      "[h:5672] / 10s 200 8192",
+	} {
+		d, err := NewDialer(url, amqp091.Config{})
+		if err != nil {
+			t.Fatalf("%s: %v", url, err)
+		}
+		c := d.handshake("test")
+		if got := fmt.Sprintf("%v %s %s %d %d", d.Endpoint.hosts, c.Vhost, c.Heartbeat, c.ChannelMax, c.FrameSize); got != want {
+			t.Errorf("%s: got %s, want %s", url, got, want)
+		}
+	}
+}
+
+func TestTLSParametersDecideWhichServerIsTrusted(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	host, ca := server.Listener.Addr().String(), filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for query, trusted := range map[string]bool{
+		"verify=verify_peer": false, "verify=verify_none": true, "cacertfile=" + ca: true, "server_name_indication=other&cacertfile=" + ca: false,
+	} {
+		for _, config := range []amqp091.Config{{}, {Dial: net.Dial}} {
+			d, err := NewDialer("amqps://"+host+"?"+query, config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn, err := d.dialNet(t.Context(), host)
+			if err == nil {
+				conn.Close()
+			}
+			if (err == nil) != trusted {
+				t.Errorf("%s: got error %v, want trusted %v", query, err, trusted)
+			}
 		}
 	}
 }

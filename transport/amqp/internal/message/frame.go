@@ -2,6 +2,7 @@ package message
 
 import (
 	"cmp"
+	"slices"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
@@ -31,17 +32,8 @@ func FitFrame(p *amqp091.Publishing, frame int) {
 		}
 	}
 	shorten(MinErrorBytes)
-	for tableSize(p.Headers) > limit {
-		largest, size := "", -1
-		for name, value := range p.Headers {
-			if n := valueSize(value); isForeign(name) && n > size {
-				largest, size = name, n
-			}
-		}
-		if size < 0 {
-			break
-		}
-		delete(p.Headers, largest)
+	if excess := tableSize(p.Headers) - limit; excess > 0 {
+		dropLargest(p.Headers, excess)
 	}
 	shorten(0)
 }
@@ -71,4 +63,17 @@ func valueSize(value any) int {
 		return n
 	}
 	return 16 // numbers, times, booleans
+}
+
+// dropLargest frees excess bytes by deleting the producer's largest headers.
+func dropLargest(headers amqp091.Table, excess int) {
+	foreign := ForeignHeaders(headers)
+	slices.SortFunc(foreign, func(a, b core.Header) int { return valueSize(b.Value) - valueSize(a.Value) })
+	for _, h := range foreign {
+		if excess <= 0 {
+			return
+		}
+		excess -= 2 + len(h.Name) + valueSize(h.Value)
+		delete(headers, h.Name)
+	}
 }
