@@ -43,7 +43,7 @@ func deadLetterMutants() []mutant {
 		},
 		{
 			bug: "RabbitMQ dead letters: a producer's header over the broker's word", file: "transport/amqp/deadentry.go", pkg: pkg, test: "TestWhatTheBrokerItselfBuriesIsShownWithItsReason",
-			old: "	if r.Reason == \"\" || died.Queue == l.topology.Queue {\n", new: "	if r.Reason == \"\" {\n",
+			old: "r.Reason == \"\" || died.Queue == l.topology.Queue {\n", new: "r.Reason == \"\" {\n",
 		},
 		{
 			bug: "RabbitMQ dead letters: a dead queue that forgets is taken", file: "transport/amqp/retention.go", pkg: pkg, test: "TestADeadQueueThatForgetsIsRefusedAtStart",

@@ -37,7 +37,7 @@ func (l *DeadLetters) notesOf(m *amqp091.Delivery) core.DeadRecord {
 	note := func(name string) string { return message.Text(m.Headers[name]) }
 	died := deathOf(m)
 	r := core.DeadRecord{At: time.Unix(0, 0), Reason: note(message.HeaderReason)}
-	if r.Reason == "" || died.Queue == l.topology.Queue {
+	if m.Headers[message.HeaderAt] == nil && r.Reason == "" || died.Queue == l.topology.Queue {
 		return died
 	}
 	r.Error, r.Queue, r.Process = note(message.HeaderError), note(message.HeaderQueue), note(message.HeaderProcess)

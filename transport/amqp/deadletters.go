@@ -23,6 +23,8 @@ type DeadLetters struct {
 	driver   *Driver
 	binding  core.Binding
 	topology topology.Topology
+
+	confirmTimeout time.Duration
 }
 
 var (
@@ -37,7 +39,7 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 	if err != nil {
 		return nil, err
 	}
-	return &DeadLetters{driver: d, binding: b, topology: newTopology(b, o)}, nil
+	return &DeadLetters{driver: d, binding: b, topology: newTopology(b, o), confirmTimeout: o.ConfirmTimeout}, nil
 }
 
 // Count returns how many there are, but for those that a visit holds.

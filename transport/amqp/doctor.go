@@ -27,6 +27,7 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 	doc := &doctor{driver: d, binding: b}
 	err := d.connected(ctx, b, "doctor", func(c *broker.Conn, t topology.Topology) error {
 		doc.conn, doc.topology = c, t
+		doc.pass("connection", fmt.Sprintf("logged in to vhost %q at %s", d.dialer.Endpoint.Vhost, c.Host))
 		doc.checkVersion()
 		doc.checkManagement(ctx)
 		doc.run(ctx, "topology", doc.checkTopology)

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -125,4 +127,29 @@ func TestDrainRemovesOnlyStoredJobsAndKeepsDueTimes(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestStoredDeadLettersKeepTheirRecords(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, testrabbit.V3, fewTiers)
+	j, err := core.Decode([]byte(job("a")))
+	w.must(err)
+	records := []*core.DeadRecord{
+		{Job: j, Reason: core.ReasonFailed, Error: "why", At: unix(1720764000), Queue: "elsewhere"},
+		{Job: j, Error: "written by PHP, without a reason", At: unix(1720764001)},
+		{Raw: []byte("not JSON"), Reason: core.ReasonMalformed, At: unix(1720764002)},
+	}
+	store := w.deadLetters()
+	w.must(errors.Join(store.(core.DeadSink).Store(t.Context(), records)...))
+	var got, want []byte
+	for _, r := range records {
+		want = deadletter.Append(want, &deadletter.Read(deadletter.Append(nil, r)).Record)
+	}
+	w.must(deadletter.Select(t.Context(), store, deadletter.Filter{}, func(e *deadletter.Entry) error {
+		got = deadletter.Append(got, &e.Record)
+		return nil
+	}))
+	if !bytes.Equal(got, want) {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
 }

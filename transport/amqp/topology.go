@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
@@ -49,7 +50,16 @@ func (d *Driver) Topology(b core.Binding) ([]transport.Object, error) {
 	for _, object := range newTopology(b, o).Objects() {
 		objects = append(objects, describe(object))
 	}
-	return objects, nil
+	return jobQueueFirst(objects, b.Queue), nil
+}
+
+// jobQueueFirst changes declaration order into the order in which people read.
+func jobQueueFirst(objects []transport.Object, queue string) []transport.Object {
+	i := slices.IndexFunc(objects, func(o transport.Object) bool { return o.Kind == topology.KindQueue && o.Name == queue })
+	if i < 0 {
+		return objects
+	}
+	return slices.Concat(objects[i:i+1], objects[:i], objects[i+1:])
 }
 
 func describe(o topology.Object) transport.Object {
@@ -76,7 +86,7 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) (objects []tr
 		objects, err = differ{c, d.management, t}.diff(ctx)
 		return err
 	})
-	return objects, err
+	return jobQueueFirst(objects, b.Queue), err
 }
 
 // ApplyTopology implements transport.TopologyManager.
