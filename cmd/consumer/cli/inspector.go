@@ -1,22 +1,23 @@
 package cli
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 
+	public "github.com/goconsumer/consumer/cmd/consumer/config" //nolint:staticcheck // callers match its Faults type
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes"
 )
 
-// OpenInspector reads a config file (path "" finds it as every verb does) and makes an
-// Inspector of all its processes whose transport this version has. Close it after
-// use.
+// OpenInspector returns an Inspector for the processes of a config file. An empty path finds
+// the file as the commands do. Close the Inspector after use.
 func OpenInspector(path string) (*processes.Inspector, error) {
 	p := &program{process: Process{Env: os.Environ()}, logger: slog.New(slog.DiscardHandler)}
 	cfg, err := config.Load(config.FindPath(path, nil), config.Options{Transports: p.transports()})
 	if err != nil {
-		return nil, err
+		return nil, publicFaults(err)
 	}
 	service, err := ops.Open(cfg, p.serviceOptions(ops.RoleHost))
 	if err != nil {
@@ -27,4 +28,14 @@ func OpenInspector(path string) (*processes.Inspector, error) {
 		service.Close()
 	}
 	return inspector, err
+}
+
+// publicFaults converts the loader's errors to the type that other modules can name.
+func publicFaults(err error) public.Faults {
+	errs, _ := errors.AsType[config.Errors](err)
+	faults := make(public.Faults, len(errs))
+	for i, e := range errs {
+		faults[i] = public.Fault(e)
+	}
+	return faults
 }

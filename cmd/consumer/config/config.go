@@ -6,6 +6,7 @@
 package config
 
 import (
+	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -119,7 +120,8 @@ func Load(path string, opts Options) (*Config, error) {
 		Transports: transports, LookupEnv: opts.LookupEnv, Embedded: opts.Embedded, Registry: opts.Registry,
 	})
 	if err != nil {
-		return nil, err
+		errs, _ := errors.AsType[config.Errors](err)
+		return nil, toFaults(errs)
 	}
 	return convert(loaded), nil
 }
@@ -136,7 +138,10 @@ func (c *Config) Process(name string) *Process {
 
 // Select returns the problems that keep the named processes from running as faults, and
 // all other problems of the file as warnings. nil names every enabled process.
-func (c *Config) Select(names []string) (faults, warnings Faults) { return c.loaded.Select(names) }
+func (c *Config) Select(names []string) (faults, warnings Faults) {
+	errs, others := c.loaded.Select(names)
+	return toFaults(errs), toFaults(others)
+}
 
 // Values lists every effective value: transports, processes, handlers, the rest.
 func (c *Config) Values() []Value {

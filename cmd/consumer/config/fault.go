@@ -3,7 +3,27 @@ package config
 import "github.com/goconsumer/consumer/internal/config"
 
 // Fault is one mistake in the configuration, with its File, Line, Column and Text.
-type Fault = config.Error
+type Fault config.Error
+
+// Error returns "file:line: text".
+func (f Fault) Error() string { return config.Error(f).Error() }
 
 // Faults are all mistakes found, in file order.
-type Faults = config.Errors
+type Faults []Fault
+
+// Error returns one line for each mistake.
+func (fs Faults) Error() string {
+	errs := make(config.Errors, len(fs))
+	for i, f := range fs {
+		errs[i] = config.Error(f)
+	}
+	return errs.Error()
+}
+
+func toFaults(errs config.Errors) Faults {
+	var faults Faults
+	for _, err := range errs {
+		faults = append(faults, Fault(err))
+	}
+	return faults
+}
