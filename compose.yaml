@@ -1,16 +1,16 @@
-# The three brokers on their usual ports, for trying things out: make up, make down.
-# Images are those of the tests' variables, where they are set.
-name: consumer
+# Development brokers on their usual ports: docker compose up --wait [redis|rabbitmq|kafka]
 services:
   redis:
     image: ${CONSUMER_IT_REDIS_IMAGE:-redis:8.0}
+    command: [redis-server, --appendonly, "yes", --protected-mode, "no"]
     ports: ["127.0.0.1:6379:6379"]
     healthcheck: {test: [CMD, redis-cli, ping], interval: 1s, retries: 60}
 
   rabbitmq:
     image: ${CONSUMER_IT_RABBITMQ_IMAGE:-rabbitmq:4.0-management}
     ports: ["127.0.0.1:5672:5672", "127.0.0.1:15672:15672"]
-    healthcheck: {test: [CMD, rabbitmq-diagnostics, --quiet, check_port_connectivity], interval: 3s, timeout: 10s, retries: 60}
+    # Not rabbitmq-diagnostics: it runs as root and can create an .erlang.cookie that the server cannot read.
+    healthcheck: {test: [CMD, bash, -c, "</dev/tcp/localhost/5672"], interval: 1s, retries: 120}
 
   kafka:
     image: ${CONSUMER_IT_KAFKA_IMAGE:-apache/kafka:4.3.1}
@@ -22,7 +22,7 @@ services:
       KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
       KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
       KAFKA_LISTENERS: CLIENTS://:9092,INTERNAL://:19092,CONTROLLER://:9093
-      # The broker reaches itself by a listener of its own: what clients are told is of the host.
+      # Clients connect through the host, so the broker needs a separate listener to reach itself.
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://127.0.0.1:9092,INTERNAL://localhost:19092
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
       KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1

@@ -1,0 +1,52 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: consumer
+spec:
+  selector:
+    matchLabels: {app: consumer}
+  template:
+    metadata:
+      labels: {app: consumer}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9090"}
+    spec:
+      # shutdown_timeout (25 s) plus the time to requeue unfinished jobs
+      terminationGracePeriodSeconds: 40
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      containers:
+        - name: consumer
+          image: consumer
+          args: [run, --all]
+          envFrom:
+            - secretRef: {name: consumer}
+          ports:
+            - {name: admin, containerPort: 9090}
+          livenessProbe: # does not depend on the broker
+            httpGet: {path: /livez, port: admin}
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            periodSeconds: 5
+          resources:
+            requests: {cpu: 100m, memory: 128Mi}
+            limits: {memory: 512Mi}
+          securityContext:
+            runAsNonRoot: true
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: config, mountPath: /etc/consumer, readOnly: true}
+      volumes:
+        - name: config
+          configMap: {name: consumer}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: consumer
+spec:
+  selector: {app: consumer}
+  publishNotReadyAddresses: true # keeps the dashboard reachable while the broker is down
+  ports:
+    - {name: admin, port: 9090, targetPort: admin}

@@ -1,0 +1,10 @@
+# kubectl create secret generic consumer --from-literal=BROKER_URL=... --from-literal=CONSUMER_TOKEN=...
+# kubectl apply -k contrib/kubernetes
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources: [deployment.yaml, autoscaling.yaml]
+configMapGenerator: # a changed config rolls the pods
+  - name: consumer
+    files: [consumer.yaml]
+images: # build it from the Dockerfile and name your registry here
+  - {name: consumer, newName: registry.example.com/consumer, newTag: latest}
