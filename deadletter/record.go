@@ -100,9 +100,12 @@ func (e *Entry) readJob(job, raw json.RawMessage) {
 			e.ID, e.Err = core.DeriveID(r.Queue, e.Stored), errors.New("the record has no job")
 			return
 		}
-		e.ID = core.DeriveID(r.Queue, r.Raw)
-		e.Err = fmt.Errorf("the record keeps raw input that is not a job (%s)", r.Reason)
-		return
+		if _, err := core.DecodeAny(r.Raw); err != nil || r.Reason != core.ReasonTooLarge {
+			e.ID = core.DeriveID(r.Queue, r.Raw)
+			e.Err = fmt.Errorf("the record keeps raw input that is not a job (%s)", r.Reason)
+			return
+		}
+		job = r.Raw // earlier releases stored oversized jobs undecoded
 	}
 	decoded, err := core.DecodeAny(job)
 	if err != nil {

@@ -27,6 +27,7 @@ type ReplayOptions struct {
 	Format   core.Format     // of the target's jobs; default core.FormatJob
 	Progress func(Report)    // called after each step; may be nil
 	Replayed func(*core.Job) // called with each job that is known to be at the target; may be nil
+	MaxSize  int             // larger jobs are skipped, since the target would reject them; 0 = no limit
 }
 
 // Default sizes of a batch.
@@ -41,6 +42,7 @@ type Report struct {
 	Replayed   int // stored at the target and removed (dry run: would be)
 	Unreadable int // chosen, but not a job: left where they are
 	Doubled    int // published, but perhaps not removed: they may run twice
+	TooLarge   int // chosen, but above ReplayOptions.MaxSize: left where they are
 }
 
 // Replay publishes the jobs that f chooses, oldest first, with a fresh attempt
@@ -113,8 +115,22 @@ func (r *replay) room(page Page) int { return r.filter.room(r.batch(page), r.rep
 func (r *replay) isReadable(e *Entry) bool {
 	if e.Err != nil {
 		r.report.Unreadable++
+		return false
 	}
-	return e.Err == nil
+	if r.tooLarge(e) {
+		r.report.TooLarge++
+		return false
+	}
+	return true
+}
+
+func (r *replay) tooLarge(e *Entry) bool {
+	const growth = 1 << 10 // more than encoding and Revive add to a stored job
+	if limit := r.options.MaxSize; limit <= 0 || len(e.Stored)+growth <= limit {
+		return false
+	}
+	job, err := Revive(e.Record.Job, time.Now())
+	return err == nil && len(job.As(r.options.Format).Append(nil)) > r.options.MaxSize
 }
 
 func (r *replay) progress(visited int) {

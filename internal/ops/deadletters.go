@@ -61,7 +61,7 @@ func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.F
 		return deadletter.Report{}, err
 	}
 	d.service.trackReplay(ctx, target.Name, &opts)
-	opts.Format = target.Format
+	opts.Format, opts.MaxSize = target.Format, target.MaxSize
 	return deadletter.Replay(ctx, d.Store, entry.port, d.own(filter), opts)
 }
 

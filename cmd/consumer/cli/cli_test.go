@@ -81,7 +81,7 @@ func TestCommandLines(t *testing.T) {
 		"version":                          {args: []string{"version"}, stdout: []string{"consumer ", "go1."}},
 		"completion":                       {args: []string{"completion", "bash"}, stdout: []string{"bash completion"}},
 		"completion for another shell":     {args: []string{"completion", "tcsh"}, code: 2, stderr: []string{`"tcsh"`, "bash, fish"}},
-		"unknown verb":                     {args: []string{"versoin"}, code: 2, stderr: []string{`unknown verb "versoin"`, "version"}},
+		"unknown verb":                     {args: []string{"versoin"}, code: 2, stderr: []string{`unknown command "versoin"`, "version"}},
 		"unknown flag":                     {args: []string{"stats", "--nope"}, code: 2, stderr: []string{"--nope", "consumer stats --help"}},
 		"unknown group verb":               {args: []string{"config", "chek"}, code: 2, stderr: []string{`"chek"`, "check, show"}},
 		"group without a verb":             {args: []string{"dlq"}, code: 2, stderr: []string{"ls", "show", "replay"}},

@@ -12,12 +12,22 @@ import (
 )
 
 func (p *program) configCommand() *cobra.Command {
-	return group(&cobra.Command{Use: "config", Short: "check or show the config file"},
+	return group(&cobra.Command{
+		Use:     "config",
+		Short:   "Check and inspect the config file",
+		Example: `  consumer config check`,
+	},
 		p.configCheckCommand(), p.configShowCommand())
 }
 
 func (p *program) configCheckCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "check", Short: "print every fault with its line; exit 78 when there is one", Args: noArgs}
+	cmd := &cobra.Command{
+		Use:     "check",
+		Short:   "Validate the config file",
+		Long:    `Print every error in the config file with its line. The exit code is 78 if there is one.`,
+		Example: `  consumer config check --config=production.yaml`,
+		Args:    noArgs,
+	}
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		cfg, err := p.loadHosted(false)
@@ -73,7 +83,13 @@ type shownValue struct {
 }
 
 func (p *program) configShowCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "show", Short: "print every effective value and where it came from, secrets masked", Args: noArgs}
+	cmd := &cobra.Command{
+		Use:     "show",
+		Short:   "Print the effective settings",
+		Long:    `Print every effective setting and where it comes from. Secrets are masked.`,
+		Example: `  consumer config show`,
+		Args:    noArgs,
+	}
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		cfg, err := p.loadConfig()

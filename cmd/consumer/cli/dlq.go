@@ -14,7 +14,12 @@ import (
 )
 
 func (p *program) dlqCommand() *cobra.Command {
-	return group(&cobra.Command{Use: "dlq", Short: "look at dead letters, replay, export and purge them"},
+	return group(&cobra.Command{
+		Use:     "dlq",
+		Short:   "List, replay, export and purge dead letters",
+		Long:    `A dead letter is a job that will not be retried. It is kept until you replay or purge it.`,
+		Example: `  consumer dlq ls --process=orders`,
+	},
 		p.dlqListCommand(),
 		p.dlqShowCommand(),
 		p.dlqReplayCommand(),

@@ -16,13 +16,15 @@ const exportBuffer = 64 << 10
 func (p *program) dlqExportCommand() *cobra.Command {
 	var flags dlqFilter
 	cmd := &cobra.Command{
-		Use:   "export --process=NAME",
-		Short: "print dead-letter records as they are stored, one a line, oldest first; publish --file reads them back",
-		Args:  noArgs,
+		Use:     "export --process=NAME",
+		Short:   "Print dead letters as JSON lines",
+		Long:    `Print dead letters as they are stored, oldest first. publish --file reads this format.`,
+		Example: `  consumer dlq export --process=orders > dead.ndjson`,
+		Args:    noArgs,
 	}
 	flags.register(cmd)
 	output := exportNDJSON
-	cmd.Flags().VarP(&output, "output", "o", "ndjson: a record a line; json: an array of them")
+	cmd.Flags().VarP(&output, "output", "o", "one record per line, or one array")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		d, err := p.openDLQ(cmd.Context(), &flags)
 		if err != nil {
@@ -30,8 +32,8 @@ func (p *program) dlqExportCommand() *cobra.Command {
 		}
 		defer d.close()
 		records := &recordPrinter{out: bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer), array: output == exportJSON}
-		bar := &dlqProgress{}
-		if !isTerminal(p.process.Stdout) { // else the records would run through it
+		bar := &progress{}
+		if records.terminal = isTerminal(p.process.Stdout); !records.terminal { // else the records would run through it
 			bar = d.progress(cmd, "exported")
 		}
 		d.Store = visited{d.Store, func(n int) { bar.at(n, records.count) }}
@@ -70,10 +72,11 @@ func (o *exportFlag) Set(s string) error {
 
 // recordPrinter writes records as they come: lines, or an array with a line each.
 type recordPrinter struct {
-	out   *bufio.Writer
-	array bool
-	count int
-	line  []byte
+	out      *bufio.Writer
+	array    bool
+	terminal bool
+	count    int
+	line     []byte
 }
 
 func (r *recordPrinter) add(e *deadletter.Entry) error {
@@ -88,6 +91,9 @@ func (r *recordPrinter) add(e *deadletter.Entry) error {
 	r.line = deadletter.AppendLine(r.line, e)
 	if !r.array {
 		r.line = append(r.line, '\n')
+	}
+	if r.terminal {
+		r.line = safeJSON(r.line)
 	}
 	r.count++
 	_, err := r.out.Write(r.line)

@@ -23,12 +23,12 @@ type dlqFilter struct {
 
 func (f *dlqFilter) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.process, "process", "", "the process whose dead letters these are")
-	flags.StringVar(&f.jobType, "type", "", "only jobs of this type or pattern (* is any run of characters)")
+	flags.StringVar(&f.process, "process", "", "name of the process")
+	flags.StringVar(&f.jobType, "type", "", "only jobs of this type or pattern such as order.*")
 	flags.StringVar(&f.reason, "reason", "", "only dead letters with this reason, e.g. failed")
 	flags.StringVar(&f.err, "error", "", "only dead letters whose error contains this text")
-	flags.StringVar(&f.since, "since", "", "only dead letters not older than this: 1h, or an RFC 3339 time")
-	flags.StringVar(&f.until, "until", "", "only dead letters at least this old: 1h, or an RFC 3339 time")
+	flags.StringVar(&f.since, "since", "", "only dead letters from this time on: 1h, 7d, 2026-12-01 (UTC) or RFC 3339")
+	flags.StringVar(&f.until, "until", "", "only dead letters before this time; same forms as --since")
 	flags.StringVar(&f.id, "id", "", "only the job with this id")
 	flags.IntVar(&f.limit, "limit", 0, "at most this many (0 = all)")
 }
@@ -43,6 +43,9 @@ func (f *dlqFilter) filter() (deadletter.Filter, error) {
 	until, err := parseTime("until", f.until, now)
 	if err != nil {
 		return deadletter.Filter{}, err
+	}
+	if err := ops.CheckReason(f.reason); err != nil {
+		return deadletter.Filter{}, usageErrorf("--reason: %w", err)
 	}
 	if f.limit < 0 {
 		return deadletter.Filter{}, usageErrorf("--limit=%d is negative", f.limit)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"math"
 	"time"
-	"unicode"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
@@ -20,7 +19,13 @@ import (
 
 func (p *program) dlqListCommand() *cobra.Command {
 	var flags dlqFilter
-	cmd := &cobra.Command{Use: "ls --process=NAME", Short: "list dead letters, oldest first", Args: noArgs}
+	cmd := &cobra.Command{
+		Use:     "ls --process=NAME",
+		Aliases: []string{"list"},
+		Short:   "List dead letters, oldest first",
+		Example: `  consumer dlq ls --process=orders --reason=exhausted --since=7d`,
+		Args:    noArgs,
+	}
 	flags.register(cmd)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -77,7 +82,7 @@ func (d *deadPrinter) add(e *deadletter.Entry) error {
 	}
 	object, err := json.Marshal(entry)
 	if err == nil {
-		_, err = fmt.Fprintf(d.out, "%s%s", separator, object)
+		_, err = fmt.Fprintf(d.out, "%s%s", separator, safeJSON(object))
 	}
 	return err
 }
@@ -125,18 +130,4 @@ func age(at int64) string {
 		return "-"
 	}
 	return time.Unix(at, 0).UTC().Format(time.RFC3339)
-}
-
-// oneLine cuts text for a table cell. What a job says of itself must not steer the terminal.
-func oneLine(text string, width int) string {
-	runes := []rune(text)
-	for i, r := range runes {
-		if unicode.IsControl(r) {
-			runes[i] = ' '
-		}
-	}
-	if len(runes) > width {
-		return string(runes[:width-1]) + "…"
-	}
-	return string(runes)
 }

@@ -24,15 +24,17 @@ type purgeFlags struct {
 func (p *program) dlqPurgeCommand() *cobra.Command {
 	var flags purgeFlags
 	cmd := &cobra.Command{
-		Use:   "purge --process=NAME",
-		Short: "remove dead letters for good, oldest first; the others stay as they are",
-		Args:  noArgs,
+		Use:     "purge --process=NAME",
+		Short:   "Delete dead letters permanently",
+		Long:    `Delete the dead letters that match the filters. Without a filter, purge asks first.`,
+		Example: `  consumer dlq purge --process=orders --until=30d`,
+		Args:    noArgs,
 	}
 	flags.register(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&flags.dryRun, "dry-run", false, "only count")
-	f.Float64Var(&flags.rate, "rate", 0, "at most this many a second (0 = no limit)")
-	f.BoolVar(&flags.yes, "yes", false, "without a filter: remove all of them, do not ask")
+	f.BoolVar(&flags.dryRun, "dry-run", false, "count without deleting")
+	f.Float64Var(&flags.rate, "rate", 0, "maximum deletions per second (0 = no limit)")
+	f.BoolVar(&flags.yes, "yes", false, "do not ask before deleting all dead letters")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		filter, err := flags.filter()
 		if err != nil {

@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,15 +23,18 @@ func (p *program) dlqReplayCommand() *cobra.Command {
 	var flags replayFlags
 	cmd := &cobra.Command{
 		Use:   "replay --process=NAME",
-		Short: "publish dead jobs again, oldest first; each leaves the dead letters when it is stored elsewhere",
-		Args:  noArgs,
+		Short: "Publish dead letters again",
+		Long: `Publish dead letters again with a fresh set of attempts, oldest first.
+A dead letter is removed only after the broker has confirmed its job.`,
+		Example: `  consumer dlq replay --process=orders --type='order.*' --since=1h --rate=100`,
+		Args:    noArgs,
 	}
 	flags.register(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&flags.dryRun, "dry-run", false, "only count")
-	f.Float64Var(&flags.rate, "rate", 0, "at most this many jobs a second (0 = no limit)")
+	f.BoolVar(&flags.dryRun, "dry-run", false, "count without replaying")
+	f.Float64Var(&flags.rate, "rate", 0, "maximum jobs per second (0 = no limit)")
 	f.StringVar(&flags.to, "to", "", "the process that gets the jobs (default: the one they come from)")
-	f.BoolVar(&flags.stdout, "stdout", false, "print the jobs as a replay would send them and leave the dead letters where they are")
+	f.BoolVar(&flags.stdout, "stdout", false, "print the jobs instead of publishing them, and keep the dead letters")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {
 		case !(flags.rate >= 0): // NaN too
@@ -87,19 +91,31 @@ func (d *dlq) conclude(report deadletter.Report, err error) error {
 		return brokerError(fmt.Errorf("the replay was cut short, up to %s may run twice; replay again for the rest: %w", counted(report.Doubled, "job", "jobs"), err))
 	case err != nil:
 		return brokerError(fmt.Errorf("the replay was cut short, replay again for the rest: %w", err))
-	case report.Unreadable > 0:
-		return fmt.Errorf("%s skipped and left: see consumer dlq ls --process=%s", counted(report.Unreadable, "entry that is no job was", "entries that are no jobs were"), d.Process.Name)
+	case report.Unreadable+report.TooLarge > 0:
+		return skippedError(report, d.Process.Name)
 	case d.filter.ID != "" && report.Replayed == 0:
 		return d.unknownID(d.filter.ID)
 	}
 	return nil
 }
 
+// skippedError explains why a replay left some dead letters.
+func skippedError(report deadletter.Report, process string) error {
+	var reasons []string
+	if n := report.Unreadable; n > 0 {
+		reasons = append(reasons, counted(n, "dead letter", "dead letters")+" without a valid job")
+	}
+	if n := report.TooLarge; n > 0 {
+		reasons = append(reasons, counted(n, "dead letter", "dead letters")+" larger than the target's max_size")
+	}
+	return fmt.Errorf("skipped %s: see consumer dlq ls --process=%s", strings.Join(reasons, " and "), process)
+}
+
 // print writes the jobs as NDJSON, for `publish --file`.
 func (d *dlq) print(cmd *cobra.Command) error {
 	out := bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer)
 	var report deadletter.Report
-	now := time.Now()
+	now, terminal := time.Now(), isTerminal(d.program.process.Stdout)
 	all := d.filter
 	all.Limit = 0 // which counts readable ones only, as in a replay
 	err := d.Select(cmd.Context(), all, func(e *deadletter.Entry) error {
@@ -111,7 +127,11 @@ func (d *dlq) print(cmd *cobra.Command) error {
 		if err != nil {
 			return err
 		}
-		if _, err = fmt.Fprintf(out, "%s\n", deadletter.OneLine(job.As(d.Process.Format).Append(nil))); err != nil {
+		line := deadletter.OneLine(job.As(d.Process.Format).Append(nil))
+		if terminal {
+			line = safeJSON(line)
+		}
+		if _, err = fmt.Fprintf(out, "%s\n", line); err != nil {
 			return err
 		}
 		if report.Replayed++; report.Replayed == d.filter.Limit {

@@ -2,10 +2,7 @@ package cli
 
 import (
 	"fmt"
-	"math"
-	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/deadletter"
@@ -14,7 +11,11 @@ import (
 
 func (p *program) dlqShowCommand() *cobra.Command {
 	var flags dlqFilter
-	cmd := &cobra.Command{Use: "show ID --process=NAME", Short: "print a dead letter with its whole job"}
+	cmd := &cobra.Command{
+		Use:     "show ID --process=NAME",
+		Short:   "Show a dead letter with its whole job",
+		Example: `  consumer dlq show job_20260712153000_ab12cd34ef56 --process=orders`,
+	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 || len(args) == 1 && flags.id != "" {
 			return usageErrorf("dlq show takes one id")
@@ -58,7 +59,6 @@ func (p *program) dlqShowCommand() *cobra.Command {
 func printShown(cmd *cobra.Command, found []ops.DeadDetail) error {
 	for _, e := range found {
 		t := newTable(cmd.OutOrStdout(), "member", "value")
-		t.SetColumnConfigs([]table.ColumnConfig{{Number: 2, Transformer: linesOf}})
 		for _, row := range [][]any{
 			{"id", e.ID}, {"type", e.Type}, {"reason", e.Reason}, {"error", e.Error}, {"at", age(e.At)}, {"attempt", e.Attempt},
 			{"replayed", e.Replayed}, {"queue", e.Queue}, {"process", e.Process}, {"transport", e.Transport},
@@ -69,7 +69,7 @@ func printShown(cmd *cobra.Command, found []ops.DeadDetail) error {
 			t.AppendRow([]any{"unreadable", e.Unreadable})
 		}
 		t.Render()
-		text := string(e.Job)
+		text := string(safeJSON(deadletter.OneLine(e.Job)))
 		if e.Job == nil {
 			text = fmt.Sprintf("%q", e.Raw)
 		}
@@ -78,13 +78,4 @@ func printShown(cmd *cobra.Command, found []ops.DeadDetail) error {
 		}
 	}
 	return nil
-}
-
-// linesOf prints a value with the line breaks that it has, each line as oneLine does.
-func linesOf(value any) string {
-	lines := strings.Split(fmt.Sprint(value), "\n")
-	for i, line := range lines {
-		lines[i] = oneLine(line, math.MaxInt)
-	}
-	return strings.Join(lines, "\n")
 }

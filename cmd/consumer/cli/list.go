@@ -10,7 +10,13 @@ import (
 )
 
 func (p *program) listCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "list", Short: "processes, their transports, handlers, types and capabilities", Args: noArgs}
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List processes with their handlers and capabilities",
+		Example: `  consumer list -o json`,
+		Args:    noArgs,
+	}
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		service, err := p.openServiceAs(ops.RoleHost) // to describe embedded brokers too

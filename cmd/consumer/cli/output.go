@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -34,7 +35,7 @@ func (o *outputFlag) Set(s string) error {
 
 func addOutputFlag(cmd *cobra.Command) *outputFlag {
 	output := outputTable
-	cmd.Flags().VarP(&output, "output", "o", "how results are printed")
+	cmd.Flags().VarP(&output, "output", "o", "output format")
 	return &output
 }
 
@@ -56,10 +57,15 @@ func (r *resultWriter) Write(p []byte) (int, error) {
 
 // writeJSON prints v as one indented document. HTML characters stay as they are.
 func writeJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
+	var text bytes.Buffer
+	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
-	return enc.Encode(v)
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	_, err := w.Write(safeJSON(text.Bytes()))
+	return err
 }
 
 // newTable makes a table without lines, one header row first.
@@ -72,7 +78,26 @@ func newTable(w io.Writer, header ...any) table.Writer {
 	style.Box.PaddingRight = "  "
 	t.SetStyle(style)
 	t.AppendHeader(table.Row(header))
-	return t
+	t.SuppressTrailingSpaces()
+	return safeTable{t}
+}
+
+// safeTable escapes the text of every cell.
+type safeTable struct{ table.Writer }
+
+func (t safeTable) AppendRow(row table.Row, config ...table.RowConfig) {
+	for i, cell := range row {
+		if text, ok := cell.(string); ok {
+			row[i] = linesOf(text)
+		}
+	}
+	t.Writer.AppendRow(row, config...)
+}
+
+func (t safeTable) AppendRows(rows []table.Row, config ...table.RowConfig) {
+	for _, row := range rows {
+		t.AppendRow(row, config...)
+	}
 }
 
 // dash prints what a broker does not tell as "-".

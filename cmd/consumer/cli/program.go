@@ -42,17 +42,22 @@ func (p *program) run(ctx context.Context) int {
 	switch {
 	case err == nil || err.Error() == "":
 	case isFaults(err): // a line a fault, each with its file
-		fmt.Fprintln(p.process.Stderr, masked(err))
+		fmt.Fprintln(p.process.Stderr, linesOf(masked(err)))
 	default:
-		fmt.Fprintf(p.process.Stderr, "%s: %s\n", p.opts.Name, strings.TrimSpace(masked(err)))
+		fmt.Fprintf(p.process.Stderr, "%s: %s\n", p.opts.Name, linesOf(strings.TrimSpace(masked(err))))
 	}
 	return exitCode(err)
 }
 
 func (p *program) rootCommand(results io.Writer) *cobra.Command {
 	root := &cobra.Command{
-		Use:                        p.opts.Name,
-		Short:                      "Background jobs that are never lost: one handler, the same rules on every broker",
+		Use:   p.opts.Name,
+		Short: "Run background jobs on Redis, RabbitMQ or Kafka",
+		Long: `Run background jobs on Redis, RabbitMQ or Kafka.
+
+A process is a named consumer of one queue, defined in consumer.yaml.
+Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 invalid config.`,
+		Example:                    "  consumer demo\n  consumer init\n  consumer run --all",
 		SilenceErrors:              true, // run prints them, once
 		SilenceUsage:               true,
 		Version:                    p.version().Version,
@@ -61,7 +66,7 @@ func (p *program) rootCommand(results io.Writer) *cobra.Command {
 			if len(args) == 0 {
 				return nil
 			}
-			return usageErrorf("unknown verb %q%s; see %s --help", args[0], p.suggest(cmd, args[0]), p.opts.Name)
+			return usageErrorf("unknown command %q%s; see %s --help", args[0], p.suggest(cmd, args[0]), p.opts.Name)
 		},
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(*cobra.Command, []string) error { return p.openLog() },
@@ -69,9 +74,7 @@ func (p *program) rootCommand(results io.Writer) *cobra.Command {
 	root.SetIn(p.process.Stdin)
 	root.SetOut(results)
 	root.SetErr(p.process.Stderr)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return usageErrorf("%w; see %s --help", err, cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(flagError)
 	flags := root.PersistentFlags()
 	flags.StringVar(&p.configPath, "config", "", "config file (default $CONSUMER_CONFIG, else ./consumer.yaml)")
 	flags.StringVar(&p.logFormat, "log-format", "auto", "json, text, or auto: json unless stderr is a terminal")
@@ -90,6 +93,7 @@ func (p *program) rootCommand(results io.Writer) *cobra.Command {
 	)
 	root.AddCommand(p.steerCommands()...)
 	addCompletion(root)
+	organizeHelp(root)
 	return root
 }
 
@@ -101,7 +105,10 @@ func addCompletion(root *cobra.Command) {
 		if cmd.Name() == "completion" {
 			shells := slices.Clone(cmd.Commands())
 			cmd.RemoveCommand(shells...)
-			cmd.Args = nil
+			cmd.Args, cmd.Example = nil, "  source <(consumer completion bash)"
+			for _, shell := range shells {
+				shell.Example = "  consumer completion " + shell.Name()
+			}
 			group(cmd, shells...)
 		}
 	}
@@ -120,17 +127,22 @@ func verb(cmd *cobra.Command) string {
 	return words
 }
 
-// noArgs refuses words that are not flags.
+// noArgs rejects positional arguments.
 func noArgs(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return usageErrorf("%s takes no argument %q; see %s --help", verb(cmd), args[0], cmd.CommandPath())
+	if len(args) == 0 {
+		return nil
 	}
-	return nil
+	hint := ""
+	if flag := cmd.Flag("process"); flag != nil && !flag.Changed {
+		hint = fmt.Sprintf(" (did you mean --process=%s?)", args[0])
+	}
+	return usageErrorf("%s takes no argument %q%s; see %s --help", verb(cmd), args[0], hint, cmd.CommandPath())
 }
 
 // group is a verb that only holds others.
 func group(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(subs...)
+	cmd.FParseErrWhitelist.UnknownFlags = true // report a misspelled subcommand, not its flags
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var names []string
 		for _, sub := range subs {
@@ -138,7 +150,7 @@ func group(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
 		}
 		what := "needs one of"
 		if len(args) > 0 {
-			what = fmt.Sprintf("does not know %q; it has", args[0])
+			what = fmt.Sprintf("has no command %q%s; it has", args[0], didYouMean("", args[0], names))
 		}
 		return usageErrorf("%s %s %s", verb(cmd), what, strings.Join(names, ", "))
 	}

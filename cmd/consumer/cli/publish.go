@@ -19,6 +19,9 @@ import (
 // publishBatch is how many jobs are confirmed in one round trip.
 const publishBatch = 256
 
+// publishBatchBytes ends a batch early, which bounds memory for large jobs.
+const publishBatchBytes = 16 << 20
+
 // confirmGrace is how long a batch may go on after the first signal: of one that is cut
 // off nobody knows which jobs are stored.
 const confirmGrace = 5 * time.Second
@@ -39,18 +42,25 @@ func (p *program) publishCommand() *cobra.Command {
 	var flags publishFlags
 	cmd := &cobra.Command{
 		Use:   "publish --process=NAME (--type=TYPE [--payload=JSON] | --file=FILE)",
-		Short: "publish jobs and print the id of each one that the broker confirmed",
-		Args:  noArgs,
+		Short: "Publish jobs and print their ids",
+		Long: `Publish jobs and print the id of each job that the broker confirmed.
+
+A job file holds envelopes or dead-letter records, as JSON lines, a JSON array or
+indented objects. The whole file is checked before the first job is sent.`,
+		Example: `  consumer publish --process=orders --type=order.close --payload='{"id":7}' --delay=30m
+  consumer publish --process=orders --type=order.import --payload=@order.json
+  jq '.[] | {jobType: "order.close", payload: .}' orders.json | consumer publish --process=orders --file=-`,
+		Args: noArgs,
 	}
 	f := cmd.Flags()
 	f.StringVar(&flags.process, "process", "", "the process whose queue gets the jobs")
 	f.StringVar(&flags.jobType, "type", "", "job type")
-	f.StringVar(&flags.payload, "payload", "{}", "payload: a JSON object or list, stored byte for byte")
-	f.StringArrayVar(&flags.meta, "meta", nil, "meta member `k=v`, repeatable; v is a string except where the envelope has a number or object")
-	f.DurationVar(&flags.delay, "delay", 0, "run not before this much time has passed, e.g. 5s")
+	f.StringVar(&flags.payload, "payload", "{}", "a JSON object or array, or @FILE to read it from a file (@- is stdin)")
+	f.StringArrayVar(&flags.meta, "meta", nil, "set a meta field as `key=value`; repeatable")
+	durationVar(f, &flags.delay, "delay", 0, "wait this long before the job runs, for example 5s or 2d")
 	f.StringVar(&flags.priority, "priority", "", "critical, high, medium, normal, low or a number")
-	f.IntVar(&flags.count, "count", 1, "how many jobs, each with an id of its own")
-	f.StringVar(&flags.file, "file", "", "publish each line of this file (- is stdin): an envelope or a dead-letter record")
+	f.IntVar(&flags.count, "count", 1, "number of copies, each with its own id")
+	f.StringVar(&flags.file, "file", "", "publish every job in this file (- is stdin)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if flags.file != "" {
 			for _, other := range []string{"type", "payload", "meta", "priority", "count"} {
@@ -78,16 +88,19 @@ func (p *program) publish(cmd *cobra.Command, flags publishFlags) error {
 		return usageErrorf("process %s has priority: none, so --priority would be ignored: leave it out, or set priority: levels", process.Name)
 	}
 	if flags.file != "" {
-		lines, err := openLines(ctx, flags.file, cmd.InOrStdin())
+		file, err := openJobFile(ctx, flags.file, cmd.InOrStdin(), process)
 		if err != nil {
 			return err
 		}
-		defer lines.close()
-		tally := publishTally{total: lines.total}
-		if err := p.publishAll(cmd, service, process, batches(lines.jobs(), flags.delay), &tally); err != nil {
+		defer file.close()
+		tally := publishTally{total: file.total}
+		if err := p.publishAll(cmd, service, process, batches(file.jobs(), flags.delay), &tally); err != nil {
 			return err
 		}
-		return tally.outcome(ctx, lines.read+1)
+		return tally.outcome(ctx, file.nextLine)
+	}
+	if flags.payload, err = readPayload(ctx, flags.payload, cmd.InOrStdin(), inputLimit(process)); err != nil {
+		return err
 	}
 	template, err := flags.job()
 	if err != nil {
@@ -113,7 +126,7 @@ func (f publishFlags) job() (*core.Job, error) {
 	}
 	job, err := core.NewJob(f.jobType, json.RawMessage(f.payload))
 	if err != nil {
-		return nil, usageErrorf("--payload: %w", err)
+		return nil, usageErrorf(`--payload: %w; write --payload='{"id":7}' or --payload=@FILE`, err)
 	}
 	for _, kv := range f.meta {
 		key, value, ok := strings.Cut(kv, "=")
@@ -125,7 +138,7 @@ func (f publishFlags) job() (*core.Job, error) {
 		}
 	}
 	if f.priority != "" {
-		if err := job.Meta.Set("priority", metaValue("priority", f.priority)); err != nil {
+		if err := job.Meta.Set("priority", metaValue("priority", strings.ToLower(f.priority))); err != nil {
 			return nil, usageErrorf("--priority: %w", err)
 		}
 		if _, known := job.Meta.Priority(); !known {
@@ -185,7 +198,7 @@ func (p *program) publishAll(cmd *cobra.Command, service *ops.Service, process *
 				continue
 			}
 			tally.add(out.Job, nil)
-			fmt.Fprintln(&ids, out.Job.ID)
+			fmt.Fprintln(&ids, quoteUnsafe(out.Job.ID))
 		}
 		if _, err := ids.WriteTo(cmd.OutOrStdout()); err != nil {
 			return fmt.Errorf("print ids: %w", err)
@@ -201,17 +214,18 @@ func (p *program) publishAll(cmd *cobra.Command, service *ops.Service, process *
 func batches(jobs iter.Seq2[*core.Job, error], delay time.Duration) iter.Seq2[[]core.Outgoing, error] {
 	return func(yield func([]core.Outgoing, error) bool) {
 		var batch []core.Outgoing
+		size := 0
 		for job, err := range jobs {
 			if err != nil {
 				yield(nil, err)
 				return
 			}
 			batch = append(batch, core.Outgoing{Job: job, Delay: delay})
-			if len(batch) == publishBatch {
+			if size += len(job.Payload); len(batch) == publishBatch || size >= publishBatchBytes {
 				if !yield(batch, nil) {
 					return
 				}
-				batch = nil
+				batch, size = nil, 0
 			}
 		}
 		if len(batch) > 0 {

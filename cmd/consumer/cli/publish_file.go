@@ -1,171 +1,145 @@
 package cli
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"math"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/jobfile"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
-// lines is a checked file of jobs, one a line, that can be read again: stdin is
-// copied to a temporary file first, so memory does not grow with it.
-type lines struct {
-	file  *os.File
-	total int
-	read  int // the number of the line that jobs has read last
-	temp  bool
+// maxReported is how many invalid entries of a job file are reported.
+const maxReported = 10
+
+// inputLimit bounds one entry of a job file and a payload file. It leaves room for
+// indentation and for the dead-letter record around a job.
+func inputLimit(process *config.Process) int { return 2*min(process.MaxSize, math.MaxInt/4) + 1<<20 }
+
+// jobFile is a file whose jobs have all been checked. Input that can be read only once is
+// copied to a temporary file, so memory does not grow with it.
+type jobFile struct {
+	process  *config.Process
+	file     *os.File
+	temp     bool
+	total    int
+	nextLine int // where the jobs that are not read yet start; 0 if unknown
 }
 
-// openLines checks every line of the file (- is stdin).
-func openLines(ctx context.Context, name string, stdin io.Reader) (*lines, error) {
-	l := &lines{}
+// openJobFile checks every job of a file. The name - means stdin.
+func openJobFile(ctx context.Context, name string, stdin io.Reader, process *config.Process) (*jobFile, error) {
+	f, source := &jobFile{process: process}, stdin
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, fmt.Errorf("read jobs: %w", err)
+		}
+		source = file
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			f.file = file
+		} else {
+			defer func() { _ = file.Close() }()
+		}
+	}
+	if f.temp = f.file == nil; f.temp {
+		var err error
+		if f.file, err = os.CreateTemp("", "consumer-publish-*.ndjson"); err != nil {
+			return nil, fmt.Errorf("read jobs: %w", err)
+		}
+		source = io.TeeReader(source, f.file)
+	}
 	var err error
-	if name == "-" {
-		l.temp = true
-		l.file, err = spool(ctx, stdin)
-	} else {
-		l.file, err = os.Open(name)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read jobs: %w", err)
-	}
-	if err := l.check(); err != nil {
-		l.close()
+	if f.total, err = interruptible(ctx, func() (int, error) { return checkJobs(source, process) }); err != nil {
+		f.close()
 		return nil, err
 	}
-	return l, nil
+	return f, nil
 }
 
-// spool copies r to a temporary file until its end or the end of ctx.
-func spool(ctx context.Context, r io.Reader) (*os.File, error) {
-	file, err := os.CreateTemp("", "consumer-publish-*.ndjson")
-	if err != nil {
-		return nil, err
+func (f *jobFile) close() {
+	_ = f.file.Close()
+	if f.temp {
+		_ = os.Remove(f.file.Name())
 	}
-	copied := make(chan error, 1)
-	go func() { // it stays behind only when the program is about to end
-		_, err := io.Copy(file, r)
-		copied <- err
+}
+
+// checkJobs counts the jobs of r. Its error names the first invalid entries.
+func checkJobs(r io.Reader, process *config.Process) (total int, err error) {
+	var invalid []string
+	for entry, err := range jobfile.Read(r, inputLimit(process)) {
+		if err == nil {
+			if err = ops.CheckSize(process, entry.Job); err == nil {
+				total++
+				continue
+			}
+			err = fmt.Errorf("line %d: %w", entry.Line, err)
+		}
+		if len(invalid) == maxReported {
+			invalid = append(invalid, "and more")
+			break
+		}
+		invalid = append(invalid, err.Error())
+	}
+	if len(invalid) > 0 {
+		return 0, fmt.Errorf("%s: nothing was sent, correct the file and publish again", strings.Join(invalid, "; "))
+	}
+	return total, nil
+}
+
+// jobs reads the file again from its start.
+func (f *jobFile) jobs() iter.Seq2[*core.Job, error] {
+	return func(yield func(*core.Job, error) bool) {
+		for entry, err := range jobfile.Read(io.NewSectionReader(f.file, 0, math.MaxInt64), inputLimit(f.process)) {
+			f.nextLine = entry.NextLine
+			if !yield(entry.Job, err) {
+				return
+			}
+		}
+	}
+}
+
+// readPayload resolves --payload, which may be @FILE, or @- or - for stdin.
+func readPayload(ctx context.Context, value string, stdin io.Reader, limit int) (string, error) {
+	name, isFile := strings.CutPrefix(value, "@")
+	if !isFile && value != "-" {
+		return strings.TrimPrefix(value, "\ufeff"), nil
+	}
+	source := stdin
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return "", usageErrorf("--payload: %w", err)
+		}
+		defer func() { _ = file.Close() }()
+		source = file
+	}
+	text, err := interruptible(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(jobfile.UTF8(source), int64(limit)+1)) })
+	if len(text) > limit {
+		return "", usageErrorf("--payload=%s is longer than the limit of %d bytes, which follows from max_size", value, limit)
+	}
+	return string(text), err
+}
+
+// interruptible waits for read, which cannot be cancelled, until ctx ends. The goroutine
+// stays behind only when the program is about to exit.
+func interruptible[T any](ctx context.Context, read func() (T, error)) (T, error) {
+	var value, zero T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		value, err = read()
+		done <- err
 	}()
 	select {
-	case err = <-copied:
+	case err := <-done:
+		return value, err
 	case <-ctx.Done():
-		err = context.Cause(ctx)
+		return zero, context.Cause(ctx)
 	}
-	if err != nil {
-		_ = file.Close()
-		_ = os.Remove(file.Name())
-		return nil, err
-	}
-	return file, nil
-}
-
-func (l *lines) close() {
-	_ = l.file.Close()
-	if l.temp {
-		_ = os.Remove(l.file.Name())
-	}
-}
-
-// check reads every line and counts the jobs. The error is one sentence with the
-// bad lines, the first few of them by number.
-func (l *lines) check() error {
-	var named []string
-	bad := 0
-	for _, err := range l.jobs() {
-		if err == nil {
-			l.total++
-			continue
-		}
-		if _, ok := errors.AsType[*lineError](err); !ok {
-			return err
-		}
-		if bad++; bad <= 10 {
-			named = append(named, err.Error())
-		}
-	}
-	if bad == 0 {
-		return nil
-	}
-	return fmt.Errorf("%s: nothing was sent, correct %s and publish again", strings.Join(named, "; "), counted(bad, "line", "lines"))
-}
-
-// lineError is a line that is no job.
-type lineError struct {
-	line int
-	err  error
-}
-
-func (e *lineError) Error() string { return fmt.Sprintf("line %d: %s", e.line, e.err) }
-func (e *lineError) Unwrap() error { return e.err }
-
-// jobs reads the file from its start. A bad line gives a *lineError and the next
-// one is read; another error ends it. Blank lines hold no job.
-func (l *lines) jobs() iter.Seq2[*core.Job, error] {
-	return func(yield func(*core.Job, error) bool) {
-		if _, err := l.file.Seek(0, io.SeekStart); err != nil {
-			yield(nil, fmt.Errorf("read jobs: %w", err))
-			return
-		}
-		reader := bufio.NewReaderSize(l.file, 64<<10)
-		for n := 1; ; n++ {
-			line, readErr := reader.ReadBytes('\n')
-			if readErr != nil && readErr != io.EOF {
-				yield(nil, fmt.Errorf("read jobs: %w", readErr))
-				return
-			}
-			l.read = n
-			if n == 1 {
-				line = bytes.TrimPrefix(line, []byte("\ufeff")) // a byte order mark
-			}
-			if line = bytes.TrimSpace(line); len(line) > 0 {
-				job, err := jobOfLine(line)
-				if err != nil {
-					err = &lineError{n, err}
-				}
-				if !yield(job, err) {
-					return
-				}
-			}
-			if readErr == io.EOF {
-				return
-			}
-		}
-	}
-}
-
-// jobOfLine reads an envelope, or the job of a dead-letter record as a replay
-// would send it.
-func jobOfLine(line []byte) (*core.Job, error) {
-	job, err := core.DecodeAny(line)
-	if err != nil {
-		entry := deadletter.Read(line)
-		switch {
-		case !isRecord(line):
-			return nil, err // what is wrong with it as an envelope
-		case entry.Err != nil:
-			return nil, entry.Err
-		}
-		if job, err = deadletter.Revive(entry.Record.Job, time.Now()); err != nil {
-			return nil, err
-		}
-	}
-	if job.ID == "" {
-		job.ID = core.NewID()
-	}
-	return job, nil
-}
-
-// isRecord says whether a line looks like a dead-letter record: it has a job.
-func isRecord(line []byte) bool {
-	return core.Members(line)["job"] != nil
 }

@@ -22,10 +22,10 @@ func (t *publishTally) add(job *core.Job, err error) {
 		t.confirmed++
 	case errors.Is(err, core.ErrTooLarge):
 		if t.tooLarge == nil {
-			t.tooLarge = fmt.Errorf("%s: %w", job.ID, err)
+			t.tooLarge = fmt.Errorf("%s: %w", quoteUnsafe(job.ID), err)
 		}
 	case t.failed == nil:
-		t.failed = fmt.Errorf("%s: %w", job.ID, err)
+		t.failed = fmt.Errorf("%s: %w", quoteUnsafe(job.ID), err)
 	}
 }
 
@@ -47,9 +47,9 @@ func (t *publishTally) outcome(ctx context.Context, next int) error {
 	case stopped != nil:
 		text += fmt.Sprintf("; go on from line %d", next)
 	default:
-		text += "; the broker never takes " + others
+		text += "; jobs that are too large were refused"
 	}
-	if why == nil {
+	if why == nil || errors.Is(why, core.ErrNotSent) && t.tooLarge != nil {
 		why = t.tooLarge
 	}
 	if why != nil {

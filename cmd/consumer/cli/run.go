@@ -22,15 +22,19 @@ func (p *program) runCommand() *cobra.Command {
 	var flags runFlags
 	cmd := &cobra.Command{
 		Use:   "run --process=NAME[,NAME…] | --all",
-		Short: "host processes until a signal; a second signal stops at once",
-		Args:  noArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return p.runProcesses(cmd.Context(), flags) },
+		Short: "Run processes and handle their jobs",
+		Long: `Run processes until SIGINT or SIGTERM. Running jobs then get shutdown_timeout to finish,
+and the rest are requeued. A second signal exits immediately. SIGHUP reloads the config.`,
+		Example: `  consumer run --process=orders,mails
+  consumer run --all --embedded`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return p.runProcesses(cmd.Context(), flags) },
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&flags.processes, "process", nil, "names of the processes to host")
-	f.BoolVar(&flags.all, "all", false, "host every enabled process")
-	f.BoolVar(&flags.embedded, "embedded", false, "use embedded development brokers in place of every transport")
-	f.DurationVar(&flags.giveUpAfter, "give-up-after", 0, "exit 69 when a broker has been away for so long (0 = never)")
+	f.StringSliceVar(&flags.processes, "process", nil, "names of the processes to run")
+	f.BoolVar(&flags.all, "all", false, "run every enabled process")
+	f.BoolVar(&flags.embedded, "embedded", false, "use in-memory brokers for development; Redis stands in for RabbitMQ")
+	durationVar(f, &flags.giveUpAfter, "give-up-after", 0, "exit 69 when a broker is unreachable for this long (0 = never)")
 	return cmd
 }
 

@@ -14,10 +14,17 @@ func (p *program) statsCommand() *cobra.Command {
 	var names []string
 	var watch bool
 	var interval time.Duration
-	cmd := &cobra.Command{Use: "stats", Short: "how many jobs each process has waiting, delayed, in flight and dead", Args: noArgs}
+	cmd := &cobra.Command{
+		Use:   "stats",
+		Short: "Count ready, delayed, running and dead jobs",
+		Long:  `Count the jobs of each process. A dash means that the broker does not report the number.`,
+		Example: `  consumer stats
+  consumer stats --process=orders --watch`,
+		Args: noArgs,
+	}
 	cmd.Flags().StringSliceVar(&names, "process", nil, "only these processes")
-	cmd.Flags().BoolVar(&watch, "watch", false, "look again and again: a live table on a terminal (q quits), else lines")
-	cmd.Flags().DurationVar(&interval, "interval", time.Second, "with --watch: the time between two looks")
+	cmd.Flags().BoolVar(&watch, "watch", false, "keep refreshing; q quits on a terminal")
+	durationVar(cmd.Flags(), &interval, "interval", time.Second, "refresh interval of --watch")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {

@@ -24,12 +24,16 @@ const (
 
 // steerCommands change what a running host does, without a signal.
 func (p *program) steerCommands() []*cobra.Command {
+	const (
+		viaHost   = "This applies to the host at the config's admin address."
+		viaBroker = "On Redis this applies to every host. On other brokers it applies to the host at the\nconfig's admin address."
+	)
 	return []*cobra.Command{
-		p.steerCommand("pause", "stop fetching, running jobs finish; at the broker where it keeps that, for every host", p.pause),
-		p.steerCommand("resume", "fetch again after a pause", p.pause),
-		p.steerCommand("restart", "stop a process of the running host softly and start it again", p.askHost),
-		p.steerCommand("start", "start a process of the running host that was stopped or has failed", p.askHost),
-		p.steerCommand("stop", "stop a process of the running host softly; the host goes on", p.askHost),
+		p.steerCommand("pause", "Stop fetching jobs and let running ones finish", viaBroker, p.pause),
+		p.steerCommand("resume", "Fetch jobs again after a pause", viaBroker, p.pause),
+		p.steerCommand("restart", "Restart a process gracefully", viaHost, p.askHost),
+		p.steerCommand("start", "Start a stopped or failed process", viaHost, p.askHost),
+		p.steerCommand("stop", "Stop a process gracefully and keep its host running", viaHost, p.askHost),
 	}
 }
 
@@ -42,9 +46,15 @@ type steered struct {
 
 type steer func(ctx context.Context, verb string, service *ops.Service, process *config.Process) (steered, error)
 
-func (p *program) steerCommand(verb, does string, do steer) *cobra.Command {
+func (p *program) steerCommand(verb, short, scope string, do steer) *cobra.Command {
 	var named []string
-	cmd := &cobra.Command{Use: verb + " --process=NAME[,NAME…]", Short: does, Args: noArgs}
+	cmd := &cobra.Command{
+		Use:     verb + " --process=NAME[,NAME…]",
+		Short:   short,
+		Long:    short + ".\n\n" + scope,
+		Example: "  consumer " + verb + " --process=orders",
+		Args:    noArgs,
+	}
 	cmd.Flags().StringSliceVar(&named, "process", nil, "names of the processes")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+)
+
+// progress is a progress bar on stderr. The zero value shows nothing.
+type progress struct {
+	bars *mpb.Progress
+	bar  *mpb.Bar
+	done atomic.Int64
+}
+
+// startProgress shows a bar if stderr is a terminal. label describes a finished item, for
+// example "replayed". If count fails there is no bar; the command reports the error itself.
+func (p *program) startProgress(label string, count func() (int64, error)) *progress {
+	b := &progress{}
+	if !isTerminal(p.process.Stderr) {
+		return b
+	}
+	total, err := count()
+	if err != nil {
+		return b
+	}
+	b.bars = mpb.New(mpb.WithOutput(p.process.Stderr), mpb.WithWidth(48))
+	// A bar that is created with its total cannot be ended early.
+	b.bar = b.bars.AddBar(0,
+		mpb.PrependDecorators(decor.CountersNoUnit("%d / %d ")),
+		mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return fmt.Sprintf(" %d %s", b.done.Load(), label) })))
+	b.bar.SetTotal(total, false)
+	return b
+}
+
+// at sets how many items were visited, and how many of them were acted on.
+func (b *progress) at(visited, done int) {
+	if b.bar != nil {
+		b.done.Store(int64(done))
+		b.bar.SetCurrent(int64(visited))
+	}
+}
+
+// end leaves the bar on the screen.
+func (b *progress) end() {
+	if b.bar != nil {
+		b.bar.SetTotal(-1, true)
+		b.bars.Wait()
+	}
+}
