@@ -54,3 +54,8 @@ func didYouMean(prefix, word string, candidates []string) string {
 	}
 	return ""
 }
+
+// addProcessesFlag adds --process to a command that covers all enabled processes by default.
+func addProcessesFlag(cmd *cobra.Command) *[]string {
+	return cmd.Flags().StringSlice("process", nil, "only these processes (default: all enabled ones)")
+}

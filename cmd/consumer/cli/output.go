@@ -115,3 +115,12 @@ func tenths(v *float64) any {
 	}
 	return strconv.FormatFloat(*v, 'f', 1, 64)
 }
+
+// render prints a result as JSON, or for people.
+func render[T any](cmd *cobra.Command, output outputFlag, result T, forPeople func(io.Writer, T)) error {
+	if output == outputJSON {
+		return writeJSON(cmd.OutOrStdout(), result)
+	}
+	forPeople(cmd.OutOrStdout(), result)
+	return nil
+}

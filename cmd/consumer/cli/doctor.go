@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/transport"
+)
+
+func (p *program) doctorCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Check brokers and settings for problems",
+		Long: `Check connections, permissions, broker settings, handlers and timeouts. Each problem
+comes with its consequence and a fix. Nothing is changed.
+
+The exit code is 1 if jobs could be lost or cannot run, and 69 if the only such problem
+is an unreachable broker. Warnings exit with 0.`,
+		Example: "  consumer doctor\n  consumer doctor --process=orders -o json",
+		Args:    noArgs,
+	}
+	names, output := addProcessesFlag(cmd), addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		service, picked, err := p.openProcesses(*names)
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		findings, err := service.Doctor(cmd.Context(), picked)
+		if err != nil {
+			return err
+		}
+		return cmp.Or(render(cmd, *output, findings, printFindings), doctorExit(findings))
+	}
+	return cmd
+}
+
+func printFindings(w io.Writer, findings []ops.Finding) {
+	counts := map[transport.Severity]int{}
+	for i, f := range findings {
+		if i == 0 || f.Process != findings[i-1].Process {
+			fmt.Fprintf(w, "%s (transport %s)\n", f.Process, f.Transport)
+		}
+		counts[f.Severity]++
+		label := string(f.Severity)
+		if f.Severity != transport.SeverityOK && f.Severity != transport.SeverityInfo {
+			label = strings.ToUpper(strings.ReplaceAll(label, "_", " "))
+		}
+		for _, line := range [][3]string{{label, f.Check, f.Message}, {"", "  effect", f.Consequence}, {"", "  fix", f.Fix}} {
+			if line[2] != "" {
+				fmt.Fprintf(w, "  %-9s  %s: %s\n", line[0], line[1], oneLine(line[2], math.MaxInt))
+			}
+		}
+	}
+	fmt.Fprintf(w, "\n%d passed, %s, %s, %s of data loss\n", counts[transport.SeverityOK],
+		counted(counts[transport.SeverityWarning], "warning", "warnings"), counted(counts[transport.SeverityError], "error", "errors"),
+		counted(counts[transport.SeverityDataLoss], "risk", "risks"))
+}
+
+func doctorExit(findings []ops.Finding) (err error) {
+	for _, f := range findings {
+		switch {
+		case f.Unreachable:
+			err = &exitError{ExitUnreachable, errReported}
+		case f.Severity == transport.SeverityDataLoss, f.Severity == transport.SeverityError:
+			return errReported
+		}
+	}
+	return err
+}

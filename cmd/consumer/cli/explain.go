@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/units"
+)
+
+func (p *program) explainCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "explain --process=NAME",
+		Short:   "Show a process's broker objects, retry schedule and outcomes",
+		Long:    "Show a process's broker objects, retry schedule and outcomes. No broker is needed.",
+		Example: "  consumer explain --process=orders",
+		Args:    noArgs,
+	}
+	name, output := cmd.Flags().String("process", "", "name of the process"), addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		service, process, err := p.openProcessAs(ops.RoleHost, *name)
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		explanation, err := service.Explain(process)
+		if err != nil {
+			return err
+		}
+		return render(cmd, *output, explanation, printExplanation)
+	}
+	return cmd
+}
+
+func printExplanation(w io.Writer, e ops.Explanation) {
+	fmt.Fprintln(w, linesOf(fmt.Sprintf("Process %s consumes queue %s on %s.", e.Process, e.Queue, e.URL)))
+	fmt.Fprintf(w, "Replicas: %d, concurrency: %d, ordering: %s, priority: %s\n", e.Replicas, e.Concurrency, e.Ordering, e.Priority)
+	fmt.Fprintf(w, "Handlers: %s\n", linesOf(cmp.Or(handlerList(e.Handlers), "none")))
+	if e.Capabilities != nil {
+		fmt.Fprintf(w, "Capabilities: %s\n", capabilityList(e.Capabilities))
+		for _, note := range e.Capabilities.Notes {
+			fmt.Fprintf(w, "  - %s\n", note)
+		}
+	}
+	if len(e.Topology) > 0 {
+		fmt.Fprintln(w, "\nBroker objects")
+		t := newTable(w, "kind", "name", "purpose")
+		for _, object := range e.Topology {
+			t.AppendRow([]any{object.Kind, object.Name, object.Purpose})
+		}
+		t.Render()
+	}
+	for _, schedule := range e.Retries {
+		printRetries(w, schedule)
+	}
+	fmt.Fprintln(w, "\nOutcomes")
+	t := newTable(w, "when", "then")
+	for _, outcome := range e.Outcomes {
+		t.AppendRow([]any{outcome.When, outcome.Then})
+	}
+	t.Render()
+}
+
+func printRetries(w io.Writer, schedule ops.RetrySchedule) {
+	title := "Retries"
+	if schedule.Types != "*" {
+		title += " of " + linesOf(schedule.Types)
+	}
+	if len(schedule.Steps) == 0 {
+		fmt.Fprintf(w, "\n%s: none\n", title)
+		return
+	}
+	fmt.Fprintf(w, "\n%s: %d attempts over %s\n", title, schedule.MaxAttempts, formatSpan(schedule.Total))
+	t := newTable(w, "attempt", "waits", "since first failure")
+	for _, step := range schedule.Steps {
+		t.AppendRow([]any{step.Attempt, formatSpan(step.Wait), formatSpan(step.Elapsed)})
+	}
+	t.Render()
+	if more := schedule.MaxAttempts - 1 - len(schedule.Steps); more > 0 {
+		fmt.Fprintf(w, "and %d more\n", more)
+	}
+}
+
+func formatSpan(span ops.Span) string {
+	format := func(seconds float64) string {
+		if days := seconds / (24 * time.Hour).Seconds(); days >= 3 {
+			return fmt.Sprintf("%.1fd", days)
+		}
+		return units.FormatDuration(time.Duration(seconds * float64(time.Second)).Round(time.Millisecond))
+	}
+	if span.Min == span.Max {
+		return format(span.Min)
+	}
+	return format(span.Min) + " to " + format(span.Max)
+}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+type moveFlags struct {
+	ops.MoveOptions
+	from, to string
+}
+
+func (p *program) moveCommand() *cobra.Command {
+	var flags moveFlags
+	cmd := &cobra.Command{
+		Use:   "move --from=NAME --to=NAME",
+		Short: "Move waiting jobs to another process or broker",
+		Long: `Move ready and delayed jobs to another process, on the same or another broker.
+Delayed jobs keep their due times. Stop the workers of the source first.
+
+A job leaves the source only after the target has confirmed it. After a crash, run the
+command again: nothing is lost, and at most one batch is duplicated.`,
+		Example: "  consumer move --from=orders-redis --to=orders-kafka --dry-run\n  consumer move --from=orders-redis --to=orders-kafka --dead",
+		Args:    noArgs,
+	}
+	f := cmd.Flags()
+	f.StringVar(&flags.from, "from", "", "the process that has the jobs")
+	f.StringVar(&flags.to, "to", "", "the process that gets the jobs")
+	f.BoolVar(&flags.Dead, "dead", false, "also move dead letters, which stay dead letters")
+	f.BoolVar(&flags.DryRun, "dry-run", false, "count without moving")
+	f.IntVar(&flags.Limit, "limit", 0, "move at most this many (0 = all)")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return p.move(cmd, flags, *output) }
+	return cmd
+}
+
+func (p *program) move(cmd *cobra.Command, flags moveFlags, output outputFlag) error {
+	switch {
+	case flags.from == "" || flags.to == "":
+		return usageErrorf("move needs both --from=PROCESS and --to=PROCESS")
+	case flags.Limit < 0:
+		return usageErrorf("--limit=%d is negative", flags.Limit)
+	}
+	service, _, err := p.openProcesses([]string{flags.from, flags.to})
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	bar := &progress{}
+	if !flags.DryRun {
+		bar = p.startProgress("moved", func() (int64, error) {
+			expected, err := service.Move(cmd.Context(), flags.from, flags.to, ops.MoveOptions{DryRun: true, Dead: flags.Dead, Limit: flags.Limit})
+			return int64(expected.Total()), err
+		})
+	}
+	flags.Progress = func(r ops.MoveReport) { bar.at(r.Total(), r.Total()) }
+	report, err := service.Move(cmd.Context(), flags.from, flags.to, flags.MoveOptions)
+	bar.end()
+	if err != nil && (report.Total() == 0 || flags.DryRun) {
+		return brokerError(err)
+	}
+	if err != nil {
+		err = brokerError(fmt.Errorf("the move is incomplete, run it again for the rest: %w", err))
+	}
+	return errors.Join(err, render(cmd, output, report, flags.print))
+}
+
+func (f moveFlags) print(w io.Writer, r ops.MoveReport) {
+	action, dead := "moved", ""
+	if f.DryRun {
+		action = "would move"
+	}
+	if r.Incomplete {
+		action += " at least"
+	}
+	if f.Dead {
+		dead = fmt.Sprintf(", %d dead", r.Dead)
+	}
+	fmt.Fprintf(w, "%s %s from %s to %s: %d ready, %d delayed%s\n", action, counted(r.Total(), "job", "jobs"), f.from, f.to, r.Ready, r.Delayed, dead)
+}

@@ -1,0 +1,125 @@
+package ops
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/units"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// maxListedRetries bounds a printed retry schedule.
+const maxListedRetries = 25
+
+// Explanation describes how a process treats its jobs.
+type Explanation struct {
+	ProcessInfo
+	Ordering core.Ordering      `json:"ordering"`
+	Priority core.PriorityMode  `json:"priority"`
+	Topology []transport.Object `json:"topology"`
+	Retries  []RetrySchedule    `json:"retries"`
+	Outcomes []Outcome          `json:"outcomes"`
+}
+
+// RetrySchedule lists the waits of a job that fails every time. Run times are not included.
+type RetrySchedule struct {
+	Types       string      `json:"types"` // a pattern; * is the default policy
+	MaxAttempts int         `json:"max_attempts"`
+	Steps       []RetryStep `json:"steps"` // the first 25 retries
+	Total       Span        `json:"total"` // of all retries
+}
+
+// RetryStep is the wait before one attempt.
+type RetryStep struct {
+	Attempt int  `json:"attempt"`
+	Wait    Span `json:"wait"`
+	Elapsed Span `json:"elapsed"` // since the first failure
+}
+
+// Span is a duration without jitter and with the most jitter.
+type Span struct {
+	Min float64 `json:"min_seconds"`
+	Max float64 `json:"max_seconds"`
+}
+
+// Outcome says what happens to a job after an event.
+type Outcome struct {
+	When string `json:"when"`
+	Then string `json:"then"`
+}
+
+// Explain describes a process without contacting its broker.
+func (s *Service) Explain(process *config.Process) (Explanation, error) {
+	registry, err := s.patterns()
+	if err != nil {
+		return Explanation{}, err
+	}
+	objects, err := s.topology(process.Name)
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return Explanation{}, err
+	}
+	e := Explanation{
+		ProcessInfo: s.describe(process, registry), Ordering: process.Ordering, Priority: process.Priority,
+		Topology: append([]transport.Object{}, objects...), Outcomes: outcomes(process),
+		Retries: []RetrySchedule{retrySchedule("*", process.Retry)},
+	}
+	for _, rule := range process.RetryTypes {
+		e.Retries = append(e.Retries, retrySchedule(rule.Pattern, rule.Policy))
+	}
+	return e, nil
+}
+
+func retrySchedule(types string, policy core.RetryPolicy) RetrySchedule {
+	policy = policy.WithDefaults()
+	schedule := RetrySchedule{Types: types, MaxAttempts: policy.MaxAttempts, Steps: []RetryStep{}}
+	longest := policy.Delay(policy.MaxAttempts-1, nil, 0).Seconds()
+	for n := 1; n < policy.MaxAttempts; {
+		wait := Span{policy.Delay(n, nil, 0).Seconds(), policy.Delay(n, nil, 1).Seconds()}
+		times := 1
+		if n > maxListedRetries && wait.Min == longest { // all further waits are equal
+			times = policy.MaxAttempts - n
+		}
+		schedule.Total.Min += wait.Min * float64(times)
+		schedule.Total.Max += wait.Max * float64(times)
+		if n <= maxListedRetries {
+			schedule.Steps = append(schedule.Steps, RetryStep{n + 1, wait, schedule.Total})
+		}
+		n += times
+	}
+	return schedule
+}
+
+func outcomes(p *config.Process) []Outcome {
+	dead := func(reason string) string {
+		if p.DeadLetter.Driver == processes.DeadLogOnly {
+			return "logged and dropped (" + reason + ")"
+		}
+		return "dead letter (" + reason + ")"
+	}
+	timeout, unknown, malformed := "no time limit is set", dead(core.ReasonUnregistered), dead(core.ReasonMalformed)
+	if p.HandlerTimeout > 0 {
+		timeout = "cancelled after " + units.FormatDuration(p.HandlerTimeout) + ", then as RETRY"
+	}
+	if p.RetryUnregistered {
+		unknown = fmt.Sprintf("deferred %d times, then %s", p.MaxDefers, unknown)
+	}
+	if p.DefaultJobType != "" {
+		malformed = "runs as type " + p.DefaultJobType
+	}
+	return []Outcome{
+		{"SUCCESS", "removed from the queue"},
+		{"RETRY, error or panic", "retried on the schedule, then " + dead(core.ReasonExhausted)},
+		{"FAIL", dead(core.ReasonFailed)},
+		{"DISCARD or deadline passed", "removed without a dead letter"},
+		{"DEFER", fmt.Sprintf("runs later without using an attempt, up to %d times", p.MaxDefers)},
+		{"timeout", timeout},
+		{"no handler for the type", unknown},
+		{"not an envelope", malformed},
+		{fmt.Sprintf("above %d bytes", p.MaxSize), dead(core.ReasonTooLarge)},
+		{"worker crashes", fmt.Sprintf("redelivered; %s after causing more than %d crashes", dead(core.ReasonCrashed), p.MaxCrashes)},
+		{"shutdown", "gets " + units.FormatDuration(p.ShutdownTimeout) + " to finish, then requeued without using an attempt"},
+	}
+}
