@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,39 +19,6 @@ const (
 	module = "github.com/goconsumer/consumer"
 	root   = "../.."
 )
-
-// layers is the import order, lowest first: a package may import packages of its
-// own layer's directory and of layers before it, never of one behind it.
-var layers = []string{"internal", "core", "deadletter", "transport", "processes", "cmd/consumer", "integration"}
-
-func TestImportsPointDownTheLayers(t *testing.T) {
-	t.Parallel()
-	seen := map[string]bool{}
-	eachGoFile(t, func(file string) {
-		from := layerOf(path.Dir(file))
-		if from < 0 || strings.HasSuffix(file, "_test.go") {
-			return
-		}
-		seen[layers[from]] = true
-		for _, imported := range importsOf(t, file) {
-			pkg, ours := strings.CutPrefix(imported, module+"/")
-			if !ours {
-				continue
-			}
-			to := layerOf(pkg)
-			if to < 0 {
-				t.Errorf("%s imports %s, which is in no layer: add its directory to layers", file, imported)
-			} else if to > from {
-				t.Errorf("%s imports %s: %s must not know %s", file, imported, layers[from], layers[to])
-			}
-		}
-	})
-	for _, layer := range layers[:2] {
-		if !seen[layer] {
-			t.Errorf("no Go file of layer %s was looked at", layer)
-		}
-	}
-}
 
 func TestNothingImportsIntegration(t *testing.T) {
 	t.Parallel()
@@ -163,20 +131,11 @@ func importsOf(t *testing.T, file string) []string {
 	return paths
 }
 
-func layerOf(dir string) int {
-	for i, layer := range layers {
-		if dir == layer || strings.HasPrefix(dir, layer+"/") {
-			return i
-		}
-	}
-	return -1
-}
-
 func driverOf(file string) (name string, ok bool) {
 	rest, ok := strings.CutPrefix(file, "transport/")
 	if !ok {
 		return "", false
 	}
 	name, _, ok = strings.Cut(rest, "/")
-	return name, ok
+	return name, ok && !slices.Contains([]string{"all", "schema", "internal"}, name)
 }

@@ -127,7 +127,7 @@ func (m *move) message(stored transport.StoredJob) core.Message {
 	}
 	job, err := m.from.Format.Decode(stored.Body)
 	changed := false
-	if m.from.DefaultJobType != "" && (m.from.Format != core.FormatDelayQueue || err != nil) {
+	if m.from.DefaultJobType != "" {
 		job, changed, err = core.Wrap(stored.Body, m.from.DefaultJobType)
 	}
 	if err != nil {

@@ -57,16 +57,12 @@ func capabilityList(c *ops.Capabilities) string {
 func printList(w io.Writer, listed []ops.ProcessInfo) {
 	t := newTable(w, "process", "enabled", "transport", "url", "queue", "replicas", "concurrency", "types", "handlers", "capabilities")
 	for _, p := range listed {
-		var handlers []string
-		for _, h := range p.Handlers {
-			handlers = append(handlers, h.Type+" ("+h.Kind+")")
-		}
 		types := "*"
 		if len(p.Types) > 0 {
 			types = strings.Join(p.Types, " ")
 		}
 		t.AppendRow([]any{
-			p.Process, yesNo(p.Enabled), p.Transport, p.URL, p.Queue, p.Replicas, p.Concurrency, types, strings.Join(handlers, " "), capabilityList(p.Capabilities),
+			p.Process, yesNo(p.Enabled), p.Transport, p.URL, p.Queue, p.Replicas, p.Concurrency, types, handlerList(p.Handlers), capabilityList(p.Capabilities),
 		})
 	}
 	t.Render()
@@ -77,4 +73,12 @@ func yesNo(b bool) string {
 		return "yes"
 	}
 	return "no"
+}
+
+func handlerList(all []ops.HandlerInfo) string {
+	var handlers []string
+	for _, h := range all {
+		handlers = append(handlers, h.Type+" ("+h.Kind+")")
+	}
+	return strings.Join(handlers, " ")
 }

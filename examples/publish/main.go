@@ -1,0 +1,26 @@
+// Publish sends one job to a local Redis. examples/worker runs it.
+package main
+
+import (
+	"context"
+	"log"
+	"time"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/transport/redis"
+)
+
+type orderClose struct{ ID int }
+
+func main() {
+	driver, err := redis.New("redis://localhost:6379", redis.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	client := consumer.NewClient(driver)
+	id, err := client.Publish(context.Background(), "orders", "order.close", orderClose{ID: 7}, consumer.Delay(time.Second))
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Println("published", id)
+}

@@ -1,0 +1,115 @@
+package archtest
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// layers is the import order, lowest first. A package belongs to the longest entry that is
+// its directory or a parent of it. Other packages under internal/ have no layer: their
+// imports count for the packages that use them.
+var layers = [][]string{
+	{"core"},
+	{"deadletter"},
+	{"transport"},
+	{"tracking", "tracing", "database"},
+	{"processes"},
+	{"internal/config"},
+	{"internal/ops"},
+	{"processes/admin"},
+	{"."},
+	{"consumertest"},
+	{"cmd/consumer"},
+	{"integration", "examples", "contrib", "docs", "internal/config/reference"},
+}
+
+func layerOf(dir string) int {
+	layer, longest := -1, 0
+	for i, entries := range layers {
+		for _, entry := range entries {
+			if strings.HasPrefix(dir+"/", entry+"/") && len(entry) > longest {
+				layer, longest = i, len(entry)
+			}
+		}
+	}
+	return layer
+}
+
+// importGraph maps each directory to the imports of its non-test files. Packages of this
+// module appear as their directories.
+type importGraph map[string][]string
+
+func readGraph(t *testing.T) importGraph {
+	graph := importGraph{}
+	eachGoFile(t, func(file string) {
+		if strings.HasSuffix(file, "_test.go") {
+			return
+		}
+		for _, imported := range importsOf(t, file) {
+			if rest, ours := strings.CutPrefix(imported, module); ours {
+				imported = path.Clean("." + rest)
+			} else {
+				imported = "external:" + imported
+			}
+			graph[path.Dir(file)] = append(graph[path.Dir(file)], imported)
+		}
+	})
+	if !slices.Contains(graph["."], "core") {
+		t.Fatal("the root package was not read")
+	}
+	return graph
+}
+
+// reachable returns the given packages and everything that they import, transitively.
+func (g importGraph) reachable(all ...string) []string {
+	for i := 0; i < len(all); i++ {
+		for _, imported := range g[all[i]] {
+			if !slices.Contains(all, imported) {
+				all = append(all, imported)
+			}
+		}
+	}
+	return all
+}
+
+func TestImportsPointDownTheLayers(t *testing.T) {
+	t.Parallel()
+	graph := readGraph(t)
+	for dir := range graph {
+		from := layerOf(dir)
+		if from < 0 && !strings.HasPrefix(dir, "internal/") {
+			t.Errorf("%s is in no layer: add it to layers", dir)
+		}
+		for _, imported := range graph.reachable(dir) {
+			if from >= 0 && layerOf(imported) > from {
+				t.Errorf("%s depends on %s, which is in a higher layer", dir, imported)
+			}
+		}
+	}
+}
+
+func TestOnlyTheDefaultListAndTheShimImportTransports(t *testing.T) {
+	t.Parallel()
+	allowed := regexp.MustCompile(`_test\.go$|^cmd/consumer/(cli/transports\.go|config/)|^(transport|integration|examples|internal/testenv|internal/config/reference)/`)
+	eachGoFile(t, func(file string) {
+		for _, imported := range importsOf(t, file) {
+			_, isDriver := driverOf(strings.TrimPrefix(imported, module+"/") + "/")
+			if (isDriver || imported == module+"/transport/all") && !allowed.MatchString(file) {
+				t.Errorf("%s imports %s: take a transport.Set instead", file, imported)
+			}
+		}
+	})
+}
+
+func TestARedisProgramImportsNothingHeavy(t *testing.T) {
+	t.Parallel()
+	heavy := regexp.MustCompile(`franz-go|amqp091|miniredis|cobra|testcontainers|jackc/|go-sql-driver|/huma|otel/sdk`)
+	for _, imported := range readGraph(t).reachable(".", "consumertest", "transport/redis") {
+		if heavy.MatchString(imported) {
+			t.Errorf("the root package or transport/redis depends on %s", imported)
+		}
+	}
+}
