@@ -26,7 +26,7 @@ func TestWorkersUseTheCallersLoggerAndRegistry(t *testing.T) {
 		metrics := prometheus.NewPedanticRegistry()
 		metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 		options := []consumer.Option{consumer.WithLogger(slog.New(slog.NewTextHandler(&logs, nil))), consumer.WithMetrics(metrics)}
-		driver := drivertest.NewMemory(drivertest.Shape{})
+		driver := drivertest.NewMemory(drivertest.Shape{}).Open()
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		for _, job := range []consumer.Definition[Order]{CloseOrder, SendReceipt} {
@@ -82,7 +82,7 @@ func TestRunReportsMistakesInTheSetup(t *testing.T) {
 		"a queue":              {handlers: 1},
 		"must not be negative": {"orders", 1, consumer.QueueConfig{Concurrency: -1}},
 	} {
-		worker := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}), c.queue, consumer.WithQueue("orders", c.config))
+		worker := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), c.queue, consumer.WithQueue("orders", c.config))
 		for range c.handlers {
 			CloseOrder.Handle(worker, closeNothing)
 		}

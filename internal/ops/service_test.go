@@ -60,7 +60,7 @@ func (d *slowDriver) OpenPublisher(ctx context.Context, b core.Binding) (core.Pu
 
 func TestConcurrentPublishersShareOneConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		driver := &slowDriver{Driver: drivertest.NewMemory(drivertest.Shape{})}
+		driver := &slowDriver{Driver: drivertest.NewMemory(drivertest.Shape{}).Open()}
 		s := openOn(t, driver)
 		var wg sync.WaitGroup
 		publish := func(process string, patience time.Duration, want error) {
@@ -87,7 +87,7 @@ func TestConcurrentPublishersShareOneConnection(t *testing.T) {
 func TestBackgroundWorkIsRestartedUntilASetupError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		runs := 0
-		s := openOn(t, drivertest.NewMemory(drivertest.Shape{}), func(*Service) (Attachment, error) {
+		s := openOn(t, drivertest.NewMemory(drivertest.Shape{}).Open(), func(*Service) (Attachment, error) {
 			return Attachment{Run: func(context.Context) error {
 				switch runs++; runs {
 				case 1:
@@ -109,7 +109,7 @@ func TestBackgroundWorkIsRestartedUntilASetupError(t *testing.T) {
 }
 
 func TestCommandsNameWhatATransportLacks(t *testing.T) {
-	s := openOn(t, drivertest.NewMemory(drivertest.Shape{}))
+	s := openOn(t, drivertest.NewMemory(drivertest.Shape{}).Open())
 	_, moveErr := s.Move(t.Context(), "a", "b", MoveOptions{})
 	_, diffErr := s.DiffTopology(t.Context(), "a")
 	_, benchErr := s.Bench(t.Context(), "a", BenchOptions{Jobs: 1, Samples: 1})

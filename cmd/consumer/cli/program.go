@@ -88,6 +88,11 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.listCommand(),
 		p.dlqCommand(),
 		p.configCommand(),
+		p.doctorCommand(),
+		p.explainCommand(),
+		p.topologyCommand(),
+		p.moveCommand(),
+		p.benchCommand(),
 		p.versionCommand(),
 		p.replicaCommand(),
 	)

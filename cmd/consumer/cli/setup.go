@@ -112,7 +112,11 @@ func (p *program) openProcesses(names []string) (*ops.Service, []*config.Process
 
 // openProcess is openService followed by pickOne.
 func (p *program) openProcess(name string) (*ops.Service, *config.Process, error) {
-	service, err := p.openService()
+	return p.openProcessAs(ops.RoleClient, name)
+}
+
+func (p *program) openProcessAs(role ops.Role, name string) (*ops.Service, *config.Process, error) {
+	service, err := p.openServiceAs(role)
 	if err != nil {
 		return nil, nil, err
 	}
