@@ -17,7 +17,7 @@ func (p *program) configCommand() *cobra.Command {
 		Short:   "Check and inspect the config file",
 		Example: `  consumer config check`,
 	},
-		p.configCheckCommand(), p.configShowCommand())
+		p.configCheckCommand(), p.configShowCommand(), p.configSchemaCommand())
 }
 
 func (p *program) configCheckCommand() *cobra.Command {

@@ -82,6 +82,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 
 	root.AddCommand(
 		p.demoCommand(),
+		p.initCommand(),
 		p.runCommand(),
 		p.publishCommand(),
 		p.statsCommand(),

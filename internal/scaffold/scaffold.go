@@ -1,0 +1,90 @@
+// Package scaffold writes the files of a new project for the init command.
+package scaffold
+
+import (
+	"embed"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+//go:generate cp ../../consumer.yaml ../../compose.yaml files/
+
+//go:embed files
+var templates embed.FS
+
+// Options select what Write creates.
+type Options struct {
+	Go bool // add a Go program
+	// Checkout is a clone of consumer for go.mod to point to. The default is the clone
+	// that this program was built from, if it is still there.
+	Checkout string
+}
+
+// Result lists file names.
+type Result struct {
+	Created []string
+	Kept    []string // they existed and were left alone
+}
+
+type file struct {
+	name    string
+	content []byte
+	aliases []string // existing files that the new one would shadow
+}
+
+// Write creates the files that dir lacks. It never changes an existing one.
+func Write(dir string, opts Options) (Result, error) {
+	files := []file{
+		template("consumer.yaml", "consumer.yml"),
+		template("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"),
+	}
+	if opts.Go {
+		module, err := moduleFiles(dir, opts.Checkout)
+		if err != nil {
+			return Result{}, err
+		}
+		files = append(files, template("main.go.txt"), template("handler.go.txt"), template("handler_test.go.txt"))
+		files = append(files, module...)
+	}
+	var result Result
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return result, err
+	}
+	for _, f := range files {
+		switch name, err := f.create(dir); {
+		case errors.Is(err, fs.ErrExist):
+			result.Kept = append(result.Kept, name)
+		case err != nil:
+			return result, err
+		default:
+			result.Created = append(result.Created, name)
+		}
+	}
+	return result, nil
+}
+
+func template(name string, aliases ...string) file {
+	content, err := templates.ReadFile("files/" + name)
+	if err != nil {
+		panic(err) // the names are constants
+	}
+	return file{strings.TrimSuffix(name, ".txt"), content, aliases}
+}
+
+// create returns the name of the new file, or that of an existing one with fs.ErrExist.
+func (f file) create(dir string) (string, error) {
+	for _, alias := range f.aliases {
+		if _, err := os.Lstat(filepath.Join(dir, alias)); err == nil {
+			return alias, fs.ErrExist
+		}
+	}
+	out, err := os.OpenFile(filepath.Join(dir, f.name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return f.name, err
+	}
+	_, err = out.Write(f.content)
+	return f.name, errors.Join(err, out.Close())
+}
