@@ -93,7 +93,7 @@ func TestB52_LoginsAndTLSOfKafkaWorkOrAre78AndPasswordsStayOutOfAllOutput(t *tes
 		for _, args := range [][]string{
 			{"run", "--process=play", "--give-up-after=2s"}, {"publish", "--process=play", "--type=x"}, {"stats"}, {"dlq", "ls", "--process=play"}, {"config", "show"},
 		} {
-			code, stdout, stderr := l.Run(e2e.Stock, args...)
+			code, stdout, stderr := l.Run(e2e.Worker, args...)
 			if args[0] != "config" && (code != test.code || !strings.Contains(stderr, test.want)) {
 				t.Errorf("%s: %v: exit code %d: %s", name, args, code, stderr)
 			}

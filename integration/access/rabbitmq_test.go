@@ -55,7 +55,7 @@ func TestARabbitWithTLSLetsInByCertificateAndWhoIsNotTrustedReadsWhatToChange(t 
 			} {
 				endpoint(test.url, test.keys)
 				for _, args := range [][]string{{"run", "--process=play"}, {"publish", "--process=play", "--type=x"}, {"stats"}, {"dlq", "ls", "--process=play"}} {
-					if code, _, stderr := l.Run(e2e.Stock, args...); code != 78 || !strings.Contains(stderr, test.want) {
+					if code, _, stderr := l.Run(e2e.Worker, args...); code != 78 || !strings.Contains(stderr, test.want) {
 						t.Errorf("%s: %s: exit code %d: %s", name, args, code, stderr)
 					}
 				}
@@ -83,7 +83,7 @@ func TestRefusedLoginsRightsAndVhostsOfRabbitAre78AndSayWhatToChange(t *testing.
 				verbs = append(verbs, []string{"stats"}, []string{"dlq", "ls", "--process=play"})
 			}
 			for _, args := range verbs {
-				if code, _, stderr := l.Run(e2e.Stock, args...); code != 78 || !strings.Contains(stderr, test.want) || strings.Contains(stderr, "wrong@") {
+				if code, _, stderr := l.Run(e2e.Worker, args...); code != 78 || !strings.Contains(stderr, test.want) || strings.Contains(stderr, "wrong@") {
 					t.Errorf("%s: exit code %d: %s", args, code, stderr)
 				}
 			}

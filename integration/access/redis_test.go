@@ -41,7 +41,7 @@ func TestRefusedLoginsAndRightsAre78InEveryVerbAndSayWhatToChange(t *testing.T) 
 				if i > 0 && strings.HasPrefix(want, "may not") { // the server itself says which
 					want = "give the redis user of this URL access"
 				}
-				if code, _, stderr := l.Run(e2e.Stock, args...); code != 78 || !strings.Contains(stderr, want) || strings.Contains(stderr, "wrong@") {
+				if code, _, stderr := l.Run(e2e.Worker, args...); code != 78 || !strings.Contains(stderr, want) || strings.Contains(stderr, "wrong@") {
 					t.Errorf("%s: exit code %d: %s", args, code, stderr)
 				}
 			}
@@ -120,7 +120,7 @@ func TestEndsThatDoNotTrustEachOtherSayWhatToChange(t *testing.T) {
 			t.Parallel()
 			l := e2e.NewRedisLabOn(t, server, test.config)
 			for _, args := range [][]string{{"run", "--process=play"}, {"publish", "--process=play", "--type=x"}, {"stats"}, {"dlq", "ls", "--process=play"}} {
-				if code, _, stderr := l.Run(e2e.Stock, args...); code != 78 || !strings.Contains(stderr, test.want) {
+				if code, _, stderr := l.Run(e2e.Worker, args...); code != 78 || !strings.Contains(stderr, test.want) {
 					t.Errorf("%s: exit code %d: %s", args, code, stderr)
 				}
 			}
@@ -133,7 +133,7 @@ func TestAClusterIsRefusedWithOneSentenceWhereItIsNone(t *testing.T) {
 	l := e2e.NewRedisPlay(t, "1")
 	l.Configure(strings.ReplaceAll(l.ReadConfig(), "redis://", "redis+cluster://"))
 	l.Configure(strings.ReplaceAll(l.ReadConfig(), "/0\"", "\""))
-	code, _, stderr := l.Run(e2e.Stock, "run", "--process=play")
+	code, _, stderr := l.Run(e2e.Worker, "run", "--process=play")
 	if code != 78 || !strings.Contains(stderr, "write redis:// for a server that is no Cluster") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}

@@ -59,7 +59,7 @@ func TestWhatAProcessOnKafkaAsksForAndThisVersionHasNotIs78(t *testing.T) {
 	} {
 		l.Configure(strings.Replace(plain, "kafka: {group", "kafka: {"+own+", group", 1))
 		for _, args := range [][]string{{"run", "--process=play"}, {"publish", "--process=play", "--type=x"}, {"stats"}, {"dlq", "ls", "--process=play"}} {
-			if code, _, stderr := l.Run(e2e.Stock, args...); code != 78 || !strings.Contains(stderr, want) {
+			if code, _, stderr := l.Run(e2e.Worker, args...); code != 78 || !strings.Contains(stderr, want) {
 				t.Errorf("%s: %v: exit code %d: %s", own, args, code, stderr)
 			}
 		}

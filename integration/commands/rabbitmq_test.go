@@ -22,7 +22,7 @@ func TestAQueueThatDiffersIsOneErrorThatNamesQueueAndArgument(t *testing.T) {
 			{"arguments: {x-max-length: 7}", `queue \"play\" exists with another x-max-length`},
 		} {
 			l.Configure(strings.Replace(plain, "amqp: {", "amqp: {"+test.own+", ", 1))
-			if code, _, stderr := l.Run(e2e.Stock, "run", "--process=play"); code != 78 || !strings.Contains(stderr, test.want) {
+			if code, _, stderr := l.Run(e2e.Worker, "run", "--process=play"); code != 78 || !strings.Contains(stderr, test.want) {
 				t.Errorf("%s: exit code %d, no %q in %s", test.own, code, test.want, stderr)
 			}
 		}

@@ -101,7 +101,16 @@ func mixed(l *e2e.Lab) []string {
 
 func dieWorking(l *e2e.Lab, point fault.Point) ([]string, int) {
 	published := mixed(l)
-	dieAt(l, point, 3, "run", "--process=play").AwaitKilled()
+	p := dieAt(l, point, 3, "run", "--process=play")
+	// Batching decides how often a point is passed, so an idle worker gets another job.
+	e2e.Eventually(l.T, 20*time.Second, "the worker reaches the fault point", func() bool {
+		if len(e2e.Results(l.ReadLedger(), "SUCCESS", "DISCARD", "FAIL")) == len(published) {
+			retried := func(int) string { return `{"do":["RETRY","SUCCESS"]}` }
+			published = append(published, l.Push("play", "play.job", len(published), 1, retried)...)
+		}
+		return p.Exited()
+	})
+	p.AwaitKilled()
 	return published, 10
 }
 

@@ -19,7 +19,11 @@ func main() {
 		bufio.NewScanner(os.Stdin).Scan()
 		stop()
 	}()
-	code := cli.Execute(ctx, cli.Options{Name: "host", Registry: core.NewRegistry()}, cli.Process{
+	registry := core.NewRegistry()
+	if err := registry.Handle("play.*", func(context.Context, *core.Job) error { return nil }); err != nil {
+		panic(err)
+	}
+	code := cli.Execute(ctx, cli.Options{Name: "host", Registry: registry}, cli.Process{
 		Args: os.Args[1:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Env: os.Environ(),
 	})
 	fmt.Println("worker ended:", code)

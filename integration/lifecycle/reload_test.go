@@ -56,6 +56,7 @@ func reloadsUnderLoad(t *testing.T, b e2e.Broker) {
 	child := e2e.Processes(t, addr)["apart"].PIDs
 
 	edited, handlers, extra := 4, "{log: {}}", ""
+	starts := len(e2e.Processes(t, addr))
 	for i := range reloads {
 		var want e2e.LogEntry
 		switch i {
@@ -90,6 +91,12 @@ func reloadsUnderLoad(t *testing.T, b e2e.Broker) {
 		if got.Msg == "config.refused" != (i == invalid) || !slices.Equal(got.Restarted, want.Restarted) ||
 			!slices.Equal(got.Started, want.Started) || !slices.Equal(got.Stopped, want.Stopped) {
 			t.Errorf("SIGHUP %d gave %+v, want %+v", i, got, want)
+		}
+		if _, quick := b.(e2e.Redis); quick { // on the others, reloads also interrupt a start
+			starts += len(want.Restarted) + len(want.Started)
+			e2e.Eventually(t, 10*time.Second, "the changed process is ready", func() bool {
+				return len(p.Entries("process.ready")) >= starts
+			})
 		}
 	}
 	if faults := p.Entries("config.fault"); len(faults) == 0 || !slices.ContainsFunc(faults, func(e e2e.LogEntry) bool { return strings.Contains(e.Fault, `:1: unknown key "concurency"`) }) {

@@ -87,7 +87,9 @@ func (r *report) take(e event, out io.Writer) {
 	t := r.test(e.Package, e.Test)
 	switch e.Action {
 	case "output":
-		t.output.WriteString(e.Output)
+		if !strings.HasPrefix(e.Output, "=== ") { // RUN, PAUSE, CONT
+			t.output.WriteString(e.Output)
+		}
 		if found := serverLine.FindStringSubmatch(e.Output); found != nil && !slices.Contains(t.servers, found[1]) {
 			t.servers = append(t.servers, found[1])
 		}
