@@ -33,7 +33,7 @@ func TestWhatPassesTheCheckOfTheFileItsDriverTakes(t *testing.T) {
 				if err != nil {
 					continue
 				}
-				if faults, _ := cfg.Select(nil); len(faults) > 0 {
+				if errs, warnings := cfg.Select(nil); len(errs)+len(warnings) > 0 {
 					continue
 				}
 				taken[url]++
