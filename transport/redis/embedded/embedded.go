@@ -11,6 +11,7 @@ import (
 	"github.com/alicebob/miniredis/v2"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/transport/redis"
 )
 
@@ -21,7 +22,8 @@ const Block = 100 * time.Millisecond
 // Driver is a redis.Driver with its server inside.
 type Driver struct {
 	*redis.Driver
-	server *miniredis.Miniredis
+	server     *miniredis.Miniredis
+	stopExpiry func()
 }
 
 var _ core.Driver = (*Driver)(nil)
@@ -38,7 +40,17 @@ func New(o redis.Options) (*Driver, error) {
 		server.Close()
 		return nil, err
 	}
-	return &Driver{Driver: driver, server: server}, nil
+	return &Driver{Driver: driver, server: server, stopExpiry: expireKeys(server)}, nil
+}
+
+// expireKeys makes time pass for the TTLs of keys, which miniredis does not do by itself.
+func expireKeys(server *miniredis.Miniredis) (stop func()) {
+	last := time.Now()
+	return wait.Every(context.Background(), 250*time.Millisecond, func() {
+		now := time.Now()
+		server.FastForward(now.Sub(last))
+		last = now
+	})
 }
 
 // URL is where the server is reached, by other drivers and programs.
@@ -73,6 +85,7 @@ func adapted(b core.Binding) core.Binding {
 // Close ends the driver and its server.
 func (d *Driver) Close(ctx context.Context) error {
 	err := d.Driver.Close(ctx)
+	d.stopExpiry()
 	d.server.Close()
 	return err
 }
