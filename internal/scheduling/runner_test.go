@@ -1,0 +1,97 @@
+package scheduling
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// fleet is three hosts with one store and one broker. Its clock starts at midnight.
+type fleet struct {
+	store     state.Store
+	downUntil time.Time
+	ticks     []string // hhmmss of each published job; guarded by the schedule's lease
+}
+
+func (f *fleet) publish(_ context.Context, jobs []core.Outgoing) []error {
+	time.Sleep(10 * time.Millisecond)
+	if time.Now().Before(f.downUntil) {
+		return slices.Repeat([]error{errors.New("down")}, len(jobs))
+	}
+	for _, out := range jobs {
+		f.ticks = append(f.ticks, strings.TrimSuffix(strings.TrimPrefix(out.Job.ID, "sched__20000101T"), "Z"))
+	}
+	return nil
+}
+
+func (f *fleet) run(t *testing.T, s schedule.Schedule, d time.Duration) string {
+	s.Type = "t"
+	table, err := s.Timetable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	defer cancel()
+	var hosts sync.WaitGroup
+	for range 3 {
+		r := &runner{schedule: s, table: table, store: f.store, publish: f.publish, log: slog.New(slog.DiscardHandler)}
+		hosts.Go(func() { r.run(ctx) })
+	}
+	hosts.Wait()
+	return strings.Join(f.ticks, " ")
+}
+
+func TestEachTickIsPublishedOnceDespiteACrashAndAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fleet{store: state.NewMemory(), downUntil: time.Now().Add(9 * time.Second)}
+		s := schedule.Schedule{Every: 3 * time.Second}
+		f.store.Acquire(t.Context(), leaseTime, state.Claim{Key: positionKey(s) + ":lease", Owner: "crashed"})
+		if got, want := f.run(t, s, 20*time.Second), "000003 000006 000009 000012 000015 000018"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+func TestMissedTicks(t *testing.T) {
+	for _, c := range []struct {
+		missed   schedule.Missed
+		downtime time.Duration // from 00:30
+		want     string
+	}{
+		{"", 3 * time.Hour, "030000 040000"},
+		{"", time.Hour, "010000 020000"},
+		{schedule.MissedLatest, 150*time.Minute + 30*time.Second, "030000 040000"},
+		{schedule.MissedAll, 3 * time.Hour, "010000 020000 030000 040000"},
+		{schedule.MissedSkip, 3 * time.Hour, "040000"},
+		{schedule.MissedSkip, 30*time.Minute + 59*time.Second, "010000 020000"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, s := &fleet{store: state.NewMemory()}, schedule.Schedule{Cron: "@hourly", Missed: c.missed}
+			f.run(t, s, 30*time.Minute)
+			time.Sleep(c.downtime)
+			if got := f.run(t, s, time.Hour); got != c.want {
+				t.Errorf("%+v: got %s", c, got)
+			}
+		})
+	}
+}
+
+func TestNewTimingHasNoMissedTicks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fleet{store: state.NewMemory()}
+		f.run(t, schedule.Schedule{Cron: "0 1 * * *"}, 3*time.Hour)
+		if got := f.run(t, schedule.Schedule{Cron: "0 2 * * *"}, time.Hour); got != "010000" {
+			t.Errorf("got %s", got)
+		}
+	})
+}
