@@ -143,6 +143,9 @@ func (o *output) reply(ctx context.Context) *line {
 
 // stringOf returns a JSON string's text, or "" for any other value.
 func stringOf(value []byte, truncated bool) string {
+	if n := len(value); n >= 2 && value[0] == '"' && bytes.IndexAny(value[1:], `"\`) == n-2 && value[n-1] == '"' && utf8.Valid(value) {
+		return string(value[1 : n-1]) // the usual case, without escapes
+	}
 	var text string
 	if !truncated {
 		_ = json.Unmarshal(value, &text) // stays empty
