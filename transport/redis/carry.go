@@ -15,12 +15,17 @@ import (
 // stored is the body of a job that is to be stored again, after it came from the
 // ready list with this number (0 = unknown).
 func (k *keys) stored(body []byte, list int) []byte {
+	return k.dressed(k.withListPriority(body, list), 1)
+}
+
+// withListPriority gives a job without a priority that of the list it came from.
+func (k *keys) withListPriority(body []byte, list int) []byte {
 	if p, ok := k.levelOf(list); ok {
 		if job, err := core.Decode(body); err == nil && withLevel(job, p) {
 			body = job.Append(nil)
 		}
 	}
-	return k.dressed(body, 1)
+	return body
 }
 
 // ofList is a dead letter whose job keeps the level of its list.

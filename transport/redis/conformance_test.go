@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
@@ -48,6 +49,7 @@ func TestConformanceWithSentinels(t *testing.T) {
 }
 
 func TestConformanceWithAServerThatIsKilledAndRestarted(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	drivertest.Run(t, restarts{})
 }

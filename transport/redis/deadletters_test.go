@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // replayEnv makes the test binary a replay in a process of its own; its value is
@@ -56,6 +57,7 @@ func TestReplayProcess(t *testing.T) {
 }
 
 func TestB47_ReplayLosesNothing(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	const good, bad, unreadable = 490, 500, 10

@@ -181,7 +181,7 @@ func (p *deadListPage) take(ctx context.Context, entries []*deadletter.Entry, bo
 	}
 	codes, err := "", fault.At(fault.RedisTakeAsked)
 	if err == nil {
-		codes, err = p.list.driver.scripts.take.Run(ctx, p.list.client(), keys, args...).Text()
+		codes, err = p.list.driver.scripts.runTake(ctx, p.list.client(), keys, args...)
 	}
 	if err == nil {
 		err = fault.At(fault.RedisTaken)

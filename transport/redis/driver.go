@@ -31,6 +31,7 @@ type Driver struct {
 	waiters  *waiters
 	scripts  scripts
 
+	riskInterval time.Duration
 	evictionOnce sync.Once
 }
 
@@ -75,7 +76,7 @@ func newDriver(e *endpoint, options Options) (*Driver, error) {
 	}
 	o.DisableIdentity = true
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	d := &Driver{options: options, endpoint: e, template: *o, waiters: &waiters{}, scripts: newScripts()}
+	d := &Driver{options: options, endpoint: e, template: *o, waiters: &waiters{}, scripts: newScripts(), riskInterval: core.RiskCheckInterval}
 	d.servers = newServers(e, d.waiters)
 	return d, nil
 }
@@ -97,12 +98,25 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 	return o, o.check()
 }
 
+// resolve returns the options and keys of a binding.
+func (d *Driver) resolve(b core.Binding) (Options, keys, error) {
+	o, err := d.optionsOf(b)
+	if err != nil {
+		return o, keys{}, err
+	}
+	k, err := d.keysOf(b, o)
+	return o, k, err
+}
+
 // of is the client for commands on a queue's keys.
 func (d *Driver) of(k *keys) *goredis.Client { return d.servers.of(k.slot) }
 
 // keysOf names the keys of b's queue and fails where they cannot work together.
 func (d *Driver) keysOf(b core.Binding, o Options) (keys, error) {
 	k := newKeys(b, o)
+	if err := b.Validate(); err != nil {
+		return k, err
+	}
 	if key := k.clash(); key != "" {
 		return k, &core.SetupError{Sentence: fmt.Sprintf("the redis key %s has two uses in queue %s: give each of redis.keys, and dead_letter.prefix, a name of its own", key, b.Queue)}
 	}

@@ -53,7 +53,7 @@ func CheckURL(text string) error {
 
 func parseURL(text string) (*endpoint, error) {
 	scheme, rest, _ := strings.Cut(text, "://")
-	scheme = strings.Replace(strings.ToLower(scheme), "valkey", "redis", 1)
+	scheme = strings.Replace(scheme, "valkey", "redis", 1)
 	if scheme == "unix" || scheme == "redis+unix" {
 		return parseSocket(rest)
 	}

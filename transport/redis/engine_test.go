@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
@@ -99,6 +100,7 @@ func (w *worker) end() error {
 }
 
 func TestB26_AnIdleWorkerStopsAtOnceAndTakesNothing(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.proxied()
@@ -122,6 +124,7 @@ func TestB26_AnIdleWorkerStopsAtOnceAndTakesNothing(t *testing.T) {
 }
 
 func TestB26_JobsWhoseMoveHadNoReplyRunWithoutARestart(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	p := w.proxied()
@@ -164,6 +167,7 @@ func cutAt(text string, done chan<- struct{}) func(testproxy.Chunk) testproxy.Ac
 }
 
 func TestB29_ARestartedServerLearnsTheScriptsAgain(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t, "--appendonly", "yes", "--appendfsync", "always")
 	var runs ledger
@@ -228,6 +232,7 @@ func TestB29_FlushedScriptsAreLoadedAgain(t *testing.T) {
 
 // TestAnIdleWorkerIsReadyAsSoonAsItsServerIsBack: not only when its wait for a job is over.
 func TestAnIdleWorkerIsReadyAsSoonAsItsServerIsBack(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t, "--appendonly", "yes", "--appendfsync", "always") // else its name is gone, which ends the wait
 	patient := quick
@@ -297,6 +302,7 @@ func TestAJobThatLosesItsPlaceIsCancelled(t *testing.T) {
 }
 
 func TestAnIdleSourceCostsLittle(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	for _, mode := range []core.PriorityMode{core.PriorityNone, core.PriorityLevels} {
 		t.Run(string(mode), func(t *testing.T) {

@@ -147,7 +147,7 @@ func TestAFailoverWithAReplicaThatConfirmsLosesNothing(t *testing.T) {
 	}
 }
 
-// What it loses depends on how far the replica is behind; doc.go has what was measured.
+// What it loses depends on how far the replica is behind.
 func TestAFailoverWithoutConfirmationCanLoseWhatTheReplicaDidNotHave(t *testing.T) {
 	t.Parallel()
 	result := failover(t, 0)

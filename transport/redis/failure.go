@@ -79,6 +79,13 @@ func isReply(err error) bool {
 	return errors.As(err, &reply)
 }
 
+// isUnavailableCommand reports whether the server does not have a command or denies it.
+func isUnavailableCommand(err error) bool {
+	return isReply(err) && unavailableCommand.MatchString(err.Error())
+}
+
+var unavailableCommand = regexp.MustCompile(`(?i)^NOPERM|unknown (sub)?command|unsupported|not (supported|allowed|available)`)
+
 // fault is failure for whoever can give up: a *core.SetupError where no retry can
 // help. A source that is at work goes on trying instead: somebody may be changing
 // the user's rights right now, or a certificate.
@@ -102,6 +109,8 @@ const noSentinel = "all sentinels specified in configuration are unreachable"
 
 var refusesLogin = regexp.MustCompile("NOAUTH|WRONGPASS|NOPERM")
 
+const needCommand = "use Redis 6.2 or newer and do not rename or disable the command"
+
 // remedy says what helps when no retry can; "" for every other error.
 func remedy(err error) string {
 	if err == nil {
@@ -124,7 +133,8 @@ func remedy(err error) string {
 		{"The user executing the script can't", "give the redis user of this URL access to the keys and commands of the queue"},
 		{"DB index is out of range", "end the URL in the number of a database that the server has"},
 		{notClustered, "write redis:// for a server that is no Cluster"},
-		{"unknown command", "use a Redis from 7.0 that has the command"},
+		{"unknown command", needCommand},
+		{"Unknown Redis command", needCommand},
 	} {
 		if strings.Contains(err.Error(), r.part) {
 			return r.fix

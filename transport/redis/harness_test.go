@@ -16,11 +16,13 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // TestMain knows of one goroutine that outlives its client by up to a second: the
 // client library's, which tries to reach a server that was down.
 func TestMain(m *testing.M) {
+	testserver.WaitInParallel(4)
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"))
 }
 
@@ -43,7 +45,10 @@ const queue = "orders"
 
 func newWorld(t *testing.T, serverArgs ...string) *world {
 	t.Helper()
-	server := testredis.Start(t, serverArgs...)
+	return worldOn(t, testredis.Start(t, serverArgs...))
+}
+
+func worldOn(t *testing.T, server *testredis.Server) *world {
 	return &world{T: t, server: server, raw: server.Client(), keys: newKeys(binding(), Options{}.withDefaults()), url: server.URL()}
 }
 

@@ -2,6 +2,8 @@ package redis
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -10,13 +12,9 @@ import (
 )
 
 // Inspect counts what the queue holds. It reads the body of one job of each ready
-// list, the next to run, for its age.
+// list, the next to run, for its age. Ready includes priority lists that b does not read.
 func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, error) {
-	o, err := d.optionsOf(b)
-	if err != nil {
-		return core.QueueStats{}, err
-	}
-	k, err := d.keysOf(b, o)
+	_, k, err := d.resolve(b)
 	if err != nil {
 		return core.QueueStats{}, err
 	}
@@ -25,6 +23,11 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 	var next []*goredis.StringCmd
 	var members *goredis.StringSliceCmd
 	doing := "count the jobs of " + b.Queue
+	unread, err := countUnread(ctx, d.of(&k), &k)
+	if err != nil {
+		return core.QueueStats{}, d.fault(doing, err)
+	}
+	k.lists = slices.AppendSeq(k.lists, maps.Keys(unread))
 	if _, err := d.of(&k).Pipelined(ctx, func(p goredis.Pipeliner) error {
 		for _, list := range k.lists {
 			ready = append(ready, p.LLen(ctx, list))
@@ -69,15 +72,19 @@ func total(counts []*goredis.IntCmd) (sum int64) {
 	return sum
 }
 
-// oldest is the age of the oldest of these jobs; nil when there is none.
+// oldest returns the longest time since one of the jobs became due, or nil if unknown.
 func oldest(next []*goredis.StringCmd) *float64 {
 	var age *float64
 	for _, body := range next {
 		if body.Err() != nil {
 			continue
 		}
-		if job, err := core.DecodeAny([]byte(body.Val())); err == nil {
-			own := max(time.Since(time.Unix(job.CreatedAt, 0)).Seconds(), 0)
+		job, err := core.DecodeAny([]byte(body.Val()))
+		if err != nil {
+			continue
+		}
+		if due, known := job.DueAt(); known {
+			own := max(time.Since(due).Seconds(), 0)
 			if age == nil || own > *age {
 				age = &own
 			}

@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -41,5 +43,16 @@ func TestInspectTellsWhatItCannotCountAlsoOfAnEmptyQueue(t *testing.T) {
 	w.raw.Set(t.Context(), w.keys.dead, "no list", 0)
 	if stats, err := w.driver(Options{}).Inspect(t.Context(), binding()); err == nil {
 		t.Fatalf("%d dead letters are counted in a text", *stats.Dead)
+	}
+}
+
+func TestOldestCountsFromTheDueTime(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	due := time.Now().Add(-time.Hour).Truncate(time.Millisecond)
+	w.push(strings.Replace(job("a"), `"meta":{}`, fmt.Sprintf(`"meta":{"dueAt":%d}`, due.UnixMilli()), 1))
+	stats, err := w.driver(Options{}).Inspect(t.Context(), binding())
+	if err != nil || *stats.OldestSeconds < 3600 || *stats.OldestSeconds > time.Since(due).Seconds() {
+		t.Errorf("%+v, %v", stats, err)
 	}
 }

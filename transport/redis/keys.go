@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// keys are the names of one queue's keys; doc.go says what each holds.
+// keys are the names of one queue's keys; objects says what each holds.
 type keys struct {
 	lists []string // every ready list that is read, in the order in which they run
 	// places has one digit for each priority from critical to low: the number (from
@@ -167,6 +167,15 @@ func (k *keys) placeOf(body []byte) int {
 func (k *keys) isKin(id string) bool {
 	_, kin, _ := strings.Cut(id, "~")
 	return strings.TrimPrefix(k.kin, "~") == kin
+}
+
+// ofLongerQueue reports whether processing+id may belong to a queue whose name starts
+// with this queue's name, as shop:mail starts with shop.
+func (k *keys) ofLongerQueue(id string) bool {
+	if strings.HasSuffix(k.processing, "}:") {
+		return strings.Contains(id, "}:")
+	}
+	return strings.Contains(id, ":")
 }
 
 func orElse(text, otherwise string) string {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 func TestKeyStylesNameTheKeysThatOtherProgramsUse(t *testing.T) {
@@ -118,6 +119,7 @@ func TestRawInputIsBuriedApartWherePHPReadsTheDeadLetters(t *testing.T) {
 }
 
 func TestDueTimesInSecondsAreNeverEarlyAndKeepPHPMembers(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	o := quick
 	o.KeyStyle = KeyStyleSwoolefy

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // leveled is a world whose keys are those of priority: levels.
@@ -211,6 +212,7 @@ func TestOrphansGoBackToTheirOwnLists(t *testing.T) {
 }
 
 func TestAnIdleSourceHearsOfAJobOnAnyOfItsListsAtOnce(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newLeveled(t)
 	o := quick
@@ -308,6 +310,7 @@ func (w *world) commands() (sum int64) {
 // TestB28_WaitingSourcesLeaveConnectionsForEverythingElse has few connections, many
 // slots and five lists; it is idle for longer than a lease in between.
 func TestB28_WaitingSourcesLeaveConnectionsForEverythingElse(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newLeveled(t)
 	o := Options{Pool: 4, Block: 5 * time.Second, Lease: 3 * time.Second}

@@ -29,7 +29,7 @@ type Keys struct {
 	Ready    string // the plain list
 	Priority string // one list that runs first, in the place of those of critical, high and medium
 	Delay    string
-	Dead     string // where malformed input is kept apart (see doc.go), with :raw added for that
+	Dead     string // where malformed input is kept apart, with :raw added for that
 }
 
 // Options of a process on Redis. Zero fields take the stated defaults.

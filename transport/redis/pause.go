@@ -13,11 +13,7 @@ import (
 // come later. Each sees it at once by a ring of the bell, or else when it renews
 // its lease.
 func (d *Driver) PauseQueue(ctx context.Context, b core.Binding, paused bool) error {
-	o, err := d.optionsOf(b)
-	if err != nil {
-		return err
-	}
-	k, err := d.keysOf(b, o)
+	_, k, err := d.resolve(b)
 	if err != nil {
 		return err
 	}

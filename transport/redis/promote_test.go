@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 func z(score float64, member string) goredis.Z { return goredis.Z{Score: score, Member: member} }
@@ -28,6 +30,7 @@ func (w *world) serverNow() time.Time {
 }
 
 func TestDelayedJobsRunInTheOrderOfTheirDueTimesAndNeverEarly(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	s, _ := w.open(Options{})
@@ -95,6 +98,7 @@ func TestForeignDelayedJobsAreSeenWithinThePoll(t *testing.T) {
 }
 
 func TestB31_TwoPromotersMoveEachDueJobOnce(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	const n = 20_000
@@ -191,4 +195,36 @@ func TestB37_NoClockButTheServersCounts(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestBatchWithOneDueTimeWakesThePromoter(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	s, err := w.driver(Options{}).register(t.Context(), binding(), &ear{}) // no promoter takes the wake-up
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.close(s)
+	w.push(job("b"), job("a")) // the first of the batch sorts last in the delay set
+	var retries []core.Settlement
+	var delayed []core.Message
+	for _, d := range w.receive(s, 2) {
+		retries = append(retries, core.Settlement{D: d, Verdict: core.VerdictRetry, Delay: time.Hour})
+		delayed = append(delayed, core.Message{Body: d.Body, Delay: time.Minute})
+	}
+	s.settleBatch(retries, func(_ int, failed error) { err = errors.Join(err, failed) })
+	if w.raw.Del(t.Context(), w.keys.bell).Val() != 1 {
+		t.Errorf("no wake-up after retries: %v", err)
+	}
+	if err := publishTo(t, s.driver, binding(), delayed...); w.raw.Del(t.Context(), w.keys.bell).Val() != 1 {
+		t.Errorf("no wake-up after a publish: %v", err)
+	}
+}
+
+func TestPriorityIsReadFromJSONThatLuaRejects(t *testing.T) {
+	t.Parallel()
+	w := newLeveled(t)
+	w.raw.ZAdd(t.Context(), w.keys.delay, z(1, "\uFEFF"+levelJob("bom", ` "high"`)), z(2, levelJob("surrogate", `"high","note":"\ud83d"`)))
+	w.open(quick, byLevel)
+	w.eventually("both are in the high list", func() bool { return len(w.list(w.keys.ready+":high")) == 2 })
 }

@@ -33,11 +33,7 @@ var _ core.PublishPort = (*port)(nil)
 
 // OpenPublisher needs no connection: the first Publish makes it.
 func (d *Driver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishPort, error) {
-	o, err := d.optionsOf(b)
-	if err != nil {
-		return nil, err
-	}
-	k, err := d.keysOf(b, o)
+	o, k, err := d.resolve(b)
 	if err != nil {
 		return nil, err
 	}

@@ -57,7 +57,7 @@ func (s *source) take(ctx context.Context, c *consumer, max int) ([]*core.Delive
 	if jobs, err := s.compareWhenDue(ctx, c); err != nil || len(jobs) > 0 {
 		return jobs, err
 	}
-	return s.claim(c, max)
+	return s.claimBatch(c, max)
 }
 
 // linger waits for a job until there may be some to claim.
@@ -182,7 +182,7 @@ func (s *source) await(ctx context.Context, c *consumer) ([]*core.Delivery, erro
 	var lease *goredis.FloatCmd
 	var lookErr error
 	read := s.mover.wait(early.Done(), func(client *goredis.Client) {
-		block := s.options.Block
+		block := s.mover.block
 		if s.watch != nil {
 			if s.elsewhere, lookErr = s.watch.look(s.life, client); s.elsewhere || lookErr != nil {
 				return
@@ -230,16 +230,7 @@ func (s *source) await(ctx context.Context, c *consumer) ([]*core.Delivery, erro
 	if c.gone() {
 		return nil, nil // it lies in the old name's list, where the sweep finds it
 	}
-	found := 0
-	if marked.Err() != nil || marked.Val() > 0 {
-		marks, err := s.marks([]any{body})
-		if err != nil {
-			c.doubt = true
-			return nil, err
-		}
-		found = marks[0]
-	}
-	return []*core.Delivery{c.take(body, found, s.keys.place(core.PriorityNormal))}, nil
+	return s.deliverMoved(c, []any{body}, []int{s.keys.place(core.PriorityNormal)}, marked)
 }
 
 // compare looks for jobs in the processing list that no delivery holds: those

@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
@@ -222,6 +223,7 @@ func TestOpenSourceRefusesWhatNoRetryCanMend(t *testing.T) {
 }
 
 func TestLargeBodiesAreMovedAFewAtATime(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	s, _ := w.open(Options{Lease: time.Minute, Sweep: time.Hour, DelayPoll: time.Hour})

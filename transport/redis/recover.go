@@ -106,12 +106,15 @@ func (s *source) search(at scan) (scan, error) {
 	pattern := globEscaper.Replace(s.keys.processing) + "*"
 	for range searchCalls {
 		lists, next, err := at.client.Scan(s.working, at.cursor, pattern, searchCount).Result()
+		if isUnavailableCommand(err) {
+			return scan{}, nil // sweeps still recover every registered consumer
+		}
 		if err != nil {
 			return scan{}, s.driver.failure(doing, err)
 		}
 		for _, list := range lists {
 			id := strings.TrimPrefix(list, s.keys.processing)
-			if !s.keys.isKin(id) {
+			if !s.keys.isKin(id) || s.keys.ofLongerQueue(id) {
 				continue
 			}
 			if err := s.recover(id); err != nil {

@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // abandon makes a source look as if its process had been killed: nothing of it
@@ -26,6 +27,7 @@ func (w *world) abandon(s *source) {
 }
 
 func TestRecoveryGivesJobsBackInOrderAndCountsThem(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	in := jobs(400)
@@ -309,6 +311,7 @@ func TestTwoSweepersRecoverOnce(t *testing.T) {
 }
 
 func TestCloseLeavesTheNameWhileAMoveMayFollow(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	p := w.proxied()
@@ -338,6 +341,7 @@ func TestCloseLeavesTheNameWhileAMoveMayFollow(t *testing.T) {
 }
 
 func TestB35_TheSearchForOrphansReadsTheKeysOnceAndInBoundedSteps(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	const others = 30_000
 	w := newWorld(t)
@@ -363,9 +367,10 @@ func TestB35_TheSearchForOrphansReadsTheKeysOnceAndInBoundedSteps(t *testing.T) 
 }
 
 func TestTheSearchForOrphansGoesOnWhereItEndedUntilAllKeysWereRead(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t, "--enable-debug-command", "local")
-	if err := w.raw.Do(t.Context(), "DEBUG", "POPULATE", 2*searchCalls*searchCount).Err(); err != nil {
+	if err := w.raw.WithTimeout(time.Minute).Do(t.Context(), "DEBUG", "POPULATE", 2*searchCalls*searchCount).Err(); err != nil {
 		t.Fatal(err)
 	}
 	const orphans = 50 // not all of them are among the first keys

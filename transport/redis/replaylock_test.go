@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // slowTarget counts what is replayed, and holds the first publish up until it is
@@ -80,6 +81,7 @@ func TestTwoReplaysAtOnceReplayEachJobOnce(t *testing.T) {
 }
 
 func TestAReplayGivesUpWhileAnotherRuns(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	w := newWorld(t)
 	lock := w.keys.dead + ":replay"

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
 // newReplicated is a world whose server has one replica in sync.
-func newReplicated(t *testing.T) (*world, *testredis.Server) {
-	w := newWorld(t, "--repl-diskless-sync-delay", "0")
-	replica := testredis.Start(t, "--replicaof", strings.Replace(w.server.Addr, ":", " ", 1))
+func newReplicated(t *testing.T, kind testredis.Kind) (*world, *testredis.Server) {
+	w := worldOn(t, testredis.StartKind(t, kind, "--repl-diskless-sync-delay", "0"))
+	replica := testredis.StartKind(t, kind, "--replicaof", strings.Replace(w.server.Addr, ":", " ", 1))
 	w.awaitReplica()
 	return w, replica
 }
@@ -25,8 +26,9 @@ func (w *world) awaitReplica() {
 }
 
 func TestWithWaitReplicasWhatIsPublishedAndSettledCountsOnceAReplicaHasIt(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
-	w, replica := newReplicated(t)
+	w, replica := newReplicated(t, testredis.Redis)
 	o := quick
 	o.WaitReplicas = 1
 	o.Lease = time.Minute
@@ -91,4 +93,25 @@ func TestWithTooFewReplicasNoSourceOpens(t *testing.T) {
 		t.Error("replicas that are away may come back: no fault of the setup")
 	}
 	w.wantKeys()
+}
+
+func TestRepeatedSettleOnANewConnectionWaitsForReplicas(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []testredis.Kind{testredis.Redis8, testredis.Valkey} {
+		t.Run(string(kind), func(t *testing.T) {
+			t.Parallel()
+			w, replica := newReplicated(t, kind)
+			s, _ := w.open(Options{WaitReplicas: 1, Lease: time.Hour})
+			w.push(job("a"))
+			done := core.Settlement{D: w.receive(s, 1)[0], Verdict: core.VerdictDone}
+			replica.Pause()
+			defer replica.Resume()
+			for try := range 2 {
+				if w.settle(s, done)[0] == nil {
+					t.Fatalf("try %d was confirmed with a frozen replica", try)
+				}
+				w.raw.ClientKillByFilter(t.Context(), "TYPE", "normal")
+			}
+		})
+	}
 }

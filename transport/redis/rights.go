@@ -12,14 +12,13 @@ import (
 // checkRights asks the server which of a consumer's commands the user may not run. A
 // script that misses a right halfway leaves half of its work done, and a right that
 // only recovery needs is missed when it is too late: so a consumer starts with all of
-// them or not at all. The keys are words here and not the script's KEYS, for which the
-// server would refuse the script itself.
-func (s *source) checkRights(ctx context.Context) error {
-	commands := s.keys.consumerCommands()
-	if s.options.WaitReplicas > 0 {
+// them or not at all.
+func (d *Driver) checkRights(ctx context.Context, queue string, k *keys, o Options) error {
+	commands := k.consumerCommands()
+	if o.WaitReplicas > 0 {
 		commands = append(commands, command{[]string{"WAIT", "1", "0"}, nil})
 	}
-	if s.driver.endpoint.topology == clustered {
+	if d.endpoint.topology == clustered {
 		commands = append(commands, command{[]string{"ASKING"}, nil}, command{[]string{"CLUSTER", "SLOTS"}, nil})
 	}
 	var args []any
@@ -29,9 +28,27 @@ func (s *source) checkRights(ctx context.Context) error {
 			args = append(args, word)
 		}
 	}
-	refused, err := integers(ctx, s.client(), s.driver.scripts.rights, nil, args...)
+	codes, err := d.scripts.rights.Run(ctx, d.of(k), []string{k.consumers}, args...).Text()
 	if err != nil {
-		return s.driver.failure("open queue "+s.binding.Queue, err)
+		return d.failure(fmt.Sprintf("open queue %s (key %s)", queue, k.consumers), err)
+	}
+	return d.explainRights(commands, codes)
+}
+
+// explainRights turns the reply of the rights script into an error, or nil.
+func (d *Driver) explainRights(commands []command, codes string) error {
+	var refused []int64
+	var unknown []string
+	for i, code := range codes {
+		switch code {
+		case 'n':
+			refused = append(refused, int64(i))
+		case 'u':
+			unknown = append(unknown, commands[i].name())
+		}
+	}
+	if len(unknown) > 0 {
+		return core.Setupf("redis at %s does not have the required command %s: %s", d.endpoint, enumerate(unknown), needCommand)
 	}
 	missing, closed := lacking(commands, refused)
 	var what []string
@@ -45,8 +62,8 @@ func (s *source) checkRights(ctx context.Context) error {
 		return nil
 	}
 	return &core.SetupError{Sentence: fmt.Sprintf(
-		"the user of this URL at redis %s may not %s; give it the rights of a consumer (the line for ACL SETUSER is in transport/redis/doc.go)",
-		s.driver.endpoint, strings.Join(what, " and may not "))}
+		"the user of this URL at redis %s may not %s; give it the rights of a consumer (the line for ACL SETUSER is in docs/transports/redis.md)",
+		d.endpoint, strings.Join(what, " and may not "))}
 }
 
 // lacking puts refused commands down to what the user lacks: a key of which every
@@ -79,7 +96,7 @@ type command struct {
 }
 
 func (c command) name() string {
-	if slices.Contains([]string{"CLIENT", "CLUSTER", "SCRIPT"}, c.words[0]) {
+	if c.words[0] == "CLUSTER" {
 		return c.words[0] + " " + c.words[1]
 	}
 	return c.words[0]
@@ -114,10 +131,6 @@ func (k *keys) consumerCommands() (commands []command) {
 	return append(commands,
 		command{[]string{"BLMOVE", k.ready, own, "RIGHT", "LEFT", "0"}, []string{k.ready, own}},
 		command{[]string{"BLPOP", k.bell, "0"}, []string{k.bell}},
-		command{[]string{"CLIENT", "ID"}, nil},
-		command{[]string{"CLIENT", "UNBLOCK", "1"}, nil},
-		command{[]string{"SCAN", "0"}, nil},
-		command{[]string{"SCRIPT", "LOAD", ""}, nil},
 		command{[]string{"TIME"}, nil},
 	)
 }

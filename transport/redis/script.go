@@ -46,6 +46,8 @@ var rightsSource string
 // is in its KEYS (rights touches none), and all keys of one call are in one slot.
 type scripts struct {
 	register, renew, claim, settle, promote, recover, schedule, bury, take, rights *goredis.Script
+
+	takeWithoutFlags *goredis.Script // script flags need Redis 7
 }
 
 // allowOOM lets a script write while the server is out of memory: for one that frees
@@ -64,7 +66,9 @@ func newScripts() scripts {
 		schedule: script(scheduleSource),
 		bury:     script(burySource),
 		take:     goredis.NewScript(allowOOM + libSource + takeSource),
-		rights:   goredis.NewScript(rightsSource),
+		rights:   script(rightsSource),
+
+		takeWithoutFlags: script(takeSource),
 	}
 }
 
@@ -76,6 +80,15 @@ func (s scripts) load(ctx context.Context, c *goredis.Client) {
 			return
 		}
 	}
+}
+
+// runTake runs the take script in the form that the server can compile.
+func (s scripts) runTake(ctx context.Context, c *goredis.Client, keys []string, args ...any) (string, error) {
+	codes, err := s.take.Run(ctx, c, keys, args...).Text()
+	if goredis.HasErrorPrefix(err, "Error compiling script") {
+		return s.takeWithoutFlags.Run(ctx, c, keys, args...).Text()
+	}
+	return codes, err
 }
 
 // integers reads a reply that is a list of numbers.

@@ -30,6 +30,8 @@ type source struct {
 	watch  *watch  // of the lists beside the plain one; nil = there are none
 	// elsewhere: one of them may have a job; Receive's alone.
 	elsewhere bool
+	bodySize  int  // mean of the last claim; used by Receive only
+	noLMove   bool // the server does not allow LMOVE; used by Receive only
 
 	fetching     context.Context // ends with Stop
 	stopFetching context.CancelFunc
@@ -60,11 +62,29 @@ var (
 // OpenSource registers a consumer and starts to keep its lease. It fails with a
 // *core.SetupError where the server refuses the login or a right.
 func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (core.Source, error) {
-	o, err := d.optionsOf(b)
+	s, err := d.register(ctx, b, n)
 	if err != nil {
 		return nil, err
 	}
-	k, err := d.keysOf(b, o)
+	d.scripts.load(ctx, s.client())
+	if !canUnblock(ctx, s.client()) {
+		s.mover.block, s.mover.stop = min(s.mover.block, shortBlock), byTimeout
+		s.ringer.stop = byDisconnect
+	}
+	s.checkRisks(ctx)
+	s.strays.Store(true)
+	s.lookPaused() // before the first claim
+	s.settling.Go(s.settler)
+	s.workers.Go(s.sweeper)
+	s.workers.Go(s.promoter)
+	s.workers.Go(s.watchRisks)
+	_ = s.health.report(partFetch, nil)
+	return s, nil
+}
+
+// register returns a source that holds a lease and does no other background work.
+func (d *Driver) register(ctx context.Context, b core.Binding, n core.Notices) (*source, error) {
+	o, k, err := d.resolve(b)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +104,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	s.fetching, s.stopFetching = context.WithCancel(context.Background())
 	s.working, s.stopWorking = context.WithCancel(context.Background())
 	s.life, s.endLife = context.WithCancel(context.Background())
-	err = s.checkRights(ctx)
+	err = d.checkRights(ctx, b.Queue, &k, o)
 	if err == nil {
 		err = s.askReplicas(ctx)
 	}
@@ -99,15 +119,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 		s.ringer.close()
 		return nil, d.setupFault(err)
 	}
-	d.scripts.load(ctx, s.client())
-	s.warnOfEviction(ctx)
-	s.strays.Store(true)
-	s.lookPaused() // before the first claim
-	s.settling.Go(s.settler)
 	s.keepers.Go(s.keepLease)
-	s.workers.Go(s.sweeper)
-	s.workers.Go(s.promoter)
-	_ = s.health.report(partFetch, nil)
 	return s, nil
 }
 

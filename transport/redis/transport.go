@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"regexp"
 	"strings"
 	"time"
 
@@ -11,11 +12,22 @@ import (
 
 // Transport makes Redis selectable in a config file.
 func Transport() transport.Transport {
+	var schemes []string
+	tlsSchemes := map[string]string{}
+	for _, name := range []string{"redis", "valkey"} {
+		for _, suffix := range []string{"", "+sentinel", "+cluster"} {
+			plain, secure := name+suffix, name+"s"+suffix
+			schemes, tlsSchemes[plain] = append(schemes, plain, secure), secure
+		}
+	}
+	for _, socket := range []string{"unix", "redis+unix", "valkey+unix"} {
+		schemes, tlsSchemes[socket] = append(schemes, socket), "rediss"
+	}
 	return transport.Transport{
 		Name:          "redis",
-		Title:         "Redis",
-		Schemes:       []string{"redis", "rediss", "redis+sentinel", "rediss+sentinel", "redis+cluster", "rediss+cluster"},
-		TLSSchemes:    map[string]string{"redis": "rediss", "redis+sentinel": "rediss+sentinel", "redis+cluster": "rediss+cluster"},
+		Schemes:       schemes,
+		TLSSchemes:    tlsSchemes,
+		QueueName:     schema.Pattern(`^\P{Cc}{1,1000}$`, "must be 1 to 1000 characters without control characters"),
 		CheckURL:      CheckURL,
 		Keys:          []schema.Key{{Name: "redis", Keys: configKeys(), Doc: "Options of a process on Redis."}},
 		Configure:     configure,
@@ -51,6 +63,8 @@ func configKeys() []schema.Key {
 	}
 }
 
+var reservedSuffix = regexp.MustCompile(`:(critical|high|medium|low|raw|replay)$`)
+
 func configure(p transport.Process) any {
 	p.SetDefault("redis.sweep", transport.Get[time.Duration](p, "redis.lease")/2)
 	o := Options{
@@ -72,6 +86,9 @@ func configure(p transport.Process) any {
 	}
 	if ordering := transport.Get[string](p, "ordering"); ordering != string(core.OrderingNone) {
 		p.Unsupportedf("ordering", "cannot be %s on Redis, which keeps no order: use none, or a transport that does (Kafka: key and partition, RabbitMQ: queue)", ordering)
+	}
+	if o.KeyStyle == KeyStylePlain && reservedSuffix.MatchString(transport.Get[string](p, "queue")) {
+		p.Errorf("queue", "has a suffix that key_style: plain uses for the keys of another queue: rename it, or use key_style: hashtag")
 	}
 	validateKeyNames(p, o)
 	return o

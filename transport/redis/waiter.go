@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -15,8 +16,9 @@ import (
 // server is asked from another connection to end it, and the reply is read.
 type waiter struct {
 	driver *Driver
-	slot   int             // of the keys that it waits at
-	block  time.Duration   // the longest wait
+	slot   int           // of the keys that it waits at
+	block  time.Duration // the longest wait
+	stop   stopMethod
 	client *goredis.Client // of one connection
 	id     atomic.Int64    // the connection's number at the server; 0 = unknown
 	// moved: another server may have taken the place of the one that answered so far,
@@ -27,6 +29,24 @@ type waiter struct {
 	conn net.Conn
 	addr string // of the server that conn is to
 	last string // the last server that had the slot, as far as we were told
+}
+
+// stopMethod is how a blocking command is ended early.
+type stopMethod uint8
+
+const (
+	byUnblock    stopMethod = iota // CLIENT UNBLOCK
+	byTimeout                      // wait for the reply, which may carry a job
+	byDisconnect                   // close the connection
+)
+
+// shortBlock limits a wait for jobs on a server without CLIENT UNBLOCK.
+const shortBlock = 500 * time.Millisecond
+
+// canUnblock reports whether the server allows CLIENT ID and CLIENT UNBLOCK.
+func canUnblock(ctx context.Context, client *goredis.Client) bool {
+	const unusedID = math.MaxInt64
+	return !isReply(client.ClientID(ctx).Err()) && !isReply(client.ClientUnblock(ctx, unusedID).Err())
 }
 
 // unblockEvery is the pause between two requests to end a wait: one that arrives
@@ -56,6 +76,12 @@ func newWaiter(d *Driver, slot int, block time.Duration, watch *watch) *waiter {
 		return conn, err
 	}
 	onConnect(&o, func(ctx context.Context, c *goredis.Conn) error {
+		if w.stop != byUnblock { // then tracking is of no use either
+			if watch != nil {
+				watch.blind.Store(true)
+			}
+			return nil
+		}
 		id, err := c.ClientID(ctx).Result()
 		w.id.Store(id)
 		if err != nil && !isReply(err) {
@@ -157,8 +183,8 @@ func (w *waiter) wait(stop <-chan struct{}, call func(*goredis.Client)) bool {
 		// A failure does not matter: it is asked again, or the connection is given up.
 		if id, server := w.id.Load(), w.server(); id != 0 && server != nil {
 			server.ClientUnblock(limit, id)
-		} else if id != 0 {
-			w.drop() // a number at a server that has lost its place
+		} else if id != 0 || w.stop == byDisconnect {
+			w.drop() // an id is of no use after a failover
 		}
 		select {
 		case <-returned:

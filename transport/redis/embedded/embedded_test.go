@@ -1,12 +1,15 @@
 package embedded
 
 import (
+	"errors"
+	"slices"
 	"testing"
 
 	"go.uber.org/goleak"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest/everyoutcome"
+	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/transport/redis"
 )
 
@@ -25,5 +28,25 @@ func TestEmbeddedRunsEveryOutcomeAndStopsClean(t *testing.T) {
 				t.Errorf("left: in flight %d", *left.InFlight)
 			}
 		})
+	}
+}
+
+func TestEmbeddedReplaysDeadLetters(t *testing.T) {
+	t.Parallel()
+	d, err := New(redis.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = d.Close(t.Context()) }()
+	b := core.Binding{Queue: "q"}
+	_, pushErr := d.server.Lpush("job:dead:{q}", `{"job":{"jobId":"a","jobType":"t","payload":{}},"at":1,"reason":"failed"}`)
+	store, storeErr := d.OpenDeadLetters(t.Context(), b)
+	port, portErr := d.OpenPublisher(t.Context(), b)
+	if err := errors.Join(pushErr, storeErr, portErr); err != nil {
+		t.Fatal(err)
+	}
+	report, err := deadletter.Replay(t.Context(), store, port, deadletter.Filter{}, deadletter.ReplayOptions{})
+	if keys := d.server.Keys(); err != nil || !slices.Equal(keys, []string{"dq:ready:{q}"}) {
+		t.Errorf("%+v, %v, keys %v", report, err, keys)
 	}
 }

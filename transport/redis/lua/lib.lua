@@ -75,7 +75,8 @@ local function schedule(delay, body, now, wait, unit)
 end
 
 -- ring wakes the promoter when the member just added is the next one due. One
--- element is enough, and it does not outlive its use.
+-- element is enough, and it does not outlive its use. Call it before adding another
+-- member: one with the same due time may sort first.
 local function ring(bell, delay, member, due)
 	if try('ZRANK', delay, member) == 0 then
 		try('DEL', bell)
@@ -114,6 +115,10 @@ local function levelOf(body)
 		return 4
 	end
 	local fine, job = pcall(cjson.decode, body)
+	if not fine then -- cjson rejects a byte order mark and unpaired surrogates
+		body = string.gsub(string.gsub(body, '^\239\187\191', ''), '\\u[dD]', '\\u0')
+		fine, job = pcall(cjson.decode, body)
+	end
 	local meta = fine and type(job) == 'table' and job.meta
 	local priority = type(meta) == 'table' and meta.priority
 	if type(priority) == 'string' then

@@ -1,17 +1,26 @@
--- rights tells which commands the user may not run; nothing is run. The words of a
--- command must be complete: from Redis 8 the server looks at their number first.
+-- rights checks commands without running them. Each must have all its arguments,
+-- because Redis 8 checks their number first.
+-- KEYS one key, unused: some hosted services reject a script without keys
 -- ARGV n word… for each command
--- → the numbers (from 0) of those that are refused
-local refused = {}
-if not redis.acl_check_cmd then -- a stand-in for a server
-	return refused
+-- → a letter for each command: y allowed, n denied by the ACL, u unknown to the server
+local function check(...)
+	if not redis.acl_check_cmd then
+		-- Before Redis 7, a call without arguments tells whether the command exists.
+		local _, err = try((...))
+		return string.find(err or '', 'Unknown Redis command') and 'u' or 'y'
+	end
+	local fine, result = pcall(redis.acl_check_cmd, ...)
+	if fine then
+		return result and 'y' or 'n'
+	end
+	local err = type(result) == 'table' and result.err or result
+	return string.find(tostring(err), 'Invalid command') and 'u' or 'y'
 end
-local at, number = 1, 0
+
+local codes, at = {}, 1
 while at <= #ARGV do
 	local n = tonumber(ARGV[at])
-	if not redis.acl_check_cmd(unpack(ARGV, at + 1, at + n)) then
-		refused[#refused + 1] = number
-	end
-	at, number = at + 1 + n, number + 1
+	codes[#codes + 1] = check(unpack(ARGV, at + 1, at + n))
+	at = at + 1 + n
 end
-return refused
+return table.concat(codes)

@@ -21,6 +21,10 @@ local last = redis.call('GET', sequence)
 if last then
 	local n, reply = string.match(last, '^(%d+) (.*)$')
 	if tonumber(n) >= number then
+		-- Newer servers WAIT only for the connection's own writes, so a repeat must write
+		-- too. The LTRIM lets the SET pass a full memory.
+		try('LTRIM', processing, 0, -1)
+		redis.call('SET', sequence, last)
 		return cjson.decode(reply)
 	end
 end
@@ -31,7 +35,7 @@ local codes, fault, dropped = {}, '', {}
 
 -- Finished jobs that are the oldest of the list go with one trim.
 local trimmed = 0
-if plain > 1 then
+if plain > 1 and #ARGV[first] < 8192 then -- reading large bodies costs more than LREM
 	local held, argv = redis.call('LRANGE', processing, -plain, -1), ARGV
 	local size = #held
 	while trimmed < size and held[size - trimmed] == argv[first + trimmed] do
@@ -47,7 +51,7 @@ for i = trimmed + 1, plain do
 	codes[#codes + 1] = redis.call('LREM', processing, -1, ARGV[first + i - 1]) == 1 and '1' or '0'
 end
 
-local now, earliest, earliestDue
+local now, earliest
 local function push(command, key, body)
 	local _, err = try(command, key, body)
 	return err and 'E' or '1', err
@@ -65,8 +69,9 @@ local store = {
 		if not member then
 			return 'E', due
 		end
-		if not earliest or due < earliestDue then
-			earliest, earliestDue = member, due
+		if not earliest or due < earliest then
+			earliest = due
+			ring(bell, delay, member, due)
 		end
 		return '1'
 	end,
@@ -102,9 +107,6 @@ local at = first + plain
 while at < #ARGV do
 	codes[#codes + 1] = settle(ARGV[at], ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 3]))
 	at = at + 4
-end
-if earliest then
-	ring(bell, delay, earliest, earliestDue)
 end
 
 local reply = {table.concat(codes), fault, unpack(dropped)}

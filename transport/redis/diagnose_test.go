@@ -1,0 +1,104 @@
+package redis
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+)
+
+func TestDiagnoseFindsMisconfigurations(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		commands string
+		options  Options
+		want     string // check and severity of the findings above info
+	}{
+		"healthy":        {commands: "PING"},
+		"evicts queues":  {commands: "CONFIG SET maxmemory-policy allkeys-lru", want: "eviction data_loss"},
+		"evicts locks":   {commands: "CONFIG SET maxmemory-policy volatile-lru", want: "eviction warning"},
+		"no persistence": {commands: "CONFIG SET appendonly no", want: "persistence data_loss"},
+		"stranded":       {commands: "LPUSH dq:ready:{orders}:high x", want: "priority error"},
+		"wrong type":     {commands: "SET job:dead:{orders} x", want: "keys error"},
+		"expiring list":  {commands: "LPUSH dq:ready:{orders} x; EXPIRE dq:ready:{orders} 999", want: "expiry data_loss"},
+		"denied command": {commands: "ACL SETUSER default -lrem", want: "permissions error"},
+		"no replica":     {commands: "PING", options: Options{WaitReplicas: 1}, want: "replication error"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, "--appendonly", "yes")
+			for command := range strings.SplitSeq(c.commands, ";") {
+				var args []any
+				for word := range strings.FieldsSeq(command) {
+					args = append(args, word)
+				}
+				if err := w.raw.Do(t.Context(), args...).Err(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			before := w.raw.Keys(t.Context(), "*").Val()
+			findings, err := w.driver(c.options).Diagnose(t.Context(), binding())
+			got := ""
+			for _, f := range findings {
+				if f.Severity != transport.SeverityOK && f.Consequence != "" && f.Fix != "" {
+					got += f.Check + " " + string(f.Severity)
+				}
+			}
+			if err != nil || got != c.want || len(findings) < 7 {
+				t.Errorf("got %q, %v, want %q: %+v", got, err, c.want, findings)
+			}
+			w.wantKeys(before...)
+		})
+	}
+}
+
+func TestRisksFollowChangesWhileRunning(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	d, notices := w.driver(Options{}), &ear{}
+	d.riskInterval = 20 * time.Millisecond
+	s, err := d.OpenSource(t.Context(), binding(), notices)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.close(s.(*source))
+	await := func(check string, words ...string) {
+		w.eventually(fmt.Sprint(check, words), func() bool {
+			latest := map[string]string{}
+			for _, event := range notices.of(core.EventRisks) {
+				latest[event.Cause] = fmt.Sprint(event.Risks)
+			}
+			return contains(latest[check], words...)
+		})
+	}
+	await("eviction", "[]")
+	w.raw.ConfigSet(t.Context(), "maxmemory-policy", "allkeys-lfu")
+	await("eviction", "allkeys-lfu", "noeviction")
+	w.pushTo("dq:ready:{orders}:high", job("a"))
+	await("priority", "dq:ready:{orders}:high", "priority: levels")
+	if stats, err := d.Inspect(t.Context(), binding()); err != nil || *stats.Ready != 1 {
+		t.Errorf("the stranded job is not counted: %v", err)
+	}
+	w.raw.Del(t.Context(), "dq:ready:{orders}:high")
+	await("priority", "[]")
+}
+
+func TestTemporaryQueueLeavesOtherKeysAlone(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.pushTo("mine", job("a"))
+	d := w.driver(Options{Keys: Keys{Ready: "mine"}})
+	b, remove, err := d.TemporaryQueue(binding(), "bench-1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = publishTo(t, d, b, core.Message{Body: []byte("x")}, core.Message{Body: []byte("y"), Delay: time.Hour})
+	if err = errors.Join(err, remove(t.Context())); err != nil || len(w.list("mine")) != 1 {
+		t.Errorf("%v; the original list holds %q", err, w.list("mine"))
+	}
+	w.wantKeys("mine")
+}

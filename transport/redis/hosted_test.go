@@ -1,0 +1,177 @@
+package redis
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest/everyoutcome"
+	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// without returns server arguments that remove commands.
+func without(commands ...string) (args []string) {
+	for _, command := range commands {
+		args = append(args, "--rename-command", command, "")
+	}
+	return args
+}
+
+func TestJobsRunWithoutOptionalCommands(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ args, acl []string }{
+		"renamed":       {without("CLIENT", "SCRIPT", "SCAN", "CONFIG", "LMOVE"), []string{"~*", "+@all"}},
+		"not dangerous": {nil, []string{"~*", "+@all", "-@dangerous"}},
+		"minimal ACL":   {nil, documentedRights(t, "consumer")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newLeveled(t, c.args...)
+			grant(t, w.raw, "app", append(c.acl, "on", ">secret")...)
+			w.url = as("app", w.server)
+			// With these intervals, only the fallback can end a wait within the test.
+			s, _ := w.open(Options{Block: time.Hour, DelayPoll: time.Hour}, byLevel)
+			received := make(chan []*core.Delivery, 1)
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				defer cancel()
+				ds, _ := s.Receive(ctx, 1)
+				received <- ds
+			}()
+			w.blocked(2)
+			w.pushTo(w.keys.lists[0], largeJob("a"))
+			ds := <-received
+			if len(ds) != 1 {
+				t.Fatal("the job in the priority list was not received")
+			}
+			if err := w.settle(s, core.Settlement{D: ds[0], Verdict: core.VerdictRetry, Delay: time.Millisecond})[0]; err != nil {
+				t.Fatal(err)
+			}
+			w.settleAll(s, core.VerdictDone, w.receive(s, 1)...)
+			if _, err := s.search(scan{}); err != nil {
+				t.Errorf("search for orphans: %v", err)
+			}
+			if _, err := s.driver.Diagnose(t.Context(), binding()); err != nil {
+				t.Errorf("diagnose: %v", err)
+			}
+			w.close(s)
+			if !w.drained() {
+				t.Error("a job is left")
+			}
+		})
+	}
+}
+
+func TestMissingRequiredCommandIsNamed(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"BLMOVE", "EVAL"} {
+		_, err := newWorld(t, without(command)...).driver(quick).OpenSource(t.Context(), binding(), &ear{})
+		if !core.IsSetup(err) || !strings.Contains(strings.ToUpper(err.Error()), command) {
+			t.Errorf("without %s: %v", command, err)
+		}
+	}
+}
+
+// needsKeys rejects scripts without keys, as ElastiCache Serverless does.
+type needsKeys struct{ unsent }
+
+func (needsKeys) ProcessHook(next goredis.ProcessHook) goredis.ProcessHook {
+	return func(ctx context.Context, cmd goredis.Cmder) error {
+		if strings.HasPrefix(cmd.Name(), "eval") && cmd.Args()[2] == 0 {
+			return errors.New("script without keys")
+		}
+		return next(ctx, cmd)
+	}
+}
+
+func TestEveryScriptCallHasAKey(t *testing.T) {
+	t.Parallel()
+	d := newWorld(t).driver(Options{})
+	client := d.servers.of(0)
+	client.AddHook(needsKeys{})
+	if client.Eval(t.Context(), "return 1", nil).Err() == nil {
+		t.Fatal("the hook accepts a script without keys")
+	}
+	everyoutcome.Run(t, d, core.Binding{})
+}
+
+func TestReplayWorksWhereScriptFlagsDoNotCompile(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	d := w.driver(Options{})
+	// After a space, newer servers reject the flags line just as Redis 6.2 does.
+	d.scripts.take = goredis.NewScript(" " + allowOOM + takeSource)
+	w.pushTo(w.keys.dead, `{"job":`+job("a")+`,"error":"e","at":1,"reason":"failed"}`)
+	if report, err := replayAll(t.Context(), d, nil); err != nil || report.Replayed != 1 || len(w.list(w.keys.ready)) != 1 {
+		t.Errorf("replay: %+v, %v", report, err)
+	}
+}
+
+func TestProviderURLs(t *testing.T) {
+	t.Parallel()
+	socket := filepath.Join(t.TempDir(), "s")
+	w := newWorld(t, "--unixsocket", socket)
+	grant(t, w.raw, "app", "on", ">a+b=", "~*", "+@all")
+	secure := testredis.StartTLS(t, testcert.NewCA(t), "--tls-auth-clients", "no")
+	for url, want := range map[string]string{
+		"unix://" + socket: "default",
+		"redis+unix://" + socket + "?db=1&username=app&password=a%2Bb%3D": "app",
+		"valkey://app:a+b=@" + w.server.Addr + "?family=0":                "app",
+		"valkeys://" + secure.Addr + "?skip_verify=true":                  "default",
+		"rediss://" + secure.Addr + "/0?ssl_cert_reqs=CERT_NONE":          "default",
+	} {
+		if _, ok := (transport.Set{Transport()}).Find(url); !ok {
+			t.Errorf("%s does not select the transport", url)
+		}
+		w.url = url
+		s, _ := w.open(Options{TLS: &tls.Config{MinVersion: tls.VersionTLS12}})
+		if user, err := s.mover.client.ACLWhoAmI(t.Context()).Result(); user != want {
+			t.Errorf("%s: user %q, %v", url, user, err)
+		}
+	}
+	w.url = "rediss://" + secure.Addr + "?ssl_cert_reqs=required"
+	if _, err := w.driver(Options{}).Inspect(t.Context(), binding()); !core.IsSetup(err) {
+		t.Errorf("an unknown CA: %v", err)
+	}
+}
+
+func FuzzCheckURLHidesThePassword(f *testing.F) {
+	for _, seed := range []string{"", "h", "/run/s", "h?skip_verify=1", "h?ssl_cert_reqs=x", "h,i/1?master=m"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, rest string) {
+		for _, scheme := range Transport().Schemes {
+			err := CheckURL(scheme + "://u:canary@" + rest)
+			if err != nil && strings.Contains(err.Error(), "canary") && !strings.Contains(rest, "canary") {
+				t.Errorf("%s: %v", scheme, err)
+			}
+		}
+	})
+}
+
+func TestQueueLeavesJobsOfALongerNameAlone(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for style, name := range map[KeyStyle]string{KeyStylePlain: queue + ":mail/é", KeyStyleHashtag: queue + "}:mail"} {
+		if _, err := Transport().QueueName.Parse(name); err != nil {
+			t.Fatal(err)
+		}
+		long, _ := w.open(Options{KeyStyle: style}, func(b *core.Binding) { b.Queue = name })
+		w.pushTo(long.keys.ready, job("a"))
+		held := w.receive(long, 1)
+		short, _ := w.open(Options{KeyStyle: style})
+		if _, err := short.search(scan{}); err != nil {
+			t.Fatal(err)
+		}
+		w.settleAll(long, core.VerdictDone, held...) // stale if the other queue took it
+	}
+}
