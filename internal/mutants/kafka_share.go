@@ -34,7 +34,7 @@ func kafkaShareMutants() []mutant {
 		},
 		{
 			bug: "Kafka share: a group that begins at the end does not store that", file: "transport/kafka/share_begin.go", pkg: pkg, test: "TestAShareGroupThatBeganAtTheEndKeepsToThatWithoutAnAnswer",
-			old: "err = t.beginAtEnd(ctx, adm, open)\n", new: "err = nil\n",
+			old: "err = t.beginAtEnd(ctx, adm, log, open)\n", new: "err = nil\n",
 		},
 		{
 			bug: "Kafka share: claims are kept when their locks are over", file: "transport/kafka/share_tell.go", pkg: pkg, test: "TestClaimsAreLostWhenTheirLocksAreOverAndNoBrokerAnswers",

@@ -41,6 +41,9 @@ func (d *Driver) begin(ctx context.Context, b core.Binding, t topology) (Start, 
 		err = ends.Error()
 	}
 	if err == nil {
+		err = t.warnSkipped(ctx, adm, b.Logger, ends.Offsets())
+	}
+	if err == nil {
 		begins := kadm.Offsets{}
 		ends.Each(func(end kadm.ListedOffset) {
 			text, _ := (&offsets.Metadata{}).Encode(end.Offset)

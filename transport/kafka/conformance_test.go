@@ -181,7 +181,7 @@ func deadRecord(m *kgo.Record) core.DeadRecord {
 		Transport: text(message.HeaderTransport), Source: text(message.HeaderOrigin), At: time.Unix(message.IntHeader(m, message.HeaderAt), 0),
 	}
 	j, err := core.Decode(m.Value)
-	if err != nil || r.Reason == core.ReasonTooLarge {
+	if err != nil {
 		r.Raw = m.Value
 		return r
 	}

@@ -2,10 +2,14 @@ package kafka
 
 import (
 	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/transport/kafka/internal/dlq"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
@@ -14,12 +18,14 @@ import (
 // ever taken out of the dead topic. Each call has connections of its own. It is safe for
 // concurrent use.
 type DeadLetters struct {
-	store *dlq.Store
+	driver *Driver
+	store  *dlq.Store
 }
 
 var (
 	_ deadletter.Opener = (*Driver)(nil)
 	_ deadletter.Store  = (*DeadLetters)(nil)
+	_ core.DeadSink     = (*DeadLetters)(nil)
 )
 
 // OpenDeadLetters opens the dead letters of b's group; nothing is connected yet. A dead
@@ -29,7 +35,7 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 	if err != nil {
 		return nil, err
 	}
-	return &DeadLetters{store: d.deadLetterStore(b, t)}, nil
+	return &DeadLetters{driver: d, store: d.deadLetterStore(b, t)}, nil
 }
 
 func (d *Driver) deadLetterStore(b core.Binding, t topology) *dlq.Store {
@@ -47,4 +53,18 @@ func (l *DeadLetters) Count(ctx context.Context) (int64, error) { return l.store
 // Visit implements deadletter.Store. Entries come oldest first by record timestamp.
 func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
 	return l.store.Visit(ctx, visit)
+}
+
+// Store implements core.DeadSink, for dead letters that come from another queue.
+func (l *DeadLetters) Store(ctx context.Context, records []*core.DeadRecord) []error {
+	opened, err := l.driver.OpenPublisher(ctx, l.store.Binding)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(records))
+	}
+	defer func() { _ = opened.Close(ctx) }() // every record has its result by then
+	return opened.(*port).produce(ctx, len(records), func(i int) *kgo.Record {
+		r := message.ImportedDeadLetter(records[i])
+		r.Topic = l.store.Topics.Dead()
+		return r
+	})
 }

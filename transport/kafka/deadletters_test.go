@@ -63,11 +63,7 @@ func (c *cemetery) driver() *Driver { return c.driverAt("kafka://" + c.server.Se
 
 func (c *cemetery) driverAt(url string) *Driver {
 	c.Helper()
-	d, err := New(url, Options{})
-	if err != nil {
-		c.Fatal(err)
-	}
-	return d
+	return driverAt(c.T, url, Options{})
 }
 
 func (c *cemetery) port(d *Driver) core.PublishPort {

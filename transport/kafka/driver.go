@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -15,6 +16,9 @@ import (
 type Driver struct {
 	options Options
 	cluster cluster.Config
+	tokens  cluster.Tokens
+
+	riskInterval time.Duration
 
 	mu      sync.Mutex
 	sources map[*source]struct{} // that are open
@@ -59,7 +63,7 @@ func newDriver(config cluster.Config, options Options) (*Driver, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	return &Driver{options: options, cluster: config, sources: map[*source]struct{}{}}, nil
+	return &Driver{options: options, cluster: config, riskInterval: core.RiskCheckInterval, sources: map[*source]struct{}{}}, nil
 }
 
 // Close implements core.Driver. What has connections was closed before.

@@ -90,5 +90,8 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 	if !shared.untold {
 		stats.Ready, stats.Lag = &ready, &lag
 	}
+	if ready > 0 {
+		stats.OldestSeconds = d.oldestSeconds(ctx, b, t, adm)
+	}
 	return stats, nil
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,7 +21,7 @@ type topology struct {
 // topologyOf is the one of a binding; the error is a *core.SetupError.
 func (d *Driver) topologyOf(b core.Binding) (topology, error) {
 	o, err := d.optionsOf(b)
-	if err != nil {
+	if err = cmp.Or(err, b.Validate()); err != nil {
 		return topology{}, err
 	}
 	t := topology{options: o, Set: topics.Set{

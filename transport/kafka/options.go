@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/sasl"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
 )
@@ -88,6 +90,21 @@ type Options struct {
 	DelayTiers       []time.Duration // default 10s, 1m, 10m, 1h, 24h
 
 	TLS *tls.Config // for kafka+tls; default: the system's authorities; read by New alone
+
+	// Compression of produced records: none, gzip, snappy, lz4 or zstd. The default is
+	// snappy, and zstd for replays and for records that would otherwise be too large.
+	Compression string
+	// OAuth logs in with OAUTHBEARER instead of the URL's user and password.
+	OAuth OAuth
+	// SASL is any franz-go mechanism, such as AWS MSK IAM. It takes precedence over OAuth.
+	SASL sasl.Mechanism
+}
+
+// OAuth is the source of OAUTHBEARER tokens. Set either TokenFile or TokenCommand.
+type OAuth struct {
+	TokenFile    string            // read at every login
+	TokenCommand []string          // prints the token, which is reused for 10 seconds
+	Extensions   map[string]string // SASL extensions sent with the token
 }
 
 func (o Options) withDefaults() Options {
@@ -105,7 +122,7 @@ func (o Options) withDefaults() Options {
 const defaultSession = 45 * time.Second
 
 // maxWindow bounds what is held of a partition, so that what is finished among it
-// fits into a commit's metadata; see progress.go.
+// fits into a commit's metadata; see package offsets.
 const maxWindow = 16_000
 
 // maxNames is what topic and group may have together: a topic's name has at most 249
@@ -122,7 +139,11 @@ var (
 )
 
 func (o Options) check() error {
-	switch {
+	switch _, knownCodec := codecOf(o.Compression); {
+	case o.Compression != "" && !knownCodec:
+		return core.Setupf("kafka.compression %q is unknown: use none, gzip, snappy, lz4 or zstd", o.Compression)
+	case o.OAuth.TokenFile != "" && len(o.OAuth.TokenCommand) > 0:
+		return core.Setupf("kafka.oauth has both token_file and token_command: remove one")
 	case o.Group != "" && !groupName.MatchString(o.Group):
 		return core.Setupf("kafka.group %q is no group's name: use 1 to 120 letters, digits, _ and -, without a dot", o.Group)
 	case o.Start != StartEarliest && o.Start != StartLatest:

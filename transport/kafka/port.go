@@ -39,6 +39,11 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 	if err != nil {
 		return nil, err
 	}
+	for _, problem := range seen.Problems {
+		if risk, ok := problem.Risk(); ok {
+			risk.Log(b.Logger)
+		}
+	}
 	client, err := d.openClient(b, "publisher", producer.Options(seen.MaxBytes, publishTimeout)...)
 	if err != nil {
 		return nil, err
@@ -69,14 +74,21 @@ func (p *port) later(r *kgo.Record, delay time.Duration) {
 }
 
 func (p *port) publish(ctx context.Context, msgs []core.Message, place func(*kgo.Record, time.Duration)) []error {
-	errs := make([]error, len(msgs))
+	return p.produce(ctx, len(msgs), func(i int) *kgo.Record {
+		r := newRecord(msgs[i])
+		place(r, msgs[i].Delay)
+		return r
+	})
+}
+
+// produce sends n records and returns their errors, or nil if all are confirmed.
+func (p *port) produce(ctx context.Context, n int, record func(i int) *kgo.Record) []error {
+	errs := make([]error, n)
 	var failed atomic.Bool
 	var answers sync.WaitGroup
-	answers.Add(len(msgs))
-	for i, m := range msgs {
-		r := newRecord(m)
-		place(r, m.Delay)
-		p.sender.Send(ctx, r, func(err error) {
+	answers.Add(n)
+	for i := range n {
+		p.sender.Send(ctx, record(i), func(err error) {
 			if errs[i] = err; err != nil {
 				failed.Store(true)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -144,8 +145,28 @@ func TestEveryWayToLogInWorks(t *testing.T) {
 			}
 		})
 	}
+	t.Run("OAUTHBEARER", func(t *testing.T) { oauthLogin(t, s) })
 	t.Run("refused", func(t *testing.T) { refusals(t, s) })
 	t.Run("rights", func(t *testing.T) { leastRights(t, s) })
+}
+
+// oauthLogin logs in with an unsigned token, which the broker's default validator accepts.
+func oauthLogin(t *testing.T, s *testkafka.Secured) {
+	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
+	for lifetime, valid := range map[time.Duration]bool{time.Hour: true, -time.Hour: false} {
+		token := encode(`{"alg":"none"}`) + "." + encode(fmt.Sprintf(`{"sub":"worker","exp":%d}`, time.Now().Add(lifetime).Unix())) + "."
+		d, err := kafka.New("kafka://"+s.SASL, kafka.Options{OAuth: kafka.OAuth{TokenCommand: []string{"echo", token}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := bindingOf("login-oauth", "login-oauth")
+		if err = publish(t.Context(), d, b, 0); err == nil {
+			err = consume(t.Context(), d, b)
+		}
+		if (err == nil) != valid || err != nil && (strings.Contains(err.Error(), token) || !strings.Contains(err.Error(), "kafka.oauth")) {
+			t.Errorf("a token that expires in %s: %v", lifetime, err)
+		}
+	}
 }
 
 // refusals are logins and connections that no retry can mend.
@@ -192,18 +213,18 @@ func refusals(t *testing.T, s *testkafka.Secured) {
 	}
 }
 
-// documentedRights are the lines of doc.go for a role: what it may do with topic orders
+// documentedRights are the lines of the manual for a role: what it may do with topic orders
 // and group g.
 func documentedRights(t *testing.T, role, topic, group string) []testkafka.Right {
 	t.Helper()
-	doc, err := os.ReadFile("doc.go")
+	doc, err := os.ReadFile("../../docs/transports/kafka.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var rights []testkafka.Right
 	for line := range strings.Lines(string(doc)) {
-		words := strings.Fields(strings.TrimPrefix(line, "//\t"))
-		if !strings.HasPrefix(line, "//\t") || len(words) < 4 || words[0] != role {
+		words := strings.Fields(line)
+		if !strings.HasPrefix(line, role+"  ") {
 			continue
 		}
 		name := []string{group}
@@ -225,7 +246,7 @@ func documentedRights(t *testing.T, role, topic, group string) []testkafka.Right
 		rights = append(rights, right)
 	}
 	if len(rights) == 0 {
-		t.Fatalf("doc.go lists no rights of a %s", role)
+		t.Fatalf("the manual lists no rights of a %s", role)
 	}
 	return rights
 }
@@ -235,7 +256,7 @@ var operations = map[string]kadm.ACLOperation{
 	"ALTER_CONFIGS": kadm.OpAlterConfigs,
 }
 
-// roles are what users with the rights of doc.go do; super may do everything.
+// roles are what users with the rights of the manual do; super may do everything.
 func roles(super *kafka.Driver) map[string]func(ctx context.Context, d *kafka.Driver, b core.Binding) error {
 	return map[string]func(ctx context.Context, d *kafka.Driver, b core.Binding) error{
 		"consumer": func(ctx context.Context, d *kafka.Driver, b core.Binding) error {
@@ -275,7 +296,7 @@ func roles(super *kafka.Driver) map[string]func(ctx context.Context, d *kafka.Dr
 	}
 }
 
-// leastRights wants that the rights of doc.go are enough, and that none of its lines can
+// leastRights wants that the rights of the manual are enough, and that none of its lines can
 // be left out.
 func leastRights(t *testing.T, s *testkafka.Secured) {
 	const topic = "rights-orders"

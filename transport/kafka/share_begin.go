@@ -35,7 +35,7 @@ func (t topology) beginLatest(ctx context.Context, adm *kadm.Client, log *slog.L
 	case has:
 		return StartEarliest, nil
 	}
-	err = t.beginAtEnd(ctx, adm, open)
+	err = t.beginAtEnd(ctx, adm, log, open)
 	if !errors.Is(err, kerr.NonEmptyGroup) {
 		return StartEarliest, cluster.Wrap("store where share group "+t.Group+" begins", err)
 	}
@@ -73,7 +73,7 @@ func (t topology) unbegun(ctx context.Context, adm *kadm.Client) (open []int32, 
 }
 
 // beginAtEnd stores that the group begins at the end of partitions.
-func (t topology) beginAtEnd(ctx context.Context, adm *kadm.Client, partitions []int32) error {
+func (t topology) beginAtEnd(ctx context.Context, adm *kadm.Client, log *slog.Logger, partitions []int32) error {
 	ends, err := adm.ListCommittedOffsets(ctx, t.Topic)
 	if err != nil {
 		return err
@@ -88,6 +88,9 @@ func (t topology) beginAtEnd(ctx context.Context, adm *kadm.Client, partitions [
 			return kerr.UnknownTopicOrPartition
 		}
 		offsets.AddOffset(t.Topic, number, end.Offset, -1)
+	}
+	if err := t.warnSkipped(ctx, adm, log, offsets); err != nil {
+		return err
 	}
 	return cluster.RetryCoordinator(ctx, func() error {
 		stored, err := adm.AlterShareGroupOffsets(ctx, t.Group, offsets)

@@ -190,7 +190,7 @@ func (t topology) groupConfigs(ctx context.Context, client *kgo.Client) (map[str
 // groupSorted is sorted for the configs of a group.
 func groupSorted(doing string, err error) error {
 	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return &core.SetupError{Err: err, Sentence: doing + ": the user lacks a right on the group: grant what transport/kafka's documentation lists for mode share, " +
+		return &core.SetupError{Err: err, Sentence: doing + ": the user lacks a right on the group: grant what docs/transports/kafka.md lists for mode share, " +
 			"or set them yourself (share.auto.offset.reset, share.isolation.level read_committed) and kafka.declare: none"}
 	}
 	return cluster.Wrap(doing, err)

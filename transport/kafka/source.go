@@ -135,6 +135,7 @@ func (s *source) start(seen topics.Info) {
 		s.tasks.Go(m.commitLoop)
 	}
 	s.tasks.Go(s.retries.trimLoop)
+	s.tasks.Go(s.watchRisks)
 }
 
 // members are those that are open.

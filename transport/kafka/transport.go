@@ -14,7 +14,8 @@ func Transport() transport.Transport {
 	return transport.Transport{
 		Name:       "kafka",
 		Title:      "Kafka",
-		Schemes:    []string{"kafka", "kafka+tls"},
+		Schemes:    []string{"kafka", "kafka+tls", "kafka+ssl"},
+		QueueName:  schema.Pattern(`^[A-Za-z0-9._-]+$`, "must be a Kafka topic name, made of the characters A-Z a-z 0-9 . _ -"),
 		TLSSchemes: map[string]string{"kafka": "kafka+tls"},
 		CheckURL:   CheckURL,
 		Keys:       []schema.Key{transport.DelayTiersKey(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
@@ -40,6 +41,13 @@ func configKeys() []schema.Key {
 		{Name: "session_timeout", Type: schema.Duration(time.Second), Default: d.SessionTimeout, Doc: "How long a crashed member keeps its partitions."},
 		{Name: "rebalance_timeout", Type: schema.Duration(time.Second), Default: d.RebalanceTimeout,
 			Doc: "How long a rebalance waits for a member. Running jobs get half of it."},
+		{Name: "compression", Type: schema.Enum("none", "gzip", "snappy", "lz4", "zstd"),
+			Doc: "Codec of produced records. The default is snappy, and zstd for replays and oversized records."},
+		{Name: "oauth", Doc: "OAUTHBEARER login, instead of the URL's user and password.", Keys: []schema.Key{
+			{Name: "token_file", Type: schema.NonEmpty(), Doc: "File with the token, read at every login."},
+			{Name: "token_command", List: schema.String(), Unexpanded: true, Doc: "Program and arguments that print the token."},
+			{Name: "extensions", List: schema.Pattern(`^[A-Za-z]+=[ -~]+$`, "must have the form name=value"), Doc: "SASL extensions, each as name=value."},
+		}},
 	}
 }
 
@@ -59,9 +67,11 @@ func configure(p transport.Process) any {
 		SessionTimeout:   transport.Get[time.Duration](p, "kafka.session_timeout"),
 		RebalanceTimeout: transport.Get[time.Duration](p, "kafka.rebalance_timeout"),
 		DelayTiers:       transport.DelayTiers(p),
+		Compression:      transport.Get[string](p, "kafka.compression"),
+		OAuth:            configureOAuth(p),
 	}
-	if transport.IsEmbedded(p.URL()) { // a single node without topics
-		o.Replication, o.Declare = 0, DeclareAuto
+	if transport.IsEmbedded(p.URL()) { // a single node without topics or logins
+		o.Replication, o.Declare, o.OAuth = 0, DeclareAuto, OAuth{}
 	}
 	if o.Mode == ModeShare {
 		validateShareMode(p, o)
@@ -70,6 +80,24 @@ func configure(p transport.Process) any {
 	}
 	validateNames(p, o)
 	validateOrdering(p, o)
+	return o
+}
+
+func configureOAuth(p transport.Process) OAuth {
+	o := OAuth{TokenFile: transport.Get[string](p, "kafka.oauth.token_file"), TokenCommand: transport.List[string](p, "kafka.oauth.token_command")}
+	if o.TokenFile != "" && len(o.TokenCommand) > 0 {
+		p.Errorf("kafka.oauth.token_command", "cannot be combined with token_file: remove one")
+	}
+	if extensions := transport.List[string](p, "kafka.oauth.extensions"); len(extensions) > 0 {
+		if o.TokenFile == "" && len(o.TokenCommand) == 0 {
+			p.Errorf("kafka.oauth.extensions", "needs token_file or token_command")
+		}
+		o.Extensions = map[string]string{}
+		for _, extension := range extensions {
+			name, value, _ := strings.Cut(extension, "=")
+			o.Extensions[name] = value
+		}
+	}
 	return o
 }
 

@@ -234,6 +234,7 @@ func finished(ds ...*core.Delivery) []core.Settlement {
 // busy.
 type ear struct {
 	busy     bool
+	risks    sync.Map // the latest []core.Risk by check
 	mu       sync.Mutex
 	status   core.Status
 	revoking []core.Lane
@@ -253,6 +254,8 @@ func (e *ear) Event(event *core.Event) {
 	switch event.Kind {
 	case core.EventDelayLate:
 		e.late = append(e.late, event.Wait)
+	case core.EventRisks:
+		e.risks.Store(event.Cause, event.Risks)
 	case core.EventRedelivered:
 		e.found += event.N
 	}

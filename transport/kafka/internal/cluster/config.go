@@ -53,9 +53,9 @@ func (c *Config) Client(b core.Binding, purpose string, more ...kgo.Opt) (*kgo.C
 	return client, nil
 }
 
-// SameAs reports whether c and other are known to reach the same cluster as the same user.
+// SameAs reports whether c and other are known to reach the same cluster.
 func (c *Config) SameAs(other *Config) bool {
-	fromURLs := c.Custom == nil && other.Custom == nil && c.SASL == nil && other.SASL == nil
+	fromURLs := c.Custom == nil && other.Custom == nil
 	return c == other || fromURLs && reflect.DeepEqual(c.Address, other.Address)
 }
 

@@ -23,13 +23,13 @@ func Wrap(doing string, err error) error {
 	case errors.Is(err, kerr.InvalidTopicException):
 		fix = "Kafka does not take this topic's name: choose another queue"
 	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.IllegalSaslState), errors.Is(err, kerr.UnsupportedSaslMechanism):
-		fix = "the broker refuses the login: check user, password and sasl in the transport's URL"
+		fix = "the broker refuses the login: check user, password and sasl in the transport's URL, or kafka.oauth"
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		fix = "the user lacks a right on the topic: grant what transport/kafka's documentation lists"
+		fix = "the user lacks a right on the topic: grant what docs/transports/kafka.md lists"
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		fix = "the user lacks the right READ on the group: grant it"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		fix = "the user lacks a right on the cluster: grant what transport/kafka's documentation lists"
+		fix = "the user lacks a right on the cluster: grant what docs/transports/kafka.md lists"
 	case errors.Is(err, kerr.UnsupportedVersion):
 		fix = "the broker is too old for this: use Kafka 2.5 or newer, 4.0 for protocol: next"
 	case errors.Is(err, kerr.FencedInstanceID):

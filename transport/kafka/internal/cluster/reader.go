@@ -155,6 +155,26 @@ func (s *Reader) Read(ctx context.Context) ([]*kgo.Record, error) {
 	return records, nil
 }
 
+// Heads returns the offset and timestamp of each partition's first record.
+func (s *Reader) Heads(ctx context.Context) (map[int32]*kgo.Record, error) {
+	heads := map[int32]*kgo.Record{}
+	for len(s.Next) > 0 {
+		records, err := s.Read(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range records {
+			if heads[r.Partition] == nil {
+				// Only the position and time are kept: a record retains its whole batch.
+				heads[r.Partition] = &kgo.Record{Offset: r.Offset, Timestamp: r.Timestamp}
+				delete(s.Next, r.Partition)
+				s.Pause(r.Partition)
+			}
+		}
+	}
+	return heads, nil
+}
+
 // pollError returns the first error of a poll.
 func (s *Reader) pollError(ctx context.Context, fetches kgo.Fetches) error {
 	if ctx.Err() != nil {

@@ -35,10 +35,11 @@ var errURL = errors.New("cannot be read: write kafka:// or kafka+tls://user:pass
 func ParseURL(text string) (Address, error) {
 	var a Address
 	scheme, rest, ok := strings.Cut(text, "://")
-	if !ok || scheme != "kafka" && scheme != "kafka+tls" {
+	if !ok || scheme != "kafka" && scheme != "kafka+tls" && scheme != "kafka+ssl" {
 		return a, errURL
 	}
-	a.secure = scheme == "kafka+tls"
+	a.secure = scheme != "kafka"
+	rest = strings.ReplaceAll(rest, ","+scheme+"://", ",") // some providers list one URL per broker
 	end := strings.IndexAny(rest, "/?")
 	if end < 0 {
 		end = len(rest)
@@ -91,7 +92,7 @@ func (a *Address) readQuery(q url.Values) error {
 		case saslPlain, saslSCRAM256, saslSCRAM512:
 			a.sasl = m
 		default:
-			return errors.New("has an unknown sasl: write plain, scram-sha-256 or scram-sha-512")
+			return errors.New("has an unknown sasl: write plain, scram-sha-256 or scram-sha-512; for OAUTHBEARER set kafka.oauth")
 		}
 	}
 	if a.sasl != "" && a.user == "" {

@@ -8,6 +8,7 @@ import (
 func TestURLsAreRead(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]Address{
+		"kafka+ssl://a:1,kafka+ssl://b:2":  {secure: true, hosts: []string{"a:1", "b:2"}},
 		"kafka://a":                        {hosts: []string{"a:9092"}},
 		"kafka://a:1,b,[::1]:3":            {hosts: []string{"a:1", "b:9092", "[::1]:3"}},
 		"kafka+tls://u:p%40s@a/":           {secure: true, hosts: []string{"a:9092"}, sasl: saslPlain, user: "u", password: "p@s"},

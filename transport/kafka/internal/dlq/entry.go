@@ -13,7 +13,7 @@ import (
 // entryOf decodes a dead letter from its value and headers.
 func entryOf(g *Letter) *deadletter.Entry {
 	r := recordOf(g.Record)
-	if r.Reason != core.ReasonMalformed && r.Reason != core.ReasonTooLarge {
+	if r.Reason != core.ReasonMalformed {
 		r.Job = jobOf(g.Record)
 	}
 	if r.Job == nil {

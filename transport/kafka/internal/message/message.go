@@ -220,3 +220,16 @@ func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Rec
 	c.Headers = append(c.Headers, notes...)
 	return c
 }
+
+// ImportedDeadLetter returns the record of a dead letter that has no original record.
+func ImportedDeadLetter(dead *core.DeadRecord) *kgo.Record {
+	r := &kgo.Record{Value: dead.Raw, Timestamp: dead.At}
+	if dead.Job != nil {
+		r.Value = dead.Job.Append(nil)
+		if key := dead.Job.Meta.PartitionKey(); key != "" {
+			r.Key = []byte(key)
+		}
+	}
+	AddHeader(r, HeaderOrigin, dead.Source)
+	return DeadLetter(&core.Delivery{}, r, dead)
+}

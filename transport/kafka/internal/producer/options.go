@@ -65,6 +65,8 @@ func Error(r *kgo.Record, err error) error {
 		return fmt.Errorf("topic %s does not exist: create it, or set kafka.declare: auto and start again: %w", r.Topic, err)
 	case errors.Is(err, kerr.InvalidTopicException):
 		return cluster.Wrap("produce to topic "+r.Topic, err)
+	case errors.Is(err, kerr.UnsupportedCompressionType), errors.Is(err, kerr.UnsupportedForMessageFormat):
+		return fmt.Errorf("topic %s rejects the record format: set kafka.compression to none or gzip: %w", r.Topic, err)
 	case errors.Is(err, kgo.ErrRecordTimeout):
 		return fmt.Errorf("topic %s: the broker did not confirm a record in time", r.Topic)
 	case errors.Is(err, kgo.ErrClientClosed), errors.Is(err, context.Canceled):

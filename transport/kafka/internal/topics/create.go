@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,23 +46,38 @@ func (t Set) Create(ctx context.Context, adm *kadm.Client, existing kadm.TopicDe
 	if err != nil {
 		return err
 	}
-	settings[ConfigMaxBytes] = kadm.StringPtr(strconv.Itoa(int(source) + HeaderAllowance))
-	settings[ConfigCleanup] = kadm.StringPtr("delete")
-	settings[ConfigRetentionTime] = kadm.StringPtr("-1")
-	settings[ConfigRetentionBytes] = kadm.StringPtr("-1")
-	if _, err := t.createEach(ctx, adm, existing, partitions, replication, settings, t.Retries()...); err != nil {
+	settings[ConfigMaxBytes] = new(strconv.Itoa(int(source)))
+	settings[ConfigCleanup] = new("delete")
+	settings[ConfigRetentionTime] = new("-1")
+	settings[ConfigRetentionBytes] = new("-1")
+	// Hosted services restrict these settings, and the driver works without them.
+	optional := map[string]*string{ConfigMaxBytes: new(strconv.Itoa(int(source) + HeaderAllowance))}
+	create := func(partitions int32, names ...string) error {
+		tuned := maps.Clone(settings)
+		maps.Copy(tuned, optional)
+		_, err := t.createEach(ctx, adm, existing, partitions, replication, tuned, names...)
+		if isRejectedConfig(err) {
+			_, err = t.createEach(ctx, adm, existing, partitions, replication, settings, names...)
+		}
 		return err
 	}
-	if _, err := t.createEach(ctx, adm, existing, 1, replication, settings, t.Dead()); err != nil {
+	if err := create(partitions, t.Retries()...); err != nil {
 		return err
 	}
-	settings[ConfigCleanup] = kadm.StringPtr("compact")
-	settings[configSegmentBytes] = kadm.StringPtr(stateSegmentBytes)
-	settings[configDirtyRatio] = kadm.StringPtr("0.1")
-	if _, err = t.createEach(ctx, adm, existing, 1, replication, settings, t.DeadState()); err != nil {
+	if err := create(1, t.Dead()); err != nil {
+		return err
+	}
+	settings[ConfigCleanup] = new("compact")
+	optional[configSegmentBytes] = new(stateSegmentBytes)
+	optional[configDirtyRatio] = new("0.1")
+	if err := create(1, t.DeadState()); err != nil {
 		return err
 	}
 	return t.awaitLeaders(ctx, adm)
+}
+
+func isRejectedConfig(err error) bool {
+	return errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig)
 }
 
 // awaitLeaders waits until the topics are usable: a broker lists a new topic before it
@@ -78,7 +95,7 @@ func (t Set) awaitLeaders(ctx context.Context, adm *kadm.Client) error {
 
 // createEach creates the named topics that are missing and returns their partition count.
 func (t Set) createEach(ctx context.Context, adm *kadm.Client, existing kadm.TopicDetails, partitions int32, replication int16, settings map[string]*string, names ...string) (int32, error) {
-	names = slices.DeleteFunc(names, func(name string) bool { return existing.Has(name) })
+	names = slices.DeleteFunc(slices.Clone(names), existing.Has)
 	if len(names) == 0 {
 		return partitions, nil
 	}
@@ -95,8 +112,10 @@ func (t Set) createEach(ctx context.Context, adm *kadm.Client, existing kadm.Top
 		case errors.Is(err, kerr.TopicAlreadyExists):
 		case errors.Is(err, kerr.InvalidTopicException): // its message names the topic that is in the way
 			return 0, core.Setupf("topic %s cannot be created: %s; of names that differ in . and _ alone Kafka takes one: choose another queue, or create the topic yourself", name, made[name].ErrMessage)
-		case errors.Is(err, kerr.InvalidReplicationFactor), errors.Is(err, kerr.InvalidPartitions), errors.Is(err, kerr.PolicyViolation), errors.Is(err, kerr.InvalidConfig):
+		case errors.Is(err, kerr.InvalidReplicationFactor), errors.Is(err, kerr.InvalidPartitions):
 			return 0, core.Setupf("topic %s cannot be created with %d partitions and a replication factor of %d: change kafka.partitions or kafka.replication, or create it yourself (%s)", name, partitions, replication, made[name].ErrMessage)
+		case isRejectedConfig(err):
+			return 0, &core.SetupError{Err: err, Sentence: fmt.Sprintf("the cluster rejects the settings of topic %s (%s): create it yourself; if it must have a retention limit, add retention to accept", name, made[name].ErrMessage)}
 		default:
 			return 0, cluster.Wrap("create topic "+name, err)
 		}

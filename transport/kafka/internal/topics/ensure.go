@@ -21,6 +21,7 @@ type Info struct {
 	Partitions int              // of the job topic
 	MaxBytes   map[string]int32 // batch size limit by topic
 	Warnings   []string         // about replication
+	Problems   []Problem
 }
 
 // Names of topic configs.
@@ -63,6 +64,7 @@ func (t Set) Ensure(ctx context.Context, adm *kadm.Client, reads bool) (Info, er
 	seen.Consumed, seen.Partitions = t.Consumed(existing), len(existing[t.Topic].Partitions)
 	settings, err := t.checkConfigs(ctx, adm, seen)
 	seen.Warnings = t.replicationWarnings(existing, settings)
+	seen.Problems = t.Audit(State{existing, settings})
 	return seen, err
 }
 

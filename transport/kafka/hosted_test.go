@@ -1,0 +1,134 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+func ordersBinding() core.Binding {
+	return core.Binding{Process: "g", Queue: "orders", Logger: slog.New(slog.DiscardHandler)}
+}
+
+func driverAt(t *testing.T, url string, o Options) *Driver {
+	t.Helper()
+	d, err := New(url, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// publishOne publishes a compressible job.
+func publishOne(ctx context.Context, d *Driver, b core.Binding) error {
+	port, err := d.OpenPublisher(ctx, b)
+	if err != nil {
+		return err
+	}
+	errs := port.Publish(ctx, []core.Message{{Body: []byte(job(strings.Repeat("x", 1000)))}})
+	return errors.Join(append(errs, port.Close(ctx))...)
+}
+
+// rejectConfig imitates a topic policy that forbids a config with a value prefix.
+func rejectConfig(server *kfake.Cluster, forbidden string) {
+	server.ControlKey(kmsg.CreateTopics.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		server.KeepControl()
+		response := r.ResponseKind().(*kmsg.CreateTopicsResponse)
+		for _, topic := range r.(*kmsg.CreateTopicsRequest).Topics {
+			for _, config := range topic.Configs {
+				if strings.HasPrefix(config.Name+"="+*config.Value, forbidden) {
+					response.Topics = append(response.Topics, kmsg.CreateTopicsResponseTopic{Topic: topic.Topic, ErrorCode: kerr.PolicyViolation.Code, ErrorMessage: &forbidden})
+				}
+			}
+		}
+		return response, nil, len(response.Topics) > 0
+	})
+}
+
+func TestTopicsAreCreatedWithoutRejectedTuning(t *testing.T) {
+	t.Parallel()
+	for forbidden, required := range map[string]bool{"segment.bytes": false, "min.cleanable": false, "max.message.bytes=11": false, "retention.ms": true} {
+		t.Run(forbidden, func(t *testing.T) {
+			t.Parallel()
+			server := fakeCluster(t)
+			rejectConfig(server, forbidden)
+			err := publishOne(t.Context(), driverAt(t, "kafka://"+server.ListenAddrs()[0], Options{}), ordersBinding())
+			if (err != nil) != required || required && (!core.IsSetup(err) || !strings.Contains(err.Error(), forbidden)) {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
+// codecHook records the compression of the last produced batch.
+type codecHook chan uint8
+
+func (h codecHook) OnProduceBatchWritten(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.ProduceBatchMetrics) {
+	h <- m.CompressionType
+}
+
+func TestClientOptionsSASLAndCompression(t *testing.T) {
+	t.Parallel()
+	addr, codecs := fake(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "u", "p")), make(codecHook, 10)
+	d, err := NewFromOptions([]kgo.Opt{
+		kgo.SeedBrokers(addr), kgo.WithHooks(codecs),
+		kgo.TransactionalID("ignored"), kgo.RequiredAcks(kgo.NoAck()), kgo.ConsumerGroup("ignored"),
+	}, Options{SASL: plain.Auth{User: "u", Pass: "p"}.AsMechanism()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := ordersBinding()
+	for want, name := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
+		b.Options = Options{Compression: name}
+		if err := publishOne(t.Context(), d, b); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-codecs; int(got) != want {
+			t.Errorf("%s: produced with codec %d", name, got)
+		}
+	}
+	b.Queue = ""
+	if err := publishOne(t.Context(), d, b); !core.IsSetup(err) {
+		t.Errorf("without a queue: %v", err)
+	}
+}
+
+func TestOAuthTokenSources(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "token")
+	d, b := driverAt(t, "kafka://127.0.0.1", Options{}), ordersBinding()
+	for _, c := range []struct {
+		content string
+		source  OAuth
+		want    string // in the login message or the error
+	}{
+		{"first\n", OAuth{TokenFile: file}, "auth=Bearer first\x01"},
+		{"rotated", OAuth{TokenFile: file, Extensions: map[string]string{"pool": "p"}}, "auth=Bearer rotated\x01pool=p"},
+		{"printed\n", OAuth{TokenCommand: []string{"cat", file}}, "auth=Bearer printed\x01"},
+		{"token: canary", OAuth{TokenFile: file}, "token_file must yield one token"},
+		{"", OAuth{TokenFile: file + "-missing"}, "no such file"},
+		{"", OAuth{TokenCommand: []string{"false", "canary"}}, "token_command: run false: exit status 1"},
+	} {
+		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		b.Options = Options{OAuth: c.source}
+		_, login, err := d.clusterOf(b).SASL.Authenticate(t.Context(), "")
+		if got := fmt.Sprint(string(login), err); !strings.Contains(got, c.want) || strings.Contains(got, "canary") {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package topics
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// The checks that Audit performs.
+const (
+	CheckRetention   = "retention"
+	CheckCompaction  = "compaction"
+	CheckReplication = "replication"
+)
+
+const configUncleanElection = "unclean.leader.election.enable"
+
+// Problem is a topic setting that can lose, repeat or block jobs.
+type Problem struct {
+	Topic string
+	transport.Finding
+}
+
+// Risk returns the problem as a risk. ok is false if it cannot lose jobs.
+func (p Problem) Risk() (risk core.Risk, ok bool) {
+	return core.Risk{Object: "topic " + p.Topic, Problem: p.Message + ". " + p.Consequence, Fix: p.Fix}, p.Severity == transport.SeverityDataLoss
+}
+
+// State is the topics of a set as the cluster reports them.
+type State struct {
+	Details kadm.TopicDetails
+	Configs map[string]map[string]string // by topic
+}
+
+// Describe reads the state of the topics and changes nothing. If only the configs
+// cannot be read, it returns the details together with the error.
+func (t Set) Describe(ctx context.Context, adm *kadm.Client) (state State, err error) {
+	if state.Details, err = t.Existing(ctx, adm, true); err == nil {
+		state.Configs, err = describe(ctx, adm, append(t.Consumed(state.Details), t.Dead(), t.DeadState())...)
+	}
+	return state, err
+}
+
+// Retention returns how long a topic keeps a record, or 0 if there is no time limit.
+func (s State) Retention(topic string) time.Duration {
+	ms, err := strconv.ParseInt(s.Configs[topic][ConfigRetentionTime], 10, 64)
+	if err != nil || ms < 0 || ms > math.MaxInt64/int64(time.Millisecond) || s.Configs[topic][ConfigCleanup] == "compact" {
+		return 0
+	}
+	return time.Duration(max(ms, 1)) * time.Millisecond
+}
+
+// AlterCommand returns the command that sets a topic config.
+func AlterCommand(topic, config, value string) string {
+	return fmt.Sprintf("kafka-configs.sh --bootstrap-server HOST:PORT --alter --topic %s --add-config %s=%s", topic, config, value)
+}
+
+// Audit returns the problems in the configs of the existing topics. The job topic's
+// retention time is not among them: it matters only together with the backlog's age.
+func (t Set) Audit(state State) []Problem {
+	var problems []Problem
+	for _, name := range slices.Sorted(maps.Keys(state.Configs)) {
+		if configs := state.Configs[name]; len(configs) > 0 && state.Details.Has(name) {
+			a := audit{Set: t, name: name, configs: configs}
+			a.cleanup()
+			a.replicas(state.Details[name].Partitions.NumReplicas())
+			problems = append(problems, a.problems...)
+		}
+	}
+	return problems
+}
+
+// audit collects the problems of one topic.
+type audit struct {
+	Set
+	name     string
+	configs  map[string]string
+	problems []Problem
+}
+
+func (a *audit) add(check string, severity transport.Severity, config, want, consequence string) {
+	a.problems = append(a.problems, Problem{a.name, transport.Finding{
+		Check: check, Severity: severity, Message: fmt.Sprintf("topic %s has %s=%s", a.name, config, a.configs[config]),
+		Consequence: consequence, Fix: AlterCommand(a.name, config, want),
+	}})
+}
+
+func (a *audit) cleanup() {
+	policy := a.configs[ConfigCleanup]
+	compacts := strings.Contains(policy, "compact")
+	severity, consequence := transport.SeverityDataLoss, "Kafka deletes jobs that exceed this limit, finished or not."
+	if a.name == a.DeadState() {
+		severity, consequence = transport.SeverityError, "Replayed and purged dead letters can reappear."
+		if !compacts {
+			a.add(CheckCompaction, severity, ConfigCleanup, "compact", consequence)
+		}
+	} else if compacts {
+		a.add(CheckCompaction, severity, ConfigCleanup, "delete", "Kafka deletes a job when a later one has the same key.")
+	}
+	if policy == "compact" {
+		return // retention does not apply
+	}
+	if slices.Contains(a.Accept, "retention") {
+		severity = transport.SeverityInfo
+	}
+	for _, config := range []string{ConfigRetentionTime, ConfigRetentionBytes} {
+		if value := a.configs[config]; value != "" && value != "-1" && (a.name != a.Topic || config != ConfigRetentionTime) {
+			a.add(CheckRetention, severity, config, "-1", consequence)
+		}
+	}
+}
+
+func (a *audit) replicas(n int) {
+	const unreplicated = "A job may be confirmed by one broker and lost with it."
+	switch inSync := int(numberOf(a.configs[ConfigMinISR], 0)); {
+	case inSync > n:
+		a.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, strconv.Itoa(n), fmt.Sprintf("With a replication factor of %d, Kafka may reject every write.", n))
+	case inSync == 1 && n >= 3:
+		a.add(CheckReplication, transport.SeverityDataLoss, ConfigMinISR, "2", unreplicated)
+	case inSync == 1 && n == 2:
+		a.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, "2", unreplicated)
+	}
+	if n > 1 && a.configs[configUncleanElection] == "true" {
+		a.add(CheckReplication, transport.SeverityDataLoss, configUncleanElection, "false", "A replica that lacks confirmed jobs can become the leader.")
+	}
+}

@@ -1,0 +1,67 @@
+package topics
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// Objects describes the topics with the settings that they are created with.
+func (t Set) Objects() []transport.Object {
+	var objects []transport.Object
+	add := func(name, purpose string, partitions int, settings map[string]string) {
+		if partitions > 0 {
+			settings["partitions"] = strconv.Itoa(partitions)
+		}
+		if t.Replication > 0 {
+			settings["replication"] = strconv.Itoa(t.Replication)
+		}
+		objects = append(objects, transport.Object{Kind: "topic", Name: name, Purpose: purpose, Settings: settings})
+	}
+	unlimited := func() map[string]string {
+		return map[string]string{ConfigCleanup: "delete", ConfigRetentionTime: "-1", ConfigRetentionBytes: "-1"}
+	}
+	add(t.Topic, "jobs, read by group "+t.Group, t.Partitions, map[string]string{})
+	add(t.Due(), "delayed jobs and retries that are due soon", t.Partitions, unlimited())
+	for _, step := range t.Ladder.Steps() {
+		add(t.Tier(step), "delayed jobs and retries that wait "+tier.Name(step), t.Partitions, unlimited())
+	}
+	add(t.Dead(), "dead letters", 1, unlimited())
+	add(t.DeadState(), "marks of replayed and purged dead letters", 1, map[string]string{ConfigCleanup: "compact"})
+	return objects
+}
+
+// Diff returns Objects with their states.
+func (t Set) Diff(state State) []transport.Object {
+	differences := map[string][]string{}
+	for _, p := range t.Audit(state) {
+		if p.Severity == transport.SeverityDataLoss || p.Severity == transport.SeverityError {
+			differences[p.Topic] = append(differences[p.Topic], strings.TrimPrefix(p.Message, "topic "+p.Topic+" "))
+		}
+	}
+	objects := t.Objects()
+	for i := range objects {
+		o := &objects[i]
+		partitions, details := state.Details[o.Name].Partitions, differences[o.Name]
+		if o.Name == t.Topic && t.Partitions > 0 && len(partitions) != t.Partitions {
+			details = append(details, fmt.Sprintf("has %d partitions, not %d", len(partitions), t.Partitions))
+		}
+		if n := partitions.NumReplicas(); n < t.Replication {
+			details = append(details, fmt.Sprintf("has %d replicas, not %d", n, t.Replication))
+		}
+		switch {
+		case !state.Details.Has(o.Name):
+			o.State = transport.ObjectMissing
+		case len(details) > 0:
+			o.State, o.Detail = transport.ObjectDifferent, strings.Join(details, "; ")
+		case len(state.Configs[o.Name]) == 0:
+			o.State, o.Detail = transport.ObjectUnknown, "exists, but its configs cannot be read"
+		default:
+			o.State = transport.ObjectOK
+		}
+	}
+	return objects
+}

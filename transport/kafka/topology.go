@@ -1,0 +1,80 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+)
+
+var (
+	_ transport.TopologyManager = (*Driver)(nil)
+	_ transport.TemporaryQueuer = (*Driver)(nil)
+)
+
+// Topology implements transport.TopologyManager.
+func (d *Driver) Topology(b core.Binding) ([]transport.Object, error) {
+	t, err := d.topologyOf(b)
+	if err != nil {
+		return nil, err
+	}
+	return t.Objects(), nil
+}
+
+// DiffTopology implements transport.TopologyManager.
+func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) (objects []transport.Object, err error) {
+	err = d.withAdmin(ctx, b, func(ctx context.Context, t topology, adm *kadm.Client) error {
+		state, err := t.Describe(ctx, adm)
+		if state.Details == nil {
+			return err
+		}
+		objects = t.Diff(state)
+		return nil
+	})
+	return objects, err
+}
+
+// ApplyTopology implements transport.TopologyManager. It does not alter existing topics.
+func (d *Driver) ApplyTopology(ctx context.Context, b core.Binding) error {
+	return d.withAdmin(ctx, b, func(ctx context.Context, t topology, adm *kadm.Client) error {
+		existing, err := t.Existing(ctx, adm, false)
+		if err != nil {
+			return err
+		}
+		return t.Create(ctx, adm, existing)
+	})
+}
+
+// TemporaryQueue implements transport.TemporaryQueuer. The group is named after the topic.
+func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func(context.Context) error, error) {
+	o, err := d.optionsOf(b)
+	if err != nil {
+		return b, nil, err
+	}
+	o.Group, o.Declare, o.Start, o.StaticID = strings.ReplaceAll(name, ".", "-"), DeclareAuto, StartEarliest, ""
+	b.Queue, b.Options = name, o
+	if _, err := d.topologyOf(b); err != nil {
+		return b, nil, err
+	}
+	return b, func(ctx context.Context) error { return d.withAdmin(ctx, b, deleteQueue) }, nil
+}
+
+func deleteQueue(ctx context.Context, t topology, adm *kadm.Client) error {
+	deleted, err := adm.DeleteTopics(ctx, t.All()...)
+	for _, topic := range deleted {
+		if !errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
+			err = cmp.Or(err, topic.Err)
+		}
+	}
+	// If this fails, the broker expires the empty groups itself.
+	_, _ = adm.DeleteGroups(ctx, slices.Compact([]string{t.Group, t.ownerGroup()})...)
+	return cluster.Wrap("delete the topics of "+t.Topic, err)
+}
