@@ -80,7 +80,7 @@ func TestOfTwoReplaysOnKafkaAtOnceOneSaysThatTheOtherHasTakenOver(t *testing.T) 
 	if code != 0 || !strings.Contains(stdout, "replayed to play") {
 		t.Errorf("the second replay: exit code %d, %q, %s", code, stdout, stderr)
 	}
-	if code := first.Wait(30 * time.Second); code != 1 || !strings.Contains(first.Stderr.String(), "another dlq verb has taken") {
+	if code := first.Wait(30 * time.Second); code != 1 || !strings.Contains(first.Stderr.String(), "another dlq command has taken") {
 		t.Errorf("the first replay: exit code %d, %s", code, first.Stderr.Tail())
 	}
 	h := l.Contents("play")

@@ -174,7 +174,7 @@ func TestTwoReplaysAtOnceDoubleNothingAndTheLoserSaysWhy(t *testing.T) {
 	for range cap(errs) {
 		if err := <-errs; err != nil {
 			failed++
-			if !strings.Contains(err.Error(), "another dlq verb has taken") {
+			if !strings.Contains(err.Error(), "another dlq command has taken") {
 				t.Errorf("the loser says: %v", err)
 			}
 		}
@@ -210,7 +210,7 @@ func TestAWriterThatComesLaterSeesWhatWasMarkedAndFencesEarlierOnes(t *testing.T
 		}
 		purge(5, 5)
 		moved, err = p.(deadletter.Mover).Move(t.Context(), port, es[20:], bodiesOf(es[20:]))
-		if moved != 0 || err == nil || !strings.Contains(err.Error(), "another dlq verb has taken") {
+		if moved != 0 || err == nil || !strings.Contains(err.Error(), "another dlq command has taken") {
 			t.Errorf("a fenced writer moved %d: %v", moved, err)
 		}
 		return nil

@@ -187,7 +187,7 @@ var securitySettings = strings.Join([]string{
 	"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL",
 	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 	"super.users=User:ANONYMOUS",
-	"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
+	"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
 	loginSettings("sasl_plaintext"),
 	loginSettings("sasl_ssl"),
 	"ssl.keystore.type=PEM",
@@ -203,6 +203,7 @@ var securitySettings = strings.Join([]string{
 func loginSettings(listener string) string {
 	setting := "listener.name." + listener + ".%s.sasl.jaas.config=org.apache.kafka.common.security.%s required%s;\n"
 	return fmt.Sprintf(setting, "plain", "plain.PlainLoginModule", ` user_$user="$password"`) +
+		fmt.Sprintf(setting, "oauthbearer", "oauthbearer.OAuthBearerLoginModule", ` unsecuredLoginStringClaim_sub="broker"`) +
 		fmt.Sprintf(setting, "scram-sha-256", "scram.ScramLoginModule", "") +
 		fmt.Sprintf(setting, "scram-sha-512", "scram.ScramLoginModule", "")
 }

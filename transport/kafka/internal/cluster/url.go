@@ -92,7 +92,7 @@ func (a *Address) readQuery(q url.Values) error {
 		case saslPlain, saslSCRAM256, saslSCRAM512:
 			a.sasl = m
 		default:
-			return errors.New("has an unknown sasl: write plain, scram-sha-256 or scram-sha-512; for OAUTHBEARER set kafka.oauth")
+			return errors.New("has an unknown sasl: write plain, scram-sha-256 or scram-sha-512")
 		}
 	}
 	if a.sasl != "" && a.user == "" {

@@ -201,7 +201,7 @@ func (w *writer) explain(err error) error {
 		kerr.UnknownServerError, // Kafka 4.3 answers so to a commit while the fence is being put up
 	} {
 		if errors.Is(err, fence) {
-			return fmt.Errorf("another dlq verb has taken the dead letters in topic %s over, or this one was held up for more than %s: wait for the end of the other and try again (%w)", dead, transactionTimeout, err)
+			return fmt.Errorf("another dlq command has taken the dead letters in topic %s over, or this one was held up for more than %s: wait for the end of the other and try again (%w)", dead, transactionTimeout, err)
 		}
 	}
 	if err == nil || errors.Is(err, core.ErrTooLarge) {
