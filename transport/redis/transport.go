@@ -25,6 +25,7 @@ func Transport() transport.Transport {
 	}
 	return transport.Transport{
 		Name:          "redis",
+		Title:         "Redis",
 		Schemes:       schemes,
 		TLSSchemes:    tlsSchemes,
 		QueueName:     schema.Pattern(`^\P{Cc}{1,1000}$`, "must be 1 to 1000 characters without control characters"),
