@@ -18,6 +18,8 @@ type Filter struct {
 
 	// Without leaves out entries of these processes, separated by commas.
 	Without string
+	// Where is a further condition, for what the fields above cannot express.
+	Where interface{ Match(*Entry) bool }
 }
 
 // Match says whether the filter lets an entry through. Limit is the caller's.
@@ -25,6 +27,7 @@ func (f Filter) Match(e *Entry) bool {
 	r := &e.Record
 	switch {
 	case f.ID != "" && f.ID != e.ID,
+		f.Where != nil && !f.Where.Match(e),
 		f.Reason != "" && f.Reason != r.Reason,
 		f.Error != "" && !strings.Contains(r.Error, f.Error),
 		!f.Since.IsZero() && r.At.Before(f.Since),

@@ -31,8 +31,9 @@ type ProcessStats struct {
 	Rate          *float64 `json:"rate"`
 	Paused        *bool    `json:"paused"`
 
-	Err     error `json:"-"` // why the broker did not answer
-	Missing bool  `json:"-"` // there is no such queue
+	Err     error    `json:"-"` // why the broker did not answer
+	Missing bool     `json:"-"` // there is no such queue
+	Recent  Activity `json:"-"`
 }
 
 // Stats asks the broker for the size of a process's queue. All numbers are nil if the
@@ -82,9 +83,10 @@ type Observer struct {
 
 // reading holds the numbers from which a rate is derived.
 type reading struct {
-	at      time.Time
-	settled *float64 // jobs finished by the host since it started
-	waiting *int64   // ready, delayed and in flight
+	at       time.Time
+	settled  *float64 // jobs finished by the host since it started
+	waiting  *int64   // ready, delayed and in flight
+	activity *activityTotals
 }
 
 // NewObserver returns an Observer of the given processes. It needs no closing.
@@ -138,13 +140,14 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 	wg.Wait()
 	for i, process := range o.picked {
 		if view := views[process.Name]; view != nil {
-			readings[i].settled = &view.settled
+			readings[i].settled, readings[i].activity = &view.settled, &view.activity
 			if all[i].Err == nil {
 				all[i].complete(process.Family, view)
 			}
 		}
 		if o.last != nil {
 			all[i].Rate = readings[i].since(o.last[i])
+			all[i].Recent = readings[i].activitySince(o.last[i])
 		}
 	}
 	o.last = readings

@@ -44,6 +44,7 @@ type hostView struct {
 	settled  float64 // jobs that have ended for good since the host started
 	inFlight *int64  // jobs that it has taken, or runs; nil = it does not say
 	delayed  *int64
+	activity activityTotals
 }
 
 // read returns what the host says of its processes; nil when no host answers.
@@ -67,6 +68,7 @@ func (h *hostCounters) read(ctx context.Context) map[string]*hostView {
 				view = &hostView{}
 				views[labels["process"]] = view
 			}
+			view.activity.add(family.GetName(), core.Outcome(labels["outcome"]), metric)
 			switch family.GetName() {
 			case "consumer_jobs_total":
 				switch core.Outcome(labels["outcome"]) {
