@@ -1,0 +1,77 @@
+// Building blocks that only show data.
+import { relative, unknown } from "../lib/format.js";
+import { html, useEffect } from "../lib/view.js";
+import { Icon } from "./icon.js";
+
+/** @import { Resource } from "../lib/live.js" */
+/** @import { Children } from "../lib/view.js" */
+/** @import { IconName } from "./icon.js" */
+
+/** @param {{title: string, subtitle?: Children, children?: Children}} props */
+export function PageHeader({ title, subtitle, children }) {
+  useEffect(() => void (document.title = `${title} · consumer`), [title]);
+  return html`<div class="page-header">
+    <div><h1>${title}</h1><p class="muted">${subtitle}</p></div>
+    <div class="row">${children}</div>
+  </div>`;
+}
+
+/** @param {{title: string, aside?: Children, children: Children}} props */
+export function Card({ title, aside, children }) {
+  return html`<section class="card"><header><h2>${title}</h2>${aside}</header>${children}</section>`;
+}
+
+/** @param {{state: string}} props */
+export function Badge({ state }) {
+  return html`<span class="badge" data-tone=${state}>${state}</span>`;
+}
+
+/** @param {{at?: string | number | null}} props RFC 3339 or Unix milliseconds. */
+export function Time({ at }) {
+  const date = new Date(at ?? 0);
+  return date.getTime() > 0 ? html`<time datetime=${date.toISOString()} title=${date.toLocaleString()}>${relative(date)}</time>` : unknown;
+}
+
+/** @param {{title: string, children?: Children}} props */
+export function Alert({ title, children }) {
+  return html`<div class="alert" role="alert"><${Icon} name="warning" /><p><strong>${title}</strong> ${children}</p></div>`;
+}
+
+/** @param {{icon: IconName, title: string, children?: Children}} props */
+export function Empty({ icon, title, children }) {
+  return html`<div class="empty"><${Icon} name=${icon} /><h2>${title}</h2><p class="muted">${children}</p></div>`;
+}
+
+export function Loading() {
+  return html`<div class="loading" role="status" aria-label="Loading"><span /><span /><span /></div>`;
+}
+
+/**
+ * Renders a resource's data, its error, or a placeholder while it loads.
+ * @template T
+ * @param {Resource<T>} resource
+ * @param {(data: T) => Children} show
+ */
+export function loaded({ data, error }, show) {
+  return [
+    error && html`<${Alert} title=${data ? "Could not refresh." : "Could not load."}>${error.message}<//>`,
+    data ? show(data) : !error && html`<${Loading} />`,
+  ];
+}
+
+/** @param {{facts: Record<string, Children>}} props An undefined fact is left out. */
+export function Facts({ facts }) {
+  const known = Object.entries(facts).filter(([, value]) => value !== undefined);
+  return html`<dl class="facts">${known.map(([name, value]) => html`<div key=${name}><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>`;
+}
+
+const maxHighlighted = 50_000;
+
+/** @param {{value: unknown}} props */
+export function Json({ value }) {
+  const text = JSON.stringify(value ?? null, null, 2);
+  // Splitting on a capture group puts the strings at the odd indexes.
+  const parts = text.length > maxHighlighted ? [text] : text.split(/("(?:[^"\\]|\\.)*":?)/);
+  const tokens = parts.map((part, i) => (i % 2 ? html`<span class=${part.endsWith(":") ? "key" : "string"}>${part}</span>` : part));
+  return html`<pre tabindex="0">${tokens}</pre>`;
+}

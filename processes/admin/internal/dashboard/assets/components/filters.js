@@ -1,0 +1,49 @@
+// Filter controls. Their state is the URL, so a filtered view can be shared.
+import { compact } from "../lib/format.js";
+import { link, navigate, route } from "../lib/router.js";
+import { html, useLayoutEffect, useState, withFields } from "../lib/view.js";
+
+/** @import { Children } from "../lib/view.js" */
+
+/** @param {{children: Children}} props */
+export function Filters({ children }) {
+  const apply = withFields((fields) => navigate(route.value.page, { ...route.value.query, ...fields, cursor: "" }));
+  return html`<form class="filters" role="search" onSubmit=${apply} onChange=${apply}>${children}<button>Filter</button></form>`;
+}
+
+/**
+ * Binds a control to a query parameter without losing input on a live update.
+ * @param {string} name
+ */
+function useField(name) {
+  const applied = route.use().query[name] ?? "";
+  const [value, setValue] = useState(applied);
+  useLayoutEffect(() => setValue(applied), [applied]);
+  return { name, value, onInput: (/** @type {{target: {value: string}}} */ event) => setValue(event.target.value) };
+}
+
+/** @param {{name: string, label: string}} props */
+export function Search({ name, label }) {
+  return html`<input type="search" aria-label=${label} placeholder=${label} ...${useField(name)} />`;
+}
+
+/** @param {{name: string, label: string, options?: string[], format?: (option: string) => string}} props */
+export function Choice({ name, label, options = [], format = String }) {
+  const field = useField(name);
+  const values = [...new Set([...options, field.value])].filter(Boolean);
+  return html`<select aria-label=${label} ...${field}>
+    <option value="">Any ${label.toLowerCase()}</option>
+    ${values.map((value) => html`<option key=${value} value=${value}>${format(value)}</option>`)}
+  </select>`;
+}
+
+/** @param {{name: string, current: string, tabs: {value: string, label: string, count?: number | null}[]}} props */
+export function Tabs({ name, current, tabs }) {
+  const { page, query } = route.use();
+  return html`<nav class="tabs" aria-label=${`Filter by ${name}`}>
+    ${tabs.map(({ value, label, count }) => html`
+      <a key=${value} href=${link(page, { ...query, [name]: value, cursor: "" })} aria-current=${value === current}>
+        ${label} <span class="count">${compact(count)}</span>
+      </a>`)}
+  </nav>`;
+}

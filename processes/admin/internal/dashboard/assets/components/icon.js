@@ -1,0 +1,21 @@
+import { html } from "../lib/view.js";
+
+const circle = "M12 3a9 9 0 1 0 0 18a9 9 0 1 0 0-18";
+const outlines = {
+  overview: "M4 20V12M10 20V4M16 20V9M22 20H2",
+  jobs: "M9 6h12M9 12h12M9 18h12M3 6h2M3 12h2M3 18h2",
+  dead: "M3 5h18v4H3zM5 9v11h14V9M10 13h4",
+  processes: "M3 4h18v7H3zM3 14h18v7H3zM7 7.5h1M7 17.5h1",
+  schedules: `${circle}M12 7v5l3 3`,
+  theme: `${circle}v18M12 8h5M12 12h7M12 16h5`,
+  signOut: "M10 4H4v16h6M10 12h11M17 8l4 4l-4 4",
+  warning: "M12 4L2 20h20zM12 10v4M12 17v.1",
+  check: `${circle}M8 12l3 3l5-6`,
+};
+
+/** @typedef {keyof typeof outlines} IconName */
+
+/** @param {{name: IconName}} props */
+export function Icon({ name }) {
+  return html`<svg class="icon" viewBox="0 0 24 24" aria-hidden="true"><path d=${outlines[name]} /></svg>`;
+}

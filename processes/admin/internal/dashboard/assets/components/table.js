@@ -1,0 +1,39 @@
+import { link, route } from "../lib/router.js";
+import { html } from "../lib/view.js";
+
+/** @import { Children } from "../lib/view.js" */
+
+/**
+ * @template T
+ * @typedef {object} Column
+ * @property {string} name
+ * @property {(row: T) => Children} cell
+ * @property {"title" | "number" | "text" | "select" | "actions"} [kind]
+ * @property {Children} [header] replaces the name in the header row
+ */
+
+/**
+ * Renders a table. On a phone each row becomes a block of labelled values.
+ * @template T
+ * @param {T[]} rows
+ * @param {(row: T, index: number) => string} key
+ * @param {Column<T>[]} columns
+ */
+export function table(rows, key, columns) {
+  /** @param {T} row */
+  const cells = (row) => columns.map((c) => html`<td class=${c.kind} data-label=${c.name}>${c.cell(row)}</td>`);
+  return html`<div class="table"><table>
+    <thead><tr>${columns.map((c) => html`<th scope="col" class=${c.kind}>${c.header ?? c.name}</th>`)}</tr></thead>
+    <tbody>${rows.map((row, i) => html`<tr key=${key(row, i)}>${cells(row)}</tr>`)}</tbody>
+  </table></div>`;
+}
+
+/** @param {{next?: string}} props The cursor of the next page. */
+export function Pager({ next }) {
+  const { page, query } = route.use();
+  if (!next && !query.cursor) return null;
+  return html`<nav class="pager row" aria-label="Pages">
+    ${query.cursor && html`<a class="button" href=${link(page, { ...query, cursor: "" })}>First page</a>`}
+    ${next && html`<a class="button" href=${link(page, { ...query, cursor: next })}>Next page</a>`}
+  </nav>`;
+}

@@ -1,0 +1,49 @@
+// Formats numbers and times. An unknown value is shown as a dash, never as zero.
+
+/** @typedef {number | null | undefined} Figure */
+
+export const unknown = "–";
+
+const full = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
+
+/** @param {Figure} n */
+export const number = (n) => (n == null ? unknown : full.format(n));
+
+/** @param {Figure} n */
+export const compact = (n) => (n == null ? unknown : short.format(n));
+
+/** @type {(n: number, noun: string) => string} */
+export const plural = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+/** @param {string} text */
+export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** @param {Figure} seconds */
+export function duration(seconds) {
+  if (seconds == null) return unknown;
+  if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
+  if (seconds < 60) return `${number(seconds)} s`;
+  if (seconds < 3600) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 2 * 86400) return `${number(seconds / 3600)} h`;
+  return `${Math.round(seconds / 86400)} days`;
+}
+
+/** @param {Date} time */
+export function relative(time) {
+  const seconds = Math.trunc((time.getTime() - Date.now()) / 1000);
+  if (seconds === 0) return "now";
+  return seconds > 0 ? `in ${duration(seconds)}` : `${duration(-seconds)} ago`;
+}
+
+/** @param {string | number} time RFC 3339 or Unix milliseconds */
+export const clock = (time) => new Date(time).toLocaleTimeString("en-GB");
+
+/**
+ * Adds the known figures. The sum is null when none is known.
+ * @param {Figure[]} figures
+ */
+export function sum(figures) {
+  const known = figures.filter((n) => n != null);
+  return known.length ? known.reduce((a, b) => a + b) : null;
+}

@@ -1,0 +1,92 @@
+// Keeps pages up to date: the statistics stream, and resources that reload with it.
+import { request, stream } from "./api.js";
+import { Store } from "./store.js";
+import { useEffect, useState } from "./view.js";
+
+/** @import { ApiError } from "./api.js" */
+/** @import { Stats } from "./types.js" */
+
+const historyMs = 5 * 60_000;
+
+/** Recent statistics, oldest first. */
+export const samples = new Store(/** @type {Stats[]} */ ([]));
+export const connection = new Store(/** @type {"Connecting" | "Live" | "Offline"} */ ("Connecting"));
+
+const changes = new Store(0);
+const visible = new Store(!document.hidden);
+document.addEventListener("visibilitychange", () => visible.set(!document.hidden));
+
+/** Reloads every resource on the page. */
+export const refresh = () => changes.set(changes.value + 1);
+
+/** Returns the latest statistics of each process, or undefined before the first sample. */
+export const useProcesses = () => samples.use().at(-1)?.processes;
+
+/**
+ * Reads an event stream while the tab is visible. Browsers allow only six
+ * connections per host, so hidden tabs must not keep theirs.
+ * @param {string} url
+ * @param {(data: string) => void} onData
+ * @param {() => void} [onDisconnect]
+ */
+export function useStream(url, onData, onDisconnect) {
+  const shown = visible.use();
+  useEffect(() => {
+    const abort = new AbortController();
+    if (shown) stream(url, abort.signal, onData, onDisconnect);
+    return () => abort.abort();
+  }, [url, shown]);
+}
+
+/** Fills `samples` and `connection`. */
+export function useStatsStream() {
+  /** @param {string} data */
+  function add(data) {
+    /** @type {Stats} */
+    const sample = JSON.parse(data);
+    const now = Date.parse(sample.at);
+    const recent = samples.value.filter((s) => Date.parse(s.at) < now && Date.parse(s.at) > now - historyMs);
+    samples.set([...recent, sample]);
+    connection.set("Live");
+  }
+  useStream("stats/stream", add, () => connection.set("Offline"));
+}
+
+/**
+ * Both fields are undefined while loading. After a failed reload, data is the last good response.
+ * @template T
+ * @typedef {{data?: T, error?: ApiError}} Resource
+ */
+
+/**
+ * Loads a URL, and reloads it on refresh(). At most one request runs at a time.
+ * @template T
+ * @param {string} url
+ * @param {() => boolean} [live] whether to reload with a statistics sample too
+ * @returns {Resource<T>}
+ */
+export function useResource(url, live = () => true) {
+  const [state, setState] = useState(/** @type {Resource<T> & {url?: string}} */ ({}));
+  useEffect(() => {
+    const abort = new AbortController();
+    let loading = false;
+    let outdated = false;
+    async function load() {
+      outdated = loading;
+      if (loading) return;
+      loading = true;
+      const result = await request("GET", url, undefined, abort.signal).then(
+        (data) => ({ data, error: undefined }),
+        (/** @type {ApiError} */ error) => ({ error }),
+      );
+      if (abort.signal.aborted) return;
+      setState((old) => ({ ...(old.url === url && old), ...result, url }));
+      loading = false;
+      if (outdated) load();
+    }
+    load();
+    const stops = [changes.subscribe(load), samples.subscribe(() => live() && !loading && load()), () => abort.abort()];
+    return () => stops.forEach((stop) => stop());
+  }, [url]);
+  return state.url === url ? state : {};
+}

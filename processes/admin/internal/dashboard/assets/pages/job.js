@@ -1,0 +1,127 @@
+import { Action, confirmed } from "../components/actions.js";
+import { Alert, Badge, Card, Facts, Json, loaded, PageHeader, Time } from "../components/display.js";
+import { path, request } from "../lib/api.js";
+import { clock, duration, number, unknown } from "../lib/format.js";
+import { attemptCount, isFinished, isScheduled, priorities } from "../lib/job.js";
+import { refresh, useResource, useStream } from "../lib/live.js";
+import { link, navigate, withQuery } from "../lib/router.js";
+import { html } from "../lib/view.js";
+
+/** @import { Resource } from "../lib/live.js" */
+/** @import { Attempt, Job, LogLine, PageProps } from "../lib/types.js" */
+
+/** @param {{job: Job}} props */
+function Controls({ job }) {
+  const url = path`jobs/${job.id}`;
+  async function retry() {
+    if (job.state === "complete" && !(await confirmed("Run this job again?", "It has already succeeded once.", "Run again"))) return;
+    await request("POST", `${url}/retry`);
+    return "The job is queued.";
+  }
+  async function cancel() {
+    await request("POST", `${url}/cancel`);
+    return "Cancellation requested.";
+  }
+  async function remove() {
+    if (!(await confirmed("Delete this job?", "An unfinished job is cancelled. Its history, log and result are deleted.", "Delete"))) return;
+    await request("DELETE", url);
+    navigate("jobs");
+    return "Deleted the job.";
+  }
+  return html`
+    ${isScheduled(job) && html`<${Action} key="now" run=${retry}>Run now<//>`}
+    ${isFinished(job) ? html`<${Action} run=${retry}>Run again<//>` : html`<${Action} run=${cancel}>Cancel job<//>`}
+    <${Action} key="delete" kind="danger" run=${remove}>Delete<//>`;
+}
+
+/** @param {{job: Job}} props */
+function ProgressRing({ job: { state, progress } }) {
+  const percent = state === "complete" ? 100 : progress.percent;
+  return html`<div class="ring" data-tone=${state} role="progressbar" aria-label="Progress" aria-valuenow=${percent}>
+    <svg viewBox="0 0 100 100">
+      <circle cx="50" cy="50" r="45" />
+      <circle cx="50" cy="50" r="45" pathLength="100" stroke-dashoffset=${100 - percent} transform="rotate(-90 50 50)" />
+      <text x="50" y="57">${percent || progress.total ? `${percent}%` : unknown}</text>
+    </svg>
+    ${progress.total > 0 && html`<small>${number(progress.done)} of ${number(progress.total)}</small>`}
+  </div>`;
+}
+
+/** @param {{job: Job}} props */
+function Summary({ job }) {
+  /** @param {string} [at] */
+  const time = (at) => at && html`<${Time} at=${at} />`;
+  return html`<section class="card summary">
+    <${ProgressRing} job=${job} />
+    <${Facts} facts=${{
+      State: html`<${Badge} state=${job.cancelled && !isFinished(job) ? "cancelling" : job.state} />`,
+      Reason: job.reason,
+      Process: html`<a href=${link("jobs", { process: job.process })}>${job.process}</a>`,
+      Priority: priorities.get(job.priority),
+      Attempt: attemptCount(job),
+      Created: time(job.created_at),
+      Runs: isScheduled(job) ? time(job.run_at) : undefined,
+      Started: time(job.started_at),
+      Finished: time(job.finished_at),
+    }} />
+  </section>`;
+}
+
+/** @param {Attempt} attempt */
+function attemptItem(attempt) {
+  const outcome = attempt.outcome === "requeued" ? "failed" : (attempt.outcome ?? "active");
+  const end = attempt.finished_at ? Date.parse(attempt.finished_at) : Date.now();
+  return html`<li data-tone=${outcome}>
+    <div class="row"><b>Attempt ${attempt.number}</b><${Badge} state=${outcome} /></div>
+    <small>${clock(attempt.started_at)} · ${duration(Math.max(end - Date.parse(attempt.started_at), 0) / 1000)} · ${attempt.worker}</small>
+    ${attempt.error && html`<pre class="error" tabindex="0">${attempt.error}</pre>`}
+  </li>`;
+}
+
+/** @param {{id: string}} props */
+function Log({ id }) {
+  /** @type {Resource<LogLine[]>} */
+  const log = useResource(path`jobs/${id}/logs`);
+  /** @param {LogLine} line */
+  const row = (line) => html`<span class="muted">${clock(line.time)}</span>${`  ${line.text}\n`}`;
+  return loaded(log, (lines) =>
+    lines.length ? html`<pre class="log" role="log" tabindex="0"><span>${lines.map(row)}</span></pre>` : html`<p class="muted">No log lines.</p>`);
+}
+
+/** @param {{title: string, value: unknown}} props */
+function ValueCard({ title, value }) {
+  return value !== undefined && html`<${Card} title=${title}><${Json} value=${value} /><//>`;
+}
+
+/** @param {{job: Job, readOnly: boolean}} props */
+function JobDetails({ job, readOnly }) {
+  return html`
+    <${PageHeader} title=${job.type} subtitle=${html`<code>${job.id}</code>`}>${!readOnly && html`<${Controls} job=${job} />`}<//>
+    ${job.state === "dead" && html`<${Alert} title="Failed permanently.">${job.error}<//>`}
+    <${Summary} job=${job} />
+    <div class="columns">
+      <div class="stack">
+        <${Card} title="Attempts">
+          ${job.attempts?.length ? html`<ol class="timeline">${job.attempts.map(attemptItem)}</ol>` : html`<p class="muted">The job has not run.</p>`}
+        <//>
+        <${Card} title="Log"><${Log} id=${job.id} /><//>
+      </div>
+      <div class="stack">
+        <${Card} title="Payload">${job.payload ? html`<${Json} value=${job.payload} />` : html`<p class="muted">The payload is not stored.</p>`}<//>
+        <${ValueCard} title="Result" value=${job.result} />
+        <${ValueCard} title="Progress data" value=${job.progress.data} />
+        <${ValueCard} title="Meta" value=${Object.keys(job.meta ?? {}).length ? job.meta : undefined} />
+      </div>
+    </div>`;
+}
+
+/** @param {PageProps} props */
+export function JobPage({ info, query: { id = "" } }) {
+  /** @type {Resource<Job>} */
+  const job = useResource(path`jobs/${id}`);
+  useStream(withQuery("events", { job: id }), refresh);
+  if (job.error?.status === 404) {
+    return html`<${PageHeader} title="Job not found" subtitle="It was deleted, its retention period ended, or it was never tracked." />`;
+  }
+  return loaded(job, (data) => html`<${JobDetails} job=${data} readOnly=${info.read_only} />`);
+}

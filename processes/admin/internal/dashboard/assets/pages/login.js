@@ -1,0 +1,20 @@
+import { Alert } from "../components/display.js";
+import { signIn } from "../lib/api.js";
+import { html, useState, withFields } from "../lib/view.js";
+
+/** @import { ApiError } from "../lib/api.js" */
+
+export function LoginPage() {
+  const [error, setError] = useState("");
+  const submit = withFields(({ token }) =>
+    signIn(token.trim()).catch((/** @type {ApiError} */ e) => setError(e.status === 401 ? "The token is not correct." : e.message)));
+  return html`<main class="login">
+    <form class="card form" onSubmit=${submit}>
+      <h1 class="brand"><img src="assets/logo.svg" alt="" />Sign in to consumer</h1>
+      <p class="muted">Enter the <code>admin.token</code> from the configuration. It is kept until you close this tab.</p>
+      <label>Token<input name="token" type="password" autocomplete="current-password" required autofocus /></label>
+      ${error && html`<${Alert} title=${error} />`}
+      <button class="primary">Sign in</button>
+    </form>
+  </main>`;
+}
