@@ -30,7 +30,7 @@ func processMutants() []mutant {
 			old: "		_ = l.reports.send(&report{Busy: true})", new: "		_ = l.reports.send(&report{})",
 		},
 		{
-			bug: "pages of others may steer a host", file: "processes/admin/admin.go", pkg: "./processes/admin", test: "TestPagesOfOthersCannotSteerAHost",
+			bug: "pages of others may steer a host", file: "processes/admin/access.go", pkg: "./processes/admin", test: "TestPagesOfOthersCannotSteerAHost",
 			old: "	inner := protected.Handler(next)\n", new: "	inner := next\n",
 		},
 		{

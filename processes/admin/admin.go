@@ -1,32 +1,29 @@
-// Package admin serves a host's health and metrics over HTTP.
+// Package admin serves health checks, metrics, the REST API and the dashboard.
 //
 //	GET /livez    200 while the program works; 503 when only a restart helps
 //	GET /readyz   200 when every hosted process is ready, else 503; JSON says which
 //	GET /metrics  Prometheus text format
+//	GET /         the dashboard
+//	/api/v1/…     the REST API, described at /api/v1/openapi.json
+//	/kue/…        routes for Kue clients
 //
-//	GET  /api/v1/processes              every process
-//	GET  /api/v1/processes/NAME         one
-//	POST /api/v1/processes/NAME/VERB    start, stop, restart, pause, resume; answers when it is done
-//
-// The first three need no token. Everything else does where one is set.
+// [Listen] serves all of them on an address of their own. [NewHandler] returns the last
+// three for mounting in another server. If a token is set, /api/v1 and /kue require it.
 package admin
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/processes/admin/internal/rest"
 )
 
 // closeTimeout is how long answers under way may take when the server stops.
@@ -38,6 +35,12 @@ type Config struct {
 	Token   string       // bearer token for everything but health and metrics; may be empty on loopback only
 	Metrics http.Handler // for /metrics; nil = 404
 	Logger  *slog.Logger // default slog.Default()
+
+	// Client enables the dashboard and the whole REST API. Without it, the API has only
+	// the process routes.
+	Client Client
+	// ReadOnly rejects every request that changes something.
+	ReadOnly bool
 }
 
 // Host is what the server reports on and steers; *processes.Manager is one.
@@ -56,20 +59,13 @@ var _ Host = (*processes.Manager)(nil)
 type Server struct {
 	listener net.Listener
 	http     *http.Server
-	token    *bearer
-}
-
-// bearer is the token in force; "" = none is asked for.
-type bearer struct{ atomic.Pointer[string] }
-
-func newBearer(text string) *bearer {
-	t := &bearer{}
-	t.Store(&text)
-	return t
+	access   *access
+	api      *rest.API
 }
 
 // Listen checks cfg and binds its address. An address that reaches beyond
 // loopback without a token, or that can't be bound, is a *core.SetupError.
+// If host is nil, the server reports on the worker that cfg.Client belongs to, if any.
 func Listen(cfg Config, host Host) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -78,16 +74,27 @@ func Listen(cfg Config, host Host) (*Server, error) {
 		return nil, &core.SetupError{Sentence: "admin address " + cfg.Listen + " can be reached from other machines and has no token; " +
 			"set admin.token or listen on 127.0.0.1"}
 	}
+	var service *ops.Service
+	if cfg.Client != nil {
+		var err error
+		if service, err = ops.ServiceOf(cfg.Client); err != nil {
+			return nil, err
+		}
+	}
 	listener, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
 		return nil, &core.SetupError{Sentence: fmt.Sprintf("admin address %s can't be used (%v); set admin.listen to another one", cfg.Listen, bindReason(err)), Err: err}
 	}
-	token := newBearer(cfg.Token)
+	access := newAccess(cfg.Token, cfg.ReadOnly)
+	api := rest.New(rest.Options{Service: service, Host: host, ReadOnly: access.readOnly.Load})
+	mux := newMux(access, api, service != nil)
+	addHealth(mux, api, cfg.Metrics)
 	return &Server{
 		listener: listener,
-		token:    token,
+		access:   access,
+		api:      api,
 		http: &http.Server{
-			Handler:           newHandler(cfg, token, host),
+			Handler:           guard(cfg.Logger, mux),
 			ReadHeaderTimeout: 5 * time.Second,
 			ReadTimeout:       30 * time.Second,
 			WriteTimeout:      30 * time.Second,
@@ -115,7 +122,15 @@ func Loopback(listen string) bool {
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
 // SetToken puts another token in force, under the rule of Config.Token.
-func (s *Server) SetToken(text string) { s.token.Store(&text) }
+// Event streams that were opened with the old token end.
+func (s *Server) SetToken(text string) {
+	if old := s.access.token.Swap(&text); *old != text {
+		s.api.CloseStreams()
+	}
+}
+
+// SetReadOnly changes Config.ReadOnly.
+func (s *Server) SetReadOnly(readOnly bool) { s.access.readOnly.Store(readOnly) }
 
 // Serve answers until ctx ends and returns when the last answer is out (5 s at
 // most). It may be called once.
@@ -137,90 +152,4 @@ func (s *Server) Serve(ctx context.Context) error {
 		err = errors.Join(err, end)
 	}
 	return err
-}
-
-func newHandler(cfg Config, token *bearer, host Host) http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { answerLive(w, host.Status()) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answerReady(w, host.Status()) })
-	if cfg.Metrics != nil {
-		mux.Handle("GET /metrics", cfg.Metrics)
-	}
-	inner := http.NewServeMux()
-	addProcesses(inner, host)
-	inner.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		problem(w, http.StatusNotFound, "there is nothing at "+r.URL.Path)
-	})
-	mux.Handle("/", requireToken(token, sameOrigin(token, inner)))
-	return guard(cfg.Logger, mux)
-}
-
-// sameOrigin keeps web pages of others from steering a host by way of a browser on
-// its machine: requests that come from another origin change nothing, and without a
-// token the name in the request must be a loopback one, or any page could make its
-// own name point here.
-func sameOrigin(token *bearer, next http.Handler) http.Handler {
-	protected := http.NewCrossOriginProtection()
-	protected.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		problem(w, http.StatusForbidden, "a page of another origin may not do this")
-	}))
-	inner := protected.Handler(next)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if *token.Load() == "" && !Loopback(r.Host) && !Loopback(r.Host+":80") {
-			problem(w, http.StatusForbidden, "without a token this host answers to loopback names only, such as 127.0.0.1")
-			return
-		}
-		inner.ServeHTTP(w, r)
-	})
-}
-
-// requireToken lets only requests with the bearer token through; "" lets all.
-func requireToken(token *bearer, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text := *token.Load()
-		scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-		// Hashes have one length, so comparing them tells nothing about the token's.
-		got, want := sha256.Sum256([]byte(strings.TrimSpace(given))), sha256.Sum256([]byte(text))
-		if text != "" && (!strings.EqualFold(scheme, "Bearer") || subtle.ConstantTimeCompare(got[:], want[:]) != 1) {
-			w.Header().Set("WWW-Authenticate", `Bearer realm="consumer"`)
-			problem(w, http.StatusUnauthorized, "send the admin token as Authorization: Bearer …")
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// guard keeps a panic of a callback to its own request.
-func guard(logger *slog.Logger, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		defer func() {
-			if v := recover(); v != nil {
-				logger.Error("admin.panicked", "path", r.URL.Path, "panic", processes.MaskURL(fmt.Sprint(v)))
-				problem(w, http.StatusInternalServerError, "the host could not answer")
-			}
-		}()
-		next.ServeHTTP(w, r)
-	})
-}
-
-// problem writes an RFC 9457 answer.
-func problem(w http.ResponseWriter, code int, detail string) {
-	w.Header().Set("Content-Type", "application/problem+json")
-	write(w, code, struct {
-		Type   string `json:"type"`
-		Title  string `json:"title"`
-		Status int    `json:"status"`
-		Detail string `json:"detail"`
-	}{"about:blank", http.StatusText(code), code, detail})
-}
-
-func write(w http.ResponseWriter, code int, body any) {
-	if w.Header().Get("Content-Type") == "" {
-		w.Header().Set("Content-Type", "application/json")
-	}
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(code)
-	encoder := json.NewEncoder(w)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(body) // a client that went away needs no answer
 }

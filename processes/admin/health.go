@@ -4,54 +4,35 @@ import (
 	"net/http"
 
 	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/processes/admin/internal/rest"
 )
 
-// health is the body of /readyz.
-type health struct {
-	Ready     bool            `json:"ready"`
-	Processes []processHealth `json:"processes"`
-}
-
-type processHealth struct {
-	Process   string `json:"process"`
-	Transport string `json:"transport"`
-	Queue     string `json:"queue"`
-	State     string `json:"state"`
-	Ready     bool   `json:"ready"`
-	Paused    bool   `json:"paused"`
-	Reason    string `json:"reason,omitempty"`
-	InFlight  int    `json:"in_flight"`
-	Stuck     int    `json:"stuck"`
-	Restarts  int64  `json:"restarts"`
-	Isolation string `json:"isolation"`
-	Replicas  int    `json:"replicas"`
-	PIDs      []int  `json:"pids,omitempty"` // of child OS processes
-}
-
-func healthOf(status []processes.ProcessStatus) health {
-	// A host without processes does no work, so it is not ready.
-	h := health{Ready: len(status) > 0, Processes: []processHealth{}}
-	for _, s := range status {
-		h.Ready = h.Ready && s.Ready
-		h.Processes = append(h.Processes, processHealth{
-			Process: s.Name, Transport: s.Transport, Queue: s.Queue,
-			State: string(s.State), Ready: s.Ready, Paused: s.State == processes.StatePaused, Reason: s.Reason,
-			InFlight: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
-			Isolation: string(s.Isolation), Replicas: s.Replicas, PIDs: s.PIDs,
-		})
+// addHealth adds the routes for probes and scrapers, which need no token.
+func addHealth(mux *http.ServeMux, api *rest.API, metrics http.Handler) {
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { answerLive(w, api.Status()) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answerReady(w, api) })
+	if metrics != nil {
+		mux.Handle("GET /metrics", metrics)
 	}
-	return h
 }
 
 // answerReady is 200 only when every hosted process is subscribed and fetching,
 // or paused.
-func answerReady(w http.ResponseWriter, status []processes.ProcessStatus) {
-	h := healthOf(status)
+func answerReady(w http.ResponseWriter, api *rest.API) {
+	all := api.Processes()
+	// A host without processes does no work, so it is not ready.
+	ready := len(all) > 0 || !api.Hosting()
+	for _, process := range all {
+		ready = ready && process.Ready
+	}
 	code := http.StatusOK
-	if !h.Ready {
+	if !ready {
 		code = http.StatusServiceUnavailable
 	}
-	write(w, code, h)
+	rest.WriteJSON(w, code, struct {
+		Ready     bool           `json:"ready"`
+		Processes []rest.Process `json:"processes"`
+	}{ready, all})
 }
 
 // answerLive asks for a restart only where nothing else helps: goroutines of
@@ -59,11 +40,11 @@ func answerReady(w http.ResponseWriter, status []processes.ProcessStatus) {
 func answerLive(w http.ResponseWriter, status []processes.ProcessStatus) {
 	for _, s := range status {
 		if s.NeedsRestart {
-			problem(w, http.StatusServiceUnavailable, "process "+s.Name+": "+s.Reason)
+			rest.WriteProblem(w, http.StatusServiceUnavailable, "process "+s.Name+": "+s.Reason)
 			return
 		}
 	}
-	write(w, http.StatusOK, struct {
+	rest.WriteJSON(w, http.StatusOK, struct {
 		Live bool `json:"live"`
 	}{true})
 }

@@ -1,0 +1,96 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/processes/admin/internal/dashboard"
+	"github.com/goconsumer/consumer/processes/admin/internal/rest"
+)
+
+// Client is a *consumer.Client. The client of a consumer.Worker also gives access to that
+// worker's processes.
+type Client interface{ ops.Provider }
+
+// HandlerOptions configure NewHandler. With neither a token nor ExternalAuth, the handler
+// serves loopback clients only.
+type HandlerOptions struct {
+	// Prefix is the path at which the handler is mounted, such as "/jobs".
+	Prefix string
+	// Token is the bearer token. It defaults to admin.token of the client's config file,
+	// unless ExternalAuth is set.
+	Token string
+	// ExternalAuth declares that the caller's middleware authenticates every request.
+	ExternalAuth bool
+	// ReadOnly rejects every request that changes something, as does admin.read_only.
+	ReadOnly bool
+}
+
+// NewHandler returns the dashboard, the REST API and the Kue routes for mounting in an
+// HTTP server. It works until client is closed. Its event streams end when the server
+// shuts down.
+func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
+	prefix := strings.TrimSuffix(opts.Prefix, "/")
+	if prefix != "" && path.Join("/", prefix) != prefix {
+		return nil, fmt.Errorf("admin: prefix %q is not a clean absolute path such as /jobs", opts.Prefix)
+	}
+	service, err := ops.ServiceOf(client)
+	if err != nil {
+		return nil, err
+	}
+	if file := service.Config().Admin; file != nil {
+		opts.ReadOnly = opts.ReadOnly || file.ReadOnly
+		if !opts.ExternalAuth {
+			opts.Token = cmp.Or(opts.Token, file.Token)
+		}
+	}
+	access := newAccess(opts.Token, opts.ReadOnly)
+	access.external = opts.ExternalAuth
+	api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: access.readOnly.Load})
+	routes := http.StripPrefix(prefix, guard(service.Logger(), newMux(access, api, true)))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == prefix { // the page's relative URLs need the trailing slash
+			http.Redirect(w, r, prefix+"/", http.StatusTemporaryRedirect)
+			return
+		}
+		routes.ServeHTTP(w, r)
+	}), nil
+}
+
+// newMux puts the API and the dashboard behind the access rules. The dashboard's files
+// need no token: they hold no data, and they include the login form.
+func newMux(access *access, api http.Handler, withDashboard bool) *http.ServeMux {
+	site := http.NewServeMux()
+	site.Handle("/", access.requireToken(access.protectChanges(api)))
+	if withDashboard {
+		dashboard.Register(site)
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", access.requireLoopback(site))
+	return mux
+}
+
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+
+// guard sets the security headers and confines a panic to its own request.
+func guard(logger *slog.Logger, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			if v := recover(); v != nil {
+				logger.Error("admin.panicked", "path", r.URL.Path, "panic", processes.MaskURL(fmt.Sprint(v)))
+				rest.WriteProblem(w, http.StatusInternalServerError, "the host could not answer")
+			}
+		}()
+		w.Header().Set("Content-Security-Policy", contentSecurityPolicy)
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Cache-Control", "no-store")
+		next.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,134 @@
+// Package rest implements /api/v1 and the Kue routes as a thin layer over package ops.
+// The OpenAPI document is generated from the handlers' types. Access control is left to
+// package admin.
+package rest
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+const (
+	basePath       = "/api/v1"
+	maxBodyBytes   = 1 << 20
+	requestTimeout = 20 * time.Second
+)
+
+// Options configure an API.
+type Options struct {
+	Service  *ops.Service // nil: only the process routes exist
+	Host     Host         // nil: the Service's host, if it has one
+	Prefix   string       // where the API is mounted, for the OpenAPI document
+	ReadOnly func() bool  // reported to clients, not enforced here
+}
+
+// API is the HTTP handler. It does no work between requests.
+type API struct {
+	opts    Options
+	service *ops.Service
+	mux     *http.ServeMux
+	huma    huma.API
+	streams streams
+	sampler sampler
+}
+
+// New creates the API.
+func New(opts Options) *API {
+	a := &API{opts: opts, service: opts.Service, mux: http.NewServeMux()}
+	a.huma = humago.New(a.mux, humaConfig(opts.Prefix))
+	a.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		WriteProblem(w, http.StatusNotFound, "there is no route "+r.Method+" "+r.URL.Path)
+	})
+	a.addProcesses()
+	if a.service != nil {
+		a.addConfig()
+		a.addStats()
+		a.addJobs()
+		a.addReports()
+		a.addEvents()
+		a.addDeadLetters()
+		a.addSchedules()
+		a.addKue()
+	}
+	return a
+}
+
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.mux.ServeHTTP(w, r) }
+
+func humaConfig(prefix string) huma.Config {
+	cfg := huma.DefaultConfig("consumer", "1")
+	cfg.OpenAPIPath = basePath + "/openapi"
+	cfg.DocsPath = ""                          // huma's viewer loads scripts from a CDN
+	cfg.SchemasPath, cfg.CreateHooks = "", nil // no $schema member in responses
+	cfg.Transformers = []huma.Transformer{explainProblem}
+	cfg.Servers = []*huma.Server{{URL: cmp.Or(prefix, "/")}}
+	cfg.Components.SecuritySchemes = map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer"}}
+	cfg.Security = []map[string][]string{{"token": {}}}
+	return cfg
+}
+
+// operation describes a route such as "GET /jobs/{id}".
+func operation(route, id, summary string) huma.Operation {
+	method, path, _ := strings.Cut(route, " ")
+	return huma.Operation{
+		Method: method, Path: basePath + path, OperationID: id, Summary: summary,
+		MaxBodyBytes: maxBodyBytes, BodyReadTimeout: requestTimeout, RejectUnknownQueryParameters: true,
+		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) {
+			limited, cancel := context.WithTimeout(ctx.Context(), requestTimeout)
+			defer cancel()
+			next(huma.WithContext(ctx, limited))
+		}},
+	}
+}
+
+// untimed lets an operation run for as long as its client waits.
+func untimed(op huma.Operation) huma.Operation {
+	op.Middlewares = huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) {
+		_, w := humago.Unwrap(ctx)
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // at worst the response is lost
+		next(ctx)
+	}}
+	return op
+}
+
+// none is the input of an operation without parameters.
+type none struct{}
+
+// handle registers an operation that answers with JSON.
+func handle[In, Out any](a *API, op huma.Operation, fn func(context.Context, *In) (Out, error)) {
+	huma.Register(a.huma, op, func(ctx context.Context, in *In) (*struct{ Body Out }, error) {
+		out, err := fn(ctx, in)
+		if err != nil {
+			return nil, problemOf(err)
+		}
+		return &struct{ Body Out }{out}, nil
+	})
+}
+
+// page is one page of a listing.
+type page[T any] struct {
+	Items      []T    `json:"items" nullable:"false"`
+	NextCursor string `json:"next_cursor,omitempty" doc:"Absent on the last page."`
+}
+
+// Paging holds the parameters of a listing. huma reads only exported embedded types.
+type Paging struct {
+	Limit  int    `query:"limit" default:"50" minimum:"1" maximum:"1000"`
+	Cursor string `query:"cursor" doc:"next_cursor of the previous page."`
+}
+
+// list makes a nil slice encode as [] instead of null.
+func list[T any](items []T) []T {
+	if items == nil {
+		return []T{}
+	}
+	return items
+}

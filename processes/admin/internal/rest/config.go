@@ -1,0 +1,71 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes"
+)
+
+type info struct {
+	ReadOnly     bool `json:"read_only"`
+	Tracking     bool `json:"tracking" doc:"Whether job tracking is configured."`
+	TrackingDown bool `json:"tracking_down" doc:"Whether this server's latest update of the tracking store failed."`
+}
+
+type handler struct {
+	ops.HandlerInfo
+	Processes []string `json:"processes"`
+}
+
+type transport struct {
+	Name string `json:"name"`
+	URL  string `json:"url" doc:"With secrets masked."`
+}
+
+func (a *API) addConfig() {
+	handle(a, operation("GET /info", "get-info", "Get the server's mode and features"), a.info)
+	handle(a, operation("GET /handlers", "list-handlers", "List handlers and the processes that use them"), a.handlers)
+	handle(a, operation("GET /transports", "list-transports", "List transports"), a.transports)
+}
+
+func (a *API) info(context.Context, *none) (info, error) {
+	jobs, err := a.service.Jobs()
+	return info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}, nil
+}
+
+func (a *API) handlers(context.Context, *none) ([]handler, error) {
+	described, err := a.service.Describe()
+	all := []handler{}
+	for _, process := range described {
+		for _, used := range process.Handlers {
+			i := slices.IndexFunc(all, func(h handler) bool { return h.Type == used.Type })
+			if i < 0 {
+				i, all = len(all), append(all, handler{HandlerInfo: used})
+			}
+			all[i].Processes = append(all[i].Processes, process.Process)
+		}
+	}
+	return all, err
+}
+
+func (a *API) transports(context.Context, *none) ([]transport, error) {
+	all := []transport{}
+	for _, endpoint := range a.service.Config().Transports {
+		all = append(all, transport{endpoint.Name, processes.MaskURL(endpoint.URL)})
+	}
+	return all, nil
+}
+
+// configured finds a process in the config. A Go client may accept any name, but a
+// request must not reach queues that the program did not declare.
+func (a *API) configured(name string) (*config.Process, error) {
+	cfg := a.service.Config()
+	if process := cfg.Process(name); process != nil {
+		return process, nil
+	}
+	return nil, problem(http.StatusNotFound, "no process is named %q: %s", name, ops.KnownProcesses(cfg))
+}

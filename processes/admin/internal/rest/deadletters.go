@@ -1,0 +1,177 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// DeadFilter holds the filters of the dlq commands, as query parameters or body members.
+type DeadFilter struct {
+	Type   string `query:"type" json:"type,omitempty" doc:"A job type; * matches any text."`
+	Reason string `query:"reason" json:"reason,omitempty"`
+	Error  string `query:"error" json:"error,omitempty" doc:"Text in the error."`
+	Since  string `query:"since" json:"since,omitempty" doc:"An age such as 1h, or an RFC 3339 time."`
+	Until  string `query:"until" json:"until,omitempty" doc:"An age such as 1h, or an RFC 3339 time."`
+	ID     string `query:"id" json:"id,omitempty"`
+}
+
+// DeadSelection chooses the dead letters to replay or purge. All its conditions must match.
+type DeadSelection struct {
+	DeadFilter
+	IDs    []string `json:"ids,omitempty" minItems:"1" maxItems:"1000"`
+	All    bool     `json:"all,omitempty" doc:"Required if there is no filter."`
+	Limit  int      `json:"limit,omitempty" minimum:"1" doc:"Only this many of the oldest matches."`
+	Rate   float64  `json:"rate,omitempty" minimum:"0" doc:"At most this many per second."`
+	DryRun bool     `json:"dry_run,omitempty" doc:"Only count."`
+}
+
+type replayRequest struct {
+	DeadSelection
+	To string `json:"to,omitempty" doc:"Publish to this process instead."`
+}
+
+type deadReport struct {
+	Count   int `json:"count" doc:"Dead letters replayed or purged."`
+	Skipped int `json:"skipped" doc:"Matches that stay because they cannot be replayed."`
+}
+
+type (
+	listDeadInput struct {
+		NamePath
+		DeadFilter
+		Paging
+	}
+	getDeadInput struct {
+		NamePath
+		IDPath
+	}
+	changeDeadInput[T any] struct {
+		NamePath
+		Body T
+	}
+)
+
+func (a *API) addDeadLetters() {
+	const path = "/processes/{name}/dead-letters"
+	handle(a, operation("GET "+path, "list-dead-letters", "List dead letters, oldest first"), a.listDead)
+	handle(a, operation("GET "+path+"/{id}", "get-dead-letter", "Get a dead letter with its job"), a.getDead)
+	handle(a, untimed(operation("POST "+path+"/replay", "replay-dead-letters", "Publish dead letters again")), a.replayDead)
+	handle(a, untimed(operation("POST "+path+"/purge", "purge-dead-letters", "Delete dead letters")), a.purgeDead)
+}
+
+func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
+	filter = deadletter.Filter{Type: f.Type, Reason: f.Reason, Error: f.Error, ID: f.ID}
+	now := time.Now()
+	if filter.Since, err = ops.ParseTime(f.Since, now); err != nil {
+		return filter, badRequest("since: %s", err)
+	}
+	if filter.Until, err = ops.ParseTime(f.Until, now); err != nil {
+		return filter, badRequest("until: %s", err)
+	}
+	return filter, ops.CheckReason(f.Reason)
+}
+
+func (s DeadSelection) parse() (deadletter.Filter, error) {
+	if s.DeadFilter == (DeadFilter{}) && len(s.IDs) == 0 && !s.All {
+		return deadletter.Filter{}, badRequest(`nothing is selected: give ids, a filter or "all": true`)
+	}
+	filter, err := s.DeadFilter.parse()
+	filter.Limit = s.Limit
+	if len(s.IDs) > 0 {
+		filter.Where = &anyID{s.IDs}
+	}
+	return filter, err
+}
+
+type anyID struct{ ids []string }
+
+func (a *anyID) Match(e *deadletter.Entry) bool { return slices.Contains(a.ids, e.ID) }
+
+// openDead checks a request and opens the dead letters that it is about.
+func (a *API) openDead(ctx context.Context, name string, parse func() (deadletter.Filter, error)) (*ops.DeadLetters, deadletter.Filter, error) {
+	filter, err := parse()
+	if err == nil {
+		_, err = a.configured(name)
+	}
+	if err != nil {
+		return nil, filter, err
+	}
+	dead, err := a.service.DeadLetters(ctx, name)
+	return dead, filter, err
+}
+
+// listDead uses the number of matches to skip as its cursor, because a broker's queue can
+// only be read from its start.
+func (a *API) listDead(ctx context.Context, in *listDeadInput) (page[ops.DeadEntry], error) {
+	found := page[ops.DeadEntry]{Items: []ops.DeadEntry{}}
+	skip, err := strconv.ParseUint(cmp.Or(in.Cursor, "0"), 10, 30)
+	if err != nil {
+		return found, badRequest("cursor %q is not from a previous page", in.Cursor)
+	}
+	dead, filter, err := a.openDead(ctx, in.Name, in.parse)
+	if err != nil {
+		return found, err
+	}
+	end, seen := int(skip)+in.Limit, 0
+	filter.Limit = end + 1
+	err = dead.Select(ctx, filter, func(e *deadletter.Entry) error {
+		if seen++; seen > end {
+			found.NextCursor = strconv.Itoa(end)
+		} else if seen > int(skip) {
+			found.Items = append(found.Items, ops.NewDeadEntry(e))
+		}
+		return nil
+	})
+	return found, err
+}
+
+func (a *API) getDead(ctx context.Context, in *getDeadInput) (detail ops.DeadDetail, err error) {
+	dead, filter, err := a.openDead(ctx, in.Name, DeadFilter{ID: in.ID}.parse)
+	if err != nil {
+		return detail, err
+	}
+	err = dead.Select(ctx, filter, func(e *deadletter.Entry) error {
+		detail = ops.NewDeadDetail(e)
+		return deadletter.ErrEnough
+	})
+	if err == nil && detail.ID == "" {
+		err = problem(http.StatusNotFound, "process %s has no dead letter %q", in.Name, in.ID)
+	}
+	return detail, err
+}
+
+func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest]) (deadReport, error) {
+	target, err := a.configured(cmp.Or(in.Body.To, in.Name))
+	if err != nil {
+		return deadReport{}, err
+	}
+	dead, filter, err := a.openDead(ctx, in.Name, in.Body.parse)
+	if err != nil {
+		return deadReport{}, err
+	}
+	report, err := dead.Replay(ctx, target.Name, filter, deadletter.ReplayOptions{DryRun: in.Body.DryRun, Rate: in.Body.Rate})
+	if err != nil && !in.Body.DryRun {
+		err = fmt.Errorf("stopped after %d replayed; %d may run twice: %w", report.Replayed, report.Doubled, err)
+	}
+	return deadReport{Count: report.Replayed, Skipped: report.Unreadable + report.TooLarge}, err
+}
+
+func (a *API) purgeDead(ctx context.Context, in *changeDeadInput[DeadSelection]) (deadReport, error) {
+	dead, filter, err := a.openDead(ctx, in.Name, in.Body.parse)
+	if err != nil {
+		return deadReport{}, err
+	}
+	purged, err := dead.Purge(ctx, filter, deadletter.PurgeOptions{DryRun: in.Body.DryRun, Rate: in.Body.Rate})
+	if err != nil && !in.Body.DryRun {
+		err = fmt.Errorf("stopped after %d purged: %w", purged, err)
+	}
+	return deadReport{Count: purged}, err
+}

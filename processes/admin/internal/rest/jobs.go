@@ -1,0 +1,135 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// IDPath is a job id in a route.
+type IDPath struct {
+	ID string `path:"id"`
+}
+
+// jobInput is a request about one job, with a body.
+type jobInput[T any] struct {
+	IDPath
+	Body T
+}
+
+// JobScope narrows a listing or a count.
+type JobScope struct {
+	Process string `query:"process"`
+	Type    string `query:"type"`
+}
+
+type listJobsInput struct {
+	JobScope
+	Paging
+	State    string `query:"state" enum:"inactive,delayed,active,failed,complete,dead,discarded"`
+	Priority string `query:"priority" doc:"A name or a number."`
+	Text     string `query:"q" doc:"Text in the id, type, meta, payload or error."`
+	Order    string `query:"order" enum:"asc,desc" default:"desc"`
+}
+
+type priorityChange struct {
+	Priority priority `json:"priority"`
+}
+
+type stateChange struct {
+	State tracking.State `json:"state" enum:"inactive,discarded" doc:"inactive retries the job; discarded cancels it."`
+}
+
+func (a *API) addJobs() {
+	create := operation("POST /jobs", "create-job", "Publish a job")
+	create.DefaultStatus = http.StatusCreated
+	handle(a, create, a.createJob)
+
+	readJobs(a, operation("GET /jobs", "list-jobs", "List and search jobs"), listJobs)
+	readJobs(a, operation("GET /job-counts", "count-jobs", "Count jobs by state"),
+		func(ctx context.Context, jobs *ops.Jobs, in *JobScope) (map[tracking.State]int64, error) {
+			return jobs.Counts(ctx, in.Process, in.Type)
+		})
+	readJobs(a, operation("GET /job-types", "list-job-types", "List the types of the tracked jobs"),
+		func(ctx context.Context, jobs *ops.Jobs, _ *none) ([]string, error) {
+			types, err := jobs.Types(ctx)
+			return list(types), err
+		})
+	readJobs(a, operation("GET /jobs/{id}", "get-job", "Get a job"),
+		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) (tracking.Job, error) {
+			return jobs.Get(ctx, in.ID)
+		})
+	readJobs(a, operation("GET /jobs/{id}/logs", "get-job-logs", "Get a job's log"),
+		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) ([]tracking.LogLine, error) {
+			lines, err := jobs.Logs(ctx, in.ID)
+			return list(lines), err
+		})
+
+	changeJob(a, operation("POST /jobs/{id}/cancel", "cancel-job", "Cancel a waiting or running job"),
+		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) error { return jobs.Cancel(ctx, in.ID) })
+	changeJob(a, operation("POST /jobs/{id}/retry", "retry-job", "Run a finished job again, or a delayed job now"),
+		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) error { return jobs.Retry(ctx, in.ID) })
+	changeJob(a, operation("DELETE /jobs/{id}", "delete-job", "Cancel a job and delete its record"),
+		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) error { return jobs.Remove(ctx, in.ID) })
+	changeJob(a, operation("PUT /jobs/{id}/state", "set-job-state", "Set a job's state"),
+		func(ctx context.Context, jobs *ops.Jobs, in *jobInput[stateChange]) error {
+			return jobs.SetState(ctx, in.ID, in.Body.State)
+		})
+	changeJob(a, operation("PUT /jobs/{id}/priority", "set-job-priority", "Set a waiting job's priority"),
+		func(ctx context.Context, jobs *ops.Jobs, in *jobInput[priorityChange]) error {
+			return setPriority(ctx, jobs, in.ID, in.Body.Priority)
+		})
+}
+
+// readJobs registers an operation that needs tracking and answers with JSON.
+func readJobs[In, Out any](a *API, op huma.Operation, fn func(context.Context, *ops.Jobs, *In) (Out, error)) {
+	handle(a, op, func(ctx context.Context, in *In) (out Out, err error) {
+		jobs, err := a.service.Jobs()
+		if err != nil {
+			return out, err
+		}
+		return fn(ctx, jobs, in)
+	})
+}
+
+// changeJob registers an operation that needs tracking and answers 204.
+func changeJob[In any](a *API, op huma.Operation, fn func(context.Context, *ops.Jobs, *In) error) {
+	huma.Register(a.huma, op, func(ctx context.Context, in *In) (*none, error) {
+		jobs, err := a.service.Jobs()
+		if err == nil {
+			err = fn(ctx, jobs, in)
+		}
+		if err != nil {
+			return nil, problemOf(err)
+		}
+		return &none{}, nil
+	})
+}
+
+func listJobs(ctx context.Context, jobs *ops.Jobs, in *listJobsInput) (page[tracking.Job], error) {
+	query := tracking.Query{
+		Process: in.Process, Type: in.Type, State: tracking.State(in.State), Text: in.Text,
+		Ascending: in.Order == "asc", Limit: in.Limit, Cursor: in.Cursor,
+	}
+	if in.Priority != "" {
+		level, err := priority(in.Priority).level()
+		if err != nil {
+			return page[tracking.Job]{}, err
+		}
+		query.Priority = &level
+	}
+	found, err := jobs.List(ctx, query)
+	return page[tracking.Job]{list(found.Jobs), found.Next}, err
+}
+
+func setPriority(ctx context.Context, jobs *ops.Jobs, id string, p priority) error {
+	level, err := p.level()
+	if err != nil {
+		return err
+	}
+	return jobs.SetPriority(ctx, id, level)
+}

@@ -1,0 +1,149 @@
+package rest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// addKue adds the routes of Kue and Vert.x Kue. They bypass huma, because OpenAPI cannot
+// describe their range paths and their clients send members that must be ignored.
+func (a *API) addKue() {
+	a.kueRoute("POST /kue/job", http.StatusOK, a.kueCreate)     // Kue
+	a.kueRoute("PUT /kue/job", http.StatusCreated, a.kueCreate) // Vert.x Kue
+	for pattern, fn := range map[string]kueHandler{
+		"GET /kue/stats":                     kueStats,
+		"GET /kue/job/types":                 kueTypes,
+		"GET /kue/job/search":                kueSearch,
+		"GET /kue/jobs/{type}/{state}/stats": kueTypeStats,
+		"GET /kue/jobs/{range...}":           kueList,
+		"GET /kue/job/{id}":                  withJob(kueGet),
+		"GET /kue/job/{id}/log":              withJob(kueLog),
+		"PUT /kue/job/{id}/state/{state}":    withJob(kueSetState),
+		"PUT /kue/job/{id}/priority/{n}":     withJob(kueSetPriority),
+		"DELETE /kue/job/{id}":               withJob(kueRemove),
+		"POST /kue/inactive/{id}":            withJob(kueRetry),
+	} {
+		a.kueRoute(pattern, http.StatusOK, func(r *http.Request) (any, error) {
+			jobs, err := a.service.Jobs()
+			if err != nil {
+				return nil, err
+			}
+			return fn(r, jobs)
+		})
+	}
+}
+
+type kueHandler func(*http.Request, *ops.Jobs) (any, error)
+
+func (a *API) kueRoute(pattern string, status int, fn func(*http.Request) (any, error)) {
+	a.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+		defer cancel()
+		r = r.WithContext(ctx)
+		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+		if body, err := fn(r); err != nil {
+			WriteProblem(w, statusOf(err), err.Error())
+		} else {
+			WriteJSON(w, status, body)
+		}
+	})
+}
+
+// withJob looks up the job in the path by its numeric id, or else by its jobId.
+func withJob(fn func(*http.Request, *ops.Jobs, tracking.Job) (any, error)) kueHandler {
+	return func(r *http.Request, jobs *ops.Jobs) (any, error) {
+		id := r.PathValue("id")
+		job, err := tracking.Job{}, tracking.ErrNotFound
+		if seq, invalid := strconv.ParseUint(id, 10, 53); invalid == nil {
+			job, err = jobs.GetBySeq(r.Context(), int64(seq))
+		}
+		if errors.Is(err, tracking.ErrNotFound) {
+			job, err = jobs.Get(r.Context(), id)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return fn(r, jobs, job)
+	}
+}
+
+func kueStats(r *http.Request, jobs *ops.Jobs) (any, error) {
+	counts, err := jobs.Counts(r.Context(), "", "")
+	if err != nil {
+		return nil, err
+	}
+	work, err := jobs.WorkTime(r.Context())
+	body := map[string]int64{"workTime": work.Milliseconds()}
+	for state, n := range counts {
+		body[string(kueState(state))+"Count"] += n
+	}
+	return body, err
+}
+
+func kueTypeStats(r *http.Request, jobs *ops.Jobs) (any, error) {
+	states, err := parseKueState(r.PathValue("state"))
+	if err != nil {
+		return nil, err
+	}
+	counts, err := jobs.Counts(r.Context(), "", r.PathValue("type"))
+	return map[string]int{"count": total(counts, states)}, err
+}
+
+func kueTypes(r *http.Request, jobs *ops.Jobs) (any, error) {
+	types, err := jobs.Types(r.Context())
+	return list(types), err
+}
+
+func kueSearch(r *http.Request, jobs *ops.Jobs) (any, error) {
+	text := r.URL.Query().Get("q")
+	if text == "" {
+		return nil, badRequest("the query parameter q is required")
+	}
+	found, err := jobs.List(r.Context(), tracking.Query{Text: text, Limit: tracking.MaxPageSize})
+	ids := []int64{}
+	for _, job := range found.Jobs {
+		ids = append(ids, job.Seq)
+	}
+	return ids, err
+}
+
+func kueGet(_ *http.Request, _ *ops.Jobs, job tracking.Job) (any, error) { return newKueJob(job), nil }
+
+func kueLog(r *http.Request, jobs *ops.Jobs, job tracking.Job) (any, error) {
+	lines, err := jobs.Logs(r.Context(), job.ID)
+	texts := []string{}
+	for _, line := range lines {
+		texts = append(texts, line.Text)
+	}
+	return texts, err
+}
+
+func kueSetState(r *http.Request, jobs *ops.Jobs, job tracking.Job) (any, error) {
+	state, err := tracking.ParseState(r.PathValue("state"))
+	if err == nil && state != kueState(job.State) {
+		err = jobs.SetState(r.Context(), job.ID, state)
+	}
+	return kueMessage{"updated state"}, err
+}
+
+func kueSetPriority(r *http.Request, jobs *ops.Jobs, job tracking.Job) (any, error) {
+	return kueMessage{"updated priority"}, setPriority(r.Context(), jobs, job.ID, priority(r.PathValue("n")))
+}
+
+func kueRemove(r *http.Request, jobs *ops.Jobs, job tracking.Job) (any, error) {
+	return kueMessage{fmt.Sprintf("job %d removed", job.Seq)}, jobs.Remove(r.Context(), job.ID)
+}
+
+func kueRetry(r *http.Request, jobs *ops.Jobs, job tracking.Job) (any, error) {
+	return kueMessage{fmt.Sprintf("job %d inactive", job.Seq)}, jobs.Retry(r.Context(), job.ID)
+}
+
+type kueMessage struct {
+	Message string `json:"message"`
+}

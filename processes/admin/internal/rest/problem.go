@@ -1,0 +1,87 @@
+package rest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// problem returns an RFC 9457 error with URL passwords masked.
+func problem(status int, format string, args ...any) *huma.ErrorModel {
+	return &huma.ErrorModel{
+		Type: "about:blank", Title: http.StatusText(status), Status: status, Detail: processes.MaskURL(fmt.Sprintf(format, args...)),
+	}
+}
+
+func badRequest(format string, args ...any) error {
+	return problem(http.StatusBadRequest, format, args...)
+}
+
+func problemOf(err error) *huma.ErrorModel {
+	p := problem(statusOf(err), "%s", err)
+	if duplicate, ok := errors.AsType[*state.DuplicateError](err); ok {
+		p.Errors = []*huma.ErrorDetail{{Location: "body.meta.uniqueKey", Message: "held by the job whose id is in value", Value: duplicate.JobID}}
+	}
+	return p
+}
+
+func statusOf(err error) int {
+	if known, ok := errors.AsType[*huma.ErrorModel](err); ok {
+		return known.Status
+	}
+	_, unknownProcess := errors.AsType[*processes.UnknownProcessError](err)
+	switch {
+	case unknownProcess, errors.Is(err, ops.ErrUnknownProcess), errors.Is(err, tracking.ErrNotFound):
+		return http.StatusNotFound
+	case errors.Is(err, ops.ErrInvalid), errors.Is(err, tracking.ErrInvalid):
+		return http.StatusBadRequest
+	case errors.Is(err, core.ErrTooLarge):
+		return http.StatusRequestEntityTooLarge
+	case errors.Is(err, processes.ErrStopping), errors.Is(err, tracking.ErrWrongState), errors.Is(err, state.ErrDuplicate):
+		return http.StatusConflict
+	case core.IsSetup(err), errors.Is(err, errors.ErrUnsupported), errors.Is(err, ops.ErrEmbedded), errors.Is(err, tracking.ErrDisabled):
+		return http.StatusUnprocessableEntity
+	}
+	return http.StatusBadGateway // a broker or store failed
+}
+
+// explainProblem names the first cause in the detail of huma's validation errors, and
+// keeps them from echoing the request body.
+func explainProblem(_ huma.Context, _ string, body any) (any, error) {
+	if p, ok := body.(*huma.ErrorModel); ok && p.Type == "" { // ours have a type
+		p.Type = "about:blank"
+		for i, cause := range p.Errors {
+			if cause.Value = nil; i == 0 {
+				p.Detail = cause.Location + ": " + cause.Message
+			}
+		}
+	}
+	return body, nil
+}
+
+// WriteProblem writes an RFC 9457 response.
+func WriteProblem(w http.ResponseWriter, status int, detail string) {
+	write(w, status, "application/problem+json", problem(status, "%s", detail))
+}
+
+// WriteJSON writes a JSON response.
+func WriteJSON(w http.ResponseWriter, status int, body any) {
+	write(w, status, "application/json", body)
+}
+
+func write(w http.ResponseWriter, status int, contentType string, body any) {
+	w.Header().Set("Content-Type", contentType)
+	w.WriteHeader(status)
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(body) // a client that went away needs no answer
+}

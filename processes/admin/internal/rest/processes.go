@@ -1,0 +1,141 @@
+package rest
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// Host runs processes. It mirrors admin.Host.
+type Host interface {
+	Status() []processes.ProcessStatus
+	Start(name string) error
+	Stop(name string) error
+	Restart(name string) error
+	Pause(ctx context.Context, name string) error
+	Resume(ctx context.Context, name string) error
+}
+
+// Process is the health of a hosted process.
+type Process struct {
+	Process   string `json:"process"`
+	Transport string `json:"transport"`
+	Queue     string `json:"queue"`
+	State     string `json:"state"`
+	Ready     bool   `json:"ready"`
+	Paused    bool   `json:"paused"`
+	Reason    string `json:"reason,omitempty"`
+	InFlight  int    `json:"in_flight"`
+	Stuck     int    `json:"stuck"`
+	Restarts  int64  `json:"restarts"`
+	Isolation string `json:"isolation"`
+	Replicas  int    `json:"replicas"`
+	PIDs      []int  `json:"pids,omitempty" doc:"Of child OS processes."`
+}
+
+// NamePath is the name of a process or schedule in a route.
+type NamePath struct {
+	Name string `path:"name"`
+}
+
+// host returns nil if this program runs no processes, or does not run them yet.
+func (a *API) host() Host {
+	if a.opts.Host == nil && a.service != nil && a.service.Host() != nil {
+		return a.service.Host().Manager()
+	}
+	return a.opts.Host
+}
+
+// Hosting reports whether this program is meant to run processes.
+func (a *API) Hosting() bool {
+	return a.host() != nil || a.service == nil || a.service.Role() == ops.RoleHost
+}
+
+// Status returns the status of the hosted processes.
+func (a *API) Status() []processes.ProcessStatus {
+	if host := a.host(); host != nil {
+		return host.Status()
+	}
+	return nil
+}
+
+// Processes returns the health of the hosted processes.
+func (a *API) Processes() []Process {
+	all := []Process{}
+	for _, s := range a.Status() {
+		all = append(all, Process{
+			Process: s.Name, Transport: s.Transport, Queue: s.Queue,
+			State: string(s.State), Ready: s.Ready, Paused: s.State == processes.StatePaused, Reason: s.Reason,
+			InFlight: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
+			Isolation: string(s.Isolation), Replicas: s.Replicas, PIDs: s.PIDs,
+		})
+	}
+	return all
+}
+
+func (a *API) process(name string) (Process, error) {
+	for _, process := range a.Processes() {
+		if process.Process == name {
+			return process, nil
+		}
+	}
+	return Process{}, &processes.UnknownProcessError{Name: name}
+}
+
+// processOperation has no time limit because a stop may take the whole shutdown_timeout.
+// It ignores unknown query parameters for compatibility with existing clients.
+func processOperation(route, id, summary string) huma.Operation {
+	op := untimed(operation(route, id, summary))
+	op.RejectUnknownQueryParameters = false
+	return op
+}
+
+func (a *API) addProcesses() {
+	handle(a, processOperation("GET /processes", "list-processes", "List the processes that this host runs"),
+		func(context.Context, *none) ([]Process, error) { return a.Processes(), nil })
+	handle(a, processOperation("GET /processes/{name}", "get-process", "Get a process that this host runs"),
+		func(_ context.Context, in *NamePath) (Process, error) { return a.process(in.Name) })
+	a.addCommand("start", "Start a stopped or failed process", func(h Host, _ context.Context, name string) error { return h.Start(name) })
+	a.addCommand("stop", "Stop a process gracefully", func(h Host, _ context.Context, name string) error { return h.Stop(name) })
+	a.addCommand("restart", "Restart a process gracefully", func(h Host, _ context.Context, name string) error { return h.Restart(name) })
+	a.addCommand("pause", "Stop fetching jobs", Host.Pause)
+	a.addCommand("resume", "Fetch jobs again", Host.Resume)
+}
+
+func (a *API) addCommand(command, summary string, run func(Host, context.Context, string) error) {
+	op := processOperation("POST /processes/{name}/"+command, command+"-process", summary)
+	handle(a, op, func(ctx context.Context, in *NamePath) (Process, error) {
+		var err error = &processes.UnknownProcessError{Name: in.Name}
+		if host := a.host(); host != nil {
+			err = run(host, ctx, in.Name)
+		}
+		if err == nil {
+			return a.process(in.Name)
+		}
+		_, elsewhere := errors.AsType[*processes.UnknownProcessError](err)
+		if elsewhere && a.service != nil && (command == "pause" || command == "resume") {
+			return a.pauseAtBroker(ctx, in.Name, command == "pause")
+		}
+		return Process{}, err
+	})
+}
+
+// pauseAtBroker pauses or resumes a process that other hosts run.
+func (a *API) pauseAtBroker(ctx context.Context, name string, paused bool) (Process, error) {
+	process, err := a.configured(name)
+	if err != nil {
+		return Process{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	err = a.service.PauseQueue(ctx, name, paused)
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = problem(http.StatusNotFound, "process %s does not run here, and transport %s has no shared pause: ask each host that runs it", name, process.Transport)
+	}
+	return Process{Process: name, Transport: process.Transport, Queue: process.Queue, State: "not_hosted", Paused: paused}, err
+}

@@ -1,0 +1,99 @@
+package rest
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes"
+)
+
+const (
+	sampleInterval = time.Second
+	maxRateSpan    = 2 * time.Minute // an older sample is no basis for a current rate
+)
+
+type stats struct {
+	At        time.Time    `json:"at"`
+	Processes []queueStats `json:"processes" nullable:"false"`
+}
+
+type queueStats struct {
+	ops.ProcessStats
+	ops.Activity
+	State string `json:"state,omitempty" doc:"Absent if the process does not run on this host."`
+	Error string `json:"error,omitempty" doc:"Why the broker's numbers are missing."`
+}
+
+// sampler shares one sample per interval between all clients, so that the load on the
+// brokers does not grow with the number of open dashboards.
+type sampler struct {
+	mu       sync.Mutex
+	observed []*config.Process
+	observer *ops.Observer
+	hosted   bool // whether the observer was made after the host
+	last     stats
+}
+
+func (a *API) addStats() {
+	handle(a, operation("GET /stats", "get-stats", "Get queue depths and rates"),
+		func(ctx context.Context, _ *none) (stats, error) { return a.sample(ctx), nil })
+	handleStream[stats](a, operation("GET /stats/stream", "stream-stats", "Receive statistics every second"), a.streamStats)
+}
+
+func (a *API) streamStats(ctx context.Context, _ *none, out *eventWriter) error {
+	for out.comment() {
+		sample := a.sample(ctx)
+		if !out.send("", "stats", sample) {
+			break
+		}
+		select {
+		case <-time.After(time.Until(sample.At.Add(sampleInterval))):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+func (a *API) sample(ctx context.Context) stats {
+	s := &a.sampler
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	age := time.Since(s.last.At)
+	if age < sampleInterval {
+		return s.last
+	}
+	states := map[string]string{}
+	for _, status := range a.Status() {
+		states[status.Name] = string(status.State)
+	}
+	shown := slices.DeleteFunc(slices.Clone(a.service.Config().Processes), func(p *config.Process) bool {
+		return !p.Enabled && states[p.Name] == ""
+	})
+	if hosted := len(states) > 0; age > maxRateSpan || hosted != s.hosted || !slices.Equal(shown, s.observed) {
+		s.observer, s.observed, s.hosted = a.service.NewObserver(shown), shown, hosted
+	}
+	sample := stats{Processes: []queueStats{}}
+	for _, numbers := range s.observer.Sample(ctx) {
+		sample.Processes = append(sample.Processes, newQueueStats(numbers, states[numbers.Process]))
+	}
+	if sample.At = time.Now(); ctx.Err() == nil { // a client that left must not spoil the sample of others
+		s.last = sample
+	}
+	return sample
+}
+
+func newQueueStats(numbers ops.ProcessStats, state string) queueStats {
+	s := queueStats{ProcessStats: numbers, Activity: numbers.Recent, State: state}
+	if s.FailureRate == nil {
+		s.Rate = nil // without a host's counters it is only a lower bound
+	}
+	if numbers.Err != nil {
+		s.Error = processes.MaskURL(numbers.Err.Error())
+	}
+	return s
+}
