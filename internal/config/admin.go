@@ -8,6 +8,9 @@ import (
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
+// DefaultAdminListen is the default of admin.listen.
+const DefaultAdminListen = "127.0.0.1:9090"
+
 // Admin configures the admin server.
 type Admin struct {
 	Listen   string
@@ -17,7 +20,7 @@ type Admin struct {
 
 func adminKey() schema.Key {
 	return schema.Key{Name: "admin", Doc: "HTTP server for health checks, metrics, the REST API and the dashboard.", Keys: []schema.Key{
-		{Name: "listen", Type: schema.Checked(checkHostPort), Default: "127.0.0.1:9090", Doc: "Address as host:port."},
+		{Name: "listen", Type: schema.Checked(checkHostPort), Default: DefaultAdminListen, Doc: "Address as host:port."},
 		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token. Required unless the address is loopback."},
 		{Name: "read_only", Type: schema.Bool(), Default: false, Doc: "Reject every request that changes something."},
 	}}

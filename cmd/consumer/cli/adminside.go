@@ -3,21 +3,18 @@ package cli
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"net/http"
 	"reflect"
 	"sync"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
 // adminSide is a host's admin address, which a reload may change. One goroutine at a
 // time changes it.
 type adminSide struct {
-	host    admin.Host
-	metrics http.Handler
-	logger  *slog.Logger
+	service *ops.Service
 
 	config *config.Admin // in force; nil = nobody answers
 	server *admin.Server
@@ -32,8 +29,9 @@ func (a *adminSide) change(to *config.Admin) error {
 	switch {
 	case reflect.DeepEqual(before, to):
 		return nil
-	case before != nil && to != nil && before.Listen == to.Listen:
+	case before != nil && to != nil && before.Listen == to.Listen && (to.Token != "" || admin.Loopback(to.Listen)):
 		a.server.SetToken(to.Token)
+		a.server.SetReadOnly(to.ReadOnly)
 		a.config = to
 		return nil
 	}
@@ -49,19 +47,34 @@ func (a *adminSide) open(cfg *config.Admin) error {
 	if cfg == nil {
 		return nil
 	}
-	server, err := admin.Listen(admin.Config{Listen: cfg.Listen, Token: cfg.Token, Metrics: a.metrics, Logger: a.logger}, a.host)
+	server, err := listenAdmin(a.service, *cfg)
 	if err != nil {
 		return err
 	}
-	a.logger.Info("admin.listening", "addr", server.Addr())
 	ctx, end := context.WithCancel(context.Background())
 	a.config, a.server, a.end = cfg, server, end
 	a.wg.Go(func() {
 		if err := server.Serve(ctx); err != nil {
-			a.logger.Error("admin.failed", "error", err)
+			a.service.Logger().Error("admin.failed", "error", err)
 		}
 	})
 	return nil
+}
+
+// listenAdmin binds the admin server of a service and of its host, if it has one.
+func listenAdmin(service *ops.Service, cfg config.Admin) (*admin.Server, error) {
+	settings := admin.Config{
+		Listen: cfg.Listen, Token: cfg.Token, ReadOnly: cfg.ReadOnly, Logger: service.Logger(),
+		Client: ops.NewHandle(func() (*ops.Service, error) { return service, nil }),
+	}
+	if host := service.Host(); host != nil {
+		settings.Metrics = host.Metrics().Handler()
+	}
+	server, err := admin.Listen(settings, nil)
+	if err == nil {
+		service.Logger().Info("admin.listening", "addr", server.Addr(), "dashboard", "http://"+ops.AdminAddress(server.Addr())+"/")
+	}
+	return server, err
 }
 
 // close ends the server and returns when its last answer is out.

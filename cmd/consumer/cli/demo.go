@@ -26,15 +26,25 @@ const demoLimit = 45 * time.Second
 func (p *program) demoCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "run sample jobs of every outcome on an embedded Redis and an embedded Kafka; nothing to install",
-		Args:  noArgs,
+		Short: "Run sample jobs on an embedded Redis and an embedded Kafka",
+		Example: `  consumer demo
+  consumer demo --ui`,
+		Args: noArgs,
 	}
+	ui := cmd.Flags().Bool("ui", false, "keep sample jobs running and serve the dashboard")
+	listen := cmd.Flags().String("listen", "", "with --ui: a loopback address (default: "+config.DefaultAdminListen+", or a free port)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		ctx, cancel := context.WithTimeout(cmd.Context(), demoLimit)
-		defer cancel()
 		if !cmd.Flags().Changed("log-level") {
 			p.logger = slog.New(slog.DiscardHandler) // the summary is the story
 		}
+		if *ui {
+			return p.demoUI(cmd.Context(), cmd.OutOrStdout(), *listen)
+		}
+		if *listen != "" {
+			return usageErrorf("--listen needs --ui")
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), demoLimit)
+		defer cancel()
 		d := &demo{program: p, out: cmd.OutOrStdout(), tally: newDemoTally(), kinds: demoKinds()}
 		return d.run(ctx)
 	}

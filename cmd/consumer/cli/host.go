@@ -23,7 +23,7 @@ func (h *host) run(ctx context.Context, picked []*config.Process) error {
 	if err != nil {
 		return err
 	}
-	h.admin = &adminSide{host: running.Manager(), metrics: running.Metrics().Handler(), logger: p.logger}
+	h.admin = &adminSide{service: h.service}
 	if err := h.admin.change(h.service.Config().Admin); err != nil {
 		return err
 	}

@@ -84,6 +84,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.demoCommand(),
 		p.initCommand(),
 		p.runCommand(),
+		p.serveCommand(),
 		p.publishCommand(),
 		p.statsCommand(),
 		p.listCommand(),

@@ -1,0 +1,123 @@
+// Package shop simulates the jobs of an online shop, for consumer demo --ui.
+package shop
+
+import (
+	"context"
+	_ "embed" // for Config
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// Config is the shop's config file.
+//
+//go:embed shop.yaml
+var Config []byte
+
+// kind is one type of sample job.
+type kind struct {
+	process, jobType string
+	perSecond        float64
+	payload          string // a format with one number
+	delay            time.Duration
+	priority         core.Priority
+	handler          core.Handler
+}
+
+var kinds = []kind{
+	{
+		process: "orders", jobType: "order.charge", perSecond: 7, payload: `{"order":%d,"currency":"EUR"}`, priority: core.PriorityHigh,
+		handler: simulate(400*time.Millisecond, 0.02, core.Fail(errors.New("card declined: insufficient funds"))),
+	},
+	{
+		process: "orders", jobType: "order.close_unpaid", perSecond: 0.6, payload: `{"order":%d}`, delay: 30 * time.Second,
+		handler: simulate(20*time.Millisecond, 0.7, core.Discard(errors.New("the order was paid in time"))),
+	},
+	{
+		process: "mail", jobType: "mail.receipt", perSecond: 6, payload: `{"to":"customer-%d@example.com"}`,
+		handler: simulate(150*time.Millisecond, 0.22, core.Retry(errors.New("smtp: 421 too many connections"))),
+	},
+	{process: "reports", jobType: "report.export", perSecond: 0.12, payload: `{"account":%d,"format":"csv"}`, handler: export},
+	{process: "search", jobType: "product.index", perSecond: 14, payload: `{"sku":"P-%d"}`, handler: simulate(30*time.Millisecond, 0, nil)},
+}
+
+// Registry returns the shop's handlers.
+func Registry() (registry *core.Registry, err error) {
+	registry = core.NewRegistry()
+	for _, k := range kinds {
+		err = errors.Join(err, registry.Handle(k.jobType, k.handler))
+	}
+	return registry, err
+}
+
+// simulate returns a handler that takes about mean and returns failure for a share of the jobs.
+func simulate(mean time.Duration, share float64, failure error) core.Handler {
+	return func(ctx context.Context, _ *core.Job) error {
+		if err := sleep(ctx, mean/2+rand.N(mean)); err != nil || rand.Float64() >= share {
+			return err
+		}
+		return failure
+	}
+}
+
+// export is a long job with progress, a log and a result.
+func export(ctx context.Context, job *core.Job) error {
+	const rows, step = 20_000, 500
+	for done := int64(step); done <= rows; done += step {
+		if err := sleep(ctx, 400*time.Millisecond); err != nil {
+			return err
+		}
+		if job.Attempt == 1 && rand.N(100) == 0 {
+			return core.Retry(errors.New("query orders: connection reset by peer"))
+		}
+		tracking.Progress(ctx, done, rows, nil)
+		if done%(4*step) == 0 {
+			tracking.Log(ctx, "wrote %d of %d rows", done, rows)
+		}
+	}
+	tracking.Result(ctx, map[string]any{"file": "exports/" + job.ID + ".csv", "rows": rows})
+	return nil
+}
+
+// Publish publishes sample jobs in waves until ctx ends.
+func Publish(ctx context.Context, service *ops.Service) error {
+	const tick = 250 * time.Millisecond
+	owed := make([]float64, len(kinds))
+	for seconds := 0.0; sleep(ctx, tick) == nil; seconds += tick.Seconds() {
+		for i, k := range kinds {
+			wave := 1 + 0.7*math.Sin(seconds/float64(4+i)+float64(i))
+			for owed[i] += k.perSecond * wave * tick.Seconds(); owed[i] > 0; owed[i]-- {
+				if err := k.publish(ctx, service); err != nil && ctx.Err() == nil {
+					return fmt.Errorf("publish a sample job: %w", err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (k kind) publish(ctx context.Context, service *ops.Service) error {
+	job, err := core.NewJob(k.jobType, fmt.Appendf(nil, k.payload, 10_000+rand.N(90_000)))
+	if err == nil && k.priority != core.PriorityNormal {
+		err = job.Meta.Set("priority", k.priority.String())
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(service.Publish(ctx, k.process, []core.Outgoing{{Job: job, Delay: k.delay}})...)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

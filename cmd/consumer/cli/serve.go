@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/config"
+)
+
+func (p *program) serveCommand() *cobra.Command {
+	var flags config.Admin
+	cmd := &cobra.Command{
+		Use:   "serve",
+		Short: "Serve the dashboard and the REST API without consuming jobs",
+		Example: `  consumer serve
+  consumer serve --listen=127.0.0.1:8080 --read-only`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return p.serveAdmin(cmd.Context(), flags) },
+	}
+	cmd.Flags().StringVar(&flags.Listen, "listen", "", "address as host:port (default: admin.listen, or "+config.DefaultAdminListen+")")
+	cmd.Flags().BoolVar(&flags.ReadOnly, "read-only", false, "reject every request that changes something")
+	return cmd
+}
+
+func (p *program) serveAdmin(ctx context.Context, flags config.Admin) error {
+	service, _, err := p.openProcesses(nil)
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	server := &adminSide{service: service}
+	if err := server.change(withAdminFlags(service.Config(), flags)); err != nil {
+		return err
+	}
+	defer server.close()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-p.reload: // only the admin section, so that a token can be rotated
+			cfg, err := p.loadConfig()
+			if err == nil {
+				err = server.change(withAdminFlags(cfg, flags))
+			}
+			if err != nil {
+				p.logger.Error("admin.reload_failed", "error", masked(err))
+			}
+		}
+	}
+}
+
+func withAdminFlags(cfg *config.Config, flags config.Admin) *config.Admin {
+	settings := *cmp.Or(cfg.Admin, &config.Admin{Listen: config.DefaultAdminListen})
+	settings.Listen = cmp.Or(flags.Listen, settings.Listen)
+	settings.ReadOnly = settings.ReadOnly || flags.ReadOnly
+	return &settings
+}
