@@ -42,6 +42,8 @@ func (s *Service) Doctor(ctx context.Context, picked []*config.Process) ([]Findi
 			c.broker(bounded)
 			c.deadLetterStore(bounded)
 			c.deadLetterPolicy()
+			c.stateStore(bounded)
+			c.outbox(bounded)
 			c.handlers(s.describe(process, registry).Handlers)
 			c.shutdownTimeout()
 			results[i] = c.findings

@@ -2,8 +2,10 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"reflect"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 )
 
@@ -11,7 +13,7 @@ import (
 // with a part of the config. When a reload changes that part, it cancels run, waits for it
 // and calls it again. run may return nil early if it has nothing to do.
 func FollowConfig[T any](s *Service, name string, part func(*config.Config) T, run func(context.Context, T) error) Attachment {
-	reloads := make(chan struct{}, 1)
+	initial, reloads := s.Config(), make(chan struct{}, 1)
 	untilChanged := func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -36,6 +38,9 @@ func FollowConfig[T any](s *Service, name string, part func(*config.Config) T, r
 		Run: func(ctx context.Context) (err error) {
 			for err == nil && ctx.Err() == nil {
 				err = untilChanged(ctx)
+			}
+			if core.IsSetup(err) && s.Config() != initial { // a faulty reload must not stop the host
+				return errors.New(err.Error())
 			}
 			return err
 		},

@@ -133,3 +133,10 @@ func (r *Relay) settle(ctx context.Context, tx *sql.Tx, process string, batch []
 	}
 	return tx.Commit()
 }
+
+// CountRejected returns how many rows of a process were set aside.
+func CountRejected(ctx context.Context, db *sqldb.DB, process string) (n int, err error) {
+	query := db.Dialect.Bind("SELECT count(*) FROM consumer_outbox_rejected WHERE process = ?")
+	err = db.Pool.QueryRowContext(ctx, query, process).Scan(&n)
+	return n, sqldb.Wrap("read the outbox", err)
+}

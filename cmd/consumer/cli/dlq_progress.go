@@ -19,13 +19,17 @@ type visited struct {
 	tell func(visited int)
 }
 
-// Visit visits the store.
-func (v visited) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
+// Search implements deadletter.Searcher, so that a store with indexes still uses them.
+func (v visited) Search(ctx context.Context, f deadletter.Filter, visit func(deadletter.Page) error) error {
 	n := 0
-	return v.Store.Visit(ctx, func(page deadletter.Page) error {
+	counting := func(page deadletter.Page) error {
 		err := visit(page)
 		n += len(page.Entries())
 		v.tell(n)
 		return err
-	})
+	}
+	if searcher, ok := v.Store.(deadletter.Searcher); ok {
+		return searcher.Search(ctx, f, counting)
+	}
+	return v.Visit(ctx, counting)
 }

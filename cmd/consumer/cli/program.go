@@ -89,6 +89,8 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.statsCommand(),
 		p.listCommand(),
 		p.dlqCommand(),
+		p.schedulesCommand(),
+		p.dbCommand(),
 		p.configCommand(),
 		p.doctorCommand(),
 		p.explainCommand(),
