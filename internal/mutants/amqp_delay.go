@@ -47,7 +47,7 @@ func amqpDelayMutants() []mutant {
 			old: "		if !p.NotMandatory && ", new: "		if ",
 		},
 		{
-			bug: "RabbitMQ: a job that comes out of a TTL queue early runs early", file: "transport/amqp/source.go", pkg: pkg, test: "TestDelaysInAnExistingTTLQueueAreNeverEarly/amqp4-classic",
+			bug: "RabbitMQ: a job that comes out of a TTL queue early runs early", file: "transport/amqp/receive.go", pkg: pkg, test: "TestDelaysInAnExistingTTLQueueAreNeverEarly/amqp4-classic",
 			old: "	if s.delays.TakeEarly(h, s.prefetch()/2) {\n		return\n	}\n", new: "",
 		},
 	}

@@ -222,7 +222,7 @@ func TestManyJobsDueOverSomeSecondsAreOnTime(t *testing.T) {
 		if full {
 			n, over = 20_000, 10*time.Second
 		}
-		w := newWorld(t, release, Options{QueueType: kind})
+		w := newWorld(t, release, Options{QueueType: kind, Prefetch: 256})
 		s, _ := w.open(func(b *core.Binding) { b.Concurrency = 128 })
 		delays := make([]time.Duration, n)
 		for i := range delays {

@@ -146,12 +146,7 @@ func (d *doctor) checkPolicies(ctx context.Context) error {
 		d.add("policies", transport.SeverityInfo, report.PoliciesUnknown.Error(), unnoticed, "run consumer topology apply, then doctor again")
 	}
 	d.pass("policies", "no argument or policy deletes jobs")
-	for _, q := range report.Queues {
-		if q.Queue == d.topology.Queue {
-			return d.checkConsumerTimeout(ctx, q)
-		}
-	}
-	return nil
+	return d.checkConsumerTimeout(ctx, report.Of(d.topology.Queue))
 }
 
 func (d *doctor) checkConsumerTimeout(ctx context.Context, settings retention.Settings) error {

@@ -11,11 +11,11 @@ import (
 type part uint8
 
 const (
-	partLink part = iota // the connection that consumes
-	partConsume
-	partPublish
-	partDelay // the due store is consumed
-	partMove  // due jobs reach the work queue
+	partLink    part = iota // the connection that consumes
+	partConsume             // one part per channel
+	partPublish = iota + maxChannels - 1
+	partDelay   // the due store is consumed
+	partMove    // due jobs reach the work queue
 	partCount
 )
 

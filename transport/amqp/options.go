@@ -58,8 +58,8 @@ type Options struct {
 	Delay          DelayMode       // default tiers
 	DelayQueue     string          // for delay ttl: the existing queue that holds retries
 	DelayTiers     []time.Duration // for delay tiers; default 10s, 1m, 10m, 1h, 24h
-	// Prefetch is how many messages the broker may hand out unsettled; default
-	// max(2 × concurrency, 64).
+	// Prefetch is how many messages the broker may hand out unsettled. By default it
+	// starts at the concurrency and follows the observed job duration.
 	Prefetch int
 	// ConfirmTimeout is how long a publish may wait for the broker's confirm;
 	// default 5s.
@@ -143,8 +143,7 @@ func argument(value any) (any, error) {
 	return nil, fmt.Errorf("a value of type %T is no number, string or boolean", value)
 }
 
-// prefetch is how many unsettled messages a source may have. Where the queue's order
-// is promised it is one.
+// prefetch is the limit of a source whose prefetch does not adapt.
 func (o Options) prefetch(b core.Binding) int {
 	if b.Ordering == core.OrderingQueue {
 		return 1

@@ -32,12 +32,12 @@ func (d *Driver) risksOf(report retention.Report, t topology.Topology, b core.Bi
 
 // checkRetention reports the settings that can delete jobs. Only a limit on the age or
 // length of the dead-letter queue prevents the start.
-func (s *source) checkRetention(ctx context.Context, c *broker.Conn) error {
+func (s *source) checkRetention(ctx context.Context, c *broker.Conn) (jobQueue retention.Settings, err error) {
 	t := s.topology
 	reader := retention.Reader{Conn: c, Management: s.driver.management, Declared: t.Mode == topology.Auto, Wait: retention.StatisticsLag}
 	report, err := reader.Read(ctx, t.Queues()...)
 	if err != nil {
-		return err
+		return jobQueue, err
 	}
 	s.logUnchecked(report)
 	s.reportRisks(report)
@@ -47,10 +47,10 @@ func (s *source) checkRetention(ctx context.Context, c *broker.Conn) error {
 		case acceptsLoss(s.binding):
 			s.log.Warn("the broker may delete dead letters", "queue", t.Dead, "why", loss.Problem)
 		case loss.Retention:
-			return core.Setupf("process %s: queue %q loses dead letters, since %s: agree to it with accept: [retention], or %s", t.Process, t.Dead, loss.Problem, loss.Fix)
+			return jobQueue, core.Setupf("process %s: queue %q loses dead letters, since %s: agree to it with accept: [retention], or %s", t.Process, t.Dead, loss.Problem, loss.Fix)
 		}
 	}
-	return nil
+	return report.Of(t.Queue), nil
 }
 
 func (s *source) logUnchecked(report retention.Report) {

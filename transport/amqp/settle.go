@@ -121,31 +121,43 @@ func (s *source) again(h *consume.Delivery, item core.Settlement, answer func(er
 // released, that alone makes no suspect of it and spends no delivery limit. It goes
 // to the end of the queue then, unless the queue's order was promised.
 func (s *source) release(h *consume.Delivery, next []byte, answer func(error)) {
-	charged := isCharged(h)
-	if next == nil && !charged && s.putBack(h) {
+	switch {
+	case next != nil || isCharged(h):
+		s.republish(h, next, answer)
+	case s.isSurplus(h):
+		s.requeueUncounted(h, answer)
+	case s.putBack(h):
 		answer(nil)
-		return
+	case s.mayRequeue(h):
+		s.nack(h, answer)
+	default:
+		s.republish(h, nil, answer)
 	}
-	if next == nil && s.mayRequeue(h) {
-		answer = s.begin(h, answer)
-		if s.nackCounts {
-			s.driver.pardons.Returned(s.binding.Queue, &h.Delivery) // before it can come again
-		}
-		h.Requeue(func(err error) {
-			s.mu.Lock()
-			delete(s.given, h)
-			s.mu.Unlock()
-			answer(err)
-		})
-		return
+}
+
+// nack requeues a message as it is.
+func (s *source) nack(h *consume.Delivery, answer func(error)) {
+	answer = s.begin(h, answer)
+	if s.nackCounts {
+		s.driver.pardons.Returned(s.binding.Queue, &h.Delivery) // before it can come again
 	}
+	h.Requeue(func(err error) {
+		s.mu.Lock()
+		delete(s.given, h)
+		s.mu.Unlock()
+		answer(err)
+	})
+}
+
+// republish moves a message to the tail of its queue with its crash count unchanged.
+func (s *source) republish(h *consume.Delivery, next []byte, answer func(error)) {
 	body := h.Body
 	if next != nil {
 		body = next
 	}
 	msg := message.Copy(&h.Delivery, body)
 	found := s.counted(h).N
-	if charged && next == nil && found == 0 { // else the charge is for a run that was
+	if isCharged(h) && next == nil && found == 0 { // else the charge is for a run that was
 		s.mark(&msg)
 		s.driver.pardons.CopyPublished(s.binding.Queue, &msg)
 	} else if found > 0 {

@@ -215,7 +215,7 @@ func TestWhatIsSettledRightBeforeAStopDoesNotComeAgain(t *testing.T) {
 	for _, release := range []testrabbit.Release{testrabbit.V3, testrabbit.V4} {
 		t.Run(string(release), func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, release, Options{})
+			w := newWorld(t, release, Options{Prefetch: 400})
 			const n, ahead = 200, 100
 			s, _ := w.open(func(b *core.Binding) { b.Concurrency = n })
 			w.push(raws(n + ahead)...)

@@ -54,7 +54,7 @@ func configKeys() []schema.Key {
 			Doc: "auto declares queues and exchanges, missing creates only those that do not exist, passive checks that they exist, none does nothing."},
 		{Name: "delay", Type: schema.Enum("tiers", "plugin", "ttl"), Default: "tiers", Doc: "Where delayed jobs wait."},
 		{Name: "delay_queue", Type: queueName(message.MaxShortString), Doc: "Existing TTL queue for delay: ttl."},
-		{Name: "prefetch", Type: schema.Int(0, math.MaxUint16), Default: 0, Doc: "Unacknowledged messages per replica. 0 lets the driver choose."},
+		{Name: "prefetch", Type: schema.Int(0, math.MaxUint16), Default: 0, Doc: "Unacknowledged messages per replica. 0 follows the observed job duration."},
 		{Name: "exchange", Type: schema.NonEmpty(), Doc: "Exchange for published jobs, instead of the default exchange."},
 		{Name: "routing_key", Type: schema.String(), Doc: "Routing key of published jobs. The default is the queue name."},
 		{Name: "arguments", Doc: "Arguments of the job queue.",

@@ -43,11 +43,21 @@ func (l *ackTracker) isOpenLocked(tag uint64) bool {
 }
 
 // Unsettled is how many tags are open.
-func (l *ackTracker) Unsettled() (n int) {
+func (l *ackTracker) Unsettled() int { return l.unsettledFrom(0) }
+
+// nextTag returns the tag of the next delivery.
+func (l *ackTracker) nextTag() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, open := range l.open {
-		if open {
+	return max(l.base, 1) + uint64(len(l.open))
+}
+
+// unsettledFrom counts the open tags from first on.
+func (l *ackTracker) unsettledFrom(first uint64) (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, open := range l.open {
+		if open && l.base+uint64(i) >= first {
 			n++
 		}
 	}

@@ -11,6 +11,7 @@ import (
 type Delivery struct {
 	amqp091.Delivery
 	Session       *Session
+	Sequence      uint64        // arrival order across sessions
 	Settling      atomic.Bool   // a settlement is under way
 	Early         bool          // reached the job queue before its due time and is held
 	Settled       chan struct{} // set if it runs alone; closed once it is settled

@@ -11,7 +11,8 @@ import (
 // consume passes deliveries on until the session ends or Stop is called.
 func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Delivery) {
 	cautious := false // prefetch is 1, because the last delivery ran alone
-	for {
+	var w window
+	for ok := true; ok; {
 		if s.paused.Load() || deliveries == nil {
 			if !s.waitWhilePaused(session, deliveries) {
 				return
@@ -19,9 +20,19 @@ func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Deliv
 			if deliveries = s.resume(session, s.Prefetch()); deliveries == nil {
 				return
 			}
-			cautious = false
+			cautious, w = false, window{}
+		}
+		var freed <-chan struct{}
+		if w.reduced && !cautious {
+			if session.room() <= 0 && session.Unsettled() < s.Prefetch() {
+				w.refill()
+				deliveries, ok = s.replace(session, deliveries, &w)
+				continue
+			}
+			freed = session.freed
 		}
 		select {
+		case <-freed:
 		case <-s.pauseChanged:
 		case d, ok := <-deliveries:
 			if !ok {
@@ -34,22 +45,13 @@ func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Deliv
 				s.Deliver(h)
 				continue
 			}
-			if cautious = alone; !s.isolate(session, deliveries, h, alone) {
-				return
-			}
-			prefetch := 1
-			if !cautious {
-				prefetch = s.Prefetch()
-			}
-			if deliveries = s.resume(session, prefetch); deliveries == nil {
+			cautious = alone
+			if deliveries = s.restartAfter(session, deliveries, h, alone); deliveries == nil {
 				return
 			}
 		case <-s.resized:
-			if !s.drain(session, deliveries, s.Deliver) {
-				return
-			}
-			if deliveries = s.resume(session, s.Prefetch()); deliveries == nil {
-				return
+			if !cautious { // otherwise the next delivery applies Prefetch
+				deliveries, ok = s.replace(session, deliveries, &w)
 			}
 		case <-session.Lost:
 			return
@@ -89,6 +91,18 @@ func (s *Subscription) resume(session *Session, prefetch int) <-chan amqp091.Del
 		return nil
 	}
 	return deliveries
+}
+
+// restartAfter passes h on and starts a new consumer, with a prefetch of 1 if h ran alone.
+// It returns nil if the session must not consume again.
+func (s *Subscription) restartAfter(session *Session, deliveries <-chan amqp091.Delivery, h *Delivery, alone bool) <-chan amqp091.Delivery {
+	switch {
+	case !s.isolate(session, deliveries, h, alone):
+		return nil
+	case alone:
+		return s.resume(session, 1)
+	}
+	return s.resume(session, s.Prefetch())
 }
 
 // isolate cancels the consumer so that the prefetch can change. If h runs alone, it

@@ -30,7 +30,10 @@ type Session struct {
 	tag       string     // of the last consumer; guarded by rpc
 	consumers int        // so far; guarded by rpc
 
-	sinceCancel atomic.Int64 // settlements that were written since a consumer was cancelled
+	firstTag    uint64        // first delivery tag of the last consumer
+	writing     sync.Mutex    // held while settlements are written or held back
+	freed       chan struct{} // cap 1: the number of unsettled deliveries fell
+	sinceCancel atomic.Int64  // settlements that were written since a consumer was cancelled
 
 	mu      sync.Mutex
 	err     error          // nil while the session is open
@@ -55,7 +58,7 @@ func OpenSession(c *broker.Conn) (*Session, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open a channel: %w", broker.Cause(err))
 	}
-	s := &Session{Conn: c, ch: ch, Lost: make(chan struct{}), wake: make(chan struct{}, 1), wrote: make(chan struct{}, 1)}
+	s := &Session{Conn: c, ch: ch, Lost: make(chan struct{}), wake: make(chan struct{}, 1), wrote: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 	closes := ch.NotifyClose(make(chan *amqp091.Error, 1))
 	cancels := ch.NotifyCancel(make(chan string, 1))
 	s.running.Go(func() { s.watch(closes, cancels) })
@@ -78,7 +81,7 @@ func (s *Session) Consume(queue, name string, prefetch int) (deliveries <-chan a
 		if err = s.ch.Qos(prefetch, 0, false); err != nil {
 			return err
 		}
-		s.prefetch = prefetch
+		s.prefetch, s.firstTag = prefetch, s.nextTag()
 		s.consumers++
 		s.tag = fmt.Sprintf("%s #%d", name, s.consumers)
 		deliveries, err = s.ch.Consume(queue, s.tag, false, false, false, false, nil)

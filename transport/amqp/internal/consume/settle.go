@@ -102,6 +102,9 @@ func (s *Session) write(items []settlement) error {
 	if err := fault.At(fault.AMQPAckAsked); err != nil {
 		return err
 	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	defer notify.Wake(s.freed)
 	var acked, requeued []uint64
 	for _, item := range items {
 		switch {

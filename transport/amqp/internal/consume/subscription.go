@@ -42,6 +42,8 @@ type Subscription struct {
 	Requeue func(hs []*Delivery, refused func(*Delivery)) <-chan struct{}
 	// OnPaused is called once deliveries have stopped after SetPaused.
 	OnPaused func()
+	// OnShrunk is called between two consumers after Shrink.
+	OnShrunk func()
 	// OnSessionEnd is called for an ended session before the next one opens.
 	OnSessionEnd func(*Session)
 	// OnState receives nil when consuming starts and the cause when it fails.
@@ -52,6 +54,7 @@ type Subscription struct {
 	wanted       context.Context // cancelled by Stop or Close
 	endWanted    context.CancelFunc
 	paused       atomic.Bool
+	shrinking    atomic.Bool   // Shrink was called
 	pauseChanged chan struct{} // cap 1
 	resized      chan struct{} // cap 1
 	idle         chan struct{} // closed when consuming has stopped permanently
@@ -220,16 +223,4 @@ func (s *Subscription) Close(ctx context.Context) {
 	defer s.Link.KillAfter(ctx)()
 	s.endWorking()
 	<-s.done
-}
-
-// Resize replaces the consumer to apply a new Prefetch. It does not block.
-func (s *Subscription) Resize() { notify.Wake(s.resized) }
-
-// Failed returns a channel that is closed on a permanent failure. After Stop it returns
-// nil.
-func (s *Subscription) Failed() <-chan struct{} {
-	if s.wanted.Err() != nil {
-		return nil
-	}
-	return s.idle
 }

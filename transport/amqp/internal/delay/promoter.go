@@ -254,17 +254,10 @@ func (p *Promoter) TakeEarly(h *consume.Delivery, limit int) bool {
 }
 
 // Failure returns the error that stopped consuming permanently, or nil.
-func (p *Promoter) Failure() error {
-	for _, lane := range p.all() {
-		if err := lane.Failure(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (p *Promoter) Failure() error { return p.all().Failure() }
 
 // all are the lanes that are open, spare ones too.
-func (p *Promoter) all() []*consume.Subscription {
+func (p *Promoter) all() consume.Group {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Concat(p.lanes, p.spare)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
@@ -120,4 +121,9 @@ func (r Report) Losses(t topology.Topology, vhost string) []Loss {
 		losses = append(losses, s.Losses(t, vhost)...)
 	}
 	return losses
+}
+
+// Of returns the settings of one of the queues that were read.
+func (r Report) Of(queue string) Settings {
+	return r.Queues[slices.IndexFunc(r.Queues, func(s Settings) bool { return s.Queue == queue })]
 }
