@@ -42,19 +42,21 @@ func fanOut(n int, f func() error) error {
 
 // counter is a handler that counts, and closes all at the last job.
 type counter struct {
-	jobs  int64
-	sleep time.Duration
-	n     atomic.Int64
-	all   chan struct{}
+	jobs   int64
+	sleep  time.Duration
+	jitter time.Duration
+	n      atomic.Int64
+	all    chan struct{}
 }
 
 func newCounter(t trial) *counter {
-	return &counter{jobs: int64(t.Jobs), sleep: t.Sleep, all: make(chan struct{})}
+	return &counter{jobs: int64(t.Jobs), sleep: t.Sleep, jitter: t.Jitter, all: make(chan struct{})}
 }
 
-func (c *counter) handle(context.Context, orderPaid) error {
-	if c.sleep > 0 {
-		time.Sleep(c.sleep)
+func (c *counter) handle(_ context.Context, p orderPaid) error {
+	// The jitter is uniform, and the same for a job in every trial.
+	if d := c.sleep + c.jitter*time.Duration(p.OrderID*617%1000)/1000; d > 0 {
+		time.Sleep(d)
 	}
 	if c.n.Add(1) == c.jobs {
 		close(c.all)

@@ -19,10 +19,8 @@ func rabbitFamily() family {
 		waitingOnly: true,
 		limit:       rawAMQP,
 		contenders: []contender{
-			rabbitRaw(rawAMQP, "amqp091-go: prefetch 256, multiple acks, a batch's confirms awaited together; the limit",
-				func(int) int { return rawPrefetch }),
-			rabbitRaw(rawNarrow, "the same with the default prefetch of this project, max(2 × slots, 64)",
-				func(concurrency int) int { return max(2*concurrency, 64) }),
+			rabbitRaw(rawAMQP, "amqp091-go: prefetch 256, multiple acks, a batch's confirms awaited together; the limit", consumeRaw),
+			rabbitRaw(rawChannels, "amqp091-go with a channel per slot, prefetch 2 and single acks", consumePerChannel),
 			rabbitOurs(bare, 0), rabbitOurs(wide, rawPrefetch), watermillRabbit(),
 		},
 		rows:    rabbitRows(),

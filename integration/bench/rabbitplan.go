@@ -8,9 +8,11 @@ const (
 	classic = "classic"
 )
 
+const manySlots = "quorum 0-200ms c2000"
+
 // rabbitRows is every row at full size.
 func rabbitRows() []row {
-	everyone := []string{rawAMQP, rawNarrow, bare, wide, watermillAMQP}
+	everyone := []string{rawAMQP, bare, wide, watermillAMQP}
 	plain := []string{rawAMQP, bare, watermillAMQP}
 	return []row{
 		{trial{Row: "quorum noop c10", Kind: "drain", Queue: quorum, Jobs: 50_000, Concurrency: 10}, everyone},
@@ -18,6 +20,7 @@ func rabbitRows() []row {
 		{trial{Row: "classic noop c10", Kind: "drain", Queue: classic, Jobs: 50_000, Concurrency: 10}, everyone},
 		{trial{Row: "classic noop c64", Kind: "drain", Queue: classic, Jobs: 50_000, Concurrency: 64}, everyone},
 		{trial{Row: "quorum io5ms c64", Kind: "drain", Queue: quorum, Jobs: 20_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, everyone},
+		{trial{Row: manySlots, Kind: "drain", Queue: quorum, Jobs: 60_000, Concurrency: 2000, Jitter: 200 * time.Millisecond}, []string{rawChannels, bare}},
 		{trial{Row: "backlog 100k", Kind: "drain", Queue: quorum, Jobs: 100_000, Concurrency: 64}, []string{rawAMQP, bare}},
 		{trial{Row: "backlog 1M", Kind: "drain", Queue: quorum, Jobs: 1_000_000, Concurrency: 64, Most: 2}, []string{rawAMQP, bare}},
 		{trial{Row: "latency", Kind: "latency", Queue: quorum, Jobs: 800, Concurrency: 10}, plain},
@@ -37,7 +40,7 @@ func rabbitTargets() []target {
 		limit := &divisor{row, rawAMQP}
 		out = append(out,
 			target{what: row + ", prefetch 256 / limit", row: row, who: wide, value: "jobs_per_s", over: limit, least: 0.85, goal: 1.0},
-			target{what: row + ", default prefetch / limit with that", row: row, value: "jobs_per_s", over: &divisor{row, rawNarrow}, least: 0.70, goal: 0.90},
+			target{what: row + ", default prefetch / limit", row: row, value: "jobs_per_s", over: limit, least: 0.90, goal: 1.0},
 			target{what: row + ", own CPU a job / limit", row: row, who: wide, value: "own_cpu_us_per_job", over: limit, atMost: true, least: 1.6, goal: 1.2},
 		)
 	}
@@ -46,6 +49,7 @@ func rabbitTargets() []target {
 	}
 	return append(out,
 		target{what: "latency p50 / limit", row: "latency", value: "p50_ms", over: &divisor{"latency", rawAMQP}, atMost: true, least: 1.5, goal: 1.1},
+		target{what: manySlots + " / channel per slot", row: manySlots, value: "jobs_per_s", over: &divisor{manySlots, rawChannels}, least: 1.0, goal: 1.0},
 		enqueued("enqueue 64"),
 		enqueued("enqueue 64, classic"),
 		target{what: "peak RSS with a backlog, MiB", row: backlog, value: "peak_rss_mib", atMost: true, least: 60, goal: 60},

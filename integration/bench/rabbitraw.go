@@ -12,20 +12,17 @@ import (
 
 const (
 	rawAMQP     = "raw amqp091"
-	rawNarrow   = "raw, default prefetch"
+	rawChannels = "raw, channel per slot"
 	rawPrefetch = 256
 )
 
-// rabbitRaw is the limit, with a prefetch for each concurrency: a job is acknowledged
-// after its handler, as many at once as are finished up to an unfinished one. It has no
+// rabbitRaw is a plain client that acknowledges each job after its handler. It has no
 // retries, dead letters, time limits or reconnects.
-func rabbitRaw(name, about string, prefetch func(concurrency int) int) contender {
+func rabbitRaw(name, about string, consume func(context.Context, string, worker) (func() error, error)) contender {
 	return contender{
-		name:  name,
-		about: about,
-		consume: func(ctx context.Context, addr string, w worker) (func() error, error) {
-			return consumeRaw(ctx, addr, w, prefetch(w.concurrency))
-		},
+		name:      name,
+		about:     about,
+		consume:   consume,
 		publisher: publishRaw,
 		feeder:    publishRaw,
 		held:      heldInQueue,
@@ -33,12 +30,12 @@ func rabbitRaw(name, about string, prefetch func(concurrency int) int) contender
 	}
 }
 
-func consumeRaw(ctx context.Context, addr string, w worker, prefetch int) (func() error, error) {
+func consumeRaw(ctx context.Context, addr string, w worker) (func() error, error) {
 	conn, ch, err := openChannel(addr)
 	if err != nil {
 		return nil, err
 	}
-	if err := ch.Qos(prefetch, 0, false); err != nil {
+	if err := ch.Qos(rawPrefetch, 0, false); err != nil {
 		return nil, err
 	}
 	const tag = "raw"
@@ -46,7 +43,7 @@ func consumeRaw(ctx context.Context, addr string, w worker, prefetch int) (func(
 	if err != nil {
 		return nil, err
 	}
-	done := make(chan uint64, prefetch)
+	done := make(chan uint64, rawPrefetch)
 	var workers, acks sync.WaitGroup
 	for range w.concurrency {
 		workers.Go(func() {
@@ -65,6 +62,47 @@ func consumeRaw(ctx context.Context, addr string, w worker, prefetch int) (func(
 		acks.Wait()
 		return errors.Join(err, ch.Close(), conn.Close())
 	}, nil
+}
+
+// consumePerChannel gives each slot its own channel, so that all acks are in order. That
+// suits jobs of varying duration.
+func consumePerChannel(ctx context.Context, addr string, w worker) (func() error, error) {
+	conn, err := amqp091.Dial(urlOf(addr))
+	if err != nil {
+		return nil, err
+	}
+	stopped, stop := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- fanOut(w.concurrency, func() error { return runSlot(stopped, conn, w) }) }()
+	return func() error {
+		stop()
+		return errors.Join(<-ended, conn.Close())
+	}, nil
+}
+
+func runSlot(ctx context.Context, conn *amqp091.Connection, w worker) error {
+	ch, err := conn.Channel()
+	if err != nil {
+		return err
+	}
+	if err := ch.Qos(2, 0, false); err != nil {
+		return err
+	}
+	deliveries, err := ch.Consume(queue, "raw", false, false, false, false, nil)
+	for err == nil {
+		select {
+		case d, ok := <-deliveries:
+			if !ok {
+				return amqp091.ErrClosed
+			}
+			if handleRaw(ctx, w, d.Body) {
+				err = d.Ack(false)
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return err
 }
 
 // ackPrefixes acknowledges all tags up to the first unfinished one, whenever what has

@@ -17,6 +17,7 @@ type trial struct {
 	Queue       string        `json:"queue,omitempty"`      // its type, where the broker has several
 	Partitions  int           `json:"partitions,omitempty"` // of the topic, where there are topics
 	Sleep       time.Duration `json:"sleep,omitempty"`      // of the handler
+	Jitter      time.Duration `json:"jitter,omitempty"`     // each job sleeps up to this much longer
 	Batch       int           `json:"batch,omitempty"`      // enqueue: jobs a call
 	Over        time.Duration `json:"over,omitempty"`       // how long the job's times spread, or the idle time
 	Most        int           `json:"-"`                    // repetitions of its row, 0 = as many as are asked for
