@@ -15,7 +15,7 @@ var layers = [][]string{
 	{"core"},
 	{"deadletter"},
 	{"transport"},
-	{"tracking", "tracing", "database"},
+	{"tracking", "internal/tracing", "database"},
 	{"processes"},
 	{"internal/config"},
 	{"internal/ops"},

@@ -9,6 +9,7 @@ import (
 // unless the config or the environment turns it on.
 func (p *program) features() []ops.Feature {
 	return []ops.Feature{
+		p.tracing,
 		ops.Tracking,
 		ops.StateFeature,
 		ops.DatabaseFeature(ops.DatabaseOptions{Drivers: p.opts.Databases}),

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"go.opentelemetry.io/otel"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/tracing/otlp"
+)
+
+// spanFlushTimeout limits how long an unreachable collector delays the exit.
+const spanFlushTimeout = 3 * time.Second
+
+// tracing uses the SDK that the program has installed, or else the OTEL_* variables. Invalid
+// variables only turn tracing off, because they are often set for a whole cluster.
+func (p *program) tracing(s *ops.Service) (ops.Attachment, error) {
+	if installed, ok := otel.GetTracerProvider().(*sdk.TracerProvider); ok {
+		return ops.Tracing(s, installed), nil
+	}
+	provider, err := otlp.NewProvider(context.Background(), cmp.Or(p.opts.Name, "consumer"))
+	if err != nil {
+		s.Logger().Error("tracing.disabled", "error", masked(err))
+	}
+	if provider == nil {
+		return ops.Attachment{}, nil
+	}
+	otel.SetTracerProvider(ownProvider{provider}) // for the spans of Go handlers
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { s.Logger().Warn("tracing.error", "error", masked(err)) }))
+	attachment := ops.Tracing(s, provider)
+	attachment.Close = func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, spanFlushTimeout)
+		defer cancel()
+		return provider.Shutdown(ctx)
+	}
+	return attachment, nil
+}
+
+// ownProvider keeps a later service from mistaking our provider for the program's.
+type ownProvider struct{ *sdk.TracerProvider }

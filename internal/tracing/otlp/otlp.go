@@ -1,0 +1,66 @@
+// Package otlp sets up the OpenTelemetry SDK from the standard OTEL_* variables. Only the
+// command line imports it.
+package otlp
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"os"
+	"strings"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	"go.opentelemetry.io/otel/sdk/resource"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// NewProvider returns a provider that exports over OTLP, or nil if the environment names
+// neither an endpoint nor an exporter. service is the default service.name. It does not
+// contact the collector.
+func NewProvider(ctx context.Context, service string) (*sdk.TracerProvider, error) {
+	exporter, err := newExporter(ctx)
+	if err != nil || exporter == nil {
+		return nil, err
+	}
+	described, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", service)),
+		resource.WithTelemetrySDK(), resource.WithProcessPID(), resource.WithFromEnv())
+	if err != nil {
+		_ = exporter.Shutdown(ctx) // it has sent nothing
+		return nil, core.Setupf("OTEL_RESOURCE_ATTRIBUTES: %s", err)
+	}
+	return sdk.NewTracerProvider(sdk.WithBatcher(exporter), sdk.WithResource(described)), nil
+}
+
+func newExporter(ctx context.Context) (sdk.SpanExporter, error) {
+	endpointVar, endpoint := setting("ENDPOINT")
+	switch kind := strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER")); {
+	case strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true"), kind == "none", kind == "" && endpoint == "":
+		return nil, nil
+	case kind != "" && kind != "otlp":
+		return nil, core.Setupf("OTEL_TRACES_EXPORTER=%q is not supported: use otlp or none", kind)
+	}
+	// The SDK would silently fall back to localhost.
+	if u, err := url.Parse(endpoint); endpoint != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
+		return nil, core.Setupf("%s must be a URL that starts with http:// or https://", endpointVar)
+	}
+	protocolVar, protocol := setting("PROTOCOL")
+	switch cmp.Or(strings.ToLower(protocol), "http/protobuf") {
+	case "http/protobuf":
+		return otlptracehttp.New(ctx)
+	case "grpc":
+		return otlptracegrpc.New(ctx)
+	}
+	return nil, core.Setupf("%s=%q is not supported: use http/protobuf or grpc", protocolVar, protocol)
+}
+
+// setting returns the exporter variable for traces if it is set, and otherwise the general one.
+func setting(suffix string) (name, value string) {
+	if name = "OTEL_EXPORTER_OTLP_TRACES_" + suffix; os.Getenv(name) == "" {
+		name = "OTEL_EXPORTER_OTLP_" + suffix
+	}
+	return name, os.Getenv(name)
+}

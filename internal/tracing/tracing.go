@@ -1,0 +1,161 @@
+// Package tracing creates OpenTelemetry spans for publishing and processing jobs, and
+// propagates their context in meta.traceparent. It uses the OpenTelemetry API only.
+package tracing
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/mask"
+)
+
+const (
+	scope          = "github.com/goconsumer/consumer"
+	traceparentKey = "traceparent"
+)
+
+// Destination describes a queue in span attributes.
+type Destination struct {
+	System  string // messaging.system
+	Queue   string
+	Process string
+}
+
+// Extension returns the hooks that trace the jobs of one process.
+func Extension(provider trace.TracerProvider, to Destination) core.Extension {
+	t := &tracer{provider.Tracer(scope), to}
+	return core.Extension{Publish: t.publish, Middleware: t.process}
+}
+
+// Inject stores the span context of ctx in a job that has none.
+func Inject(ctx context.Context, job *core.Job) {
+	if trace.SpanContextFromContext(ctx).IsValid() && !extract(job).IsValid() {
+		propagation.TraceContext{}.Inject(ctx, carrier{&job.Meta})
+	}
+}
+
+func extract(job *core.Job) trace.SpanContext {
+	return trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), carrier{&job.Meta}))
+}
+
+type tracer struct {
+	trace.Tracer
+	to Destination
+}
+
+// publish gives each job a producer span. A job that already has a context, for example one
+// from the outbox, stays in its trace.
+func (t *tracer) publish(next core.PublishFunc) core.PublishFunc {
+	name, kind := "send "+t.to.Queue, []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindProducer)}
+	return func(ctx context.Context, jobs []core.Outgoing) []error {
+		spans := make([]trace.Span, len(jobs))
+		for i, out := range jobs {
+			spanCtx := ctx
+			if origin := extract(out.Job); origin.IsValid() {
+				spanCtx = trace.ContextWithSpanContext(ctx, origin)
+			}
+			spanCtx, spans[i] = t.Start(spanCtx, name, kind...)
+			Inject(spanCtx, out.Job)
+		}
+		errs := next(ctx, jobs)
+		for i, span := range spans {
+			if span.IsRecording() {
+				t.describe(span, "send", jobs[i].Job)
+			}
+			if errs != nil && errs[i] != nil {
+				fail(span, "not_confirmed", errs[i].Error())
+			}
+			span.End()
+		}
+		return errs
+	}
+}
+
+// process gives each attempt a consumer span. Retries keep the job's meta, so all attempts
+// are children of the same producer span.
+func (t *tracer) process(next core.Handler) core.Handler {
+	name, kind := "process "+t.to.Queue, []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer)}
+	return func(ctx context.Context, job *core.Job) error {
+		parent := propagation.TraceContext{}.Extract(ctx, carrier{&job.Meta})
+		if parent == ctx { // looking for a span in the engine's context is expensive
+			parent = trace.ContextWithSpan(ctx, trace.SpanFromContext(context.Background()))
+		}
+		ctx, span := t.Start(parent, name, kind...)
+		if !span.IsRecording() {
+			return next(ctx, job)
+		}
+		t.describe(span, "process", job)
+		span.AddLink(trace.LinkFromContext(parent))
+		// job is the handler's own copy. Handlers in other languages continue the trace from it.
+		propagation.TraceContext{}.Inject(ctx, carrier{&job.Meta})
+		err := errPanic
+		defer func() { end(ctx, span, err) }()
+		err = next(ctx, job)
+		return err
+	}
+}
+
+var errPanic = errors.New("the handler panicked")
+
+func end(ctx context.Context, span trace.Span, err error) {
+	defer span.End()
+	status := core.ResultOf(err).Status
+	result, failed := strings.ToLower(status.String()), status == core.StatusRetry || status == core.StatusFail
+	switch cause := context.Cause(ctx); {
+	case !failed:
+	case errors.Is(err, errPanic):
+		result = "panic"
+	case errors.Is(cause, core.ErrTimedOut):
+		result = "timeout"
+	case errors.Is(cause, core.ErrCancelled), errors.Is(cause, core.ErrStopping):
+		result, failed = "cancelled", false
+	}
+	span.SetAttributes(attribute.String("consumer.job.result", result))
+	if failed {
+		fail(span, result, err.Error())
+	}
+}
+
+// describe runs after sampling, so that unsampled jobs do not pay for attributes.
+func (t *tracer) describe(span trace.Span, operation string, job *core.Job) {
+	span.SetAttributes(
+		attribute.String("messaging.system", t.to.System),
+		attribute.String("messaging.operation.name", operation),
+		attribute.String("messaging.operation.type", operation),
+		attribute.String("messaging.destination.name", t.to.Queue),
+		attribute.String("messaging.message.id", text(job.ID)),
+		attribute.String("consumer.process", t.to.Process),
+		attribute.String("consumer.job.type", text(job.Type)),
+		attribute.Int("consumer.job.attempt", job.Attempt),
+	)
+}
+
+func fail(span trace.Span, errorType, message string) {
+	span.SetAttributes(attribute.String("error.type", errorType))
+	span.SetStatus(codes.Error, text(mask.URL(message)))
+}
+
+// text makes user text safe to export: one invalid UTF-8 string would fail a whole batch.
+func text(s string) string { return core.CutText(s, 1024) }
+
+// carrier adapts a job's meta to propagation.TextMapCarrier.
+type carrier struct{ meta *core.Meta }
+
+func (c carrier) Get(key string) string {
+	if !bytes.Contains(c.meta.JSON(), []byte(key)) { // cheaper than parsing
+		return ""
+	}
+	return c.meta.String(key)
+}
+
+func (c carrier) Set(key, value string) { _ = c.meta.Set(key, value) } // a string always encodes
+
+func (c carrier) Keys() []string { return []string{traceparentKey, "tracestate"} }
