@@ -155,9 +155,9 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 			t.options.apply(e, u, now)
 		}
 	})
-	switch {
+	switch waiting, _ := t.backlog(); {
 	case ctx.Err() != nil: // says nothing about the store
-	case err == nil && time.Since(now) > storeTimeout/2:
+	case err == nil && waiting > len(batch) && time.Since(now) > storeTimeout/2:
 		t.observe(&t.writes, errSlow)
 	default:
 		t.observe(&t.writes, err)

@@ -110,7 +110,7 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 			return Job{}, fmt.Errorf("wait for job %q: the tracker is closed", id)
 		case errors.Is(err, errUnreadable):
 			return Job{}, err
-		case err != nil:
+		case err != nil || r.State == "" && t.writes.down.Load():
 			since = time.Now()
 		case r.State == StateComplete:
 			return r.job(), nil

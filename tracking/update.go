@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -77,7 +78,7 @@ func (e *edit) beginRevision(u *update) {
 	e.Priority, _ = u.job.Meta.Priority()
 	e.revision, e.step, e.stepAt, e.removed = u.revision, 0, time.Time{}, false
 	e.envelope, e.hasPayload = u.job.As(core.FormatJob).Append(nil), u.hasPayload
-	e.removeOnComplete = string(u.job.Meta.Get("removeOnComplete")) == "true"
+	e.removeOnComplete = strings.Trim(string(u.job.Meta.Get("removeOnComplete")), `"`) == "true" // publish --meta writes a string
 	if u.attempt.Outcome == "" && u.runAt.After(u.at) {
 		e.State, e.RunAt = StateDelayed, u.runAt
 	}

@@ -88,6 +88,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.publishCommand(),
 		p.statsCommand(),
 		p.listCommand(),
+		p.jobsCommand(),
 		p.dlqCommand(),
 		p.schedulesCommand(),
 		p.dbCommand(),

@@ -36,6 +36,9 @@ type publishFlags struct {
 	priority string
 	count    int
 	file     string
+
+	wait        bool
+	waitTimeout time.Duration
 }
 
 func (p *program) publishCommand() *cobra.Command {
@@ -61,6 +64,8 @@ indented objects. The whole file is checked before the first job is sent.`,
 	f.StringVar(&flags.priority, "priority", "", "critical, high, medium, normal, low or a number")
 	f.IntVar(&flags.count, "count", 1, "number of copies, each with its own id")
 	f.StringVar(&flags.file, "file", "", "publish every job in this file (- is stdin)")
+	f.BoolVar(&flags.wait, "wait", false, "wait for the jobs and print their results; needs tracking")
+	durationVar(f, &flags.waitTimeout, "wait-timeout", 0, "like --wait, but give up after this long")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if flags.file != "" {
 			for _, other := range []string{"type", "payload", "meta", "priority", "count"} {
@@ -87,13 +92,26 @@ func (p *program) publish(cmd *cobra.Command, flags publishFlags) error {
 	if flags.priority != "" && process.Priority == core.PriorityNone {
 		return usageErrorf("process %s has priority: none, so --priority would be ignored: leave it out, or set priority: levels", process.Name)
 	}
+	waiter, err := newResultWaiter(service, flags)
+	if err != nil {
+		return err
+	}
+	if err := p.publishInput(cmd, service, process, flags, waiter); err != nil {
+		return err
+	}
+	return waiter.wait(ctx, cmd.OutOrStdout())
+}
+
+// publishInput publishes the jobs of --file, or those that the other flags describe.
+func (p *program) publishInput(cmd *cobra.Command, service *ops.Service, process *config.Process, flags publishFlags, waiter *resultWaiter) (err error) {
+	ctx := cmd.Context()
 	if flags.file != "" {
 		file, err := openJobFile(ctx, flags.file, cmd.InOrStdin(), process)
 		if err != nil {
 			return err
 		}
 		defer file.close()
-		tally := publishTally{total: file.total}
+		tally := publishTally{total: file.total, waiter: waiter}
 		if err := p.publishAll(cmd, service, process, batches(file.jobs(), flags.delay), &tally); err != nil {
 			return err
 		}
@@ -106,7 +124,7 @@ func (p *program) publish(cmd *cobra.Command, flags publishFlags) error {
 	if err != nil {
 		return err
 	}
-	tally := publishTally{total: flags.count}
+	tally := publishTally{total: flags.count, waiter: waiter}
 	if err := p.publishAll(cmd, service, process, batches(copies(template, flags.count), flags.delay), &tally); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 // publishTally is what became of the jobs of one publish.
 type publishTally struct {
 	total, confirmed int
+	waiter           *resultWaiter
 	tooLarge         error // the first job that the broker never takes
 	failed           error // the first one that another try may help
 }
@@ -20,6 +21,7 @@ func (t *publishTally) add(job *core.Job, err error) {
 	switch {
 	case err == nil:
 		t.confirmed++
+		t.waiter.add(job.ID)
 	case errors.Is(err, core.ErrTooLarge):
 		if t.tooLarge == nil {
 			t.tooLarge = fmt.Errorf("%s: %w", quoteUnsafe(job.ID), err)
