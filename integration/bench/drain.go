@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,19 +12,21 @@ import (
 
 // loadReady fills the queue from a few goroutines, each with a connection.
 func loadReady(ctx context.Context, addr string, t trial, c contender) error {
-	const (
-		producers = 8
-		chunk     = 1000
-	)
+	const producers = 8
+	chunk, padding := min(1000, 1<<20/(t.Padding+1)+1), strings.Repeat("x", t.Padding)
 	var next atomic.Int64
 	return fanOut(producers, func() error {
 		put, err := c.feeder(ctx, addr)
 		for err == nil {
-			end := int(next.Add(chunk))
+			end := int(next.Add(int64(chunk)))
 			if end-chunk >= t.Jobs {
 				break
 			}
-			err = put(orders(end-chunk, min(end, t.Jobs)))
+			batch := orders(end-chunk, min(end, t.Jobs))
+			for i := range batch {
+				batch[i].Padding = padding
+			}
+			err = put(batch)
 		}
 		return err
 	})

@@ -13,7 +13,8 @@ type orderPaid struct {
 	Currency string `json:"currency"`
 	// At is when the job was published or is due, in unix nanoseconds, where
 	// that is measured.
-	At int64 `json:"at,omitempty"`
+	At      int64  `json:"at,omitempty"`
+	Padding string `json:"padding,omitempty"`
 }
 
 const (

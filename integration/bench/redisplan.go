@@ -16,6 +16,7 @@ func redisRows() []row {
 		{trial{Row: "drain noop c64", Kind: "drain", Jobs: 100_000, Concurrency: 64}, slices.Concat(raw, []string{bare, full}, peers)},
 		{trial{Row: "drain io5ms c64", Kind: "drain", Jobs: 20_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, everyone},
 		{trial{Row: "drain 1M noop c64", Kind: "drain", Jobs: 1_000_000, Concurrency: 64}, []string{rawLimit, bare}},
+		{trial{Row: "drain 64KiB c64", Kind: "drain", Jobs: 4000, Concurrency: 64, Padding: 64 << 10}, []string{rawLimit, bare}},
 		{trial{Row: "latency", Kind: "latency", Jobs: 800, Concurrency: 10}, everyone},
 		{trial{Row: "retry 100ms", Kind: "retry", Jobs: 64, Concurrency: 64}, slices.Concat([]string{bare}, peers)},
 		{trial{Row: "idle 10s", Kind: "idle", Concurrency: 10, Over: 10 * time.Second}, everyone},
@@ -32,6 +33,7 @@ func redisTargets() []target {
 	const (
 		c10, c64, io5, million = "drain noop c10", "drain noop c64", "drain io5ms c64", "drain 1M noop c64"
 		retries, due, quiet    = "retry 100ms", "10k due in 10s", "idle 10s"
+		large                  = "drain 64KiB c64"
 	)
 	return []target{
 		{what: "drain noop c10 / limit", row: c10, value: "jobs_per_s", over: toLimit(c10), least: 0.70, goal: 0.90},
@@ -41,6 +43,7 @@ func redisTargets() []target {
 		{what: "commands a job, drain c64", row: c64, value: "commands_per_job", atMost: true, least: 2.5, goal: 1.15},
 		{what: "own CPU a job c10 / limit", row: c10, value: "own_cpu_us_per_job", over: toLimit(c10), atMost: true, least: 1.6, goal: 1.2},
 		{what: "own CPU a job c64 / limit", row: c64, value: "own_cpu_us_per_job", over: toLimit(c64), atMost: true, least: 1.6, goal: 1.2},
+		{what: "Redis CPU a 64 KiB job / limit", row: large, value: "broker_cpu_us_per_job", over: toLimit(large), atMost: true, least: 1.1, goal: 1.0},
 		{what: "latency p50 / limit", row: "latency", value: "p50_ms", over: toLimit("latency"), atMost: true, least: 2, goal: 1.2},
 		{what: "latency p99, ms", row: "latency", value: "p99_ms", atMost: true, least: 3, goal: 2},
 		{what: "retry lateness p50, ms", row: retries, value: "p50_ms", atMost: true, least: 5, goal: 2},

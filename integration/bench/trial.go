@@ -18,6 +18,7 @@ type trial struct {
 	Partitions  int           `json:"partitions,omitempty"` // of the topic, where there are topics
 	Sleep       time.Duration `json:"sleep,omitempty"`      // of the handler
 	Jitter      time.Duration `json:"jitter,omitempty"`     // each job sleeps up to this much longer
+	Padding     int           `json:"padding,omitempty"`    // drain: bytes added to each payload
 	Batch       int           `json:"batch,omitempty"`      // enqueue: jobs a call
 	Over        time.Duration `json:"over,omitempty"`       // how long the job's times spread, or the idle time
 	Most        int           `json:"-"`                    // repetitions of its row, 0 = as many as are asked for

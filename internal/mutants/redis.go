@@ -5,6 +5,14 @@ func redisMutants() []mutant {
 	const pkg = "./transport/redis"
 	return []mutant{
 		{
+			bug: "Redis: a repeated settlement writes nothing to wait for", file: "transport/redis/lua/settle.lua", pkg: pkg, test: "TestRepeatedSettleOnANewConnectionWaitsForReplicas",
+			old: "		redis.call('SET', sequence, last)\n", new: "",
+		},
+		{
+			bug: "Redis: a queue recovers the jobs of one with a longer name", file: "transport/redis/recover.go", pkg: pkg, test: "TestQueueLeavesJobsOfALongerNameAlone",
+			old: " || s.keys.ofLongerQueue(id)", new: "",
+		},
+		{
 			bug: "LREM by value takes every twin", file: "transport/redis/lua/settle.lua", pkg: pkg, test: "TestSettleCountsTwinsAndNeverConfusesThem",
 			old: "	codes[#codes + 1] = redis.call('LREM', processing, -1, ARGV[first + i - 1]) == 1 and '1' or '0'\n",
 			new: "	codes[#codes + 1] = redis.call('LREM', processing, 0, ARGV[first + i - 1]) >= 1 and '1' or '0'\n",
