@@ -47,6 +47,16 @@ func TestPrefetchedJobsDoNotDelayAHighPriorityJob(t *testing.T) {
 	})
 }
 
+func TestSlowJobsAreNotPrefetched(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *stage) {
+		s.pushJobs(60, "slow", "slow")
+		s.start(mixedHandlers)
+		s.pass(time.Minute)
+		s.want("finished", len(s.events(core.EventFinished)), 60)
+		s.want("requeue rounds", len(s.events(core.EventPrefetchRequeued)), 0)
+	})
+}
+
 func TestOrderedJobsAreNotRequeued(t *testing.T) {
 	onBroker(t, drivertest.Lanes(), func(s *stage) {
 		s.pushJobs(300, "quick", "quick")

@@ -205,7 +205,7 @@ func TestUnreadableDeadLettersDoNotUseUpALimit(t *testing.T) {
 	if code != 1 || strings.Count(stdout, "\n") != 1 || !strings.Contains(stdout, "first") {
 		t.Errorf("replay --stdout: exit code %d, %q", code, stdout)
 	}
-	if code, _, stderr := l.Run(e2e.Stock, "dlq", "replay", "--process=play", "--limit=1"); code != 1 || !strings.Contains(stderr, "2 entries") {
+	if code, _, stderr := l.Run(e2e.Stock, "dlq", "replay", "--process=play", "--limit=1"); code != 1 || !strings.Contains(stderr, "skipped 2 dead letters") {
 		t.Errorf("replay: exit code %d, %s", code, stderr)
 	}
 	e2e.SameIDs(t, "ready", l.Contents("play").Ready, []string{"first"})

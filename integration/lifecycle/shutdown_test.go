@@ -52,6 +52,7 @@ func TestAGracefulStopGivesJobsBackToRabbitUncharged(t *testing.T) {
 		l := e2e.NewPlay(t, e2e.LongSessions(b), "1")
 		l.Edit("shutdown_timeout: 5s", "shutdown_timeout: 300ms", "handler_timeout: 2s", "handler_timeout: 60s")
 		published := l.Push("play", "play.job", 0, 30, func(int) string { return `{"ms":30000}` })
+		l.FixPrefetch()
 		deploys := 3
 		if b.QueueType == "classic" { // what came once runs alone, so that a second worker does not hold them all
 			deploys = 1

@@ -79,6 +79,7 @@ func outlives(t *testing.T, b e2e.Private, f outage) {
 		o.link = b.Proxy(t)
 		o.Configure(strings.ReplaceAll(o.ReadConfig(), b.Addr(), o.link.Addr()))
 	}
+	o.FixPrefetch()
 	version := b.Version()
 	published := o.Lab.Push("play", "play.job", 0, 1, func(int) string { return "{}" })
 	p := o.Start(e2e.Worker, nil, "run", "--process=play")

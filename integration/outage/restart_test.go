@@ -40,6 +40,7 @@ func outlivesCutsAndRestarts(t *testing.T, b e2e.Private) {
 	proxy := b.Proxy(t)
 	l := e2e.NewAdmin(t, b)
 	l.Configure(strings.ReplaceAll(l.ReadConfig(), b.Addr(), proxy.Addr()))
+	l.FixPrefetch()
 	cuts, restarts, pending := e2e.Sized(5, 20), e2e.Sized(2, 3), e2e.Sized(500, 5000)
 	load := func(first, n int) []string {
 		return l.Push("play", "play.job", first, n, func(i int) string {

@@ -97,7 +97,7 @@ func engineMutants() []mutant {
 			old: "	l.waiting = append(l.waiting, t)\n	return false\n", new: "	return true\n",
 		},
 		{
-			bug: "a full engine goes on fetching", file: "core/fetch.go", pkg: "./core/drivertest", test: "TestTheBrokerInMemoryKeepsTheContractInEveryShape/republishing/a_busy_worker_holds_no_more_than_its_slots_and_prefetch",
+			bug: "a full engine goes on fetching", file: "core/fetch.go", pkg: "./core", test: "TestSlowJobsAreNotPrefetched",
 			old: "	return min(window-e.onHand, max(", new: "	return min(window, max(",
 		},
 		{

@@ -74,3 +74,11 @@ func Numbers(first, n int) []int {
 	}
 	return all
 }
+
+// FixPrefetch sets RabbitMQ's prefetch, which otherwise follows job duration, to MaxInFlight.
+func (l *Lab) FixPrefetch() {
+	l.T.Helper()
+	if _, ok := l.Broker.(*RabbitMQ); ok {
+		l.Edit("amqp: {", fmt.Sprintf("amqp: {prefetch: %d, ", MaxInFlight))
+	}
+}
