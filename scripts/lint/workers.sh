@@ -28,6 +28,13 @@ for file in examples/workers/*.php integration/workers/testdata/*.php; do
 	phpcs --standard=PSR12 "$file"
 done
 
+# The RabbitMQ test producers are single-file scripts, and their libraries ship no types.
+producers=transport/amqp/testdata/producers
+php -l "$producers/publish.php" >/dev/null
+phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects "$producers"
+ruff check --quiet --no-cache --select E,F,I,B,UP,ANN --target-version py310 "$producers"
+mypy --strict --ignore-missing-imports --no-error-summary --cache-dir "$tools/mypy" "$producers"
+
 cd examples/workers
 ruff check --quiet --no-cache --select E,F,I,B,UP,ANN .
 mypy --strict --no-error-summary --cache-dir "$tools/mypy" .
