@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
@@ -74,14 +75,14 @@ func numbered(n int) []string {
 	return ids
 }
 
-func TestAHundredLooksAtDeadLettersChangeNothing(t *testing.T) {
+func TestRepeatedLooksAtDeadLettersChangeNothing(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newWorld(t, release, Options{QueueType: kind})
 		w.declareDead(ownDead(kind))
 		w.bury(120)
 		s, want := w.deadLetters(), numbered(120)
-		for look := range 100 {
+		for look := range retention.DefaultDeliveryLimit + 5 {
 			if got := w.ids(s); !slices.Equal(got, want) {
 				t.Fatalf("look %d shows %d entries %v, want %d in their order", look, len(got), got, len(want))
 			}

@@ -15,6 +15,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
@@ -148,7 +149,7 @@ func TestMixedDelaysInOneQueueAreExactAndNoneWaitsBehindALongerOne(t *testing.T)
 func TestAnyDelayIsAcceptedAndPlacedInTheLargestTierThatIsNotLonger(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
-		w := newWorld(t, release, Options{QueueType: kind})
+		w := newWorld(t, release, Options{QueueType: kind, DelayTiers: tier.Default()})
 		day := 24 * time.Hour
 		start := time.Now()
 		w.delayed(w.port(), 365*day, 200*day, day, 90*time.Minute, 11*time.Minute, 59*time.Second, 9*time.Second)
@@ -174,7 +175,7 @@ func TestAnyDelayIsAcceptedAndPlacedInTheLargestTierThatIsNotLonger(t *testing.T
 func TestADueTimeThatNobodyCanMeanHoldsUpNothing(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
-		w := newWorld(t, release, Options{QueueType: kind})
+		w := newWorld(t, release, Options{QueueType: kind, DelayTiers: tier.Default()})
 		s, n := w.open()
 		const far, past = math.MaxInt64, math.MinInt64
 		for i, due := range []int64{far, past} {

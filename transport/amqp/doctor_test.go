@@ -34,7 +34,7 @@ func (w *world) diagnose(d *Driver) (text string) {
 func TestDoctorPassesAHealthyBrokerAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	onReleases(t, func(t *testing.T, release testrabbit.Release) {
-		w := managedWorld(t, release, Options{Exchange: "events", DelayTiers: fewTiers.DelayTiers})
+		w := managedWorld(t, release, Options{Exchange: "events", DelayTiers: longTiers.DelayTiers})
 		before := w.diff(binding())
 		if got := w.diagnose(w.driver()); got != "" || w.diff(binding()) != before {
 			t.Errorf("empty vhost: findings %q, topology:\n%s", got, w.diff(binding()))
@@ -78,7 +78,7 @@ func TestDoctorFindsMisconfigurations(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			onReleases(t, func(t *testing.T, release testrabbit.Release) {
-				w := managedWorld(t, release, fewTiers)
+				w := managedWorld(t, release, longTiers)
 				setUp(w)
 				w.contains(w.diagnose(w.driver()), want)
 			})
@@ -89,7 +89,7 @@ func TestDoctorFindsMisconfigurations(t *testing.T) {
 func TestDoctorNamesMissingPermissions(t *testing.T) {
 	t.Parallel()
 	onReleases(t, func(t *testing.T, release testrabbit.Release) {
-		w := newWorld(t, release, fewTiers)
+		w := newWorld(t, release, longTiers)
 		w.contains(w.diagnose(w.as(`^orders($|\.de)`, `^orders`, `^orders\.`)),
 			"error permissions: the user lacks configure on orders.dlx, read on orders, write on amq.default\n")
 	})

@@ -54,8 +54,8 @@ func onReleases(t *testing.T, test func(*testing.T, testrabbit.Release)) {
 	}
 }
 
-// fewTiers makes a test declare two tier queues instead of five.
-var fewTiers = Options{DelayTiers: []time.Duration{10 * time.Minute, time.Hour}}
+// longTiers keeps delayed jobs in place for the duration of a test.
+var longTiers = Options{DelayTiers: []time.Duration{10 * time.Minute, time.Hour}}
 
 // world is one vhost, seen from outside the driver too.
 type world struct {
@@ -71,6 +71,9 @@ const queue = "orders"
 func newWorld(t *testing.T, release testrabbit.Release, o Options) *world {
 	t.Helper()
 	testenv.Full(t) // the default tier has only the conformance kit
+	if o.DelayTiers == nil && !full {
+		o.DelayTiers = []time.Duration{10 * time.Second} // each quorum queue is slow to create
+	}
 	server := rabbits.Server(t, release)
 	vhost := server.Vhost(t)
 	return &world{T: t, vhost: vhost, proxy: testproxy.Start(t, server.Addr), options: o, raw: vhost.Connect(t)}

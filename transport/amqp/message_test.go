@@ -7,7 +7,6 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
@@ -62,10 +61,7 @@ func TestTheNotesOfADeadLetterAreAtMost4KiB(t *testing.T) {
 
 func TestHeadersFitIntoTheFramesThatTheBrokerAllows(t *testing.T) {
 	t.Parallel()
-	server := testrabbit.Start(t, testrabbit.V4)
-	server.Ctl(t, "eval", "application:set_env(rabbit, frame_max, 8192).")
-	vhost := server.Vhost(t)
-	w := &world{T: t, vhost: vhost, proxy: testproxy.Start(t, server.Addr), raw: vhost.Connect(t)}
+	w := newWorld(t, testrabbit.V4, Options{Config: &amqp091.Config{FrameSize: 8192}})
 	s, _ := w.open()
 	w.push(amqp091.Publishing{
 		Body: []byte(job("a")), MessageId: "a", Type: "t",

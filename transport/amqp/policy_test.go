@@ -81,7 +81,7 @@ func TestLossyDeadQueuePolicyIsRefusedOnFirstStart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			onReleases(t, func(t *testing.T, release testrabbit.Release) {
-				w := managedWorld(t, release, fewTiers)
+				w := managedWorld(t, release, longTiers)
 				w.setPolicy(c.kind, c.pattern, c.definition)
 				w.contains(w.refused(), `"orders.dead"`, `policy "limits"`, c.want)
 			})
@@ -93,7 +93,7 @@ func TestLossyDeadQueuePolicyIsRefusedOnFirstStart(t *testing.T) {
 func TestPoliciesAreCheckedWithAnUnprivilegedUser(t *testing.T) {
 	t.Parallel()
 	onReleases(t, func(t *testing.T, release testrabbit.Release) {
-		w := managedWorld(t, release, fewTiers)
+		w := managedWorld(t, release, longTiers)
 		w.options.Management = strings.Replace(w.options.Management, "guest:guest@", "", 1) + "/#/queues"
 		d := w.as(".*", ".*", ".*")
 		w.put("users/limited-"+w.vhost.Name, `{"password":"secret","tags":"management"}`)
@@ -106,7 +106,7 @@ func TestPoliciesAreCheckedWithAnUnprivilegedUser(t *testing.T) {
 func TestPolicyAddedLaterIsReportedByWorkersAndPublishers(t *testing.T) {
 	t.Parallel()
 	onReleases(t, func(t *testing.T, release testrabbit.Release) {
-		w := managedWorld(t, release, fewTiers)
+		w := managedWorld(t, release, longTiers)
 		d := w.driver()
 		d.riskInterval = 200 * time.Millisecond
 		_, n := w.openOn(d)
@@ -143,7 +143,7 @@ func TestDelayedJobsSurviveAnExpiresPolicy(t *testing.T) {
 
 func TestPolicyOverridesDeadQueueArguments(t *testing.T) {
 	t.Parallel()
-	w := managedWorld(t, testrabbit.V4, Options{Declare: DeclareMissing, DelayTiers: fewTiers.DelayTiers})
+	w := managedWorld(t, testrabbit.V4, Options{Declare: DeclareMissing, DelayTiers: longTiers.DelayTiers})
 	w.declareDead(amqp091.Table{"x-queue-type": "quorum", "x-delivery-limit": -1, "x-max-length": 5, "x-overflow": "reject-publish"})
 	w.bury(3)
 	w.policy(`dead$`, `{"delivery-limit":3,"overflow":"drop-head"}`)
@@ -157,7 +157,7 @@ func TestPolicyOverridesDeadQueueArguments(t *testing.T) {
 
 func TestMissingManagementURLIsLoggedOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testrabbit.V3, fewTiers)
+	w := newWorld(t, testrabbit.V3, longTiers)
 	var log bytes.Buffer
 	d := w.driver()
 	w.openOn(d, logTo(&log))

@@ -24,7 +24,7 @@ func TestSlowJobsAreLeftToOtherWorkers(t *testing.T) {
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		for _, quick := range []int{0, 300} {
 			const slots, slow = 4, 60
-			w := newWorld(t, release, Options{QueueType: kind, DelayTiers: fewTiers.DelayTiers})
+			w := newWorld(t, release, Options{QueueType: kind, DelayTiers: longTiers.DelayTiers})
 			w.port()
 			w.push(raws(quick + slow)...)
 			var started atomic.Int64
@@ -52,7 +52,7 @@ func TestSlowJobsAreLeftToOtherWorkers(t *testing.T) {
 func TestLoweredPrefetchCountsRunningJobsAndNoCrash(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
-		w := newWorld(t, release, Options{QueueType: kind, DelayTiers: fewTiers.DelayTiers})
+		w := newWorld(t, release, Options{QueueType: kind, DelayTiers: longTiers.DelayTiers})
 		s, _ := w.open(func(b *core.Binding) { b.Concurrency = 4 })
 		expect := func(held, ready int) {
 			t.Helper()
@@ -107,7 +107,7 @@ func TestPrefetchIsFixedByConfigOrQueue(t *testing.T) {
 func TestSeveralChannelsShareThePrefetchAndRecover(t *testing.T) {
 	t.Parallel()
 	const slots, extra = 3*slotsPerChannel + 2, 10
-	w := newWorld(t, testrabbit.V3, fewTiers)
+	w := newWorld(t, testrabbit.V3, longTiers)
 	s, _ := w.open(func(b *core.Binding) { b.Concurrency = slots })
 	w.push(raws(slots + extra)...)
 	first := w.receive(s, slots)

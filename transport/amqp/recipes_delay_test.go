@@ -14,6 +14,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
@@ -213,7 +214,7 @@ func TestADueJobThatReachesNoQueueStaysInTheDueStore(t *testing.T) {
 // argument for what it is only with reject-publish and a target.
 func TestTiersOfQuorumQueuesDeadLetterAtLeastOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testrabbit.V4, Options{})
+	w := newWorld(t, testrabbit.V4, Options{DelayTiers: tier.Default()})
 	w.open()
 	list := w.vhost.Server.Ctl(t, "list_queues", "-p", w.vhost.Name, "name", "arguments")
 	n := 0

@@ -32,7 +32,7 @@ func TestAFaultyURLIsASetupErrorThatKeepsThePassword(t *testing.T) {
 
 func TestExistingClientConfigIsUsedForEveryConnection(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testrabbit.V3, fewTiers)
+	w := newWorld(t, testrabbit.V3, longTiers)
 	w.options.Config = &amqp091.Config{
 		Vhost: w.vhost.Name, SASL: []amqp091.Authentication{&amqp091.PlainAuth{Username: "guest", Password: "guest"}},
 		Dial: func(network, _ string) (net.Conn, error) {
