@@ -153,3 +153,28 @@ func TestStoredDeadLettersKeepTheirRecords(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
+
+func TestDrainKeepsTheOrderOfAnOrderedQueue(t *testing.T) {
+	t.Parallel()
+	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
+		w := newWorld(t, release, Options{QueueType: kind})
+		d, b := w.driver(), binding(func(b *core.Binding) { b.Ordering = core.OrderingQueue })
+		w.must(d.ApplyTopology(t.Context(), b))
+		for _, id := range numbered(30) {
+			w.push(named(id))
+		}
+		var got []string
+		for _, limit := range []int{12, 0} {
+			w.must(d.Drain(t.Context(), b, limit, func(jobs []transport.StoredJob) error {
+				for _, j := range jobs {
+					got = append(got, j.ID)
+				}
+				return nil
+			}))
+			eventually(t, "the rest is back", func() bool { return w.ready(queue) == 30-len(got) })
+		}
+		if !slices.Equal(got, numbered(30)) {
+			t.Errorf("moved %v", got)
+		}
+	})
+}

@@ -19,6 +19,11 @@ const riskCheck = "policy"
 // acceptsLoss reports whether the process has agreed to lose dead letters.
 func acceptsLoss(b core.Binding) bool { return slices.Contains(b.Accept, "retention") }
 
+// settingsReader reads the queues of a topology that has just been declared or checked.
+func (d *Driver) settingsReader(c *broker.Conn, t topology.Topology) retention.Reader {
+	return retention.Reader{Conn: c, Management: d.management, Declared: t.Mode == topology.Auto}
+}
+
 // risksOf returns the losses that the process has not agreed to.
 func (d *Driver) risksOf(report retention.Report, t topology.Topology, b core.Binding) []core.Risk {
 	var risks []core.Risk
@@ -34,7 +39,8 @@ func (d *Driver) risksOf(report retention.Report, t topology.Topology, b core.Bi
 // length of the dead-letter queue prevents the start.
 func (s *source) checkRetention(ctx context.Context, c *broker.Conn) (jobQueue retention.Settings, err error) {
 	t := s.topology
-	reader := retention.Reader{Conn: c, Management: s.driver.management, Declared: t.Mode == topology.Auto, Wait: retention.StatisticsLag}
+	reader := s.driver.settingsReader(c, t)
+	reader.Wait = retention.StatisticsLag
 	report, err := reader.Read(ctx, t.Queues()...)
 	if err != nil {
 		return jobQueue, err
@@ -95,7 +101,7 @@ func (s *source) watchPolicies(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		report, err := retention.Reader{Conn: c, Management: s.driver.management}.ReadManagement(ctx, s.topology.Queues())
+		report, err := s.driver.settingsReader(c, s.topology).ReadManagement(ctx, s.topology.Queues())
 		if err == nil {
 			s.reportRisks(report)
 		} else if !failing && ctx.Err() == nil {
@@ -113,7 +119,7 @@ func (d *Driver) logRisks(ctx context.Context, c *broker.Conn, t topology.Topolo
 	}
 	ctx, cancel := context.WithTimeout(ctx, broker.CallTimeout)
 	defer cancel()
-	report, err := retention.Reader{Conn: c, Management: d.management}.ReadManagement(ctx, t.Queues())
+	report, err := d.settingsReader(c, t).ReadManagement(ctx, t.Queues())
 	if err = cmp.Or(err, report.PoliciesUnknown); err != nil {
 		logPoliciesUnknown(b, err)
 	}

@@ -103,14 +103,14 @@ func (p Policies) Reported(q Queue) []Policy {
 	return []Policy{user, operator}
 }
 
-// RemoveCommand returns the shell command that removes a key from the policy.
-func (p Policy) RemoveCommand(vhost, key string) string {
+// RemoveCommand returns the shell command that removes keys from the policy.
+func (p Policy) RemoveCommand(vhost string, keys ...string) string {
 	kind := "policy"
 	if p.Operator {
 		kind = "operator_policy"
 	}
 	rest := maps.Clone(p.Definition)
-	delete(rest, key)
+	maps.DeleteFunc(rest, func(key string, _ any) bool { return slices.Contains(keys, key) })
 	definition, err := json.Marshal(rest)
 	if err != nil || len(rest) == 0 || p.ApplyTo == "" { // the last: known only from statistics
 		return fmt.Sprintf("rabbitmqctl clear_%s -p %s %s", kind, Quote(vhost), Quote(p.Name))

@@ -31,12 +31,23 @@ func (s Settings) Losses(t topology.Topology, vhost string) []Loss {
 		if p, ok := s.origin[name]; ok {
 			key := strings.TrimPrefix(name, "x-")
 			risk.Problem += fmt.Sprintf(" (policy %q)", p.Name)
-			risk.Fix = fmt.Sprintf("exclude the queue from the policy, or remove %s: %s", key, p.RemoveCommand(vhost, key))
+			risk.Fix = fmt.Sprintf("exclude the queue from the policy, or remove %s: %s", key, p.RemoveCommand(vhost, s.unsafeKeys(problems)...))
 		}
 		retention := name == "x-message-ttl" || name == "x-expires" || strings.HasPrefix(name, "x-max-length")
 		losses = append(losses, Loss{Risk: risk, Queue: s.Queue, Retention: retention})
 	}
 	return losses
+}
+
+// unsafeKeys returns the policy keys that a fix removes. It includes those that harm only
+// other queues, so that one suggested command does not undo another.
+func (s Settings) unsafeKeys(problems map[string]string) (keys []string) {
+	all := maps.Clone(problems)
+	s.addDrops(all)
+	for name := range all {
+		keys = append(keys, strings.TrimPrefix(name, "x-"))
+	}
+	return keys
 }
 
 // problems maps each unsafe setting to its consequence.

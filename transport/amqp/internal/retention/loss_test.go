@@ -40,3 +40,11 @@ func TestLossesFollowTheBrokersPrecedence(t *testing.T) {
 		}
 	}
 }
+
+func TestFixRemovesAllUnsafeKeysOfAPolicy(t *testing.T) {
+	p := management.Policy{Name: "p", ApplyTo: "all", Definition: management.Values{"expires": int64(5), "message-ttl": int64(5), "queue-mode": "lazy"}}
+	losses := Resolve("q", 4, topology.Arguments{"x-dead-letter-exchange": "q.dlx"}, p).Losses(topology.Topology{Queue: "q"}, "/")
+	if len(losses) != 1 || !strings.HasSuffix(losses[0].Fix, `'{"queue-mode":"lazy"}'`) {
+		t.Errorf("got %v", losses)
+	}
+}

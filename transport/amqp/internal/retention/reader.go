@@ -25,7 +25,7 @@ type Reader struct {
 	Conn       *broker.Conn
 	Management *management.Client // may be nil
 	// Declared says that the queues were declared with the topology's arguments, so there
-	// is no need to probe them.
+	// is no need to read them.
 	Declared bool
 	// Wait is how long to wait for statistics if the policy lists are inconclusive.
 	Wait time.Duration
@@ -75,8 +75,12 @@ func (r Reader) ReadManagement(ctx context.Context, queues []topology.Object) (R
 	major, _ := r.Conn.Version()
 	deadline := time.Now().Add(r.Wait)
 	for _, o := range queues {
-		q, err := r.Management.Queue(ctx, o.Name)
 		args := topology.Arguments(o.Arguments)
+		if applied, certain := policies.Match(o.Name, args.Type()); certain && r.Declared && !o.External {
+			report.Queues = append(report.Queues, Resolve(o.Name, major, args, applied...))
+			continue
+		}
+		q, err := r.Management.Queue(ctx, o.Name)
 		if q.Name != "" {
 			args = ArgumentsOf(q)
 		}
