@@ -4,8 +4,7 @@
 #   scripts/dashboard.sh lint     run eslint and tsc, and check assets/third_party against the lock file
 #   scripts/dashboard.sh vendor   refresh assets/third_party from the lock file
 #   scripts/dashboard.sh axe      print the path of axe-core, for the browser tests
-set -euo pipefail
-cd "$(dirname "$0")/.."
+. "$(dirname "$0")/common.sh"
 
 src=$PWD/processes/admin/internal/dashboard
 # npm packages stay out of the source tree, where Go tools would walk them.
@@ -13,8 +12,8 @@ tools=$PWD/.build/dashboard
 
 install() {
 	cmp -s "$src/package-lock.json" "$tools/installed.json" && return
-	command -v npm >/dev/null || {
-		echo "dashboard: npm was not found: install Node.js 20 or later" >&2
+	command -v npm >/dev/null || apt_install npm || {
+		say "npm was not found: install Node.js 20 or later"
 		exit 1
 	}
 	mkdir -p "$tools"

@@ -57,12 +57,12 @@ const timeRange = (times) => {
 export function Chart({ title, series }) {
   const [hovered, setHovered] = useState(-1);
   const target = usePlot(series, () => {
-    const axis = { stroke: color("muted"), font: "11px system-ui, sans-serif", ticks: { show: false } };
+    const axis = { stroke: color("muted"), font: "11px Inter, system-ui, sans-serif", ticks: { show: false } };
     return {
       cursor: { y: false, drag: { x: false } },
       hooks: { setCursor: [(plot) => setHovered(plot.cursor.idx ?? -1)] },
       axes: [
-        { ...axis, size: 28, space: 90, grid: { show: false }, values: (_, ticks) => ticks.map((t) => clock(t * 1000)) },
+        { ...axis, size: 28, gap: 8, space: 90, grid: { show: false }, values: (_, ticks) => ticks.map((t) => clock(t * 1000)) },
         { ...axis, size: 44, grid: { stroke: color("border"), width: 1 }, values: (_, ticks) => ticks.map(compact) },
       ],
     };

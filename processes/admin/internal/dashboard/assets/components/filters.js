@@ -1,5 +1,6 @@
 // Filter controls. Their state is the URL, so a filtered view can be shared.
 import { compact } from "../lib/format.js";
+import { refresh } from "../lib/live.js";
 import { link, navigate, route } from "../lib/router.js";
 import { html, useLayoutEffect, useState, withFields } from "../lib/view.js";
 
@@ -8,7 +9,7 @@ import { html, useLayoutEffect, useState, withFields } from "../lib/view.js";
 /** @param {{children: Children}} props */
 export function Filters({ children }) {
   const apply = withFields((fields) => navigate(route.value.page, { ...route.value.query, ...fields, cursor: "" }));
-  return html`<form class="filters" role="search" onSubmit=${apply} onChange=${apply}>${children}<button>Filter</button></form>`;
+  return html`<form class="filters" role="search" onSubmit=${apply} onChange=${apply}>${children}<button onClick=${refresh}>Filter</button></form>`;
 }
 
 /**

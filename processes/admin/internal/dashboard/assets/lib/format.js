@@ -29,6 +29,12 @@ export function duration(seconds) {
   return `${Math.round(seconds / 86400)} days`;
 }
 
+/**
+ * Formats a time since a job's creation, which envelopes record in whole seconds.
+ * @param {Figure} seconds
+ */
+export const age = (seconds) => (seconds != null && seconds < 1 ? "< 1 s" : duration(seconds && Math.floor(seconds)));
+
 /** @param {Date} time */
 export function relative(time) {
   const seconds = Math.trunc((time.getTime() - Date.now()) / 1000);

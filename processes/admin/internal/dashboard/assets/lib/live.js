@@ -7,6 +7,7 @@ import { useEffect, useState } from "./view.js";
 /** @import { Stats } from "./types.js" */
 
 const historyMs = 5 * 60_000;
+const maxGapMs = 15_000;
 
 /** Recent statistics, oldest first. */
 export const samples = new Store(/** @type {Stats[]} */ ([]));
@@ -46,6 +47,8 @@ export function useStatsStream() {
     const sample = JSON.parse(data);
     const now = Date.parse(sample.at);
     const recent = samples.value.filter((s) => Date.parse(s.at) < now && Date.parse(s.at) > now - historyMs);
+    // An empty sample keeps charts from drawing a line across the time that the tab was hidden or offline.
+    if (now - Date.parse(recent.at(-1)?.at ?? sample.at) > maxGapMs) recent.push({ at: new Date(now - 1).toISOString(), processes: [] });
     samples.set([...recent, sample]);
     connection.set("Live");
   }

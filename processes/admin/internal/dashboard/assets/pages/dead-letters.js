@@ -6,7 +6,7 @@ import { path, request } from "../lib/api.js";
 import { capitalize, plural } from "../lib/format.js";
 import { refresh, useProcesses, useResource } from "../lib/live.js";
 import { link, withQuery } from "../lib/router.js";
-import { html, useRef, useState } from "../lib/view.js";
+import { html, useEffect, useRef, useState } from "../lib/view.js";
 
 /** @import { Column } from "../components/table.js" */
 /** @import { Resource } from "../lib/live.js" */
@@ -113,6 +113,10 @@ function List({ info, query, process }) {
   // Listing scans the store, so it does not repeat with every sample.
   /** @type {Resource<Page<DeadLetter>>} */
   const page = useResource(withQuery(path`processes/${process}/dead-letters`, { ...filter, cursor: query.cursor }), () => false);
+  const hasEntries = Boolean(useProcesses()?.find((p) => p.process === process)?.dead);
+  useEffect(() => {
+    if (hasEntries && !page.data?.items.length && (page.data || page.error)) refresh();
+  }, [hasEntries]);
   return html`<section class="card">
     ${loaded(page, ({ items }) => {
       if (items.length) return html`<${Entries} ...${{ info, process, filter, filtered }} entries=${items} />`;

@@ -14,7 +14,7 @@ import { html } from "../lib/view.js";
 function Controls({ job }) {
   const url = path`jobs/${job.id}`;
   async function retry() {
-    if (job.state === "complete" && !(await confirmed("Run this job again?", "It has already succeeded once.", "Run again"))) return;
+    if (isFinished(job) && !(await confirmed("Run this job again?", `It is ${job.state} now.`, "Run again"))) return;
     await request("POST", `${url}/retry`);
     return "The job is queued.";
   }
@@ -23,7 +23,7 @@ function Controls({ job }) {
     return "Cancellation requested.";
   }
   async function remove() {
-    if (!(await confirmed("Delete this job?", "An unfinished job is cancelled. Its history, log and result are deleted.", "Delete"))) return;
+    if (!(await confirmed("Delete this job?", "An unfinished job is cancelled. Its history, log, result and dead letter are deleted.", "Delete"))) return;
     await request("DELETE", url);
     navigate("jobs");
     return "Deleted the job.";

@@ -27,7 +27,7 @@ const columns = [
   { name: "State", cell: (job) => html`<${Badge} state=${job.state} />${isScheduled(job) && html`<small>runs <${Time} at=${job.run_at} /></small>`}` },
   { name: "Process", cell: (job) => html`${job.process}${job.priority !== 0 && html`<small>${priorities.get(job.priority)} priority</small>`}` },
   { name: "Details", kind: "text", cell: details },
-  { name: "Created", kind: "number", cell: (job) => html`<${Time} at=${job.created_at} /><small>attempt ${attemptCount(job)}</small>` },
+  { name: "Created", kind: "number", cell: (job) => html`<${Time} at=${job.created_at} />${job.attempt > 1 && html`<small>attempt ${attemptCount(job)}</small>`}` },
 ];
 
 /** Rows must not move away under the mouse pointer or the keyboard focus. */

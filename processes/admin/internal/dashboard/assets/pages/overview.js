@@ -2,7 +2,7 @@ import { Chart, Sparkline } from "../components/chart.js";
 import { Card, Loading, PageHeader } from "../components/display.js";
 import { BrokerAlerts, ProcessState } from "../components/process.js";
 import { table } from "../components/table.js";
-import { duration, number, sum } from "../lib/format.js";
+import { age, duration, number, sum } from "../lib/format.js";
 import { samples } from "../lib/live.js";
 import { link } from "../lib/router.js";
 import { html } from "../lib/view.js";
@@ -51,8 +51,8 @@ function ProcessTable({ processes, tracking }) {
     { name: "Delayed", kind: "number", cell: (p) => number(p.delayed) },
     { name: "Dead", kind: "number", cell: (p) =>
       p.dead ? html`<a class="error" href=${link("dead-letters", { process: p.process })}>${number(p.dead)}</a>` : number(p.dead) },
-    { name: "Oldest", kind: "number", cell: (p) => duration(p.oldest_seconds || null) },
-    { name: "Wait", kind: "number", cell: (p) => duration(latest(p.process, "wait_seconds")) },
+    { name: "Oldest", kind: "number", cell: (p) => age(p.oldest_seconds || null) },
+    { name: "Wait", kind: "number", cell: (p) => age(latest(p.process, "wait_seconds")) },
     { name: "Run time", kind: "number", cell: (p) => duration(latest(p.process, "run_seconds")) },
     { name: "Jobs/s", kind: "number", cell: (p) => html`<${Rate} process=${p} />` },
   ]);
