@@ -80,10 +80,10 @@ func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
 }
 
 func (s DeadSelection) parse() (deadletter.Filter, error) {
-	if s.DeadFilter == (DeadFilter{}) && len(s.IDs) == 0 && !s.All {
-		return deadletter.Filter{}, badRequest(`nothing is selected: give ids, a filter or "all": true`)
-	}
 	filter, err := s.DeadFilter.parse()
+	if err == nil && filter == (deadletter.Filter{}) && len(s.IDs) == 0 && !s.All {
+		return filter, badRequest(`nothing is selected: give ids, a filter or "all": true`)
+	}
 	filter.Limit = s.Limit
 	if len(s.IDs) > 0 {
 		filter.Where = &anyID{s.IDs}

@@ -1,0 +1,152 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
+)
+
+// browser is the one headless Chromium of all dashboard tests.
+type browser struct {
+	ctx context.Context
+	axe string // the source of axe-core
+}
+
+func startBrowser(t *testing.T) browser {
+	testenv.NotShort(t)
+	axe, err := os.ReadFile(os.Getenv("CONSUMER_TEST_AXE"))
+	if err != nil {
+		testserver.Missing(t, "browser", "the browser tests need Chromium and axe-core: run make test-browser")
+	}
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.DisableGPU, chromedp.WSURLReadTimeout(patience),
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("force-prefers-reduced-motion", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0)) // Chromium's sandbox refuses root
+	if path, err := exec.LookPath(os.Getenv("CONSUMER_TEST_CHROMIUM")); err == nil {
+		options = append(options, chromedp.ExecPath(path))
+	}
+	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
+	t.Cleanup(stop)
+	ctx, closeTab := chromedp.NewContext(allocator)
+	t.Cleanup(closeTab)
+	must(t, chromedp.Do(ctx, chromedp.Navigate("about:blank")))
+	return browser{ctx, string(axe)}
+}
+
+// page is the dashboard of one site. Each site has its own port, and so its own storage.
+type page struct {
+	browser
+	t *testing.T
+}
+
+// watchProblems collects script errors, and whatever the content security policy blocked.
+const watchProblems = `
+	window.problems = [];
+	addEventListener("error", (e) => problems.push(e.message));
+	addEventListener("unhandledrejection", (e) => problems.push(String(e.reason)));
+	new ReportingObserver((all) => problems.push(...all.map((r) => JSON.stringify(r.body))), {types: ["csp-violation"], buffered: true}).observe();
+	window.match = (selector, text) => [...document.querySelectorAll(selector)].find((e) => e.textContent.includes(text));`
+
+func (b browser) open(s *site, route string) page {
+	p := page{b, s.t}
+	p.do(chromedp.EmulateViewport(1280, 800), chromedp.Navigate(s.base+"/#/"+route))
+	p.eval(watchProblems + `""`)
+	s.t.Cleanup(func() {
+		if problems := p.eval(`problems.join("\n")`); problems != "" {
+			s.t.Error(problems)
+		}
+		p.do(chromedp.Navigate("about:blank"))
+	})
+	return p
+}
+
+func result[T any](p page, action chromedp.Action[T]) T {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	defer cancel()
+	value, err := chromedp.Run(ctx, action)
+	must(p.t, err)
+	return value
+}
+
+func (p page) do(steps ...chromedp.Action[chromedp.Void]) {
+	p.t.Helper()
+	result(p, chromedp.Steps(steps...))
+}
+
+// eval runs a script whose value is a string, or a promise of one.
+func (p page) eval(script string) string {
+	p.t.Helper()
+	return result(p, chromedp.Evaluate[string](script, chromedp.EvalAwaitPromise))
+}
+
+func (p page) visit(route string) { p.eval("location.hash = " + encode("#/"+route)) }
+
+// until waits for a JavaScript condition.
+func (p page) until(condition string) {
+	p.t.Helper()
+	for deadline := time.Now().Add(patience); p.eval("String(Boolean("+condition+"))") != "true"; time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			p.t.Fatalf("%s is still false on this page:\n%s", condition, p.eval("document.body.innerText"))
+		}
+	}
+}
+
+// element is JavaScript for the first match of a selector that contains the text.
+func element(selector, text string) string {
+	return "match(" + encode(selector) + "," + encode(text) + ")"
+}
+
+func (p page) see(selector, text string) {
+	p.t.Helper()
+	p.until(element(selector, text))
+}
+
+func (p page) seeCount(selector string, n int) {
+	p.t.Helper()
+	p.until(fmt.Sprintf("document.querySelectorAll(%s).length === %d", encode(selector), n))
+}
+
+// keys types into an element. Every test works the page by keyboard, so a control that is
+// hidden or cannot take the focus fails.
+func (p page) keys(selector, text, keys string) {
+	p.t.Helper()
+	p.until(`((e) => e && e.ariaDisabled !== "true" && (e.focus(), document.activeElement === e))(` + element(selector, text) + ")")
+	p.do(chromedp.KeyEvent(keys))
+}
+
+// press activates a link or button.
+func (p page) press(selector, text string) {
+	p.t.Helper()
+	p.keys(selector, text, "\r")
+}
+
+// audit fails on a serious axe-core violation or horizontal overflow. If
+// CONSUMER_TEST_SCREENSHOTS names a directory, it also saves a screenshot there.
+func (p page) audit(name string) {
+	p.t.Helper()
+	if p.eval("typeof axe") == "undefined" {
+		p.eval(p.axe + `;""`)
+	}
+	if found := p.eval(`axe.run({resultTypes: ["violations"]}).then(({violations}) => violations
+		.filter((v) => ["serious", "critical"].includes(v.impact))
+		.map((v) => [v.id, v.nodes[0].html, v.nodes[0].failureSummary].join(": ")).join("\n"))`); found != "" {
+		p.t.Errorf("%s: %s", name, found)
+	}
+	p.until(`[...document.querySelectorAll("html, .table, dialog")].every((e) => e.scrollWidth <= e.clientWidth)`)
+	if dir := os.Getenv("CONSUMER_TEST_SCREENSHOTS"); dir != "" {
+		file := strings.ReplaceAll(p.t.Name(), "/", "-") + "-" + name + ".png"
+		must(p.t, os.WriteFile(filepath.Join(dir, file), result(p, chromedp.CaptureScreenshot()), 0o644))
+	}
+}

@@ -1,0 +1,212 @@
+package web
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/goconsumer/consumer/processes/admin"
+)
+
+func TestDashboard(t *testing.T) {
+	b := startBrowser(t)
+	t.Run("Login", b.testLogin)
+	t.Run("LiveCountsAndFilters", b.testLiveCountsAndFilters)
+	t.Run("ProgressAndCancel", b.testProgressAndCancel)
+	t.Run("ReplayAndPurge", b.testReplayAndPurge)
+	t.Run("PauseAndSchedules", b.testPauseAndSchedules)
+	t.Run("ReadOnlyWithoutTracking", b.testReadOnlyWithoutTracking)
+	t.Run("Outages", b.testOutages)
+	t.Run("MarkupOnDesktop", func(t *testing.T) { b.testMarkup(t, 1280, "light") })
+	t.Run("MarkupOnPhone", func(t *testing.T) { b.testMarkup(t, 390, "dark") })
+}
+
+func (b browser) testLogin(t *testing.T) {
+	p := b.open(startSite(t, redisLab(t, ""), admin.HandlerOptions{Token: "key"}), "processes")
+	p.keys("[name=token]", "", "ke\r")
+	p.see(".alert", "The token is not correct")
+	p.audit("rejected")
+	p.keys("[name=token]", "", "y\r")
+	p.see("h2", "play")
+	p.press(`[aria-label="Sign out"]`, "")
+	p.see("h1", "Sign in")
+	p.until("sessionStorage.length === 0")
+}
+
+func (b browser) testLiveCountsAndFilters(t *testing.T) {
+	s := newSite(t)
+	p := b.open(s, "jobs")
+	p.see(".empty", "No jobs yet")
+	p.audit("empty")
+	s.run("first", "mail", script{Say: "pin"}, "complete")
+	s.run("second", "sms", script{}, "complete")
+	s.run("third", "mail", script{}, "delayed")
+	p.seeCount("tbody tr", 3)
+	p.press(".tabs a", "Complete 2")
+	p.seeCount("tbody tr", 2)
+	p.see("option", "sms")
+	p.keys("[name=type]", "", "s")
+	p.see("tbody tr:only-child", "second")
+	p.press(".sidebar a", "Jobs")
+	p.seeCount("tbody tr", 3)
+	p.keys("[name=q]", "", "pin\r")
+	p.see("tbody tr:only-child", "first")
+
+	p.press(".sidebar a", "Overview")
+	p.see("[data-label=Delayed]", "1")
+	s.run("fourth", "mail", script{}, "delayed")
+	p.see("[data-label=Delayed]", "2")
+	p.seeCount(".chart canvas", 2)
+}
+
+func (b browser) testProgressAndCancel(t *testing.T) {
+	s := newSite(t)
+	p := b.open(s, "jobs")
+	p.press("button", "New job")
+	p.keys("dialog [name=type]", "", "csv")
+	p.keys("textarea", "", `{"steps":4,"n":9007199254740993`)
+	p.press("button", "Publish")
+	p.see("dialog .alert", "not JSON")
+	p.audit("form")
+	p.keys("textarea", "", "}")
+	p.press("button", "Publish")
+	p.see("pre", "9007199254740993")
+	p.see(".summary", "normal")
+	for step := 1; step <= 2; step++ {
+		s.steps <- struct{}{}
+		p.see(".ring", fmt.Sprint(25*step, "%"))
+		p.see(".log", fmt.Sprint("step ", step))
+	}
+	p.press("button", "Cancel job")
+	p.see(".summary .badge", "discarded")
+	s.expect("GET /api/v1/jobs", "", `{"items":[{"reason":"cancelled"}]}`)
+	p.press("button", "Delete")
+	p.press("dialog button", "Delete")
+	p.see(".empty", "No jobs yet")
+}
+
+func (b browser) testReplayAndPurge(t *testing.T) {
+	s := newSite(t)
+	for _, id := range []string{"a", "b", "c", "d"} {
+		s.run(id, "mail", script{Fail: "bounced"}, "dead")
+	}
+	p := b.open(s, "dead-letters")
+	p.press("td button", "Replay")
+	s.awaitState("a", "complete")
+	p.seeCount("tbody tr", 3)
+	p.keys(`[aria-label="Select c"]`, "", " ")
+	p.press("button", "Replay selected")
+	s.awaitState("c", "complete")
+
+	p.press("button", "Purge all")
+	p.see("dialog", "Purge 2 dead letters")
+	p.audit("confirmation")
+	p.press(":focus", "Go back")
+	p.seeCount("dialog", 0)
+	p.press("button", "Purge all")
+	p.see("dialog", "Purge 2 dead letters")
+	s.run("unconfirmed", "mail", script{Fail: "bounced"}, "dead")
+	p.press("dialog button", "Purge")
+	p.see("tbody tr:only-child", "unconfirmed")
+
+	p.press("button", "Replay all")
+	p.press("dialog button", "Replay")
+	p.see(".empty", "No dead letters")
+	s.awaitState("unconfirmed", "complete")
+}
+
+func (b browser) testPauseAndSchedules(t *testing.T) {
+	s := newSite(t)
+	p := b.open(s, "processes")
+	p.press("button", "Pause")
+	p.see(".badge", "paused")
+	s.expect("GET /api/v1/processes/play", "", `{"paused":true}`)
+	p.press("button", "Resume")
+	p.see(".badge", "running")
+	p.visit("schedules")
+	p.press("button", "Run now")
+	s.await("/api/v1/jobs", `{"items":[{"type":"scheduled","state":"complete"}]}`)
+}
+
+func (b browser) testReadOnlyWithoutTracking(t *testing.T) {
+	lab := redisLab(t, "admin: {read_only: true}")
+	lab.Broker.Push(t, "play", []string{markup})
+	s := startSite(t, lab, admin.HandlerOptions{})
+	s.await(deadPath, `{"items":[{"reason":"malformed"}]}`)
+	p := b.open(s, "jobs")
+	p.see(".empty", "Job tracking is off")
+	p.seeCount("main button", 0)
+	p.visit("processes")
+	p.see(".badge", "running")
+	p.seeCount("main button", 0)
+	p.visit("dead-letters")
+	p.press("button", "Unreadable message")
+	p.see("dialog pre", markup)
+	p.seeCount(".danger, [type=checkbox], .injected", 0)
+}
+
+func (b browser) testOutages(t *testing.T) {
+	s := newSite(t)
+	s.lab.Server.Pause()
+	p := b.open(s, "")
+	p.see("h1", "Overview")
+	p.audit("waiting")
+	s.lab.Server.Kill()
+	p.see(".alert", "transport redis")
+	p.see(".badge", "retrying")
+	p.see("[data-label=Ready]", "–")
+	p.audit("broker")
+	p.visit("jobs")
+	p.see(".alert", "Could not load")
+	s.lab.Server.Restart()
+	p.see(".empty", "No jobs yet")
+	p.seeCount(".alert", 0)
+	s.shutDown()
+	p.see(".alert", "Connection lost")
+	p.audit("offline")
+}
+
+// markup would add elements if a page parsed it, and is too long for one line on a phone.
+var markup = `'><img class=injected src=x onerror=alert(1)></pre>&amp;?#%` + strings.Repeat("w", 60)
+
+// testMarkup shows every page with markup in every field that users supply.
+func (b browser) testMarkup(t *testing.T, width int64, theme string) {
+	lab := redisLab(t, withTracking+withSchedule+"handlers: {"+`"other `+markup+`": {log: {}}}`)
+	lab.Edit("queue: play", `queue: "`+markup+`"`, "type: scheduled", `type: "`+markup+`"`)
+	s := startSite(t, lab, admin.HandlerOptions{})
+	s.call("POST /api/v1/jobs", encode(object{"id": markup, "type": markup, "meta": object{markup: markup}, "payload": script{Say: markup, Fail: markup}}), 201)
+	s.awaitState(markup, "dead")
+	s.run("done", markup, script{Say: markup}, "complete")
+	p := b.open(s, "")
+	p.do(chromedp.EmulateViewport(width, 844))
+	if p.eval("document.documentElement.dataset.theme") != theme {
+		p.press(`[aria-label="Switch theme"]`, "")
+	}
+	p.seeCount("[data-theme="+theme+"]", 1)
+	check := func(name string, selectors ...string) {
+		t.Helper()
+		for _, selector := range selectors {
+			p.see(selector, markup)
+		}
+		p.seeCount(".injected", 0)
+		p.audit(name)
+	}
+	check("overview", "td small")
+	p.visit("job?id=done")
+	p.until(element(".card", "Result") + "?.textContent.includes(" + encode(markup) + ")")
+	p.visit("jobs?q=" + url.QueryEscape(markup))
+	check("jobs", "td a", "td small", "td .error", "code.clamp", "option")
+	p.press("td a", markup)
+	check("job", "h1", ".page-header code", ".alert", ".timeline pre", ".log", "pre .key", "pre .string")
+	p.visit("processes")
+	check("processes", "dd", "td")
+	p.visit("schedules")
+	check("schedules", "td small")
+	p.visit("dead-letters")
+	check("dead-letters", "td button", "td small", ".clamp")
+	p.press("td button", markup)
+	check("dead-letter", "dialog dd", "dialog .error", "dialog .string")
+}

@@ -1,0 +1,160 @@
+package web
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/goconsumer/consumer/processes/admin"
+)
+
+const openAPIRoute = "GET /api/v1/openapi.json"
+
+type operation struct {
+	method, path string
+	OperationID  string
+	Responses    map[string]struct{ Content object }
+}
+
+// route fills in the path parameters.
+func (o operation) route(name, id string) string {
+	return strings.ToUpper(o.method) + " " + strings.NewReplacer("{name}", name, "{id}", id).Replace(o.path)
+}
+
+// operations returns the operations of the OpenAPI document by id.
+func (c client) operations() map[string]operation {
+	all := map[string]operation{}
+	for path, methods := range decode[struct {
+		Paths map[string]map[string]operation
+	}](c.t, c.call(openAPIRoute, "", 200)).Paths {
+		for method, op := range methods {
+			op.method, op.path = method, path
+			all[op.OperationID] = op
+		}
+	}
+	return all
+}
+
+// walk calls every operation once. want is JSON that the response must include.
+var walk = []struct{ operation, id, body, want string }{
+	{"create-job", "", `{"id":"new","type":"sms","delay_ms":3600000}`, `{"id":"new","process":"play"}`},
+	{"set-job-priority", "new", `{"priority":-15}`, ""},
+	{"set-job-progress", "new", `{"done":1,"total":4}`, ""},
+	{"add-job-log", "new", `{"text":"hello"}`, ""},
+	{"set-job-result", "new", `{"result":[1]}`, ""},
+	{"get-job", "new", "", `{"priority":-15,"progress":{"percent":25},"result":[1]}`},
+	{"get-job-logs", "new", "", `[{"text":"hello"}]`},
+	{"set-job-state", "new", `{"state":"discarded"}`, ""},
+	{"count-jobs", "", "", `{"discarded":1,"dead":2}`},
+	{"list-job-types", "", "", `["mail","sms"]`},
+	{"cancel-job", "new", "", ""},
+	{"delete-job", "new", "", ""},
+	{"list-jobs", "", "", `{"items":[{"id":"b"},{"id":"a"}]}`},
+	{"retry-job", "a", "", ""},
+	{"list-dead-letters", "", "", `{"items":[{"id":"b"}]}`},
+	{"get-dead-letter", "b", "", `{"id":"b"}`},
+	{"replay-dead-letters", "", `{"since":"1h","dry_run":true}`, `{"count":1}`},
+	{"purge-dead-letters", "", `{"type":"m*"}`, `{"count":1}`},
+	{"list-schedules", "", "", `{"items":[{"name":"leap"}]}`},
+	{"run-schedule", "", "", `{}`},
+	{"get-info", "", "", `{"tracking":true,"read_only":false}`},
+	{"get-stats", "", "", `{"processes":[{"dead":0}]}`},
+	{"stream-stats", "", "", `{"processes":[{"dead":0}]}`},
+	{"stream-events", "", "", `{"process":"play"}`},
+	{"list-handlers", "", "", `[{"type":"*","kind":"go","processes":["play"]}]`},
+	{"list-transports", "", "", `[{"name":"redis"}]`},
+	{"list-processes", "", "", `[{"process":"play"}]`},
+	{"get-process", "", "", `{"queue":"play"}`},
+	{"pause-process", "", "", `{"paused":true}`},
+	{"resume-process", "", "", `{"paused":false}`},
+	{"stop-process", "", "", `{"state":"stopped"}`},
+	{"start-process", "", "", `{"process":"play"}`},
+	{"restart-process", "", "", `{"process":"play"}`},
+}
+
+func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	events := s.events("/api/v1/events")
+	s.run("a", "mail", script{Fail: "no"}, "dead")
+	s.run("b", "mail", script{Fail: "no"}, "dead")
+	firstEvent := events()["id"]
+	s.expect(openAPIRoute, "", `{"servers":[{"url":"`+prefix+`"}]}`)
+	schemas := jsonschema.NewCompiler()
+	must(t, schemas.AddResource("openapi.json", decode[any](t, s.call(openAPIRoute, "", 200))))
+	pointer := strings.NewReplacer("/", "~1").Replace
+
+	untested := s.operations()
+	for _, step := range walk {
+		op, name := untested[step.operation], "play"
+		delete(untested, step.operation)
+		if step.operation == "run-schedule" {
+			name = "leap"
+		}
+		response := s.send(op.route(name, step.id), step.body)
+		kind, body := response.Header.Get("Content-Type"), ""
+		if kind == "text/event-stream" {
+			body = s.events(op.path, "Last-Event-ID", firstEvent)()["data"]
+		} else {
+			body = s.read(response)
+		}
+		documented, ok := op.Responses[fmt.Sprint(response.StatusCode)]
+		if !ok {
+			t.Fatalf("%s: undocumented status %d: %s", step.operation, response.StatusCode, body)
+		}
+		if body == "" && documented.Content == nil {
+			continue
+		}
+		schema, err := schemas.Compile(fmt.Sprintf("openapi.json#/paths/%s/%s/responses/%d/content/%s/schema", pointer(op.path), op.method, response.StatusCode, pointer(kind)))
+		must(t, err)
+		got := decode[any](t, body)
+		if err := schema.Validate(got); err != nil || !includes(got, decode[any](t, step.want)) {
+			t.Errorf("%s: got %s, want %s; schema error: %v", step.operation, body, step.want, err)
+		}
+	}
+	for id := range untested {
+		t.Errorf("operation %s is not in walk", id)
+	}
+}
+
+func TestAccessRulesCoverEveryRoute(t *testing.T) {
+	t.Parallel()
+	open := newSite(t)
+	locked := startSite(t, open.lab, admin.HandlerOptions{Token: "secret", ReadOnly: true})
+	routes := []string{openAPIRoute, "GET /kue/stats", "GET /kue/jobs/0..1", "POST /kue/job", "PUT /kue/job", "DELETE /kue/job/1"}
+	for _, op := range open.operations() {
+		routes = append(routes, op.route("play", "1"))
+	}
+	for _, route := range routes {
+		locked.call(route, "", 401, "Authorization", "")
+		locked.call(route, "", 401, "Authorization", "Bearer wrong")
+		open.call(route, "", 403, "Host", "other.example")
+		if !strings.HasPrefix(route, "GET") {
+			locked.call(route, "", 403)
+			open.call(route, "", 403, "Sec-Fetch-Site", "cross-site")
+			open.call(route, "", 403, "Origin", "http://other.example")
+		}
+	}
+	locked.expect("GET /api/v1/info", "", `{"read_only":true}`)
+	open.call("GET /", "", 403, "Host", "other.example")
+	page := locked.send("GET ", "", "Authorization", "") // redirects to the trailing slash
+	if !strings.Contains(locked.read(page), "app.js") || !strings.Contains(page.Header.Get("Content-Security-Policy"), "default-src 'none'") {
+		t.Errorf("the login page has status %d and headers %v", page.StatusCode, page.Header)
+	}
+}
+
+func TestMountedHandlerRefusesRemoteClientsWithoutAuthentication(t *testing.T) {
+	t.Parallel()
+	lab := redisLab(t, "")
+	for opts, want := range map[admin.HandlerOptions]int{{}: 403, {Token: "secret"}: 401, {ExternalAuth: true}: 200} {
+		recorder := httptest.NewRecorder()
+		request := httptest.NewRequest("GET", "http://localhost"+prefix+"/api/v1/info", nil) // its RemoteAddr is not loopback
+		startSite(t, lab, opts).server.Config.Handler.ServeHTTP(recorder, request)
+		if recorder.Code != want {
+			t.Errorf("%+v: got %d, want %d", opts, recorder.Code, want)
+		}
+	}
+}
