@@ -43,6 +43,10 @@ test-full: ## all tiers; narrow it with TRANSPORT=redis,amqp,kafka and PARTS='tr
 test-race: ## unit tests and the conformance kit under the race detector
 	@scripts/test.sh race
 
+.PHONY: test-browser
+test-browser: ## the dashboard in headless Chromium, with axe-core
+	@scripts/dashboard.sh test
+
 .PHONY: test-modules
 test-modules: ## the nested modules: examples and the benchmark
 	@scripts/test.sh modules

@@ -3,7 +3,7 @@
 #
 #   scripts/dashboard.sh lint     run eslint and tsc, and check assets/third_party against the lock file
 #   scripts/dashboard.sh vendor   refresh assets/third_party from the lock file
-#   scripts/dashboard.sh axe      print the path of axe-core, for the browser tests
+#   scripts/dashboard.sh test     run the browser tests
 . "$(dirname "$0")/common.sh"
 
 src=$PWD/processes/admin/internal/dashboard
@@ -49,9 +49,18 @@ lint() {
 	node_modules/.bin/tsc
 }
 
+browser_tests() {
+	local redis
+	redis=$(scripts/brokers.sh redis)
+	# chromedp also finds Google Chrome, and fails if there is no browser at all.
+	[ -n "${CONSUMER_TEST_CHROMIUM:-}" ] || scripts/brokers.sh chromium >&2 || say "looking for Google Chrome instead"
+	PATH=$redis:$PATH CONSUMER_REQUIRE_BROKERS=redis,browser CONSUMER_TEST_AXE=$tools/node_modules/axe-core/axe.min.js \
+		go test -vet=off -count=1 -v -run '^TestDashboard$' ./integration/web
+}
+
 case ${1:-} in
 lint) install; lint ;;
 vendor) install; vendor "$src/assets/third_party" ;;
-axe) install; echo "$tools/node_modules/axe-core/axe.min.js" ;;
-*) echo "usage: scripts/dashboard.sh lint|vendor|axe" >&2; exit 64 ;;
+test) install; browser_tests ;;
+*) echo "usage: scripts/dashboard.sh lint|vendor|test" >&2; exit 64 ;;
 esac

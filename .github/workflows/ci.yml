@@ -17,7 +17,7 @@ jobs:
       matrix:
         targets: # the same as in .ci/run
           - test test-modules
-          - test-race
+          - test-race test-browser
           - check-generated lint smoke
           - compat test-containers-smoke test-slice
     env:
