@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"regexp"
 	"time"
 	"unicode/utf8"
 
@@ -80,6 +81,11 @@ func decode(text []byte) (*core.Job, error) {
 	return job, nil
 }
 
+var (
+	nonFinite     = regexp.MustCompile(`[:,[]\s*-?(NaN|Infinity)`)
+	trailingComma = regexp.MustCompile(`,\s*[]}]`)
+)
+
 // withHint adds the likely cause to the error of a common mistake.
 func withHint(err error, text []byte) error {
 	hint := ""
@@ -94,6 +100,12 @@ func withHint(err error, text []byte) error {
 		hint = "the job is inside a string, which jq -r removes"
 	case members != nil && members["jobType"] == nil:
 		hint = `a job looks like {"jobType":"order.close","payload":{"id":7}}`
+	case bytes.ContainsAny(text[:1], "#/`"):
+		hint = "JSON has no comments or code fences"
+	case members == nil && nonFinite.Match(text):
+		hint = "JSON has no NaN or Infinity; write null"
+	case members == nil && trailingComma.Match(text):
+		hint = "remove the comma before the closing bracket"
 	default:
 		return err
 	}

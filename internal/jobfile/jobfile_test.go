@@ -67,13 +67,16 @@ func TestEveryLayoutGivesTheSameJobs(t *testing.T) {
 
 func TestErrorsNameTheLineAndTheCause(t *testing.T) {
 	for text, want := range map[string][]string{
-		"{\"jobType\":\n" + second + "\nnull":              {"line 1: not JSON", "b ", "line 3: not a JSON object"},
-		"{\"jobType\":\"cut\n" + second:                    {"line 1: not JSON", "b "},
-		"\n[" + second + ",":                               {"b ", "line 2: the array that starts here is not closed"},
-		"[1]":                                              {"line 1: not a JSON object"},
-		`{"type":"x"}`:                                     {`no jobType (a job looks like`},
-		strconv.Quote(second):                              {"jq -r"},
-		byteOrderMark + "{\"jobType\":\"\xe9\"}":           {"save the file as UTF-8"},
+		"{\"jobType\":\n" + second + "\nnull":    {"line 1: not JSON", "b ", "line 3: not a JSON object"},
+		"{\"jobType\":\"cut\n" + second:          {"line 1: not JSON", "b "},
+		"\n[" + second + ",":                     {"b ", "line 2: the array that starts here is not closed"},
+		`// jobs`:                                {"no comments"},
+		`{"n": NaN}`:                             {"no NaN"},
+		`{"n": 1,}`:                              {"remove the comma"},
+		"[1]":                                    {"line 1: not a JSON object"},
+		`{"type":"x"}`:                           {`no jobType (a job looks like`},
+		strconv.Quote(second):                    {"jq -r"},
+		byteOrderMark + "{\"jobType\":\"\xe9\"}": {"save the file as UTF-8"},
 		"\n{" + strings.Repeat(" ", 2000) + "}\n" + second: {"line 2: the entry is longer than the limit of 1024 bytes"},
 	} {
 		if got := summary(t, text); !slices.EqualFunc(got, want, strings.Contains) {

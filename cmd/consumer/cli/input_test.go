@@ -134,3 +134,8 @@ func TestMissingHandlerCommandsAreWarnings(t *testing.T) {
 		execute(t, config, "run", "--all", "--give-up-after=1ms").expect(t, cli.ExitUnreachable, want)
 	}
 }
+
+func TestPublishSaysThatAFileIsEmpty(t *testing.T) {
+	t.Parallel()
+	execute(t, twoProcesses, "publish", "--process=orders", "--file=-").expect(t, 0, "the file has no jobs")
+}

@@ -111,6 +111,9 @@ func (p *program) publishInput(cmd *cobra.Command, service *ops.Service, process
 			return err
 		}
 		defer file.close()
+		if file.total == 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s: the file has no jobs, nothing was sent\n", p.opts.Name)
+		}
 		tally := publishTally{total: file.total, waiter: waiter}
 		if err := p.publishAll(cmd, service, process, batches(file.jobs(), flags.delay), &tally); err != nil {
 			return err
