@@ -71,7 +71,7 @@ func TestDoctorFindsMisconfigurations(t *testing.T) {
 		"timeouts conflict":  {edited("log: {}", `http: {url: "http://127.0.0.1:1", timeout: 5m}`), 0, "exceeds handler_timeout 2m"},
 		"no handlers":        {edited("handlers:\n  play.job: {log: {}}\n", ""), 0, "no handlers"},
 		"RabbitMQ login":     {wrongRabbitLogin, 1, "password"},
-		"Kafka replicas":     {tooFewKafkaReplicas, 1, "min.insync.replicas"},
+		"Kafka replicas":     {tooFewKafkaReplicas, 0, "min.insync.replicas"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -110,20 +110,19 @@ func TestMoveKeepsBodiesDueTimesAndDeadLetters(t *testing.T) {
 func TestMoveLosesNothingWhenItIsKilled(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	n := e2e.Sized(20_000, 50_000)
-	x := newTour(t, n)
+	x := newTour(t, 50_000)
 	run(x.Lab, 0, "topology", "apply")
 	for i := range 3 {
 		p := x.Start(e2e.Stock, nil, x.leg(i)...)
-		// The mover is frozen while the test counts, so that it cannot finish unobserved.
-		e2e.Eventually(t, 2*time.Minute, "jobs arrive at the target", func() bool {
-			p.Signal(syscall.SIGSTOP)
-			if ready, _ := x.stops[i+1].Counts(t, "play"); ready > 0 {
-				return true
+		// The mover runs in short slices, so that it cannot finish while the test counts.
+		for arrived, start := 0, time.Now(); arrived < 2000; arrived, _ = x.stops[i+1].Counts(t, "play") {
+			if p.Exited() || time.Since(start) > 3*time.Minute {
+				t.Fatalf("%v moved only %d jobs", x.leg(i), arrived)
 			}
 			p.Signal(syscall.SIGCONT)
-			return p.Exited()
-		})
+			time.Sleep(20 * time.Millisecond)
+			p.Signal(syscall.SIGSTOP)
+		}
 		p.Kill()
 		rest := runJSON[ops.MoveReport](x.Lab, 0, x.leg(i)...)
 		t.Logf("%v: %+v after the kill", x.leg(i), rest)
@@ -144,4 +143,12 @@ func TestMoveKeepsJobsThatTheTargetRefuses(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 	e2e.SameIDs(t, "ready", l.Contents("play").Ready, ids)
+}
+
+func TestMoveShowsProgressOnATerminal(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewRedis(testredis.Start(t)))
+	l.Edit("processes:\n", "processes:\n  other: {transport: redis, queue: other}\n")
+	l.Push("play", "play.job", 0, 10, func(int) string { return "{}" })
+	l.StartTerminal(24, 120, nil, "move", "--from=redis", "--to=other").Shows(time.Minute, "10 / 10", "moved 10 jobs from redis to other")
 }
