@@ -1,0 +1,38 @@
+package consumer_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport/redis"
+	"github.com/goconsumer/consumer/transport/redis/embedded"
+)
+
+func ExampleClient_Wait() {
+	ctx, stop := context.WithCancel(context.Background())
+	driver, err := embedded.New(redis.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = driver.Close(ctx) }()
+
+	worker := consumer.NewWorker(driver, "math", consumer.WithTracking(tracking.NewMemoryStore(), tracking.Options{}))
+	consumer.Handle(worker, "add", func(ctx context.Context, terms [2]int) error {
+		tracking.Result(ctx, terms[0]+terms[1])
+		return nil
+	})
+	stopped := make(chan error)
+	go func() { stopped <- worker.Run(ctx) }()
+
+	var sum int
+	id, err := worker.Client().Publish(ctx, "math", "add", [2]int{2, 3})
+	if err == nil {
+		err = worker.Client().Wait(ctx, id, &sum)
+	}
+	stop()
+	fmt.Println(sum, err, <-stopped)
+	// Output: 5 <nil> <nil>
+}
