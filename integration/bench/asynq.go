@@ -59,10 +59,14 @@ func consumeAsynq(ctx context.Context, addr string, w worker) (func() error, err
 }
 
 func asynqPublisher(ctx context.Context, addr string) (publish, error) {
+	return asynqPublisherWith(ctx, addr)
+}
+
+func asynqPublisherWith(ctx context.Context, addr string, options ...asynq.Option) (publish, error) {
 	client := asynq.NewClient(asynqRedis(addr, 1))
 	return func(batch []orderPaid) error {
 		for _, p := range batch {
-			task := asynq.NewTask(jobType, encodeJob(p))
+			task := asynq.NewTask(jobType, encodeJob(p), options...)
 			if _, err := client.EnqueueContext(ctx, task, asynq.Queue(queue), asynq.MaxRetry(asynqMaxRetry), asynq.Timeout(handlerTimeout)); err != nil {
 				return err
 			}

@@ -78,7 +78,7 @@ func families() []family {
 }
 
 func familyOf(name string) (family, error) {
-	for _, f := range families() {
+	for _, f := range append(families(), trackingFamily()) {
 		if f.name == name {
 			return f, nil
 		}

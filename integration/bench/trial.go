@@ -45,6 +45,7 @@ type environment struct {
 func measurements() map[string]measurement {
 	return map[string]measurement{
 		"drain":    {load: loadReady, run: drain},
+		"page":     {load: loadReady, run: page},
 		"latency":  {run: latency},
 		"retry":    {load: loadReady, run: retry},
 		"idle":     {run: idle},
