@@ -43,9 +43,11 @@ func TestAHostTellsWhatABrokerDoesNot(t *testing.T) {
 func TestRateIsWhatTheHostEndedOrTheLeastThatTheBrokerShows(t *testing.T) {
 	t.Parallel()
 	start := time.Now()
-	then := func(settled *float64, waiting *int64) reading { return reading{start, settled, waiting} }
+	then := func(settled *float64, waiting *int64) reading {
+		return reading{at: start, settled: settled, waiting: waiting}
+	}
 	now := func(settled *float64, waiting *int64) reading {
-		return reading{start.Add(2 * time.Second), settled, waiting}
+		return reading{at: start.Add(2 * time.Second), settled: settled, waiting: waiting}
 	}
 	for name, c := range map[string]struct {
 		then, now reading
