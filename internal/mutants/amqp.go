@@ -70,5 +70,17 @@ func amqpMutants() []mutant {
 			bug: "AMQP: a paused worker keeps what it was sent", file: "transport/amqp/internal/consume/loop.go", pkg: pkg, test: "TestWhatAPausedWorkerWasSentGoesToOthers" + one,
 			old: "				s.OnPaused() // also requeues h if it has not started\n", new: "				_ = 0\n",
 		},
+		{
+			bug: "AMQP: unreadable headers reach the library", file: "transport/amqp/internal/broker/socket.go", pkg: pkg, test: "TestHeadersBeyondTheLibrarysLimitsBlockNoQueue" + one,
+			old: "w.frames.Read(p)", new: "w.Conn.Read(p)",
+		},
+		{
+			bug: "AMQP: unused tier queues expire", file: "transport/amqp/internal/delay/keepalive.go", pkg: pkg, test: "TestDelayedJobsSurviveAnExpiresPolicy" + one,
+			old: "queueType == topology.Classic", new: "queueType != topology.Classic",
+		},
+		{
+			bug: "AMQP: surplus jobs count as redelivered", file: "transport/amqp/prefetch.go", pkg: pkg, test: "TestLoweredPrefetchCountsRunningJobsAndNoCrash" + one,
+			old: "s.nackCounts || isCharged(h)", new: "isCharged(h)",
+		},
 	}
 }

@@ -137,7 +137,7 @@ func TestDelayedJobsSurviveAnExpiresPolicy(t *testing.T) {
 		s, _ := w.open()
 		w.policy(`^orders\.delay`, `{"expires":5000}`)
 		due := w.delayed(w.port(), slices.Repeat([]time.Duration{12 * time.Second}, 3)...)
-		t.Log("late by", w.lateness(w.arrivals(s, len(due), 2*patience), due))
+		t.Log("late by", w.lateness(w.arrivals(s, len(due), 12*time.Second+patience), due))
 	})
 }
 

@@ -31,7 +31,7 @@ func (w *world) retryThenFail(n int) []amqp091.Delivery {
 		}
 		return core.Fail(errBusy)
 	})
-	eventuallyWithin(w, 3*patience, "every job is retried and then fails", func() bool { return k.finished(core.OutcomeDead) == n })
+	eventually(w, "every job is retried and then fails", func() bool { return k.finished(core.OutcomeDead) == n })
 	for id, attempts := range k.runs() {
 		if !slices.Equal(attempts, []int{1, 2}) {
 			w.Errorf("%s ran as attempts %v", id, attempts)
