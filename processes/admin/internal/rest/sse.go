@@ -22,7 +22,7 @@ const (
 type streams struct {
 	mu      sync.Mutex
 	open    map[*http.Request]context.CancelFunc
-	servers map[*http.Server]bool // their shutdown closes the streams
+	servers map[*http.Server]bool // those with a shutdown hook; true once it has run
 }
 
 // add reports false if too many streams are open.
@@ -35,12 +35,24 @@ func (s *streams) add(r *http.Request, cancel context.CancelFunc) bool {
 	if len(s.open) >= maxStreams {
 		return false
 	}
-	if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok && !s.servers[server] {
-		s.servers[server] = true
-		server.RegisterOnShutdown(s.close) // Shutdown would wait for them forever
+	if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {
+		if down, known := s.servers[server]; down {
+			cancel()
+		} else if !known {
+			s.servers[server] = false
+			server.RegisterOnShutdown(func() { s.shutDown(server) })
+		}
 	}
 	s.open[r] = cancel
 	return true
+}
+
+// shutDown ends current and future streams, for which Shutdown would wait forever.
+func (s *streams) shutDown(server *http.Server) {
+	s.mu.Lock()
+	s.servers[server] = true
+	s.mu.Unlock()
+	s.close()
 }
 
 func (s *streams) remove(r *http.Request) {
