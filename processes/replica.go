@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/maxsize"
 )
 
 // minStable is how long a replica must have been up, at least, for its earlier
@@ -232,6 +233,7 @@ func (r *replica) newEngine(ctx context.Context, recycler *recycler, watch core.
 	if err != nil {
 		return nil, nil, fmt.Errorf("open publisher: %w", err)
 	}
+	port = maxsize.Port(port, p.spec.Name, p.spec.MaxSize)
 	extensions := p.extensions()
 	publisher := core.NewPublisher(port, core.WithFormat(p.spec.Format), core.WithExtensions(extensions...),
 		core.WithListeners(p.spec.Name, p.spec.Transport, p.spec.Queue, p.host.opts.Listeners...))

@@ -116,9 +116,6 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 			options.Extensions = append(options.Extensions, func(spec processes.Spec) core.Extension { return a.Extend(s.processOf(spec)) })
 		}
 	}
-	options.Extensions = append(options.Extensions, func(spec processes.Spec) core.Extension {
-		return core.Extension{Publish: limitSize(s.processOf(spec))}
-	})
 	return options
 }
 

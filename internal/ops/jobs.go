@@ -134,7 +134,7 @@ func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job
 	if reviver, ok := port.(deadletter.Reviver); ok && !current.StartedAt.IsZero() && delay <= 0 {
 		port = revivingPort{port, reviver}
 	}
-	publisher := core.NewPublisher(port, core.WithFormat(process.Format), core.WithExtensions(j.Extension(process.Name)))
+	publisher := core.NewPublisher(limitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(j.Extension(process.Name)))
 	return publisher.PublishAfter(ctx, next, delay)
 }
 

@@ -57,6 +57,5 @@ func (s *Service) PublishTx(ctx context.Context, tx database.Tx, name string, jo
 		return slices.Repeat([]error{err}, len(jobs))
 	}
 	s.injectTrace(ctx, jobs)
-	checks := core.WithExtensions(core.Extension{Publish: limitSize(process)})
-	return core.NewPublisher(outbox.Port{Tx: tx, Process: name}, checks).PublishBatch(ctx, jobs)
+	return core.NewPublisher(limitSize(outbox.Port{Tx: tx, Process: name}, process)).PublishBatch(ctx, jobs)
 }

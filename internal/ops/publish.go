@@ -3,10 +3,10 @@ package ops
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/maxsize"
 )
 
 // Publish stores jobs in a process's queue and waits for the broker to confirm them. It
@@ -44,19 +44,8 @@ func CheckPriority(process *config.Process, job *core.Job) error {
 // CheckSize returns an error that wraps core.ErrTooLarge if the process would dead-letter
 // job for its size.
 func CheckSize(process *config.Process, job *core.Job) error {
-	if process.MaxSize <= 0 {
-		return nil
-	}
-	buffer := sizeBuffers.Get().(*[]byte)
-	defer sizeBuffers.Put(buffer)
-	*buffer = job.As(process.Format).Append((*buffer)[:0])
-	if size := len(*buffer); size > process.MaxSize {
-		return errorf(core.ErrTooLarge, "job is %d bytes, max_size of process %s is %d bytes", size, process.Name, process.MaxSize)
-	}
-	return nil
+	return maxsize.Check(process.Name, len(job.As(process.Format).Append(nil)), process.MaxSize)
 }
-
-var sizeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPort, *core.Publisher, error) {
 	process, driver, err := s.resolve(name)
@@ -74,12 +63,11 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 	if err != nil {
 		return nil, nil, err
 	}
-	// The size check is innermost because features may add to a job's meta.
-	extensions := append(s.extensions(process), core.Extension{Publish: limitSize(process)})
+	extensions := s.extensions(process)
 	if process.Retry != (core.RetryPolicy{}) { // otherwise only the worker knows its policy
 		extensions = slices.Insert(extensions, 0, core.Extension{Publish: defaultAttempts(policy)})
 	}
-	return port, core.NewPublisher(port, core.WithFormat(process.Format), core.WithExtensions(extensions...),
+	return port, core.NewPublisher(limitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(extensions...),
 		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit)), nil
 }
 
@@ -107,22 +95,6 @@ func defaultAttempts(policy *core.Policy) core.PublishInterceptor {
 	}
 }
 
-func limitSize(process *config.Process) core.PublishInterceptor {
-	return func(next core.PublishFunc) core.PublishFunc {
-		return func(ctx context.Context, jobs []core.Outgoing) []error {
-			var errs []error
-			for i, out := range jobs {
-				if err := CheckSize(process, out.Job); err != nil {
-					if errs == nil {
-						errs = slices.Repeat([]error{core.ErrNotSent}, len(jobs))
-					}
-					errs[i] = err
-				}
-			}
-			if errs != nil {
-				return errs
-			}
-			return next(ctx, jobs)
-		}
-	}
+func limitSize(port core.PublishPort, process *config.Process) core.PublishPort {
+	return maxsize.Port(port, process.Name, process.MaxSize)
 }
