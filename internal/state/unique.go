@@ -40,6 +40,9 @@ func uniqueKey(job *core.Job) string {
 	if !bytes.Contains(job.Meta.JSON(), []byte("uniqueKey")) { // avoids parsing
 		return ""
 	}
+	if job.Meta.Replayed() > 0 { // an exported dead letter would be a duplicate of itself
+		return ""
+	}
 	return metaText(job, "uniqueKey")
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // publishBatch is how many jobs are confirmed in one round trip.
@@ -214,12 +216,14 @@ func (p *program) publishAll(cmd *cobra.Command, service *ops.Service, process *
 		}
 		errs := publisher.PublishBatch(underWay, batch)
 		for i, out := range batch {
-			if errs != nil && errs[i] != nil {
-				tally.add(out.Job, errs[i])
-				continue
+			id, err := out.Job.ID, error(nil)
+			if errs != nil {
+				id, err = p.acceptDuplicate(id, errs[i])
 			}
-			tally.add(out.Job, nil)
-			fmt.Fprintln(&ids, quoteUnsafe(out.Job.ID))
+			tally.add(id, err)
+			if err == nil {
+				fmt.Fprintln(&ids, quoteUnsafe(id))
+			}
 		}
 		if _, err := ids.WriteTo(cmd.OutOrStdout()); err != nil {
 			return fmt.Errorf("print ids: %w", err)
@@ -229,6 +233,16 @@ func (p *program) publishAll(cmd *cobra.Command, service *ops.Service, process *
 		}
 	}
 	return nil
+}
+
+// acceptDuplicate turns the rejection of a duplicate into a success with the first job's id.
+func (p *program) acceptDuplicate(id string, err error) (string, error) {
+	duplicate, ok := errors.AsType[*state.DuplicateError](err)
+	if !ok {
+		return id, err
+	}
+	fmt.Fprintf(p.process.Stderr, "%s: not published: %s\n", p.opts.Name, linesOf(duplicate.Error()))
+	return duplicate.JobID, nil
 }
 
 // batches groups jobs for publishing; it stops at the first error.

@@ -17,17 +17,17 @@ type publishTally struct {
 }
 
 // add counts one job; err = why it is not confirmed.
-func (t *publishTally) add(job *core.Job, err error) {
+func (t *publishTally) add(id string, err error) {
 	switch {
 	case err == nil:
 		t.confirmed++
-		t.waiter.add(job.ID)
+		t.waiter.add(id)
 	case errors.Is(err, core.ErrTooLarge):
 		if t.tooLarge == nil {
-			t.tooLarge = fmt.Errorf("%s: %w", quoteUnsafe(job.ID), err)
+			t.tooLarge = fmt.Errorf("%s: %w", quoteUnsafe(id), err)
 		}
 	case t.failed == nil:
-		t.failed = fmt.Errorf("%s: %w", quoteUnsafe(job.ID), err)
+		t.failed = fmt.Errorf("%s: %w", quoteUnsafe(id), err)
 	}
 }
 

@@ -75,7 +75,7 @@ func (p *program) schedulesRunCommand() *cobra.Command {
 				return err
 			}
 			defer service.Close()
-			id, err := scheduling.Run(cmd.Context(), service, args[0])
+			id, err := p.acceptDuplicate(scheduling.Run(cmd.Context(), service, args[0]))
 			if errors.Is(err, schedule.ErrUnknown) {
 				return &exitError{ExitUsage, err}
 			} else if err != nil {
