@@ -19,6 +19,10 @@ func OutboxFeature(s *Service) (Attachment, error) {
 			if settings == (config.Outbox{}) {
 				return nil
 			}
+			if s.opts.Embedded {
+				s.Logger().Warn("outbox.disabled", "detail", "with --embedded, relayed jobs would be lost on exit, so they stay in the database")
+				return nil
+			}
 			db, err := s.Database(settings.Database)
 			if err != nil {
 				return err

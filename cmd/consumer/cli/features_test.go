@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/alicebob/miniredis/v2"
+
+	"github.com/goconsumer/consumer/cmd/consumer/cli"
 )
 
 func TestPublishPrintsTheFirstIDForADuplicateButSendsAnExportedDeadLetter(t *testing.T) {
@@ -18,4 +20,11 @@ func TestPublishPrintsTheFirstIDForADuplicateButSendsAnExportedDeadLetter(t *tes
 	if jobs, _ := server.List(readyList); len(jobs) != 302 {
 		t.Errorf("%d jobs are stored, want 302", len(jobs))
 	}
+}
+
+func TestEmbeddedLeavesTheOutboxAlone(t *testing.T) {
+	t.Parallel()
+	// The program has no SQL driver, so an attempt to open the database would stop it.
+	config := embeddedProcess + "\ndatabases: {main: {url: \"postgres://127.0.0.1:1/shop\"}}\noutbox: {database: main}\n"
+	runUntil(t, cli.Options{}, config, []string{"--embedded"}, "outbox.disabled", "process.ready")
 }
