@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net/url"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -45,6 +43,8 @@ type move struct {
 	from, to *config.Process
 	opts     MoveOptions
 	report   MoveReport
+	cycle    *cycleDetector
+	tracker  *Jobs // nil if tracking is off or has failed
 }
 
 // Move transfers the waiting jobs of one process to another. A batch leaves the source only
@@ -82,6 +82,8 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 			return err
 		}
 	}
+	m.cycle = m.newCycleDetector(ctx)
+	m.tracker, _ = Lookup[*Jobs](m.service)
 	finishing, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(moveGrace, abort) })()
@@ -98,15 +100,20 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 }
 
 func (m *move) publish(ctx context.Context, port core.PublishPort, batch []transport.StoredJob) error {
-	messages := make([]core.Message, len(batch))
+	messages, ids := make([]core.Message, len(batch)), make([]string, len(batch))
 	for i, stored := range batch {
 		messages[i] = m.message(stored)
+		ids[i] = messages[i].ID
+	}
+	if m.cycle.cycles(ids) {
+		return errorf(ErrInvalid, "the same jobs keep returning to %s, so %s seems to use the same queue; no job was lost", m.from.Name, m.to.Name)
 	}
 	for i, err := range port.Publish(ctx, messages) {
 		if err != nil {
 			return fmt.Errorf("publish job %q to %s: %w", messages[i].ID, m.to.Name, err)
 		}
 	}
+	m.track(ctx, ids)
 	for _, message := range messages {
 		if message.Delay > 0 {
 			m.report.Delayed++
@@ -116,6 +123,20 @@ func (m *move) publish(ctx context.Context, port core.PublishPort, batch []trans
 	}
 	m.progress()
 	return nil
+}
+
+// track updates the records of moved jobs, so that jobs retry sends them to the target.
+// After a store error the move continues without tracking.
+func (m *move) track(ctx context.Context, ids []string) {
+	if m.tracker == nil || len(ids) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	if err := m.tracker.Moved(ctx, m.from.Name, m.to.Name, ids); err != nil {
+		m.tracker = nil
+		m.service.Logger().Warn("tracking.move_not_recorded", "error", masked(err))
+	}
 }
 
 // message prepares a job for the target. The body changes only if the job would otherwise
@@ -171,18 +192,4 @@ func (m *move) progress() {
 	if m.opts.Progress != nil {
 		m.opts.Progress(m.report)
 	}
-}
-
-// queueAddress identifies the main queue of a process, as far as the config can tell.
-func (s *Service) queueAddress(process *config.Process) string {
-	queue := process.Queue
-	if objects, _ := s.topology(process.Name); len(objects) > 0 {
-		queue = objects[0].Name // includes any key prefix
-	}
-	endpoint, _ := findEndpoint(s.Config(), process.Transport)
-	server := endpoint.Name + " " + endpoint.URL
-	if u, err := url.Parse(endpoint.URL); err == nil && !transport.IsEmbedded(endpoint.URL) {
-		server = u.Scheme + strings.Replace(u.Host, "localhost", "127.0.0.1", 1) + strings.TrimRight(strings.TrimSuffix(u.Path, "/0"), "/") + "?" + u.RawQuery
-	}
-	return server + " " + queue
 }

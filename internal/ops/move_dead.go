@@ -49,15 +49,17 @@ func (m *deadMove) page(ctx context.Context, page deadletter.Page) error {
 	if len(entries) == 0 {
 		return nil
 	}
+	var ids []string
 	var failed error
 	errs := m.sink.Store(ctx, records)
 	for i, entry := range entries {
 		if errs == nil || errs[i] == nil {
-			confirmed = append(confirmed, entry)
+			confirmed, ids = append(confirmed, entry), append(ids, entry.ID)
 		} else if failed == nil {
 			failed = fmt.Errorf("store dead letter %q at %s: %w", entry.ID, m.to.Name, errs[i])
 		}
 	}
+	m.track(ctx, ids)
 	_, err := page.Remove(ctx, confirmed)
 	m.report.Dead += len(confirmed)
 	m.progress()

@@ -61,7 +61,7 @@ func (p *program) move(cmd *cobra.Command, flags moveFlags, output outputFlag) e
 	flags.Progress = func(r ops.MoveReport) { bar.at(r.Total(), r.Total()) }
 	report, err := service.Move(cmd.Context(), flags.from, flags.to, flags.MoveOptions)
 	bar.end()
-	if err != nil && (report.Total() == 0 || flags.DryRun) {
+	if err != nil && (report.Total() == 0 || flags.DryRun || errors.Is(err, ops.ErrInvalid)) {
 		return brokerError(err)
 	}
 	if err != nil {
