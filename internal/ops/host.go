@@ -32,6 +32,7 @@ type Host struct {
 	metrics   *telemetry.Metrics // nil in a child
 	listeners []core.Listener
 	commands  builtin.Commands
+	reroutes  int // reloads that gave a process another queue or broker
 }
 
 // NewHost prepares to run the given processes. A Service has at most one Host.

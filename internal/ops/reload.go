@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"reflect"
+	"slices"
+	"strconv"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -15,11 +17,15 @@ import (
 // Reload switches to a new config and restarts only the processes that changed. After an
 // error the old config stays in effect. Calls must not overlap.
 func (h *Host) Reload(cfg *config.Config, picked []*config.Process) (processes.Changes, error) {
-	s := h.service
+	s, reroutes := h.service, h.reroutes
+	if rerouted(s.Config(), cfg) {
+		reroutes++
+	}
 	setup, err := h.setup(cfg, picked)
 	if err != nil {
 		return processes.Changes{}, err
 	}
+	restartChildren(cfg, setup, reroutes)
 	before := s.config.Swap(cfg) // the processes that start now read it
 	changes, err := h.manager.Reload(setup)
 	if err != nil {
@@ -29,6 +35,7 @@ func (h *Host) Reload(cfg *config.Config, picked []*config.Process) (processes.C
 	if err != nil {
 		return changes, err
 	}
+	h.reroutes = reroutes
 	s.drivers.keep(cfg.Transports)
 	for _, name := range changes.Started {
 		h.watchQueue(name)
@@ -42,6 +49,36 @@ func (h *Host) Reload(cfg *config.Config, picked []*config.Process) (processes.C
 		}
 	}
 	return changes, nil
+}
+
+// rerouted reports whether a process of a has another queue or broker in b.
+func rerouted(a, b *config.Config) bool {
+	return slices.ContainsFunc(a.Processes, func(old *config.Process) bool {
+		next := b.Process(old.Name)
+		if next == nil {
+			return false
+		}
+		before, _ := findEndpoint(a, old.Transport)
+		after, _ := findEndpoint(b, next.Transport)
+		return old.Queue != next.Queue || before.URL != after.URL
+	})
+}
+
+// restartChildren makes the manager restart child processes with Go handlers after each
+// reroute. They hold a snapshot of the config and would keep publishing to the old queue.
+func restartChildren(cfg *config.Config, setup processes.Setup, reroutes int) {
+	inGo := func(pattern string) bool {
+		_, configured := findHandler(cfg, pattern)
+		return !configured
+	}
+	for i, spec := range setup.Specs {
+		if reroutes == 0 || spec.Isolation != processes.IsolationOS {
+			continue
+		}
+		if view, err := setup.Registry.View(spec.Types); err == nil && slices.ContainsFunc(view.Types(), inGo) {
+			setup.Specs[i].Revision += "/" + strconv.Itoa(reroutes)
+		}
+	}
 }
 
 // sameQueue reports whether a process and its endpoint are equal in two configs.
