@@ -39,19 +39,6 @@ func (s *Service) Driver(name string) (core.Driver, error) {
 	return s.driverFor(endpoint)
 }
 
-// Endpoint returns the address of a transport. For an embedded broker, which it starts if
-// necessary, that is the URL that the broker listens on.
-func (s *Service) Endpoint(name string) (processes.Endpoint, error) {
-	endpoint, err := s.configured(name)
-	if err != nil {
-		return endpoint, err
-	}
-	s.drivers.mu.Lock()
-	defer s.drivers.mu.Unlock()
-	endpoint.URL, err = s.dialURL(endpoint)
-	return endpoint, err
-}
-
 // resolve returns a process and its driver.
 func (s *Service) resolve(name string) (*config.Process, core.Driver, error) {
 	process, err := s.Process(name)

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -46,8 +45,7 @@ type Options struct {
 	// If it is nil, such a name is an error.
 	Undeclared func(name string) *config.Process
 
-	Logger    *slog.Logger                // default slog.Default()
-	LookupEnv func(string) (string, bool) // default os.LookupEnv
+	Logger *slog.Logger // default slog.Default()
 
 	parentBrokers map[string]string // in a child: the URLs of embedded brokers by transport name
 }
@@ -70,9 +68,6 @@ func Open(cfg *config.Config, opts Options) (*Service, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.Default()
 	}
-	if opts.LookupEnv == nil {
-		opts.LookupEnv = os.LookupEnv
-	}
 	s := &Service{opts: opts}
 	s.config.Store(cfg)
 	for _, attach := range opts.Features {
@@ -94,9 +89,6 @@ func (s *Service) Logger() *slog.Logger { return s.opts.Logger }
 
 // Role returns the role that the Service was opened with.
 func (s *Service) Role() Role { return s.opts.Role }
-
-// LookupEnv reads the program's environment.
-func (s *Service) LookupEnv(key string) (string, bool) { return s.opts.LookupEnv(key) }
 
 // Host returns the host that NewHost created, or nil.
 func (s *Service) Host() *Host { return s.host.Load() }

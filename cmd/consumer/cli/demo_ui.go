@@ -54,8 +54,9 @@ func (p *program) openShop() (*ops.Service, error) {
 		return nil, err
 	}
 	options := p.serviceOptions(ops.RoleHost)
-	options.Registry, options.LookupEnv = registry, func(string) (string, bool) { return "", false }
-	cfg, err := config.Parse("demo", shop.Config, config.Options{Transports: options.Transports, LookupEnv: options.LookupEnv})
+	options.Registry = registry
+	noEnv := func(string) (string, bool) { return "", false }
+	cfg, err := config.Parse("demo", shop.Config, config.Options{Transports: options.Transports, LookupEnv: noEnv})
 	if err != nil {
 		return nil, err
 	}

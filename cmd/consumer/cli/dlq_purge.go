@@ -43,7 +43,7 @@ func (p *program) dlqPurgeCommand() *cobra.Command {
 		ask := filter == deadletter.Filter{} && !flags.yes && !flags.dryRun
 		switch {
 		case !(flags.rate >= 0): // NaN too
-			return usageErrorf("--rate=%g is no number of jobs a second: write one from 0 (no limit)", flags.rate)
+			return usageErrorf("--rate=%g must be a positive number of jobs per second, or 0 for no limit", flags.rate)
 		case ask && !isTerminal(p.process.Stdin):
 			return usageErrorf("without a filter purge removes every dead letter of the process: add --yes if that is meant")
 		}

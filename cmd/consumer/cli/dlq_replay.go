@@ -38,7 +38,7 @@ A dead letter is removed only after the broker has confirmed its job.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {
 		case !(flags.rate >= 0): // NaN too
-			return usageErrorf("--rate=%g is no number of jobs a second: write one from 0 (no limit)", flags.rate)
+			return usageErrorf("--rate=%g must be a positive number of jobs per second, or 0 for no limit", flags.rate)
 		case flags.stdout && (flags.dryRun || flags.to != "" || flags.rate > 0):
 			return usageErrorf("--stdout publishes nothing, so --dry-run, --rate and --to do not go with it")
 		}

@@ -22,7 +22,7 @@ func (p *program) openLog() error {
 			return err
 		}
 	default:
-		return usageErrorf("--log-level=%s is none of debug, info, warn, error", p.logLevel)
+		return usageErrorf("--log-level=%s must be one of debug, info, warn, error", p.logLevel)
 	}
 	options := &slog.HandlerOptions{Level: level}
 	format := p.logFormat
@@ -39,7 +39,7 @@ func (p *program) openLog() error {
 	case "text":
 		p.logger = slog.New(slog.NewTextHandler(p.logWriter, options))
 	default:
-		return usageErrorf("--log-format=%s is none of auto, json, text", p.logFormat)
+		return usageErrorf("--log-format=%s must be one of auto, json, text", p.logFormat)
 	}
 	return nil
 }

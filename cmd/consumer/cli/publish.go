@@ -72,7 +72,7 @@ indented objects. The whole file is checked before the first job is sent.`,
 		if flags.file != "" {
 			for _, other := range []string{"type", "payload", "meta", "priority", "count"} {
 				if cmd.Flags().Changed(other) {
-					return usageErrorf("--file and --%s exclude each other: a line of the file has all of the job", other)
+					return usageErrorf("--file and --%s cannot be combined: set it in the jobs of the file", other)
 				}
 			}
 		}
@@ -165,7 +165,7 @@ func (f publishFlags) job() (*core.Job, error) {
 			return nil, usageErrorf("--priority: %w", err)
 		}
 		if _, known := job.Meta.Priority(); !known {
-			return nil, usageErrorf("--priority=%s is none of critical, high, medium, normal, low or a number", f.priority)
+			return nil, usageErrorf("--priority=%s must be one of critical, high, medium, normal, low or a number", f.priority)
 		}
 	}
 	return job, nil

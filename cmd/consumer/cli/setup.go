@@ -80,7 +80,7 @@ func isFaults(err error) bool {
 func (p *program) serviceOptions(role ops.Role) ops.Options {
 	return ops.Options{
 		Role: role, Transports: p.transports(), Features: p.features(),
-		Registry: p.opts.Registry, Logger: p.logger, LookupEnv: p.lookupEnv,
+		Registry: p.opts.Registry, Logger: p.logger,
 	}
 }
 

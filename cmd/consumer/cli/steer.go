@@ -137,7 +137,7 @@ func (p *program) askHost(ctx context.Context, verb string, service *ops.Service
 		return steered{}, fmt.Errorf("the host at %s says: %s", address, cmp.Or(answer.Detail, response.Status))
 	}
 	if err != nil {
-		return steered{}, fmt.Errorf("the host at %s gave an answer that is no JSON: %w", address, err)
+		return steered{}, fmt.Errorf("the host at %s sent invalid JSON: %w", address, err)
 	}
 	return steered{process.Name, answer.State, "host at " + address}, nil
 }
