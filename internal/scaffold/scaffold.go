@@ -19,7 +19,7 @@ var templates embed.FS
 type Options struct {
 	Go bool // add a Go program
 	// Checkout is a clone of consumer for go.mod to point to. The default is the clone
-	// that this program was built from, if it is still there.
+	// that this program was built from, or else the one that it runs in.
 	Checkout string
 }
 
