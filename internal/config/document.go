@@ -74,3 +74,19 @@ func toUTF8(body []byte) []byte {
 	}
 	return decoded
 }
+
+// explainInvisible extends the errors whose line has a character that only looks like a space.
+func explainInvisible(errs Errors, body []byte) {
+	lines := bytes.Split(toUTF8(body), []byte("\n"))
+	for i, err := range errs {
+		if err.Line < 1 || err.Line > len(lines) {
+			continue
+		}
+		switch line := bytes.TrimLeft(lines[err.Line-1], " "); {
+		case bytes.HasPrefix(line, []byte("\t")):
+			errs[i].Text += " (the line is indented with a tab; use spaces)"
+		case bytes.ContainsAny(line, "\u00a0\u200b\u3000"):
+			errs[i].Text += " (the line has a non-breaking or other Unicode space; use plain spaces)"
+		}
+	}
+}

@@ -62,6 +62,8 @@ func TestCommonSpellingsAreAccepted(t *testing.T) {
 
 func TestErrorsQuoteTheValueAndSuggestTheFix(t *testing.T) {
 	for file, want := range map[string]string{
+		"admin:\n\tlisten: x":                                            "indented with a tab",
+		"admin:\n  listen:\u00a0x":                                       "non-breaking",
 		oneProcess("retry: {type: exponentail}"):                         `not "exponentail"; did you mean "exponential"?`,
 		oneProcess("isolation: ${SECRET}"):                               `not "${SECRET}"`,
 		oneProcess("default_job_type: ${EMPTY:?set it in .env}"):         `needs the environment variable EMPTY: set it in .env`,

@@ -38,6 +38,7 @@ func load(path string, body []byte, opts Options, readFile func(string) ([]byte,
 	}
 	if len(l.errs) > 0 {
 		next, _ := c.Select(nil)
+		explainInvisible(l.errs, body)
 		return nil, append(l.errs, next...).sorted()
 	}
 	l.collectValues()
