@@ -60,7 +60,7 @@ linters:
         # What only tests need stays out of the product.
         test-only:
           list-mode: lax
-          files: ["!$test", "!**/core/drivertest/**", "!**/core/coretest/**", "!**/integration/**", "!**/internal/test*/**"]
+          files: ["!$test", "!**/core/drivertest/**", "!**/core/coretest/**", "!**/consumertest/**", "!**/integration/**", "!**/internal/test*/**"]
           deny:
             - pkg: go.uber.org/goleak
               desc: a test helper

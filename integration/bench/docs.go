@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,50 +15,51 @@ import (
 // headline is a line of a family's summary: one value of one row.
 type headline struct{ label, row, value string }
 
-// section is a part of a document that is written from a family's results. It
-// stands between "<!-- bench: <family> <name> -->" and "<!-- bench: end -->".
-type section struct {
-	file, name string
-	write      func(r *report, f family) string
-}
-
-// sections are all of them; the files are named from this directory.
-func sections() []section {
-	return []section{
-		{"README.md", "results", func(r *report, f family) string {
-			var out strings.Builder
-			r.print(&out, f, true)
-			return out.String()
-		}},
-		{"../../README.md", "summary", (*report).summary},
-	}
-}
+// The documents with generated tables, relative to this directory. A table stands between
+// "<!-- bench: NAME -->" and endMarker.
+const (
+	manualPage = "../../docs/benchmarks.md"
+	readme     = "../../README.md"
+	endMarker  = "<!-- bench: end -->"
+)
 
 // resultsOf is where a family's last full run is kept.
 func resultsOf(f family) string { return filepath.Join("results", f.name+".json") }
 
-// documents gives every document as it should be, by its file.
+// documents returns the content that each document should have.
 func documents() (map[string][]byte, error) {
-	texts := map[string][]byte{}
+	page, err := os.ReadFile(manualPage)
+	if err != nil {
+		return nil, err
+	}
+	reports := map[string]*report{}
 	for _, f := range families() {
-		r, err := readReport(resultsOf(f))
-		if err != nil {
+		if reports[f.name], err = readReport(resultsOf(f)); err != nil {
 			return nil, err
 		}
-		for _, s := range sections() {
-			text := texts[s.file]
-			if text == nil {
-				if text, err = os.ReadFile(s.file); err != nil {
-					return nil, err
-				}
-			}
-			begin := fmt.Sprintf("<!-- bench: %s %s -->\n", f.name, s.name)
-			if texts[s.file], err = replaceBetween(text, begin, "<!-- bench: end -->", s.write(r, f)); err != nil {
-				return nil, fmt.Errorf("%s: %w", s.file, err)
-			}
+		if page, err = replaceBetween(page, "<!-- bench: "+f.name+" -->\n", endMarker, reports[f.name].summary(f)); err != nil {
+			return nil, fmt.Errorf("%s: %w", manualPage, err)
 		}
 	}
-	return texts, nil
+	front, err := os.ReadFile(readme)
+	if err == nil {
+		front, err = replaceBetween(front, "<!-- bench: headlines -->\n", endMarker, headlines(reports))
+	}
+	return map[string][]byte{manualPage: page, readme: front}, err
+}
+
+// headlines is the README's table: one drain rate per broker, next to a peer's.
+func headlines(reports map[string]*report) string {
+	t := newTable(table.Row{"Broker", "consumer", "In the same run"})
+	for _, h := range []struct{ title, family, row, peer string }{
+		{"Redis", "redis", "drain noop c64", asynqName},
+		{"RabbitMQ", "amqp", "quorum noop c64", watermillAMQP},
+		{"Kafka", "kafka", "drain noop c64", watermillSarama},
+	} {
+		rate := func(who string) string { return number(median(reports[h.family].series(h.row, who, "jobs_per_s"))) }
+		t.AppendRow(table.Row{h.title, rate(bare), h.peer + ": " + rate(h.peer)})
+	}
+	return t.RenderMarkdown()
 }
 
 func replaceBetween(text []byte, begin, end, inner string) ([]byte, error) {
@@ -86,13 +88,13 @@ func updateDocuments() error {
 	return nil
 }
 
-// summary has a line for each headline and a column for each contender that does
-// the first one, and says how busy the machine was.
+// summary has a line for each headline and a column for each contender that has a value
+// in one, followed by the conditions of the run.
 func (r *report) summary(f family) string {
 	var who []contender
 	header := table.Row{""}
 	for _, c := range f.contenders {
-		if len(r.series(f.summary[0].row, c.name, f.summary[0].value)) > 0 {
+		if slices.ContainsFunc(f.summary, func(h headline) bool { return len(r.series(h.row, c.name, h.value)) > 0 }) {
 			who = append(who, c)
 			header = append(header, c.name)
 		}
@@ -106,6 +108,6 @@ func (r *report) summary(f family) string {
 		t.AppendRow(line)
 	}
 	m := r.Machine
-	return fmt.Sprintf("%s\n\nMeasured on %s with %d CPUs, load %s before and %s after, %d repetitions.",
-		t.RenderMarkdown(), m.At.Format(time.DateOnly), m.CPUs, m.LoadAtStart, m.LoadAtEnd, r.Options.Repetitions)
+	return fmt.Sprintf("%s\n\n`make bench ARGS='-broker %s -reps %d -scale %g'` on %s, %d cores of %s.",
+		t.RenderMarkdown(), f.name, r.Options.Repetitions, r.Options.Scale, m.At.Format(time.DateOnly), m.CPUs, m.CPU)
 }

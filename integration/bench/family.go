@@ -22,7 +22,7 @@ type family struct {
 	contenders  []contender
 	rows        []row
 	targets     []target
-	summary     []headline // for the project's README
+	summary     []headline // for docs/benchmarks.md
 }
 
 // broker is a running server that belongs to the parent.

@@ -1,0 +1,57 @@
+package manual_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/transport/all"
+)
+
+func TestShippedConfigMatchesTheComposeFile(t *testing.T) {
+	cfg, err := config.Load(root+"consumer.yaml", config.Options{Transports: all.Transports(), LookupEnv: func(string) (string, bool) { return "", false }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, family := range []string{"redis", "amqp", "kafka"} {
+		if p := cfg.Process("job-" + family); p == nil || p.Family != family {
+			t.Errorf("job-%s is %+v", family, p)
+		}
+	}
+	for _, e := range cfg.Transports {
+		for _, address := range regexp.MustCompile(`127\.0\.0\.1:\d+`).FindAllString(e.URL+" "+e.Management, -1) {
+			if !strings.Contains(read(t, "compose.yaml"), `"`+address+":") {
+				t.Errorf("compose.yaml does not publish %s", address)
+			}
+		}
+	}
+}
+
+// RabbitMQ's command-line tools would create the Erlang cookie as root.
+func TestComposeHealthcheckRunsNoRabbitMQTool(t *testing.T) {
+	if check := regexp.MustCompile(`healthcheck:.*rabbitmq.*`).FindString(read(t, "compose.yaml")); check != "" {
+		t.Error(check)
+	}
+}
+
+// RestartPreventExitStatus applies to the main process only.
+func TestSystemdDoesNotRestartOnAConfigError(t *testing.T) {
+	unit := read(t, "contrib/consumer.service")
+	if strings.Contains(unit, "ExecStartPre=") || !strings.Contains(unit, "RestartPreventExitStatus=78") {
+		t.Errorf("the unit would restart after exit code 78:\n%s", unit)
+	}
+}
+
+func TestKubernetesConfigListensOnTheProbedPort(t *testing.T) {
+	secret := map[string]string{"BROKER_URL": "amqp://broker", "CONSUMER_TOKEN": "token"}
+	cfg, err := config.Load(root+"contrib/kubernetes/consumer.yaml", config.Options{
+		Transports: all.Transports(), LookupEnv: func(name string) (string, bool) { return secret[name], secret[name] != "" },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if port := strings.TrimPrefix(cfg.Admin.Listen, "0.0.0.0:"); !strings.Contains(read(t, "contrib/kubernetes/deployment.yaml"), "containerPort: "+port) {
+		t.Errorf("the deployment does not expose %s", cfg.Admin.Listen)
+	}
+}

@@ -1,0 +1,130 @@
+package manual_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+)
+
+const patience = 30 * time.Second
+
+// samples returns the code blocks of a page in one language.
+func samples(t *testing.T, page, language string) []string {
+	var blocks []string
+	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(read(t, page), -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+func mustRun(lab *e2e.Lab, binary e2e.Binary, args ...string) {
+	lab.T.Helper()
+	if code, _, stderr := lab.Run(binary, args...); code != 0 {
+		lab.T.Fatalf("%v: exit %d: %s", args, code, stderr)
+	}
+}
+
+func awaitLog(t *testing.T, p *e2e.Program, text string) {
+	t.Helper()
+	e2e.Eventually(t, patience, "the log has "+text, func() bool { return strings.Contains(p.Stderr.String(), text) })
+}
+
+func goCommand(t *testing.T, dir string, args ...string) {
+	t.Helper()
+	if out, err := exec.Command("go", append([]string{"-C", dir}, args...)...).CombinedOutput(); err != nil {
+		t.Fatalf("go %v: %v\n%s", args, err, out)
+	}
+}
+
+// newProject runs init --go in an empty directory.
+func newProject(lab *e2e.Lab) string {
+	dir := lab.T.TempDir()
+	mustRun(lab, e2e.Stock, "init", "--go", dir)
+	return dir
+}
+
+// buildProgram compiles source as a further package of a project.
+func buildProgram(t *testing.T, project, name, source string) e2e.Binary {
+	dir := filepath.Join(project, name)
+	os.Mkdir(dir, 0o700)
+	os.WriteFile(filepath.Join(dir, "main.go"), []byte(source), 0o600)
+	goCommand(t, dir, "build", "-ldflags=-w", "-o", name)
+	return func() (string, error) { return filepath.Join(dir, name), nil }
+}
+
+func TestInitWritesAProjectThatPassesItsTest(t *testing.T) {
+	goCommand(t, newProject(e2e.NewBareLab(t, nil)), "test", "-vet=off", "-run=TestCloseOrder")
+}
+
+// The README leaves out the imports and the surroundings of the publishing statements.
+const (
+	sampleImports = `package main
+import ("context"; "log"; "os"; "os/signal"; "syscall"; "time"; "github.com/goconsumer/consumer"; "github.com/goconsumer/consumer/transport/redis")
+var _, _, _, _ = os.Interrupt, signal.Notify, syscall.SIGTERM, time.Second
+`
+	publisherStart = "type OrderClose struct{ ID int }\nfunc main() {\nctx := context.Background()\n"
+	publisherEnd   = "if err != nil { log.Fatal(id, err) }\n}"
+)
+
+func TestReadmeSamplesWorkTogether(t *testing.T) {
+	lab := e2e.NewBareLab(t, nil)
+	local := strings.NewReplacer("redis://localhost:6379", testredis.Start(t).URL(), "time.Minute", "time.Millisecond", "localhost:8080", e2e.FreeAddress(t))
+	code, project := samples(t, "README.md", "go"), newProject(lab)
+	if lines := strings.Count(code[0], "\n"); lines > 20 {
+		t.Errorf("the worker has %d lines, want at most 20", lines)
+	}
+	lab.Configure(local.Replace(samples(t, "README.md", "yaml")[0]))
+	worker := lab.Start(buildProgram(t, project, "worker", local.Replace(sampleImports+code[0])), nil)
+
+	mustRun(lab, buildProgram(t, project, "publisher", local.Replace(sampleImports+publisherStart+code[1]+publisherEnd)))
+	awaitLog(t, worker, "closing order 7")
+
+	mustRun(lab, e2e.Stock, "publish", "--process=orders", "--type=order.close", `--payload={"ID":8}`)
+	awaitLog(t, worker, "closing order 8")
+
+	for _, name := range []string{"redis", "rabbit", "kafka"} {
+		lab.Configure(strings.Replace(samples(t, "README.md", "yaml")[0], "transport: redis", "transport: "+name, 1))
+		mustRun(lab, e2e.Stock, "config", "check")
+	}
+}
+
+func TestChineseReadmeHasTheSameSamples(t *testing.T) {
+	comment := regexp.MustCompile(` +(//|#) .*`)
+	for _, language := range []string{"sh", "go", "yaml"} {
+		code := func(page string) string {
+			return comment.ReplaceAllString(strings.Join(samples(t, page, language), ""), "")
+		}
+		if english, chinese := code("README.md"), code("README.zh-CN.md"); english != chinese {
+			t.Errorf("the %s samples differ:\n%s\n%s", language, english, chinese)
+		}
+	}
+}
+
+func TestHeadlineCommandHandlesAJobOnRabbitMQ(t *testing.T) {
+	e2e.On(t, func(t *testing.T, b e2e.Broker) {
+		lab := e2e.NewBareLab(t, b)
+		lab.Configure(read(t, "consumer.yaml"))
+		// The management plugin is optional, so nothing listens at its address.
+		lab.Edit("amqp://guest:guest@127.0.0.1:5672/", b.URL(), "127.0.0.1:15672", e2e.FreeAddress(t), "127.0.0.1:9090", "127.0.0.1:0")
+		worker := lab.Start(e2e.Stock, nil, "run", "--process=job-amqp")
+		mustRun(lab, e2e.Stock, "publish", "--process=job-amqp", "--type=demo.hello")
+		awaitLog(t, worker, "job.done")
+		worker.Stop(patience)
+	}, "RabbitMQ")
+}
+
+func TestHeadlineCommandStartsWithoutABroker(t *testing.T) {
+	lab := e2e.NewBareLab(t, nil)
+	lab.Configure(read(t, "consumer.yaml"))
+	worker := lab.Start(e2e.Stock, []string{"CONSUMER_LISTEN=127.0.0.1:0"}, "run", "--process=job-amqp", "--embedded")
+	e2e.AwaitReadiness(t, worker.AdminAddr(), 200, patience)
+	awaitLog(t, worker, "RabbitMQ")
+	worker.Stop(patience)
+}
