@@ -17,7 +17,7 @@ import (
 
 var _ transport.Diagnoser = (*Driver)(nil)
 
-const permissionsFix = "Grant the ACLs listed in docs/transports/kafka.md."
+const permissionsFix = "grant the ACLs listed in docs/transports/kafka.md"
 
 // Diagnose implements transport.Diagnoser.
 func (d *Driver) Diagnose(ctx context.Context, b core.Binding) (findings []transport.Finding, err error) {
@@ -38,7 +38,7 @@ func passed(check, message string) transport.Finding {
 }
 
 func cannotRun(check, message, fix string) transport.Finding {
-	return transport.Finding{Check: check, Severity: transport.SeverityError, Message: message, Consequence: "Workers cannot run jobs.", Fix: fix}
+	return transport.Finding{Check: check, Severity: transport.SeverityError, Message: message, Consequence: "workers cannot run jobs", Fix: fix}
 }
 
 func (t topology) diagnoseVersion(ctx context.Context, adm *kadm.Client) (finding transport.Finding, err error) {
@@ -49,11 +49,11 @@ func (t topology) diagnoseVersion(ctx context.Context, adm *kadm.Client) (findin
 	} else if t.options.Protocol == ProtocolNext {
 		key, least, release = kmsg.ConsumerGroupHeartbeat, 1, "4.0"
 	}
-	finding = passed("version", "the brokers support the protocol of Kafka "+release)
+	finding = passed("version", "all reachable brokers meet the minimum version, Kafka "+release)
 	err = cluster.EachBroker(ctx, adm, func(b kadm.BrokerApiVersions) error {
 		if most, has := b.KeyMaxVersion(key.Int16()); !has || most < least {
 			finding = cannotRun("version", fmt.Sprintf("broker %d is older than Kafka %s", b.NodeID, release),
-				"Upgrade Kafka. The default kafka.mode and kafka.protocol need 2.5.")
+				"upgrade Kafka; the default kafka.mode and kafka.protocol need 2.5")
 		}
 		return nil
 	})
@@ -106,17 +106,17 @@ func (d *Driver) diagnoseTopics(ctx context.Context, b core.Binding, t topology,
 	}
 	if err != nil {
 		return append(findings, transport.Finding{Check: "topics", Severity: transport.SeverityWarning, Message: err.Error(),
-			Consequence: "Retention and replication were not fully checked.", Fix: permissionsFix})
+			Consequence: "retention and replication were not fully checked", Fix: permissionsFix})
 	}
 	if retention := state.Retention(t.Topic); retention > 0 {
 		findings = append(findings, transport.Finding{Check: topics.CheckRetention, Severity: transport.SeverityInfo,
 			Message:     fmt.Sprintf("topic %s keeps records for %s", t.Topic, retention),
-			Consequence: "Jobs that wait longer are deleted.", Fix: "Keep retention.ms above the longest backlog or outage."})
+			Consequence: "jobs that wait longer are deleted", Fix: "keep retention.ms above the longest backlog or outage"})
 	}
 	if state.Details[t.Topic].Partitions.NumReplicas() == 1 {
 		findings = append(findings, transport.Finding{Check: topics.CheckReplication, Severity: transport.SeverityWarning,
 			Message:     "topic " + t.Topic + " has one replica",
-			Consequence: "Its jobs are lost if that broker's disk or host fails.", Fix: "Use three brokers and three replicas in production."})
+			Consequence: "its jobs are lost if that broker's disk or host fails", Fix: "use three brokers and three replicas in production"})
 	}
 	for _, check := range auditChecks() {
 		if !slices.ContainsFunc(findings, func(f transport.Finding) bool { return f.Check == check }) {
@@ -129,7 +129,7 @@ func (d *Driver) diagnoseTopics(ctx context.Context, b core.Binding, t topology,
 func (t topology) diagnoseExistence(details kadm.TopicDetails) transport.Finding {
 	const check = "topics"
 	if err := unreadable(details, t.Topic); err != nil && details.Has(t.Topic) {
-		return cannotRun(check, "topic "+t.Topic+": "+err.Error(), "Start these brokers.")
+		return cannotRun(check, "topic "+t.Topic+": "+err.Error(), "start these brokers")
 	}
 	switch missing := slices.DeleteFunc(t.All(), details.Has); {
 	case len(missing) == 0:
@@ -137,14 +137,14 @@ func (t topology) diagnoseExistence(details kadm.TopicDetails) transport.Finding
 	case t.options.Declare == DeclareAuto:
 		return passed(check, fmt.Sprintf("%d topics will be created at the first start", len(missing)))
 	default:
-		return cannotRun(check, "missing topics: "+strings.Join(missing, ", "), "Run consumer topology apply, or set kafka.declare: auto.")
+		return cannotRun(check, "missing topics: "+strings.Join(missing, ", "), "run consumer topology apply, or set kafka.declare: auto")
 	}
 }
 
 // diagnoseOptions explains behaviour that follows from the options alone.
 func (t topology) diagnoseOptions() []transport.Finding {
 	findings := []transport.Finding{{Check: "clock", Severity: transport.SeverityInfo, Message: "Kafka does not report its clock",
-		Consequence: "Delays are off by the clock difference between publishers and workers.", Fix: "Synchronise all hosts with NTP."}}
+		Consequence: "delays are off by the clock difference between publishers and workers", Fix: "synchronise all hosts with NTP"}}
 	o := t.options
 	if o.Mode == ModeGroup && (o.StaticID == "" || o.Protocol == ProtocolNext) {
 		message := "kafka.static_id is not set"
@@ -152,13 +152,13 @@ func (t topology) diagnoseOptions() []transport.Finding {
 			message = "with kafka.protocol: next, static_id only helps after a graceful shutdown"
 		}
 		findings = append(findings, transport.Finding{Check: "rejoin", Severity: transport.SeverityInfo, Message: message,
-			Consequence: fmt.Sprintf("After a crash, a restarted worker waits up to %s, because the old member keeps its partitions until its session expires.", o.SessionTimeout),
-			Fix:         "Set kafka.static_id to a stable name per host (with protocol: classic), or lower kafka.session_timeout."})
+			Consequence: fmt.Sprintf("after a crash, a restarted worker waits up to %s, because the old member keeps its partitions until its session expires", o.SessionTimeout),
+			Fix:         "set kafka.static_id to a stable name per host (with protocol: classic), or lower kafka.session_timeout"})
 	}
 	if o.Start == StartLatest {
 		findings = append(findings, transport.Finding{Check: "start", Severity: transport.SeverityWarning, Message: "kafka.start is latest",
-			Consequence: "If the group has no members for offsets.retention.minutes (7 days by default), waiting jobs are skipped.",
-			Fix:         "Remove kafka.start once the group has run."})
+			Consequence: "if the group has no members for offsets.retention.minutes (7 days by default), waiting jobs are skipped",
+			Fix:         "remove kafka.start once the group has run"})
 	}
 	return findings
 }

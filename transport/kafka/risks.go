@@ -66,8 +66,8 @@ func (d *Driver) audit(ctx context.Context, b core.Binding, t topology, adm *kad
 		Check: topics.CheckRetention, Severity: transport.SeverityDataLoss,
 		Message: fmt.Sprintf("the oldest unfinished job in topic %s is %s old, and retention.ms is %s",
 			t.Topic, time.Since(oldest.produced).Round(time.Second), retention),
-		Consequence: "Kafka deletes older jobs, finished or not.",
-		Fix:         "Add workers, or run " + topics.AlterCommand(t.Topic, topics.ConfigRetentionTime, "-1"),
+		Consequence: "Kafka deletes older jobs, finished or not",
+		Fix:         "add workers, or run " + topics.AlterCommand(t.Topic, topics.ConfigRetentionTime, "-1"),
 	}}), nil
 }
 

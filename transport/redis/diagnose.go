@@ -38,7 +38,7 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 	}
 	if c.info["redis_version"] == "" {
 		c.add("server", transport.SeverityInfo, "INFO is not available",
-			"Version, eviction, persistence and replication were not checked.", "Grant +info, or check these settings with the provider.")
+			"version, eviction, persistence and replication were not checked", "grant +info, or check these settings with the provider")
 	} else {
 		c.version()
 		c.eviction()
@@ -74,7 +74,7 @@ func (c *diagnosis) version() {
 	}
 	var major, minor int
 	if _, err := fmt.Sscanf(c.info["redis_version"], "%d.%d", &major, &minor); err == nil && (major < 6 || major == 6 && minor < 2) {
-		c.add("version", transport.SeverityError, name, "Workers cannot start without BLMOVE.", "Upgrade to Redis 6.2 or newer.")
+		c.add("version", transport.SeverityError, name, "workers cannot start without BLMOVE", "upgrade to Redis 6.2 or newer")
 		return
 	}
 	c.pass("version", name)
@@ -86,28 +86,28 @@ func (c *diagnosis) eviction() {
 	case policy == "noeviction":
 		c.pass("eviction", message)
 	case policy == "":
-		c.add("eviction", transport.SeverityInfo, message, "An allkeys policy would delete queues.", "Check the policy with the provider.")
+		c.add("eviction", transport.SeverityInfo, message, "an allkeys policy would delete queues", "check the policy with the provider")
 	case strings.HasPrefix(policy, "volatile-"):
 		c.add("eviction", transport.SeverityWarning, message,
-			"When memory is full, Redis deletes keys with a TTL, such as crash counts and locks. Jobs are kept.", evictionFix)
+			"when memory is full, Redis deletes keys with a TTL, such as crash counts and locks; jobs are kept", evictionFix)
 	default:
-		c.add("eviction", transport.SeverityDataLoss, message, "When memory is full, Redis deletes whole queues.", evictionFix)
+		c.add("eviction", transport.SeverityDataLoss, message, "when memory is full, Redis deletes whole queues", evictionFix)
 	}
 }
 
 func (c *diagnosis) persistence(ctx context.Context) {
-	const check, fix = "persistence", "Run CONFIG SET appendonly yes, and add it to redis.conf."
+	const check, fix = "persistence", "run CONFIG SET appendonly yes, and add it to redis.conf"
 	save, known := c.client.ConfigGet(ctx, "save").Val()["save"]
 	switch {
 	case c.info["aof_last_write_status"] == "err" || c.info["rdb_last_bgsave_status"] == "err":
 		c.add(check, transport.SeverityDataLoss, "the last write to disk failed",
-			"A restart loses the jobs since the last successful write.", "Check the server's log and disk space.")
+			"a restart loses the jobs since the last successful write", "check the server's log and disk space")
 	case c.info["aof_enabled"] == "1":
 		c.pass(check, "the append-only file is enabled")
 	case known && save == "":
-		c.add(check, transport.SeverityDataLoss, "the append-only file and snapshots are disabled", "A restart of Redis loses all jobs.", fix)
+		c.add(check, transport.SeverityDataLoss, "the append-only file and snapshots are disabled", "a restart of Redis loses all jobs", fix)
 	default:
-		c.add(check, transport.SeverityWarning, "the append-only file is disabled", "A crash of Redis loses the jobs since the last snapshot.", fix)
+		c.add(check, transport.SeverityWarning, "the append-only file is disabled", "a crash of Redis loses the jobs since the last snapshot", fix)
 	}
 }
 
@@ -116,11 +116,11 @@ func (c *diagnosis) replication(wait int) {
 	connected, _ := strconv.Atoi(c.info["connected_slaves"])
 	switch message := fmt.Sprintf("%d replicas are connected, and redis.wait_replicas is %d", connected, wait); {
 	case c.info["role"] == "slave":
-		c.add(check, transport.SeverityError, "the server is a replica", "Jobs cannot be published or claimed.", "Point the URL at the primary.")
+		c.add(check, transport.SeverityError, "the server is a replica", "jobs cannot be published or claimed", "point the URL at the primary")
 	case connected < wait:
-		c.add(check, transport.SeverityError, message, "Publishing fails and workers do not start.", "Connect more replicas, or lower redis.wait_replicas.")
+		c.add(check, transport.SeverityError, message, "publishing fails and workers do not start", "connect more replicas, or lower redis.wait_replicas")
 	case connected > 0 && wait == 0:
-		c.add(check, transport.SeverityWarning, message, "A failover loses the jobs that were not replicated yet.", "Set redis.wait_replicas: 1.")
+		c.add(check, transport.SeverityWarning, message, "a failover loses the jobs that were not replicated yet", "set redis.wait_replicas: 1")
 	default:
 		c.pass(check, message)
 	}
@@ -130,10 +130,10 @@ func (c *diagnosis) permissions(ctx context.Context, denied error) {
 	const check = "permissions"
 	switch {
 	case denied != nil:
-		c.add(check, transport.SeverityError, denied.Error(), "Workers do not start.", "Allow the commands and keys listed in docs/transports/redis.md.")
+		c.add(check, transport.SeverityError, denied.Error(), "workers do not start", "allow the commands and keys listed in docs/transports/redis.md")
 	case !canUnblock(ctx, c.client):
 		c.add(check, transport.SeverityInfo, "CLIENT UNBLOCK is not available",
-			fmt.Sprintf("An idle worker takes up to %s to stop or to see a job in a priority list.", shortBlock), "Grant +client|id +client|unblock if the provider allows it.")
+			fmt.Sprintf("an idle worker takes up to %s to stop or to see a job in a priority list", shortBlock), "grant +client|id +client|unblock if the provider allows it")
 	default:
 		c.pass(check, "the commands of a worker are available")
 	}
@@ -153,13 +153,13 @@ func (c *diagnosis) clock(ctx context.Context) {
 		c.pass("clock", message)
 		return
 	}
-	c.add("clock", transport.SeverityWarning, message, "Due times that other programs write to the delay set are off by that much.", "Synchronise both hosts with NTP.")
+	c.add("clock", transport.SeverityWarning, message, "due times that other programs write to the delay set are off by that much", "synchronise both hosts with NTP")
 }
 
 func (c *diagnosis) keyTypes(objects []transport.Object) {
 	for _, o := range objects {
 		if o.State == transport.ObjectDifferent {
-			c.add("keys", transport.SeverityError, o.Name+" "+o.Detail, "Commands on this key fail.", "Rename the key, or change redis.prefix or redis.keys.")
+			c.add("keys", transport.SeverityError, o.Name+" "+o.Detail, "commands on this key fail", "rename the key, or change redis.prefix or redis.keys")
 		}
 	}
 }
@@ -167,7 +167,7 @@ func (c *diagnosis) keyTypes(objects []transport.Object) {
 func (c *diagnosis) expiry(ctx context.Context) {
 	for _, key := range slices.Concat(c.keys.lists, c.keys.graves(), []string{c.keys.delay}) {
 		if ttl := c.client.TTL(ctx, key).Val(); ttl > 0 {
-			c.add("expiry", transport.SeverityDataLoss, fmt.Sprintf("%s expires in %s", key, ttl), "Redis then deletes all jobs in it.", fmt.Sprintf("PERSIST %q", key))
+			c.add("expiry", transport.SeverityDataLoss, fmt.Sprintf("%s expires in %s", key, ttl), "Redis then deletes all jobs in it", fmt.Sprintf("PERSIST %q", key))
 		}
 	}
 }
@@ -179,7 +179,7 @@ func (c *diagnosis) priorityLists(ctx context.Context) error {
 	}
 	for _, list := range slices.Sorted(maps.Keys(counts)) {
 		c.add("priority", transport.SeverityError, fmt.Sprintf("%d jobs wait in %s", counts[list], list),
-			"The process does not read this list, so they never run.", "To run them, "+c.keys.unreadFix()+".")
+			"the process does not read this list, so they never run", c.keys.unreadFix())
 	}
 	return err
 }

@@ -33,7 +33,7 @@ type Problem struct {
 
 // Risk returns the problem as a risk. ok is false if it cannot lose jobs.
 func (p Problem) Risk() (risk core.Risk, ok bool) {
-	return core.Risk{Object: "topic " + p.Topic, Problem: p.Message + ". " + p.Consequence, Fix: p.Fix}, p.Severity == transport.SeverityDataLoss
+	return core.Risk{Object: "topic " + p.Topic, Problem: p.Message + ": " + p.Consequence, Fix: p.Fix}, p.Severity == transport.SeverityDataLoss
 }
 
 // State is the topics of a set as the cluster reports them.
@@ -98,14 +98,14 @@ func (a *audit) add(check string, severity transport.Severity, config, want, con
 func (a *audit) cleanup() {
 	policy := a.configs[ConfigCleanup]
 	compacts := strings.Contains(policy, "compact")
-	severity, consequence := transport.SeverityDataLoss, "Kafka deletes jobs that exceed this limit, finished or not."
+	severity, consequence := transport.SeverityDataLoss, "Kafka deletes jobs that exceed this limit, finished or not"
 	if a.name == a.DeadState() {
-		severity, consequence = transport.SeverityError, "Replayed and purged dead letters can reappear."
+		severity, consequence = transport.SeverityError, "replayed and purged dead letters can reappear"
 		if !compacts {
 			a.add(CheckCompaction, severity, ConfigCleanup, "compact", consequence)
 		}
 	} else if compacts {
-		a.add(CheckCompaction, severity, ConfigCleanup, "delete", "Kafka deletes a job when a later one has the same key.")
+		a.add(CheckCompaction, severity, ConfigCleanup, "delete", "Kafka deletes a job when a later one has the same key")
 	}
 	if policy == "compact" {
 		return // retention does not apply
@@ -121,16 +121,16 @@ func (a *audit) cleanup() {
 }
 
 func (a *audit) replicas(n int) {
-	const unreplicated = "A job may be confirmed by one broker and lost with it."
+	const unreplicated = "a job may be confirmed by one broker and lost with it"
 	switch inSync := int(numberOf(a.configs[ConfigMinISR], 0)); {
 	case inSync > n:
-		a.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, strconv.Itoa(n), fmt.Sprintf("With a replication factor of %d, Kafka may reject every write.", n))
+		a.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, strconv.Itoa(n), fmt.Sprintf("with a replication factor of %d, Kafka may reject every write", n))
 	case inSync == 1 && n >= 3:
 		a.add(CheckReplication, transport.SeverityDataLoss, ConfigMinISR, "2", unreplicated)
 	case inSync == 1 && n == 2:
 		a.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, "2", unreplicated)
 	}
 	if n > 1 && a.configs[configUncleanElection] == "true" {
-		a.add(CheckReplication, transport.SeverityDataLoss, configUncleanElection, "false", "A replica that lacks confirmed jobs can become the leader.")
+		a.add(CheckReplication, transport.SeverityDataLoss, configUncleanElection, "false", "a replica that lacks confirmed jobs can become the leader")
 	}
 }
