@@ -22,6 +22,7 @@ func TestDatabase(t *testing.T) {
 			"failing broker":        testFailingBroker,
 			"notification":          testNotification,
 			"Go API":                testGoAPI,
+			"shared registry":       testSharedRegistry,
 			"dead letter filters":   testDeadLetterFilters,
 			"replay lock":           testReplayLock,
 			"dlq commands":          testDLQCommands,

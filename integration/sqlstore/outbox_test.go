@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
@@ -124,4 +126,26 @@ func testKills(t *testing.T, b e2e.Broker, server *testsql.Server) {
 	e2e.Eventually(t, 2*time.Minute, "every job", func() bool { return len(e2e.Results(l.ReadLedger(), "SUCCESS")) >= len(committed) })
 	e2e.SameIDs(t, "jobs that ran", slices.Collect(maps.Keys(e2e.Results(l.ReadLedger(), "SUCCESS"))), committed)
 	t.Logf("%d transactions, %d committed, %d runs", total+1, len(committed), len(l.ReadLedger()))
+}
+
+func testSharedRegistry(t *testing.T, server *testsql.Server) {
+	db, registry := server.Migrated(t), prometheus.NewRegistry()
+	var workers sync.WaitGroup
+	t.Cleanup(workers.Wait)
+	for _, queue := range []string{"a", "b"} {
+		worker := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), queue,
+			consumer.WithOutbox(db.DB), consumer.WithMetrics(registry), consumer.WithLogger(slog.New(slog.DiscardHandler)))
+		consumer.Handle(worker, "t", func(context.Context, struct{}) error { return nil })
+		workers.Go(func() { worker.Run(t.Context()) })
+	}
+	e2e.Eventually(t, time.Minute, "a series for each worker", func() bool {
+		families, err := registry.Gather()
+		must(t, err)
+		for _, family := range families {
+			if family.GetName() == "consumer_outbox_rejected" {
+				return len(family.Metric) == 2
+			}
+		}
+		return false
+	})
 }

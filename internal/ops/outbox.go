@@ -31,7 +31,7 @@ func OutboxFeature(s *Service) (Attachment, error) {
 			outbox.NewRelay(db, outboxTarget{s}, settings.PollInterval, s.Logger(), metrics).Run(ctx)
 			return nil
 		})
-	attachment.Collectors = append(attachment.Collectors, metrics)
+	attachment.Collectors = append(attachment.Collectors, hostCollector{s, metrics})
 	return attachment, nil
 }
 

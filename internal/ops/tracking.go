@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/redis/go-redis/v9"
@@ -68,7 +67,6 @@ func (s *Service) openTrackingStore(cfg *config.Tracking) (store tracking.Store,
 	return tracking.NewRedisStore(client, cfg.Prefix), client.Close, nil
 }
 
-// The label keeps apart the series of several workers that share a registry.
 var (
 	trackingUp = prometheus.NewDesc("consumer_tracking_up",
 		"Whether the latest calls to the tracking store succeeded in time.", []string{"processes"}, nil)
@@ -84,13 +82,7 @@ func (trackingMetrics) Describe(out chan<- *prometheus.Desc) {
 }
 
 func (m trackingMetrics) Collect(out chan<- prometheus.Metric) {
-	var hosted []string
-	if host := m.jobs.service.Host(); host != nil {
-		for _, status := range host.Manager().Status() {
-			hosted = append(hosted, status.Name)
-		}
-	}
-	label, up := strings.Join(hosted, ","), 0.0
+	label, up := m.jobs.service.hostLabel(), 0.0
 	if m.jobs.Healthy() {
 		up = 1
 	}
