@@ -17,7 +17,7 @@ var commitScript = redis.NewScript(commitSource)
 
 const (
 	// commitBatch keeps one script short, since the same Redis may be the broker.
-	commitBatch = 128
+	commitBatch = 64
 	// noStamp is the stamp of a missing record. Each write ends its records with as many random bytes.
 	noStamp = "--------"
 )

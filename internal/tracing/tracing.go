@@ -20,6 +20,7 @@ import (
 const (
 	scope          = "github.com/goconsumer/consumer"
 	traceparentKey = "traceparent"
+	tracestateKey  = "tracestate"
 )
 
 // Destination describes a queue in span attributes.
@@ -83,7 +84,11 @@ func (t *tracer) publish(next core.PublishFunc) core.PublishFunc {
 // are children of the same producer span.
 func (t *tracer) process(next core.Handler) core.Handler {
 	name, kind := "process "+t.to.Queue, []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer)}
+	skipUnsampled := followsParent()
 	return func(ctx context.Context, job *core.Job) error {
+		if traceparent := unsampledParent(job); traceparent != nil && skipUnsampled {
+			return next(&unsampledContext{Context: ctx, traceparent: traceparent}, job)
+		}
 		parent := propagation.TraceContext{}.Extract(ctx, carrier{&job.Meta})
 		if parent == ctx { // looking for a span in the engine's context is expensive
 			parent = trace.ContextWithSpan(ctx, trace.SpanFromContext(context.Background()))
@@ -158,4 +163,4 @@ func (c carrier) Get(key string) string {
 
 func (c carrier) Set(key, value string) { _ = c.meta.Set(key, value) } // a string always encodes
 
-func (c carrier) Keys() []string { return []string{traceparentKey, "tracestate"} }
+func (c carrier) Keys() []string { return []string{traceparentKey, tracestateKey} }

@@ -67,3 +67,18 @@ func TestOnlyFailuresSetTheErrorStatus(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsampledJobKeepsItsTraceAndRespectsTheSampler(t *testing.T) {
+	for sampler, spans := range map[string]int{"parentbased_always_on": 0, "always_on": 1} {
+		t.Setenv("OTEL_TRACES_SAMPLER", sampler)
+		hooks, recorder := recorded()
+		followUp := &core.Job{}
+		_ = hooks.Middleware(func(ctx context.Context, _ *core.Job) error {
+			Inject(ctx, followUp)
+			return nil
+		})(t.Context(), jobWith(strings.TrimSuffix(upstream, "1")+"0"))
+		if extract(followUp).TraceID().String() != traceID || len(recorder.Ended()) != spans {
+			t.Errorf("%s: follow-up meta %s, %d spans; want the same trace and %d", sampler, followUp.Meta.JSON(), len(recorder.Ended()), spans)
+		}
+	}
+}
