@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const (
@@ -61,7 +63,7 @@ func (t *Tracker) backlog() (updates, bytes int) {
 // buffer although the store works. It returns at once if the store is down or slow.
 func (t *Tracker) awaitRoom(ctx context.Context) {
 	for t.Healthy() && t.running.Err() == nil {
-		if _, bytes := t.backlog(); bytes < bufferHigh || !sleep(ctx, time.Millisecond) {
+		if _, bytes := t.backlog(); bytes < bufferHigh || !wait.Sleep(ctx, time.Millisecond) {
 			return
 		}
 	}
@@ -74,11 +76,11 @@ func (t *Tracker) writeLoop() {
 		case <-t.running.Done():
 			return
 		}
-		if updates, bytes := t.backlog(); updates < writeBatch && bytes < writeBatchBytes && !sleep(t.running, writeDelay) {
+		if updates, bytes := t.backlog(); updates < writeBatch && bytes < writeBatchBytes && !wait.Sleep(t.running, writeDelay) {
 			return
 		}
 		for t.Flush(t.running) != nil {
-			if !sleep(t.running, writeRetryDelay) {
+			if !wait.Sleep(t.running, writeRetryDelay) {
 				return
 			}
 		}

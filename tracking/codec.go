@@ -115,7 +115,7 @@ func recordLayout(c *codec, r *record) {
 	ints(c, &r.Seq, &r.revision, &r.Progress.Done, &r.Progress.Total)
 	ints(c, &r.Attempt, &r.MaxAttempts, &r.Progress.Percent, &r.step, (*int)(&r.Priority))
 	texts(c, &r.Process, &r.Type, (*string)(&r.State), &r.Error, &r.Reason)
-	texts(c, &r.Result, &r.Progress.Data)
+	texts(c, &r.Result, &r.Progress.Data, &r.earlierResult)
 	times(c, &r.CreatedAt, &r.UpdatedAt, &r.RunAt, &r.StartedAt, &r.FailedAt, &r.FinishedAt)
 	times(c, &r.stepAt, &r.due, &r.markerUntil, &r.lockedUntil)
 	flags(c, &r.Cancelled, &r.removed, &r.removeOnComplete, &r.hasPayload, &r.hasLogs)

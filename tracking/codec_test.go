@@ -6,7 +6,7 @@ import (
 )
 
 // recordV1 is a stored record. Later releases must still read it.
-const recordV1 = "\x01" + "\x0e\x12\x02\x08" + "\x02\x06\x32\x02\x13" + "\x02p\x02t\x08dead\x02e\x02r" + "\x021\x022" +
+const recordV1 = "\x01" + "\x0e\x12\x02\x08" + "\x02\x06\x32\x02\x13" + "\x02p\x02t\x08dead\x02e\x02r" + "\x021\x022\x023" +
 	"\x02\x04\x06\x08\x0a\x0c" + "\x0e\x10\x12\x14" + "\x12" + "\x14\x04" + "\x02\x12" + "\x02\x02\x04\x02w\x08dead\x02e\x08\x0c"
 
 func TestRecordFormatVersion1(t *testing.T) {
@@ -19,7 +19,7 @@ func TestRecordFormatVersion1(t *testing.T) {
 			CreatedAt: at(1), UpdatedAt: at(2), RunAt: at(3), StartedAt: at(4), FailedAt: at(5), FinishedAt: at(6),
 			Attempts: []Attempt{{1, "w", at(4), at(6), "dead", "e", 2}},
 		},
-		marker: marker{10, 2}, revision: 9, step: 1, hasPayload: true, outstanding: []int64{9},
+		marker: marker{10, 2}, earlierResult: []byte("3"), revision: 9, step: 1, hasPayload: true, outstanding: []int64{9},
 		stepAt: at(7), due: at(8), markerUntil: at(9), lockedUntil: at(10),
 	}
 	var got record

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // recordingGrace is how long a change waits for an unknown job, which may still be in the
@@ -37,7 +38,7 @@ func (t *Tracker) change(ctx context.Context, id string, fn func(e *edit, now ti
 		case refused == nil:
 			t.applyMarkers(map[string]marker{id: stored})
 			return nil
-		case !errors.Is(refused, ErrNotFound) || time.Now().After(deadline) || !sleep(ctx, writeDelay):
+		case !errors.Is(refused, ErrNotFound) || time.Now().After(deadline) || !wait.Sleep(ctx, writeDelay):
 			return refused
 		}
 	}

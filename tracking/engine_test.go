@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // slowStore delays writes and lookups by latency.
@@ -22,14 +23,14 @@ type slowStore struct {
 }
 
 func (s *slowStore) modify(ctx context.Context, ids []string, fn func(*edit)) error {
-	if !sleep(ctx, time.Duration(s.latency.Load())) {
+	if !wait.Sleep(ctx, time.Duration(s.latency.Load())) {
 		return ctx.Err()
 	}
 	return s.Store.modify(ctx, ids, fn)
 }
 
 func (s *slowStore) markers(ctx context.Context, ids []string) (map[string]marker, error) {
-	if !sleep(ctx, time.Duration(s.latency.Load())) {
+	if !wait.Sleep(ctx, time.Duration(s.latency.Load())) {
 		return nil, ctx.Err()
 	}
 	return s.Store.markers(ctx, ids)

@@ -3,6 +3,8 @@ package tracking
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // EventName says what happened to a job.
@@ -68,7 +70,7 @@ func (t *Tracker) Subscribe(ctx context.Context, filter EventFilter) (<-chan Eve
 		defer close(out)
 		defer cancel()
 		defer stop()
-		for deliver(ctx, out, events, filter) && (len(events) > 0 || sleep(ctx, eventPollInterval)) {
+		for deliver(ctx, out, events, filter) && (len(events) > 0 || wait.Sleep(ctx, eventPollInterval)) {
 			more, next, err := t.store.events(ctx, position)
 			if events = more; err == nil {
 				position = next

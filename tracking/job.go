@@ -73,7 +73,7 @@ type Job struct {
 	MaxAttempts int       `json:"max_attempts"` // 0 until known
 	Attempts    []Attempt `json:"attempts"`     // the last 25 runs, oldest first
 	Error       string    `json:"error,omitempty"`
-	Reason      string    `json:"reason,omitempty"`    // why it is dead or discarded
+	Reason      string    `json:"reason,omitempty"`    // why it is dead or discarded, or complete without a run
 	Cancelled   bool      `json:"cancelled,omitempty"` // cancellation was requested
 
 	CreatedAt  time.Time `json:"created_at"`

@@ -109,7 +109,7 @@ func (o *Options) expire(e *edit, now time.Time) {
 		o.touch(e, now)
 	case len(e.outstanding) > 0 && e.markerUntil.After(now):
 		e.Job = Job{ID: e.ID, Seq: e.Seq, State: StateInactive}
-		e.removed, e.due = true, e.markerUntil
+		e.removed, e.due, e.earlierResult = true, e.markerUntil, nil
 	default:
 		e.removed, e.deleted = true, true
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // flushForRead lets a read see this tracker's own updates. If writes fail, the read still
@@ -119,7 +121,7 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 		case r.removed || r.State == "" && time.Since(since) > unknownJobGrace:
 			return Job{}, notFound(id)
 		}
-		if !sleep(ctx, pause) {
+		if !wait.Sleep(ctx, pause) {
 			return Job{}, fmt.Errorf("wait for job %q: %w", id, errors.Join(context.Cause(ctx), err))
 		}
 	}

@@ -71,6 +71,9 @@ func (r *run) finishLocked(ev *core.Event) {
 	}
 	a.Outcome, a.Error, a.FinishedAt = ev.Outcome, core.CutText(ev.ErrText, maxTextBytes), r.started.Add(ev.Cost)
 	u.reason = ev.Reason
+	if skippedAsDone(ev) {
+		a.Outcome, a.Error, u.reason = core.OutcomeSuccess, "", reasonDuplicate
+	}
 	if ev.Outcome == core.OutcomeRequeued || ev.Outcome == core.OutcomeDeferred {
 		u.runAt = a.FinishedAt.Add(ev.Delay)
 	}

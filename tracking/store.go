@@ -2,6 +2,7 @@ package tracking
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -64,6 +65,8 @@ type record struct {
 	outstanding []int64   // cancelled revisions that are still at the broker
 	markerUntil time.Time // how long to wait for them
 	lockedUntil time.Time // a new revision is being published
+
+	earlierResult json.RawMessage // of an earlier revision; see inheritResult
 
 	envelope []byte // stored apart from the record: load fills it, modify does not
 }

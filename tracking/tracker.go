@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const (
@@ -90,7 +91,7 @@ func (t *Tracker) observe(h *health, err error) {
 
 func (t *Tracker) every(interval time.Duration, task func()) {
 	t.loops.Go(func() {
-		for sleep(t.running, interval) {
+		for wait.Sleep(t.running, interval) {
 			task()
 		}
 	})
@@ -108,15 +109,5 @@ func (t *Tracker) sweep() {
 		}
 		cancel()
 		more = err == nil && len(ids) == sweepBatch
-	}
-}
-
-// sleep waits for d and reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

@@ -62,11 +62,15 @@ func (o *Options) apply(e *edit, u *update, now time.Time) {
 	} else {
 		e.addReport(report{logs: u.logs}, now)
 	}
+	e.inheritResult(u)
 	o.touch(e, now)
 }
 
 // beginRevision resets a record for a newly published job. History and marker stay.
 func (e *edit) beginRevision(u *update) {
+	if e.Result != nil {
+		e.earlierResult = e.Result
+	}
 	if !e.visible() {
 		e.Job = Job{ID: e.ID, CreatedAt: createdAt(u)}
 	}

@@ -116,3 +116,20 @@ func TestCommandsExplainAnUnusableStore(t *testing.T) {
 	l.Extend("isolation: os")
 	command(l, "jobs ls", 78, "isolation: os cannot share")
 }
+
+func TestJobSkippedByIdempotencyKeepsItsResult(t *testing.T) {
+	t.Parallel()
+	base := e2e.NewRedisPlay(t, "1")
+	base.Configure("state: {transport: redis}\n" + base.ReadConfig())
+	l := track(base, "idempotency: {ttl: 1h}")
+	l.work()
+	for _, copies := range []int{2, 1} { // concurrent duplicates, then a later one
+		request := consumer.Request{Type: "report", Payload: struct{}{}, Options: []consumer.PublishOption{consumer.ID("j")}}
+		_, err := l.client.PublishBatch(t.Context(), "play", slices.Repeat([]consumer.Request{request}, copies))
+		l.must(err)
+		e2e.Eventually(t, limit, "the job is complete with its result", func() bool {
+			job, _ := l.client.Job(t.Context(), "j")
+			return job.State == tracking.StateComplete && string(job.Result) == `{"rows":3}`
+		})
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"reflect"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -59,7 +58,7 @@ func (s *Service) openTrackingStore(cfg *config.Tracking) (store tracking.Store,
 	if err != nil {
 		return nil, nil, err
 	}
-	source, ok := driver.(interface{ NewClient() redis.UniversalClient })
+	source, ok := driver.(RedisDriver)
 	if !ok {
 		return nil, nil, core.Setupf("transport %s is not a Redis transport", cfg.Transport)
 	}
