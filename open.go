@@ -46,7 +46,7 @@ func (s *settings) openFile(path string, transports []transport.Transport, role 
 	}
 	// A worker that runs every process must not skip one silently.
 	partial := role == ops.RoleClient || len(s.consume) > 0
-	cfg, err := config.Load(path, config.Options{Transports: transports, Partial: partial})
+	cfg, err := config.Load(path, config.Options{Transports: transports, Partial: partial, Databases: s.databases.Drivers})
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
 	"github.com/goconsumer/consumer/transport"
@@ -47,6 +48,8 @@ type Options struct {
 	// Partial accepts a file that also uses transports which the program does not link.
 	// Select then fails only for the processes on those transports.
 	Partial bool
+	// Databases check the database URLs of their dialects.
+	Databases []database.Driver
 }
 
 // FindPath returns flag, else $CONSUMER_CONFIG, else the file in the working directory.

@@ -53,6 +53,7 @@ func (l *loader) loadDatabases() {
 	for _, s := range l.root.at("databases").children() {
 		s.require("url")
 		url := get[string](s, "url")
+		l.checkDatabaseURL(s, url)
 		l.config.Databases = append(l.config.Databases, Database{s.name, url, sqldb.DialectOf(url)})
 	}
 	if s := l.root.at("outbox"); s.exists() {
@@ -69,6 +70,20 @@ func (l *loader) loadDatabases() {
 			}
 		case s.own.has("database") && get[string](s, "driver") != string(DeadSQL):
 			s.warnf("database", "has no effect without driver: sql")
+		}
+	}
+}
+
+// checkDatabaseURL has the URL's driver parse it, if the program links that driver.
+func (l *loader) checkDatabaseURL(s section, url string) {
+	for _, driver := range l.opts.Databases {
+		if driver.Dialect != sqldb.DialectOf(url) {
+			continue
+		}
+		if db, err := driver.Open(url); err != nil {
+			s.errorf("url", "cannot be used: %s", err)
+		} else {
+			_ = db.Close() // it has no connection yet
 		}
 	}
 }

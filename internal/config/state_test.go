@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis"
@@ -12,7 +14,7 @@ import (
 
 func parseFeatures(processKeys, sections string) (*config.Config, error) {
 	text := "transports: {r: {url: 'redis://127.0.0.1'}}\nprocesses: {p: {transport: r, queue: q" + processKeys + "}}\n" + sections
-	return config.Parse("f", []byte(text), config.Options{Transports: transport.Set{redis.Transport()}})
+	return config.Parse("f", []byte(text), config.Options{Transports: transport.Set{redis.Transport()}, Databases: []database.Driver{postgres.Driver()}})
 }
 
 func TestStateScheduleAndDatabaseErrors(t *testing.T) {
@@ -29,6 +31,7 @@ func TestStateScheduleAndDatabaseErrors(t *testing.T) {
 		{"", memory + "schedules: {s: {cron: '61 * * * *', process: p, type: t}}", `schedules.s is invalid: cron "61`},
 		{"", memory + "schedules: {s: {every: 1s, process: p, type: t, meta: [1]}}", "meta must be a mapping"},
 		{"", "databases: {main: {url: 'sqlite://x'}}", "must start with postgres://"},
+		{"", "databases: {main: {url: 'postgres://localhost/app?sslmode=maybe'}}", "sslmode is invalid"},
 		{"", main + "outbox: {database: mian}", `did you mean "main"`},
 		{", dead_letter: {driver: sql}", main, "dead_letter has no database"},
 		{", dead_letter: {driver: sql, database: main, max_len: 5}", main, "max_len is not supported"},
@@ -46,5 +49,11 @@ func TestDatabasePasswordIsMasked(t *testing.T) {
 	}
 	if shown := fmt.Sprint(cfg.Values()); strings.Contains(shown, "hunter2") || !strings.Contains(shown, "localhost/app") {
 		t.Error(shown)
+	}
+	for _, password := range []string{"hunter2%", "hunter2/x", "hunter2?x", "hunter2#x", "a b@hunter2/x"} {
+		_, err := parseFeatures("", "databases: {a: {url: 'postgres://u:"+password+"@localhost/app?sslmode=maybe'}}")
+		if err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v", password, err)
+		}
 	}
 }

@@ -36,7 +36,7 @@ func (p *program) loadHosted(embedded bool) (*config.Config, error) {
 }
 
 func (p *program) loadConfigWith(options config.Options) (*config.Config, error) {
-	options.LookupEnv, options.Transports = p.lookupEnv, p.transports()
+	options.LookupEnv, options.Transports, options.Databases = p.lookupEnv, p.transports(), p.opts.Databases
 	cfg, err := config.Load(config.FindPath(p.configPath, p.lookupEnv), options)
 	if err != nil {
 		return nil, &exitError{ExitConfig, err}
