@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
 )
@@ -89,6 +90,8 @@ func (o *Options) checkValue(name string, value json.RawMessage) error {
 		return fmt.Errorf("%s not stored: it has %d bytes, tracking.max_value_size is %d", name, len(value), o.MaxValueSize)
 	case len(value) > 0 && !json.Valid(value):
 		return fmt.Errorf("%s not stored: it is not valid JSON", name)
+	case !utf8.Valid(value):
+		return fmt.Errorf("%s not stored: it is not valid UTF-8", name)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"math"
 	"strconv"
 	"time"
 
@@ -25,6 +26,9 @@ func revisionOf(job *core.Job) int64 {
 	}
 	return replays
 }
+
+// undated reports whether a revision only counts replays, because its job has no timestamp.
+func undated(revision int64) bool { return revision <= math.MaxInt32 }
 
 func setRevision(job *core.Job, revision int64) {
 	base := revision - int64(job.Meta.Replayed())

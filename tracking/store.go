@@ -77,15 +77,25 @@ func (r *record) visible() bool { return r.State != "" && !r.removed }
 func (r *record) job() Job {
 	job := r.Job
 	if envelope, err := core.Decode(r.envelope); err == nil {
-		job.Meta = envelope.Meta.JSON()
+		job.Meta = encodable(envelope.Meta.JSON())
 		if r.hasPayload {
-			job.Payload = envelope.Payload
+			job.Payload = encodable(envelope.Payload)
 		}
 	}
 	if job.Attempts == nil {
 		job.Attempts = []Attempt{}
 	}
 	return job
+}
+
+// encodable returns nil for JSON that is nested too deeply for encoding/json. One such job
+// would otherwise break every listing that includes it.
+func encodable(raw json.RawMessage) json.RawMessage {
+	const maxDepth = 10_000
+	if len(raw) > 2*maxDepth && !json.Valid(raw) {
+		return nil
+	}
+	return raw
 }
 
 // edit is a record being changed. An unknown job has only its ID. Setting envelope

@@ -52,6 +52,9 @@ func (o *Options) apply(e *edit, u *update, now time.Time) {
 	state, _ := transition(u.attempt.Outcome)
 	if i := slices.Index(e.outstanding, u.revision); i >= 0 && state.Finished() {
 		e.outstanding = slices.Delete(e.outstanding, i, i+1)
+		if len(e.outstanding) == 0 && undated(e.cancelBelow) {
+			e.cancelBelow = 0 // later jobs with this id have the same revision, and must run
+		}
 		o.touch(e, now)
 	}
 	if e.removed || u.ran && !e.recordAttempt(u.attempt) {

@@ -1,0 +1,59 @@
+package tracking
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+func TestCancelSparesLaterMessagesWithoutATimestamp(t *testing.T) {
+	var started atomic.Bool
+	withSystem(t, Options{}, func(ctx context.Context, job *core.Job) error {
+		if started.Swap(true) {
+			return nil
+		}
+		return block(ctx, job)
+	}, func(t *testing.T, s *system) {
+		body := []byte(`{"jobId":"sync","jobType":"t"}`)
+		s.broker.Push("q", body)
+		s.after(time.Second, "sync", StateActive)
+		must(t, s.Cancel(s.ctx, "sync"))
+		s.after(time.Second, "sync", StateDiscarded)
+		s.broker.Push("q", body)
+		s.after(time.Second, "sync", StateComplete)
+		equal(t, "handler calls", s.calls.Load(), 2)
+	})
+}
+
+func TestReportsMustBeUTF8(t *testing.T) {
+	latin1 := []byte("\"caf\xe9\"")
+	withSystem(t, Options{}, func(ctx context.Context, _ *core.Job) error {
+		core.ReportResult(ctx, latin1)
+		return nil
+	}, func(t *testing.T, s *system) {
+		s.publish("j", time.Second, nil)
+		wantError(t, s.SetResult(s.ctx, "j", latin1), ErrInvalid)
+		wantError(t, s.SetProgress(s.ctx, "j", 1, 2, latin1), ErrInvalid)
+		job := s.after(5*time.Second, "j", StateComplete)
+		equal(t, "stored bytes", len(job.Result)+len(job.Progress.Data), 0)
+		equal(t, "log", s.logTexts("j"), []string{"result not stored: it is not valid UTF-8"})
+	})
+}
+
+func TestDeeplyNestedJobDoesNotBreakListings(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		deep := strings.Repeat("[", 10_001) + strings.Repeat("]", 10_001)
+		s.broker.Push("q", []byte(`{"jobId":"j","jobType":"t","payload":`+deep+`,"meta":{"a":`+deep+`}}`))
+		s.after(time.Second, "j", StateComplete)
+		page, err := s.List(s.ctx, Query{})
+		must(t, err)
+		equal(t, "jobs", len(page.Jobs), 1)
+		_, err = json.Marshal(page)
+		must(t, err)
+	})
+}
