@@ -219,8 +219,6 @@ type Settlement struct {
 	Next  []byte
 	Delay time.Duration // Retry, Defer: never cut short
 	Dead  *DeadRecord   // Dead only
-	// Postponed marks a VerdictDefer that Delivery.Deferred must not count; see [Postpone].
-	Postponed bool
 }
 
 // Notices is what a source tells its engine unasked. All methods may be called
