@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -97,13 +98,16 @@ func TestHTTPAnswersDecide(t *testing.T) {
 
 func TestHTTPRetryAfterADateWaitsUntilThen(t *testing.T) {
 	t.Parallel()
-	handler := serve(t, builtin.HTTPConfig{}, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Retry-After", time.Now().Add(time.Minute).UTC().Format(http.TimeFormat))
-		w.WriteHeader(http.StatusServiceUnavailable)
-	})
-	r := core.ResultOf(handler(t.Context(), decode(t, envelope)))
-	if r.Status != core.StatusDefer || r.Delay < 50*time.Second || r.Delay > time.Minute {
-		t.Errorf("got %v after %v", r.Status, r.Delay)
+	at := time.Now().Add(time.Hour)
+	for _, header := range []string{at.UTC().Format(http.TimeFormat), strconv.FormatInt(at.Unix(), 10)} {
+		handler := serve(t, builtin.HTTPConfig{}, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Retry-After", header)
+			w.WriteHeader(http.StatusServiceUnavailable)
+		})
+		r := core.ResultOf(handler(t.Context(), decode(t, envelope)))
+		if r.Status != core.StatusDefer || r.Delay < 50*time.Minute || r.Delay > time.Hour {
+			t.Errorf("%s: got %v after %v", header, r.Status, r.Delay)
+		}
 	}
 }
 
