@@ -167,7 +167,7 @@ func (s *Subscription) settleUntilClosed(session *Session) {
 	session.Close()
 }
 
-// Flush, after Stop, waits until the queue has applied all settlements. It returns any
+// Flush waits, after Stop, until the queue has applied all settlements. It returns any
 // message delivered meanwhile.
 func (s *Subscription) Flush() []*Delivery {
 	select {
