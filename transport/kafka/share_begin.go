@@ -92,6 +92,28 @@ func (t topology) beginAtEnd(ctx context.Context, adm *kadm.Client, log *slog.Lo
 	if err := t.warnSkipped(ctx, adm, log, offsets); err != nil {
 		return err
 	}
+	return t.storeStart(ctx, adm, offsets)
+}
+
+// beginEarliest stores the first offset of each partition for a new share group. Brokers
+// apply share.auto.offset.reset some time after confirming it, and a member that fetches
+// before then would start at the end and skip the waiting jobs.
+func (t topology) beginEarliest(ctx context.Context, adm *kadm.Client) error {
+	open, _, err := t.unbegun(ctx, adm)
+	if err != nil || len(open) == 0 {
+		return err
+	}
+	starts, err := adm.ListStartOffsets(ctx, t.Topic)
+	if err != nil {
+		return err
+	}
+	offsets := starts.Offsets()
+	offsets.KeepFunc(func(o kadm.Offset) bool { return o.At >= 0 && slices.Contains(open, o.Partition) })
+	return t.storeStart(ctx, adm, offsets)
+}
+
+// storeStart fails with kerr.NonEmptyGroup once the group has a member.
+func (t topology) storeStart(ctx context.Context, adm *kadm.Client, offsets kadm.Offsets) error {
 	return cluster.RetryCoordinator(ctx, func() error {
 		stored, err := adm.AlterShareGroupOffsets(ctx, t.Group, offsets)
 		return cmp.Or(err, stored.Error())

@@ -2,10 +2,13 @@ package kafka
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/core"
 )
 
 func TestAShareGroupThatBeganAtTheEndKeepsToThatWithoutAnAnswer(t *testing.T) {
@@ -60,5 +63,27 @@ func TestAShareGroupWithForeignMembersThatBeginsAtTheEndIsWarnedOf(t *testing.T)
 	w.openSource(&ear{})
 	if !w.log.has("kafka.share", "members of another program") {
 		t.Error("nothing says that jobs may be skipped")
+	}
+}
+
+func TestANewShareGroupReadsWaitingJobsBeforeTheBrokerAppliesItsConfig(t *testing.T) {
+	t.Parallel()
+	w := newShared(t, "30000", Options{})
+	w.push(0, job("waiting"))
+	top, err := (&Driver{}).topologyOf(core.Binding{Queue: w.topic, Options: w.options})
+	if err == nil {
+		err = top.configure(t.Context(), w.raw, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	setGroup(t, w.raw, w.options.Group, groupOffsetReset, "latest") // as a lagging broker sees it
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	member := w.server.Client(t, kgo.ShareGroup(w.options.Group), kgo.ConsumeTopics(w.topic))
+	for member.PollFetches(ctx).NumRecords() == 0 {
+		if ctx.Err() != nil {
+			t.Fatal("the waiting job was skipped")
+		}
 	}
 }

@@ -135,6 +135,10 @@ func (t topology) configure(ctx context.Context, client *kgo.Client, log *slog.L
 		if start, err = t.beginLatest(ctx, kadm.NewClient(client), log, has[groupOffsetReset]); err != nil {
 			return err
 		}
+	} else if has[groupOffsetReset] != string(start) && t.options.Declare == DeclareAuto {
+		if err := t.beginEarliest(ctx, kadm.NewClient(client)); err != nil && !errors.Is(err, kerr.NonEmptyGroup) {
+			log.Warn("kafka.share", "group", t.Group, "error", err, "hint", "the start offsets were not stored; the group relies on "+groupOffsetReset)
+		}
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
