@@ -107,13 +107,14 @@ func (l *line) outcome(source string) error {
 type output struct {
 	lines, objects       scanner // objects also reads pretty-printed JSON
 	lastLine, lastObject line    // reports excepted
+	unclosed             *line   // a reply that an unescaped newline has cut short
 }
 
 func newOutput(ctx context.Context) *output {
 	o := &output{}
 	o.lines.emit = func(l *line) {
 		if !l.report(ctx) || l.hasStatus {
-			o.lastLine = *l
+			o.addLine(*l)
 		}
 	}
 	o.objects = scanner{multiline: true, emit: func(l *line) {
@@ -122,6 +123,19 @@ func newOutput(ctx context.Context) *output {
 		}
 	}}
 	return o
+}
+
+func (o *output) addLine(l line) {
+	o.lastLine = l
+	closes := bytes.HasSuffix(bytes.TrimSpace(l.text), []byte("}"))
+	switch {
+	case l.isObject:
+		o.unclosed = nil
+	case l.decides() && !closes:
+		o.unclosed = &l
+	case closes && o.unclosed != nil:
+		o.lastLine, o.unclosed = *o.unclosed, nil
+	}
 }
 
 func (o *output) Write(p []byte) (int, error) {

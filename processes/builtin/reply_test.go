@@ -43,6 +43,7 @@ func TestRetryReplyIsNeverReadAsSuccess(t *testing.T) {
 		"cut-off dump":      {"{\"a\":[1,\n" + `{"status":"RETRY","error":"e"}`, "e"},
 		"Python NaN":        {`{"result": NaN, "status": "RETRY", "error": "e"}`, "e"},
 		"unescaped quote":   {`{"status":"RETRY","error":"5" disk"}`, ""},
+		"unescaped newline": {"{\"status\":\"RETRY\",\"error\":\"one\ntwo\"}\n", ""},
 		"log line after it": {`{"status":"RETRY","error":"e"}` + "\n" + `{"log":"bye"}`, "e"},
 		"capitalised keys":  {`{"Status":"Retry","Error":"e"}`, "e"},
 		"past Unix time":    {`{"status":"RETRY","retryAfterMs":1720764000000}`, ""},
