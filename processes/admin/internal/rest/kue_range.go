@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -16,6 +15,9 @@ import (
 
 // maxMerged limits how deep a range may reach into a listing that merges two states.
 const maxMerged = 10_000
+
+// mergePage is the number of jobs that a merge reads at once.
+const mergePage = 200
 
 // kueRangePath matches [[TYPE/]STATE/]FROM..TO[/ORDER], and FROM/to/TO as in Vert.x Kue.
 var kueRangePath = regexp.MustCompile(`(?i)^(?:(?:([^/]+)/)?([^/]+)/)?(-?\d{1,9})(?:\.\.|/to/)(-?\d{1,9})(?:/(asc|desc))?/?$`)
@@ -99,25 +101,52 @@ func (r kueRange) load(ctx context.Context, jobs *ops.Jobs) ([]tracking.Job, err
 	return found.Jobs, err
 }
 
-// merge lists several states as one.
+// merge lists several states as one. It holds one page per state beside the result.
 func (r kueRange) merge(ctx context.Context, jobs *ops.Jobs, start, end int) ([]tracking.Job, error) {
 	if end > maxMerged {
 		return nil, badRequest("a range of delayed jobs must end before position %d: use /api/v1/jobs for more", maxMerged)
 	}
-	var all []tracking.Job
-	for _, state := range r.states {
-		query := tracking.Query{Type: r.jobType, State: state, Ascending: r.ascending, Limit: min(end, tracking.MaxPageSize)}
-		for read := 0; read == 0 || read < end && query.Cursor != ""; read += query.Limit {
-			found, err := jobs.List(ctx, query)
-			if err != nil {
+	listings := make([]*listing, len(r.states))
+	for i, state := range r.states {
+		listings[i] = &listing{query: tracking.Query{Type: r.jobType, State: state, Ascending: r.ascending, Limit: min(end, mergePage)}}
+	}
+	var merged []tracking.Job
+	for position := range end {
+		var next *listing
+		for _, l := range listings {
+			if err := l.fill(ctx, jobs); err != nil {
 				return nil, err
 			}
-			all, query.Cursor = append(all, found.Jobs...), found.Next
+			if len(l.page) > 0 && (next == nil || (l.page[0].Seq < next.page[0].Seq) == r.ascending) {
+				next = l
+			}
 		}
+		if next == nil {
+			break
+		}
+		if position >= start {
+			merged = append(merged, next.page[0])
+		}
+		next.page = next.page[1:]
 	}
-	slices.SortFunc(all, func(a, b tracking.Job) int { return cmp.Compare(a.Seq, b.Seq) })
-	if !r.ascending {
-		slices.Reverse(all)
+	return merged, nil
+}
+
+// listing is the unread part of a query's result.
+type listing struct {
+	query tracking.Query
+	page  []tracking.Job
+	last  bool
+}
+
+// fill leaves the page empty only at the end of the listing.
+func (l *listing) fill(ctx context.Context, jobs *ops.Jobs) error {
+	for len(l.page) == 0 && !l.last {
+		found, err := jobs.List(ctx, l.query)
+		if err != nil {
+			return err
+		}
+		l.page, l.query.Cursor, l.last = found.Jobs, found.Next, found.Next == ""
 	}
-	return all[min(start, len(all)):min(end, len(all))], nil
+	return nil
 }
