@@ -1,15 +1,17 @@
 package tracking
 
-import "github.com/goconsumer/consumer/core"
+import (
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/duplicate"
+)
 
 // reasonDuplicate marks a revision that completed without running, because an earlier
 // revision of the same job had succeeded.
 const reasonDuplicate = "duplicate"
 
-// skippedAsDone reports whether idempotency discarded a job as a duplicate of itself. Events
-// carry only the error's text.
+// skippedAsDone reports whether idempotency discarded a job as a duplicate of itself.
 func skippedAsDone(ev *core.Event) bool {
-	return ev.Outcome == core.OutcomeDiscarded && ev.ErrText == "duplicate of job "+ev.Job.ID+", which has succeeded"
+	return ev.Outcome == core.OutcomeDiscarded && ev.ErrText == duplicate.Of(ev.Job.ID)
 }
 
 // inheritResult gives a duplicate the result of the revision that did the work, whichever of

@@ -5,10 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/duplicate"
 )
 
 var errRunning = errors.New("a job with the same idempotency key is running")
@@ -51,7 +51,7 @@ func (g *Guard) claimRun(ctx context.Context, claim Claim) error {
 	case err != nil:
 		return core.Postpone(retryDelay, err)
 	case statuses[0].Done:
-		return core.Discard(fmt.Errorf("duplicate of job %s, which has succeeded", statuses[0].JobID))
+		return core.Discard(errors.New(duplicate.Of(statuses[0].JobID)))
 	case !statuses[0].Acquired:
 		return core.Postpone(retryDelay, errRunning)
 	}
