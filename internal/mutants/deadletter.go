@@ -27,7 +27,7 @@ func deadLetterMutants() []mutant {
 		},
 		{
 			bug: "RabbitMQ dead letters: the newest channel is closed first", file: "transport/amqp/internal/browse/close.go", pkg: pkg, test: "TestAReaderKeepsTheOrderOfMoreEntriesThanOneChannelHolds",
-			old: "	for i, s := range r.sessions {\n", new: "	slices.Reverse(r.sessions)\n	for i, s := range r.sessions {\n",
+			old: "	for i, s := range r.sessions {\n", new: "	for i, j := 0, len(r.sessions)-1; i < j; i, j = i+1, j-1 {\n		r.sessions[i], r.sessions[j] = r.sessions[j], r.sessions[i]\n	}\n	for i, s := range r.sessions {\n",
 		},
 		{
 			bug: "RabbitMQ dead letters: consumers without an order", file: "transport/amqp/internal/browse/reader.go", pkg: pkg, test: remove,

@@ -114,7 +114,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: what is unfinished below a cut is skipped", file: "transport/kafka/place.go", pkg: pkg, test: "TestWhatIsUnfinishedBelowACutRunsAndWhatIsThereFromTheCutOn",
-			old: "	q.progress.Truncate(end)\n", new: "	q.progress = offsets.Progress{Base: end}\n",
+			old: "	q.progress.Truncate(end)\n", new: "	q.progress = new(partition).progress\n	q.progress.Base = end\n",
 		},
 		{
 			bug: "Kafka: what was held in its place below a cut starts over", file: "transport/kafka/place.go", pkg: pkg, test: "TestWhatIsHeldBelowACutKeepsItsPlaceAndItsAttempt",
