@@ -23,7 +23,7 @@ const Block = 100 * time.Millisecond
 type Driver struct {
 	*redis.Driver
 	server     *miniredis.Miniredis
-	stopExpiry func()
+	stopExpiry *func() // a pointer keeps Driver comparable
 }
 
 var _ core.Driver = (*Driver)(nil)
@@ -40,7 +40,7 @@ func New(o redis.Options) (*Driver, error) {
 		server.Close()
 		return nil, err
 	}
-	return &Driver{Driver: driver, server: server, stopExpiry: expireKeys(server)}, nil
+	return &Driver{Driver: driver, server: server, stopExpiry: new(expireKeys(server))}, nil
 }
 
 // expireKeys makes time pass for the TTLs of keys, which miniredis does not do by itself.
@@ -85,7 +85,7 @@ func adapted(b core.Binding) core.Binding {
 // Close ends the driver and its server.
 func (d *Driver) Close(ctx context.Context) error {
 	err := d.Driver.Close(ctx)
-	d.stopExpiry()
+	(*d.stopExpiry)()
 	d.server.Close()
 	return err
 }
