@@ -27,7 +27,7 @@ func amqpMutants() []mutant {
 			old: "<= tag {\n		l.open = append(l.open, true)\n", new: "<= tag {\n		l.open = append(l.open, l.base+uint64(len(l.open)) == tag)\n",
 		},
 		{
-			bug: "AMQP: what was being settled when its session ended counts as a crash", file: "transport/amqp/settle.go", pkg: pkg, test: "TestWhatIsBeingSettledWhenTheConnectionGoesIsNoSuspect" + one,
+			bug: "AMQP: what was being settled when its session ended counts as a crash", file: "transport/amqp/settle.go", pkg: pkg, test: "TestAnAckThatFailsBeforeItsSessionEndsCountsNoCrash" + one,
 			old: "	case given:\n", new: "	case given && len(s.given) < 0:\n",
 		},
 		{

@@ -15,7 +15,7 @@ func TestWhatAPausedWorkerWasSentGoesToOthers(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		const slots, n = 2, 20
-		w := newWorld(t, release, Options{QueueType: kind})
+		w := newWorld(t, release, Options{QueueType: kind, Prefetch: n}) // the default would prefetch nothing
 		few := binding(func(b *core.Binding) { b.Concurrency = slots })
 		begun, end := make(chan struct{}, n), make(chan struct{})
 		paused := w.work(w.driver(), few, func(context.Context, *core.Job) error {

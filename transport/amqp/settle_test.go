@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
 )
@@ -80,6 +81,21 @@ func TestWhatIsBeingSettledWhenTheConnectionGoesIsNoSuspect(t *testing.T) {
 			t.Errorf("found %d times though its worker lives", again[0].Found.N)
 		}
 		w.done(s, again...)
+	})
+}
+
+// A failed ack and the end of its session are reported concurrently. This test fixes the order.
+func TestAnAckThatFailsBeforeItsSessionEndsCountsNoCrash(t *testing.T) {
+	t.Parallel()
+	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
+		w := newWorld(t, release, Options{QueueType: kind})
+		s, _ := w.open()
+		w.push(raws(1)...)
+		s.leave(w.receive(s, 1)[0].Native.(*consume.Delivery), core.ErrStale)
+		w.proxy.Cut()
+		if found := w.receive(s, 1)[0].Found.N; found != 0 {
+			t.Errorf("%d crashes counted, want 0", found)
+		}
 	})
 }
 
