@@ -264,6 +264,10 @@ func TestAStartInShareModeSaysWhatIsMissing(t *testing.T) {
 	refused(share, "share.isolation.level read_uncommitted: set it to read_committed", "kafka.declare: auto")
 	setGroup(t, w.raw, share.Group, groupIsolation, "read_committed")
 	setGroup(t, w.raw, share.Group, groupOffsetReset, "latest")
+	eventually(t, "the start offsets are deleted", func() bool {
+		_, err := w.admin.DeleteShareGroupOffsets(t.Context(), share.Group, w.topic)
+		return err == nil
+	})
 	share.Start = StartLatest
 	refused(share, "share group "+share.Group+" has no offset for partitions [0]", "--reset-offsets --to-latest", "kafka.declare: auto")
 	group.Group = share.Group
