@@ -84,7 +84,7 @@ bench: ## this project beside the raw client loops on Redis, or with ARGS='-brok
 	cd integration/bench && $(GO) run . $(ARGS)
 
 .PHONY: bench-docs
-bench-docs: ## the tables of integration/bench/results into README.md and integration/bench/README.md
+bench-docs: ## write the tables of integration/bench/results into docs/benchmarks.md and README.md
 	cd integration/bench && $(GO) run . -docs
 
 .PHONY: bench-smoke

@@ -108,6 +108,6 @@ func (r *report) summary(f family) string {
 		t.AppendRow(line)
 	}
 	m := r.Machine
-	return fmt.Sprintf("%s\n\n`make bench ARGS='-broker %s -reps %d -scale %g'` on %s, %d cores of %s.",
+	return fmt.Sprintf("%s\n\n`make bench ARGS='-broker %s -summary -reps %d -scale %g'` on %s, %d cores of %s.",
 		t.RenderMarkdown(), f.name, r.Options.Repetitions, r.Options.Scale, m.At.Format(time.DateOnly), m.CPUs, m.CPU)
 }

@@ -74,11 +74,11 @@ type usage struct {
 }
 
 func families() []family {
-	return []family{redisFamily(), rabbitFamily(), kafkaFamily()}
+	return []family{redisFamily(), rabbitFamily(), kafkaFamily(), trackingFamily()}
 }
 
 func familyOf(name string) (family, error) {
-	for _, f := range append(families(), trackingFamily()) {
+	for _, f := range families() {
 		if f.name == name {
 			return f, nil
 		}

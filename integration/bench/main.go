@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"regexp"
 	"runtime/pprof"
+	"slices"
 	"syscall"
 )
 
@@ -24,6 +25,7 @@ type options struct {
 	out      string
 	from     string
 	docs     bool
+	summary  bool
 	markdown bool
 	profiles string
 
@@ -39,6 +41,7 @@ func main() {
 	flag.IntVar(&o.reps, "reps", 5, "repetitions; contenders take turns within each")
 	flag.StringVar(&o.rows, "rows", "", "only rows whose name matches this regular expression")
 	flag.StringVar(&o.who, "who", "", "only contenders whose name matches this regular expression; ratios need the limit")
+	flag.BoolVar(&o.summary, "summary", false, "only the rows that docs/benchmarks.md shows")
 	flag.Float64Var(&o.scale, "scale", 1, "factor on all sizes")
 	flag.StringVar(&o.out, "out", "", "write the machine, every sample and the targets to this JSON file")
 	flag.StringVar(&o.from, "from", "", "measure nothing, print the tables of this JSON file")
@@ -93,6 +96,11 @@ func measure(ctx context.Context, o options) (err error) {
 		return fmt.Errorf("-who: %w", err)
 	}
 	rows := scaled(selected(f.rows, match, who), o.scale)
+	if o.summary {
+		rows = slices.DeleteFunc(rows, func(r row) bool {
+			return !slices.ContainsFunc(f.summary, func(h headline) bool { return h.row == r.Row })
+		})
+	}
 	if len(rows) == 0 {
 		return errors.New("-rows and -who: nothing matches both")
 	}

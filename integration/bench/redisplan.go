@@ -61,19 +61,18 @@ func redisTargets() []target {
 }
 
 func redisSummary() []headline {
-	const busy, quiet = "drain noop c64", "idle 10s"
+	const busy = "drain noop c64"
 	return []headline{
 		{"no-op jobs, 10 slots, jobs/s", "drain noop c10", "jobs_per_s"},
 		{"no-op jobs, 64 slots, jobs/s", busy, "jobs_per_s"},
 		{"jobs of 5 ms, 64 slots, jobs/s", "drain io5ms c64", "jobs_per_s"},
-		{"own CPU a no-op job, µs", busy, "own_cpu_us_per_job"},
-		{"Redis CPU a no-op job, µs", busy, "broker_cpu_us_per_job"},
-		{"Redis commands a no-op job", busy, "commands_per_job"},
+		{"own CPU per no-op job, µs", busy, "own_cpu_us_per_job"},
+		{"Redis CPU per no-op job, µs", busy, "broker_cpu_us_per_job"},
+		{"Redis CPU per 64 KiB job, µs", "drain 64KiB c64", "broker_cpu_us_per_job"},
+		{"Redis commands per no-op job", busy, "commands_per_job"},
 		{"peak memory, MiB", busy, "peak_rss_mib"},
 		{"published to started, p50, ms", "latency", "p50_ms"},
 		{"a retry due in 100 ms is late by, p50, ms", "retry 100ms", "p50_ms"},
-		{"10 s idle: Redis commands", quiet, "commands"},
-		{"10 s idle: own CPU, ms", quiet, "own_cpu_ms"},
 		{"enqueued one by one, jobs/s", "enqueue 1", "jobs_per_s"},
 		{"enqueued in batches of 64, jobs/s", "enqueue 64", "jobs_per_s"},
 	}

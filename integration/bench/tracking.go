@@ -28,13 +28,15 @@ func trackingContenders() []contender {
 	tracked := workerWith(trackedWorker, "the same with tracking on the broker's Redis; timed until every record is complete", withTracking)
 	tracked.held = heldOrNotRecorded
 	traced := workerWith(tracedWorker, "the same with a traceparent in every job and 1% exported over OTLP/HTTP", withTracing)
+	untraced := workerWith(untracedWorker, "the jobs of a traced publisher on a worker without tracing", noFeature)
+	untraced.feeder = traced.feeder
 	managed, peer := oursFull(), asynqQueue()
 	managed.feeder = plain.feeder
 	peer.name, peer.lacks = asynqRetained, nil
 	peer.feeder = func(ctx context.Context, addr string) (publish, error) {
 		return asynqPublisherWith(ctx, addr, asynq.Retention(24*time.Hour))
 	}
-	return []contender{plain, managed, tracked, traced, peer}
+	return []contender{plain, managed, tracked, untraced, traced, peer}
 }
 
 func noFeature(string) (consumer.Option, func() error) {

@@ -4,10 +4,11 @@ import "time"
 
 // Contenders of the tracking family.
 const (
-	plainWorker   = "worker"
-	trackedWorker = "tracked"
-	tracedWorker  = "traced 1%"
-	asynqRetained = "asynq, retention"
+	plainWorker    = "worker"
+	trackedWorker  = "tracked"
+	untracedWorker = "traceparent only"
+	tracedWorker   = "traced 1%"
+	asynqRetained  = "asynq, retention"
 )
 
 // trackingFamily measures the cost of job tracking and tracing on Redis.
@@ -19,16 +20,26 @@ func trackingFamily() family {
 		contenders: trackingContenders(),
 		rows: []row{
 			{trial{Row: noop, Kind: "drain", Jobs: 60_000, Concurrency: 64}, []string{plainWorker, trackedWorker, asynqRetained}},
-			{trial{Row: long, Kind: "drain", Jobs: 300_000, Concurrency: 64}, []string{plainWorker, full, tracedWorker}},
+			{trial{Row: long, Kind: "drain", Jobs: 300_000, Concurrency: 64}, []string{plainWorker, full, untracedWorker, tracedWorker}},
 			{trial{Row: io5, Kind: "drain", Jobs: 40_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, []string{plainWorker, trackedWorker}},
 			{trial{Row: small, Kind: "page", Jobs: 100_000, Concurrency: 64, Most: 1}, []string{trackedWorker}},
 			{trial{Row: large, Kind: "page", Jobs: 1_000_000, Concurrency: 64, Most: 1}, []string{trackedWorker}},
+		},
+		summary: []headline{
+			{"no-op jobs, jobs/s", noop, rate},
+			{"no-op jobs, long run, jobs/s", long, rate},
+			{"jobs of 5 ms, jobs/s", io5, rate},
+			{"page of 50 among 100,000 jobs, ms", small, "page_ms"},
+			{"page of 50 among 1,000,000 jobs, ms", large, "page_ms"},
+			{"peak memory over 1,000,000 jobs, MiB", large, "peak_rss_mib"},
+			{"Redis memory per record, bytes", large, "store_bytes_per_job"},
 		},
 		targets: []target{
 			{what: "tracking off / no feature hooks", row: long, who: plainWorker, value: rate, over: &divisor{long, full}, least: 0.95, goal: 1},
 			{what: "tracked noop / asynq", row: noop, who: trackedWorker, value: rate, over: &divisor{noop, asynqRetained}, least: 3, goal: 3},
 			{what: "tracked io5ms / untracked", row: io5, who: trackedWorker, value: rate, over: &divisor{io5, plainWorker}, least: 0.9, goal: 0.9},
 			{what: "traced at 1% / untraced", row: long, who: tracedWorker, value: rate, over: &divisor{long, plainWorker}, least: 0.9, goal: 0.9},
+			{what: "traced at 1% / untraced on the same jobs", row: long, who: tracedWorker, value: rate, over: &divisor{long, untracedWorker}, least: 0.9, goal: 0.9},
 			{what: "page among 1M / among 100k", row: large, who: trackedWorker, value: "page_ms", over: &divisor{small, trackedWorker}, atMost: true, least: 2, goal: 2},
 			{what: "peak RSS, 1M tracked, MiB", row: large, who: trackedWorker, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
 		},
