@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 const (
@@ -93,7 +95,7 @@ func (a *admitter) add(list *[]*task, tasks ...*task) {
 		*list = append(*list, tasks...)
 	}
 	a.mu.Unlock()
-	if signal(a.wake); closed {
+	if notify.Wake(a.wake); closed {
 		a.e.releaseAll(tasks)
 	}
 }
@@ -188,7 +190,7 @@ func (a *admitter) vacate(t *task) {
 	if t.admitted {
 		t.admitted = false
 		if a.admitted.Add(-1); a.starved.Load() {
-			signal(a.wake)
+			notify.Wake(a.wake)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -45,7 +46,7 @@ func (e *Engine) complete(tasks ...*task) {
 	c.mu.Lock()
 	c.pending = append(c.pending, tasks...)
 	c.mu.Unlock()
-	signal(c.wake)
+	notify.Wake(c.wake)
 }
 
 func (e *Engine) completeLoop() {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // Engine fetches, runs and settles jobs for one replica of a process. Run may be called only once.
@@ -177,7 +179,7 @@ func (e *Engine) interrupt() {
 	e.wakeFetcher()
 }
 
-func (e *Engine) wakeFetcher() { signal(e.wake) }
+func (e *Engine) wakeFetcher() { notify.Wake(e.wake) }
 
 // Running returns the number of running handlers.
 func (e *Engine) Running() int { return int(e.running.Load()) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -73,7 +74,7 @@ func (e *Engine) waitRoom(ctx context.Context) int {
 			e.gate.add(-1)
 			return 0
 		}
-		if !waitFor(ctx, e.wake) {
+		if !notify.Wait(ctx, e.wake) {
 			return 0
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // A delivery is in flight from Receive until it is settled or lost. The fetch window, lane flow
@@ -65,7 +66,7 @@ func (e *Engine) decide(t *task, d Decision) {
 // decided decrements the count of deliveries that a shutdown waits for.
 func (e *Engine) decided() {
 	if e.undecided.Add(-1) == 0 {
-		signal(e.idle)
+		notify.Wake(e.idle)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -33,7 +34,7 @@ func (e *Engine) runIsolated(ctx context.Context, t *task) {
 	}
 	defer e.gate.open()
 	e.releaseQueued()
-	if !waitFor(ctx, alone) || t.isLost() {
+	if !notify.Wait(ctx, alone) || t.isLost() {
 		e.decide(t, released())
 		return
 	}

@@ -3,6 +3,8 @@ package core
 import (
 	"context"
 	"slices"
+
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // Reserver is a Pool that sets a worker aside before a job starts. Its jobs wait for a worker
@@ -77,7 +79,7 @@ func (a *admitter) reserveWorker(t *task) bool {
 
 // reserveLoop obtains workers for the tasks that wait for a pool.
 func (a *admitter) reserveLoop(ctx context.Context, pool *poolWaiter) {
-	for waitFor(ctx, pool.wanted) {
+	for notify.Wait(ctx, pool.wanted) {
 		if r := pool.Reserve(ctx); r != nil && !a.assignWorker(pool, r) {
 			r.Release()
 		}
@@ -95,8 +97,8 @@ func (a *admitter) assignWorker(pool *poolWaiter, r Reservation) bool {
 	t := a.waits.takeFirst(q, 1)[0]
 	t.reservation.Store(&r)
 	a.ready = slices.Insert(a.ready, 0, t)
-	if signal(a.wake); len(q.tasks) > 0 {
-		signal(pool.wanted)
+	if notify.Wake(a.wake); len(q.tasks) > 0 {
+		notify.Wake(pool.wanted)
 	}
 	return true
 }

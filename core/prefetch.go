@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // Prefetcher is implemented by sources whose broker pushes deliveries ahead of
@@ -66,7 +68,7 @@ func (p *prefetchControl) start(ctx context.Context, e *Engine) {
 
 // onFetch is called by the fetcher after each batch.
 func (p *prefetchControl) onFetch(bodySize int) {
-	signal(p.fetched)
+	notify.Wake(p.fetched)
 	if p.source == nil {
 		return
 	}
@@ -127,7 +129,7 @@ func (p *prefetchControl) reserve(n int) {
 
 // loop ticks only while jobs may be waiting, so an idle engine runs no timer.
 func (p *prefetchControl) loop(ctx context.Context) {
-	for waitFor(ctx, p.fetched) {
+	for notify.Wait(ctx, p.fetched) {
 		for blocked, watching := 0, true; watching; {
 			select {
 			case <-ctx.Done():

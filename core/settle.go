@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // settler sends decisions to the source in batches. It flushes whenever fewer than
@@ -56,13 +57,13 @@ func (s *settler) add(tasks ...*task) {
 	for _, t := range tasks {
 		if t.decision.Verdict == VerdictDead && s.e.cfg.DeadSink != nil && !t.deadStored {
 			s.dead = append(s.dead, t)
-			signal(s.sink)
+			notify.Wake(s.sink)
 		} else {
 			s.pending = append(s.pending, t)
 		}
 	}
 	s.mu.Unlock()
-	signal(s.work)
+	notify.Wake(s.work)
 }
 
 // loop is the settler goroutine. It runs until the engine has drained.
@@ -83,7 +84,7 @@ func (s *settler) loop() {
 				s.flush(batch, limit > 1)
 			}
 			if s.open == limit {
-				signal(s.work) // there may be more
+				notify.Wake(s.work) // there may be more
 			}
 		case <-s.resultsReady:
 			s.finish(s.takeResults())
@@ -135,7 +136,7 @@ func (s *settler) flush(batch []*task, each bool) {
 		}
 		s.resultsMu.Unlock()
 		if last || each {
-			signal(s.resultsReady)
+			notify.Wake(s.resultsReady)
 		}
 	})
 }

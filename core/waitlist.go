@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // waitList holds the tasks that cannot start yet, in one queue for each thing that they wait
@@ -71,7 +73,7 @@ func (l *waitList) add(t *task, now time.Time) {
 	q.tasks = slices.Insert(q.tasks, at, t)
 	l.count(t, 1)
 	if q.pool != nil {
-		signal(q.pool.wanted)
+		notify.Wake(q.pool.wanted)
 		return
 	}
 	// Later arrivals must not keep moving the first task's next try.

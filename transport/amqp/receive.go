@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
-	"github.com/goconsumer/consumer/transport/internal/notify"
 )
 
 // deliver adds a delivery from the broker to the prefetch buffer, which Receive reads.

@@ -6,11 +6,11 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
-	"github.com/goconsumer/consumer/transport/internal/notify"
 )
 
 // Settle implements core.Source. It acks the original only after the broker has confirmed the

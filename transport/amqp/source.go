@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/delay"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
-	"github.com/goconsumer/consumer/transport/internal/notify"
 )
 
 // source consumes one job queue. It publishes on a second connection, so that acks still pass

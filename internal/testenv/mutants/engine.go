@@ -58,7 +58,7 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "isolation does not wait for other jobs", file: "core/isolation.go", pkg: pkg, test: "TestIsolationCoversTheWholeOSProcess",
-			old: "	if !waitFor(ctx, alone) || t.isLost() {\n",
+			old: "	if !notify.Wait(ctx, alone) || t.isLost() {\n",
 			new: "	if t.isLost() {\n",
 		},
 		{

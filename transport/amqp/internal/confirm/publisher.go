@@ -13,8 +13,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
-	"github.com/goconsumer/consumer/transport/internal/notify"
 )
 
 // Publisher pipelines mandatory publishes, in order, on one channel in confirm mode.

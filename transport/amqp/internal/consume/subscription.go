@@ -12,8 +12,8 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
-	"github.com/goconsumer/consumer/transport/internal/notify"
 )
 
 // Subscription consumes one queue through successive sessions. A closed channel, a

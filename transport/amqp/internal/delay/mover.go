@@ -7,10 +7,10 @@ import (
 
 	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
-	"github.com/goconsumer/consumer/transport/internal/notify"
 )
 
 // moveRetryDelay is the wait before a failed move is retried.

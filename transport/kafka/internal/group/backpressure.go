@@ -3,7 +3,7 @@ package group
 import (
 	"math/bits"
 
-	"github.com/goconsumer/consumer/transport/internal/notify"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/transport/internal/notify"
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // Settle implements core.Source. A record is finished once the broker has acknowledged its retry

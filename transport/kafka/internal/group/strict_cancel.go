@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport/internal/notify"
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 var _ core.RetryHolder = (*Source)(nil)

@@ -1,4 +1,4 @@
-// Package notify has the channel-based signals that the RabbitMQ and Kafka drivers share.
+// Package notify has channel-based signals between goroutines.
 package notify
 
 import (
