@@ -243,10 +243,4 @@ func (s *simulation) reports() []run {
 	return slices.Clone(s.log)
 }
 
-func (s *simulation) stateKeys() map[string]string {
-	keys := map[string]string{}
-	for key, cell := range s.state.Snapshot() {
-		keys[key] = cell.Value
-	}
-	return keys
-}
+func (s *simulation) stateKeys() map[string]string { return s.state.Snapshot() }

@@ -34,13 +34,7 @@ if set(key, own, 'NX', 'PX', lease) then return '' end
 local value = redis.call('GET', key)
 if value ~= own then return value end
 set(key, own, 'PX', lease)
-return ''`, func(c *Cell, args []string) string {
-	if c.Value != "" && c.Value != args[0] {
-		return c.Value
-	}
-	c.Set(args[0], parseMillis(args[1]))
-	return ""
-})
+return ''`)
 
 // finishScript marks a key done, or with a ttl of 0 deletes it if it has the given value.
 var finishScript = NewScript(`
@@ -51,21 +45,9 @@ if ttl ~= '0' then
 elseif redis.call('GET', key) == given then
   redis.call('DEL', key)
 end
-return ''`, func(c *Cell, args []string) string {
-	switch ttl := parseMillis(args[1]); {
-	case ttl == 0 && c.Value == args[0]:
-		c.Set("", 0)
-	case ttl > 0 && strings.HasPrefix(c.Value, donePrefix):
-		c.Set(c.Value, ttl)
-	case ttl > 0:
-		c.Set(args[0], ttl)
-	}
-	return ""
-})
+return ''`)
 
 func formatMillis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
-
-func parseMillis(text string) time.Duration { return time.Duration(parseInt(text)) * time.Millisecond }
 
 // Acquire leases each free key to its claim's owner, or renews that owner's lease.
 func (s *Store) Acquire(ctx context.Context, lease time.Duration, claims ...Claim) ([]Status, error) {

@@ -10,12 +10,7 @@ local given = ...
 local value = redis.call('GET', key) or '0'
 if tonumber(given) <= tonumber(value) then return value end
 set(key, given)
-return given`, func(c *Cell, args []string) string {
-	if parseInt(args[0]) > parseInt(c.Value) {
-		c.Set(args[0], 0)
-	}
-	return c.Value
-})
+return given`)
 
 // Advance raises a number that starts at 0 to at least value, and returns the number.
 func (s *Store) Advance(ctx context.Context, key string, value int64) (int64, error) {

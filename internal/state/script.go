@@ -1,40 +1,43 @@
 package state
 
 import (
-	"time"
+	"strings"
+	"sync"
 
 	"github.com/redis/go-redis/v9"
+	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/parse"
 )
 
-// Script is an operation on one key, written once for Redis and once for memory.
+// Script is an atomic operation in Lua. Redis and the memory backend run the same source.
 type Script struct {
-	lua    *redis.Script
-	memory func(*Cell, []string) string
+	lua      *redis.Script
+	compiled func() (*lua.FunctionProto, error) // for the memory backend
 }
 
-// Cell is the key of a call in the memory backend.
-type Cell struct {
-	Value   string // "" if the key does not exist
-	Now     time.Time
-	expires time.Time
-}
-
-// Set stores a value. A ttl of 0 means no expiry, and an empty value deletes the key.
-func (c *Cell) Set(value string, ttl time.Duration) {
-	if c.Value, c.expires = value, (time.Time{}); ttl > 0 {
-		c.expires = c.Now.Add(ttl)
-	}
-}
-
-// NewScript defines an operation. lua is the body of a function(key, ...) that returns a string.
-// It may call GET, DEL, now(), which is in microseconds, and set, which is SET with NX or GET
-// as the first option if used.
-func NewScript(lua string, memory func(cell *Cell, args []string) string) *Script {
-	return &Script{redis.NewScript(luaHead + lua + luaTail), memory}
+// NewScript defines an operation. source is the body of a function(key, ...) that returns a
+// string or a list of strings. A call has at most 4,000 arguments. The script may use:
+//
+//	now()                     the store's time in microseconds
+//	set(key, value, ...)      SET, with NX or GET as the first option if used
+//	write(command, key, ...)  a write to a hash or sorted set that needs memory
+//	redis.call(command, ...)  any other command in memoryCommands
+//
+// It may also touch keys that start with key, if key has a {hash tag}. Lua prints numbers with
+// 14 digits, so format larger ones with %.0f.
+func NewScript(source string) *Script {
+	source = luaHead + source + luaTail
+	return &Script{redis.NewScript(source), sync.OnceValues(func() (*lua.FunctionProto, error) {
+		chunk, err := parse.Parse(strings.NewReader(source), "script")
+		if err != nil {
+			return nil, err
+		}
+		return lua.Compile(chunk, "script")
+	})}
 }
 
 // ARGV[1] says whether to write to a full server. Redis refuses only a script's first write,
-// and never a DEL.
+// and never a DEL or PEXPIRE.
 const luaHead = `
 local clock
 local function now()
@@ -57,13 +60,26 @@ local function set(key, value, ...)
   end
   return redis.call('SET', key, value, ...) -- raises the error
 end
+local function write(command, key, ...)
+  local reply = call(command, key, ...)
+  if type(reply) ~= 'table' or not reply.err then return reply end
+  if ARGV[1] == '1' and reply.err:find('OOM ') then redis.call('PEXPIRE', key, 0, 'GT') end -- changes nothing
+  return redis.call(command, key, ...)
+end
 local function apply(key, ...)
 `
 
 const luaTail = `
 end
-local replies, width, unpack, ARGV = {}, (#ARGV - 1) / #KEYS, unpack, ARGV
+local replies, n, width, unpack, ARGV = {}, 0, (#ARGV - 1) / #KEYS, unpack, ARGV
 for i, key in ipairs(KEYS) do
-  replies[i] = apply(key, unpack(ARGV, 2 + (i - 1) * width, 1 + i * width))
+  local reply = apply(key, unpack(ARGV, 2 + (i - 1) * width, 1 + i * width))
+  if type(reply) == 'table' then
+    for j = 1, #reply do replies[n + j] = reply[j] or '' end
+    n = n + #reply
+  else
+    n = n + 1
+    replies[n] = reply or ''
+  end
 end
 return replies`

@@ -19,7 +19,7 @@ import (
 // callTimeout bounds one batch.
 const callTimeout = 2 * time.Second
 
-const checkKey = "check"
+const checkKey = "{check}"
 
 // Backend runs scripts. Each call is atomic and uses the backend's clock; a batch is not
 // atomic. After an error, any of the calls may have been applied.
@@ -37,8 +37,10 @@ type Call struct {
 // Store adds health and leases to a Backend. It is safe for concurrent use.
 type Store struct {
 	backend Backend
+	name    string // prefix of its log events
 	log     *slog.Logger
 	leases  leases
+	check   *Script // tells whether a server that refused a call has recovered
 
 	refusing atomic.Bool // the last call got an error reply
 
@@ -48,12 +50,21 @@ type Store struct {
 }
 
 // New takes over a backend. It does not contact the server.
-func New(backend Backend, log *slog.Logger) *Store { return &Store{backend: backend, log: log} }
+func New(backend Backend, log *slog.Logger) *Store {
+	return &Store{backend: backend, name: "state", log: log, check: checkScript}
+}
+
+// Separate returns a store on the same backend that has its own health, so that its errors
+// never delay a job. It logs outages as NAME.unavailable and needs no closing.
+func (s *Store) Separate(name string) *Store {
+	return &Store{backend: s.backend, name: name, log: s.log, check: checkCollectionsScript}
+}
 
 // NewMemory returns a store for one OS process.
 func NewMemory() *Store { return New(NewMemoryBackend(), slog.Default()) }
 
-// Run applies a script to each call's key, in one round trip. Its errors match core.ErrUnavailable.
+// Run applies a script to each call's key, in one round trip, and returns the replies in order. A
+// reply that is a list adds all its elements. Errors match core.ErrUnavailable.
 func (s *Store) Run(ctx context.Context, script *Script, calls ...Call) ([]string, error) {
 	if len(calls) == 0 {
 		return nil, nil
@@ -62,9 +73,9 @@ func (s *Store) Run(ctx context.Context, script *Script, calls ...Call) ([]strin
 	defer cancel()
 	replies, err := s.backend.Run(limited, script, calls)
 	status := err
-	if err == nil && script != checkScript && s.refusing.Load() {
+	if err == nil && script != s.check && s.refusing.Load() {
 		// A full, read-only or restricted server still accepts calls that store nothing.
-		_, status = s.backend.Run(limited, checkScript, []Call{{Key: checkKey}})
+		_, status = s.backend.Run(limited, s.check, []Call{{Key: checkKey}})
 	}
 	if ctx.Err() == nil {
 		s.observe(status)
@@ -91,10 +102,10 @@ func (s *Store) observe(err error) {
 	switch {
 	case err != nil && s.downSince.IsZero():
 		s.downSince = time.Now()
-		s.log.Error("state.unavailable", "error", mask.URL(err.Error()))
+		s.log.Error(s.name+".unavailable", "error", mask.URL(err.Error()))
 	case err == nil && !s.downSince.IsZero():
 		s.downSince = time.Time{}
-		s.log.Info("state.available")
+		s.log.Info(s.name + ".available")
 	}
 }
 
@@ -123,11 +134,31 @@ now()
 redis.call('GET', key)
 set(key, '', 'PX', 1)
 redis.call('DEL', key)
-return ''`, func(*Cell, []string) string { return "" })
+return ''`)
 
-// Check uses every command that scripts may use, and leaves no data behind.
+// Check uses every command that string scripts use, and leaves no data behind.
 func (s *Store) Check(ctx context.Context) error {
 	_, err := s.Run(ctx, checkScript, Call{Key: checkKey})
+	return err
+}
+
+var checkCollectionsScript = NewScript(`
+local hash, sorted = key .. ':hash', key .. ':sorted'
+write('HSET', hash, 'f', 1)
+redis.call('PEXPIRE', hash, 1000)
+for _, c in ipairs({{'HSETNX', 'f', 1}, {'HINCRBY', 'f', 1}, {'HGET', 'f'}, {'HMGET', 'f'}, {'HLEN'}, {'HGETALL'}, {'HDEL', 'f'}}) do
+  redis.call(c[1], hash, unpack(c, 2))
+end
+redis.call('ZADD', sorted, 1, 'm')
+redis.call('PEXPIRE', sorted, 1000)
+for _, c in ipairs({{'ZSCORE', 'm'}, {'ZCARD'}, {'ZCOUNT', 0, 1}, {'ZRANGE', 0, 1}, {'ZREM', 'm'}}) do
+  redis.call(c[1], sorted, unpack(c, 2))
+end
+return ''`)
+
+// CheckCollections is Check for the commands on hashes and sorted sets.
+func (s *Store) CheckCollections(ctx context.Context) error {
+	_, err := s.Run(ctx, checkCollectionsScript, Call{Key: checkKey})
 	return err
 }
 

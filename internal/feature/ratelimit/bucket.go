@@ -2,8 +2,6 @@ package ratelimit
 
 import (
 	"context"
-	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -44,40 +42,14 @@ if op == 'take' then
 end
 at = math.max(start - tolerance, now())
 if op == 'propose' then
-  local last = at + `+strconv.FormatInt(horizon.Microseconds(), 10)+`
+  local last = at + ` + strconv.FormatInt(horizon.Microseconds(), 10) + `
   at = math.min(math.max(at, proposal), last)
   granted = math.min(n, math.floor((last - at) / interval))
   proposal = at + granted * interval
 end
 set(key, string.format('%.2f %.2f', start, proposal), 'PX', string.format('%.0f', (start - now()) / 1000 + 1000))
-return string.format('%.0f %.0f %.2f', granted, math.ceil(at - now()), start)`, applyInMemory)
+return string.format('%.0f %.0f %.2f', granted, math.ceil(at - now()), start)`)
 
-func applyInMemory(c *state.Cell, args []string) string {
-	op, n, interval, tolerance, receipt := args[0], number(args[1]), number(args[2]), number(args[3]), args[4]
-	stored, rest, _ := strings.Cut(c.Value, " ")
-	now, start, proposal, granted := float64(c.Now.UnixMicro()), number(stored), number(rest), 0.0
-	if start < now || op == opReset { // turns go unused, so the postponed jobs are gone
-		proposal = 0
-	}
-	if op == opRefund && stored == receipt {
-		start -= n * interval
-	}
-	if start = max(start, now); op == opTake {
-		granted = max(min(n, math.Floor((now+tolerance-start)/interval)+1), 0)
-		start += granted * interval
-	}
-	at := max(start-tolerance, now)
-	if op == opPropose {
-		last := at + float64(horizon.Microseconds())
-		at = min(max(at, proposal), last)
-		granted = min(n, math.Floor((last-at)/interval))
-		proposal = at + granted*interval
-	}
-	c.Set(fmt.Sprintf("%.2f %.2f", start, proposal), time.Duration(start-now)*time.Microsecond+time.Second)
-	return fmt.Sprintf("%.0f %.0f %.2f", granted, math.Ceil(at-now), start)
-}
-
-// number returns 0 for the empty value of a missing key.
 func number(text string) float64 {
 	n, _ := strconv.ParseFloat(text, 64)
 	return n
