@@ -66,25 +66,37 @@ func newAdmitter(e *Engine) *admitter {
 
 func (a *admitter) start(ctx context.Context) {
 	e := a.e
-	if a.budget = max(e.cfg.Binding.Concurrency, 16); e.caps.NoPrefetch || e.prefetch.fixed {
-		a.budget = e.cfg.Binding.Concurrency / 2 // the broker sends no replacement for a waiting job
+	if a.budget = max(e.Concurrency(), 16); e.caps.NoPrefetch || e.prefetch.fixed {
+		a.budget = e.Concurrency() / 2 // the broker sends no replacement for a waiting job
 	}
 	e.background.Go(func() { a.loop(ctx) })
 	for _, pool := range a.pools {
 		e.background.Go(func() { a.reserveLoop(ctx, pool) })
 	}
-	if holder, ok := e.source.(RetryHolder); ok && len(e.stages) > 0 {
+	if holder, ok := e.source.(RetryHolder); ok && slices.ContainsFunc(e.stages, func(s *Stage) bool { return s.Cancelled != nil }) {
 		e.background.Go(func() { e.expediteLoop(ctx, holder) })
 	}
 }
 
 // offer passes on tasks that their ordering lets start.
-func (e *Engine) offer(tasks ...*task) {
-	if len(e.stages) == 0 {
-		e.queue.push(tasks...)
-		return
+func (e *Engine) offer(tasks ...*task) { e.enqueue(e.sendToAdmission(tasks)) }
+
+// sendToAdmission returns the tasks to which no stage applies.
+func (e *Engine) sendToAdmission(tasks []*task) (others []*task) {
+	isStaged := func(t *task) bool { return t.staged }
+	if !slices.ContainsFunc(tasks, isStaged) {
+		return tasks
 	}
-	e.admitter.add(&e.admitter.ready, tasks...)
+	staged := make([]*task, 0, len(tasks))
+	for _, t := range tasks {
+		if t.staged {
+			staged = append(staged, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	e.admitter.add(&e.admitter.ready, staged...)
+	return others
 }
 
 // add appends tasks to ready or returned.
@@ -205,7 +217,7 @@ func (a *admitter) takeBack(ctx context.Context) {
 		return
 	}
 	a.release(ctx, 0, tasks)
-	stale := a.park(tasks)
+	stale := slices.DeleteFunc(a.park(tasks), a.e.holdBack)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.ready = slices.Insert(a.ready, 0, stale...)

@@ -53,7 +53,7 @@ func (a *admitter) dispatch(starting []*task, began time.Time) {
 		t.admitted, t.admittedAt, t.waitingSince = true, at, time.Time{}
 	}
 	a.admitted.Add(int64(len(starting)))
-	a.e.queue.push(starting...)
+	a.e.enqueue(starting)
 }
 
 // present gives the result of calling the stages in order, each with the tasks that all earlier
@@ -151,7 +151,7 @@ func (e *Engine) decideUnstartable(t *task) bool {
 // awaitAdmission admits a suspected poison job while the gate is still open, so that its wait
 // stops no other engine. It reports false if the task was decided instead.
 func (e *Engine) awaitAdmission(t *task) bool {
-	if len(e.stages) == 0 {
+	if !t.staged {
 		return true
 	}
 	t.admission = make(chan bool, 1)

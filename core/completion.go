@@ -21,6 +21,7 @@ const (
 // during one batch form the next, and they keep their order.
 type completer struct {
 	wake chan struct{} // capacity 1
+	used atomic.Bool   // a stage has applied to a job; until then decisions go straight to the settler
 	// requeuing counts the ordered tasks on their way back to the broker. Fetching waits for
 	// them, because later jobs would overtake them.
 	requeuing atomic.Int64
@@ -38,7 +39,7 @@ func (e *Engine) complete(tasks ...*task) {
 			}
 		}
 	}
-	if len(e.stages) == 0 {
+	if !e.completer.used.Load() {
 		e.submit(tasks)
 		return
 	}
@@ -88,7 +89,7 @@ func (e *Engine) completeBatch(batch []*task) {
 // applyCancellations discards the cancelled tasks, unless they have succeeded.
 func applyCancellations(batch []*task) {
 	for _, t := range batch {
-		if t.cancelled.Load() && t.decision.Outcome != OutcomeSuccess {
+		if t.staged && t.cancelled.Load() && t.decision.Outcome != OutcomeSuccess {
 			t.decision = cancelled()
 			t.state.CompareAndSwap(taskRequeued, taskReturned)
 		}
@@ -97,7 +98,7 @@ func applyCancellations(batch []*task) {
 
 // completeUnsettled completes a task that leaves the engine without a settlement.
 func (e *Engine) completeUnsettled(t *task) {
-	if t.decision = released(); len(e.stages) > 0 {
+	if t.decision = released(); t.staged {
 		e.completeBatch([]*task{t})
 	}
 }

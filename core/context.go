@@ -78,7 +78,7 @@ func (c *runContext) Err() error { return c.inner().Err() }
 
 // Deadline returns the current deadline, which Extend can change.
 func (c *runContext) Deadline() (time.Time, bool) {
-	if d := c.task.deadline.Load(); d != 0 {
+	if d := c.task.timed().deadline.Load(); d != 0 {
 		return time.Unix(0, d), true
 	}
 	return time.Time{}, false
@@ -94,9 +94,9 @@ func (c *runContext) Value(key any) any {
 	return c.inner().Value(key)
 }
 
-// JobFrom returns the running job, or nil outside a handler.
+// JobFrom returns the running job, or nil outside a handler and for a whole bulk call.
 func JobFrom(ctx context.Context) *Job {
-	if t, ok := ctx.Value(runKey{}).(*task); ok {
+	if t, ok := ctx.Value(runKey{}).(*task); ok && t.d != nil {
 		return &t.handlerJob
 	}
 	return nil
@@ -113,5 +113,5 @@ func PublisherFrom(ctx context.Context) *Publisher {
 // if there is no time limit, or if the handler has already timed out.
 func Extend(ctx context.Context, d time.Duration) bool {
 	t, ok := ctx.Value(runKey{}).(*task)
-	return ok && t.extend(d)
+	return ok && t.timed().extend(d)
 }

@@ -13,7 +13,9 @@ func (e *Engine) prepare(t *task) bool {
 	d := t.d
 	job, err := e.decode(d)
 	if len(d.Body) > e.cfg.MaxSize {
-		t.job = job // nil if malformed; otherwise the dead letter can be replayed
+		if t.job = job; job != nil { // the dead letter can be replayed
+			e.assignStages(t)
+		}
 		e.decide(t, dead(ReasonTooLarge, fmt.Sprintf("body has %d bytes, max_size is %d", len(d.Body), e.cfg.MaxSize)))
 		return false
 	}
@@ -30,6 +32,7 @@ func (e *Engine) prepare(t *task) bool {
 		uncountCrash(t)
 		job = t.job
 	}
+	e.assignStages(t)
 	if e.cfg.Binding.Priority == PriorityNone && job.Attempt <= 1 && job.Meta.Deferred() == 0 { // report once per job
 		if p, set := job.Meta.Priority(); set && p != PriorityNormal {
 			e.emitTask(EventPriorityIgnored, t, nil)
@@ -45,6 +48,9 @@ func (e *Engine) prepare(t *task) bool {
 	if t.handler == nil {
 		e.decide(t, e.policy.Unregistered(job))
 		return false
+	}
+	if e.batcher != nil {
+		e.batcher.prepare(t)
 	}
 	return true
 }

@@ -86,6 +86,7 @@ type Binding struct {
 	Replica     int    // zero-based
 	Queue       string // list, queue or topic
 	Concurrency int    // maximum running jobs; determines window and prefetch sizes
+	BulkSize    int    // most jobs that share one slot in a bulk call; 0 without bulk handlers
 	Priority    PriorityMode
 	Ordering    Ordering
 	DeadLetters DeadLetterPolicy // limits of the transport's dead-letter queue

@@ -50,8 +50,9 @@ func (e *Engine) emitStarted(t *task) {
 		ev.Time = t.started
 		// A broker that counts runs itself may redeliver the body with its first due time.
 		if due, ok := t.job.DueAt(); ok && t.d.Attempt <= 1 && t.d.Deferred == 0 {
-			ev.Wait = max(t.started.Sub(due), 1)
+			t.waited = max(t.started.Sub(due), 1)
 		}
+		ev.Wait = t.waited
 	})
 }
 
@@ -63,7 +64,7 @@ func (e *Engine) emitFinished(t *task) {
 	e.emitTask(EventFinished, t, func(ev *Event) {
 		d := &t.decision
 		ev.Outcome, ev.Reason, ev.ErrText = d.Outcome, d.Reason, d.Error
-		ev.Cost, ev.Delay = t.cost, d.Delay
+		ev.Cost, ev.Wait, ev.Delay = t.cost, t.waited, d.Delay
 		if d.Next != nil {
 			ev.Next = d.Next.Attempt
 		}

@@ -14,7 +14,7 @@ import (
 // Run starts these goroutines:
 //   - the fetcher, which calls Receive, decodes, orders and isolates suspected poison jobs
 //   - the admitter, which decides when jobs start, if there are stages or reserving pools
-//   - one worker per slot, which runs handlers
+//   - one worker per slot, which runs handlers, and during a bulk call one goroutine per job
 //   - the completer, which passes decisions to the stages before they are settled
 //   - the settler, which calls Settle
 //   - as needed, one each for prefetch control, lease renewal, a DeadSink, a RetryHolder
@@ -39,7 +39,11 @@ type Engine struct {
 
 	stages    []*Stage
 	admitter  *admitter // nil if no job can have to wait
+	batcher   *batcher  // nil without bulk handlers
 	completer completer
+
+	concurrency atomic.Int64  // see SetConcurrency
+	resized     chan struct{} // capacity 1; signalled when concurrency changes
 
 	handlerCtx     context.Context // parent of the handlers' contexts; cancelled by a forced shutdown
 	cancelHandlers context.CancelCauseFunc
@@ -108,9 +112,7 @@ func (e *Engine) Run(ctx context.Context) error {
 
 	fetchCtx, stopFetch := context.WithCancel(ctx)
 	defer stopFetch()
-	for range e.cfg.Binding.Concurrency {
-		e.startWorker()
-	}
+	e.resizeWorkers()
 	e.background.Go(e.settle.loop)
 	if e.cfg.DeadSink != nil {
 		e.background.Go(e.settle.sinkLoop)
@@ -125,19 +127,26 @@ func (e *Engine) Run(ctx context.Context) error {
 	}
 	e.background.Go(func() { e.fetchLoop(fetchCtx) })
 
-	select {
-	case <-ctx.Done():
-	case <-e.aborting:
-	case <-e.failing:
-	case <-e.winding:
-		e.windDown(ctx, stopFetch)
+	for {
+		select {
+		case <-e.resized:
+			e.applyConcurrency()
+			continue
+		case <-ctx.Done():
+		case <-e.aborting:
+		case <-e.failing:
+		case <-e.winding:
+			e.windDown(ctx, stopFetch)
+		}
+		return e.shutdown(stopFetch)
 	}
-	return e.shutdown(stopFetch)
 }
 
 // open subscribes and verifies that the source has the capabilities that the process needs.
 func (e *Engine) open(ctx context.Context) (Source, error) {
-	source, err := e.cfg.Driver.OpenSource(ctx, e.cfg.Binding, notices{e})
+	binding := e.cfg.Binding
+	binding.Concurrency = e.Concurrency()
+	source, err := e.cfg.Driver.OpenSource(ctx, binding, notices{e})
 	if err != nil {
 		return nil, err
 	}

@@ -75,6 +75,7 @@ func NewEngine(cfg EngineConfig) (*Engine, error) {
 	cfg.applyExtensions()
 	setDefault(&cfg.Binding.Concurrency, 16)
 	cfg.Binding.Concurrency = cfg.Handlers.limitConcurrency(cfg.Binding.Concurrency)
+	cfg.Binding.BulkSize = cfg.Handlers.largestBulk()
 	setDefault(&cfg.Binding.Priority, PriorityNone)
 	setDefault(&cfg.Binding.Ordering, OrderingNone)
 	setDefault(&cfg.Binding.Timeout, cfg.Timeout)
@@ -96,7 +97,7 @@ func NewEngine(cfg EngineConfig) (*Engine, error) {
 		queue:    newTaskQueue(),
 		aborting: make(chan struct{}), winding: make(chan struct{}), draining: make(chan struct{}),
 		failing: make(chan struct{}), quit: make(chan struct{}),
-		wake: make(chan struct{}, 1), idle: make(chan struct{}, 1),
+		wake: make(chan struct{}, 1), idle: make(chan struct{}, 1), resized: make(chan struct{}, 1),
 		sequencer: sequencer{open: map[orderingKey]*sequence{}}, slots: map[*worker]struct{}{},
 	}
 	for _, rule := range cfg.RetryTypes {
@@ -105,14 +106,19 @@ func NewEngine(cfg EngineConfig) (*Engine, error) {
 			return nil, fmt.Errorf("retry policy of %q: %w", rule.Pattern, err)
 		}
 	}
+	values := context.Background()
 	for _, x := range cfg.Extensions {
+		if x.Context != nil {
+			values = x.Context(values)
+		}
 		if x.Stage != nil {
 			e.stages = append(e.stages, x.Stage)
 		}
 	}
-	e.admitter, e.completer.wake = newAdmitter(e), make(chan struct{}, 1)
+	e.concurrency.Store(int64(cfg.Binding.Concurrency))
+	e.admitter, e.batcher, e.completer.wake = newAdmitter(e), newBatcher(e), make(chan struct{}, 1)
 	e.settle.init(e)
-	e.handlerCtx, e.cancelHandlers = context.WithCancelCause(context.Background())
+	e.handlerCtx, e.cancelHandlers = context.WithCancelCause(values)
 	e.loss.parent = e.handlerCtx
 	return e, nil
 }

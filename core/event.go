@@ -8,7 +8,7 @@ type EventKind uint8
 // Event kinds, each with the Event fields that it sets.
 const (
 	EventStarted          EventKind = iota + 1 // a handler is about to run: Job, Wait
-	EventFinished                              // a decision is durable: Job (nil when malformed; IDs has the dead letter's id), Outcome, Cost, …
+	EventFinished                              // a decision is durable: Job (nil when malformed; IDs has the dead letter's id), Outcome, Cost, Wait, …
 	EventExpired                               // meta.deadline passed; EventFinished (discarded) follows
 	EventTimedOut                              // a handler was cancelled by its time limit
 	EventStuck                                 // a handler ignored its cancellation: Stack

@@ -16,6 +16,8 @@ type Extension struct {
 	Middleware Middleware         // wraps every handler, outside the registry's middleware
 	Listener   Listener           // receives the engine's events
 	Publish    PublishInterceptor // wraps every publish to the process's queue
+	// Context adds values for all handlers, including bulk handlers. It is called once.
+	Context func(context.Context) context.Context
 }
 
 // BatchCheck decides which jobs of a fetched batch run. It returns nil to run
@@ -112,7 +114,7 @@ func (e *Engine) callCheck(ctx context.Context, check BatchCheck, tasks []*task)
 // outside a handler. Batch checks and events carry the same pointer, so it identifies one
 // delivery. It must not be modified.
 func DeliveredJob(ctx context.Context) *Job {
-	if t, ok := ctx.Value(runKey{}).(*task); ok {
+	if t, ok := ctx.Value(runKey{}).(*task); ok && t.d != nil {
 		return t.job
 	}
 	return nil

@@ -68,7 +68,8 @@ func TestLaneResumesBeforeSlotsGoIdle(t *testing.T) {
 	t.Parallel()
 	for slots := 1; slots <= 100; slots++ {
 		e := &Engine{flows: flows{on: true, pauser: pausedLanes{}, lanes: map[Lane]*flow{}}}
-		e.cfg.Binding.Concurrency, e.cfg.Prefetch = slots, 1024
+		e.cfg.Prefetch = 1024
+		e.concurrency.Store(int64(slots))
 		e.avgCost.Store(int64(time.Hour))
 		e.sizeLanesLocked()
 		lane, full := e.flows.add("a")

@@ -17,7 +17,7 @@ func (e *Engine) newTasks(ds []*Delivery) []*task {
 	for i, d := range ds {
 		e.arrivals++
 		tasks[i] = &task{d: d, arrival: e.arrivals, publisher: e.cfg.Publisher, pattern: "other"}
-		if e.admitter != nil {
+		if e.admitter != nil && len(e.admitter.pools) > 0 {
 			e.issueTickets(tasks[i])
 		}
 		if d.Lost != nil {
@@ -51,7 +51,7 @@ func (e *Engine) decide(t *task, d Decision) {
 	t.decision = d
 	e.decRunnable(t.flow)
 	abandoned := t.state.Load() == taskAbandoned
-	if e.admitter != nil {
+	if t.admissionState != nil {
 		e.admitter.vacate(t)
 		if t.admission != nil {
 			close(t.admission)
@@ -59,7 +59,7 @@ func (e *Engine) decide(t *task, d Decision) {
 	}
 	e.complete(t)
 	if t.sequence != nil && !abandoned {
-		e.advanceSequence(t.sequence)
+		e.advanceSequence(t.sequence, d.Verdict == VerdictRelease && t.batch != nil)
 	}
 }
 

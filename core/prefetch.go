@@ -22,6 +22,13 @@ type Prefetcher interface {
 	SetPrefetch(n int) bool
 }
 
+// SlotResizer is implemented by Prefetchers that cap their prefetch by Binding.Concurrency.
+type SlotResizer interface {
+	// SetSlots replaces Binding.Concurrency with the number of jobs that can run at once,
+	// which bulk handlers and Engine.SetConcurrency change. SetPrefetch follows it.
+	SetSlots(n int)
+}
+
 // Waiting is counted in ticks rather than by the clock, so that a suspended OS
 // process does not requeue everything when it resumes.
 const (
@@ -43,6 +50,7 @@ type prefetchControl struct {
 	mu       sync.Mutex // held across SetPrefetch; never taken with the engine's mu
 	ahead    int        // the source's prefetch beyond one delivery per slot
 	reserved int        // further prefetch, for jobs that wait in admission
+	bulk     int        // further prefetch, for batches: the most that they needed since the last stall
 	bodySize int        // usual bytes per delivery
 	tooLarge int        // consecutive ticks on which ahead was over three times the target
 }
@@ -59,7 +67,7 @@ func (p *prefetchControl) start(ctx context.Context, e *Engine) {
 		return
 	}
 	source, pushes := e.source.(Prefetcher)
-	if p.fixed = pushes && !source.SetPrefetch(b.Concurrency); p.fixed {
+	if p.fixed = pushes && !source.SetPrefetch(e.Concurrency()); p.fixed {
 		return
 	}
 	p.source, p.fetched = source, make(chan struct{}, 1)
@@ -100,20 +108,48 @@ func (p *prefetchControl) targetLocked() int {
 	if cost == 0 || p.tooSlow(cost) || p.e.caps.NoPrefetch {
 		return 0
 	}
-	slots := time.Duration(p.e.cfg.Binding.Concurrency)
+	slots := time.Duration(p.e.Concurrency())
 	return int(min(int64(slots*p.tick/2/cost), int64(p.limitLocked())))
 }
 
 // limitLocked bounds the memory that prefetched bodies use.
 func (p *prefetchControl) limitLocked() int {
-	bySize := max(basePrefetch(p.e.cfg.Binding.Concurrency), fastBytes/max(p.bodySize, 1))
+	bySize := max(basePrefetch(p.e.Concurrency()), fastBytes/max(p.bodySize, 1))
 	return max(min(bySize, p.e.cfg.Prefetch), 0)
 }
 
 func (p *prefetchControl) resizeLocked(ahead int) {
 	if ahead != p.ahead {
 		p.ahead, p.tooLarge = ahead, 0
-		p.source.SetPrefetch(p.e.cfg.Binding.Concurrency + ahead + p.reserved)
+		p.applyLocked()
+	}
+}
+
+func (p *prefetchControl) applyLocked() {
+	if p.source == nil {
+		return
+	}
+	slots := p.e.Concurrency() + p.bulk
+	if resizer, ok := p.source.(SlotResizer); ok {
+		resizer.SetSlots(slots)
+	}
+	p.source.SetPrefetch(slots + p.ahead + p.reserved)
+}
+
+// onResize is called after the concurrency has changed.
+func (p *prefetchControl) onResize() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.applyLocked()
+}
+
+// reserveBulk raises the prefetch for batches.
+func (p *prefetchControl) reserveBulk(n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.source != nil && n > p.bulk {
+		p.bulk = n
+		p.applyLocked()
 	}
 }
 
@@ -123,7 +159,7 @@ func (p *prefetchControl) reserve(n int) {
 	defer p.mu.Unlock()
 	if p.source != nil && n != p.reserved {
 		p.reserved = n
-		p.source.SetPrefetch(p.e.cfg.Binding.Concurrency + p.ahead + n)
+		p.applyLocked()
 	}
 }
 
@@ -136,7 +172,7 @@ func (p *prefetchControl) loop(ctx context.Context) {
 				return
 			case <-time.After(p.tick):
 			}
-			busy := p.e.Running() >= p.e.cfg.Binding.Concurrency
+			busy := p.e.Running() >= p.e.Concurrency()
 			if blocked++; p.progress.Swap(false) || !busy {
 				blocked = 0
 			}
@@ -163,7 +199,7 @@ func (p *prefetchControl) shrink() bool {
 	if p.tooLarge >= stallTicks {
 		p.resizeLocked(target)
 	}
-	return p.ahead > 0
+	return p.ahead > 0 || p.bulk > p.e.batcher.prefetchNeeded()
 }
 
 // stalled handles jobs that turn out slower than the average: it corrects the
@@ -173,6 +209,10 @@ func (p *prefetchControl) stalled() {
 	e.avgCost.Store(max(e.avgCost.Load(), int64(stallTicks*p.tick)))
 	p.mu.Lock()
 	p.resizeLocked(0)
+	if needed := e.batcher.prefetchNeeded(); p.bulk > needed {
+		p.bulk = needed
+		p.applyLocked()
+	}
 	p.mu.Unlock()
 	p.overdue.Store(true)
 	e.interrupt()
@@ -185,7 +225,7 @@ func (p *prefetchControl) requeueOverdue() {
 		return
 	}
 	e := p.e
-	tasks := e.queue.drain(func(t *task) bool { return t.isolationDone != nil })
+	tasks := e.drainQueue(func(t *task) bool { return t.isolationDone != nil || t.batch != nil && t.batch.hasSlot })
 	if e.admitter != nil {
 		tasks = append(tasks, e.admitter.drainReady()...)
 	}

@@ -15,7 +15,8 @@ import (
 type Registry struct {
 	handlers   glob.Table[Handler]
 	middleware []Middleware
-	pools      map[string]Pool // by pattern; replaced, never modified
+	pools      map[string]Pool        // by pattern; replaced, never modified
+	bulk       map[string]BulkOptions // likewise
 }
 
 // NewRegistry returns an empty registry.
@@ -47,7 +48,7 @@ func (r *Registry) Use(mw ...Middleware) { r.middleware = append(r.middleware, m
 // Clone returns an independent copy of the registry.
 func (r *Registry) Clone() *Registry {
 	same := func(h Handler) Handler { return h }
-	return &Registry{handlers: r.handlers.Map(same), middleware: slices.Clone(r.middleware), pools: r.pools}
+	return &Registry{handlers: r.handlers.Map(same), middleware: slices.Clone(r.middleware), pools: r.pools, bulk: r.bulk}
 }
 
 // Types lists the registered patterns, sorted.
@@ -71,7 +72,7 @@ func (r *Registry) View(types []string) (*RegistryView, error) {
 			return nil, unknownFilter(filter, known)
 		}
 	}
-	v := &RegistryView{filters: slices.Clone(types), pools: r.pools}
+	v := &RegistryView{filters: slices.Clone(types), pools: r.pools, bulk: r.bulk}
 	for _, pattern := range known {
 		if len(types) == 0 || slices.ContainsFunc(types, func(f string) bool { return glob.Overlap(f, pattern) }) {
 			v.types = append(v.types, pattern)
@@ -96,7 +97,8 @@ type RegistryView struct {
 	handlers glob.Table[Handler]
 	filters  []string // empty = all types
 	types    []string
-	pools    map[string]Pool // of the whole registry
+	pools    map[string]Pool        // of the whole registry
+	bulk     map[string]BulkOptions // likewise
 }
 
 // Lookup returns the handler for jobType, wrapped in its middleware, or nil. The matching

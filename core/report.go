@@ -53,6 +53,7 @@ func RestartTimeout(ctx context.Context) bool {
 	if !ok {
 		return false
 	}
+	t = t.timed()
 	t.worker.timing.Lock()
 	limit := t.limit
 	t.worker.timing.Unlock()

@@ -24,7 +24,7 @@ func (e *Engine) expediteLoop(ctx context.Context, holder RetryHolder) {
 		for _, d := range holder.HeldRetries() {
 			if job, err := e.decode(d); err == nil {
 				t := &task{d: d, job: job}
-				e.issueTickets(t)
+				e.assignStages(t)
 				held = append(held, t)
 			}
 		}

@@ -16,6 +16,12 @@ type sequencer struct {
 type sequence struct {
 	key     orderingKey
 	waiting []*task
+
+	// Consecutive jobs can share a bulk call. Each is offered when the previous one has joined.
+	active   int       // jobs that were offered and have not ended
+	batch    *batch    // that they have joined
+	joinable *bulkType // set while the last of them has joined and the next may follow
+	requeued bool      // one was requeued, so the later ones must be too; blocks fetching
 }
 
 // orderingKey identifies a sequence: a key within a lane, a whole lane, or the whole queue if
@@ -62,27 +68,45 @@ func (s *sequencer) enter(t *task, key orderingKey) (first bool) {
 	t.ordered = true
 	l := s.open[key]
 	if l == nil {
-		l = &sequence{key: key}
+		l = &sequence{key: key, active: 1}
 		s.open[key] = l
 		t.sequence = l
 		return true
 	}
 	t.sequence = l
+	if len(l.waiting) == 0 && l.follow(t) {
+		return true
+	}
 	l.waiting = append(l.waiting, t)
 	return false
 }
 
 // advanceSequence offers the next job of a sequence, or deletes the sequence if it is empty.
-func (e *Engine) advanceSequence(l *sequence) {
-	if next := e.sequencer.leave(l); next != nil {
+// requeued is set if the job that ended was part of a batch and returns to the broker.
+func (e *Engine) advanceSequence(l *sequence, requeued bool) {
+	if next := e.leaveSequence(l, requeued); next != nil {
 		next.flow.incRunnable()
 		e.offer(next)
 	}
 }
 
-func (s *sequencer) leave(l *sequence) (next *task) {
+func (e *Engine) leaveSequence(l *sequence, requeued bool) (next *task) {
+	s := &e.sequencer
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	l.joinable = nil
+	if l.active--; l.active > 0 {
+		if requeued && !l.requeued {
+			l.requeued = true
+			e.completer.requeuing.Add(1)
+		}
+		return nil
+	}
+	if l.requeued {
+		e.completer.requeuing.Add(-1)
+		e.wakeFetcher()
+	}
+	l.active, l.batch, l.requeued = 1, nil, false
 	if len(l.waiting) == 0 {
 		delete(s.open, l.key)
 		return nil

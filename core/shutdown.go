@@ -118,7 +118,7 @@ func (e *Engine) abandonRunning() {
 	e.mu.Unlock()
 	for _, w := range slots {
 		if t := w.current.Load(); t != nil {
-			e.abandon(w, t, released())
+			e.abandon(w, t, func(*Job) Decision { return released() })
 		}
 	}
 }

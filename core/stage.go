@@ -15,6 +15,9 @@ import (
 // in Admit and Complete at once, but never with the same ticket. A call must end soon after
 // its context and must not keep the slice.
 type Stage struct {
+	// Applies limits the stage to some jobs, and must be fast. A job to which no stage applies
+	// skips admission. Such a stage gets no health checks.
+	Applies func(*Job) bool
 	// Admit obtains the leases and rate turns that let the jobs start now. It marks the
 	// tickets that cannot start with Cancel, Reject or Wait; the mark of the earliest stage
 	// counts. A job that waits is presented to all stages again.
@@ -31,6 +34,10 @@ type Stage struct {
 	// not it was admitted. It frees the tickets' remaining resources. It sees a ticket a second
 	// time if the broker refuses the retry as too large, which makes it a dead letter.
 	Complete func(context.Context, []*Ticket)
+	// Recheck cancels admitted jobs that must not start after all. The engine calls it before a
+	// bulk call whose jobs have waited, possibly during Complete for the same tickets. After an
+	// error the call waits.
+	Recheck func(context.Context, []*Ticket) error
 	// Cancelled reports which of the retries that a RetryHolder keeps are cancelled.
 	Cancelled func(context.Context, []*Ticket) []bool
 }
@@ -54,6 +61,7 @@ type Ticket struct {
 
 	engine   *Engine
 	task     *task
+	applies  bool
 	rejected error
 	wait     *Wait
 }
@@ -105,6 +113,22 @@ func (e *Engine) issueTickets(t *task) {
 	}
 }
 
+// assignStages finds the stages that apply to a decoded task.
+func (e *Engine) assignStages(t *task) {
+	for i, s := range e.stages {
+		if s.Applies != nil && !s.Applies(t.job) {
+			continue
+		}
+		if t.admissionState == nil {
+			e.issueTickets(t)
+		}
+		t.staged, t.tickets[i].applies = true, true
+	}
+	if t.staged && !e.completer.used.Load() {
+		e.completer.used.Store(true)
+	}
+}
+
 // callStage calls fn with one stage's tickets, and turns a panic into an error.
 func (e *Engine) callStage(stage int, tasks []*task, fn func(*Stage, []*Ticket) error) (err error) {
 	defer func() {
@@ -115,9 +139,12 @@ func (e *Engine) callStage(stage int, tasks []*task, fn func(*Stage, []*Ticket) 
 	}()
 	tickets := make([]*Ticket, 0, len(tasks))
 	for _, t := range tasks {
-		if t.job != nil {
+		if t.staged && t.tickets[stage].applies {
 			tickets = append(tickets, &t.tickets[stage])
 		}
+	}
+	if len(tickets) == 0 && e.stages[stage].Applies != nil {
+		return nil
 	}
 	return fn(e.stages[stage], tickets)
 }

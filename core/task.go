@@ -32,7 +32,12 @@ type task struct {
 	ordered     bool  // later jobs must not overtake it
 	blocksFetch bool  // counted in completer.requeuing
 
-	*admissionState // nil in an engine without an admitter
+	staged          bool // a stage applies to it
+	*admissionState      // nil unless it is staged or the engine has reserving pools
+
+	bulk  *bulkType // nil unless it runs in a batch
+	due   time.Time // if it is ordered: the latest start of its batch
+	batch *batch    // that it has joined; set under the batcher's mu
 
 	ctx      runContext
 	state    atomic.Int32
@@ -42,6 +47,7 @@ type task struct {
 	timedOut bool          // under worker.timing
 
 	started time.Time
+	waited  time.Duration // see Event.Wait
 	cost    time.Duration
 
 	decision   Decision

@@ -16,6 +16,8 @@ type taskQueue struct {
 	waking   bool // a worker was signalled and has not resumed yet
 	closed   bool
 	ticks    int // calls of tick
+	workers  int // wanted
+	surplus  int // workers that must exit before another task starts
 }
 
 func newTaskQueue() *taskQueue {
@@ -59,11 +61,17 @@ func (q *taskQueue) wakeLocked() {
 	}
 }
 
-// pop blocks for a task and marks it running. It returns nil once the queue is closed and empty.
+// pop blocks for a task and marks it running. It returns nil if the worker must exit: the queue
+// is closed and empty, or there are too many workers.
 func (q *taskQueue) pop() *task {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for q.head == len(q.items) {
+	for q.head == len(q.items) || q.surplus > 0 {
+		if q.surplus > 0 {
+			q.surplus--
+			q.wakeLocked()
+			return nil
+		}
 		if q.closed {
 			return nil
 		}
@@ -78,6 +86,26 @@ func (q *taskQueue) pop() *task {
 	q.wakeLocked()
 	t.state.Store(taskRunning)
 	return t
+}
+
+// resize sets the number of workers and returns how many to start.
+func (q *taskQueue) resize(workers int) (start int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	missing := workers - q.workers - q.surplus
+	q.workers, q.surplus = workers, max(-missing, 0)
+	q.nonEmpty.Broadcast()
+	return max(missing, 0)
+}
+
+// first returns the task that has waited longest, or nil.
+func (q *taskQueue) first() *task {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.head == len(q.items) {
+		return nil
+	}
+	return q.items[q.head]
 }
 
 // drain removes and returns the queued tasks, except those that match keep, which may be nil.

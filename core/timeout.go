@@ -24,27 +24,41 @@ func (w *worker) onDeadline() {
 	}
 	if !t.timedOut {
 		t.timedOut = true
+		for _, job := range t.jobs() {
+			if job.state.Load() == taskRunning {
+				job.ctx.cancel(ErrTimedOut)
+				w.e.emitTask(EventTimedOut, job, func(ev *Event) { ev.Err = timeoutError(t.limit) })
+			}
+		}
 		t.ctx.cancel(ErrTimedOut)
 		t.setDeadlineLocked(time.Now().Add(w.e.cfg.Grace))
-		w.e.emitTask(EventTimedOut, t, func(ev *Event) { ev.Err = timeoutError(t.limit) })
 		return
 	}
-	w.e.abandon(w, t, w.e.policy.After(t.job, Result{Status: StatusRetry, Err: timeoutError(t.limit)}))
+	w.e.abandon(w, t, func(job *Job) Decision {
+		return w.e.policy.After(job, Result{Status: StatusRetry, Err: timeoutError(t.limit)})
+	})
 }
 
 func timeoutError(limit time.Duration) error { return fmt.Errorf("timed out after %s", limit) }
 
-// abandon stops waiting for a handler, decides its job and replaces its worker. The handler's late
+// abandon stops waiting for a handler, decides its jobs and replaces its worker. The handler's late
 // result is ignored. It does nothing if the handler has already returned.
-func (e *Engine) abandon(w *worker, t *task, d Decision) {
+func (e *Engine) abandon(w *worker, t *task, decision func(*Job) Decision) {
 	if !t.state.CompareAndSwap(taskRunning, taskAbandoned) {
 		return
 	}
-	t.cost = time.Since(t.started)
 	e.running.Add(-1)
 	stuck := e.stuck.Add(1)
-	e.emitTask(EventStuck, t, func(ev *Event) { ev.Stack = goroutine.Stack(w.goid); ev.N = int(stuck) })
-	e.decide(t, d)
+	e.emitTask(EventStuck, t, func(ev *Event) { ev.Stack = goroutine.Stack(w.goid.Load()); ev.N = int(stuck) })
+	for _, job := range t.jobs() {
+		if job == t || job.state.CompareAndSwap(taskRunning, taskAbandoned) {
+			job.cost = time.Since(t.started)
+			e.decide(job, decision(job.job))
+		}
+	}
+	if t.batch != nil {
+		e.batcher.forget(t.batch)
+	}
 	if int(stuck) >= e.cfg.MaxStuck {
 		e.fail(ErrTooManyStuck)
 	} else {
@@ -55,7 +69,6 @@ func (e *Engine) abandon(w *worker, t *task, d Decision) {
 
 // stuckReturned records the return of an abandoned handler and unblocks its ordering key.
 func (e *Engine) stuckReturned(t *task, err error) {
-	e.stuck.Add(-1)
 	t.ctx.cancel(nil)
 	e.emitTask(EventStuckReturned, t, func(ev *Event) {
 		if ResultOf(err).Status == StatusSuccess {
@@ -63,7 +76,7 @@ func (e *Engine) stuckReturned(t *task, err error) {
 		}
 	})
 	if t.sequence != nil {
-		e.advanceSequence(t.sequence)
+		e.advanceSequence(t.sequence, false)
 	}
 }
 

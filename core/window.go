@@ -1,6 +1,10 @@
 package core
 
-import "time"
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
+)
 
 // The fetch window limits the deliveries in flight: one per slot, plus as many as the slots finish
 // within prefetchLead, up to basePrefetch. Slow jobs are therefore not prefetched, and fast ones
@@ -22,8 +26,11 @@ func basePrefetch(slots int) int { return max(2*slots, 64) }
 func defaultPrefetch(slots int) int { return max(2*slots, 1024) }
 
 // windowLocked returns the maximum number of deliveries in flight.
-func (e *Engine) windowLocked() int {
-	slots := e.cfg.Binding.Concurrency
+func (e *Engine) windowLocked() int { return e.slotWindowLocked() + e.batcher.extraJobs() }
+
+// slotWindowLocked is the window if each slot takes one job.
+func (e *Engine) slotWindowLocked() int {
+	slots := e.Concurrency()
 	avg := time.Duration(e.avgCost.Load())
 	if avg == 0 || e.prefetch.tooSlow(avg) || e.cfg.Prefetch <= 0 || e.caps.NoPrefetch {
 		return slots
@@ -43,14 +50,14 @@ func (e *Engine) roomLocked() int {
 	}
 	if a := e.admitter; a != nil {
 		if a.stalled.Load() {
-			window = e.cfg.Binding.Concurrency
+			window = e.Concurrency()
 		}
 		if !e.caps.NoPrefetch {
 			window += int(a.extra.Load())
 		}
 	}
 	// Fetch half a window at a time, so that fetching overlaps with running and settling.
-	return min(window-e.inFlight, max(e.cfg.Binding.Concurrency, window/2))
+	return min(window-e.inFlight, max(e.Concurrency(), window/2))
 }
 
 // sizeLanesLocked sets the two per-lane windows. A lane resumes when a quarter of each is free,
@@ -58,9 +65,28 @@ func (e *Engine) roomLocked() int {
 // window adds room for jobs that wait for their ordering key or for a batched commit.
 func (e *Engine) sizeLanesLocked() {
 	const others = 512
-	slots := e.cfg.Binding.Concurrency
-	e.flows.ahead.Store(int64(e.windowLocked() + slots))
-	e.flows.window.Store(int64(max(e.windowLocked(), slots+min(others, max(e.cfg.Prefetch, 0))) + slots))
+	slots := e.Concurrency()
+	window, extra := e.slotWindowLocked(), e.batcher.extraJobs()
+	extra += min(extra, e.cfg.Binding.BulkSize) // a batch must be able to fill in three quarters
+	e.flows.ahead.Store(int64(window + slots + extra))
+	e.flows.window.Store(int64(max(window, slots+min(others, max(e.cfg.Prefetch, 0))) + slots + extra))
+}
+
+// onWindowChange lets fetching and admission use a window that has grown between two fetches.
+func (e *Engine) onWindowChange() {
+	var resumed []Lane
+	e.mu.Lock()
+	e.sizeLanesLocked()
+	for name, lane := range e.flows.lanes {
+		if e.flows.resume(lane) {
+			resumed = append(resumed, name)
+		}
+	}
+	e.mu.Unlock()
+	e.syncLanePauses(resumed)
+	if e.wakeFetcher(); e.admitter != nil {
+		notify.Wake(e.admitter.wake)
+	}
 }
 
 // observeCost updates the moving average of handler run time.

@@ -23,6 +23,7 @@ func TestWindowAdaptsToJobDurationAndSize(t *testing.T) {
 		{"huge ones of microseconds", 2 * time.Microsecond, 16 << 20, 64},
 	} {
 		e := &Engine{cfg: EngineConfig{Binding: Binding{Concurrency: slots}, Prefetch: defaultPrefetch(slots)}, bodySize: c.size}
+		e.concurrency.Store(int64(slots))
 		e.avgCost.Store(int64(c.cost))
 		if got := e.windowLocked() - slots; got != c.want {
 			t.Errorf("%s: %d jobs ahead, want %d", c.name, got, c.want)

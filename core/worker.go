@@ -20,7 +20,7 @@ type worker struct {
 	current  atomic.Pointer[task]
 	timing   sync.Mutex // guards the timer, and limit, deadline and timedOut of the current task
 	deadline deadlineTimer
-	goid     int64 // for the stack of a stuck handler
+	goid     atomic.Int64 // for the stack of a stuck handler
 	left     sync.Once
 }
 
@@ -47,7 +47,7 @@ func (w *worker) leave() {
 }
 
 func (w *worker) loop() {
-	w.goid = goroutine.ID()
+	w.goid.Store(goroutine.ID())
 	w.initTimer()
 	defer w.deadline.timer.Stop()
 	for {
@@ -60,16 +60,10 @@ func (w *worker) loop() {
 
 // run executes one task. It returns false if the worker has been replaced and must exit.
 func (w *worker) run(t *task) (alive bool) {
-	if t.isLost() || fault.At(fault.EngineDispatched) != nil {
-		t.state.Store(taskReturned)
-		w.e.decide(t, released())
-		return true
+	if t.d == nil {
+		return w.runBatch(t.batch)
 	}
-	// The deadline may have passed while the job waited here for a slot or for its ordering key.
-	if _, set := t.job.Meta.Deadline(); set && w.e.decideBeforeRun(t) {
-		return true
-	}
-	if a := w.e.admitter; a != nil && !a.mayStart(t) {
+	if w.e.decideAtStart(t) || t.admissionState != nil && !w.e.admitter.mayStart(t) {
 		return true
 	}
 	w.begin(t)
@@ -87,32 +81,56 @@ func (w *worker) run(t *task) (alive bool) {
 	return w.end(t, err)
 }
 
+// decideAtStart decides a job that was lost or has expired while it waited, and reports whether it did.
+func (e *Engine) decideAtStart(t *task) bool {
+	if t.isLost() || fault.At(fault.EngineDispatched) != nil {
+		t.state.Store(taskReturned)
+		e.decide(t, released())
+		return true
+	}
+	_, expires := t.job.Meta.Deadline()
+	return expires && e.decideBeforeRun(t)
+}
+
 var errGoexit = errors.New("handler ended its goroutine (runtime.Goexit)")
 
-// begin starts the time limit and initializes the handler's context.
+// begin starts a job.
 func (w *worker) begin(t *task) {
-	e := w.e
-	e.running.Add(1)
-	parent := e.handlerCtx
+	w.attach(t, time.Now())
+	w.occupy(t, w.e.timeLimit(t.job))
+	w.e.emitStarted(t)
+}
+
+// attach initializes the handler's context.
+func (w *worker) attach(t *task, now time.Time) {
+	parent := w.e.handlerCtx
 	if t.loss != nil {
 		parent = t.loss.ctx
 	}
 	t.handlerJob = *t.job
 	t.ctx.task = t
 	t.ctx.ctx = parent
-	t.started = time.Now()
+	t.started = now
 	t.worker = w
+}
+
+// occupy marks the slot as busy and starts the time limit.
+func (w *worker) occupy(t *task, limit time.Duration) {
+	w.e.running.Add(1)
 	w.timing.Lock()
+	defer w.timing.Unlock()
 	w.current.Store(t)
-	t.limit = e.cfg.Timeout
-	if own := t.job.Meta.Timeout(); own > 0 {
-		t.limit = own
-	}
-	if t.limit > 0 {
+	if t.limit = limit; limit > 0 {
 		t.setDeadlineLocked(t.started.Add(t.limit))
 	}
-	w.timing.Unlock()
-	e.emitStarted(t)
+}
+
+// timeLimit is 0 for a job without one.
+func (e *Engine) timeLimit(job *Job) time.Duration {
+	if own := job.Meta.Timeout(); own > 0 {
+		return own
+	}
+	return max(e.cfg.Timeout, 0)
 }
 
 // call runs the handler and turns a panic into an error.
@@ -121,15 +139,20 @@ func (w *worker) call(t *task) (err error) {
 		// recover returns nil both for an ordinary return and for Goexit;
 		// panic(nil) arrives as *runtime.PanicNilError.
 		if v := recover(); v != nil {
-			err = fmt.Errorf("panic: %v", v)
-			if e, ok := v.(error); ok {
-				err = fmt.Errorf("panic: %w", e)
-			}
-			w.e.emitTask(EventPanicked, t, func(ev *Event) { ev.Err, ev.Stack = err, debug.Stack() })
-			err = Retry(opaque{err}) // a Result inside a panic value is not a decision
+			err = w.e.reportPanic(t, v, debug.Stack())
 		}
 	}()
 	return t.handler(&t.ctx, &t.handlerJob)
+}
+
+// reportPanic emits EventPanicked and returns the job's result.
+func (e *Engine) reportPanic(t *task, value any, stack []byte) error {
+	err := fmt.Errorf("panic: %v", value)
+	if cause, ok := value.(error); ok {
+		err = fmt.Errorf("panic: %w", cause)
+	}
+	e.emitTask(EventPanicked, t, func(ev *Event) { ev.Err, ev.Stack = err, stack })
+	return Retry(opaque{err}) // a Result inside a panic value is not a decision
 }
 
 // opaque hides an error's chain from errors.Is and errors.As.
@@ -137,26 +160,39 @@ type opaque struct{ error }
 
 // end decides the job from the handler's result, unless the handler was abandoned.
 func (w *worker) end(t *task, err error) (alive bool) {
+	if !w.vacate(t) {
+		w.e.stuckReturned(t, err)
+		return false
+	}
+	w.e.decideResult(t, err, t.limit)
+	return true
+}
+
+// vacate frees the slot after a handler has returned. It reports false if the handler was abandoned.
+func (w *worker) vacate(t *task) (alive bool) {
 	e := w.e
 	w.timing.Lock()
 	w.current.Store(nil)
-	limit := t.limit
+	alive = t.state.CompareAndSwap(taskRunning, taskReturned)
 	w.timing.Unlock()
-	if !t.state.CompareAndSwap(taskRunning, taskReturned) {
-		e.stuckReturned(t, err)
+	if !alive {
+		e.stuck.Add(-1)
 		return false
 	}
 	t.cost = time.Since(t.started)
 	e.running.Add(-1)
 	e.observeCost(t.cost)
 	e.prefetch.onReturn()
+	return true
+}
+
+func (e *Engine) decideResult(t *task, err error, limit time.Duration) {
 	cause := t.ctx.cause()
 	t.ctx.cancel(nil)
 	if ferr := fault.At(fault.EngineHandled); ferr != nil {
 		err = ferr
 	}
 	e.decide(t, e.decisionFor(t.job, err, cause, limit))
-	return true
 }
 
 // decisionFor converts a handler's error to a decision. cause is the reason for its cancellation,

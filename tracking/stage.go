@@ -73,6 +73,20 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 	return storeError(err)
 }
 
+// recheck is admit for jobs that are registered and may be completing.
+func (h *hooks) recheck(ctx context.Context, tickets []*core.Ticket) error {
+	if !h.required && h.lookups.outage() >= outageWait {
+		return nil
+	}
+	runs := make([]*run, len(tickets))
+	for i, ticket := range tickets {
+		runs[i] = ticket.Value.(*run)
+	}
+	markers, err := h.lookUp(ctx, jobIDs(tickets))
+	h.applyMarkers(markers, runs)
+	return storeError(err)
+}
+
 func (h *hooks) cancelled(ctx context.Context, tickets []*core.Ticket) []bool {
 	markers, _ := h.lookUp(ctx, jobIDs(tickets)) // the engine asks again
 	cancelled := make([]bool, len(tickets))

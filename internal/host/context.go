@@ -1,10 +1,6 @@
 package host
 
-import (
-	"context"
-
-	"github.com/goconsumer/consumer/core"
-)
+import "context"
 
 type serviceKey struct{}
 
@@ -17,8 +13,4 @@ func (s *Service) Context(ctx context.Context) context.Context {
 func FromContext(ctx context.Context) *Service {
 	s, _ := ctx.Value(serviceKey{}).(*Service)
 	return s
-}
-
-func (s *Service) inject(next core.Handler) core.Handler {
-	return func(ctx context.Context, job *core.Job) error { return next(s.Context(ctx), job) }
 }

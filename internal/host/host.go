@@ -110,7 +110,7 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 		Hooks:       h.opts.Hooks,
 		GiveUpAfter: h.opts.GiveUpAfter,
 		Logger:      s.Logger(),
-		Extensions:  []processes.ExtensionFunc{func(processes.Spec) core.Extension { return core.Extension{Middleware: s.inject} }},
+		Extensions:  []processes.ExtensionFunc{func(processes.Spec) core.Extension { return core.Extension{Context: s.Context} }},
 	}
 	for _, a := range s.attachments {
 		if a.Extend != nil {

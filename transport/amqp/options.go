@@ -147,7 +147,18 @@ func (o Options) prefetch(b core.Binding) int {
 	if o.Prefetch > 0 {
 		return o.Prefetch
 	}
-	return max(2*b.Concurrency, 64)
+	return max(2*b.Concurrency, 64) + 2*b.BulkSize
+}
+
+// checkBulk refuses a prefetch with which no batch could fill, so that each would wait in vain.
+func (o Options) checkBulk(b core.Binding) error {
+	switch {
+	case b.BulkSize <= o.prefetch(b):
+		return nil
+	case b.Ordering == core.OrderingQueue:
+		return core.Setupf("process %s: a bulk handler cannot be combined with ordering: queue, for which RabbitMQ delivers one job at a time", b.Process)
+	}
+	return core.Setupf("process %s: the bulk size %d is larger than amqp.prefetch %d: raise amqp.prefetch or remove it", b.Process, b.BulkSize, o.Prefetch)
 }
 
 // ladder returns the delay tiers.

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -11,7 +12,10 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 )
 
-var _ core.Prefetcher = (*source)(nil)
+var (
+	_ core.Prefetcher  = (*source)(nil)
+	_ core.SlotResizer = (*source)(nil)
+)
 
 // For each out-of-order ack the broker scans the channel's unacknowledged messages, so a
 // source with many slots consumes on several channels.
@@ -70,12 +74,16 @@ func (s *source) declare(c *broker.Conn) error {
 // prefetch returns the current limit on unsettled jobs.
 func (s *source) prefetch() int { return int(s.limit.Load()) }
 
+// SetSlots implements core.SlotResizer.
+func (s *source) SetSlots(n int) { s.slots = n }
+
 // SetPrefetch implements core.Prefetcher.
 func (s *source) SetPrefetch(n int) bool {
 	if !s.adaptive {
 		return false
 	}
-	n = min(n, s.binding.Concurrency+max(s.binding.Concurrency, maxAhead))
+	slots := cmp.Or(s.slots, s.binding.Concurrency)
+	n = min(n, slots+max(slots, maxAhead))
 	before := int(s.limit.Swap(int64(n)))
 	for _, work := range s.consumers {
 		if n < before {

@@ -46,6 +46,7 @@ type source struct {
 	closeErr  error
 
 	adaptive   bool         // the engine sets the prefetch
+	slots      int          // see SetSlots; 0 = the binding's concurrency
 	limit      atomic.Int64 // the current prefetch
 	subscribed atomic.Bool  // the first sessions are open
 	noMarkers  atomic.Bool  // marker queues cannot be declared
@@ -104,6 +105,9 @@ func (s *source) open(ctx context.Context) (err error) {
 	s.toJobQueue = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
 	s.toDeadQueue = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
 	if s.delays, err = s.openPromoter(ctx); err != nil {
+		return err
+	}
+	if err := s.options.checkBulk(s.binding); err != nil {
 		return err
 	}
 	if err := s.topology.Declare(c); err != nil {

@@ -49,7 +49,7 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "WindDown cancels long jobs", file: "core/engine.go", pkg: pkg, test: "TestWindDownIgnoresShutdownTimeout",
-			old: "		e.windDown(ctx, stopFetch)\n", new: "",
+			old: "			e.windDown(ctx, stopFetch)\n", new: "",
 		},
 		{
 			bug: "a shutdown does not report unsettled jobs", file: "core/shutdown.go", pkg: pkg, test: "TestShutdownDuringAnOutageListsUnsettledJobs",

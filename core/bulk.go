@@ -1,0 +1,126 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+)
+
+// Limits of BulkOptions. Brokers limit the time until an acknowledgement.
+const (
+	MaxBulkSize = 10_000
+	MaxBulkWait = time.Minute
+)
+
+// BulkOptions say when a bulk handler is called.
+type BulkOptions struct {
+	// Size is the most jobs in one call. The default is 100.
+	Size int
+	// Wait is how long the first job waits for others. The default is 100 ms.
+	Wait time.Duration
+}
+
+// BulkJob is one job of a bulk call.
+type BulkJob[P any] struct {
+	Payload P
+	Job     *Job
+
+	ctx context.Context
+}
+
+// Context returns the job's own context, with the values that middleware has added. Use it to
+// report the job's progress or result. It is also cancelled when only this job is.
+func (j BulkJob[P]) Context() context.Context {
+	if j.ctx == nil { // built by a test
+		return context.Background()
+	}
+	return j.ctx
+}
+
+// BulkErrors is the result of a bulk handler that has one for each job, in the same order.
+// A nil element is a success.
+type BulkErrors []error
+
+func (errs BulkErrors) Error() string {
+	if err := errors.Join(errs...); err != nil {
+		return err.Error()
+	}
+	return "no job failed"
+}
+
+// Split makes the engine call a bulk handler again with each half of the jobs, until it finds
+// those that cause the error. For a single job, the result is cause.
+func Split(cause error) error { return splitError{Retry(cause), cause} }
+
+type splitError struct {
+	error
+	cause error
+}
+
+func (e splitError) Unwrap() error { return cmp.Or(e.cause, e.error) }
+
+// HandleBulk registers a handler that takes several jobs at once. Payloads are decoded as in
+// [Handle]. The handler returns one result for all jobs, [BulkErrors] or [Split]. A panic counts as Split.
+//
+// A call uses one slot. Its time limit is the longest of its jobs. Middleware runs once per job,
+// around the call. The last attempt of a job that has failed before runs alone, so that the error
+// of another job cannot make it a dead letter.
+func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(context.Context, []BulkJob[P]) error, mw ...Middleware) error {
+	options.Size, options.Wait = cmp.Or(options.Size, 100), cmp.Or(options.Wait, 100*time.Millisecond)
+	switch {
+	case h == nil:
+		return r.Handle(pattern, nil)
+	case options.Size < 1 || options.Size > MaxBulkSize:
+		return fmt.Errorf("register handler for %q: the bulk size must be between 1 and %d, not %d", pattern, MaxBulkSize, options.Size)
+	case options.Wait < 0 || options.Wait > MaxBulkWait:
+		return fmt.Errorf("register handler for %q: the bulk wait must be between 0 and %s, not %s", pattern, MaxBulkWait, options.Wait)
+	}
+	call := func(ctx context.Context, entries []*bulkEntry) error {
+		jobs := make([]BulkJob[P], len(entries))
+		for i, entry := range entries {
+			jobs[i] = *entry.job.(*BulkJob[P])
+		}
+		return h(ctx, jobs)
+	}
+	err := r.Handle(pattern, func(ctx context.Context, job *Job) error {
+		own := &BulkJob[P]{Job: job, ctx: ctx}
+		if err := unmarshalPayload(job.Payload, &own.Payload); err != nil {
+			return Fail(err)
+		}
+		return joinCall(&bulkEntry{ctx: ctx, job: own, pattern: pattern, call: call})
+	}, mw...)
+	if err != nil {
+		return err
+	}
+	bulk := map[string]BulkOptions{pattern: options} // a copy, because clones and views share the map
+	maps.Copy(bulk, r.bulk)
+	r.bulk = bulk
+	return nil
+}
+
+// resultsOf returns the result of each of n jobs, or nil if they must be split.
+func resultsOf(err error, n int) []error {
+	if each, ok := errors.AsType[BulkErrors](err); ok && (len(each) == n || each == nil) {
+		return append(each[:len(each):len(each)], make([]error, n-len(each))...)
+	} else if ok {
+		err = fmt.Errorf("the bulk handler returned %d results for %d jobs", len(each), n)
+	}
+	if _, split := errors.AsType[splitError](err); split && n > 1 {
+		return nil
+	}
+	results := make([]error, n)
+	for i := range results {
+		results[i] = err
+	}
+	return results
+}
+
+func (v *RegistryView) largestBulk() (size int) {
+	for _, pattern := range v.types {
+		size = max(size, v.bulk[pattern].Size)
+	}
+	return size
+}
