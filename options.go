@@ -32,6 +32,7 @@ type settings struct {
 
 	state        *config.State // nil = the default
 	stateDriver  core.Driver
+	noFleet      bool
 	databases    databases.Options
 	pollInterval time.Duration // of the outbox; 0 = unchanged
 }

@@ -56,6 +56,8 @@ type QueueConfig struct {
 	IdempotencyTTL time.Duration
 	// RateLimit is off by default.
 	RateLimit RateLimit
+	// ConcurrencyLimit is off by default.
+	ConcurrencyLimit ConcurrencyLimit
 	// Accept names guarantees that the broker may weaken: delay, priority, order, retention.
 	Accept []string
 	// DriverOptions replace the driver's options for this queue, for example kafka.Options.
@@ -84,6 +86,10 @@ type QueueConfig struct {
 	LogSuccess bool
 	// UniqueWindow applies to jobs with a meta.uniqueKey but no window. The default is 1 h.
 	UniqueWindow time.Duration
+	// UniqueUntilFinished frees a unique key when its job has finished, unless the job has meta.uniqueUntil.
+	UniqueUntilFinished bool
+	// DebounceWait and DebounceMaxWait apply to jobs with a meta.debounceKey but no times of their own.
+	DebounceWait, DebounceMaxWait time.Duration
 	// Replicas is the number of independent consumers in one worker. The default is 1.
 	Replicas int
 	// Restart defaults to delays from 200 ms to 5 s and a limit of 5 consecutive crashes.
@@ -102,7 +108,8 @@ func (q QueueConfig) process(name string, driver core.Driver, logger *slog.Logge
 	spec.Ordering = cmp.Or(q.Ordering, spec.Ordering)
 	return &config.Process{
 		Spec: spec, Enabled: true, IdempotencyTTL: q.IdempotencyTTL, RateLimit: q.rateLimit(),
-		UniqueWindow: cmp.Or(q.UniqueWindow, config.DefaultUniqueWindow),
+		UniqueWindow: cmp.Or(q.UniqueWindow, config.DefaultUniqueWindow), UniqueUntilFinished: q.UniqueUntilFinished,
+		Debounce: q.debounce(), ConcurrencyLimit: config.ConcurrencyLimit(q.ConcurrencyLimit),
 	}
 }
 
@@ -138,4 +145,8 @@ func (q QueueConfig) rateLimit() config.RateLimit {
 		limit.Per, limit.Burst = cmp.Or(limit.Per, time.Second), cmp.Or(limit.Burst, 1)
 	}
 	return limit
+}
+
+func (q QueueConfig) debounce() config.Debounce {
+	return config.Debounce{Wait: q.DebounceWait, MaxWait: q.DebounceMaxWait}
 }

@@ -31,6 +31,14 @@ type RateLimit struct {
 	By string
 }
 
+// ConcurrencyLimit bounds how many of a queue's jobs run at once, across all workers.
+type ConcurrencyLimit struct {
+	// Limit is the number of jobs that may run at once.
+	Limit int
+	// By gives each job type ("type") or each value of a meta key ("meta.tenantId") its own limit.
+	By string
+}
+
 // Schedule publishes a job periodically. See [WithSchedule].
 type Schedule = schedule.Schedule
 
@@ -39,7 +47,7 @@ const stateTransport = "(state)"
 
 const stateHint = "add consumer.WithState, consumer.WithMemoryState or a state section in the config file"
 
-// WithState keeps idempotency keys, unique keys, rate limits and schedules in the Redis of
+// WithState keeps the keys, limits, schedules and fleet data that workers share in the Redis of
 // the given driver. An empty prefix means "consumer:state". The driver stays yours.
 //
 // [NewClient] and [NewWorker] use their own driver by default, if it is a Redis driver.
@@ -53,6 +61,10 @@ func WithState(redis core.Driver, prefix string) Option {
 func WithMemoryState() Option {
 	return func(s *settings) { s.state = &config.State{} }
 }
+
+// WithoutFleet keeps a Worker from reporting its status and history to the state store, and from
+// following instructions for all hosts.
+func WithoutFleet() Option { return func(s *settings) { s.noFleet = true } }
 
 // WithSchedule makes a Worker publish a job periodically. Workers that share a state store
 // publish each tick once between them. Process defaults to the queue of a Worker that has only one.
@@ -102,7 +114,9 @@ func (s *settings) configureState(cfg *config.Config, options *host.Options) err
 	if _, ok := options.Drivers[driverTransport].(host.RedisDriver); ok {
 		cfg.State = &config.State{Transport: driverTransport, Prefix: config.DefaultStatePrefix}
 	}
-	cfg.State = cmp.Or(s.state, cfg.State)
+	if cfg.State = cmp.Or(s.state, cfg.State); cfg.State != nil && s.noFleet {
+		cfg.State.NoFleet = true
+	}
 	if s.state != nil && s.state.Transport == stateTransport {
 		if _, ok := s.stateDriver.(host.RedisDriver); !ok {
 			return core.Setupf("WithState needs a Redis driver, not %T", s.stateDriver)
@@ -127,8 +141,8 @@ func checkQueueState(cfg *config.Config) error {
 			return core.Setupf("queue %s: RateLimit %s", p.Name, p.RateLimit.Validate())
 		case p.IdempotencyTTL != 0 && p.IdempotencyTTL < time.Millisecond:
 			return core.Setupf("queue %s: IdempotencyTTL must be at least 1ms, not %s", p.Name, p.IdempotencyTTL)
-		case cfg.State == nil && (limited || p.IdempotencyTTL > 0):
-			return core.Setupf("queue %s: RateLimit and IdempotencyTTL need a state store: %s", p.Name, stateHint)
+		case cfg.State == nil && p.NeedsState():
+			return core.Setupf("queue %s: RateLimit, ConcurrencyLimit and IdempotencyTTL need a state store: %s", p.Name, stateHint)
 		}
 	}
 	return nil

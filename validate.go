@@ -17,6 +17,10 @@ func (q QueueConfig) validate() error {
 		return errors.New("the fields Concurrency, MaxSize and ShutdownTimeout must not be negative")
 	case q.DefaultJobType != "" && q.Format == FormatDelayQueue:
 		return errors.New("DefaultJobType cannot be combined with FormatDelayQueue")
+	case q.ConcurrencyLimit.Limit == 0 && q.ConcurrencyLimit.By != "":
+		return errors.New("ConcurrencyLimit needs a Limit")
+	case q.debounce().Validate() != nil:
+		return fmt.Errorf("the debounce %w", q.debounce().Validate())
 	}
 	return errors.Join(
 		q.validateRetries(),
@@ -28,6 +32,9 @@ func (q QueueConfig) validate() error {
 		checkValue("MaxDefers", "defaults.max_defers", q.MaxDefers),
 		checkValue("MaxStuck", "defaults.max_stuck", q.MaxStuck),
 		checkValue("UniqueWindow", "defaults.unique.window", q.UniqueWindow),
+		checkValue("DebounceWait", "defaults.debounce.wait", q.DebounceWait),
+		checkValue("DebounceMaxWait", "defaults.debounce.max_wait", q.DebounceMaxWait),
+		checkValue("ConcurrencyLimit.Limit", "defaults.concurrency_limit.limit", q.ConcurrencyLimit.Limit),
 		checkValue("DeadLetter.MaxLen", "defaults.dead_letter.max_len", q.DeadLetter.MaxLen),
 		checkValue("DeadLetter.Prefix", "defaults.dead_letter.prefix", q.DeadLetter.Prefix),
 		checkValue("Restart.Initial", "defaults.restart.initial", q.Restart.Initial),

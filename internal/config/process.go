@@ -15,10 +15,13 @@ type Process struct {
 	Enabled bool   // false: --all leaves it out
 	Family  string // Name of its transport.Transport
 
-	IdempotencyTTL time.Duration // 0 = off
-	UniqueWindow   time.Duration
-	RateLimit      RateLimit
-	DeadDatabase   Database // for DeadSQL
+	IdempotencyTTL      time.Duration // 0 = off
+	UniqueWindow        time.Duration
+	UniqueUntilFinished bool
+	Debounce            Debounce
+	RateLimit           RateLimit
+	ConcurrencyLimit    ConcurrencyLimit
+	DeadDatabase        Database // for DeadSQL
 
 	section section
 }

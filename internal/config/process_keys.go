@@ -45,7 +45,9 @@ func processKeys() []schema.Key {
 		deadLetterKey(),
 		idempotencyKey(),
 		uniqueKey(),
+		debounceKey(),
 		rateLimitKey(),
+		concurrencyLimitKey(),
 		{Name: "restart", Doc: "Backoff for restarting a crashed replica.", Keys: []schema.Key{
 			{Name: "initial", Type: schema.Duration(time.Millisecond), Default: d.Restart.Initial, Doc: "First delay before a restart."},
 			{Name: "max", Type: schema.Duration(time.Millisecond), Default: d.Restart.Max, Doc: "Longest delay before a restart."},

@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/processes"
@@ -14,10 +15,11 @@ const (
 	DefaultUniqueWindow = time.Hour
 )
 
-// State says where idempotency keys, unique keys, rate limits and schedules are kept.
+// State says where hosts keep the keys, limits, schedules and fleet data that they share.
 type State struct {
 	Transport string // a Redis transport; "" = memory
 	Prefix    string
+	NoFleet   bool // hosts neither report to the store nor take instructions from it
 }
 
 // RateLimit allows Limit jobs to start in each period Per. The zero value is no limit.
@@ -41,14 +43,36 @@ func (r RateLimit) Validate() error {
 	return nil
 }
 
+// ConcurrencyLimit allows Limit jobs to run at once. The zero value is no limit.
+type ConcurrencyLimit struct {
+	Limit int
+	By    string
+}
+
+// Debounce has the defaults for jobs with meta.debounceKey. Zero means none.
+type Debounce struct {
+	Wait, MaxWait time.Duration
+}
+
+// Validate checks that the two times fit together.
+func (d Debounce) Validate() error {
+	if d.MaxWait > 0 && d.MaxWait < d.Wait {
+		return fmt.Errorf("has a maximum wait of %s, which is less than the wait of %s", d.MaxWait, d.Wait)
+	}
+	return nil
+}
+
 // NeedsState reports whether the jobs of p cannot start without the state store.
-func (p *Process) NeedsState() bool { return p.IdempotencyTTL > 0 || p.RateLimit.Limit > 0 }
+func (p *Process) NeedsState() bool {
+	return p.IdempotencyTTL > 0 || p.RateLimit.Limit > 0 || p.ConcurrencyLimit.Limit > 0
+}
 
 func stateKey() schema.Key {
-	return schema.Key{Name: "state", Optional: true, Doc: "Store for idempotency keys, unique keys, rate limits and schedules.", Keys: []schema.Key{
+	return schema.Key{Name: "state", Optional: true, Doc: "Store for the keys, limits, schedules and fleet data that hosts share.", Keys: []schema.Key{
 		{Name: "store", Type: schema.Enum("redis", "memory"), Default: "redis", Doc: "memory serves a single host and is lost when it stops."},
 		{Name: "transport", Type: schema.Name(), Doc: "Redis transport that holds the state. Required unless the store is memory."},
 		{Name: "prefix", Type: schema.NonEmpty(), Default: DefaultStatePrefix, Doc: "Prefix of the Redis keys. Applications that share a Redis need different ones."},
+		{Name: "fleet", Type: schema.Bool(), Default: true, Doc: "Whether hosts report their status and history, and follow instructions for all hosts."},
 	}}
 }
 
@@ -61,7 +85,27 @@ func idempotencyKey() schema.Key {
 func uniqueKey() schema.Key {
 	return schema.Key{Name: "unique", Optional: true, Doc: "Settings for jobs that are published with meta.uniqueKey. Needs state.", Keys: []schema.Key{
 		{Name: "window", Type: schema.Duration(time.Millisecond), Default: DefaultUniqueWindow, Doc: "How long duplicates are rejected, unless the job has meta.uniqueForMs."},
+		{Name: "until", Type: schema.Enum("window", "finished"), Default: "window",
+			Doc: "finished frees the key when its job has finished, unless the job has meta.uniqueUntil."},
 	}}
+}
+
+func debounceKey() schema.Key {
+	return schema.Key{Name: "debounce", Optional: true, Doc: "Settings for jobs that are published with meta.debounceKey. Needs state.", Keys: []schema.Key{
+		{Name: "wait", Type: schema.Duration(time.Millisecond), Doc: "Quiet period, unless the job has meta.debounceMs."},
+		{Name: "max_wait", Type: schema.Duration(time.Millisecond), Doc: "Longest time that a burst delays a run, unless the job has meta.debounceMaxMs."},
+	}}
+}
+
+func concurrencyLimitKey() schema.Key {
+	return schema.Key{Name: "concurrency_limit", Optional: true, Doc: "Limit how many jobs run at once, across all hosts. Needs state.", Keys: []schema.Key{
+		{Name: "limit", Type: positive(), Doc: "Jobs that may run at once. Required."},
+		byKey(),
+	}}
+}
+
+func byKey() schema.Key {
+	return schema.Key{Name: "by", Type: schema.NonEmpty(), Doc: "Give each job type (type) or each value of a meta key (meta.tenantId) its own limit."}
 }
 
 func rateLimitKey() schema.Key {
@@ -69,7 +113,7 @@ func rateLimitKey() schema.Key {
 		{Name: "limit", Type: positive(), Doc: "Jobs in each period. Required."},
 		{Name: "per", Type: schema.Duration(time.Millisecond), Default: time.Second, Doc: "Length of the period."},
 		{Name: "burst", Type: positive(), Default: 1, Doc: "Jobs that may start at once after an idle time."},
-		{Name: "by", Type: schema.NonEmpty(), Doc: "Give each job type (type) or each value of a meta key (meta.tenantId) its own limit."},
+		byKey(),
 	}}
 }
 
@@ -77,7 +121,7 @@ const needsState = "needs a state store: add state: {transport: NAME} with a Red
 
 func (l *loader) loadState() {
 	if s := l.root.at("state"); s.exists() {
-		l.config.State = &State{Transport: get[string](s, "transport"), Prefix: get[string](s, "prefix")}
+		l.config.State = &State{Transport: get[string](s, "transport"), Prefix: get[string](s, "prefix"), NoFleet: !get[bool](s, "fleet")}
 		if inMemory := get[string](s, "store") == "memory"; inMemory == s.has("transport") && !s.isInvalid("store") {
 			s.errorf("", "needs either transport, the name of a Redis transport, or store: memory")
 		}
@@ -90,6 +134,17 @@ func (l *loader) loadState() {
 
 func (l *loader) loadStateFeatures(p *Process) {
 	p.UniqueWindow = get[time.Duration](p.section, "unique.window")
+	p.UniqueUntilFinished = get[string](p.section, "unique.until") == "finished"
+	if s := p.section.at("debounce"); s.exists() {
+		p.Debounce = Debounce{get[time.Duration](s, "wait"), get[time.Duration](s, "max_wait")}
+		if err := p.Debounce.Validate(); err != nil {
+			s.errorf("", "%s", err)
+		}
+	}
+	if s := p.section.at("concurrency_limit"); s.exists() {
+		s.require("limit")
+		p.ConcurrencyLimit = ConcurrencyLimit{get[int](s, "limit"), get[string](s, "by")}
+	}
 	if s := p.section.at("idempotency"); s.exists() {
 		p.IdempotencyTTL = get[time.Duration](s, "ttl")
 	}
@@ -100,7 +155,7 @@ func (l *loader) loadStateFeatures(p *Process) {
 			s.errorf("", "%s", err)
 		}
 	}
-	for _, key := range []string{"idempotency", "unique", "rate_limit"} {
+	for _, key := range []string{"idempotency", "unique", "debounce", "rate_limit", "concurrency_limit"} {
 		switch s := p.section.at(key); {
 		case !s.exists():
 		case !l.root.has("state"):

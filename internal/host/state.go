@@ -1,7 +1,9 @@
 package host
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -14,8 +16,9 @@ import (
 
 // sharedState opens the state store on first use and keeps it until the Service closes.
 type sharedState struct {
-	mu    sync.Mutex
-	store *state.Store
+	mu           sync.Mutex
+	store        *state.Store
+	fleet, local *state.Store // see FleetStore
 }
 
 // attachState is the first attachment of every Service, so it is closed after the features.
@@ -69,6 +72,32 @@ func (s *Service) State() (*state.Store, error) {
 		s.state.store = state.New(backend, s.Logger())
 	}
 	return s.state.store, nil
+}
+
+// FleetStore returns the store for heartbeats, instructions and history. Its errors never delay a
+// job. shared is false if it is in the memory of this host, as it is without a state section. The
+// error wraps errors.ErrUnsupported if there is no such store for this program. A reload can
+// add a state store, so callers must not keep the result.
+func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
+	cfg := s.StateConfig().State
+	switch shared = cfg != nil && cfg.Transport != ""; {
+	case cfg != nil && cfg.NoFleet:
+		return nil, false, Errorf(errors.ErrUnsupported, "fleet data is turned off by state.fleet: false or consumer.WithoutFleet")
+	case !shared && s.Role() != RoleHost && s.opts.StateBackend == nil:
+		return nil, false, Errorf(errors.ErrUnsupported, "hosts share no state store: add state: {transport: NAME} with a Redis transport to the config")
+	case cfg != nil:
+		if store, err = s.State(); err != nil {
+			return nil, false, err
+		}
+	}
+	s.state.mu.Lock()
+	defer s.state.mu.Unlock()
+	if store == nil {
+		s.state.local = cmp.Or(s.state.local, state.NewMemory())
+		return s.state.local, false, nil
+	}
+	s.state.fleet = cmp.Or(s.state.fleet, store.Separate("fleet"))
+	return s.state.fleet, shared, nil
 }
 
 func (s *Service) openStateBackend() (state.Backend, error) {

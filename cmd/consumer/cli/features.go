@@ -1,7 +1,11 @@
 package cli
 
 import (
+	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/databases"
+	"github.com/goconsumer/consumer/internal/feature/debounce"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
@@ -18,11 +22,15 @@ func (p *program) features() []host.Feature {
 		p.tracing,
 		tracking.Feature,
 		unique.Feature,
+		debounce.Feature,
 		idempotency.Feature,
+		concurrency.Feature,
 		ratelimit.Feature,
 		databases.Feature(databases.Options{Drivers: p.opts.Databases}),
 		outbox.Feature,
 		schedule.Feature,
+		fleet.Feature,
+		history.Feature,
 		p.handlersFeature,
 	}
 }

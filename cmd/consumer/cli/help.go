@@ -12,8 +12,8 @@ import (
 func organizeHelp(root *cobra.Command) {
 	for _, group := range []struct{ title, commands string }{
 		{"Get started:", "demo init"},
-		{"Run workers:", "run serve pause resume restart start stop"},
-		{"Work with jobs:", "publish stats jobs dlq schedules move"},
+		{"Run workers:", "run serve hosts pause resume concurrency restart start stop"},
+		{"Work with jobs:", "publish stats history jobs failures dlq limits schedules move empty"},
 		{"Set up and diagnose:", "config list explain doctor topology db bench"},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})

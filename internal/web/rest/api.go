@@ -64,6 +64,11 @@ func New(opts Options) *API {
 		a.addEvents()
 		a.addDeadLetters()
 		a.addSchedules()
+		a.addHosts()
+		a.addHistory()
+		a.addFailures()
+		a.addBulk()
+		a.addLimits()
 		a.addKue()
 	}
 	return a
