@@ -49,6 +49,12 @@ func (d Definition[P]) Handle(w *Worker, handler func(context.Context, P) error,
 	handlers.Of(w).Expect(d.queue, d.jobType)
 }
 
+// HandleBulk registers a bulk handler with a worker, as [HandleBulk] does.
+func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
+	HandleBulk(w, d.jobType, options, handler, middleware...)
+	handlers.Of(w).Expect(d.queue, d.jobType)
+}
+
 // Register adds the handler to a registry, for programs that use package core directly.
 func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, P) error, middleware ...Middleware) error {
 	return core.Handle(r, d.jobType, handler, middleware...)

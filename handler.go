@@ -29,6 +29,27 @@ func Handle[P any](w *Worker, pattern string, handler func(context.Context, P) e
 	handlers.Of(w).Register(func(r *core.Registry) error { return core.Handle(r, pattern, handler, middleware...) })
 }
 
+// BulkOptions say when a bulk handler is called.
+type BulkOptions = core.BulkOptions
+
+// BulkJob is one job of a bulk call.
+type BulkJob[P any] = core.BulkJob[P]
+
+// BulkErrors is the result of a bulk handler that has one for each job, in the same order.
+// A nil element is a success.
+type BulkErrors = core.BulkErrors
+
+// HandleBulk is [Handle] for a handler that takes up to options.Size jobs at once, or those that
+// have arrived within options.Wait. It returns one result for all jobs, [BulkErrors] or [Split].
+// Retries, dead letters, tracking, limits and middleware stay per job.
+func HandleBulk[P any](w *Worker, pattern string, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
+	handlers.Of(w).Register(func(r *core.Registry) error { return core.HandleBulk(r, pattern, options, handler, middleware...) })
+}
+
+// Split has a bulk handler called again with each half of its jobs, as after a panic, until those
+// that cause the error are found. Their result is cause.
+func Split(cause error) error { return core.Split(cause) }
+
 // JobFrom returns the job that the calling handler runs, or nil outside a handler.
 func JobFrom(ctx context.Context) *Job { return core.JobFrom(ctx) }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 )
 
@@ -52,15 +53,17 @@ func (errs BulkErrors) Error() string {
 }
 
 // Split makes the engine call a bulk handler again with each half of the jobs, until it finds
-// those that cause the error. For a single job, the result is cause.
-func Split(cause error) error { return splitError{Retry(cause), cause} }
-
-type splitError struct {
-	error
-	cause error
+// those that cause the error. For a single job, the result is cause. Split(nil) is nil.
+func Split(cause error) error {
+	if cause == nil {
+		return nil
+	}
+	return splitError{cause}
 }
 
-func (e splitError) Unwrap() error { return cmp.Or(e.cause, e.error) }
+type splitError struct{ error }
+
+func (e splitError) Unwrap() error { return e.error }
 
 // HandleBulk registers a handler that takes several jobs at once. Payloads are decoded as in
 // [Handle]. The handler returns one result for all jobs, [BulkErrors] or [Split]. A panic counts as Split.
@@ -104,7 +107,7 @@ func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(
 // resultsOf returns the result of each of n jobs, or nil if they must be split.
 func resultsOf(err error, n int) []error {
 	if each, ok := errors.AsType[BulkErrors](err); ok && (len(each) == n || each == nil) {
-		return append(each[:len(each):len(each)], make([]error, n-len(each))...)
+		return append(slices.Clip(each), make([]error, n-len(each))...)
 	} else if ok {
 		err = fmt.Errorf("the bulk handler returned %d results for %d jobs", len(each), n)
 	}

@@ -93,6 +93,15 @@ func (m model) mayRunAlone(r *run) bool {
 	return losses >= 2
 }
 
+// bulkLag bounds how long the jobs that started by r may have kept their rate turns in a batch. A
+// batch waits for a slot, to fill, and for the tracking store.
+func (m model) bulkLag(r *run) time.Duration {
+	if m.bulkWait == 0 {
+		return 0
+	}
+	return m.bulkWait + longestWork + m.downtime(trackingStore, m.events[0].begin, r.Start)
+}
+
 // follows reports whether e is a later operation on the record of p.
 func (e *event) follows(p *publish) bool {
 	return e.job != nil && e.job.address == p.address && e.index > p.cause.index

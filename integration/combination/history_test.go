@@ -58,6 +58,7 @@ type run struct {
 	Attempt, Deferrals   int
 	Start, End, Deadline time.Time
 	Result               string // "" if it was interrupted
+	Call                 int64  // equal for the jobs of one bulk call; otherwise 0
 
 	publish *publish
 }
@@ -80,18 +81,28 @@ func identityOf(job *core.Job) string {
 
 // handle follows a job's script, and reports the run at its start and at its end.
 func handle(ctx context.Context, job *core.Job, hostID int, report func(run)) (result string) {
+	return startRun(job, run{Host: hostID}, report)(ctx, scriptOf(job).Work)
+}
+
+// startRun is the first half of handle, and returns the second.
+func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.Context, work time.Duration) string) {
 	s := scriptOf(job)
-	r := run{Identity: identityOf(job), Host: hostID, Attempt: job.Attempt, Deferrals: job.Meta.Deferred(), Start: time.Now()}
+	r.Identity, r.Attempt, r.Deferrals, r.Start = identityOf(job), job.Attempt, job.Meta.Deferred(), time.Now()
 	if deadline, set := job.Meta.Deadline(); set {
 		r.Deadline = deadline
 	}
-	if report(r); wait.Sleep(ctx, s.Work) {
-		r.Result = s.Results[min(r.Attempt+r.Deferrals, len(s.Results))-1]
-	}
-	r.End = time.Now()
 	report(r)
-	return r.Result
+	return func(ctx context.Context, work time.Duration) string {
+		if wait.Sleep(ctx, work) {
+			r.Result = s.Results[min(r.Attempt+r.Deferrals, len(s.Results))-1]
+		}
+		r.End = time.Now()
+		report(r)
+		return r.Result
+	}
 }
+
+func (r *run) sharesCall(other *run) bool { return r.Call != 0 && r.Call == other.Call }
 
 // addRuns pairs the reports of handle, and links runs and publishes.
 func (h *history) addRuns(t *testing.T, reports []run) {

@@ -80,7 +80,7 @@ func (m model) orderHolds() {
 		case before == nil:
 		case before.publish.Serial > p.Serial:
 			m.errorf("%s was overtaken by %s", p, before.publish)
-		case before.End.After(r.Start) && !m.redelivers():
+		case before.End.After(r.Start) && !r.sharesCall(before) && !m.redelivers():
 			m.errorf("%s started while %s ran", p, before.publish)
 		}
 		last[key] = r
@@ -103,7 +103,7 @@ func (m model) rateHolds() {
 		starts[bucket] = append(starts[bucket], r.Start)
 		for i, first := range starts[bucket] {
 			n, window := len(starts[bucket])-i, r.Start.Sub(first)
-			if time.Duration(n-m.burst)*time.Second/time.Duration(m.rate) > window+tolerance+m.startLag {
+			if time.Duration(n-m.burst)*time.Second/time.Duration(m.rate) > window+tolerance+m.startLag+m.bulkLag(r) {
 				m.errorf("%s at %s is start %d within %s", r.publish, m.clock(r.Start), n, window)
 				return
 			}
@@ -114,9 +114,10 @@ func (m model) rateHolds() {
 func (m model) concurrencyHolds() {
 	for i, r := range m.runs {
 		running := 1
+		calls := []*run{r}
 		for _, other := range m.runs[:i] {
-			if other.Host == r.Host && other.publish.process == r.publish.process && other.End.After(r.Start) {
-				running++
+			if other.Host == r.Host && other.publish.process == r.publish.process && other.End.After(r.Start) && !slices.ContainsFunc(calls, other.sharesCall) {
+				running, calls = running+1, append(calls, other)
 			}
 		}
 		if running > m.concurrency {

@@ -18,6 +18,7 @@ import (
 const (
 	maxAttempts = 3
 	poolSize    = 2
+	longestWork = 1500 * time.Millisecond
 )
 
 // scenario is everything that a seed decides. Goroutine scheduling and jitter still vary.
@@ -29,7 +30,8 @@ type scenario struct {
 type settings struct {
 	hosts, concurrency int
 	processes          []string
-	types              []string // "plain" has a function as its handler, "pooled" resident workers
+	types              []string // "plain" has a function as its handler, "pooled" resident workers, "bulk" a bulk handler
+	bulkWait           time.Duration
 	ordering           core.Ordering
 	keysPerTenant      int
 	latency            time.Duration // of a simulated store, each way

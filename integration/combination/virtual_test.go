@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -41,6 +43,9 @@ func simulate(t *testing.T, seed int) {
 	time.Sleep(25 * 365 * 24 * time.Hour) // the clock starts in 2000, too early for plausible timestamps
 	var shape drivertest.Shape
 	s := generate(seed, func(r *rand.Rand, s *settings) {
+		if pick(r, true, false) {
+			s.types, s.bulkWait = pick(r, []string{"bulk"}, append(slices.Clip(s.types), "bulk")), millis(r, 5, 400)
+		}
 		if shape = pick(r, append(drivertest.Shapes(), drivertest.Lanes(), drivertest.Lanes())...); shape.Partitions > 0 {
 			s.ordering = pick(r, core.OrderingNone, core.OrderingKey, core.OrderingKey, core.OrderingPartition)
 		}
@@ -80,6 +85,7 @@ type simulation struct {
 	started         int
 	running, faults sync.WaitGroup
 	faulty          bool
+	calls           atomic.Int64 // of bulk handlers
 
 	mu  sync.Mutex
 	log []run
@@ -132,6 +138,8 @@ func (s *simulation) start() *node {
 	for _, jobType := range s.types {
 		if jobType == "pooled" {
 			must(s.t, registry.HandlePool(jobType, n.pool))
+		} else if jobType == "bulk" {
+			must(s.t, core.HandleBulk(registry, jobType, core.BulkOptions{Size: 4, Wait: s.bulkWait}, s.bulkHandler(n)))
 		} else {
 			must(s.t, registry.Handle(jobType, s.handler(n)))
 		}
@@ -150,20 +158,43 @@ func (s *simulation) start() *node {
 	return n
 }
 
-func (s *simulation) handler(n *node) core.Handler {
-	report := func(r run) {
+func (s *simulation) reporter(n *node) func(run) {
+	return func(r run) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if !n.crashed.Load() {
 			s.log = append(s.log, r)
 		}
 	}
+}
+
+func errorOf(result string) error {
 	scripted := errors.New("scripted")
-	results := map[string]error{
+	return map[string]error{
 		"": context.Canceled, "SUCCESS": nil, "RETRY": scripted,
 		"FAIL": core.Fail(scripted), "DISCARD": core.Discard(scripted), "DEFER": core.Defer(scripted),
+	}[result]
+}
+
+func (s *simulation) handler(n *node) core.Handler {
+	return func(ctx context.Context, job *core.Job) error { return errorOf(handle(ctx, job, n.id, s.reporter(n))) }
+}
+
+// bulkHandler starts the jobs of a call in order, and ends them together.
+func (s *simulation) bulkHandler(n *node) func(context.Context, []core.BulkJob[script]) error {
+	return func(ctx context.Context, jobs []core.BulkJob[script]) error {
+		call, work := s.calls.Add(1), time.Duration(0)
+		var finishers []func(context.Context, time.Duration) string
+		for _, job := range jobs {
+			finishers, work = append(finishers, startRun(job.Job, run{Host: n.id, Call: call}, s.reporter(n))), max(work, job.Payload.Work)
+		}
+		wait.Sleep(ctx, work)
+		var results core.BulkErrors
+		for i, finish := range finishers {
+			results = append(results, errorOf(finish(jobs[i].Context(), 0)))
+		}
+		return results
 	}
-	return func(ctx context.Context, job *core.Job) error { return results[handle(ctx, job, n.id, report)] }
 }
 
 // relay repeats a publish until it is confirmed, as the outbox relay does.

@@ -30,7 +30,8 @@ type HTTPHandler struct {
 	URL      string        // may hold a password
 	Timeout  time.Duration // 0 means only the process's handler_timeout applies
 	Result   builtin.ResultMode
-	Header   http.Header // may hold secrets
+	Header   http.Header       // may hold secrets
+	Bulk     *core.BulkOptions // nil: one request per job
 	TLS      processes.TLS
 	TLSError string // stops a host, but not a program that only publishes or inspects
 }
@@ -51,6 +52,10 @@ func handlersKey() schema.Key {
 			{Name: "headers", Doc: "Request headers, such as Authorization. Their values are masked.", Each: &schema.Key{
 				Name: "header", NameType: schema.Pattern("^[\\w!#$%&'*+.^`|~-]+$", "is not a valid header name"), Secret: true,
 				Type: schema.Pattern(`^\P{Cc}*\s*$`, "must not contain line breaks or other control characters"),
+			}},
+			{Name: "bulk", Optional: true, Doc: "Post several jobs in one request, as a JSON array.", Keys: []schema.Key{
+				{Name: "size", Type: schema.Int(1, core.MaxBulkSize), Default: 100, Doc: "Most jobs in one request."},
+				{Name: "wait", Type: schema.Duration(time.Millisecond), Default: 100 * time.Millisecond, Doc: "How long the first job waits for others; at most 1m."},
 			}},
 			tlsKey(),
 		}},
@@ -94,6 +99,11 @@ func loadHTTPHandler(s section) *HTTPHandler {
 	}
 	for _, header := range s.at("headers").children() {
 		h.Header.Add(header.name, strings.TrimSpace(get[string](header, "")))
+	}
+	if bulk := s.at("bulk"); bulk.exists() {
+		if h.Bulk = (&core.BulkOptions{Size: get[int](bulk, "size"), Wait: get[time.Duration](bulk, "wait")}); h.Bulk.Wait > core.MaxBulkWait {
+			bulk.errorf("wait", "must be at most 1m, because brokers limit the time until an acknowledgement")
+		}
 	}
 	if s.at("tls").exists() && strings.HasPrefix(strings.ToLower(h.URL), "http:") {
 		s.errorf("tls", "needs an https:// URL")

@@ -30,11 +30,14 @@ func (s *Service) registry(cfg *config.Config, register func(*core.Registry, *co
 func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handler) error {
 	switch {
 	case entry.HTTP != nil:
-		handler, err := httpHandler(entry.HTTP, slots(cfg))
+		endpoint, err := httpConfig(entry.HTTP, slots(cfg))
 		if err != nil {
 			return err
 		}
-		return r.Handle(entry.Pattern, handler)
+		if entry.HTTP.Bulk != nil {
+			return core.HandleBulk(r, entry.Pattern, *entry.HTTP.Bulk, builtin.HTTPBulk(endpoint))
+		}
+		return r.Handle(entry.Pattern, builtin.HTTP(endpoint))
 	case entry.Exec != nil:
 		return r.Handle(entry.Pattern, h.commands.Exec(entry.Exec.Command...))
 	case entry.Worker != nil:
@@ -49,17 +52,17 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handl
 	return r.Handle(entry.Pattern, builtin.Log(h.service.Logger()))
 }
 
-func httpHandler(h *config.HTTPHandler, connections int) (core.Handler, error) {
+func httpConfig(h *config.HTTPHandler, connections int) (builtin.HTTPConfig, error) {
 	if h.TLSError != "" {
-		return nil, errors.New(h.TLSError)
+		return builtin.HTTPConfig{}, errors.New(h.TLSError)
 	}
 	tlsConfig, err := h.TLS.Config(time.Now())
 	if err != nil {
-		return nil, fmt.Errorf("tls %w", err)
+		return builtin.HTTPConfig{}, fmt.Errorf("tls %w", err)
 	}
-	return builtin.HTTP(builtin.HTTPConfig{
+	return builtin.HTTPConfig{
 		URL: h.URL, Timeout: h.Timeout, Connections: connections, Result: h.Result, Header: &h.Header, TLS: tlsConfig,
-	}), nil
+	}, nil
 }
 
 // HandlerKind names the kind of a config handler and returns its command, if it has one.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -47,22 +48,25 @@ type HTTPConfig struct {
 // 413, 415, 422 and 501 FAIL; 429 and 503 with Retry-After DEFER. Any other code, or no
 // response, is RETRY.
 func HTTP(cfg HTTPConfig) core.Handler {
-	client := cfg.Client
-	if client == nil {
-		client = newClient(cfg.Connections, cfg.TLS)
-	}
+	cfg = cfg.withClient()
 	return func(ctx context.Context, job *core.Job) error {
-		if cfg.Timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeoutCause(ctx, cfg.Timeout, fmt.Errorf("no response within %v", cfg.Timeout))
-			defer cancel()
-		}
-		response, reply, err := post(ctx, client, &cfg, job)
+		reply := &line{}
+		response, err := cfg.post(ctx, job.As(core.FormatJob).Append(nil), jobHeader(job), func(body io.Reader) (err error) {
+			reply, err = readReply(ctx, body)
+			return err
+		})
 		if err != nil {
-			return requestFailure(ctx, err)
+			return err
 		}
 		return responseResult(response, reply, cfg.Result)
 	}
+}
+
+func (cfg HTTPConfig) withClient() HTTPConfig {
+	if cfg.Client == nil {
+		cfg.Client = newClient(cfg.Connections, cfg.TLS)
+	}
+	return cfg
 }
 
 func newClient(connections int, tlsConfig *tls.Config) *http.Client {
@@ -81,11 +85,27 @@ func newClient(connections int, tlsConfig *tls.Config) *http.Client {
 	}
 }
 
-// post sends the envelope and reads the response. A truncated body is an error.
-func post(ctx context.Context, client *http.Client, cfg *HTTPConfig, job *core.Job) (*http.Response, *line, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, cfg.URL, bytes.NewReader(job.As(core.FormatJob).Append(nil)))
+func jobHeader(job *core.Job) http.Header {
+	header := http.Header{"X-Job-Id": {printable(job.ID)}, "X-Job-Type": {printable(job.Type)}, "X-Job-Attempt": {strconv.Itoa(job.Attempt)}}
+	for _, name := range []string{"traceparent", "tracestate"} {
+		if value := job.Meta.String(name); value != "" {
+			header.Set(name, printable(value))
+		}
+	}
+	return header
+}
+
+// post sends a request and passes the response body to read, unless only the status code counts.
+// Its error is a RETRY result. A truncated body is an error.
+func (cfg *HTTPConfig) post(ctx context.Context, body []byte, header http.Header, read func(io.Reader) error) (*http.Response, error) {
+	if cfg.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, cfg.Timeout, fmt.Errorf("no response within %v", cfg.Timeout))
+		defer cancel()
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, cfg.URL, bytes.NewReader(body))
 	if err != nil {
-		return nil, nil, err
+		return nil, requestFailure(ctx, err)
 	}
 	request.Header.Set("Content-Type", "application/json")
 	if cfg.Header != nil {
@@ -94,28 +114,26 @@ func post(ctx context.Context, client *http.Client, cfg *HTTPConfig, job *core.J
 		}
 		request.Host = request.Header.Get("Host") // "" = the URL's
 	}
-	request.Header.Set("X-Job-Id", printable(job.ID))
-	request.Header.Set("X-Job-Type", printable(job.Type))
-	request.Header.Set("X-Job-Attempt", strconv.Itoa(job.Attempt))
-	for _, name := range []string{"traceparent", "tracestate"} {
-		if value := job.Meta.String(name); value != "" {
-			request.Header.Set(name, printable(value))
-		}
-	}
-	response, err := client.Do(request)
+	maps.Copy(request.Header, header)
+	response, err := cfg.Client.Do(request)
 	if err != nil {
-		return nil, nil, err
+		return nil, requestFailure(ctx, err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	if cfg.Result == ResultCode {
 		_, _ = io.CopyN(io.Discard, response.Body, maxIgnoredBody)
-		return response, &line{}, nil
+	} else if err := read(response.Body); err != nil {
+		return nil, requestFailure(ctx, fmt.Errorf("read body: %w", err))
 	}
-	body := newOutput(ctx)
-	if _, err := io.CopyBuffer(body, response.Body, make([]byte, 2<<10)); err != nil {
-		return nil, nil, fmt.Errorf("read body: %w", err)
+	return response, nil
+}
+
+func readReply(ctx context.Context, body io.Reader) (*line, error) {
+	out := newOutput(ctx)
+	if _, err := io.CopyBuffer(out, body, make([]byte, 2<<10)); err != nil {
+		return nil, err
 	}
-	return response, body.reply(ctx), nil
+	return out.reply(ctx), nil
 }
 
 // requestFailure returns RETRY. It unwraps the client's error, which quotes the URL and
