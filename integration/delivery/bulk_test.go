@@ -92,6 +92,7 @@ func TestBulkRequestsExceedConcurrencyAndPrefetch(t *testing.T) {
 		}
 	}
 	e2e.EachVersion(t, test)
+	e2e.On(t, test, "KafkaShare")
 }
 
 func TestWorkerKilledDuringABulkRequestLosesNothing(t *testing.T) {

@@ -14,6 +14,14 @@ func engineMutants() []mutant {
 			old: "e.releaseRevokedLocked(tasks)", new: "tasks",
 		},
 		{
+			bug: "an ordered job joins a batch while its predecessor runs in another", file: "core/sequencer_bulk.go", pkg: pkg, test: "TestBulkCallsKeepTheOrderOfAKey",
+			old: "(l.active == 1 || l.batch == b)", new: "(l.active > 0 || l.batch == b)",
+		},
+		{
+			bug: "a last attempt shares the error of its batch", file: "core/batcher.go", pkg: pkg, test: "TestOneBadJobDoesNotKillItsBatch",
+			old: "kind == nil || t.job.Attempt > 1 &&", new: "kind == nil || t.job.Attempt > 9 &&",
+		},
+		{
 			bug: "an ordered job that waits loses its place", file: "core/waitlist.go", pkg: pkg, test: "TestOrderedJobsWaitInPlace",
 			old: "!t.ordered && t.waitsFor.postpones()", new: "t.waitsFor.postpones()",
 		},
