@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/workdir"
 )
 
@@ -60,12 +61,16 @@ type child struct {
 	commands chan command // read by writeCommands; opSetup comes first
 	pid      atomic.Int64
 
-	mu     sync.Mutex
-	paused bool // last requested state
-	status childStatus
-	busy   bool
-	end    *childExit
-	killed string // why the parent killed it
+	overrideChanged chan struct{} // capacity 1; makes writeCommands send override
+
+	mu       sync.Mutex
+	override Override // last requested state, including a local pause
+	serving  bool     // the child has asked for its override
+	status   childStatus
+	longest  []core.RunningJob
+	busy     bool
+	end      *childExit
+	killed   string // why the parent killed it
 }
 
 var _ engine = (*child)(nil)
@@ -76,7 +81,7 @@ var _ engine = (*child)(nil)
 func newChild(spec Spec, config Child, watch core.Listener, relay func(*core.Event), onRecycleMemory func(), output *outputLog) *child {
 	c := &child{
 		spec: spec, config: config, watch: watch, relay: relay, onRecycleMemory: onRecycleMemory, output: output,
-		aborting: make(chan struct{}), commands: make(chan command, 64),
+		aborting: make(chan struct{}), commands: make(chan command, 64), overrideChanged: make(chan struct{}, 1),
 	}
 	c.send(command{Op: opSetup, Setup: config.Setup})
 	return c
@@ -162,13 +167,18 @@ func (c *child) send(o command) {
 func (c *child) writeCommands(pipe io.Writer, ended <-chan struct{}) {
 	out := gob.NewEncoder(pipe)
 	for {
+		var next command
 		select {
 		case <-ended:
 			return
-		case o := <-c.commands:
-			if out.Encode(&o) != nil {
-				return // the child has exited
-			}
+		case next = <-c.commands:
+		case <-c.overrideChanged:
+			c.mu.Lock()
+			next = command{Op: opOverride, Override: c.override}
+			c.mu.Unlock()
+		}
+		if out.Encode(&next) != nil {
+			return // the child has exited
 		}
 	}
 }
@@ -222,6 +232,13 @@ func (c *child) applyReport(r *report) {
 		c.status = *r.Status
 		c.busy = r.Status.Running > 0
 	}
+	if r.Serving {
+		c.serving = true
+		notify.Wake(c.overrideChanged)
+	}
+	if r.Longest != nil {
+		c.longest = r.Longest.Jobs
+	}
 	c.busy = c.busy || r.Busy
 	if r.End != nil {
 		c.end = r.End
@@ -243,45 +260,3 @@ func (c *child) applyReport(r *report) {
 func (c *child) state() core.Status {
 	return core.Status{Ready: c.status.Ready, Paused: c.status.Paused, Reason: c.status.Reason}
 }
-
-// Status returns the last reported health. The counters below also come from that report.
-func (c *child) Status() core.Status {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.status == (childStatus{}) {
-		return core.Status{Reason: "the child process is starting"}
-	}
-	return c.state()
-}
-
-// Abort forces shutdown: the child requeues its jobs immediately.
-func (c *child) Abort() { c.abort.Do(func() { close(c.aborting) }) }
-
-// WindDown makes the child exit after its running jobs, with no time limit.
-func (c *child) WindDown() { c.send(command{Op: opWindDown}) }
-
-func (c *child) Pause() { c.setPaused(true, opPause) }
-
-func (c *child) Resume() { c.setPaused(false, opResume) }
-
-func (c *child) setPaused(paused bool, o op) {
-	c.mu.Lock()
-	changed := c.paused != paused
-	c.paused = paused
-	c.mu.Unlock()
-	if changed {
-		c.send(command{Op: o})
-	}
-}
-
-func (c *child) lastStatus() childStatus {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.status
-}
-
-func (c *child) Running() int { return c.lastStatus().Running }
-
-func (c *child) Stuck() int { return c.lastStatus().Stuck }
-
-func (c *child) Finished() int64 { return c.lastStatus().Finished }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,8 +14,9 @@ import (
 )
 
 const (
-	reportInterval = 100 * time.Millisecond
-	maxEvents      = 1 << 16 // buffered between reports; further events are dropped
+	reportInterval  = 100 * time.Millisecond
+	longestInterval = time.Second // between reports of the longest-running jobs
+	maxEvents       = 1 << 16     // buffered between reports; further events are dropped
 )
 
 // Link is a child process's connection to its parent. Call Connect, create a Manager for the
@@ -27,6 +29,9 @@ type Link struct {
 	mu     sync.Mutex
 	busy   bool // the parent knows that handlers may be running
 	events []childEvent
+
+	longest   []core.RunningJob // as last sent
+	longestAt time.Time
 }
 
 // Connect blocks until it has read the parent's setup message.
@@ -87,7 +92,15 @@ func (l *Link) Refuse(err error) { _ = l.reports.send(&report{End: newChildExit(
 func (l *Link) Serve(ctx context.Context, m *Manager) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	go l.readCommands(m, stop)
+	// The parent may have paused the process while this OS process was starting.
+	starting, start := context.WithCancel(ctx)
+	defer start()
+	go l.readCommands(m, start, stop)
+	_ = l.reports.send(&report{Serving: true}) // readCommands detects a dead parent
+	select {
+	case <-starting.Done():
+	case <-m.stopping.Done():
+	}
 	ended := make(chan struct{})
 	var reporting sync.WaitGroup
 	reporting.Go(func() { l.report(m, ended) })
@@ -98,7 +111,7 @@ func (l *Link) Serve(ctx context.Context, m *Manager) error {
 	return err
 }
 
-func (l *Link) readCommands(m *Manager, stop func()) {
+func (l *Link) readCommands(m *Manager, start, stop func()) {
 	for {
 		var o command
 		if l.commands.Decode(&o) != nil {
@@ -106,10 +119,9 @@ func (l *Link) readCommands(m *Manager, stop func()) {
 			return
 		}
 		switch o.Op {
-		case opPause:
-			m.pauseReplicas(true)
-		case opResume:
-			m.pauseReplicas(false)
+		case opOverride:
+			m.SetOverrides(map[string]Override{m.current()[0].spec.Name: o.Override})
+			start()
 		case opWindDown:
 			m.windDown()
 		case opStop:
@@ -136,21 +148,37 @@ func (l *Link) report(m *Manager, ended <-chan struct{}) {
 }
 
 func (l *Link) reportNow(m *Manager, last *childStatus) {
+	m.overriding.Lock() // an override is reported only once it is in effect
+	defer m.overriding.Unlock()
 	// reportBusy takes the same lock, so no handler can start between reading an idle status and
 	// sending it.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := m.Status()[0]
-	now := childStatus{s.Ready, s.State == StatePaused, s.Reason, s.Running, s.Stuck, s.Finished}
-	r := report{Events: l.events}
+	now := childStatus{s.Ready, s.State == StatePaused, s.Reason, s.Running, s.Stuck, s.Finished, s.Slots, s.Override}
+	r := report{Events: l.events, Longest: l.changedLongest(m, s.Name)}
 	if idle := l.busy && now.Running == 0; now != *last || idle {
 		r.Status = &now
 		l.busy = now.Running > 0
 	}
-	if r.Status == nil && len(r.Events) == 0 {
+	if r.Status == nil && r.Longest == nil && len(r.Events) == 0 {
 		return
 	}
 	if l.reports.send(&r) == nil {
 		*last, l.events = now, nil
 	}
+}
+
+// changedLongest returns the longest-running jobs if they are due and have changed. The caller
+// holds mu.
+func (l *Link) changedLongest(m *Manager, process string) *childJobs {
+	if time.Since(l.longestAt) < longestInterval {
+		return nil
+	}
+	before := l.longest
+	l.longest, l.longestAt = m.LongestRunning(process), time.Now()
+	if slices.Equal(before, l.longest) {
+		return nil
+	}
+	return &childJobs{l.longest}
 }

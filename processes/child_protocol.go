@@ -19,24 +19,26 @@ type op uint8
 
 const (
 	opSetup    op = iota + 1 // always first; carries Child.Setup
-	opPause                  // stop fetching in this replica
-	opResume                 // resume fetching
+	opOverride               // pause, resume or resize; the child starts after the first one
 	opWindDown               // exit after the running jobs
 	opStop                   // graceful shutdown
 	opAbort                  // forced shutdown
 )
 
 type command struct {
-	Op    op
-	Setup []byte // opSetup
+	Op       op
+	Setup    []byte   // opSetup
+	Override Override // opOverride
 }
 
 // report is a message from child to parent. A nil field means no change.
 type report struct {
-	Busy   bool // sent before the first handler starts after an idle Status
-	Status *childStatus
-	Events []childEvent
-	End    *childExit // the last report
+	Serving bool // the child is about to start and waits for opOverride
+	Busy    bool // sent before the first handler starts after an idle Status
+	Status  *childStatus
+	Longest *childJobs
+	Events  []childEvent
+	End     *childExit // the last report
 }
 
 type childStatus struct {
@@ -46,7 +48,12 @@ type childStatus struct {
 	Running  int
 	Stuck    int
 	Finished int64
+	Slots    int
+	Override Override
 }
+
+// childJobs lists the longest-running jobs. gob cannot tell an empty slice from a missing one.
+type childJobs struct{ Jobs []core.RunningJob }
 
 // childEvent is the subset of core.Event that metrics need.
 type childEvent struct {

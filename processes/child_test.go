@@ -173,9 +173,9 @@ func TestChildSendsReportsAndHandlesCommands(t *testing.T) {
 	if s := p.Status()[0]; !s.Ready || s.State != StateRunning || len(s.PIDs) != 1 || s.PIDs[0] == os.Getpid() {
 		t.Errorf("it is %+v", s)
 	}
-	p.pauseReplicas(true)
+	p.current()[0].setPaused(true)
 	eventually(t, "it is paused", func() bool { s := p.Status()[0]; return s.State == StatePaused && s.Ready })
-	p.pauseReplicas(false)
+	p.current()[0].setPaused(false)
 	eventually(t, "it works again", func() bool { return p.Status()[0].State == StateRunning })
 	if err := stop(); err != nil {
 		t.Errorf("stop: %v", err)

@@ -15,7 +15,10 @@ type engine interface {
 	WindDown()
 	Pause()
 	Resume()
+	SetConcurrency(n int)
 	Status() core.Status
+	Slots() int
+	LongestRunning(n int) []core.RunningJob
 	Running() int
 	Stuck() int
 	Finished() int64

@@ -1,10 +1,12 @@
 package processes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +17,8 @@ import (
 type fakeEngine struct {
 	cfg    core.EngineConfig
 	script script
+
+	concurrency atomic.Int64
 
 	mu      sync.Mutex
 	state   core.Status
@@ -35,6 +39,11 @@ func (e *fakeEngine) Resume()                       { e.update(func(s *core.Stat
 func (e *fakeEngine) Running() int                  { return 1 }
 func (e *fakeEngine) Stuck() int                    { return 0 }
 func (e *fakeEngine) Finished() int64               { return 10 }
+
+func (e *fakeEngine) SetConcurrency(n int) { e.concurrency.Store(int64(n)) }
+func (e *fakeEngine) Slots() int           { return cmp.Or(int(e.concurrency.Load()), e.cfg.Binding.Concurrency) }
+
+func (e *fakeEngine) LongestRunning(int) []core.RunningJob { return nil }
 
 func (e *fakeEngine) Status() core.Status {
 	e.mu.Lock()

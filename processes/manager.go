@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -52,6 +53,9 @@ type Manager struct {
 	stopping context.Context // cancelled to shut down independently of Run's context
 	stop     context.CancelFunc
 
+	overriding sync.Mutex // serializes SetOverrides
+	overrides  atomic.Pointer[overrides]
+
 	reloading sync.Mutex // serializes Reload; lock order: reloading, slot.controlMu, mu
 	mu        sync.Mutex
 	setup     Setup           // as last reloaded
@@ -85,6 +89,7 @@ func New(specs []Spec, opts Options) (*Manager, error) {
 		opts: opts, drivers: newDrivers(opts.Drivers, opts.Resources), gate: core.NewGate(), changed: make(chan struct{}, 1),
 		newEngine: func(cfg core.EngineConfig) (engine, error) { return core.NewEngine(cfg) },
 	}
+	m.overrides.Store(&overrides{})
 	m.stopping, m.stop = context.WithCancel(context.Background())
 	m.setup = Setup{Specs: specs, Endpoints: opts.Endpoints, Registry: opts.Registry, Child: opts.Child}
 	created, err := m.newProcesses(m.setup)

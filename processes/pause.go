@@ -16,7 +16,7 @@ const pauseNoticeTimeout = time.Second
 // one. Pause waits up to a second for Status to show the change.
 func (m *Manager) Pause(ctx context.Context, name string) error { return m.setPaused(ctx, name, true) }
 
-// Resume undoes Pause.
+// Resume undoes Pause. It does not lift an Override.
 func (m *Manager) Resume(ctx context.Context, name string) error {
 	return m.setPaused(ctx, name, false)
 }
@@ -38,20 +38,13 @@ func (m *Manager) setPaused(ctx context.Context, name string, paused bool) error
 	return nil
 }
 
-// pauseReplicas pauses or resumes the local replicas without involving the broker.
-func (m *Manager) pauseReplicas(paused bool) {
-	for _, p := range m.current() {
-		p.setPaused(paused)
-	}
-}
-
 // awaitPaused polls until the process's status reflects the broker's pause state.
 func (p *process) awaitPaused(ctx context.Context, paused bool) {
 	ctx, cancel := context.WithTimeout(ctx, pauseNoticeTimeout)
 	defer cancel()
 	tick := time.NewTicker(pauseNoticeTimeout / 100)
 	defer tick.Stop()
-	for !p.hasEnded() && (p.status().State == StatePaused) != paused {
+	for !p.hasEnded() && !p.override().Paused && (p.status().State == StatePaused) != paused {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

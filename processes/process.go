@@ -213,7 +213,7 @@ func (p *process) setPaused(paused bool) {
 	p.paused = paused
 	p.mu.Unlock()
 	for _, r := range p.replicas {
-		r.applyPause()
+		r.applyControls()
 	}
 }
 

@@ -24,6 +24,8 @@ type replica struct {
 	restarts atomic.Int64
 	finished atomic.Int64 // total of the previous engines
 
+	controlMu sync.Mutex // serializes applyControls, so that the latest state wins
+
 	mu        sync.Mutex
 	engine    engine   // nil between runs
 	lastError string   // why engine is nil
@@ -70,7 +72,7 @@ func (r *replica) runOnce(ctx context.Context) (up time.Duration, err error) {
 	defer closeAfter()
 	r.setEngine(engine, "")
 	defer r.retire(engine)
-	r.applyPause()
+	r.applyControls()
 	if _, aborted := r.process.flags(); aborted {
 		engine.Abort()
 	}
@@ -138,13 +140,20 @@ func (r *replica) abort() {
 	}
 }
 
-func (r *replica) applyPause() {
+// applyControls passes the local pause and the override to the engine.
+func (r *replica) applyControls() {
+	r.controlMu.Lock()
+	defer r.controlMu.Unlock()
+	e := r.current()
+	if e == nil { // runOnce applies them to the next engine
+		return
+	}
 	paused, _ := r.process.flags()
-	switch e := r.current(); {
-	case e == nil: // runOnce applies it to the next engine
-	case paused:
+	override := r.process.override()
+	e.SetConcurrency(override.Concurrency)
+	if paused || override.Paused {
 		e.Pause()
-	default:
+	} else {
 		e.Resume()
 	}
 }
@@ -166,11 +175,13 @@ func (r *replica) health() core.Status {
 // addTo adds the replica's counters to s.
 func (r *replica) addTo(s *ProcessStatus) {
 	if e := r.current(); e != nil {
+		s.Slots += e.Slots()
 		s.Running += e.Running()
 		s.Stuck += e.Stuck()
 		s.Finished += e.Finished()
 		if c, ok := e.(*child); ok && c.pid.Load() > 0 {
 			s.PIDs = append(s.PIDs, int(c.pid.Load()))
+			s.OverridePending = s.OverridePending || c.overridePending()
 		}
 	}
 	for _, e := range r.stuckEngines() {

@@ -36,6 +36,10 @@ type ProcessStatus struct {
 	Stuck        int   // handlers that ignored their cancellation and have not returned
 	Finished     int64 // deliveries settled since the start
 	Restarts     int64 // restarts after a crash
+
+	Slots           int      // jobs that the replicas can run at once
+	Override        Override // see Manager.SetOverrides
+	OverridePending bool     // a child process has not confirmed its latest instruction yet
 }
 
 // combine derives a process's state from its replicas. The first unready replica supplies the
@@ -60,7 +64,7 @@ func combine(replicas []core.Status, tried bool) (state State, reason string) {
 func (p *process) status() ProcessStatus {
 	s := ProcessStatus{
 		Name: p.spec.Name, Transport: p.spec.Transport, Queue: p.spec.Queue,
-		Isolation: p.spec.Isolation, Replicas: len(p.replicas),
+		Isolation: p.spec.Isolation, Replicas: len(p.replicas), Override: p.override(),
 	}
 	var health []core.Status
 	tried := false

@@ -32,6 +32,9 @@ type Attachment struct {
 	// Diagnose adds the feature's doctor checks for one process. It changes no data.
 	Diagnose func(context.Context, *Checkup)
 
+	// Start is called before a Host starts its processes, but not in child processes. It may
+	// delay them by a few seconds. stop is called after the last process has stopped.
+	Start func(context.Context) (stop func())
 	// Run does background work while a Host runs, but not in child processes. It is
 	// restarted with a backoff after an error or a panic, except after a *core.SetupError,
 	// which stops the host.

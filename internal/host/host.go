@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +20,7 @@ type RunOptions struct {
 	Hooks       processes.Hooks
 	Listeners   []core.Listener // in addition to logs and metrics
 	GiveUpAfter time.Duration   // see processes.Options
+	Version     string          // of the program; "" = that of its main module
 	// Child returns the command that calls ServeReplica; the Host fills in its Setup.
 	// If it is nil, isolation: os is an error.
 	Child processes.ChildFunc
@@ -66,6 +68,14 @@ func (s *Service) NewHost(picked []*config.Process, opts RunOptions) (*Host, err
 // Manager returns the process manager, for status and control.
 func (h *Host) Manager() *processes.Manager { return h.manager }
 
+// Version returns the version of the program, or "" if it is unknown.
+func (h *Host) Version() string {
+	if build, ok := debug.ReadBuildInfo(); ok && h.opts.Version == "" {
+		return build.Main.Version
+	}
+	return h.opts.Version
+}
+
 // Metrics returns the host's Prometheus metrics.
 func (h *Host) Metrics() *telemetry.Metrics { return h.metrics }
 
@@ -73,6 +83,11 @@ func (h *Host) Metrics() *telemetry.Metrics { return h.metrics }
 // down gracefully. processes.ExitCode classifies its error.
 func (h *Host) Run(ctx context.Context) error {
 	s := h.service
+	for _, a := range s.attachments {
+		if a.Start != nil {
+			defer a.Start(ctx)()
+		}
+	}
 	var hosted []string
 	for _, status := range h.manager.Status() {
 		hosted = append(hosted, status.Name)

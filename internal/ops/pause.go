@@ -22,3 +22,10 @@ func PauseQueue(ctx context.Context, s *host.Service, name string, paused bool) 
 	}
 	return pauser.PauseQueue(ctx, s.Binding(process), paused)
 }
+
+// PausesAtBroker reports whether the broker of a process has a pause state that all hosts share.
+func PausesAtBroker(s *host.Service, name string) bool {
+	_, driver, _ := s.Resolve(name) // nil after an error
+	_, ok := driver.(core.QueuePauser)
+	return ok
+}

@@ -1,7 +1,42 @@
-// Package fleet reports hosts to the state store and applies instructions for all hosts.
+// Package fleet reports hosts to the state store and applies overrides for all hosts.
+//
+// Each host runs an agent, which polls the overrides and writes a heartbeat. Operators never
+// contact a host: they change the overrides and read the heartbeats.
 package fleet
 
-import "github.com/goconsumer/consumer/internal/host"
+import (
+	"context"
 
-// Feature attaches the package to a service.
-func Feature(*host.Service) (host.Attachment, error) { return host.Attachment{}, nil }
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// Feature makes a host report to the fleet store and follow its overrides.
+func Feature(s *host.Service) (host.Attachment, error) {
+	attachment := host.Attachment{Name: "fleet", Diagnose: func(ctx context.Context, c *host.Checkup) { diagnose(ctx, s, c) }}
+	if s.Role() == host.RoleHost {
+		a := newAgent(s)
+		attachment.Value, attachment.Start = a, a.start
+		attachment.Reloaded = func(*config.Config) { notify.Wake(a.reloaded) }
+	}
+	return attachment, nil
+}
+
+func diagnose(ctx context.Context, s *host.Service, c *host.Checkup) {
+	store, shared, err := s.FleetStore()
+	if err != nil || !shared {
+		return
+	}
+	switch err := store.CheckCollections(ctx); {
+	case err == nil:
+		c.Add("fleet", transport.SeverityOK, "the state store permits the commands for fleet data", "", "")
+	case store.Responsive() == nil && store.Check(ctx) == nil: // otherwise the check of the state store fails too
+		c.Add("fleet", transport.SeverityWarning, err.Error(), "hosts and history are not reported, and overrides for all hosts have no effect",
+			"grant the ACL listed in docs/stores.md, or set state.fleet: false")
+	}
+	if IsPaused(ctx, s, c.Process.Name) {
+		c.Add("fleet", transport.SeverityWarning, "the process is paused on all hosts", "its jobs wait", "lift the pause with resume --all-hosts")
+	}
+}

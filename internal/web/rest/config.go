@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes"
@@ -15,6 +16,10 @@ type info struct {
 	ReadOnly     bool `json:"read_only"`
 	Tracking     bool `json:"tracking" doc:"Whether job tracking is configured."`
 	TrackingDown bool `json:"tracking_down" doc:"Whether this server's latest update of the tracking store failed."`
+
+	Fleet       string `json:"fleet" enum:"all_hosts,host,off" doc:"What the fleet routes cover: all hosts that share the state store, only this host, or nothing."`
+	FleetReason string `json:"fleet_reason,omitempty" doc:"Why fleet is off."`
+	FleetDown   bool   `json:"fleet_down" doc:"Whether this server's latest call for fleet data failed."`
 }
 
 type handler struct {
@@ -35,7 +40,14 @@ func (a *API) addConfig() {
 
 func (a *API) info(context.Context, *none) (info, error) {
 	jobs, err := ops.JobsOf(a.service)
-	return info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}, nil
+	body := info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}
+	if store, shared, err := a.service.FleetStore(); err != nil {
+		body.Fleet, body.FleetReason = "off", host.Masked(err)
+	} else {
+		body.Fleet = fleet.ScopeOf(shared)
+		_, body.FleetDown = store.Outage()
+	}
+	return body, nil
 }
 
 func (a *API) handlers(context.Context, *none) ([]handler, error) {

@@ -1,3 +1,51 @@
 package rest
 
-func (a *API) addHosts() {}
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+)
+
+type concurrencySetting struct {
+	Concurrency int `json:"concurrency" minimum:"1" maximum:"100000" doc:"Handlers per replica."`
+}
+
+type concurrencyInput struct {
+	NamePath
+	Body concurrencySetting
+}
+
+func (a *API) addHosts() {
+	handle(a, operation("GET /hosts", "list-hosts", "List hosts, warnings and overrides"),
+		func(ctx context.Context, _ *none) (fleet.Overview, error) { return fleet.Describe(ctx, a.service) })
+
+	const process = "/fleet/processes/{name}"
+	a.addOverride("POST "+process+"/pause", "pause-fleet", "Pause a process on all hosts", fleet.Pause)
+	a.addOverride("POST "+process+"/resume", "resume-fleet", "Lift a pause for all hosts", fleet.Resume)
+	a.addOverride("DELETE "+process+"/concurrency", "reset-fleet-concurrency", "Restore a process's configured concurrency on all hosts", fleet.ResetConcurrency)
+	handle(a, operation("PUT "+process+"/concurrency", "set-fleet-concurrency", "Set a process's concurrency on all hosts"),
+		func(ctx context.Context, in *concurrencyInput) (fleet.Override, error) {
+			if err := a.checkFleetProcess(ctx, in.Name); err != nil {
+				return fleet.Override{}, err
+			}
+			return fleet.SetConcurrency(ctx, a.service, in.Name, in.Body.Concurrency)
+		})
+}
+
+func (a *API) addOverride(route, id, summary string, change fleet.ChangeFunc) {
+	handle(a, operation(route, id, summary), func(ctx context.Context, in *NamePath) (fleet.Override, error) {
+		if err := a.checkFleetProcess(ctx, in.Name); err != nil {
+			return fleet.Override{}, err
+		}
+		return change(ctx, a.service, in.Name)
+	})
+}
+
+// checkFleetProcess is configured, but also accepts the processes of hosts with another config.
+func (a *API) checkFleetProcess(ctx context.Context, name string) error {
+	_, err := a.configured(name)
+	if err != nil && fleet.Knows(ctx, a.service, name) {
+		return nil
+	}
+	return err
+}

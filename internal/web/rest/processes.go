@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes"
@@ -37,6 +38,10 @@ type Process struct {
 	Isolation string `json:"isolation"`
 	Replicas  int    `json:"replicas"`
 	PIDs      []int  `json:"pids,omitempty" doc:"Of child OS processes."`
+
+	Slots       int    `json:"slots" doc:"Jobs that the process can run at once on this host."`
+	FleetPaused bool   `json:"fleet_paused" doc:"Whether a pause for all hosts is in force. Only POST /fleet/processes/{name}/resume lifts it."`
+	Scope       string `json:"scope,omitempty" enum:"all_hosts,host" doc:"In the answer to a command: the hosts that it applied to."`
 }
 
 // NamePath is the name of a process or schedule in a route.
@@ -74,6 +79,7 @@ func (a *API) Processes() []Process {
 			State: string(s.State), Ready: s.Ready, Paused: s.State == processes.StatePaused, Reason: s.Reason,
 			InFlight: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
 			Isolation: string(s.Isolation), Replicas: s.Replicas, PIDs: s.PIDs,
+			Slots: s.Slots, FleetPaused: s.Override.Paused,
 		})
 	}
 	return all
@@ -101,11 +107,11 @@ func (a *API) addProcesses() {
 		func(context.Context, *none) ([]Process, error) { return a.Processes(), nil })
 	handle(a, processOperation("GET /processes/{name}", "get-process", "Get a process that this host runs"),
 		func(_ context.Context, in *NamePath) (Process, error) { return a.process(in.Name) })
-	a.addCommand("start", "Start a stopped or failed process", func(h Host, _ context.Context, name string) error { return h.Start(name) })
-	a.addCommand("stop", "Stop a process gracefully", func(h Host, _ context.Context, name string) error { return h.Stop(name) })
-	a.addCommand("restart", "Restart a process gracefully", func(h Host, _ context.Context, name string) error { return h.Restart(name) })
-	a.addCommand("pause", "Stop fetching jobs", Host.Pause)
-	a.addCommand("resume", "Fetch jobs again", Host.Resume)
+	a.addCommand("start", "Start a stopped or failed process on this host", func(h Host, _ context.Context, name string) error { return h.Start(name) })
+	a.addCommand("stop", "Stop a process gracefully on this host", func(h Host, _ context.Context, name string) error { return h.Stop(name) })
+	a.addCommand("restart", "Restart a process gracefully on this host", func(h Host, _ context.Context, name string) error { return h.Restart(name) })
+	a.addCommand("pause", "Stop fetching jobs: on all hosts with Redis, otherwise on this host", Host.Pause)
+	a.addCommand("resume", "Fetch jobs again: on all hosts with Redis, otherwise on this host", Host.Resume)
 }
 
 func (a *API) addCommand(command, summary string, run func(Host, context.Context, string) error) {
@@ -115,15 +121,26 @@ func (a *API) addCommand(command, summary string, run func(Host, context.Context
 		if host := a.host(); host != nil {
 			err = run(host, ctx, in.Name)
 		}
+		pausing := command == "pause" || command == "resume"
 		if err == nil {
-			return a.process(in.Name)
+			process, err := a.process(in.Name)
+			process.Scope = a.scope(in.Name, pausing)
+			return process, err
 		}
 		_, elsewhere := errors.AsType[*processes.UnknownProcessError](err)
-		if elsewhere && a.service != nil && (command == "pause" || command == "resume") {
+		if elsewhere && a.service != nil && pausing {
 			return a.pauseAtBroker(ctx, in.Name, command == "pause")
 		}
 		return Process{}, err
 	})
+}
+
+// scope tells which hosts a command has reached. Without a service, that of a pause is unknown.
+func (a *API) scope(name string, pausing bool) string {
+	if pausing && a.service == nil {
+		return ""
+	}
+	return fleet.ScopeOf(pausing && ops.PausesAtBroker(a.service, name))
 }
 
 // pauseAtBroker pauses or resumes a process that other hosts run.
@@ -136,7 +153,14 @@ func (a *API) pauseAtBroker(ctx context.Context, name string, paused bool) (Proc
 	defer cancel()
 	err = ops.PauseQueue(ctx, a.service, name, paused)
 	if errors.Is(err, errors.ErrUnsupported) {
-		err = problem(http.StatusNotFound, "process %s does not run here, and transport %s has no shared pause: ask each host that runs it", name, process.Transport)
+		err = problem(http.StatusNotFound, "process %s does not run here, and transport %s has no shared pause: ask each host that runs it, or use /fleet/processes", name, process.Transport)
 	}
-	return Process{Process: name, Transport: process.Transport, Queue: process.Queue, State: "not_hosted", Paused: paused}, err
+	if err != nil {
+		return Process{}, err
+	}
+	fleetPaused := fleet.IsPaused(ctx, a.service, name)
+	return Process{
+		Process: name, Transport: process.Transport, Queue: process.Queue, State: "not_hosted",
+		Paused: paused || fleetPaused, FleetPaused: fleetPaused, Scope: fleet.ScopeAllHosts,
+	}, nil
 }

@@ -1,0 +1,200 @@
+package fleet
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/processes"
+)
+
+const (
+	pollInterval = 500 * time.Millisecond
+	startTimeout = 3 * time.Second // for the first read of the overrides
+	leaveTimeout = time.Second
+)
+
+// agent connects one host to the fleet store.
+type agent struct {
+	service  *host.Service
+	id, name string
+	started  time.Time
+	reloaded chan struct{} // capacity 1
+	failing  atomic.Bool   // the latest poll failed
+	stopping atomic.Bool
+
+	mu       sync.Mutex // held during calls to the store
+	store    *state.Store
+	known    instructions
+	polledAt time.Time
+	beatAt   time.Time                 // zero if a heartbeat is due
+	reported []processes.ProcessStatus // at that heartbeat
+	config   *config.Config            // the one that parts describes
+	parts    map[string]string
+}
+
+func newAgent(s *host.Service) *agent {
+	name, _ := os.Hostname() // the id and the pid still tell hosts apart
+	return &agent{service: s, id: strings.ToLower(rand.Text()[:12]), name: name, started: time.Now(), reloaded: make(chan struct{}, 1)}
+}
+
+// start returns once the overrides are applied, or the store has failed to supply them. The agent
+// outlives hostCtx, because a host that drains is still alive.
+func (a *agent) start(hostCtx context.Context) (stop func()) {
+	calls, cancel := context.WithCancel(context.WithoutCancel(hostCtx))
+	polled, quit, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	unwatch := context.AfterFunc(hostCtx, func() { a.stopping.Store(true) })
+	go func() {
+		defer close(done)
+		if a.inBackground() {
+			a.poll(calls)
+		}
+		close(polled)
+		a.run(calls, quit)
+	}()
+	select {
+	case <-polled:
+	case <-hostCtx.Done():
+	case <-time.After(startTimeout):
+	}
+	return func() {
+		defer cancel()
+		unwatch()
+		if close(quit); a.failing.Load() {
+			return
+		}
+		select {
+		case <-done:
+		case <-time.After(leaveTimeout): // the host will be listed as lost
+		}
+	}
+}
+
+// inBackground is false if the agent has nothing to do until an operator asks this host.
+func (a *agent) inBackground() bool {
+	section := a.service.StateConfig().State
+	return section != nil && !section.NoFleet
+}
+
+func (a *agent) run(ctx context.Context, quit <-chan struct{}) {
+	for !a.inBackground() {
+		select {
+		case <-quit:
+			return
+		case <-a.reloaded:
+			a.poll(ctx) // the reload may have replaced the store
+		}
+	}
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		a.report(ctx, false)
+		select {
+		case <-quit:
+			a.leave(ctx)
+			return
+		case <-tick.C:
+			a.poll(ctx)
+		}
+	}
+}
+
+// poll applies the overrides if they have changed. After an error the last ones stay in force.
+// The store logs its outages.
+func (a *agent) poll(ctx context.Context) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	store, _, _ := a.service.FleetStore() // nil after an error
+	if store != a.store {                 // this host's own overrides must not reach all hosts
+		a.store, a.beatAt = store, time.Time{}
+		a.apply(instructions{})
+	}
+	if store == nil {
+		return
+	}
+	revision, err := readRevision(ctx, store)
+	if err == nil && revision != a.known.revision {
+		err = a.synchronize(ctx)
+	}
+	if a.failing.Store(err != nil); err != nil {
+		a.beatAt = time.Time{}
+	} else {
+		a.polledAt = time.Now()
+	}
+}
+
+func (a *agent) synchronize(ctx context.Context) error {
+	known := a.known
+	if time.Since(a.polledAt) > resetRetention { // the store may have forgotten a reset
+		known = instructions{}
+	}
+	current, restored, err := readInstructions(ctx, a.store, known)
+	if err != nil {
+		return err
+	}
+	if restored > 0 {
+		a.service.Logger().Warn("fleet.overrides_restored", "settings", restored, "detail", "the state store had lost them")
+	}
+	a.apply(current)
+	return nil
+}
+
+func (a *agent) apply(next instructions) {
+	before := a.known.overrides
+	if a.known = next; maps.Equal(before, next.overrides) {
+		return
+	}
+	manager := a.service.Host().Manager()
+	manager.SetOverrides(next.overrides)
+	for _, s := range manager.Status() {
+		if s.Override != before[s.Name] {
+			a.service.Logger().Info("fleet.override_applied", "process", s.Name, "paused", s.Override.Paused, "concurrency", s.Override.Concurrency)
+		}
+	}
+}
+
+// report writes a heartbeat if one is due or a process has changed its state.
+func (a *agent) report(ctx context.Context, force bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.store == nil || a.failing.Load() {
+		return
+	}
+	statuses := a.service.Host().Manager().Status()
+	due := time.Since(a.beatAt) > heartbeatInterval-pollInterval/2
+	if !force && !due && a.config == a.service.Config() && slices.EqualFunc(statuses, a.reported, sameState) {
+		return
+	}
+	if a.beatAt, a.reported = time.Now(), statuses; writeHeartbeat(ctx, a.store, a.describe(statuses)) != nil {
+		a.beatAt = time.Time{}
+	}
+}
+
+func sameState(a, b processes.ProcessStatus) bool {
+	return a.State == b.State && a.Slots == b.Slots && a.Override == b.Override && a.OverridePending == b.OverridePending
+}
+
+func (a *agent) leave(ctx context.Context) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.store != nil && !a.failing.Load() {
+		_ = removeHeartbeat(ctx, a.store, a.id) // the host is then listed as lost
+	}
+}
+
+// refreshLocal brings the store up to date for a host whose agent does not work in the background.
+func refreshLocal(ctx context.Context, s *host.Service) {
+	if a, ok := host.Lookup[*agent](s); ok && s.Host() != nil && !a.inBackground() {
+		a.poll(ctx)
+		a.report(ctx, true)
+	}
+}

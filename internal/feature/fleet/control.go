@@ -1,0 +1,108 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// MaxConcurrency is the highest concurrency of an override.
+const MaxConcurrency = 100_000
+
+const (
+	complianceTimeout = 3 * time.Second
+	maxNameBytes      = 255
+)
+
+// ChangeFunc changes the override of a process. It then waits a few seconds for the live hosts to
+// comply. The change is stored even if they do not.
+type ChangeFunc func(ctx context.Context, s *host.Service, process string) (Override, error)
+
+// Pause stops a process from fetching jobs on all hosts, including those that start later.
+func Pause(ctx context.Context, s *host.Service, process string) (Override, error) {
+	return change(ctx, s, process, settingPaused, 1)
+}
+
+// Resume undoes Pause. It does not lift the pause of one host or of a Redis queue.
+func Resume(ctx context.Context, s *host.Service, process string) (Override, error) {
+	return change(ctx, s, process, settingPaused, 0)
+}
+
+// SetConcurrency sets the handlers per replica on all hosts, including those that start later.
+func SetConcurrency(ctx context.Context, s *host.Service, process string, n int) (Override, error) {
+	if n < 1 || n > MaxConcurrency {
+		return Override{}, host.Errorf(host.ErrInvalid, "concurrency must be between 1 and %d, not %d", MaxConcurrency, n)
+	}
+	return change(ctx, s, process, settingConcurrency, n)
+}
+
+// ResetConcurrency undoes SetConcurrency.
+func ResetConcurrency(ctx context.Context, s *host.Service, process string) (Override, error) {
+	return change(ctx, s, process, settingConcurrency, 0)
+}
+
+func change(ctx context.Context, s *host.Service, process, setting string, value int) (Override, error) {
+	if process == "" || len(process) > maxNameBytes {
+		return Override{}, host.Errorf(host.ErrInvalid, "a process name must have 1 to %d bytes, not %d", maxNameBytes, len(process))
+	}
+	if _, err := s.Process(process); errors.Is(err, host.ErrUnknownProcess) && !Knows(ctx, s, process) {
+		return Override{}, err
+	}
+	store, shared, err := s.FleetStore()
+	if err != nil {
+		return Override{}, err
+	}
+	if err := writeSetting(ctx, store, setting, process, value); err != nil {
+		return Override{}, err
+	}
+	s.Logger().Info("fleet.override_changed", "process", process, "setting", setting, "value", value, "scope", ScopeOf(shared))
+	return awaitCompliance(ctx, s, process)
+}
+
+func awaitCompliance(ctx context.Context, s *host.Service, process string) (Override, error) {
+	for deadline := time.Now().Add(complianceTimeout); ; {
+		current, err := readSnapshot(ctx, s)
+		if err != nil {
+			return Override{}, fmt.Errorf("the change is stored, but the hosts cannot be read: %w", err)
+		}
+		o := current.compliance(process)[0]
+		if o.Complied == o.Hosts || time.Now().After(deadline) || !wait.Sleep(ctx, rereadInterval) {
+			return o, nil
+		}
+	}
+}
+
+// Overrides returns the overrides in force by process, in one call to the store.
+func Overrides(ctx context.Context, s *host.Service) (map[string]processes.Override, error) {
+	store, _, err := s.FleetStore()
+	if err == nil {
+		err = store.Responsive()
+	}
+	if err != nil {
+		return nil, err
+	}
+	current, _, err := readInstructions(ctx, store, instructions{})
+	return current.overrides, err
+}
+
+// IsPaused reports whether a process is known to be paused on all hosts.
+func IsPaused(ctx context.Context, s *host.Service, process string) bool {
+	overrides, _ := Overrides(ctx, s) // none after an error
+	return overrides[process].Paused
+}
+
+// Knows reports whether a host has the process or an override names it. Hosts may have another
+// config, and the override of a process that has left the config must remain resettable.
+func Knows(ctx context.Context, s *host.Service, process string) bool {
+	current, _ := readSnapshot(ctx, s) // empty after an error
+	_, overridden := current.overrides[process]
+	return overridden || slices.ContainsFunc(current.hosts, func(h heartbeat) bool {
+		return slices.ContainsFunc(h.Processes, func(p HostProcess) bool { return p.Process == process })
+	})
+}

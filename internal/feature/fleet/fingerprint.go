@@ -1,0 +1,93 @@
+package fleet
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// sharedSections are the parts of a file that all hosts should agree on. They share the state store
+// already, and the admin section is their own.
+var sharedSections = []string{"transports", "processes", "handlers", "schedules", "tracking", "databases", "outbox"}
+
+// perHostKeys are the keys of a process that may differ between hosts.
+var perHostKeys = []string{"enabled", "kafka.static_id"}
+
+// configParts returns a fingerprint of each section and process, so that a warning can name those
+// that differ. It reads the values that config show prints, in which secrets are masked.
+func configParts(cfg *config.Config, hosted []processes.ProcessStatus) map[string]string {
+	if len(cfg.Values()) == 0 {
+		return queueParts(cfg, hosted)
+	}
+	lines := map[string][]string{}
+	for _, section := range sharedSections {
+		lines[section] = nil
+	}
+	for _, p := range cfg.Processes {
+		lines["processes"] = append(lines["processes"], p.Name)
+	}
+	for _, value := range cfg.Values() {
+		if part := partOf(cfg, value.Key); part != "" {
+			lines[part] = append(lines[part], value.Key+"="+value.Text)
+		}
+	}
+	parts := map[string]string{}
+	for part, text := range lines {
+		slices.Sort(text)
+		parts[part] = fingerprint(fmt.Appendf(nil, "%q", text))
+	}
+	return parts
+}
+
+// partOf returns the part that a key belongs to, or "" if it is ignored.
+func partOf(cfg *config.Config, key string) string {
+	section, rest, _ := strings.Cut(key, ".")
+	if !slices.Contains(sharedSections, section) {
+		return ""
+	} else if section != "processes" {
+		return section
+	}
+	name, position := "", 0
+	for i, p := range cfg.Processes { // a name may contain dots
+		if len(p.Name) > len(name) && strings.HasPrefix(rest, p.Name+".") {
+			name, position = p.Name, i
+		}
+	}
+	switch {
+	case slices.Contains(perHostKeys, strings.TrimPrefix(rest, name+".")):
+		return ""
+	case position >= maxProcesses:
+		return section
+	}
+	return "processes." + name
+}
+
+// queueParts is configParts for a Worker without a file. It leaves out the settings that can hold
+// a secret.
+func queueParts(cfg *config.Config, hosted []processes.ProcessStatus) map[string]string {
+	parts := map[string]string{}
+	for _, s := range hosted[:min(len(hosted), maxProcesses)] {
+		if p := cfg.Process(s.Name); p != nil {
+			settings := *p
+			settings.Options, settings.DeadDatabase = nil, config.Database{}
+			text, _ := json.Marshal(settings) // plain data
+			parts["queue "+s.Name] = fingerprint(text)
+		}
+	}
+	return parts
+}
+
+func combinedFingerprint(parts map[string]string) string {
+	return fingerprint(fmt.Appendf(nil, "%q", parts)) // fmt sorts the keys
+}
+
+func fingerprint(text []byte) string {
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:4])
+}

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// rereadInterval is the time between reads while a caller waits for hosts.
+const rereadInterval = 200 * time.Millisecond
+
+// snapshot is the content of the fleet store.
+type snapshot struct {
+	roster
+	instructions
+	shared bool
+}
+
+func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
+	store, shared, err := s.FleetStore()
+	if err != nil {
+		return snapshot{}, err
+	}
+	refreshLocal(ctx, s)
+	current := snapshot{shared: shared}
+	if current.roster, err = readRoster(ctx, store); err == nil {
+		current.instructions, _, err = readInstructions(ctx, store, instructions{})
+	}
+	return current, err
+}
+
+// Describe lists the hosts, overrides and warnings. If an outage of the store can explain why
+// hosts are silent, it gives them a few seconds to report again.
+func Describe(ctx context.Context, s *host.Service) (Overview, error) {
+	deadline := time.Now().Add(reconnectTime)
+	current, err := readSnapshot(ctx, s)
+	for err == nil && current.shared && current.reconnecting() && time.Now().Before(deadline) {
+		if !wait.Sleep(ctx, rereadInterval) {
+			return Overview{}, ctx.Err()
+		}
+		current, err = readSnapshot(ctx, s)
+	}
+	if err != nil {
+		return Overview{}, err
+	}
+	overview := Overview{
+		Scope: ScopeOf(current.shared), At: current.at, Hosts: []HostStatus{}, Warnings: warnings(ctx, s, current),
+		Overrides: current.compliance(slices.Sorted(maps.Keys(current.overrides))...),
+	}
+	for _, h := range current.hosts {
+		overview.Hosts = append(overview.Hosts, h.HostStatus)
+	}
+	return overview, nil
+}
+
+// compliance returns the overrides of the named processes, with their counts of hosts.
+func (c snapshot) compliance(names ...string) []Override {
+	all, byName := make([]Override, len(names)), map[string]*Override{}
+	for i, name := range names {
+		wanted := c.overrides[name]
+		all[i] = Override{Process: name, Scope: ScopeOf(c.shared), Paused: wanted.Paused, Concurrency: wanted.Concurrency, ChangedAt: c.changedAt[name]}
+		byName[name] = &all[i]
+	}
+	for _, h := range c.hosts {
+		for _, p := range h.Processes {
+			switch o := byName[p.Process]; {
+			case o == nil:
+			case h.Health == HealthLost:
+				o.LostHosts++
+			default:
+				o.count(p)
+			}
+		}
+	}
+	return all
+}
+
+// count adds the process of a live host.
+func (o *Override) count(p HostProcess) {
+	o.Hosts++
+	o.Slots += p.Slots
+	if p.State == string(processes.StatePaused) {
+		o.PausedHosts++
+	}
+	if p.Pending || p.FleetPaused != o.Paused || p.FleetConcurrency != o.Concurrency {
+		return
+	}
+	o.Complied++
+	if p.Ready && p.Slots < o.Concurrency*p.Replicas {
+		o.CappedHosts++
+	}
+}

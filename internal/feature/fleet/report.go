@@ -1,0 +1,80 @@
+package fleet
+
+import (
+	"cmp"
+	"os"
+	"runtime/metrics"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/procfs"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// These limits bound the size of a heartbeat.
+const (
+	maxProcesses = 256
+	maxLongest   = 5
+	maxTextBytes = 256
+)
+
+// describe returns the heartbeat of this host. The caller holds mu.
+func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
+	running := a.service.Host()
+	if cfg := a.service.Config(); cfg != a.config {
+		a.config, a.parts = cfg, configParts(cfg, statuses)
+	}
+	h := HostStatus{
+		ID: a.id, Name: a.name, PID: os.Getpid(), Version: errtext.Cut(running.Version(), maxTextBytes), Health: HealthOK,
+		UptimeSeconds: secondsSince(a.started), MemoryBytes: ownMemory(), Config: combinedFingerprint(a.parts),
+		Processes: []HostProcess{}, Longest: []HostJob{},
+	}
+	for _, s := range statuses {
+		h.Slots, h.Busy = h.Slots+s.Slots, h.Busy+s.Running
+		if s.Stuck > 0 || s.State == processes.StateRetrying || s.State == processes.StateFailed {
+			h.Health = HealthDegraded
+		}
+		for _, pid := range s.PIDs {
+			resident, _ := procfs.Resident(pid) // 0 if the child has just exited
+			h.MemoryBytes += resident
+		}
+		for _, job := range running.Manager().LongestRunning(s.Name) {
+			h.Longest = append(h.Longest, HostJob{errtext.Cut(job.ID, maxTextBytes), errtext.Cut(job.Type, maxTextBytes), s.Name, secondsSince(job.Started)})
+		}
+		if len(h.Processes) < maxProcesses {
+			h.Processes = append(h.Processes, a.describeProcess(s))
+		}
+	}
+	slices.SortStableFunc(h.Longest, func(a, b HostJob) int { return cmp.Compare(b.RunningSeconds, a.RunningSeconds) })
+	h.Longest = h.Longest[:min(len(h.Longest), maxLongest)]
+	if a.stopping.Load() {
+		h.Health = HealthStopping
+	}
+	return heartbeat{h, a.parts}
+}
+
+func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
+	p := HostProcess{
+		Process: s.Name, Transport: s.Transport, Queue: s.Queue,
+		State: string(s.State), Ready: s.Ready, Reason: errtext.Cut(s.Reason, maxTextBytes),
+		Replicas: s.Replicas, Slots: s.Slots, Busy: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
+		FleetPaused: s.Override.Paused, FleetConcurrency: s.Override.Concurrency, Pending: s.OverridePending,
+	}
+	if configured := a.config.Process(s.Name); configured != nil { // nil while a removed process drains
+		p.Concurrency = configured.Concurrency
+	}
+	return p
+}
+
+func secondsSince(t time.Time) float64 { return float64(max(time.Since(t).Milliseconds(), 0)) / 1000 }
+
+// ownMemory is the resident memory, or without /proc the memory that the Go runtime holds.
+func ownMemory() int64 {
+	if resident, err := procfs.Resident(os.Getpid()); err == nil {
+		return resident
+	}
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
+}

@@ -1,0 +1,140 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes"
+)
+
+const (
+	inspectTimeout = 3 * time.Second
+	maxNamed       = 5 // hosts or config parts in one message
+)
+
+func warnings(ctx context.Context, s *host.Service, current snapshot) []Warning {
+	all := append([]Warning{}, workerWarnings(ctx, s, current)...)
+	live := slices.DeleteFunc(slices.Clone(current.hosts), func(h heartbeat) bool { return h.Health == HealthLost })
+	if warning, differs := configWarning(live); differs {
+		all = append(all, warning)
+	}
+	if len(live) >= maxHosts {
+		all = append(all, Warning{Kind: WarningTooManyHosts, Message: fmt.Sprintf("only %d hosts are listed; further hosts still follow overrides", maxHosts)})
+	}
+	return all
+}
+
+// workerWarnings asks the brokers only about queues without a worker.
+func workerWarnings(ctx context.Context, s *host.Service, current snapshot) []Warning {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	names := withoutWorker(s, current)
+	jobs := make([]int64, len(names))
+	var group sync.WaitGroup
+	for i, name := range names {
+		group.Go(func() { jobs[i] = countJobs(ctx, s, name) })
+	}
+	group.Wait()
+	var all []Warning
+	for i, name := range names {
+		if jobs[i] == 0 {
+			continue
+		}
+		message := fmt.Sprintf("process %s has %d jobs and no live worker", name, jobs[i])
+		if jobs[i] == 1 {
+			message = fmt.Sprintf("process %s has 1 job and no live worker", name)
+		}
+		if !current.shared {
+			message += " on this host"
+		}
+		all = append(all, Warning{Kind: WarningNoWorker, Process: name, Message: message})
+	}
+	return all
+}
+
+// withoutWorker returns the enabled processes, and those of listed hosts, that no live host runs.
+func withoutWorker(s *host.Service, current snapshot) []string {
+	type queue struct{ transport, name string }
+	cfg, working, served := s.Config(), map[string]bool{}, map[queue]bool{}
+	for _, p := range cfg.Processes {
+		if p.Enabled {
+			working[p.Name] = false
+		}
+	}
+	for _, h := range current.hosts {
+		for _, p := range h.Processes {
+			works := h.Health != HealthLost && p.State != string(processes.StateStopped) && p.State != string(processes.StateFailed)
+			if working[p.Process] = working[p.Process] || works; works {
+				served[queue{p.Transport, p.Queue}] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(working)), func(name string) bool {
+		p := cfg.Process(name) // on Kafka, each process of a topic has its own backlog
+		return working[name] || p != nil && p.Family != "kafka" && served[queue{p.Transport, p.Queue}]
+	})
+}
+
+// countJobs returns 0 if the broker does not tell. Statistics report its errors.
+func countJobs(ctx context.Context, s *host.Service, name string) (jobs int64) {
+	process, driver, err := s.Resolve(name)
+	inspector, ok := driver.(core.Inspector)
+	if err != nil || !ok {
+		return 0
+	}
+	stats, err := inspector.Inspect(ctx, s.Binding(process))
+	for _, n := range []*int64{stats.Ready, stats.Delayed, stats.InFlight} {
+		if err == nil && n != nil {
+			jobs += *n
+		}
+	}
+	return jobs
+}
+
+// configWarning compares each part of the config among the hosts that have it. In a tie, the value
+// of the host that started first counts as the majority.
+func configWarning(live []heartbeat) (_ Warning, differs bool) {
+	type variant struct{ part, fingerprint string }
+	counts, usual := map[variant]int{}, map[string]string{}
+	for _, h := range live {
+		for part, fingerprint := range h.ConfigParts {
+			counts[variant{part, fingerprint}]++
+		}
+	}
+	for _, h := range slices.SortedStableFunc(slices.Values(live), func(a, b heartbeat) int { return a.StartedAt.Compare(b.StartedAt) }) {
+		for part, fingerprint := range h.ConfigParts {
+			if counts[variant{part, fingerprint}] > counts[variant{part, usual[part]}] {
+				usual[part] = fingerprint
+			}
+		}
+	}
+	warning, parts := Warning{Kind: WarningConfigDiffers}, map[string]bool{}
+	var names []string
+	for _, h := range live {
+		unusual := false
+		for part, fingerprint := range h.ConfigParts {
+			if fingerprint != usual[part] {
+				parts[part], unusual = true, true
+			}
+		}
+		if unusual {
+			warning.HostIDs, names = append(warning.HostIDs, h.ID), append(names, fmt.Sprintf("%s (pid %d)", h.Name, h.PID))
+		}
+	}
+	warning.Message = fmt.Sprintf("the config of %s differs from that of the other hosts in %s", enumerate(names), enumerate(slices.Sorted(maps.Keys(parts))))
+	return warning, len(names) > 0
+}
+
+func enumerate(items []string) string {
+	if len(items) > maxNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:maxNamed], ", "), len(items)-maxNamed)
+	}
+	return strings.Join(items, ", ")
+}
