@@ -116,5 +116,5 @@ func (d *draft) check() error {
 	if deadline, set := d.Job.Meta.Deadline(); set && time.Until(deadline) <= d.Delay {
 		return fmt.Errorf("the deadline %s is before the job is due, so it would never run", deadline.UTC().Format(time.RFC3339))
 	}
-	return nil
+	return d.service.CheckJob(d.process, d.Outgoing)
 }

@@ -1,4 +1,4 @@
-// Package duplicate has what tracking shares with idempotency and unique jobs.
+// Package duplicate has what tracking and publishing share with idempotency, unique jobs and debounce.
 package duplicate
 
 import (

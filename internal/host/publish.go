@@ -11,7 +11,7 @@ import (
 
 // Publish stores jobs in a process's queue and waits for the broker to confirm them. It
 // returns nil if all are confirmed, and otherwise one error (or nil) per job. A job with no
-// attempt limit gets the process's. If one job exceeds max_size, none is sent.
+// attempt limit gets the process's. If one job exceeds max_size or fails CheckJob, none is sent.
 func (s *Service) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
 	if len(jobs) == 0 {
 		return nil
@@ -72,7 +72,7 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 	if err != nil {
 		return nil, nil, err
 	}
-	extensions := s.extensions(process)
+	extensions := slices.Insert(s.extensions(process), 0, core.Extension{Publish: s.checkJobs(process)})
 	if process.Retry != (core.RetryPolicy{}) { // otherwise only the worker knows its policy
 		extensions = slices.Insert(extensions, 0, core.Extension{Publish: defaultAttempts(policy)})
 	}

@@ -16,12 +16,14 @@ const (
 	LeaseTime = 15 * time.Second
 	// commitWait is how long into an outage Commit keeps its caller waiting.
 	commitWait = 5 * time.Second
+	// maxDelayed bounds the outcomes that Record keeps through an outage.
+	maxDelayed = 20_000
 )
 
 // leases are the keys that this OS process holds. One goroutine renews them in a batch.
 type leases struct {
 	mu   sync.Mutex
-	held map[string]string // key by owner
+	held map[string]Claim // by owner
 	// delayed holds outcomes that could not be written. Hold fails until they are, which
 	// bounds their number.
 	delayed []Claim
@@ -41,17 +43,21 @@ func (s *Store) Hold(ctx context.Context, claims ...Claim) ([]Status, error) {
 	l := &s.leases
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.stop == nil {
-		l.held, l.stop = map[string]string{}, wait.Every(context.Background(), LeaseTime/3, s.renew)
-	}
+	s.startRenewalsLocked()
 	for i, c := range claims {
 		if err != nil { // the reply may have been lost
 			l.delayed = append(l.delayed, Claim{Key: c.Key, Owner: c.Owner})
 		} else if statuses[i].Acquired {
-			l.held[c.Owner] = c.Key
+			l.held[c.Owner] = c
 		}
 	}
 	return statuses, err
+}
+
+func (s *Store) startRenewalsLocked() {
+	if l := &s.leases; l.stop == nil {
+		l.held, l.stop = map[string]Claim{}, wait.Every(context.Background(), LeaseTime/3, s.renew)
+	}
 }
 
 // Abandon lets leases expire.
@@ -87,6 +93,25 @@ func (s *Store) Commit(ctx context.Context, claims ...Claim) {
 	}
 }
 
+// Record is Commit for owned keys that another OS process may have taken. No Hold limits their
+// number, so during a long outage it drops some, and those keys expire by themselves.
+func (s *Store) Record(ctx context.Context, claims ...Claim) {
+	l := &s.leases
+	l.mu.Lock()
+	s.startRenewalsLocked() // which write the delayed outcomes
+	room := max(maxDelayed-len(l.delayed), 0)
+	l.mu.Unlock()
+	for age, _ := s.Outage(); age < commitWait; age, _ = s.Outage() {
+		if s.Finish(ctx, claims...) == nil {
+			return
+		}
+		if !wait.Sleep(ctx, 100*time.Millisecond) {
+			break
+		}
+	}
+	s.FinishLater(claims[:min(room, len(claims))]...)
+}
+
 // FinishLater queues outcomes, which are written before the next Hold or renewal.
 func (s *Store) FinishLater(claims ...Claim) {
 	s.leases.mu.Lock()
@@ -111,14 +136,20 @@ func (s *Store) flushOutcomes(ctx context.Context) error {
 func (s *Store) renew() {
 	ctx, l := context.Background(), &s.leases
 	var claims []Claim
+	var owned []Call
 	l.mu.Lock()
-	for owner, key := range l.held {
-		claims = append(claims, Claim{Key: key, Owner: owner})
+	for owner, c := range l.held {
+		if c.Owned {
+			owned = append(owned, Call{c.Key, []string{leasedPrefix + owner, leasedPrefix + owner, formatMillis(LeaseTime)}})
+		} else {
+			claims = append(claims, Claim{Key: c.Key, Owner: owner})
+		}
 	}
 	l.mu.Unlock()
+	_, _ = s.Run(ctx, ownedScript, owned...)
 	_, _ = s.Acquire(ctx, LeaseTime, claims...)
 	l.mu.Lock() // a lease that was freed meanwhile may just have been taken again
-	l.delayed = append(l.delayed, slices.DeleteFunc(claims, func(c Claim) bool { return l.held[c.Owner] != "" })...)
+	l.delayed = append(l.delayed, slices.DeleteFunc(claims, func(c Claim) bool { return l.held[c.Owner].Key != "" })...)
 	l.mu.Unlock()
 	_ = s.flushOutcomes(ctx)
 }

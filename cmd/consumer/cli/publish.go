@@ -107,8 +107,12 @@ func (p *program) publish(cmd *cobra.Command, flags publishFlags) error {
 // publishInput publishes the jobs of --file, or those that the other flags describe.
 func (p *program) publishInput(cmd *cobra.Command, service *host.Service, process *config.Process, flags publishFlags, waiter *resultWaiter) (err error) {
 	ctx := cmd.Context()
+	check := func(out core.Outgoing) error {
+		out.Delay += flags.delay
+		return service.CheckJob(process, out)
+	}
 	if flags.file != "" {
-		file, err := openJobFile(ctx, flags.file, cmd.InOrStdin(), process)
+		file, err := openJobFile(ctx, flags.file, cmd.InOrStdin(), process, check)
 		if err != nil {
 			return err
 		}
@@ -128,6 +132,9 @@ func (p *program) publishInput(cmd *cobra.Command, service *host.Service, proces
 	template, err := flags.job()
 	if err != nil {
 		return err
+	}
+	if err := check(core.Outgoing{Job: template}); err != nil {
+		return usageErrorf("%w", err)
 	}
 	tally := publishTally{total: flags.count, waiter: waiter}
 	if err := p.publishAll(cmd, service, process, batches(copies(template, flags.count), flags.delay), &tally); err != nil {
@@ -175,7 +182,7 @@ func (f publishFlags) job() (*core.Job, error) {
 // valid JSON. Otherwise it returns the string.
 func metaValue(key, text string) any {
 	switch key {
-	case "priority", "timeoutMs", "deadline", "backoff", "crashes", "deferred", "replayed":
+	case "priority", "timeoutMs", "deadline", "backoff", "crashes", "deferred", "replayed", "debounceMs", "debounceMaxMs":
 		if json.Valid([]byte(text)) {
 			return json.RawMessage(text)
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -35,7 +36,7 @@ type jobFile struct {
 }
 
 // openJobFile checks every job of a file. The name - means stdin.
-func openJobFile(ctx context.Context, name string, stdin io.Reader, process *config.Process) (*jobFile, error) {
+func openJobFile(ctx context.Context, name string, stdin io.Reader, process *config.Process, check func(core.Outgoing) error) (*jobFile, error) {
 	f, source := &jobFile{process: process}, stdin
 	if name != "-" {
 		file, err := os.Open(name)
@@ -54,7 +55,7 @@ func openJobFile(ctx context.Context, name string, stdin io.Reader, process *con
 		f.content, source = spool, io.TeeReader(source, spool)
 	}
 	var err error
-	if f.total, err = interruptible(ctx, func() (int, error) { return checkJobs(source, process) }); err != nil {
+	if f.total, err = interruptible(ctx, func() (int, error) { return checkJobs(source, process, check) }); err != nil {
 		f.close()
 		return nil, err
 	}
@@ -64,11 +65,11 @@ func openJobFile(ctx context.Context, name string, stdin io.Reader, process *con
 func (f *jobFile) close() { _ = f.content.Close() }
 
 // checkJobs counts the jobs of r. Its error names the first invalid entries.
-func checkJobs(r io.Reader, process *config.Process) (total int, err error) {
+func checkJobs(r io.Reader, process *config.Process, check func(core.Outgoing) error) (total int, err error) {
 	var invalid []string
 	for entry, err := range jobfile.Read(r, inputLimit(process), process) {
 		if err == nil {
-			if err = host.CheckSize(process, entry.Job); err == nil {
+			if err = cmp.Or(host.CheckSize(process, entry.Job), check(entry.Outgoing)); err == nil {
 				total++
 				continue
 			}

@@ -42,10 +42,10 @@ func (d *drain) publish(ctx context.Context, route Route, batch []*row) (finishe
 	return true, nil
 }
 
-// showsOutage reports whether a row's failure points at the broker. A unique job also fails
-// when only the state store is down, and a held row has failed on its own before.
+// showsOutage reports whether a row's failure points at the broker. A unique or debounced job
+// also fails when only the state store is down, and a held row has failed on its own before.
 func (d *drain) showsOutage(r *row) bool {
-	return host.IsUnreachable(r.failed) && !r.isUnique() && !d.held.rows[r.id].failed
+	return host.IsUnreachable(r.failed) && !r.needsState() && !d.held.rows[r.id].failed
 }
 
 // roundsByKey groups rows so that no group has two of one partition key. A broker may refuse
@@ -70,7 +70,7 @@ func roundsByKey(rows []*row) (rounds [][]*row) {
 func roundsInOrder(rows []*row) (rounds [][]*row) {
 	seen := map[partitionKey]bool{}
 	for i, r := range rows {
-		if i == 0 || seen[r.key] || rows[i-1].isUnique() && !r.isUnique() {
+		if i == 0 || seen[r.key] || rows[i-1].needsState() && !r.needsState() {
 			rounds = append(rounds, nil)
 			clear(seen)
 		}
@@ -98,7 +98,7 @@ func (d *drain) send(ctx context.Context, rows []*row) (unsent []*row) {
 		case errors.Is(errs[i], unique.ErrDuplicate):
 			r.done = true
 			d.log.Info("outbox.duplicate", "process", d.process, "jobId", r.out.Job.ID, "error", errs[i].Error())
-		case errors.Is(errs[i], core.ErrTooLarge):
+		case errors.Is(errs[i], core.ErrTooLarge), errors.Is(errs[i], host.ErrInvalid):
 			r.invalid = errs[i]
 		case tooLarge, refused && errors.Is(errs[i], core.ErrNotSent):
 			unsent = append(unsent, r)

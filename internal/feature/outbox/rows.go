@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -11,11 +12,13 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/duplicate"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
 // partitionKey is a hash of meta.partitionKey, which keeps held rows small. A collision only
-// makes two keys wait for each other.
+// makes two keys wait for each other. A debounce key takes its place, because an older row that
+// is published late would supersede a newer one.
 type partitionKey uint64
 
 const noKey partitionKey = 0
@@ -47,7 +50,7 @@ func (r *row) decode(delayMs int64) error {
 	if job.ID == "" { // the same id if the row is relayed again
 		job.ID = core.DeriveID(fmt.Sprintf("outbox/%d/%d", r.id, r.created), r.body)
 	}
-	if key := job.Meta.PartitionKey(); key != "" {
+	if key := cmp.Or(duplicate.DebounceKey(job), job.Meta.PartitionKey()); key != "" {
 		r.key = partitionKey(maphash.String(keySeed, key) | 1) // never noKey
 	}
 	r.out = core.Outgoing{Job: job, Delay: max(time.Duration(delayMs)*time.Millisecond-r.age, 0)}
@@ -66,7 +69,10 @@ func (r *row) setPublishID(process string) error {
 	return r.out.Job.Meta.Set("publishId", base64.RawURLEncoding.EncodeToString(hash.Sum(nil)[:12]))
 }
 
-func (r *row) isUnique() bool { return r.out.Job.Meta.Get("uniqueKey") != nil }
+// needsState reports whether publishing the row fails while the state store is down.
+func (r *row) needsState() bool {
+	return r.out.Job.Meta.Get("uniqueKey") != nil || duplicate.DebounceKey(r.out.Job) != ""
+}
 
 // rejection is the text for the error column.
 func (r *row) rejection() string { return sqldb.Text(deadletter.CutError(r.invalid.Error())) }

@@ -32,8 +32,9 @@ func (e *DuplicateError) Unwrap() error { return ErrDuplicate }
 
 // keys are the unique keys of one process.
 type keys struct {
-	store   *state.Store
-	process string
+	store         *state.Store
+	process       string
+	untilFinished bool // for jobs without meta.uniqueUntil
 }
 
 func windowOf(job *core.Job, fallback time.Duration) time.Duration {
@@ -53,9 +54,12 @@ func (k keys) publish(ctx context.Context, jobs []core.Outgoing, window time.Dur
 	errs := make([]error, len(jobs))
 	pending := make([]*candidate, len(jobs))
 	for i, out := range jobs {
-		pending[i] = &candidate{out: out, key: duplicate.UniqueKey(out.Job), err: &errs[i]}
+		pending[i] = &candidate{out: &jobs[i], key: duplicate.UniqueKey(out.Job), err: &errs[i]}
 		if key := pending[i].key; key != "" {
 			pending[i].claim = state.Claim{Key: storeKey(k.process, key), JobID: out.Job.ID, TTL: windowOf(out.Job, window)}
+			if duplicate.UntilFinished(out.Job, k.untilFinished) {
+				pending[i].claim.Owned, pending[i].claim.TTL = true, expiryOf(out.Job, window, out.Delay)
+			}
 		}
 	}
 	for pause := time.Millisecond; len(pending) > 0; pause = min(2*pause, 200*time.Millisecond) {
@@ -82,7 +86,7 @@ func (k keys) publish(ctx context.Context, jobs []core.Outgoing, window time.Dur
 
 // candidate is one job of a batch, with its place in the batch's errors.
 type candidate struct {
-	out   core.Outgoing
+	out   *core.Outgoing
 	key   string // "" = not unique
 	claim state.Claim
 	err   *error
@@ -135,13 +139,18 @@ func (k keys) claimKeys(ctx context.Context, pending []*candidate) (free, leased
 func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.PublishFunc) (failed error) {
 	jobs := make([]core.Outgoing, len(free))
 	for i, c := range free {
-		jobs[i] = c.out
+		if jobs[i] = *c.out; c.claim.Owned {
+			setOwner(c.out.Job, c.claim.Owner, k.process)
+		}
 	}
 	defer k.store.Abandon(claimsOf(free)...) // after a panic
 	for i, err := range next(ctx, jobs) {
 		if err != nil {
 			*free[i].err, free[i].claim.TTL, failed = err, 0, cmp.Or(failed, err)
 		}
+	}
+	for i, c := range free {
+		c.out.Delay = jobs[i].Delay // debounce sets it, and tracking records it
 	}
 	ctx, cancel := wait.WithGrace(ctx, 500*time.Millisecond, state.LeaseTime)
 	defer cancel()

@@ -18,7 +18,7 @@ var errDown = errors.New("down")
 func newKeys(t *testing.T) keys {
 	store := state.NewMemory()
 	t.Cleanup(func() { store.Close(context.Background()) })
-	return keys{store, "p"}
+	return keys{store: store, process: "p"}
 }
 
 func jobWith(id, name string, value any) *core.Job {

@@ -1,4 +1,5 @@
-// Package unique rejects a publish whose meta.uniqueKey was used within its window.
+// Package unique rejects a publish whose meta.uniqueKey was used within its window, or belongs
+// to a job that has not finished.
 package unique
 
 import (
@@ -17,7 +18,8 @@ import (
 
 // Feature implements unique jobs. List it after tracking, so that cancelling a job frees its key.
 func Feature(s *host.Service) (host.Attachment, error) {
-	if tracker, ok := host.Lookup[*tracking.Tracker](s); ok {
+	tracker, tracked := host.Lookup[*tracking.Tracker](s)
+	if tracked {
 		tracker.FreeUniqueKeysWith(func(ctx context.Context, process, key, jobID string) error {
 			if s.Config().State == nil {
 				return nil
@@ -31,7 +33,15 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	}
 	var warn sync.Once
 	return host.Attachment{Name: "unique", Extend: func(p *config.Process) core.Extension {
-		return core.Extension{Publish: func(next core.PublishFunc) core.PublishFunc {
+		var stage *core.Stage
+		if s.StateConfig().State != nil {
+			stage = &core.Stage{Applies: hasOwner, Complete: func(ctx context.Context, tickets []*core.Ticket) {
+				if store, err := s.State(); err == nil { // otherwise no key was taken
+					store.Record(ctx, outcomes(tickets, p.UniqueWindow, tracked)...)
+				}
+			}}
+		}
+		return core.Extension{Stage: stage, Publish: func(next core.PublishFunc) core.PublishFunc {
 			return func(ctx context.Context, jobs []core.Outgoing) []error {
 				if !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return duplicate.UniqueKey(out.Job) != "" }) {
 					return next(ctx, jobs)
@@ -46,7 +56,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 				if err != nil {
 					return slices.Repeat([]error{err}, len(jobs))
 				}
-				return keys{store, p.Name}.publish(ctx, jobs, cmp.Or(p.UniqueWindow, config.DefaultUniqueWindow), next)
+				return keys{store, p.Name, p.UniqueUntilFinished}.publish(ctx, jobs, cmp.Or(p.UniqueWindow, config.DefaultUniqueWindow), next)
 			}
 		}}
 	}}, nil

@@ -1,0 +1,42 @@
+package consumer
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Debounce runs the job once the queue has got no other job with the same key for wait. A later
+// job with the key supersedes it, so of a burst only the last job runs. Jobs with one key do not
+// run at the same time. It needs a state store, and cannot be combined with [Unique], [Delay] or [Key].
+func Debounce(key string, wait time.Duration) PublishOption {
+	return func(d *draft) error {
+		if key == "" || wait < time.Millisecond {
+			return fmt.Errorf("a debounced job needs a key and a wait of at least 1ms, not %q and %s", key, wait)
+		}
+		return errors.Join(d.Job.Meta.Set("debounceKey", key), d.Job.Meta.Set("debounceMs", wait.Milliseconds()))
+	}
+}
+
+// DebounceMaxWait ends a burst of [Debounce] jobs that has lasted for limit: its last job runs,
+// and the next one starts a new burst. Zero means no limit, even if the queue has one.
+func DebounceMaxWait(limit time.Duration) PublishOption {
+	return func(d *draft) error {
+		if limit != 0 && limit < time.Millisecond {
+			return fmt.Errorf("the maximum wait must be 0 or at least 1ms, not %s", limit)
+		}
+		return d.Job.Meta.Set("debounceMaxMs", limit.Milliseconds())
+	}
+}
+
+// UniqueUntilFinished rejects the job with [ErrDuplicate] while the queue has an unfinished job
+// that was published with the same key. A job that waits for a retry is unfinished. It needs a
+// state store, which the publisher and the workers must share.
+func UniqueUntilFinished(key string) PublishOption {
+	return func(d *draft) error {
+		if key == "" {
+			return errors.New("the unique key is empty")
+		}
+		return errors.Join(d.Job.Meta.Set("uniqueKey", key), d.Job.Meta.Set("uniqueUntil", "finished"))
+	}
+}

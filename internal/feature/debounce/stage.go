@@ -1,0 +1,118 @@
+package debounce
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/duplicate"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+const (
+	// retryDelay is how often a job checks whether the previous run of its key has ended.
+	retryDelay = 100 * time.Millisecond
+	// outageDelay is how often a job checks whether the store is back.
+	outageDelay = 500 * time.Millisecond
+)
+
+// admit discards the superseded jobs and leases the keys of the others. A ticket's value is the
+// *state.Claim that it holds. It returns no error, which would also stop the jobs without a key.
+func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
+	if store, err := k.open(); err != nil || !k.isUp(ctx, store) || k.check(ctx, store, tickets) != nil {
+		for _, ticket := range tickets {
+			ticket.Wait(core.Wait{Reason: "store unavailable", Key: "store", Retry: outageDelay})
+		}
+	}
+	return nil
+}
+
+// isUp probes a store that is down in the background, because a call that hangs would delay the
+// admission of all jobs.
+func (k *keys) isUp(ctx context.Context, store *state.Store) bool {
+	_, down := store.Outage()
+	if down && k.probing.CompareAndSwap(false, true) {
+		go func() {
+			defer k.probing.Store(false)
+			_ = store.Check(ctx) // updates Outage
+		}()
+	}
+	return !down
+}
+
+func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ticket) error {
+	calls := make([]state.Call, len(tickets))
+	for i, ticket := range tickets {
+		calls[i] = k.call(ticket.Job())
+	}
+	replies, err := store.Run(ctx, admitScript, calls...)
+	var current []*core.Ticket
+	var claims []state.Claim
+	for i, reply := range replies {
+		switch latest, superseded := strings.CutPrefix(reply, supersededPrefix); {
+		case superseded:
+			tickets[i].Reject(core.Discard(errors.New("superseded by job " + latest)))
+		case reply == repeatedReply:
+			tickets[i].Reject(core.Discard(errors.New(duplicate.Of(tickets[i].Job().ID))))
+		default:
+			current = append(current, tickets[i])
+			claims = append(claims, state.Claim{Key: calls[i].Key + leaseSuffix, Owner: sequenceOf(tickets[i].Job()) + "/" + state.NewOwner()})
+		}
+	}
+	if len(claims) == 0 {
+		return err
+	}
+	statuses, err := store.Hold(ctx, claims...)
+	for i, status := range statuses {
+		if status.Acquired {
+			current[i].Value = &claims[i]
+		} else {
+			current[i].Wait(core.Wait{Reason: "debounce key in use", Key: claims[i].Key, Retry: retryDelay})
+		}
+	}
+	return err
+}
+
+// takeClaims removes the leases from tickets.
+func takeClaims(tickets ...*core.Ticket) (claims []state.Claim) {
+	for _, ticket := range tickets {
+		if claim, held := ticket.Value.(*state.Claim); held {
+			claims, ticket.Value = append(claims, *claim), nil
+		}
+	}
+	return claims
+}
+
+func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
+	if store, err := k.open(); err == nil {
+		store.Release(ctx, takeClaims(tickets...)...)
+	}
+}
+
+// complete records the runs and frees their leases. It does not wait through an outage: without
+// the record, the worst outcome is an early or extra run.
+func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
+	store, err := k.open()
+	if err != nil { // nothing was admitted
+		return
+	}
+	var runs []state.Call
+	for _, ticket := range tickets {
+		end, success := ticket.Completion(), "0"
+		if end.Outcome == core.OutcomeSuccess {
+			success = "1"
+		}
+		if end.Started && sequenceOf(ticket.Job()) != "0" {
+			runs = append(runs, k.call(ticket.Job(), success))
+		}
+		if end.Abandoned { // the next run must not start beside it at once
+			store.Abandon(takeClaims(ticket)...)
+		}
+	}
+	if _, down := store.Outage(); !down {
+		_, _ = store.Run(ctx, finishScript, runs...) // the store logs the error
+	}
+	store.Release(ctx, takeClaims(tickets...)...)
+}

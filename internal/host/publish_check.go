@@ -1,0 +1,78 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/duplicate"
+)
+
+const stateHint = "needs a state store: add a state section to the config file, or consumer.WithState"
+
+// CheckJob returns ErrInvalid if a job's options for debounce and uniqueness are malformed or
+// cannot work in a process. It contacts no server.
+func (s *Service) CheckJob(process *config.Process, out core.Outgoing) error {
+	if !duplicate.HasOptions(out.Job) || out.Job.Meta.Replayed() > 0 { // a replay is neither debounced nor unique
+		return nil
+	}
+	if err := s.checkOptions(process, out); err != nil {
+		return Errorf(ErrInvalid, "%w", err)
+	}
+	return nil
+}
+
+func (s *Service) checkOptions(process *config.Process, out core.Outgoing) error {
+	job, stateless := out.Job, s.Config().State == nil
+	wait, _, err := duplicate.DebounceTimes(job, process.Debounce.Wait, process.Debounce.MaxWait)
+	deadline, hasDeadline := job.Meta.Deadline()
+	switch err = cmp.Or(err, duplicate.CheckUntil(job)); {
+	case duplicate.DebounceKey(job) != "" && duplicate.UniqueKey(job) != "":
+		return errors.New("debounce (meta.debounceKey) cannot be combined with unique (meta.uniqueKey): one keeps the last job and the other the first")
+	case err != nil:
+		return err
+	case stateless && duplicate.UntilFinished(job, false):
+		return errors.New("unique until finished (meta.uniqueUntil) " + stateHint)
+	case wait == 0:
+		return nil
+	case stateless:
+		return errors.New("debounce (meta.debounceKey) " + stateHint)
+	case out.Delay > 0:
+		return errors.New("debounce (meta.debounceKey) cannot be combined with a delay: the quiet period is the job's delay")
+	case process.Ordering == core.OrderingQueue:
+		return errors.New("debounce (meta.debounceKey) cannot be combined with ordering: queue, because later jobs overtake a debounced job")
+	case process.Ordering != core.OrderingNone && job.Meta.PartitionKey() != "":
+		return errors.New("debounce (meta.debounceKey) cannot be combined with an ordering key (meta.partitionKey), because later jobs overtake a debounced job")
+	case hasDeadline && time.Until(deadline) <= wait:
+		return fmt.Errorf("the deadline (meta.deadline) is before the end of the debounce wait (meta.debounceMs) of %s, so the job would never run", wait)
+	}
+	return nil
+}
+
+// checkJobs sends no job of a batch that has an invalid one.
+func (s *Service) checkJobs(process *config.Process) core.PublishInterceptor {
+	return func(next core.PublishFunc) core.PublishFunc {
+		return func(ctx context.Context, jobs []core.Outgoing) (errs []error) {
+			if !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return duplicate.HasOptions(out.Job) }) {
+				return next(ctx, jobs)
+			}
+			for i, out := range jobs {
+				if err := s.CheckJob(process, out); err != nil {
+					if errs == nil {
+						errs = slices.Repeat([]error{core.ErrNotSent}, len(jobs))
+					}
+					errs[i] = err
+				}
+			}
+			if errs != nil {
+				return errs
+			}
+			return next(ctx, slices.Clone(jobs)) // debounce sets delays, and the caller may send its slice again
+		}
+	}
+}
