@@ -71,12 +71,27 @@ func (c *Client) Context(ctx context.Context) context.Context {
 }
 
 // Stats returns the size of a queue. Numbers that the broker does not report are nil.
+// [Client.Overview] adds rates and times.
 func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, error) {
 	service, err := c.service()
 	if err != nil {
 		return core.QueueStats{}, err
 	}
 	return ops.Stats(ctx, service, queue)
+}
+
+// QueueOverview holds the numbers of one queue that consumer stats prints. A nil number is unknown.
+type QueueOverview = ops.ProcessStats
+
+// Overview returns the sizes, current rates and mean times of queues, by default of all enabled
+// ones in the config file. Rates cover all workers that share the state store. If a broker fails,
+// the error comes with the result, whose Err fields say which queues it affects.
+func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOverview, error) {
+	service, err := c.service()
+	if err != nil {
+		return nil, err
+	}
+	return ops.Overview(ctx, service, queues)
 }
 
 // Close frees the client's connections. It does nothing for the client of a worker.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 )
 
@@ -32,8 +33,8 @@ func TestHostMetricsCompleteBrokerStats(t *testing.T) {
 		{"kafka", new(int64(9)), new(int64(5)), nil, "5 5 4"},
 		{"kafka", new(int64(2)), new(int64(5)), nil, "0 5 4"},
 	} {
-		s := ProcessStats{Ready: c.ready, Delayed: c.delayed, InFlight: c.flight}
-		s.complete(c.family, view)
+		s := core.QueueStats{Ready: c.ready, Delayed: c.delayed, InFlight: c.flight}
+		view.complete(c.family, &s)
 		if got := fmt.Sprintf("%s %s %s", dash(s.Ready), dash(s.Delayed), dash(s.InFlight)); got != c.want {
 			t.Errorf("%s: ready, delayed, in flight %s, want %s", c.family, got, c.want)
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"time"
@@ -18,7 +19,8 @@ func (p *program) statsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stats",
 		Short: "Count ready, delayed, running and dead jobs",
-		Long:  `Count the jobs of each process. A dash means that the broker does not report the number.`,
+		Long:  `Count the jobs of each process. A dash means that the number is unknown. Delayed jobs include
+retrying ones. Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
 		Example: `  consumer stats
   consumer stats --process=orders --watch`,
 		Args: noArgs,
@@ -53,11 +55,13 @@ func (p *program) statsCommand() *cobra.Command {
 }
 
 func printStats(w io.Writer, all []ops.ProcessStats) {
-	t := newTable(w, "process", "transport", "queue", "ready", "delayed", "in_flight", "dead", "oldest_seconds", "lag", "rate", "paused")
+	t := newTable(w, "process", "transport", "queue", "ready", "delayed", "running", "dead", "oldest_seconds", "lag", "rate", "paused",
+		"retrying", "failure_rate", "wait", "run", "scope")
 	for _, s := range all {
 		t.AppendRow([]any{
 			s.Process, s.Transport, s.Queue, dash(s.Ready), dash(s.Delayed), dash(s.InFlight), dash(s.Dead),
 			tenths(s.OldestSeconds), dash(s.Lag), tenths(s.Rate), dash(s.Paused),
+			dash(s.Retrying), tenths(s.FailureRate), shortTime(s.WaitSeconds), shortTime(s.RunSeconds), cmp.Or(s.Scope, "-"),
 		})
 	}
 	t.Render()

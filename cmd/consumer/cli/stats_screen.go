@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -131,11 +132,13 @@ var boardColumns = []struct {
 	{"queue", 3, func(s ops.ProcessStats) any { return s.Queue }},
 	{"ready", 0, func(s ops.ProcessStats) any { return dash(s.Ready) }},
 	{"delayed", 1, func(s ops.ProcessStats) any { return dash(s.Delayed) }},
-	{"in_flight", 1, func(s ops.ProcessStats) any { return dash(s.InFlight) }},
+	{"retrying", 3, func(s ops.ProcessStats) any { return dash(s.Retrying) }},
+	{"running", 1, func(s ops.ProcessStats) any { return dash(s.InFlight) }},
 	{"dead", 0, func(s ops.ProcessStats) any { return dash(s.Dead) }},
 	{"oldest", 2, func(s ops.ProcessStats) any { return shortAge(s.OldestSeconds) }},
 	{"lag", 5, func(s ops.ProcessStats) any { return dash(s.Lag) }},
 	{"rate/s", 0, func(s ops.ProcessStats) any { return tenths(s.Rate) }},
+	{"scope", 2, func(s ops.ProcessStats) any { return cmp.Or(s.Scope, "-") }},
 	{"paused", 3, func(s ops.ProcessStats) any { return dash(s.Paused) }},
 }
 

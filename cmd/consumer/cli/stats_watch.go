@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strconv"
 	"sync"
 	"time"
 
@@ -83,12 +84,26 @@ func (p *program) printSamples(ctx context.Context, cmd *cobra.Command, output o
 
 func printLines(w io.Writer, at time.Time, all []ops.ProcessStats) error {
 	for _, s := range all {
-		_, err := fmt.Fprintf(w, "%s process=%s transport=%s queue=%s ready=%v delayed=%v in_flight=%v dead=%v oldest_seconds=%v lag=%v rate=%v paused=%v\n",
+		line := fmt.Sprintf("%s process=%s transport=%s queue=%s ready=%v delayed=%v in_flight=%v dead=%v oldest_seconds=%v lag=%v rate=%v paused=%v",
 			at.UTC().Format(time.RFC3339), s.Process, s.Transport, s.Queue, dash(s.Ready), dash(s.Delayed), dash(s.InFlight), dash(s.Dead),
 			tenths(s.OldestSeconds), dash(s.Lag), tenths(s.Rate), dash(s.Paused))
-		if err != nil {
+		if s.Retrying != nil {
+			line += fmt.Sprintf(" retrying=%d", *s.Retrying)
+		}
+		if s.Scope != "" {
+			line += fmt.Sprintf(" failure_rate=%v wait_seconds=%v run_seconds=%v scope=%s", tenths(s.FailureRate), decimal(s.WaitSeconds), decimal(s.RunSeconds), s.Scope)
+		}
+		if _, err := fmt.Fprintln(w, line); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// decimal is dash with six decimal places.
+func decimal(v *float64) string {
+	if v == nil {
+		return "-"
+	}
+	return strconv.FormatFloat(*v, 'f', 6, 64)
 }

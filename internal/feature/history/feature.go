@@ -1,7 +1,33 @@
 // Package history records throughput, failures, backlog and timings.
+//
+// Each OS process counts its finished jobs and adds the counts to time buckets in the fleet
+// store once a second. Counts and histograms are sums, so readers merge any buckets, job types
+// and processes. The backlog is a sample that one host at a time takes from the broker.
 package history
 
-import "github.com/goconsumer/consumer/internal/host"
+import (
+	"context"
 
-// Feature attaches the package to a service.
-func Feature(*host.Service) (host.Attachment, error) { return host.Attachment{}, nil }
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// Feature records the history of the processes that a host or its child runs.
+func Feature(s *host.Service) (host.Attachment, error) {
+	if s.Role() == host.RoleClient {
+		return host.Attachment{}, nil
+	}
+	r := newRecorder(s.FleetStore, s.Logger())
+	return host.Attachment{
+		Name: "history",
+		Extend: func(p *config.Process) core.Extension {
+			if _, _, err := s.FleetStore(); err != nil {
+				return core.Extension{}
+			}
+			return core.Extension{Listener: r.counter(p.Name).listen}
+		},
+		Run:   func(ctx context.Context) error { return sampleBacklogs(ctx, s) },
+		Close: r.close,
+	}, nil
+}

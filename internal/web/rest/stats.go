@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -17,13 +18,14 @@ const (
 )
 
 type stats struct {
-	At        time.Time    `json:"at"`
-	Processes []queueStats `json:"processes" nullable:"false"`
+	At          time.Time    `json:"at"`
+	Scope       string       `json:"scope" enum:"fleet,host" doc:"Whether rates and times cover all hosts or one."`
+	ScopeReason string       `json:"scope_reason,omitempty" doc:"Why the scope is not fleet."`
+	Processes   []queueStats `json:"processes" nullable:"false"`
 }
 
 type queueStats struct {
 	ops.ProcessStats
-	ops.Activity
 	State string `json:"state,omitempty" doc:"Absent if the process does not run on this host."`
 	Error string `json:"error,omitempty" doc:"Why the broker's numbers are missing."`
 }
@@ -77,9 +79,12 @@ func (a *API) sample(ctx context.Context) stats {
 	if hosted := len(states) > 0; age > maxRateSpan || hosted != s.hosted || !slices.Equal(shown, s.observed) {
 		s.observer, s.observed, s.hosted = ops.NewObserver(a.service, shown), shown, hosted
 	}
-	sample := stats{Processes: []queueStats{}}
+	sample := stats{Scope: history.ScopeFleet, Processes: []queueStats{}}
 	for _, numbers := range s.observer.Sample(ctx) {
 		sample.Processes = append(sample.Processes, newQueueStats(numbers, states[numbers.Process]))
+	}
+	if err := s.observer.FleetErr(); err != nil {
+		sample.Scope, sample.ScopeReason = history.ScopeHost, processes.MaskURL(err.Error())
 	}
 	if sample.At = time.Now(); ctx.Err() == nil { // a client that left must not spoil the sample of others
 		s.last = sample
@@ -88,7 +93,7 @@ func (a *API) sample(ctx context.Context) stats {
 }
 
 func newQueueStats(numbers ops.ProcessStats, state string) queueStats {
-	s := queueStats{ProcessStats: numbers, Activity: numbers.Recent, State: state}
+	s := queueStats{ProcessStats: numbers, State: state}
 	if s.FailureRate == nil {
 		s.Rate = nil // without a host's counters it is only a lower bound
 	}

@@ -1,0 +1,129 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+const (
+	sampleInterval = 10 * time.Second
+	sampleLifetime = 3 * sampleInterval // after which a process counts as having no host
+	inspectTimeout = 5 * time.Second
+)
+
+// Backlog holds the highest counts that were sampled during a step. A nil number is unknown.
+type Backlog struct {
+	Ready   *int64 `json:"ready" doc:"Highest sample of the step. Null without a sample, or with a type filter."`
+	Running *int64 `json:"in_flight" doc:"Jobs that workers hold, as in /stats."`
+	Delayed *int64 `json:"delayed" doc:"Includes retrying jobs."`
+	Dead    *int64 `json:"dead_letters" doc:"Stored dead letters."`
+}
+
+// counts lists the fields by their stored positions.
+func (b *Backlog) counts() []**int64 { return []**int64{&b.Ready, &b.Running, &b.Delayed, &b.Dead} }
+
+func (b *Backlog) encode() string {
+	var text []byte
+	for i, n := range b.counts() {
+		if *n != nil {
+			text = appendPair(text, i, float64(**n))
+		}
+	}
+	return string(text)
+}
+
+// addEncoded adds the backlog of another process.
+func (b *Backlog) addEncoded(text string) {
+	counts := b.counts()
+	eachPair(text, len(counts), func(position int, n float64) {
+		if *counts[position] == nil {
+			*counts[position] = new(int64)
+		}
+		**counts[position] += int64(n)
+	})
+}
+
+// claimScript lets one caller per interval sample. A host's own next turn is never too early.
+var claimScript = state.NewScript(fmt.Sprintf(`
+local last = redis.call('GET', key .. ':sampled')
+if last and math.abs(now() - tonumber(last)) < %d then return '' end
+redis.call('HLEN', key) -- a user who may not write buckets must not claim
+set(key .. ':sampled', string.format('%%.0f', now()), 'PX', %d)
+return 'claimed'`, (sampleInterval * 9 / 10).Microseconds(), sampleLifetime.Milliseconds()))
+
+var sampleScript = state.NewScript(luaBuckets + fmt.Sprintf("local field = %q", backlogField) + `
+local sample = ...
+eachBucket(now(), function(bucket)
+  local old = redis.call('HGET', bucket, field) or ''
+  local peak = fold(old .. sample, math.max)
+  if peak == old then return false end
+  write('HSET', bucket, field, peak)
+  return true
+end)
+return ''`)
+
+// sampleBacklogs takes this host's share of the samples until ctx ends.
+func sampleBacklogs(ctx context.Context, s *host.Service) error {
+	manager := s.Host().Manager()
+	sampler := sampler{inspect: manager.Inspect}
+	for timer := time.NewTimer(flushInterval); ; {
+		select {
+		case <-timer.C:
+			timer.Reset(sampleInterval)
+		case <-ctx.Done():
+			return nil
+		}
+		if store, _, err := s.FleetStore(); err == nil {
+			var names []string
+			for _, status := range manager.Status() {
+				names = append(names, status.Name)
+			}
+			sampler.sample(ctx, store, names)
+		}
+	}
+}
+
+type sampler struct {
+	inspect func(ctx context.Context, process string) (core.QueueStats, error)
+	failed  sync.Map // processes whose next turn goes to hosts that may reach the broker
+}
+
+// sample records the backlog of the processes that no other host has just sampled. Errors leave
+// a gap. Engines and the store log their own outages.
+func (s *sampler) sample(ctx context.Context, store *state.Store, processes []string) {
+	var names []string
+	var calls []state.Call
+	for _, name := range processes {
+		if _, failed := s.failed.LoadAndDelete(name); !failed {
+			names, calls = append(names, name), append(calls, state.Call{Key: keyOf(name)})
+		}
+	}
+	claims, _ := store.Run(ctx, claimScript, calls...)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	turns := make(chan struct{}, 4) // RabbitMQ and Kafka open a connection for each inspection
+	for i, claim := range claims {
+		if claim == "" {
+			continue
+		}
+		turns <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-turns }()
+			limited, cancel := context.WithTimeout(ctx, inspectTimeout)
+			defer cancel()
+			stats, err := s.inspect(limited, names[i])
+			if err != nil {
+				s.failed.Store(names[i], true)
+				return
+			}
+			backlog := Backlog{stats.Ready, stats.InFlight, stats.Delayed, stats.Dead}
+			_, _ = store.Run(ctx, sampleScript, state.Call{Key: calls[i].Key, Args: []string{backlog.encode()}})
+		})
+	}
+}

@@ -1,0 +1,183 @@
+package ops
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+const (
+	statsTimeout = 5 * time.Second        // for a broker's answer
+	rateSpan     = 500 * time.Millisecond // between the two samples of SampleWithRate
+)
+
+// Observer samples processes repeatedly. Their rates come from the history that all hosts
+// write, or else from the metrics of one host. It is not safe for concurrent use.
+type Observer struct {
+	service  *host.Service
+	picked   []*config.Process
+	host     *hostScraper // nil if no host is known
+	last     []reading
+	fleetErr error
+}
+
+// reading holds the numbers from which a rate is derived.
+type reading struct {
+	at       time.Time
+	settled  *float64 // jobs finished by the host since it started
+	waiting  *int64   // ready, delayed and in flight
+	activity *activityTotals
+}
+
+// NewObserver returns an Observer of the given processes. It needs no closing.
+func NewObserver(s *host.Service, picked []*config.Process) *Observer {
+	host := newHostScraper(s.Config().Admin)
+	if h := s.Host(); h != nil && h.Metrics() != nil {
+		host = &hostScraper{local: h.Metrics().Registry()}
+	}
+	return &Observer{service: s, picked: picked, host: host}
+}
+
+// FleetErr returns why the last sample could not read the rates of all hosts, or nil.
+func (o *Observer) FleetErr() error { return o.fleetErr }
+
+// SampleWithRate is Sample for a single use. If a rate must come from a host's metrics, it
+// samples twice.
+func (o *Observer) SampleWithRate(ctx context.Context) []ProcessStats {
+	all := o.Sample(ctx)
+	for i, g := range o.last {
+		if g.settled != nil && all[i].Scope != history.ScopeFleet {
+			select {
+			case <-time.After(rateSpan):
+				return o.Sample(ctx)
+			case <-ctx.Done():
+				return all
+			}
+		}
+	}
+	return all
+}
+
+// Sample queries all brokers concurrently. Rates from one host refer to the previous sample.
+func (o *Observer) Sample(ctx context.Context) []ProcessStats {
+	ctx, cancel := context.WithTimeout(ctx, statsTimeout)
+	defer cancel()
+	all := make([]ProcessStats, len(o.picked))
+	readings := make([]reading, len(o.picked))
+	reports := sync.OnceValue(func() hostReports { return o.readReports(ctx) })
+	var wg sync.WaitGroup
+	wg.Go(func() { reports() })
+	for i, process := range o.picked {
+		wg.Go(func() {
+			stats, err := BrokerStats(ctx, o.service, process.Name)
+			readings[i] = reading{at: time.Now(), waiting: waiting(stats)}
+			s := ProcessStats{Process: process.Name, Transport: process.Transport, Queue: process.Queue, Err: err}
+			// RabbitMQ reports a ready count for every queue that exists.
+			s.Missing = err == nil && process.Family == "amqp" && stats.Ready == nil
+			if view := reports().metrics[process.Name]; view != nil {
+				readings[i].at, readings[i].settled, readings[i].activity = reports().at, &view.settled, &view.activity
+				if err == nil {
+					view.complete(process.Family, &stats)
+				}
+			}
+			if err == nil {
+				s.Retrying = reconcile(ctx, o.service, process.Name, &stats)
+			}
+			s.Ready, s.Delayed, s.InFlight, s.Dead = stats.Ready, stats.Delayed, stats.InFlight, stats.Dead
+			s.OldestSeconds, s.Lag, s.Paused = stats.OldestSeconds, stats.Lag, stats.Paused
+			all[i] = s
+		})
+	}
+	wg.Wait()
+	for i := range all {
+		s := &all[i]
+		if f, ok := reports().fleet[s.Process]; ok {
+			s.Scope, s.Rate, s.Activity = history.ScopeFleet, &f.Rate, Activity{&f.FailureRate, f.WaitSeconds, f.RunSeconds}
+		} else if o.last != nil {
+			s.Rate, s.Activity = readings[i].since(o.last[i]), readings[i].activitySince(o.last[i])
+			if s.FailureRate != nil {
+				s.Scope = history.ScopeHost
+			}
+		}
+	}
+	o.last, o.fleetErr = readings, reports().fleetErr
+	return all
+}
+
+// hostReports are the numbers that come from hosts, by process.
+type hostReports struct {
+	fleet    map[string]history.Figures
+	fleetErr error
+	metrics  map[string]*hostMetrics // of one host
+	at       time.Time               // of the metrics
+}
+
+// readReports scrapes a host only for rates that the fleet lacks, or counts that a broker lacks.
+func (o *Observer) readReports(ctx context.Context) (r hostReports) {
+	names := make([]string, len(o.picked))
+	for i, process := range o.picked {
+		names[i] = process.Name
+	}
+	r.fleet, r.fleetErr = history.Live(ctx, o.service, names)
+	if slices.ContainsFunc(o.picked, func(p *config.Process) bool {
+		_, reported := r.fleet[p.Name]
+		return !reported || p.Family == "amqp" || p.Family == "kafka"
+	}) {
+		r.at = time.Now()
+		r.metrics = o.host.read(ctx)
+	}
+	return r
+}
+
+// complete fills in the counts that the broker lacks from the host's metrics.
+func (view *hostMetrics) complete(family string, s *core.QueueStats) {
+	switch family {
+	case "amqp": // the management API lags by a few seconds
+		s.InFlight = larger(s.InFlight, view.inFlight)
+		s.Delayed = larger(s.Delayed, view.delayed)
+	case "kafka": // the broker's ready count includes uncommitted jobs in flight
+		if s.Ready != nil && s.InFlight == nil && view.inFlight != nil {
+			s.InFlight = view.inFlight
+			s.Ready = new(max(*s.Ready-*s.InFlight, 0))
+		}
+	}
+}
+
+// larger returns the larger of two numbers, ignoring a nil one.
+func larger(a, b *int64) *int64 {
+	if a == nil || b != nil && *b > *a {
+		return b
+	}
+	return a
+}
+
+func waiting(s core.QueueStats) *int64 {
+	if s.Ready == nil || s.Delayed == nil || s.InFlight == nil {
+		return nil
+	}
+	return new(*s.Ready + *s.Delayed + *s.InFlight)
+}
+
+// since returns jobs per second since an earlier reading, or nil if unknown. Without a
+// host it uses the decrease of the backlog, which is a lower bound.
+func (g reading) since(earlier reading) *float64 {
+	seconds := g.at.Sub(earlier.at).Seconds()
+	ended := -1.0
+	switch {
+	case g.settled != nil && earlier.settled != nil:
+		ended = *g.settled - *earlier.settled // negative if the host has restarted
+	case g.settled == nil && g.waiting != nil && earlier.waiting != nil && *g.waiting < *earlier.waiting:
+		ended = float64(*earlier.waiting - *g.waiting)
+	}
+	if ended < 0 || seconds <= 0 {
+		return nil
+	}
+	return new(math.Round(10*ended/seconds) / 10)
+}
