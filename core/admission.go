@@ -45,6 +45,7 @@ type admitter struct {
 
 	// Owned by loop.
 	contended                       bool // in the last batch, a stage other than the last refused a job
+	reserved                        int  // prefetch for waiting jobs
 	slowBatches                     int  // consecutive admissions that took longer than admissionTTL
 	checkedAt, reviewedAt, waitedAt time.Time
 
@@ -69,6 +70,7 @@ func (a *admitter) start(ctx context.Context) {
 	if a.budget = max(e.Concurrency(), 16); e.caps.NoPrefetch || e.prefetch.fixed {
 		a.budget = e.Concurrency() / 2 // the broker sends no replacement for a waiting job
 	}
+	a.attachStages()
 	e.background.Go(func() { a.loop(ctx) })
 	for _, pool := range a.pools {
 		e.background.Go(func() { a.reserveLoop(ctx, pool) })

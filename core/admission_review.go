@@ -5,12 +5,17 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // Limits for unordered jobs that wait in memory. Ordered jobs wait without limit.
 const (
 	// The first keptPerKey jobs of a key stay, so that they can use its next free turn.
 	keptPerKey = 2
+	// Wait.Keep adds up to maxKept jobs or keptBytes to the budget.
+	maxKept   = 256
+	keptBytes = 4 << 20
 	// The others are postponed after shortWait, or as soon as the budget is exceeded.
 	shortWait = time.Second
 	// No job stays longer than maxWait, because brokers limit the time until an
@@ -19,16 +24,40 @@ const (
 	maxPriorityWait = 5 * time.Second
 )
 
+// attachStages lets each stage wake its waiting jobs.
+func (a *admitter) attachStages() {
+	for stage, s := range a.e.stages {
+		if s.Attach == nil {
+			continue
+		}
+		s.Attach(func(key string) {
+			a.mu.Lock()
+			a.waits.wake(waitKey{stage: stage, key: key})
+			a.mu.Unlock()
+			notify.Wake(a.wake)
+		})
+	}
+}
+
+// budgetLocked is how many jobs may wait beyond the fetch window now.
+func (a *admitter) budgetLocked() int {
+	if a.waits.keeping == 0 || a.e.caps.NoPrefetch || a.e.prefetch.fixed {
+		return a.budget
+	}
+	return a.budget + min(maxKept, keptBytes/max(a.waits.keepingBytes/a.waits.keeping, 1))
+}
+
 // review ends the waits that must not continue, and adjusts fetching to the remaining ones.
 func (a *admitter) review(ctx context.Context) {
 	e, now := a.e, time.Now()
 	var ended, overdue, surplus []*task
 	var announce []Event
 	a.mu.Lock()
-	if over := a.waits.postponable > a.budget; over || now.Sub(a.reviewedAt) >= reviewInterval {
+	budget := a.budgetLocked()
+	if over := a.waits.postponable > budget; over || now.Sub(a.reviewedAt) >= reviewInterval {
 		a.reviewedAt = now
 		ended = a.waits.remove(func(_ *waitQueue, _ int, t *task) bool { return t.unstartable() })
-		overdue, surplus = a.removeOverdueLocked(now), a.removeSurplusLocked(now)
+		overdue, surplus = a.removeOverdueLocked(now), a.removeSurplusLocked(now, budget)
 		announce = a.waits.unannounced(now.Add(-reviewInterval))
 	}
 	keyed, stalled := a.waits.keyed, a.waits.size > a.waits.keyed
@@ -44,7 +73,7 @@ func (a *admitter) review(ctx context.Context) {
 	}
 	e.requeue(overdue)
 	a.postpone(ctx, surplus)
-	a.adjustFetching(min(keyed, a.budget), stalled, now)
+	a.adjustFetching(min(keyed, budget), budget, stalled, now)
 }
 
 // removeOverdueLocked removes the tasks to requeue. A queue leaves whole, to keep its order.
@@ -66,13 +95,15 @@ func (a *admitter) removeOverdueLocked(now time.Time) []*task {
 }
 
 // removeSurplusLocked removes the tasks to postpone.
-func (a *admitter) removeSurplusLocked(now time.Time) []*task {
-	over := a.waits.postponable > a.budget
+func (a *admitter) removeSurplusLocked(now time.Time, budget int) []*task {
+	over := a.waits.postponable > budget
+	share := budget / 2 / max(len(a.waits.queues), 1) // the other half is for new arrivals
 	surplus := a.waits.remove(func(q *waitQueue, position int, t *task) bool {
+		kept := max(min(q.keep, share), keptPerKey)
 		return t.postponable() && (q.due.Sub(t.waitingSince) > maxWait ||
-			position >= keptPerKey && t.d.Found.N == 0 && (over || now.Sub(t.waitingSince) > shortWait))
+			position >= kept && t.d.Found.N == 0 && (over || now.Sub(t.waitingSince) > shortWait))
 	})
-	if a.waits.postponable <= a.budget {
+	if a.waits.postponable <= budget {
 		return surplus
 	}
 	// Postponing resets the broker's delivery count, which detects poison jobs, so
@@ -81,7 +112,7 @@ func (a *admitter) removeSurplusLocked(now time.Time) []*task {
 	candidates := slices.DeleteFunc(a.waits.all(), func(t *task) bool { return !t.postponable() })
 	slices.SortFunc(candidates, rank)
 	return append(surplus, a.waits.remove(func(_ *waitQueue, _ int, t *task) bool {
-		return t.postponable() && rank(t, candidates[a.budget]) >= 0 && (a.budget > 0 || t.d.Found.N == 0)
+		return t.postponable() && rank(t, candidates[budget]) >= 0 && (budget > 0 || t.d.Found.N == 0)
 	})...)
 }
 
@@ -114,13 +145,16 @@ func (a *admitter) postpone(ctx context.Context, all []*task) {
 }
 
 // adjustFetching lets the engine fetch extra jobs in place of waiting ones.
-func (a *admitter) adjustFetching(extra int, stalled bool, now time.Time) {
-	if extra > 0 {
-		a.waitedAt = now
-		a.e.prefetch.reserve(a.budget)
-	} else if !a.waitedAt.IsZero() && now.Sub(a.waitedAt) > healthInterval { // resizing is costly
-		a.waitedAt = time.Time{}
-		a.e.prefetch.reserve(0)
+func (a *admitter) adjustFetching(extra, budget int, stalled bool, now time.Time) {
+	needed := min(extra, 1) * a.budget
+	for needed > 0 && needed <= extra && needed < budget {
+		needed = min(2*needed, budget)
+	}
+	if needed >= a.reserved || now.Sub(a.waitedAt) > healthInterval { // resizing is costly
+		if a.waitedAt = now; needed != a.reserved {
+			a.reserved = needed
+			a.e.prefetch.reserve(needed)
+		}
 	}
 	grown, resumed := a.extra.Swap(int64(extra)) < int64(extra), a.stalled.Swap(stalled) && !stalled
 	if grown || resumed {

@@ -18,6 +18,9 @@ type Stage struct {
 	// Applies limits the stage to some jobs, and must be fast. A job to which no stage applies
 	// skips admission. Such a stage gets no health checks.
 	Applies func(*Job) bool
+	// Attach is called before the first Admit. Its argument makes the jobs that wait for a
+	// Wait.Key try again now. It does not block, and may be called from any goroutine.
+	Attach func(wake func(key string))
 	// Admit obtains the leases and rate turns that let the jobs start now. It marks the
 	// tickets that cannot start with Cancel, Reject or Wait; the mark of the earliest stage
 	// counts. A job that waits is presented to all stages again.
@@ -52,6 +55,9 @@ type Wait struct {
 	Key string
 	// Retry is the time until the next try.
 	Retry time.Duration
+	// Keep is how many jobs of the key will start soon, if that is more than two. The engine
+	// keeps as many of them as it has room for.
+	Keep int
 }
 
 // Ticket is one delivery as one Stage sees it.

@@ -13,8 +13,12 @@ import (
 type waitList struct {
 	queues  map[waitKey]*waitQueue
 	nextDue time.Time // no queue is due earlier
+	// woken is applied between stage calls, so that it also reaches the tasks that a call in
+	// progress has refused.
+	woken map[waitKey]struct{}
 
 	size, keyed, postponable int // tasks in all, with a Wait.Key, and that may be postponed
+	keeping, keepingBytes    int // postponable tasks with a Wait.Keep, and their size
 }
 
 // waitKey identifies a queue: a stage's Wait.Key, or a pool.
@@ -32,6 +36,7 @@ type waitQueue struct {
 	tasks []*task   // in order of arrival
 	due   time.Time // of the next try; a pool's queue is served by reserveLoop instead
 	batch int       // tasks in the next try; doubles while they pass
+	keep  int       // the latest Wait.Keep
 }
 
 func byArrival(a, b *task) int { return cmp.Compare(a.arrival, b.arrival) }
@@ -55,6 +60,9 @@ func (l *waitList) count(t *task, n int) {
 	if t.postponable() {
 		l.postponable += n
 	}
+	if t.postponable() && t.wait.Keep > 0 {
+		l.keeping, l.keepingBytes = l.keeping+n, l.keepingBytes+n*len(t.d.Body)
+	}
 }
 
 func (l *waitList) add(t *task, now time.Time) {
@@ -70,7 +78,7 @@ func (l *waitList) add(t *task, now time.Time) {
 		t.waitingSince = now
 	}
 	at, _ := slices.BinarySearchFunc(q.tasks, t, byArrival)
-	q.tasks = slices.Insert(q.tasks, at, t)
+	q.tasks, q.keep = slices.Insert(q.tasks, at, t), t.wait.Keep
 	l.count(t, 1)
 	if q.pool != nil {
 		notify.Wake(q.pool.wanted)
@@ -85,9 +93,22 @@ func (l *waitList) add(t *task, now time.Time) {
 	}
 }
 
+// wake makes a queue due at the next takeDue.
+func (l *waitList) wake(key waitKey) {
+	if l.woken == nil {
+		l.woken = map[waitKey]struct{}{}
+	}
+	l.woken[key] = struct{}{}
+}
+
 // takeDue removes up to limit tasks from the front of the queues that are due.
 func (l *waitList) takeDue(now time.Time, limit int) (due []*task) {
-	if now.Before(l.nextDue) {
+	for key := range l.woken {
+		if q := l.queues[key]; q != nil {
+			q.due, l.nextDue = now, now
+		}
+	}
+	if clear(l.woken); now.Before(l.nextDue) {
 		return nil
 	}
 	l.nextDue = now.Add(time.Hour)
@@ -110,7 +131,8 @@ func (l *waitList) takeDue(now time.Time, limit int) (due []*task) {
 func (l *waitList) takeFirst(q *waitQueue, n int) []*task {
 	first := slices.Clone(q.tasks[:min(n, len(q.tasks))])
 	for _, t := range first {
-		l.count(t.endWait(), -1)
+		l.count(t, -1)
+		t.endWait()
 	}
 	if q.tasks = slices.Delete(q.tasks, 0, len(first)); len(q.tasks) == 0 {
 		delete(l.queues, q.waitKey)
