@@ -16,8 +16,8 @@ import (
 // discarded or becomes a dead letter. Jobs that the handler publishes are recorded and do
 // not run. Pass the consumer.WithQueue options that production uses.
 //
-// Delays and rate limits are skipped. The clock is real, so the handler may use databases and
-// HTTP servers. To test a timeout without waiting, call Run inside synctest.Test.
+// Delays, rate limits and concurrency limits are skipped. The clock is real, so the handler may use
+// databases and HTTP servers. To test a timeout without waiting, call Run inside synctest.Test.
 //
 // Run fails the test if the setup is invalid, or if the job has not ended after 10,000 runs.
 func Run[P any](t testing.TB, register func(*consumer.Worker), job consumer.Definition[P], payload P, options ...consumer.Option) *Result {
@@ -66,6 +66,7 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 		t.Fatalf("consumertest: %v", err)
 	}
 	t.Cleanup(service.Close)
-	service.Config().Process(queue).RateLimit = config.RateLimit{} // no engine has started yet
+	process := service.Config().Process(queue) // no engine has started yet
+	process.RateLimit, process.ConcurrencyLimit = config.RateLimit{}, config.ConcurrencyLimit{}
 	return worker, d.recorder
 }

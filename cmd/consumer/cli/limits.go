@@ -1,5 +1,55 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"cmp"
+	"fmt"
+	"io"
 
-func (p *program) limitsCommand() *cobra.Command { return &cobra.Command{Use: "limits", Hidden: true} }
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/feature/concurrency"
+)
+
+func (p *program) limitsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "limits [PROCESS]",
+		Short:   "Show concurrency limits with their busiest keys",
+		Example: "  consumer limits\n  consumer limits reports -o json",
+	}
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 1 {
+			return usageErrorf("limits takes at most one process name")
+		}
+		service, err := p.openService()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		all, err := concurrency.List(cmd.Context(), service, cmp.Or(args...))
+		if err != nil {
+			return brokerError(err)
+		}
+		return render(cmd, *output, all, printLimits)
+	}
+	return cmd
+}
+
+func printLimits(w io.Writer, all []concurrency.Usage) {
+	if len(all) == 0 {
+		fmt.Fprintln(w, "no process has a concurrency_limit")
+		return
+	}
+	t := newTable(w, "process", "by", "key", "running", "limit", "waiting", "postponed")
+	for _, usage := range all {
+		keys := usage.Keys
+		if len(keys) == 0 {
+			keys = []concurrency.KeyUsage{{}}
+		}
+		for _, k := range keys {
+			t.AppendRow(table.Row{usage.Process, cmp.Or(usage.By, "-"), cmp.Or(quoteUnsafe(k.Key), "-"), k.Running, usage.Limit, k.Waiting, k.Postponed})
+		}
+	}
+	t.Render()
+}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -58,21 +57,11 @@ func newLimiter(store *state.Store, process string, limit config.RateLimit) *lim
 	return &limiter{store, fmt.Sprintf("%s:%d", process, interval), limit.By, interval, time.Duration(max(limit.Burst-1, 0))*interval + slack}
 }
 
-func (l *limiter) bucketOf(job *core.Job) string {
-	switch l.by {
-	case "":
-		return ""
-	case "type":
-		return job.Type
-	}
-	return state.MetaText(job, strings.TrimPrefix(l.by, "meta."))
-}
-
 // perBucket returns one request for each bucket of a batch.
 func (l *limiter) perBucket(op string, tickets []*core.Ticket) (requests []*request) {
 	byBucket := map[string]*request{}
 	for i, ticket := range tickets {
-		bucket := l.bucketOf(ticket.Job())
+		bucket := state.GroupOf(ticket.Job(), l.by)
 		r := byBucket[bucket]
 		if r == nil {
 			r = &request{op: op, key: state.Key("rate", l.scope, bucket)}

@@ -1,3 +1,24 @@
 package rest
 
-func (a *API) addLimits() {}
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/feature/concurrency"
+)
+
+type limitsInput struct {
+	Process string `query:"process" doc:"Default: every process that has a concurrency limit."`
+}
+
+type limitList struct {
+	Items []concurrency.Usage `json:"items" nullable:"false"`
+}
+
+func (a *API) addLimits() {
+	handle(a, operation("GET /limits", "list-limits", "List concurrency limits with their busiest keys"), a.listLimits)
+}
+
+func (a *API) listLimits(ctx context.Context, in *limitsInput) (limitList, error) {
+	all, err := concurrency.List(ctx, a.service, in.Process)
+	return limitList{all}, err
+}

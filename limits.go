@@ -1,0 +1,30 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+
+	"github.com/goconsumer/consumer/internal/feature/concurrency"
+)
+
+// KeyUsage is the load on one key of a [ConcurrencyLimit], across all workers: the jobs that are
+// Running, those Waiting in a worker, and an estimate of those Postponed at the broker.
+type KeyUsage = concurrency.KeyUsage
+
+// BusiestKeys returns up to 50 keys of a queue's [ConcurrencyLimit] that have jobs, busiest first.
+// A key can take a second to appear. The client needs the limit in its own configuration;
+// otherwise the error matches errors.ErrUnsupported.
+func (c *Client) BusiestKeys(ctx context.Context, queue string) ([]KeyUsage, error) {
+	service, err := c.service()
+	if err != nil {
+		return nil, err
+	}
+	if queue == "" {
+		return nil, errors.New("the queue name is empty")
+	}
+	all, err := concurrency.List(ctx, service, queue)
+	if err != nil {
+		return nil, err
+	}
+	return all[0].Keys, nil
+}
