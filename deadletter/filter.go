@@ -1,10 +1,12 @@
 package deadletter
 
 import (
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/errtext"
 )
 
 // Filter selects the entries that match all of its non-zero fields.
@@ -21,7 +23,30 @@ type Filter struct {
 	Without string
 	// Where is an additional custom condition.
 	Where interface{ Match(*Entry) bool }
+
+	// Cause is the id of a group of failures; see [Entry.CauseID].
+	Cause string
+	// IgnoreCase makes Type and Error match in any case.
+	IgnoreCase bool
 }
+
+// IDs is a value for Filter.Where that matches the entries with one of the ids.
+type IDs []string
+
+// Match reports whether e has one of the ids.
+func (ids IDs) Match(e *Entry) bool { return slices.Contains(ids, e.ID) }
+
+// CauseID identifies the failures that have e's job type and e's error, apart from values such
+// as numbers and addresses.
+func (e *Entry) CauseID() string {
+	if e.Record.Job == nil {
+		return errtext.CauseID("", e.Record.Error)
+	}
+	return errtext.CauseID(e.Record.Job.Type, e.Record.Error)
+}
+
+// IsEmpty reports whether f has neither a condition nor a limit.
+func (f Filter) IsEmpty() bool { return f == Filter{IgnoreCase: f.IgnoreCase} }
 
 // Match reports whether e matches. It ignores Limit.
 func (f Filter) Match(e *Entry) bool {
@@ -30,15 +55,21 @@ func (f Filter) Match(e *Entry) bool {
 	case f.ID != "" && f.ID != e.ID,
 		f.Where != nil && !f.Where.Match(e),
 		f.Reason != "" && f.Reason != r.Reason,
-		f.Error != "" && !strings.Contains(r.Error, f.Error),
+		f.Error != "" && !strings.Contains(f.fold(r.Error), f.fold(f.Error)),
 		!f.Since.IsZero() && r.At.Before(f.Since),
 		!f.Until.IsZero() && !r.At.Before(f.Until),
-		r.Process != "" && strings.Contains(","+f.Without+",", ","+r.Process+","):
+		r.Process != "" && strings.Contains(","+f.Without+",", ","+r.Process+","),
+		f.Type != "" && (r.Job == nil || !core.MatchType(f.fold(f.Type), f.fold(r.Job.Type))):
 		return false
-	case f.Type == "":
-		return true
 	}
-	return r.Job != nil && core.MatchType(f.Type, r.Job.Type)
+	return f.Cause == "" || f.Cause == e.CauseID() // last, because it costs most
+}
+
+func (f Filter) fold(text string) string {
+	if f.IgnoreCase {
+		return strings.ToLower(text)
+	}
+	return text
 }
 
 // choose returns up to most entries that match and are usable, and the entries not yet examined.

@@ -52,18 +52,7 @@ type Report struct {
 // store is an Excluder, only one replay runs at a time.
 func Replay(ctx context.Context, s Store, to Target, f Filter, o ReplayOptions) (Report, error) {
 	r := replay{to: to, filter: f, options: o, direct: true}
-	if x, ok := s.(Excluder); ok && !o.DryRun {
-		held, release, err := x.Exclude(ctx)
-		if err != nil {
-			return r.report, err
-		}
-		defer release()
-		ctx = held
-	}
-	err := search(ctx, s, f, func(page Page) error { return r.page(ctx, page) })
-	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
-		err = cause // another replay may have taken the store over
-	}
+	err := r.run(ctx, s, r.page)
 	return r.report, err
 }
 
@@ -73,6 +62,23 @@ type replay struct {
 	options ReplayOptions
 	report  Report
 	direct  bool // Move has not returned ErrUnsupported
+}
+
+// run visits the store's pages while it holds the replay lock.
+func (r *replay) run(ctx context.Context, s Store, visit func(context.Context, Page) error) error {
+	if x, ok := s.(Excluder); ok && !r.options.DryRun {
+		held, release, err := x.Exclude(ctx)
+		if err != nil {
+			return err
+		}
+		defer release()
+		ctx = held
+	}
+	err := search(ctx, s, r.filter, func(page Page) error { return visit(ctx, page) })
+	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
+		err = cause // another replay may have taken the store over
+	}
+	return err
 }
 
 // page replays the matching entries of one page. Entries that Move finds already removed by
@@ -173,6 +179,9 @@ func (r *replay) replay(ctx context.Context, page Page, batch []*Entry) error {
 		r.direct = false
 	}
 	for size := r.batch(page); len(batch) > 0; {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 		n := min(size, len(batch))
 		if err := r.publish(ctx, page, batch[:n], msgs[:n]); err != nil {
 			return err
@@ -189,7 +198,9 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 	if to, ok := r.to.(Reviver); ok {
 		publish = to.PublishRevived
 	}
-	errs := publish(ctx, msgs)
+	confirming, cancel := withGrace(ctx, confirmGrace)
+	defer cancel()
+	errs := publish(confirming, msgs)
 	for i, e := range batch {
 		if errs == nil || errs[i] == nil {
 			stored = append(stored, e)
@@ -204,6 +215,20 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 	}
 	r.report.Replayed += len(stored)
 	return failed
+}
+
+// confirmGrace is how long an interrupted replay waits for the confirmation of its last batch.
+// Without one the entries stay, although their jobs may have been stored.
+const confirmGrace = 2 * time.Second
+
+// withGrace returns a context that ends some time after ctx.
+func withGrace(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	late, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })
+	return late, func() {
+		stop()
+		cancel()
+	}
 }
 
 func (r *replay) notify(stored ...core.Message) {

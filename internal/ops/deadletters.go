@@ -3,6 +3,9 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"time"
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
@@ -14,6 +17,8 @@ import (
 type DeadLetters struct {
 	Process *config.Process
 	Store   deadletter.Store
+	// Log makes every replay and purge log its filter and counts.
+	Log bool
 
 	service *host.Service
 }
@@ -43,23 +48,74 @@ func (d *DeadLetters) Select(ctx context.Context, filter deadletter.Filter, visi
 // Purge deletes the dead letters that match filter and returns their number.
 func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts deadletter.PurgeOptions) (int, error) {
 	trackPurge(ctx, d.service, &opts)
-	return deadletter.Purge(ctx, d.Store, d.Own(filter), opts)
+	finished := d.logAction("purge", "", filter, opts.DryRun)
+	purged, err := deadletter.Purge(ctx, d.Store, d.Own(filter), opts)
+	finished(purged, 0, err)
+	return purged, err
 }
 
 // Replay publishes the dead letters that match filter to the process named to, or to
 // their own if to is empty. Each is removed once the broker has confirmed it.
 func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.Filter, opts deadletter.ReplayOptions) (deadletter.Report, error) {
+	port, err := d.openTarget(ctx, to, &opts)
+	if err != nil {
+		return deadletter.Report{}, err
+	}
+	finished := d.logAction("replay", to, filter, opts.DryRun)
+	report, err := deadletter.Replay(ctx, d.Store, port, d.Own(filter), opts)
+	finished(report.Replayed, report.Unreadable+report.TooLarge, err)
+	return report, err
+}
+
+// DeadEdit names one dead letter and its new payload.
+type DeadEdit struct {
+	ID      string
+	At      time.Time // when it failed; zero = the oldest one with the id
+	Payload []byte
+	To      string // the process that gets the job; "" = its own
+}
+
+// ReplayEdited replays one dead letter with another payload.
+func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
+	if edit.ID == "" {
+		return host.Errorf(host.ErrInvalid, "the id of the dead letter is empty")
+	}
+	if err := deadletter.CheckPayload(edit.Payload); err != nil {
+		return host.Errorf(host.ErrInvalid, "%w", err)
+	}
+	filter := deadletter.Filter{ID: edit.ID}
+	if !edit.At.IsZero() {
+		filter.Since = edit.At.Truncate(time.Second)
+		filter.Until = filter.Since.Add(time.Second)
+	}
+	var opts deadletter.ReplayOptions
+	port, err := d.openTarget(ctx, edit.To, &opts)
+	if err != nil {
+		return err
+	}
+	finished := d.logAction("edit", edit.To, filter, false)
+	report, err := deadletter.ReplayEdited(ctx, d.Store, port, d.Own(filter), edit.Payload, opts)
+	finished(report.Replayed, 0, err)
+	switch {
+	case errors.Is(err, deadletter.ErrNotFound) && !edit.At.IsZero():
+		return host.Errorf(err, "process %s has no dead letter %q that failed at %s", d.Process.Name, edit.ID, edit.At.UTC().Format(time.RFC3339))
+	case errors.Is(err, deadletter.ErrNotFound):
+		return host.Errorf(err, "process %s has no dead letter %q", d.Process.Name, edit.ID)
+	case report.Doubled > 0:
+		return fmt.Errorf("job %q was published, but its dead letter may remain: %w", edit.ID, err)
+	}
+	return err
+}
+
+// openTarget opens the process that receives a replay, and adapts opts to it.
+func (d *DeadLetters) openTarget(ctx context.Context, to string, opts *deadletter.ReplayOptions) (deadletter.Target, error) {
 	target, err := d.service.Process(cmp.Or(to, d.Process.Name))
 	if err != nil {
-		return deadletter.Report{}, err
+		return nil, err
 	}
-	port, err := d.service.Port(ctx, target.Name)
-	if err != nil {
-		return deadletter.Report{}, err
-	}
-	trackReplay(ctx, d.service, target.Name, &opts)
+	trackReplay(ctx, d.service, target.Name, opts)
 	opts.Format, opts.MaxSize = target.Format, target.MaxSize
-	return deadletter.Replay(ctx, d.Store, port, d.Own(filter), opts)
+	return d.service.Port(ctx, target.Name)
 }
 
 // Own excludes the entries of other processes that share the store.

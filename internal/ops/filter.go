@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/nearest"
 	"github.com/goconsumer/consumer/internal/units"
@@ -34,6 +36,17 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	return time.Time{}, host.Errorf(host.ErrInvalid, "%q is not a time: write an age like 1h or 7d, a date like 2026-07-12, or an RFC 3339 time like 2026-07-12T15:30:00Z", text)
+}
+
+// CheckDeadFilter rejects a filter that is most likely a mistake.
+func CheckDeadFilter(f deadletter.Filter) error {
+	switch {
+	case f.Cause != "" && !errtext.IsCauseID(f.Cause):
+		return host.Errorf(host.ErrInvalid, "cause %q is not the id of a group of failures, which has 12 hexadecimal digits", f.Cause)
+	case f.Limit < 0:
+		return host.Errorf(host.ErrInvalid, "limit %d is negative", f.Limit)
+	}
+	return CheckReason(f.Reason)
 }
 
 // CheckReason rejects a misspelled dead-letter reason. Other unknown reasons pass, because

@@ -24,6 +24,7 @@ func (p *program) dlqCommand() *cobra.Command {
 		p.dlqListCommand(),
 		p.dlqShowCommand(),
 		p.dlqReplayCommand(),
+		p.dlqEditCommand(),
 		p.dlqPurgeCommand(),
 		p.dlqExportCommand(),
 	)

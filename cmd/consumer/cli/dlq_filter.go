@@ -18,7 +18,12 @@ type dlqFilter struct {
 	since   string
 	until   string
 	id      string
+	ids     []string
+	cause   string
 	limit   int
+
+	ignoreCase bool
+	changed    func(flag string) bool
 }
 
 func (f *dlqFilter) register(cmd *cobra.Command) {
@@ -30,7 +35,11 @@ func (f *dlqFilter) register(cmd *cobra.Command) {
 	flags.StringVar(&f.since, "since", "", "only dead letters from this time on: 1h, 7d, 2026-12-01 (UTC) or RFC 3339")
 	flags.StringVar(&f.until, "until", "", "only dead letters before this time; same forms as --since")
 	flags.StringVar(&f.id, "id", "", "only the job with this id")
+	flags.StringSliceVar(&f.ids, "ids", nil, "only the jobs with these comma-separated ids")
+	flags.StringVar(&f.cause, "cause", "", "only this group of failures, by its id in the failures command")
+	flags.BoolVar(&f.ignoreCase, "ignore-case", false, "match --type and --error in any case")
 	flags.IntVar(&f.limit, "limit", 0, "at most this many (0 = all)")
+	f.changed = flags.Changed
 }
 
 // filter validates the flags and converts them.
@@ -50,9 +59,20 @@ func (f *dlqFilter) filter() (deadletter.Filter, error) {
 	if f.limit < 0 {
 		return deadletter.Filter{}, usageErrorf("--limit=%d is negative", f.limit)
 	}
-	return deadletter.Filter{
+	filter := deadletter.Filter{
 		Type: f.jobType, Reason: f.reason, Error: f.err, Since: since, Until: until, ID: f.id, Limit: f.limit,
-	}, nil
+		Cause: f.cause, IgnoreCase: f.ignoreCase,
+	}
+	switch { // a variable that is not set must not select everything
+	case len(f.ids) > 0:
+		filter.Where = deadletter.IDs(f.ids)
+	case f.changed("ids"):
+		return filter, usageErrorf("--ids is empty")
+	}
+	if f.cause == "" && f.changed("cause") {
+		return filter, usageErrorf("--cause is empty: see consumer failures")
+	}
+	return filter, ops.CheckDeadFilter(filter)
 }
 
 // parseTime reads the value of a time flag.

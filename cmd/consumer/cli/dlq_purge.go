@@ -38,7 +38,7 @@ func (p *program) dlqPurgeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		ask := filter == deadletter.Filter{} && !flags.yes && !flags.dryRun
+		ask := filter.IsEmpty() && !flags.yes && !flags.dryRun
 		switch {
 		case !(flags.rate >= 0): // NaN too
 			return usageErrorf("--rate=%g must be a positive number of jobs per second, or 0 for no limit", flags.rate)

@@ -1,7 +1,98 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/ops"
+)
 
 func (p *program) failuresCommand() *cobra.Command {
-	return &cobra.Command{Use: "failures", Hidden: true}
+	var query ops.FailureQuery
+	var since string
+	cmd := &cobra.Command{
+		Use:   "failures",
+		Short: "Group failing and dead jobs by cause",
+		Long: `Group failing and dead jobs by process, type and cause, the largest group first.
+A cause is an error with <*> in place of numbers, ids and other values.
+A failing job waits for a retry; those are counted only with tracking.
+The dlq commands select a group with --cause=ID.`,
+		Example: `  consumer failures --since=1d
+  consumer dlq replay --process=orders --cause=3f9a1c0b7e24`,
+		Args: noArgs,
+	}
+	names, f := addProcessesFlag(cmd), cmd.Flags()
+	f.StringVar(&query.Type, "type", "", "only jobs of this type or pattern such as order.*")
+	f.StringVar(&since, "since", "", "only failures from this time on: 1h, 7d, 2026-12-01 (UTC) or RFC 3339")
+	f.IntVar(&query.Limit, "limit", ops.DefaultFailureGroups, "at most this many groups")
+	f.IntVar(&query.MaxScan, "max-scan", ops.DefaultFailureScan, "read at most this many dead letters per process, and as many failing jobs")
+	durationVar(f, &query.Timeout, "timeout", ops.DefaultFailureTimeout, "stop reading after this time")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if query.Since, err = parseTime("since", since, time.Now()); err != nil {
+			return err
+		}
+		if query.Limit < 1 || query.MaxScan < 1 || query.Timeout <= 0 {
+			return usageErrorf("--limit, --max-scan and --timeout must be positive")
+		}
+		service, picked, err := p.openProcesses(*names)
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		for _, process := range picked {
+			query.Processes = append(query.Processes, process.Name)
+		}
+		report, err := ops.Failures(cmd.Context(), service, query, nil)
+		if err == nil {
+			err = render(cmd, *output, report, printFailures)
+		}
+		if err != nil {
+			return err
+		}
+		if _, off := ops.JobsOf(service); off != nil && *output == outputTable {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s: only dead letters are counted: %s\n", p.opts.Name, off)
+		}
+		return p.reportFailureGaps(cmd.ErrOrStderr(), report)
+	}
+	return cmd
+}
+
+func printFailures(w io.Writer, report ops.FailureReport) {
+	const causeWidth = 100
+	t := newTable(w, "id", "process", "type", "failing", "dead", "first", "last", "cause")
+	for _, g := range report.Groups {
+		var failing any = "-"
+		if report.Tracking {
+			failing = g.Failing
+		}
+		t.AppendRow([]any{
+			g.ID, g.Process, oneLine(cmp.Or(g.Type, "-"), causeWidth), failing, g.Dead,
+			formatUnix(max(g.FirstAt.Unix(), 0)), formatUnix(max(g.LastAt.Unix(), 0)), errtext.CutRunes(cmp.Or(g.Cause, "-"), causeWidth),
+		})
+	}
+	t.Render()
+}
+
+// reportFailureGaps prints what the report leaves out. Only the error of a broker or store fails the command.
+func (p *program) reportFailureGaps(stderr io.Writer, report ops.FailureReport) error {
+	if hidden := report.TotalGroups - len(report.Groups); hidden > 0 {
+		fmt.Fprintf(stderr, "%s: raise --limit to see %s\n", p.opts.Name, counted(hidden, "more group", "more groups"))
+	}
+	var failed error
+	for _, process := range report.Processes {
+		for _, warning := range process.Warnings {
+			fmt.Fprintf(stderr, "%s: process %s: %s\n", p.opts.Name, process.Process, linesOf(warning))
+		}
+		failed = cmp.Or(failed, process.Err)
+	}
+	if failed == nil {
+		return nil
+	}
+	return &exitError{exitCode(brokerError(failed)), errReported}
 }

@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"errors"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/sqldb"
@@ -13,6 +15,7 @@ import (
 const (
 	maxPageRows  = 500
 	maxPageBytes = 8 << 20
+	maxQueryIDs  = 1000
 )
 
 // Visit shows every dead letter, oldest first.
@@ -52,16 +55,43 @@ func (s *Store) conditions(f deadletter.Filter) (where string, args []any) {
 			where, args = where+" AND "+condition, append(args, arg)
 		}
 	}
-	literal := strings.NewReplacer("!", "!!", "%", "!%", "_", "!_").Replace
 	prefix, _, isPattern := strings.Cut(f.Type, "*")
 	add(f.ID != "", "job_id = ?", indexed(f.ID))
 	add(f.Reason != "", "reason = ?", indexed(f.Reason))
-	add(prefix != "" && !isPattern, "job_type = ?", indexed(prefix))
-	add(prefix != "" && isPattern, "job_type LIKE ? ESCAPE '!'", literal(indexed(prefix))+"%")
-	add(f.Error != "", "error LIKE ? ESCAPE '!'", "%"+literal(sqldb.Text(f.Error))+"%")
+	if f.IgnoreCase {
+		add(prefix != "", "lower(job_type) LIKE ? ESCAPE '!'", lowerPattern(indexed(prefix))+"%")
+		add(f.Error != "", "lower(error) LIKE ? ESCAPE '!'", "%"+lowerPattern(sqldb.Text(f.Error))+"%")
+	} else {
+		add(prefix != "" && !isPattern, "job_type = ?", indexed(prefix))
+		add(prefix != "" && isPattern, "job_type LIKE ? ESCAPE '!'", literal(indexed(prefix))+"%")
+		add(f.Error != "", "error LIKE ? ESCAPE '!'", "%"+literal(sqldb.Text(f.Error))+"%")
+	}
 	add(!f.Since.IsZero(), "failed_at >= ?", f.Since.Unix())
 	add(!f.Until.IsZero(), "failed_at <= ?", f.Until.Unix())
+	if ids, _ := f.Where.(deadletter.IDs); len(ids) > 0 && len(ids) <= maxQueryIDs {
+		where += " AND job_id IN (?" + strings.Repeat(",?", len(ids)-1) + ")"
+		for _, id := range ids {
+			args = append(args, indexed(id))
+		}
+	}
 	return where, args
+}
+
+// literal escapes text for LIKE.
+func literal(text string) string {
+	return strings.NewReplacer("!", "!!", "%", "!%", "_", "!_").Replace(text)
+}
+
+// lowerPattern returns a LIKE pattern that matches lower(column) wherever the column has text in
+// any case. What lower does outside ASCII depends on the database's locale, so those letters
+// become wildcards. So do i and k, which have upper-case forms outside ASCII.
+func lowerPattern(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r = unicode.ToLower(r); r >= utf8.RuneSelf || r == 'i' || r == 'k' {
+			return '%'
+		}
+		return r
+	}, literal(text))
 }
 
 type page struct {

@@ -3,9 +3,10 @@ package rest
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -21,6 +22,9 @@ type DeadFilter struct {
 	Since  string `query:"since" json:"since,omitempty" doc:"An age such as 1h, or an RFC 3339 time."`
 	Until  string `query:"until" json:"until,omitempty" doc:"An age such as 1h, or an RFC 3339 time."`
 	ID     string `query:"id" json:"id,omitempty"`
+	Cause  string `query:"cause" json:"cause,omitempty" doc:"The id of a group from GET /failures."`
+
+	IgnoreCase bool `query:"ignore_case" json:"ignore_case,omitempty" doc:"Match type and error in any case."`
 }
 
 // DeadSelection chooses the dead letters to replay or purge. All its conditions must match.
@@ -36,6 +40,12 @@ type DeadSelection struct {
 type replayRequest struct {
 	DeadSelection
 	To string `json:"to,omitempty" doc:"Publish to this process instead."`
+}
+
+type editRequest struct {
+	Payload json.RawMessage `json:"payload" doc:"An object or an array. It replaces the job's payload byte for byte."`
+	At      int64           `json:"at,omitempty" minimum:"0" doc:"The dead letter's at, to choose among several with the id. By default the oldest is replayed."`
+	To      string          `json:"to,omitempty" doc:"Publish to this process instead."`
 }
 
 type deadReport struct {
@@ -57,18 +67,24 @@ type (
 		NamePath
 		Body T
 	}
+	editDeadInput struct {
+		NamePath
+		IDPath
+		Body editRequest
+	}
 )
 
 func (a *API) addDeadLetters() {
 	const path = "/processes/{name}/dead-letters"
 	handleList[page[ops.DeadEntry]](a, operation("GET "+path, "list-dead-letters", "List dead letters, oldest first"), a.deadLists, a.listDead)
 	handle(a, a.deadLists.limit(operation("GET "+path+"/{id}", "get-dead-letter", "Get a dead letter with its job")), a.getDead)
-	handle(a, untimed(operation("POST "+path+"/replay", "replay-dead-letters", "Publish dead letters again")), a.replayDead)
-	handle(a, untimed(operation("POST "+path+"/purge", "purge-dead-letters", "Delete dead letters")), a.purgeDead)
+	handleDeadAction(a, operation("POST "+path+"/replay", "replay-dead-letters", "Publish dead letters again"), a.replayDead)
+	handleDeadAction(a, operation("POST "+path+"/purge", "purge-dead-letters", "Delete dead letters"), a.purgeDead)
+	handle(a, untimed(operation("POST "+path+"/{id}/replay", "edit-dead-letter", "Replay one dead letter with another payload")), a.editDead)
 }
 
 func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
-	filter = deadletter.Filter{Type: f.Type, Reason: f.Reason, Error: f.Error, ID: f.ID}
+	filter = deadletter.Filter{Type: f.Type, Reason: f.Reason, Error: f.Error, ID: f.ID, Cause: f.Cause, IgnoreCase: f.IgnoreCase}
 	now := time.Now()
 	if filter.Since, err = ops.ParseTime(f.Since, now); err != nil {
 		return filter, badRequest("since: %s", err)
@@ -76,24 +92,20 @@ func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
 	if filter.Until, err = ops.ParseTime(f.Until, now); err != nil {
 		return filter, badRequest("until: %s", err)
 	}
-	return filter, ops.CheckReason(f.Reason)
+	return filter, ops.CheckDeadFilter(filter)
 }
 
 func (s DeadSelection) parse() (deadletter.Filter, error) {
 	filter, err := s.DeadFilter.parse()
-	if err == nil && filter == (deadletter.Filter{}) && len(s.IDs) == 0 && !s.All {
+	if err == nil && filter.IsEmpty() && len(s.IDs) == 0 && !s.All {
 		return filter, badRequest(`nothing is selected: give ids, a filter or "all": true`)
 	}
 	filter.Limit = s.Limit
 	if len(s.IDs) > 0 {
-		filter.Where = &anyID{s.IDs}
+		filter.Where = deadletter.IDs(s.IDs)
 	}
 	return filter, err
 }
-
-type anyID struct{ ids []string }
-
-func (a *anyID) Match(e *deadletter.Entry) bool { return slices.Contains(a.ids, e.ID) }
 
 // openDead checks a request and opens the dead letters that it is about.
 func (a *API) openDead(ctx context.Context, name string, parse func() (deadletter.Filter, error)) (*ops.DeadLetters, deadletter.Filter, error) {
@@ -105,6 +117,9 @@ func (a *API) openDead(ctx context.Context, name string, parse func() (deadlette
 		return nil, filter, err
 	}
 	dead, err := ops.OpenDeadLetters(ctx, a.service, name)
+	if err == nil {
+		dead.Log = true
+	}
 	return dead, filter, err
 }
 
@@ -146,7 +161,7 @@ func (a *API) getDead(ctx context.Context, in *getDeadInput) (detail ops.DeadDet
 	return detail, err
 }
 
-func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest]) (deadReport, error) {
+func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest], progress func(deadReport)) (deadReport, error) {
 	if in.Body.DryRun {
 		if err := a.deadLists.acquire(ctx); err != nil {
 			return deadReport{}, err
@@ -161,14 +176,41 @@ func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest]
 	if err != nil {
 		return deadReport{}, err
 	}
-	report, err := dead.Replay(ctx, target.Name, filter, deadletter.ReplayOptions{DryRun: in.Body.DryRun, Rate: in.Body.Rate})
+	report, err := dead.Replay(ctx, target.Name, filter, deadletter.ReplayOptions{
+		DryRun: in.Body.DryRun, Rate: in.Body.Rate, Progress: func(r deadletter.Report) { progress(replayReport(r)) },
+	})
 	if err != nil && !in.Body.DryRun {
 		err = fmt.Errorf("stopped after %d replayed; %d may run twice: %w", report.Replayed, report.Doubled, err)
 	}
-	return deadReport{Count: report.Replayed, Skipped: report.Unreadable + report.TooLarge}, err
+	return replayReport(report), err
 }
 
-func (a *API) purgeDead(ctx context.Context, in *changeDeadInput[DeadSelection]) (deadReport, error) {
+func replayReport(r deadletter.Report) deadReport {
+	return deadReport{Count: r.Replayed, Skipped: r.Unreadable + r.TooLarge}
+}
+
+func (a *API) editDead(ctx context.Context, in *editDeadInput) (deadReport, error) {
+	dead, _, err := a.openDead(ctx, in.Name, DeadFilter{}.parse)
+	if err == nil {
+		_, err = a.configured(cmp.Or(in.Body.To, in.Name))
+	}
+	if err != nil {
+		return deadReport{}, err
+	}
+	edit := ops.DeadEdit{ID: in.ID, Payload: in.Body.Payload, To: in.Body.To}
+	if in.Body.At > 0 {
+		edit.At = time.Unix(in.Body.At, 0)
+	}
+	switch err = dead.ReplayEdited(ctx, edit); {
+	case errors.Is(err, deadletter.ErrNotFound):
+		err = problem(http.StatusNotFound, "%s", err)
+	case errors.Is(err, deadletter.ErrUnreadable):
+		err = problem(http.StatusUnprocessableEntity, "%s", err)
+	}
+	return deadReport{Count: 1}, err
+}
+
+func (a *API) purgeDead(ctx context.Context, in *changeDeadInput[DeadSelection], progress func(deadReport)) (deadReport, error) {
 	if in.Body.DryRun {
 		if err := a.deadLists.acquire(ctx); err != nil {
 			return deadReport{}, err
@@ -179,7 +221,9 @@ func (a *API) purgeDead(ctx context.Context, in *changeDeadInput[DeadSelection])
 	if err != nil {
 		return deadReport{}, err
 	}
-	purged, err := dead.Purge(ctx, filter, deadletter.PurgeOptions{DryRun: in.Body.DryRun, Rate: in.Body.Rate})
+	purged, err := dead.Purge(ctx, filter, deadletter.PurgeOptions{
+		DryRun: in.Body.DryRun, Rate: in.Body.Rate, Progress: func(_, purged int) { progress(deadReport{Count: purged}) },
+	})
 	if err != nil && !in.Body.DryRun {
 		err = fmt.Errorf("stopped after %d purged: %w", purged, err)
 	}

@@ -1,3 +1,45 @@
 package rest
 
-func (a *API) addFailures() {}
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+const (
+	maxFailureReports = 4
+	// failureScanTime is shorter than a replay's wait for the lock that a scan holds on RabbitMQ.
+	failureScanTime = 8 * time.Second
+)
+
+type failuresInput struct {
+	Process string `query:"process" doc:"All processes by default."`
+	Type    string `query:"type" doc:"A job type; * matches any text."`
+	Since   string `query:"since" doc:"An age such as 1h, or an RFC 3339 time."`
+	Limit   int    `query:"limit" default:"100" minimum:"1" maximum:"1000" doc:"The number of groups."`
+	MaxScan int    `query:"max_scan" default:"100000" minimum:"1" maximum:"1000000" doc:"Read at most this many dead letters per process, and as many failing jobs."`
+}
+
+func (a *API) addFailures() {
+	op := operation("GET /failures", "list-failures", "Group failing and dead jobs by cause")
+	op.Description = "Reads the dead letters on every call, for up to 8 seconds, so do not poll it. " +
+		"To replay or purge a group, pass its id as cause and its dead count as limit."
+	handle(a, make(slots, maxFailureReports).limit(untimed(op)), a.listFailures)
+}
+
+func (a *API) listFailures(ctx context.Context, in *failuresInput) (report ops.FailureReport, err error) {
+	query := ops.FailureQuery{Type: in.Type, Limit: in.Limit, MaxScan: in.MaxScan, Timeout: failureScanTime}
+	if query.Since, err = ops.ParseTime(in.Since, time.Now()); err != nil {
+		return report, badRequest("since: %s", err)
+	}
+	if in.Process != "" {
+		if _, err := a.configured(in.Process); err != nil {
+			return report, err
+		}
+		query.Processes = []string{in.Process}
+	}
+	return ops.Failures(ctx, a.service, query, func(ctx context.Context) (func(), error) {
+		return a.deadLists.release, a.deadLists.acquire(ctx)
+	})
+}

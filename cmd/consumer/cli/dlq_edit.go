@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+func (p *program) dlqEditCommand() *cobra.Command {
+	var name, payload, at, to string
+	cmd := &cobra.Command{
+		Use:   "edit ID --process=NAME --payload=JSON",
+		Short: "Replay a dead letter with another payload",
+		Long: `Replace the payload of one dead letter and publish its job again.
+The dead letter is removed only after the broker has confirmed the job.`,
+		Example: `  consumer dlq edit job_17 --process=orders --payload='{"id":7}'
+  consumer dlq edit job_17 --process=orders --payload=@fixed.json`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 || args[0] == "" {
+				return usageErrorf("dlq edit takes one id: see consumer dlq ls --process=NAME")
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&name, "process", "", "name of the process")
+	f.StringVar(&payload, "payload", "", "a JSON object or array, or @FILE to read it from a file (@- is stdin)")
+	f.StringVar(&at, "at", "", "the time in dlq ls, if several dead letters have the id (default: the oldest)")
+	f.StringVar(&to, "to", "", "the process that gets the job (default: the one it comes from)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if payload == "" {
+			return usageErrorf(`--payload is missing: write --payload='{"id":7}' or --payload=@FILE`)
+		}
+		edit := ops.DeadEdit{ID: args[0]}
+		if edit.At, err = parseTime("at", at, time.Now()); err != nil {
+			return err
+		}
+		service, process, err := p.openProcess(name)
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		target, err := p.pickOne(service.Config(), cmp.Or(to, process.Name))
+		if err != nil {
+			return err
+		}
+		// Read all of it first: a dlq show that feeds stdin holds the lock on RabbitMQ.
+		if payload, err = readPayload(cmd.Context(), payload, cmd.InOrStdin(), inputLimit(target)); err != nil {
+			return err
+		}
+		edit.Payload, edit.To = []byte(payload), target.Name
+		letters, err := ops.OpenDeadLetters(cmd.Context(), service, process.Name)
+		if err == nil {
+			err = letters.ReplayEdited(cmd.Context(), edit)
+		}
+		if err != nil {
+			return brokerError(err)
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "job %s replayed to %s with the new payload\n", quoteUnsafe(edit.ID), target.Name)
+		return nil
+	}
+	return cmd
+}

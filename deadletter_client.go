@@ -1,0 +1,129 @@
+package consumer
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// ReplayOptions configures [Client.ReplayDeadLetters].
+type ReplayOptions struct {
+	To       string                  // the queue that gets the jobs; default: their own
+	DryRun   bool                    // only count
+	Rate     float64                 // maximum jobs per second; 0 = no limit
+	Progress func(deadletter.Report) // called after each batch; may be nil
+}
+
+// PurgeOptions configures [Client.PurgeDeadLetters].
+type PurgeOptions struct {
+	All      bool             // required with an empty filter
+	DryRun   bool             // only count
+	Rate     float64          // maximum deletions per second; 0 = no limit
+	Progress func(purged int) // called after each batch; may be nil
+}
+
+// EditOptions configures [Client.EditDeadLetter].
+type EditOptions struct {
+	At time.Time // the entry's Record.At, if several have the id; default: the oldest
+	To string    // the queue that gets the job; default: its own
+}
+
+// DeadLetters iterates over the dead letters of a queue that match filter, oldest first, in
+// constant memory. An error ends the iteration. Replay, edit or purge them after the loop, for
+// example with [deadletter.IDs]: on RabbitMQ the loop holds a lock.
+func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadletter.Filter) iter.Seq2[*deadletter.Entry, error] {
+	return func(yield func(*deadletter.Entry, error) bool) {
+		wanted := true
+		letters, err := c.openDeadLetters(ctx, queue, filter, 0)
+		if err == nil {
+			err = letters.Select(ctx, filter, func(e *deadletter.Entry) error {
+				if wanted = yield(e, nil); !wanted {
+					return deadletter.ErrEnough
+				}
+				return nil
+			})
+		}
+		if err != nil && wanted {
+			yield(nil, err)
+		}
+	}
+}
+
+// ReplayDeadLetters publishes the dead letters that match filter again, with a fresh set of
+// attempts. Each is removed once the broker has confirmed its job. Cancel ctx to stop; the report
+// is also valid after an error.
+func (c *Client) ReplayDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, options ReplayOptions) (deadletter.Report, error) {
+	letters, err := c.openDeadLetters(ctx, queue, filter, options.Rate)
+	if err != nil {
+		return deadletter.Report{}, err
+	}
+	return letters.Replay(ctx, options.To, filter, deadletter.ReplayOptions{DryRun: options.DryRun, Rate: options.Rate, Progress: options.Progress})
+}
+
+// PurgeDeadLetters deletes the dead letters that match filter, and their tracking records. It
+// returns their number, also after an error.
+func (c *Client) PurgeDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, options PurgeOptions) (int, error) {
+	if filter.IsEmpty() && !options.All && !options.DryRun {
+		return 0, host.Errorf(ErrInvalid, "the filter is empty: set PurgeOptions.All to delete every dead letter of %s", queue)
+	}
+	letters, err := c.openDeadLetters(ctx, queue, filter, options.Rate)
+	if err != nil {
+		return 0, err
+	}
+	purge := deadletter.PurgeOptions{DryRun: options.DryRun, Rate: options.Rate}
+	if options.Progress != nil {
+		purge.Progress = func(_, purged int) { options.Progress(purged) }
+	}
+	return letters.Purge(ctx, filter, purge)
+}
+
+// EditDeadLetter replays one dead letter with another payload. A json.RawMessage or []byte is used
+// byte for byte, and any other value is marshalled. After [ErrInvalid], [ErrTooLarge],
+// [deadletter.ErrNotFound] or [deadletter.ErrUnreadable], nothing has changed.
+func (c *Client) EditDeadLetter(ctx context.Context, queue, id string, payload any, options EditOptions) error {
+	edit := ops.DeadEdit{ID: id, At: options.At, To: options.To}
+	switch payload := payload.(type) {
+	case nil:
+		return host.Errorf(ErrInvalid, "the payload is nil")
+	case json.RawMessage:
+		edit.Payload = payload
+	case []byte:
+		edit.Payload = payload
+	default:
+		job, err := core.NewJob(id, payload) // marshals as Publish does
+		if err != nil {
+			return host.Errorf(ErrInvalid, "%w", err)
+		}
+		edit.Payload = job.Payload
+	}
+	letters, err := c.openDeadLetters(ctx, queue, deadletter.Filter{}, 0)
+	if err != nil {
+		return err
+	}
+	return letters.ReplayEdited(ctx, edit)
+}
+
+// openDeadLetters checks a request and opens the dead letters that it is about.
+func (c *Client) openDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, rate float64) (*ops.DeadLetters, error) {
+	service, err := c.service()
+	if err != nil {
+		return nil, err
+	}
+	if !(rate >= 0) { // NaN too
+		return nil, host.Errorf(ErrInvalid, "rate %g must be positive, or 0 for no limit", rate)
+	}
+	if err := ops.CheckDeadFilter(filter); err != nil {
+		return nil, err
+	}
+	letters, err := ops.OpenDeadLetters(ctx, service, queue)
+	if err == nil {
+		letters.Log = true
+	}
+	return letters, err
+}

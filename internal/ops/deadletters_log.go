@@ -1,0 +1,59 @@
+package ops
+
+import (
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+const maxLoggedFilterBytes = 1 << 10 // of each condition
+
+// logAction logs the start of a replay or purge, and returns a function that logs its end.
+func (d *DeadLetters) logAction(action, to string, filter deadletter.Filter, dryRun bool) (finished func(done, skipped int, err error)) {
+	if !d.Log || dryRun {
+		return func(int, int, error) {}
+	}
+	log := d.service.Logger().With("action", action, "process", d.Process.Name, "filter", deadFilterValue(filter))
+	if to != "" && to != d.Process.Name {
+		log = log.With("to", to)
+	}
+	log.Info("dlq.started")
+	return func(done, skipped int, err error) {
+		if err != nil {
+			log.Warn("dlq.finished", "done", done, "skipped", skipped, "error", host.Masked(err))
+			return
+		}
+		log.Info("dlq.finished", "done", done, "skipped", skipped)
+	}
+}
+
+// deadFilterValue lists the conditions of a filter under their names in the REST API.
+func deadFilterValue(f deadletter.Filter) slog.Value {
+	var attrs []slog.Attr
+	add := func(applies bool, name string, value any) {
+		if text, ok := value.(string); ok {
+			value = errtext.Cut(text, maxLoggedFilterBytes)
+		}
+		if applies {
+			attrs = append(attrs, slog.Any(name, value))
+		}
+	}
+	ids, isIDs := f.Where.(deadletter.IDs)
+	add(f.IsEmpty(), "all", true)
+	add(f.Type != "", "type", f.Type)
+	add(f.Reason != "", "reason", f.Reason)
+	add(f.Error != "", "error", f.Error)
+	add(f.Cause != "", "cause", f.Cause)
+	add(f.ID != "", "id", f.ID)
+	add(isIDs, "ids", strings.Join(ids, ","))
+	add(f.Where != nil && !isIDs, "custom", true)
+	add(!f.Since.IsZero(), "since", f.Since.UTC().Format(time.RFC3339))
+	add(!f.Until.IsZero(), "until", f.Until.UTC().Format(time.RFC3339))
+	add(f.IgnoreCase, "ignore_case", true)
+	add(f.Limit > 0, "limit", f.Limit)
+	return slog.GroupValue(attrs...)
+}

@@ -1,0 +1,176 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+const (
+	// scanGrace is how long after the timeout a call to a broker is cancelled. A scan that is
+	// making progress ends by itself before that, and returns RabbitMQ's messages in order.
+	scanGrace        = 3 * time.Second
+	failingPageBytes = 4 << 20
+)
+
+// failureScan reads the failures of several processes. Each server is read by one goroutine,
+// one process at a time, so that a server that is down delays no other.
+type failureScan struct {
+	service *host.Service
+	query   FailureQuery
+	limiter ScanLimiter
+	tallies []*failureTally
+	jobs    *Jobs // nil without tracking
+}
+
+// scanBudget ends the scan of one source of one process.
+type scanBudget struct {
+	until time.Time
+	left  int
+	read  int
+	spent bool // a record was left unread
+}
+
+// take reports whether one more record may be read.
+func (b *scanBudget) take() bool {
+	if b.spent = b.left == 0; !b.spent {
+		b.left, b.read = b.left-1, b.read+1
+	}
+	return !b.spent
+}
+
+// nextPage is called when a page has arrived. The first one is always read, since it is paid for.
+func (b *scanBudget) nextPage() {
+	if b.read > 0 && time.Now().After(b.until) {
+		b.left = 0
+	}
+}
+
+type failureReader func(context.Context, *failureTally, *scanBudget) error
+
+func (s *failureScan) run(ctx context.Context) {
+	deadline := time.Now().Add(s.query.Timeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline.Add(scanGrace))
+	defer cancel()
+	var servers sync.WaitGroup
+	byServer := map[string][]*failureTally{}
+	for _, tally := range s.tallies {
+		server := deadServer(tally.process)
+		byServer[server] = append(byServer[server], tally)
+	}
+	for _, tallies := range byServer {
+		servers.Go(func() { s.readEach(ctx, deadline, tallies, "dead letters", s.readDead) })
+	}
+	if s.jobs, _ = JobsOf(s.service); s.jobs != nil { // the only error is that tracking is off
+		servers.Go(func() { s.readEach(ctx, deadline, s.tallies, "failing jobs", s.readFailing) })
+	}
+	servers.Wait()
+}
+
+// deadServer names the server that keeps the dead letters of a process.
+func deadServer(process *config.Process) string {
+	switch dead := process.DeadLetter; {
+	case dead.Driver == config.DeadSQL:
+		return "database " + process.DeadDatabase.Name
+	case dead.Driver == processes.DeadRedisList && dead.Transport != "":
+		return "transport " + dead.Transport
+	}
+	return "transport " + process.Transport
+}
+
+// readEach reads one source of each process. A process may use half of the remaining time, or
+// all of it if it is the last, so that a long queue leaves time for the others.
+func (s *failureScan) readEach(ctx context.Context, deadline time.Time, tallies []*failureTally, source string, read failureReader) {
+	for i, tally := range tallies {
+		budget := &scanBudget{until: deadline, left: s.query.MaxScan}
+		if i < len(tallies)-1 {
+			budget.until = deadline.Add(-time.Until(deadline) / 2)
+		}
+		err := ctx.Err()
+		if err == nil {
+			err = read(ctx, tally, budget)
+		}
+		switch {
+		case err != nil:
+			tally.fail(source, err)
+		case budget.spent && budget.read == s.query.MaxScan:
+			tally.warnf("only %d %s were read, which is the limit of one scan", budget.read, source)
+		case budget.spent:
+			tally.warnf("only %d %s were read before the time was up", budget.read, source)
+		}
+	}
+}
+
+// readDead reads the oldest dead letters. Those that the query excludes count against the
+// budget too, because the broker has to deliver them.
+func (s *failureScan) readDead(ctx context.Context, tally *failureTally, budget *scanBudget) error {
+	letters, err := OpenDeadLetters(ctx, s.service, tally.process.Name)
+	if errors.Is(err, errors.ErrUnsupported) { // it keeps none
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if s.limiter != nil {
+		release, err := s.limiter(ctx)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
+	filter := letters.Own(deadletter.Filter{Type: s.query.Type, Since: s.query.Since})
+	visit := func(page deadletter.Page) error {
+		budget.nextPage()
+		for _, e := range page.Entries() {
+			if !budget.take() {
+				return deadletter.ErrEnough
+			}
+			if filter.Match(e) {
+				tally.add(deadFailure(e))
+			}
+		}
+		return nil
+	}
+	if searcher, ok := letters.Store.(deadletter.Searcher); ok {
+		return searcher.Search(ctx, filter, visit)
+	}
+	return letters.Store.Visit(ctx, visit)
+}
+
+func deadFailure(e *deadletter.Entry) failure {
+	f := failure{id: e.ID, err: e.Record.Error, at: e.Record.At, dead: true}
+	if e.Record.Job != nil {
+		f.jobType = e.Record.Job.Type
+	}
+	return f
+}
+
+// readFailing reads the newest jobs that wait for a retry.
+func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budget *scanBudget) error {
+	query := tracking.Query{Process: tally.process.Name, State: tracking.StateFailed, Limit: tracking.MaxPageSize, MaxBytes: failingPageBytes}
+	for {
+		page, err := s.jobs.List(ctx, query)
+		if err != nil {
+			return err
+		}
+		budget.nextPage()
+		for _, job := range page.Jobs {
+			if !budget.take() {
+				return nil
+			}
+			if (s.query.Type == "" || core.MatchType(s.query.Type, job.Type)) && !job.FailedAt.Before(s.query.Since) {
+				tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt})
+			}
+		}
+		if query.Cursor = page.Next; page.Next == "" {
+			return nil
+		}
+	}
+}
