@@ -1,10 +1,10 @@
 // Package schedule defines periodic jobs and computes when they are due.
 //
-// Hosts publish them: see the schedules section of the config file and consumer.WithSchedule.
+// Hosts publish them: see the schedules section of the config file, consumer.WithSchedule and
+// consumer.Client.CreateSchedule.
 package schedule
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -45,23 +45,6 @@ const (
 	MissedAll    Missed = "all"
 	MissedSkip   Missed = "skip"
 )
-
-// ErrUnknown means that no schedule has the given name.
-var ErrUnknown = errors.New("unknown schedule")
-
-// Status describes a schedule for listings.
-type Status struct {
-	Name      string          `json:"name"`
-	Cron      string          `json:"cron,omitempty"`
-	Every     string          `json:"every,omitempty"`
-	Timezone  string          `json:"timezone"`
-	Process   string          `json:"process"`
-	Type      string          `json:"type"`
-	Payload   json.RawMessage `json:"payload"`
-	NextRun   time.Time       `json:"next_run"`
-	LastRun   *time.Time      `json:"last_run"` // the last published tick; nil if none is known
-	LastJobID string          `json:"last_job_id,omitempty"`
-}
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,120}$`)
 

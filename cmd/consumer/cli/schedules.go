@@ -1,84 +1,89 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"io"
-	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 func (p *program) schedulesCommand() *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "schedules",
-		Short:   "List periodic jobs, or run one now",
-		Example: "  consumer schedules ls\n  consumer schedules run nightly",
-	}, p.schedulesListCommand(), p.schedulesRunCommand())
+		Short:   "List, create, change, pause and run periodic jobs",
+		Example: "  consumer schedules ls\n  consumer schedules create report-42 --cron=@daily --process=reports --type=report.build\n  consumer schedules run nightly",
+	}, p.schedulesListCommand(), p.schedulesShowCommand(), p.schedulesCreateCommand(), p.schedulesUpdateCommand(),
+		p.schedulesPauseCommand("pause", "Pause a schedule on all hosts", true),
+		p.schedulesPauseCommand("resume", "Resume a paused schedule with its next tick", false),
+		p.schedulesRunCommand(), p.schedulesRemoveCommand())
 }
 
-func (p *program) schedulesListCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:     "ls",
-		Aliases: []string{"list"},
-		Short:   "List the schedules with their last and next run",
-		Example: "  consumer schedules ls -o json",
-		Args:    noArgs,
-	}
-	output := addOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+// onSchedule makes cmd call do with its only argument, a schedule name.
+func (p *program) onSchedule(cmd *cobra.Command, do func(ctx context.Context, service *host.Service, name string) error) *cobra.Command {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return usageErrorf("schedules %s takes one schedule name; see %s schedules ls", cmd.Name(), p.opts.Name)
+		}
 		service, err := p.openService()
 		if err != nil {
 			return err
 		}
 		defer service.Close()
-		statuses, err := scheduling.List(cmd.Context(), service)
-		return errors.Join(brokerError(err), render(cmd, *output, statuses, printSchedules))
+		switch err := do(cmd.Context(), service, args[0]); {
+		case errors.Is(err, schedule.ErrUnknown), errors.Is(err, schedule.ErrExists), errors.Is(err, schedule.ErrInConfig):
+			return &exitError{ExitUsage, err}
+		case errors.Is(err, errors.ErrUnsupported):
+			return &exitError{ExitConfig, err}
+		default:
+			return brokerError(err)
+		}
 	}
 	return cmd
 }
 
-func printSchedules(w io.Writer, statuses []schedule.Status) {
-	t := newTable(w, "name", "when", "process", "type", "last run", "next run")
-	for _, s := range statuses {
-		when, last := "every "+s.Every, "-"
-		if s.Cron != "" {
-			when = s.Cron + " " + s.Timezone
+// showingSchedule is onSchedule for a command that prints the schedule afterwards.
+func (p *program) showingSchedule(cmd *cobra.Command, do func(ctx context.Context, service *host.Service, name string) (schedule.Status, error)) *cobra.Command {
+	output := addOutputFlag(cmd)
+	return p.onSchedule(cmd, func(ctx context.Context, service *host.Service, name string) error {
+		status, err := do(ctx, service, name)
+		if err != nil {
+			return err
 		}
-		if s.LastRun != nil {
-			last = s.LastRun.Format(time.RFC3339)
-		}
-		t.AppendRow(table.Row{s.Name, when, s.Process, s.Type, last, s.NextRun.Format(time.RFC3339)})
-	}
-	t.Render()
+		return render(cmd, *output, status, printSchedule)
+	})
+}
+
+func (p *program) schedulesShowCommand() *cobra.Command {
+	return p.showingSchedule(&cobra.Command{
+		Use: "show NAME", Short: "Show a schedule with its payload", Example: "  consumer schedules show nightly",
+	}, scheduling.Get)
+}
+
+func (p *program) schedulesPauseCommand(verb, short string, paused bool) *cobra.Command {
+	return p.showingSchedule(&cobra.Command{Use: verb + " NAME", Short: short, Example: "  consumer schedules " + verb + " nightly"},
+		func(ctx context.Context, service *host.Service, name string) (schedule.Status, error) {
+			return scheduling.SetPaused(ctx, service, name, paused)
+		})
 }
 
 func (p *program) schedulesRunCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "run NAME",
-		Short:   "Publish a schedule's job now and print its id",
-		Example: "  consumer schedules run nightly",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return usageErrorf("schedules run takes one schedule name; see %s schedules ls", p.opts.Name)
-			}
-			service, err := p.openService()
-			if err != nil {
-				return err
-			}
-			defer service.Close()
-			id, err := p.acceptDuplicate(scheduling.Run(cmd.Context(), service, args[0]))
-			if errors.Is(err, schedule.ErrUnknown) {
-				return &exitError{ExitUsage, err}
-			} else if err != nil {
-				return brokerError(err)
-			}
+	cmd := &cobra.Command{Use: "run NAME", Short: "Publish a schedule's job now and print its id", Example: "  consumer schedules run nightly"}
+	return p.onSchedule(cmd, func(ctx context.Context, service *host.Service, name string) error {
+		id, err := p.acceptDuplicate(scheduling.Run(ctx, service, name))
+		if err == nil {
 			fmt.Fprintln(cmd.OutOrStdout(), id)
-			return nil
-		},
-	}
+		}
+		return err
+	})
+}
+
+func (p *program) schedulesRemoveCommand() *cobra.Command {
+	return p.onSchedule(&cobra.Command{
+		Use: "rm NAME", Aliases: []string{"delete"}, Short: "Delete a run-time schedule", Example: "  consumer schedules rm report-42",
+	}, scheduling.Delete)
 }

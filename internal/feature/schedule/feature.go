@@ -1,114 +1,115 @@
-// Package schedule publishes the ticks of schedules, and lists and runs them on request.
+// Package schedule publishes the ticks of schedules, and lists, changes and runs them on request.
 //
-// There is no leader. Every host wakes at each tick, and the first to get the schedule's
-// lease publishes whatever lies between the stored position and now.
+// There is no leader. For a schedule of the config, every host wakes at each tick, and the first
+// to get the schedule's lease publishes whatever lies between the stored position and now.
+// Run-time schedules are in a catalog in the state store, from which hosts lease the due ones in
+// batches.
 package schedule
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"sync"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
-// Feature runs the schedules of the config on a host.
+// feature is the part of a Service that its operations and its poller share.
+type feature struct {
+	changed chan struct{} // wakes the poller after a change through this Service
+
+	mu    sync.Mutex
+	store *state.Store // nil until the first use
+}
+
+// settings is the part of the config whose change restarts the feature.
+type settings struct {
+	schedules []schedule.Schedule
+	hasState  bool
+}
+
+// Feature runs the schedules of the config and of the state store on a host.
 func Feature(s *host.Service) (host.Attachment, error) {
-	return host.FollowConfig(s, "schedules",
-		func(cfg *config.Config) []schedule.Schedule { return cfg.Schedules },
-		func(ctx context.Context, schedules []schedule.Schedule) error { return runAll(ctx, s, schedules) }), nil
+	attachment := host.FollowConfig(s, "schedules",
+		func(cfg *config.Config) settings { return settings{cfg.Schedules, cfg.State != nil} },
+		func(ctx context.Context, current settings) error { return runAll(ctx, s, current.schedules) })
+	attachment.Value = &feature{changed: make(chan struct{}, 1)}
+	return attachment, nil
 }
 
 func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule) error {
-	var runners []*runner
+	var loops []func(context.Context)
 	for _, entry := range schedules {
 		store, storeErr := s.State()
 		table, err := entry.Timetable()
 		if err = errors.Join(storeErr, err); err != nil {
 			return err
 		}
-		runners = append(runners, &runner{
-			schedule: entry, table: table, store: store, log: s.Logger().With("schedule", entry.Name),
+		r := &runner{
+			timeline: timeline{entry, table}, store: store, log: s.Logger().With("schedule", entry.Name),
 			publish: func(ctx context.Context, jobs []core.Outgoing) []error { return s.Publish(ctx, entry.Process, jobs) },
-		})
+		}
+		loops = append(loops, r.run)
+	}
+	if c, err := openCatalog(s); err == nil {
+		loops = append(loops, newPoller(s, c).run)
+	} else if !noCatalog(err) {
+		return err
 	}
 	var group sync.WaitGroup
-	for _, r := range runners {
-		group.Go(func() { r.run(ctx) })
+	for _, loop := range loops {
+		group.Go(func() { loop(ctx) })
 	}
 	group.Wait()
 	return nil
 }
 
-// List describes the schedules in config order. If the state store fails, it returns the
-// error together with the list, which then lacks the last runs.
-func List(ctx context.Context, s *host.Service) ([]schedule.Status, error) {
-	statuses := []schedule.Status{}
-	var storeErr error
+// hostsStore returns the state store, unless the hosts would not see what this program writes to it.
+func hostsStore(s *host.Service) (*state.Store, error) {
+	switch cfg := s.StateConfig(); {
+	case cfg.State == nil && cfg.Path == "":
+		return nil, host.Errorf(errors.ErrUnsupported, "schedules need a state store: add consumer.WithState or consumer.WithMemoryState")
+	case cfg.State == nil:
+		return nil, host.Errorf(errors.ErrUnsupported, "schedules need a state store: add state: {transport: NAME} with a Redis transport to the config")
+	case cfg.State.Transport == "" && cfg.Path != "" && s.Role() != host.RoleHost:
+		return nil, host.Errorf(host.ErrEmbedded, "the state store is in the host's memory: use that host's REST API, or set state.transport")
+	}
+	return s.State()
+}
+
+// openCatalog does not contact the server. The catalog has its own health, so its errors never delay a job.
+func openCatalog(s *host.Service) (catalog, error) {
+	store, err := hostsStore(s)
+	if err != nil {
+		return catalog{}, err
+	}
+	f, attached := host.Lookup[*feature](s)
+	if !attached || s.StateConfig().State.NoFleet {
+		return catalog{}, host.Errorf(errors.ErrUnsupported, "run-time schedules are turned off by state.fleet: false or consumer.WithoutFleet")
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.store == nil {
+		f.store = store.Separate("schedules")
+	}
+	return catalog{f.store, f.changed}, nil
+}
+
+// noCatalog reports whether an error of openCatalog means that this program has no run-time schedules.
+func noCatalog(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
+}
+
+// configured looks up a schedule of the config.
+func configured(s *host.Service, name string) (schedule.Schedule, bool) {
 	for _, entry := range s.Config().Schedules {
-		status, err := describe(entry)
-		if err != nil {
-			return nil, fmt.Errorf("schedule %s: %w", entry.Name, err)
+		if entry.Name == name {
+			return entry, true
 		}
-		if storeErr == nil {
-			storeErr = addLastRun(ctx, s, entry, &status)
-		}
-		statuses = append(statuses, status)
 	}
-	return statuses, storeErr
-}
-
-func describe(entry schedule.Schedule) (schedule.Status, error) {
-	table, tableErr := entry.Timetable()
-	job, err := entry.Job(time.Now())
-	if err = errors.Join(tableErr, err); err != nil {
-		return schedule.Status{}, err
-	}
-	status := schedule.Status{
-		Name: entry.Name, Cron: entry.Cron, Timezone: cmp.Or(entry.Timezone, "UTC"),
-		Process: entry.Process, Type: entry.Type, Payload: job.Payload, NextRun: table.Next(time.Now()),
-	}
-	if entry.Every > 0 {
-		status.Every = entry.Every.String()
-	}
-	return status, nil
-}
-
-func addLastRun(ctx context.Context, s *host.Service, entry schedule.Schedule, status *schedule.Status) error {
-	store, err := s.State()
-	if errors.Is(err, host.ErrEmbedded) { // only its host knows, as with the memory store
-		return nil
-	} else if err != nil {
-		return err
-	}
-	position, err := store.Advance(ctx, positionKey(entry), 0)
-	if position > 0 && position%1000 == 0 { // otherwise it is the starting position
-		tick := time.UnixMilli(position).In(status.NextRun.Location())
-		status.LastRun, status.LastJobID = &tick, entry.JobID(tick)
-	}
-	return err
-}
-
-// Run publishes a schedule's job now, with a new id. The ticks are not affected.
-func Run(ctx context.Context, s *host.Service, name string) (jobID string, err error) {
-	var names []string
-	for _, entry := range s.Config().Schedules {
-		if names = append(names, entry.Name); entry.Name != name {
-			continue
-		}
-		job, err := entry.Job(time.Now())
-		if err != nil {
-			return "", err
-		}
-		job.ID = core.NewID()
-		return job.ID, errors.Join(s.Publish(ctx, entry.Process, []core.Outgoing{{Job: job}})...)
-	}
-	return "", fmt.Errorf("%w %q: the config has %s", schedule.ErrUnknown, name, cmp.Or(strings.Join(names, ", "), "none"))
+	return schedule.Schedule{}, false
 }

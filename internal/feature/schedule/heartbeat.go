@@ -12,8 +12,10 @@ const heartbeatInterval = 10 * time.Second
 // heartbeatKeys hold the last time that a host ran the schedule with this timing, and with
 // any timing. Together they tell a rollback from downtime.
 func (r *runner) heartbeatKeys() (thisTiming, anyTiming string) {
-	return positionKey(r.schedule) + ":heartbeat", state.Key("schedule", r.schedule.Name, "") + ":heartbeat"
+	return positionKey(r.schedule) + ":heartbeat", anyTimingKey(r.schedule.Name)
 }
+
+func anyTimingKey(name string) string { return state.Key("schedule", name, "") + ":heartbeat" }
 
 // heartbeat writes this timing's key first, so that only another timing can put the shared
 // key ahead of it.

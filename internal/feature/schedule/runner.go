@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/mask"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/wait"
@@ -28,13 +27,12 @@ const (
 
 var errBusy = errors.New("another host is publishing")
 
-// runner publishes the ticks of one schedule.
+// runner publishes the ticks of one schedule of the config.
 type runner struct {
-	schedule schedule.Schedule
-	table    *schedule.Timetable
-	store    *state.Store
-	publish  core.PublishFunc
-	log      *slog.Logger
+	timeline
+	store   *state.Store
+	publish core.PublishFunc
+	log     *slog.Logger
 
 	position      time.Time // no tick up to this time is left to publish
 	lastHeartbeat time.Time // zero until the first one is stored
@@ -104,62 +102,34 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 		return err
 	}
 	now := time.Now()
-	r.position = r.skipMissed(time.UnixMilli(stored), now)
+	paused, resumed, err := pauseState(ctx, r.store, r.schedule.Name, readPause)
+	if err != nil {
+		return err
+	}
+	if paused { // the stored position stays, because it is also the last run
+		r.position = startingPosition(now)
+		return nil
+	}
+	position := time.UnixMilli(max(stored, resumed))
+	if r.position = r.skipMissed(position, now); r.hasTick(position, r.position) {
+		r.log.Warn("schedule.missed", "from", r.table.Next(position), "resumes", r.table.Next(r.position))
+	}
 	return r.publishDue(ctx, now)
-}
-
-// skipMissed moves a position past the missed ticks that the policy leaves out.
-func (r *runner) skipMissed(position, now time.Time) time.Time {
-	first, cutoff := r.table.Next(position), now.Add(-missedAfter)
-	if first.After(cutoff) || r.schedule.Missed == schedule.MissedAll {
-		return position
-	}
-	if r.schedule.Missed != schedule.MissedSkip && r.table.Next(cutoff).After(now) {
-		cutoff = r.beforeLastTick(position, cutoff)
-	}
-	if !first.After(cutoff) {
-		r.log.Warn("schedule.missed", "from", first, "resumes", r.table.Next(cutoff))
-	}
-	return cutoff
-}
-
-// beforeLastTick returns a time just before the last tick in (low, high], by bisection.
-func (r *runner) beforeLastTick(low, high time.Time) time.Time {
-	for high.Sub(low) > time.Second {
-		if middle := low.Add(high.Sub(low) / 2); r.table.Next(middle).After(high) {
-			high = middle
-		} else {
-			low = middle
-		}
-	}
-	return low
 }
 
 // publishDue publishes first and stores the position afterwards, so a crash can repeat a
 // tick but cannot lose it.
 func (r *runner) publishDue(ctx context.Context, now time.Time) error {
-	var ticks []time.Time
-	var jobs []core.Outgoing
-	for tick := r.table.Next(r.position); !tick.After(now) && len(ticks) < maxBatch; tick = r.table.Next(tick) {
-		job, err := r.schedule.Job(tick)
-		if err != nil {
-			return err
-		}
-		_ = job.Meta.Set("publishId", "tick") // with the id, the same on every host; a string always encodes
-		ticks, jobs = append(ticks, tick), append(jobs, core.Outgoing{Job: job})
+	ticks, jobs, err := r.due(r.position, now, maxBatch)
+	if err != nil {
+		return err
 	}
-	var failed error
-	for i, err := range r.publish(ctx, jobs) {
-		if err != nil && !errors.Is(err, unique.ErrDuplicate) {
-			ticks, failed = ticks[:i], fmt.Errorf("publish %s: %w", jobs[i].Job.ID, err)
-			break
-		}
-	}
-	if len(ticks) == 0 {
+	n, failed := confirmed(jobs, r.publish(ctx, jobs))
+	if n == 0 {
 		return failed
 	}
-	r.position = ticks[len(ticks)-1]
-	r.log.Debug("schedule.published", "jobId", r.schedule.JobID(r.position), "ticks", len(ticks))
-	_, err := r.store.Advance(ctx, positionKey(r.schedule), r.position.UnixMilli())
+	r.position = ticks[n-1]
+	r.log.Debug("schedule.published", "jobId", r.schedule.JobID(r.position), "ticks", n)
+	_, err = r.store.Advance(ctx, positionKey(r.schedule), r.position.UnixMilli())
 	return errors.Join(failed, err)
 }

@@ -45,7 +45,7 @@ func (f *fleet) run(t *testing.T, s schedule.Schedule, d time.Duration) string {
 	defer cancel()
 	var hosts sync.WaitGroup
 	for range 3 {
-		r := &runner{schedule: s, table: table, store: f.store, publish: f.publish, log: slog.New(slog.DiscardHandler)}
+		r := &runner{timeline: timeline{s, table}, store: f.store, publish: f.publish, log: slog.New(slog.DiscardHandler)}
 		hosts.Go(func() { r.run(ctx) })
 	}
 	hosts.Wait()

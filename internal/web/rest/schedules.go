@@ -2,10 +2,17 @@ package rest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/goconsumer/consumer/core"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/units"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -13,8 +20,40 @@ import (
 type scheduleStatus struct{ schedule.Status }
 
 type scheduleList struct {
-	Items []scheduleStatus `json:"items" nullable:"false"`
-	Error string           `json:"error,omitempty" doc:"Why the last runs are missing."`
+	Items      []scheduleStatus `json:"items" nullable:"false" doc:"The schedules of the config, then the runtime schedules, oldest first."`
+	NextCursor string           `json:"next_cursor,omitempty" doc:"Absent on the last page."`
+	Error      string           `json:"error,omitempty" doc:"Why the last runs, the pauses and the runtime schedules are missing."`
+}
+
+type listSchedulesInput struct {
+	JobScope
+	Text   string `query:"q" doc:"Text in the name, in any case."`
+	Source string `query:"source" enum:"config,runtime"`
+	State  string `query:"state" enum:"active,paused"`
+	Limit  int    `query:"limit" minimum:"1" maximum:"1000" doc:"The default is 100 more than the config has."`
+	Cursor string `query:"cursor" doc:"next_cursor of the previous page."`
+}
+
+// ScheduleDefinition has the keys of a schedule in the config. huma reads only exported embedded types.
+type ScheduleDefinition struct {
+	Cron     string                     `json:"cron,omitempty" doc:"Five cron fields, six with leading seconds, or a shortcut such as @daily. Set this or every."`
+	Timezone string                     `json:"timezone,omitempty" doc:"IANA time zone of cron. The default is UTC. Not allowed with every."`
+	Every    string                     `json:"every,omitempty" doc:"Interval in whole seconds, such as 90s, 10m or 1d."`
+	Missed   schedule.Missed            `json:"missed,omitempty" enum:"latest,all,skip" doc:"Which ticks are still published when they are more than a minute late. The default is latest."`
+	Process  string                     `json:"process,omitempty" doc:"Optional if exactly one process takes the type."`
+	Type     string                     `json:"type" minLength:"1"`
+	Payload  json.RawMessage            `json:"payload,omitempty" doc:"An object or an array. The whole schedule has at most 16 KiB."`
+	Meta     map[string]json.RawMessage `json:"meta,omitempty" maxProperties:"100"`
+}
+
+type newSchedule struct {
+	Name string `json:"name" doc:"1 to 120 letters, digits, dots, dashes or underscores."`
+	ScheduleDefinition
+}
+
+type saveScheduleInput struct {
+	NamePath
+	Body ScheduleDefinition
 }
 
 type scheduleRun struct {
@@ -23,25 +62,102 @@ type scheduleRun struct {
 
 func (a *API) addSchedules() {
 	handle(a, operation("GET /schedules", "list-schedules", "List schedules with their last and next runs"), a.listSchedules)
-	handle(a, operation("POST /schedules/{name}/run", "run-schedule", "Publish a schedule's job now"), a.runSchedule)
+	create := operation("POST /schedules", "create-schedule", "Create a runtime schedule")
+	create.DefaultStatus = http.StatusCreated
+	handle(a, create, func(ctx context.Context, in *struct{ Body newSchedule }) (scheduleStatus, error) {
+		return a.defineSchedule(ctx, in.Body.Name, in.Body.ScheduleDefinition, scheduling.Create)
+	})
+	handle(a, operation("GET /schedules/{name}", "get-schedule", "Get a schedule"),
+		func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
+			status, err := scheduling.Get(ctx, a.service, in.Name)
+			return scheduleStatus{status}, scheduleProblem(err)
+		})
+	handle(a, operation("PUT /schedules/{name}", "save-schedule", "Create or replace a runtime schedule; a pause stays"),
+		func(ctx context.Context, in *saveScheduleInput) (scheduleStatus, error) {
+			return a.defineSchedule(ctx, in.Name, in.Body, scheduling.Save)
+		})
+	huma.Register(a.huma, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
+		func(ctx context.Context, in *NamePath) (*none, error) {
+			if err := a.scheduleChanged("schedule.deleted", in.Name, scheduling.Delete(ctx, a.service, in.Name)); err != nil {
+				return nil, problemOf(err)
+			}
+			return &none{}, nil
+		})
+	handle(a, operation("POST /schedules/{name}/pause", "pause-schedule", "Pause a schedule on all hosts"), a.pauseSchedule("schedule.paused", true))
+	handle(a, operation("POST /schedules/{name}/resume", "resume-schedule", "Resume a schedule with its next tick"), a.pauseSchedule("schedule.resumed", false))
+	handle(a, operation("POST /schedules/{name}/run", "run-schedule", "Publish a schedule's job now"),
+		func(ctx context.Context, in *NamePath) (scheduleRun, error) {
+			id, err := scheduling.Run(ctx, a.service, in.Name)
+			return scheduleRun{id}, scheduleProblem(err)
+		})
 }
 
-func (a *API) listSchedules(ctx context.Context, _ *none) (scheduleList, error) {
-	all, err := scheduling.List(ctx, a.service)
-	body := scheduleList{Items: []scheduleStatus{}}
-	for _, status := range all {
+func (a *API) listSchedules(ctx context.Context, in *listSchedulesInput) (scheduleList, error) {
+	query := schedule.Query{Process: in.Process, Type: in.Type, Text: in.Text, Source: schedule.Source(in.Source), Limit: in.Limit, Cursor: in.Cursor}
+	if in.State != "" {
+		query.Paused = new(in.State == "paused")
+	}
+	found, err := scheduling.List(ctx, a.service, query)
+	if errors.Is(err, host.ErrInvalid) {
+		return scheduleList{}, err
+	}
+	body := scheduleList{Items: []scheduleStatus{}, NextCursor: found.Next}
+	for _, status := range found.Schedules {
 		body.Items = append(body.Items, scheduleStatus{status})
 	}
-	if err != nil { // the schedules come from the config; only their last runs need the state store
+	if err != nil { // the schedules of the config are known without the state store
 		body.Error = processes.MaskURL(err.Error())
 	}
 	return body, nil
 }
 
-func (a *API) runSchedule(ctx context.Context, in *NamePath) (scheduleRun, error) {
-	id, err := scheduling.Run(ctx, a.service, in.Name)
-	if errors.Is(err, schedule.ErrUnknown) {
-		err = problem(http.StatusNotFound, "%s", err)
+func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinition,
+	store func(context.Context, *host.Service, schedule.Schedule) (schedule.Status, error),
+) (scheduleStatus, error) {
+	process, err := a.destination(newJob{Process: d.Process, Type: d.Type})
+	if err != nil {
+		return scheduleStatus{}, err
 	}
-	return scheduleRun{id}, err
+	entry := schedule.Schedule{
+		Name: name, Cron: d.Cron, Timezone: d.Timezone, Missed: d.Missed,
+		Process: process.Name, Type: d.Type, Payload: d.Payload, Meta: map[string]any{},
+	}
+	if d.Every != "" {
+		if entry.Every, err = units.ParseDuration(d.Every); err != nil {
+			return scheduleStatus{}, badRequest("every is %q: %s", d.Every, err)
+		}
+	}
+	for key, value := range d.Meta {
+		if err := ops.SetMeta(&core.Job{}, key, value); err != nil {
+			return scheduleStatus{}, err
+		}
+		entry.Meta[key] = value
+	}
+	status, err := store(ctx, a.service, entry)
+	return scheduleStatus{status}, a.scheduleChanged("schedule.saved", name, err)
+}
+
+func (a *API) pauseSchedule(event string, paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {
+	return func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
+		status, err := scheduling.SetPaused(ctx, a.service, in.Name, paused)
+		return scheduleStatus{status}, a.scheduleChanged(event, in.Name, err)
+	}
+}
+
+// scheduleChanged logs a change that has succeeded.
+func (a *API) scheduleChanged(event, name string, err error) error {
+	if err == nil {
+		a.service.Logger().Info(event, "schedule", name)
+	}
+	return scheduleProblem(err)
+}
+
+func scheduleProblem(err error) error {
+	switch {
+	case errors.Is(err, schedule.ErrUnknown):
+		return problem(http.StatusNotFound, "%s", err)
+	case errors.Is(err, schedule.ErrExists), errors.Is(err, schedule.ErrInConfig):
+		return problem(http.StatusConflict, "%s", err)
+	}
+	return err
 }

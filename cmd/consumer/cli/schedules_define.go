@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/core"
+	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// scheduleFlags holds the flags that define a schedule.
+type scheduleFlags struct {
+	cmd     *cobra.Command
+	entry   schedule.Schedule
+	payload string
+	meta    []string
+}
+
+func addScheduleFlags(cmd *cobra.Command) *scheduleFlags {
+	s, f := &scheduleFlags{cmd: cmd}, cmd.Flags()
+	f.StringVar(&s.entry.Cron, "cron", "", "five cron fields, six with leading seconds, or a shortcut such as @daily")
+	f.StringVar(&s.entry.Timezone, "timezone", "", "IANA time zone of --cron; a new schedule has UTC")
+	durationVar(f, &s.entry.Every, "every", 0, "interval in whole seconds, instead of --cron")
+	f.StringVar((*string)(&s.entry.Missed), "missed", "", "ticks to publish when over a minute late: latest, all or skip; a new schedule has latest")
+	f.StringVar(&s.entry.Process, "process", "", "the process whose queue gets the jobs")
+	f.StringVar(&s.entry.Type, "type", "", "job type")
+	f.StringVar(&s.payload, "payload", "", "a JSON object or array, or @FILE to read it from a file (@- is stdin)")
+	f.StringArrayVar(&s.meta, "meta", nil, "set a meta field as `key=value`; repeatable")
+	return s
+}
+
+// parse completes the entry with --payload and --meta.
+func (s *scheduleFlags) parse(ctx context.Context) error {
+	if s.cmd.Flags().Changed("payload") {
+		const maxInput = 1 << 20 // the file may be indented
+		text, err := readPayload(ctx, s.payload, s.cmd.InOrStdin(), maxInput)
+		if err != nil {
+			return err
+		}
+		if !json.Valid([]byte(text)) {
+			return usageErrorf(`--payload is not valid JSON: write --payload='{"id":7}' or --payload=@FILE`)
+		}
+		s.entry.Payload = json.RawMessage(text)
+	}
+	s.entry.Meta = map[string]any{}
+	for _, pair := range s.meta {
+		key, text, ok := strings.Cut(pair, "=")
+		if !ok {
+			return usageErrorf("--meta=%q is not k=v", pair)
+		}
+		s.entry.Meta[key] = metaValue(key, text)
+		if err := ops.SetMeta(&core.Job{}, key, s.entry.Meta[key]); err != nil {
+			return usageErrorf("--meta %s: %w", pair, err)
+		}
+	}
+	return nil
+}
+
+// apply copies the flags that were given. One kind of timing replaces the other.
+func (s *scheduleFlags) apply(entry *schedule.Schedule) {
+	given := s.cmd.Flags().Changed
+	if given("cron") || given("every") {
+		entry.Cron, entry.Every = s.entry.Cron, s.entry.Every
+	}
+	if given("timezone") || given("every") {
+		entry.Timezone = s.entry.Timezone
+	}
+	if given("missed") {
+		entry.Missed = s.entry.Missed
+	}
+	if given("process") {
+		entry.Process = s.entry.Process
+	}
+	if given("type") {
+		entry.Type = s.entry.Type
+	}
+	if given("payload") {
+		entry.Payload = s.entry.Payload
+	}
+	for key, value := range s.entry.Meta {
+		entry.Meta[key] = value
+	}
+}
+
+func (p *program) schedulesCreateCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "create NAME (--cron=EXPR | --every=DURATION) --process=NAME --type=TYPE",
+		Short: "Create a run-time schedule",
+		Example: `  consumer schedules create report-42 --cron='0 6 * * MON' --timezone=Europe/Berlin --process=reports --type=report.build --payload='{"customer":42}'
+  consumer schedules create poll-42 --every=10m --process=feeds --type=feed.poll --replace`,
+	}
+	flags := addScheduleFlags(cmd)
+	replace := cmd.Flags().Bool("replace", false, "replace a run-time schedule of the same name")
+	return p.showingSchedule(cmd, func(ctx context.Context, service *host.Service, name string) (schedule.Status, error) {
+		switch err := flags.parse(ctx); {
+		case err != nil:
+			return schedule.Status{}, err
+		case flags.entry.Process == "":
+			return schedule.Status{}, usageErrorf("--process is missing: %s", host.KnownProcesses(service.Config()))
+		case flags.entry.Type == "":
+			return schedule.Status{}, usageErrorf("--type is missing")
+		}
+		if flags.entry.Name = name; *replace {
+			return scheduling.Save(ctx, service, flags.entry)
+		}
+		return scheduling.Create(ctx, service, flags.entry)
+	})
+}
+
+func (p *program) schedulesUpdateCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "update NAME",
+		Short:   "Change the given fields of a run-time schedule",
+		Example: "  consumer schedules update report-42 --cron='0 7 * * MON'",
+	}
+	flags := addScheduleFlags(cmd)
+	return p.showingSchedule(cmd, func(ctx context.Context, service *host.Service, name string) (schedule.Status, error) {
+		if err := flags.parse(ctx); err != nil {
+			return schedule.Status{}, err
+		}
+		return scheduling.Update(ctx, service, name, flags.apply)
+	})
+}

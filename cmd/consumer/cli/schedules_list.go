@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+func (p *program) schedulesListCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "ls",
+		Aliases: []string{"list"},
+		Short:   "List the schedules with their last and next run",
+		Example: "  consumer schedules ls -o json\n  consumer schedules ls --search=report- --state=paused",
+		Args:    noArgs,
+	}
+	var q schedule.Query
+	f := cmd.Flags()
+	f.StringVar(&q.Process, "process", "", "only schedules of this process")
+	f.StringVar(&q.Type, "type", "", "only schedules of exactly this job type")
+	f.StringVar(&q.Text, "search", "", "text in the name, in any case")
+	f.StringVar((*string)(&q.Source), "source", "", "config or runtime")
+	state := f.String("state", "", "active or paused")
+	limit := f.Int("limit", 0, "maximum number of schedules; 0 lists all")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		switch {
+		case *limit < 0:
+			return usageErrorf("--limit=%d is negative", *limit)
+		case *state == "active" || *state == "paused":
+			q.Paused = new(*state == "paused")
+		case *state != "":
+			return usageErrorf("--state=%s is neither active nor paused", *state)
+		}
+		service, err := p.openService()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		page, err := collectSchedules(cmd.Context(), service, q, cmp.Or(*limit, math.MaxInt))
+		if errors.Is(err, host.ErrInvalid) {
+			return err
+		}
+		err = errors.Join(brokerError(err), render(cmd, *output, page.Schedules, printSchedules))
+		if err == nil && page.Next != "" {
+			cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(*limit, "schedule", "schedules"))
+		}
+		return err
+	}
+	return cmd
+}
+
+// collectSchedules follows cursors until it has limit schedules or the listing ends.
+func collectSchedules(ctx context.Context, service *host.Service, q schedule.Query, limit int) (schedule.Page, error) {
+	all := []schedule.Status{}
+	for {
+		q.Limit = min(limit-len(all), schedule.MaxPageSize)
+		page, err := scheduling.List(ctx, service, q)
+		all, q.Cursor = append(all, page.Schedules...), page.Next
+		if err != nil || page.Next == "" || len(all) >= limit {
+			return schedule.Page{Schedules: all, Next: page.Next}, err
+		}
+	}
+}
+
+func printSchedules(w io.Writer, statuses []schedule.Status) {
+	t := newTable(w, "name", "when", "process", "type", "last run", "next run", "source", "state")
+	for _, s := range statuses {
+		when, last, next := scheduleTimes(s)
+		t.AppendRow(table.Row{s.Name, when, oneLine(s.Process, math.MaxInt), oneLine(s.Type, math.MaxInt), last, next, string(s.Source), scheduleState(s)})
+	}
+	t.Render()
+}
+
+func printSchedule(w io.Writer, s schedule.Status) {
+	line := func(label, value string) {
+		if value != "" {
+			fmt.Fprintf(w, "%-9s %s\n", label, oneLine(value, math.MaxInt))
+		}
+	}
+	when, last, next := scheduleTimes(s)
+	for _, field := range [][2]string{
+		{"name", s.Name}, {"source", string(s.Source)}, {"state", scheduleState(s)}, {"error", s.Error}, {"when", when}, {"missed", string(s.Missed)},
+		{"last run", last}, {"next run", next}, {"process", s.Process}, {"type", s.Type}, {"payload", string(s.Payload)},
+	} {
+		line(field[0], field[1])
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.Meta)) {
+		line("meta", key+"="+string(s.Meta[key]))
+	}
+}
+
+func scheduleTimes(s schedule.Status) (when, last, next string) {
+	when, last, next = "every "+s.Every, "-", "-"
+	if s.Cron != "" {
+		when = oneLine(s.Cron+" "+s.Timezone, math.MaxInt)
+	}
+	if s.LastRun != nil {
+		last = s.LastRun.Format(time.RFC3339)
+	}
+	if !s.Paused && !s.Shadowed && !s.NextRun.IsZero() {
+		next = s.NextRun.Format(time.RFC3339)
+	}
+	return when, last, next
+}
+
+func scheduleState(s schedule.Status) string {
+	switch {
+	case s.Shadowed:
+		return "shadowed"
+	case s.Paused:
+		return "paused"
+	case s.Error != "":
+		return "failing"
+	case time.Since(s.NextRun) > time.Minute:
+		return "overdue"
+	}
+	return "active"
+}

@@ -1,0 +1,180 @@
+package schedule
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/teststate"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+var testLane = lane{Queue: `a "queue" {x}`}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// addOverdue stores a schedule with one missed tick, at the epoch's first multiple of 50 years.
+func addOverdue(t *testing.T, c catalog, name string) {
+	t.Helper()
+	r, err := newRecord(schedule.Schedule{Name: name, Every: 50 * 365 * 24 * time.Hour, Process: "p", Type: "t", Payload: json.RawMessage(`{"n":12345678901234567890,"s":"<é>"}`)})
+	must(t, err)
+	r.Lane = testLane
+	must(t, c.save(t.Context(), nil, &r))
+}
+
+func edit(t *testing.T, c catalog, name string, change func(*record)) {
+	t.Helper()
+	must(t, c.modify(t.Context(), name, func(old *record, _ time.Time) error {
+		r := *old
+		change(&r)
+		return c.save(t.Context(), old, &r)
+	}))
+}
+
+func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		c, ctx := catalog{store: store}, t.Context()
+		for _, name := range []string{"changed", "deleted", "paused", "same"} {
+			addOverdue(t, c, name)
+		}
+		var published []string
+		d := &dispatcher{catalog: c, lane: testLane.String(), shadowed: func(string) bool { return false }, log: slog.New(slog.DiscardHandler)}
+		d.publish = func(_ context.Context, jobs []core.Outgoing) []error {
+			for _, out := range jobs {
+				published = append(published, out.Job.ID+string(out.Job.Payload))
+			}
+			edit(t, c, "changed", func(r *record) { r.Type = "new" })
+			edit(t, c, "paused", func(r *record) { r.Paused = true })
+			must(t, c.modify(ctx, "deleted", func(old *record, _ time.Time) error { return c.delete(ctx, old) }))
+			return nil
+		}
+		d.drain(ctx)
+		d.drain(ctx)
+		if len(published) != 4 || published[0] != `sched_changed_20191220T000000Z{"n":12345678901234567890,"s":"<é>"}` {
+			t.Errorf("published %v", published)
+		}
+		left, _, err := c.records(ctx, loadScript, "changed", "deleted", "paused", "same")
+		if err != nil || len(left) != 3 || left[0].Type != "new" || !left[1].Paused || slices.ContainsFunc(left, func(r record) bool { return r.lastRun == 0 }) {
+			t.Errorf("left %+v, %v", left, err)
+		}
+		if due, err := c.run(ctx, pollScript, "1000"); len(due) > 0 || err != nil {
+			t.Errorf("still due: %v, %v", due, err)
+		}
+	})
+}
+
+func TestLeaseExcludesOthersUntilItExpires(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		c, ctx := catalog{store: store}, t.Context()
+		lease := func(owner, millis string) int {
+			found, _, err := c.records(ctx, leaseScript, testLane.String(), owner, millis, "10")
+			must(t, err)
+			return len(found)
+		}
+		addOverdue(t, c, "s")
+		due, err := c.run(ctx, pollScript, "0")
+		if err != nil || len(due) != 2 || due[0] != testLane.String() || parseMillis(due[1]) >= 0 {
+			t.Fatalf("poll: %v, %v", due, err)
+		}
+		if lease("crashed", "0") != 1 || lease("second", "0") != 1 {
+			t.Fatal("an expired lease was not taken over")
+		}
+		_, err = c.run(ctx, renewScript, testLane.String(), "second", "600000", "s")
+		must(t, err)
+		_, err = c.run(ctx, finishScript, testLane.String(), "crashed", "s", "any", "0", "0", "0", "")
+		must(t, err)
+		edit(t, c, "s", func(r *record) { r.Type = "new" })
+		if lease("third", "0") != 0 {
+			t.Error("a renewed lease was lost")
+		}
+	})
+}
+
+func TestSaveChecksRevisionAndLimitsAndSurvivesALostReply(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		c := catalog{store: store}
+		save := func(name, revision, lane string) error {
+			return c.write(t.Context(), saveScript, name, "", revision, "{}", "{}", "", lane, "0", "0", "2", "1")
+		}
+		must(t, save("a", "r1", "lane"))
+		must(t, save("a", "r1", "lane"))
+		if err := save("a", "r2", "lane"); !errors.Is(err, errConflict) {
+			t.Errorf("stale revision: %v", err)
+		}
+		if err := save("b", "r3", "other"); !strings.Contains(fmt.Sprint(err), "queues with active") {
+			t.Errorf("second lane: %v", err)
+		}
+		must(t, save("b", "r4", "lane"))
+		if err := save("c", "r5", "lane"); !strings.Contains(fmt.Sprint(err), "delete some first") {
+			t.Errorf("third schedule: %v", err)
+		}
+		if listed, err := c.run(t.Context(), scanScript, "1", "10"); !slices.Equal(listed, []string{"b", "2", "{}"}) {
+			t.Errorf("listed %v, %v", listed, err)
+		}
+	})
+}
+
+func TestDeletingTheLastScheduleLeavesNoKeys(t *testing.T) {
+	t.Parallel()
+	backend := state.NewMemoryBackend()
+	c := catalog{store: state.New(backend, slog.Default())}
+	addOverdue(t, c, "s")
+	edit(t, c, "s", func(r *record) { r.Lane.Queue = "other" })
+	must(t, c.modify(t.Context(), "s", func(old *record, _ time.Time) error { return c.delete(t.Context(), old) }))
+	if keys := backend.Snapshot(); len(keys) > 0 {
+		t.Errorf("left %v", keys)
+	}
+}
+
+func TestPauseOfAConfigSchedule(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		var got []string
+		for _, action := range []pauseAction{readPause, endPause, setPause, readPause, endPause, readPause} {
+			paused, resumed, err := pauseState(t.Context(), store, "s", action)
+			must(t, err)
+			got = append(got, fmt.Sprint(paused, resumed > 1e12))
+		}
+		if want := "false false,false false,true false,true false,false true,false true"; strings.Join(got, ",") != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	})
+}
+
+func FuzzLaneNameRoundTrips(f *testing.F) {
+	f.Add("", "a b\n\"\xff`", true)
+	f.Add("p", "", false)
+	f.Fuzz(func(t *testing.T, process, queue string, onRedis bool) {
+		want := lane{process, queue, onRedis}
+		if got, err := parseLane(want.String()); got != want || err != nil {
+			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		}
+	})
+}
+
+func FuzzCursorIsRefusedOrInRange(f *testing.F) {
+	for _, seed := range []string{"c", "c-1", "c9007199254740991", "r7", "r1e3", "x1"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, cursor string) {
+		if index, number, err := checkQuery(schedule.Query{Cursor: cursor}); err == nil && (index < 0 || number < -1) {
+			t.Errorf("got %d and %d", index, number)
+		}
+	})
+}

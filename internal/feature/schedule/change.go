@@ -1,0 +1,213 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// Create adds a run-time schedule, which starts with its next tick.
+func Create(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
+	return define(ctx, s, entry.Name, func(old *record) (schedule.Schedule, error) {
+		if old != nil {
+			return entry, host.Errorf(schedule.ErrExists, "schedule %q exists already", entry.Name)
+		}
+		return entry, nil
+	})
+}
+
+// Save creates or replaces a run-time schedule. One that is paused stays paused.
+func Save(ctx context.Context, s *host.Service, entry schedule.Schedule) (schedule.Status, error) {
+	return define(ctx, s, entry.Name, func(*record) (schedule.Schedule, error) { return entry, nil })
+}
+
+// Update changes fields of a run-time schedule, but not its name. It may call edit several times.
+func Update(ctx context.Context, s *host.Service, name string, edit func(*schedule.Schedule)) (schedule.Status, error) {
+	return define(ctx, s, name, func(old *record) (schedule.Schedule, error) {
+		if old == nil {
+			return schedule.Schedule{}, unknown(s, name)
+		}
+		entry := old.schedule()
+		edit(&entry)
+		entry.Name = name
+		return entry, nil
+	})
+}
+
+// define stores the schedule that build makes of the stored one, which may be nil.
+func define(ctx context.Context, s *host.Service, name string, build func(old *record) (schedule.Schedule, error)) (status schedule.Status, err error) {
+	if _, ok := configured(s, name); ok {
+		return status, inConfig(name)
+	}
+	c, err := openCatalog(s)
+	if err != nil {
+		return status, err
+	}
+	err = c.modify(ctx, name, func(old *record, now time.Time) error {
+		entry, err := build(old)
+		if err != nil {
+			return err
+		}
+		r, err := check(s, entry)
+		if err != nil {
+			return err
+		}
+		if old != nil {
+			r.Paused, r.position, r.lastRun = old.Paused, old.position, old.lastRun
+		} else if err := checkOtherConfigs(ctx, c, name, now); err != nil {
+			return err
+		}
+		if old == nil || old.timing != r.timing {
+			r.position = now.UnixMilli()
+		}
+		status = r.status(s, now)
+		return c.save(ctx, old, &r)
+	})
+	if err != nil {
+		return schedule.Status{}, err
+	}
+	return status, nil
+}
+
+// check returns the record of a schedule whose jobs its process would accept.
+func check(s *host.Service, entry schedule.Schedule) (record, error) {
+	invalid := func(err error) (record, error) {
+		return record{}, host.Errorf(host.ErrInvalid, "schedule %q is invalid: %w", entry.Name, err)
+	}
+	if err := entry.Validate(); err != nil {
+		return invalid(err)
+	}
+	if entry.Name == "." || entry.Name == ".." {
+		return invalid(errors.New("the name must be usable as a URL path segment"))
+	}
+	process, err := s.Process(entry.Process)
+	if err != nil {
+		return record{}, err
+	}
+	r, recordErr := newRecord(entry)
+	job, err := timeline{schedule: entry}.tickJob(time.Now())
+	if err = cmp.Or(recordErr, err); err != nil {
+		return invalid(err)
+	}
+	if !utf8.Valid(job.Append(nil)) {
+		return invalid(errors.New("the payload or meta is not valid UTF-8"))
+	}
+	r.Lane = laneOf(s, process)
+	return r, cmp.Or(host.CheckPriority(process, job), host.CheckSize(process, job))
+}
+
+// checkOtherConfigs refuses a name that a running host has in a config that this program lacks.
+func checkOtherConfigs(ctx context.Context, c catalog, name string, now time.Time) error {
+	seen, err := c.store.Advance(ctx, anyTimingKey(name), 0)
+	if err == nil && now.Sub(time.UnixMilli(seen)) < 3*heartbeatInterval {
+		return host.Errorf(schedule.ErrInConfig, "a host has had schedule %q in its config within the last %s", name, 3*heartbeatInterval)
+	}
+	return err
+}
+
+// SetPaused pauses or resumes a schedule on all hosts. Ticks during a pause are never published.
+func SetPaused(ctx context.Context, s *host.Service, name string, paused bool) (status schedule.Status, err error) {
+	if entry, ok := configured(s, name); ok {
+		return setConfigPaused(ctx, s, entry, paused)
+	}
+	err = withStored(ctx, s, name, func(c catalog, old *record, now time.Time) error {
+		r := *old
+		if old.Paused == paused {
+			status = r.status(s, now)
+			return nil
+		}
+		r.Paused, r.position, r.failure = paused, now.UnixMilli(), ""
+		status = r.status(s, now)
+		return c.save(ctx, old, &r)
+	})
+	if err != nil {
+		return schedule.Status{}, err
+	}
+	return status, nil
+}
+
+func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedule, paused bool) (schedule.Status, error) {
+	store, err := hostsStore(s)
+	if err != nil {
+		return schedule.Status{}, err
+	}
+	action := endPause
+	if paused {
+		action = setPause
+	}
+	if _, _, err := pauseState(ctx, store, entry.Name, action); err != nil {
+		return schedule.Status{}, err
+	}
+	return Get(ctx, s, entry.Name)
+}
+
+// Delete removes a run-time schedule, also one that the config shadows. Published jobs stay.
+func Delete(ctx context.Context, s *host.Service, name string) error {
+	err := withStored(ctx, s, name, func(c catalog, old *record, _ time.Time) error { return c.delete(ctx, old) })
+	if _, ok := configured(s, name); ok && errors.Is(err, schedule.ErrUnknown) {
+		return inConfig(name)
+	}
+	return err
+}
+
+// Run publishes a schedule's job now, with a new id, even if it is paused. The ticks are not affected.
+func Run(ctx context.Context, s *host.Service, name string) (jobID string, err error) {
+	entry, ok := configured(s, name)
+	if !ok {
+		err = withStored(ctx, s, name, func(_ catalog, r *record, _ time.Time) error {
+			entry = r.schedule()
+			if entry.Process, ok = r.Lane.reachable(s); !ok && r.damage == nil {
+				return host.Errorf(host.ErrUnknownProcess, "schedule %q is for %s, which this program cannot publish to", name, r.Process)
+			}
+			return r.damage
+		})
+	}
+	if err != nil {
+		return "", err
+	}
+	job, err := entry.Job(time.Now())
+	if err != nil {
+		return "", err
+	}
+	job.ID = core.NewID()
+	return job.ID, errors.Join(s.Publish(ctx, entry.Process, []core.Outgoing{{Job: job}})...)
+}
+
+// withStored is catalog.modify for a schedule that must exist.
+func withStored(ctx context.Context, s *host.Service, name string, use func(catalog, *record, time.Time) error) error {
+	c, err := openCatalog(s)
+	if noCatalog(err) {
+		return fmt.Errorf("%w (%s)", unknown(s, name), err.Error())
+	} else if err != nil {
+		return err
+	}
+	return c.modify(ctx, name, func(old *record, now time.Time) error {
+		if old == nil {
+			return unknown(s, name)
+		}
+		return use(c, old, now)
+	})
+}
+
+func unknown(s *host.Service, name string) error {
+	var names []string
+	for _, entry := range s.Config().Schedules {
+		names = append(names, entry.Name)
+	}
+	if len(names) == 0 {
+		return fmt.Errorf("%w %q", schedule.ErrUnknown, name)
+	}
+	return fmt.Errorf("%w %q: the config has %s", schedule.ErrUnknown, name, strings.Join(names, ", "))
+}
+
+func inConfig(name string) error {
+	return host.Errorf(schedule.ErrInConfig, "schedule %q is defined in the config: pause it, or change it there", name)
+}

@@ -1,0 +1,199 @@
+package schedule
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+const (
+	rejectedDelay   = 30 * time.Second // before another attempt at a job that is invalid or too large
+	logInterval     = 30 * time.Second // between equal warnings about one lane
+	maxFailureBytes = 300
+)
+
+// dispatcher publishes the due ticks of one lane. One goroutine uses it at a time.
+type dispatcher struct {
+	catalog  catalog
+	lane     string
+	publish  core.PublishFunc
+	shadowed func(name string) bool
+	log      *slog.Logger
+	logged   map[string]time.Time // by event
+}
+
+// attempt is the work on one leased schedule. It updates the record's position and last run.
+type attempt struct {
+	record
+	table *schedule.Timetable // nil if the definition is unusable
+	ticks []time.Time
+	jobs  []core.Outgoing
+	err   error
+}
+
+// drain publishes batches until nothing is due.
+func (d *dispatcher) drain(ctx context.Context) {
+	for more := true; more && ctx.Err() == nil; {
+		var err error
+		if more, err = d.step(ctx); err != nil {
+			wait.Sleep(ctx, pollInterval)
+		}
+	}
+}
+
+// step leases a batch, publishes it and then stores the positions, so a crash can repeat a tick
+// but cannot lose it. It returns an error if the next batch would probably fail too.
+func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
+	ctx, cancel := wait.WithGrace(ctx, shutdownGrace, publishTimeout+leaseTime)
+	defer cancel()
+	lease := []string{d.lane, rand.Text()[:12], strconv.FormatInt(leaseTime.Milliseconds(), 10)}
+	leased, now, err := d.catalog.records(ctx, leaseScript, append(lease, strconv.Itoa(chunkSize))...)
+	if len(leased) == 0 {
+		return false, err
+	}
+	renewal := slices.Clone(lease)
+	for i := range leased {
+		renewal = append(renewal, leased[i].name)
+	}
+	defer wait.Every(ctx, leaseTime/3, func() {
+		_, _ = d.catalog.run(ctx, renewScript, renewal...) // the next renewal is still in time
+	})()
+
+	batch := d.plan(leased, now)
+	d.send(ctx, batch)
+	outcomes := slices.Clone(lease[:2])
+	for _, a := range batch {
+		outcomes = append(outcomes, a.outcome(now)...)
+	}
+	for { // giving up repeats the ticks
+		if _, err = d.catalog.run(ctx, finishScript, outcomes...); err == nil || !wait.Sleep(ctx, busyDelay) {
+			break
+		}
+	}
+	more = len(batch) == chunkSize
+	if more && !slices.ContainsFunc(batch, func(a *attempt) bool { return a.err == nil || a.rejected() }) {
+		err = batch[0].err
+	}
+	return more, err
+}
+
+// plan applies the policies for missed ticks and builds the jobs.
+func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
+	var missed, shadowed []string
+	tables := map[timing]*schedule.Timetable{}
+	for _, r := range leased {
+		a := &attempt{record: r, table: tables[r.timing]}
+		if batch = append(batch, a); a.table == nil || a.damage != nil {
+			if a.table, a.err = a.timetable(); a.err != nil {
+				continue
+			}
+			tables[r.timing] = a.table
+		}
+		if d.shadowed(a.name) {
+			a.position, shadowed = now.UnixMilli(), append(shadowed, a.name)
+			continue
+		}
+		line, stored := timeline{a.schedule(), a.table}, time.UnixMilli(a.position)
+		position := line.skipMissed(stored, now)
+		if a.position = position.UnixMilli(); line.hasTick(stored, position) {
+			missed = append(missed, a.name)
+		}
+		if a.ticks, a.jobs, a.err = line.due(position, now, maxBatch/len(leased)); a.err != nil {
+			a.table = nil
+		}
+	}
+	d.report(slog.LevelWarn, "schedule.missed", missed)
+	d.report(slog.LevelWarn, "schedule.shadowed", shadowed, "detail", "the config has a schedule of the same name; delete the run-time schedule")
+	return batch
+}
+
+// send publishes the jobs of a batch together. If one schedule's job keeps the others from being
+// sent, it tries again without that schedule.
+func (d *dispatcher) send(ctx context.Context, batch []*attempt) {
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	for pending := slices.DeleteFunc(slices.Clone(batch), func(a *attempt) bool { return len(a.jobs) == 0 }); len(pending) > 0; {
+		var jobs []core.Outgoing
+		for _, a := range pending {
+			jobs = append(jobs, a.jobs...)
+		}
+		errs := d.publish(ctx, jobs)
+		if errs == nil {
+			errs = make([]error, len(jobs))
+		}
+		var unsent []*attempt
+		for _, a := range pending {
+			own := errs[:len(a.jobs)]
+			errs = errs[len(own):]
+			if d.confirm(a, own); errors.Is(a.err, core.ErrNotSent) {
+				unsent = append(unsent, a)
+			}
+		}
+		if len(unsent) == len(pending) {
+			break
+		}
+		pending = unsent
+	}
+	var failed []string
+	var cause error
+	for _, a := range slices.Backward(batch) {
+		if a.err != nil {
+			failed, cause = append(failed, a.name), a.err
+		}
+	}
+	if slices.Reverse(failed); cause != nil {
+		d.report(slog.LevelError, "schedule.error", failed, "error", host.Masked(cause))
+	}
+}
+
+// confirm moves a schedule's position past its confirmed ticks.
+func (d *dispatcher) confirm(a *attempt, errs []error) {
+	var n int
+	if n, a.err = confirmed(a.jobs, errs); n > 0 {
+		a.position, a.lastRun = a.ticks[n-1].UnixMilli(), a.ticks[n-1].UnixMilli()
+		d.log.Debug("schedule.published", "schedule", a.name, "jobId", a.jobs[n-1].Job.ID, "ticks", n)
+	}
+	a.ticks, a.jobs = a.ticks[n:], a.jobs[n:]
+}
+
+// report logs an event for many schedules in one line that names the first.
+func (d *dispatcher) report(level slog.Level, event string, names []string, args ...any) {
+	if len(names) == 0 || time.Since(d.logged[event]) < logInterval {
+		return
+	}
+	if d.logged == nil {
+		d.logged = map[string]time.Time{}
+	}
+	d.logged[event] = time.Now()
+	d.log.Log(context.Background(), level, event, append([]any{"schedule", names[0], "schedules", len(names)}, args...)...)
+}
+
+// rejected reports whether the error concerns only this schedule.
+func (a *attempt) rejected() bool { return a.table == nil || errors.Is(a.err, core.ErrTooLarge) }
+
+// outcome returns the arguments of finishScript. A schedule that is still behind goes to the end
+// of the line. After an error it waits as long as its tick is late, which doubles the delay.
+func (a *attempt) outcome(now time.Time) []string {
+	due, failure := now.Add(rejectedDelay), ""
+	if !a.rejected() {
+		if due = a.table.Next(time.UnixMilli(a.position)); a.err != nil {
+			due = now.Add(min(max(now.Sub(due), busyDelay), maxBackoff))
+		} else if due.Before(now) {
+			due = now
+		}
+	}
+	if a.err != nil {
+		failure = errtext.Cut(host.Masked(a.err), maxFailureBytes)
+	}
+	return []string{a.name, a.revision, strconv.FormatInt(a.position, 10), strconv.FormatInt(a.lastRun, 10), formatMillis(due), failure}
+}

@@ -1,0 +1,62 @@
+package schedule
+
+import (
+	"fmt"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// lane is the destination of run-time schedules. Each lane has its own due times, so one whose
+// broker is down, or that no host knows, delays no other.
+//
+// A Go worker on Redis shares the default prefix with every program on that server without
+// having asked for it. So a host serves only the queues that it declares, on the same kind of broker.
+type lane struct {
+	Process string `json:"process,omitempty"` // empty without a config file
+	Queue   string `json:"queue"`
+	OnRedis bool   `json:"redis,omitempty"`
+}
+
+const laneFormat = "%q %q %t"
+
+// String is the lane's name in the store.
+func (l lane) String() string { return fmt.Sprintf(laneFormat, l.Process, l.Queue, l.OnRedis) }
+
+func parseLane(text string) (l lane, err error) {
+	_, err = fmt.Sscanf(text, laneFormat, &l.Process, &l.Queue, &l.OnRedis)
+	return l, err
+}
+
+func laneOf(s *host.Service, process *config.Process) lane {
+	if s.Config().Path != "" {
+		return lane{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis"}
+	}
+	driver, _ := s.CurrentDriver(process.Transport) // nil only if the Service is closed
+	_, onRedis := driver.(host.RedisDriver)
+	return lane{Queue: process.Queue, OnRedis: onRedis}
+}
+
+// declared returns the process of the config that receives the lane's jobs. Between config
+// files the name decides, so schedules follow a process to another queue or broker.
+func (l lane) declared(s *host.Service) (process string, ok bool) {
+	cfg := s.Config()
+	if l.Process != "" && cfg.Path != "" {
+		return l.Process, cfg.Process(l.Process) != nil
+	}
+	for _, p := range cfg.Processes {
+		if p.Queue == l.Queue && laneOf(s, p).OnRedis == l.OnRedis {
+			return p.Name, true
+		}
+	}
+	return "", false
+}
+
+// reachable is declared for an explicit request, which may also use a queue that is not declared.
+func (l lane) reachable(s *host.Service) (process string, ok bool) {
+	if process, ok = l.declared(s); ok || s.Config().Path != "" {
+		return process, ok
+	}
+	p, err := s.Process(l.Queue)
+	return l.Queue, err == nil && laneOf(s, p).OnRedis == l.OnRedis
+}

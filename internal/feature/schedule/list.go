@@ -1,0 +1,198 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+const defaultPageSize = 100 // beyond the schedules of the config
+
+// Get describes one schedule. The config's comes first if there are two of that name.
+func Get(ctx context.Context, s *host.Service, name string) (status schedule.Status, err error) {
+	if entry, ok := configured(s, name); ok {
+		if status, err = describe(entry); err != nil {
+			return status, err
+		}
+		return status, addState(ctx, s, entry, &status)
+	}
+	err = withStored(ctx, s, name, func(_ catalog, r *record, now time.Time) error {
+		status = r.status(s, now)
+		return nil
+	})
+	return status, err
+}
+
+// List returns a page of schedules. If the state store fails, it returns the error together with
+// the schedules of the config, which then lack their last runs and pauses.
+func List(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page, error) {
+	page, entries := schedule.Page{Schedules: []schedule.Status{}}, s.Config().Schedules
+	index, number, err := checkQuery(q)
+	if err != nil {
+		return page, err
+	}
+	q.Limit, q.Text = cmp.Or(q.Limit, len(entries)+defaultPageSize), strings.ToLower(q.Text)
+	for ; index < len(entries) && number < 0 && q.Source != schedule.SourceRuntime; index++ {
+		entry := entries[index]
+		status, invalid := describe(entry)
+		if invalid != nil {
+			return page, invalid
+		}
+		if err == nil {
+			err = addState(ctx, s, entry, &status)
+		}
+		if !matches(q, entry.Name, summary{Process: entry.Process, Type: entry.Type, Paused: status.Paused}) {
+			continue
+		}
+		if len(page.Schedules) == q.Limit {
+			page.Next = "c" + strconv.Itoa(index)
+			return page, err
+		}
+		page.Schedules = append(page.Schedules, status)
+	}
+	if err == nil && q.Source != schedule.SourceConfig {
+		err = addStored(ctx, s, q, max(number, 0), &page)
+	}
+	return page, err
+}
+
+// checkQuery decodes the cursor: "c" and the index of the next schedule of the config, or "r" and
+// the number of the previous run-time schedule. Before those, number is negative.
+func checkQuery(q schedule.Query) (index int, number int64, err error) {
+	switch {
+	case q.Limit < 0 || q.Limit > schedule.MaxPageSize:
+		return 0, 0, host.Errorf(host.ErrInvalid, "the limit %d is not between 0 and %d", q.Limit, schedule.MaxPageSize)
+	case !slices.Contains([]schedule.Source{"", schedule.SourceConfig, schedule.SourceRuntime}, q.Source):
+		return 0, 0, host.Errorf(host.ErrInvalid, "the source must be config or runtime, not %q", q.Source)
+	case q.Cursor == "":
+		return 0, -1, nil
+	}
+	switch n, err := strconv.ParseUint(q.Cursor[1:], 10, 53); {
+	case err == nil && q.Cursor[0] == 'c':
+		return int(min(n, 1<<30)), -1, nil
+	case err == nil && q.Cursor[0] == 'r':
+		return 0, int64(n), nil
+	}
+	return 0, 0, host.Errorf(host.ErrInvalid, "the cursor %q is not from a listing of schedules", q.Cursor)
+}
+
+// matches expects q.Text in lower case.
+func matches(q schedule.Query, name string, s summary) bool {
+	return cmp.Or(q.Process, s.Process) == s.Process && cmp.Or(q.Type, s.Type) == s.Type &&
+		(q.Paused == nil || *q.Paused == s.Paused) && strings.Contains(strings.ToLower(name), q.Text)
+}
+
+// addStored fills a page with the run-time schedules whose numbers are above after.
+func addStored(ctx context.Context, s *host.Service, q schedule.Query, after int64, page *schedule.Page) error {
+	c, err := openCatalog(s)
+	if noCatalog(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	var names []string
+	next := ""
+	for more := true; more && next == ""; {
+		replies, err := c.run(ctx, scanScript, strconv.FormatInt(after, 10), strconv.Itoa(chunkSize))
+		if err != nil {
+			return err
+		}
+		more = len(replies) == 3*chunkSize
+		for fields := range slices.Chunk(replies, 3) {
+			var found summary
+			_ = json.Unmarshal([]byte(fields[2]), &found) // the status reports a damaged record
+			if matches(q, fields[0], found) {
+				if len(page.Schedules)+len(names) == q.Limit {
+					next = "r" + strconv.FormatInt(after, 10)
+					break
+				}
+				names = append(names, fields[0])
+			}
+			after = parseMillis(fields[1])
+		}
+	}
+	for chunk := range slices.Chunk(names, chunkSize) {
+		records, now, err := c.records(ctx, loadScript, chunk...)
+		if err != nil {
+			return err
+		}
+		for i := range records {
+			page.Schedules = append(page.Schedules, records[i].status(s, now))
+		}
+	}
+	page.Next = next
+	return nil
+}
+
+// definition returns the fields of a status that do not depend on the time.
+func (r *record) definition(source schedule.Source) schedule.Status {
+	status := schedule.Status{
+		Name: r.name, Cron: r.Cron, Timezone: cmp.Or(r.Timezone, "UTC"), Missed: cmp.Or(r.Missed, schedule.MissedLatest),
+		Process: r.Process, Type: r.Type, Payload: r.Payload, Meta: r.Meta, Source: source, Paused: r.Paused, Error: r.failure,
+	}
+	if r.Every > 0 {
+		status.Every = r.Every.String()
+	}
+	return status
+}
+
+func (r *record) status(s *host.Service, now time.Time) schedule.Status {
+	status := r.definition(schedule.SourceRuntime)
+	_, status.Shadowed = configured(s, r.name)
+	table, err := r.timetable()
+	if err != nil {
+		status.Error = err.Error()
+		return status
+	}
+	if status.NextRun = table.Next(now); !r.Paused {
+		status.NextRun = table.Next(time.UnixMilli(r.position))
+	}
+	if r.lastRun > 0 {
+		setLastRun(&status, r.lastRun)
+	}
+	return status
+}
+
+func describe(entry schedule.Schedule) (schedule.Status, error) {
+	table, tableErr := entry.Timetable()
+	r, err := newRecord(entry)
+	if err = errors.Join(tableErr, err); err != nil {
+		return schedule.Status{}, fmt.Errorf("schedule %s: %w", entry.Name, err)
+	}
+	status := r.definition(schedule.SourceConfig)
+	status.NextRun = table.Next(time.Now())
+	return status, nil
+}
+
+// addState adds the last run and the pause to a schedule of the config.
+func addState(ctx context.Context, s *host.Service, entry schedule.Schedule, status *schedule.Status) error {
+	store, err := s.State()
+	if errors.Is(err, host.ErrEmbedded) { // only its host knows, as with the memory store
+		return nil
+	} else if err != nil {
+		return err
+	}
+	position, err := store.Advance(ctx, positionKey(entry), 0)
+	if err != nil {
+		return err
+	}
+	if position > 0 && position%1000 == 0 { // otherwise it is the starting position
+		setLastRun(status, position)
+	}
+	status.Paused, _, err = pauseState(ctx, store, entry.Name, readPause)
+	return err
+}
+
+func setLastRun(status *schedule.Status, millis int64) {
+	tick := time.UnixMilli(millis).In(status.NextRun.Location())
+	status.LastRun, status.LastJobID = &tick, schedule.Schedule{Name: status.Name}.JobID(tick)
+}

@@ -1,0 +1,117 @@
+package schedule
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// record is a run-time schedule as the catalog keeps it.
+type record struct {
+	name string
+	summary
+	content
+	progress
+	damage error // why the stored text cannot be read; such a record can still be replaced or deleted
+}
+
+// summary is what a listing filters by. It is stored apart from the content, which is larger.
+type summary struct {
+	timing
+	Missed  schedule.Missed `json:"missed,omitempty"`
+	Process string          `json:"process"`
+	Type    string          `json:"type"`
+	Paused  bool            `json:"paused,omitempty"`
+	Lane    lane            `json:"lane"`
+}
+
+type timing struct {
+	Cron     string        `json:"cron,omitempty"`
+	Timezone string        `json:"timezone,omitempty"`
+	Every    time.Duration `json:"every_ns,omitempty"`
+}
+
+type content struct {
+	Payload json.RawMessage            `json:"payload"`
+	Meta    map[string]json.RawMessage `json:"meta,omitempty"`
+}
+
+// progress is the part that scripts change. Times are Unix milliseconds on the store's clock.
+type progress struct {
+	revision          string // new after each change of the definition; empty if the schedule does not exist
+	position, lastRun int64
+	failure           string
+}
+
+// newRecord encodes a valid schedule.
+func newRecord(entry schedule.Schedule) (record, error) {
+	job, err := entry.Job(time.Now())
+	if err != nil {
+		return record{}, err
+	}
+	r := record{
+		name:    entry.Name,
+		summary: summary{timing: timing{entry.Cron, entry.Timezone, entry.Every}, Missed: entry.Missed, Process: entry.Process, Type: entry.Type},
+		content: content{Payload: job.Payload, Meta: map[string]json.RawMessage{}},
+	}
+	for key := range entry.Meta {
+		r.Meta[key] = job.Meta.Get(key)
+	}
+	return r, nil
+}
+
+func (r *record) schedule() schedule.Schedule {
+	entry := schedule.Schedule{
+		Name: r.name, Cron: r.Cron, Timezone: r.Timezone, Every: r.Every, Missed: r.Missed,
+		Process: r.Process, Type: r.Type, Payload: r.Payload, Meta: map[string]any{},
+	}
+	for key, value := range r.Meta {
+		entry.Meta[key] = value
+	}
+	return entry
+}
+
+// timetable can fail for a stored schedule, for example on a host that lacks its time zone.
+func (r *record) timetable() (*schedule.Timetable, error) {
+	if r.damage != nil {
+		return nil, r.damage
+	}
+	return r.schedule().Timetable()
+}
+
+func (r *record) encode() (summaryText, contentText string, err error) {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text) // writes one line for each value
+	encoder.SetEscapeHTML(false)
+	err = errors.Join(encoder.Encode(r.summary), encoder.Encode(r.content))
+	summaryText, contentText, _ = strings.Cut(strings.TrimSpace(text.String()), "\n")
+	return summaryText, contentText, err
+}
+
+// recordWidth is the number of replies for one record: name, summary, content and progress.
+const recordWidth = 4
+
+func decodeRecord(replies []string) record {
+	r := record{name: replies[0]}
+	if fields := strings.SplitN(replies[3], " ", 5); len(fields) == 5 { // see luaCommon
+		r.revision, r.failure = fields[0], fields[4]
+		r.position, r.lastRun = parseMillis(fields[1]), parseMillis(fields[2])
+	}
+	if err := errors.Join(json.Unmarshal([]byte(replies[1]), &r.summary), json.Unmarshal([]byte(replies[2]), &r.content)); err != nil {
+		r.damage = fmt.Errorf("read the stored definition: %w", err)
+	}
+	return r
+}
+
+// parseMillis reads a number that a script wrote. Redis may print a score with an exponent.
+func parseMillis(text string) int64 {
+	number, _ := strconv.ParseFloat(text, 64)
+	return int64(number)
+}
+
+func formatMillis(t time.Time) string { return strconv.FormatInt(max(t.UnixMilli(), 0), 10) }

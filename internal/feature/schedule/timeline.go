@@ -1,0 +1,75 @@
+package schedule
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// timeline decides which ticks of a schedule to publish. A position is a time up to which no
+// tick is left to publish.
+type timeline struct {
+	schedule schedule.Schedule
+	table    *schedule.Timetable
+}
+
+// hasTick reports whether there is a tick in (from, to].
+func (t timeline) hasTick(from, to time.Time) bool { return !t.table.Next(from).After(to) }
+
+// skipMissed moves a position past the missed ticks that the policy leaves out.
+func (t timeline) skipMissed(position, now time.Time) time.Time {
+	cutoff := now.Add(-missedAfter)
+	if !t.hasTick(position, cutoff) || t.schedule.Missed == schedule.MissedAll {
+		return position
+	}
+	if t.schedule.Missed != schedule.MissedSkip && !t.hasTick(cutoff, now) {
+		return t.beforeLastTick(position, cutoff)
+	}
+	return cutoff
+}
+
+// beforeLastTick returns a time just before the last tick in (low, high], by bisection.
+func (t timeline) beforeLastTick(low, high time.Time) time.Time {
+	for high.Sub(low) > time.Second {
+		if middle := low.Add(high.Sub(low) / 2); t.hasTick(middle, high) {
+			low = middle
+		} else {
+			high = middle
+		}
+	}
+	return low
+}
+
+// due returns the first ticks in (position, now] and their jobs.
+func (t timeline) due(position, now time.Time, limit int) (ticks []time.Time, jobs []core.Outgoing, err error) {
+	for tick := t.table.Next(position); !tick.After(now) && len(ticks) < limit; tick = t.table.Next(tick) {
+		job, err := t.tickJob(tick)
+		if err != nil {
+			return nil, nil, err
+		}
+		ticks, jobs = append(ticks, tick), append(jobs, core.Outgoing{Job: job})
+	}
+	return ticks, jobs, nil
+}
+
+func (t timeline) tickJob(tick time.Time) (*core.Job, error) {
+	job, err := t.schedule.Job(tick)
+	if err != nil {
+		return nil, err
+	}
+	return job, job.Meta.Set("publishId", "tick") // with the id, the same on every host
+}
+
+// confirmed counts the jobs before the first one that failed, and returns that one's error.
+func confirmed(jobs []core.Outgoing, errs []error) (int, error) {
+	for i, err := range errs {
+		if err != nil && !errors.Is(err, unique.ErrDuplicate) {
+			return i, fmt.Errorf("publish %s: %w", jobs[i].Job.ID, err)
+		}
+	}
+	return len(jobs), nil
+}

@@ -1,0 +1,73 @@
+package schedule
+
+import (
+	"encoding/json"
+	"errors"
+	"time"
+)
+
+// Errors of the operations on schedules, for errors.Is. After any of them nothing has changed.
+var (
+	// ErrUnknown means that no schedule has the given name.
+	ErrUnknown = errors.New("unknown schedule")
+	// ErrExists means that a run-time schedule already has the name of a new one.
+	ErrExists = errors.New("schedule exists")
+	// ErrInConfig means that the name belongs to the config, whose schedules cannot be changed or deleted.
+	ErrInConfig = errors.New("schedule is in the config")
+)
+
+// Source says where a schedule is defined.
+type Source string
+
+// The sources of schedules.
+const (
+	SourceConfig  Source = "config"  // the config file or consumer.WithSchedule
+	SourceRuntime Source = "runtime" // the state store
+)
+
+// Status describes a schedule for listings.
+type Status struct {
+	Name      string          `json:"name"`
+	Cron      string          `json:"cron,omitempty"`
+	Every     string          `json:"every,omitempty"`
+	Timezone  string          `json:"timezone" doc:"UTC if the schedule sets none."`
+	Process   string          `json:"process"`
+	Type      string          `json:"type"`
+	Payload   json.RawMessage `json:"payload"`
+	NextRun   time.Time       `json:"next_run" doc:"In the past if a run-time schedule is overdue. While paused, the tick that would follow a resume."`
+	LastRun   *time.Time      `json:"last_run"` // the last published tick; nil if none is known
+	LastJobID string          `json:"last_job_id,omitempty"`
+
+	Meta   map[string]json.RawMessage `json:"meta,omitempty"`
+	Missed Missed                     `json:"missed" enum:"latest,all,skip"`
+	Source Source                     `json:"source" enum:"config,runtime" doc:"Only runtime schedules can be changed and deleted."`
+	Paused bool                       `json:"paused"`
+	// Shadowed marks a run-time schedule that does not run, because the config has one of the same name.
+	Shadowed bool `json:"shadowed,omitempty" doc:"The config has a schedule of the same name, which runs instead. This one can only be deleted."`
+	// Error says why the latest attempt to publish a tick of a run-time schedule failed.
+	Error string `json:"error,omitempty" doc:"Why the latest attempt to publish a tick of a runtime schedule failed."`
+}
+
+// MaxPageSize is the largest Query.Limit.
+const MaxPageSize = 1000
+
+// Query selects schedules. Zero fields match all.
+type Query struct {
+	Process string
+	Type    string
+	// Text is a part of the name, in any case.
+	Text   string
+	Source Source
+	Paused *bool
+	// Limit defaults to 100 more than the config has.
+	Limit int
+	// Cursor is Next of the previous page.
+	Cursor string
+}
+
+// Page lists the schedules of the config in its order, then the run-time schedules, oldest first.
+type Page struct {
+	Schedules []Status
+	// Next is empty on the last page.
+	Next string
+}
