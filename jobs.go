@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -100,6 +101,13 @@ func (c *Client) Retry(ctx context.Context, id string) error {
 // SetPriority changes the priority of a waiting or delayed job.
 func (c *Client) SetPriority(ctx context.Context, id string, level core.Priority) error {
 	return c.useJobs(func(j *ops.Jobs) error { return j.SetPriority(ctx, id, level) })
+}
+
+// Reschedule moves a waiting job to an earlier or later time; a past time means now. The job keeps
+// its attempts. A running or finished job is [tracking.ErrWrongState], and a time past the job's
+// deadline is [tracking.ErrInvalid].
+func (c *Client) Reschedule(ctx context.Context, id string, at time.Time) error {
+	return c.useJobs(func(j *ops.Jobs) error { return j.Reschedule(ctx, id, at) })
 }
 
 // Remove cancels a job if it is unfinished, and deletes its record, log and dead letter.

@@ -26,6 +26,10 @@ func wrongState(r *record) error {
 	return fmt.Errorf("%w: job %q is %s", ErrWrongState, r.ID, r.State)
 }
 
+func publishedAgain(id string) error {
+	return fmt.Errorf("%w: job %q has just been published again", ErrWrongState, id)
+}
+
 func storeError(err error) error {
 	if err == nil || errors.Is(err, ErrInvalid) {
 		return err

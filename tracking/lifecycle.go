@@ -100,7 +100,11 @@ func (o *Options) expire(e *edit, now time.Time) {
 	case e.visible() && e.promote(now):
 		o.touch(e, now)
 	case e.cancelledUntil().After(now):
-		e.Job = Job{ID: e.ID, Seq: e.Seq, State: StateInactive}
+		process := ""
+		if slices.ContainsFunc(e.publishes, publish.stale) { // they count against its queue
+			process = e.Process
+		}
+		e.Job = Job{ID: e.ID, Seq: e.Seq, Process: process, State: StateInactive}
 		e.removed, e.due, e.earlierResult, e.origin = true, e.cancelledUntil(), nil, ""
 	default:
 		e.removed, e.deleted = true, true

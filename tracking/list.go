@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/errtext"
 )
 
 // MaxPageSize is the largest Query.Limit.
@@ -28,17 +29,19 @@ type Query struct {
 	Type    string
 	State   State
 
-	// Priority and Text are not indexed. One call examines at most 10,000 jobs, so a page
+	// Priority, Text and Cause are not indexed. One call examines at most 10,000 jobs, so a page
 	// can be short or empty and still have a Next cursor.
 	Priority *core.Priority
 	// Text must occur in the id, type, meta, payload or error, in any case. The job with
 	// exactly this id comes first, however old it is.
 	Text string
+	// Cause is the id of a failure cause. It matches the job's type and latest error.
+	Cause string
 
 	Ascending bool   // oldest first
 	Limit     int    // default 50
 	Cursor    string // Page.Next of the previous page
-	Offset    int    // jobs to skip; not with Priority or Text
+	Offset    int    // jobs to skip; not with Priority, Text or Cause
 	// MaxBytes ends a page early, with a Next cursor, once its jobs hold about this many bytes. 0 = no limit.
 	MaxBytes int
 }
@@ -49,7 +52,7 @@ type Page struct {
 	Next string `json:"next,omitempty"` // empty on the last page
 }
 
-func (q *Query) searches() bool { return q.Text != "" || q.Priority != nil }
+func (q *Query) searches() bool { return q.Text != "" || q.Priority != nil || q.Cause != "" }
 
 // normalize validates q, fills its defaults and returns the sequence number to start after.
 func (q *Query) normalize() (from int64, err error) {
@@ -61,10 +64,12 @@ func (q *Query) normalize() (from int64, err error) {
 	switch q.Limit = cmp.Or(q.Limit, 50); {
 	case q.Limit < 0 || q.Limit > MaxPageSize:
 		return 0, fmt.Errorf("%w: limit %d is not between 1 and %d", ErrInvalid, q.Limit, MaxPageSize)
+	case q.Cause != "" && !errtext.IsCauseID(q.Cause):
+		return 0, fmt.Errorf("%w: %q is not the id of a failure cause", ErrInvalid, q.Cause)
 	case q.Offset < 0:
 		return 0, fmt.Errorf("%w: offset %d is negative", ErrInvalid, q.Offset)
 	case q.Offset > 0 && q.searches():
-		return 0, fmt.Errorf("%w: a search by text or priority takes a cursor, not an offset", ErrInvalid)
+		return 0, fmt.Errorf("%w: a search by text, priority or cause takes a cursor, not an offset", ErrInvalid)
 	case q.Cursor != "":
 		if from, err = strconv.ParseInt(q.Cursor, 10, 64); err != nil || from < 0 || from > lastSeq {
 			return 0, fmt.Errorf("%w: cursor %q is not from a previous page", ErrInvalid, q.Cursor)
@@ -96,6 +101,9 @@ func (q *Query) covers(i index) bool {
 
 func (q *Query) matches(job *Job) bool {
 	if !q.covers(index{job.Process, job.Type, job.State}) || q.Priority != nil && *q.Priority != job.Priority {
+		return false
+	}
+	if q.Cause != "" && (job.Error == "" || errtext.CauseID(job.Type, job.Error) != q.Cause) {
 		return false
 	}
 	if q.Text == "" {

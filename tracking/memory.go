@@ -18,6 +18,7 @@ const (
 func NewMemoryStore() Store {
 	return &memoryStore{
 		maxBytes: memoryMaxBytes, entries: map[string]*memoryEntry{}, rows: map[string]*memoryRow{}, sizes: map[index]int64{},
+		stale:     map[string]map[string]int64{},
 		lastEvent: time.Now().UnixMicro(), // ids from before a restart then count as trimmed
 	}
 }
@@ -30,6 +31,7 @@ type memoryStore struct {
 	rows      map[string]*memoryRow   // by record key
 	order     []*memoryRow            // by seq; includes replaced rows until the next compaction
 	sizes     map[index]int64
+	stale     map[string]map[string]int64 // by process and name: due time in Unix milliseconds
 	bytes     int
 	seq       int64
 	worked    time.Duration
@@ -84,9 +86,11 @@ func (s *memoryStore) modifyLocked(id string, fn func(*entry)) error {
 	if err != nil {
 		return err
 	}
+	before := n.staleMessages()
 	if fn(n); !n.changed() {
 		return nil
 	}
+	s.updateStale(before, n.staleMessages())
 	for _, e := range n.records {
 		if e.changed {
 			s.put(e)

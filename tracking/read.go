@@ -50,8 +50,16 @@ func (t *Tracker) storedJob(ctx context.Context, r *record) (*core.Job, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.jobFrom(loaded)
+}
+
+// jobFrom is storedJob with the record as it was loaded later, or nil if it is gone.
+func (r *record) jobFrom(loaded *record) (*core.Job, error) {
+	if loaded == nil {
+		return nil, notFound(r.ID)
+	}
 	if want, got := r.current(), loaded.current(); want == nil || got == nil || !want.matches(&got.identity) {
-		return nil, fmt.Errorf("%w: job %q has just been published again", ErrWrongState, r.ID)
+		return nil, publishedAgain(r.ID)
 	}
 	job, err := core.Decode(loaded.envelope)
 	if err != nil {

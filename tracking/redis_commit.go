@@ -85,6 +85,7 @@ func (c *commit) addEntries(entries []redisEntry) {
 	var stamp [len(noStamp)]byte
 	_, _ = rand.Read(stamp[:]) // never fails
 	var deleted, due, notDue, marked, unmarked []any
+	var stale staleChanges
 	values := make([]any, 0, 2*len(entries))
 	for _, n := range entries {
 		id := n.records[0].member()
@@ -100,8 +101,10 @@ func (c *commit) addEntries(entries []redisEntry) {
 		}
 		if m := n.marker(); m != nil {
 			marked = append(marked, id, encode(nil, m, markerLayout))
+			stale.compare(n.stale, n.staleMessages())
 		} else if n.hadMarker {
 			unmarked = append(unmarked, id)
+			stale.compare(n.stale, nil)
 		}
 	}
 	c.add("HDEL", keyJobs, deleted...)
@@ -110,6 +113,7 @@ func (c *commit) addEntries(entries []redisEntry) {
 	c.add("ZADD", keyDue, due...)
 	c.add("HDEL", keyMarkers, unmarked...)
 	c.add("HSET", keyMarkers, marked...)
+	c.addStale(stale)
 }
 
 func (c *commit) addIndexes(edits []*edit) {

@@ -26,6 +26,7 @@ type redisEntry struct {
 	*entry
 	stamp     string
 	hadMarker bool
+	stale     []staleMessage
 }
 
 // parseEntry decodes a reply of HMGET on the records hash.
@@ -35,7 +36,9 @@ func parseEntry(m *entryMemory, id string, reply any) (n redisEntry, err error) 
 		data, n.stamp = data[:len(data)-len(noStamp)], data[len(data)-len(noStamp):]
 	}
 	if n.entry, err = m.decode(id, data); err == nil {
-		n.hadMarker = n.marker() != nil
+		if n.hadMarker = n.marker() != nil; n.hadMarker {
+			n.stale = n.staleMessages()
+		}
 	}
 	return n, err
 }

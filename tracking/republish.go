@@ -1,13 +1,17 @@
 package tracking
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // republishTimeout limits how long Republish locks a job.
@@ -27,34 +31,88 @@ func (r *record) checkUnlocked(now time.Time) error {
 func (t *Tracker) Republish(ctx context.Context, id string, publish func(context.Context, Job, *core.Job) error) error {
 	ctx, cancel := context.WithTimeout(ctx, republishTimeout)
 	defer cancel()
-	var old record
-	_, err := t.change(ctx, id, anyRecord, func(e *edit, now time.Time) error {
-		switch {
-		case e.State == StateActive:
-			return wrongState(&e.record)
-		case !e.hasPayload:
-			return fmt.Errorf("%w: the payload of job %q is not stored (see tracking.payloads and tracking.max_value_size)", ErrWrongState, id)
-		}
-		old, e.lockedUntil = e.record, now.Add(republishTimeout)
-		return old.checkUnlocked(now)
-	})
+	old, err := t.change(ctx, id, anyRecord, (*edit).lock)
 	if err != nil {
 		return err
 	}
-	next, err := t.nextRevision(ctx, &old)
+	next, err := t.storedJob(ctx, &old.record)
+	if err == nil {
+		next, err = t.nextRevision(&old.record, next)
+	}
 	if err == nil {
 		err = publish(ctx, old.Job, next)
 	}
-	return errors.Join(err, t.endRepublish(ctx, &old, err == nil))
+	return errors.Join(err, t.endRepublish(ctx, []*edit{old}, []error{err}))
 }
 
-// nextRevision builds the envelope that replaces old. A finished job gets all its attempts
-// back; a waiting one keeps its count.
-func (t *Tracker) nextRevision(ctx context.Context, old *record) (*core.Job, error) {
-	job, err := t.storedJob(ctx, old)
+// Replacement is one job of RepublishAll.
+type Replacement struct {
+	Current Job       // without payload and meta
+	Next    *core.Job // the envelope to publish
+}
+
+// RepublishAll is Republish for a batch of selected jobs whose state has not changed since. publish
+// returns one error per replacement. The result is one error per job, and the store's error.
+func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(context.Context, []Replacement) []error) ([]error, error) {
+	ctx, cancel := context.WithTimeout(ctx, republishTimeout)
+	defer cancel()
+	olds, errs, err := t.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+		if e.State != ref.State {
+			return wrongState(&e.record)
+		}
+		return e.lock(now)
+	})
 	if err != nil {
-		return nil, err
+		return errs, err
 	}
+	keys := make([]string, len(refs))
+	for i, ref := range refs {
+		keys[i] = ref.key
+	}
+	loaded, err := t.loadKeys(ctx, keys)
+	var batch []Replacement
+	var positions []int
+	for i, old := range olds {
+		if old == nil {
+			continue
+		}
+		var next *core.Job
+		if errs[i] = err; err == nil {
+			next, errs[i] = old.jobFrom(loaded[keys[i]])
+		}
+		if errs[i] == nil {
+			next, errs[i] = t.nextRevision(&old.record, next)
+		}
+		if errs[i] == nil {
+			batch, positions = append(batch, Replacement{old.Job, next}), append(positions, i)
+		}
+	}
+	if len(batch) > 0 {
+		for i, err := range publish(ctx, batch) {
+			errs[positions[i]] = err
+		}
+	}
+	return errs, cmp.Or(err, t.endRepublish(ctx, olds, errs))
+}
+
+// lock keeps other changes away from a job while it is republished.
+func (e *edit) lock(now time.Time) error {
+	switch {
+	case e.State == StateActive:
+		return wrongState(&e.record)
+	case !e.hasPayload:
+		return fmt.Errorf("%w: the payload of job %q is not stored (see tracking.payloads and tracking.max_value_size)", ErrWrongState, e.ID)
+	}
+	err := e.checkUnlocked(now)
+	if err == nil {
+		e.lockedUntil = now.Add(republishTimeout)
+	}
+	return err
+}
+
+// nextRevision turns the stored envelope of old into its replacement. A finished job gets all
+// its attempts back; a waiting one keeps its count.
+func (t *Tracker) nextRevision(old *record, job *core.Job) (_ *core.Job, err error) {
 	if old.State.Finished() {
 		if job, err = deadletter.Revive(job, time.Now()); err != nil {
 			return nil, err
@@ -70,27 +128,42 @@ func (t *Tracker) nextRevision(ctx context.Context, old *record) (*core.Job, err
 	return job, nil
 }
 
-// endRepublish unlocks a job and, if it was replaced, cancels its old publish. The new
-// one may already have completed and been removed.
-func (t *Tracker) endRepublish(ctx context.Context, old *record, replaced bool) error {
+// endRepublish unlocks the jobs that are not nil, and cancels the old publish of those without
+// an error. The new one may already have completed and been removed.
+func (t *Tracker) endRepublish(ctx context.Context, olds []*edit, errs []error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), republishTimeout)
 	defer cancel()
 	flushErr := t.Flush(ctx)
+	byID := map[string][]int{}
+	for i, old := range olds {
+		if old != nil {
+			byID[old.ID] = append(byID[old.ID], i)
+		}
+	}
 	now, markers := time.Now(), map[string]*marker{}
-	err := t.store.modify(ctx, []string{old.ID}, func(n *entry) {
-		e := n.at(old.key())
-		if e == nil {
-			return
-		}
-		e.lockedUntil = time.Time{}
-		for i := range e.publishes {
-			if p := &e.publishes[i]; replaced && p.live() && p.matches(&old.current().identity) {
-				t.options.cancelPublish(e, p, now)
+	unlock := func(n *entry) {
+		for _, i := range byID[n.id] {
+			e := n.at(olds[i].key())
+			if e == nil {
+				continue
 			}
+			e.lockedUntil = time.Time{}
+			for k := range e.publishes {
+				if p := &e.publishes[k]; errs[i] == nil && p.live() && p.matches(&olds[i].current().identity) {
+					t.options.cancelPublish(e, p, now)
+				}
+			}
+			t.options.touch(e, now)
 		}
-		t.options.touch(e, now)
 		markers[n.id] = n.marker()
-	})
+	}
+	// Giving up would let both publishes run, so a short outage is waited for.
+	ids := slices.Collect(maps.Keys(byID))
+	err := t.store.modify(ctx, ids, unlock)
+	for err != nil && slices.Contains(errs, nil) && time.Since(now) < commitWait && wait.Sleep(ctx, 100*time.Millisecond) {
+		flushErr = t.Flush(ctx)
+		err = t.store.modify(ctx, ids, unlock)
+	}
 	if err == nil {
 		t.applyMarkers(markers, t.heldRuns())
 	}

@@ -99,6 +99,9 @@ func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState
 	if err != nil {
 		return err
 	}
+	if s.after == 0 && scan.state == StateInactive && scan.hosted {
+		_ = t.store.forgetStale(ctx, scan.process, now.Add(-t.options.retention(StateInactive))) // repeated in the next pass
+	}
 	if s.after == 0 {
 		s.earliest = now.Add(min(t.options.retention(scan.state), maxScanPause))
 	}

@@ -30,6 +30,11 @@ type Store interface {
 	// headroom is how many bytes may be added. If it is negative, records should be evicted.
 	headroom(ctx context.Context) (bytes int64, full bool, err error)
 
+	// countStale counts the stale messages of a process that are due at now, and the others.
+	countStale(ctx context.Context, process string, now time.Time) (due, delayed int64, err error)
+	// forgetStale stops counting some stale messages that were due before a time.
+	forgetStale(ctx context.Context, process string, before time.Time) error
+
 	check(ctx context.Context) error
 	addresses() []string
 	processes(ctx context.Context) ([]string, error)

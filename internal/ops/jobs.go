@@ -76,6 +76,26 @@ func (j *Jobs) SetPriority(ctx context.Context, id string, priority core.Priorit
 	})
 }
 
+// maxDelay is well within time.Duration.
+const maxDelay = 100 * 365 * 24 * time.Hour
+
+// Reschedule moves a waiting job to an earlier or later time. A past time means now.
+func (j *Jobs) Reschedule(ctx context.Context, id string, at time.Time) error {
+	if at.IsZero() || time.Until(at) > maxDelay {
+		return host.Errorf(tracking.ErrInvalid, "the new time must be set and within 100 years, not %s", at.UTC().Format(time.RFC3339))
+	}
+	return j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
+		if current.State.Finished() {
+			return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can be rescheduled", id, current.State)
+		}
+		delay := max(time.Until(at), 0)
+		if deadline, set := next.Meta.Deadline(); set && time.Until(deadline) <= delay {
+			return host.Errorf(tracking.ErrInvalid, "job %q would miss its deadline, %s", id, deadline.UTC().Format(time.RFC3339))
+		}
+		return j.publish(ctx, current, next, delay)
+	})
+}
+
 // SetState is Retry for StateInactive and Cancel for StateDiscarded. Only a worker can
 // move a job to any other state.
 func (j *Jobs) SetState(ctx context.Context, id string, state tracking.State) error {
@@ -130,33 +150,6 @@ type samePublish struct{ job tracking.Job }
 
 func (s samePublish) Match(e *deadletter.Entry) bool {
 	return e.Record.Job != nil && s.job.Describes(e.Record.Job)
-}
-
-// publish sends a replacement past the other features, to which it is not a new job.
-func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job, delay time.Duration) error {
-	process, err := j.service.Process(current.Process)
-	if err != nil {
-		return err
-	}
-	port, err := j.service.Port(ctx, process.Name)
-	if err != nil {
-		return err
-	}
-	if reviver, ok := port.(deadletter.Reviver); ok && !current.StartedAt.IsZero() && delay <= 0 {
-		port = revivingPort{port, reviver}
-	}
-	publisher := core.NewPublisher(host.LimitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(j.Extension(process.Name)))
-	return publisher.PublishAfter(ctx, next, delay)
-}
-
-// revivingPort reaches one process only, and not the other subscribers of its topic.
-type revivingPort struct {
-	core.PublishPort
-	deadletter.Reviver
-}
-
-func (p revivingPort) Publish(ctx context.Context, msgs []core.Message) []error {
-	return p.PublishRevived(ctx, msgs)
 }
 
 // trackReplay makes a replay update the jobs' records after each batch. If the store fails, the

@@ -2,13 +2,28 @@ package ops
 
 import (
 	"context"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
 )
+
+// reconcileTimeout keeps a slow tracking store from delaying the broker's counts.
+const reconcileTimeout = time.Second
 
 // reconcile removes from a broker's counts the messages that tracking knows will not run. It
 // returns how many of the delayed jobs wait for a retry, or nil if that is unknown.
-func reconcile(context.Context, *host.Service, string, *core.QueueStats) (retrying *int64) {
-	return nil
+func reconcile(ctx context.Context, s *host.Service, process string, stats *core.QueueStats) (retrying *int64) {
+	tracker, ok := host.Lookup[*tracking.Tracker](s)
+	if !ok || !tracker.Healthy() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
+	defer cancel()
+	n, err := tracker.Reconcile(ctx, process, stats)
+	if err != nil {
+		return nil
+	}
+	return &n
 }

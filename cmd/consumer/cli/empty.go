@@ -1,5 +1,39 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
 
-func (p *program) emptyCommand() *cobra.Command { return &cobra.Command{Use: "empty", Hidden: true} }
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+func (p *program) emptyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "empty --process=NAME",
+		Short: "Delete the waiting jobs of a queue",
+		Long: `Delete the ready and delayed jobs of a process permanently. Running jobs and dead letters stay.
+The command shows the count and asks first. On Kafka, stop the workers of the process before.`,
+		Example: "  consumer empty --process=orders --dry-run\n  consumer empty --process=orders --yes",
+		Args:    noArgs,
+	}
+	var flags actionFlags
+	flags.register(cmd)
+	name := cmd.Flags().String("process", "", "the process whose queue to empty")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *name == "" {
+			return usageErrorf("empty needs --process=NAME")
+		}
+		service, process, err := p.openProcess(*name)
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		return brokerError(p.runAction(cmd, flags, bulkAction{
+			verb: "Delete", done: "deleted", scope: " of " + process.Name,
+			run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {
+				return ops.Empty(cmd.Context(), service, process.Name, options)
+			},
+		}))
+	}
+	return cmd
+}

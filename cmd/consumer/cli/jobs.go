@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"math"
 
 	"github.com/spf13/cobra"
 
@@ -19,9 +16,10 @@ func (p *program) jobsCommand() *cobra.Command {
 		p.jobsListCommand(),
 		p.jobsShowCommand(),
 		p.jobsLogsCommand(),
-		p.jobsChangeCommand("retry", "Run finished jobs again, or delayed jobs now", "queued", (*ops.Jobs).Retry),
-		p.jobsChangeCommand("cancel", "Cancel waiting, delayed or running jobs", "cancelled", (*ops.Jobs).Cancel),
-		p.jobsChangeCommand("rm", "Cancel jobs and delete their records, logs and dead letters", "removed", (*ops.Jobs).Remove),
+		p.jobsChangeCommand(jobsChange{"retry", "Run finished jobs again, or delayed jobs now", "Retry", "queued", ops.ActionRetry, (*ops.Jobs).Retry}),
+		p.jobsChangeCommand(jobsChange{"cancel", "Cancel waiting, delayed or running jobs", "Cancel", "cancelled", ops.ActionCancel, (*ops.Jobs).Cancel}),
+		p.jobsChangeCommand(jobsChange{"rm", "Cancel jobs and delete their records, logs and dead letters", "Remove", "removed", ops.ActionRemove, (*ops.Jobs).Remove}),
+		p.jobsRescheduleCommand(),
 	)
 }
 
@@ -58,30 +56,4 @@ func oneJobID(cmd *cobra.Command, args []string) error {
 
 func jobProcessFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("process", "", "process of the job, if several have its id")
-}
-
-// jobsChangeCommand applies change to each id. A job that refuses it does not stop the others.
-func (p *program) jobsChangeCommand(name, short, done string, change func(*ops.Jobs, context.Context, string) error) *cobra.Command {
-	cmd := &cobra.Command{Use: name + " ID...", Short: short, Args: someJobIDs, Example: "  consumer jobs " + name + " close-order-7"}
-	process := jobProcessFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
-		return p.withJobs(func(_ *host.Service, jobs *ops.Jobs) (failures error) {
-			for _, id := range ids {
-				err := change(jobs.In(*process), cmd.Context(), id)
-				if err == nil {
-					_, err = fmt.Fprintln(cmd.OutOrStdout(), done, oneLine(id, math.MaxInt))
-				}
-				if errors.Is(err, tracking.ErrAmbiguous) {
-					failures = errors.Join(failures, fmt.Errorf("%w with --process", err))
-					continue
-				}
-				failures = errors.Join(failures, err)
-				if err != nil && !errors.Is(err, tracking.ErrNotFound) && !errors.Is(err, tracking.ErrWrongState) {
-					break
-				}
-			}
-			return failures
-		})
-	}
-	return cmd
 }

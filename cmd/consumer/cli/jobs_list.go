@@ -16,26 +16,46 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
+// jobFilter holds the flags that select tracked jobs.
+type jobFilter struct {
+	tracking.Query
+	priority string
+}
+
+func (j *jobFilter) register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&j.Process, "process", "", "only jobs of this process")
+	f.StringVar(&j.Type, "type", "", "only jobs of exactly this type")
+	f.StringVar((*string)(&j.State), "state", "", "inactive (ready), delayed, active (running), failed (retrying), complete, dead or discarded")
+	f.StringVar(&j.Text, "search", "", "text in the id, type, meta, payload or error, in any case")
+	f.StringVar(&j.priority, "priority", "", "critical, high, medium, normal or low")
+	f.StringVar(&j.Cause, "cause", "", "only jobs whose latest error has the failure cause with this id")
+}
+
+func (j *jobFilter) query() (tracking.Query, error) {
+	q := j.Query
+	if level, ok := core.ParsePriority(j.priority); ok {
+		q.Priority = &level
+	} else if j.priority != "" {
+		return q, usageErrorf("--priority=%s is not critical, high, medium, normal or low", j.priority)
+	}
+	return q, nil
+}
+
 func (p *program) jobsListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List tracked jobs, newest first", Args: noArgs,
 		Example: "  consumer jobs ls --process=orders --state=active\n  consumer jobs ls --search=A-1007 -o json",
 	}
-	var q tracking.Query
-	f := cmd.Flags()
-	f.StringVar(&q.Process, "process", "", "only jobs of this process")
-	f.StringVar(&q.Type, "type", "", "only jobs of exactly this type")
-	f.StringVar((*string)(&q.State), "state", "", "inactive, delayed, active, failed, complete, dead or discarded")
-	f.StringVar(&q.Text, "search", "", "text in the id, type, meta, payload or error")
-	f.BoolVar(&q.Ascending, "oldest-first", false, "list the oldest jobs first")
-	priority := f.String("priority", "", "critical, high, medium, normal or low")
-	limit := f.Int("limit", 50, "maximum number of jobs; 0 lists all")
+	var filter jobFilter
+	filter.register(cmd)
+	cmd.Flags().BoolVar(&filter.Ascending, "oldest-first", false, "list the oldest jobs first")
+	limit := cmd.Flags().Int("limit", 50, "maximum number of jobs; 0 lists all")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if level, ok := core.ParsePriority(*priority); ok {
-			q.Priority = &level
-		} else if *priority != "" {
-			return usageErrorf("--priority=%s is not critical, high, medium, normal or low", *priority)
+		q, err := filter.query()
+		if err != nil {
+			return err
 		}
 		if *limit < 0 {
 			return usageErrorf("--limit=%d is negative", *limit)

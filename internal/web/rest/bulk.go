@@ -1,3 +1,84 @@
 package rest
 
-func (a *API) addBulk() {}
+import (
+	"context"
+	"fmt"
+
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// maxBulkActions bounds the memory of the bulk actions that run at once.
+const maxBulkActions = 4
+
+// ActionBounds are the members that all bulk actions take.
+type ActionBounds struct {
+	Limit  int  `json:"limit,omitempty" minimum:"1" doc:"Act on at most this many jobs, oldest first. Pass the count that the user has confirmed."`
+	DryRun bool `json:"dry_run,omitempty" doc:"Only count."`
+}
+
+// jobSelection has the filters of the job list. All its conditions must match.
+type jobSelection struct {
+	IDs      []string `json:"ids,omitempty" minItems:"1" maxItems:"10000" nullable:"false"`
+	Process  string   `json:"process,omitempty"`
+	Type     string   `json:"type,omitempty"`
+	State    string   `json:"state,omitempty" enum:"inactive,delayed,active,failed,complete,dead,discarded"`
+	Priority priority `json:"priority,omitempty"`
+	Text     string   `json:"q,omitempty" doc:"Text in the id, type, meta, payload or error, in any case."`
+	Cause    string   `json:"cause,omitempty" doc:"The id of a failure cause."`
+	All      bool     `json:"all,omitempty" doc:"Required if there are no ids and no filter."`
+	ActionBounds
+}
+
+type (
+	bulkInput  struct{ Body jobSelection }
+	emptyInput struct {
+		NamePath
+		Body ActionBounds
+	}
+)
+
+func (a *API) addBulk() {
+	running := make(slots, maxBulkActions)
+	for action, summary := range map[ops.Action]string{
+		ops.ActionRetry:  "Run the selected finished jobs again, and delayed or retrying ones now",
+		ops.ActionCancel: "Cancel the selected unfinished jobs",
+		ops.ActionRemove: "Cancel the selected jobs and delete their records and dead letters",
+	} {
+		op := operation(fmt.Sprint("POST /job-actions/", action), fmt.Sprint(action, "-jobs"), summary)
+		handleAction(a, op, running, func(ctx context.Context, in *bulkInput, progress func(tracking.ActionReport)) (report tracking.ActionReport, err error) {
+			selection, err := in.Body.parse()
+			if err != nil {
+				return report, err
+			}
+			jobs, err := ops.JobsOf(a.service)
+			if err != nil {
+				return report, err
+			}
+			return jobs.Apply(ctx, action, selection, in.Body.options(progress))
+		})
+	}
+	handleAction(a, operation("POST /processes/{name}/empty", "empty-queue", "Delete the ready and delayed jobs of a queue"), running,
+		func(ctx context.Context, in *emptyInput, progress func(tracking.ActionReport)) (tracking.ActionReport, error) {
+			if _, err := a.configured(in.Name); err != nil {
+				return tracking.ActionReport{}, err
+			}
+			return ops.Empty(ctx, a.service, in.Name, in.Body.options(progress))
+		})
+}
+
+func (b ActionBounds) options(progress func(tracking.ActionReport)) tracking.ActionOptions {
+	return tracking.ActionOptions{DryRun: b.DryRun, Limit: b.Limit, Progress: progress}
+}
+
+func (s jobSelection) parse() (tracking.Selection, error) {
+	selection := tracking.Selection{
+		IDs: s.IDs, Process: s.Process, Type: s.Type, State: tracking.State(s.State), Text: s.Text, Cause: s.Cause, All: s.All,
+	}
+	if s.Priority == "" {
+		return selection, nil
+	}
+	level, err := s.Priority.level()
+	selection.Priority = &level
+	return selection, err
+}

@@ -33,7 +33,7 @@ func (r *jobReader) fill(ctx context.Context) error {
 		r.chunk, r.query.Cursor, r.query.Offset = found.Jobs, found.Next, 0
 		r.query.Limit -= len(found.Jobs)
 		// A chunk below both limits means that a search has examined as many jobs as it may.
-		searches := query.Text != "" || query.Priority != nil
+		searches := query.Text != "" || query.Priority != nil || query.Cause != ""
 		exhausted := searches && len(found.Jobs) < query.Limit && valueBytes(found.Jobs) < chunkBytes/2
 		r.done = found.Next == "" || r.query.Limit == 0 || exhausted
 	}

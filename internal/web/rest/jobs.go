@@ -3,6 +3,7 @@ package rest
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -43,12 +44,18 @@ type listJobsInput struct {
 	Paging
 	State    string `query:"state" enum:"inactive,delayed,active,failed,complete,dead,discarded"`
 	Priority string `query:"priority" doc:"A name or a number."`
-	Text     string `query:"q" doc:"Text in the id, type, meta, payload or error."`
+	Text     string `query:"q" doc:"Text in the id, type, meta, payload or error, in any case."`
+	Cause    string `query:"cause" doc:"The id of a failure cause."`
 	Order    string `query:"order" enum:"asc,desc" default:"desc"`
 }
 
 type priorityChange struct {
 	Priority priority `json:"priority"`
+}
+
+type timeChange struct {
+	At      *time.Time `json:"at,omitempty" doc:"The new time. A past time means now."`
+	DelayMS *int64     `json:"delay_ms,omitempty" minimum:"0" doc:"The new time in milliseconds from now, instead of at."`
 }
 
 type stateChange struct {
@@ -97,6 +104,7 @@ func (a *API) addJobs() {
 		func(ctx context.Context, jobs *ops.Jobs, in *jobInput[priorityChange]) error {
 			return setPriority(ctx, jobs, in.ID, in.Body.Priority)
 		})
+	changeJob(a, operation("POST /jobs/{id}/reschedule", "reschedule-job", "Move a waiting job to an earlier or later time"), reschedule)
 }
 
 // readJobs registers an operation that needs tracking and answers with JSON.
@@ -137,7 +145,7 @@ func changeJob[In any](a *API, op huma.Operation, fn func(context.Context, *ops.
 
 func listJobs(ctx context.Context, jobs *ops.Jobs, in *listJobsInput, out *listWriter) (err error) {
 	query := tracking.Query{
-		Process: in.Process, Type: in.Type, State: tracking.State(in.State), Text: in.Text,
+		Process: in.Process, Type: in.Type, State: tracking.State(in.State), Text: in.Text, Cause: in.Cause,
 		Ascending: in.Order == "asc", Limit: in.Limit, Cursor: in.Cursor,
 	}
 	if in.Priority != "" {
@@ -149,6 +157,19 @@ func listJobs(ctx context.Context, jobs *ops.Jobs, in *listJobsInput, out *listW
 	}
 	out.nextCursor, err = eachJob(ctx, jobs, query, func(job tracking.Job) error { return out.add(job) })
 	return err
+}
+
+func reschedule(ctx context.Context, jobs *ops.Jobs, in *jobInput[timeChange]) error {
+	switch at, delay := in.Body.At, in.Body.DelayMS; {
+	case (at == nil) == (delay == nil):
+		return badRequest("give either at or delay_ms")
+	case at != nil:
+		return jobs.Reschedule(ctx, in.ID, *at)
+	case *delay > maxDelayMS:
+		return badRequest("a delay of %d ms is not between 0 and 100 years", *delay)
+	default:
+		return jobs.Reschedule(ctx, in.ID, time.Now().Add(time.Duration(*delay)*time.Millisecond))
+	}
 }
 
 func setPriority(ctx context.Context, jobs *ops.Jobs, id string, p priority) error {

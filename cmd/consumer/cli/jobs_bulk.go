@@ -1,0 +1,142 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// actionFlags are the flags that all bulk actions take.
+type actionFlags struct {
+	dryRun, yes bool
+	limit       int
+	output      *outputFlag
+}
+
+func (f *actionFlags) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "count without changing anything")
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	cmd.Flags().IntVar(&f.limit, "limit", 0, "at most this many jobs, oldest first (0 = all)")
+	f.output = addOutputFlag(cmd)
+}
+
+// bulkAction is a bulk action with the words for it.
+type bulkAction struct {
+	verb, done string // "Retry", "queued"
+	scope      string // follows the count, such as " of orders"
+	run        func(tracking.ActionOptions) (tracking.ActionReport, error)
+}
+
+// errNotConfirmed is returned when the user does not confirm a bulk action.
+var errNotConfirmed = errors.New("nothing was changed")
+
+// runAction counts the jobs, asks, and then acts on at most that many.
+func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAction) error {
+	expected, err := action.run(tracking.ActionOptions{DryRun: true, Limit: flags.limit})
+	if err != nil {
+		return err
+	}
+	if flags.dryRun {
+		return render(cmd, *flags.output, expected, func(w io.Writer, r tracking.ActionReport) {
+			fmt.Fprintf(w, "%s would be %s%s\n", action.describe(r), action.done, leftOut(r))
+		})
+	}
+	if expected.Done == 0 && !expected.Incomplete {
+		return action.report(cmd, flags, expected, nil)
+	}
+	if err := p.confirmAction(cmd, flags.yes, action.verb+" "+action.describe(expected)); err != nil {
+		return err
+	}
+	limit := expected.Done
+	if expected.Incomplete { // the user has agreed to more
+		limit = flags.limit
+	}
+	bar := p.startProgress(action.done, func() (int64, error) { return int64(expected.Done + expected.Skipped), nil })
+	report, err := action.run(tracking.ActionOptions{Limit: limit, Progress: func(r tracking.ActionReport) { bar.at(r.Done+r.Skipped+r.Failed, r.Done) }})
+	bar.end()
+	report.Skipped, report.Detail = max(report.Skipped, expected.Skipped), cmp.Or(report.Detail, expected.Detail) // ids after the limit are not read
+	return action.report(cmd, flags, report, err)
+}
+
+func (p *program) confirmAction(cmd *cobra.Command, yes bool, question string) error {
+	switch {
+	case yes:
+		cmd.PrintErrln(question + ".")
+		return nil
+	case !isTerminal(p.process.Stdin):
+		return usageErrorf("this would %s: add --yes to confirm", strings.ToLower(question[:1])+question[1:])
+	}
+	cmd.PrintErr(question + "? [y/N] ")
+	answer, err := interruptible(cmd.Context(), func() (string, error) {
+		line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // EOF ends the answer
+		return line, nil
+	})
+	switch {
+	case err != nil:
+		cmd.PrintErrln()
+		return fmt.Errorf("%w: %w", errNotConfirmed, cmd.Context().Err())
+	case slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))):
+		return nil
+	}
+	return errNotConfirmed
+}
+
+// describe names the jobs that a dry run has counted.
+func (a bulkAction) describe(r tracking.ActionReport) string {
+	text := counted(r.Done, "job", "jobs") + a.scope
+	if r.Incomplete {
+		text = "at least " + text
+	}
+	words := map[tracking.State]string{
+		tracking.StateInactive: "ready", tracking.StateActive: "running", tracking.StateFailed: "retrying", tracking.StateComplete: "completed",
+	}
+	var parts []string
+	for _, state := range tracking.States() {
+		if n := r.States[state]; n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, cmp.Or(words[state], string(state))))
+		}
+	}
+	if parts != nil {
+		text += " (" + strings.Join(parts, ", ") + ")"
+	}
+	return text
+}
+
+func (a bulkAction) report(cmd *cobra.Command, flags actionFlags, report tracking.ActionReport, err error) error {
+	printErr := render(cmd, *flags.output, report, func(w io.Writer, r tracking.ActionReport) {
+		fmt.Fprintf(w, "%s%s %s%s\n", counted(r.Done, "job", "jobs"), a.scope, a.done, leftOut(r))
+	})
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s is incomplete: %w", commandName(cmd), err)
+	case report.Failed > 0:
+		return cmp.Or(printErr, errReported)
+	}
+	return printErr
+}
+
+// leftOut describes the jobs that an action did not change.
+func leftOut(r tracking.ActionReport) (text string) {
+	if r.Skipped > 0 {
+		text += fmt.Sprintf(", %d skipped", r.Skipped)
+	}
+	if r.Failed > 0 {
+		text += fmt.Sprintf(", %d failed", r.Failed)
+	}
+	if r.Left > 0 {
+		text += fmt.Sprintf(", %d still waiting", r.Left)
+	}
+	if r.Detail != "" {
+		text += "; first cause: " + oneLine(r.Detail, math.MaxInt)
+	}
+	return text
+}

@@ -1,0 +1,253 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// Action is what a bulk action does to each job.
+type Action string
+
+// The bulk actions.
+const (
+	ActionRetry  Action = "retry"
+	ActionCancel Action = "cancel"
+	ActionRemove Action = "remove"
+)
+
+// states returns the states of the jobs that an action applies to.
+func (a Action) states() []tracking.State {
+	return slices.DeleteFunc(tracking.States(), func(s tracking.State) bool {
+		return a == ActionRetry && (s == tracking.StateInactive || s == tracking.StateActive) || a == ActionCancel && s.Finished()
+	})
+}
+
+// batchGrace is how long the current batch may continue after an interruption. Finishing it
+// avoids duplicates.
+const batchGrace = 10 * time.Second
+
+// finishing returns a context that ends batchGrace after ctx.
+func finishing(ctx context.Context) (context.Context, context.CancelFunc) {
+	return wait.WithGrace(ctx, batchGrace, math.MaxInt64)
+}
+
+// errLimit ends a selection at ActionOptions.Limit.
+var errLimit = errors.New("the limit is reached")
+
+// bulk is one call of Apply.
+type bulk struct {
+	*Jobs
+	action   Action
+	opts     tracking.ActionOptions
+	report   tracking.ActionReport
+	selected int
+	dead     []tracking.Ref // collected for one pass over the dead letters
+}
+
+// Apply retries, cancels or removes the selected jobs, oldest first. If ctx ends, it finishes its
+// current batch and returns the context's error. A job that refuses the action does not stop it.
+func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, opts tracking.ActionOptions) (tracking.ActionReport, error) {
+	q, err := s.Query()
+	if err = cmp.Or(err, checkActionLimit(opts.Limit)); err != nil {
+		return tracking.ActionReport{}, err
+	}
+	if q.State != "" && !slices.Contains(action.states(), q.State) {
+		return tracking.ActionReport{}, host.Errorf(tracking.ErrInvalid, "%s does not apply to %s jobs, only to %v", action, q.State, action.states())
+	}
+	b := &bulk{Jobs: j, action: action, opts: opts}
+	if opts.DryRun {
+		err = b.count(ctx, s, q)
+	} else {
+		finished := logAction(j.service, string(action), opts.Limit, selectionAttr(s))
+		err = b.run(ctx, s)
+		finished(b.report, err)
+	}
+	if err == nil && b.report.Done+b.report.Failed == 0 && s.Process != "" {
+		_, err = j.service.Process(s.Process) // probably misspelt
+	}
+	return b.report, err
+}
+
+func checkActionLimit(limit int) error {
+	if limit < 0 {
+		return host.Errorf(host.ErrInvalid, "the limit %d is negative", limit)
+	}
+	return nil
+}
+
+// count reads the indexes' sizes if they answer the question, and otherwise the jobs.
+func (b *bulk) count(ctx context.Context, s tracking.Selection, q tracking.Query) error {
+	b.report.States = map[tracking.State]int{}
+	if s.IDs != nil || q.Text != "" || q.Priority != nil || q.Cause != "" || b.opts.Limit > 0 {
+		return b.each(ctx, s, func(refs []tracking.Ref) error {
+			for _, ref := range refs {
+				b.report.States[ref.State]++
+			}
+			b.report.Done += len(refs)
+			return nil
+		})
+	}
+	counts, err := b.Counts(ctx, q.Process, q.Type)
+	for _, state := range b.action.states() {
+		if n := int(counts[state]); n > 0 && (q.State == "" || q.State == state) {
+			b.report.States[state], b.report.Done = n, b.report.Done+n
+		}
+	}
+	return err
+}
+
+// each visits the selected jobs up to the limit.
+func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]tracking.Ref) error) error {
+	limit := cmp.Or(b.opts.Limit, math.MaxInt)
+	err := b.Select(ctx, s, b.action.states(), func(refs []tracking.Ref) error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		refs = refs[:min(len(refs), limit-b.selected)]
+		b.selected += len(refs)
+		if err := visit(refs); err != nil || b.selected < limit {
+			return err
+		}
+		return errLimit
+	}, b.skip)
+	if errors.Is(err, errLimit) {
+		return nil
+	}
+	return err
+}
+
+func (b *bulk) run(ctx context.Context, s tracking.Selection) error {
+	err := b.each(ctx, s, func(refs []tracking.Ref) error {
+		var others []tracking.Ref
+		for _, ref := range refs {
+			if ref.State == tracking.StateDead {
+				b.dead = append(b.dead, ref)
+			} else {
+				others = append(others, ref)
+			}
+		}
+		if err := b.change(ctx, others); err != nil || len(b.dead) < deadRound {
+			return err
+		}
+		return b.changeDead(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	return b.changeDead(ctx)
+}
+
+// change acts on the records of one batch, even if ctx ends meanwhile.
+func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
+	if len(refs) == 0 {
+		return nil
+	}
+	ctx, cancel := finishing(ctx)
+	defer cancel()
+	var errs []error
+	switch b.action {
+	case ActionRetry:
+		var brokerErr error
+		errs, err = b.RepublishAll(ctx, refs, func(ctx context.Context, batch []tracking.Replacement) []error {
+			errs := b.publishAll(ctx, batch)
+			if i := slices.IndexFunc(errs, isBrokerError); i >= 0 {
+				brokerErr = errs[i]
+			}
+			return errs
+		})
+		err = cmp.Or(brokerErr, err)
+	case ActionCancel:
+		errs, err = b.CancelAll(ctx, refs)
+	case ActionRemove:
+		errs, err = b.RemoveAll(ctx, refs)
+	}
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			b.report.Done++
+		case errors.Is(err, tracking.ErrNotFound), errors.Is(err, tracking.ErrWrongState):
+			b.skip(err)
+		default:
+			b.fail(1, fmt.Errorf("job %q: %w", refs[i].ID, err))
+		}
+	}
+	b.progress()
+	return err
+}
+
+// isBrokerError reports whether a publish failed for a reason that later jobs would meet too.
+func isBrokerError(err error) bool {
+	return err != nil && !errors.Is(err, core.ErrTooLarge) && !errors.Is(err, host.ErrUnknownProcess)
+}
+
+const maxDetailBytes = 512
+
+func (b *bulk) skip(reason error) {
+	if b.report.Skipped++; b.report.Detail == "" {
+		b.report.Detail = errtext.Cut(reason.Error(), maxDetailBytes)
+	}
+}
+
+func (b *bulk) fail(n int, reason error) {
+	if n > 0 && b.report.Failed == 0 {
+		b.report.Detail = errtext.Cut(host.Masked(reason), maxDetailBytes)
+	}
+	b.report.Failed += n
+}
+
+func (b *bulk) progress() {
+	if b.opts.Progress != nil {
+		b.opts.Progress(b.report)
+	}
+}
+
+// logAction logs the start of a bulk action, and returns the function that logs its end.
+func logAction(s *host.Service, action string, limit int, selection slog.Attr) func(tracking.ActionReport, error) {
+	log, begin := s.Logger().With("action", action, selection, "limit", limit), time.Now()
+	log.Info("bulk_action.started")
+	return func(r tracking.ActionReport, err error) {
+		log := log.With("done", r.Done, "skipped", r.Skipped, "failed", r.Failed, "durationMs", time.Since(begin).Milliseconds())
+		if err != nil {
+			log.Warn("bulk_action.stopped", "error", host.Masked(err))
+		} else {
+			log.Info("bulk_action.finished")
+		}
+	}
+}
+
+// selectionAttr describes a selection in a bounded size.
+func selectionAttr(s tracking.Selection) slog.Attr {
+	const loggedIDs, textBytes = 20, 200
+	var priority string
+	if s.Priority != nil {
+		priority = s.Priority.String()
+	}
+	attrs := []any{slog.Bool("all", s.All)}
+	for _, field := range [][2]string{
+		{"process", s.Process}, {"type", s.Type}, {"state", string(s.State)}, {"priority", priority}, {"text", s.Text}, {"cause", s.Cause},
+	} {
+		if field[1] != "" {
+			attrs = append(attrs, field[0], errtext.Cut(field[1], textBytes))
+		}
+	}
+	if s.IDs != nil {
+		ids := slices.Clone(s.IDs[:min(len(s.IDs), loggedIDs)])
+		for i := range ids {
+			ids[i] = errtext.Cut(ids[i], textBytes)
+		}
+		attrs = append(attrs, "idCount", len(s.IDs), "ids", ids)
+	}
+	return slog.Group("filter", attrs...)
+}

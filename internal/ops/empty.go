@@ -1,0 +1,172 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// emptying is one call of Empty.
+type emptying struct {
+	service *host.Service
+	process *config.Process
+	tracker *tracking.Tracker // nil if tracking is off
+	opts    tracking.ActionOptions
+	report  tracking.ActionReport
+}
+
+// Empty deletes the ready and delayed jobs of a process. Jobs that a worker holds and dead letters
+// stay. Messages of cancelled jobs are deleted too, but not counted. If ctx ends, Empty finishes its
+// current batch and returns the context's error.
+func Empty(ctx context.Context, s *host.Service, name string, opts tracking.ActionOptions) (tracking.ActionReport, error) {
+	process, drainer, err := host.DriverAs[transport.Drainer](s, name, "empty")
+	if err = cmp.Or(checkActionLimit(opts.Limit), err); err != nil {
+		return tracking.ActionReport{}, err
+	}
+	e := &emptying{service: s, process: process, opts: opts}
+	if jobs, err := JobsOf(s); err == nil {
+		e.tracker = jobs.Tracker
+	} else if s.Config().Tracking != nil { // its records would stay waiting
+		return e.report, host.Errorf(host.ErrEmbedded, "%w", err)
+	}
+	checker, exclusive := drainer.(transport.DrainChecker)
+	if exclusive {
+		if err := checker.CheckDrain(ctx, s.Binding(process)); errors.Is(err, transport.ErrQueueInUse) {
+			return e.report, host.Errorf(tracking.ErrWrongState, "process %s cannot be emptied: %w", name, err)
+		} else if err != nil {
+			return e.report, err
+		}
+	}
+	waiting, stale, complete, err := e.count(ctx)
+	if err != nil || opts.DryRun {
+		return tracking.ActionReport{Done: min(waiting, e.room()), Incomplete: err == nil && !complete}, err
+	}
+	finished := logAction(s, "empty", opts.Limit, slog.Group("filter", "process", name))
+	if err = e.drain(ctx, drainer, stale); err == nil && !exclusive {
+		err = e.cancelUnreachable(ctx)
+	}
+	if finished(e.report, err); err == nil {
+		e.report.Left, _, _, _ = e.count(ctx) // only a hint
+	}
+	return e.report, err
+}
+
+// count returns the waiting jobs, and the further messages that belong to cancelled jobs.
+func (e *emptying) count(ctx context.Context) (waiting, stale int, complete bool, err error) {
+	_, driver, err := e.service.Resolve(e.process.Name)
+	inspector, ok := driver.(core.Inspector)
+	if !ok {
+		return 0, 0, false, err
+	}
+	stats, err := inspector.Inspect(ctx, e.service.Binding(e.process))
+	if err != nil {
+		return 0, 0, false, err
+	}
+	sum := func() int { return int(*cmp.Or(stats.Ready, new(int64)) + *cmp.Or(stats.Delayed, new(int64))) }
+	messages := sum()
+	reconcile(ctx, e.service, e.process.Name, &stats)
+	return sum(), messages - sum(), stats.Ready != nil && stats.Delayed != nil, nil
+}
+
+// room is how many more jobs the limit allows.
+func (e *emptying) room() int { return cmp.Or(e.opts.Limit, math.MaxInt) - e.report.Done }
+
+// drain deletes messages up to the limit. The driver counts stale messages too, so it is first
+// asked for that many more. A batch that would exceed the limit is refused and read again.
+func (e *emptying) drain(ctx context.Context, drainer transport.Drainer, stale int) error {
+	work, cancel := finishing(ctx)
+	defer cancel()
+	for ; e.room() > 0; stale = 0 {
+		asked, seen := 0, 0
+		if e.opts.Limit > 0 {
+			asked = e.room() + min(stale, math.MaxInt-e.room())
+		}
+		err := drainer.Drain(work, e.service.Binding(e.process), asked, func(batch []transport.StoredJob) error {
+			if seen += len(batch); ctx.Err() != nil {
+				return ctx.Err()
+			}
+			return e.discard(work, batch)
+		})
+		if !errors.Is(err, errLimit) && (err != nil || asked == 0 || seen < asked) {
+			return err
+		}
+	}
+	return nil
+}
+
+// discard frees the keys and updates the records of a batch, before the driver deletes it.
+func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) error {
+	var jobs, live []*core.Job
+	for _, stored := range batch {
+		if job := e.decode(stored); job != nil {
+			jobs = append(jobs, job)
+		}
+	}
+	cancelled, err := make([]bool, len(jobs)), error(nil)
+	if e.tracker != nil {
+		if cancelled, err = e.tracker.AreCancelled(ctx, e.process.Name, jobs); err != nil {
+			return err
+		}
+	}
+	for i, job := range jobs {
+		if !cancelled[i] { // the key of a replaced job belongs to its replacement
+			live = append(live, job)
+		}
+	}
+	n := len(batch) - len(jobs) + len(live)
+	if n > e.room() {
+		return errLimit
+	}
+	if err := unique.Free(ctx, e.service, e.process.Name, live); err != nil {
+		return fmt.Errorf("free unique keys: %w", err)
+	}
+	if e.tracker != nil {
+		if err := e.tracker.Emptied(ctx, e.process.Name, jobs); err != nil {
+			return err
+		}
+	}
+	if e.report.Done += n; e.opts.Progress != nil {
+		e.opts.Progress(e.report)
+	}
+	return nil
+}
+
+// decode returns the job with the id that a worker would give it, or nil for a malformed message.
+func (e *emptying) decode(stored transport.StoredJob) *core.Job {
+	job, err := e.process.Format.Decode(stored.Body)
+	if e.process.DefaultJobType != "" {
+		job, _, err = core.Wrap(stored.Body, e.process.DefaultJobType)
+	}
+	if err != nil {
+		return nil
+	}
+	if job.ID == "" {
+		job.ID = cmp.Or(stored.ID, core.DeriveID(e.process.Queue, stored.Body))
+	}
+	return job
+}
+
+// cancelUnreachable cancels the tracked delayed jobs that a drain cannot read, such as those that a
+// RabbitMQ worker or the delay plugin holds.
+func (e *emptying) cancelUnreachable(ctx context.Context) (err error) {
+	for _, state := range []tracking.State{tracking.StateDelayed, tracking.StateFailed} {
+		if e.tracker == nil || e.room() == 0 || err != nil {
+			break
+		}
+		b := &bulk{Jobs: &Jobs{e.tracker, e.service}, action: ActionCancel, report: e.report}
+		b.opts = tracking.ActionOptions{Limit: e.room(), Progress: e.opts.Progress}
+		err = b.run(ctx, tracking.Selection{Process: e.process.Name, State: state})
+		e.report = b.report
+	}
+	return err
+}

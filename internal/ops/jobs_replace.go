@@ -1,0 +1,88 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// route says where a replacement is published.
+type route struct {
+	process string
+	revived bool // to this process only, and not to the other subscribers of its topic
+}
+
+func routeOf(current tracking.Job, delay time.Duration) route {
+	return route{current.Process, !current.StartedAt.IsZero() && delay <= 0}
+}
+
+// publish sends one replacement.
+func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job, delay time.Duration) error {
+	return j.publishTo(ctx, routeOf(current, delay), []core.Outgoing{{Job: next, Delay: delay}})[0]
+}
+
+// publishAll sends replacements without a delay, and returns one error for each.
+func (j *Jobs) publishAll(ctx context.Context, batch []tracking.Replacement) []error {
+	jobs, positions := map[route][]core.Outgoing{}, map[route][]int{}
+	for i, r := range batch {
+		to := routeOf(r.Current, 0)
+		jobs[to], positions[to] = append(jobs[to], core.Outgoing{Job: r.Next}), append(positions[to], i)
+	}
+	errs := make([]error, len(batch))
+	for to := range jobs {
+		for i, err := range j.publishTo(ctx, to, jobs[to]) {
+			errs[positions[to][i]] = err
+		}
+	}
+	return errs
+}
+
+// publishTo returns one error for each job. A job that is too large does not hold back the others.
+func (j *Jobs) publishTo(ctx context.Context, to route, jobs []core.Outgoing) []error {
+	publisher, err := j.replacer(ctx, to)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(jobs))
+	}
+	errs := publisher.PublishBatch(ctx, jobs)
+	if errs == nil {
+		return make([]error, len(jobs))
+	}
+	for i, err := range errs {
+		if errors.Is(err, core.ErrNotSent) {
+			errs[i] = publisher.PublishAfter(ctx, jobs[i].Job, jobs[i].Delay)
+		}
+	}
+	return errs
+}
+
+// replacer returns a publisher that skips the other features, to which a replacement is not a new job.
+func (j *Jobs) replacer(ctx context.Context, to route) (*core.Publisher, error) {
+	process, err := j.service.Process(to.process)
+	if err != nil {
+		return nil, err
+	}
+	port, err := j.service.Port(ctx, process.Name)
+	if err != nil {
+		return nil, err
+	}
+	if reviver, ok := port.(deadletter.Reviver); ok && to.revived {
+		port = revivingPort{port, reviver}
+	}
+	return core.NewPublisher(host.LimitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(j.Extension(process.Name))), nil
+}
+
+// revivingPort publishes every job as a replayed one.
+type revivingPort struct {
+	core.PublishPort
+	deadletter.Reviver
+}
+
+func (p revivingPort) Publish(ctx context.Context, msgs []core.Message) []error {
+	return p.PublishRevived(ctx, msgs)
+}

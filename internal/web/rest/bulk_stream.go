@@ -1,0 +1,94 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/goconsumer/consumer/tracking"
+)
+
+const (
+	actionStreamType   = "application/x-ndjson"
+	actionLineInterval = 200 * time.Millisecond
+)
+
+// actionLine is one line of a progress stream, or the whole response.
+type actionLine struct {
+	tracking.ActionReport
+	Finished bool   `json:"finished,omitempty" doc:"Set in the last line."`
+	Error    string `json:"error,omitempty" doc:"Why the action stopped early. Only in the last line of a stream."`
+}
+
+// handleAction registers a bulk action. It streams progress to a client that accepts NDJSON, and
+// stops when the client disconnects.
+func handleAction[In any](a *API, op huma.Operation, s slots, fn func(context.Context, *In, func(tracking.ActionReport)) (tracking.ActionReport, error)) {
+	line := &huma.MediaType{Schema: a.huma.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[actionLine](), true, "")}
+	op.Responses = map[string]*huma.Response{"200": {
+		Description: "The counts. With Accept: " + actionStreamType + ", up to five lines of them per second.",
+		Content:     map[string]*huma.MediaType{"application/json": line, actionStreamType: line},
+	}}
+	huma.Register(a.huma, s.limit(untimed(op)), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
+		return &huma.StreamResponse{Body: func(call huma.Context) {
+			r, w := humago.Unwrap(call)
+			ctx, cancel := context.WithCancel(r.Context())
+			defer cancel()
+			out := &actionWriter{w: w, stop: cancel, streams: strings.Contains(strings.Join(r.Header.Values("Accept"), ","), actionStreamType)}
+			out.finish(fn(ctx, in, out.progress))
+		}}, nil
+	})
+}
+
+// actionWriter sends the status with the first line, so that an action that is refused gets a 4xx.
+type actionWriter struct {
+	w       http.ResponseWriter
+	stop    func()
+	streams bool
+	sentAt  time.Time // zero before the first line
+}
+
+func (o *actionWriter) progress(report tracking.ActionReport) {
+	if o.streams && time.Since(o.sentAt) >= actionLineInterval {
+		o.send(actionLine{ActionReport: report})
+	}
+}
+
+func (o *actionWriter) finish(report tracking.ActionReport, err error) {
+	line := actionLine{ActionReport: report, Finished: true}
+	switch {
+	case err == nil && !o.streams:
+		WriteJSON(o.w, http.StatusOK, line)
+	case err == nil:
+		o.send(line)
+	case o.sentAt.IsZero() && report.Done+report.Failed == 0:
+		WriteProblem(o.w, statusOf(err), err.Error())
+	case o.streams:
+		line.Error = problemOf(err).Detail
+		o.send(line)
+	default: // not a 4xx, because jobs have changed
+		WriteProblem(o.w, http.StatusBadGateway, fmt.Sprintf("stopped after %d done, %d skipped and %d failed: %s", report.Done, report.Skipped, report.Failed, err))
+	}
+}
+
+func (o *actionWriter) send(line actionLine) {
+	if o.sentAt.IsZero() {
+		o.w.Header().Set("Content-Type", actionStreamType)
+		o.w.Header().Set("X-Accel-Buffering", "no")
+	}
+	// A user's middleware may support neither deadlines nor flushing.
+	control := http.NewResponseController(o.w)
+	_ = control.SetWriteDeadline(time.Now().Add(streamWriteTimeout))
+	if json.NewEncoder(o.w).Encode(line) != nil {
+		o.stop()
+	}
+	_ = control.Flush()
+	_ = control.SetWriteDeadline(time.Time{})
+	o.sentAt = time.Now()
+}

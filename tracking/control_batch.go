@@ -1,0 +1,176 @@
+package tracking
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// keyWorkers is how many jobs free their unique keys at once. The state store batches the calls.
+const keyWorkers = 32
+
+// changeAll is change for selected jobs. For each it returns a copy of the changed record, or an
+// error. After a store error, every job has that error and may or may not have changed.
+func (t *Tracker) changeAll(ctx context.Context, refs []Ref, fn func(*edit, Ref, time.Time) error) ([]*edit, []error, error) {
+	edits, errs, byID := make([]*edit, len(refs)), make([]error, len(refs)), map[string][]int{}
+	for i, ref := range refs {
+		errs[i], byID[ref.ID] = notFound(ref.ID), append(byID[ref.ID], i)
+	}
+	now, markers := time.Now(), map[string]*marker{}
+	err := t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
+		for _, i := range byID[n.id] {
+			e := n.at(refs[i].key)
+			if edits[i], errs[i] = nil, refs[i].check(e); errs[i] == nil {
+				errs[i] = fn(e, refs[i], now)
+			}
+			if errs[i] == nil {
+				t.options.touch(e, now)
+				edits[i] = &edit{record: e.record}
+			}
+		}
+		markers[n.id] = n.marker()
+	})
+	if err = storeError(err); err != nil {
+		return nil, slices.Repeat([]error{err}, len(refs)), err
+	}
+	t.applyMarkers(markers, t.heldRuns())
+	return edits, errs, nil
+}
+
+// check returns why e, which may be nil, is no longer the job that was selected.
+func (r Ref) check(e *edit) error {
+	switch {
+	case e == nil || !e.visible():
+		return notFound(r.ID)
+	case e.current() != nil && !e.current().matches(&r.identity):
+		return publishedAgain(r.ID)
+	case r.byState && e.State != r.State:
+		return wrongState(&e.record)
+	}
+	return nil
+}
+
+// CancelAll is Cancel for a batch of selected jobs. It returns one error per job, and the error of
+// a store.
+func (t *Tracker) CancelAll(ctx context.Context, refs []Ref) ([]error, error) {
+	edits, errs, err := t.changeAll(ctx, refs, func(e *edit, _ Ref, now time.Time) error {
+		if !e.unfinished() {
+			return wrongState(&e.record)
+		}
+		return t.cancel(e, now)
+	})
+	if err != nil {
+		return errs, err
+	}
+	return errs, t.freeAllKeys(ctx, edits, errs)
+}
+
+// RemoveAll is Remove for a batch of selected jobs, with the results of CancelAll. It refuses a job
+// that has become a dead letter since, because the caller has not deleted that.
+func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
+	edits, errs, err := t.changeAll(ctx, refs, func(e *edit, ref Ref, now time.Time) error {
+		if e.State == StateDead && ref.State != StateDead {
+			return wrongState(&e.record)
+		}
+		err := t.cancel(e, now)
+		if err == nil && !slices.ContainsFunc(e.publishes, e.mayOwnKey) {
+			e.remove(now)
+		}
+		return err
+	})
+	if err != nil {
+		return errs, err
+	}
+	// The other records stay until their unique keys are free, so that a failed call can be repeated.
+	keysErr := t.freeAllKeys(ctx, edits, errs)
+	var freed []Ref
+	var positions []int
+	for i, e := range edits {
+		if errs[i] == nil && !e.removed {
+			freed, positions = append(freed, refOf(&e.record, false)), append(positions, i)
+		}
+	}
+	_, later, err := t.changeAll(ctx, freed, func(e *edit, _ Ref, now time.Time) error {
+		e.remove(now)
+		return nil
+	})
+	for i, err := range later {
+		errs[positions[i]] = err
+	}
+	return errs, cmp.Or(keysErr, err)
+}
+
+// freeAllKeys frees the unique keys of cancelled jobs. It stores each error in errs and returns one.
+func (t *Tracker) freeAllKeys(ctx context.Context, edits []*edit, errs []error) error {
+	var calls sync.WaitGroup
+	slots, failures := make(chan struct{}, keyWorkers), make([]error, len(edits))
+	for i, e := range edits {
+		if e == nil || !slices.ContainsFunc(e.publishes, e.mayOwnKey) {
+			continue
+		}
+		slots <- struct{}{}
+		calls.Go(func() {
+			defer func() { <-slots }()
+			failures[i] = t.freeKeys(ctx, e)
+			errs[i] = failures[i]
+		})
+	}
+	calls.Wait()
+	return cmp.Or(failures...)
+}
+
+// ReasonEmptied is the Reason of a job that was discarded because its queue was emptied.
+const ReasonEmptied = "emptied"
+
+// AreCancelled reports which of the messages in a process's queue a worker would drop.
+func (t *Tracker) AreCancelled(ctx context.Context, process string, jobs []*core.Job) ([]bool, error) {
+	cancelled, ids := make([]bool, len(jobs)), make([]string, len(jobs))
+	if len(jobs) == 0 {
+		return cancelled, nil
+	}
+	for i, job := range jobs {
+		ids[i] = job.ID
+	}
+	markers, err := t.store.markers(ctx, ids)
+	for i, job := range jobs {
+		if m := markers[job.ID]; m != nil {
+			cancelled[i], _ = m.cancels(new(t.undelivered(process, job)))
+		}
+	}
+	return cancelled, storeError(err)
+}
+
+// undelivered is subjectOf for a message that no worker holds.
+func (t *Tracker) undelivered(process string, job *core.Job) subject {
+	s := t.subjectOf(process, job)
+	s.holder = t.uniqueNow().UnixMicro()
+	return s
+}
+
+// Emptied discards the records of messages that are deleted from a process's queue. It cancels
+// nothing, so a copy that another consumer group receives still runs. Unknown jobs are skipped.
+func (t *Tracker) Emptied(ctx context.Context, process string, jobs []*core.Job) error {
+	if err := t.Flush(ctx); err != nil {
+		return err
+	}
+	byID := make(map[string][]*update, len(jobs))
+	for _, job := range jobs {
+		u := &update{subject: t.undelivered(process, job), at: t.uniqueNow(), reason: ReasonEmptied}
+		u.attempt = Attempt{Outcome: core.OutcomeDiscarded, FinishedAt: u.at}
+		byID[job.ID] = append(byID[job.ID], u)
+	}
+	now := time.Now()
+	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
+		for _, u := range byID[n.id] {
+			if e, p := n.find(u); p != nil && (!p.current || e.State != StateActive) { // or a copy is running
+				u.maxAttempts = e.MaxAttempts
+				t.options.apply(n, u, now)
+			}
+		}
+	}))
+}

@@ -1,0 +1,55 @@
+package tracking
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// staleArguments is the most arguments of one command. It is even, and Lua can unpack that many.
+const staleArguments = 2000
+
+func (c *commit) addStale(changes staleChanges) {
+	if changes.removed == nil && changes.added == nil {
+		return
+	}
+	removed, added := map[string][]any{}, map[string][]any{}
+	for _, m := range changes.removed {
+		removed[m.process] = append(removed[m.process], m.name)
+	}
+	for _, m := range changes.added {
+		added[m.process] = append(added[m.process], m.due, m.name)
+	}
+	run := func(command string, byProcess map[string][]any) {
+		for process, args := range byProcess {
+			for part := range slices.Chunk(args, staleArguments) {
+				c.add(command, keyStale+process, part...)
+			}
+		}
+	}
+	run("ZREM", removed)
+	run("ZADD", added)
+}
+
+func (s *redisStore) countStale(ctx context.Context, process string, now time.Time) (due, delayed int64, err error) {
+	var upToNow, all *redis.IntCmd
+	err = s.readTogether(ctx, func(tx redis.Pipeliner) {
+		key := s.prefix + keyStale + process
+		upToNow, all = tx.ZCount(ctx, key, "-inf", strconv.FormatInt(now.UnixMilli(), 10)), tx.ZCard(ctx, key)
+	})
+	return upToNow.Val(), max(all.Val()-upToNow.Val(), 0), err
+}
+
+var trimStale = redis.NewScript(`
+local names = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', ARGV[1], 'LIMIT', 0, ARGV[2])
+if #names > 0 then
+  redis.call('ZREM', KEYS[1], unpack(names))
+end
+return #names`)
+
+func (s *redisStore) forgetStale(ctx context.Context, process string, before time.Time) error {
+	return trimStale.Run(ctx, s.client, []string{s.prefix + keyStale + process}, before.UnixMilli(), staleArguments).Err()
+}

@@ -1,0 +1,166 @@
+package tracking
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// A batch of selected jobs ends at either limit.
+const (
+	selectBatch      = 512
+	selectBatchBytes = 2 << 20
+)
+
+// Select passes the selected jobs that are in one of states to visit, in bounded batches. Listed
+// ids come in their order, and each that is not selected is passed to skip with the reason. Other
+// jobs come oldest first. No job comes twice, and none that was recorded after the call began.
+func (t *Tracker) Select(ctx context.Context, s Selection, states []State, visit func([]Ref) error, skip func(error)) error {
+	q, err := s.Query()
+	if err == nil {
+		err = t.Flush(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	w := &selector{Tracker: t, query: q, states: states, visit: visit}
+	if s.IDs != nil {
+		err = w.byID(ctx, s.IDs, skip)
+	} else {
+		err = w.byIndex(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return w.flush()
+}
+
+// selector is one call of Select.
+type selector struct {
+	*Tracker
+	query  Query
+	states []State
+	visit  func([]Ref) error
+	batch  []Ref
+	bytes  int
+}
+
+// byIndex follows the sequence numbers, which a job keeps when it moves to another index.
+func (w *selector) byIndex(ctx context.Context) error {
+	newest, err := w.store.scan(ctx, Query{Limit: 1}, lastSeq)
+	if err != nil || len(newest) == 0 {
+		return storeError(err)
+	}
+	q := w.query
+	q.Ascending, q.Limit = true, w.options.loadBatch()
+	for from := int64(0); from < newest[0].seq && ctx.Err() == nil; {
+		entries, records, err := w.loadRange(ctx, q, from)
+		if err != nil || len(entries) == 0 {
+			return storeError(err)
+		}
+		for _, r := range records {
+			if r.Seq > newest[0].seq || w.check(r) != nil {
+				continue
+			}
+			if err := w.add(r); err != nil {
+				return err
+			}
+		}
+		from = entries[len(entries)-1].seq
+	}
+	return ctx.Err()
+}
+
+func (w *selector) byID(ctx context.Context, ids []string, skip func(error)) error {
+	seen := make(map[string]bool, len(ids))
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) (repeated bool) {
+		repeated, seen[id] = seen[id], true
+		return repeated
+	})
+	for part := range slices.Chunk(ids, w.options.loadBatch()) {
+		keys, refused, err := w.keysOf(ctx, part)
+		if err != nil {
+			return err
+		}
+		for _, reason := range refused {
+			skip(reason)
+		}
+		records, err := w.loadKeys(ctx, keys)
+		for i := 0; i < len(keys) && err == nil; i++ {
+			if r := records[keys[i]]; r == nil {
+				skip(notFound(idsOf(keys[i : i+1])[0]))
+			} else if reason := w.check(r); reason != nil {
+				skip(reason)
+			} else {
+				err = w.add(r)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// keysOf returns the record key of each id, and an error for each id that has none or several.
+func (w *selector) keysOf(ctx context.Context, ids []string) (keys []string, refused []error, err error) {
+	err = w.store.modify(ctx, ids, func(n *entry) { // nothing changes, so each id comes once
+		if e, reason := n.only(n.visibleIn(w.query.Process)); reason != nil {
+			refused = append(refused, reason)
+		} else {
+			keys = append(keys, e.key())
+		}
+	})
+	return keys, refused, storeError(err)
+}
+
+// loadKeys returns the visible records among keys, with their envelopes.
+func (t *Tracker) loadKeys(ctx context.Context, keys []string) (map[string]*record, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	records, err := t.store.load(ctx, keys)
+	byKey := make(map[string]*record, len(records))
+	for _, r := range records {
+		if r.visible() {
+			byKey[r.key()] = r
+		}
+	}
+	return byKey, storeError(err)
+}
+
+// check returns why a record is not selected, or nil.
+func (w *selector) check(r *record) error {
+	job := r.Job
+	if w.query.Text != "" {
+		job = r.job()
+	}
+	if r.belongsTo(w.query.Process) && w.query.Process != "" {
+		job.Process = w.query.Process
+	}
+	switch {
+	case !r.visible():
+		return notFound(r.ID)
+	case !w.query.matches(&job):
+		return fmt.Errorf("job %q does not match the filter", r.ID)
+	case !slices.Contains(w.states, r.State):
+		return wrongState(r)
+	}
+	return nil
+}
+
+func (w *selector) add(r *record) error {
+	w.batch = append(w.batch, refOf(r, w.query.State != ""))
+	if w.bytes += r.size(); len(w.batch) < selectBatch && w.bytes < selectBatchBytes {
+		return nil
+	}
+	return w.flush()
+}
+
+func (w *selector) flush() error {
+	batch := w.batch
+	if w.batch, w.bytes = nil, 0; len(batch) == 0 {
+		return nil
+	}
+	return w.visit(batch)
+}

@@ -1,0 +1,98 @@
+package tracking
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unique"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// MaxSelectedIDs is the largest length of Selection.IDs.
+const MaxSelectedIDs = 10_000
+
+// Selection chooses the jobs of a bulk action. A job must match every field that is set. The
+// filters mean the same as in Query.
+type Selection struct {
+	IDs      []string
+	Process  string
+	Type     string
+	State    State
+	Priority *core.Priority
+	Text     string
+	Cause    string
+	// All must be set to select jobs without any id or filter.
+	All bool
+}
+
+// ActionOptions configure a bulk action. The zero value acts on every selected job.
+type ActionOptions struct {
+	// DryRun only counts.
+	DryRun bool
+	// Limit is the most jobs to act on, such as the count of a dry run. 0 = no limit.
+	Limit int
+	// Progress is called after each batch, on the caller's goroutine. It may be nil.
+	Progress func(ActionReport)
+}
+
+// ActionReport counts the jobs of a bulk action. It is also valid after an error.
+type ActionReport struct {
+	Done    int `json:"done" doc:"Jobs changed so far. In a dry run, the jobs that would be."`
+	Skipped int `json:"skipped" doc:"Jobs that are unknown, or whose state does not allow the action."`
+	Failed  int `json:"failed" doc:"Jobs on which the action failed."`
+
+	Detail     string        `json:"detail,omitempty" doc:"Why the first job failed or, if none did, why the first was skipped."`
+	States     map[State]int `json:"states,omitempty" doc:"Dry run of a selection: done by state."`
+	Incomplete bool          `json:"incomplete,omitempty" doc:"Dry run of empty: the broker does not report all waiting jobs, so done is a lower bound."`
+	Left       int           `json:"left,omitempty" doc:"After empty: the waiting jobs that the broker still reports."`
+}
+
+// Query validates s and returns its filters.
+func (s Selection) Query() (Query, error) {
+	q := Query{Process: s.Process, Type: s.Type, State: s.State, Priority: s.Priority, Text: s.Text, Cause: s.Cause}
+	switch {
+	case s.IDs != nil && len(s.IDs) == 0: // a caller's empty list must not widen to the filter
+		return q, fmt.Errorf("%w: the list of ids is empty", ErrInvalid)
+	case s.IDs == nil && q == Query{} && !s.All:
+		return q, fmt.Errorf("%w: nothing is selected: give ids, a filter or all", ErrInvalid)
+	case len(s.IDs) > MaxSelectedIDs:
+		return q, fmt.Errorf("%w: %d ids are more than %d", ErrInvalid, len(s.IDs), MaxSelectedIDs)
+	case slices.Contains(s.IDs, ""):
+		return q, fmt.Errorf("%w: a job id is empty", ErrInvalid)
+	}
+	_, err := q.normalize()
+	return q, err
+}
+
+// Ref names one publish of a selected job. A change through it is refused if the id has been
+// published again since.
+type Ref struct {
+	ID, Process string
+	State       State
+	FinishedAt  time.Time
+
+	key      string
+	identity identity
+	byState  bool // it was selected for its state
+}
+
+// Describes is Job.Describes.
+func (r Ref) Describes(envelope *core.Job) bool {
+	id, _ := identityOf(envelope)
+	return envelope.ID == r.ID && r.identity.matches(&id)
+}
+
+// refOf copies the strings of r, which would keep its whole stored value in memory.
+func refOf(r *record, byState bool) Ref {
+	ref := Ref{
+		Process: unique.Make(r.Process).Value(), State: unique.Make(r.State).Value(), FinishedAt: r.FinishedAt,
+		key: strings.Clone(r.key()), byState: byState,
+	}
+	if ref.ID = ref.key[:len(r.ID)]; r.current() != nil {
+		ref.identity = r.current().identity
+		ref.identity.queue = unique.Make(ref.identity.queue).Value()
+	}
+	return ref
+}

@@ -1,0 +1,96 @@
+package tracking
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// A stale message belongs to a cancelled or replaced publish. It stays at the broker until a worker
+// drops it. Stores index these messages by due time, so that queue sizes can leave them out. The
+// index is derived from the records on each write. A message that leaves the broker unseen, or
+// through a host that does not know the index, stays in it until Reconcile finds the queue idle.
+type staleMessage struct {
+	process, name string
+	runAt         int64 // Unix milliseconds, as is due
+	due           int64 // runAt, or the time of the write if that is later
+}
+
+// goneAfter is how long past its due time a stale message may be missing from the broker's counts.
+const goneAfter = 10 * time.Second
+
+func (p publish) stale() bool { return p.cancelled && !p.finished }
+
+func (n *entry) staleMessages() (all []staleMessage) {
+	for _, e := range n.records {
+		for _, p := range e.publishes {
+			if running := p.current && e.State == StateActive; p.stale() && !running && e.stored() && e.Process != "" {
+				name := e.key() + slotSeparator + strconv.FormatInt(p.revision, 36) + ":" + strconv.FormatInt(p.tag, 36)
+				all = append(all, staleMessage{e.Process, name, p.runAt.UnixMilli(), later(p.runAt, e.UpdatedAt).UnixMilli()})
+			}
+		}
+	}
+	return all
+}
+
+// staleChanges are the changes that a write makes to the index. Removals come first.
+type staleChanges struct{ removed, added []staleMessage }
+
+func (c *staleChanges) compare(before, after []staleMessage) {
+	missing := func(dst, from, in []staleMessage) []staleMessage {
+		for _, m := range from {
+			if !slices.ContainsFunc(in, func(o staleMessage) bool { return o.name == m.name && o.process == m.process && o.runAt == m.runAt }) {
+				dst = append(dst, m)
+			}
+		}
+		return dst
+	}
+	c.removed, c.added = missing(c.removed, before, after), missing(c.added, after, before)
+}
+
+// Reconcile removes the messages of cancelled and replaced jobs from the broker's Ready and Delayed
+// counts of a process. It returns how many of the delayed jobs wait for a retry. Its cost does not
+// depend on the number of jobs. After an error, stats is unchanged.
+func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error) {
+	now := time.Now()
+	due, notDue, err := t.store.countStale(ctx, process, now)
+	if err != nil {
+		return 0, storeError(err)
+	}
+	counts, err := t.store.counts(ctx, process, "")
+	if err != nil {
+		return 0, storeError(err)
+	}
+	// The recorded jobs are a lower bound, whatever the index says.
+	delayed := counts[StateDelayed] + counts[StateFailed]
+	subtract(&stats.Delayed, notDue, delayed)
+	if due > 0 && isIdle(stats, delayed) {
+		_ = t.store.forgetStale(ctx, process, now.Add(-goneAfter)) // repeated by the next call
+	}
+	// Without a worker, a due message stays in the delay queue.
+	subtract(&stats.Delayed, subtract(&stats.Ready, due, counts[StateInactive]), delayed)
+	if stats.Delayed != nil {
+		return min(counts[StateFailed], *stats.Delayed), nil
+	}
+	return counts[StateFailed], nil
+}
+
+// isIdle reports whether the broker holds nothing but the recorded delayed jobs.
+func isIdle(stats *core.QueueStats, delayed int64) bool {
+	atMost := func(count *int64, n int64) bool { return count == nil || *count <= n }
+	return stats.Ready != nil && *stats.Ready == 0 && atMost(stats.InFlight, 0) && atMost(stats.Delayed, delayed)
+}
+
+// subtract lowers a count by n, but not below floor, and returns the rest of n. It replaces the
+// pointer, which another count may share.
+func subtract(count **int64, n, floor int64) (rest int64) {
+	if *count == nil {
+		return n
+	}
+	taken := min(n, max(**count-floor, 0))
+	*count = new(**count - taken)
+	return n - taken
+}
