@@ -87,13 +87,29 @@ func (h *holder) busiest() string {
 		return ""
 	}
 	h.reportedAt = time.Now()
-	load := func(k *key) int { return k.last.running + k.last.backlog }
-	keys := slices.SortedFunc(maps.Values(h.keys), func(a, b *key) int { return cmp.Compare(load(b), load(a)) })
+	keys := slices.SortedFunc(maps.Values(h.keys), func(a, b *key) int { return cmp.Compare(b.load(), a.load()) })
 	var lines strings.Builder
 	for _, k := range keys[:min(len(keys), maxListed)] {
-		fmt.Fprintf(&lines, "%s %x %d\n", strings.TrimPrefix(k.name, keyPrefix(h.process)), core.CutText(k.value, maxValueBytes), load(k))
+		lines.WriteString(indexLine(h.process, k))
 	}
 	return lines.String()
+}
+
+func (k *key) load() int { return k.last.running + k.last.backlog }
+
+func indexLine(process string, k *key) string {
+	return fmt.Sprintf("%s %x %d\n", strings.TrimPrefix(k.name, keyPrefix(process)), core.CutText(k.value, maxValueBytes), k.load())
+}
+
+// parseIndex returns a call of readScript and the value for each listed key.
+func parseIndex(process, index string) (calls []state.Call, values []string) {
+	for line := range strings.Lines(index) {
+		hash, rest, _ := strings.Cut(line, " ")
+		encoded, _, _ := strings.Cut(rest, " ")
+		value, _ := hex.DecodeString(encoded) // the script stores only hex
+		calls, values = append(calls, state.Call{Key: keyPrefix(process) + hash}), append(values, string(value))
+	}
+	return calls, values
 }
 
 // keyPrefix is what precedes the hash in keyName.
@@ -144,13 +160,7 @@ func readKeys(ctx context.Context, store *state.Store, process, by string) ([]Ke
 		if err != nil {
 			return nil, err
 		}
-		calls, values = nil, nil
-		for line := range strings.Lines(index[0]) {
-			hash, rest, _ := strings.Cut(line, " ")
-			encoded, _, _ := strings.Cut(rest, " ")
-			value, _ := hex.DecodeString(encoded) // the script stores only hex
-			calls, values = append(calls, state.Call{Key: keyPrefix(process) + hash}), append(values, string(value))
-		}
+		calls, values = parseIndex(process, index[0])
 	}
 	replies, err := store.Run(ctx, readScript, calls...)
 	keys := []KeyUsage{}

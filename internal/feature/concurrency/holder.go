@@ -35,6 +35,7 @@ type holder struct {
 	dirty                []*key // the store's entry may differ from these
 	sequence             int
 	looping              bool
+	cost                 time.Duration // moving average over all keys
 	syncedAt, reportedAt time.Time
 }
 
@@ -66,7 +67,7 @@ type request struct {
 
 func newHolder(store *state.Store, process string, limit config.ConcurrencyLimit, loops *loops) *holder {
 	return &holder{
-		ConcurrencyLimit: limit, store: store, process: process, id: state.NewOwner(), loops: loops, created: time.Now(),
+		ConcurrencyLimit: limit, store: store, process: process, id: state.NewOwner(), loops: loops, created: time.Now(), cost: firstGuess,
 		calling: make(chan struct{}, 1), changed: make(chan struct{}, 1), keys: map[string]*key{},
 	}
 }
@@ -139,7 +140,7 @@ func (h *holder) beginCall(requests []*request, now time.Time) (keys []*key, upd
 		if !k.waitingSince.IsZero() {
 			u.waited = now.Sub(k.waitingSince)
 		}
-		if k.ended > 0 {
+		if u.cost = min(h.cost, firstGuess); k.ended > 0 {
 			u.cost = k.endedCost / time.Duration(k.ended)
 		}
 		if k.running+want > 0 {

@@ -17,7 +17,8 @@ const (
 	// holder that frees a place may reuse it, which is quicker.
 	patience = 500 * time.Millisecond
 
-	// firstGuess is the least run time that is assumed before a job of the key has ended.
+	// firstGuess is the run time that is assumed before a job of the key has ended, unless the
+	// holder's other jobs were quicker or the key's have already run longer.
 	firstGuess = 25 * time.Millisecond
 	// minDelay is the shortest postponement.
 	minDelay = 100 * time.Millisecond
@@ -39,10 +40,10 @@ const (
 //	lease, claim    when running and waiting stop counting
 //	since           from when the holder has waited without getting a place
 var prelude = fmt.Sprintf(`
-local leaseTime, claimTime, patience, firstGuess, minDelay = %d, %d, %d, %d, %d
+local leaseTime, claimTime, patience, minDelay = %d, %d, %d, %d
 local guessHorizon, minHorizon, maxHorizon = %d, %d, %d`,
-	state.LeaseTime.Microseconds(), claimTime.Microseconds(), patience.Microseconds(), firstGuess.Microseconds(),
-	minDelay.Microseconds(), guessHorizon.Microseconds(), minHorizon.Microseconds(), maxHorizon.Microseconds()) + `
+	state.LeaseTime.Microseconds(), claimTime.Microseconds(), patience.Microseconds(), minDelay.Microseconds(),
+	guessHorizon.Microseconds(), minHorizon.Microseconds(), maxHorizon.Microseconds()) + `
 local t, min, max, tonumber = now(), math.min, math.max, tonumber
 local stored = redis.call('GET', key)
 local cost, freed, full, refused, tail, interval = 0, t, 0, 0, 0, 0
@@ -94,7 +95,7 @@ if waiting == 0 then claim = 0 end
 
 local estimate, horizon, delay, spaced = cost, max(t - full, minHorizon), 0, 0
 if cost == 0 or t - freed > 2 * cost then
-  estimate, horizon = max(t - freed, cost == 0 and firstGuess or 0), max(t - freed, guessHorizon)
+  estimate, horizon = max(t - freed, cost == 0 and tonumber(sample) or 0), max(t - freed, guessHorizon)
 end
 if postpone > 0 then
   local pace = max(estimate / limit / 1.2, 1)
@@ -128,7 +129,7 @@ type update struct {
 	waiting  int           // jobs without a place, including want
 	waited   time.Duration // since it was first refused or last got a place
 	ended    int           // runs since the last update
-	cost     time.Duration // their average
+	cost     time.Duration // their average; without runs, a guess
 	postpone int           // jobs that need a return time
 }
 

@@ -164,8 +164,9 @@ func (h *holder) complete(_ context.Context, tickets []*core.Ticket) {
 		switch end := ticket.Completion(); {
 		case !ok, end.Abandoned: // see listen
 		case p.held:
-			if end.Started {
-				p.key.ended, p.key.endedCost = p.key.ended+1, p.key.endedCost+now.Sub(p.since)
+			if cost := now.Sub(p.since); end.Started {
+				p.key.ended, p.key.endedCost = p.key.ended+1, p.key.endedCost+cost
+				h.cost += (cost - h.cost) / 4
 			}
 			h.freeLocked(p.key)
 		default:

@@ -1,0 +1,104 @@
+package concurrency
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+func TestPlaceIsRenewedAndReturnsWithinOneLease(t *testing.T) {
+	simulate(t, func(_ *testing.T, f *fleet) {
+		first := f.start(1, "concurrency: 1, "+byTenant(1))
+		f.push(1, "a", 100*time.Second)
+		f.wantStarted(time.Second, "a", 1)
+		f.start(1, byTenant(1))
+		f.push(1, "a", 0)
+		f.wantStarted(3*state.LeaseTime, "a", 1)
+		first.cut.Store(true)
+		f.wantStarted(state.LeaseTime/2, "a", 1)
+		f.wantStarted(state.LeaseTime/2+maxPoll, "a", 2)
+	})
+}
+
+func TestAbandonedHandlerKeepsItsPlace(t *testing.T) {
+	simulate(t, func(_ *testing.T, f *fleet) {
+		f.start(1, "handler_timeout: 1s, retry: {max_attempts: 1}, "+byTenant(1))
+		f.push(1, "a", 40*time.Second)
+		f.push(1, "a", 0)
+		f.wantStarted(39*time.Second, "a", 1)
+		f.wantStarted(time.Second+50*ms, "a", 2)
+		f.finish(1)
+	})
+}
+
+func TestOutageStartsNothingAndLosesNoFreeing(t *testing.T) {
+	for _, fault := range []string{"refused", "lost replies"} {
+		t.Run(fault, func(t *testing.T) {
+			simulate(t, func(_ *testing.T, f *fleet) {
+				n := f.start(1, byTenant(2))
+				f.push(6, "a", time.Second)
+				f.wantStarted(500*ms, "a", 2)
+				n.cut.Store(fault == "refused")
+				n.losesReplies.Store(true)
+				f.wantStarted(3*time.Second, "a", 2)
+				n.cut.Store(false)
+				n.losesReplies.Store(false)
+				f.wantStarted(500*ms, "a", 4)
+				f.finish(2)
+			})
+		})
+	}
+}
+
+func TestNewLimitCountsRunningJobs(t *testing.T) {
+	simulate(t, func(_ *testing.T, f *fleet) {
+		old := f.start(1, byTenant(3))
+		f.push(3, "a", 10*time.Second)
+		f.wantStarted(time.Second, "a", 3)
+		old.stop()
+		f.start(1, byTenant(4))
+		f.push(3, "a", 20*time.Second)
+		f.wantStarted(8*time.Second, "a", 4)
+		f.wantStarted(time.Second+2*maxPoll, "a", 6) // the old host has freed its places before it ended
+		f.finish(4)
+	})
+}
+
+func TestBulkCallDoesNotStartOnExpiredPlaces(t *testing.T) {
+	simulate(t, func(_ *testing.T, f *fleet) {
+		first := f.start(1, "concurrency: 1, "+byTenant(1))
+		f.pushType("bulk", 1, "a", time.Second) // its batch is due after 30 s
+		time.Sleep(time.Second)
+		first.cut.Store(true)
+		f.start(1, byTenant(1))
+		f.push(2, "a", 20*time.Second) // the first host may fetch one of them
+		f.wantStarted(31*time.Second, "a", 1)
+		first.cut.Store(false)
+		f.wantStarted(2*time.Second, "a", 1)
+		f.finish(1)
+	})
+}
+
+func TestListShowsBusiestKeys(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fleet) {
+		n, long := f.start(2, byTenant(2)), "é \n;"+strings.Repeat("x", 200)
+		f.push(1, long, time.Minute)
+		f.push(4, "busy", time.Minute)
+		time.Sleep(2 * time.Second)
+		all, err := List(t.Context(), n.service, "")
+		must(t, err)
+		want := []KeyUsage{{"busy", 2, 2, 0}, {long[:maxValueBytes], 1, 0, 0}}
+		if len(all) != 1 || all[0].Limit != 2 || !slices.Equal(all[0].Keys, want) {
+			t.Errorf("got %+v, want keys %+v", all, want)
+		}
+		if _, err := List(t.Context(), n.service, "missing"); !errors.Is(err, host.ErrUnknownProcess) {
+			t.Errorf("an unknown process gives %v", err)
+		}
+		f.finish(2)
+	})
+}
