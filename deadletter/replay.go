@@ -209,6 +209,9 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 			failed = fmt.Errorf("replay job %s: %w", e.ID, errs[i])
 		}
 	}
+	if len(stored) == 0 {
+		return failed
+	}
 	if _, err := page.Remove(ctx, stored); err != nil {
 		r.report.Doubled += len(stored)
 		return err

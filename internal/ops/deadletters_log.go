@@ -7,7 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 const maxLoggedFilterBytes = 1 << 10 // of each condition
@@ -17,22 +17,16 @@ func (d *DeadLetters) logAction(action, to string, filter deadletter.Filter, dry
 	if !d.Log || dryRun {
 		return func(int, int, error) {}
 	}
-	log := d.service.Logger().With("action", action, "process", d.Process.Name, "filter", deadFilterValue(filter))
+	selection := append([]slog.Attr{slog.String("process", d.Process.Name)}, deadFilterAttrs(filter)...)
 	if to != "" && to != d.Process.Name {
-		log = log.With("to", to)
+		selection = append(selection, slog.String("to", to))
 	}
-	log.Info("dlq.started")
-	return func(done, skipped int, err error) {
-		if err != nil {
-			log.Warn("dlq.finished", "done", done, "skipped", skipped, "error", host.Masked(err))
-			return
-		}
-		log.Info("dlq.finished", "done", done, "skipped", skipped)
-	}
+	end := logAction(d.service, action, filter.Limit, slog.GroupAttrs("filter", selection...))
+	return func(done, skipped int, err error) { end(tracking.ActionReport{Done: done, Skipped: skipped}, err) }
 }
 
-// deadFilterValue lists the conditions of a filter under their names in the REST API.
-func deadFilterValue(f deadletter.Filter) slog.Value {
+// deadFilterAttrs lists the conditions of a filter under their names in the REST API.
+func deadFilterAttrs(f deadletter.Filter) []slog.Attr {
 	var attrs []slog.Attr
 	add := func(applies bool, name string, value any) {
 		if text, ok := value.(string); ok {
@@ -54,6 +48,5 @@ func deadFilterValue(f deadletter.Filter) slog.Value {
 	add(!f.Since.IsZero(), "since", f.Since.UTC().Format(time.RFC3339))
 	add(!f.Until.IsZero(), "until", f.Until.UTC().Format(time.RFC3339))
 	add(f.IgnoreCase, "ignore_case", true)
-	add(f.Limit > 0, "limit", f.Limit)
-	return slog.GroupValue(attrs...)
+	return attrs
 }

@@ -2,11 +2,45 @@ package rest
 
 import (
 	"context"
+	"net/http"
+	"reflect"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/goconsumer/consumer/tracking"
 )
 
-// handleDeadAction registers a replay or purge.
+// handleDeadAction registers a replay or purge. It streams progress as handleAction does, but its
+// single response is a deadReport.
 func handleDeadAction[In any](a *API, op huma.Operation, fn func(context.Context, *In, func(deadReport)) (deadReport, error)) {
-	handle(a, untimed(op), func(ctx context.Context, in *In) (deadReport, error) { return fn(ctx, in, func(deadReport) {}) })
+	schemas := a.huma.OpenAPI().Components.Schemas
+	op.Responses = map[string]*huma.Response{"200": {
+		Description: "The counts. With Accept: " + actionStreamType + ", up to five lines of progress per second.",
+		Content: map[string]*huma.MediaType{
+			"application/json": {Schema: schemas.Schema(reflect.TypeFor[deadReport](), true, "")},
+			actionStreamType:   {Schema: schemas.Schema(reflect.TypeFor[actionLine](), true, "")},
+		},
+	}}
+	huma.Register(a.huma, untimed(op), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
+		return &huma.StreamResponse{Body: func(call huma.Context) {
+			r, w := humago.Unwrap(call)
+			ctx, cancel := context.WithCancel(r.Context())
+			defer cancel()
+			out := &actionWriter{w: w, stop: cancel, streams: strings.Contains(strings.Join(r.Header.Values("Accept"), ","), actionStreamType)}
+			switch report, err := fn(ctx, in, func(r deadReport) { out.progress(r.action()) }); {
+			case out.streams:
+				out.finish(report.action(), err)
+			case err != nil:
+				WriteProblem(w, statusOf(err), err.Error())
+			default:
+				WriteJSON(w, http.StatusOK, report)
+			}
+		}}, nil
+	})
+}
+
+func (r deadReport) action() tracking.ActionReport {
+	return tracking.ActionReport{Done: r.Count, Skipped: r.Skipped}
 }
