@@ -1,0 +1,243 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/teststate"
+)
+
+var discard = slog.New(slog.DiscardHandler)
+
+func recorderOn(t *testing.T, store *state.Store) *recorder {
+	r := newRecorder(func() (*state.Store, bool, error) { return store, true, nil }, discard)
+	t.Cleanup(func() { r.close(context.Background()) })
+	return r
+}
+
+func readRange(t *testing.T, store *state.Store, resolution int, q Query, processes ...string) Timeline {
+	t.Helper()
+	timeline, err := read(t.Context(), store, resolutions[resolution], processes, q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return timeline
+}
+
+// flaky is a memory backend that can be down, or apply calls and lose their replies.
+type flaky struct {
+	*state.Memory
+	down, loseReplies atomic.Bool
+	calls             atomic.Int64
+}
+
+func newFlaky() (*flaky, *state.Store) {
+	f := &flaky{Memory: state.NewMemoryBackend()}
+	return f, state.New(f, discard)
+}
+
+func (f *flaky) Run(ctx context.Context, script *state.Script, calls []state.Call) ([]string, error) {
+	if f.calls.Add(1); f.down.Load() {
+		return nil, errors.New("down")
+	}
+	replies, err := f.Memory.Run(ctx, script, calls)
+	if f.loseReplies.Load() {
+		return nil, errors.New("lost")
+	}
+	return replies, err
+}
+
+func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		const process, rounds, types = "}odd{ name", 12, 8
+		for _, writer := range []string{"a", "b"} {
+			var b buffer
+			for round := range rounds {
+				c := newCounter()
+				c.listen(finished("common", core.OutcomeRequeued))
+				for i := range types {
+					c.listen(finished("rare "+strconv.Itoa(round*types+i), core.OutcomeSuccess))
+				}
+				b.push(time.Now().Add(-10*time.Second), c.take())
+			}
+			for w, ok := b.next(); ok; w, ok = b.next() {
+				if err := errors.Join(add(t.Context(), store, process, writer, w), add(t.Context(), store, process, writer, w)); err != nil {
+					t.Fatal(err)
+				}
+				b.confirm()
+			}
+		}
+		s := sampler{inspect: func(context.Context, string) (core.QueueStats, error) {
+			return core.QueueStats{Ready: new(int64(7)), Dead: new(int64(0))}, nil
+		}}
+		s.sample(t.Context(), store, []string{process, "idle"})
+		for i := range resolutions {
+			got := readRange(t, store, i, Query{ByType: true}, process, "idle")
+			var byType int64
+			for _, row := range got.Types {
+				byType += row.Completed
+			}
+			if got.Total.Completed != 2*rounds*types || byType != got.Total.Completed || got.Total.Failed != 2*rounds || *got.Total.WaitSeconds != 1 {
+				t.Errorf("%s: total %+v, %d by type", got.Range, got.Total, byType)
+			}
+			if one := readRange(t, store, i, Query{Type: "common"}, process); one.Total.Failed != 2*rounds || one.Total.Completed != 0 {
+				t.Errorf("%s: one type has %+v", got.Range, one.Total)
+			}
+		}
+		var ready int64
+		for _, p := range readRange(t, store, 1, Query{}, process, "idle").Points {
+			if p.Ready != nil && p.Delayed == nil && p.Backlog.Dead != nil {
+				ready = max(ready, *p.Ready)
+			}
+		}
+		if ready != 7 && ready != 14 { // a minute can end between the two samples
+			t.Errorf("ready is %d", ready)
+		}
+		live, err := readLive(t.Context(), store, []string{"idle", "unreported"})
+		if _, ok := live["idle"]; err != nil || !ok || len(live) != 1 {
+			t.Errorf("live figures %v, error %v", live, err)
+		}
+	})
+}
+
+func TestLiveRateCoversAllHosts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend, store := newFlaky()
+		hosts := []*recorder{recorderOn(t, store), recorderOn(t, store)}
+		for i := range 100 {
+			for _, r := range hosts {
+				r.counter("p").listen(finished("a", core.OutcomeSuccess))
+			}
+			if time.Sleep(100 * time.Millisecond); i == 0 {
+				time.Sleep(time.Millisecond) // out of step with the flushes
+			}
+		}
+		if live, err := readLive(t.Context(), store, []string{"p"}); err != nil || live["p"].Rate != 20 || *live["p"].RunSeconds != 0.01 {
+			t.Errorf("live figures %+v, error %v", live, err)
+		}
+		time.Sleep(5 * time.Second)
+		before := backend.calls.Load()
+		if time.Sleep(time.Minute); backend.calls.Load() != before {
+			t.Error("idle hosts call the store")
+		}
+	})
+}
+
+func TestOutageKeepsCountsAndTheirTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend, store := newFlaky()
+		r := recorderOn(t, store)
+		const jobs = 2 * maxBatches
+		backend.loseReplies.Store(true)
+		for i := range jobs {
+			r.counter("p").listen(finished("a", core.OutcomeSuccess))
+			time.Sleep(time.Second)
+			synctest.Wait()
+			backend.down.Store(i > 3)
+		}
+		if n := len(r.all()[0].buffer.batches); n > maxBatches {
+			t.Errorf("%d batches wait", n)
+		}
+		backend.down.Store(false)
+		backend.loseReplies.Store(false)
+		time.Sleep(10 * time.Second)
+		got := readRange(t, store, 1, Query{}, "p")
+		if got.Total.Completed != jobs {
+			t.Errorf("%d of %d jobs", got.Total.Completed, jobs)
+		}
+		for _, p := range got.Points[len(got.Points)-1-jobs/60 : len(got.Points)-1] {
+			if p.Completed < 50 || p.Completed > 70 {
+				t.Errorf("%d jobs in the minute from %s", p.Completed, p.At)
+			}
+		}
+	})
+}
+
+func TestCloseWritesTheRestOrLogsIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend, store := newFlaky()
+		var log strings.Builder
+		for _, down := range []bool{true, false} {
+			r := recorderOn(t, store)
+			r.log = slog.New(slog.NewTextHandler(&log, nil))
+			r.counter("p").listen(finished("a", core.OutcomeSuccess))
+			backend.down.Store(down)
+			r.close(t.Context())
+		}
+		if n := readRange(t, store, 1, Query{}, "p").Total.Completed; n != 1 || strings.Count(log.String(), "history.dropped process=p count=1") != 1 {
+			t.Errorf("%d jobs, log %q", n, log.String())
+		}
+	})
+}
+
+func TestStorageIsBoundedAndExpires(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend, store := newFlaky()
+		for i := range 300 {
+			w := write{sequence: 1, at: time.Now(), total: "0:1,", types: []string{"type " + strconv.Itoa(i), "0:1,"}}
+			if err := add(t.Context(), store, "p", strconv.Itoa(i), w); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for key, value := range backend.Snapshot() {
+			if !strings.HasPrefix(key, "history:{p}:") || strings.Count(value, typePrefix) > maxTypes+1 || strings.Count(value, "0:1,") > maxTypes+50 {
+				t.Errorf("%s holds %s", key, value)
+			}
+		}
+		for i, r := range resolutions {
+			time.Sleep(time.Until(time.Date(2000, 1, 1, 0, 0, int(r.span), 0, time.UTC)))
+			if n := readRange(t, store, i, Query{}, "p").Total.Completed; n != 300 {
+				t.Errorf("at the end of %s: %d jobs", r.name, n)
+			}
+		}
+		if time.Sleep(4 * time.Hour); len(backend.Snapshot()) > 0 {
+			t.Errorf("after a week: %v", backend.Snapshot())
+		}
+	})
+}
+
+func TestOneHostSamplesTheBacklog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, store := newFlaky()
+		var samples int64
+		hosts := make([]sampler, 4)
+		for i := range hosts {
+			hosts[i].inspect = func(context.Context, string) (core.QueueStats, error) {
+				if i == 0 {
+					return core.QueueStats{}, errors.New("unreachable")
+				}
+				samples++
+				return core.QueueStats{Ready: new(100 - samples)}, nil
+			}
+		}
+		for range 6 {
+			for i := range hosts {
+				hosts[i].sample(t.Context(), store, []string{"p"})
+			}
+			time.Sleep(sampleInterval)
+		}
+		hour, minutes := readRange(t, store, 1, Query{}, "p").Points, readRange(t, store, 0, Query{}, "p").Points
+		if peak, last := *hour[len(hour)-2].Ready, *minutes[len(minutes)-1].Ready; samples != 3 || peak != 99 || last != 97 {
+			t.Errorf("%d samples with a peak of %d, the last is %d", samples, peak, last)
+		}
+		time.Sleep(time.Minute)
+		if points := readRange(t, store, 0, Query{}, "p").Points; points[len(points)-1].Ready != nil {
+			t.Error("an old sample is shown as current")
+		}
+	})
+}
