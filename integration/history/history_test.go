@@ -62,12 +62,15 @@ func TestThreeHostsCountEachJobOnceAndSurviveARestart(t *testing.T) {
 		l.Push("play", "play.mail", 0, 300, payload(`{"ms":20}`))
 		l.Push("play", "play.flaky", 300, 20, payload(`{"do":["RETRY","DISCARD"]}`))
 		l.Push("play", "play.\u202ebad", 320, 10, payload(`{"do":["FAIL"]}`))
-		hosts := []*e2e.Program{l.Work(), l.Work()}
-		hosts[0].AdminAddr()
-		hosts[1].AdminAddr()
+		plain := l.ReadConfig()
 		l.Extend("isolation: os")
-		hosts = append(hosts, l.Work())
-		e2e.AwaitReadiness(t, hosts[2].AdminAddr(), http.StatusOK, limit)
+		hosts := []*e2e.Program{l.Work()}
+		e2e.Eventually(t, limit, "a child runs jobs", func() bool { return len(l.ReadLedger()) > 0 })
+		l.Configure(plain)
+		hosts = append(hosts, l.Work(), l.Work())
+		for _, host := range hosts {
+			e2e.AwaitReadiness(t, host.AdminAddr(), http.StatusOK, limit)
+		}
 		l.Push("play", "play.mail", 330, 300, payload(`{"ms":20}`))
 		e2e.Eventually(t, limit, "all runs and a backlog sample", func() bool {
 			return len(l.ReadLedger()) >= 650 && len(e2e.Keys(t, store.Client(), "*:sampled")) > 0
@@ -164,6 +167,25 @@ func TestWithoutAStoreTheHistoryCoversOneHost(t *testing.T) {
 			t.Errorf("%s: exit code %d, %s", flag, code, stderr)
 		}
 	}
+}
+
+func TestStatsAndBacklogAgreeWithTracking(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewRedis(testredis.Start(t)))
+	l.Edit("base_delay: 100ms", "base_delay: 1h, max_delay: 1h")
+	l.Configure(l.ReadConfig() + "state: {transport: redis}\ntracking: {transport: redis}\n")
+	l.Command("jobs", "cancel", l.Publish("--delay=1h"))
+	l.Publish("--delay=1h")
+	failing := l.Push("play", "play.job", 0, 1, payload(`{"do":["RETRY"]}`))
+	host := l.Work()
+	l.AwaitState("failed", failing...)
+	e2e.Eventually(t, limit, "two jobs are delayed, one of them retrying", func() bool {
+		var all []consumer.QueueOverview
+		l.Decode(&all, "stats")
+		points := get[consumer.History](t, host, "/history?range=5m").Points
+		sampled := points[len(points)-1].Delayed
+		return *all[0].Delayed == 2 && all[0].Retrying != nil && *all[0].Retrying == 1 && sampled != nil && *sampled == 2
+	})
 }
 
 func TestHistoryNeedsTheToken(t *testing.T) {

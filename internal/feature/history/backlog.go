@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 const (
@@ -19,14 +20,16 @@ const (
 
 // Backlog holds the highest counts that were sampled during a step. A nil number is unknown.
 type Backlog struct {
-	Ready   *int64 `json:"ready" doc:"Highest sample of the step. Null without a sample, or with a type filter."`
-	Running *int64 `json:"in_flight" doc:"Jobs that workers hold, as in /stats."`
-	Delayed *int64 `json:"delayed" doc:"Includes retrying jobs."`
-	Dead    *int64 `json:"dead_letters" doc:"Stored dead letters."`
+	Ready       *int64 `json:"ready" doc:"Highest sample of the step. Null without a sample, or with a type filter."`
+	Running     *int64 `json:"in_flight" doc:"Jobs that workers hold, as in /stats."`
+	Delayed     *int64 `json:"delayed" doc:"Includes retrying jobs."`
+	DeadLetters *int64 `json:"dead_letters" doc:"Stored dead letters."`
 }
 
 // counts lists the fields by their stored positions.
-func (b *Backlog) counts() []**int64 { return []**int64{&b.Ready, &b.Running, &b.Delayed, &b.Dead} }
+func (b *Backlog) counts() []**int64 {
+	return []**int64{&b.Ready, &b.Running, &b.Delayed, &b.DeadLetters}
+}
 
 func (b *Backlog) encode() string {
 	var text []byte
@@ -71,7 +74,13 @@ return ''`)
 // sampleBacklogs takes this host's share of the samples until ctx ends.
 func sampleBacklogs(ctx context.Context, s *host.Service) error {
 	manager := s.Host().Manager()
-	sampler := sampler{inspect: manager.Inspect}
+	sampler := sampler{inspect: func(ctx context.Context, process string) (core.QueueStats, error) {
+		stats, err := manager.Inspect(ctx, process)
+		if tracker, ok := host.Lookup[*tracking.Tracker](s); ok && err == nil && tracker.Healthy() {
+			_, _ = tracker.Reconcile(ctx, process, &stats) // after an error the broker's counts stand, as in stats
+		}
+		return stats, err
+	}}
 	for timer := time.NewTimer(flushInterval); ; {
 		select {
 		case <-timer.C:

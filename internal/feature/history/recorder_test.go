@@ -96,7 +96,7 @@ func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
 		}
 		var ready int64
 		for _, p := range readRange(t, store, 1, Query{}, process, "idle").Points {
-			if p.Ready != nil && p.Delayed == nil && p.Backlog.Dead != nil {
+			if p.Ready != nil && p.Delayed == nil && p.DeadLetters != nil {
 				ready = max(ready, *p.Ready)
 			}
 		}
