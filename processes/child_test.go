@@ -307,7 +307,11 @@ func TestOutputIsLoggedByTheLine(t *testing.T) {
 func TestOrphanedChildAbortsAndRequeuesItsJobs(t *testing.T) {
 	t.Parallel()
 	commands, parentEnd := io.Pipe()
-	go func() { _ = newSender[command](parentEnd).send(&command{Op: opSetup, Setup: []byte("s")}) }()
+	go func() {
+		parent := newSender[command](parentEnd)
+		_ = parent.send(&command{Op: opSetup, Setup: []byte("s")})
+		_ = parent.send(&command{Op: opOverride})
+	}()
 	link, err := Connect(commands, io.Discard)
 	if err != nil || string(link.Setup()) != "s" {
 		t.Fatalf("setup %q, %v", link.Setup(), err)

@@ -108,6 +108,9 @@ func TestChildWindDownInterruptsNoJob(t *testing.T) {
 		m, broker, started := newLongJob(t, Recycle{}, link.Listener())
 		served := make(chan error, 1)
 		go func() { served <- link.Serve(t.Context(), m) }()
+		if err := parent.send(&command{Op: opOverride}); err != nil {
+			t.Fatal(err)
+		}
 		time.Sleep(time.Second / 2)
 		if err := parent.send(&command{Op: opWindDown}); err != nil {
 			t.Fatal(err)

@@ -100,6 +100,12 @@ func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
 	return s.state.fleet, shared, nil
 }
 
+// InFleet reports whether other services can reach the store that FleetStore returns.
+func (s *Service) InFleet() bool {
+	cfg := s.StateConfig().State
+	return cfg != nil && !cfg.NoFleet && (cfg.Transport != "" || s.opts.StateBackend != nil)
+}
+
 func (s *Service) openStateBackend() (state.Backend, error) {
 	cfg := s.StateConfig()
 	switch {

@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"time"
@@ -14,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 )
@@ -23,16 +21,19 @@ const (
 	controlMargin = 30 * time.Second // added to shutdown_timeout for an admin API request
 )
 
-// controlCommands returns the commands that pause, resume, restart, start and stop processes on
-// a running host.
+// controlCommands returns the commands that pause, resume, restart, start, stop and resize
+// running processes.
 func (p *program) controlCommands() []*cobra.Command {
 	const (
 		viaHost   = "This applies to the host at the config's admin address."
-		viaBroker = "On Redis this applies to every host. On other brokers it applies to the host at the\nconfig's admin address."
+		viaBroker = "On Redis this applies to every host. On other brokers it applies to the host at the\nconfig's admin address, unless you add --all-hosts."
 	)
 	return []*cobra.Command{
-		p.controlCommand("pause", "Stop fetching jobs and let running ones finish", viaBroker, p.pause),
-		p.controlCommand("resume", "Fetch jobs again after a pause", viaBroker, p.pause),
+		p.withAllHosts(p.controlCommand("pause", "Stop fetching jobs and let running ones finish", viaBroker, p.pause),
+			fleet.Pause, "pause through the state store, also the hosts that start later"),
+		p.withAllHosts(p.controlCommand("resume", "Fetch jobs again after a pause", viaBroker, p.pause),
+			fleet.Resume, "lift a pause that was made with --all-hosts"),
+		p.concurrencyCommand(),
 		p.controlCommand("restart", "Restart a process gracefully", viaHost, p.callAdminAPI),
 		p.controlCommand("start", "Start a stopped or failed process", viaHost, p.callAdminAPI),
 		p.controlCommand("stop", "Stop a process gracefully and keep its host running", viaHost, p.callAdminAPI),
@@ -44,6 +45,9 @@ type controlResult struct {
 	Process string `json:"process"`
 	State   string `json:"state"`
 	Where   string `json:"where"` // a broker's queue, or a host's admin address
+	Scope   string `json:"scope"`
+
+	FleetPaused bool `json:"fleet_paused"` // pause --all-hosts is in force
 }
 
 type controlFunc func(ctx context.Context, action string, service *host.Service, process *config.Process) (controlResult, error)
@@ -88,6 +92,9 @@ func (p *program) controlCommand(action, short, scope string, do controlFunc) *c
 		}
 		for _, result := range done {
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: %s (%s)\n", result.Process, result.State, result.Where)
+			if result.FleetPaused && action != "pause" && action != "stop" {
+				fmt.Fprintf(cmd.OutOrStdout(), "%s: still paused on all hosts; lift that with %s resume --all-hosts --process=%[1]s\n", result.Process, p.opts.Name)
+			}
 		}
 		return failed
 	}
@@ -105,49 +112,21 @@ func (p *program) pause(ctx context.Context, action string, service *host.Servic
 	case err != nil:
 		return controlResult{}, brokerError(err)
 	}
-	return controlResult{process.Name, action + "d", "queue " + process.Queue + " on every host"}, nil
+	where := "queue " + process.Queue + " on every host"
+	return controlResult{process.Name, action + "d", where, fleet.ScopeAllHosts, fleet.IsPaused(bounded, service, process.Name)}, nil
 }
 
 // callAdminAPI sends the action to the host at the config's admin address.
 func (p *program) callAdminAPI(ctx context.Context, action string, service *host.Service, process *config.Process) (controlResult, error) {
-	cfg := service.Config()
-	if cfg.Admin == nil {
-		return controlResult{}, &exitError{ExitConfig, fmt.Errorf("%s has no admin address, which this command needs to reach the host; add admin: {listen: \"127.0.0.1:9090\"} and restart it", cfg.Path)}
-	}
-	address := ops.AdminAddress(cfg.Admin.Listen)
 	ctx, cancel := context.WithTimeout(ctx, process.ShutdownTimeout+controlMargin)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/api/v1/processes/"+url.PathEscape(process.Name)+"/"+action, http.NoBody)
-	if err != nil {
+	var body struct {
+		State       string `json:"state"`
+		FleetPaused bool   `json:"fleet_paused"`
+	}
+	cfg := service.Config()
+	if err := p.askHost(ctx, cfg, http.MethodPost, "/processes/"+url.PathEscape(process.Name)+"/"+action, &body); err != nil {
 		return controlResult{}, err
 	}
-	if cfg.Admin.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+cfg.Admin.Token)
-	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // bypasses HTTP_PROXY
-	response, err := client.Do(request)
-	if err != nil {
-		return controlResult{}, fmt.Errorf("cannot reach a host at %s (%w); start one with %s run", address, unwrapURLError(err), p.opts.Name)
-	}
-	defer func() { _ = response.Body.Close() }()
-	var body struct {
-		State  string `json:"state"`
-		Detail string `json:"detail"`
-	}
-	err = json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&body)
-	if response.StatusCode != http.StatusOK {
-		return controlResult{}, fmt.Errorf("the host at %s returned: %s", address, cmp.Or(body.Detail, response.Status))
-	}
-	if err != nil {
-		return controlResult{}, fmt.Errorf("the host at %s sent invalid JSON: %w", address, err)
-	}
-	return controlResult{process.Name, body.State, "host at " + address}, nil
-}
-
-// unwrapURLError strips the method and URL from an HTTP client error.
-func unwrapURLError(err error) error {
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
-	}
-	return err
+	return controlResult{process.Name, body.State, "host at " + ops.AdminAddress(cfg.Admin.Listen), fleet.ScopeHost, body.FleetPaused}, nil
 }

@@ -1,5 +1,127 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"strings"
+	"time"
 
-func (p *program) hostsCommand() *cobra.Command { return &cobra.Command{Use: "hosts", Hidden: true} }
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+func (p *program) hostsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "hosts",
+		Short: "List the hosts with their processes, overrides and warnings",
+		Long: "List the hosts with their processes, overrides and warnings.\n\n" +
+			"Hosts report to the state store. Without one, this covers the host at the config's admin address.",
+		Example: "  consumer hosts\n  consumer hosts -o json",
+		Args:    noArgs,
+	}
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		service, err := p.openService()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		overview, err := p.describeFleet(cmd.Context(), service)
+		if err != nil {
+			return err
+		}
+		return render(cmd, *output, overview, printHosts)
+	}
+	return cmd
+}
+
+// describeFleet asks the host at the admin address if the store is in its memory.
+func (p *program) describeFleet(ctx context.Context, service *host.Service) (fleet.Overview, error) {
+	overview, err := fleet.Describe(ctx, service)
+	cfg := service.Config()
+	inHost := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
+	if !inHost || cfg.Admin == nil || cfg.State != nil && cfg.State.NoFleet {
+		return overview, fleetError(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, controlMargin)
+	defer cancel()
+	err = p.askHost(ctx, cfg, http.MethodGet, "/hosts", &overview)
+	return overview, err
+}
+
+func printHosts(w io.Writer, overview fleet.Overview) {
+	if len(overview.Hosts) == 0 {
+		fmt.Fprintln(w, "No host is reporting.")
+	} else {
+		printHostTable(w, overview)
+		printLongest(w, overview.Hosts)
+	}
+	if len(overview.Overrides) > 0 {
+		fmt.Fprintln(w, "\nOverrides:")
+		printOverrides(w, overview.Overrides)
+	}
+	if len(overview.Warnings) > 0 {
+		fmt.Fprintln(w, "\nWarnings:")
+	}
+	for _, warning := range overview.Warnings {
+		fmt.Fprintln(w, oneLine(warning.Message, math.MaxInt))
+	}
+	if overview.Scope == fleet.ScopeHost {
+		fmt.Fprintln(w, "\nThis covers one host, because the config has no shared state store.")
+	}
+}
+
+func printHostTable(w io.Writer, overview fleet.Overview) {
+	t := newTable(w, "host", "pid", "version", "health", "uptime", "memory", "config", "busy", "processes")
+	for _, h := range overview.Hosts {
+		health := h.Health
+		if health == fleet.HealthLost {
+			health += " for " + wholeSeconds(overview.At.Sub(h.SeenAt).Seconds())
+		}
+		var lines []string
+		for _, process := range h.Processes {
+			lines = append(lines, processLine(process))
+		}
+		t.AppendRow(table.Row{
+			oneLine(h.Name, 64), h.PID, oneLine(cmp.Or(h.Version, "-"), 24), health, wholeSeconds(h.UptimeSeconds),
+			fmt.Sprintf("%d MiB", h.MemoryBytes>>20), h.Config, fmt.Sprintf("%d/%d", h.Busy, h.Slots), strings.Join(lines, "\n"),
+		})
+	}
+	t.Render()
+}
+
+func processLine(p fleet.HostProcess) string {
+	line := fmt.Sprintf("%s: %s %d/%d", p.Process, p.State, p.Busy, p.Slots)
+	if p.Stuck > 0 {
+		line += fmt.Sprintf(", %d stuck", p.Stuck)
+	}
+	if p.Reason != "" && p.Reason != "it is "+p.State {
+		line += " (" + errorLine(p.Reason, 80) + ")"
+	}
+	return oneLine(line, math.MaxInt)
+}
+
+func printLongest(w io.Writer, hosts []fleet.HostStatus) {
+	t := newTable(w, "host", "pid", "process", "job", "type", "running for")
+	for _, h := range hosts {
+		for _, job := range h.Longest {
+			if job.RunningSeconds >= 1 && h.Health != fleet.HealthLost {
+				t.AppendRow(table.Row{oneLine(h.Name, 64), h.PID, job.Process, quoteUnsafe(job.ID), oneLine(job.Type, 64), wholeSeconds(job.RunningSeconds)})
+			}
+		}
+	}
+	if t.Length() > 0 {
+		fmt.Fprintln(w, "\nLongest-running jobs:")
+		t.Render()
+	}
+}
+
+func wholeSeconds(seconds float64) string { return (time.Duration(seconds) * time.Second).String() }

@@ -80,10 +80,7 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 }
 
 // inBackground is false if the agent has nothing to do until an operator asks this host.
-func (a *agent) inBackground() bool {
-	section := a.service.StateConfig().State
-	return section != nil && !section.NoFleet
-}
+func (a *agent) inBackground() bool { return a.service.InFleet() }
 
 func (a *agent) run(ctx context.Context, quit <-chan struct{}) {
 	for !a.inBackground() {

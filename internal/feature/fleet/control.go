@@ -34,12 +34,15 @@ func Resume(ctx context.Context, s *host.Service, process string) (Override, err
 	return change(ctx, s, process, settingPaused, 0)
 }
 
-// SetConcurrency sets the handlers per replica on all hosts, including those that start later.
-func SetConcurrency(ctx context.Context, s *host.Service, process string, n int) (Override, error) {
-	if n < 1 || n > MaxConcurrency {
-		return Override{}, host.Errorf(host.ErrInvalid, "concurrency must be between 1 and %d, not %d", MaxConcurrency, n)
+// SetConcurrency returns the change that sets the handlers per replica on all hosts, including
+// those that start later.
+func SetConcurrency(n int) ChangeFunc {
+	return func(ctx context.Context, s *host.Service, process string) (Override, error) {
+		if n < 1 || n > MaxConcurrency {
+			return Override{}, host.Errorf(host.ErrInvalid, "concurrency must be between 1 and %d, not %d", MaxConcurrency, n)
+		}
+		return change(ctx, s, process, settingConcurrency, n)
 	}
-	return change(ctx, s, process, settingConcurrency, n)
 }
 
 // ResetConcurrency undoes SetConcurrency.
@@ -54,14 +57,13 @@ func change(ctx context.Context, s *host.Service, process, setting string, value
 	if _, err := s.Process(process); errors.Is(err, host.ErrUnknownProcess) && !Knows(ctx, s, process) {
 		return Override{}, err
 	}
-	store, shared, err := s.FleetStore()
+	store, _, err := s.FleetStore()
 	if err != nil {
 		return Override{}, err
 	}
 	if err := writeSetting(ctx, store, setting, process, value); err != nil {
 		return Override{}, err
 	}
-	s.Logger().Info("fleet.override_changed", "process", process, "setting", setting, "value", value, "scope", ScopeOf(shared))
 	return awaitCompliance(ctx, s, process)
 }
 

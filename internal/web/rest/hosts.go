@@ -25,27 +25,24 @@ func (a *API) addHosts() {
 	a.addOverride("DELETE "+process+"/concurrency", "reset-fleet-concurrency", "Restore a process's configured concurrency on all hosts", fleet.ResetConcurrency)
 	handle(a, operation("PUT "+process+"/concurrency", "set-fleet-concurrency", "Set a process's concurrency on all hosts"),
 		func(ctx context.Context, in *concurrencyInput) (fleet.Override, error) {
-			if err := a.checkFleetProcess(ctx, in.Name); err != nil {
-				return fleet.Override{}, err
-			}
-			return fleet.SetConcurrency(ctx, a.service, in.Name, in.Body.Concurrency)
+			return a.changeOverride(ctx, in.Name, fleet.SetConcurrency(in.Body.Concurrency))
 		})
 }
 
 func (a *API) addOverride(route, id, summary string, change fleet.ChangeFunc) {
 	handle(a, operation(route, id, summary), func(ctx context.Context, in *NamePath) (fleet.Override, error) {
-		if err := a.checkFleetProcess(ctx, in.Name); err != nil {
-			return fleet.Override{}, err
-		}
-		return change(ctx, a.service, in.Name)
+		return a.changeOverride(ctx, in.Name, change)
 	})
 }
 
-// checkFleetProcess is configured, but also accepts the processes of hosts with another config.
-func (a *API) checkFleetProcess(ctx context.Context, name string) error {
-	_, err := a.configured(name)
-	if err != nil && fleet.Knows(ctx, a.service, name) {
-		return nil
+// changeOverride also accepts the processes of hosts with another config.
+func (a *API) changeOverride(ctx context.Context, name string, change fleet.ChangeFunc) (fleet.Override, error) {
+	if _, err := a.configured(name); err != nil && !fleet.Knows(ctx, a.service, name) {
+		return fleet.Override{}, err
 	}
-	return err
+	override, err := change(ctx, a.service, name)
+	if err == nil {
+		a.service.Logger().Info("fleet.override_changed", "process", name, "paused", override.Paused, "concurrency", override.Concurrency)
+	}
+	return override, err
 }

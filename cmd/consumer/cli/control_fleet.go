@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// withAllHosts gives a control command the flag --all-hosts, with which it makes a change instead.
+func (p *program) withAllHosts(cmd *cobra.Command, change fleet.ChangeFunc, usage string) *cobra.Command {
+	allHosts, otherwise := cmd.Flags().Bool("all-hosts", false, usage), cmd.RunE
+	cmd.Example += "\n" + cmd.Example + " --all-hosts"
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *allHosts {
+			return p.changeOverrides(cmd, change)
+		}
+		return otherwise(cmd, args)
+	}
+	return cmd
+}
+
+func (p *program) concurrencyCommand() *cobra.Command {
+	set := &cobra.Command{
+		Use:     "set N --process=NAME[,NAME…]",
+		Short:   "Set the handlers per replica on all hosts",
+		Long:    "Set the handlers per replica on all hosts.\n\nThis also applies to hosts that start later, until it is reset. No job is interrupted.",
+		Example: "  consumer concurrency set 4 --process=orders",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			n, err := strconv.Atoi(strings.Join(args, " "))
+			if err != nil || n < 1 || n > fleet.MaxConcurrency {
+				return usageErrorf("concurrency set takes one number from 1 to %d, not %q", fleet.MaxConcurrency, strings.Join(args, " "))
+			}
+			return p.changeOverrides(cmd, fleet.SetConcurrency(n))
+		},
+	}
+	reset := &cobra.Command{
+		Use:     "reset --process=NAME[,NAME…]",
+		Short:   "Restore the configured concurrency on all hosts",
+		Example: "  consumer concurrency reset --process=orders",
+		Args:    noArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return p.changeOverrides(cmd, fleet.ResetConcurrency) },
+	}
+	for _, cmd := range []*cobra.Command{set, reset} {
+		cmd.Flags().StringSlice("process", nil, "names of the processes")
+		addOutputFlag(cmd)
+	}
+	return group(&cobra.Command{
+		Use:     "concurrency",
+		Short:   "Change the concurrency of a process on all hosts",
+		Example: set.Example + "\n" + reset.Example,
+	}, set, reset)
+}
+
+// changeOverrides applies a change to the processes that the command's flags name.
+func (p *program) changeOverrides(cmd *cobra.Command, change fleet.ChangeFunc) error {
+	named, err := cmd.Flags().GetStringSlice("process")
+	if err != nil {
+		return err
+	}
+	service, err := p.openService()
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	if len(named) == 0 {
+		return usageErrorf("--process is missing: %s", host.KnownProcesses(service.Config()))
+	}
+	named = slices.Compact(slices.Sorted(slices.Values(named)))
+	for _, name := range named { // a mistyped name changes nothing
+		if _, err := service.Process(name); err != nil && !fleet.Knows(cmd.Context(), service, name) {
+			return err
+		}
+	}
+	if _, _, err := service.FleetStore(); err != nil {
+		return fleetError(err)
+	}
+	results, errs := make([]fleet.Override, len(named)), make([]error, len(named))
+	var changes sync.WaitGroup // each one waits for the hosts
+	for i, name := range named {
+		changes.Go(func() {
+			if results[i], errs[i] = change(cmd.Context(), service, name); errs[i] != nil {
+				errs[i] = fmt.Errorf("process %s: %w", name, errs[i])
+			}
+		})
+	}
+	changes.Wait()
+	results = slices.DeleteFunc(results, func(o fleet.Override) bool { return o.Process == "" })
+	output := outputFlag(cmd.Flags().Lookup("output").Value.String())
+	return errors.Join(brokerError(errors.Join(errs...)), render(cmd, output, results, printOverrides))
+}
+
+// fleetError gives a missing state store the exit code ExitConfig.
+func fleetError(err error) error {
+	if errors.Is(err, errors.ErrUnsupported) {
+		return &exitError{ExitConfig, err}
+	}
+	return brokerError(err)
+}
+
+func printOverrides(w io.Writer, overrides []fleet.Override) {
+	for _, o := range overrides {
+		fmt.Fprintf(w, "%s: %s (%s)\n", quoteUnsafe(o.Process), overrideText(o), complianceText(o))
+	}
+}
+
+func overrideText(o fleet.Override) string {
+	var settings []string
+	if o.Paused {
+		settings = append(settings, "paused")
+	}
+	if o.Concurrency > 0 {
+		settings = append(settings, "concurrency "+strconv.Itoa(o.Concurrency))
+	}
+	switch {
+	case len(settings) == 0:
+		return "no override on any host"
+	case o.Scope == fleet.ScopeHost:
+		return strings.Join(settings, " and ") + " on this host"
+	}
+	return strings.Join(settings, " and ") + " on all hosts"
+}
+
+func complianceText(o fleet.Override) string {
+	text := fmt.Sprintf("%d of %d complied", o.Complied, o.Hosts)
+	if o.Hosts == 0 {
+		text = "no live host has this process"
+	}
+	if o.LostHosts > 0 {
+		text += "; " + counted(o.LostHosts, "host is", "hosts are") + " lost"
+	}
+	if o.CappedHosts > 0 {
+		text += fmt.Sprintf("; %s in all, because worker pools, ordering or a fixed prefetch limit %s",
+			counted(o.Slots, "slot", "slots"), counted(o.CappedHosts, "host", "hosts"))
+	}
+	if !o.Paused && o.PausedHosts > 0 {
+		text += "; " + counted(o.PausedHosts, "host is", "hosts are") + " still paused, which resume without --all-hosts lifts"
+	}
+	return text
+}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// askHost calls a route of the REST API at the config's admin address and decodes the answer.
+func (p *program) askHost(ctx context.Context, cfg *config.Config, method, route string, answer any) error {
+	if cfg.Admin == nil {
+		return &exitError{ExitConfig, fmt.Errorf("%s has no admin address, which this command needs to reach the host; add admin: {listen: \"127.0.0.1:9090\"} and restart it", cfg.Path)}
+	}
+	address := ops.AdminAddress(cfg.Admin.Listen)
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+"/api/v1"+route, http.NoBody)
+	if err != nil {
+		return err
+	}
+	if cfg.Admin.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+cfg.Admin.Token)
+	}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // bypasses HTTP_PROXY
+	response, err := client.Do(request)
+	if err != nil {
+		return fmt.Errorf("cannot reach a host at %s (%w); start one with %s run", address, unwrapURLError(err), p.opts.Name)
+	}
+	defer func() { _ = response.Body.Close() }()
+	body := json.NewDecoder(io.LimitReader(response.Body, 1<<20))
+	if response.StatusCode != http.StatusOK {
+		var problem struct {
+			Detail string `json:"detail"`
+		}
+		_ = body.Decode(&problem) // the status is enough
+		return fmt.Errorf("the host at %s returned: %s", address, cmp.Or(problem.Detail, response.Status))
+	}
+	if err := body.Decode(answer); err != nil {
+		return fmt.Errorf("the host at %s sent invalid JSON: %w", address, err)
+	}
+	return nil
+}
+
+// unwrapURLError strips the method and URL from an HTTP client error.
+func unwrapURLError(err error) error {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err
+	}
+	return err
+}

@@ -1,0 +1,10 @@
+// Package fleet tests the features that span several hosts.
+package fleet
+
+import (
+	"testing"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }

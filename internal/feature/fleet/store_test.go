@@ -1,0 +1,187 @@
+package fleet
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/teststate"
+	"github.com/goconsumer/consumer/processes"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func beat(t *testing.T, store *state.Store, id string) {
+	t.Helper()
+	must(t, writeHeartbeat(t.Context(), store, heartbeat{HostStatus: HostStatus{ID: id, Health: HealthOK}}))
+}
+
+// expectHosts takes "ID HEALTH" for each host.
+func expectHosts(t *testing.T, store *state.Store, want ...string) roster {
+	t.Helper()
+	r, err := readRoster(t.Context(), store)
+	must(t, err)
+	var got []string
+	for _, h := range r.hosts {
+		got = append(got, h.ID+" "+h.Health)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the hosts are %q, want %q", got, want)
+	}
+	return r
+}
+
+func expectOverrides(t *testing.T, store *state.Store, known instructions, wantRestored int, want overrides) instructions {
+	t.Helper()
+	got, restored, err := readInstructions(t.Context(), store, known)
+	must(t, err)
+	revision, err := readRevision(t.Context(), store)
+	must(t, err)
+	if !maps.Equal(got.overrides, want) || restored != wantRestored || revision != got.revision {
+		t.Errorf("got %v with %d restored at revision %s, want %v with %d at %s", got.overrides, restored, got.revision, want, wantRestored, revision)
+	}
+	return got
+}
+
+type overrides = map[string]processes.Override
+
+func TestScriptsOnEveryBackend(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		ctx := t.Context()
+		expectHosts(t, store)
+		beat(t, store, "a")
+		beat(t, store, "b")
+		beat(t, store, "a")
+		expectHosts(t, store, "a ok", "b ok")
+		must(t, removeHeartbeat(ctx, store, "a"))
+		expectHosts(t, store, "b ok")
+
+		expectOverrides(t, store, instructions{}, 0, nil)
+		must(t, writeSetting(ctx, store, settingPaused, "a:b", 1))
+		must(t, writeSetting(ctx, store, settingConcurrency, "a:b", 10))
+		must(t, writeSetting(ctx, store, settingPaused, "c", 1))
+		known := expectOverrides(t, store, instructions{}, 0, overrides{"a:b": {Paused: true, Concurrency: 10}, "c": {Paused: true}})
+
+		// A resume after a loss of data wins over the pause that a host restores.
+		_, err := store.Run(ctx, state.NewScript(`redis.call('DEL', key) return ''`), state.Call{Key: overridesKey})
+		must(t, err)
+		must(t, writeSetting(ctx, store, settingPaused, "c", 0))
+		want := overrides{"a:b": {Paused: true, Concurrency: 10}}
+		expectOverrides(t, store, known, 2, want)
+		expectOverrides(t, store, known, 0, want)
+	})
+}
+
+func TestSilentHostIsLostAndThenForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := state.NewMemory()
+		beat(t, store, "killed")
+		for range 4 {
+			time.Sleep(heartbeatInterval)
+			beat(t, store, "alive")
+		}
+		if expectHosts(t, store, "alive ok", "killed lost").reconnecting() {
+			t.Error("a reader would wait for a host that was lost while the store answered")
+		}
+		time.Sleep(hostRetention - time.Second)
+		beat(t, store, "alive")
+		expectHosts(t, store, "alive ok")
+		if stored, err := store.Run(t.Context(), hostsScript, state.Call{Key: hostsKey}); err != nil || len(stored) != 4 {
+			t.Errorf("the store holds %q: %v", stored, err)
+		}
+	})
+}
+
+func TestReaderWaitsForHostsAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := state.NewMemory()
+		if !expectHosts(t, store).reconnecting() {
+			t.Error("an empty store may have lost its hosts")
+		}
+		beat(t, store, "fast")
+		beat(t, store, "slow")
+		time.Sleep(time.Minute)
+		beat(t, store, "fast")
+		if !expectHosts(t, store, "fast ok", "slow lost").reconnecting() {
+			t.Error("the slow host got no time to reconnect")
+		}
+		time.Sleep(reconnectTime)
+		if expectHosts(t, store, "fast ok", "slow lost").reconnecting() {
+			t.Error("the wait has no end")
+		}
+	})
+}
+
+func TestHostsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := state.NewMemory()
+		listed := func(id string) bool {
+			r, err := readRoster(t.Context(), store)
+			if must(t, err); len(r.hosts) != maxHosts {
+				t.Fatalf("%d hosts are listed", len(r.hosts))
+			}
+			return slices.ContainsFunc(r.hosts, func(h heartbeat) bool { return h.ID == id })
+		}
+		for i := range maxHosts {
+			beat(t, store, strconv.Itoa(i))
+		}
+		if beat(t, store, "new"); listed("new") {
+			t.Error("a new host replaced a live one")
+		}
+		time.Sleep(lostAfter + time.Second)
+		if beat(t, store, "new"); !listed("new") {
+			t.Error("a new host did not replace a lost one")
+		}
+	})
+}
+
+func TestSettingsAreBoundedAndResetsExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, store := t.Context(), state.NewMemory()
+		var full instructions
+		for i := range maxSettings {
+			full.stored = append(full.stored, "paused:"+strconv.Itoa(i), strconv.FormatInt(time.Now().UnixMicro(), 10)+" 0")
+		}
+		expectOverrides(t, store, full, maxSettings, nil)
+		if err := writeSetting(ctx, store, settingPaused, "more", 1); !errors.Is(err, host.ErrInvalid) {
+			t.Errorf("above the limit: %v", err)
+		}
+		must(t, writeSetting(ctx, store, settingConcurrency, "more", 0))
+		must(t, writeSetting(ctx, store, settingPaused, "7", 1))
+		time.Sleep(resetRetention + time.Second)
+		must(t, writeSetting(ctx, store, settingPaused, "more", 1))
+		if left := expectOverrides(t, store, full, 0, overrides{"7": {Paused: true}, "more": {Paused: true}}); len(left.stored) != 4 {
+			t.Errorf("%d settings are left", len(left.stored)/2)
+		}
+	})
+}
+
+func FuzzStoredValues(f *testing.F) {
+	f.Add("paused:a", "17 1")
+	f.Add("concurrency:a", "17 -3")
+	f.Add("future:a", "17 99999999999999999999")
+	f.Add("revision", `1000 {"id":"a","uptime_seconds":1e300}`)
+	f.Fuzz(func(t *testing.T, field, stored string) {
+		for _, o := range parseInstructions([]string{field, stored}).overrides {
+			if o.Concurrency < 0 || o.Concurrency > MaxConcurrency || o == (processes.Override{}) {
+				t.Errorf("accepted %+v", o)
+			}
+		}
+		now := time.UnixMilli(2000)
+		if h, ok := parseHeartbeat(stored, now); ok && now.Sub(h.SeenAt) > lostAfter && h.Health != HealthLost {
+			t.Errorf("an old heartbeat is %s", h.Health)
+		}
+	})
+}
