@@ -52,10 +52,10 @@ func sequenceOf(job *core.Job) string {
 
 // call describes a job to a script. The second argument is equal for the copies of a publish that
 // its sender has repeated, and 0 if that cannot be known.
-func (k *keys) call(job *core.Job, more ...string) state.Call {
+func (k *keys) call(job *core.Job) state.Call {
 	var publish uint64
 	if id := state.MetaText(job, "publishId"); id != "" {
 		publish = xxhash.Sum64String(job.ID+"\xff"+id)>>12 | 1
 	}
-	return state.Call{Key: k.storeKey(job), Args: append([]string{sequenceOf(job), strconv.FormatUint(publish, 10), errtext.Cut(job.ID, maxIDBytes)}, more...)}
+	return state.Call{Key: k.storeKey(job), Args: []string{sequenceOf(job), strconv.FormatUint(publish, 10), errtext.Cut(job.ID, maxIDBytes)}}
 }

@@ -11,7 +11,7 @@ import "github.com/goconsumer/consumer/internal/state"
 //	first      the number of the first job of its burst
 //	due        when the last job of the key is due
 //	ran        the highest number whose handler was called
-//	succeeded  the last publish that succeeded
+//	succeeded  the highest number whose handler succeeded
 //	older, newer  jobs that ended a burst at its maximum wait, and that later bursts do not supersede
 //
 // older keeps its job until that has run, so that a backlog cannot starve an endless burst. newer
@@ -71,7 +71,8 @@ confirm(tonumber(number), tonumber(of), id)
 save()
 return ''`)
 
-// The replies of admitScript for a job that must not run.
+// The replies of admitScript for a job that must not run. Any other reply is the number that the
+// run counts as: that of the latest copy of its publish.
 const (
 	supersededPrefix = "S" // followed by the id of the latest job
 	repeatedReply    = "R"
@@ -81,21 +82,22 @@ const (
 var admitScript = state.NewScript(record + `
 local number, of, id = ...
 number, of = tonumber(number), tonumber(of)
-if number == 0 then return '' end
-if of ~= 0 and of == succeeded then return '` + repeatedReply + `' end
+if number == 0 then return '0' end
 confirm(number, of, id)
 save()
-if number == latest or number == older or number == newer then return '' end
--- An earlier copy of the latest publish. A republished copy has lost its publishId.
-if publish ~= 0 and id == latestID and (of == publish or of == 0) then return '' end
+local isCopy = of ~= 0 and of == publish
+if isCopy and succeeded == latest then return '` + repeatedReply + `' end
+if isCopy then number = latest end
+-- A republished job has lost its publishId, and may have the number of an earlier copy.
+local mayBeCopy = of == 0 and publish ~= 0 and id == latestID
+if mayBeCopy or number == latest or number == older or number == newer then return string.format('%.0f', number) end
 return '` + supersededPrefix + `' .. latestID`)
 
 // finishScript records that a handler was called.
 var finishScript = state.NewScript(record + `
-local number, of, _, success = ...
-number, of = tonumber(number), tonumber(of)
-if of ~= 0 and of == publish then number = math.max(number, latest) end
-if success == '1' then succeeded = of end
+local number, success = ...
+number = tonumber(number)
+if success == '1' then succeeded = math.max(succeeded, number) end
 ran = math.max(ran, number)
 if older <= ran then older = 0 end
 if newer <= ran then newer = 0 end

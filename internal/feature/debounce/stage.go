@@ -58,7 +58,7 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 			tickets[i].Reject(core.Discard(errors.New(duplicate.Of(tickets[i].Job().ID))))
 		default:
 			current = append(current, tickets[i])
-			claims = append(claims, state.Claim{Key: calls[i].Key + leaseSuffix, Owner: sequenceOf(tickets[i].Job()) + "/" + state.NewOwner()})
+			claims = append(claims, state.Claim{Key: calls[i].Key + leaseSuffix, Owner: reply + "/" + state.NewOwner()})
 		}
 	}
 	if len(claims) == 0 {
@@ -104,8 +104,9 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		if end.Outcome == core.OutcomeSuccess {
 			success = "1"
 		}
-		if end.Started && sequenceOf(ticket.Job()) != "0" {
-			runs = append(runs, k.call(ticket.Job(), success))
+		if claim, held := ticket.Value.(*state.Claim); held && end.Started {
+			number, _, _ := strings.Cut(claim.Owner, "/")
+			runs = append(runs, state.Call{Key: k.storeKey(ticket.Job()), Args: []string{number, success}})
 		}
 		if end.Abandoned { // the next run must not start beside it at once
 			store.Abandon(takeClaims(ticket)...)

@@ -1,0 +1,241 @@
+package debounce
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+const (
+	debounced = `"debounceKey":"k","debounceMs":2000`
+	soon      = 3 * time.Second // after the wait
+)
+
+func TestBursts(t *testing.T) {
+	simulate(t, "the last job runs after the quiet period", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a")
+		s.after(1900 * time.Millisecond)
+		s.publish(debounced, "b")
+		s.after(1900 * time.Millisecond)
+		s.after(200*time.Millisecond, "b")
+		if a := s.record("a"); a.State != tracking.StateDiscarded || a.Error != "superseded by job b" {
+			t.Errorf("a is %s: %s", a.State, a.Error)
+		}
+		s.publish(debounced, "c")
+		s.after(1900*time.Millisecond, "b")
+		s.after(200*time.Millisecond, "b", "c")
+	})
+	simulate(t, "a mixed batch with the default wait", "debounce: {wait: 2s}", func(t *testing.T, s *simulation) {
+		s.work()
+		const k = `"debounceKey":7`
+		must(t, s.send(s.job("a", k), s.job("b", k), s.job("unique", `"uniqueKey":"u"`), s.job("c", k), s.job("other", `"debounceKey":"l","debounceMs":1000`)))
+		if state := s.record("c").State; state != tracking.StateDelayed {
+			t.Errorf("c is %s", state)
+		}
+		s.after(soon, "unique", "other", "c")
+	})
+	simulate(t, "jobs with one id", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a", "a", "a")
+		s.after(soon, "a")
+	})
+	simulate(t, "a backlog of days", "", func(_ *testing.T, s *simulation) {
+		s.publish(debounced, "a", "b", "c")
+		time.Sleep(26 * time.Hour)
+		s.work()
+		s.after(soon, "c")
+	})
+	simulate(t, "publishes during a run give one later run", "debounce: {max_wait: 2s}", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a:slow")
+		for _, id := range []string{"b", "c", "d"} {
+			s.after(soon, "a")
+			s.publish(debounced, id)
+		}
+		s.after(2900*time.Millisecond, "a")
+		s.after(time.Minute, "a", "d")
+	})
+}
+
+func TestMaximumWait(t *testing.T) {
+	burst := func(s *simulation, from, to int) { // one job a second
+		for i := from; i < to; i++ {
+			s.publish(debounced+`,"debounceMaxMs":4500`, strconv.Itoa(i))
+			time.Sleep(time.Second)
+		}
+	}
+	simulate(t, "ends each burst with its latest job", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		burst(s, 0, 12)
+		s.after(0, "4", "9")
+		s.after(soon, "4", "9", "11")
+	})
+	simulate(t, "holds when deliveries are late", "", func(_ *testing.T, s *simulation) {
+		burst(s, 0, 26)
+		s.work()
+		s.after(500*time.Millisecond, "4", "24")
+		s.after(soon, "4", "24", "25")
+	})
+}
+
+func TestFailures(t *testing.T) {
+	simulate(t, "the newer publish fails", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a")
+		s.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, Err: errInjected, Times: 1})
+		if err := s.send(s.job("b", debounced)); err == nil {
+			t.Error("b was confirmed")
+		}
+		s.after(soon, "a")
+	})
+	simulate(t, "the store forgets the key", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a")
+		time.Sleep(time.Second)
+		s.publish(debounced, "b")
+		s.store.forget()
+		s.after(soon, "a", "b")
+	})
+	simulate(t, "a job is delivered before its confirmation is recorded", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a")
+		s.after(soon, "a")
+		s.confirming = func() { s.after(soon, "a", "b") }
+		s.publish(debounced, "b")
+		s.after(time.Minute, "a", "b")
+	})
+	simulate(t, "a late confirmation does not supersede a newer job", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.confirming = func() { s.publish(debounced, "b") }
+		s.publish(debounced, "a")
+		s.after(soon, "b")
+	})
+	simulate(t, "a repeated publish runs once", "", func(t *testing.T, s *simulation) {
+		s.work()
+		for range 2 {
+			s.publish(debounced+`,"publishId":"row1"`, "a")
+			s.publish(debounced+`,"publishId":"row2"`, "b")
+			time.Sleep(time.Second)
+		}
+		if s.after(soon, "b"); s.record("b").State != tracking.StateComplete {
+			t.Errorf("b is %s", s.record("b").State)
+		}
+	})
+	simulate(t, "a repeat that supersedes another job runs again", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced+`,"publishId":"row1"`, "a:slow")
+		s.after(soon, "a")
+		s.publish(debounced, "b")
+		s.publish(debounced+`,"publishId":"row1"`, "a:slow")
+		s.after(time.Minute, "a", "a")
+	})
+	for _, hangs := range []bool{false, true} {
+		simulate(t, fmt.Sprint("other jobs go on while the store is down, hanging=", hangs), "", func(t *testing.T, s *simulation) {
+			s.work()
+			for i := range 100 {
+				s.publish(debounced, strconv.Itoa(i))
+			}
+			s.store.down.Store(true)
+			s.store.hanging.Store(hangs)
+			s.after(10 * time.Second)
+			errs := s.client.Publish(t.Context(), "p", []core.Outgoing{s.job("refused", debounced), s.job("plain", "")})
+			if !errors.Is(errs[0], core.ErrUnavailable) || errs[1] != nil {
+				t.Errorf("got %v", errs)
+			}
+			s.after(100*time.Millisecond, "plain")
+			s.store.down.Store(false)
+			s.store.hanging.Store(false)
+			s.after(10*time.Second, "plain", "99")
+		})
+	}
+}
+
+func TestLaterDeliveries(t *testing.T) {
+	simulate(t, "a retry runs unless it is superseded", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a:retry")
+		s.after(2*time.Minute, "a", "a")
+		s.publish(debounced, "b:retry")
+		s.after(soon, "a", "a", "b")
+		s.publish(debounced, "c")
+		s.after(2*time.Minute, "a", "a", "b", "c")
+	})
+	simulate(t, "a finished job runs again on request", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "superseded", "dead:fail")
+		s.after(soon, "dead")
+		s.publish(debounced, "c")
+		must(t, s.jobs.Retry(t.Context(), "superseded"))
+		s.after(500*time.Millisecond, "dead", "superseded")
+		must(t, s.jobs.Retry(t.Context(), "dead"))
+		s.after(time.Minute, "dead", "superseded", "dead", "c")
+	})
+	simulate(t, "a republished job keeps its place", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a", "b")
+		must(t, errors.Join(s.jobs.Retry(t.Context(), "a"), s.jobs.Retry(t.Context(), "b")))
+		s.after(500*time.Millisecond, "b")
+		s.after(time.Minute, "b")
+	})
+	simulate(t, "cancelling the last job cancels its burst", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a", "b")
+		must(t, s.jobs.Cancel(t.Context(), "b"))
+		s.after(soon)
+		s.publish(debounced, "c")
+		s.after(soon, "c")
+	})
+	simulate(t, "a foreign job runs at once and alone", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(debounced, "a")
+		s.broker.Push("p", s.job("foreign:slow", debounced).Job.Append(nil))
+		s.after(9*time.Second, "foreign")
+		s.after(soon, "foreign", "a")
+	})
+}
+
+func TestInvalidOptions(t *testing.T) {
+	for i, c := range []struct {
+		process, meta, want string
+		delay               time.Duration
+	}{
+		{meta: debounced + `,"uniqueKey":"u"`, want: "debounceKey uniqueKey"},
+		{meta: debounced, delay: time.Second, want: "debounceKey delay"},
+		{meta: debounced, process: "ordering: queue\n    concurrency: 1", want: "debounceKey ordering"},
+		{meta: debounced + `,"partitionKey":"p"`, process: "ordering: key", want: "debounceKey partitionKey"},
+		{meta: debounced + `,"deadline":1700000000000`, want: "deadline debounceMs"},
+		{meta: debounced, process: "debounce: {max_wait: 1s}", want: "max_wait debounceMs"},
+		{meta: debounced + `,"debounceMaxMs":-1`, want: "debounceMaxMs milliseconds"},
+		{meta: `"debounceKey":"k"`, want: "debounceKey debounceMs"},
+		{meta: `"debounceKey":"","debounceMs":5`, want: "debounceKey debounceMs"},
+		{meta: `"debounceKey":{},"debounceMs":5`, want: "debounceKey string"},
+		{meta: `"debounceKey":"k","debounceMs":"5s"`, want: "debounceMs milliseconds"},
+		{meta: `"debounceKey":"k","debounceMs":"NaN"`, want: "debounceMs milliseconds"},
+		{meta: `"debounceKey":"k","debounceMs":1e30`, want: "debounceMs year"},
+		{meta: `"uniqueKey":"u","uniqueUntil":"done"`, want: "uniqueUntil finished"},
+		{meta: `"uniqueUntil":"finished"`, want: "uniqueUntil uniqueKey"},
+	} {
+		simulate(t, fmt.Sprint(i, " ", c.want), c.process, func(t *testing.T, s *simulation) {
+			invalid := s.job("invalid", c.meta)
+			invalid.Delay = c.delay
+			errs := s.client.Publish(t.Context(), "p", []core.Outgoing{s.job("valid", ""), invalid})
+			if len(errs) != 2 || !errors.Is(errs[0], core.ErrNotSent) || !errors.Is(errs[1], host.ErrInvalid) || s.broker.Held("p").Waiting() > 0 {
+				t.Fatalf("got %v", errs)
+			}
+			for word := range strings.FieldsSeq(c.want) {
+				if !strings.Contains(errs[1].Error(), word) {
+					t.Errorf("%q does not name %s", errs[1], word)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,125 @@
+package debounce
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+const untilFinished = `"uniqueKey":"k","uniqueUntil":"finished"`
+
+// owner checks which job has the key. If want is "", the check takes the key itself.
+func (s *simulation) owner(want string) {
+	s.t.Helper()
+	probe := s.job("probe", untilFinished)
+	probe.Delay = time.Hour
+	got, err := "", s.send(probe)
+	if duplicate, ok := errors.AsType[*unique.DuplicateError](err); ok {
+		got, err = duplicate.JobID, nil
+	}
+	if must(s.t, err); got != want {
+		s.t.Fatalf("the key belongs to %q, want %q", got, want)
+	}
+}
+
+func TestUniqueKeyIsFreed(t *testing.T) {
+	for _, jobType := range []string{"ok", "fail", "discard"} {
+		simulate(t, "after "+jobType, "unique: {until: finished}", func(_ *testing.T, s *simulation) {
+			s.publish(`"uniqueKey":"k"`, "a:"+jobType)
+			time.Sleep(2 * time.Hour) // more than the window
+			s.owner("a")
+			s.work()
+			s.after(time.Second, "a")
+			s.owner("")
+		})
+	}
+	simulate(t, "when the job expires", "", func(_ *testing.T, s *simulation) {
+		s.publish(fmt.Sprint(untilFinished, `,"deadline":`, time.Now().UnixMilli()), "a")
+		time.Sleep(time.Second)
+		s.work()
+		s.after(time.Second)
+		s.owner("")
+	})
+	simulate(t, "once by a cancellation", "", func(t *testing.T, s *simulation) {
+		s.publish(untilFinished, "a")
+		must(t, s.jobs.Cancel(t.Context(), "a"))
+		s.owner("")
+		s.work()
+		s.after(time.Second)
+		s.owner("probe")
+	})
+	simulate(t, "by a job that finishes before its publisher commits", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.confirming = func() { s.after(3*state.LeaseTime, "a") }
+		s.publish(untilFinished, "a")
+		s.owner("")
+	})
+	simulate(t, "after an outage at completion", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(untilFinished, "a:slow")
+		s.store.down.Store(true)
+		s.after(time.Minute, "a")
+		s.store.down.Store(false)
+		time.Sleep(state.LeaseTime)
+		s.owner("")
+	})
+	simulate(t, "a day after the due time of a job that never arrives", "", func(t *testing.T, s *simulation) {
+		job := s.job("a", untilFinished)
+		job.Delay = 2 * time.Hour
+		must(t, s.send(job))
+		time.Sleep(25 * time.Hour)
+		s.owner("a")
+		time.Sleep(2 * time.Hour)
+		s.owner("")
+	})
+}
+
+func TestUniqueKeyIsKept(t *testing.T) {
+	for _, jobType := range []string{"retry", "defer"} {
+		simulate(t, "and extended by a "+jobType, "", func(_ *testing.T, s *simulation) {
+			s.work()
+			s.publish(untilFinished+`,"uniqueForMs":10000`, "a:"+jobType)
+			s.after(50*time.Second, "a")
+			s.owner("a")
+			s.after(11*time.Second, "a", "a")
+			s.owner("")
+		})
+	}
+	simulate(t, "and extended for a new delay", "", func(t *testing.T, s *simulation) {
+		job := s.job("a", untilFinished)
+		must(t, s.send(job))
+		must(t, unique.Extend(t.Context(), s.client, s.client.Config().Process("p"), job.Job, 10*time.Hour))
+		time.Sleep(30 * time.Hour)
+		s.owner("a")
+	})
+	simulate(t, "when a replaced copy is dropped", "", func(t *testing.T, s *simulation) {
+		s.work()
+		job := s.job("a:slow", untilFinished)
+		job.Delay = 2 * time.Second
+		must(t, s.send(job))
+		must(t, s.jobs.Retry(t.Context(), "a"))
+		s.after(5*time.Second, "a")
+		s.owner("a")
+		s.after(6*time.Second, "a")
+		s.owner("")
+	})
+	simulate(t, "when another job with its id finishes", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(untilFinished, "a:fail")
+		s.after(time.Second, "a")
+		s.publish(untilFinished, "a:slow")
+		s.broker.Push("p", s.job("a", untilFinished+`,"uniqueOwner":"earlier@p"`).Job.Append(nil))
+		s.after(time.Second, "a", "a", "a")
+		s.owner("a")
+	})
+	simulate(t, "by a job that asks for a window", "unique: {until: finished}", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.publish(`"uniqueKey":"k","uniqueUntil":"window"`, "a")
+		s.after(time.Minute, "a")
+		s.owner("a")
+	})
+}
