@@ -52,8 +52,8 @@ func (c *staleChanges) compare(before, after []staleMessage) {
 }
 
 // Reconcile removes the messages of cancelled and replaced jobs from the broker's Ready and Delayed
-// counts of a process. It returns how many of the delayed jobs wait for a retry. Its cost does not
-// depend on the number of jobs. After an error, stats is unchanged.
+// counts of a process, and counts due jobs as ready wherever the broker keeps them. It returns how
+// many of the delayed jobs wait for a retry. It reads no records. After an error, stats is unchanged.
 func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error) {
 	now := time.Now()
 	due, notDue, err := t.store.countStale(ctx, process, now)
@@ -70,8 +70,17 @@ func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.Que
 	if due > 0 && isIdle(stats, delayed) {
 		_ = t.store.forgetStale(ctx, process, now.Add(-goneAfter)) // repeated by the next call
 	}
-	// Without a worker, a due message stays in the delay queue.
+	// A due message stays in the delay queue until a worker moves it. Kafka also replays jobs through it.
 	subtract(&stats.Delayed, subtract(&stats.Ready, due, counts[StateInactive]), delayed)
+	if stats.Ready != nil {
+		missing := counts[StateInactive] - *stats.Ready
+		if stats.InFlight != nil {
+			missing -= max(*stats.InFlight-counts[StateActive], 0) // prefetched
+		}
+		if missing > 0 {
+			stats.Ready = new(*stats.Ready + missing - subtract(&stats.Delayed, missing, delayed))
+		}
+	}
 	if stats.Delayed != nil {
 		return min(counts[StateFailed], *stats.Delayed), nil
 	}

@@ -25,6 +25,11 @@ func testStore(t *testing.T, open func(*testing.T) Store) {
 		"LargeBatchKeepsItsOrder":    testLargeBatchKeepsItsOrder,
 		"LeaseExpiry":                testLeaseExpiry,
 		"RetentionAndMarkers":        testRetentionAndMarkers,
+		"StaleMessagesAreCounted":    testStaleMessagesAreCounted,
+		"StaleMessagesAreForgotten":  testStaleMessagesAreForgotten,
+		"SelectVisitsEachJobOnce":    testSelectVisitsEachJobOnce,
+		"SelectByIDAndCause":         testSelectByIDAndCause,
+		"ChangesRefuseOutdatedRefs":  testChangesRefuseOutdatedRefs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			test(t, newFixture(t, open(t), Options{StateRetention: map[State]time.Duration{StateDead: 72 * time.Hour}}))

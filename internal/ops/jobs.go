@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
@@ -84,7 +86,8 @@ func (j *Jobs) Reschedule(ctx context.Context, id string, at time.Time) error {
 	if at.IsZero() || time.Until(at) > maxDelay {
 		return host.Errorf(tracking.ErrInvalid, "the new time must be set and within 100 years, not %s", at.UTC().Format(time.RFC3339))
 	}
-	return j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
+	var keyErr error
+	err := j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
 		if current.State.Finished() {
 			return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can be rescheduled", id, current.State)
 		}
@@ -92,8 +95,16 @@ func (j *Jobs) Reschedule(ctx context.Context, id string, at time.Time) error {
 		if deadline, set := next.Meta.Deadline(); set && time.Until(deadline) <= delay {
 			return host.Errorf(tracking.ErrInvalid, "job %q would miss its deadline, %s", id, deadline.UTC().Format(time.RFC3339))
 		}
-		return j.publish(ctx, current, next, delay)
+		err := j.publish(ctx, current, next, delay)
+		if err == nil {
+			keyErr = unique.Rescheduled(ctx, j.service, current.Process, next, delay)
+		}
+		return err
 	})
+	if err == nil && keyErr != nil {
+		return fmt.Errorf("job %q is rescheduled, but repeat this to extend its unique key: %w", id, keyErr)
+	}
+	return err
 }
 
 // SetState is Retry for StateInactive and Cancel for StateDiscarded. Only a worker can

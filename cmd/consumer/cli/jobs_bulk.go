@@ -63,7 +63,6 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 	bar := p.startProgress(action.done, func() (int64, error) { return int64(expected.Done + expected.Skipped), nil })
 	report, err := action.run(tracking.ActionOptions{Limit: limit, Progress: func(r tracking.ActionReport) { bar.at(r.Done+r.Skipped+r.Failed, r.Done) }})
 	bar.end()
-	report.Skipped, report.Detail = max(report.Skipped, expected.Skipped), cmp.Or(report.Detail, expected.Detail) // ids after the limit are not read
 	return action.report(cmd, flags, report, err)
 }
 

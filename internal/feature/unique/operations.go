@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/duplicate"
@@ -28,10 +29,34 @@ func Free(ctx context.Context, s *host.Service, process string, jobs []*core.Job
 		var calls sync.WaitGroup
 		errs := make([]error, len(part))
 		for i, job := range part {
-			calls.Go(func() { errs[i] = store.Forget(ctx, storeKey(process, duplicate.UniqueKey(job)), job.ID) })
+			calls.Go(func() {
+				if claim, owned := claimOf(job); owned {
+					errs[i] = store.Finish(ctx, claim)
+				} else {
+					errs[i] = store.Forget(ctx, storeKey(process, duplicate.UniqueKey(job)), job.ID)
+				}
+			})
 		}
 		calls.Wait()
 		err = cmp.Or(errs...)
 	}
 	return err
+}
+
+// Rescheduled makes the key of a job that is unique until finished outlast its new delay.
+func Rescheduled(ctx context.Context, s *host.Service, process string, job *core.Job, delay time.Duration) error {
+	claim, owned := claimOf(job)
+	if !owned || s.Config().State == nil {
+		return nil
+	}
+	p, err := s.Process(process)
+	if err != nil {
+		return err
+	}
+	store, err := s.State()
+	if err != nil {
+		return err
+	}
+	claim.TTL = expiryOf(job, p.UniqueWindow, delay)
+	return store.Finish(ctx, claim)
 }
