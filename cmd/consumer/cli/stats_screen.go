@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"golang.org/x/term"
 
+	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 )
@@ -138,7 +139,6 @@ var boardColumns = []struct {
 	{"oldest", 2, func(s ops.ProcessStats) any { return shortAge(s.OldestSeconds) }},
 	{"lag", 5, func(s ops.ProcessStats) any { return dash(s.Lag) }},
 	{"rate/s", 0, func(s ops.ProcessStats) any { return tenths(s.Rate) }},
-	{"scope", 2, func(s ops.ProcessStats) any { return cmp.Or(s.Scope, "-") }},
 	{"paused", 3, func(s ops.ProcessStats) any { return dash(s.Paused) }},
 }
 
@@ -161,7 +161,7 @@ func (b *board) lines(width, height int) []string {
 			break
 		}
 	}
-	lines := append([]string{b.title, ""}, rows...)
+	lines := append([]string{b.title + b.scope(), ""}, rows...)
 	for _, s := range b.last {
 		if s.Err != nil {
 			lines = append(lines, fmt.Sprintf("%s: %s", s.Process, oneLine(host.Masked(s.Err), 500)))
@@ -177,12 +177,26 @@ func (b *board) lines(width, height int) []string {
 	return lines
 }
 
+// scope says whose jobs the rates cover, for the end of the title.
+func (b *board) scope() (text string) {
+	for _, s := range b.last {
+		switch s.Scope {
+		case history.ScopeHost:
+			return "; rates of one host"
+		case history.ScopeFleet:
+			text = "; rates of all hosts"
+		}
+	}
+	return text
+}
+
 // rows renders the columns ranked below rank, with sparklines of width spark (0 = none).
 func (b *board) rows(rank, spark int) []string {
 	header := table.Row{}
+	tracked := slices.ContainsFunc(b.last, func(s ops.ProcessStats) bool { return s.Retrying != nil })
 	cells := make([]table.Row, len(b.last))
 	for _, column := range boardColumns {
-		if column.rank >= rank {
+		if column.rank >= rank || column.name == "retrying" && !tracked {
 			continue
 		}
 		header = append(header, column.name)
