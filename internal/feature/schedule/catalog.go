@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -30,8 +31,15 @@ type catalog struct {
 	changed chan struct{} // see feature
 }
 
+// denied matches the replies of Redis versions to a command that the ACL lacks.
+var denied = regexp.MustCompile(`NOPERM|ACL failure|can't run this command`)
+
 func (c catalog) run(ctx context.Context, script *state.Script, args ...string) ([]string, error) {
-	return c.store.Run(ctx, script, state.Call{Key: catalogKey, Args: args})
+	replies, err := c.store.Run(ctx, script, state.Call{Key: catalogKey, Args: args})
+	if err != nil && denied.MatchString(err.Error()) {
+		return nil, core.Setupf("run-time schedules need the state store ACL listed in docs/stores.md: %s", err)
+	}
+	return replies, err
 }
 
 // records runs a script that returns the store's time and records. It leaves out the missing ones.

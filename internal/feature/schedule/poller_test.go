@@ -335,3 +335,17 @@ func TestManySchedulesIdleAtOneCallASecondAndGoOutTogether(t *testing.T) {
 		}
 	})
 }
+
+func TestMemoryStoreIsNotPolledAndSeesChangesAtOnce(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		service, done := s.open(func(cfg *config.Config) { cfg.State.Transport = "" }), make(chan error)
+		go func() { done <- runAll(t.Context(), service, nil) }()
+		t.Cleanup(func() { must(t, <-done) })
+		if s.expect(time.Hour, ""); s.storeCalls.Load() != 1 {
+			t.Errorf("%d calls in an idle hour", s.storeCalls.Load())
+		}
+		_, err := Create(t.Context(), service, schedule.Schedule{Name: "s", Every: 90 * time.Second, Process: "a", Type: "t"})
+		must(t, err)
+		s.expect(3*time.Minute, "s_010130@010130 s_010300@010300")
+	})
+}
