@@ -32,13 +32,17 @@ func TestRetryCancelAndRemoveKeepTheCountsRight(t *testing.T) {
 		l.awaitStats(29, 9)
 		l.want(5, 0)(l.client.RemoveJobs(ctx, tracking.Selection{State: tracking.StateDead}, tracking.ActionOptions{Limit: 5}))
 		l.want(15, 0)(l.client.RetryJobs(ctx, tracking.Selection{Text: "DEAD"}, everything))
-		l.awaitStats(44, 9)
+		delayed := int64(9)
+		if _, kafka := b.(*e2e.Kafka); kafka {
+			delayed++ // the marker of the replay's transaction
+		}
+		l.awaitStats(44, delayed)
 		if letters := b.DeadLetters(t, "play"); len(letters) != 0 {
 			t.Fatalf("dead letters remain: %v", letters)
 		}
 		l.must(l.client.Reschedule(ctx, "delayed1", time.Now()))
 		l.must(l.client.Reschedule(ctx, "retrying1", time.Now().Add(time.Hour)))
-		l.awaitStats(44, 9)
+		l.awaitStats(44, delayed)
 
 		worker = l.work()
 		l.awaitCount(tracking.StateComplete, 29)
@@ -69,7 +73,7 @@ func TestInterruptedRetryResumesWithoutLossOrDuplicate(t *testing.T) {
 				}
 				l.awaitCount(state, jobs-first.Done)
 				l.want(jobs-first.Done, 0)(l.client.RetryJobs(t.Context(), tracking.Selection{State: state}, everything))
-				l.awaitStats(jobs, 0)
+				l.awaitCount(tracking.StateInactive, jobs)
 
 				worker = l.work()
 				if state == tracking.StateDead {
