@@ -110,8 +110,8 @@ func (s *Source) openClient() error {
 		kgo.ShareGroup(s.cfg.Group),
 		kgo.ConsumeTopics(s.cfg.Topic),
 		// A crash counts against every acquired record, started or not. So the client does not
-		// prefetch, and the fetch for one free slot acquires few records.
-		kgo.ShareMaxRecords(int32(max(s.cfg.Binding.Concurrency/4, 1))), kgo.ShareMaxRecordsStrict(), kgo.MaxConcurrentFetches(0),
+		// prefetch, and the fetch for one free slot acquires few records, or a part of a batch.
+		kgo.ShareMaxRecords(int32(max(s.cfg.Binding.Concurrency/4, s.cfg.Binding.BulkSize/16, 1))), kgo.ShareMaxRecordsStrict(), kgo.MaxConcurrentFetches(0),
 		kgo.FetchMaxWait(fetchMaxWait), kgo.FetchMaxBytes(group.FetchMaxBytes), kgo.FetchMaxPartitionBytes(group.FetchMaxPartitionBytes),
 		kgo.ShareAckCallback(s.results.add),
 		kgo.RetryTimeout(producer.SettleTimeout),
