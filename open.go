@@ -39,9 +39,15 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 		s.features = append(s.features, func(*host.Service) (host.Attachment, error) { return host.Attachment{Value: recorder}, nil })
 	}
 	return s.open(cfg, host.Options{
-		Role:       role,
-		Drivers:    drivers,
-		Undeclared: func(name string) *config.Process { return QueueConfig{}.process(name, driver, s.logger) },
+		Role:    role,
+		Drivers: drivers,
+		Undeclared: func(name string) *config.Process {
+			process := QueueConfig{}.process(name, driver, s.logger)
+			if db := s.databases.Given[sqlDeadLettersOption]; db != nil && role == host.RoleClient {
+				process.DeadLetter.Driver, process.DeadDatabase = config.DeadSQL, config.Database{Name: sqlDeadLettersOption, Dialect: db.Dialect}
+			}
+			return process
+		},
 	})
 }
 

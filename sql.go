@@ -30,10 +30,12 @@ func WithOutboxPollInterval(interval time.Duration) Option {
 	return func(s *settings) { s.pollInterval = interval }
 }
 
+const sqlDeadLettersOption = "WithSQLDeadLetters"
+
 // WithSQLDeadLetters keeps the dead letters of a Worker's queues in db instead of at the
-// broker. The pool stays yours.
+// broker, and makes a Client read them there. The pool stays yours.
 func WithSQLDeadLetters(db *database.DB) Option {
-	return withDatabase("WithSQLDeadLetters", db, func(cfg *config.Config, entry config.Database) {
+	return withDatabase(sqlDeadLettersOption, db, func(cfg *config.Config, entry config.Database) {
 		for _, process := range cfg.Processes {
 			process.DeadLetter.Driver, process.DeadDatabase = config.DeadSQL, entry
 		}

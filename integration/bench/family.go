@@ -74,7 +74,10 @@ type usage struct {
 }
 
 func families() []family {
-	return []family{redisFamily(), rabbitFamily(), kafkaFamily(), featuresFamily(), trackingFamily()}
+	return []family{
+		redisFamily(), rabbitFamily(), kafkaFamily(), featuresFamily(), trackingFamily(),
+		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(),
+	}
 }
 
 func familyOf(name string) (family, error) {

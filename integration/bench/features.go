@@ -20,8 +20,9 @@ import (
 
 // featureSet is a consumer.Worker with some features on. Its stores are on the broker's Redis.
 type featureSet struct {
-	tracked bool
-	queue   consumer.QueueConfig
+	tracked              bool
+	stateless, debounced bool
+	queue                consumer.QueueConfig
 }
 
 // open returns the broker's driver, the options, and a function that frees them.
@@ -33,7 +34,12 @@ func (f featureSet) open(addr string, w worker) (core.Driver, []consumer.Option,
 	}
 	f.queue.Concurrency = w.concurrency
 	options := []consumer.Option{
-		consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))), consumer.WithQueue(queue, f.queue), consumer.WithState(store, ""),
+		consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))), consumer.WithQueue(queue, f.queue),
+	}
+	if f.stateless {
+		broker = struct{ core.Driver }{broker} // a Redis driver would also be the state store
+	} else {
+		options = append(options, consumer.WithState(store, ""))
 	}
 	rdb := store.NewClient()
 	if f.tracked {
@@ -61,14 +67,52 @@ func (f featureSet) contender(name, about string) contender {
 			return nil, err
 		}
 		client := consumer.NewClient(driver, options...)
-		return func(batch []orderPaid) error { return publishOrders(ctx, client, batch) }, nil
+		return func(batch []orderPaid) error { return f.publish(ctx, client, batch) }, nil
 	}
 	enable := noFeature
 	if f.tracked {
 		enable = withTracking
 	}
 	c.feeder = workerWith(name, about, enable).feeder
+	if f.debounced {
+		c.feeder, c.held = f.feeder, heldOrDelayed
+	}
 	return c
+}
+
+// feeder uses one client per batch, so that nothing of it still runs during the trial.
+func (f featureSet) feeder(ctx context.Context, addr string) (publish, error) {
+	return func(batch []orderPaid) error {
+		driver, options, free, err := f.open(addr, worker{})
+		if err != nil {
+			return err
+		}
+		client := consumer.NewClient(driver, options...)
+		err = f.publish(ctx, client, batch)
+		client.Close()
+		return errors.Join(err, free())
+	}, nil
+}
+
+// publish gives each debounced job its own key, so that all of them run.
+func (f featureSet) publish(ctx context.Context, client *consumer.Client, batch []orderPaid) error {
+	if !f.debounced {
+		return publishOrders(ctx, client, batch)
+	}
+	requests := make([]consumer.Request, len(batch))
+	for i, payload := range batch {
+		requests[i] = consumer.Request{Type: jobType, Payload: payload, Options: []consumer.PublishOption{
+			consumer.Meta("tenantId", "t1"), consumer.Debounce(fmt.Sprint("order:", payload.OrderID), time.Millisecond),
+		}}
+	}
+	_, err := client.PublishBatch(ctx, queue, requests)
+	return err
+}
+
+func heldOrDelayed(ctx context.Context, p probe) (int64, error) {
+	held, heldErr := heldInLists(ctx, p)
+	delayed, err := p.(*redisProbe).rdb.ZCard(ctx, delayKey).Result()
+	return held + delayed, errors.Join(heldErr, err)
 }
 
 // publishOrders gives a job the meta of encodeJob. A negative order belongs to another tenant.

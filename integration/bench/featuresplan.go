@@ -10,19 +10,22 @@ import (
 func featuresFamily() family {
 	const (
 		idempotent, limited, all, throttled = "idempotency", "rate limit", "all three", "throttled"
+		stateless, debounced                = "no state store", "debounce"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
-	drained := []string{plainWorker, trackedWorker, idempotent, limited, all}
+	drained := []string{stateless, plainWorker, trackedWorker, debounced, idempotent, limited, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
 	}
 	return family{
 		name: "features", start: startRedis, probe: probeRedis, limit: plainWorker,
 		contenders: []contender{
-			featureSet{}.contender(plainWorker, "consumer.Worker with metrics and logs"),
+			featureSet{stateless: true}.contender(stateless, "the plain worker without a state store"),
+			featureSet{}.contender(plainWorker, "consumer.Worker with metrics, logs and a state store that no job uses"),
+			featureSet{debounced: true}.contender(debounced, "with a debounce key for each job"),
 			featureSet{tracked: true}.contender(trackedWorker, "with tracking"),
 			featureSet{queue: consumer.QueueConfig{IdempotencyTTL: time.Hour}}.contender(idempotent, "with idempotency"),
 			featureSet{queue: consumer.QueueConfig{RateLimit: unreached}}.contender(limited, "with a rate limit by tenant that is never reached"),
@@ -33,8 +36,8 @@ func featuresFamily() family {
 			{trial{Row: noop, Kind: "weigh", Jobs: 50_000, Concurrency: 64}, drained},
 			{trial{Row: distant, Kind: "drain", Jobs: 50_000, Concurrency: 64, StoreLatency: time.Millisecond}, drained},
 			{trial{Row: behind, Kind: "behind", Jobs: 100_000, Concurrency: 64}, []string{plainWorker, throttled}},
-			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, trackedWorker}},
-			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, trackedWorker}},
+			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, trackedWorker, debounced}},
+			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, trackedWorker, debounced}},
 		},
 		summary: []headline{
 			{"no-op jobs, jobs/s", noop, rate},
@@ -47,6 +50,7 @@ func featuresFamily() family {
 		},
 		targets: []target{
 			cost(trackedWorker, 0.4), cost(idempotent, 0.5), cost(limited, 0.7), cost(all, 0.3),
+			{what: "unused state store / none", row: noop, who: plainWorker, value: rate, over: &divisor{noop, stateless}, least: 0.95, goal: 0.95},
 			{what: "bytes per record", row: noop, who: trackedWorker, value: "store_bytes_per_job", atMost: true, least: 900, goal: 900},
 			{what: "peak RSS with all three, MiB", row: noop, who: all, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
 			{what: "behind throttled jobs / plain", row: behind, who: throttled, value: "wait_ms", over: &divisor{behind, plainWorker}, atMost: true, least: 2.5, goal: 2.5},

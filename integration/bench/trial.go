@@ -45,16 +45,20 @@ type environment struct {
 
 func measurements() map[string]measurement {
 	return map[string]measurement{
-		"drain":    {load: loadReady, run: drain},
-		"weigh":    {load: loadReady, run: drainAndWeigh},
-		"behind":   {load: loadReady, run: behindBacklog},
-		"page":     {load: loadReady, run: page},
-		"latency":  {run: latency},
-		"retry":    {load: loadReady, run: retry},
-		"idle":     {run: idle},
-		"enqueue":  {run: enqueue},
-		"promote":  {load: loadDue, run: promote},
-		"lateness": {load: loadSpread, run: lateness},
+		"drain":      {load: loadReady, run: drain},
+		"weigh":      {load: loadReady, run: drainAndWeigh},
+		"behind":     {load: loadReady, run: behindBacklog},
+		"page":       {load: loadReady, run: page},
+		"latency":    {run: latency},
+		"retry":      {load: loadReady, run: retry},
+		"idle":       {run: idle},
+		"enqueue":    {run: enqueue},
+		"promote":    {load: loadDue, run: promote},
+		"hosts":      {run: hostsOverview},
+		"ticks":      {run: ticks},
+		"full key":   {load: loadReady, run: fullKey},
+		"bulk retry": {load: loadFailed, run: bulkRetry},
+		"lateness":   {load: loadSpread, run: lateness},
 	}
 }
 

@@ -10,6 +10,10 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/feature/concurrency"
+	"github.com/goconsumer/consumer/internal/feature/debounce"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	historyfeature "github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
@@ -36,7 +40,10 @@ type environment interface {
 
 // features are in the order of the consumer command.
 func features(deadLetters host.Feature) []host.Feature {
-	return []host.Feature{trackingfeature.Feature, unique.Feature, idempotency.Feature, ratelimit.Feature, deadLetters}
+	return []host.Feature{
+		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, concurrency.Feature, ratelimit.Feature,
+		deadLetters, fleet.Feature, historyfeature.Feature,
+	}
 }
 
 func must(t *testing.T, err error) {
@@ -119,6 +126,7 @@ func (c *client) publish(ctx context.Context, e *event) error {
 			must(c.t, job.Meta.Set(key, value))
 		}
 	}
+	spec.apply(c.t, &job.Meta)
 	if spec.deadline > 0 {
 		must(c.t, job.Meta.Set("deadline", time.Now().Add(spec.delay+spec.deadline).UnixMilli()))
 	}

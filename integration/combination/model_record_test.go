@@ -57,7 +57,7 @@ func (m model) mayEndAs(p *publish, state tracking.State) bool {
 	case p.reached(tracking.StateComplete) && !m.redelivers():
 		return false
 	case state == tracking.StateDiscarded:
-		return m.mayBeCancelled(p) || p.deadline > 0 || m.duplicate(p)
+		return m.mayBeCancelled(p) || p.deadline > 0 || m.duplicate(p) || m.mayBeSuperseded(p)
 	}
 	return state == tracking.StateComplete && m.duplicate(p)
 }

@@ -29,10 +29,13 @@ func checkModel(t *testing.T, h *history) {
 		"order":       model.orderHolds,
 		"rate":        model.rateHolds,
 		"concurrency": model.concurrencyHolds,
+		"limit":       model.concurrencyLimitHolds,
 		"time":        model.delaysAndDeadlinesHold,
 		"attempts":    model.attemptsAreCounted,
 		"idempotency": model.keysSucceedOnce,
 		"unique":      model.uniqueKeysHaveOneOwner,
+		"finished":    model.keysLastUntilFinished,
+		"debounce":    model.debounceHolds,
 		"record":      model.recordsMatchRuns,
 		"operation":   model.operationsSucceed,
 		"leftover":    model.noKeyIsLeft,
@@ -47,7 +50,7 @@ func (m model) jobsFinish() {
 		case m.dead[p.identity] && !died:
 			m.errorf("%s has a dead letter but did not fail", p)
 		case !p.confirmed, p.reached(tracking.StateComplete), p.reached(tracking.StateDiscarded), m.dead[p.identity]:
-		case died && m.revived(p), m.mayBeCancelled(p):
+		case died && m.revived(p), m.mayBeCancelled(p), m.mayBeSuperseded(p):
 		case died && !m.redelivers():
 			m.errorf("%s failed but has no dead letter", p)
 		case p.deadline == 0 && !m.duplicate(p):
@@ -69,7 +72,7 @@ func (m model) orderHolds() {
 	last := map[[2]string]*run{}
 	for _, r := range m.runs {
 		p := r.publish
-		if m.ordering == core.OrderingNone || r != p.runs[0] || !p.original() || p.delay > 0 || m.mayRunAlone(r) {
+		if m.ordering == core.OrderingNone || r != p.runs[0] || !p.original() || p.delay > 0 || p.debounceKey != "" || m.mayRunAlone(r) {
 			continue
 		}
 		key := [2]string{p.process, p.partitionKey}
@@ -122,6 +125,22 @@ func (m model) concurrencyHolds() {
 		}
 		if running > m.concurrency {
 			m.errorf("%s is one of %d running jobs", r.publish, running)
+		}
+	}
+}
+
+// concurrencyLimitHolds counts across hosts. A run has no place once its lease may have expired.
+func (m model) concurrencyLimitHolds() {
+	for i, r := range m.runs {
+		running := 1
+		for _, other := range m.runs[:i] {
+			sameKey := other.publish.process == r.publish.process && (!m.limitByTenant || other.publish.tenant == r.publish.tenant)
+			if sameKey && other.End.After(r.Start) && m.downtime(stateStore, other.Start, r.Start) <= state.LeaseTime*2/3 {
+				running++
+			}
+		}
+		if m.limit > 0 && running > m.limit {
+			m.errorf("%s at %s is one of %d running jobs", r.publish, m.clock(r.Start), running)
 		}
 	}
 }
@@ -212,9 +231,11 @@ func (m model) uniqueKeysHaveOneOwner() {
 func (m model) noKeyIsLeft() {
 	for key, value := range m.keys {
 		switch feature, _, _ := strings.Cut(key, ":"); {
+		case feature == "fleet", feature == "history":
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
 		case feature == "unique" && m.mayOwnKey(m.uniqueOwner(key, len(m.events)), len(m.events)):
+		case feature == "debounce", m.finishedOwner(key, len(m.events)) != nil: // see keysLastUntilFinished
 		case feature == "idempotency" && m.succeeded(key):
 		default:
 			m.errorf("key %s is left with value %s", key, value)

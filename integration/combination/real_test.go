@@ -101,7 +101,8 @@ func realScenario(seed int, b e2e.Broker) scenario {
 		if seed%2 == 1 {
 			return
 		}
-		s.idempotency, s.unique, s.rate = true, true, 10
+		s.idempotency, s.unique, s.rate, s.limit = true, true, 10, max(s.limit, 2)
+		s.debounce, s.untilFinished = true, true
 		switch b.(type) {
 		case *e2e.Kafka:
 			s.ordering = core.OrderingKey
@@ -232,8 +233,9 @@ func (d *deployment) drain() {
 		d.AwaitEmpty(d.processes[0], time.Minute)
 		counts, err := jobs.Counts(d.T.Context(), "", "")
 		busy := err != nil || slices.ContainsFunc(tracking.States(), func(s tracking.State) bool { return !s.Finished() && counts[s] > 0 })
-		for _, value := range d.stateKeys() {
-			busy = busy || !strings.HasPrefix(value, "D")
+		for key, value := range d.stateKeys() {
+			feature, _, _ := strings.Cut(key, ":")
+			busy = busy || strings.HasPrefix(value, "L") || feature == "rate" || feature == "concurrency"
 		}
 		if n := len(d.reports()); busy || n != reports {
 			reports, since = n, time.Now()

@@ -40,6 +40,12 @@ type settings struct {
 	idempotency, unique bool
 	rate, burst         int // rate is per second; 0 = no limit
 	byTenant            bool
+
+	debounce, untilFinished bool
+	fleet                   bool // simulated hosts report, and are paused through the store
+
+	limit         int // of jobs that run at once; 0 = none
+	limitByTenant bool
 }
 
 func (s settings) tracked() bool { return s.onOutage != "" }
@@ -90,6 +96,7 @@ type address struct{ process, id string }
 type jobSpec struct {
 	address
 	script
+	keySpec
 	jobType, tenant, partitionKey string
 	idempotencyKey, uniqueKey     string
 	delay, deadline               time.Duration
@@ -120,6 +127,10 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 		rate: pick(r, 0, 2, 10), burst: pick(r, 1, 2), byTenant: pick(r, true, false),
 		keysPerTenant: pick(r, 1, 5),
 	}}
+	keys := rand.New(rand.NewPCG(uint64(seed), 1))
+	s.debounce, s.untilFinished = pick(keys, true, false), pick(keys, true, false)
+	s.fleet = keys.IntN(4) == 0
+	s.limit, s.limitByTenant = pick(r, 0, 0, 1, 2), pick(r, true, false)
 	adapt(r, &s.settings)
 
 	operations := []action{actReplay}
@@ -147,6 +158,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 		}
 		s.steps = append(s.steps, next)
 	}
+	s.addKeys(keys)
 	return s
 }
 
@@ -184,6 +196,12 @@ func (s settings) config(extra ...string) string {
 			by = ", by: meta.tenantId"
 		}
 		lines = append(lines, fmt.Sprintf("rate_limit: {limit: %d, burst: %d%s}", s.rate, s.burst, by))
+	}
+	if by := ""; s.limit > 0 {
+		if s.limitByTenant {
+			by = ", by: meta.tenantId"
+		}
+		lines = append(lines, fmt.Sprintf("concurrency_limit: {limit: %d%s}", s.limit, by))
 	}
 	text := []byte("processes:\n")
 	for _, name := range s.processes {

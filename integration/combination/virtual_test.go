@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/wait"
@@ -103,7 +104,7 @@ type node struct {
 
 func (s *simulation) open(l *link, driver core.Driver, opts host.Options) *host.Service {
 	opts.Transports = transport.Set{{Name: "memory", Schemes: []string{"memory"}}}
-	text := s.config() + "transports: {redis: {url: 'memory://broker'}}\nstate: {store: memory}\n"
+	text := s.config() + "transports: {redis: {url: 'memory://broker'}}\n" + fmt.Sprintf("state: {store: memory, fleet: %t}\n", s.fleet)
 	if s.tracked() {
 		text += fmt.Sprintf("tracking: {store: memory, on_outage: %s}\n", s.onOutage)
 	}
@@ -217,6 +218,18 @@ func (s *simulation) inject(e *event) {
 		}
 		n.stop()
 		s.nodes[e.host] = s.start()
+	case e.is(actPause) && s.fleet:
+		operator := s.openClient(func(d core.Driver) core.Driver { return d })
+		_, _ = fleet.Pause(s.t.Context(), operator, s.processes[0]) // the store may be down
+		undo = func() {
+			defer operator.Close()
+			for {
+				if _, err := fleet.Resume(s.t.Context(), operator, s.processes[0]); err == nil {
+					return
+				}
+				time.Sleep(time.Second)
+			}
+		}
 	case e.is(actPause):
 		must(s.t, n.host.Manager().Pause(s.t.Context(), s.processes[0]))
 		undo = func() { _ = n.host.Manager().Resume(s.t.Context(), s.processes[0]) } // the host may have stopped

@@ -72,6 +72,9 @@ func TestStoreACLsCoverEveryFeature(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, denial := range denials {
+				if name != "manual" && denial.Username == "state" && (denial.Object[0] == 'h' || denial.Object[0] == 'z') {
+					continue // fleet data is optional
+				}
 				if denial.Object != "info" && denial.Object != "config|get" { // optional
 					t.Errorf("user %s was denied %s", denial.Username, denial.Object)
 				}

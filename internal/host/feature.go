@@ -39,6 +39,8 @@ type Attachment struct {
 	// restarted with a backoff after an error or a panic, except after a *core.SetupError,
 	// which stops the host.
 	Run func(context.Context) error
+	// Relayed receives the events of a Host's child processes, without Event.Job.
+	Relayed core.Listener
 	// Collectors are added to the metrics of a Host.
 	Collectors []prometheus.Collector
 	// Reloaded is called after a Host has switched to a new configuration.

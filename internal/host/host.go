@@ -47,6 +47,11 @@ func (s *Service) NewHost(picked []*config.Process, opts RunOptions) (*Host, err
 	}
 	options := h.managerOptions(setup)
 	options.Relayed = append([]core.Listener{h.metrics.Listener()}, opts.Listeners...)
+	for _, a := range s.attachments {
+		if a.Relayed != nil {
+			options.Relayed = append(options.Relayed, a.Relayed)
+		}
+	}
 	if h.manager, err = processes.New(setup.Specs, options); err != nil {
 		return nil, err
 	}

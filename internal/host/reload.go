@@ -147,7 +147,7 @@ func revision(cfg *config.Config, process config.Process, patterns []string) (st
 		workDir, _ = syscall.Getwd() // without symbolic links, unlike os.Getwd; "" if it was deleted
 	}
 	process.Spec, process.Enabled = processes.Spec{}, true
-	parts := []any{process, workDir}
+	parts := []any{process, workDir, cfg.State != nil} // a new state store adds stages to every process
 	for _, pattern := range patterns {
 		entry, _ := FindHandler(cfg, pattern)
 		parts = append(parts, entry)

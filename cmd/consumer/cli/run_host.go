@@ -22,7 +22,7 @@ type hostRunner struct {
 func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 	p := h.program
 	h.workDir = workdir.Linked(h.service.Config().Path)
-	running, err := h.service.NewHost(picked, host.RunOptions{Hooks: p.opts.Hooks, GiveUpAfter: h.flags.giveUpAfter, Child: p.child})
+	running, err := h.service.NewHost(picked, host.RunOptions{Hooks: p.opts.Hooks, GiveUpAfter: h.flags.giveUpAfter, Child: p.child, Version: p.opts.Version})
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/goconsumer/consumer/core"
@@ -26,6 +27,14 @@ func Feature(s *host.Service) (host.Attachment, error) {
 				return core.Extension{}
 			}
 			return core.Extension{Listener: r.counter(p.Name).listen}
+		},
+		Relayed: func(e *core.Event) {
+			if e.Kind != core.EventFinished {
+				return
+			}
+			if _, shared, err := s.FleetStore(); err == nil && !shared { // otherwise the child writes to the store
+				r.counter(e.Process).count(cmp.Or(e.Type, OtherType), e)
+			}
 		},
 		Run:   func(ctx context.Context) error { return sampleBacklogs(ctx, s) },
 		Close: r.close,

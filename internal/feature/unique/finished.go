@@ -2,14 +2,11 @@ package unique
 
 import (
 	"bytes"
-	"context"
 	"math"
 	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -39,21 +36,6 @@ func expiryOf(job *core.Job, window, delay time.Duration) time.Duration {
 func claimOf(job *core.Job) (claim state.Claim, ok bool) {
 	owner, process, ok := strings.Cut(job.Meta.String(ownerMember), "@")
 	return state.Claim{Key: storeKey(process, state.MetaText(job, "uniqueKey")), Owner: owner, JobID: job.ID, Owned: true}, ok
-}
-
-// Extend makes the key of a waiting job outlast its new delay. It does nothing for a job that is
-// not unique until finished.
-func Extend(ctx context.Context, s *host.Service, process *config.Process, job *core.Job, delay time.Duration) error {
-	claim, ok := claimOf(job)
-	if !ok || s.StateConfig().State == nil {
-		return nil
-	}
-	store, err := s.State()
-	if err != nil {
-		return err
-	}
-	claim.TTL = expiryOf(job, process.UniqueWindow, delay)
-	return store.Finish(ctx, claim)
 }
 
 // outcomes frees the keys of the jobs that have finished, and extends those of the jobs that

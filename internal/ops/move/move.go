@@ -173,7 +173,7 @@ func (m *move) message(stored transport.StoredJob) core.Message {
 }
 
 func (m *move) count(ctx context.Context) error {
-	stats, err := ops.Stats(ctx, m.service, m.from.Name)
+	stats, err := ops.BrokerStats(ctx, m.service, m.from.Name)
 	take := func(n *int64) int {
 		if n == nil {
 			m.report.Incomplete = true
