@@ -92,7 +92,7 @@ func TestUniqueKeyIsKept(t *testing.T) {
 	simulate(t, "and extended for a new delay", "", func(t *testing.T, s *simulation) {
 		job := s.job("a", untilFinished)
 		must(t, s.send(job))
-		must(t, unique.Extend(t.Context(), s.client, s.client.Config().Process("p"), job.Job, 10*time.Hour))
+		must(t, unique.Rescheduled(t.Context(), s.client, "p", job.Job, 10*time.Hour))
 		time.Sleep(30 * time.Hour)
 		s.owner("a")
 	})

@@ -42,6 +42,7 @@ func (c client) operations() map[string]operation {
 var walk = []struct{ operation, id, body, want string }{
 	{"create-job", "", `{"id":"new","type":"sms","delay_ms":3600000}`, `{"id":"new","process":"play"}`},
 	{"set-job-priority", "new", `{"priority":-15}`, ""},
+	{"reschedule-job", "new", `{"delay_ms":7200000}`, ""},
 	{"set-job-progress", "new", `{"done":1,"total":4}`, ""},
 	{"add-job-log", "new", `{"text":"hello"}`, ""},
 	{"set-job-result", "new", `{"result":[1]}`, ""},
@@ -59,9 +60,23 @@ var walk = []struct{ operation, id, body, want string }{
 	{"list-dead-letters", "", "", `{"items":[{"id":"b"}]}`},
 	{"get-dead-letter", "b", "", `{"id":"b"}`},
 	{"replay-dead-letters", "", `{"since":"1h","dry_run":true}`, `{"count":1}`},
-	{"purge-dead-letters", "", `{"type":"m*"}`, `{"count":1}`},
+	{"list-failures", "", "", `{"groups":[{"type":"mail","cause":"no"}],"tracking":true}`},
+	{"purge-dead-letters", "", `{"type":"m*","dry_run":true}`, `{"count":1}`},
+	{"edit-dead-letter", "b", `{"payload":{}}`, `{"count":1}`},
 	{"list-schedules", "", "", `{"items":[{"name":"leap"}]}`},
+	{"create-schedule", "", `{"name":"yearly","cron":"@yearly","type":"sms"}`, `{"source":"runtime"}`},
+	{"save-schedule", "", `{"cron":"0 0 29 2 *","type":"sms"}`, `{"cron":"0 0 29 2 *"}`},
+	{"pause-schedule", "", "", `{"paused":true}`},
+	{"resume-schedule", "", "", `{"paused":false}`},
+	{"get-schedule", "", "", `{"name":"yearly"}`},
 	{"run-schedule", "", "", `{}`},
+	{"delete-schedule", "", "", ""},
+	{"list-limits", "", "", `{"items":[]}`},
+	{"retry-jobs", "", `{"type":"none"}`, `{"done":0}`},
+	{"cancel-jobs", "", `{"type":"none"}`, `{"done":0}`},
+	{"remove-jobs", "", `{"type":"none"}`, `{"done":0}`},
+	{"empty-queue", "", `{"dry_run":true}`, `{"failed":0}`},
+	{"get-history", "", "", `{"range":"1h"}`},
 	{"get-info", "", "", `{"tracking":true,"read_only":false}`},
 	{"get-stats", "", "", `{"processes":[{"dead":0}]}`},
 	{"stream-stats", "", "", `{"processes":[{"dead":0}]}`},
@@ -70,6 +85,11 @@ var walk = []struct{ operation, id, body, want string }{
 	{"list-transports", "", "", `[{"name":"redis"}]`},
 	{"list-processes", "", "", `[{"process":"play"}]`},
 	{"get-process", "", "", `{"queue":"play"}`},
+	{"pause-fleet", "", "", `{"process":"play","paused":true}`},
+	{"set-fleet-concurrency", "", `{"concurrency":3}`, `{"paused":true,"concurrency":3}`},
+	{"list-hosts", "", "", `{"overrides":[{"process":"play","paused":true,"concurrency":3}]}`},
+	{"reset-fleet-concurrency", "", "", `{"paused":true,"concurrency":null}`},
+	{"resume-fleet", "", "", `{"paused":false}`},
 	{"pause-process", "", "", `{"paused":true}`},
 	{"resume-process", "", "", `{"paused":false}`},
 	{"stop-process", "", "", `{"state":"stopped"}`},
@@ -93,8 +113,8 @@ func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 	for _, step := range walk {
 		op, name := untested[step.operation], "play"
 		delete(untested, step.operation)
-		if step.operation == "run-schedule" {
-			name = "leap"
+		if strings.HasSuffix(step.operation, "-schedule") {
+			name = "yearly"
 		}
 		response := s.send(op.route(name, step.id), step.body)
 		kind, body := response.Header.Get("Content-Type"), ""
