@@ -19,7 +19,7 @@ func (p *program) statsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stats",
 		Short: "Count ready, delayed, running and dead jobs",
-		Long:  `Count the jobs of each process. A dash means that the number is unknown. Delayed jobs include
+		Long: `Count the jobs of each process. A dash means that the number is unknown. Delayed jobs include
 retrying ones. Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
 		Example: `  consumer stats
   consumer stats --process=orders --watch`,
