@@ -1,14 +1,19 @@
 // The entry point: navigation and the frame around every page.
 import { Confirmation, Toast } from "./components/actions.js";
+import { BulkProgress } from "./components/bulk.js";
 import { Alert, loaded, PageHeader } from "./components/display.js";
+import { FormDialog } from "./components/form.js";
 import { Icon } from "./components/icon.js";
 import { hasToken, signedOut, signOut } from "./lib/api.js";
 import { compact, sum } from "./lib/format.js";
-import { connection, useProcesses, useResource, useStatsStream } from "./lib/live.js";
+import { connection, every, useProcesses, useResource, useStatsStream } from "./lib/live.js";
 import { link, route } from "./lib/router.js";
 import { toggleTheme } from "./lib/theme.js";
 import { html, render, useLayoutEffect } from "./lib/view.js";
 import { DeadLettersPage } from "./pages/dead-letters.js";
+import { FailuresPage } from "./pages/failures.js";
+import { HistoryPage } from "./pages/history.js";
+import { HostsPage } from "./pages/hosts.js";
 import { JobPage } from "./pages/job.js";
 import { JobsPage } from "./pages/jobs.js";
 import { LoginPage } from "./pages/login.js";
@@ -17,21 +22,26 @@ import { ProcessesPage } from "./pages/processes.js";
 import { SchedulesPage } from "./pages/schedules.js";
 
 /** @import { Resource } from "./lib/live.js" */
-/** @import { Info } from "./lib/types.js" */
+/** @import { Fleet, Info } from "./lib/types.js" */
+
+const fleetReloadMs = 2000;
 
 const pages = [
   { name: "", label: "Overview", icon: "overview", view: OverviewPage },
   { name: "jobs", label: "Jobs", icon: "jobs", view: JobsPage },
   { name: "job", parent: "jobs", view: JobPage },
+  { name: "failures", label: "Failures", icon: "failures", view: FailuresPage },
   { name: "dead-letters", label: "Dead letters", icon: "dead", view: DeadLettersPage },
+  { name: "history", label: "History", icon: "history", view: HistoryPage },
+  { name: "hosts", label: "Hosts", icon: "hosts", view: HostsPage },
   { name: "processes", label: "Processes", icon: "processes", view: ProcessesPage },
   { name: "schedules", label: "Schedules", icon: "schedules", view: SchedulesPage },
 ];
 
 const NotFoundPage = () => html`<${PageHeader} title="Page not found" subtitle="Choose a page from the menu." />`;
 
-/** @param {{current?: string, readOnly?: boolean}} props */
-function Sidebar({ current, readOnly }) {
+/** @param {{current?: string, readOnly?: boolean, lostHosts: number}} props */
+function Sidebar({ current, readOnly, lostHosts }) {
   const dead = sum(useProcesses()?.map((p) => p.dead) ?? []) ?? 0;
   const status = connection.use();
   return html`<header class="sidebar">
@@ -41,6 +51,7 @@ function Sidebar({ current, readOnly }) {
         <a href=${link(p.name)} aria-current=${p.name === current && "page"}>
           <${Icon} name=${p.icon} />${p.label}
           ${p.view === DeadLettersPage && dead > 0 && html`<span class="count" data-tone="dead">${compact(dead)}</span>`}
+          ${p.view === HostsPage && lostHosts > 0 && html`<span class="count" data-tone="lost">${compact(lostHosts)} lost</span>`}
         </a>`)}
     </nav>
     <div class="row tools">
@@ -57,17 +68,26 @@ function Frame() {
   const page = pages.find((p) => p.name === name);
   /** @type {Resource<Info>} */
   const { data, error } = useResource("info");
+  /** @type {Resource<Fleet>} */
+  const fleet = useResource(data && data.fleet !== "off" ? "hosts" : "", every(fleetReloadMs));
+  const lostHosts = fleet.data?.hosts.filter((h) => h.health === "lost").length ?? 0;
+  const offline = connection.use() === "Offline";
   useLayoutEffect(() => {
     scrollTo(0, 0);
     document.querySelector("main")?.focus({ preventScroll: true });
   }, [name, query.cursor]);
   return html`<div class="frame">
-    <${Sidebar} current=${page?.parent ?? page?.name} readOnly=${data?.read_only} />
+    <${Sidebar} current=${page?.parent ?? page?.name} readOnly=${data?.read_only} lostHosts=${lostHosts} />
     <main tabindex="-1">
-      ${connection.use() === "Offline" && html`<${Alert} title="Connection lost.">Showing the last known data while reconnecting.<//>`}
+      ${offline && html`<${Alert} title="Connection lost.">Showing the last known data while reconnecting.<//>`}
       ${data?.tracking_down && html`<${Alert} title="The tracking store is not answering.">Jobs still run, but their records may be out of date.<//>`}
-      ${loaded(data ? { data } : { error }, (info) => html`<${page?.view ?? NotFoundPage} info=${info} query=${query} />`)}
+      ${!offline && Boolean(fleet.error?.status) && html`<${Alert} title="The state store is not answering.">
+        Hosts keep their last instructions. Their states, rates and history are unknown. <small>${fleet.error?.message}</small>
+      <//>`}
+      ${loaded(data ? { data } : { error }, (info) => html`<${page?.view ?? NotFoundPage} info=${info} query=${query} fleet=${fleet} />`)}
+      <${FormDialog} />
       <${Confirmation} />
+      <${BulkProgress} />
       <${Toast} />
     </main>
   </div>`;

@@ -16,7 +16,7 @@ export const notify = (text) => toast.set({ text });
  * Runs a change, shows the message it returns or the error it throws, and reloads the page's data.
  * @param {() => Promise<string | undefined>} run
  */
-async function perform(run) {
+export async function perform(run) {
   try {
     const text = await run();
     if (text) notify(text);

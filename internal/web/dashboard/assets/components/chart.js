@@ -1,45 +1,67 @@
-// Live time series, drawn by uPlot.
-import { clock, compact, number } from "../lib/format.js";
-import { samples } from "../lib/live.js";
+// Time series, drawn by uPlot.
+import { clock, compact, moment, number, sum } from "../lib/format.js";
 import { theme } from "../lib/theme.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import uPlot from "../third_party/uplot.min.js";
 import { Card } from "./display.js";
 
-/** @import { Stats } from "../lib/types.js" */
-/** @typedef {{label: string, color: string, value: (sample: Stats) => number | null | undefined}} Series */
+/** @import { Figure } from "../lib/format.js" */
+/** @typedef {{at: string}} Point */
+/** @typedef {{label: string, color: string, value: (point: any) => Figure}} Series */
+/** @typedef {{ready: Figure, in_flight: Figure, delayed: Figure}} Backlog */
 
 const minSpanSeconds = 30;
+
+/**
+ * The series of a backlog chart. Brokers do not tell the states within a series apart.
+ * @type {(queues: (point: any) => Backlog[]) => Series[]}
+ */
+export const backlogSeries = (queues) => [
+  { label: "Ready or running", color: "accent", value: (point) => sum(queues(point).flatMap((q) => [q.ready, q.in_flight])) },
+  { label: "Delayed or retrying", color: "amber", value: (point) => sum(queues(point).map((q) => q.delayed)) },
+];
 
 /** @param {string} name of a colour in base.css */
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 
 /**
+ * Returns the indexes of the values between two gaps, which no line would show.
+ * @type {(plot: uPlot, series: number) => number[]}
+ */
+const isolated = (plot, series) =>
+  [...plot.data[series]].flatMap((value, i, all) => (value != null && all[i - 1] == null && all[i + 1] == null ? i : []));
+
+/**
  * Draws the series in the element that gets the returned ref.
+ * @param {Point[]} points
  * @param {Series[]} series
+ * @param {number} minTop the least upper end of the y axis
  * @param {() => Partial<uPlot.Options>} options
  */
-function usePlot(series, options) {
+function usePlot(points, series, minTop, options) {
   const target = useRef(/** @type {HTMLElement | null} */ (null));
+  const drawn = useRef(/** @type {uPlot | null} */ (null));
+  /** @returns {uPlot.AlignedData} */
+  const data = () => [points.map((p) => Date.parse(p.at) / 1000), ...series.map((s) => points.map((p) => s.value(p) ?? null))];
+  useLayoutEffect(() => drawn.current?.setData(data()), [points]);
   useLayoutEffect(() => {
     const element = /** @type {HTMLElement} */ (target.current);
     const size = () => ({ width: element.clientWidth, height: element.clientHeight });
-    /** @returns {uPlot.AlignedData} */
-    const data = () => [samples.value.map((s) => Date.parse(s.at) / 1000), ...series.map((s) => samples.value.map(s.value))];
     const lines = series.map((s) => ({
-      stroke: color(s.color), fill: `${color(s.color)}18`, width: 1.75, points: { show: false }, paths: uPlot.paths.spline?.(),
+      stroke: color(s.color), fill: `${color(s.color)}18`, width: 1.75, paths: uPlot.paths.spline?.(),
+      points: { show: false, filter: isolated, size: 5, fill: color(s.color) },
     }));
     /** @type {uPlot.Scales} */
     const scales = {
       x: { range: (plot) => timeRange(plot.data[0]) },
-      y: { range: (_plot, _min, max) => [0, Math.max(4, max * 1.15)] },
+      y: { range: (_plot, _min, max) => [0, Math.max(minTop, max * 1.15)] },
     };
     const plot = new uPlot({ ...size(), legend: { show: false }, series: [{}, ...lines], scales, ...options() }, data(), element);
     const resize = new ResizeObserver(() => plot.setSize(size()));
     resize.observe(element);
-    const unsubscribe = samples.subscribe(() => plot.setData(data()));
+    drawn.current = plot;
     return () => {
-      unsubscribe();
+      drawn.current = null;
       resize.disconnect();
       plot.destroy();
     };
@@ -53,29 +75,42 @@ const timeRange = (times) => {
   return [Math.min(times[0], last - minSpanSeconds), last];
 };
 
-/** @param {{title: string, series: Series[]}} props */
-export function Chart({ title, series }) {
+/** @type {(seconds: number, step: number) => string} */
+const tickLabel = (seconds, step) => {
+  if (step >= 86400) return new Date(seconds * 1000).toLocaleDateString("en-GB", { day: "numeric", month: "short" });
+  if (step >= 12 * 3600) return moment(seconds * 1000);
+  return clock(seconds * 1000).slice(0, step < 60 ? 8 : 5);
+};
+
+/**
+ * The legend shows the point under the pointer, or else `summary`, or else the last point.
+ * @param {{title: string, points: Point[], series: Series[], summary?: object, format?: (n: Figure) => string, minTop?: number}} props
+ */
+export function Chart({ title, points, series, summary, format, minTop = 4 }) {
   const [hovered, setHovered] = useState(-1);
-  const target = usePlot(series, () => {
+  const target = usePlot(points, series, minTop, () => {
     const axis = { stroke: color("muted"), font: "11px Inter, system-ui, sans-serif", ticks: { show: false } };
     return {
       cursor: { y: false, drag: { x: false } },
       hooks: { setCursor: [(plot) => setHovered(plot.cursor.idx ?? -1)] },
       axes: [
-        { ...axis, size: 28, gap: 8, space: 90, grid: { show: false }, values: (_, ticks) => ticks.map((t) => clock(t * 1000)) },
-        { ...axis, size: 44, grid: { stroke: color("border"), width: 1 }, values: (_, ticks) => ticks.map(compact) },
+        { ...axis, size: 28, gap: 8, space: 70, grid: { show: false }, values: (_, ticks, _axis, _space, step) => ticks.map((t) => tickLabel(t, step)) },
+        { ...axis, size: format ? 60 : 44, grid: { stroke: color("border"), width: 1 }, values: (_, ticks) => ticks.map(format ?? compact) },
       ],
     };
   });
-  const sample = samples.use().at(hovered);
+  const shown = points[hovered] ?? summary ?? points.at(-1);
   const legend = html`<div class="row legend">
-    ${series.map((s) => html`<span class="dot" data-tone=${s.color}>${s.label} <b>${number(sample && s.value(sample))}</b></span>`)}
+    ${series.map((s) => html`<span class="dot" data-tone=${s.color}>${s.label} <b>${(format ?? number)(shown && s.value(shown))}</b></span>`)}
   </div>`;
-  return html`<${Card} title=${title} aside=${legend}><div class="chart" ref=${target} role="img" aria-label="${title} over time" /><//>`;
+  return html`<${Card} title=${title} aside=${legend}>
+    <div class="chart" ref=${target} role="img" aria-label="${title} over time" data-points=${points.length}
+      data-time=${points[hovered] && moment(points[hovered].at)} />
+  <//>`;
 }
 
-/** @param {{series: Series}} props */
-export function Sparkline({ series }) {
-  const target = usePlot([series], () => ({ cursor: { show: false }, axes: [{ show: false }, { show: false }], padding: [1, 0, 1, 0] }));
+/** @param {{points: Point[], series: Series}} props */
+export function Sparkline({ points, series }) {
+  const target = usePlot(points, [series], 4, () => ({ cursor: { show: false }, axes: [{ show: false }, { show: false }], padding: [1, 0, 1, 0] }));
   return html`<div class="sparkline" ref=${target} aria-hidden="true" />`;
 }

@@ -1,5 +1,6 @@
 // Building blocks that only show data.
-import { relative, unknown } from "../lib/format.js";
+import { number, relative, unknown } from "../lib/format.js";
+import { stateLabel } from "../lib/job.js";
 import { html, useEffect } from "../lib/view.js";
 import { Icon } from "./icon.js";
 
@@ -21,9 +22,29 @@ export function Card({ title, aside, children }) {
   return html`<section class="card"><header><h2>${title}</h2>${aside}</header>${children}</section>`;
 }
 
-/** @param {{state: string}} props */
-export function Badge({ state }) {
-  return html`<span class="badge" data-tone=${state}>${state}</span>`;
+/** @param {{state: string, tone?: string}} props */
+export function Badge({ state, tone = state }) {
+  return html`<span class="badge" data-tone=${tone}>${state}</span>`;
+}
+
+/** @param {{state: string}} props The API's name of a job state. */
+export function JobState({ state }) {
+  return html`<${Badge} state=${stateLabel(state)} tone=${state} />`;
+}
+
+/** @param {{tiles: {label: string, tone: string, value: string, hint: string, href?: string}[]}} props */
+export function Tiles({ tiles }) {
+  return html`<dl class="tiles">${tiles.map(({ label, tone, value, hint, href }) => html`
+    <div class="card" key=${label}>
+      <dt class="dot" data-tone=${tone}>${href ? html`<a href=${href}>${label}</a>` : label}</dt>
+      <dd><b>${value}</b><small>${hint}</small></dd>
+    </div>`)}
+  </dl>`;
+}
+
+/** @param {{value: number, max: number, label: string}} props */
+export function Meter({ value, max, label }) {
+  return html`<span class="meter"><progress max=${max || 1} value=${value} aria-label=${label} />${number(value)} of ${number(max)}</span>`;
 }
 
 /** @param {{at?: string | number | null}} props RFC 3339 or Unix milliseconds. */
@@ -32,9 +53,14 @@ export function Time({ at }) {
   return date.getTime() > 0 ? html`<time datetime=${date.toISOString()} title=${date.toLocaleString()}>${relative(date)}</time>` : unknown;
 }
 
-/** @param {{title: string, children?: Children}} props */
-export function Alert({ title, children }) {
-  return html`<div class="alert" role="alert"><${Icon} name="warning" /><p><strong>${title}</strong> ${children}</p></div>`;
+/** @param {{title: string, tone?: string, aside?: Children, children?: Children}} props */
+export function Note({ title, tone = "blue", aside, children }) {
+  return html`<div class="note" data-tone=${tone}><${Icon} name="info" /><p><strong>${title}</strong> ${children}</p>${aside}</div>`;
+}
+
+/** @param {{title: string, tone?: string, children?: Children}} props */
+export function Alert({ title, tone = "red", children }) {
+  return html`<div class="alert" role="alert" data-tone=${tone}><${Icon} name="warning" /><p><strong>${title}</strong> ${children}</p></div>`;
 }
 
 /** @param {{icon: IconName, title: string, children?: Children}} props */

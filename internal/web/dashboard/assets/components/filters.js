@@ -3,6 +3,7 @@ import { compact } from "../lib/format.js";
 import { refresh } from "../lib/live.js";
 import { link, navigate, route } from "../lib/router.js";
 import { html, useLayoutEffect, useState, withFields } from "../lib/view.js";
+import { Note } from "./display.js";
 
 /** @import { Children } from "../lib/view.js" */
 
@@ -42,9 +43,15 @@ export function Choice({ name, label, options = [], format = String }) {
 export function Tabs({ name, current, tabs }) {
   const { page, query } = route.use();
   return html`<nav class="tabs" aria-label=${`Filter by ${name}`}>
-    ${tabs.map(({ value, label, count }) => html`
-      <a key=${value} href=${link(page, { ...query, [name]: value, cursor: "" })} aria-current=${value === current}>
-        ${label} <span class="count">${compact(count)}</span>
+    ${tabs.map((tab) => html`
+      <a key=${tab.value} href=${link(page, { ...query, [name]: tab.value, cursor: "" })} aria-current=${tab.value === current}>
+        ${tab.label} ${"count" in tab && html`<span class="count">${compact(tab.count)}</span>`}
       </a>`)}
   </nav>`;
+}
+
+/** Shows the filter that a link on the Failures page has set. */
+export function CauseFilter() {
+  const { page, query } = route.use();
+  return query.cause && html`<${Note} title="Filtered by one failure cause."><a href=${link(page, { ...query, cause: "", cursor: "" })}>Show all causes</a><//>`;
 }

@@ -69,10 +69,11 @@ function proxySafe(url) {
 
 /**
  * @param {string} url relative to api/v1/
- * @param {RequestInit} init
+ * @param {RequestInit & {headers?: Record<string, string>}} init
  */
 async function send(url, init) {
-  const headers = new Headers(init.body ? { "Content-Type": "application/json" } : {});
+  const headers = new Headers(init.headers);
+  if (init.body) headers.set("Content-Type", "application/json");
   const token = sessionStorage.getItem(tokenKey);
   if (token) {
     const bytes = String.fromCharCode(...new TextEncoder().encode(token)); // header values are bytes
@@ -108,6 +109,23 @@ export async function request(method, url, body, signal) {
 }
 
 /**
+ * Posts a bulk action and passes on each line of its progress. It throws if the action ends early.
+ * @param {string} url relative to api/v1/
+ * @param {unknown} body
+ * @param {AbortSignal} signal stops the action
+ * @param {(line: any) => void} onLine
+ */
+export async function requestLines(url, body, signal, onLine) {
+  const ndjson = "application/x-ndjson";
+  const response = await send(url, { method: "POST", body: JSON.stringify(body), signal, headers: { Accept: `${ndjson}, application/json` } });
+  if (!response.headers.get("Content-Type")?.startsWith(ndjson)) return onLine(await response.json());
+  /** @type {{finished?: boolean, error?: string}} */
+  let last = {};
+  await readLines(response, (line) => onLine((last = JSON.parse(line))));
+  if (last.error || !last.finished) throw new ApiError(0, last.error ?? "The connection was lost.");
+}
+
+/**
  * Reads Server-Sent Events and reconnects until the signal aborts. EventSource is
  * not used because it cannot send the token.
  * @param {string} url relative to api/v1/
@@ -125,14 +143,18 @@ export async function stream(url, signal, onData, onDisconnect) {
 }
 
 /** @type {(url: string, signal: AbortSignal, onData: (data: string) => void) => Promise<void>} */
-const readEvents = async (url, signal, onData) => {
-  const reader = (await send(url, { signal })).body?.pipeThrough(new TextDecoderStream()).getReader();
+const readEvents = async (url, signal, onData) =>
+  readLines(await send(url, { signal }), (line) => line.startsWith("data: ") && onData(line.slice("data: ".length)));
+
+/** @type {(response: Response, onLine: (line: string) => unknown) => Promise<void>} */
+const readLines = async (response, onLine) => {
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let partial = "";
   while (reader) {
     const { done, value } = await reader.read();
     if (done) return;
     const lines = (partial + value).split("\n");
     partial = lines.pop() ?? "";
-    for (const line of lines) if (line.startsWith("data: ")) onData(line.slice("data: ".length));
+    for (const line of lines) if (line) onLine(line);
   }
 };

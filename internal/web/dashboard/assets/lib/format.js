@@ -5,13 +5,17 @@
 export const unknown = "–";
 
 const full = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+const small = new Intl.NumberFormat("en", { maximumSignificantDigits: 2 });
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
 
 /** @param {Figure} n */
-export const number = (n) => (n == null ? unknown : full.format(n));
+export const number = (n) => (n == null ? unknown : (n < 1 ? small : full).format(n));
 
 /** @param {Figure} n */
-export const compact = (n) => (n == null ? unknown : short.format(n));
+export const compact = (n) => (n == null ? unknown : (n < 1 ? small : short).format(n));
+
+/** @param {number} n */
+export const bytes = (n) => (n < 2 ** 30 ? `${Math.round(n / 2 ** 20)} MiB` : `${number(n / 2 ** 30)} GiB`);
 
 /** @type {(n: number, noun: string) => string} */
 export const plural = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
@@ -22,6 +26,7 @@ export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 /** @param {Figure} seconds */
 export function duration(seconds) {
   if (seconds == null) return unknown;
+  if (seconds > 0 && seconds < 0.0005) return "< 1 ms";
   if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
   if (seconds < 60) return `${number(seconds)} s`;
   if (seconds < 3600) return `${Math.round(seconds / 60)} min`;
@@ -44,6 +49,9 @@ export function relative(time) {
 
 /** @param {string | number} time RFC 3339 or Unix milliseconds */
 export const clock = (time) => new Date(time).toLocaleTimeString("en-GB");
+
+/** @param {string | number} time RFC 3339 or Unix milliseconds */
+export const moment = (time) => new Date(time).toLocaleString("en-GB", { weekday: "short", hour: "2-digit", minute: "2-digit" });
 
 /**
  * Adds the known figures. The sum is null when none is known.

@@ -2,15 +2,22 @@
 
 /** @import { Job } from "./types.js" */
 
+/**
+ * The API's states, with the words that all pages use for them.
+ * @type {Record<string, {label: string, meaning: string} | undefined>}
+ */
 export const states = {
-  inactive: "Waiting for a worker.",
-  delayed: "Not due yet.",
-  active: "Running now.",
-  failed: "The last attempt failed and a retry is scheduled.",
-  complete: "Finished successfully.",
-  dead: "Failed permanently.",
-  discarded: "Cancelled, expired or discarded by a handler.",
+  inactive: { label: "Ready", meaning: "Waiting for a worker." },
+  active: { label: "Running", meaning: "Running now." },
+  delayed: { label: "Delayed", meaning: "Not due yet." },
+  failed: { label: "Retrying", meaning: "The last attempt failed and a retry is scheduled." },
+  dead: { label: "Dead", meaning: "Failed permanently." },
+  complete: { label: "Completed", meaning: "Finished successfully." },
+  discarded: { label: "Discarded", meaning: "Cancelled, expired or discarded by a handler." },
 };
+
+/** @param {string} state */
+export const stateLabel = (state) => states[state]?.label ?? state;
 
 export const priorities = new Map([[-15, "critical"], [-10, "high"], [-5, "medium"], [0, "normal"], [10, "low"]]);
 
@@ -19,6 +26,9 @@ export const isFinished = (job) => ["complete", "dead", "discarded"].includes(jo
 
 /** @param {Job} job */
 export const isScheduled = (job) => job.state === "delayed" || job.state === "failed";
+
+/** @param {Job} job */
+export const isWaiting = (job) => job.state === "inactive" || isScheduled(job);
 
 /** @param {Job} job */
 export const attemptCount = (job) => (job.max_attempts ? `${job.attempt} of ${job.max_attempts}` : String(job.attempt));

@@ -4,7 +4,7 @@ import { Store } from "./store.js";
 import { useEffect, useState } from "./view.js";
 
 /** @import { ApiError } from "./api.js" */
-/** @import { Stats } from "./types.js" */
+/** @import { Stats, Timeline } from "./types.js" */
 
 const historyMs = 5 * 60_000;
 const maxGapMs = 15_000;
@@ -12,7 +12,7 @@ const pollMs = 1000;
 const maxSilenceMs = 3000;
 
 /** Recent statistics, oldest first. */
-export const samples = new Store(/** @type {Stats[]} */ ([]));
+const samples = new Store(/** @type {Stats[]} */ ([]));
 export const connection = new Store(/** @type {"Connecting" | "Live" | "Offline"} */ ("Connecting"));
 
 const changes = new Store(0);
@@ -94,20 +94,23 @@ export function useStatsStream() {
 /**
  * Loads a URL, and reloads it on refresh(). At most one request runs at a time.
  * @template T
- * @param {string} url
- * @param {() => boolean} [live] whether to reload with a statistics sample too
+ * @param {string} url "" loads nothing
+ * @param {(ageMs: number) => boolean} [live] whether to reload with a statistics sample too
  * @returns {Resource<T>}
  */
 export function useResource(url, live = () => true) {
   const [state, setState] = useState(/** @type {Resource<T> & {url?: string}} */ ({}));
   useEffect(() => {
+    if (!url) return;
     const abort = new AbortController();
+    let startedAt = 0;
     let loading = false;
     let outdated = false;
     async function load() {
       outdated = loading;
       if (loading) return;
       loading = true;
+      startedAt = Date.now();
       const result = await request("GET", url, undefined, abort.signal).then(
         (data) => ({ data, error: undefined }),
         (/** @type {ApiError} */ error) => ({ error }),
@@ -118,8 +121,33 @@ export function useResource(url, live = () => true) {
       if (outdated) load();
     }
     load();
-    const stops = [changes.subscribe(load), samples.subscribe(() => live() && !loading && load()), () => abort.abort()];
+    const stops = [changes.subscribe(load), samples.subscribe(() => live(Date.now() - startedAt) && !loading && load()), () => abort.abort()];
     return () => stops.forEach((stop) => stop());
   }, [url]);
   return state.url === url ? state : {};
+}
+
+/**
+ * Makes useResource reload at about this interval.
+ * @type {(ms: number) => (ageMs: number) => boolean}
+ */
+export const every = (ms) => (ageMs) => ageMs > ms - pollMs / 2;
+
+/**
+ * Returns five minutes of samples. Those from before the page was opened come from the history.
+ * @param {boolean} hasHistory
+ * @returns {Stats[]}
+ */
+export function useRecentSamples(hasHistory) {
+  const live = samples.use();
+  /** @type {Resource<Timeline>} */
+  const { data } = useResource(hasHistory ? "history?range=5m&process_points=true" : "", () => false);
+  const [first, last] = [live.at(0), live.at(-1)];
+  if (!data || !first || !last) return live;
+  const shown = data.processes.filter((p) => last.processes.some(({ process }) => process === p.process));
+  const earlier = data.points
+    .map(({ at }, i) => /** @type {Stats} */ ({ at, processes: shown.map(({ process, points }) => ({ process, ...points?.[i] })) }))
+    .filter(({ at }) => Date.parse(at) < Date.parse(first.at) && Date.parse(at) > Date.parse(last.at) - historyMs);
+  const start = earlier.findIndex((s) => s.processes.some((p) => p.rate || p.ready != null)); // no host ran before it
+  return start < 0 ? live : [...earlier.slice(start), ...live];
 }

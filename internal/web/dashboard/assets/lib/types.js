@@ -3,9 +3,9 @@
 /** @import { Figure } from "./format.js" */
 
 /**
- * @typedef {{read_only: boolean, tracking: boolean, tracking_down: boolean}} Info
- * @typedef {{info: Info, query: import("./router.js").Query}} PageProps
- * @typedef {{at: string, processes: ProcessStats[]}} Stats
+ * @typedef {{read_only: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string}} Info
+ * @typedef {{info: Info, query: import("./router.js").Query, fleet: import("./live.js").Resource<Fleet>}} PageProps
+ * @typedef {{at: string, scope?: string, processes: ProcessStats[]}} Stats
  * @typedef {{type: string, kind: string, processes: string[]}} Handler
  * @typedef {{name: string, url: string}} Transport
  * @typedef {{time: string, text: string}} LogLine
@@ -20,7 +20,7 @@
 /**
  * @typedef {{
  *   process: string, transport: string, queue: string, state?: string, error?: string, paused: boolean | null,
- *   ready: Figure, delayed: Figure, in_flight: Figure, dead: Figure, oldest_seconds: Figure,
+ *   ready: Figure, delayed: Figure, retrying: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
  *   rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure,
  * }} ProcessStats
  */
@@ -35,7 +35,7 @@
 /**
  * @typedef {{
  *   id: string, process: string, type: string, state: string, priority: number,
- *   payload?: unknown, meta?: object, result?: unknown,
+ *   payload?: unknown, meta?: Record<string, unknown>, result?: unknown,
  *   progress: {done: number, total: number, percent: number, data?: unknown},
  *   attempt: number, max_attempts: number, attempts: Attempt[] | null,
  *   error?: string, reason?: string, cancelled?: boolean,
@@ -46,15 +46,61 @@
 /**
  * @typedef {{
  *   id: string, type: string, reason: string, error: string, at: number,
- *   unreadable?: string, job?: unknown, raw?: string,
+ *   unreadable?: string, job?: {payload?: unknown}, raw?: string,
  * }} DeadLetter
  */
 
 /**
  * @typedef {{
  *   name: string, cron?: string, every?: string, timezone?: string, process: string, type: string,
- *   next_run: string, last_run?: string, last_job_id?: string,
+ *   next_run: string, last_run?: string, last_job_id?: string, payload: unknown, meta?: object,
+ *   missed: string, source: "config" | "runtime", paused: boolean, shadowed?: boolean, error?: string,
  * }} Schedule
+ */
+
+/**
+ * @typedef {{scope: string, at: string, hosts: Host[], overrides: Override[], warnings: Warning[]}} Fleet
+ * @typedef {{kind: string, message: string, process?: string, host_ids?: string[]}} Warning
+ * @typedef {{process: string, state: string, reason?: string, slots: number, busy: number, stuck: number, restarts: number, concurrency: number}} HostProcess
+ * @typedef {{
+ *   id: string, name: string, pid: number, version: string, health: string, seen_at: string, uptime_seconds: number,
+ *   memory_bytes: number, config: string, slots: number, busy: number, processes: HostProcess[],
+ *   longest_running: {id: string, type: string, process: string, running_seconds: number}[],
+ * }} Host
+ * @typedef {{
+ *   process: string, scope: string, paused: boolean, concurrency?: number, changed_at: string,
+ *   hosts: number, complied: number, capped_hosts: number, lost_hosts: number,
+ * }} Override
+ */
+
+/**
+ * @typedef {{
+ *   completed: number, discarded: number, dead: number, failed: number, rate: number, failure_rate: number,
+ *   wait_p50_seconds: Figure, wait_p95_seconds: Figure, run_p50_seconds: Figure, run_p95_seconds: Figure,
+ * }} Figures
+ * @typedef {Figures & {at: string, ready: Figure, in_flight: Figure, delayed: Figure}} TimelinePoint
+ * @typedef {{
+ *   total: Figures, points: TimelinePoint[], processes: (Figures & {process: string, points?: TimelinePoint[]})[],
+ *   types?: (Figures & {process: string, type: string})[],
+ * }} Timeline
+ */
+
+/**
+ * @typedef {{
+ *   id: string, process: string, type: string, cause: string, failing: number, dead: number,
+ *   first_at?: string, last_at?: string, example_error: string,
+ * }} FailureGroup
+ * @typedef {{
+ *   groups: FailureGroup[], total_groups: number, tracking: boolean, partial: boolean, processes: {process: string, warnings?: string[]}[],
+ * }} FailureReport
+ */
+
+/**
+ * @typedef {{process: string, limit: number, by?: string, keys: {key: string, running: number, waiting: number, postponed: number}[]}} Limit
+ * @typedef {{
+ *   done?: number, count?: number, skipped?: number, failed?: number, left?: number,
+ *   detail?: string, states?: Record<string, number>, incomplete?: boolean,
+ * }} ActionReport
  */
 
 export {};

@@ -1,9 +1,11 @@
-import { Action, confirmed, Dialog } from "../components/actions.js";
+import { Action, Dialog } from "../components/actions.js";
+import { runBulk } from "../components/bulk.js";
 import { Alert, Badge, Empty, Facts, Json, loaded, Loading, PageHeader, Time } from "../components/display.js";
-import { Choice, Filters, Search, Tabs } from "../components/filters.js";
-import { Pager, table } from "../components/table.js";
+import { CauseFilter, Choice, Filters, Search, Tabs } from "../components/filters.js";
+import { JsonField, openForm, parseField } from "../components/form.js";
+import { checkboxes, Pager, table } from "../components/table.js";
 import { path, request } from "../lib/api.js";
-import { capitalize, errorSummary, plural } from "../lib/format.js";
+import { errorSummary, plural } from "../lib/format.js";
 import { refresh, useProcesses, useResource } from "../lib/live.js";
 import { link, withQuery } from "../lib/router.js";
 import { html, useEffect, useRef, useState } from "../lib/view.js";
@@ -14,65 +16,57 @@ import { html, useEffect, useRef, useState } from "../lib/view.js";
 
 const reasons = ["failed", "exhausted", "unregistered", "malformed", "crashed", "too_large"];
 const commands = {
-  replay: { done: "Replayed", effect: "The jobs are published again with a fresh attempt budget." },
-  purge: { done: "Purged", effect: "The jobs are deleted permanently. This cannot be undone." },
+  replay: { verb: "Replay", past: "Replayed", effect: "The jobs are published again with a fresh attempt budget." },
+  purge: { verb: "Purge", past: "Purged", effect: "The jobs are deleted permanently. This cannot be undone." },
 };
 
 /**
  * Replays or purges dead letters. Only a replay of chosen entries needs no confirmation.
  * @param {"replay" | "purge"} command
  * @param {string} process
- * @param {{ids?: string[], all?: boolean, limit?: number}} selection with any filters
+ * @param {{ids?: string[], all?: boolean}} selection with any filters
  */
 async function change(command, process, selection) {
   const url = path`processes/${process}/dead-letters/${command}`;
-  const label = capitalize(command);
-  if (command === "purge" || !selection.ids) {
-    const { count } = await request("POST", url, { ...selection, dry_run: true });
-    if (count === 0) return `Nothing to ${command}.`;
-    if (!(await confirmed(`${label} ${plural(count, "dead letter")} of ${process}?`, commands[command].effect, label))) return;
-    selection = { ...selection, limit: count }; // spares entries that arrived while the dialog was open
-  }
+  if (command === "purge" || !selection.ids) return runBulk({ ...commands[command], noun: "dead letter", process, steps: [{ url, body: selection }] });
   const { count, skipped } = await request("POST", url, selection);
-  return `${commands[command].done} ${plural(count, "dead letter")}.${skipped ? ` Skipped ${skipped} that cannot be replayed.` : ""}`;
+  return `Replayed ${plural(count, "dead letter")}.${skipped ? ` Skipped ${skipped} that cannot be replayed.` : ""}`;
 }
 
-/** @param {{process: string, id: string, tracking: boolean, onClose: () => void}} props */
-function Inspector({ process, id, tracking, onClose }) {
+/** @type {(process: string, entry: DeadLetter) => void} */
+const editPayload = (process, { id, at, job }) => openForm({
+  title: "Edit and replay",
+  label: "Replay",
+  fields: html`
+    <p class="muted">The job keeps its id and gets a fresh attempt budget. The old payload is not kept.</p>
+    <${JsonField} name="payload" label="Payload" rows=${12} value=${job?.payload} />`,
+  async submit({ payload }) {
+    await request("POST", path`processes/${process}/dead-letters/${id}/replay`, { at, payload: parseField(payload, "payload") });
+    return "Replayed the job with the new payload.";
+  },
+});
+
+/** @param {Pick<PageProps, "info"> & {process: string, id: string, onClose: () => void}} props */
+function Inspector({ info, process, id, onClose }) {
   /** @type {Resource<DeadLetter>} */
   const entry = useResource(path`processes/${process}/dead-letters/${id}`, () => false);
   return html`<${Dialog} title="Dead letter" onClose=${onClose}>${loaded(entry, (e) => html`
     ${e.unreadable && html`<${Alert} title="Cannot be replayed.">${e.unreadable}<//>`}
     <${Facts} facts=${{
       Type: e.type || undefined, Reason: e.reason, Failed: html`<${Time} at=${e.at * 1000} />`,
-      History: tracking && e.job ? html`<a href=${link("job", { id })}>Attempts and log</a>` : undefined,
+      History: info.tracking && e.job ? html`<a href=${link("job", { id })}>Attempts and log</a>` : undefined,
     }} />
     <h3>Error</h3>
     <pre class="error" tabindex="0">${e.error}</pre>
     <h3>${e.job ? "Job" : "Raw message"}</h3>
-    ${e.job ? html`<${Json} value=${e.job} />` : html`<pre tabindex="0">${decodeBase64(e.raw ?? "")}</pre>`}`)}
+    ${e.job ? html`<${Json} value=${e.job} />` : html`<pre tabindex="0">${decodeBase64(e.raw ?? "")}</pre>`}
+    ${!info.read_only && e.job && !e.unreadable && html`
+      <form method="dialog" class="row end" onSubmit=${() => setTimeout(() => editPayload(process, e))}><button>Edit payload</button></form>`}`)}
   <//>`;
 }
 
 /** @param {string} text */
 const decodeBase64 = (text) => new TextDecoder().decode(Uint8Array.from(atob(text), (c) => c.charCodeAt(0)));
-
-/**
- * @param {DeadLetter[]} entries
- * @param {string[]} selected
- * @param {(ids: string[]) => void} select
- * @returns {Column<DeadLetter>}
- */
-function checkboxes(entries, selected, select) {
-  const all = entries.every((e) => selected.includes(e.id));
-  return {
-    name: "Select",
-    kind: "select",
-    header: html`<input type="checkbox" aria-label="Select this page" checked=${all} onChange=${() => select(all ? [] : entries.map((e) => e.id))} />`,
-    cell: ({ id }) => html`<input type="checkbox" aria-label="Select ${id}" checked=${selected.includes(id)}
-      onChange=${() => select(selected.includes(id) ? selected.filter((other) => other !== id) : [...selected, id])} />`,
-  };
-}
 
 /** @param {Pick<PageProps, "info"> & {process: string, entries: DeadLetter[], filter: object, filtered: boolean}} props */
 function Entries({ info, process, entries, filter, filtered }) {
@@ -90,7 +84,7 @@ function Entries({ info, process, entries, filter, filtered }) {
     { name: "Failed", cell: (e) => html`<${Time} at=${e.at * 1000} />` },
   ];
   if (!info.read_only) {
-    columns.unshift(checkboxes(entries, ids, setChecked));
+    columns.unshift(checkboxes(entries, (e) => e.id, ids, setChecked));
     columns.push({ name: "Actions", kind: "actions", cell: (e) =>
       !e.unreadable && html`<${Action} run=${() => change("replay", process, { ...filter, ids: [e.id] })}>Replay<//>` });
   }
@@ -103,16 +97,17 @@ function Entries({ info, process, entries, filter, filtered }) {
       </div>`}
     </header>
     ${table(entries, (e, i) => `${i}:${e.id}`, columns)}
-    ${inspected && html`<${Inspector} process=${process} id=${inspected} tracking=${info.tracking} onClose=${() => setInspected("")} />`}`;
+    ${inspected && html`<${Inspector} process=${process} id=${inspected} info=${info} onClose=${() => setInspected("")} />`}`;
 }
 
 /** @param {PageProps & {process: string}} props */
 function List({ info, query, process }) {
-  const filter = { type: query.type, reason: query.reason, error: query.error, since: query.since };
-  const filtered = Object.values(filter).some(Boolean);
+  const search = { type: query.type, reason: query.reason, error: query.error, since: query.since, cause: query.cause };
+  const filter = { ...search, ignore_case: true };
+  const filtered = Object.values(search).some(Boolean);
   // Listing scans the store, so it does not repeat with every sample.
   /** @type {Resource<Page<DeadLetter>>} */
-  const page = useResource(withQuery(path`processes/${process}/dead-letters`, { ...filter, cursor: query.cursor }), () => false);
+  const page = useResource(withQuery(path`processes/${process}/dead-letters`, { ...search, ignore_case: "true", cursor: query.cursor }), () => false);
   const hasEntries = Boolean(useProcesses()?.find((p) => p.process === process)?.dead);
   useEffect(() => {
     if (hasEntries && !page.data?.items.length && (page.data || page.error)) refresh();
@@ -143,5 +138,6 @@ export function DeadLettersPage({ info, query }) {
       <${Choice} name="reason" label="Reason" options=${reasons} />
       <${Choice} name="since" label="Time" options=${["15m", "1h", "24h"]} format=${(/** @type {string} */ age) => `Last ${age}`} />
     <//>
+    <${CauseFilter} />
     ${process ? html`<${List} ...${{ info, query, process }} />` : html`<${Loading} />`}`;
 }

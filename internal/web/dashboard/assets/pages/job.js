@@ -1,8 +1,10 @@
 import { Action, confirmed } from "../components/actions.js";
-import { Alert, Badge, Card, Facts, Json, loaded, PageHeader, Time } from "../components/display.js";
+import { Alert, Badge, Card, Facts, JobState, Json, loaded, PageHeader, Time } from "../components/display.js";
+import { openForm } from "../components/form.js";
+import { WaitReason } from "../components/wait-reason.js";
 import { path, request } from "../lib/api.js";
 import { clock, duration, number, unknown } from "../lib/format.js";
-import { attemptCount, isFinished, isScheduled, priorities } from "../lib/job.js";
+import { attemptCount, isFinished, isScheduled, isWaiting, priorities, stateLabel } from "../lib/job.js";
 import { refresh, useResource, useStream } from "../lib/live.js";
 import { link, navigate, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
@@ -13,10 +15,30 @@ import { html } from "../lib/view.js";
 /** @type {(job: {id: string, process?: string}, suffix?: string) => string} */
 const jobURL = ({ id, process }, suffix = "") => withQuery(path`jobs/${id}` + suffix, { process });
 
+/**
+ * Formats a time for an input of type datetime-local.
+ * @param {Date} time
+ */
+const localTime = (time) => new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+
+/** @param {Job} job */
+const reschedule = (job) => openForm({
+  title: "Reschedule the job",
+  label: "Reschedule",
+  fields: html`
+    <label>Run at<input name="at" type="datetime-local" step="1" required autofocus
+      defaultValue=${localTime(isScheduled(job) && job.run_at ? new Date(job.run_at) : new Date())} /></label>
+    <p class="muted">In the time zone ${Intl.DateTimeFormat().resolvedOptions().timeZone}. A past time means now.</p>`,
+  async submit({ at }) {
+    await request("POST", jobURL(job, "/reschedule"), { at: new Date(at).toISOString() });
+    return "Rescheduled the job.";
+  },
+});
+
 /** @param {{job: Job}} props */
 function Controls({ job }) {
   async function retry() {
-    if (isFinished(job) && !(await confirmed("Run this job again?", `It is ${job.state} now.`, "Run again"))) return;
+    if (isFinished(job) && !(await confirmed("Run this job again?", `It is ${stateLabel(job.state).toLowerCase()} now.`, "Run again"))) return;
     await request("POST", jobURL(job, "/retry"));
     return "The job is queued.";
   }
@@ -25,15 +47,16 @@ function Controls({ job }) {
     return "Cancellation requested.";
   }
   async function remove() {
-    if (!(await confirmed("Delete this job?", "An unfinished job is cancelled. Its history, log, result and dead letter are deleted.", "Delete"))) return;
+    if (!(await confirmed("Remove this job?", "An unfinished job is cancelled. Its history, log, result and dead letter are deleted.", "Remove"))) return;
     await request("DELETE", jobURL(job));
     navigate("jobs");
-    return "Deleted the job.";
+    return "Removed the job.";
   }
   return html`
     ${isScheduled(job) && html`<${Action} key="now" run=${retry}>Run now<//>`}
+    ${isWaiting(job) && html`<button key="reschedule" onClick=${() => reschedule(job)}>Reschedule</button>`}
     ${isFinished(job) ? html`<${Action} run=${retry}>Run again<//>` : html`<${Action} run=${cancel}>Cancel job<//>`}
-    <${Action} key="delete" kind="danger" run=${remove}>Delete<//>`;
+    <${Action} key="delete" kind="danger" run=${remove}>Remove<//>`;
 }
 
 /** @param {{job: Job}} props */
@@ -56,8 +79,8 @@ function Summary({ job }) {
   return html`<section class="card summary">
     <${ProgressRing} job=${job} />
     <${Facts} facts=${{
-      State: html`<${Badge} state=${job.cancelled && !isFinished(job) ? "cancelling" : job.state} />`,
-      Reason: job.reason,
+      State: html`<${JobState} state=${job.cancelled && !isFinished(job) ? "Cancelling" : job.state} />`,
+      Reason: isWaiting(job) ? undefined : job.reason,
       Process: html`<a href=${link("jobs", { process: job.process })}>${job.process}</a>`,
       Priority: priorities.get(job.priority),
       Attempt: attemptCount(job),
@@ -74,7 +97,7 @@ function attemptItem(attempt) {
   const outcome = attempt.outcome === "requeued" ? "failed" : (attempt.outcome ?? "active");
   const end = attempt.finished_at ? Date.parse(attempt.finished_at) : Date.now();
   return html`<li data-tone=${outcome}>
-    <div class="row"><b>Attempt ${attempt.number}</b><${Badge} state=${outcome} /></div>
+    <div class="row"><b>Attempt ${attempt.number}</b><${Badge} state=${attempt.outcome ? outcome : "running"} tone=${outcome} /></div>
     <small>${clock(attempt.started_at)} · ${duration(Math.max(end - Date.parse(attempt.started_at), 0) / 1000)} · ${attempt.worker}</small>
     ${attempt.error && html`<pre class="error" tabindex="0">${attempt.error}</pre>`}
   </li>`;
@@ -95,11 +118,12 @@ function ValueCard({ title, value }) {
   return value !== undefined && html`<${Card} title=${title}><${Json} value=${value} /><//>`;
 }
 
-/** @param {{job: Job, readOnly: boolean}} props */
-function JobDetails({ job, readOnly }) {
+/** @param {{job: Job, fleet: PageProps["fleet"], readOnly: boolean}} props */
+function JobDetails({ job, fleet, readOnly }) {
   return html`
     <${PageHeader} title=${job.type} subtitle=${html`<code>${job.id}</code>`}>${!readOnly && html`<${Controls} job=${job} />`}<//>
     ${job.state === "dead" && html`<${Alert} title="Failed permanently.">${job.error}<//>`}
+    ${isWaiting(job) && html`<${WaitReason} job=${job} fleet=${fleet} />`}
     <${Summary} job=${job} />
     <div class="columns">
       <div class="stack">
@@ -118,12 +142,12 @@ function JobDetails({ job, readOnly }) {
 }
 
 /** @param {PageProps} props */
-export function JobPage({ info, query: { id = "", process } }) {
+export function JobPage({ info, fleet, query: { id = "", process } }) {
   /** @type {Resource<Job>} */
   const job = useResource(jobURL({ id, process }));
   useStream(withQuery("events", { job: id }), refresh);
   if (job.error?.status === 404) {
     return html`<${PageHeader} title="Job not found" subtitle="It was deleted, its retention period ended, or it was never tracked." />`;
   }
-  return loaded(job, (data) => html`<${JobDetails} job=${data} readOnly=${info.read_only} />`);
+  return loaded(job, (data) => html`<${JobDetails} job=${data} fleet=${fleet} readOnly=${info.read_only} />`);
 }

@@ -1,12 +1,15 @@
-import { Badge, Empty, loaded, PageHeader, Time } from "../components/display.js";
-import { Choice, Filters, Search, Tabs } from "../components/filters.js";
+import { Action, perform } from "../components/actions.js";
+import { emptyQueue, runBulk } from "../components/bulk.js";
+import { Empty, JobState, loaded, PageHeader, Time } from "../components/display.js";
+import { CauseFilter, Choice, Filters, Search, Tabs } from "../components/filters.js";
+import { openForm, SelectField } from "../components/form.js";
 import { NewJob } from "../components/new-job.js";
-import { Pager, table } from "../components/table.js";
-import { capitalize, errorSummary, sum } from "../lib/format.js";
-import { attemptCount, isScheduled, priorities, states } from "../lib/job.js";
+import { checkboxes, Pager, table } from "../components/table.js";
+import { errorSummary, sum } from "../lib/format.js";
+import { attemptCount, isScheduled, isWaiting, priorities, stateLabel, states } from "../lib/job.js";
 import { useProcesses, useResource } from "../lib/live.js";
 import { link, withQuery } from "../lib/router.js";
-import { html } from "../lib/view.js";
+import { html, useState } from "../lib/view.js";
 
 /** @import { Column } from "../components/table.js" */
 /** @import { Resource } from "../lib/live.js" */
@@ -17,6 +20,7 @@ import { html } from "../lib/view.js";
 function details(job) {
   const { percent, total } = job.progress;
   if (job.state === "active" && total) return html`<progress max="100" value=${percent} aria-label="Progress" />${percent}%`;
+  if (job.reason && isWaiting(job) && job.state !== "failed") return html`<span class="clamp">Waits: ${job.reason}</span>`;
   if (job.error && job.state !== "complete") return html`<span class="clamp error">${errorSummary(job.error)}</span>`;
   return html`<code class="clamp muted">${JSON.stringify(job.payload)?.slice(0, 200)}</code>`;
 }
@@ -24,41 +28,85 @@ function details(job) {
 /** @type {Column<Job>[]} */
 const columns = [
   { name: "Job", kind: "title", cell: (job) => html`<a href=${link("job", { id: job.id, process: job.process })}>${job.type}</a><small><code>${job.id}</code></small>` },
-  { name: "State", cell: (job) => html`<${Badge} state=${job.state} />${isScheduled(job) && html`<small>runs <${Time} at=${job.run_at} /></small>`}` },
+  { name: "State", cell: (job) => html`<${JobState} state=${job.state} />${isScheduled(job) && html`<small>runs <${Time} at=${job.run_at} /></small>`}` },
   { name: "Process", cell: (job) => html`${job.process}${job.priority !== 0 && html`<small>${priorities.get(job.priority)} priority</small>`}` },
   { name: "Details", kind: "text", cell: details },
   { name: "Created", kind: "number", cell: (job) => html`<${Time} at=${job.created_at} />${job.attempt > 1 && html`<small>attempt ${attemptCount(job)}</small>`}` },
 ];
 
-/** Rows must not move away under the mouse pointer or the keyboard focus. */
-const rowsInUse = () => document.querySelector(matchMedia("(hover)").matches ? "tbody:hover, tbody:focus-within" : "tbody:focus-within") != null;
+/** Each action, with the states that it does not apply to. */
+const actions = [
+  { verb: "Retry", past: "Retried", except: ["inactive", "active"], effect: "Finished jobs run again. Delayed and retrying jobs run now." },
+  { verb: "Cancel", past: "Cancelled", except: ["complete", "dead", "discarded"], effect: "Waiting jobs are discarded. Running jobs are asked to stop." },
+  { verb: "Remove", past: "Removed", except: [], effect: "Unfinished jobs are cancelled. Records, logs, results and dead letters are deleted permanently." },
+];
 
-/** @param {{query: Query}} props */
-function JobList({ query: { state, process, type, priority, q, cursor } }) {
-  const scans = Boolean(q || priority); // too expensive to repeat every second
+/** @param {Job} job */
+const keyOf = (job) => `${job.process} ${job.id}`;
+
+/** @param {{jobs: Job[], filter: Query, readOnly: boolean}} props */
+function Rows({ jobs, filter, readOnly }) {
+  const [checked, setChecked] = useState(/** @type {string[]} */ ([]));
+  if (readOnly) return table(jobs, keyOf, columns);
+  const selected = jobs.filter((job) => checked.includes(keyOf(job)));
+  // Two processes can have jobs with the same id.
+  const bodies = !selected.length ? [{ ...filter, all: true }] : [...new Set(selected.map((job) => job.process))]
+    .map((process) => ({ ...filter, process, ids: selected.filter((job) => job.process === process).map((job) => job.id) }));
+  const scope = selected.length ? "selected" : Object.values(filter).some(Boolean) ? "all matching" : "all";
+  /** @param {typeof actions[number]} action */
+  async function run(action) {
+    const text = await runBulk({ ...action, steps: bodies.map((body) => ({ url: `job-actions/${action.verb.toLowerCase()}`, body })) });
+    if (text) setChecked([]);
+    return text;
+  }
+  return html`
+    <header>
+      <span class="muted">${selected.length ? `${selected.length} selected` : `${jobs.length} shown, newest first`}</span>
+      <div class="row">${actions.filter((a) => !a.except.includes(filter.state ?? "")).map((a) => html`
+        <${Action} key=${a.verb} kind=${a.verb === "Remove" ? "danger" : undefined} run=${() => run(a)}>${a.verb} ${scope}<//>`)}
+      </div>
+    </header>
+    ${table(jobs, keyOf, [checkboxes(jobs, keyOf, selected.map(keyOf), setChecked), ...columns])}`;
+}
+
+/** Rows must not move away under the mouse pointer or the keyboard focus, or while some are selected. */
+const rowsInUse = () => document.querySelector(`tbody:focus-within, tbody :checked${matchMedia("(hover)").matches ? ", tbody:hover" : ""}`) != null;
+
+/** @param {{query: Query, readOnly: boolean}} props */
+function JobList({ query: { state, process, type, priority, q, cause, cursor }, readOnly }) {
+  const filter = { state, process, type, priority, q, cause };
+  const scans = Boolean(q || priority || cause); // too expensive to repeat every second
   /** @type {Resource<Page<Job>>} */
-  const page = useResource(withQuery("jobs", { state, process, type, priority, q, cursor, limit: "25" }), () => !scans && !rowsInUse());
+  const page = useResource(withQuery("jobs", { ...filter, cursor, limit: "25" }), () => !scans && !rowsInUse());
   return html`<section class="card">
     ${loaded(page, ({ items, next_cursor }) => {
-      if (items.length) return table(items, (job) => `${job.process} ${job.id}`, columns);
+      if (items.length) return html`<${Rows} jobs=${items} filter=${filter} readOnly=${readOnly} />`;
       if (next_cursor) return html`<${Empty} icon="jobs" title="No match so far">The next page searches older jobs.<//>`;
       if (scans || type || process) return html`<${Empty} icon="jobs" title="No matching jobs">Try a wider filter.<//>`;
-      if (state) return html`<${Empty} icon="jobs" title="No ${state} jobs">This list updates by itself.<//>`;
+      if (state) return html`<${Empty} icon="jobs" title="No ${stateLabel(state).toLowerCase()} jobs">This list updates by itself.<//>`;
       return html`<${Empty} icon="jobs" title="No jobs yet">Jobs appear here as soon as they are published.<//>`;
     })}
     <${Pager} next=${page.data?.next_cursor} />
   </section>`;
 }
 
-/** @param {{query: Query, processes?: string[]}} props */
-function TrackedJobs({ query, processes }) {
+/** @type {(processes: string[], selected?: string) => void} */
+const chooseQueue = (processes, selected) => openForm({
+  title: "Empty a queue",
+  label: "Count the jobs",
+  fields: html`<${SelectField} name="process" label="Process" options=${processes} selected=${selected} />`,
+  submit: async ({ process }) => void perform(() => emptyQueue(process)),
+});
+
+/** @param {{query: Query, processes?: string[], readOnly: boolean}} props */
+function TrackedJobs({ query, processes, readOnly }) {
   /** @type {Resource<Record<string, number>>} */
   const { data: counts = {} } = useResource(withQuery("job-counts", { process: query.process, type: query.type }));
   /** @type {Resource<string[]>} */
   const types = useResource("job-types");
   const tabs = [
     { value: "", label: "All", count: sum(Object.values(counts)) },
-    ...Object.keys(states).map((state) => ({ value: state, label: capitalize(state), count: counts[state] })),
+    ...Object.keys(states).map((state) => ({ value: state, label: stateLabel(state), count: counts[state] })),
   ];
   return html`
     <${Tabs} name="state" current=${query.state ?? ""} tabs=${tabs} />
@@ -68,18 +116,21 @@ function TrackedJobs({ query, processes }) {
       <${Choice} name="type" label="Type" options=${types.data} />
       <${Choice} name="priority" label="Priority" options=${[...priorities.values()]} />
     <//>
-    <${JobList} query=${query} />`;
+    <${CauseFilter} />
+    <${JobList} query=${query} readOnly=${readOnly} />`;
 }
 
 /** @param {PageProps} props */
 export function JobsPage({ info, query }) {
   const processes = useProcesses()?.map((p) => p.process);
-  const meaning = Object.entries(states).find(([state]) => state === query.state)?.[1];
+  const meaning = states[query.state ?? ""]?.meaning;
   return html`
-    <${PageHeader} title="Jobs" subtitle=${meaning ?? "Jobs of all hosts, newest first."}>
-      ${!info.read_only && processes && html`<${NewJob} processes=${processes} tracking=${info.tracking} />`}
+    <${PageHeader} title="Jobs" subtitle=${meaning ?? "Jobs of all hosts."}>
+      ${!info.read_only && processes && html`
+        <button onClick=${() => chooseQueue(processes, query.process)}>Empty a queue</button>
+        <${NewJob} processes=${processes} tracking=${info.tracking} />`}
     <//>
-    ${info.tracking ? html`<${TrackedJobs} query=${query} processes=${processes} />` : html`
+    ${info.tracking ? html`<${TrackedJobs} query=${query} processes=${processes} readOnly=${info.read_only} />` : html`
       <section class="card"><${Empty} icon="jobs" title="Job tracking is off">
         Add <code>tracking: {transport: redis}</code> or <code>tracking: {store: memory}</code> to the configuration and restart.
       <//></section>`}`;

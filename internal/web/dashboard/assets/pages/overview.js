@@ -1,81 +1,91 @@
-import { Chart, Sparkline } from "../components/chart.js";
-import { Card, Loading, PageHeader } from "../components/display.js";
-import { BrokerAlerts, ProcessState } from "../components/process.js";
+import { backlogSeries, Chart, Sparkline } from "../components/chart.js";
+import { Card, Loading, PageHeader, Tiles } from "../components/display.js";
+import { BrokerAlerts, FleetWarnings, ProcessState, ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
+import { allHosts, jobCounts } from "../lib/fleet.js";
 import { age, duration, number, sum } from "../lib/format.js";
-import { samples } from "../lib/live.js";
+import { useRecentSamples } from "../lib/live.js";
 import { link } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
+/** @import { Column } from "../components/table.js" */
 /** @import { PageProps, ProcessStats, Stats } from "../lib/types.js" */
 
-/** @type {(field: "ready" | "delayed" | "in_flight" | "dead" | "rate" | "failure_rate") => (sample: Stats) => number | null} */
+const sparklinePoints = 60;
+
+/** @type {(field: "rate" | "failure_rate") => (sample: Stats) => number | null} */
 const total = (field) => (sample) => sum(sample.processes.map((p) => p[field]));
 
-const backlog = [
-  { label: "Ready", color: "accent", value: total("ready"), hint: "waiting for a worker" },
-  { label: "In flight", color: "blue", value: total("in_flight"), hint: "held by workers" },
-  { label: "Delayed", color: "amber", value: total("delayed"), hint: "scheduled or retrying" },
-];
-const tiles = [...backlog, { label: "Dead", color: "red", value: total("dead"), hint: "kept for replay" }];
+const backlog = backlogSeries((/** @type {Stats} */ sample) => sample.processes);
 const throughput = [
   { label: "Finished", color: "green", value: total("rate") },
   { label: "Failed attempts", color: "red", value: total("failure_rate") },
 ];
 
-/**
- * Returns a mean from the latest sample in which the process ran a job.
- * @param {string} name
- * @param {"wait_seconds" | "run_seconds"} field
- */
-function latest(name, field) {
-  return samples.value.map((s) => s.processes.find((p) => p.process === name)?.[field]).findLast((value) => value != null);
-}
+/** @typedef {{field: keyof ReturnType<typeof jobCounts>, state: string, label: string, hint: string}} Count */
 
-/** @param {{process: ProcessStats}} props */
-function Rate({ process }) {
-  /** @param {Stats} sample */
-  const value = (sample) => sample.processes.find((p) => p.process === process.process)?.rate;
-  return html`<div class="rate"><${Sparkline} series=${{ label: "Rate", color: "green", value }} /><span>${number(process.rate)}</span></div>`;
-}
+/** @type {Count[]} */
+const trackedCounts = [
+  { field: "ready", state: "inactive", label: "Ready", hint: "waiting for a worker" },
+  { field: "running", state: "active", label: "Running", hint: "in a worker now" },
+  { field: "delayed", state: "delayed", label: "Delayed", hint: "not due yet" },
+  { field: "retrying", state: "failed", label: "Retrying", hint: "after a failed attempt" },
+  { field: "dead", state: "dead", label: "Dead", hint: "kept for replay" },
+];
 
-/** @param {{processes: ProcessStats[], tracking: boolean}} props */
-function ProcessTable({ processes, tracking }) {
-  return table(processes, (p) => p.process, [
+/** Only tracking tells a retry from another delayed job. */
+const brokerCounts = trackedCounts.filter((c) => c.field !== "retrying").map((c) => (c.field === "delayed" ? { ...c, hint: "includes retrying" } : c));
+
+/** @param {Pick<PageProps, "info" | "fleet"> & {samples: Stats[], counts: Count[]}} props */
+function ProcessTable({ info, fleet, samples, counts }) {
+  /** @type {(sample: Stats, p: ProcessStats) => ProcessStats | undefined} */
+  const own = (sample, p) => sample.processes.find((other) => other.process === p.process);
+  /** @type {(p: ProcessStats, field: "wait_seconds" | "run_seconds") => number | null | undefined} */
+  const latest = (p, field) => samples.map((s) => own(s, p)?.[field]).findLast((value) => value != null);
+  /** @type {(count: Count) => Column<ProcessStats>} */
+  const countColumn = ({ field, label }) => ({ name: label, kind: "number", cell(p) {
+    const n = jobCounts(p, allHosts(fleet))[field];
+    return n && field === "dead" ? html`<a class="error" href=${link("dead-letters", { process: p.process })}>${number(n)}</a>` : number(n);
+  } });
+  return table(samples.at(-1)?.processes ?? [], (p) => p.process, [
     { name: "Process", kind: "title", cell: (p) => html`
-      <a href=${tracking ? link("jobs", { process: p.process }) : link("processes")}>${p.process}</a>
+      <a href=${info.tracking ? link("jobs", { process: p.process }) : link("processes")}>${p.process}</a>
       <small>${p.transport} · ${p.queue}</small>` },
-    { name: "State", cell: (p) => html`<${ProcessState} process=${p} />` },
-    { name: "Ready", kind: "number", cell: (p) => number(p.ready) },
-    { name: "In flight", kind: "number", cell: (p) => number(p.in_flight) },
-    { name: "Delayed", kind: "number", cell: (p) => number(p.delayed) },
-    { name: "Dead", kind: "number", cell: (p) =>
-      p.dead ? html`<a class="error" href=${link("dead-letters", { process: p.process })}>${number(p.dead)}</a>` : number(p.dead) },
+    { name: "State", cell: (p) => html`<${ProcessState} process=${p} fleet=${fleet} />` },
+    ...counts.map(countColumn),
     { name: "Oldest", kind: "number", cell: (p) => age(p.oldest_seconds || null) },
-    { name: "Wait", kind: "number", cell: (p) => age(latest(p.process, "wait_seconds")) },
-    { name: "Run time", kind: "number", cell: (p) => duration(latest(p.process, "run_seconds")) },
-    { name: "Jobs/s", kind: "number", cell: (p) => html`<${Rate} process=${p} />` },
+    { name: "Wait", kind: "number", cell: (p) => age(latest(p, "wait_seconds")) },
+    { name: "Run time", kind: "number", cell: (p) => duration(latest(p, "run_seconds")) },
+    { name: "Jobs/s", kind: "number", cell: (p) => html`<div class="rate">
+      <${Sparkline} points=${samples.slice(-sparklinePoints)} series=${{ label: "Rate", color: "green", value: (/** @type {Stats} */ s) => own(s, p)?.rate }} />
+      <span>${number(p.rate)}</span>
+    </div>` },
   ]);
 }
 
 /** @param {PageProps} props */
-export function OverviewPage({ info }) {
-  const sample = samples.use().at(-1);
-  const hasRates = sample?.processes.some((p) => p.state || p.rate != null); // only a worker measures them
+export function OverviewPage({ info, fleet }) {
+  const samples = useRecentSamples(info.fleet !== "off");
+  const sample = samples.at(-1);
+  const processes = sample?.processes ?? [];
+  const counts = info.tracking ? trackedCounts : brokerCounts;
+  const hasRates = samples.some((s) => s.processes.some((p) => p.state || p.rate != null)); // only a worker measures them
+  const byProcess = processes.map((p) => jobCounts(p, allHosts(fleet)));
+  const tiles = counts.map(({ field, state, label, hint }) => ({
+    label, hint, tone: state, value: number(sum(byProcess.map((c) => c[field]))),
+    href: field === "dead" ? link("failures") : info.tracking ? link("jobs", { state }) : undefined,
+  }));
   return html`
-    <${PageHeader} title="Overview" subtitle="Queue depths come from the brokers. Rates and timings are those of one host." />
-    <${BrokerAlerts} processes=${sample?.processes ?? []} />
-    <dl class="tiles">${tiles.map((tile) => html`
-      <div class="card">
-        <dt class="dot" data-tone=${tile.color}>${tile.label}</dt>
-        <dd><b>${number(sample && tile.value(sample))}</b><small>${tile.hint}</small></dd>
-      </div>`)}
-    </dl>
+    <${PageHeader} title="Overview" subtitle=${sample?.scope === "host" ? "Jobs of all hosts. Rates and timings of one host." : "Jobs, rates and timings of all hosts."} />
+    <${ScopeNote} info=${info} subject="Rates, timings and states cover" />
+    <${BrokerAlerts} processes=${processes} />
+    <${FleetWarnings} fleet=${fleet} />
+    <${Tiles} tiles=${tiles} />
     ${sample && html`<div class=${hasRates ? "columns" : "stack"}>
-      ${hasRates && html`<${Chart} key="rates" title="Jobs per second" series=${throughput} />`}
-      <${Chart} key="backlog" title="Backlog" series=${backlog} />
+      ${hasRates && html`<${Chart} key="rates" title="Jobs per second" points=${samples} series=${throughput} />`}
+      <${Chart} key="backlog" title="Backlog" points=${samples} series=${backlog} />
     </div>`}
     <${Card} title="Processes">
-      ${sample ? html`<${ProcessTable} processes=${sample.processes} tracking=${info.tracking} />` : html`<${Loading} />`}
+      ${sample ? html`<${ProcessTable} ...${{ info, fleet, samples, counts }} />` : html`<${Loading} />`}
     <//>`;
 }

@@ -1,54 +1,40 @@
-import { Action, confirmed } from "../components/actions.js";
 import { Alert, Card, Facts, loaded, Loading, PageHeader } from "../components/display.js";
-import { BrokerAlerts, ProcessState } from "../components/process.js";
+import { LimitCards } from "../components/limits.js";
+import { OverrideNote, ProcessControls } from "../components/process-controls.js";
+import { BrokerAlerts, ProcessState, ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
-import { path, request } from "../lib/api.js";
-import { capitalize } from "../lib/format.js";
+import { allHosts, onLiveHosts } from "../lib/fleet.js";
+import { number, sum } from "../lib/format.js";
 import { useProcesses, useResource } from "../lib/live.js";
 import { html } from "../lib/view.js";
 
 /** @import { Resource } from "../lib/live.js" */
 /** @import { Handler, Health, PageProps, ProcessStats, Transport } from "../lib/types.js" */
 
-const pastTense = { pause: "Paused", resume: "Resumed", restart: "Restarted", start: "Started", stop: "Stopped" };
-
-/** @typedef {keyof typeof pastTense} Command */
-
-/** @type {(process: ProcessStats) => Command[]} */
-const commandsFor = ({ state, paused }) => {
-  if (!state) return paused == null ? [] : [paused ? "resume" : "pause"]; // only the broker can be asked
-  if (state === "stopped" || state === "failed") return ["start"];
-  return [state === "paused" ? "resume" : "pause", "restart", "stop"];
-};
-
-/**
- * @param {string} name
- * @param {Command} command
- */
-async function control(name, command) {
-  const warning = "Running jobs finish. This host then reports not ready until the process is started again.";
-  if (command === "stop" && !(await confirmed(`Stop ${name}?`, warning, "Stop"))) return;
-  await request("POST", path`processes/${name}/${command}`);
-  return `${pastTense[command]} ${name}.`;
-}
-
-/** @param {{process: ProcessStats, health?: Health, readOnly: boolean}} props */
-function ProcessCard({ process, health, readOnly }) {
-  const commands = readOnly ? [] : commandsFor(process);
-  return html`<${Card} title=${process.process} aside=${html`<${ProcessState} process=${process} />`}>
-    ${health?.reason && !health.ready && html`<${Alert} title="Not ready.">${health.reason}<//>`}
+/** @param {Pick<PageProps, "info" | "fleet"> & {process: ProcessStats, health?: Health}} props */
+function ProcessCard({ info, fleet, process, health }) {
+  const hosts = onLiveHosts(fleet.error ? undefined : fleet.data, process.process);
+  const override = fleet.data?.overrides.find((o) => o.process === process.process);
+  const total = (/** @type {"busy" | "slots" | "stuck" | "restarts"} */ field) => sum(hosts.map((h) => h[field]));
+  const configured = [...new Set(hosts.map((h) => h.concurrency))].sort((a, b) => a - b);
+  const here = allHosts(fleet) ? " here" : "";
+  return html`<${Card} title=${process.process} aside=${html`<${ProcessState} process=${process} fleet=${fleet} />`}>
+    ${health?.reason && !health.ready && process.state !== "paused" && html`<${Alert} title="Not ready on this host.">${health.reason}<//>`}
+    <${OverrideNote} override=${override} readOnly=${info.read_only} />
     <${Facts} facts=${{
-      Transport: process.transport, Queue: process.queue, "Running jobs": health?.in_flight, "Stuck jobs": health?.stuck,
-      Replicas: health?.replicas, Restarts: health?.restarts, Isolation: health?.isolation, PIDs: health?.pids?.join(", "),
+      Transport: process.transport, Queue: process.queue,
+      "Busy slots": hosts.length ? `${number(total("busy"))} of ${number(total("slots"))}` : health?.in_flight,
+      Concurrency: !hosts.length ? undefined : override?.concurrency ? html`${override.concurrency} <s class="muted">${configured.join(", ")}</s>` : configured.join(", "),
+      "Stuck jobs": total("stuck") ?? health?.stuck, Restarts: total("restarts") ?? health?.restarts,
+      [`Replicas${here}`]: health?.replicas, [`Isolation${here}`]: health?.isolation, [`PIDs${here}`]: health?.pids?.join(", "),
     }} />
-    ${commands.length > 0 && html`<footer class="row">
-      ${commands.map((command) => html`<${Action} run=${() => control(process.process, command)}>${capitalize(command)}<//>`)}
-    </footer>`}
+    ${!info.read_only && (info.fleet === "off" || fleet.data || fleet.error) && html`
+      <${ProcessControls} process=${process} scope=${fleet.error ? "off" : info.fleet} override=${override} concurrency=${configured[0]} />`}
   <//>`;
 }
 
 /** @param {PageProps} props */
-export function ProcessesPage({ info }) {
+export function ProcessesPage({ info, fleet }) {
   const processes = useProcesses();
   /** @type {Resource<Health[]>} */
   const hosted = useResource("processes");
@@ -56,14 +42,20 @@ export function ProcessesPage({ info }) {
   const transports = useResource("transports", () => false);
   /** @type {Resource<Handler[]>} */
   const handlers = useResource("handlers", () => false);
+  const foreign = fleet.data?.overrides.filter((o) => processes?.every((p) => p.process !== o.process));
   return html`
     <${PageHeader} title="Processes" subtitle="Health and controls. A paused process finishes its running jobs and fetches no more." />
+    <${ScopeNote} info=${info} subject="States and health cover" />
     <${BrokerAlerts} processes=${processes ?? []} />
     <div class="columns">
       ${processes?.map((p) => html`
-        <${ProcessCard} key=${p.process} process=${p} health=${hosted.data?.find((h) => h.process === p.process)} readOnly=${info.read_only} />
+        <${ProcessCard} key=${p.process} process=${p} health=${hosted.data?.find((h) => h.process === p.process)} ...${{ info, fleet }} />
       `) ?? html`<${Loading} />`}
+      ${foreign?.map((o) => html`<${Card} key=${o.process} title=${o.process} aside=${html`<span class="muted">Not enabled in this configuration</span>`}>
+        <${OverrideNote} override=${o} readOnly=${info.read_only} />
+      <//>`)}
     </div>
+    <${LimitCards} />
     <div class="columns">
       <${Card} title="Handlers">${loaded(handlers, (rows) => table(rows, (h) => h.type, [
         { name: "Job type", kind: "title", cell: (h) => h.type },

@@ -1,25 +1,92 @@
-import { Action } from "../components/actions.js";
-import { Alert, Empty, loaded, PageHeader, Time } from "../components/display.js";
-import { table } from "../components/table.js";
+import { Action, confirmed } from "../components/actions.js";
+import { Alert, Badge, Empty, loaded, PageHeader, Time } from "../components/display.js";
+import { Choice, Filters, Search } from "../components/filters.js";
+import { JsonField, openForm, parseField, SelectField } from "../components/form.js";
+import { Pager, table } from "../components/table.js";
 import { path, request } from "../lib/api.js";
-import { useResource } from "../lib/live.js";
-import { link } from "../lib/router.js";
+import { unknown } from "../lib/format.js";
+import { useProcesses, useResource } from "../lib/live.js";
+import { link, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
 /** @import { Column } from "../components/table.js" */
 /** @import { Resource } from "../lib/live.js" */
-/** @import { PageProps, Schedule } from "../lib/types.js" */
+/** @import { Page, PageProps, Schedule } from "../lib/types.js" */
 
-/** @param {string} name */
-async function run(name) {
+/**
+ * Shortens a duration such as 1h0m0s to 1h.
+ * @param {Schedule} s
+ */
+const interval = (s) => s.every?.replace(/(?<=[hm])0[ms]/g, "");
+
+/** @param {Schedule} s */
+async function run({ name }) {
   const { job_id } = await request("POST", path`schedules/${name}/run`);
   return `Published job ${job_id}.`;
 }
 
+/** @param {Schedule} s */
+async function togglePause({ name, paused }) {
+  await request("POST", path`schedules/${name}/${paused ? "resume" : "pause"}`);
+  return `${paused ? "Resumed" : "Paused"} ${name} on all hosts.`;
+}
+
+/** @param {Schedule} s */
+async function remove({ name }) {
+  if (!(await confirmed(`Delete the schedule ${name}?`, "Jobs that it has already published still run.", "Delete"))) return;
+  await request("DELETE", path`schedules/${name}`);
+  return `Deleted ${name}.`;
+}
+
+/**
+ * Opens the form for a new schedule, or for changing one.
+ * @param {string[]} processes
+ * @param {Schedule} [s]
+ */
+const edit = (processes, s) => openForm({
+  title: s ? `Edit ${s.name}` : "New schedule",
+  label: "Save",
+  fields: html`
+    ${!s && html`<label>Name<input name="name" required autofocus maxlength="120" placeholder="invoice-customer-42" /></label>`}
+    <div class="columns">
+      <label>Job type<input name="type" required autofocus=${Boolean(s)} defaultValue=${s?.type} /></label>
+      <${SelectField} name="process" label="Process" options=${[...new Set([...processes, ...(s ? [s.process] : [])])]} selected=${s?.process} />
+      <label>Cron<input name="cron" placeholder="0 3 * * *" defaultValue=${s?.cron} /></label>
+      <label>Or every<input name="every" placeholder="10m" defaultValue=${s && interval(s)} /></label>
+      <label>Time zone of cron<input name="timezone" placeholder="UTC" defaultValue=${s?.timezone === "UTC" ? "" : s?.timezone} /></label>
+      <${SelectField} name="missed" label="Missed runs" options=${["latest", "all", "skip"]} selected=${s?.missed} />
+    </div>
+    <${JsonField} name="payload" label="Payload" rows=${4} value=${s?.payload} />
+    <${JsonField} name="meta" label="Meta" rows=${2} value=${s?.meta} />`,
+  async submit({ payload, meta, ...fields }) {
+    const body = { ...fields, payload: parseField(payload, "payload"), meta: parseField(meta, "meta") };
+    const { name } = await (s ? request("PUT", path`schedules/${s.name}`, body) : request("POST", "schedules", body));
+    return `Saved ${name}.`;
+  },
+});
+
+/** @param {{schedule: Schedule, processes: string[]}} props */
+function Controls({ schedule: s, processes }) {
+  return html`<div class="row">
+    ${!s.shadowed && html`
+      <${Action} run=${() => run(s)}>Run now<//>
+      <${Action} run=${() => togglePause(s)}>${s.paused ? "Resume" : "Pause"}<//>
+      ${s.source === "runtime" && html`<button onClick=${() => edit(processes, s)}>Edit</button>`}`}
+    ${s.source === "runtime" && html`<${Action} kind="danger" run=${() => remove(s)}>Delete<//>`}
+  </div>`;
+}
+
+/** @param {Schedule} s */
+function title(s) {
+  const problem = s.shadowed ? "The configuration has a schedule of this name, which runs instead." : s.error;
+  return html`${s.name}<small>${s.type} · ${s.process}</small>${problem && html`<small class="error clamp">${problem}</small>`}`;
+}
+
 /** @param {PageProps} props */
-export function SchedulesPage({ info }) {
-  /** @type {Resource<{items: Schedule[], error?: string}>} */
-  const schedules = useResource("schedules");
+export function SchedulesPage({ info, query: { q, process, source, state, cursor } }) {
+  /** @type {Resource<Page<Schedule> & {error?: string}>} */
+  const schedules = useResource(withQuery("schedules", { q, process, source, state, cursor, limit: "25" }), () => !(q || process || state));
+  const processes = useProcesses()?.map((p) => p.process);
   /** @param {Schedule} s */
   function lastRun(s) {
     const time = html`<${Time} at=${s.last_run} />`;
@@ -27,16 +94,33 @@ export function SchedulesPage({ info }) {
   }
   /** @type {Column<Schedule>[]} */
   const columns = [
-    { name: "Schedule", kind: "title", cell: (s) => html`${s.name}<small>${s.type} · ${s.process}</small>` },
-    { name: "When", cell: (s) => (s.cron ? html`<code>${s.cron}</code><small>${s.timezone}</small>` : `every ${s.every}`) },
+    { name: "Schedule", kind: "title", cell: title },
+    { name: "State", cell: (s) => html`
+      <${Badge} state=${s.shadowed ? "shadowed" : s.paused ? "paused" : "active"} tone=${s.shadowed || s.paused ? "amber" : "green"} />
+      <small>${s.source === "config" ? "from the config" : "set at run time"}</small>` },
+    { name: "When", cell: (s) => (s.cron ? html`<code>${s.cron}</code><small>${s.timezone}</small>` : `every ${interval(s)}`) },
     { name: "Last run", cell: lastRun },
-    { name: "Next run", cell: (s) => html`<${Time} at=${s.next_run} />` },
+    { name: "Next run", cell: (s) => (s.paused || s.shadowed ? unknown : html`<${Time} at=${s.next_run} />`) },
   ];
-  if (!info.read_only) columns.push({ name: "Actions", kind: "actions", cell: (s) => html`<${Action} run=${() => run(s.name)}>Run now<//>` });
+  if (!info.read_only) columns.push({ name: "Actions", kind: "buttons", cell: (s) => html`<${Controls} schedule=${s} processes=${processes ?? []} />` });
   return html`
-    <${PageHeader} title="Schedules" subtitle="Jobs that are published periodically." />
-    ${schedules.data?.error && html`<${Alert} title="The last runs are unknown.">${schedules.data.error}<//>`}
-    <section class="card">${loaded(schedules, ({ items }) => items.length ? table(items, (s) => s.name, columns) : html`
-      <${Empty} icon="schedules" title="No schedules">Add a <code>schedules:</code> section to the configuration.<//>`)}
+    <${PageHeader} title="Schedules" subtitle="Jobs that are published periodically. Schedules from the config can only be paused.">
+      ${!info.read_only && processes && html`<button class="primary" onClick=${() => edit(processes)}>New schedule</button>`}
+    <//>
+    ${schedules.data?.error && html`<${Alert} title="Last runs, pauses and run-time schedules are unknown.">${schedules.data.error}<//>`}
+    <${Filters}>
+      <${Search} name="q" label="Search names" />
+      <${Choice} name="process" label="Process" options=${processes} />
+      <${Choice} name="source" label="Source" options=${["config", "runtime"]} />
+      <${Choice} name="state" label="State" options=${["active", "paused"]} />
+    <//>
+    <section class="card">
+      ${loaded(schedules, ({ items, next_cursor }) => {
+        if (items.length) return table(items, (s) => `${s.source} ${s.name}`, columns);
+        if (next_cursor) return html`<${Empty} icon="schedules" title="No match so far">The next page searches further schedules.<//>`;
+        if (q || process || source || state || cursor) return html`<${Empty} icon="schedules" title="No matching schedules">Try a wider filter.<//>`;
+        return html`<${Empty} icon="schedules" title="No schedules">Create one, or add a <code>schedules:</code> section to the configuration.<//>`;
+      })}
+      <${Pager} next=${schedules.data?.next_cursor} />
     </section>`;
 }

@@ -1,0 +1,112 @@
+// Actions on many jobs: they count, ask, show progress and can be stopped.
+import { path, request, requestLines } from "../lib/api.js";
+import { number, plural } from "../lib/format.js";
+import { stateLabel } from "../lib/job.js";
+import { Store } from "../lib/store.js";
+import { html } from "../lib/view.js";
+import { confirmed, Dialog } from "./actions.js";
+
+/** @import { ActionReport } from "../lib/types.js" */
+
+/**
+ * @typedef {{url: string, body: object}} Step one request
+ * @typedef {object} Bulk
+ * @property {Step[]} steps
+ * @property {string} verb such as "Retry"
+ * @property {string} past such as "Retried"
+ * @property {string} effect
+ * @property {string} [noun] "job" by default
+ * @property {string} [process]
+ */
+
+const running = new Store(/** @type {{title: string, done: number, total: number, stop: () => void} | null} */ (null));
+
+/** The routes for dead letters report count, and the others done. */
+const doneOf = (/** @type {ActionReport} */ report) => report.done ?? report.count ?? 0;
+
+/** @type {(reports: ActionReport[], count: (report: ActionReport) => number | undefined) => number} */
+const total = (reports, count) => reports.reduce((n, report) => n + (count(report) ?? 0), 0);
+
+/**
+ * Counts the jobs, asks, and runs the steps in order. It returns the result as a message.
+ * @param {Bulk} bulk
+ */
+export async function runBulk(bulk) {
+  const { verb, noun = "job" } = bulk;
+  /** @type {ActionReport[]} */
+  const counts = [];
+  for (const { url, body } of bulk.steps) counts.push(await request("POST", url, { ...body, dry_run: true }));
+  // The limit spares jobs that arrive while the dialog is open.
+  const steps = bulk.steps.flatMap(({ url, body }, i) => {
+    if (counts[i].incomplete) return { url, body };
+    return doneOf(counts[i]) ? { url, body: { ...body, limit: doneOf(counts[i]) } } : [];
+  });
+  if (!steps.length) return `Nothing to ${verb.toLowerCase()}.${detailOf(counts)}`;
+  const count = total(counts, doneOf);
+  const title = `${verb} ${counts.some((c) => c.incomplete) ? "at least " : ""}${plural(count, noun)}${bulk.process ? ` of ${bulk.process}` : ""}`;
+  if (await confirmed(`${title}?`, byState(counts) + bulk.effect, verb)) return execute({ ...bulk, steps }, title, count);
+}
+
+/** @param {ActionReport[]} counts */
+function byState(counts) {
+  if (counts.some((c) => doneOf(c) && !c.states)) return "";
+  const states = [...new Set(counts.flatMap((c) => Object.keys(c.states ?? {})))];
+  return `${states.map((state) => `${number(total(counts, (c) => c.states?.[state]))} ${stateLabel(state).toLowerCase()}`).join(", ")}. `;
+}
+
+/** @param {ActionReport[]} reports */
+function detailOf(reports) {
+  const detail = reports.find((r) => r.detail)?.detail;
+  return detail ? ` First reason: ${detail}` : "";
+}
+
+/**
+ * @param {Bulk} bulk
+ * @param {string} title
+ * @param {number} count
+ */
+async function execute({ steps, past, noun = "job" }, title, count) {
+  const abort = new AbortController();
+  /** @type {ActionReport[]} */
+  const reports = [];
+  const show = () => running.set({ title, done: total(reports, doneOf), total: count, stop: () => abort.abort() });
+  const done = () => plural(total(reports, doneOf), noun);
+  show();
+  try {
+    for (const [i, { url, body }] of steps.entries()) {
+      await requestLines(url, body, abort.signal, (/** @type {ActionReport} */ report) => {
+        reports[i] = report;
+        show();
+      });
+    }
+  } catch (cause) {
+    if (abort.signal.aborted) return `Stopped after at least ${done()} of ${number(count)}. The batch that had started still finishes.`;
+    if (!reports.length) throw cause;
+    throw new Error(`Stopped after at least ${done()}: ${/** @type {Error} */ (cause).message}`, { cause });
+  } finally {
+    running.set(null);
+  }
+  const [skipped, failed, left] = [total(reports, (r) => r.skipped), total(reports, (r) => r.failed), total(reports, (r) => r.left)];
+  const notes = [skipped && `Skipped ${number(skipped)}.`, failed && `Failed on ${number(failed)}.`, left && `The broker still reports ${number(left)}.`];
+  const text = [`${past} ${done()}.`, ...notes].filter(Boolean).join(" ") + detailOf(reports);
+  if (failed) throw new Error(text);
+  return text;
+}
+
+/** Shows the running action. Closing the dialog stops it. */
+export function BulkProgress() {
+  const action = running.use();
+  return action && html`<${Dialog} title=${action.title} onClose=${action.stop}>
+    <progress class="wide" aria-label="Progress" max=${Math.max(action.total, action.done)} value=${action.done} />
+    <form method="dialog" class="row spread">
+      <span>${number(action.done)} of ${number(action.total)} done</span>
+      <button autofocus>Stop</button>
+    </form>
+  <//>`;
+}
+
+/** @param {string} process */
+export const emptyQueue = (process) => runBulk({
+  steps: [{ url: path`processes/${process}/empty`, body: {} }], verb: "Delete", past: "Deleted", noun: "waiting job", process,
+  effect: "Ready, delayed and retrying jobs are deleted permanently. Jobs that a worker holds and dead letters stay.",
+});
