@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/shop"
@@ -13,29 +14,77 @@ import (
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
+// demoHosts is the number of hosts that the demo runs in its one OS process.
+const demoHosts = 3
+
 // demoUI serves the dashboard over sample traffic until ctx ends.
 func (p *program) demoUI(ctx context.Context, out io.Writer, listen string) error {
 	if listen != "" && !admin.Loopback(listen) {
 		return usageErrorf("--listen=%s: the demo has no token, so it needs a loopback address such as 127.0.0.1:8080", listen)
 	}
-	service, err := p.openDemo(shop.Config, shop.Registry)
-	if err != nil {
-		return err
+	defer p.shareEmbeddedBrokers()()
+	var tasks []func(context.Context) error
+	var service *host.Service
+	var err error
+	for i := range demoHosts {
+		if service, err = p.openDemo(shop.Config, shop.Registry); err != nil {
+			return err
+		}
+		defer service.Close()
+		// One member of the consumer group is enough, and starts without a rebalance.
+		picked := slices.DeleteFunc(slices.Clone(service.Config().Processes), func(p *config.Process) bool { return p.Family == "kafka" && i < demoHosts-1 })
+		running, err := service.NewHost(picked, host.RunOptions{Version: p.version().Version})
+		if err != nil {
+			return err
+		}
+		tasks = append(tasks, running.Run)
 	}
-	defer service.Close()
-	host, err := service.NewHost(service.Config().Processes, host.RunOptions{})
-	if err != nil {
+	if err := shop.Seed(ctx, service); err != nil && ctx.Err() == nil {
 		return err
 	}
 	server, err := listenDemo(service, listen)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Dashboard: http://%s/\nSample jobs are running on an embedded Redis and an embedded Kafka. Press Ctrl-C to stop.\n", server.Addr())
+	fmt.Fprintf(out, "Dashboard: http://%s/\n%d hosts are running sample jobs on an embedded Redis and an embedded Kafka. "+
+		"The history before now is made up. Press Ctrl-C to stop.\n", server.Addr(), demoHosts)
+	return runUntilOneEnds(ctx, append(tasks, server.Serve, func(ctx context.Context) error { return shop.Publish(ctx, service) }))
+}
 
+// shareEmbeddedBrokers makes all services that the program opens use the same embedded brokers.
+// stop ends the brokers; call it after the services are closed.
+func (p *program) shareEmbeddedBrokers() (stop func()) {
+	var mu sync.Mutex
+	urls, stops := map[string]string{}, []func(){}
+	for _, kind := range p.transports() {
+		embed := kind.Embed
+		if embed == nil {
+			continue
+		}
+		kind.Embed = func() (string, func(), error) {
+			mu.Lock()
+			defer mu.Unlock()
+			if urls[kind.Name] == "" {
+				url, stop, err := embed()
+				if err != nil {
+					return "", nil, err
+				}
+				urls[kind.Name], stops = url, append(stops, stop)
+			}
+			return urls[kind.Name], func() {}, nil
+		}
+		p.opts.Transports = append(slices.Clip(p.opts.Transports), kind) // the later one is used
+	}
+	return func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}
+}
+
+func runUntilOneEnds(ctx context.Context, tasks []func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	tasks := []func(context.Context) error{host.Run, server.Serve, func(ctx context.Context) error { return shop.Publish(ctx, service) }}
 	errs := make([]error, len(tasks))
 	var wg sync.WaitGroup
 	for i, task := range tasks {

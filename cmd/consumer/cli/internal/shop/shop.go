@@ -27,43 +27,58 @@ type kind struct {
 	payload          string // a format with one number
 	delay            time.Duration
 	priority         core.Priority
-	handler          core.Handler
+	tenants          []string // one of them becomes meta.tenantId
+
+	mean    time.Duration // of the run time
+	share   float64       // of the attempts that end with failure
+	failure func() error  // returns a *core.Result
+	handler core.Handler  // nil = simulate
 }
 
 var kinds = []kind{
 	{
-		process: "orders", jobType: "order.charge", perSecond: 7, payload: `{"order":%d,"currency":"EUR"}`, priority: core.PriorityHigh,
-		handler: simulate(400*time.Millisecond, 0.02, core.Fail(errors.New("card declined: insufficient funds"))),
+		process: "orders", jobType: "order.charge", perSecond: 5, payload: `{"order":%d,"currency":"EUR"}`, priority: core.PriorityHigh,
+		mean: 400 * time.Millisecond, share: 0.03, failure: failWith(core.Fail, "payment %d declined: insufficient funds", "payment %d declined: the card has expired"),
 	},
 	{
 		process: "orders", jobType: "order.close_unpaid", perSecond: 0.6, payload: `{"order":%d}`, delay: 30 * time.Second,
-		handler: simulate(20*time.Millisecond, 0.7, core.Discard(errors.New("the order was paid in time"))),
+		mean: 20 * time.Millisecond, share: 0.7, failure: failWith(core.Discard, "order %d was paid in time"),
 	},
 	{
-		process: "mail", jobType: "mail.receipt", perSecond: 6, payload: `{"to":"customer-%d@example.com"}`,
-		handler: simulate(150*time.Millisecond, 0.22, core.Retry(errors.New("smtp: 421 too many connections"))),
+		process: "mail", jobType: "mail.receipt", perSecond: 4, payload: `{"to":"customer-%d@example.com"}`,
+		mean: 150 * time.Millisecond, share: 0.25, failure: failWith(core.Retry, "send message %d: too many connections"),
 	},
-	{process: "reports", jobType: "report.export", perSecond: 0.12, payload: `{"account":%d,"format":"csv"}`, handler: export},
-	{process: "search", jobType: "product.index", perSecond: 14, payload: `{"sku":"P-%d"}`, handler: simulate(30*time.Millisecond, 0, nil)},
+	{process: "reports", jobType: "report.export", perSecond: 0.12, payload: `{"account":%d,"format":"csv"}`, mean: 16 * time.Second, handler: export},
+	{process: "search", jobType: "product.index", perSecond: 8, payload: `{"sku":"P-%d"}`, mean: 30 * time.Millisecond},
+	{
+		process: "webhooks", jobType: "webhook.deliver", perSecond: 1.4, payload: `{"event":"order.paid","order":%d}`,
+		tenants: []string{"acme", "acme", "acme", "globex", "initech"},
+		mean:    2 * time.Second, share: 0.05, failure: failWith(core.Retry, "deliver event %d: the endpoint timed out"),
+	},
+}
+
+// failWith returns a source of errors. Each format has one number, as real errors have ids.
+func failWith(result func(error) error, formats ...string) func() error {
+	return func() error { return result(fmt.Errorf(formats[rand.N(len(formats))], 10_000+rand.N(90_000))) }
 }
 
 // Registry returns the shop's handlers.
 func Registry() (registry *core.Registry, err error) {
 	registry = core.NewRegistry()
 	for _, k := range kinds {
+		if k.handler == nil {
+			k.handler = k.simulate
+		}
 		err = errors.Join(err, registry.Handle(k.jobType, k.handler))
 	}
 	return registry, err
 }
 
-// simulate returns a handler that takes about mean and returns failure for a share of the jobs.
-func simulate(mean time.Duration, share float64, failure error) core.Handler {
-	return func(ctx context.Context, _ *core.Job) error {
-		if err := sleep(ctx, mean/2+rand.N(mean)); err != nil || rand.Float64() >= share {
-			return err
-		}
-		return failure
+func (k kind) simulate(ctx context.Context, _ *core.Job) error {
+	if err := sleep(ctx, k.mean/2+rand.N(k.mean)); err != nil || rand.Float64() >= k.share {
+		return err
 	}
+	return k.failure()
 }
 
 // export is a long job with progress, a log and a result.
@@ -106,6 +121,9 @@ func (k kind) publish(ctx context.Context, service *host.Service) error {
 	job, err := core.NewJob(k.jobType, fmt.Appendf(nil, k.payload, 10_000+rand.N(90_000)))
 	if err == nil && k.priority != core.PriorityNormal {
 		err = job.Meta.Set("priority", k.priority.String())
+	}
+	if err == nil && len(k.tenants) > 0 {
+		err = job.Meta.Set("tenantId", k.tenants[rand.N(len(k.tenants))])
 	}
 	if err != nil {
 		return err

@@ -1,0 +1,66 @@
+package history
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+// SampleJobs are made-up jobs of one type. Their times spread from half to twice Wait and Run.
+type SampleJobs struct {
+	Type                                string
+	Completed, Discarded, Dead, Retried float64
+	Wait, Run                           time.Duration
+}
+
+var seedScript = state.NewScript(`
+local suffix, ttl = ...
+local fields = {select(3, ...)}
+for i = 1, #fields, 2 do write('HSET', key .. suffix, fields[i], fields[i + 1]) end
+redis.call('PEXPIRE', key .. suffix, ttl)
+return ''`)
+
+// Seed overwrites the hour, day and week of a process with sample data, for the demo. Call it
+// before any host runs. sample describes the period from a time on.
+func Seed(ctx context.Context, s *host.Service, process string, sample func(from time.Time, length time.Duration) ([]SampleJobs, Backlog)) error {
+	store, _, err := s.FleetStore()
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	var calls []state.Call
+	for _, r := range resolutions[1:] {
+		w := newWindow(r, now)
+		for i := range w.newSeries() {
+			jobs, backlog := sample(w.start(i), min(w.start(i+1).Sub(w.start(i)), now.Sub(w.start(i))))
+			ttl := w.start(i+2).Sub(now).Milliseconds() + r.span*1000
+			args := []string{":" + itoa(r.step) + ":" + itoa(w.first+int64(i)), itoa(ttl), backlogField, backlog.encode()}
+			var total tally
+			for _, some := range jobs {
+				t := some.tally()
+				total.add(t)
+				args = append(args, typePrefix+some.Type, t.encode())
+			}
+			calls = append(calls, state.Call{Key: keyOf(process), Args: append(args, totalField, total.encode())})
+		}
+	}
+	_, err = store.Run(ctx, seedScript, calls...)
+	return err
+}
+
+func (j SampleJobs) tally() *tally {
+	t := &tally{completed: math.Round(j.Completed), discarded: math.Round(j.Discarded), dead: math.Round(j.Dead), retried: math.Round(j.Retried)}
+	factors := []float64{0.5, 0.8, 1, 1.2, 2}
+	n := math.Ceil(t.attempts() / float64(len(factors)))
+	for _, factor := range factors {
+		wait, run := factor*float64(j.Wait), factor*float64(j.Run)
+		t[waitSum] += n * wait
+		t[waitBins+binOf(time.Duration(wait))] += n
+		t[runSum] += n * run
+		t[runBins+binOf(time.Duration(run))] += n
+	}
+	return t
+}
