@@ -126,6 +126,32 @@ func (p page) keys(selector, text, keys string) {
 	p.do(chromedp.KeyEvent(keys))
 }
 
+// fill replaces the value of a field.
+func (p page) fill(selector, value string) {
+	p.t.Helper()
+	p.see(selector, "")
+	p.eval(element(selector, "") + ".value = " + encode(value))
+}
+
+// seeTile waits until the tile with the label shows a number.
+func (p page) seeTile(label string, n int) {
+	p.t.Helper()
+	p.until(fmt.Sprintf("%s === %d", tile(label), n))
+}
+
+// tile is JavaScript for the number on a tile.
+func tile(label string) string {
+	return "Number(" + element(".tiles dt", label) + `?.nextElementSibling.firstChild.textContent.replaceAll(",", ""))`
+}
+
+// reload loads the page again, and keeps the problems seen so far.
+func (p page) reload() {
+	p.t.Helper()
+	problems := p.eval("JSON.stringify(problems)")
+	p.do(chromedp.Navigate(p.eval(`location.href.replace(/(\?\d+)?#/, "?" + Date.now() + "#")`)))
+	p.eval(watchProblems + "problems.push(..." + problems + `);""`)
+}
+
 // press activates a link or button.
 func (p page) press(selector, text string) {
 	p.t.Helper()

@@ -84,5 +84,12 @@ func TestDemoUIKeepsJobsRunning(t *testing.T) {
 	for _, process := range []string{"orders", "search"} {
 		c.await("/api/v1/jobs?state=complete&limit=2&process="+process, `{"items":[{},{}]}`)
 	}
+	c.await("/api/v1/hosts", `{"scope":"all_hosts","hosts":[{},{},{}],"warnings":[]}`)
+	c.await("/api/v1/schedules?source=runtime", `{"items":[{},{}]}`)
+	c.await("/api/v1/limits", `{"items":[{"process":"webhooks"}]}`)
+	week := decode[struct{ Points []struct{ Completed int } }](t, c.call("GET /api/v1/history?range=1w", "", 200))
+	if week.Points[0].Completed == 0 {
+		t.Error("the week has no sample history")
+	}
 	interrupt(t, program)
 }

@@ -135,7 +135,7 @@ func (b browser) testBehindNginx(t *testing.T) {
 			p.press("td a", "mail")
 			p.see(".muted", "No log lines")
 			p.press("button", "Cancel job")
-			p.see(".summary .badge", "discarded")
+			p.see(".summary .badge", "Discarded")
 		})
 	}
 }

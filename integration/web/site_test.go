@@ -36,8 +36,9 @@ transports: {redis: {url: %q}}
 processes:
   play: {transport: redis, queue: play, priority: levels, shutdown_timeout: 10ms, retry: {base_delay: 1h, max_delay: 1h}}
 `
-	withTracking = "\ntracking: {transport: redis}\n"
-	withSchedule = `
+	withTracking  = "\ntracking: {transport: redis}\n"
+	limitByTenant = "concurrency_limit: {limit: 1, by: meta.tenantId}" // a key of the process
+	withSchedule  = `
 state: {transport: redis}
 schedules: {leap: {cron: "0 0 29 2 *", process: play, type: scheduled}}
 `

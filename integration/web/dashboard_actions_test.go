@@ -1,0 +1,202 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/processes/admin"
+)
+
+func (b browser) testBulkActions(t *testing.T) {
+	s := newSite(t)
+	for _, id := range []string{"a", "b", markup} {
+		s.run(id, "mail", script{Retry: "busy"}, "failed")
+	}
+	s.run("later", "sms", script{}, "delayed")
+	p := b.open(s, "")
+	agree := func(counts map[string]int) {
+		t.Helper()
+		p.visit("")
+		for label, n := range counts {
+			p.seeTile(label, n)
+		}
+		p.visit("jobs")
+		for label, n := range counts {
+			p.see(".tabs a", fmt.Sprint(label, " ", n))
+		}
+	}
+	p.press(".tiles a", "Retrying")
+	p.press("button", "Retry all matching")
+	p.see("dialog", "Retry 3 jobs?")
+	p.press("dialog button", "Retry")
+	p.see(".toast", "Retried 3 jobs")
+	s.await("/api/v1/jobs?state=failed", `{"items":[{"attempt":2},{"attempt":2},{"attempt":2}]}`)
+	agree(map[string]int{"Ready": 0, "Running": 0, "Delayed": 1, "Retrying": 3, "Dead": 0})
+
+	p.keys("tbody [type=checkbox][aria-label*=injected]", "", " ")
+	p.press("button", "Cancel selected")
+	p.see("dialog", "Cancel 1 job?")
+	p.press("dialog button", "Cancel")
+	s.awaitState(markup, "discarded")
+	p.visit("jobs?state=discarded")
+	p.press("button", "Remove all matching")
+	p.press("dialog button", "Remove")
+	p.see(".empty", "No discarded jobs")
+
+	p.press("button", "Empty a queue")
+	p.press("dialog button", "Count the jobs")
+	p.see("dialog", "Delete 3 waiting jobs of play?")
+	p.press("dialog button", "Delete")
+	p.see(".toast", "Deleted 3 waiting jobs")
+	agree(map[string]int{"Delayed": 0, "Retrying": 0})
+	p.seeCount(".injected", 0)
+}
+
+// heldWriter stalls a response after its first progress line, until the client leaves.
+type heldWriter struct {
+	http.ResponseWriter
+	request *http.Request
+}
+
+func (w heldWriter) Flush() {
+	_ = http.NewResponseController(w.ResponseWriter).Flush()
+	<-w.request.Context().Done()
+}
+
+func (b browser) testStopBulkAction(t *testing.T) {
+	const jobs = 1500
+	ended := make(chan struct{})
+	s := newSite(t).behind(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if strings.Contains(r.Header.Get("Accept"), "ndjson") {
+			defer close(ended)
+			w = heldWriter{w, r}
+		}
+		next.ServeHTTP(w, r)
+	})
+	const job = `{"type":"mail","delay_ms":3600000}`
+	for range jobs / 500 {
+		s.call("POST /api/v1/jobs/batch", `{"jobs":[`+strings.Repeat(job+",", 499)+job+"]}", http.StatusOK)
+	}
+	s.await("/api/v1/job-counts", encode(object{"delayed": jobs}))
+	p := b.open(s, "jobs")
+	p.press("button", "Cancel all")
+	p.see("dialog", "1,500 delayed")
+	p.press("dialog button", "Cancel")
+	p.until(`document.querySelector("dialog progress")?.value > 0`)
+	p.audit("progress")
+	p.press("dialog button", "Stop")
+	p.see(".toast", "Stopped after")
+	select {
+	case <-ended:
+	case <-time.After(patience):
+		t.Fatal("the action is still running")
+	}
+	if counts := decode[map[string]int](t, s.call("GET /api/v1/job-counts", "", http.StatusOK)); counts["delayed"] == 0 || counts["discarded"] == 0 {
+		t.Errorf("want some jobs cancelled and some left, got %v", counts)
+	}
+}
+
+func (b browser) testFailureGroups(t *testing.T) {
+	s := newSite(t)
+	s.run("a", "mail", script{Fail: "order 17 is missing"}, "dead")
+	s.run("b", "mail", script{Fail: "order 42 is missing"}, "dead")
+	s.run("c", "mail", script{Retry: "order 99 is missing"}, "failed")
+	s.run("other", "mail", script{Fail: "Mailbox Full"}, "dead")
+	p := b.open(s, "failures")
+	p.see("tbody tr:first-child [data-label=Retrying]", "1")
+	p.press("tbody tr:first-child [data-label=Dead] a", "2")
+	p.see(".note", "one failure cause")
+	p.see("header", "2 shown")
+	p.press("a", "Show all causes")
+	p.see("header", "3 shown")
+	p.keys("[name=error]", "", "mailbox full\r")
+	p.see("tbody tr:only-child", "other")
+
+	p.visit("failures")
+	p.see("h1", "Failures")
+	p.press("tbody tr:first-child button", "Replay")
+	p.see("dialog", "Replay 3 jobs of play?")
+	p.press("dialog button", "Replay")
+	p.see(".toast", "Replayed 3 jobs")
+	s.awaitState("a", "complete")
+	s.awaitState("b", "complete")
+	s.await("/api/v1/jobs/c", `{"attempt":2}`)
+	s.awaitState("other", "dead")
+}
+
+func (b browser) testEditAndReplay(t *testing.T) {
+	s := newSite(t)
+	s.run(markup, "mail", script{Fail: markup}, "dead")
+	p := b.open(s, "dead-letters")
+	p.press("td button", "mail")
+	p.press("dialog button", "Edit payload")
+	p.until(`document.querySelector("textarea")?.value.includes(` + encode(markup) + ")")
+	p.fill("textarea", "{")
+	p.press("dialog button", "Replay")
+	p.see("dialog .alert", "not JSON")
+	p.audit("form")
+	p.fill("textarea", `{"say":"fixed"}`)
+	p.press("dialog button", "Replay")
+	s.await("/api/v1/jobs/"+url.PathEscape(markup), `{"state":"complete","result":"fixed"}`)
+	p.see(".empty", "No dead letters")
+}
+
+func (b browser) testRuntimeSchedules(t *testing.T) {
+	s := newSite(t)
+	p := b.open(s, "schedules")
+	p.press("td button", "Pause")
+	s.await("/api/v1/schedules/leap", `{"paused":true}`)
+	p.seeCount("td button", 2) // neither Edit nor Delete
+	p.press("button", "New schedule")
+	p.fill("dialog [name=name]", "Acme")
+	p.fill("dialog [name=type]", markup)
+	p.fill("[name=cron]", "never")
+	p.fill("[name=meta]", `{"tenantId":"acme"}`)
+	p.press("dialog button", "Save")
+	p.see("dialog .alert", "cron")
+	p.audit("form")
+	p.fill("[name=cron]", "0 0 29 2 *")
+	p.press("dialog button", "Save")
+	p.see("td small", markup)
+	p.audit("list")
+	p.press("td button", "Edit")
+	p.fill("[name=cron]", "")
+	p.fill("[name=every]", "24h")
+	p.press("dialog button", "Save")
+	p.see("td", "every ")
+	s.expect("GET /api/v1/schedules/Acme", "", encode(object{"type": markup, "meta": object{"tenantId": "acme"}}))
+
+	for i := range 30 {
+		s.call(fmt.Sprint("PUT /api/v1/schedules/filler-", i), `{"type":"x","cron":"0 0 29 2 *"}`, http.StatusOK)
+	}
+	p.press("a", "Next page")
+	p.seeCount("tbody tr", 7)
+	p.keys("[name=q]", "", "acme\r")
+	p.see("tbody tr:only-child", "Acme")
+	p.press("td button", "Delete")
+	p.press("dialog button", "Delete")
+	p.see(".empty", "No matching schedules")
+}
+
+func (b browser) testWaitReasonAndReschedule(t *testing.T) {
+	lab := redisLab(t, withTracking+withSchedule)
+	lab.Edit("queue: play", "queue: play, "+limitByTenant)
+	s := startSite(t, lab, admin.HandlerOptions{})
+	s.run("holder", "mail", script{Steps: 1}, "active")
+	s.run("j", "mail", script{}, "delayed")
+	p := b.open(s, "job?id=j")
+	p.see(".note", "It is due in")
+	p.press("button", "Reschedule")
+	p.audit("form")
+	p.fill("[name=at]", "2020-01-01T00:00")
+	p.press("dialog button", "Reschedule")
+	p.see(".note", "The limit is 1 at once per meta.tenantId")
+	p.press(".note a", "busiest keys")
+	p.see("[data-label=Running]", "1 of 1")
+	s.steps <- struct{}{}
+	s.awaitState("j", "complete")
+}
