@@ -94,7 +94,7 @@ export function Chart({ title, points, series, summary, format, minTop = 4 }) {
       cursor: { y: false, drag: { x: false } },
       hooks: { setCursor: [(plot) => setHovered(plot.cursor.idx ?? -1)] },
       axes: [
-        { ...axis, size: 28, gap: 8, space: 70, grid: { show: false }, values: (_, ticks, _axis, _space, step) => ticks.map((t) => tickLabel(t, step)) },
+        { ...axis, size: 28, gap: 8, space: 56, grid: { show: false }, values: (_, ticks, _axis, _space, step) => ticks.map((t) => tickLabel(t, step)) },
         { ...axis, size: format ? 60 : 44, grid: { stroke: color("border"), width: 1 }, values: (_, ticks) => ticks.map(format ?? compact) },
       ],
     };

@@ -55,7 +55,7 @@ export function Time({ at }) {
 
 /** @param {{title: string, tone?: string, aside?: Children, children?: Children}} props */
 export function Note({ title, tone = "blue", aside, children }) {
-  return html`<div class="note" data-tone=${tone}><${Icon} name="info" /><p><strong>${title}</strong> ${children}</p>${aside}</div>`;
+  return html`<div class="note" data-tone=${tone}><${Icon} name="info" /><p><strong>${title}</strong> ${children}</p>${aside && html`<div class="row">${aside}</div>`}</div>`;
 }
 
 /** @param {{title: string, tone?: string, children?: Children}} props */

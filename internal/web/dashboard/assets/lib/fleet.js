@@ -19,12 +19,12 @@ export const onLiveHosts = (fleet, name) =>
 
 /**
  * Counts a process's jobs by the states of the Jobs page. To a broker, a prefetched job is in flight
- * and a retry is delayed.
+ * and a retry is delayed. Without tracking, the heartbeats tell how many jobs run.
  * @param {ProcessStats} p
  * @param {Fleet} [fleet] of all hosts
  */
 export function jobCounts(p, fleet) {
-  const busy = sum(onLiveHosts(fleet, p.process).map((h) => h.busy));
+  const busy = p.running ?? sum(onLiveHosts(fleet, p.process).map((h) => h.busy));
   const least = p.lag == null ? p.ready : 0; // a lag includes the jobs that other hosts run
   return {
     ready: p.ready == null || busy == null ? p.ready : Math.max(p.ready + (p.in_flight ?? 0) - busy, least ?? 0),

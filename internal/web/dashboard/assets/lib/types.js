@@ -20,7 +20,7 @@
 /**
  * @typedef {{
  *   process: string, transport: string, queue: string, state?: string, error?: string, paused: boolean | null,
- *   ready: Figure, delayed: Figure, retrying: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
+ *   ready: Figure, delayed: Figure, retrying: Figure, running?: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
  *   rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure,
  * }} ProcessStats
  */

@@ -24,7 +24,7 @@ function ProcessCard({ info, fleet, process, health }) {
     <${Facts} facts=${{
       Transport: process.transport, Queue: process.queue,
       "Busy slots": hosts.length ? `${number(total("busy"))} of ${number(total("slots"))}` : health?.in_flight,
-      Concurrency: !hosts.length ? undefined : override?.concurrency ? html`${override.concurrency} <s class="muted">${configured.join(", ")}</s>` : configured.join(", "),
+      Concurrency: !hosts.length ? undefined : override?.concurrency ? html`${override.concurrency} <span class="muted">(config: ${configured.join(", ")})</span>` : configured.join(", "),
       "Stuck jobs": total("stuck") ?? health?.stuck, Restarts: total("restarts") ?? health?.restarts,
       [`Replicas${here}`]: health?.replicas, [`Isolation${here}`]: health?.isolation, [`PIDs${here}`]: health?.pids?.join(", "),
     }} />

@@ -28,7 +28,7 @@ async function run({ name }) {
 /** @param {Schedule} s */
 async function togglePause({ name, paused }) {
   await request("POST", path`schedules/${name}/${paused ? "resume" : "pause"}`);
-  return `${paused ? "Resumed" : "Paused"} ${name} on all hosts.`;
+  return `${paused ? "Resumed" : "Paused"} ${name}.`;
 }
 
 /** @param {Schedule} s */
