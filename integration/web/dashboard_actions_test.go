@@ -197,6 +197,9 @@ func (b browser) testWaitReasonAndReschedule(t *testing.T) {
 	p.see(".note", "The limit is 1 at once per meta.tenantId")
 	p.press(".note a", "busiest keys")
 	p.see("[data-label=Running]", "1 of 1")
+	p.visit("") // the broker counts both jobs as in flight
+	p.seeTile("Running", 1)
+	p.seeTile("Ready", 1)
 	s.steps <- struct{}{}
 	s.awaitState("j", "complete")
 }
