@@ -20,7 +20,8 @@ type ProcessStats struct {
 	Ready         *int64   `json:"ready"`
 	Delayed       *int64   `json:"delayed" doc:"Includes retrying."`
 	Retrying      *int64   `json:"retrying" doc:"Delayed jobs that wait after a failed attempt. Null without tracking."`
-	InFlight      *int64   `json:"in_flight" doc:"Running: held by a worker."`
+	Running       *int64   `json:"running" doc:"Jobs whose handler runs, as in the job list. Null without tracking."`
+	InFlight      *int64   `json:"in_flight" doc:"Held by a worker: running, prefetched or waiting for a limit."`
 	Dead          *int64   `json:"dead"`
 	OldestSeconds *float64 `json:"oldest_seconds"`
 	Lag           *int64   `json:"lag"`

@@ -88,7 +88,9 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 				}
 			}
 			if err == nil {
-				s.Retrying = reconcile(ctx, o.service, process.Name, &stats)
+				if s.Retrying = reconcile(ctx, o.service, process.Name, &stats); s.Retrying != nil {
+					s.Running = countRunning(ctx, o.service, process.Name)
+				}
 			}
 			s.Ready, s.Delayed, s.InFlight, s.Dead = stats.Ready, stats.Delayed, stats.InFlight, stats.Dead
 			s.OldestSeconds, s.Lag, s.Paused = stats.OldestSeconds, stats.Lag, stats.Paused

@@ -27,3 +27,18 @@ func reconcile(ctx context.Context, s *host.Service, process string, stats *core
 	}
 	return &n
 }
+
+// countRunning returns how many jobs of a process tracking lists as running, or nil if that is unknown.
+func countRunning(ctx context.Context, s *host.Service, process string) *int64 {
+	tracker, ok := host.Lookup[*tracking.Tracker](s)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
+	defer cancel()
+	counts, err := tracker.Counts(ctx, process, "")
+	if err != nil {
+		return nil
+	}
+	return new(counts[tracking.StateActive])
+}
