@@ -106,7 +106,7 @@ func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(
 
 // resultsOf returns the result of each of n jobs, or nil if they must be split.
 func resultsOf(err error, n int) []error {
-	if each, ok := errors.AsType[BulkErrors](err); ok && (len(each) == n || each == nil) {
+	if each, ok := onlyBulkErrors(err); ok && (len(each) == n || each == nil) {
 		return append(slices.Clip(each), make([]error, n-len(each))...)
 	} else if ok {
 		err = fmt.Errorf("the bulk handler returned %d results for %d jobs", len(each), n)
@@ -119,6 +119,22 @@ func resultsOf(err error, n int) []error {
 		results[i] = err
 	}
 	return results
+}
+
+// onlyBulkErrors is errors.As for a chain without another error, such as a failed commit, which
+// the jobs' own results would hide.
+func onlyBulkErrors(err error) (each BulkErrors, ok bool) {
+	switch err := err.(type) {
+	case BulkErrors:
+		return err, true
+	case interface{ Unwrap() error }:
+		return onlyBulkErrors(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		if joined := err.Unwrap(); len(joined) == 1 {
+			return onlyBulkErrors(joined[0])
+		}
+	}
+	return nil, false
 }
 
 func (v *RegistryView) largestBulk() (size int) {

@@ -210,6 +210,27 @@ func TestWrongNumberOfResultsRetriesAll(t *testing.T) {
 	})
 }
 
+func TestErrorBesideBulkErrorsIsNotLost(t *testing.T) {
+	passed := core.BulkErrors{nil, nil}
+	for name, c := range map[string]struct {
+		err  error
+		want core.Outcome
+	}{
+		"wrapped":              {fmt.Errorf("insert: %w", passed), core.OutcomeSuccess},
+		"joined with nil":      {errors.Join(nil, passed), core.OutcomeSuccess},
+		"joined with an error": {fmt.Errorf("insert: %w", errors.Join(passed, errors.New("commit failed"))), core.OutcomeRequeued},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, drivertest.Shape{}, func(s *fixture) {
+				s.pushJobs(2, "r", "row")
+				(&bulkRig{handle: func(context.Context, rows) error { return c.err }}).start(s)
+				s.pass(150 * time.Millisecond)
+				s.wantOutcomes("r-0", c.want)
+			})
+		})
+	}
+}
+
 func TestPauseAndShutdownRequeueAPartialBatch(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		r := &bulkRig{BulkOptions: core.BulkOptions{Wait: time.Minute}}
@@ -262,7 +283,7 @@ func TestBulkContexts(t *testing.T) {
 			}
 			core.Cancel(jobs[0].Context())
 			core.Extend(ctx, time.Hour)
-			return errors.Join(work(time.Minute)(ctx, nil), core.BulkErrors{errors.New("skipped"), nil})
+			return core.BulkErrors{errors.New("skipped"), work(time.Minute)(ctx, nil)}
 		}}
 		r.middleware = append(r.middleware, func(next core.Handler) core.Handler {
 			return func(ctx context.Context, job *core.Job) error {
