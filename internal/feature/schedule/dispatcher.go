@@ -179,7 +179,9 @@ func (d *dispatcher) report(level slog.Level, event string, names []string, args
 }
 
 // rejected reports whether the error concerns only this schedule.
-func (a *attempt) rejected() bool { return a.table == nil || errors.Is(a.err, core.ErrTooLarge) }
+func (a *attempt) rejected() bool {
+	return a.table == nil || errors.Is(a.err, core.ErrTooLarge) || errors.Is(a.err, host.ErrInvalid)
+}
 
 // outcome returns the arguments of finishScript. A schedule that is still behind goes to the end
 // of the line. After an error it waits as long as its tick is late, which doubles the delay.
