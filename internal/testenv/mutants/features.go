@@ -1,0 +1,30 @@
+package main
+
+// featureMutants covers flow control and the fleet.
+func featureMutants() []mutant {
+	return []mutant{
+		{
+			bug: "feature: a concurrency limit ignores other hosts", file: "internal/feature/concurrency/semaphore.go",
+			pkg: "./internal/feature/concurrency", test: "TestManyKeysShareThreeHosts",
+			old: "limit - taken - running - ahead", new: "limit - running - ahead",
+		},
+		{
+			bug: "feature: a superseded job runs", file: "internal/feature/debounce/scripts.go", pkg: "./integration/debounce", test: "TestBursts",
+			old: "number == latest", new: "number <= latest",
+		},
+		{
+			bug: "feature: a retry frees its unique key", file: "internal/feature/unique/finished.go", pkg: "./integration/debounce", test: "TestUniqueKeyIsKept",
+			old: "case end.Next != nil:", new: "case false:",
+		},
+		{
+			bug: "feature: history counts a repeated write twice", file: "internal/feature/history/store.go",
+			pkg: "./internal/feature/history", test: "TestOutageKeepsCountsAndTheirTime",
+			old: "tonumber(last) >= tonumber(sequence)", new: "tonumber(last) > tonumber(sequence)",
+		},
+		{
+			bug: "feature: a fleet pause does not reach the engine", file: "processes/replica.go",
+			pkg: "./processes", test: "TestOverrideIsIndependentOfPauseAndOutlastsRestartsAndReloads",
+			old: "if paused || override.Paused {", new: "if paused {",
+		},
+	}
+}
