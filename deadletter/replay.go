@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // Target receives replayed jobs. Every core.PublishPort is a Target.
@@ -198,7 +200,7 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 	if to, ok := r.to.(Reviver); ok {
 		publish = to.PublishRevived
 	}
-	confirming, cancel := withGrace(ctx, confirmGrace)
+	confirming, cancel := wait.WithGrace(ctx, confirmGrace, math.MaxInt64)
 	defer cancel()
 	errs := publish(confirming, msgs)
 	for i, e := range batch {
@@ -223,16 +225,6 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 // confirmGrace is how long an interrupted replay waits for the confirmation of its last batch.
 // Without one the entries stay, although their jobs may have been stored.
 const confirmGrace = 2 * time.Second
-
-// withGrace returns a context that ends some time after ctx.
-func withGrace(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
-	late, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })
-	return late, func() {
-		stop()
-		cancel()
-	}
-}
 
 func (r *replay) notify(stored ...core.Message) {
 	if r.options.Replayed == nil {

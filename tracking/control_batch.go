@@ -42,7 +42,7 @@ func (t *Tracker) changeAll(ctx context.Context, refs []Ref, fn func(*edit, Ref,
 	return edits, errs, nil
 }
 
-// check returns why e, which may be nil, is no longer the job that was selected.
+// check returns why e, which may be nil, differs from the job that was selected.
 func (r Ref) check(e *edit) error {
 	switch {
 	case e == nil || !e.visible():

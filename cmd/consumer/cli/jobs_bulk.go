@@ -31,9 +31,9 @@ func (f *actionFlags) register(cmd *cobra.Command) {
 
 // bulkAction is a bulk action with the words for it.
 type bulkAction struct {
-	verb, done string // "Retry", "queued"
-	scope      string // follows the count, such as " of orders"
-	run        func(tracking.ActionOptions) (tracking.ActionReport, error)
+	label, done string // "Retry", "queued"
+	scope       string // follows the count, such as " of orders"
+	run         func(tracking.ActionOptions) (tracking.ActionReport, error)
 }
 
 // errNotConfirmed is returned when the user does not confirm a bulk action.
@@ -53,7 +53,7 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 	if expected.Done == 0 && !expected.Incomplete {
 		return action.report(cmd, flags, expected, nil)
 	}
-	if err := p.confirmAction(cmd, flags.yes, action.verb+" "+action.describe(expected)); err != nil {
+	if err := p.confirmAction(cmd, flags.yes, action.label+" "+action.describe(expected)); err != nil {
 		return err
 	}
 	limit := expected.Done

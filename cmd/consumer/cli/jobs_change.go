@@ -19,7 +19,7 @@ import (
 // jobsChange is a command that changes the listed jobs, or those that a filter selects.
 type jobsChange struct {
 	name, short string
-	verb, done  string
+	label, done string
 	action      ops.Action
 	one         func(*ops.Jobs, context.Context, string) error
 }
@@ -56,7 +56,7 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 			return usageErrorf("%s needs a job id, a filter or --all: see consumer jobs ls", commandName(cmd))
 		}
 		return p.withJobs(func(_ *host.Service, jobs *ops.Jobs) error {
-			return p.runAction(cmd, flags, bulkAction{verb: c.verb, done: c.done, run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {
+			return p.runAction(cmd, flags, bulkAction{label: c.label, done: c.done, run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {
 				return jobs.Apply(cmd.Context(), c.action, s, options)
 			}})
 		})

@@ -64,8 +64,8 @@ func (p *program) schedulesShowCommand() *cobra.Command {
 	}, scheduling.Get)
 }
 
-func (p *program) schedulesPauseCommand(verb, short string, paused bool) *cobra.Command {
-	return p.showingSchedule(&cobra.Command{Use: verb + " NAME", Short: short, Example: "  consumer schedules " + verb + " nightly"},
+func (p *program) schedulesPauseCommand(use, short string, paused bool) *cobra.Command {
+	return p.showingSchedule(&cobra.Command{Use: use + " NAME", Short: short, Example: "  consumer schedules " + use + " nightly"},
 		func(ctx context.Context, service *host.Service, name string) (schedule.Status, error) {
 			return scheduling.SetPaused(ctx, service, name, paused)
 		})

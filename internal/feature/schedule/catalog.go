@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -107,10 +108,7 @@ func (c catalog) write(ctx context.Context, script *state.Script, args ...string
 	case replies[0] == "lanes":
 		return host.Errorf(host.ErrInvalid, "the limit of %d queues with active run-time schedules is reached", maxLanes)
 	}
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
+	notify.Wake(c.changed)
 	return nil
 }
 
