@@ -32,10 +32,11 @@ func TestB05_AChannelThatTheBrokerClosesAloneIsOpenedAgain(t *testing.T) {
 	})
 	acknowledgeWithin(1_800_000)
 	e2e.AwaitReadiness(t, addr, http.StatusOK, 5*time.Second)
+	e2e.Eventually(t, 30*time.Second, "all succeeded", func() bool { return len(e2e.Results(l.ReadLedger(), "SUCCESS")) == 4 })
+	// A channel keeps the timeout that it was opened with, so until now one more may have been closed.
 	if n := b.Consumers(t, "play"); n != 1 {
 		t.Errorf("the queue has %d consumers", n)
 	}
-	e2e.Eventually(t, 30*time.Second, "all succeeded", func() bool { return len(e2e.Results(l.ReadLedger(), "SUCCESS")) == 4 })
 	l.AwaitEmpty("play", 20*time.Second)
 	p.Stop(10 * time.Second)
 	e2e.Conserve(t, published, l.Contents("play"), l.ReadLedger)
