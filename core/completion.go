@@ -26,6 +26,8 @@ type completer struct {
 	// them, because later jobs would overtake them.
 	requeuing atomic.Int64
 
+	held []*task // their Commit failed; owned by completeLoop
+
 	mu      sync.Mutex
 	pending []*task
 }
@@ -51,12 +53,19 @@ func (e *Engine) complete(tasks ...*task) {
 }
 
 func (e *Engine) completeLoop() {
+	var retry <-chan time.Time
 	for {
 		select {
 		case <-e.completer.wake:
 			e.completePending()
+		case <-retry:
+			retry = nil
+			e.completeHeld()
 		case <-e.quit:
 			return
+		}
+		if retry == nil && len(e.completer.held) > 0 {
+			retry = time.After(stageRetryDelay)
 		}
 	}
 }
@@ -67,9 +76,15 @@ func (e *Engine) completePending() {
 	tasks := c.pending
 	c.pending = nil
 	c.mu.Unlock()
+	e.completeAll(tasks)
+}
+
+func (e *Engine) completeAll(tasks []*task) {
 	for batch := range slices.Chunk(tasks, maxSettleBatch) {
+		applyCancellations(batch)
+		batch = e.commit(batch)
 		e.completeBatch(batch)
-		e.submit(batch)
+		e.submit(e.commit(batch)) // for the decisions that Complete has turned into cancellations
 	}
 }
 
@@ -77,6 +92,9 @@ func (e *Engine) completeBatch(batch []*task) {
 	ctx, cancel := wait.WithGrace(e.handlerCtx, completionGrace, completionTimeout)
 	defer cancel()
 	applyCancellations(batch)
+	if isCompleted := func(t *task) bool { return t.staged && t.completed }; slices.ContainsFunc(batch, isCompleted) {
+		batch = slices.DeleteFunc(slices.Clone(batch), isCompleted)
+	}
 	_ = e.callStages(0, len(e.stages), batch, func(s *Stage, tickets []*Ticket) error { // a panic is logged
 		if s.Complete != nil && len(tickets) > 0 {
 			s.Complete(ctx, tickets)
@@ -84,12 +102,18 @@ func (e *Engine) completeBatch(batch []*task) {
 		return nil
 	})
 	applyCancellations(batch) // a stage can learn of one while it writes the outcome
+	for _, t := range batch {
+		if t.staged {
+			t.completed = true
+		}
+	}
 }
 
 // applyCancellations discards the cancelled tasks, unless they have succeeded.
 func applyCancellations(batch []*task) {
 	for _, t := range batch {
 		if t.staged && t.cancelled.Load() && t.decision.Outcome != OutcomeSuccess {
+			t.committed = t.committed && t.decision.Reason == ReasonCancelled
 			t.decision = cancelled()
 			t.state.CompareAndSwap(taskRequeued, taskReturned)
 		}

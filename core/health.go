@@ -2,12 +2,13 @@ package core
 
 // health holds the inputs of Engine.Status. It is guarded by the engine's mu.
 type health struct {
-	source    Status // last reported by the source
-	receiving error  // the last Receive failed
-	settling  error  // no settlement succeeds
-	admitting error  // the last admission failed
-	pool      error  // a Pool cannot run jobs
-	last      Status // last emitted in an EventStatus
+	source     Status // last reported by the source
+	receiving  error  // the last Receive failed
+	settling   error  // no settlement succeeds
+	admitting  error  // the last admission failed
+	committing error  // a stage cannot store outcomes
+	pool       error  // a Pool cannot run jobs
+	last       Status // last emitted in an EventStatus
 }
 
 // Status returns the engine's health. It is ready when the source is subscribed and fetching or
@@ -34,6 +35,8 @@ func (e *Engine) statusLocked() Status {
 		return notReady("cannot fetch from " + e.cfg.Binding.Queue + ": " + h.receiving.Error())
 	case h.admitting != nil:
 		return notReady("jobs cannot start: " + h.admitting.Error())
+	case h.committing != nil:
+		return notReady("jobs cannot finish: " + h.committing.Error())
 	case h.pool != nil:
 		return notReady(h.pool.Error())
 	case !h.source.Ready:

@@ -202,6 +202,9 @@ func (s *settler) finish(results []settleResult) {
 			finished = append(finished, t)
 		case errors.Is(err, ErrTooLarge) && t.decision.Next != nil: // permanent, so retrying cannot help
 			t.decision = dead(ReasonTooLarge, "the next envelope is larger than the broker allows")
+			if t.staged {
+				t.committed, t.completed = false, false
+			}
 			s.e.undecided.Add(1)
 			s.e.complete(t)
 		default:

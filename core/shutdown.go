@@ -34,6 +34,7 @@ func (e *Engine) shutdown(stopFetch func()) error {
 	e.cancelHandlers(ErrStopping) // also unblocks an unresponsive DeadSink
 	e.background.Wait()
 	e.workers.Wait()
+	e.completeHeld()
 	e.completePending() // the stages must release these tasks' resources
 	return e.closeSource()
 }

@@ -33,6 +33,11 @@ type Stage struct {
 	// Postpone returns a delay for each job that this stage made wait and that returns to
 	// the broker. With a nil result, the delay is the job's Wait.Retry.
 	Postpone func(context.Context, []*Ticket) []time.Duration
+	// Commit stores outcomes that must not be lost, before Complete sees them. After an error
+	// its jobs stay unsettled, the process is not ready, and Commit is repeated. Other jobs go
+	// on. A shutdown that has timed out requeues such jobs. Commit sees a ticket again if its
+	// decision changes afterwards, so it must be safe to repeat.
+	Commit func(context.Context, []*Ticket) error
 	// Complete sees the end of every decoded delivery before the broker does, whether or
 	// not it was admitted. It frees the tickets' remaining resources. It sees a ticket a second
 	// time if the broker refuses the retry as too large, which makes it a dead letter.
@@ -105,7 +110,7 @@ type Completion struct {
 	Lost      bool          // the broker took the delivery back, so the decision has no effect
 }
 
-// Completion is valid in Stage.Complete.
+// Completion is valid in Stage.Commit and Stage.Complete.
 func (k *Ticket) Completion() Completion {
 	t := k.task
 	return Completion{t.decision, !t.started.IsZero(), t.cost, t.state.Load() == taskAbandoned, t.isLost()}

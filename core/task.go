@@ -66,6 +66,8 @@ type admissionState struct {
 	admittedAt  time.Time
 	admission   chan bool // only for a suspected poison job; see awaitAdmission
 	rejected    error
+	committed   bool // the stages have stored its decision
+	completed   bool // they have seen it in Complete
 
 	wait         *Wait // nil unless it waits
 	waitsFor     waitKey
