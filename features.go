@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -19,6 +20,6 @@ import (
 func defaultFeatures() []host.Feature {
 	return []host.Feature{
 		tracking.Feature, unique.Feature, debounce.Feature, idempotency.Feature, concurrency.Feature, ratelimit.Feature,
-		outbox.Feature, schedule.Feature, fleet.Feature, history.Feature,
+		workflow.Feature, outbox.Feature, schedule.Feature, fleet.Feature, history.Feature,
 	}
 }

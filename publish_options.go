@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/jobrequest"
 )
 
 // PublishOption sets a property of one job. If two set the same property, the later wins.
@@ -105,7 +105,7 @@ func Deadline(t time.Time) PublishOption { return Meta("deadline", t.UnixMilli()
 
 // Meta sets a member of the job's meta object, such as a tenant id, to value as JSON.
 func Meta(key string, value any) PublishOption {
-	return func(d *draft) error { return ops.SetMeta(d.Job, key, value) }
+	return func(d *draft) error { return jobrequest.SetMeta(d.Job, key, value) }
 }
 
 // check validates the combination of all options.

@@ -79,6 +79,7 @@ func (t *Tracker) Cancel(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	t.announceCancelled(ctx, e)
 	return t.freeKeys(ctx, e)
 }
 
@@ -113,8 +114,11 @@ func (t *Tracker) Remove(ctx context.Context, id string) error {
 			}
 			return err
 		})
-		if err != nil || e.removed {
+		if err != nil {
 			return err
+		}
+		if t.announceCancelled(ctx, e); e.removed {
+			return nil
 		}
 		if err := t.freeKeys(ctx, e); err != nil {
 			return err
@@ -126,6 +130,22 @@ func (t *Tracker) Remove(ctx context.Context, id string) error {
 // clients and the command line set it themselves, before they use the tracker.
 func (t *Tracker) FreeUniqueKeysWith(free func(ctx context.Context, process, key, jobID string) error) {
 	t.freeUnique = free
+}
+
+// OnCancel sets a function that learns of the waiting jobs that this tracker cancels, before their
+// workers do. Workers, clients and the command line set it themselves, before they use the tracker.
+func (t *Tracker) OnCancel(notify func(ctx context.Context, jobIDs []string)) { t.onCancel = notify }
+
+func (t *Tracker) announceCancelled(ctx context.Context, edits ...*edit) {
+	var ids []string
+	for _, e := range edits {
+		if e != nil && e.Cancelled && e.State == StateDiscarded {
+			ids = append(ids, e.ID)
+		}
+	}
+	if len(ids) > 0 && t.onCancel != nil {
+		t.onCancel(ctx, ids)
+	}
 }
 
 // mayOwnKey reports whether p is cancelled and may still hold a unique key.

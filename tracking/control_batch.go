@@ -67,6 +67,7 @@ func (t *Tracker) CancelAll(ctx context.Context, refs []Ref) ([]error, error) {
 	if err != nil {
 		return errs, err
 	}
+	t.announceCancelled(ctx, edits...)
 	return errs, t.freeAllKeys(ctx, edits, errs)
 }
 
@@ -86,6 +87,7 @@ func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
 	if err != nil {
 		return errs, err
 	}
+	t.announceCancelled(ctx, edits...)
 	// The other records stay until their unique keys are free, so that a failed call can be repeated.
 	keysErr := t.freeAllKeys(ctx, edits, errs)
 	var freed []Ref

@@ -28,6 +28,7 @@ type shared struct {
 	options    Options
 	worker     string
 	freeUnique func(ctx context.Context, process, key, jobID string) error
+	onCancel   func(ctx context.Context, jobIDs []string)
 
 	running context.Context // ends at Close
 	stop    context.CancelFunc

@@ -26,6 +26,7 @@ type Config struct {
 	Admin      *Admin    // nil: no admin server
 	Tracking   *Tracking // nil: off
 	State      *State    // nil: no state store
+	Workflows  Workflows
 	Schedules  []schedule.Schedule
 	Databases  []Database
 	Outbox     Outbox

@@ -20,6 +20,7 @@ func fileKeys(opts Options) []schema.Key {
 		adminKey(),
 		trackingKey(),
 		stateKey(),
+		workflowsKey(),
 		schedulesKey(),
 		databasesKey(),
 		outboxKey(),

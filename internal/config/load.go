@@ -53,6 +53,7 @@ func (l *loader) loadSections() {
 	l.loadAdmin()
 	l.loadTracking()
 	l.loadState()
+	l.loadWorkflows()
 	l.loadSchedules()
 	l.loadDatabases()
 	l.reportUnusedEndpoints()

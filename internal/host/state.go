@@ -74,6 +74,20 @@ func (s *Service) State() (*state.Store, error) {
 	return s.state.store, nil
 }
 
+// HostsState is State, unless the hosts would not see what this program writes to it. Its errors name
+// the feature, in the plural.
+func (s *Service) HostsState(feature string) (*state.Store, error) {
+	switch cfg := s.StateConfig(); {
+	case cfg.State == nil && cfg.Path == "":
+		return nil, Errorf(errors.ErrUnsupported, "%s need a state store: add consumer.WithState or consumer.WithMemoryState", feature)
+	case cfg.State == nil:
+		return nil, Errorf(errors.ErrUnsupported, "%s need a state store: add state: {transport: NAME} with a Redis transport to the config", feature)
+	case cfg.State.Transport == "" && cfg.Path != "" && s.Role() != RoleHost && s.opts.StateBackend == nil:
+		return nil, Errorf(ErrEmbedded, "the state store is in the host's memory: use that host's REST API, or set state.transport")
+	}
+	return s.State()
+}
+
 // FleetStore returns the store for heartbeats, instructions and history. Its errors never delay a
 // job. shared is false if it is in the memory of this host, as it is without a state section. The
 // error wraps errors.ErrUnsupported if there is no such store for this program. A reload can

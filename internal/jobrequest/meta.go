@@ -1,4 +1,4 @@
-package ops
+package jobrequest
 
 import (
 	"github.com/goconsumer/consumer/core"

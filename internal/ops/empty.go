@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -129,6 +130,9 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 	}
 	if err := unique.Free(ctx, e.service, e.process.Name, live); err != nil {
 		return fmt.Errorf("free unique keys: %w", err)
+	}
+	if err := workflow.Emptied(ctx, e.service, jobs); err != nil {
+		return fmt.Errorf("fail workflow steps: %w", err)
 	}
 	if e.tracker != nil {
 		if err := e.tracker.Emptied(ctx, e.process.Name, jobs); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -49,13 +50,28 @@ func (j *Jobs) publishTo(ctx context.Context, to route, jobs []core.Outgoing) []
 	if err != nil {
 		return slices.Repeat([]error{err}, len(jobs))
 	}
+	for _, out := range jobs {
+		workflow.Replace(out.Job)
+	}
 	errs := publisher.PublishBatch(ctx, jobs)
 	if errs == nil {
-		return make([]error, len(jobs))
+		errs = make([]error, len(jobs))
 	}
-	for i, err := range errs {
-		if errors.Is(err, core.ErrNotSent) {
-			errs[i] = publisher.PublishAfter(ctx, jobs[i].Job, jobs[i].Delay)
+	var published []*core.Job
+	for i, out := range jobs {
+		if errors.Is(errs[i], core.ErrNotSent) {
+			errs[i] = publisher.PublishAfter(ctx, out.Job, out.Delay)
+		}
+		if errs[i] == nil {
+			published = append(published, out.Job)
+		}
+	}
+	// Without this record, the old job of a step must not be cancelled. The first of the two then runs.
+	if err := workflow.Replaced(ctx, j.service, published); err != nil {
+		for i, out := range jobs {
+			if errs[i] == nil && workflow.IsStepID(out.Job.ID) {
+				errs[i] = err
+			}
 		}
 	}
 	return errs

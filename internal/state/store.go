@@ -43,6 +43,7 @@ type Store struct {
 	check   *Script // tells whether a server that refused a call has recovered
 
 	refusing atomic.Bool // the last call got an error reply
+	probing  atomic.Bool // see Up
 
 	mu         sync.Mutex
 	downSince  time.Time // zero while calls succeed
@@ -59,6 +60,9 @@ func New(backend Backend, log *slog.Logger) *Store {
 func (s *Store) Separate(name string) *Store {
 	return &Store{backend: s.backend, name: name, log: s.log, check: checkCollectionsScript}
 }
+
+// Quiet is Separate for calls whose errors are not worth a log line.
+func (s *Store) Quiet() *Store { return New(s.backend, slog.New(slog.DiscardHandler)) }
 
 // NewMemory returns a store for one OS process.
 func NewMemory() *Store { return New(NewMemoryBackend(), slog.Default()) }
@@ -117,6 +121,19 @@ func (s *Store) Outage() (age time.Duration, down bool) {
 		return 0, false
 	}
 	return time.Since(s.downSince), true
+}
+
+// Up reports whether the last call succeeded. If not, it checks the store in the background, for
+// callers that must not wait for a call that hangs.
+func (s *Store) Up(ctx context.Context) bool {
+	_, down := s.Outage()
+	if down && s.probing.CompareAndSwap(false, true) {
+		go func() {
+			defer s.probing.Store(false)
+			_, _ = s.Run(context.WithoutCancel(ctx), s.check, Call{Key: checkKey}) // updates Outage
+		}()
+	}
+	return !down
 }
 
 // Responsive returns an error if a call has just timed out, for callers that must fail fast.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/stepctx"
 )
 
 // Exec returns a handler that runs a command for each job, in its own process group, with
@@ -25,6 +26,10 @@ import (
 // When the job's context ends, the group gets SIGTERM, and SIGKILL after KillAfter.
 func (c *Commands) Exec(command ...string) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
+		job, err := stepctx.Describe(ctx, job)
+		if err != nil {
+			return err
+		}
 		stdout, stderr := newOutput(ctx), &excerpt{}
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 		cmd.Stdin = bytes.NewReader(job.As(core.FormatJob).Append(nil))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/stepctx"
 )
 
 const (
@@ -50,6 +51,10 @@ type HTTPConfig struct {
 func HTTP(cfg HTTPConfig) core.Handler {
 	cfg = cfg.withClient()
 	return func(ctx context.Context, job *core.Job) error {
+		job, err := stepctx.Describe(ctx, job)
+		if err != nil {
+			return err
+		}
 		reply := &line{}
 		response, err := cfg.post(ctx, job.As(core.FormatJob).Append(nil), jobHeader(job), func(body io.Reader) (err error) {
 			reply, err = readReply(ctx, body)

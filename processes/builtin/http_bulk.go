@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/stepctx"
 )
 
 const maxBulkResponse = 16 << 20
@@ -24,7 +25,13 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 	return func(ctx context.Context, jobs []core.BulkJob[[]byte]) error {
 		var request []byte
 		for _, job := range jobs {
-			request = job.Job.As(core.FormatJob).Append(append(request, ','))
+			described, err := stepctx.Describe(job.Context(), job.Job)
+			if err != nil && job.Context().Err() != nil { // only this job is cancelled
+				described = job.Job
+			} else if err != nil {
+				return core.Split(err)
+			}
+			request = described.As(core.FormatJob).Append(append(request, ','))
 		}
 		request[0] = '['
 		var body []byte

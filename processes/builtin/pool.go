@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/procfs"
+	"github.com/goconsumer/consumer/internal/stepctx"
 )
 
 // WorkerConfig describes a pool of resident workers.
@@ -95,6 +96,10 @@ func (p *pool) detach(report *func(error)) {
 }
 
 func (p *pool) Handle(ctx context.Context, job *core.Job) error {
+	job, err := stepctx.Describe(ctx, job)
+	if err != nil {
+		return err
+	}
 	for {
 		w, err := p.acquire(ctx)
 		if errors.Is(err, core.ErrStopping) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/stepctx"
 )
 
 // maxError is the longest error text taken from a reply, in bytes.
@@ -36,7 +37,9 @@ type line struct {
 	errorText   string
 	delay       time.Duration // retryAfterMs; 0 = the policy's
 	result      json.RawMessage
-	badResult   bool // too large or not JSON
+	badResult   bool            // too large or not JSON
+	steps       json.RawMessage // to add to the job's workflow
+	badSteps    bool            // too large
 	progress    map[string]json.RawMessage
 	log         string
 }
@@ -59,6 +62,10 @@ func (l *line) set(key, value []byte, truncated bool) {
 	case `"result"`:
 		if l.badResult = truncated || !json.Valid(value) || !utf8.Valid(value); !l.badResult {
 			l.result = bytes.Clone(value)
+		}
+	case `"steps"`:
+		if l.badSteps = truncated; !truncated {
+			l.steps = bytes.Clone(value)
 		}
 	case `"progress"`:
 		l.progress = core.Members(bytes.Clone(value))
@@ -91,7 +98,7 @@ func (l *line) report(ctx context.Context) bool {
 
 func (l *line) isReport() bool { return l.isObject && (l.progress != nil || l.log != "") }
 
-// reportResult passes on the result of a final line.
+// reportResult passes on the result and the workflow steps of a final line.
 func (l *line) reportResult(ctx context.Context) {
 	switch {
 	case !l.isObject:
@@ -99,6 +106,18 @@ func (l *line) reportResult(ctx context.Context) {
 		core.ReportLog(ctx, "result dropped: it must be valid JSON of less than 1 MiB")
 	case l.result != nil:
 		core.ReportResult(ctx, l.result)
+	}
+	if !l.isObject || !l.badResult && !l.badSteps && l.steps == nil {
+		return
+	}
+	switch step := stepctx.From(ctx); {
+	case step == nil:
+	case l.badResult:
+		step.FailOnSuccess(errors.New("the result must be valid JSON of less than 1 MiB"))
+	case l.badSteps:
+		step.FailOnSuccess(errors.New("the steps of a reply must have less than 1 MiB: add more through the REST API"))
+	default:
+		step.AddOnSuccess(l.steps)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -26,6 +27,7 @@ func (p *program) features() []host.Feature {
 		idempotency.Feature,
 		concurrency.Feature,
 		ratelimit.Feature,
+		workflow.Feature,
 		databases.Feature(databases.Options{Drivers: p.opts.Databases}),
 		outbox.Feature,
 		schedule.Feature,

@@ -16,7 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/jobrequest"
 )
 
 // publishBatch is how many jobs are confirmed in one round trip.
@@ -163,7 +163,7 @@ func (f publishFlags) job() (*core.Job, error) {
 		if !ok || key == "" {
 			return nil, usageErrorf("--meta=%q is not k=v", kv)
 		}
-		if err := ops.SetMeta(job, key, metaValue(key, value)); err != nil {
+		if err := jobrequest.SetMeta(job, key, metaValue(key, value)); err != nil {
 			return nil, usageErrorf("--meta %s=%s: %w", key, value, err)
 		}
 	}

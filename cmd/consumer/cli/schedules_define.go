@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/jobrequest"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -55,7 +55,7 @@ func (s *scheduleFlags) parse(ctx context.Context) error {
 			return usageErrorf("--meta=%q is not k=v", pair)
 		}
 		s.entry.Meta[key] = metaValue(key, text)
-		if err := ops.SetMeta(&core.Job{}, key, s.entry.Meta[key]); err != nil {
+		if err := jobrequest.SetMeta(&core.Job{}, key, s.entry.Meta[key]); err != nil {
 			return usageErrorf("--meta %s: %w", pair, err)
 		}
 	}

@@ -3,7 +3,6 @@ package debounce
 import (
 	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -28,7 +27,6 @@ type keys struct {
 	open     func() (*state.Store, error)
 	process  string
 	defaults config.Debounce
-	probing  atomic.Bool // a call is finding out whether an outage is over
 }
 
 func hasKey(job *core.Job) bool { return duplicate.DebounceKey(job) != "" }

@@ -21,25 +21,12 @@ const (
 // admit discards the superseded jobs and leases the keys of the others. A ticket's value is the
 // *state.Claim that it holds. It returns no error, which would also stop the jobs without a key.
 func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
-	if store, err := k.open(); err != nil || !k.isUp(ctx, store) || k.check(ctx, store, tickets) != nil {
+	if store, err := k.open(); err != nil || !store.Up(ctx) || k.check(ctx, store, tickets) != nil {
 		for _, ticket := range tickets {
 			ticket.Wait(core.Wait{Reason: "store unavailable", Key: "store", Retry: outageDelay})
 		}
 	}
 	return nil
-}
-
-// isUp probes a store that is down in the background, because a call that hangs would delay the
-// admission of all jobs.
-func (k *keys) isUp(ctx context.Context, store *state.Store) bool {
-	_, down := store.Outage()
-	if down && k.probing.CompareAndSwap(false, true) {
-		go func() {
-			defer k.probing.Store(false)
-			_ = store.Check(ctx) // updates Outage
-		}()
-	}
-	return !down
 }
 
 func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ticket) error {

@@ -135,7 +135,7 @@ func SetPaused(ctx context.Context, s *host.Service, name string, paused bool) (
 }
 
 func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedule, paused bool) (schedule.Status, error) {
-	store, err := hostsStore(s)
+	store, err := s.HostsState("schedules")
 	if err != nil {
 		return schedule.Status{}, err
 	}

@@ -68,22 +68,9 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 	return nil
 }
 
-// hostsStore returns the state store, unless the hosts would not see what this program writes to it.
-func hostsStore(s *host.Service) (*state.Store, error) {
-	switch cfg := s.StateConfig(); {
-	case cfg.State == nil && cfg.Path == "":
-		return nil, host.Errorf(errors.ErrUnsupported, "schedules need a state store: add consumer.WithState or consumer.WithMemoryState")
-	case cfg.State == nil:
-		return nil, host.Errorf(errors.ErrUnsupported, "schedules need a state store: add state: {transport: NAME} with a Redis transport to the config")
-	case cfg.State.Transport == "" && cfg.Path != "" && s.Role() != host.RoleHost:
-		return nil, host.Errorf(host.ErrEmbedded, "the state store is in the host's memory: use that host's REST API, or set state.transport")
-	}
-	return s.State()
-}
-
 // openCatalog does not contact the server. The catalog has its own health, so its errors never delay a job.
 func openCatalog(s *host.Service) (catalog, error) {
-	store, err := hostsStore(s)
+	store, err := s.HostsState("schedules")
 	if err != nil {
 		return catalog{}, err
 	}

@@ -1,5 +1,203 @@
-// Package workflow runs graphs of jobs.
 package workflow
 
-// When is the condition of a step.
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/duplicate"
+	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/maxsize"
+	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// Limits of a workflow.
+const (
+	MaxSteps      = 200_000
+	MaxNeeds      = 1_000_000 // in one submission or addition
+	MaxResultSize = 1 << 20
+
+	maxNameBytes = 255
+	maxDuration  = 10 * 365 * 24 * time.Hour
+	// releaseBytes is room for the id and the meta that a step's job gets when it is published.
+	releaseBytes = 256
+)
+
+// When says after which outcome of its needs a step runs.
 type When string
+
+// The conditions of a step. The zero value means WhenSucceeded.
+const (
+	WhenSucceeded When = "succeeded"
+	WhenAlways    When = "always"
+	WhenFailed    When = "failed"
+)
+
+// Definition is a workflow to submit. A zero ID, Timeout or Retention gets its default.
+type Definition struct {
+	ID, Name           string
+	Timeout, Retention time.Duration
+	Steps              []Step
+}
+
+// Step is a job and its place in a workflow. The workflow replaces the job's id and adds to its meta.
+type Step struct {
+	Name, Process string
+	Needs         []string
+	When          When
+	core.Outgoing
+}
+
+func invalid(format string, args ...any) error { return host.Errorf(host.ErrInvalid, format, args...) }
+
+// StepError names the step in an error. An error without another class becomes host.ErrInvalid.
+func StepError(name string, err error) error {
+	if errors.Is(err, core.ErrTooLarge) || errors.Is(err, host.ErrUnknownProcess) {
+		return fmt.Errorf("step %s: %w", quote(name), err)
+	}
+	return invalid("step %s: %w", quote(name), err)
+}
+
+func quote(name string) string { return strconv.Quote(errtext.Cut(name, maxNameBytes)) }
+
+func checkName(what, name string) error {
+	if name == "" || len(name) > maxNameBytes || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return invalid("%s must have 1 to %d bytes of UTF-8 without control characters", what, maxNameBytes)
+	}
+	return nil
+}
+
+// prepared is a checked step in its stored form.
+type prepared struct {
+	plan
+	needs []string
+	job   string // the delay in microseconds, a space and the envelope
+}
+
+// prepare checks steps and puts each after those that it needs. It also returns the needs that are
+// not among the steps, each with a step that has it.
+func (w *Workflows) prepare(h *header, steps []Step) (ordered []prepared, outside map[string]string, err error) {
+	positions, needs := make(map[string]int, len(steps)), 0
+	for i, step := range steps {
+		_, repeated := positions[step.Name]
+		switch positions[step.Name], needs = i, needs+len(step.Needs); {
+		case repeated:
+			err = errors.New("another step has the same name")
+		case i == MaxSteps:
+			err = fmt.Errorf("a workflow has at most %d steps", MaxSteps)
+		case needs > MaxNeeds:
+			err = fmt.Errorf("the steps have more than %d needs in all: put one step between two large groups", MaxNeeds)
+		}
+		if err != nil {
+			return nil, nil, StepError(step.Name, err)
+		}
+	}
+	order, outside, err := sortSteps(steps, positions)
+	if err != nil {
+		return nil, nil, err
+	}
+	ordered = make([]prepared, len(order))
+	for i, position := range order {
+		if ordered[i], err = w.prepareStep(h, steps[position]); err != nil {
+			return nil, nil, StepError(steps[position].Name, err)
+		}
+	}
+	return ordered, outside, nil
+}
+
+func (w *Workflows) prepareStep(h *header, step Step) (p prepared, err error) {
+	process, err := w.service.Process(step.Process)
+	if err != nil {
+		return p, err
+	}
+	job, when := *step.Job, cmp.Or(step.When, WhenSucceeded)
+	switch {
+	case when != WhenSucceeded && when != WhenAlways && when != WhenFailed:
+		return p, fmt.Errorf("when must be succeeded, always or failed, not %s", quote(string(when)))
+	case duplicate.UniqueKey(&job) != "" || duplicate.DebounceKey(&job) != "":
+		return p, errors.New("a workflow step cannot be unique (meta.uniqueKey) or debounced (meta.debounceKey), because another job could take its place")
+	case step.Delay >= h.timeout:
+		return p, fmt.Errorf("its delay of %s is not less than the workflow's timeout of %s", step.Delay, h.timeout)
+	case process.Isolation == processes.IsolationOS && w.service.StateConfig().State.Transport == "":
+		return p, fmt.Errorf("process %s has isolation: os, whose children do not share state.store: memory", process.Name)
+	}
+	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name),
+		host.CheckPriority(process, &job), w.service.CheckJob(process, step.Outgoing)); err != nil {
+		return p, err
+	}
+	return prepared{plan{when: when, process: process.Name, name: step.Name, jobType: job.Type}, step.Needs, ""}.withJob(h, process, &job, step.Delay)
+}
+
+func (p prepared) withJob(h *header, process *config.Process, job *core.Job, delay time.Duration) (prepared, error) {
+	job.ID, job.Format = "", core.FormatJob
+	job.Meta.Delete("replayed", "trackingRev", needsMember, needsNextMember) // from a meta that a handler has copied
+	_ = job.Meta.Set(idMember, h.ID)                                         // strings always encode
+	_ = job.Meta.Set(stepMember, p.name)
+	if len(h.trace) > 0 && job.Meta.Get("traceparent") == nil {
+		for member, value := range h.trace {
+			_ = job.Meta.Set(member, value)
+		}
+	}
+	p.job = string(job.Append([]byte(micros(max(delay, 0)) + " ")))
+	return p, maxsize.Check(process.Name, len(p.job)+releaseBytes, process.MaxSize)
+}
+
+// sortSteps returns the positions of steps in dependency order, and otherwise in their own.
+func sortSteps(steps []Step, positions map[string]int) (order []int, outside map[string]string, err error) {
+	const onPath, sorted = 1, 2
+	type visit struct{ position, nextNeed int }
+	marks, outside := make([]byte, len(steps)), map[string]string{}
+	var path []visit
+	for start := range steps {
+		if marks[start] == 0 {
+			path, marks[start] = append(path, visit{start, 0}), onPath
+		}
+		for len(path) > 0 {
+			top := &path[len(path)-1]
+			step := &steps[top.position]
+			if top.nextNeed == len(step.Needs) {
+				order, marks[top.position], path = append(order, top.position), sorted, path[:len(path)-1]
+				continue
+			}
+			name := step.Needs[top.nextNeed]
+			top.nextNeed++
+			switch need, known := positions[name]; {
+			case !known:
+				outside[name] = cmp.Or(outside[name], step.Name)
+			case marks[need] == 0:
+				path, marks[need] = append(path, visit{need, 0}), onPath
+			case marks[need] == onPath:
+				var cycle []string
+				for _, v := range path[slices.IndexFunc(path, func(v visit) bool { return v.position == need }):] {
+					cycle = append(cycle, quote(steps[v.position].Name))
+				}
+				return nil, nil, StepError(name, errors.New("its needs form a cycle: "+errtext.Cut(strings.Join(append(cycle, quote(name)), " needs "), 1024)))
+			}
+		}
+	}
+	return order, outside, nil
+}
+
+// unknownNeed reports the first of the needs that prepare did not find.
+func unknownNeed(outside map[string]string, steps []Step) error {
+	need, hint := slices.Min(slices.Collect(maps.Keys(outside))), ""
+	var names []string
+	for _, step := range steps[:min(len(steps), 1000)] {
+		names = append(names, step.Name)
+	}
+	if near, ok := nearest.Of(errtext.Cut(need, maxNameBytes), names); ok {
+		hint = " (did you mean " + quote(near) + "?)"
+	}
+	return StepError(outside[need], fmt.Errorf("it needs %s, but no step has that name%s", quote(need), hint))
+}

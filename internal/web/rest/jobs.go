@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/goconsumer/consumer/internal/jobrequest"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -165,7 +166,7 @@ func reschedule(ctx context.Context, jobs *ops.Jobs, in *jobInput[timeChange]) e
 		return badRequest("give either at or delay_ms")
 	case at != nil:
 		return jobs.Reschedule(ctx, in.ID, *at)
-	case *delay > maxDelayMS:
+	case *delay > jobrequest.MaxDelayMS:
 		return badRequest("a delay of %d ms is not between 0 and 100 years", *delay)
 	default:
 		return jobs.Reschedule(ctx, in.ID, time.Now().Add(time.Duration(*delay)*time.Millisecond))

@@ -7,25 +7,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"math"
 	"slices"
-	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/jobrequest"
 	"github.com/goconsumer/consumer/processes"
-)
-
-const (
-	maxIDBytes = 255                                                // the longest AMQP message id
-	maxDelayMS = 100 * 365 * 24 * int64(time.Hour/time.Millisecond) // well within time.Duration
 )
 
 // priority is a level's name in any case, or a number.
@@ -46,13 +37,7 @@ func (priority) Schema(huma.Registry) *huma.Schema {
 	}
 }
 
-func (p priority) level() (core.Priority, error) {
-	level, ok := core.ParsePriority(strings.ToLower(string(p)))
-	if !ok {
-		return 0, badRequest("priority %q is not critical, high, medium, normal, low or a number", p)
-	}
-	return level, nil
-}
+func (p priority) level() (core.Priority, error) { return jobrequest.Priority(string(p)) }
 
 type newJob struct {
 	Type        string                     `json:"type" minLength:"1"`
@@ -152,36 +137,9 @@ func DecodeJob(body []byte, process *config.Process) (core.Outgoing, error) {
 }
 
 func (n newJob) job() (*core.Job, error) {
-	switch {
-	case n.DelayMS < 0 || n.DelayMS > maxDelayMS:
-		return nil, badRequest("a delay of %d ms is not between 0 and 100 years", n.DelayMS)
-	case n.MaxAttempts < 0 || n.MaxAttempts > math.MaxInt32:
-		return nil, badRequest("%d attempts is not between 0 and %d", n.MaxAttempts, math.MaxInt32)
-	case n.ID == "." || n.ID == ".." || n.ID == "/" || len(n.ID) > maxIDBytes:
-		return nil, badRequest("the id must be usable as a URL path segment and have at most %d bytes", maxIDBytes)
-	case !utf8.Valid(n.Payload):
-		return nil, badRequest("the payload is not valid UTF-8")
-	}
-	job, err := core.NewJob(n.Type, n.Payload)
-	if err != nil {
-		return nil, err
-	}
-	job.ID, job.MaxAttempts = cmp.Or(n.ID, job.ID), n.MaxAttempts
-	for _, key := range slices.Sorted(maps.Keys(n.Meta)) {
-		if err := ops.SetMeta(job, key, n.Meta[key]); err != nil {
-			return nil, err
-		}
-	}
-	if n.Priority != "" {
-		level, err := n.Priority.level()
-		if err == nil {
-			err = job.Meta.Set("priority", level.String())
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return job, nil
+	return jobrequest.Request{
+		Type: n.Type, ID: n.ID, Payload: n.Payload, Meta: n.Meta, Priority: string(n.Priority), DelayMS: n.DelayMS, MaxAttempts: n.MaxAttempts,
+	}.Job()
 }
 
 // destination is the named process, or else the only enabled one that takes the job's type.
@@ -189,16 +147,5 @@ func (a *API) destination(n newJob) (*config.Process, error) {
 	if n.Process != "" {
 		return a.configured(n.Process)
 	}
-	cfg := a.service.Config()
-	matches := func(pattern string) bool { return core.MatchType(pattern, n.Type) }
-	var found []*config.Process
-	for _, process := range cfg.Processes {
-		if process.Enabled && (len(process.Types) == 0 || slices.ContainsFunc(process.Types, matches)) {
-			found = append(found, process)
-		}
-	}
-	if len(found) != 1 {
-		return nil, badRequest("process is required, because %d processes take type %q: %s", len(found), n.Type, host.KnownProcesses(cfg))
-	}
-	return found[0], nil
+	return jobrequest.ProcessFor(a.service.Config(), n.Type)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/jobrequest"
 	"github.com/goconsumer/consumer/internal/units"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
@@ -128,7 +128,7 @@ func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinit
 		}
 	}
 	for key, value := range d.Meta {
-		if err := ops.SetMeta(&core.Job{}, key, value); err != nil {
+		if err := jobrequest.SetMeta(&core.Job{}, key, value); err != nil {
 			return scheduleStatus{}, err
 		}
 		entry.Meta[key] = value

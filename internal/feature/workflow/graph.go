@@ -1,0 +1,128 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+)
+
+const (
+	// foldAbove is the most steps of one shape that are drawn one by one.
+	foldAbove = 8
+	maxNodes  = 300
+)
+
+// vertex is a step while a graph is built. Its position in a slice is its index.
+type vertex struct {
+	plan
+	state StepState
+	needs string
+	shape int
+	node  int // 0 if it is omitted
+}
+
+// Graph reads every step of a workflow, and folds those of the same shape.
+func (w *Workflows) Graph(ctx context.Context, id string) (Graph, error) {
+	h, err := w.header(ctx, id)
+	if err != nil {
+		return Graph{}, err
+	}
+	rows, err := w.rows(ctx, h.run, allIndexes(h), "spe")
+	if err != nil {
+		return Graph{}, err
+	}
+	vertices := make([]vertex, 1, len(rows)+1)
+	for _, row := range rows {
+		if row[0] == "" {
+			return Graph{}, notFound(id)
+		}
+		vertices = append(vertices, vertex{plan: parsePlan(row[1]), state: stateOf(row[0]), needs: row[2]})
+	}
+	g := fold(vertices)
+	g.Edges = edgesOf(vertices)
+	return g, nil
+}
+
+// fold assigns the nodes. A step comes after its parent and its needs, so their shapes are known.
+func fold(vertices []vertex) Graph {
+	type shape struct {
+		when                    When
+		process, jobType, needs string
+		parent                  int
+	}
+	shapes, sizes := map[shape]int{}, map[int]int{}
+	for i := 1; i < len(vertices); i++ {
+		v := &vertices[i]
+		var needed []int
+		for need := range indexesOf(v.needs) {
+			needed = append(needed, vertices[need].shape)
+		}
+		slices.Sort(needed)
+		key := shape{v.when, v.process, v.jobType, formatRanges(slices.Compact(needed)), vertices[v.parent].shape}
+		v.shape = cmp.Or(shapes[key], len(shapes)+1)
+		shapes[key] = v.shape
+		sizes[v.shape]++
+	}
+	g, folded := Graph{Nodes: []Node{}}, map[int]int{}
+	for i := 1; i < len(vertices); i++ {
+		v := &vertices[i]
+		if v.node = folded[v.shape]; v.node == 0 && len(g.Nodes) < maxNodes {
+			v.node = len(g.Nodes) + 1
+			g.Nodes = append(g.Nodes, Node{ID: v.node, Name: v.name, Process: v.process, Type: v.jobType, When: v.when})
+		}
+		if v.node == 0 {
+			g.Omitted++
+			continue
+		}
+		if g.Nodes[v.node-1].Counts.add(v.state, 1); sizes[v.shape] > foldAbove {
+			folded[v.shape] = v.node
+		}
+	}
+	return g
+}
+
+// edgesOf draws the edge from a step that has added steps from the last of those instead.
+func edgesOf(vertices []vertex) []Edge {
+	followed, follows := make([]bool, len(vertices)), make([]bool, len(vertices)) // by or after a sibling
+	for i, v := range vertices {
+		for need := range indexesOf(v.needs) {
+			if vertices[need].parent == v.parent {
+				followed[need], follows[i] = true, true
+			}
+		}
+	}
+	ends := map[int]map[int]bool{} // by step: the nodes of the last steps that it has added
+	endsOf := func(i int) []int {
+		if len(ends[i]) > 0 {
+			return slices.Collect(maps.Keys(ends[i]))
+		}
+		return []int{vertices[i].node}
+	}
+	for i, v := range slices.Backward(vertices) {
+		if v.parent == 0 || followed[i] || v.node == 0 {
+			continue
+		}
+		if ends[v.parent] == nil {
+			ends[v.parent] = map[int]bool{}
+		}
+		for _, node := range endsOf(i) {
+			ends[v.parent][node] = true
+		}
+	}
+	edges := map[Edge]bool{}
+	for i, v := range vertices {
+		if !follows[i] {
+			edges[Edge{vertices[v.parent].node, v.node, true}] = true
+		}
+		for need := range indexesOf(v.needs) {
+			for _, node := range endsOf(need) {
+				edges[Edge{node, v.node, false}] = true
+			}
+		}
+	}
+	maps.DeleteFunc(edges, func(e Edge, _ bool) bool { return e.From == 0 || e.To == 0 || e.From == e.To })
+	sorted := slices.AppendSeq([]Edge{}, maps.Keys(edges))
+	slices.SortFunc(sorted, func(a, b Edge) int { return cmp.Or(a.To-b.To, a.From-b.From) })
+	return sorted
+}

@@ -1,0 +1,6 @@
+-- Continues the work of the runs whose lease the caller holds.
+for _, run in ipairs({...}) do
+  local w = open(run)
+  if w then w.owner = true end
+end
+return advanceAll()

@@ -1,0 +1,12 @@
+-- Ends the leases of published steps, or makes them due again after a delay in microseconds.
+local process, delay = ...
+local outbox, entries = key .. ':outbox:' .. process, {select(3, ...)}
+if delay == '' then
+  redis.call('ZREM', outbox, unpack(entries))
+  return {}
+end
+local due = string.format('%.0f', now() + delay)
+for _, entry in ipairs(entries) do
+  if redis.call('ZSCORE', outbox, entry) then write('ZADD', outbox, due, entry) end
+end
+return {}

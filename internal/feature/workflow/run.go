@@ -1,0 +1,234 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"iter"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/stepctx"
+	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// Members of meta that only handlers in other languages get, and their limits.
+const (
+	needsMember     = "workflowNeeds"
+	needsNextMember = "workflowNeedsNext"
+
+	maxInlineNeeds = 10_000
+	maxInlineBytes = 4 << 20
+)
+
+// Run is one delivery of a step's job, and what its handler can do with the workflow.
+type Run struct {
+	workflows *Workflows
+	ref
+	job      *core.Job
+	revision string
+
+	// Owned by the stage.
+	admitted bool   // it is registered
+	refusal  string // why the store refused it
+
+	mu      sync.Mutex
+	ctx     context.Context // the handler's, as outer middleware made it; nil until it starts
+	started time.Time
+	result  string
+	steps   json.RawMessage // from a reply
+	failure error           // replaces a success
+}
+
+// RunOf returns the run of the step that ctx's handler runs, or nil.
+func RunOf(ctx context.Context) *Run {
+	r, _ := stepctx.From(ctx).(*Run)
+	return r
+}
+
+func (w *Workflows) middleware(next core.Handler) core.Handler {
+	return func(ctx context.Context, job *core.Job) error {
+		r := w.registered(ctx, job)
+		if r == nil {
+			return next(ctx, job)
+		}
+		r.mu.Lock()
+		r.ctx, r.started = ctx, time.Now()
+		r.mu.Unlock()
+		if err := next(core.WithReporter(context.WithValue(ctx, stepctx.Key{}, r), reporter{r, ctx}), job); err != nil {
+			return err
+		}
+		return r.afterSuccess(ctx)
+	}
+}
+
+// afterSuccess adds the steps of a reply. The handler's work is done, so it waits through an outage.
+func (r *Run) afterSuccess(ctx context.Context) error {
+	r.mu.Lock()
+	object, err := r.steps, r.failure
+	r.mu.Unlock()
+	var steps []Step
+	if err == nil && object != nil && string(object) != "null" {
+		steps, err = r.workflows.ParseSteps(object)
+	}
+	if err != nil {
+		return core.Fail(err)
+	}
+	for err = r.Add(ctx, steps); errors.Is(err, core.ErrUnavailable); err = r.Add(ctx, steps) {
+		if core.RestartTimeout(ctx); !wait.Sleep(ctx, outageDelay) {
+			return ctx.Err()
+		}
+	}
+	return err
+}
+
+// reporter keeps the result, and passes all reports on to tracking.
+type reporter struct {
+	run   *Run
+	outer context.Context
+}
+
+func (r reporter) Progress(done, total int64, data json.RawMessage) {
+	core.ReportProgress(r.outer, done, total, data)
+}
+
+func (r reporter) Log(line string) { core.ReportLog(r.outer, line) }
+
+func (r reporter) Result(value json.RawMessage) {
+	core.ReportResult(r.outer, value)
+	err := checkResult(value)
+	r.run.mu.Lock()
+	defer r.run.mu.Unlock()
+	if r.run.failure = err; err == nil {
+		r.run.result = string(value)
+	}
+}
+
+func checkResult(value json.RawMessage) error {
+	switch {
+	case len(value) > MaxResultSize:
+		return host.Errorf(core.ErrTooLarge, "the result has %d bytes, and that of a workflow step may have %d", len(value), MaxResultSize)
+	case len(value) > 0 && (!json.Valid(value) || !utf8.Valid(value)):
+		return invalid("the result is not valid JSON in UTF-8")
+	}
+	return nil
+}
+
+// Names returns the id of the workflow and the name of the step.
+func (r *Run) Names() (workflowID, step string) {
+	return r.job.Meta.String(idMember), r.job.Meta.String(stepMember)
+}
+
+// Add adds steps that follow this one.
+func (r *Run) Add(ctx context.Context, steps []Step) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	h, err := r.header(ctx)
+	if err == nil {
+		err = r.workflows.add(ctx, h, number(r.index), steps)
+	}
+	return AsResult(err)
+}
+
+// Result returns the result of a step that has succeeded, or nil if it has none.
+func (r *Run) Result(ctx context.Context, name string) (json.RawMessage, error) {
+	id, _ := r.Names()
+	index, err := r.workflows.indexOf(ctx, &header{Status: Status{ID: id}, run: r.run}, name)
+	if err != nil {
+		return nil, AsResult(err)
+	}
+	rows, err := r.workflows.rows(ctx, r.run, []int{index}, "sr")
+	switch {
+	case err != nil:
+		return nil, AsResult(err)
+	case stateOf(rows[0][0]) != StepSucceeded:
+		return nil, host.Errorf(tracking.ErrWrongState, "step %s has no result, because its state is %s", quote(name), stateOf(rows[0][0]))
+	case rows[0][1] == "":
+		return nil, nil
+	}
+	return json.RawMessage(rows[0][1]), nil
+}
+
+// Needs yields the steps that this one needs and those that they have added, without their own needs.
+func (r *Run) Needs(ctx context.Context) iter.Seq2[StepStatus, error] {
+	return func(yield func(StepStatus, error) bool) {
+		indexes, err := r.workflows.neededBy(ctx, r.run, number(r.index))
+		if err == nil {
+			err = r.workflows.scan(ctx, r.run, indexes, true, func(s storedStep) bool { return yield(s.StepStatus, nil) })
+		}
+		if err != nil {
+			yield(StepStatus{}, AsResult(err))
+		}
+	}
+}
+
+func (r *Run) header(ctx context.Context) (*header, error) {
+	id, _ := r.Names()
+	h, err := r.workflows.header(ctx, id)
+	if err == nil && h.run != r.run {
+		return nil, notFound(id)
+	}
+	return h, err
+}
+
+// AsResult classifies an error that a handler may return. An outage uses no attempt, and an invalid
+// request is not repeated.
+func AsResult(err error) error {
+	switch {
+	case errors.Is(err, context.Canceled):
+	case errors.Is(err, core.ErrUnavailable):
+		return core.Postpone(outageDelay, err)
+	case errors.Is(err, host.ErrInvalid), errors.Is(err, host.ErrUnknownProcess), errors.Is(err, core.ErrTooLarge):
+		return core.Fail(err)
+	}
+	return err
+}
+
+// Describe implements stepctx.Step.
+func (r *Run) Describe(ctx context.Context, job *core.Job) (*core.Job, error) {
+	type outcome struct {
+		State  StepState       `json:"state"`
+		Result json.RawMessage `json:"result,omitempty"`
+		Error  string          `json:"error,omitempty"`
+	}
+	described, object, count, previous := *job, []byte{'{'}, 0, ""
+	for step, err := range r.Needs(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if count++; count > maxInlineNeeds || len(object)+len(step.Result) > maxInlineBytes {
+			last, _ := refOf(previous)
+			_ = described.Meta.Set(needsNextMember, last.index) // a string always encodes
+			break
+		}
+		member, err := json.Marshal(map[string]outcome{step.Name: {step.State, step.Result, step.Error}})
+		if err != nil {
+			return nil, err
+		}
+		if count > 1 {
+			object = append(object, ',')
+		}
+		object, previous = append(object, member[1:len(member)-1]...), step.JobID
+	}
+	return &described, described.Meta.Set(needsMember, append(object, '}'))
+}
+
+// AddOnSuccess implements stepctx.Step.
+func (r *Run) AddOnSuccess(steps json.RawMessage) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.steps = steps
+}
+
+// FailOnSuccess implements stepctx.Step.
+func (r *Run) FailOnSuccess(cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failure = cmp.Or(r.failure, cause)
+}

@@ -1,0 +1,174 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracing"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/jobrequest"
+	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+const runLength = 20
+
+// Submit stores a workflow and publishes its first steps. It changes nothing if the id is stored.
+// Once the workflow is stored there is no error, because hosts publish what is left.
+func (w *Workflows) Submit(ctx context.Context, d Definition) (id string, created bool, err error) {
+	defaults := w.service.Config().Workflows
+	id = cmp.Or(d.ID, "workflow"+strings.TrimPrefix(core.NewID(), "job"))
+	h := &header{Status: Status{ID: id}, run: newRun(), timeout: cmp.Or(d.Timeout, defaults.Timeout, config.DefaultWorkflowTimeout)}
+	retention := cmp.Or(d.Retention, defaults.Retention, config.DefaultWorkflowRetention)
+	if err := cmp.Or(checkName("the id", id), jobrequest.CheckID(id), checkName("the name", cmp.Or(d.Name, id))); err != nil {
+		return "", false, invalid("%w", err)
+	}
+	if min(h.timeout, retention) < time.Millisecond || max(h.timeout, retention) > maxDuration {
+		return "", false, invalid("the timeout and the retention must be between 1 ms and 10 years")
+	}
+	trace, endSpan := tracing.StartWorkflow(ctx, w.service, id, d.Name)
+	defer endSpan()
+	h.trace = trace
+	steps, outside, err := w.prepare(h, d.Steps)
+	if err == nil && len(outside) > 0 {
+		err = unknownNeed(outside, d.Steps)
+	}
+	if err != nil {
+		return "", false, err
+	}
+	stored, _ := json.Marshal(info{d.Name, trace}) // strings always encode
+	e, err := w.write(ctx, h, 0, steps, map[string]int{}, []string{id, string(stored), micros(h.timeout), micros(retention)})
+	notify.Wake(w.changed)
+	switch {
+	case err != nil:
+		return id, false, err
+	case e.refused() == "exists":
+		return id, false, nil
+	case e.refused() != "":
+		return id, false, host.Errorf(core.ErrUnavailable, "the submission stalled for a minute and was deleted: submit it again")
+	}
+	w.drive(ctx, e)
+	return id, true, nil
+}
+
+func newRun() string {
+	var random [runLength / 2]byte
+	_, _ = rand.Read(random[:]) // never fails
+	return hex.EncodeToString(random[:])
+}
+
+// Add adds steps to the running step named parent. It ignores those that parent has added before.
+func (w *Workflows) Add(ctx context.Context, id, parent string, steps []Step) error {
+	h, err := w.header(ctx, id)
+	if err != nil {
+		return err
+	}
+	index, err := w.indexOf(ctx, h, parent)
+	if err != nil {
+		return err
+	}
+	return w.add(ctx, h, index, steps)
+}
+
+func (w *Workflows) add(ctx context.Context, h *header, parent int, steps []Step) error {
+	ordered, outside, err := w.prepare(h, steps)
+	if err != nil {
+		return err
+	}
+	for {
+		fresh, indexes, err := w.resolve(ctx, h, parent, ordered, outside)
+		if err != nil || len(fresh) == 0 {
+			return err
+		}
+		e, err := w.write(ctx, h, parent, fresh, indexes, make([]string, 4))
+		switch e.refused() {
+		case "":
+			return err
+		case "too many":
+			return StepError(fresh[len(fresh)-1].name, fmt.Errorf("a workflow has at most %d steps", MaxSteps))
+		case "not running":
+			return host.Errorf(tracking.ErrWrongState, "only a running step can add steps")
+		case "missing":
+			return notFound(h.ID)
+		}
+		// A name was stored meanwhile, so the next round has fewer steps or an error.
+	}
+}
+
+// resolve returns the steps that are not stored yet, and the indexes of the stored ones that they may need.
+func (w *Workflows) resolve(ctx context.Context, h *header, parent int, steps []prepared, outside map[string]string) (fresh []prepared, indexes map[string]int, err error) {
+	names := slices.Sorted(maps.Keys(outside))
+	for _, step := range steps {
+		names = append(names, step.name)
+	}
+	stored, err := w.lookUp(ctx, h.run, names)
+	if err != nil {
+		return nil, nil, err
+	}
+	indexes = map[string]int{}
+	for _, name := range names {
+		s, exists := stored[name]
+		switch neededBy, isNeed := outside[name]; {
+		case !exists && isNeed:
+			return nil, nil, unknownNeed(map[string]string{name: neededBy}, nil)
+		case !exists:
+		case s.parent == parent, isNeed && strings.HasPrefix(s.record, "Sy"):
+			indexes[name] = s.index
+		case !isNeed:
+			return nil, nil, StepError(name, errors.New("the workflow has a step of that name, which this step did not add"))
+		case s.index != parent: // waiting for any other step could form a cycle
+			return nil, nil, StepError(neededBy, fmt.Errorf("it needs %s, which this step did not add and which has not succeeded with all its added steps", quote(name)))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(steps), func(s prepared) bool { return indexes[s.name] > 0 }), indexes, nil
+}
+
+// write stores steps in as many calls as they need, and returns the effects of the last. indexes has
+// the stored steps. submission has the id, info, timeout and retention of a new workflow.
+func (w *Workflows) write(ctx context.Context, h *header, parent int, steps []prepared, indexes map[string]int, submission []string) (effects, error) {
+	for {
+		n := nextCall(steps, func(s prepared) int { return len(s.job) + 10*len(s.needs) })
+		isLast, own := "", make(map[string]int, n)
+		if n == len(steps) {
+			isLast = "1"
+		}
+		args := append(append(make([]string, 0, 8+5*n), h.run, strconv.Itoa(parent), strconv.Itoa(MaxSteps-(len(steps)-n))), submission...)
+		args = append(args, isLast)
+		for i, step := range steps[:n] {
+			step.parent, own[step.name] = parent, i+1
+			args = append(args, step.name, step.plan.String(), step.job, rangesOf(step.needs, indexes), rangesOf(step.needs, own))
+		}
+		e, err := w.change(ctx, addScript, args...)
+		if err != nil || e.refused() != "" || isLast != "" {
+			return e, err
+		}
+		for name, position := range own {
+			indexes[name] = number(e.other[0][1]) + position
+		}
+		steps, submission[1] = steps[n:], "" // only the first call creates the run
+	}
+}
+
+// rangesOf formats those of the needs that have an index.
+func rangesOf(needs []string, indexes map[string]int) string {
+	var found []int
+	for _, name := range needs {
+		if index, ok := indexes[name]; ok {
+			found = append(found, index)
+		}
+	}
+	slices.Sort(found)
+	return formatRanges(slices.Compact(found))
+}

@@ -1,0 +1,36 @@
+// Package stepctx lets the handlers for other languages reach the workflow step that they run.
+package stepctx
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Step is one run of a workflow step.
+type Step interface {
+	// Describe returns a copy of job whose meta has the outcomes of the steps that it needs.
+	Describe(ctx context.Context, job *core.Job) (*core.Job, error)
+	// AddOnSuccess notes the steps of a reply. It does not block.
+	AddOnSuccess(steps json.RawMessage)
+	// FailOnSuccess makes the step a dead letter if its handler succeeds.
+	FailOnSuccess(cause error)
+}
+
+// Key is the context key of the Step.
+type Key struct{}
+
+// From returns the step that ctx's handler runs, or nil.
+func From(ctx context.Context) Step {
+	step, _ := ctx.Value(Key{}).(Step)
+	return step
+}
+
+// Describe is Step.Describe for a job that may not be a step.
+func Describe(ctx context.Context, job *core.Job) (*core.Job, error) {
+	if step := From(ctx); step != nil {
+		return step.Describe(ctx, job)
+	}
+	return job, nil
+}

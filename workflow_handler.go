@@ -1,0 +1,80 @@
+package consumer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// ErrNotAStep means that the calling handler does not run a step of a workflow.
+var ErrNotAStep = errors.New("the job is not a workflow step")
+
+// StepFrom returns the workflow and the step that the calling handler runs.
+func StepFrom(ctx context.Context) (workflowID, name string, ok bool) {
+	if run := workflow.RunOf(ctx); run != nil {
+		workflowID, name = run.Names()
+		return workflowID, name, true
+	}
+	return "", "", false
+}
+
+// SetResult sets the result of the calling handler's job to value as JSON. If the job is a step and
+// succeeds, later steps can read it. Tracking stores it too. The last call counts.
+func SetResult(ctx context.Context, value any) error {
+	raw, err := json.Marshal(value)
+	if err != nil {
+		return Fail(fmt.Errorf("encode the result: %w", err))
+	}
+	core.ReportResult(ctx, raw)
+	return nil
+}
+
+// StepResult returns the result of a step of the calling handler's workflow. It is the zero value
+// if that step succeeded without one, and tracking.ErrWrongState if it has not succeeded.
+//
+// If a handler returns the error of StepResult, [NeededSteps] or [AddSteps], an outage of the store
+// uses no attempt, and an invalid request makes the job a dead letter at once.
+func StepResult[T any](ctx context.Context, name string) (result T, err error) {
+	run := workflow.RunOf(ctx)
+	if run == nil {
+		return result, Fail(ErrNotAStep)
+	}
+	raw, err := run.Result(ctx, name)
+	if raw == nil {
+		return result, err
+	}
+	if err := json.Unmarshal(raw, &result); err != nil {
+		return result, Fail(fmt.Errorf("decode the result of step %q: %w", name, err))
+	}
+	return result, nil
+}
+
+// NeededSteps yields the steps that the calling handler's step needs, and those that they have added,
+// with their states, errors and results. It leaves Needs, NeedCount and AddedBy empty.
+func NeededSteps(ctx context.Context) iter.Seq2[StepStatus, error] {
+	if run := workflow.RunOf(ctx); run != nil {
+		return run.Needs(ctx)
+	}
+	return func(yield func(StepStatus, error) bool) { yield(StepStatus{}, Fail(ErrNotAStep)) }
+}
+
+// AddSteps adds steps to the calling handler's workflow. They need the calling step, and the steps
+// that need it also wait for them. Names that this step has added before, for example in an
+// earlier attempt, are ignored.
+func AddSteps(ctx context.Context, steps Steps) error {
+	run := workflow.RunOf(ctx)
+	if run == nil {
+		return Fail(ErrNotAStep)
+	}
+	built, err := buildSteps(host.FromContext(ctx), steps)
+	if err != nil {
+		return workflow.AsResult(err)
+	}
+	return run.Add(ctx, built)
+}
