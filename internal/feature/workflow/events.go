@@ -94,6 +94,14 @@ func (w *Workflows) SetResult(ctx context.Context, jobID string, value json.RawM
 	if err := checkResult(value); err != nil {
 		return err
 	}
+	switch rows, err := w.rows(ctx, r.run, []int{number(r.index)}, "s"); {
+	case err != nil:
+		return err
+	case rows[0][0] == "":
+		return host.Errorf(tracking.ErrNotFound, "no workflow has a step with the job id %s", quote(jobID))
+	case stateOf(rows[0][0]) != StepRunning && stateOf(rows[0][0]) != StepQueued:
+		return host.Errorf(tracking.ErrWrongState, "the state of job %s's step is %s", quote(jobID), stateOf(rows[0][0]))
+	}
 	return w.record(ctx, []event{{ref: r, kind: "V", result: string(value)}})
 }
 

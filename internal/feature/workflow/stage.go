@@ -76,7 +76,8 @@ func (w *Workflows) admitPart(ctx context.Context, tickets []*core.Ticket) error
 
 // result is the outcome of a job that the store has refused.
 func (r refusal) result(job *core.Job) error {
-	switch id := quote(job.Meta.String(idMember)); r.why {
+	id := quote(job.Meta.String(idMember))
+	switch r.why {
 	case "missing":
 		return core.Fail(fmt.Errorf("workflow %s is not in the state store: its retention has passed, or the store has lost it or is another one", id))
 	case "succeeded":
@@ -88,7 +89,7 @@ func (r refusal) result(job *core.Job) error {
 	case "ended":
 		return core.Discard(fmt.Errorf("this step of workflow %s has already failed or was cancelled", id))
 	}
-	return core.Discard(fmt.Errorf("superseded by a later job for this step of workflow %s", quote(job.Meta.String(idMember))))
+	return core.Discard(fmt.Errorf("superseded by a later job for this step of workflow %s", id))
 }
 
 // release marks admitted steps as queued again.

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// idRoute splits an escaped path at the start of a job id.
-var idRoute = regexp.MustCompile(`^(/api/v1/jobs/|/api/v1/processes/[^/]+/dead-letters/|/kue/job/|/kue/inactive/)(.+)$`)
+// idRoute splits an escaped path at the start of a job or workflow id.
+var idRoute = regexp.MustCompile(`^(/api/v1/jobs/|/api/v1/workflows/|/api/v1/processes/[^/]+/dead-letters/|/kue/job/|/kue/inactive/)(.+)$`)
 
 // maxSuffixSegments is the longest part of a route after its id, as in /state/{state}.
 const maxSuffixSegments = 2
