@@ -76,6 +76,15 @@ var walk = []struct{ operation, id, body, want string }{
 	{"cancel-jobs", "", `{"type":"none"}`, `{"done":0}`},
 	{"remove-jobs", "", `{"type":"none"}`, `{"done":0}`},
 	{"empty-queue", "", `{"dry_run":true}`, `{"failed":0}`},
+	{"submit-workflow", "", `{"id":"w","steps":{"a":{"type":"sms","payload":{"steps":1}}}}`, `{"id":"w","created":true}`},
+	{"add-workflow-steps", "w", `{"parent":"a","steps":{"b":{"type":"sms"}}}`, `{"counts":{"total":2}}`},
+	{"get-workflow", "w", "", `{"state":"running"}`},
+	{"list-workflow-steps", "w", "", `{"steps":[{"name":"a"},{"name":"b","added_by":"a"}]}`},
+	{"get-workflow-graph", "w", "", `{"edges":[{"added":true}]}`},
+	{"cancel-workflow", "w", `{"force":true}`, `{"id":"w"}`},
+	{"wait-for-workflow", "w", "", `{"state":"cancelled"}`},
+	{"list-workflows", "", "", `{"workflows":[{"id":"w"}]}`},
+	{"retry-workflow", "w", "", `{"state":"running"}`},
 	{"get-history", "", "", `{"range":"1h"}`},
 	{"get-info", "", "", `{"tracking":true,"read_only":false}`},
 	{"get-stats", "", "", `{"processes":[{"dead":0}]}`},
@@ -115,6 +124,9 @@ func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 		delete(untested, step.operation)
 		if strings.HasSuffix(step.operation, "-schedule") {
 			name = "yearly"
+		}
+		if step.operation == "add-workflow-steps" {
+			s.await("/api/v1/workflows/w", `{"counts":{"running":1}}`)
 		}
 		response := s.send(op.route(name, step.id), step.body)
 		kind, body := response.Header.Get("Content-Type"), ""

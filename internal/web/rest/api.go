@@ -69,6 +69,7 @@ func New(opts Options) *API {
 		a.addFailures()
 		a.addBulk()
 		a.addLimits()
+		a.addWorkflows()
 		a.addKue()
 	}
 	return a
@@ -91,6 +92,7 @@ func humaConfig(prefix string) huma.Config {
 	cfg.Formats = map[string]huma.Format{"application/json": format, "json": format}
 	cfg.Transformers = []huma.Transformer{explainProblem}
 	cfg.Servers = []*huma.Server{{URL: cmp.Or(prefix, "/")}}
+	cfg.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	cfg.Components.SecuritySchemes = map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer"}}
 	cfg.Security = []map[string][]string{{"token": {}}}
 	return cfg

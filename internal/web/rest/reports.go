@@ -3,8 +3,13 @@ package rest
 import (
 	"context"
 	"encoding/json"
+	"errors"
 
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 type progressReport struct {
@@ -31,8 +36,30 @@ func (a *API) addReports() {
 		func(ctx context.Context, jobs *ops.Jobs, in *jobInput[logReport]) error {
 			return jobs.AddLog(ctx, in.ID, in.Body.Text)
 		})
-	changeJob(a, operation("PUT /jobs/{id}/result", "set-job-result", "Store an unfinished job's result"),
-		func(ctx context.Context, jobs *ops.Jobs, in *jobInput[resultReport]) error {
-			return jobs.SetResult(ctx, in.ID, in.Body.Result)
+	huma.Register(a.huma, operation("PUT /jobs/{id}/result", "set-job-result", "Store an unfinished job's result"),
+		func(ctx context.Context, in *jobInput[resultReport]) (*none, error) {
+			if err := a.setResult(ctx, in); err != nil {
+				return nil, problemOf(err)
+			}
+			return &none{}, nil
 		})
+}
+
+// setResult stores the result in the job's record and, for a step, in its workflow.
+func (a *API) setResult(ctx context.Context, in *jobInput[resultReport]) error {
+	workflows, err := workflow.Of(a.service)
+	isStep := err == nil && workflow.IsStepID(in.ID)
+	if isStep {
+		if err := workflows.SetResult(ctx, in.ID, in.Body.Result); err != nil {
+			return err
+		}
+	}
+	jobs, err := ops.JobsOf(a.service)
+	if err == nil {
+		err = scoped(jobs, in).SetResult(ctx, in.ID, in.Body.Result)
+	}
+	if isStep && (errors.Is(err, tracking.ErrDisabled) || errors.Is(err, tracking.ErrInvalid)) {
+		return nil // a step needs no tracking, and its result may exceed tracking.max_value_size
+	}
+	return err
 }

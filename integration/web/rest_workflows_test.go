@@ -1,0 +1,168 @@
+package web
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/processes/admin"
+)
+
+const (
+	submitRoute = "POST /api/v1/workflows"
+	heldStep    = `{"type":"t","payload":{"steps":1}}` // runs until site.steps has a value
+	delayedStep = `{"type":"t","delay_ms":3600000}`
+)
+
+// stepsOf follows the cursors of a listing of steps.
+func (c client) stepsOf(id, query string) (all []workflow.StepStatus) {
+	c.t.Helper()
+	for cursor := ""; ; {
+		page := decode[workflow.StepPage](c.t, c.call("GET /api/v1/workflows/"+id+"/steps?"+query+"&cursor="+url.QueryEscape(cursor), "", 200))
+		if all, cursor = append(all, page.Steps...), page.Next; cursor == "" {
+			return all
+		}
+	}
+}
+
+func stepNames(steps []workflow.StepStatus) (names []string) {
+	for _, step := range steps {
+		names = append(names, step.Name)
+	}
+	return names
+}
+
+func TestWorkflowIsSubmittedExtendedAndAwaitedOverREST(t *testing.T) {
+	t.Parallel()
+	for name, config := range map[string]string{"WithTracking": withTracking + withSchedule, "WithoutTracking": withSchedule} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startSite(t, redisLab(t, config), admin.HandlerOptions{})
+			const path = "/api/v1/workflows/w"
+			definition := `{"id":"w","steps":{"first":` + heldStep + `,"last":{"type":"t","needs":["first"]}}}`
+			s.call(submitRoute, definition, 201)
+			s.expect(submitRoute, definition, `{"id":"w","created":false}`)
+			s.await(path, `{"counts":{"running":1,"waiting":1}}`)
+			s.expect("GET "+path+"/wait?timeout_ms=1", "", `{"state":"running"}`)
+
+			// The result is larger than tracking.max_value_size.
+			result, setResult := `[9007199254740993,"`+strings.Repeat("x", 100_000)+`"]`, "PUT /api/v1/jobs/"+s.stepsOf("w", "name=first")[0].JobID+"/result"
+			s.call(setResult, `{"result":`+result+`}`, 204)
+			for range 2 {
+				s.expect("POST "+path+"/steps", `{"parent":"first","steps":{"added":{"type":"u","payload":{"say":"hi"}}}}`, `{"counts":{"total":3}}`)
+			}
+			s.steps <- struct{}{}
+			s.await(path+"/wait", `{"state":"succeeded","counts":{"succeeded":3}}`)
+			s.call(setResult, `{"result":1}`, 409)
+			needed := s.stepsOf("w", "needed_by=last&results=true&limit=1")
+			if len(needed) != 2 || string(needed[0].Result) != result || string(needed[1].Result) != `"hi"` {
+				t.Errorf("the needed steps are %.200s", encode(needed))
+			}
+			s.expect("GET "+path+"/steps?type=u", "", `{"steps":[{"name":"added","added_by":"first","result":null}]}`)
+			s.expect("GET "+path+"/steps?state=failed", "", `{"steps":[]}`)
+			s.expect("GET /api/v1/workflows?state=failed", "", `{"workflows":[],"totals":{"succeeded":1}}`)
+		})
+	}
+}
+
+func TestWorkflowDefinitionKeepsItsOrderAndNumbers(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	const payload = `{"z":9007199254740993,"a":1.10}`
+	s.call(submitRoute, `{"id":"w","timeout_ms":3.6e6,"steps":{"payload":{"type":"t","delay_ms":3600000.0,"meta":[],"payload":`+payload+`},
+		"9":`+delayedStep+`,"meta":`+delayedStep+`,"1":`+delayedStep+`}}`, 201)
+	steps := s.stepsOf("w", "")
+	if got := stepNames(steps); !slices.Equal(got, []string{"payload", "9", "meta", "1"}) {
+		t.Fatalf("the order is %v", got)
+	}
+	s.awaitState(steps[0].JobID, "delayed")
+	if got := s.call("GET /api/v1/jobs/"+steps[0].JobID, "", 200); !strings.Contains(got, payload) {
+		t.Errorf("the payload changed: %s", got)
+	}
+}
+
+func TestLargeWorkflowFitsIntoOneRequest(t *testing.T) {
+	t.Parallel()
+	s, members := newSite(t), e2e.Sized(6000, 100_000) // above the limits of other routes
+	var body strings.Builder
+	body.WriteString(`{"id":"w","steps":{"first":` + delayedStep)
+	for i := range members {
+		fmt.Fprintf(&body, `,"member-%d":{"type":"t","needs":["first"],"payload":{"text":"%0150[1]d"}}`, i)
+	}
+	s.call(submitRoute, body.String()+"}}", 201)
+	s.expect("GET /api/v1/workflows/w/graph", "", fmt.Sprintf(`{"nodes":[{"name":"first"},{"counts":{"waiting":%d}}]}`, members))
+}
+
+func TestBadWorkflowRequestsNameTheCauseAndChangeNothing(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.call(submitRoute, `{"id":"w","steps":{"first":`+heldStep+`,"last":{"type":"t","needs":["first"]}}}`, 201)
+	const path, add = "/api/v1/workflows/w", "POST /api/v1/workflows/w/steps"
+	s.await(path, `{"counts":{"running":1}}`)
+	snapshot := func() string { return s.call("GET /api/v1/workflows", "", 200) + encode(s.stepsOf("w", "")) }
+	before := snapshot()
+	after := func(step string) string { return `{"steps":{"good":{"type":"t"},"odd":` + step + `}}` }
+	for _, c := range []struct {
+		route, body string
+		status      int
+		causes      string
+	}{
+		{submitRoute, ``, 400, "body"},
+		{submitRoute, `{"steps":`, 400, "JSON"},
+		{submitRoute, `{"step":{}}`, 400, "step"},
+		{submitRoute, `{"steps":{"a":{"type":"t"}},"steps":{"b":{"type":"t"}}}`, 400, "steps"},
+		{submitRoute, after(`{"type":"t"},"odd":{"type":"t"}`), 400, "odd"},
+		{submitRoute, after(`{}`), 400, "odd type"},
+		{submitRoute, after(`{"type":"t","process":"plya"}`), 404, "odd plya"},
+		{submitRoute, after(`{"type":"t","need":["good"]}`), 400, "odd need"},
+		{submitRoute, after(`{"type":"t","needs":["nobody"]}`), 400, "odd nobody"},
+		{submitRoute, after(`{"type":"t","needs":["odd"]}`), 400, "odd"},
+		{submitRoute, after(`{"type":"t","when":"often"}`), 400, "odd often"},
+		{submitRoute, after(`{"type":"t","payload":["` + strings.Repeat("x", 2<<20) + `"]}`), 413, "odd"},
+		{submitRoute, strings.Repeat(" ", 32<<20+1), 413, "limit"},
+		{add, `{"parent":`, 400, "JSON"},
+		{add, `[]`, 400, "object"},
+		{add, `{"parent":"first"}`, 400, "steps"},
+		{add, `{"parent":7,"steps":{}}`, 400, "parent"},
+		{add, `{"parent":"first","steps":{},"steps":{}}`, 400, "repeated"},
+		{add, `{"parent":"first","steps":{"last":{"type":"t"}}}`, 400, "last"},
+		{add, `{"parent":"last","steps":{"new":{"type":"t"}}}`, 409, "last"},
+		{add, `{"parent":"nobody","steps":{"new":{"type":"t"}}}`, 404, "nobody"},
+		{"GET /api/v1/workflows?state=done", "", 422, "state"},
+		{"GET /api/v1/workflows?cursor=x", "", 400, "cursor"},
+		{"GET /api/v1/workflows/missing/wait", "", 404, "missing"},
+		{"GET /api/v1/workflows/missing/graph", "", 404, "missing"},
+		{"POST /api/v1/workflows/missing/cancel", "", 404, "missing"},
+		{"GET " + path + "/steps?name=nobody", "", 404, "nobody"},
+		{"GET " + path + "/steps?cursor=x", "", 400, "cursor"},
+		{"GET " + path + "/steps?limit=1001", "", 422, "limit"},
+		{"POST " + path + "/cancel", `{"forced":true}`, 422, "forced"},
+		{"POST " + path + "/cancel?force=true", "", 422, "force"},
+		{"PUT /api/v1/jobs/" + s.stepsOf("w", "")[1].JobID + "0/result", `{"result":1}`, 404, "wf_"},
+	} {
+		got := decode[struct{ Detail string }](t, s.call(c.route, c.body, c.status))
+		for cause := range strings.FieldsSeq(c.causes) {
+			if !strings.Contains(got.Detail, cause) {
+				t.Errorf("%s %.100s: detail %q does not name %q", c.route, c.body, got.Detail, cause)
+			}
+		}
+	}
+	s.call(submitRoute, after(`{"type":"t"}`), 415, "Content-Type", "text/plain")
+	if after := snapshot(); after != before {
+		t.Errorf("before: %s\nafter: %s", before, after)
+	}
+}
+
+func TestWorkflowRoutesNeedAStateStore(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, redisLab(t, ""), admin.HandlerOptions{})
+	for route, body := range map[string]string{submitRoute: `{"steps":{"a":{"type":"t"}}}`, "GET /api/v1/workflows": ""} {
+		if got := s.call(route, body, 422); !strings.Contains(got, "state") {
+			t.Errorf("%s: %s", route, got)
+		}
+	}
+}

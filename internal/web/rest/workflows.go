@@ -1,0 +1,134 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+)
+
+// WorkflowPath is a workflow id in a route.
+type WorkflowPath struct {
+	ID string `path:"id"`
+}
+
+type listWorkflowsInput struct {
+	State  workflow.State `query:"state" enum:"running,succeeded,failed,cancelled"`
+	Limit  int            `query:"limit" default:"50" minimum:"1" maximum:"1000"`
+	Cursor string         `query:"cursor" doc:"next of the previous page."`
+}
+
+type listStepsInput struct {
+	WorkflowPath
+	JobScope
+	Name     string             `query:"name" doc:"Only this step. An unknown name is an error."`
+	NeededBy string             `query:"needed_by" doc:"Only the steps that this one needs, and those that they added."`
+	State    workflow.StepState `query:"state" enum:"waiting,queued,running,succeeded,failed,skipped,cancelled"`
+	Results  bool               `query:"results" doc:"Include the results. A page with large results is shorter."`
+	Limit    int                `query:"limit" default:"100" minimum:"1" maximum:"1000"`
+	Cursor   string             `query:"cursor" doc:"next of the previous page."`
+}
+
+type waitWorkflowInput struct {
+	WorkflowPath
+	TimeoutMS int `query:"timeout_ms" default:"15000" minimum:"1" maximum:"15000"`
+}
+
+type cancelWorkflowInput struct {
+	WorkflowPath
+	Body *workflowCancellation
+}
+
+type workflowCancellation struct {
+	Force bool `json:"force,omitempty" doc:"Also cancel the always and failed steps, and do not wait for running handlers."`
+}
+
+func (a *API) addWorkflows() {
+	a.addWorkflowDefinitions()
+	onWorkflows(a, operation("GET /workflows", "list-workflows", "List workflows, newest first"), listWorkflows)
+	onWorkflows(a, operation("GET /workflows/{id}", "get-workflow", "Get a workflow"),
+		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Status, error) {
+			return w.Get(ctx, in.ID)
+		})
+	wait := operation("GET /workflows/{id}/wait", "wait-for-workflow", "Get a workflow once it has ended or the timeout has passed")
+	wait.Middlewares = append(wait.Middlewares, a.trackWait)
+	onWorkflows(a, wait, waitForWorkflow)
+	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/steps", "list-workflow-steps", "List a workflow's steps")), listSteps)
+	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/graph", "get-workflow-graph", "Get a workflow's graph, with like steps folded")),
+		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Graph, error) {
+			graph, err := w.Graph(ctx, in.ID)
+			graph.Nodes, graph.Edges = list(graph.Nodes), list(graph.Edges)
+			return graph, err
+		})
+	onWorkflows(a, untimed(operation("POST /workflows/{id}/cancel", "cancel-workflow", "Cancel a running workflow")),
+		func(ctx context.Context, w *workflow.Workflows, in *cancelWorkflowInput) (workflow.Status, error) {
+			if err := w.Cancel(ctx, in.ID, in.Body != nil && in.Body.Force); err != nil {
+				return workflow.Status{}, err
+			}
+			return w.Get(ctx, in.ID)
+		})
+	onWorkflows(a, untimed(operation("POST /workflows/{id}/retry", "retry-workflow", "Run a workflow's failed and cancelled steps again")),
+		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Status, error) {
+			if err := w.Retry(ctx, in.ID); err != nil {
+				return workflow.Status{}, err
+			}
+			return w.Get(ctx, in.ID)
+		})
+}
+
+// onWorkflows registers an operation that needs a state store and answers with JSON.
+func onWorkflows[In, Out any](a *API, op huma.Operation, fn func(context.Context, *workflow.Workflows, *In) (Out, error)) {
+	handle(a, op, func(ctx context.Context, in *In) (out Out, err error) {
+		workflows, err := workflow.Of(a.service)
+		if err != nil {
+			return out, err
+		}
+		return fn(ctx, workflows, in)
+	})
+}
+
+func listWorkflows(ctx context.Context, w *workflow.Workflows, in *listWorkflowsInput) (workflow.Page, error) {
+	found, err := w.List(ctx, workflow.Query(*in))
+	found.Workflows = list(found.Workflows)
+	return found, err
+}
+
+func listSteps(ctx context.Context, w *workflow.Workflows, in *listStepsInput) (workflow.StepPage, error) {
+	found, err := w.Steps(ctx, in.ID, workflow.StepQuery{
+		Name: in.Name, NeededBy: in.NeededBy, State: in.State, Process: in.Process, Type: in.Type,
+		Results: in.Results, Limit: in.Limit, Cursor: in.Cursor,
+	})
+	found.Steps = list(found.Steps)
+	return found, err
+}
+
+func waitForWorkflow(ctx context.Context, w *workflow.Workflows, in *waitWorkflowInput) (workflow.Status, error) {
+	poll, cancel := context.WithTimeout(ctx, time.Duration(in.TimeoutMS)*time.Millisecond)
+	defer cancel()
+	status, err := w.Wait(poll, in.ID)
+	switch {
+	case err == nil:
+		return status, nil
+	case ctx.Err() != nil:
+		return status, problem(http.StatusServiceUnavailable, "the wait was interrupted: repeat the request")
+	case poll.Err() != nil:
+		return w.Get(ctx, in.ID)
+	}
+	return status, err
+}
+
+// schemaName qualifies the types of package workflow, whose names other packages use too.
+func schemaName(t reflect.Type, hint string) string {
+	name := huma.DefaultSchemaNamer(t, hint)
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.PkgPath() == reflect.TypeFor[workflow.Status]().PkgPath() {
+		return "Workflow" + name
+	}
+	return name
+}
