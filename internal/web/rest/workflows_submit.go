@@ -59,7 +59,7 @@ func (a *API) addWorkflowDefinitions() {
 // definitionOperation describes a route whose body has steps.
 func definitionOperation(route, id, summary string) huma.Operation {
 	op := untimed(operation(route, id, summary))
-	op.MaxBodyBytes = maxDefinitionBytes
+	op.MaxBodyBytes, op.SkipValidateBody = maxDefinitionBytes, true
 	op.Middlewares = append(op.Middlewares, requireJSON)
 	return op
 }
