@@ -7,13 +7,16 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/testdriver"
 )
 
-// driver records published jobs. Only the job under test reaches its broker.
+// driver records published jobs. Only the jobs under test reach its broker.
 type driver struct {
 	recorder *Recorder
 	broker   *drivertest.Memory // nil for a client
+	config   *config.Config     // nil for a client
 }
 
 var _ testdriver.TxRecorder = (*driver)(nil)
@@ -43,7 +46,7 @@ func (*driver) Close(context.Context) error { return nil }
 // source redelivers retries without their delay.
 type source struct{ core.Source }
 
-// Capabilities claims every ordering, since a single job is always in order.
+// Capabilities claims every ordering, so that the settings of production are accepted.
 func (s source) Capabilities() core.Capabilities {
 	c := s.Source.Capabilities()
 	c.OrderKey, c.OrderPartition, c.OrderQueue = core.SupportNative, core.SupportNative, core.SupportNative
@@ -73,6 +76,16 @@ func (p port) Publish(ctx context.Context, messages []core.Message) []error {
 		return nil
 	}
 	r := p.recorder
+	if r.runsSteps && workflow.IsStepID(messages[0].ID) { // steps are published apart from other jobs
+		queue := p.queue
+		if p.config.Process(queue) == nil {
+			queue = defaultQueue
+		}
+		for _, message := range messages {
+			p.broker.Push(queue, message.Body)
+		}
+		return nil
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.err != nil && !p.inTx {

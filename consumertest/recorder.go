@@ -5,6 +5,8 @@
 //	result := consumertest.Run(t, handlers, CloseOrder, Order{ID: 7})
 //	receipts := consumertest.Payloads(result.Published, SendReceipt)
 //
+// [RunWorkflow] does the same for all steps of a workflow.
+//
 // [NewClient] records the jobs that other code publishes:
 //
 //	client, recorder := consumertest.NewClient(t)
@@ -28,7 +30,8 @@ import (
 
 // Recorder holds the jobs that a client has published. It is safe for concurrent use.
 type Recorder struct {
-	t testing.TB
+	t         testing.TB
+	runsSteps bool // workflow steps go to the broker instead
 
 	mu   sync.Mutex
 	jobs []Published

@@ -47,7 +47,7 @@ func Run[P any](t testing.TB, register func(*consumer.Worker), job consumer.Defi
 // crashes and broker errors.
 func Registry(t testing.TB, register func(*consumer.Worker)) *core.Registry {
 	t.Helper()
-	worker, _ := newWorker(t, "consumertest", nil)
+	worker, _ := newWorker(t, defaultQueue, nil)
 	register(worker)
 	set := handlers.Of(worker)
 	set.Seal()
@@ -66,7 +66,9 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 		t.Fatalf("consumertest: %v", err)
 	}
 	t.Cleanup(service.Close)
-	process := service.Config().Process(queue) // no engine has started yet
-	process.RateLimit, process.ConcurrencyLimit = config.RateLimit{}, config.ConcurrencyLimit{}
+	d.config = service.Config()
+	for _, process := range d.config.Processes { // no engine has started yet
+		process.RateLimit, process.ConcurrencyLimit = config.RateLimit{}, config.ConcurrencyLimit{}
+	}
 	return worker, d.recorder
 }

@@ -1,0 +1,127 @@
+package consumertest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/handlers"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// defaultQueue runs the steps of all queues that have no settings.
+const defaultQueue = "consumertest"
+
+// WorkflowResult describes the workflow of a [RunWorkflow].
+type WorkflowResult struct {
+	consumer.WorkflowStatus
+	// Steps has every step by name, including added ones, with its result.
+	Steps map[string]consumer.StepStatus
+	// Published holds the other jobs that the handlers have published.
+	Published *Recorder
+
+	order []string
+}
+
+// RunWorkflow is [Run] for a workflow. It returns when the workflow has ended, in whatever state.
+func RunWorkflow(t testing.TB, register func(*consumer.Worker), workflow consumer.Workflow, options ...consumer.Option) *WorkflowResult {
+	t.Helper()
+	ctx, stop := context.WithCancelCause(t.Context())
+	worker, recorder := newWorker(t, defaultQueue, append([]consumer.Option{consumer.Consume(configuredQueues(t, options)...)}, options...))
+	recorder.runsSteps = true
+	handlers.Of(worker).Listeners = []core.Listener{limitRuns(stop)}
+	handlers.Of(worker).AllowUnreachable = true
+	register(worker)
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		stop(worker.Run(ctx))
+	}()
+	result, err := awaitWorkflow(ctx, worker.Client(), workflow)
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	stop(nil)
+	if <-stopped; err != nil {
+		t.Fatalf("consumertest: %v", err)
+	}
+	result.Published = recorder
+	return result
+}
+
+func configuredQueues(t testing.TB, options []consumer.Option) (names []string) {
+	t.Helper()
+	client, _ := NewClient(t, options...)
+	service, err := host.ServiceOf(client)
+	if err != nil {
+		t.Fatalf("consumertest: %v", err)
+	}
+	for _, process := range service.Config().Processes {
+		names = append(names, process.Name)
+	}
+	return names
+}
+
+// limitRuns stops a test in which a handler postpones its job forever.
+func limitRuns(stop context.CancelCauseFunc) core.Listener {
+	var mu sync.Mutex
+	counts := map[string]int{}
+	return func(e *core.Event) {
+		if e.Kind != core.EventStarted {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if counts[e.Job.ID]++; counts[e.Job.ID] == maxRuns {
+			stop(fmt.Errorf("a step of type %s has not ended after %d runs", e.Job.Type, maxRuns))
+		}
+	}
+}
+
+func awaitWorkflow(ctx context.Context, client *consumer.Client, workflow consumer.Workflow) (*WorkflowResult, error) {
+	id, err := client.SubmitWorkflow(ctx, workflow)
+	if err != nil {
+		return nil, err
+	}
+	result := &WorkflowResult{Steps: map[string]consumer.StepStatus{}}
+	if result.WorkflowStatus, err = client.WaitWorkflow(ctx, id); err != nil {
+		return nil, err
+	}
+	for query := (consumer.StepQuery{Results: true}); ; {
+		page, err := client.WorkflowSteps(ctx, id, query)
+		for _, step := range page.Steps {
+			result.Steps[step.Name], result.order = step, append(result.order, step.Name)
+		}
+		if query.Cursor = page.Next; err != nil || page.Next == "" {
+			return result, err
+		}
+	}
+}
+
+// String lists the states of the workflow and its steps, for failure messages.
+func (r *WorkflowResult) String() string {
+	var b strings.Builder
+	b.WriteString(string(r.State))
+	for _, name := range r.order {
+		step := r.Steps[name]
+		fmt.Fprintf(&b, "\n%s: %s", name, step.State)
+		if step.Error != "" {
+			fmt.Fprintf(&b, ": %s", step.Error)
+		}
+	}
+	return b.String()
+}
+
+// StepResult decodes the result of a step. A step without one fails the test.
+func StepResult[T any](r *WorkflowResult, name string) (result T) {
+	r.Published.t.Helper()
+	if err := json.Unmarshal(r.Steps[name].Result, &result); err != nil {
+		r.Published.t.Fatalf("consumertest: read the result of step %q: %v; the workflow has %s", name, err, r)
+	}
+	return result
+}

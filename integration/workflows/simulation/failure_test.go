@@ -1,0 +1,271 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// replay publishes the latest dead letter of p again.
+func (s *simulation) replay() {
+	dead := s.p.Held("p").Dead
+	job, err := deadletter.Revive(dead[len(dead)-1].Job, time.Now())
+	must(s.t, err)
+	s.p.Push("p", job.Append(nil))
+}
+
+func TestEveryWorkflowEnds(t *testing.T) {
+	past := `"deadline":1700000000000`
+	for member, want := range map[string]string{
+		"m unregistered": `step "m" failed: unregistered jobType`, "m ok " + past: `step "m" expired`, "m discard": `step "m" was discarded: injected`,
+	} {
+		simulate(t, "a member is dropped: "+member, "", func(t *testing.T, s *simulation) {
+			s.work()
+			s.submit(member, "other ok", "done ok <m,other", "alert ok <m,other failed")
+			ran := "alert other"
+			if member == "m discard" {
+				ran = "alert m other"
+			}
+			if status := s.after(soon, workflow.Failed, ran); !strings.HasPrefix(status.Error, want) {
+				t.Errorf("got %q, want %q", status.Error, want)
+			}
+		})
+	}
+	simulate(t, "a retry runs a step that expired", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a ok " + past)
+		s.after(soon, workflow.Failed, "")
+		must(t, s.workflows.Retry(t.Context(), "w"))
+		s.after(soon, workflow.Succeeded, "a")
+	})
+	simulate(t, "a delayed job is cancelled, and then retried", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a ok 1m", "b ok <a")
+		must(t, s.jobs.Cancel(t.Context(), s.step("a").JobID))
+		s.after(0, workflow.Failed, "")
+		must(t, s.jobs.Retry(t.Context(), s.step("a").JobID))
+		s.after(2*time.Minute, workflow.Succeeded, "a b")
+	})
+	simulate(t, "a running job is cancelled", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a slow", "b ok <a")
+		s.after(soon, workflow.Running, "a")
+		must(t, s.jobs.Cancel(t.Context(), s.step("a").JobID))
+		if status := s.after(soon, workflow.Failed, ""); !strings.HasPrefix(status.Error, `step "a" was cancelled`) {
+			t.Errorf("got %+v", status)
+		}
+	})
+	simulate(t, "a rescheduled job is not cancelled", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a ok 10s", "b ok <a")
+		must(t, s.jobs.Reschedule(t.Context(), s.step("a").JobID, time.Now().Add(time.Minute)))
+		s.after(50*time.Second, workflow.Running, "")
+		s.after(20*time.Second, workflow.Succeeded, "a b")
+	})
+	simulate(t, "a broker refuses a step", "", func(t *testing.T, s *simulation) {
+		s.q.Inject(drivertest.Fault{Op: drivertest.OpPublish, Err: fmt.Errorf("%w: too long", core.ErrTooLarge)})
+		s.work()
+		s.submit("a ok", "b ok <a q")
+		if s.after(soon, workflow.Failed, "a"); s.step("b").Reason != "not_published" {
+			t.Errorf("got %+v", s.step("b"))
+		}
+	})
+	simulate(t, "the timeout ends steps that never run", "", func(t *testing.T, s *simulation) {
+		s.q.Pause("q")
+		s.work()
+		_, _, err := s.workflows.Submit(t.Context(), workflow.Definition{ID: "w", Timeout: time.Minute, Steps: s.steps("a ok q", "b ok <a always", "c ok <b always q")})
+		must(t, err)
+		if status := s.after(time.Minute+soon, workflow.Running, "b"); !status.Stopping {
+			t.Errorf("got %+v", status)
+		}
+		if status := s.after(time.Hour, workflow.Failed, ""); status.Error != "the workflow timed out after 1m0s" {
+			t.Errorf("got %+v", status)
+		}
+	})
+	simulate(t, "the store is empty after the retention", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a fail", "b ok <a")
+		s.after(9*time.Minute, workflow.Failed, "a")
+		s.ran(time.Minute+soon, "")
+		if _, err := s.workflows.Get(t.Context(), "w"); !errors.Is(err, tracking.ErrNotFound) || len(s.store.Snapshot()) > 0 {
+			t.Errorf("%v, and the store has %v", err, s.store.Snapshot())
+		}
+		s.submit("a slow") // the old job must not count for the new workflow
+		s.replay()
+		s.after(soon, workflow.Running, "a")
+		if dead := s.p.Held("p").Dead; len(dead) != 2 || !strings.Contains(dead[1].Error, `workflow "w" is not in the state store`) {
+			t.Errorf("got %+v", dead)
+		}
+	})
+}
+
+func TestResume(t *testing.T) {
+	for name, resume := range map[string]func(*simulation){
+		"retry":  func(s *simulation) { must(s.t, s.workflows.Retry(s.t.Context(), "w")) },
+		"replay": (*simulation).replay,
+	} {
+		simulate(t, name, "idempotency: {}", func(t *testing.T, s *simulation) {
+			s.work()
+			s.submit("a ok", "b fail <a", "c ok <b", "clean ok <c always")
+			s.after(soon, workflow.Failed, "a b clean")
+			resume(s)
+			s.after(soon, workflow.Failed, "b")
+			s.fixed.Store(true)
+			resume(s)
+			if status := s.after(soon, workflow.Succeeded, "b c"); status.Error != "" || s.step("b").Error != "" {
+				t.Errorf("got %+v", status)
+			}
+			s.replay()
+			s.after(soon, workflow.Succeeded, "")
+			if err := s.workflows.Retry(t.Context(), "w"); !errors.Is(err, tracking.ErrWrongState) {
+				t.Errorf("a last retry: %v", err)
+			}
+		})
+	}
+	simulate(t, "a replay resumes only its own step", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a fail", "b fail 1s", "after-a ok <a", "after-b ok <b")
+		s.after(soon, workflow.Failed, "a b")
+		s.fixed.Store(true)
+		s.replay()
+		if status := s.after(soon, workflow.Failed, "after-b b"); status.FailedStep != "a" {
+			t.Errorf("got %+v", status)
+		}
+	})
+}
+
+func TestCancel(t *testing.T) {
+	graph := []string{"running slow", "delayed ok 1m", "next ok <running,delayed", "clean slow <next always"}
+	simulate(t, "interrupts handlers and runs cleanup", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit(graph...)
+		s.after(soon, workflow.Running, "running")
+		must(t, s.workflows.Cancel(t.Context(), "w", false))
+		s.after(time.Second, workflow.Running, "clean")
+		s.after(2*time.Minute, workflow.Cancelled, "")
+		s.wantStates(workflow.StepCancelled, "running", "delayed")
+		s.wantStates(workflow.StepSucceeded, "clean")
+	})
+	simulate(t, "with force, and a retry beside the old job", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit(graph...)
+		s.after(soon, workflow.Running, "running")
+		must(t, s.workflows.Cancel(t.Context(), "w", true))
+		s.after(0, workflow.Cancelled, "")
+		s.after(20*time.Second, workflow.Cancelled, "")
+		must(t, s.workflows.Retry(t.Context(), "w"))
+		s.after(50*time.Second, workflow.Running, "running")
+		s.after(time.Minute, workflow.Succeeded, "clean delayed next")
+	})
+	simulate(t, "a replay does not undo it", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a fail", "b ok 1m")
+		s.after(soon, workflow.Running, "a")
+		must(t, s.workflows.Cancel(t.Context(), "w", false))
+		s.replay()
+		s.after(soon, workflow.Cancelled, "")
+	})
+}
+
+func TestFaults(t *testing.T) {
+	simulate(t, "a member is delivered twice", "", func(_ *testing.T, s *simulation) {
+		s.submit("m1 ok", "m2 slow", "done ok <m1,m2")
+		first := s.p.Held("p").Ready[0]
+		s.work()
+		s.after(soon, workflow.Running, "m1 m2")
+		s.p.Push("p", first)
+		s.after(soon, workflow.Running, "")
+		s.after(time.Minute, workflow.Succeeded, "done")
+	})
+	simulate(t, "two copies of a member finish together", "", func(_ *testing.T, s *simulation) {
+		s.submit("m1 slow", "m2 ok 1m", "done ok <m1,m2")
+		s.p.Push("p", s.p.Held("p").Ready[0])
+		s.work()
+		s.after(30*time.Second, workflow.Running, "m1 m1")
+		s.after(time.Minute, workflow.Succeeded, "done m2")
+	})
+	simulate(t, "a dead step that is delivered again stays a dead letter", "", func(t *testing.T, s *simulation) {
+		s.submit("a fail")
+		first := s.p.Held("p").Ready[0]
+		s.work()
+		s.after(soon, workflow.Failed, "a")
+		s.p.Push("p", first)
+		if s.after(soon, workflow.Failed, ""); len(s.p.Held("p").Dead) != 2 {
+			t.Errorf("the broker has %+v", s.p.Held("p"))
+		}
+	})
+	simulate(t, "a host completes the release of a client", "", func(_ *testing.T, s *simulation) {
+		restore := s.p.Inject(drivertest.Fault{Op: drivertest.OpPublish, Err: errInjected})
+		s.submit("a ok", "b ok q")
+		s.work()
+		s.after(time.Minute, workflow.Running, "b")
+		restore()
+		s.after(3*time.Second, workflow.Succeeded, "a")
+	})
+	simulate(t, "the reply that releases a step is lost", "", func(_ *testing.T, s *simulation) {
+		s.store.losesReplyTo.Store(new(`"a"`))
+		s.work()
+		s.submit("a ok", "b ok <a")
+		s.after(soon, workflow.Running, "a")
+		s.after(15*time.Second, workflow.Succeeded, "b")
+	})
+	for _, name := range []string{"down", "hanging"} {
+		simulate(t, "steps wait while the store is "+name, "", func(t *testing.T, s *simulation) {
+			outage := &s.store.down
+			if name == "hanging" {
+				outage = &s.store.hanging
+			}
+			service, _ := s.work()
+			s.submit("a slow", "late ok 5s", "b ok <a")
+			s.after(soon, workflow.Running, "a")
+			outage.Store(true)
+			s.ran(time.Minute, "")
+			must(t, errors.Join(s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: &core.Job{ID: "plain", Type: "do.ok"}}})...))
+			s.ran(time.Millisecond, "plain")
+			if held := s.p.Held("p"); held.Waiting() != 2 || isReady(service) {
+				t.Errorf("ready: %t, and the broker has %v", isReady(service), held.IDs())
+			}
+			outage.Store(false)
+			if s.after(10*time.Second, workflow.Succeeded, "b late"); !isReady(service) || s.step("late").Attempt != 1 {
+				t.Errorf("ready: %t; %+v", isReady(service), s.step("late"))
+			}
+		})
+	}
+	simulate(t, "a shutdown during an outage requeues a finished step", "idempotency: {}", func(t *testing.T, s *simulation) {
+		_, stop := s.work()
+		s.submit("a slow", "b ok <a")
+		s.after(soon, workflow.Running, "a")
+		s.store.down.Store(true)
+		time.Sleep(20 * time.Second)
+		if stop(); len(s.p.Held("p").Ready) != 1 {
+			t.Errorf("the broker has %+v", s.p.Held("p"))
+		}
+		s.store.down.Store(false)
+		s.work()
+		s.after(time.Minute, workflow.Succeeded, "a b")
+		s.wantResult("a", "a")
+	})
+	simulate(t, "idempotency has done a step's work", "idempotency: {}", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.submit(`a ok "idempotencyKey":"k"`, `b ok <a "idempotencyKey":"k"`, "c ok <b")
+		s.after(soon, workflow.Succeeded, "a c")
+	})
+}
+
+func isReady(service *host.Service) bool {
+	for _, status := range service.Host().Manager().Status() {
+		if !status.Ready {
+			return false
+		}
+	}
+	return true
+}
