@@ -49,8 +49,14 @@ func TestWorkflowIsSubmittedExtendedAndAwaitedOverREST(t *testing.T) {
 			s.await(path, `{"counts":{"running":1,"waiting":1}}`)
 			s.expect("GET "+path+"/wait?timeout_ms=1", "", `{"state":"running"}`)
 
-			// The result is larger than tracking.max_value_size.
-			result, setResult := `[9007199254740993,"`+strings.Repeat("x", 100_000)+`"]`, "PUT /api/v1/jobs/"+s.stepsOf("w", "name=first")[0].JobID+"/result"
+			job := s.stepsOf("w", "name=first")[0].JobID
+			setResult := "PUT /api/v1/jobs/" + job + "/result"
+			if name == "WithTracking" {
+				s.awaitState(job, "active")
+				s.call(setResult, `{"result":1}`, 204)
+				s.await("/api/v1/jobs/"+job, `{"result":1}`)
+			}
+			result := `[9007199254740993,"` + strings.Repeat("x", 100_000) + `"]` // above tracking.max_value_size
 			s.call(setResult, `{"result":`+result+`}`, 204)
 			for range 2 {
 				s.expect("POST "+path+"/steps", `{"parent":"first","steps":{"added":{"type":"u","payload":{"say":"hi"}}}}`, `{"counts":{"total":3}}`)
@@ -73,7 +79,7 @@ func TestWorkflowDefinitionKeepsItsOrderAndNumbers(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	const payload = `{"z":9007199254740993,"a":1.10}`
-	s.call(submitRoute, `{"id":"w","timeout_ms":3.6e6,"steps":{"payload":{"type":"t","delay_ms":3600000.0,"meta":[],"payload":`+payload+`},
+	s.call(submitRoute, `{"id":"w","timeout_ms":7.2e6,"steps":{"payload":{"type":"t","delay_ms":3600000.0,"meta":[],"payload":`+payload+`},
 		"9":`+delayedStep+`,"meta":`+delayedStep+`,"1":`+delayedStep+`}}`, 201)
 	steps := s.stepsOf("w", "")
 	if got := stepNames(steps); !slices.Equal(got, []string{"payload", "9", "meta", "1"}) {
@@ -99,7 +105,9 @@ func TestLargeWorkflowFitsIntoOneRequest(t *testing.T) {
 
 func TestBadWorkflowRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	lab := redisLab(t, withSchedule)
+	lab.Edit("priority: levels", "max_size: 64KiB")
+	s := startSite(t, lab, admin.HandlerOptions{})
 	s.call(submitRoute, `{"id":"w","steps":{"first":`+heldStep+`,"last":{"type":"t","needs":["first"]}}}`, 201)
 	const path, add = "/api/v1/workflows/w", "POST /api/v1/workflows/w/steps"
 	s.await(path, `{"counts":{"running":1}}`)
@@ -112,7 +120,7 @@ func TestBadWorkflowRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 		causes      string
 	}{
 		{submitRoute, ``, 400, "body"},
-		{submitRoute, `{"steps":`, 400, "JSON"},
+		{submitRoute, `{"steps":`, 400, "EOF"},
 		{submitRoute, `{"step":{}}`, 400, "step"},
 		{submitRoute, `{"steps":{"a":{"type":"t"}},"steps":{"b":{"type":"t"}}}`, 400, "steps"},
 		{submitRoute, after(`{"type":"t"},"odd":{"type":"t"}`), 400, "odd"},
@@ -122,7 +130,7 @@ func TestBadWorkflowRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 		{submitRoute, after(`{"type":"t","needs":["nobody"]}`), 400, "odd nobody"},
 		{submitRoute, after(`{"type":"t","needs":["odd"]}`), 400, "odd"},
 		{submitRoute, after(`{"type":"t","when":"often"}`), 400, "odd often"},
-		{submitRoute, after(`{"type":"t","payload":["` + strings.Repeat("x", 2<<20) + `"]}`), 413, "odd"},
+		{submitRoute, after(`{"type":"t","payload":["` + strings.Repeat("x", 64<<10) + `"]}`), 413, "odd"},
 		{submitRoute, strings.Repeat(" ", 32<<20+1), 413, "limit"},
 		{add, `{"parent":`, 400, "JSON"},
 		{add, `[]`, 400, "object"},
@@ -130,7 +138,7 @@ func TestBadWorkflowRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 		{add, `{"parent":7,"steps":{}}`, 400, "parent"},
 		{add, `{"parent":"first","steps":{},"steps":{}}`, 400, "repeated"},
 		{add, `{"parent":"first","steps":{"last":{"type":"t"}}}`, 400, "last"},
-		{add, `{"parent":"last","steps":{"new":{"type":"t"}}}`, 409, "last"},
+		{add, `{"parent":"last","steps":{"new":{"type":"t"}}}`, 409, "running"},
 		{add, `{"parent":"nobody","steps":{"new":{"type":"t"}}}`, 404, "nobody"},
 		{"GET /api/v1/workflows?state=done", "", 422, "state"},
 		{"GET /api/v1/workflows?cursor=x", "", 400, "cursor"},

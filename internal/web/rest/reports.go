@@ -3,13 +3,11 @@ package rest
 import (
 	"context"
 	"encoding/json"
-	"errors"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 type progressReport struct {
@@ -58,8 +56,8 @@ func (a *API) setResult(ctx context.Context, in *jobInput[resultReport]) error {
 	if err == nil {
 		err = scoped(jobs, in).SetResult(ctx, in.ID, in.Body.Result)
 	}
-	if isStep && (errors.Is(err, tracking.ErrDisabled) || errors.Is(err, tracking.ErrInvalid)) {
-		return nil // a step needs no tracking, and its result may exceed tracking.max_value_size
+	if isStep {
+		return nil // the record is a copy: tracking may be off, and has a lower size limit
 	}
 	return err
 }
