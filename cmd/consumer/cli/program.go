@@ -99,6 +99,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.jobsCommand(),
 		p.dlqCommand(),
 		p.schedulesCommand(),
+		p.workflowsCommand(),
 		p.hostsCommand(),
 		p.historyCommand(),
 		p.failuresCommand(),

@@ -1,0 +1,91 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+)
+
+func (p *program) workflowsCommand() *cobra.Command {
+	return group(&cobra.Command{
+		Use:     "workflows",
+		Short:   "Submit, inspect, cancel and retry graphs of jobs",
+		Example: "  consumer workflows submit video.yaml --wait\n  consumer workflows ls --state=failed",
+	}, p.workflowsSubmitCommand(), p.workflowsListCommand(), p.workflowsShowCommand(), p.workflowsCancelCommand(), p.workflowsRetryCommand())
+}
+
+// withWorkflows runs fn with the workflows of the config's state store.
+func (p *program) withWorkflows(fn func(*workflow.Workflows) error) error {
+	service, err := p.openService()
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	workflows, err := workflow.Of(service)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return &exitError{ExitConfig, err}
+	}
+	if err == nil {
+		err = fn(workflows)
+	}
+	if _, hasCode := errors.AsType[*exitError](err); hasCode {
+		return err
+	}
+	return brokerError(err)
+}
+
+func (p *program) oneWorkflowID(cmd *cobra.Command, args []string) error {
+	if len(args) != 1 || args[0] == "" {
+		return usageErrorf("%s takes one workflow id; see %s workflows ls", commandName(cmd), p.opts.Name)
+	}
+	return nil
+}
+
+func (p *program) workflowsCancelCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "cancel ID", Short: "Cancel a running workflow",
+		Long:    "Cancel a workflow's queued and running steps. Its always and failed steps then run.",
+		Example: "  consumer workflows cancel video-7",
+	}
+	force := cmd.Flags().Bool("force", false, "also cancel the always and failed steps, and do not wait for running handlers")
+	return p.changingWorkflow(cmd, func(w *workflow.Workflows, ctx context.Context, id string) error { return w.Cancel(ctx, id, *force) })
+}
+
+func (p *program) workflowsRetryCommand() *cobra.Command {
+	return p.changingWorkflow(&cobra.Command{
+		Use: "retry ID", Short: "Run a workflow's failed and cancelled steps again", Example: "  consumer workflows retry video-7",
+	}, (*workflow.Workflows).Retry)
+}
+
+// changingWorkflow makes cmd change the workflow that its argument names, and print its state.
+func (p *program) changingWorkflow(cmd *cobra.Command, change func(*workflow.Workflows, context.Context, string) error) *cobra.Command {
+	output := addOutputFlag(cmd)
+	cmd.Args = p.oneWorkflowID
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return p.withWorkflows(func(workflows *workflow.Workflows) error {
+			if err := change(workflows, cmd.Context(), args[0]); err != nil {
+				return err
+			}
+			status, err := workflows.Get(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return render(cmd, *output, status, func(w io.Writer, s workflow.Status) {
+				fmt.Fprintln(w, quoteUnsafe(s.ID), "is", workflowState(s))
+			})
+		})
+	}
+	return cmd
+}
+
+func workflowState(s workflow.Status) string {
+	if s.Stopping && s.State == workflow.Running {
+		return "stopping"
+	}
+	return string(s.State)
+}

@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+func readWorkflowText(text string) (string, error) {
+	document, err := readWorkflowFile("-", strings.NewReader(text))
+	return string(document), err
+}
+
+var workflowTexts = map[string]string{
+	"z: 1\na: 2\n10: 3\n2: 4": `{"z":1,"a":2,"10":3,"2":4}`,
+	"[123456789012345678901234567890, 9007199254740993, 1.10, 1e400]": `[123456789012345678901234567890,9007199254740993,1.10,1e400]`,
+	"[+5, -.5, 2., 0x1F, 0o17, 01234, 1_000, '7', !!str 8]":           `[5,-0.5,2,31,15,"01234","1_000","7","8"]`,
+	"[True, no, ~, 2027-01-04, 12:30, '<&>', \"\\u00e9\", $HOME]":     `[true,"no",null,"2027-01-04","12:30","<&>","é","$HOME"]`,
+	"%YAML 1.2\n---\n# note\na:\nb: |\n  7\nc: >-\n  x\n  y\n...\n":   `{"a":null,"b":"7\n","c":"x y"}`,
+	"a: &a {x: 1, y: 2}\nb: {<<: [*a, {x: 0, z: 4}], y: 3}":           `{"a":{"x":1,"y":2},"b":{"y":3,"x":1,"z":4}}`,
+	"[&a 1, *a, &a 2, *a]":       `[1,1,2,2]`,
+	`{"b": 1.0, "a": 1, "a": 2}`: `{"b": 1.0, "a": 1, "a": 2}`, // for the workflow's parser to refuse
+}
+
+func TestWorkflowFileKeepsOrderAndValues(t *testing.T) {
+	for text, want := range workflowTexts {
+		if got, err := readWorkflowText(text); got != want {
+			t.Errorf("%s: got %s (%v), want %s", text, got, err, want)
+		}
+	}
+}
+
+func TestWorkflowFileMayComeFromWindows(t *testing.T) {
+	const want = `{"name":"Grüße\n","steps":{}}`
+	for _, text := range []string{"name: |\r\n  Grüße\r\nsteps: {}\r\n", want + "\r\n"} {
+		utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, saved := range []string{text, "\ufeff" + text, utf16} {
+			if got, err := readWorkflowText(saved); strings.TrimSpace(got) != want {
+				t.Errorf("%q: got %s (%v)", saved, got, err)
+			}
+		}
+	}
+}
+
+func TestInvalidWorkflowFileNamesTheLineAndCause(t *testing.T) {
+	var bomb, wide strings.Builder
+	bomb.WriteString("a0: &a0 " + strings.Repeat("x", 1000) + "\n")
+	for i := range 40 {
+		fmt.Fprintf(&bomb, "a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
+	}
+	for i := range maxYAMLKeys + 1 {
+		fmt.Fprintf(&wide, "k%d: 1\n", i)
+	}
+	for text, want := range map[string]string{
+		"# nothing\n":                       "stdin: the file is empty",
+		"steps:\n  a: {}\n  'a': {}":        `line 3: the key "a" is already on line 2`,
+		"steps: {a: 1, a: 2}":               `line 1: the key "a" is already`,
+		"a: 1\nb: [1\n":                     "line 2: invalid YAML",
+		"steps:\n\ta: 1":                    "line 2: invalid YAML",
+		"steps:\n\u00a0\u00a0a: 1":          "line 2: the key starts with a Unicode space",
+		"a: 1\n---\nb: 2":                   "line 3: a second YAML document",
+		"a: &a [*a]":                        "*a has no anchor",
+		"a: {<<: 1}":                        "<< takes a mapping",
+		"a: 1\nb: .inf":                     "line 2: .inf cannot be written as JSON",
+		"a: !include other.yaml":            "the tag !include",
+		"a: 1\nb: Gr\xfc\xdfe":              "line 2 is not UTF-8",
+		"{\n\"a\": 1,\n}":                   "line 3: invalid JSON",
+		bomb.String():                       "aliases expand beyond the limit",
+		wide.String():                       "line 20001: a YAML mapping is limited",
+		strings.Repeat("[", 1000):           "the nesting is deeper",
+		strings.Repeat("k", 2000) + ": 1":   "a key is longer",
+		strings.Repeat("#", maxYAMLBytes+1): "write a larger workflow as JSON",
+	} {
+		if _, err := readWorkflowText(text); exitCode(err) != ExitUsage || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.50q: got %v, want %s", text, err, want)
+		}
+	}
+}
+
+func FuzzWorkflowFileBecomesValidJSON(f *testing.F) {
+	for text := range workflowTexts {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if got, err := readWorkflowText(text); err == nil && !json.Valid([]byte(got)) {
+			t.Errorf("got %s", got)
+		}
+	})
+}

@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+)
+
+type workflowDetails struct {
+	workflow.Status
+	Steps []workflow.StepStatus `json:"steps"`
+}
+
+func (p *program) workflowsShowCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "show ID", Short: "Print a workflow's state and steps, or one step with its result", Args: p.oneWorkflowID,
+		Example: "  consumer workflows show video-7 --state=failed\n  consumer workflows show video-7 --step=fetch -o json",
+	}
+	f := cmd.Flags()
+	step := f.String("step", "", "print only the step with this name")
+	state := f.String("state", "", "only steps that are waiting, queued, running, succeeded, failed, skipped or cancelled")
+	limit := f.Int("limit", 100, "maximum number of steps; 0 lists all")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch err := checkListing(workflow.StepState(*state), workflow.StepStates(), *limit); {
+		case err != nil:
+			return err
+		case f.Changed("step") && *step == "":
+			return usageErrorf("--step is empty")
+		case *step != "" && *state != "":
+			return usageErrorf("--step and --state cannot be combined")
+		}
+		return p.withWorkflows(func(workflows *workflow.Workflows) error {
+			if *step != "" {
+				return showStep(cmd, workflows, args[0], *step, *output)
+			}
+			return showWorkflow(cmd, workflows, args[0], workflow.StepState(*state), *limit, *output)
+		})
+	}
+	return cmd
+}
+
+func showWorkflow(cmd *cobra.Command, workflows *workflow.Workflows, id string, state workflow.StepState, limit int, output outputFlag) error {
+	status, err := workflows.Get(cmd.Context(), id)
+	if err != nil {
+		return err
+	}
+	steps, more, err := collectPages(limit, func(cursor string, size int) ([]workflow.StepStatus, string, error) {
+		page, err := workflows.Steps(cmd.Context(), id, workflow.StepQuery{State: state, Results: output == outputJSON, Limit: size, Cursor: cursor})
+		return page.Steps, page.Next, err
+	})
+	if err != nil {
+		return err
+	}
+	if err = render(cmd, output, workflowDetails{status, steps}, printWorkflow); more {
+		cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(limit, "step", "steps"))
+	}
+	return err
+}
+
+func showStep(cmd *cobra.Command, workflows *workflow.Workflows, id, name string, output outputFlag) error {
+	page, err := workflows.Steps(cmd.Context(), id, workflow.StepQuery{Name: name, Results: true})
+	if err != nil {
+		return err
+	}
+	return render(cmd, output, page.Steps[0], printStep)
+}
+
+func printWorkflow(w io.Writer, d workflowDetails) {
+	expiry := "expires"
+	if d.State == workflow.Running {
+		expiry = "timeout"
+	}
+	printLabelled(w, [][2]string{
+		{"id", d.ID}, {"name", d.Name}, {"state", workflowState(d.Status)}, {"error", d.Error}, {"steps", stepCounts(d.Counts)},
+		{"created", jobTime(d.CreatedAt)}, {"finished", jobTime(d.FinishedAt)}, {expiry, jobTime(d.ExpiresAt)}, {"trace", d.TraceID},
+	})
+	fmt.Fprintln(w)
+	t := newTable(w, "step", "process", "type", "state", "needs", "duration", "error")
+	for _, s := range d.Steps {
+		t.AppendRow([]any{
+			oneLine(s.Name, math.MaxInt), oneLine(s.Process, 40), oneLine(s.Type, 40), s.State,
+			oneLine(stepNeeds(s, 2), 60), stepDuration(s), errorLine(s.Error, 60),
+		})
+	}
+	t.Render()
+}
+
+func printStep(w io.Writer, s workflow.StepStatus) {
+	attempt := ""
+	if s.Attempt > 0 {
+		attempt = strconv.Itoa(s.Attempt)
+	}
+	printLabelled(w, [][2]string{
+		{"step", s.Name}, {"process", s.Process}, {"type", s.Type}, {"job", s.JobID}, {"state", string(s.State)},
+		{"reason", s.Reason}, {"error", s.Error}, {"needs", stepNeeds(s, math.MaxInt)}, {"when", string(s.When)}, {"added by", s.AddedBy},
+		{"attempt", attempt}, {"started", jobTime(s.StartedAt)}, {"finished", jobTime(s.FinishedAt)}, {"result", string(s.Result)},
+	})
+}
+
+// printLabelled prints a line for each label that has a value.
+func printLabelled(w io.Writer, fields [][2]string) {
+	for _, field := range fields {
+		if field[1] != "" {
+			fmt.Fprintf(w, "%-9s %s\n", field[0], oneLine(field[1], math.MaxInt))
+		}
+	}
+}
+
+// stepCounts returns a text such as "3: 2 succeeded, 1 failed".
+func stepCounts(c workflow.Counts) string {
+	counts := map[workflow.StepState]int{
+		workflow.StepWaiting: c.Waiting, workflow.StepQueued: c.Queued, workflow.StepRunning: c.Running, workflow.StepSucceeded: c.Succeeded,
+		workflow.StepFailed: c.Failed, workflow.StepSkipped: c.Skipped, workflow.StepCancelled: c.Cancelled,
+	}
+	text, separator := strconv.Itoa(c.Total), ":"
+	for _, state := range workflow.StepStates() {
+		if counts[state] > 0 {
+			text, separator = fmt.Sprintf("%s%s %d %s", text, separator, counts[state], state), ","
+		}
+	}
+	return text
+}
+
+// stepNeeds names at most limit of the needed steps and counts the others.
+func stepNeeds(s workflow.StepStatus, limit int) string {
+	named := s.Needs[:min(len(s.Needs), limit)]
+	text := strings.Join(named, ", ")
+	if others := s.NeedCount - len(named); others > 0 {
+		text += fmt.Sprintf(" and %d more", others)
+	}
+	return text
+}
+
+func stepDuration(s workflow.StepStatus) string {
+	if s.StartedAt.IsZero() || s.FinishedAt.Before(s.StartedAt) {
+		return ""
+	}
+	return s.FinishedAt.Sub(s.StartedAt).Round(time.Millisecond).String()
+}

@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+type submitFlags struct {
+	id                   string
+	timeout, waitTimeout time.Duration
+	wait                 bool
+	output               *outputFlag
+}
+
+type submittedWorkflow struct {
+	ID      string `json:"id"`
+	Created bool   `json:"created"`
+}
+
+func (p *program) workflowsSubmitCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "submit FILE",
+		Short: "Submit a workflow and print its id",
+		Long: `Submit the workflow of a YAML or JSON file (- is stdin) and print its id.
+
+The whole file is checked first. Submitting a stored id again changes nothing.
+YAML is limited to 4 MiB and 20,000 steps; write a larger workflow as JSON.
+With --wait, -o json prints the workflow's final status.`,
+		Example: "  consumer workflows submit video.yaml --wait\n  ./plan-import | consumer workflows submit - --id=import-42 --timeout=2h",
+	}
+	flags := submitFlags{output: addOutputFlag(cmd)}
+	f := cmd.Flags()
+	f.StringVar(&flags.id, "id", "", "the workflow's id, instead of the file's (default: generated)")
+	durationVar(f, &flags.timeout, "timeout", 0, "stop and fail the workflow after this long, instead of the file's timeout_ms")
+	f.BoolVar(&flags.wait, "wait", false, "wait for the end, and exit with 1 unless the workflow succeeded")
+	durationVar(f, &flags.waitTimeout, "wait-timeout", 0, "like --wait, but give up after this long; the workflow goes on")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) != 1:
+			return usageErrorf("%s takes one file, or - for stdin", commandName(cmd))
+		case f.Changed("id") && flags.id == "": // most likely a variable that is not set
+			return usageErrorf("--id is empty")
+		case f.Changed("timeout") && flags.timeout <= 0:
+			return usageErrorf("--timeout=%s is not positive", flags.timeout)
+		case flags.waitTimeout < 0:
+			return usageErrorf("--wait-timeout=%s is negative", flags.waitTimeout)
+		}
+		return p.withWorkflows(func(workflows *workflow.Workflows) error { return p.submitWorkflow(cmd, workflows, args[0], flags) })
+	}
+	return cmd
+}
+
+func (p *program) submitWorkflow(cmd *cobra.Command, workflows *workflow.Workflows, file string, flags submitFlags) error {
+	ctx, out := cmd.Context(), cmd.OutOrStdout()
+	document, err := interruptible(ctx, func() ([]byte, error) { return readWorkflowFile(file, cmd.InOrStdin()) })
+	if err != nil {
+		return err
+	}
+	definition, err := workflows.Parse(document)
+	if err != nil {
+		return usageErrorf("%s: %w", inputName(file), err)
+	}
+	definition.ID, definition.Timeout = cmp.Or(flags.id, definition.ID), cmp.Or(flags.timeout, definition.Timeout)
+	id, created, err := workflows.Submit(ctx, definition)
+	switch {
+	case errors.Is(err, host.ErrInvalid), errors.Is(err, host.ErrUnknownProcess), errors.Is(err, core.ErrTooLarge):
+		return usageErrorf("%s: %w", inputName(file), err)
+	case err != nil && id != "":
+		return fmt.Errorf("the workflow may be stored, so submit it again with --id=%s: %w", id, err)
+	case err != nil:
+		return err
+	case !created:
+		cmd.PrintErrf("%s: workflow %s exists, nothing was submitted\n", p.opts.Name, quoteUnsafe(id))
+	}
+
+	wait, asJSON := flags.wait || flags.waitTimeout > 0, *flags.output == outputJSON
+	if !asJSON {
+		_, err = fmt.Fprintln(out, quoteUnsafe(id))
+	} else if !wait {
+		err = writeJSON(out, submittedWorkflow{id, created})
+	}
+	if err != nil || !wait {
+		return err
+	}
+	status, err := awaitWorkflow(ctx, workflows, id, flags.waitTimeout)
+	if asJSON && status.ID != "" {
+		err = cmp.Or(err, writeJSON(out, status))
+	}
+	return err
+}
+
+// awaitWorkflow returns the last known status, and an error unless the workflow succeeded.
+func awaitWorkflow(ctx context.Context, workflows *workflow.Workflows, id string, timeout time.Duration) (workflow.Status, error) {
+	limited, cancel := context.WithCancel(ctx) // a deadline during a store call would count as an outage
+	defer cancel()
+	if timeout > 0 {
+		defer time.AfterFunc(timeout, cancel).Stop()
+	}
+	status, err := workflows.Wait(limited, id)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		status, err = workflows.Get(ctx, id)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return status, fmt.Errorf("%w; workflow %s was not cancelled", context.Cause(ctx), id)
+	case err != nil:
+		return status, fmt.Errorf("wait for workflow %s: %w", id, err)
+	case status.State == workflow.Running:
+		return status, fmt.Errorf("workflow %s has not ended after %s; it was not cancelled", id, timeout)
+	case status.State == workflow.Cancelled:
+		return status, fmt.Errorf("workflow %s was cancelled", id)
+	case status.State == workflow.Failed:
+		return status, fmt.Errorf("workflow %s failed: %s", id, status.Error)
+	}
+	return status, nil
+}
