@@ -1,6 +1,7 @@
 // A client for the host's REST API.
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse, stringify } from "./json.js";
+import { stepsDocument } from "./workflow.js";
 
 const requestTimeoutMs = 30_000;
 const pollMs = 15_000;
@@ -20,6 +21,8 @@ const transient = [0, 429, 502, 503, 504];
 
 /** @typedef {{id: string, process?: string}} JobRef */
 /** @typedef {{id: string, process: string, state: string, [field: string]: any}} JobRecord */
+/** @typedef {{id: string, state: string, error?: string, counts: Record<string, number>, [field: string]: any}} WorkflowStatus */
+/** @typedef {{name: string, state: string, result?: any, error?: string, [field: string]: any}} StepStatus */
 
 /** A failed request. */
 export class ApiError extends Error {
@@ -60,12 +63,23 @@ export class JobFailed extends Error {
   }
 }
 
-/** The awaited job has not finished in time. It is not cancelled. */
+/** The awaited workflow has failed or was cancelled. */
+export class WorkflowFailed extends Error {
+  name = "WorkflowFailed";
+
+  /** @param {WorkflowStatus} workflow */
+  constructor(workflow) {
+    super(`workflow ${workflow.id} ended as ${workflow.state}: ${workflow.error ?? ""}`);
+    this.workflow = workflow;
+  }
+}
+
+/** The awaited job or workflow has not finished in time. It is not cancelled. */
 export class WaitTimeout extends Error {
   name = "WaitTimeout";
 }
 
-/** Publishes and controls jobs. */
+/** Publishes and controls jobs and workflows. */
 export class Client {
   #url;
   #headers = new Headers({ "Content-Type": "application/json" });
@@ -130,21 +144,107 @@ export class Client {
    * @returns {Promise<any>}
    */
   async wait(job, { timeoutMs = 60_000 } = {}) {
+    const record = await this.#poll((query) => path(job, "/wait", query), ["complete", "dead", "discarded"], timeoutMs, `job ${job.id}`);
+    if (record.state !== "complete") throw new JobFailed(record);
+    return record.result ?? null;
+  }
+
+  /**
+   * Returns the workflow's id. Submitting a stored id again changes nothing.
+   * @param {import("./workflow.js").Part} steps
+   * @param {{id?: string, name?: string, timeoutMs?: number, retentionMs?: number}} [options]
+   * @returns {Promise<string>}
+   */
+  async submitWorkflow(steps, { timeoutMs, retentionMs, ...rest } = {}) {
+    const body = { timeout_ms: timeoutMs, retention_ms: retentionMs, ...rest, steps: stepsDocument(steps) };
+    return (await this.#request("POST", "/workflows", body)).id;
+  }
+
+  /**
+   * Returns the workflow's status.
+   * @param {string} id
+   * @returns {Promise<WorkflowStatus>}
+   */
+  async getWorkflow(id) {
+    return await this.#request("GET", workflowPath(id, ""));
+  }
+
+  /**
+   * Returns the status after success, or throws WorkflowFailed or WaitTimeout.
+   * @param {string} id
+   * @param {{timeoutMs?: number}} [options]
+   * @returns {Promise<WorkflowStatus>}
+   */
+  async waitWorkflow(id, { timeoutMs = 60_000 } = {}) {
+    const status = await this.#poll((query) => workflowPath(id, "/wait", query), ["succeeded", "failed", "cancelled"], timeoutMs, `workflow ${id}`);
+    if (status.state !== "succeeded") throw new WorkflowFailed(status);
+    return status;
+  }
+
+  /**
+   * Yields the matching steps, reading a page at a time.
+   * @param {string} id
+   * @param {{name?: string, neededBy?: string, state?: string, process?: string, type?: string, results?: boolean, cursor?: string}} [query]
+   * @returns {AsyncGenerator<StepStatus, void>}
+   */
+  async *workflowSteps(id, { neededBy, results = true, cursor, ...rest } = {}) {
+    do {
+      const page = await this.#request("GET", workflowPath(id, "/steps", { needed_by: neededBy, results, cursor, limit: 1000, ...rest }));
+      yield* page.steps;
+      cursor = page.next;
+    } while (cursor);
+  }
+
+  /**
+   * Adds steps on behalf of the running step named parent.
+   * @param {string} id
+   * @param {string} parent
+   * @param {import("./workflow.js").Part} steps
+   */
+  async addSteps(id, parent, steps) {
+    await this.#request("POST", workflowPath(id, "/steps"), { parent, steps: stepsDocument(steps) });
+  }
+
+  /**
+   * Cancels a running workflow.
+   * @param {string} id
+   * @param {{force?: boolean}} [options] force also cancels always and failed steps
+   * @returns {Promise<WorkflowStatus>}
+   */
+  async cancelWorkflow(id, options = {}) {
+    return await this.#request("POST", workflowPath(id, "/cancel"), options);
+  }
+
+  /**
+   * Runs the failed and cancelled steps again.
+   * @param {string} id
+   * @returns {Promise<WorkflowStatus>}
+   */
+  async retryWorkflow(id) {
+    return await this.#request("POST", workflowPath(id, "/retry"));
+  }
+
+  /**
+   * Repeats a long poll until the reply has one of the states.
+   * @param {(query: Record<string, string>) => string} route
+   * @param {string[]} states
+   * @param {number} timeoutMs
+   * @param {string} subject for the message of WaitTimeout
+   */
+  async #poll(route, states, timeoutMs, subject) {
     const deadline = performance.now() + timeoutMs;
     for (;;) {
       const poll = Math.ceil(Math.min(Math.max(deadline - performance.now(), 1), pollMs));
-      /** @type {JobRecord} */
-      let record;
+      let reply;
       try {
-        record = await this.#request("GET", path(job, "/wait", { timeout_ms: String(poll) }));
+        reply = await this.#request("GET", route({ timeout_ms: String(poll) }));
       } catch (error) {
         if (!(error instanceof ApiError && transient.includes(error.status) && performance.now() < deadline)) throw error;
         await sleep(250);
         continue;
       }
-      if (record.state === "complete") return record.result ?? null;
-      if (record.state === "dead" || record.state === "discarded") throw new JobFailed(record);
-      if (performance.now() >= deadline) throw new WaitTimeout(`job ${job.id} is still ${record.state}`);
+      if (states.includes(reply.state)) return reply;
+      if (performance.now() >= deadline) throw new WaitTimeout(`${subject} is still ${reply.state}`);
     }
   }
 
@@ -189,4 +289,15 @@ function fields({ delayMs, maxAttempts, ...rest }) {
 function path({ id, process }, action, query = {}) {
   if (!id) throw new TypeError("job must be an object with an id");
   return `/jobs/${encodeURIComponent(id)}${action}?${new URLSearchParams(process ? { ...query, process } : query)}`;
+}
+
+/**
+ * @param {string} id
+ * @param {string} action
+ * @param {Record<string, unknown>} [query]
+ */
+function workflowPath(id, action, query = {}) {
+  if (!id || typeof id !== "string") throw new TypeError("the workflow's id must be a string that is not empty");
+  const pairs = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]]));
+  return `/workflows/${encodeURIComponent(id)}${action}?${new URLSearchParams(pairs)}`;
 }

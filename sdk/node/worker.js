@@ -1,7 +1,10 @@
 // A resident worker that runs the jobs that its host sends.
 import { inspect } from "node:util";
 import { openChannel } from "./channel.js";
-import { parse } from "./json.js";
+import { parse, stringify } from "./json.js";
+import { stepsDocument } from "./workflow.js";
+
+/** @typedef {{state: string, result?: any, error?: string}} NeededStep */
 
 /** Base of the errors that choose a job's result. */
 export class Outcome extends Error {
@@ -52,6 +55,12 @@ export class Job {
     this.type = jobType;
     this.meta = meta;
     this.attempt = attempt;
+    /** The id of the job's workflow, or "" if the job is not a step. */
+    this.workflowId = String(meta?.workflowId ?? "");
+    /** The job's name in its workflow, or "" if the job is not a step. */
+    this.stepName = String(meta?.workflowStep ?? "");
+    /** @type {Map<string, object>} */
+    this.addedSteps = new Map();
     this.#send = send;
   }
 
@@ -71,6 +80,47 @@ export class Job {
    */
   log(text) {
     this.#send({ log: text });
+  }
+
+  /**
+   * Returns the needed steps by name.
+   * @param {import("./client.js").Client} [client] reads those that did not fit into the job; without one that is a Fail
+   * @returns {Promise<Map<string, NeededStep>>}
+   */
+  async neededSteps(client) {
+    const steps = new Map(Object.entries(this.#needs));
+    if (this.meta.workflowNeedsNext) {
+      if (!client) throw new Fail("the job holds only some of its needed steps: pass a client");
+      const query = { neededBy: this.stepName, cursor: String(this.meta.workflowNeedsNext) };
+      for await (const step of client.workflowSteps(this.workflowId, query)) steps.set(step.name, step);
+    }
+    return steps;
+  }
+
+  /**
+   * Returns the result of a step, or throws Fail if it has not succeeded.
+   * @param {string} name
+   * @param {import("./client.js").Client} [client] reads a step that the job does not hold
+   * @returns {Promise<any>}
+   */
+  async stepResult(name, client) {
+    const step = Object.hasOwn(this.#needs, name) ? this.#needs[name] : (await client?.workflowSteps(this.workflowId, { name }).next())?.value;
+    if (!step) throw new Fail(`the job does not hold step ${name}: need it, or pass a client`);
+    if (step.state !== "succeeded") throw new Fail(`step ${name} has not succeeded: its state is ${step.state}`);
+    return step.result ?? null;
+  }
+
+  /**
+   * Adds steps to the job's workflow once the handler has returned.
+   * @param {import("./workflow.js").Part} steps
+   */
+  addSteps(steps) {
+    if (!this.stepName) throw new Fail("only a step of a workflow can add steps");
+    for (const [name, step] of parse(stringify([...stepsDocument(steps, this.addedSteps)]))) this.addedSteps.set(name, step);
+  }
+
+  get #needs() {
+    return /** @type {Record<string, NeededStep>} */ (this.meta.workflowNeeds ?? {});
   }
 }
 
@@ -120,12 +170,13 @@ export class Worker {
       }
       /** @param {object} message */
       const send = (message) => channel.send({ jobId: envelope.jobId, ...message });
-      const reply = await this.#call(new Job(envelope, send));
+      const job = new Job(envelope, send);
+      const reply = await this.#call(job);
       try {
         send(reply);
       } catch (error) {
-        // The work is done, so it must not run again.
-        send({ status: reply.status, log: `result dropped: ${error}` });
+        // The work is done, so it must not run again. Later steps of a workflow would miss the result.
+        send(job.stepName ? { status: "FAIL", error: `encode result: ${error}` } : { status: reply.status, log: `result dropped: ${error}` });
       }
     }
   }
@@ -135,7 +186,8 @@ export class Worker {
     try {
       const route = this.#routes.find(({ regexp }) => regexp.test(job.type));
       if (!route) throw new Fail(`the worker has no handler for job type ${job.type}`);
-      return { status: "SUCCESS", result: await route.handler(job) };
+      const result = await route.handler(job);
+      return { status: "SUCCESS", result, steps: job.addedSteps.size > 0 ? job.addedSteps : undefined };
     } catch (error) {
       if (error instanceof Outcome) return { status: error.status, error: error.message, retryAfterMs: error.delayMs };
       const status = this.#errors.find(({ type }) => error instanceof type)?.status ?? "RETRY";

@@ -21,6 +21,20 @@ export type JobRecord = {
     state: string;
     [field: string]: any;
 };
+export type WorkflowStatus = {
+    id: string;
+    state: string;
+    error?: string;
+    counts: Record<string, number>;
+    [field: string]: any;
+};
+export type StepStatus = {
+    name: string;
+    state: string;
+    result?: any;
+    error?: string;
+    [field: string]: any;
+};
 /**
  * @typedef {object} NewJob
  * @property {string} type
@@ -34,6 +48,8 @@ export type JobRecord = {
  */
 /** @typedef {{id: string, process?: string}} JobRef */
 /** @typedef {{id: string, process: string, state: string, [field: string]: any}} JobRecord */
+/** @typedef {{id: string, state: string, error?: string, counts: Record<string, number>, [field: string]: any}} WorkflowStatus */
+/** @typedef {{name: string, state: string, result?: any, error?: string, [field: string]: any}} StepStatus */
 /** A failed request. */
 export declare class ApiError extends Error {
     status: number;
@@ -65,11 +81,18 @@ export declare class JobFailed extends Error {
     /** @param {JobRecord} job */
     constructor(job: JobRecord);
 }
-/** The awaited job has not finished in time. It is not cancelled. */
+/** The awaited workflow has failed or was cancelled. */
+export declare class WorkflowFailed extends Error {
+    workflow: WorkflowStatus;
+    name: string;
+    /** @param {WorkflowStatus} workflow */
+    constructor(workflow: WorkflowStatus);
+}
+/** The awaited job or workflow has not finished in time. It is not cancelled. */
 export declare class WaitTimeout extends Error {
     name: string;
 }
-/** Publishes and controls jobs. */
+/** Publishes and controls jobs and workflows. */
 export declare class Client {
     #private;
     /**
@@ -109,4 +132,68 @@ export declare class Client {
     wait(job: JobRef, { timeoutMs }?: {
         timeoutMs?: number;
     }): Promise<any>;
+    /**
+     * Returns the workflow's id. Submitting a stored id again changes nothing.
+     * @param {import("./workflow.js").Part} steps
+     * @param {{id?: string, name?: string, timeoutMs?: number, retentionMs?: number}} [options]
+     * @returns {Promise<string>}
+     */
+    submitWorkflow(steps: import("./workflow.js").Part, { timeoutMs, retentionMs, ...rest }?: {
+        id?: string;
+        name?: string;
+        timeoutMs?: number;
+        retentionMs?: number;
+    }): Promise<string>;
+    /**
+     * Returns the workflow's status.
+     * @param {string} id
+     * @returns {Promise<WorkflowStatus>}
+     */
+    getWorkflow(id: string): Promise<WorkflowStatus>;
+    /**
+     * Returns the status after success, or throws WorkflowFailed or WaitTimeout.
+     * @param {string} id
+     * @param {{timeoutMs?: number}} [options]
+     * @returns {Promise<WorkflowStatus>}
+     */
+    waitWorkflow(id: string, { timeoutMs }?: {
+        timeoutMs?: number;
+    }): Promise<WorkflowStatus>;
+    /**
+     * Yields the matching steps, reading a page at a time.
+     * @param {string} id
+     * @param {{name?: string, neededBy?: string, state?: string, process?: string, type?: string, results?: boolean, cursor?: string}} [query]
+     * @returns {AsyncGenerator<StepStatus, void>}
+     */
+    workflowSteps(id: string, { neededBy, results, cursor, ...rest }?: {
+        name?: string;
+        neededBy?: string;
+        state?: string;
+        process?: string;
+        type?: string;
+        results?: boolean;
+        cursor?: string;
+    }): AsyncGenerator<StepStatus, void>;
+    /**
+     * Adds steps on behalf of the running step named parent.
+     * @param {string} id
+     * @param {string} parent
+     * @param {import("./workflow.js").Part} steps
+     */
+    addSteps(id: string, parent: string, steps: import("./workflow.js").Part): Promise<void>;
+    /**
+     * Cancels a running workflow.
+     * @param {string} id
+     * @param {{force?: boolean}} [options] force also cancels always and failed steps
+     * @returns {Promise<WorkflowStatus>}
+     */
+    cancelWorkflow(id: string, options?: {
+        force?: boolean;
+    }): Promise<WorkflowStatus>;
+    /**
+     * Runs the failed and cancelled steps again.
+     * @param {string} id
+     * @returns {Promise<WorkflowStatus>}
+     */
+    retryWorkflow(id: string): Promise<WorkflowStatus>;
 }

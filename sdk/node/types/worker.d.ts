@@ -1,3 +1,9 @@
+export type NeededStep = {
+    state: string;
+    result?: any;
+    error?: string;
+};
+/** @typedef {{state: string, result?: any, error?: string}} NeededStep */
 /** Base of the errors that choose a job's result. */
 export declare class Outcome extends Error {
     delayMs: number;
@@ -36,6 +42,12 @@ export declare class Job<Payload = any> {
     type: string;
     meta: Record<string, unknown>;
     attempt: number;
+    /** The id of the job's workflow, or "" if the job is not a step. */
+    workflowId: string;
+    /** The job's name in its workflow, or "" if the job is not a step. */
+    stepName: string;
+    /** @type {Map<string, object>} */
+    addedSteps: Map<string, object>;
     /**
      * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number}} envelope
      * @param {(message: object) => void} [send]
@@ -59,6 +71,24 @@ export declare class Job<Payload = any> {
      * @param {string} text
      */
     log(text: string): void;
+    /**
+     * Returns the needed steps by name.
+     * @param {import("./client.js").Client} [client] reads those that did not fit into the job; without one that is a Fail
+     * @returns {Promise<Map<string, NeededStep>>}
+     */
+    neededSteps(client?: import("./client.js").Client): Promise<Map<string, NeededStep>>;
+    /**
+     * Returns the result of a step, or throws Fail if it has not succeeded.
+     * @param {string} name
+     * @param {import("./client.js").Client} [client] reads a step that the job does not hold
+     * @returns {Promise<any>}
+     */
+    stepResult(name: string, client?: import("./client.js").Client): Promise<any>;
+    /**
+     * Adds steps to the job's workflow once the handler has returned.
+     * @param {import("./workflow.js").Part} steps
+     */
+    addSteps(steps: import("./workflow.js").Part): void;
 }
 /** Runs one job at a time. A handler's return value, awaited, is the job's result. */
 export declare class Worker {

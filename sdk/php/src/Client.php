@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace GoConsumer;
 
-/** Publishes and controls jobs through the host's REST API. It needs allow_url_fopen. */
+/** Publishes and controls jobs and workflows through the host's REST API. It needs allow_url_fopen. */
 final class Client
 {
     private const REQUEST_TIMEOUT_S = 30;
@@ -77,12 +77,119 @@ final class Client
      */
     public function wait(JobRef $job, int $timeoutMs = 60_000): mixed
     {
+        $path = static fn (array $query): string => self::path($job, '/wait', $query);
+        $record = $this->poll($path, ['complete', 'dead', 'discarded'], $timeoutMs, "job $job->id");
+        return $record['state'] === 'complete' ? $record['result'] ?? null : throw new JobFailed($record);
+    }
+
+    /**
+     * Returns the workflow's id. Submitting a stored id again changes nothing.
+     *
+     * @param Step|Steps|iterable<Step|Steps> $steps
+     */
+    public function submitWorkflow(
+        Step|Steps|iterable $steps,
+        ?string $id = null,
+        ?string $name = null,
+        ?int $timeoutMs = null,
+        ?int $retentionMs = null,
+    ): string {
+        $body = array_filter(
+            ['id' => $id, 'name' => $name, 'timeout_ms' => $timeoutMs, 'retention_ms' => $retentionMs],
+            static fn (mixed $value): bool => $value !== null,
+        );
+        $body['steps'] = (object) Steps::batch($steps)->byName();
+        return $this->request('POST', '/workflows', Json::encode($body))['id'];
+    }
+
+    /** @return array<string, mixed> the workflow's status */
+    public function getWorkflow(string $id): array
+    {
+        return $this->request('GET', self::workflowPath($id, ''));
+    }
+
+    /**
+     * @return array<string, mixed> the status after success
+     * @throws WorkflowFailed|WaitTimeout
+     */
+    public function waitWorkflow(string $id, int $timeoutMs = 60_000): array
+    {
+        $path = static fn (array $query): string => self::workflowPath($id, '/wait', $query);
+        $status = $this->poll($path, ['succeeded', 'failed', 'cancelled'], $timeoutMs, "workflow $id");
+        return $status['state'] === 'succeeded' ? $status : throw new WorkflowFailed($status);
+    }
+
+    /**
+     * Yields the matching steps, reading a page at a time.
+     *
+     * @return \Generator<int, array<string, mixed>>
+     */
+    public function workflowSteps(
+        string $id,
+        ?string $name = null,
+        ?string $neededBy = null,
+        ?string $state = null,
+        ?string $process = null,
+        ?string $type = null,
+        bool $results = true,
+        ?string $cursor = null,
+    ): \Generator {
+        $query = ['name' => $name, 'needed_by' => $neededBy, 'state' => $state, 'process' => $process, 'type' => $type];
+        $query += ['results' => Json::encode($results), 'limit' => 1000];
+        do {
+            $page = $this->request('GET', self::workflowPath($id, '/steps', $query + ['cursor' => $cursor]));
+            foreach ($page['steps'] as $step) {
+                yield $step;
+            }
+        } while (($cursor = $page['next'] ?? null) !== null);
+    }
+
+    /**
+     * Adds steps on behalf of the running step named $parent.
+     *
+     * @param Step|Steps|iterable<Step|Steps> $steps
+     */
+    public function addSteps(string $id, string $parent, Step|Steps|iterable $steps): void
+    {
+        $body = ['parent' => $parent, 'steps' => (object) Steps::batch($steps)->byName()];
+        $this->request('POST', self::workflowPath($id, '/steps'), Json::encode($body));
+    }
+
+    /**
+     * Cancels a running workflow.
+     *
+     * @param bool $force also cancels always and failed steps
+     * @return array<string, mixed> the status
+     */
+    public function cancelWorkflow(string $id, bool $force = false): array
+    {
+        return $this->request('POST', self::workflowPath($id, '/cancel'), Json::encode(['force' => $force]));
+    }
+
+    /**
+     * Runs the failed and cancelled steps again.
+     *
+     * @return array<string, mixed> the status
+     */
+    public function retryWorkflow(string $id): array
+    {
+        return $this->request('POST', self::workflowPath($id, '/retry'));
+    }
+
+    /**
+     * Repeats a long poll until the reply has one of the states.
+     *
+     * @param callable(array<string, int>): string $path
+     * @param list<string> $states
+     * @return array<string, mixed>
+     */
+    private function poll(callable $path, array $states, int $timeoutMs, string $subject): array
+    {
         $start = hrtime(true);
         $remainingMs = static fn (): int => $timeoutMs - (int) ((hrtime(true) - $start) / 1e6);
         while (true) {
-            $poll = min(max($remainingMs(), 1), self::POLL_MS);
             try {
-                $record = $this->request('GET', self::path($job, '/wait', ['timeout_ms' => $poll]));
+                $reply = $this->request('GET', $path(['timeout_ms' => min(max($remainingMs(), 1), self::POLL_MS)]));
             } catch (ApiError $error) {
                 if (!in_array($error->status, self::TRANSIENT, true) || $remainingMs() <= 0) {
                     throw $error;
@@ -90,16 +197,19 @@ final class Client
                 usleep(250_000);
                 continue;
             }
-            if ($record['state'] === 'complete') {
-                return $record['result'] ?? null;
-            }
-            if ($record['state'] === 'dead' || $record['state'] === 'discarded') {
-                throw new JobFailed($record);
+            if (in_array($reply['state'], $states, true)) {
+                return $reply;
             }
             if ($remainingMs() <= 0) {
-                throw new WaitTimeout("job $job->id is still {$record['state']}");
+                throw new WaitTimeout("$subject is still {$reply['state']}");
             }
         }
+    }
+
+    /** @param array<string, string|int|null> $query */
+    private static function workflowPath(string $id, string $action, array $query = []): string
+    {
+        return '/workflows/' . rawurlencode($id) . "$action?" . http_build_query($query, '', '&');
     }
 
     /** @param array<string, int> $query */

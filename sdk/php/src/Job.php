@@ -7,6 +7,9 @@ namespace GoConsumer;
 /** One attempt at a job. `new Job($payload)` makes one for a unit test. */
 final class Job
 {
+    /** @var array<mixed> the JSON form of the steps that addSteps was given, by name */
+    public array $addedSteps = [];
+
     /**
      * @param array<mixed> $payload
      * @param array<string, mixed> $meta
@@ -32,5 +35,68 @@ final class Job
     public function log(string $text): void
     {
         $this->channel?->send(['jobId' => $this->id, 'log' => $text]);
+    }
+
+    /** Returns the id of the job's workflow, or '' if the job is not a step. */
+    public function workflowId(): string
+    {
+        return (string) ($this->meta['workflowId'] ?? '');
+    }
+
+    /** Returns the job's name in its workflow, or '' if the job is not a step. */
+    public function stepName(): string
+    {
+        return (string) ($this->meta['workflowStep'] ?? '');
+    }
+
+    /**
+     * Returns the needed steps by name.
+     *
+     * @param ?Client $client reads those that did not fit into the job; without one that is a Fail
+     * @return array<array{state: string, result?: mixed, error?: string}>
+     */
+    public function neededSteps(?Client $client = null): array
+    {
+        $steps = $this->meta['workflowNeeds'] ?? [];
+        if (($cursor = $this->meta['workflowNeedsNext'] ?? '') !== '') {
+            $client ?? throw new Fail('the job holds only some of its needed steps: pass a client');
+            foreach ($client->workflowSteps($this->workflowId(), neededBy: $this->stepName(), cursor: $cursor) as $s) {
+                $steps[$s['name']] = $s;
+            }
+        }
+        return $steps;
+    }
+
+    /**
+     * Returns the result of a step, or throws Fail if it has not succeeded.
+     *
+     * @param ?Client $client reads a step that the job does not hold
+     */
+    public function stepResult(string $name, ?Client $client = null): mixed
+    {
+        $step = $this->meta['workflowNeeds'][$name]
+            ?? $client?->workflowSteps($this->workflowId(), $name)->current()
+            ?? throw new Fail("the job does not hold step $name: need it, or pass a client");
+        if ($step['state'] !== 'succeeded') {
+            throw new Fail("step $name has not succeeded: its state is {$step['state']}");
+        }
+        return $step['result'] ?? null;
+    }
+
+    /**
+     * Adds steps to the job's workflow once the handler has returned.
+     *
+     * @param Step|Steps|iterable<Step|Steps> $steps
+     */
+    public function addSteps(Step|Steps|iterable $steps): void
+    {
+        if ($this->stepName() === '') {
+            throw new Fail('only a step of a workflow can add steps');
+        }
+        $added = Json::convert(Steps::batch($steps)->byName($this->addedSteps), false);
+        Json::encode($added); // throws here, and not after the handler, for a value that JSON lacks
+        foreach ($added as $name => $step) { // += would copy a typed property on each call
+            $this->addedSteps[$name] = $step;
+        }
     }
 }

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace GoConsumer;
 
-/** The awaited job has not finished in time. It is not cancelled. */
+/** The awaited job or workflow has not finished in time. It is not cancelled. */
 final class WaitTimeout extends \RuntimeException
 {
 }

@@ -70,12 +70,22 @@ final class Worker
                 if ($result !== null) {
                     $reply['result'] = \is_string($result) || \is_int($result) ? $result : Json::convert($result);
                 }
+                if ($job->addedSteps) {
+                    $reply['steps'] = (object) $job->addedSteps;
+                }
                 $channel->send($reply);
             } catch (\Throwable $error) { // the work is done, so it must not run again
-                unset($reply['result']);
-                $channel->send($reply + ['log' => "result dropped: {$error->getMessage()}"]);
+                $channel->send(['jobId' => $job->id] + self::unencodableReply($job, $error));
             }
         }
+    }
+
+    /** @return array<string, string> FAIL for a step, because later steps would miss its result */
+    private static function unencodableReply(Job $job, \Throwable $error): array
+    {
+        return $job->stepName() === ''
+            ? ['status' => 'SUCCESS', 'log' => "result dropped: {$error->getMessage()}"]
+            : ['status' => 'FAIL', 'error' => "encode result: {$error->getMessage()}"];
     }
 
     /** Fails a job that is beyond the parser's limits. */

@@ -1,7 +1,17 @@
 """Worker and REST client for the consumer job framework."""
 
-from .client import ApiError, BatchError, Client, JobFailed, JobRef, NewJob, WaitTimeout
+from .client import (
+    ApiError,
+    BatchError,
+    Client,
+    JobFailed,
+    JobRef,
+    NewJob,
+    WaitTimeout,
+    WorkflowFailed,
+)
 from .worker import Defer, Discard, Fail, Job, Outcome, Retry, Worker
+from .workflow import Step, Steps, batch, chain
 
 __all__ = [
     "ApiError",
@@ -16,6 +26,11 @@ __all__ = [
     "NewJob",
     "Outcome",
     "Retry",
+    "Step",
+    "Steps",
     "WaitTimeout",
     "Worker",
+    "WorkflowFailed",
+    "batch",
+    "chain",
 ]

@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing
 from dataclasses import KW_ONLY, dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._json import encode
+from .workflow import Part, _document
 
 _REQUEST_TIMEOUT_S = 30
 _POLL_MS = 15_000
@@ -70,12 +71,21 @@ class JobFailed(Exception):
         self.job = job
 
 
+class WorkflowFailed(Exception):
+    """The awaited workflow has failed or was cancelled. workflow is its status."""
+
+    def __init__(self, workflow: dict[str, Any]) -> None:
+        state, cause = workflow["state"], workflow.get("error", "")
+        super().__init__(f"workflow {workflow['id']} ended as {state}: {cause}")
+        self.workflow = workflow
+
+
 class WaitTimeout(TimeoutError):
-    """The awaited job has not finished in time. It is not cancelled."""
+    """The awaited job or workflow has not finished in time. It is not cancelled."""
 
 
 class Client:
-    """Publishes and controls jobs. Calls block, and threads may share a client."""
+    """Controls jobs and workflows. Calls block, and threads may share a client."""
 
     def __init__(self, url: str, token: str = "") -> None:
         """Use the admin server at url, such as http://127.0.0.1:9090."""
@@ -120,22 +130,104 @@ class Client:
 
         The wait continues while the host restarts.
         """
+        for record in self._poll(lambda **q: _path(job, "/wait", **q), timeout_ms):
+            if record["state"] == "complete":
+                return record.get("result")
+            if record["state"] in ("dead", "discarded"):
+                raise JobFailed(record)
+        raise WaitTimeout(f"job {job.id} is still {record['state']}")
+
+    def submit_workflow(
+        self,
+        steps: Part,
+        *,
+        id: str | None = None,
+        name: str | None = None,
+        timeout_ms: int | None = None,
+        retention_ms: int | None = None,
+    ) -> str:
+        """Return the workflow's id. Submitting a stored id again changes nothing."""
+        body = _present(
+            id=id,
+            name=name,
+            timeout_ms=timeout_ms,
+            retention_ms=retention_ms,
+            steps=_document(steps),
+        )
+        return str(self._request("POST", "/workflows", body)["id"])
+
+    def get_workflow(self, id: str) -> dict[str, Any]:
+        """Return the workflow's status."""
+        return self._request("GET", _workflow(id, ""))
+
+    def wait_workflow(self, id: str, timeout_ms: float = 60_000) -> dict[str, Any]:
+        """Return the status after success, or raise WorkflowFailed or WaitTimeout."""
+        for status in self._poll(lambda **q: _workflow(id, "/wait", **q), timeout_ms):
+            if status["state"] == "succeeded":
+                return status
+            if status["state"] != "running":
+                raise WorkflowFailed(status)
+        raise WaitTimeout(f"workflow {id} is still running")
+
+    def workflow_steps(
+        self,
+        id: str,
+        *,
+        name: str | None = None,
+        needed_by: str | None = None,
+        state: str | None = None,
+        process: str | None = None,
+        type: str | None = None,
+        results: bool = True,
+        cursor: str | None = None,
+    ) -> Iterator[dict[str, Any]]:
+        """Yield the matching steps, reading a page at a time."""
+        query = _present(
+            name=name,
+            needed_by=needed_by,
+            state=state,
+            process=process,
+            type=type,
+            results=encode(results),
+            limit=1000,
+        )
+        while True:
+            path = _workflow(id, "/steps", **query, **_present(cursor=cursor))
+            page = self._request("GET", path)
+            yield from page["steps"]
+            if not (cursor := page.get("next")):
+                return
+
+    def add_steps(self, id: str, parent: str, steps: Part) -> None:
+        """Add steps on behalf of the running step named parent."""
+        body = {"parent": parent, "steps": _document(steps)}
+        self._request("POST", _workflow(id, "/steps"), body)
+
+    def cancel_workflow(self, id: str, *, force: bool = False) -> dict[str, Any]:
+        """Cancel and return the status. force also cancels always and failed steps."""
+        return self._request("POST", _workflow(id, "/cancel"), {"force": force})
+
+    def retry_workflow(self, id: str) -> dict[str, Any]:
+        """Run the failed and cancelled steps again, and return the status."""
+        return self._request("POST", _workflow(id, "/retry"))
+
+    def _poll(
+        self, path: Callable[..., str], timeout_ms: float
+    ) -> Iterator[dict[str, Any]]:
+        """Yield the replies of a long poll until the timeout, and at least one."""
         deadline = time.monotonic() + timeout_ms / 1000
         while True:
             poll = int(min(max((deadline - time.monotonic()) * 1000, 1), _POLL_MS))
             try:
-                record = self._request("GET", _path(job, "/wait", timeout_ms=poll))
+                reply = self._request("GET", path(timeout_ms=poll))
             except ApiError as error:
                 if error.status not in _TRANSIENT or time.monotonic() >= deadline:
                     raise
                 time.sleep(0.25)
                 continue
-            if record["state"] == "complete":
-                return record.get("result")
-            if record["state"] in ("dead", "discarded"):
-                raise JobFailed(record)
+            yield reply
             if time.monotonic() >= deadline:
-                raise WaitTimeout(f"job {job.id} is still {record['state']}")
+                return
 
     def _request(self, method: str, path: str, body: object = None) -> dict[str, Any]:
         data = None if body is None else encode(body).encode()
@@ -164,7 +256,15 @@ class Client:
 
 
 def _fields(job: NewJob) -> dict[str, object]:
-    return {name: value for name, value in vars(job).items() if value is not None}
+    return _present(**vars(job))
+
+
+def _present(**fields: object) -> dict[str, object]:
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def _workflow(id: str, action: str, **query: object) -> str:
+    return f"/workflows/{quote(id, safe='')}{action}?{urlencode(query)}"
 
 
 def _path(job: JobRef, action: str, **query: object) -> str:

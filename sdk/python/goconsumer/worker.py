@@ -10,6 +10,9 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, TypeVar
 
 from ._channel import Channel
+from ._json import encode
+from .client import Client
+from .workflow import Part, _document
 
 
 class Outcome(Exception):
@@ -57,6 +60,17 @@ class Job:
     meta: dict[str, Any] = field(default_factory=dict)
     attempt: int = 1
     _channel: Channel | None = field(default=None, repr=False)
+    added_steps: dict[str, Any] = field(default_factory=dict, init=False, repr=False)
+
+    @property
+    def workflow_id(self) -> str:
+        """The id of the job's workflow, or "" if the job is not a step."""
+        return str(self.meta.get("workflowId", ""))
+
+    @property
+    def step_name(self) -> str:
+        """The job's name in its workflow, or "" if the job is not a step."""
+        return str(self.meta.get("workflowStep", ""))
 
     def progress(self, done: int, total: int, data: object = None) -> None:
         """Report progress, which restarts the job's time limit."""
@@ -66,6 +80,41 @@ class Job:
     def log(self, text: str) -> None:
         """Add a line to the job's tracked log."""
         self._send(log=text)
+
+    def needed_steps(self, client: Client | None = None) -> dict[str, dict[str, Any]]:
+        """Return the state, result and error of the needed steps, by name.
+
+        A client reads those that did not fit into the job. Without one that is a Fail.
+        """
+        steps = dict(self.meta.get("workflowNeeds") or {})
+        if cursor := self.meta.get("workflowNeedsNext"):
+            if not client:
+                raise Fail("the job holds only some of its needed steps: pass a client")
+            rest = client.workflow_steps(
+                self.workflow_id, needed_by=self.step_name, cursor=cursor
+            )
+            steps.update((step["name"], step) for step in rest)
+        return steps
+
+    def step_result(self, name: str, client: Client | None = None) -> Any:  # noqa: ANN401 (JSON)
+        """Return the result of a step, or raise Fail if it has not succeeded.
+
+        A client reads a step that the job does not hold.
+        """
+        step = (self.meta.get("workflowNeeds") or {}).get(name)
+        if not step and client:
+            step = next(client.workflow_steps(self.workflow_id, name=name))
+        if not step:
+            raise Fail(f"the job does not hold step {name}: need it, or pass a client")
+        if step["state"] != "succeeded":
+            raise Fail(f"step {name} has not succeeded: its state is {step['state']}")
+        return step.get("result")
+
+    def add_steps(self, steps: Part) -> None:
+        """Add steps to the job's workflow once the handler has returned."""
+        if not self.step_name:
+            raise Fail("only a step of a workflow can add steps")
+        self.added_steps.update(json.loads(encode(_document(steps, self.added_steps))))
 
     def _send(self, **message: object) -> None:
         if self._channel:
@@ -151,10 +200,16 @@ class Worker:
 
 
 def _reply_success(job: Job, result: object) -> None:
+    reply = {} if result is None else {"result": result}
+    if job.added_steps:
+        reply["steps"] = job.added_steps
     try:
-        job._send(status="SUCCESS", **({} if result is None else {"result": result}))
+        job._send(status="SUCCESS", **reply)
     except Exception as error:  # the work is done, so it must not run again
-        job._send(status="SUCCESS", log=f"result dropped: {error}")
+        if job.step_name:  # later steps would miss the result
+            job._send(status="FAIL", error=f"encode result: {error}")
+        else:
+            job._send(status="SUCCESS", log=f"result dropped: {error}")
 
 
 def _decode(line: bytes, channel: Channel) -> Job | None:

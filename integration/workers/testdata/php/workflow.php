@@ -1,0 +1,61 @@
+<?php
+
+declare(strict_types=1);
+
+// Runs steps, or calls the client method in argv with the JSON on stdin.
+
+use GoConsumer\{Client, Job, Step, Steps, Worker};
+
+require __DIR__ . '/goconsumer/autoload.php';
+
+$build = function (array $plan) use (&$build): Step|Steps {
+    return match (true) {
+        isset($plan['chain']) => Steps::chain(...array_map($build, $plan['chain'])),
+        isset($plan['batch']) => Steps::batch(array_map($build, $plan['batch'])),
+        default => new Step(...$plan),
+    };
+};
+$clientOf = fn (Job $job): ?Client => isset($job->payload['url']) ? new Client($job->payload['url']) : null;
+
+$worker = new Worker();
+$worker->handle('php.add', function (Job $job) use ($build): array {
+    foreach ($job->payload as $plan) {
+        $job->addSteps($build($plan));
+    }
+    return [$job->workflowId(), $job->stepName()];
+});
+$worker->handle('php.read', fn (Job $job): mixed => $job->stepResult($job->payload['step'], $clientOf($job)));
+$worker->handle('php.repeat', fn (Job $job): string => str_repeat('x', $job->payload['times']));
+$worker->handle('php.collect', function (Job $job) use ($clientOf): array {
+    $lines = [];
+    foreach ($job->neededSteps($clientOf($job)) as $name => $step) {
+        $result = $step['result'] ?? [];
+        $lines[] = "$name {$step['state']} " . (is_string($result) ? strlen($result) : count($result));
+    }
+    sort($lines);
+    return $lines;
+});
+$worker->handle('php.circular', function (): object {
+    $value = new stdClass();
+    return $value->self = $value;
+});
+if ($argc === 1) {
+    $worker->run();
+    exit;
+}
+
+[, $url, $method] = $argv;
+$arg = json_decode(strtr(stream_get_contents(STDIN), ['_ms' => 'Ms', '_by' => 'By']), true);
+$client = new Client($url);
+try {
+    if (isset($arg['steps'])) {
+        $arg['steps'] = $build($arg['steps']);
+    }
+    echo json_encode(match ($method) {
+        'add' => $client->addSteps(...$arg),
+        'steps' => array_column(iterator_to_array($client->workflowSteps(...$arg)), 'name'),
+        default => $client->{"{$method}Workflow"}(...$arg),
+    }, JSON_UNESCAPED_SLASHES);
+} catch (Throwable $error) {
+    echo (new ReflectionClass($error))->getShortName(), ': ', $error->getMessage();
+}

@@ -1,0 +1,62 @@
+export type Step = {
+    name: string;
+    type: string;
+    payload?: object;
+    needs?: string[];
+    when?: "succeeded" | "always" | "failed";
+    /**
+     * optional if exactly one process takes the type
+     */
+    process?: string;
+    meta?: Record<string, unknown>;
+    priority?: string | number;
+    delayMs?: number;
+    maxAttempts?: number;
+};
+export type Part = Step | Steps | Iterable<Step | Steps>;
+/**
+ * A named job that is published once the steps that it needs have ended.
+ * @typedef {object} Step
+ * @property {string} name
+ * @property {string} type
+ * @property {object} [payload]
+ * @property {string[]} [needs]
+ * @property {"succeeded" | "always" | "failed"} [when]
+ * @property {string} [process] optional if exactly one process takes the type
+ * @property {Record<string, unknown>} [meta]
+ * @property {string | number} [priority]
+ * @property {number} [delayMs]
+ * @property {number} [maxAttempts]
+ */
+/** @typedef {Step | Steps | Iterable<Step | Steps>} Part */
+/** A chain or batch. first and last name the steps at its two ends. */
+export declare class Steps {
+    steps: Step[];
+    first: string[];
+    last: string[];
+    /**
+     * @param {Step[]} steps
+     * @param {string[]} first
+     * @param {string[]} last
+     */
+    constructor(steps: Step[], first: string[], last: string[]);
+}
+/**
+ * Runs the parts side by side. An array of steps is a batch too.
+ * @param {...Part} parts
+ * @returns {Steps}
+ */
+export declare function batch(...parts: Part[]): Steps;
+/**
+ * Runs the parts one after another. An empty part is passed over.
+ * @param {...Part} parts
+ * @returns {Steps}
+ */
+export declare function chain(...parts: Part[]): Steps;
+/**
+ * Returns the JSON form of the steps. Unknown fields are passed on, so that the host rejects a misspelled one.
+ * @param {Part} part
+ * @param {Map<string, object>} [taken] names that are in use
+ * @returns {Map<string, object>}
+ */
+export declare function stepsDocument(part: Part, taken?: Map<string, object>): Map<string, object>;

@@ -1,0 +1,85 @@
+"""The steps of a workflow, and shorthands that connect them."""
+
+from collections.abc import Container, Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, replace
+from typing import Literal
+
+
+@dataclass(frozen=True)
+class Step:
+    """A named job that is published once the steps that it needs have ended."""
+
+    name: str
+    type: str
+    payload: object = None
+    _: KW_ONLY
+    needs: Sequence[str] = ()
+    when: Literal["succeeded", "always", "failed"] | None = None
+    process: str | None = None
+    meta: Mapping[str, object] | None = None
+    priority: str | int | None = None
+    delay_ms: int | None = None
+    max_attempts: int | None = None
+
+    def __post_init__(self) -> None:
+        if isinstance(self.needs, str):
+            raise TypeError(f"step {self.name}: needs must be a list of names")
+
+
+@dataclass(frozen=True)
+class Steps:
+    """A chain or batch. first and last name the steps at its two ends."""
+
+    steps: list[Step]
+    first: list[str]
+    last: list[str]
+
+
+Part = Step | Steps | Iterable["Part"]
+
+
+def batch(*parts: Part) -> Steps:
+    """Run the parts side by side. A list of parts is a batch too."""
+    result = Steps([], [], [])
+    for part in map(_group, parts):
+        result.steps.extend(part.steps)
+        result.first.extend(part.first)
+        result.last.extend(part.last)
+    return result
+
+
+def chain(*parts: Part) -> Steps:
+    """Run the parts one after another. An empty part is passed over."""
+    steps: list[Step] = []
+    first: list[str] = []
+    last: list[str] = []
+    for part in map(_group, parts):
+        heads = set(part.first)
+        steps.extend(_after(s, last) if s.name in heads else s for s in part.steps)
+        first, last = first or part.first, part.last or last
+    return Steps(steps, first, last)
+
+
+def _after(step: Step, names: list[str]) -> Step:
+    return replace(step, needs=list(dict.fromkeys([*step.needs, *names])))
+
+
+def _group(part: Part) -> Steps:
+    if isinstance(part, Steps):
+        return part
+    if isinstance(part, Step):
+        return Steps([part], [part.name], [part.name])
+    if isinstance(part, str) or not isinstance(part, Iterable):
+        raise TypeError(f"want a Step, chain, batch or list, not {type(part).__name__}")
+    return batch(*part)
+
+
+def _document(part: Part, taken: Container[str] = ()) -> dict[str, object]:
+    """Return the JSON form of the steps. A name must not repeat, or be in taken."""
+    document: dict[str, object] = {}
+    for step in _group(part).steps:
+        if step.name in document or step.name in taken:
+            raise ValueError(f"two steps are named {step.name}")
+        fields = {**vars(step), "name": None, "needs": list(step.needs) or None}
+        document[step.name] = {k: v for k, v in fields.items() if v is not None}
+    return document
