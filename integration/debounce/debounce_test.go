@@ -81,7 +81,7 @@ func TestMaximumWait(t *testing.T) {
 	})
 	simulate(t, "holds when deliveries are late", "", func(_ *testing.T, s *simulation) {
 		burst(s, 0, 26)
-		s.work()
+		s.startHost() // a second host could run 24 first, which supersedes 4
 		s.after(500*time.Millisecond, "4", "24")
 		s.after(soon, "4", "24", "25")
 	})
@@ -118,6 +118,12 @@ func TestFailures(t *testing.T) {
 		s.confirming = func() { s.publish(debounced, "b") }
 		s.publish(debounced, "a")
 		s.after(soon, "b")
+	})
+	simulate(t, "a job is superseded just before it gets its lease", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.store.beforeLease.Store(new(func() { s.publish(debounced, "b") }))
+		s.publish(debounced, "a")
+		s.after(2*soon, "b")
 	})
 	simulate(t, "a repeated publish runs once", "", func(t *testing.T, s *simulation) {
 		s.work()

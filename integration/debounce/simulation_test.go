@@ -41,6 +41,7 @@ func must(t *testing.T, err error) {
 type store struct {
 	memory        atomic.Pointer[state.Memory]
 	down, hanging atomic.Bool
+	beforeLease   atomic.Pointer[func()] // is called once
 }
 
 func (s *store) Run(ctx context.Context, script *state.Script, calls []state.Call) ([]string, error) {
@@ -50,6 +51,11 @@ func (s *store) Run(ctx context.Context, script *state.Script, calls []state.Cal
 	}
 	if s.down.Load() {
 		return nil, errInjected
+	}
+	if strings.HasSuffix(calls[0].Key, ":run") {
+		if once := s.beforeLease.Swap(nil); once != nil {
+			(*once)()
+		}
 	}
 	return s.memory.Load().Run(ctx, script, calls)
 }
@@ -131,19 +137,22 @@ func (s *simulation) delayConfirmations(*host.Service) (host.Attachment, error) 
 
 // work starts two hosts.
 func (s *simulation) work() {
-	for range 2 {
-		registry := core.NewRegistry()
-		must(s.t, registry.Handle("*", s.handle))
-		service := s.open(host.Options{Role: host.RoleHost, Registry: registry})
-		h, err := service.NewHost(service.Config().Processes, host.RunOptions{})
-		must(s.t, err)
-		var running sync.WaitGroup
-		running.Go(func() {
-			defer service.Close()
-			_ = h.Run(s.t.Context())
-		})
-		s.t.Cleanup(running.Wait)
-	}
+	s.startHost()
+	s.startHost()
+}
+
+func (s *simulation) startHost() {
+	registry := core.NewRegistry()
+	must(s.t, registry.Handle("*", s.handle))
+	service := s.open(host.Options{Role: host.RoleHost, Registry: registry})
+	h, err := service.NewHost(service.Config().Processes, host.RunOptions{})
+	must(s.t, err)
+	var running sync.WaitGroup
+	running.Go(func() {
+		defer service.Close()
+		_ = h.Run(s.t.Context())
+	})
+	s.t.Cleanup(running.Wait)
 }
 
 func (s *simulation) handle(ctx context.Context, job *core.Job) error {

@@ -30,13 +30,36 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 }
 
 func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ticket) error {
+	current, numbers, err := k.dropSuperseded(ctx, store, tickets)
+	if len(current) == 0 {
+		return err
+	}
+	claims := make([]state.Claim, len(current))
+	for i, ticket := range current {
+		claims[i] = state.Claim{Key: k.storeKey(ticket.Job()) + leaseSuffix, Owner: numbers[i] + "/" + state.NewOwner()}
+	}
+	statuses, err := store.Hold(ctx, claims...)
+	var leased []*core.Ticket
+	for i, status := range statuses {
+		if status.Acquired {
+			current[i].Value, leased = &claims[i], append(leased, current[i])
+		} else {
+			current[i].Wait(core.Wait{Reason: "debounce key in use", Key: claims[i].Key, Retry: retryDelay})
+		}
+	}
+	if err == nil { // a later job may have run on another host before the lease was taken
+		_, _, err = k.dropSuperseded(ctx, store, leased)
+	}
+	return err
+}
+
+// dropSuperseded rejects the jobs that must not run. It returns the others with the numbers of their runs.
+func (k *keys) dropSuperseded(ctx context.Context, store *state.Store, tickets []*core.Ticket) (current []*core.Ticket, numbers []string, err error) {
 	calls := make([]state.Call, len(tickets))
 	for i, ticket := range tickets {
 		calls[i] = k.call(ticket.Job())
 	}
 	replies, err := store.Run(ctx, admitScript, calls...)
-	var current []*core.Ticket
-	var claims []state.Claim
 	for i, reply := range replies {
 		switch latest, superseded := strings.CutPrefix(reply, supersededPrefix); {
 		case superseded:
@@ -44,22 +67,10 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 		case reply == repeatedReply:
 			tickets[i].Reject(core.Discard(errors.New(duplicate.Of(tickets[i].Job().ID))))
 		default:
-			current = append(current, tickets[i])
-			claims = append(claims, state.Claim{Key: calls[i].Key + leaseSuffix, Owner: reply + "/" + state.NewOwner()})
+			current, numbers = append(current, tickets[i]), append(numbers, reply)
 		}
 	}
-	if len(claims) == 0 {
-		return err
-	}
-	statuses, err := store.Hold(ctx, claims...)
-	for i, status := range statuses {
-		if status.Acquired {
-			current[i].Value = &claims[i]
-		} else {
-			current[i].Wait(core.Wait{Reason: "debounce key in use", Key: claims[i].Key, Retry: retryDelay})
-		}
-	}
-	return err
+	return current, numbers, err
 }
 
 // takeClaims removes the leases from tickets.
