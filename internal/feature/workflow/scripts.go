@@ -34,8 +34,10 @@ var (
 	readScript       = script("read")
 )
 
-// script joins files, leaving out comments, which an embedded Redis would parse at every call.
-func script(names ...string) *state.Script {
+func script(names ...string) *state.Script { return state.NewScript(sourceOf(names...)) }
+
+// sourceOf joins files, leaving out comments, which an embedded Redis would parse at every call.
+func sourceOf(names ...string) string {
 	var source strings.Builder
 	for _, name := range names {
 		text, err := sources.ReadFile("lua/" + name + ".lua")
@@ -48,7 +50,7 @@ func script(names ...string) *state.Script {
 			}
 		}
 	}
-	return state.NewScript(source.String())
+	return source.String()
 }
 
 func (w *Workflows) call(ctx context.Context, script *state.Script, args ...string) ([]string, error) {

@@ -1,0 +1,101 @@
+package core_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// ledger is a stage for the job "kept", whose Commit fails until a given time.
+type ledger struct {
+	opensAt          time.Time
+	cancelInComplete bool
+
+	mu    sync.Mutex
+	calls []string
+}
+
+func (l *ledger) note(call string, tickets []*core.Ticket) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.calls = append(l.calls, call+" "+string(tickets[0].Completion().Outcome))
+}
+
+func (l *ledger) extension() core.Extension {
+	return core.Extension{Stage: &core.Stage{
+		Applies: func(job *core.Job) bool { return job.ID == "kept" },
+		Commit: func(_ context.Context, tickets []*core.Ticket) error {
+			if time.Now().Before(l.opensAt) {
+				return errors.New("the ledger is closed")
+			}
+			l.note("commit", tickets)
+			return nil
+		},
+		Complete: func(_ context.Context, tickets []*core.Ticket) {
+			if l.note("complete", tickets); l.cancelInComplete {
+				tickets[0].Cancel()
+			}
+		},
+	}}
+}
+
+func (l *ledger) want(s *fixture, calls ...string) {
+	s.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.Equal(l.calls, calls) {
+		s.Errorf("got %q, want %q", l.calls, calls)
+	}
+}
+
+func TestFailedCommitHoldsOnlyItsOwnJobs(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		l := &ledger{opensAt: time.Now().Add(time.Minute)}
+		s.push(envelope("kept", "t"), envelope("other", "t"))
+		e := s.start(map[string]core.Handler{"t": succeed}, extend(l.extension()))
+		s.pass(59 * time.Second)
+		s.wantOutcomes("kept")
+		s.wantOutcomes("other", core.OutcomeSuccess)
+		if status := e.Status(); status.Ready || !strings.Contains(status.Reason, "the ledger is closed") {
+			s.Errorf("got %+v", status)
+		}
+		s.pass(2 * time.Second)
+		s.wantOutcomes("kept", core.OutcomeSuccess)
+		s.want("starts", len(s.events(core.EventStarted)), 2)
+		if l.want(s, "commit success", "complete success"); !e.Status().Ready {
+			s.Errorf("got %+v", e.Status())
+		}
+	})
+}
+
+func TestShutdownRequeuesAJobThatIsNotCommitted(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		l := &ledger{opensAt: time.Now().Add(time.Hour)}
+		s.push(envelope("kept", "t"))
+		e := s.start(map[string]core.Handler{"t": succeed}, extend(l.extension()))
+		s.pass(time.Second)
+		if err := e.drain(); err != nil {
+			s.Error(err)
+		}
+		s.wantOutcomes("kept", core.OutcomeReleased)
+		l.want(s, "complete "+string(core.OutcomeReleased))
+	})
+}
+
+func TestCommitSeesACancellationFromComplete(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		l := &ledger{cancelInComplete: true}
+		s.push(envelope("kept", "t"))
+		fail := func(context.Context, *core.Job) error { return core.Fail(errors.New("no")) }
+		s.start(map[string]core.Handler{"t": fail}, extend(l.extension()))
+		s.pass(time.Second)
+		s.wantOutcomes("kept", core.OutcomeDiscarded)
+		l.want(s, "commit dead", "complete dead", "commit discarded")
+	})
+}

@@ -1,0 +1,167 @@
+package workflow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+func fanOut(n int) (steps []Step) {
+	last := newStep("last")
+	for i := range n {
+		steps, last.Needs = append(steps, newStep(strconv.Itoa(i))), append(last.Needs, strconv.Itoa(i))
+	}
+	return append(steps, last)
+}
+
+// succeedAll records a result for each job.
+func succeedAll(t *testing.T, w *Workflows, bodies [][]byte, result func(i int) string) {
+	var events []event
+	for i, body := range bodies {
+		job, err := core.Decode(body)
+		must(t, err)
+		r, _ := refOf(job.ID)
+		events = append(events, event{r, revisionOf(job), "S", "", result(i)})
+	}
+	must(t, w.record(t.Context(), events))
+}
+
+func eventually(t *testing.T, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("timed out")
+		}
+	}
+}
+
+func TestLargeWorkflowIsStoredReadAndDeletedInParts(t *testing.T) {
+	t.Parallel()
+	const n, large = 2600, 12
+	server := testredis.Start(t).Client()
+	w, broker := open(t, state.New(state.NewRedis(server, "test", false), nil).Quiet())
+	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(n), Retention: time.Millisecond})
+	must(t, err)
+	eventually(t, func() bool { return len(broker.Held("p").Ready) == n })
+	result := func(i int) string {
+		if i < large {
+			return `"` + strings.Repeat("x", MaxResultSize-2) + `"`
+		}
+		return "1"
+	}
+	succeedAll(t, w, broker.Held("p").Ready, result)
+	eventually(t, func() bool { return len(broker.Held("p").Ready) == n+1 })
+
+	last, err := core.Decode(broker.Held("p").Ready[n])
+	must(t, err)
+	r, _ := refOf(last.ID)
+	described, err := (&Run{workflows: w, ref: r, job: last}).Describe(t.Context(), last)
+	must(t, err)
+	inline := core.Members(described.Meta.Get(needsMember))
+	count, size := len(inline), len(inline)*MaxResultSize
+	for cursor := described.Meta.String(needsNextMember); cursor != ""; {
+		page, err := w.Steps(t.Context(), id, StepQuery{NeededBy: "last", Results: true, Limit: maxPage, Cursor: cursor})
+		must(t, err)
+		for _, step := range page.Steps {
+			count, size = count+1, size+len(step.Result)
+		}
+		cursor = page.Next
+	}
+	if count != n || size != large*MaxResultSize+n-large {
+		t.Errorf("read %d results with %d bytes", count, size)
+	}
+
+	succeedAll(t, w, broker.Held("p").Ready[n:], result)
+	w.spawn(func() { _ = w.poll(t.Context(), true) })
+	eventually(t, func() bool { return server.DBSize(t.Context()).Val() == 0 })
+}
+
+func TestListPagesAndMetrics(t *testing.T) {
+	t.Parallel()
+	w, _ := open(t, state.NewMemory())
+	for i := range 5 {
+		_, _, err := w.Submit(t.Context(), Definition{ID: strconv.Itoa(i), Steps: fanOut(0)[:i%2]})
+		must(t, err)
+	}
+	must(t, w.Cancel(t.Context(), "3", false))
+	for state, want := range map[State]string{"": "4 3 2 1 0", Succeeded: "4 2 0", Running: "1", Cancelled: "3", Failed: ""} {
+		var ids []string
+		for q := (Query{State: state, Limit: 2}); ; {
+			page, err := w.List(t.Context(), q)
+			must(t, err)
+			for _, status := range page.Workflows {
+				ids = append(ids, status.ID)
+			}
+			if q.Cursor = page.Next; page.Next == "" {
+				break
+			}
+		}
+		if !slices.Equal(ids, strings.Fields(want)) {
+			t.Errorf("%q: got %v, want %s", state, ids, want)
+		}
+	}
+	if err := w.Cancel(t.Context(), "0", false); !errors.Is(err, tracking.ErrWrongState) {
+		t.Errorf("cancelling a finished workflow: %v", err)
+	}
+	w.spawn(func() { _ = w.poll(t.Context(), true) })
+	eventually(t, func() bool { return w.metrics.latest.Load() != nil })
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(prometheus.CollectorFunc(w.metrics.collect))
+	families, err := registry.Gather()
+	must(t, err)
+	var got []string
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			got = append(got, fmt.Sprint(m.GetLabel()[0].GetValue(), "=", m.GetGauge().GetValue()+m.GetCounter().GetValue()))
+		}
+	}
+	if want := "cancelled=1 failed=0 running=1 succeeded=3 cancelled=1 failed=0 succeeded=3"; !strings.HasPrefix(got[0], "p=") || strings.Join(got[1:], " ") != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+func TestFullStoreRefusesSubmissionsAndFinishesWorkflows(t *testing.T) {
+	t.Parallel()
+	server := testredis.Start(t).Client()
+	w, broker := open(t, state.New(state.NewRedis(server, "test", true), nil).Quiet())
+	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)})
+	must(t, err)
+	must(t, server.ConfigSet(t.Context(), "maxmemory", "1").Err())
+	if _, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)}); !errors.Is(err, core.ErrUnavailable) || !strings.Contains(err.Error(), "OOM") {
+		t.Errorf("got %v", err)
+	}
+	for i := range 2 {
+		eventually(t, func() bool { return len(broker.Held("p").Ready) == i+1 })
+		succeedAll(t, w, broker.Held("p").Ready[i:], strconv.Itoa)
+	}
+	if status, err := w.Get(t.Context(), id); err != nil || status.State != Succeeded {
+		t.Errorf("got %+v, %v", status, err)
+	}
+}
+
+func TestAnotherFormatVersionIsRefused(t *testing.T) {
+	t.Parallel()
+	server := testredis.Start(t).Client()
+	w, _ := open(t, state.New(state.NewRedis(server, "test", false), nil).Quiet())
+	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)})
+	must(t, err)
+	run := server.HGet(t.Context(), "test:v1:{workflows}:ids", id).Val()
+	must(t, server.HSet(t.Context(), "test:v1:{workflows}:run:"+run, "version", 2).Err())
+	_, err = w.Get(t.Context(), id)
+	for _, err := range []error{err, w.Cancel(t.Context(), id, true)} {
+		if err == nil || !strings.Contains(err.Error(), "format version 2") {
+			t.Errorf("got %v", err)
+		}
+	}
+}

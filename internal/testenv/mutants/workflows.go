@@ -1,0 +1,36 @@
+package main
+
+// workflowMutants covers workflows and the engine's commit step.
+func workflowMutants() []mutant {
+	const dir, simulation = "internal/feature/workflow/", "./integration/workflows/simulation"
+	return []mutant{
+		{
+			bug: "workflow: a job is acknowledged although its commit failed", file: "core/commit.go", pkg: "./core", test: "TestFailedCommitHoldsOnlyItsOwnJobs",
+			old: "case err == nil, t.isLost():", new: "case err != nil, err == nil:",
+		},
+		{
+			bug: "workflow: a cancellation during completion is not committed", file: "core/completion.go", pkg: "./core", test: "TestCommitSeesACancellationFromComplete",
+			old: "e.submit(e.commit(batch))", new: "e.submit(batch)",
+		},
+		{
+			bug: "workflow: a finished step runs again", file: dir + "lua/admit.lua", pkg: simulation, test: "TestFaults",
+			old: "if s.state == 'S' then return 'succeeded' end", new: "if s.state == 'S' then return end",
+		},
+		{
+			bug: "workflow: a repeated outcome counts", file: dir + "lua/events.lua", pkg: "./" + dir, test: "TestRandomGraphsMatchTheModel/memory",
+			old: "if s and ACTIVE[s.state] and", new: "if s and",
+		},
+		{
+			bug: "workflow: dependants do not wait for added steps", file: dir + "lua/graph.lua", pkg: simulation, test: "TestAddedSteps",
+			old: "if each(w, s, addedBy(w, s), await) then complete", new: "if s then complete",
+		},
+		{
+			bug: "workflow: a failed publish is confirmed", file: dir + "publish.go", pkg: simulation, test: "TestFaults",
+			old: "w.confirm(process, micros(publishRetry), failed)", new: `w.confirm(process, "", failed)`,
+		},
+		{
+			bug: "workflow: a rescheduled job cancels its step", file: dir + "events.go", pkg: simulation, test: "TestEveryWorkflowEnds",
+			old: "storedRevision(job)+1", new: "storedRevision(job)",
+		},
+	}
+}
