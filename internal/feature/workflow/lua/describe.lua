@@ -2,9 +2,10 @@
 local id, state, before, limit = ...
 local FIELDS = {'id', 'info', 'state', 'stopped', 'timeout', 'created', 'finished', 'size',
   'W', 'Q', 'B', 'R', 'S', 'D', 'F', 'C', 'K', 'U', 'version', 'cause'}
-local replies, runs = {}, nil
+local replies = {}
 local function add(value) replies[#replies + 1] = value or '' end
 
+local runs
 if id ~= '' then
   runs = {redis.call('HGET', key .. ':ids', id) or nil}
 else
