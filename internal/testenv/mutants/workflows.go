@@ -22,7 +22,7 @@ func workflowMutants() []mutant {
 		},
 		{
 			bug: "workflow: dependants do not wait for added steps", file: dir + "lua/graph.lua", pkg: simulation, test: "TestAddedSteps",
-			old: "if each(w, s, addedBy(w, s), await) then complete", new: "if s then complete",
+			old: "if each(w, s, rangesOf(w, s, 'c'), await) then complete", new: "if s then complete",
 		},
 		{
 			bug: "workflow: a failed publish is confirmed", file: dir + "publish.go", pkg: simulation, test: "TestFaults",

@@ -10,7 +10,7 @@ if submitting then
   if redis.call('HGET', key .. ':ids', id) then return {'refused', 'exists', '', ''} end
   if info ~= '' then
     redis.call('SET', key, '1') -- a full server refuses this
-    write('HSET', key .. ':run:' .. run, 'version', '1', 'state', 'submitting', 'work', '-1', 's0', 'S-00 0 -1 -1 1 0',
+    write('HSET', key .. ':run:' .. run, 'version', '1', 'state', 'submitting', 'work', '-1', 's0', 'S-00 0 -1 -1 1 0 0s',
       'id', id, 'info', info, 'timeout', timeout, 'retention', retention)
   end
 end
@@ -32,14 +32,14 @@ local function shifted(position) return decimal(base + position) end
 for i = 1, count do
   local index, at = decimal(base + i), 4 + 5 * i
   put(w, names[i], index)
-  put(w, 's' .. index, 'W-00 0 -1 -1 1 0')
   put(w, 'p' .. index, args[at + 1])
   put(w, 'j' .. index, args[at + 2])
   local needs = args[at + 4] == '' and args[at + 3] or args[at + 3] .. args[at + 4]:gsub('%d+', shifted)
   if needs ~= '' then put(w, 'e' .. index, needs) end
+  put(w, 's' .. index, (needs == '' and 'W-00 0 -1 -1 1 0 0' or 'W-00 0 -1 -1 1 0 1') .. args[at + 1]:match('^.\t[^\t]*'))
 end
 if count > 0 then
-  local ranges, tail = parent.adds == '1' and addedBy(w, parent) or '', '-' .. base .. ','
+  local ranges, tail = parent.adds == '1' and rangesOf(w, parent, 'c') or '', '-' .. base .. ','
   local start = ranges:sub(-#tail) == tail and ranges:sub(1, -#tail - 1) or ranges .. (base + 1)
   put(w, 'c' .. parentIndex, start .. '-' .. (base + count) .. ',')
   w.size, w.W, parent.adds = base + count, w.W + count, '1'
@@ -59,7 +59,7 @@ write('HSET', key .. ':ids', id, run)
 write('ZADD', key .. ':list:', created, run)
 put(w, 'created', created)
 callAll('HSET', w.hash, w.writes) -- the work below reads them
-w.writes, parent.added = {}, nil
+w.writes, w.written, parent.c = {}, 0, nil
 setWorkflowState(w, 'running', now() + timeout)
 conclude(w, parent)
 return advanceAll()

@@ -20,6 +20,7 @@ local function refusal(w, s, rev, isReplay)
 end
 
 local args = {...}
+fetchArguments(args, 4)
 for i = 1, #args, 4 do
   local w = open(args[i])
   local why, detail = refusal(w, w and load(w, tonumber(args[i + 1])), tonumber(args[i + 2]), args[i + 3] ~= '')

@@ -4,6 +4,7 @@
 -- Each event has six arguments: run, index, revision (empty for any), event, detail and result. An
 -- event is the step's new state, N for a job that replaces the current one, or V for a result alone.
 local args = {...}
+fetchArguments(args, 6)
 for i = 1, #args, 6 do
   local w, index, event = open(args[i]), args[i + 1], args[i + 3]
   local s = w and load(w, tonumber(index))

@@ -16,7 +16,7 @@ end
 
 -- setRevision makes the job with this revision the only one that may run.
 local function setRevision(w, s, rev)
-  if s.rev > 0 then redis.call('ZREM', outboxOf(plan(w, s).process), entryOf(w, s)) end
+  if s.rev > 0 then redis.call('ZREM', outboxOf(s.process), entryOf(w, s)) end
   s.rev = rev
   touch(w, s)
 end
@@ -68,32 +68,45 @@ local function finish(w, s, state)
 end
 
 -- stops reports whether a cancellation or timeout of the workflow covers a step.
-local function stops(w, s) return w.stop == 2 or w.stop == 1 and plan(w, s).when == 's' end
+local function stops(w, s) return w.stop == 2 or w.stop == 1 and s.when == 's' end
 
--- each calls visit for the steps in ranges, from the cursor of s. It returns false if visit does,
+local function fetchRange(w, first, last)
+  local ids = {}
+  for index = first, last do ids[index - first + 1] = decimal(index) end
+  fetch(w, ids)
+end
+
+-- each calls visit for the indexes in ranges, from the cursor of s. It returns false if visit does,
 -- or if the budget is used up.
 local function each(w, s, ranges, visit)
   touch(w, s)
+  local ahead = 0 -- grows, because a visit may stop at any step
   while s.position <= #ranges do
     local _, after, first, last = ranges:find('(%d+)%-(%d+),', s.position)
-    for index = math.max(s.at, tonumber(first)), tonumber(last) do
+    for index = math.max(s.at, first + 0), last + 0 do
       s.at = index
       if budget <= 0 then
         push(w, s)
         return false
       end
-      budget = budget - (w.steps[index] and 0.25 or 1)
-      if not visit(w, s, load(w, index)) then return false end
+      if w.texts[index] == nil then
+        fetchRange(w, index, math.min(index + ahead, last + 0))
+        ahead = math.min(2 * ahead + 1, 63)
+      end
+      budget = budget - 0.5
+      if not visit(w, s, index) then return false end
     end
-    s.position = after + 1
+    s.position, budget = after + 1, budget - 0.5
   end
   return true
 end
 
-local function await(w, s, need)
+local function await(w, s, index)
+  local need = peek(w, index)
   if need.phase == 'n' then
     s.seen = FAILURE
   elseif need.phase ~= 'y' then
+    need = load(w, index)
     s.link, need.waiters = need.waiters, s.index
     touch(w, need)
     return false
@@ -105,7 +118,7 @@ end
 
 -- evaluate releases or skips a waiting step, if its needs are complete.
 local function evaluate(w, s)
-  if not each(w, s, plan(w, s).needs, await) then return end
+  if s.hasNeeds and not each(w, s, rangesOf(w, s, 'e'), await) then return end
   if s.when == 's' and s.seen == FAILURE then
     finish(w, s, 'K')
   elseif s.when == 's' and s.seen == UNNEEDED or s.when == 'f' and s.seen ~= FAILURE then
@@ -120,9 +133,12 @@ local function evaluate(w, s)
   end
 end
 
-local function activate(w, parent, s)
+local function activate(w, parent, index)
+  local s = load(w, index)
+  budget = budget - 1
   if s.state == 'W' then
-    s.seen = parent.state == 'S' and FINE or parent.state == 'U' and UNNEEDED or FAILURE
+    local seen = parent.state == 'S' and FINE or parent.state == 'U' and UNNEEDED or FAILURE
+    if s.seen ~= seen then s.seen = seen end
     evaluate(w, s)
   elseif s.phase == '-' and not ACTIVE[s.state] then
     conclude(w, s)
@@ -130,23 +146,15 @@ local function activate(w, parent, s)
   return true
 end
 
-local function addedBy(w, s)
-  if not s.added then
-    s.added = redis.call('HGET', w.hash, 'c' .. s.index)
-    budget = budget - #s.added / 1000
-  end
-  return s.added
-end
-
 local function work(w, s)
   if s.phase == '-' then
     evaluate(w, s)
   elseif s.phase == 'a' then
-    if not each(w, s, addedBy(w, s), activate) then return end
+    if not each(w, s, rangesOf(w, s, 'c'), activate) then return end
     s.phase, s.seen, s.position, s.at = 'j', FINE, 1, 0
     push(w, s)
   elseif s.phase == 'j' then
-    if each(w, s, addedBy(w, s), await) then complete(w, s, s.seen == FAILURE) end
+    if each(w, s, rangesOf(w, s, 'c'), await) then complete(w, s, s.seen == FAILURE) end
   else -- moving all waiters to the stack first restores their order
     local waiter = load(w, s.waiters)
     s.waiters = waiter.link
@@ -170,6 +178,7 @@ local function sweep(w)
     w.sweep, w.retry = 0, 0
     return conclude(w, load(w, 0))
   end
+  if w.texts[w.sweep] == nil then fetchRange(w, w.sweep, math.min(w.sweep + 63, w.size)) end
   local s = load(w, w.sweep)
   w.sweep = w.sweep + 1
   if s.phase == 'y' and s.waiters == NONE then return end

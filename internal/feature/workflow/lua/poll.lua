@@ -19,10 +19,11 @@ local function delete(w)
     w.state = 'deleting'
   end
   while w.size > 0 and budget > 0 do
-    local s, i = plan(w, load(w, w.size)), w.size
+    local s, i = load(w, w.size), decimal(w.size)
+    local name = redis.call('HGET', w.hash, 'p' .. i):match('^.\t[^\t]*\t([^\t]*)')
     redis.call('ZREM', outboxOf(s.process), entryOf(w, s))
-    redis.call('HDEL', w.hash, 'n:' .. nameOf(s.plan), s.field, 'p' .. i, 'e' .. i, 'j' .. i, 'c' .. i, 'o' .. i, 'r' .. i)
-    w.size, budget = i - 1, budget - 2
+    redis.call('HDEL', w.hash, 'n:' .. name, 's' .. i, 'p' .. i, 'e' .. i, 'j' .. i, 'c' .. i, 'o' .. i, 'r' .. i)
+    w.size, budget = w.size - 1, budget - 3
   end
   if w.size == 0 then
     w.deleted = true
