@@ -32,7 +32,9 @@ vendor() {
 	cp "$from/htm/dist/htm.module.js" "$1/htm.min.js"
 	{ cat "$from/uplot/dist/uPlot.iife.min.js" && echo 'export default uPlot;'; } >"$1/uplot.min.js"
 	cp "$from/uplot/dist/uPlot.min.css" "$1/uplot.min.css"
-	for name in preact htm uplot; do cp "$from/$name/LICENSE" "$1/LICENSE.$name"; done
+	# The bundle includes graphlib, which has the same licence text.
+	sed '/^\/\/# sourceMappingURL/d; s|dagre.esm.js.LEGAL.txt|LICENSE.dagre|' "$from/@dagrejs/dagre/dist/dagre.esm.js" >"$1/dagre.min.js"
+	for name in preact htm uplot @dagrejs/dagre; do cp "$from/$name/LICENSE" "$1/LICENSE.${name#*/}"; done
 }
 
 lint() {
@@ -45,6 +47,7 @@ lint() {
 	echo 'export * from "preact/hooks";' >assets/third_party/hooks.min.d.ts
 	echo 'export { default } from "htm";' >assets/third_party/htm.min.d.ts
 	echo 'export { default } from "uplot";' >assets/third_party/uplot.min.d.ts
+	echo 'export * from "@dagrejs/dagre";' >assets/third_party/dagre.min.d.ts
 	node_modules/.bin/eslint assets
 	node_modules/.bin/tsc
 }
@@ -56,7 +59,7 @@ browser_tests() {
 	[ -n "${CONSUMER_TEST_CHROMIUM:-}" ] || scripts/brokers.sh chromium >&2 || say "looking for Google Chrome instead"
 	scripts/brokers.sh nginx >&2 || say "the nginx tests will be skipped"
 	PATH=$redis:$PATH CONSUMER_REQUIRE_BROKERS=redis,browser CONSUMER_TEST_AXE=$tools/node_modules/axe-core/axe.min.js \
-		go test -vet=off -count=1 -v -run '^TestDashboard$' ./integration/web
+		go test -vet=off -count=1 -v -run '^TestDashboard' ./integration/web
 }
 
 case ${1:-} in

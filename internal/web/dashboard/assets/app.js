@@ -20,6 +20,8 @@ import { LoginPage } from "./pages/login.js";
 import { OverviewPage } from "./pages/overview.js";
 import { ProcessesPage } from "./pages/processes.js";
 import { SchedulesPage } from "./pages/schedules.js";
+import { WorkflowPage } from "./pages/workflow.js";
+import { WorkflowsPage } from "./pages/workflows.js";
 
 /** @import { Resource } from "./lib/live.js" */
 /** @import { Fleet, Info } from "./lib/types.js" */
@@ -30,6 +32,8 @@ const pages = [
   { name: "", label: "Overview", icon: "overview", view: OverviewPage },
   { name: "jobs", label: "Jobs", icon: "jobs", view: JobsPage },
   { name: "job", parent: "jobs", view: JobPage },
+  { name: "workflows", label: "Workflows", icon: "workflows", view: WorkflowsPage },
+  { name: "workflow", parent: "workflows", view: WorkflowPage },
   { name: "failures", label: "Failures", icon: "failures", view: FailuresPage },
   { name: "dead-letters", label: "Dead letters", icon: "dead", view: DeadLettersPage },
   { name: "history", label: "History", icon: "history", view: HistoryPage },

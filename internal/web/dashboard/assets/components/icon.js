@@ -4,6 +4,7 @@ const circle = "M12 3a9 9 0 1 0 0 18a9 9 0 1 0 0-18";
 const outlines = {
   overview: "M4 20V12M10 20V4M16 20V9M22 20H2",
   jobs: "M9 6h12M9 12h12M9 18h12M3 6h2M3 12h2M3 18h2",
+  workflows: "M2 9.5h5v5H2zM15 4.5h5v5h-5zM15 14.5h5v5h-5zM7 12h4M15 7h-4v10h4",
   dead: "M3 5h18v4H3zM5 9v11h14V9M10 13h4",
   processes: "M3 4h18v7H3zM3 14h18v7H3zM7 7.5h1M7 17.5h1",
   schedules: `${circle}M12 7v5l3 3`,

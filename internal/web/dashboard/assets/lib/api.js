@@ -61,7 +61,7 @@ export function parseJSON(text) {
  * @param {string} url relative to api/v1/
  */
 function proxySafe(url) {
-  const match = /^(jobs|processes\/[^/]+\/dead-letters)\/([^/?]*%2F[^/?]*)(.*)/.exec(url);
+  const match = /^(jobs|workflows|processes\/[^/]+\/dead-letters)\/([^/?]*%2F[^/?]*)(.*)/.exec(url);
   if (!match) return `api/v1/${url}`;
   const [, route, id, rest] = match;
   return `api/v1/${route}/-${rest}${rest.includes("?") ? "&" : "?"}id=${id}`;

@@ -1,7 +1,7 @@
 // Keeps pages up to date: the statistics stream, and resources that reload with it.
 import { request, stream } from "./api.js";
 import { Store } from "./store.js";
-import { useEffect, useState } from "./view.js";
+import { useEffect, useRef, useState } from "./view.js";
 
 /** @import { ApiError } from "./api.js" */
 /** @import { Stats, Timeline } from "./types.js" */
@@ -95,15 +95,18 @@ export function useStatsStream() {
  * Loads a URL, and reloads it on refresh(). At most one request runs at a time.
  * @template T
  * @param {string} url "" loads nothing
- * @param {(ageMs: number) => boolean} [live] whether to reload with a statistics sample too
+ * @param {(ageMs: number, tookMs: number) => boolean} [live] whether to reload with a statistics sample too, given the last request's age and duration
  * @returns {Resource<T>}
  */
 export function useResource(url, live = () => true) {
   const [state, setState] = useState(/** @type {Resource<T> & {url?: string}} */ ({}));
+  const due = useRef(live);
+  due.current = live;
   useEffect(() => {
     if (!url) return;
     const abort = new AbortController();
     let startedAt = 0;
+    let tookMs = 0;
     let loading = false;
     let outdated = false;
     async function load() {
@@ -116,12 +119,13 @@ export function useResource(url, live = () => true) {
         (/** @type {ApiError} */ error) => ({ error }),
       );
       if (abort.signal.aborted) return;
+      tookMs = Date.now() - startedAt;
       setState((old) => ({ ...(old.url === url && old), ...result, url }));
       loading = false;
       if (outdated) load();
     }
     load();
-    const stops = [changes.subscribe(load), samples.subscribe(() => live(Date.now() - startedAt) && !loading && load()), () => abort.abort()];
+    const stops = [changes.subscribe(load), samples.subscribe(() => !loading && due.current(Date.now() - startedAt, tookMs) && load()), () => abort.abort()];
     return () => stops.forEach((stop) => stop());
   }, [url]);
   return state.url === url ? state : {};

@@ -103,4 +103,23 @@
  * }} ActionReport
  */
 
+/**
+ * @typedef {"waiting" | "queued" | "running" | "succeeded" | "failed" | "skipped" | "cancelled"} StepState
+ * @typedef {Record<StepState | "total", number>} StepCounts
+ * @typedef {{
+ *   id: string, name?: string, state: "running" | "succeeded" | "failed" | "cancelled", stopping?: boolean, error?: string, failed_step?: string,
+ *   counts: StepCounts, trace_id?: string, created_at: string, finished_at?: string, expires_at: string,
+ * }} Workflow
+ * @typedef {{workflows: Workflow[], totals: Record<string, number>, next?: string}} WorkflowList
+ * @typedef {{
+ *   name: string, process: string, type: string, job_id: string, when: string, state: StepState,
+ *   needs?: string[], need_count?: number, added_by?: string,
+ *   attempt?: number, reason?: string, error?: string, result?: unknown, started_at?: string, finished_at?: string,
+ * }} Step
+ * @typedef {{steps: Step[], next?: string}} StepList
+ * @typedef {{id: number, name: string, process: string, type: string, when: string, counts: StepCounts}} GraphNode
+ * @typedef {{from: number, to: number, added?: boolean}} GraphEdge
+ * @typedef {{nodes: GraphNode[], edges: GraphEdge[], omitted?: number}} Graph
+ */
+
 export {};

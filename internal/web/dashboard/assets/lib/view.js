@@ -3,7 +3,7 @@ import htm from "../third_party/htm.min.js";
 import { h } from "../third_party/preact.min.js";
 
 export { render } from "../third_party/preact.min.js";
-export { useEffect, useLayoutEffect, useRef, useState } from "../third_party/hooks.min.js";
+export { useEffect, useLayoutEffect, useMemo, useRef, useState } from "../third_party/hooks.min.js";
 
 /** @typedef {import("../third_party/preact.min.js").ComponentChildren} Children */
 

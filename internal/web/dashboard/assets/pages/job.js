@@ -72,6 +72,13 @@ function ProgressRing({ job: { state, progress } }) {
   </div>`;
 }
 
+/** @param {Job} job */
+function workflowLink(job) {
+  const { workflowId: id, workflowStep: step } = job.meta ?? {};
+  if (typeof id !== "string") return;
+  return html`<a href=${link("workflow", { id })}>${id}</a>${typeof step === "string" && html`<small>step ${step}</small>`}`;
+}
+
 /** @param {{job: Job}} props */
 function Summary({ job }) {
   /** @param {string} [at] */
@@ -82,6 +89,7 @@ function Summary({ job }) {
       State: html`<${JobState} state=${job.cancelled && !isFinished(job) ? "Cancelling" : job.state} />`,
       Reason: isWaiting(job) ? undefined : job.reason,
       Process: html`<a href=${link("jobs", { process: job.process })}>${job.process}</a>`,
+      Workflow: workflowLink(job),
       Priority: priorities.get(job.priority),
       Attempt: attemptCount(job),
       Created: time(job.created_at),

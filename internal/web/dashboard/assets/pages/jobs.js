@@ -4,7 +4,7 @@ import { Empty, JobState, loaded, PageHeader, Time } from "../components/display
 import { CauseFilter, Choice, Filters, Search, Tabs } from "../components/filters.js";
 import { openForm, SelectField } from "../components/form.js";
 import { NewJob } from "../components/new-job.js";
-import { checkboxes, Pager, table } from "../components/table.js";
+import { checkboxes, Pager, rowsInUse, table } from "../components/table.js";
 import { errorSummary, sum } from "../lib/format.js";
 import { attemptCount, isScheduled, isWaiting, priorities, stateLabel, states } from "../lib/job.js";
 import { useProcesses, useResource } from "../lib/live.js";
@@ -68,9 +68,6 @@ function Rows({ jobs, filter, readOnly }) {
     </header>
     ${table(jobs, keyOf, [checkboxes(jobs, keyOf, selected.map(keyOf), setChecked), ...columns])}`;
 }
-
-/** Rows must not move away under the mouse pointer or the keyboard focus, or while some are selected. */
-const rowsInUse = () => document.querySelector(`tbody:focus-within, tbody :checked${matchMedia("(hover)").matches ? ", tbody:hover" : ""}`) != null;
 
 /** @param {{query: Query, readOnly: boolean}} props */
 function JobList({ query: { state, process, type, priority, q, cause, cursor }, readOnly }) {

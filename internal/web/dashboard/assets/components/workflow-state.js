@@ -1,0 +1,22 @@
+// The state and progress of workflows and steps.
+import { capitalize } from "../lib/format.js";
+import { html } from "../lib/view.js";
+import { describeCounts, presentStates, tones } from "../lib/workflow.js";
+import { Badge } from "./display.js";
+
+/** @import { StepCounts, StepState } from "../lib/types.js" */
+
+/** @param {{state: StepState, stopping?: boolean}} props */
+export function WorkflowState({ state, stopping }) {
+  return stopping && state === "running" ? html`<${Badge} state="Stopping" tone="amber" />` : html`<${Badge} state=${capitalize(state)} tone=${tones[state]} />`;
+}
+
+/** @param {{counts: StepCounts}} props The text repeats the bar, so that no state depends on colour. */
+export function StepProgress({ counts }) {
+  return html`<span class="step-progress">
+    <span class="bar" aria-hidden="true">
+      ${presentStates(counts).map((state) => html`<span key=${state} class=${state} data-tone=${tones[state]} style=${{ flexGrow: counts[state] }} />`)}
+    </span>
+    <small>${describeCounts(counts) || "no steps"}</small>
+  </span>`;
+}

@@ -1,0 +1,91 @@
+// The list of a workflow's steps, and the dialog that shows one.
+import { path } from "../lib/api.js";
+import { capitalize, errorSummary, number, unknown } from "../lib/format.js";
+import { link, navigate, route, withQuery } from "../lib/router.js";
+import { html } from "../lib/view.js";
+import { conditions, elapsed, stepStates, useSteps } from "../lib/workflow.js";
+import { Dialog } from "./actions.js";
+import { Empty, Facts, Json, loaded, Time } from "./display.js";
+import { Choice, Filters } from "./filters.js";
+import { Pager, table } from "./table.js";
+import { WorkflowState } from "./workflow-state.js";
+
+/** @import { Resource } from "../lib/live.js" */
+/** @import { GraphNode, Step, StepList, Workflow } from "../lib/types.js" */
+/** @import { Children } from "../lib/view.js" */
+/** @import { Column } from "./table.js" */
+
+/** @param {{name: string, children?: Children}} props */
+export function StepLink({ name, children = name }) {
+  const { page, query } = route.use();
+  return html`<a href=${link(page, { ...query, step: name })}>${children}</a>`;
+}
+
+/** @param {Step} step */
+const runTime = (step) => (step.started_at && step.finished_at ? elapsed(step.started_at, step.finished_at) : undefined);
+
+/** @type {Column<Step>[]} */
+const columns = [
+  { name: "Step", kind: "title", cell: (step) => html`<${StepLink} name=${step.name} /><small>${step.type}</small>` },
+  { name: "State", cell: (step) => html`<${WorkflowState} state=${step.state} />` },
+  { name: "Process", kind: "wrap", cell: (step) => step.process },
+  { name: "Error", kind: "text", cell: (step) => (step.error || step.reason) && html`<span class="clamp error">${errorSummary(step.error || step.reason)}</span>` },
+  { name: "Run time", kind: "number", cell: (step) => runTime(step) ?? unknown },
+];
+
+/** @param {{workflow: Workflow, nodes: GraphNode[]}} props The nodes supply the filters' options. */
+export function StepTable({ workflow, nodes }) {
+  const { state, process, type, cursor } = route.use().query;
+  /** @type {Resource<StepList>} */
+  const page = useSteps(withQuery(path`workflows/${workflow.id}/steps`, { state, process, type, cursor, limit: "25" }), workflow);
+  return html`
+    <header>
+      <h2>Steps</h2>
+      <${Filters}>
+        <${Choice} name="state" label="State" options=${stepStates} format=${capitalize} />
+        <${Choice} name="process" label="Process" options=${nodes.map((node) => node.process).sort()} />
+        <${Choice} name="type" label="Type" options=${nodes.map((node) => node.type).sort()} />
+      <//>
+    </header>
+    ${loaded(page, ({ steps, next }) => {
+      if (steps.length) return table(steps, (step) => step.name, columns);
+      if (next) return html`<${Empty} icon="workflows" title="No match so far">The next page searches further steps.<//>`;
+      return html`<${Empty} icon="workflows" title="No matching steps">Try a wider filter.<//>`;
+    })}
+    <${Pager} next=${page.data?.next} />`;
+}
+
+/** @param {{step: Step, tracking: boolean}} props */
+function StepDetails({ step, tracking }) {
+  const { needs = [], need_count = 0 } = step;
+  const published = step.state !== "waiting" && step.state !== "skipped";
+  const jobID = html`<code>${step.job_id}</code>`;
+  return html`
+    <${Facts} facts=${{
+      Type: step.type,
+      State: html`<${WorkflowState} state=${step.state} />`,
+      Job: tracking && published ? html`<a href=${link("job", { id: step.job_id, process: step.process })}>${jobID}</a>` : jobID,
+      Process: step.process,
+      "Added by": step.added_by && html`<${StepLink} name=${step.added_by} />`,
+      Runs: conditions[step.when],
+      Attempt: step.attempt,
+      Reason: step.reason,
+      Finished: step.finished_at && html`<${Time} at=${step.finished_at} />`,
+      "Run time": runTime(step),
+    }} />
+    ${needs.length > 0 && html`<h3>Needs</h3><p>
+      ${needs.map((name, i) => html`${i > 0 && ", "}<${StepLink} name=${name} />`)}
+      ${need_count > needs.length && ` and ${number(need_count - needs.length)} more`}
+    </p>`}
+    ${step.error && html`<h3>Error</h3><pre class="error" tabindex="0">${step.error}</pre>`}
+    ${step.result !== undefined && html`<h3>Result</h3><${Json} value=${step.result} />`}`;
+}
+
+/** @param {{workflow: Workflow, name: string, tracking: boolean}} props */
+export function StepDialog({ workflow, name, tracking }) {
+  /** @type {Resource<StepList>} */
+  const page = useSteps(withQuery(path`workflows/${workflow.id}/steps`, { name, results: "true" }), workflow);
+  return html`<${Dialog} title=${name} onClose=${() => navigate(route.value.page, { ...route.value.query, step: "" })}>
+    ${loaded(page, ({ steps }) => steps.map((step) => html`<${StepDetails} step=${step} tracking=${tracking} />`))}
+  <//>`;
+}

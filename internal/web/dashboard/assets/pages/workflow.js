@@ -1,0 +1,107 @@
+import { Action, confirmed } from "../components/actions.js";
+import { Alert, Card, Facts, loaded, Note, PageHeader, Time } from "../components/display.js";
+import { WorkflowGraph } from "../components/workflow-graph.js";
+import { StepProgress, WorkflowState } from "../components/workflow-state.js";
+import { StepDialog, StepLink, StepTable } from "../components/workflow-steps.js";
+import { path, request } from "../lib/api.js";
+import { capitalize, errorSummary, number } from "../lib/format.js";
+import { useResource } from "../lib/live.js";
+import { html, useEffect, useRef } from "../lib/view.js";
+import { elapsed, useSteps } from "../lib/workflow.js";
+
+/** @import { Resource } from "../lib/live.js" */
+/** @import { Graph, PageProps, Workflow } from "../lib/types.js" */
+
+/** @param {{workflow: Workflow}} props */
+function Controls({ workflow: { id, state, stopping, counts } }) {
+  async function cancel() {
+    const effect = "Queued steps are cancelled and running steps are asked to stop. Steps marked always or on failure then run.";
+    if (!(await confirmed("Cancel this workflow?", effect, "Cancel workflow"))) return;
+    await request("POST", path`workflows/${id}/cancel`, { force: false });
+    return "Cancellation requested.";
+  }
+  async function forceCancel() {
+    const effect = "It ends now, without waiting for running steps. Steps marked always or on failure are cancelled too.";
+    if (!(await confirmed("Force this workflow to end?", effect, "Force cancel"))) return;
+    await request("POST", path`workflows/${id}/cancel`, { force: true });
+    return "Cancelled the workflow.";
+  }
+  async function retry() {
+    const effect = "Failed and cancelled steps run again, and skipped steps follow. Steps that have succeeded do not run again.";
+    if (!(await confirmed("Retry this workflow?", effect, "Retry"))) return;
+    await request("POST", path`workflows/${id}/retry`);
+    return "Retrying the workflow.";
+  }
+  const running = state === "running";
+  const retryable = running ? counts.failed + counts.cancelled > 0 && !stopping : state !== "succeeded";
+  return html`
+    ${retryable && html`<${Action} key="retry" kind="primary" run=${retry}>Retry<//>`}
+    ${running && !stopping && html`<${Action} key="cancel" run=${cancel}>Cancel workflow<//>`}
+    ${running && html`<${Action} key="force" kind="danger" run=${forceCancel}>Force cancel<//>`}`;
+}
+
+/** @param {{workflow: Workflow}} props */
+function Cause({ workflow: { state, stopping, error, failed_step } }) {
+  if (!error) return null;
+  if (state === "running" && stopping) {
+    return html`<${Note} title="${capitalize(error)}." tone="amber">It waits for running steps, and for steps marked always or on failure.<//>`;
+  }
+  // The step's dialog has the stack trace.
+  return html`<${Alert} title="Cause:" tone=${state === "cancelled" ? "amber" : "red"}>
+    ${error.includes("\n") ? errorSummary(error) : error} ${failed_step && html`<${StepLink} name=${failed_step}>Show the step<//>`}
+  <//>`;
+}
+
+/** @param {{workflow: Workflow}} props */
+function Summary({ workflow: w }) {
+  const running = w.state === "running";
+  return html`
+    <${Cause} workflow=${w} />
+    <section class="card workflow-summary">
+      <${Facts} facts=${{
+        State: html`<${WorkflowState} state=${w.state} stopping=${w.stopping} />`,
+        Steps: number(w.counts.total),
+        Created: html`<${Time} at=${w.created_at} />`,
+        Duration: elapsed(w.created_at, w.finished_at),
+        [running ? "Times out" : "Expires"]: html`<${Time} at=${w.expires_at} />`,
+        Trace: w.trace_id && html`<code>${w.trace_id}</code>`,
+      }} />
+      <${StepProgress} counts=${w.counts} />
+    </section>`;
+}
+
+/** @param {Pick<PageProps, "info" | "query"> & {workflow: Workflow}} props */
+function WorkflowDetails({ workflow, info, query }) {
+  /** @type {Resource<Graph>} */
+  const graph = useSteps(path`workflows/${workflow.id}/graph`, workflow);
+  const steps = useRef(/** @type {HTMLElement | null} */ (null));
+  function showSteps() {
+    steps.current?.focus({ preventScroll: true });
+    steps.current?.scrollIntoView();
+  }
+  // The frame scrolls to the top for another page of a list, but this list is under the graph.
+  const cursor = useRef(query.cursor);
+  useEffect(() => {
+    if (cursor.current !== query.cursor) showSteps();
+    cursor.current = query.cursor;
+  }, [query.cursor]);
+  const legend = graph.data?.edges.some((edge) => edge.added) && html`<small>A dashed arrow leads to added steps.</small>`;
+  return html`
+    <${PageHeader} title=${workflow.name || "Workflow"} subtitle=${html`<code>${workflow.id}</code>`}>
+      ${!info.read_only && html`<${Controls} workflow=${workflow} />`}
+    <//>
+    <${Summary} workflow=${workflow} />
+    <${Card} title="Graph" aside=${legend}>${loaded(graph, (data) => html`<${WorkflowGraph} graph=${data} onGroup=${showSteps} />`)}<//>
+    <section class="card steps" ref=${steps} tabindex="-1" aria-label="Steps"><${StepTable} workflow=${workflow} nodes=${graph.data?.nodes ?? []} /></section>
+    ${query.step && html`<${StepDialog} workflow=${workflow} name=${query.step} tracking=${info.tracking} />`}`;
+}
+
+/** @param {PageProps} props */
+export function WorkflowPage({ info, query }) {
+  /** @type {Resource<Workflow>} */
+  const workflow = useResource(query.id ? path`workflows/${query.id}` : "");
+  if (!query.id || workflow.error?.status === 404) {
+    return html`<${PageHeader} title="Workflow not found" subtitle="Its retention period ended, or it was never submitted." />`;
+  }
+  return loaded(workflow, (data) => html`<${WorkflowDetails} key=${data.id} workflow=${data} info=${info} query=${query} />`);
+}

@@ -1,0 +1,56 @@
+import { Empty, loaded, PageHeader, Time } from "../components/display.js";
+import { Tabs } from "../components/filters.js";
+import { Pager, rowsInUse, table } from "../components/table.js";
+import { StepProgress, WorkflowState } from "../components/workflow-state.js";
+import { capitalize, errorSummary, sum } from "../lib/format.js";
+import { useResource } from "../lib/live.js";
+import { link, withQuery } from "../lib/router.js";
+import { html } from "../lib/view.js";
+import { elapsed } from "../lib/workflow.js";
+
+/** @import { Column } from "../components/table.js" */
+/** @import { Resource } from "../lib/live.js" */
+/** @import { Query } from "../lib/router.js" */
+/** @import { PageProps, Workflow, WorkflowList } from "../lib/types.js" */
+
+const states = ["running", "succeeded", "failed", "cancelled"];
+
+/** @type {Column<Workflow>[]} */
+const columns = [
+  { name: "Workflow", kind: "title", cell: ({ id, name }) => html`<a href=${link("workflow", { id })}>${name || id}</a>${name && html`<small><code>${id}</code></small>`}` },
+  { name: "State", cell: (w) => html`<${WorkflowState} state=${w.state} stopping=${w.stopping} />` },
+  { name: "Steps", kind: "text", cell: (w) => html`<${StepProgress} counts=${w.counts} />${w.error && html`<span class="clamp error">${errorSummary(w.error)}</span>`}` },
+  { name: "Duration", kind: "number", cell: (w) => elapsed(w.created_at, w.finished_at) },
+  { name: "Created", kind: "number", cell: (w) => html`<${Time} at=${w.created_at} />` },
+];
+
+/** @param {{page: Resource<WorkflowList>, query: Query}} props */
+function List({ page, query: { state = "", cursor } }) {
+  const totals = page.data?.totals;
+  const tabs = [
+    { value: "", label: "All", count: sum(Object.values(totals ?? {})) },
+    ...states.map((value) => ({ value, label: capitalize(value), count: totals?.[value] })),
+  ];
+  return html`
+    <${Tabs} name="state" current=${state} tabs=${tabs} />
+    <section class="card workflows">
+      ${loaded(page, ({ workflows }) => {
+        if (workflows.length) return table(workflows, (w) => w.id, columns);
+        if (cursor) return html`<${Empty} icon="workflows" title="No more workflows">Go to the first page.<//>`;
+        if (state) return html`<${Empty} icon="workflows" title="No ${state} workflows">This list updates by itself.<//>`;
+        return html`<${Empty} icon="workflows" title="No workflows yet">Submit one with <code>consumer workflows submit FILE</code>, a library or the REST API.<//>`;
+      })}
+      <${Pager} next=${page.data?.next} />
+    </section>`;
+}
+
+/** @param {PageProps} props */
+export function WorkflowsPage({ query }) {
+  /** @type {Resource<WorkflowList>} */
+  const page = useResource(withQuery("workflows", { state: query.state, cursor: query.cursor, limit: "25" }), () => !rowsInUse());
+  return html`
+    <${PageHeader} title="Workflows" subtitle="Graphs of jobs, newest first." />
+    ${page.error?.status === 422 && !query.state ? html`
+      <section class="card"><${Empty} icon="workflows" title="Workflows need a state store">${capitalize(page.error.message)}<//></section>
+    ` : html`<${List} page=${page} query=${query} />`}`;
+}
