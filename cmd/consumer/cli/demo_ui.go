@@ -26,8 +26,9 @@ func (p *program) demoUI(ctx context.Context, out io.Writer, listen string) erro
 	var tasks []func(context.Context) error
 	var service *host.Service
 	var err error
+	restock := new(shop.Restock)
 	for i := range demoHosts {
-		if service, err = p.openDemo(shop.Config, shop.Registry); err != nil {
+		if service, err = p.openDemo(shop.Config, restock.Registry); err != nil {
 			return err
 		}
 		defer service.Close()
@@ -46,9 +47,11 @@ func (p *program) demoUI(ctx context.Context, out io.Writer, listen string) erro
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Dashboard: http://%s/\n%d hosts are running sample jobs on an embedded Redis and an embedded Kafka. "+
+	fmt.Fprintf(out, "Dashboard: http://%s/\n%d hosts are running sample jobs and workflows on an embedded Redis and an embedded Kafka. "+
 		"The history before now is made up. Press Ctrl-C to stop.\n", server.Addr(), demoHosts)
-	return runUntilOneEnds(ctx, append(tasks, server.Serve, func(ctx context.Context) error { return shop.Publish(ctx, service) }))
+	return runUntilOneEnds(ctx, append(tasks, server.Serve,
+		func(ctx context.Context) error { return shop.Publish(ctx, service) },
+		func(ctx context.Context) error { return restock.Submit(ctx, service) }))
 }
 
 // shareEmbeddedBrokers makes all services that the program opens use the same embedded brokers.
