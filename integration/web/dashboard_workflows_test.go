@@ -1,0 +1,175 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/processes/admin"
+)
+
+func TestDashboardWorkflows(t *testing.T) {
+	b := startBrowser(t)
+	t.Run("FanOut", b.testWorkflowFanOut)
+	t.Run("MarkupOnPhone", b.testWorkflowMarkup)
+	t.Run("Unavailable", b.testWorkflowsUnavailable)
+}
+
+// requestCount is JavaScript for the number of requests whose URL contains the word.
+func requestCount(word string) string {
+	return `performance.getEntriesByType("resource").filter((r) => r.name.includes(` + encode(word) + `)).length`
+}
+
+func playStep(jobType string, do script, needs ...string) object {
+	return object{"process": "play", "type": jobType, "payload": do, "needs": append([]string{}, needs...)}
+}
+
+func (s *site) submitWorkflow(id, name string, steps object) {
+	s.t.Helper()
+	s.call("POST /api/v1/workflows", encode(object{"id": id, "name": name, "steps": steps}), http.StatusCreated)
+}
+
+// confirm presses a button of the page, and the one of the same name in its confirmation.
+func (p page) confirm(label string) {
+	p.t.Helper()
+	p.press(".page-header button", label)
+	p.press("dialog button", label)
+}
+
+// openStep follows a link to a step's dialog. press sends Enter as separate events: the first would
+// open the dialog, and the second could reach its Close button.
+func (p page) openStep(selector, text string) {
+	p.t.Helper()
+	p.keys(selector, text, "")
+	p.eval(`document.activeElement.click(); ""`)
+}
+
+// testWorkflowFanOut adds 1,000 steps while the page is open, and cancels and retries them.
+func (b browser) testWorkflowFanOut(t *testing.T) {
+	s := startSite(t, redisLab(t, "state: {transport: redis}"), admin.HandlerOptions{})
+	p := b.open(s, "workflows")
+	p.see(".empty", "No workflows yet")
+	p.audit("empty")
+	cleanup := playStep("clean", script{Steps: 1}, "join")
+	cleanup["when"] = "always"
+	s.submitWorkflow("video", "encode", object{
+		"split": playStep("split", script{Steps: 1}), "join": playStep("join", script{}, "split"), "cleanup": cleanup,
+	})
+	p.see(".tabs a", "Running 1")
+	p.until(requestCount("dagre") + " === 0")
+	p.press("td a", "encode")
+	p.see(".node", "Running")
+	p.seeCount(".node", 3)
+
+	parts := object{}
+	for i := range 1000 {
+		parts[fmt.Sprintf("part-%03d", i)] = playStep("part", script{})
+	}
+	response := s.send("POST /api/v1/workflows/video/steps", encode(object{"parent": "split", "steps": parts}))
+	if body := s.read(response); response.StatusCode >= 300 {
+		t.Fatalf("add steps: %s %s", response.Status, body)
+	}
+	p.see(".node", "1,000\u00a0waiting")
+	p.seeCount(".node", 4)
+	p.seeCount(".edge.added", 1)
+	p.press(".node", "1,000 steps")
+	p.see("tbody tr:first-child", "part-000")
+	p.see(".steps:focus", "")
+	p.press(".pager a", "Next page")
+	p.see("tbody tr:first-child", "part-025")
+
+	p.confirm("Cancel workflow")
+	p.see(".workflow-summary .badge", "Stopping")
+	p.until(element(".node", "cleanup") + `.textContent.includes("Running")`)
+	p.audit("stopping")
+	p.confirm("Force cancel")
+	p.see(".workflow-summary .badge", "Cancelled")
+	p.confirm("Retry")
+	p.see(".workflow-summary .badge", "Running")
+	close(s.steps)
+	p.see(".node", "1,000\u00a0succeeded")
+	p.see(".workflow-summary .badge", "Succeeded")
+	p.seeCount(".page-header button", 0)
+}
+
+// testWorkflowMarkup follows a failure from the list to its job, with markup in every field that users supply.
+func (b browser) testWorkflowMarkup(t *testing.T) {
+	s := startSite(t, redisLab(t, withTracking+"state: {transport: redis}"), admin.HandlerOptions{})
+	first, second := "1"+markup, "2"+markup
+	steps := object{first: playStep(markup, script{Say: markup}), second: playStep(markup, script{Fail: markup}, first)}
+	for i := range 9 {
+		steps[fmt.Sprint("later-", i)] = playStep(markup, script{}, second)
+	}
+	s.submitWorkflow(markup, markup, steps)
+	s.await("/api/v1/workflows/"+url.PathEscape(markup), `{"state":"failed"}`)
+	p := b.open(s, "workflows?state=failed")
+	p.do(chromedp.EmulateViewport(390, 844))
+	if p.eval("document.documentElement.dataset.theme") != "dark" {
+		p.press(`[aria-label="Switch theme"]`, "")
+	}
+	check := func(name string, selectors ...string) {
+		t.Helper()
+		for _, selector := range selectors {
+			p.see(selector, markup)
+		}
+		p.seeCount(".injected", 0)
+		p.audit(name)
+	}
+	check("list", "td a", "td code")
+	p.press("td a", markup)
+	p.see(".node", "9\u00a0skipped")
+	check("workflow", "h1", ".alert", ".node b", ".node small", "td a", "option")
+	p.keys("[name=state]", "", "f")
+	p.see("tbody tr:only-child", second)
+	p.openStep(".alert a", "Show the step")
+	check("step", "dialog h2", "dialog dd", "dialog pre.error")
+	p.press("dialog button", "×")
+	p.see(".alert a:focus", "")
+	p.seeCount("dialog", 0)
+	p.openStep(".node", first)
+	p.see("dialog pre .string", markup)
+	p.press("dialog dd a", "wf_")
+	p.press(".summary a", markup)
+	p.see(".workflow-summary .badge", "Failed")
+	p.seeCount(".injected", 0)
+}
+
+func (b browser) testWorkflowsUnavailable(t *testing.T) {
+	t.Run("NoStateStore", func(t *testing.T) {
+		p := b.open(startSite(t, redisLab(t, ""), admin.HandlerOptions{}), "workflows")
+		p.see(".empty", "Workflows need a state store")
+	})
+	t.Run("ReadOnly", func(t *testing.T) {
+		lab := redisLab(t, "state: {transport: redis}")
+		startSite(t, lab, admin.HandlerOptions{}).submitWorkflow("held", "", object{"hold": playStep("hold", script{Steps: 1})})
+		p := b.open(startSite(t, lab, admin.HandlerOptions{ReadOnly: true}), "workflow?id=held&step=hold")
+		p.see("dialog", "wf_")
+		p.seeCount(".page-header button, dialog a", 0) // without tracking, the job has no page
+		p.visit("workflow?id=unknown")
+		p.see("h1", "Workflow not found")
+	})
+}
+
+func TestDemoWorkflowSucceedsAfterARetry(t *testing.T) {
+	t.Parallel()
+	testenv.Full(t)
+	var out e2e.Buffer
+	program := e2e.NewBareLab(t, nil).StartInto(&out, e2e.Stock, "demo", "--ui", "--listen=127.0.0.1:0")
+	c := client{t: t}
+	e2e.Eventually(t, patience, "the address is printed", func() bool {
+		c.base = regexp.MustCompile(`http://[\d.:]+`).FindString(out.String())
+		return c.base != ""
+	})
+	const first = "/api/v1/workflows/restock-1"
+	c.await(first, `{"state":"failed","failed_step":"purchase"}`)
+	c.expect("GET "+first+"/steps?type=product.count_stock&limit=1", "", `{"steps":[{"process":"search","added_by":"list","state":"succeeded"}]}`)
+	c.call("POST "+first+"/retry", "", http.StatusOK)
+	c.await(first, `{"state":"succeeded"}`)
+	interrupt(t, program)
+}
