@@ -42,7 +42,7 @@ func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 		if len(e.more) > 0 {
 			w.driveLater(effects{more: e.more})
 		}
-		if w.publishAll(ctx, e.released); len(e.other) > 0 && e.other[0][0] == "busy" {
+		if w.publishAll(ctx, e.released, publishWait); len(e.other) > 0 && e.other[0][0] == "busy" {
 			continue
 		}
 		var timer <-chan time.Time

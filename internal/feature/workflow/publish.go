@@ -27,9 +27,13 @@ const (
 // drive publishes the released steps and does the remaining work, until none is left or the store
 // fails. Hosts take over the rest when its leases expire.
 func (w *Workflows) drive(ctx context.Context, e effects) {
-	for err := error(nil); err == nil && w.publishAll(ctx, e.released) && len(e.more) > 0; {
-		e, err = w.change(ctx, advanceScript, e.more...)
+	for len(e.more) > 0 {
+		if !w.publishAll(ctx, e.released, publishWait) {
+			return
+		}
+		e, _ = w.change(ctx, advanceScript, e.more...) // after an error it is empty
 	}
+	w.publishAll(ctx, e.released, publishTimeout) // a command may exit next
 }
 
 // driveLater is drive in the background.
@@ -43,15 +47,15 @@ func (w *Workflows) driveLater(e effects) {
 	}
 }
 
-// publishAll reports false if the caller must stop.
-func (w *Workflows) publishAll(ctx context.Context, released map[string][]leased) bool {
+// publishAll waits for the publishes up to limit. It reports false if the caller must stop.
+func (w *Workflows) publishAll(ctx context.Context, released map[string][]leased, limit time.Duration) bool {
 	done := make(chan struct{}, len(released))
 	for process, steps := range released {
 		if !w.spawn(func() { w.publish(process, steps); done <- struct{}{} }) {
 			return false
 		}
 	}
-	limited, cancel := context.WithTimeout(ctx, publishWait)
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for range released {
 		select {
