@@ -4,6 +4,7 @@ import { parse, stringify } from "./json.js";
 import { stepsDocument } from "./workflow.js";
 
 const requestTimeoutMs = 30_000;
+const workflowChangeTimeoutMs = 300_000; // for up to 200,000 steps
 const pollMs = 15_000;
 const transient = [0, 429, 502, 503, 504];
 
@@ -255,7 +256,7 @@ export class Client {
    */
   async #request(method, route, content) {
     const request = { method, headers: this.#headers, body: content && stringify(content) };
-    const signal = AbortSignal.timeout(requestTimeoutMs);
+    const signal = AbortSignal.timeout(method === "POST" && route.startsWith("/workflows") ? workflowChangeTimeoutMs : requestTimeoutMs);
     const { status, text } = await fetch(`${this.#url}/api/v1${route}`, { ...request, signal, redirect: "manual" })
       .then(async (response) => ({ status: response.status, text: await response.text() }))
       .catch((error) => {

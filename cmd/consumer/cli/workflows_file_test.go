@@ -62,7 +62,7 @@ func TestInvalidWorkflowFileNamesTheLineAndCause(t *testing.T) {
 		"steps:\n  a: {}\n  'a': {}":        `line 3: the key "a" is already on line 2`,
 		"steps: {a: 1, a: 2}":               `line 1: the key "a" is already`,
 		"a: 1\nb: [1\n":                     "line 2: invalid YAML",
-		"steps:\n\ta: 1":                    "line 2: invalid YAML",
+		"steps:\n\ta: 1":                    "line 2: invalid YAML: found a tab",
 		"steps:\n\u00a0\u00a0a: 1":          "line 2: the key starts with a Unicode space",
 		"a: 1\n---\nb: 2":                   "line 3: a second YAML document",
 		"a: &a [*a]":                        "*a has no anchor",

@@ -33,7 +33,7 @@ func yamlToJSON(text []byte) ([]byte, error) {
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey()) // the converter refuses them
 	// The error's own text quotes the surrounding lines, which may hold secrets.
 	if syntax, ok := errors.AsType[*yaml.SyntaxError](err); ok && syntax.Token != nil {
-		return nil, errorAt(syntax.Token, "invalid YAML: %s", syntax.Message)
+		return nil, errorAt(syntax.Token, "invalid YAML: %s", strings.Replace(syntax.Message, "character '\t'", "a tab", 1))
 	} else if err != nil {
 		return nil, errors.New("invalid YAML")
 	}

@@ -8,6 +8,7 @@ namespace GoConsumer;
 final class Client
 {
     private const REQUEST_TIMEOUT_S = 30;
+    private const WORKFLOW_CHANGE_TIMEOUT_S = 300; // for up to 200,000 steps
     private const POLL_MS = 15_000;
     private const TRANSIENT = [0, 429, 502, 503, 504];
 
@@ -234,11 +235,12 @@ final class Client
     /** @return array{int, string} the response's status and body */
     private function exchange(string $method, string $path, string $body): array
     {
+        $slow = $method === 'POST' && str_starts_with($path, '/workflows');
         $context = stream_context_create(['http' => [
             'method' => $method,
             'header' => $this->headers,
             'content' => $body,
-            'timeout' => self::REQUEST_TIMEOUT_S,
+            'timeout' => $slow ? self::WORKFLOW_CHANGE_TIMEOUT_S : self::REQUEST_TIMEOUT_S,
             'follow_location' => 0,
             'ignore_errors' => true,
         ]]);

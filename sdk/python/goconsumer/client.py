@@ -13,6 +13,7 @@ from ._json import encode
 from .workflow import Part, _document
 
 _REQUEST_TIMEOUT_S = 30
+_WORKFLOW_CHANGE_TIMEOUT_S = 300  # for up to 200,000 steps
 _POLL_MS = 15_000
 _TRANSIENT = (0, 429, 502, 503, 504)
 
@@ -233,8 +234,10 @@ class Client:
         data = None if body is None else encode(body).encode()
         target = f"{self._url.path.rstrip('/')}/api/v1{path}"
         connect = HTTPSConnection if self._url.scheme == "https" else HTTPConnection
+        slow = method == "POST" and path.startswith("/workflows")
+        timeout = _WORKFLOW_CHANGE_TIMEOUT_S if slow else _REQUEST_TIMEOUT_S
         try:
-            with closing(connect(self._url.netloc, timeout=_REQUEST_TIMEOUT_S)) as http:
+            with closing(connect(self._url.netloc, timeout=timeout)) as http:
                 try:
                     http.request(method, target, data, self._headers)
                 except (BrokenPipeError, ConnectionResetError):
