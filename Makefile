@@ -8,6 +8,7 @@ GO     ?= go
 BIN    := bin/consumer
 BUILD  := .build
 PARTS  ?= packages transports integration modules acceptance containers mutants
+FAMILIES ?= $(basename $(notdir $(wildcard integration/bench/results/*.json)))
 
 # With -trimpath, all clones share one build cache.
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
@@ -87,10 +88,16 @@ bench: ## compare with raw client loops; ARGS='-broker amqp' or '-broker kafka' 
 bench-docs: ## write the tables of integration/bench/results into docs/benchmarks.md and README.md
 	cd integration/bench && $(GO) run . -docs
 
+.PHONY: bench-all
+bench-all: ## measure every generated table at full size and write the documents; narrow it with FAMILIES='redis workflows'
+	@for family in $(FAMILIES); do $(MAKE) bench ARGS="-broker $$family -summary -reps 3 -out results/$$family.json"; done
+	@$(MAKE) bench-docs
+
 .PHONY: bench-smoke
 bench-smoke: ## check that the benchmark runs on all brokers; too small to measure anything
 	@dir=$$(scripts/brokers.sh redis):$$(scripts/brokers.sh rabbitmq):$$(scripts/brokers.sh kafka) && export PATH="$$dir:$$PATH" && cd integration/bench && \
 	$(GO) vet ./... && $(GO) test ./... && $(GO) run . -reps 1 -scale 0.01 && \
+	$(GO) run . -broker workflows -reps 1 -scale 0.01 && \
 	$(GO) run . -broker amqp -reps 1 -scale 0.01 -rows 'noop c64|latency|retry|idle|enqueue 64' && \
 	$(GO) run . -broker kafka -reps 1 -scale 0.01 -rows 'noop c64|one partition|latency|retry|enqueue 64'
 

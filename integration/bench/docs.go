@@ -48,16 +48,17 @@ func documents() (map[string][]byte, error) {
 	return map[string][]byte{manualPage: page, readme: front}, err
 }
 
-// headlines is the README's table: one drain rate per broker, next to a peer's.
+// headlines is the README's table: one drain rate per broker and one with tracking, each next to a peer's.
 func headlines(reports map[string]*report) string {
 	t := newTable(table.Row{"Broker", "consumer", "In the same run"})
-	for _, h := range []struct{ title, family, row, peer string }{
-		{"Redis", "redis", "drain noop c64", asynqName},
-		{"RabbitMQ", "amqp", "quorum noop c64", watermillAMQP},
-		{"Kafka", "kafka", "drain noop c64", watermillSarama},
+	for _, h := range []struct{ title, family, row, ours, peer string }{
+		{"Redis", "redis", "drain noop c64", bare, asynqName},
+		{"Redis, with tracking", "tracking", "drain noop c64", trackedWorker, asynqRetained},
+		{"RabbitMQ", "amqp", "quorum noop c64", bare, watermillAMQP},
+		{"Kafka", "kafka", "drain noop c64", bare, watermillSarama},
 	} {
 		rate := func(who string) string { return number(median(reports[h.family].series(h.row, who, "jobs_per_s"))) }
-		t.AppendRow(table.Row{h.title, rate(bare), h.peer + ": " + rate(h.peer)})
+		t.AppendRow(table.Row{h.title, rate(h.ours), h.peer + ": " + rate(h.peer)})
 	}
 	return t.RenderMarkdown()
 }

@@ -76,7 +76,7 @@ type usage struct {
 func families() []family {
 	return []family{
 		redisFamily(), rabbitFamily(), kafkaFamily(), featuresFamily(), trackingFamily(),
-		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(),
+		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(), workflowsFamily(),
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 type featureSet struct {
 	tracked              bool
 	stateless, debounced bool
+	steps                bool // each batch of jobs is a workflow
 	queue                consumer.QueueConfig
 }
 
@@ -77,6 +78,9 @@ func (f featureSet) contender(name, about string) contender {
 	if f.debounced {
 		c.feeder, c.held = f.feeder, heldOrDelayed
 	}
+	if f.steps {
+		c.feeder = f.feeder
+	}
 	return c
 }
 
@@ -96,6 +100,9 @@ func (f featureSet) feeder(ctx context.Context, addr string) (publish, error) {
 
 // publish gives each debounced job its own key, so that all of them run.
 func (f featureSet) publish(ctx context.Context, client *consumer.Client, batch []orderPaid) error {
+	if f.steps {
+		return submitOrders(ctx, client, batch)
+	}
 	if !f.debounced {
 		return publishOrders(ctx, client, batch)
 	}
@@ -128,6 +135,17 @@ func publishOrders(ctx context.Context, client *consumer.Client, batch []orderPa
 		}}
 	}
 	_, err := client.PublishBatch(ctx, queue, requests)
+	return err
+}
+
+// submitOrders submits the jobs of publishOrders as one workflow of independent steps.
+func submitOrders(ctx context.Context, client *consumer.Client, batch []orderPaid) error {
+	steps := make([]consumer.Steps, len(batch))
+	for i, payload := range batch {
+		steps[i] = consumer.Step(strconv.Itoa(i), queue, jobType, payload,
+			consumer.Meta("tenantId", "t1"), consumer.Meta("idempotencyKey", fmt.Sprintf("order:%d:paid", payload.OrderID)))
+	}
+	_, err := client.SubmitWorkflow(ctx, consumer.Workflow{Steps: consumer.Batch(steps...)})
 	return err
 }
 

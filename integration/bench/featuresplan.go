@@ -10,13 +10,13 @@ import (
 func featuresFamily() family {
 	const (
 		idempotent, limited, all, throttled = "idempotency", "rate limit", "all three", "throttled"
-		stateless, debounced                = "no state store", "debounce"
+		stateless, debounced, steps         = "no state store", "debounce", "workflow"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
-	drained := []string{stateless, plainWorker, trackedWorker, debounced, idempotent, limited, all}
+	drained := []string{stateless, plainWorker, trackedWorker, debounced, steps, idempotent, limited, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
 	}
@@ -26,6 +26,7 @@ func featuresFamily() family {
 			featureSet{stateless: true}.contender(stateless, "the plain worker without a state store"),
 			featureSet{}.contender(plainWorker, "consumer.Worker with metrics, logs and a state store that no job uses"),
 			featureSet{debounced: true}.contender(debounced, "with a debounce key for each job"),
+			featureSet{steps: true}.contender(steps, "with each job a step of a workflow"),
 			featureSet{tracked: true}.contender(trackedWorker, "with tracking"),
 			featureSet{queue: consumer.QueueConfig{IdempotencyTTL: time.Hour}}.contender(idempotent, "with idempotency"),
 			featureSet{queue: consumer.QueueConfig{RateLimit: unreached}}.contender(limited, "with a rate limit by tenant that is never reached"),
@@ -36,8 +37,8 @@ func featuresFamily() family {
 			{trial{Row: noop, Kind: "weigh", Jobs: 50_000, Concurrency: 64}, drained},
 			{trial{Row: distant, Kind: "drain", Jobs: 50_000, Concurrency: 64, StoreLatency: time.Millisecond}, drained},
 			{trial{Row: behind, Kind: "behind", Jobs: 100_000, Concurrency: 64}, []string{plainWorker, throttled}},
-			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, trackedWorker, debounced}},
-			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, trackedWorker, debounced}},
+			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, trackedWorker, debounced, steps}},
+			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, trackedWorker, debounced, steps}},
 		},
 		summary: []headline{
 			{"no-op jobs, jobs/s", noop, rate},

@@ -16,6 +16,7 @@ type trial struct {
 	Concurrency  int           `json:"concurrency"`
 	Queue        string        `json:"queue,omitempty"`         // its type, where the broker has several
 	Partitions   int           `json:"partitions,omitempty"`    // of the topic, where there are topics
+	Shape        string        `json:"shape,omitempty"`         // of a workflow
 	Sleep        time.Duration `json:"sleep,omitempty"`         // of the handler
 	Jitter       time.Duration `json:"jitter,omitempty"`        // each job sleeps up to this much longer
 	Padding      int           `json:"padding,omitempty"`       // drain: bytes added to each payload
@@ -58,6 +59,8 @@ func measurements() map[string]measurement {
 		"ticks":      {run: ticks},
 		"full key":   {load: loadReady, run: fullKey},
 		"bulk retry": {load: loadFailed, run: bulkRetry},
+		"workflow":   {run: timeWorkflow},
+		"life":       {run: workflowLife},
 		"lateness":   {load: loadSpread, run: lateness},
 	}
 }

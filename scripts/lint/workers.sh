@@ -63,3 +63,6 @@ cp -r internal/scaffold/files/node/* integration/workers/testdata/node "$project
 cp examples/workers/worker.mjs "$project/example.mjs"
 check_js --noEmit examples/workers/worker.mjs "$project"/{worker,publish}.mjs "$project"/node/*.mjs
 (cd "$project" && biome lint --error-on-warnings ./*.mjs node goconsumer/*.js)
+
+bullmq=$(scripts/bullmq.sh)
+(cd "$bullmq" && check_js --noEmit flows.mjs && biome lint --error-on-warnings flows.mjs)

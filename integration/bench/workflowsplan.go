@@ -1,0 +1,60 @@
+package main
+
+const bullMQ = "BullMQ"
+
+// Shapes of a workflow.
+const (
+	fanIn = "fan-in" // trial.Jobs children and one parent
+	chain = "chain"  // trial.Jobs steps
+)
+
+// workflowsFamily compares workflows with BullMQ's flows, on one Redis that is broker and state store.
+func workflowsFamily() family {
+	const small, large, chained = "fan-in 10k", "fan-in 100k", "chain 200"
+	both := []string{bullMQ, bare}
+	f := family{
+		name: "workflows", start: startRedisWithBullMQ, probe: probeRedis, limit: bullMQ,
+		contenders: []contender{
+			{name: bullMQ, about: "a FlowProducer and a Worker in one Node.js process"},
+			{name: bare, about: "a consumer.Worker with metrics and logs, and its Client"},
+		},
+		rows: []row{
+			{trial{Row: small, Kind: "workflow", Shape: fanIn, Jobs: 10_000, Concurrency: 64}, both},
+			{trial{Row: chained, Kind: "workflow", Shape: chain, Jobs: 200, Concurrency: 64}, both},
+			{trial{Row: large, Kind: "life", Shape: fanIn, Jobs: 100_000, Concurrency: 64}, []string{bare}},
+		},
+		summary: []headline{
+			{"10,000 children and one parent, steps/s", small, "steps_per_s"},
+			{"a chain of 200, ms per step", chained, "ms_per_step"},
+			{"100,000 children and one parent, steps/s", large, "steps_per_s"},
+		},
+		targets: []target{
+			{what: "rate with 10,000 children / BullMQ", row: small, value: "steps_per_s", over: &divisor{small, bullMQ}, least: 3, goal: 3},
+			{what: "time per step of a chain / BullMQ", row: chained, value: "ms_per_step", over: &divisor{chained, bullMQ}, atMost: true, least: 1, goal: 1},
+			{what: "time of 100,000 children / 10,000", row: large, value: "ms", over: &divisor{small, bare}, atMost: true, least: 12, goal: 12},
+		},
+	}
+	for _, phase := range []struct{ label, value string }{
+		{"it runs", "longest_run_ms"},
+		{"its graph is read", "longest_graph_ms"},
+		{"it is cancelled and retried", "longest_retry_ms"},
+		{"it is deleted", "longest_delete_ms"},
+	} {
+		what := "longest Redis command while " + phase.label + ", ms"
+		f.summary = append(f.summary, headline{what, large, phase.value})
+		f.targets = append(f.targets, target{what: what, row: large, value: phase.value, atMost: true, least: 50, goal: 50})
+	}
+	return f
+}
+
+// steps is the size of the trial's workflow.
+func (t trial) steps() int {
+	if t.Shape == fanIn {
+		return t.Jobs + 1
+	}
+	return t.Jobs
+}
+
+// warmUpSteps is the size of an untimed first workflow. It opens connections, loads scripts and
+// lets Node.js compile its hot code.
+func (t trial) warmUpSteps() int { return min(t.steps(), 2000) }
