@@ -67,7 +67,7 @@ var sameSettings = map[string]QueueConfig{
 // sectionStructs are the sections whose keys are the fields of a struct, apart from case and underscores.
 var sectionStructs = map[string]any{
 	"processes.redis": redis.Options{}, "processes.amqp": amqp.Options{}, "processes.kafka": kafka.Options{},
-	"processes.retry_types": RetryPolicy{}, "tracking": tracking.Options{}, "schedules": Schedule{},
+	"processes.retry_types": RetryPolicy{}, "tracking": tracking.Options{}, "schedules": Schedule{}, "workflows": Workflow{},
 }
 
 // otherKeys has the Go form of each remaining key or section, or the reason why it has none.

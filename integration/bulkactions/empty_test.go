@@ -52,6 +52,21 @@ func TestEmpty(t *testing.T) {
 	}
 }
 
+func TestEmptyFailsTheStepsOfAWorkflow(t *testing.T) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+		l, ctx := newLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), ""), t.Context()
+		step := func(name string) consumer.Steps { return consumer.Step(name, "play", "play.job", nil) }
+		id, err := l.client.SubmitWorkflow(ctx, consumer.Workflow{Steps: consumer.Chain(step("first"), step("second"))})
+		l.must(err)
+		l.awaitStats(1, 0)
+		l.want(1, 0)(l.client.EmptyQueue(ctx, "play", everything))
+		if status, err := l.client.Workflow(ctx, id); err != nil || status.State != consumer.WorkflowFailed ||
+			status.Error != `step "first" was cancelled: its queue was emptied` {
+			t.Errorf("got %+v, %v", status, err)
+		}
+	})
+}
+
 func TestEmptyWhileAWorkerRuns(t *testing.T) {
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, ctx := newLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), tracked), t.Context()
