@@ -81,7 +81,8 @@ func (s *Store) Run(ctx context.Context, script *Script, calls ...Call) ([]strin
 		// A full, read-only or restricted server still accepts calls that store nothing.
 		_, status = s.backend.Run(limited, s.check, []Call{{Key: checkKey}})
 	}
-	if ctx.Err() == nil {
+	// A socket can notice the caller's deadline before the context does.
+	if deadline, set := ctx.Deadline(); ctx.Err() == nil && (!set || time.Now().Before(deadline)) {
 		s.observe(status)
 	}
 	if err != nil {

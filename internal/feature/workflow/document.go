@@ -164,5 +164,8 @@ func explainJSON(err error) error {
 	if errors.Is(err, io.EOF) {
 		return errors.New("it is empty")
 	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("its JSON ends before the closing brace")
+	}
 	return errors.New(errtext.Cut(strings.TrimPrefix(err.Error(), "json: "), 512))
 }

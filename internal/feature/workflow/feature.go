@@ -31,17 +31,18 @@ type Workflows struct {
 	stop       context.CancelFunc
 	background sync.WaitGroup
 
-	mu       sync.Mutex
-	store    *state.Store // nil until the first use
-	closed   bool
-	failedAt map[string]time.Time // by process, while publishing fails
+	mu        sync.Mutex
+	store     *state.Store // nil until the first use
+	closed    bool
+	failedAt  map[string]time.Time // by process, while publishing fails
+	confirmed map[string][]string  // by process: outbox entries to remove
 
 	runs runs
 }
 
 // Feature runs the steps of workflows in every process, and makes Of work.
 func Feature(s *host.Service) (host.Attachment, error) {
-	w := &Workflows{service: s, changed: make(chan struct{}, 1), failedAt: map[string]time.Time{}}
+	w := &Workflows{service: s, changed: make(chan struct{}, 1), failedAt: map[string]time.Time{}, confirmed: map[string][]string{}}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	if tracker, ok := host.Lookup[*tracking.Tracker](s); ok {
 		tracker.OnCancel(w.recordCancelled)

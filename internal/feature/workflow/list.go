@@ -115,7 +115,7 @@ func (w *Workflows) Wait(ctx context.Context, id string) (last Status, err error
 			return last, err
 		}
 		if !wait.Sleep(ctx, min(max(time.Since(began)/20, 2*time.Millisecond), 500*time.Millisecond)) {
-			return last, errors.Join(ctx.Err(), err)
+			return last, ctx.Err()
 		}
 	}
 }

@@ -22,6 +22,7 @@ const (
 	publishWait = time.Second
 	// publishRetry is the pause after a failed publish.
 	publishRetry = time.Second
+	confirmDelay = 10 * time.Millisecond
 )
 
 // drive publishes the released steps and does the remaining work, until none is left or the store
@@ -96,9 +97,27 @@ func (w *Workflows) publish(process string, steps []leased) {
 	}
 	w.notePublish(process, cause)
 	// After an error of these calls, the leases expire and the steps are published again.
-	w.confirm(process, "", confirmed)
+	w.confirmSoon(process, confirmed)
 	w.confirm(process, micros(publishRetry), failed)
 	_ = w.record(w.ctx, refused)
+}
+
+// confirmSoon collects confirmations, which saves a call for each step of a chain.
+func (w *Workflows) confirmSoon(process string, entries []string) {
+	flush := func() {
+		w.mu.Lock()
+		all := w.confirmed[process]
+		delete(w.confirmed, process)
+		w.mu.Unlock()
+		w.confirm(process, "", all)
+	}
+	w.mu.Lock()
+	earlier, scheduled := w.confirmed[process]
+	w.confirmed[process] = append(earlier, entries...)
+	w.mu.Unlock()
+	if !scheduled && !w.spawn(func() { time.Sleep(confirmDelay); flush() }) {
+		flush()
+	}
 }
 
 func (w *Workflows) confirm(process, delay string, entries []string) {

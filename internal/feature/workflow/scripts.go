@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -92,7 +93,9 @@ func (w *Workflows) effectsOf(replies []string) (e effects) {
 		case "refused":
 			e.refusals = append(e.refusals, refusal{r[1], r[2], r[3]})
 		case "ended":
-			w.service.Logger().Info("workflow.finished", "workflowId", r[1], "state", r[2])
+			if w.service.Role() != host.RoleClient { // a client has caused it, and shows the state itself
+				w.service.Logger().Info("workflow.finished", "workflowId", r[1], "state", r[2])
+			}
 		default:
 			e.other = append(e.other, r)
 		}

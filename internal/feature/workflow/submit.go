@@ -99,7 +99,7 @@ func (w *Workflows) add(ctx context.Context, h *header, parent int, steps []Step
 		case "too many":
 			return StepError(fresh[len(fresh)-1].name, fmt.Errorf("a workflow has at most %d steps", MaxSteps))
 		case "not running":
-			return host.Errorf(tracking.ErrWrongState, "only a running step can add steps")
+			return host.Errorf(tracking.ErrWrongState, "step %s cannot be added, because the step that adds it is not running", quote(fresh[0].name))
 		case "missing":
 			return notFound(h.ID)
 		}
