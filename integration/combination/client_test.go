@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/internal/wait"
@@ -42,7 +43,7 @@ type environment interface {
 func features(deadLetters host.Feature) []host.Feature {
 	return []host.Feature{
 		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, concurrency.Feature, ratelimit.Feature,
-		deadLetters, fleet.Feature, historyfeature.Feature,
+		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature,
 	}
 }
 
@@ -59,7 +60,8 @@ type client struct {
 	t       *testing.T
 	env     environment
 	service *host.Service
-	jobs    *ops.Jobs  // nil without tracking
+	jobs    *ops.Jobs // nil without tracking
+	flows   *workflow.Workflows
 	specs   []*jobSpec // by serial
 	waiters sync.WaitGroup
 }
@@ -70,12 +72,15 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 	c.service = env.openClient(func(d core.Driver) core.Driver { return observedDriver{d, c} })
 	defer c.service.Close()
 	c.jobs, _ = ops.JobsOf(c.service)
+	var err error
+	c.flows, err = workflow.Of(c.service)
+	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for i, s := range steps {
 		wait.Sleep(ctx, s.after)
 		e := &event{step: s, index: i, begin: time.Now()}
-		if h.events = append(h.events, e); s.job == nil {
+		if h.events = append(h.events, e); s.isFault() {
 			e.end = e.begin.Add(s.duration)
 			env.inject(e)
 		} else if s.action == actWait {
@@ -84,11 +89,15 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 			c.perform(ctx, e)
 		}
 	}
-	env.drain()
+	if env.drain(); h.hasWorkflows {
+		c.awaitWorkflows(ctx)
+		env.drain()
+	}
 	h.keys = env.stateKeys()
 	defer time.AfterFunc(30*time.Second, cancel).Stop()
 	c.waiters.Wait()
 	c.readFinalState(t.Context())
+	c.readWorkflows(t.Context())
 	h.addRuns(t, env.reports())
 	if checkModel(t, h); t.Failed() {
 		t.Log(h)
@@ -96,6 +105,11 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 }
 
 func (c *client) perform(ctx context.Context, e *event) {
+	defer func() { e.end = time.Now() }()
+	if e.target != nil {
+		e.err = c.performOnWorkflow(ctx, e)
+		return
+	}
 	switch process, id := e.job.process, e.job.id; e.action {
 	case actCancel:
 		e.err = c.jobs.In(process).Cancel(ctx, id)
@@ -110,15 +124,11 @@ func (c *client) perform(ctx context.Context, e *event) {
 	default:
 		e.err = c.publish(ctx, e)
 	}
-	e.end = time.Now()
 }
 
-func (c *client) publish(ctx context.Context, e *event) error {
-	spec := e.job
-	c.specs = append(c.specs, spec)
+func (c *client) newJob(spec *jobSpec) *core.Job {
 	job, err := core.NewJob(spec.jobType, spec.script)
 	must(c.t, err)
-	job.ID = spec.id
 	for key, value := range map[string]string{
 		"tenantId": spec.tenant, "partitionKey": spec.partitionKey, "idempotencyKey": spec.idempotencyKey, "uniqueKey": spec.uniqueKey,
 	} {
@@ -130,6 +140,12 @@ func (c *client) publish(ctx context.Context, e *event) error {
 	if spec.deadline > 0 {
 		must(c.t, job.Meta.Set("deadline", time.Now().Add(spec.delay+spec.deadline).UnixMilli()))
 	}
+	return job
+}
+
+func (c *client) publish(ctx context.Context, e *event) error {
+	spec, job := e.job, c.newJob(e.job)
+	c.specs, job.ID = append(c.specs, spec), spec.id
 	out := core.Outgoing{Job: job, Delay: spec.delay}
 	switch e.action {
 	case actOutbox:
@@ -149,6 +165,12 @@ func (c *client) publish(ctx context.Context, e *event) error {
 
 // sent adds a message of the current step to the history.
 func (c *client) sent(job *core.Job, confirmed bool) {
+	if name := scriptOf(job).Step; name != "" {
+		if job.Meta.Replayed() > 0 {
+			c.replayedStep(name)
+		}
+		return
+	}
 	p := c.find(identityOf(job))
 	if p == nil {
 		p = &publish{jobSpec: c.specs[scriptOf(job).Serial], identity: identityOf(job), cause: c.events[len(c.events)-1]}

@@ -26,6 +26,9 @@ type history struct {
 	publishes []*publish // in order
 	runs      []*run     // in order of start
 
+	workflows     []*workflowRun
+	stepPublishes []*publish // one for each step of a workflow, whether or not it was published
+
 	// The final state.
 	records map[address]tracking.Job
 	dead    map[string]bool   // by identity
@@ -72,6 +75,9 @@ func scriptOf(job *core.Job) (s script) {
 
 // identityOf is equal for the deliveries and attempts of one publish.
 func identityOf(job *core.Job) string {
+	if name := scriptOf(job).Step; name != "" {
+		return stepIdentity(name)
+	}
 	revision := string(job.Meta.Get("trackingRev"))
 	if job.Meta.Get("publishId") != nil { // each relay of a row sets another revision
 		revision = "outbox"
@@ -90,6 +96,9 @@ func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.C
 	r.Identity, r.Attempt, r.Deferrals, r.Start = identityOf(job), job.Attempt, job.Meta.Deferred(), time.Now()
 	if deadline, set := job.Meta.Deadline(); set {
 		r.Deadline = deadline
+	}
+	if s.Step != "" && job.Meta.Replayed() > 0 {
+		s.Results = []string{"SUCCESS"}
 	}
 	report(r)
 	return func(ctx context.Context, work time.Duration) string {
@@ -122,7 +131,7 @@ func (h *history) addRuns(t *testing.T, reports []run) {
 }
 
 func (h *history) find(identity string) *publish {
-	for _, p := range h.publishes {
+	for _, p := range slices.Concat(h.publishes, h.stepPublishes) {
 		if p.identity == identity {
 			return p
 		}
@@ -147,8 +156,8 @@ func (p *publish) reached(state tracking.State) bool {
 	return slices.ContainsFunc(p.runs, func(r *run) bool { return r.state() == state })
 }
 
-// original reports whether p is neither a retry nor a replay.
-func (p *publish) original() bool { return !p.cause.is(actRetry, actReplay) }
+// original reports whether p is no retry, replay or step of a workflow.
+func (p *publish) original() bool { return !p.cause.is(actRetry, actReplay, actSubmit) }
 
 func (p *publish) String() string { return p.process + "/" + p.id + " " + p.identity }
 
@@ -167,8 +176,10 @@ func (h *history) String() string {
 		lines = append(lines, h.clock(from)+" "+h.clock(to)+" "+fmt.Sprintf(format, args...))
 	}
 	for _, e := range h.events {
-		if e.job == nil {
+		if e.isFault() {
 			add(e.begin, e.end, "fault: %s (host %d, %s)", e.action, e.hostID, e.server)
+		} else if e.target != nil {
+			add(e.begin, e.end, "%s %s: %v", e.action, e.target.Step, e.err)
 		} else {
 			add(e.begin, e.end, "%s %s/%s %v: %v", e.action, e.job.process, e.job.id, *e.job, e.err)
 		}
@@ -182,5 +193,10 @@ func (h *history) String() string {
 		add(r.Start, r.End, "run %s on host %d, attempt %d: %s", r.publish, r.Host, r.Attempt, r.Result)
 	}
 	slices.SortStableFunc(lines, func(a, b string) int { return cmp.Compare(a[:8], b[:8]) })
+	for _, w := range h.workflows {
+		for _, s := range w.steps {
+			lines = append(lines, fmt.Sprintf("step %s: %s, workflow %s", s, w.states[s.Step].State, w.status.State))
+		}
+	}
 	return fmt.Sprintf("%+v\n%s", h.settings, strings.Join(lines, "\n"))
 }

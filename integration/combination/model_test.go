@@ -24,21 +24,24 @@ type model struct {
 
 func checkModel(t *testing.T, h *history) {
 	for name, rule := range map[string]func(model){
-		"final state": model.jobsFinish,
-		"cancel":      model.cancelledJobsNeverStart,
-		"order":       model.orderHolds,
-		"rate":        model.rateHolds,
-		"concurrency": model.concurrencyHolds,
-		"limit":       model.concurrencyLimitHolds,
-		"time":        model.delaysAndDeadlinesHold,
-		"attempts":    model.attemptsAreCounted,
-		"idempotency": model.keysSucceedOnce,
-		"unique":      model.uniqueKeysHaveOneOwner,
-		"finished":    model.keysLastUntilFinished,
-		"debounce":    model.debounceHolds,
-		"record":      model.recordsMatchRuns,
-		"operation":   model.operationsSucceed,
-		"leftover":    model.noKeyIsLeft,
+		"final state":  model.jobsFinish,
+		"cancel":       model.cancelledJobsNeverStart,
+		"order":        model.orderHolds,
+		"rate":         model.rateHolds,
+		"concurrency":  model.concurrencyHolds,
+		"limit":        model.concurrencyLimitHolds,
+		"time":         model.delaysAndDeadlinesHold,
+		"attempts":     model.attemptsAreCounted,
+		"idempotency":  model.keysSucceedOnce,
+		"unique":       model.uniqueKeysHaveOneOwner,
+		"finished":     model.keysLastUntilFinished,
+		"debounce":     model.debounceHolds,
+		"workflow end": model.workflowsEnd,
+		"step needs":   model.stepsWaitForNeeds,
+		"step once":    model.succeededStepsNeverStart,
+		"record":       model.recordsMatchRuns,
+		"operation":    model.operationsSucceed,
+		"leftover":     model.noKeyIsLeft,
 	} {
 		rule(model{h, func(format string, args ...any) { t.Errorf("rule %q: %s", name, fmt.Sprintf(format, args...)) }})
 	}
@@ -231,7 +234,7 @@ func (m model) uniqueKeysHaveOneOwner() {
 func (m model) noKeyIsLeft() {
 	for key, value := range m.keys {
 		switch feature, _, _ := strings.Cut(key, ":"); {
-		case feature == "fleet", feature == "history":
+		case feature == "fleet", feature == "history", strings.HasPrefix(key, "{workflows}"):
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
 		case feature == "unique" && m.mayOwnKey(m.uniqueOwner(key, len(m.events)), len(m.events)):
@@ -250,6 +253,7 @@ func (m model) operationsSucceed() {
 			if !m.mayLoseRecords() {
 				m.errorf("%s/%s still has a waiter", e.job.process, e.job.id)
 			}
+		case e.target != nil && e.refused():
 		case errors.Is(e.err, tracking.ErrNotFound):
 			if slices.ContainsFunc(m.publishes, func(p *publish) bool { return e.follows(p) && m.recorded(p, e) && !m.mayBeRemoved(p) }) {
 				m.errorf("%s/%s was not found at %s", e.job.process, e.job.id, m.clock(e.begin))

@@ -42,6 +42,7 @@ type settings struct {
 	byTenant            bool
 
 	debounce, untilFinished bool
+	hasWorkflows            bool
 	fleet                   bool // simulated hosts report, and are paused through the store
 
 	limit         int // of jobs that run at once; 0 = none
@@ -83,12 +84,15 @@ const (
 type step struct {
 	after  time.Duration // since the end of the previous step
 	action action
-	job    *jobSpec // nil for a fault
+	job    *jobSpec  // of an operation on a job
+	target *stepSpec // of an operation on a step or its workflow
 
 	host     int
 	server   server
 	duration time.Duration
 }
+
+func (s step) isFault() bool { return s.job == nil && s.target == nil }
 
 // address names the record of a job.
 type address struct{ process, id string }
@@ -104,7 +108,8 @@ type jobSpec struct {
 
 // script is the payload of a job.
 type script struct {
-	Serial  int
+	Serial  int      // -1 for the step of a workflow
+	Step    string   `json:",omitempty"` // its name; it succeeds once its dead letter is replayed
 	Results []string // by attempt; the last one repeats
 	Work    time.Duration
 }
@@ -131,6 +136,8 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	s.debounce, s.untilFinished = pick(keys, true, false), pick(keys, true, false)
 	s.fleet = keys.IntN(4) == 0
 	s.limit, s.limitByTenant = pick(r, 0, 0, 1, 2), pick(r, true, false)
+	workflows := rand.New(rand.NewPCG(uint64(seed), 2))
+	s.hasWorkflows = workflows.IntN(3) == 0
 	adapt(r, &s.settings)
 
 	operations := []action{actReplay}
@@ -158,7 +165,9 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 		}
 		s.steps = append(s.steps, next)
 	}
-	s.addKeys(keys)
+	if s.addKeys(keys); s.hasWorkflows {
+		s.addWorkflows(workflows)
+	}
 	return s
 }
 
@@ -170,7 +179,7 @@ func (s settings) newJob(r *rand.Rand, earlier []*jobSpec) *jobSpec {
 	results := pick(r, "SUCCESS", "SUCCESS", "SUCCESS", "RETRY SUCCESS", "DEFER SUCCESS", "RETRY", "FAIL", "DISCARD")
 	job := &jobSpec{
 		address: address{pick(r, s.processes...), fmt.Sprint("job", len(earlier))},
-		script:  script{len(earlier), strings.Fields(results), millis(r, 0, 1, 20, 300, 1500)},
+		script:  script{Serial: len(earlier), Results: strings.Fields(results), Work: millis(r, 0, 1, 20, 300, 1500)},
 		jobType: pick(r, s.types...), tenant: pick(r, "a", "a", "b", "c"),
 		idempotencyKey: pick(r, "", "", "", fmt.Sprint("key", len(earlier)/8)),
 		delay:          millis(r, 0, 0, 0, 0, 500, 6000), deadline: millis(r, 0, 0, 0, 0, 300, 2000),

@@ -110,6 +110,9 @@ func (s *simulation) open(l *link, driver core.Driver, opts host.Options) *host.
 	}
 	cfg, err := config.Parse("consumer.yaml", []byte(text), config.Options{Transports: opts.Transports})
 	must(s.t, err)
+	if s.hasWorkflows { // an idle host does not poll a store that it takes for its own memory
+		cfg.State.Transport = "shared"
+	}
 	if s.tracked() {
 		cfg.Tracking.Store = tracking.Intercept(s.records, func(ctx context.Context, call func() error) error {
 			return l.call(ctx, trackingStore, call)
