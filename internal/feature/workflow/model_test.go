@@ -92,7 +92,7 @@ func (m *model) expected(s *modelStep) (state StepState, failure bool) {
 func (m *model) expectedAlone(s *modelStep) (state StepState, failure bool) {
 	skipped := false
 	if s.parent != nil {
-		state, failure = m.expectedAlone(s.parent)
+		_, failure = m.expectedAlone(s.parent)
 	}
 	for _, name := range s.Needs {
 		state, failed := m.expected(m.steps[name])
