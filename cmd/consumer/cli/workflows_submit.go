@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -100,11 +101,8 @@ func (p *program) submitWorkflow(cmd *cobra.Command, workflows *workflow.Workflo
 
 // awaitWorkflow returns the last known status, and an error unless the workflow succeeded.
 func awaitWorkflow(ctx context.Context, workflows *workflow.Workflows, id string, timeout time.Duration) (workflow.Status, error) {
-	limited, cancel := context.WithCancel(ctx) // a deadline during a store call would count as an outage
+	limited, cancel := context.WithTimeout(ctx, cmp.Or(timeout, math.MaxInt64))
 	defer cancel()
-	if timeout > 0 {
-		defer time.AfterFunc(timeout, cancel).Stop()
-	}
 	status, err := workflows.Wait(limited, id)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		status, err = workflows.Get(ctx, id)

@@ -107,9 +107,8 @@ func listSteps(ctx context.Context, w *workflow.Workflows, in *listStepsInput) (
 }
 
 func waitForWorkflow(ctx context.Context, w *workflow.Workflows, in *waitWorkflowInput) (workflow.Status, error) {
-	poll, cancel := context.WithCancel(ctx) // a deadline during a store call would count as an outage
+	poll, cancel := context.WithTimeout(ctx, time.Duration(in.TimeoutMS)*time.Millisecond)
 	defer cancel()
-	defer time.AfterFunc(time.Duration(in.TimeoutMS)*time.Millisecond, cancel).Stop()
 	status, err := w.Wait(poll, in.ID)
 	switch {
 	case err == nil:

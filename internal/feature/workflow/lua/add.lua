@@ -7,7 +7,8 @@ local run, parentIndex, maxSteps, id, info, timeout, retention, isLast = unpack(
 local submitting = parentIndex == '0'
 
 if submitting then
-  if redis.call('HGET', key .. ':ids', id) then return {'refused', 'exists', '', ''} end
+  local stored = redis.call('HGET', key .. ':ids', id)
+  if stored and open(stored) then return {'refused', 'exists', '', ''} end
   if info ~= '' then
     redis.call('SET', key, '1') -- a full server refuses this
     write('HSET', key .. ':run:' .. run, 'version', '1', 'state', 'submitting', 'work', '-1', 's0', 'S-00 0 -1 -1 1 0 0s',
