@@ -120,7 +120,7 @@ func TestBadWorkflowRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 		causes      string
 	}{
 		{submitRoute, ``, 400, "body"},
-		{submitRoute, `{"steps":`, 400, "EOF"},
+		{submitRoute, `{"steps":`, 400, "closing brace"},
 		{submitRoute, `{"step":{}}`, 400, "step"},
 		{submitRoute, `{"steps":{"a":{"type":"t"}},"steps":{"b":{"type":"t"}}}`, 400, "steps"},
 		{submitRoute, after(`{"type":"t"},"odd":{"type":"t"}`), 400, "odd"},
