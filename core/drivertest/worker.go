@@ -108,7 +108,16 @@ func (w *worker) join() {
 // ready waits until the engine reports that it is ready.
 func (w *worker) ready() {
 	w.k.Helper()
-	w.k.await("the worker is ready", w.k.limits.Patience, func() bool { return w.e.Status().Ready })
+	var status core.Status
+	defer func() {
+		if !status.Ready {
+			w.k.Logf("the worker is not ready: %s", status.Reason)
+		}
+	}()
+	w.k.await("the worker is ready", w.k.limits.Patience, func() bool {
+		status = w.e.Status()
+		return status.Ready
+	})
 }
 
 func succeed(context.Context, *core.Job) error { return nil }
