@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -192,6 +193,21 @@ func TestFaults(t *testing.T) {
 		s.work()
 		s.after(30*time.Second, workflow.Running, "m1 m1")
 		s.after(time.Minute, workflow.Succeeded, "done m2")
+	})
+	simulate(t, "the first outcome of two copies counts", "", func(_ *testing.T, s *simulation) {
+		s.custom = func(context.Context, *workflow.Run) error {
+			if s.fixed.Swap(true) {
+				time.Sleep(5 * time.Second)
+				return core.Fail(errInjected)
+			}
+			time.Sleep(time.Second)
+			return nil
+		}
+		s.submit("m1 custom", "m2 slow", "done ok <m1,m2")
+		s.p.Push("p", s.p.Held("p").Ready[0])
+		s.work()
+		s.after(time.Minute, workflow.Succeeded, "done m1 m1 m2")
+		s.wantStates(workflow.StepSucceeded, "m1")
 	})
 	simulate(t, "a dead step that is delivered again stays a dead letter", "", func(t *testing.T, s *simulation) {
 		s.submit("a fail")

@@ -17,7 +17,7 @@ func workflowMutants() []mutant {
 			old: "if s.state == 'S' then return 'succeeded' end", new: "if s.state == 'S' then return end",
 		},
 		{
-			bug: "workflow: a repeated outcome counts", file: dir + "lua/events.lua", pkg: "./" + dir, test: "TestRandomGraphsMatchTheModel/memory",
+			bug: "workflow: a repeated outcome counts", file: dir + "lua/events.lua", pkg: simulation, test: "TestFaults",
 			old: "if s and ACTIVE[s.state] and", new: "if s and",
 		},
 		{
