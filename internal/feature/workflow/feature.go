@@ -1,6 +1,6 @@
 // Package workflow runs graphs of jobs. The state store has the state of every step, and its
-// scripts derive all transitions. Whoever causes a transition publishes the steps that it releases,
-// and hosts take over the publishes and the work that others leave unfinished.
+// scripts derive all transitions. The caller of a script publishes the steps that it releases.
+// Hosts take over publishes and work whose leases have expired.
 package workflow
 
 import (

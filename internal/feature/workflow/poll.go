@@ -17,7 +17,7 @@ const (
 	idlePollInterval = 10 * time.Second
 )
 
-// poll takes over timeouts, deletion and expired leases while a host runs.
+// poll handles timeouts, deletion and expired leases while a host runs.
 func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 	if !hasState {
 		return nil

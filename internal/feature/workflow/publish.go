@@ -22,6 +22,7 @@ const (
 	publishWait = time.Second
 	// publishRetry is the pause after a failed publish.
 	publishRetry = time.Second
+	// confirmDelay is how long confirmations are collected for one store call.
 	confirmDelay = 10 * time.Millisecond
 )
 
