@@ -1,0 +1,201 @@
+package frameworks
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
+)
+
+// Patience limits each wait of a test.
+const Patience = time.Minute
+
+const hostConfig = `
+transports:
+  redis: {url: "REDIS"}
+databases:
+  main: {url: %q}
+outbox: {database: main}
+state: {transport: redis}
+tracking: {transport: redis}
+admin: {listen: %q}
+processes:
+  app: {transport: redis, queue: app, retry: {max_attempts: 3, base_delay: 200ms}}
+handlers:
+  "*": {worker: %s}
+`
+
+// App describes the application of one framework.
+type App struct {
+	Testdata string      // directory of its sources
+	Install  func(*Site) // installs the framework and the library into Site.Dir
+	Web      []string    // command of the web server; "$PORT" in an argument is replaced
+	Worker   string      // the handler's worker settings in YAML, such as {command: [php, artisan, work], count: 2}
+	Handler  string      // source file that holds the text "release-1", which a deploy changes
+}
+
+// Site is an installed application with its Redis and PostgreSQL.
+type Site struct {
+	Dir      string   // symbolic link to the current release
+	Env      []string // of every program; Install may add to it
+	Lab      *e2e.Lab // runs the stock binary in Dir
+	Postgres *testsql.Server
+	DB       testsql.DB
+	Admin    string // address of the host's admin server
+
+	t       *testing.T
+	app     App
+	webAddr string
+}
+
+// NewSite starts the servers and installs the application. It starts no host and no web server.
+func NewSite(t *testing.T, app App) *Site {
+	t.Helper()
+	testenv.Full(t)
+	s := &Site{t: t, app: app, Admin: e2e.FreeAddress(t), webAddr: e2e.FreeAddress(t)}
+	s.Postgres = testsql.Start(t, testsql.Postgres)
+	s.DB = s.Postgres.Connect(t, "postgres://test@"+s.Postgres.Addr()+"/postgres?sslmode=disable")
+	s.must(s.DB.Migrate(t.Context()))
+	s.DB.Exec("CREATE TABLE done (id integer NOT NULL, release text NOT NULL)")
+
+	root := t.TempDir()
+	s.Dir = filepath.Join(root, "current")
+	s.must(os.CopyFS(filepath.Join(root, firstRelease), os.DirFS(app.Testdata)))
+	s.must(os.Symlink(firstRelease, s.Dir))
+
+	s.Lab = e2e.NewRedisLab(t, fmt.Sprintf(hostConfig, s.DB.URL, s.Admin, app.Worker))
+	s.Lab.Dir = s.Dir
+	s.Env = []string{
+		"PWD=" + s.Dir, "PORT=" + port(s.webAddr),
+		"DATABASE_URL=" + s.DB.URL, "REDIS_URL=" + s.Lab.Server.URL(), "CONSUMER_URL=http://" + s.Admin,
+		"PGHOST=127.0.0.1", "PGPORT=" + port(s.Postgres.Addr()), "PGUSER=test", "PGDATABASE=postgres",
+	}
+	app.Install(s)
+	return s
+}
+
+// Library returns a copy of sdk/LANGUAGE for a package manager to install from.
+func (s *Site) Library(language string) string {
+	s.t.Helper()
+	root, err := e2e.Root()
+	s.must(err)
+	dir := s.t.TempDir()
+	s.must(os.CopyFS(dir, os.DirFS(filepath.Join(root, "sdk", language))))
+	return dir
+}
+
+// Run runs a program in Dir and returns its output. The test fails unless the program succeeds.
+func (s *Site) Run(program string, args ...string) string {
+	s.t.Helper()
+	cmd := s.command(program, args...)
+	output, err := cmd.CombinedOutput()
+	if err != nil {
+		s.t.Fatalf("%s: %v\n%s", cmd, err, output)
+	}
+	return strings.TrimSpace(string(output))
+}
+
+func (s *Site) command(program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(s.t.Context(), program, args...)
+	cmd.Dir = s.Dir
+	cmd.Env = slices.Concat(os.Environ(), s.Env)
+	return cmd
+}
+
+// StartHost starts a host and waits until it is ready.
+func (s *Site) StartHost() *e2e.Program {
+	s.t.Helper()
+	host := s.Lab.Start(e2e.Stock, s.Env, "run", "--all")
+	e2e.AwaitReadiness(s.t, s.Admin, http.StatusOK, Patience)
+	return host
+}
+
+// StartWeb starts the web server, which runs until the test ends.
+func (s *Site) StartWeb() {
+	s.t.Helper()
+	var args []string
+	for _, arg := range s.app.Web {
+		args = append(args, strings.ReplaceAll(arg, "$PORT", port(s.webAddr)))
+	}
+	var output e2e.Buffer
+	cmd := s.command(args[0], args[1:]...)
+	cmd.Stdout, cmd.Stderr = &output, &output
+	// Development servers start children, so the whole process group is ended.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	s.must(cmd.Start())
+	s.t.Cleanup(func() {
+		_ = cmd.Wait() // killed by the end of the test's context
+		if s.t.Failed() {
+			s.t.Logf("end of the web server's output: %s", output.Tail())
+		}
+	})
+	e2e.Eventually(s.t, Patience, "the web server answers", func() bool {
+		status, _ := e2e.Get(s.webAddr, "/up")
+		return status == http.StatusOK
+	})
+}
+
+// Post sends an empty request to the web server and returns the body. The test fails unless the status is 2xx.
+func (s *Site) Post(path string) string {
+	s.t.Helper()
+	client := http.Client{Timeout: Patience}
+	response, err := client.Post("http://"+s.webAddr+path, "application/json", nil)
+	s.must(err)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	s.must(err)
+	if response.StatusCode/100 != 2 {
+		s.t.Fatalf("POST %s: %s: %.2000s", path, response.Status, body)
+	}
+	return string(body)
+}
+
+// RestartPostgres ends every connection to the database.
+func (s *Site) RestartPostgres() {
+	s.t.Helper()
+	s.Postgres.Crash()
+	s.must(s.Postgres.Restart())
+	s.DB = s.Postgres.Connect(s.t, s.DB.URL)
+}
+
+// switchRelease copies the first release, changes its handler and points Dir at the copy.
+func (s *Site) switchRelease() {
+	s.t.Helper()
+	root := filepath.Dir(s.Dir)
+	s.Run("cp", "-a", filepath.Join(root, firstRelease), filepath.Join(root, secondRelease))
+	handler := filepath.Join(root, secondRelease, s.app.Handler)
+	source, err := os.ReadFile(handler)
+	s.must(err)
+	if !bytes.Contains(source, []byte(firstRelease)) {
+		s.t.Fatalf("%s does not hold the text %s", s.app.Handler, firstRelease)
+	}
+	s.must(os.WriteFile(handler, bytes.ReplaceAll(source, []byte(firstRelease), []byte(secondRelease)), 0o600))
+	s.must(os.Symlink(secondRelease, s.Dir+".new"))
+	s.must(os.Rename(s.Dir+".new", s.Dir))
+}
+
+func (s *Site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func port(addr string) string {
+	_, number, _ := net.SplitHostPort(addr) // the addresses come from listeners
+	return number
+}
