@@ -78,6 +78,9 @@ func (c *Client) Wait(ctx context.Context, id string, result any) error {
 	if err != nil || result == nil {
 		return err
 	}
+	if job.Reason == tracking.ReasonResultNotStored {
+		return fmt.Errorf("job %q completed without a stored result: %s", id, job.Error)
+	}
 	if job.Result == nil {
 		return fmt.Errorf("job %q completed without a stored result", id)
 	}

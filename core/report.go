@@ -47,6 +47,14 @@ func ReportResult(ctx context.Context, value json.RawMessage) {
 	}
 }
 
+// ReportResultError tells the context's Reporter why the handler's result could not be passed to
+// ReportResult, if the Reporter has the method ResultError(cause string).
+func ReportResultError(ctx context.Context, cause string) {
+	if r, ok := ctx.Value(reporterKey{}).(interface{ ResultError(cause string) }); ok {
+		r.ResultError(cause)
+	}
+}
+
 // RestartTimeout is Extend by the handler's current time limit.
 func RestartTimeout(ctx context.Context) bool {
 	t, ok := ctx.Value(runKey{}).(*task)

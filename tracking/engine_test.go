@@ -256,6 +256,8 @@ func TestOmittedPayloadsAndLargeResultsStayOutOfTheStore(t *testing.T) {
 		must(t, err)
 		equal(t, "payload in the envelope", strings.Contains(string(stored.envelope), `"n"`), false)
 		equal(t, "log", s.logTexts("j"), []string{"result not stored: it has 102 bytes, tracking.max_value_size is 100"})
+		equal(t, "reason", job.Reason, ReasonResultNotStored)
+		equal(t, "error", job.Error, s.logTexts("j")[0])
 		wantError(t, s.Republish(s.ctx, "j", s.republish), ErrWrongState)
 	})
 }

@@ -73,7 +73,7 @@ type Job struct {
 	MaxAttempts int       `json:"max_attempts"` // 0 until known
 	Attempts    []Attempt `json:"attempts"`     // the last 25 runs, oldest first
 	Error       string    `json:"error,omitempty"`
-	Reason      string    `json:"reason,omitempty"`    // why it waits, is dead or discarded, or is complete without a run
+	Reason      string    `json:"reason,omitempty"`    // why it waits, is dead or discarded, or is complete without a run or result
 	Cancelled   bool      `json:"cancelled,omitempty"` // cancellation was requested
 
 	CreatedAt  time.Time `json:"created_at"`
@@ -93,6 +93,10 @@ type JobProgress struct {
 	Percent int             `json:"percent"` // 0 to 100
 	Data    json.RawMessage `json:"data,omitempty"`
 }
+
+// ReasonResultNotStored is the Reason of a complete job whose handler gave a result that could
+// not be stored. The job's Error has the cause.
+const ReasonResultNotStored = "result_not_stored"
 
 // OutcomeLost is the outcome of an attempt whose worker crashed or lost the job.
 const OutcomeLost core.Outcome = "lost"

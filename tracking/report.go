@@ -37,7 +37,9 @@ func Log(ctx context.Context, format string, args ...any) {
 func Result(ctx context.Context, value any) {
 	raw, err := json.Marshal(value)
 	if err != nil {
-		Log(ctx, "result not stored: %v", err)
+		cause := "result not stored: " + err.Error()
+		core.ReportLog(ctx, cause)
+		core.ReportResultError(ctx, cause)
 		return
 	}
 	core.ReportResult(ctx, raw)

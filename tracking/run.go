@@ -26,6 +26,8 @@ type run struct {
 	cancelled bool
 	guessed   bool // cancelled because its content equals that of a cancelled foreign job
 	finished  bool
+
+	resultError string // why the latest result is not stored
 }
 
 var _ core.Reporter = (*run)(nil)
@@ -65,6 +67,8 @@ func (r *run) finish(cancel bool) *update {
 		end.Decision = core.Decision{Outcome: OutcomeLost, Error: core.ErrLost.Error()}
 	case r.cancelled && end.Outcome != core.OutcomeSuccess:
 		end.Decision = core.Decision{Outcome: core.OutcomeDiscarded, Reason: core.ReasonCancelled, Error: core.ErrCancelled.Error()}
+	case end.Outcome == core.OutcomeSuccess && r.resultError != "":
+		end.Reason, end.Error = ReasonResultNotStored, r.resultError
 	case skippedAsDone(r.job, end.Decision):
 		end.Decision = core.Decision{Outcome: core.OutcomeSuccess, Reason: reasonDuplicate}
 	}
@@ -136,14 +140,23 @@ func (r *run) Log(text string) {
 func (r *run) Result(value json.RawMessage) {
 	if err := r.tracker.options.checkValue("result", value); err != nil {
 		r.Log(err.Error())
+		r.ResultError(err.Error())
 		return
 	}
 	value = bytes.Clone(value)
+	r.ResultError("result not stored: the tracking buffer was full") // until the buffer takes it
 	r.amend(func(u *update) {
 		if r.tracker.reserveLocked(u, len(value)-len(u.result)) {
-			u.result = value
+			u.result, r.resultError = value, ""
 		}
 	})
+}
+
+// ResultError receives core.ReportResultError.
+func (r *run) ResultError(cause string) {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	r.resultError = cause
 }
 
 func (r *run) amend(change func(*update)) {

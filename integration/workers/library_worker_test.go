@@ -17,6 +17,7 @@ import (
 func (a *app) testWorker(t *testing.T) {
 	t.Run("Results", a.testResults)
 	t.Run("Reports", a.testReports)
+	t.Run("RecordSaysWhyAResultWasNotStored", a.testUnstoredResults)
 	t.Run("LogLineIsNotAReply", a.testNoise)
 	t.Run("PayloadsStayExact", a.testPayloads)
 	t.Run("ListsShowTheCauseOfALongError", a.testLongError)
@@ -85,6 +86,21 @@ func (a *app) testReports(t *testing.T) {
 		t.Errorf("a job with a circular result is %s after attempt %d", job.State, job.Attempt)
 	}
 	contains(t, logOf(job), "result dropped")
+}
+
+func (a *app) testUnstoredResults(t *testing.T) {
+	text := func(size int) string { return `["` + strings.Repeat("x", size) + `"]` }
+	for _, c := range []struct{ jobType, payload, cause string }{
+		{"echo", text(70_000), "tracking.max_value_size is 65536"},
+		{"echo", text(2 << 20), "less than 1 MiB"},
+		{"circular", `{}`, "result dropped"},
+	} {
+		job := a.run(t, c.jobType, c.payload)
+		if job.State != tracking.StateComplete || job.Reason != tracking.ReasonResultNotStored {
+			t.Errorf("%s: the job is %s with the reason %q", c.cause, job.State, job.Reason)
+		}
+		contains(t, job.Error, c.cause)
+	}
 }
 
 func (a *app) testNoise(t *testing.T) {

@@ -98,14 +98,21 @@ func (l *line) report(ctx context.Context) bool {
 
 func (l *line) isReport() bool { return l.isObject && (l.progress != nil || l.log != "") }
 
+// resultDropped starts the log member of a reply whose result the library could not encode.
+const resultDropped = "result dropped: "
+
 // reportResult passes on the result and the workflow steps of a final line.
 func (l *line) reportResult(ctx context.Context) {
 	switch {
 	case !l.isObject:
 	case l.badResult:
-		core.ReportLog(ctx, "result dropped: it must be valid JSON of less than 1 MiB")
+		const cause = resultDropped + "it must be valid JSON of less than 1 MiB"
+		core.ReportLog(ctx, cause)
+		core.ReportResultError(ctx, cause)
 	case l.result != nil:
 		core.ReportResult(ctx, l.result)
+	case strings.HasPrefix(l.log, resultDropped):
+		core.ReportResultError(ctx, l.log)
 	}
 	if !l.isObject || !l.badResult && !l.badSteps && l.steps == nil {
 		return
