@@ -24,7 +24,7 @@ func TestInvalidBatchPublishesNothing(t *testing.T) {
 		{`,{"type":"t","dealy":1}`, 422, "jobs[1]"},
 		{strings.Repeat(`,{"type":"t"}`, 1000), 422, "1000"},
 		{strings.Repeat(`,1`, 400_000), 422, "1000"},
-		{strings.Repeat(" ", 1<<20), 413, "too large"},
+		{strings.Repeat(" ", 17<<20), 413, "too large"},
 	} {
 		if reply := s.call(batchRoute, `{"jobs":[{"type":"t"}`+c.rest+`]}`, c.status); !strings.Contains(reply, c.cause) || len(reply) > 10_000 {
 			t.Errorf("want a short error with %q, got %d bytes: %.300s", c.cause, len(reply), reply)

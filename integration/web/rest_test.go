@@ -122,7 +122,7 @@ func TestBadRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 	s.run("later", "mail", script{}, "delayed")
 	snapshot := func() string { return s.call("GET /api/v1/jobs", "", 200) + s.call("GET "+deadPath, "", 200) }
 	before := snapshot()
-	huge := `{"type":"` + strings.Repeat("x", 1<<20) + `"}`
+	huge := `{"type":"` + strings.Repeat("x", 17<<20) + `"}`
 	const create, purge = "POST /api/v1/jobs", "POST " + deadPath + "/purge"
 	for _, c := range []struct {
 		route, body string

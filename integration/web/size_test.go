@@ -54,6 +54,25 @@ func TestLargeListingsAreComplete(t *testing.T) {
 	}
 }
 
+func TestPublishAcceptsJobsUpToMaxSize(t *testing.T) {
+	t.Parallel()
+	lab := redisLab(t, "  small: {transport: redis, queue: small, max_size: 1MiB, enabled: false}")
+	s := startSite(t, lab, admin.HandlerOptions{})
+	job := func(members string, size int) string {
+		return `{"type":"t",` + members + `:["` + strings.Repeat("x", size) + `"]}`
+	}
+	const fits, exceeds = 16<<20 - 1000, 16 << 20
+	s.call("POST /api/v1/jobs", job(`"delay_ms":3600000,"payload"`, fits), 201)
+	s.call(batchRoute, `{"jobs":[`+job(`"delay_ms":3600000,"payload"`, 2<<20)+`]}`, 200)
+	s.call("POST /kue/job", job(`"delay":3600000,"data"`, 2<<20), 200)
+	for _, body := range []string{job(`"payload"`, exceeds), job(`"process":"small","payload"`, 2<<20)} {
+		reply := s.call("POST /api/v1/jobs", body, 413)
+		if !strings.Contains(reply, "max_size of process") {
+			t.Errorf("the reply does not name the process's limit: %s", reply)
+		}
+	}
+}
+
 func TestErrorsDoNotGrowWithTheRequest(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

@@ -37,7 +37,9 @@ func (a *app) testClient(t *testing.T) {
 		{"wait", `{"id":"last"}`, `[7]`},
 		{"batch", `[{"type":"echo","id":"unsent"},{"type":"echo","priority":"soon"}]`, `["ApiError",400,"body.jobs[1]: priority`},
 		{"wait", `{"id":"unsent","timeout_ms":50}`, `["ApiError",404,`},
-		{"publish", `{"type":"echo","payload":["` + strings.Repeat("x", 1<<20) + `"]}`, `["ApiError",413,`},
+		{"publish", `{"type":"route.x","id":"large","payload":["` + strings.Repeat("x", 2<<20) + `"]}`, `"id":"large"`},
+		{"wait", `{"id":"large"}`, `"short"`},
+		{"publish", `{"type":"echo","payload":["` + strings.Repeat("x", 18<<20) + `"]}`, `["ApiError",413,`},
 		{"publish", `{"type":"echo","payload":[1e999]}`, `JSON`}, // infinity
 	} {
 		contains(t, a.call(t, a.url+"/", token+"\n", step[0], step[1]), step[2:]...)

@@ -42,6 +42,7 @@ type API struct {
 	sampler sampler
 
 	jobLists, deadLists, largeBodies slots
+	hugeBodies                       slots
 	warnNoFlush                      sync.Once
 }
 
@@ -49,6 +50,7 @@ type API struct {
 func New(opts Options) *API {
 	a := &API{opts: opts, service: opts.Service, mux: http.NewServeMux()}
 	a.jobLists, a.deadLists, a.largeBodies = make(slots, maxJobLists), make(slots, maxDeadLists), make(slots, maxLargeBodies)
+	a.hugeBodies = make(slots, maxHugeBodies)
 	a.huma = humago.New(a.mux, humaConfig(opts.Prefix))
 	a.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		WriteProblem(w, http.StatusNotFound, "there is no route "+r.Method+" "+r.URL.Path)

@@ -1,14 +1,11 @@
 package rest
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"sync"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -38,7 +35,7 @@ type batchItem struct {
 }
 
 func (a *API) addBatch() {
-	op := operation("POST /jobs/batch", "create-jobs", "Publish several jobs")
+	op := a.carriesJobs(operation("POST /jobs/batch", "create-jobs", "Publish several jobs"))
 	op.Middlewares = append(op.Middlewares, limitBatch)
 	handle(a, op, a.createBatch)
 }
@@ -47,19 +44,13 @@ func (a *API) addBatch() {
 // can take many times the body's size in memory.
 func limitBatch(call huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(call)
-	_ = call.SetReadDeadline(time.Now().Add(requestTimeout)) // a user's middleware may not support it
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBodyBytes+1))
-	if err != nil {
-		WriteProblem(w, http.StatusBadRequest, "read the request body: "+err.Error())
-		return
-	}
+	body, _ := r.Body.(bufferedBody) // set by carriesJobs
 	var members map[string][]struct{}
-	_ = json.Unmarshal(body, &members) // huma reports an invalid or oversized body
+	_ = json.Unmarshal(body.Bytes(), &members) // huma reports an invalid body
 	if n := len(members["jobs"]); n > maxBatchJobs {
 		WriteProblem(w, http.StatusUnprocessableEntity, fmt.Sprintf("the batch has %d jobs, and the limit is %d", n, maxBatchJobs))
 		return
 	}
-	r.Body = io.NopCloser(bytes.NewReader(body))
 	next(call)
 }
 

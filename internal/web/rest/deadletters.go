@@ -80,7 +80,7 @@ func (a *API) addDeadLetters() {
 	handle(a, a.deadLists.limit(operation("GET "+path+"/{id}", "get-dead-letter", "Get a dead letter with its job")), a.getDead)
 	handleDeadAction(a, operation("POST "+path+"/replay", "replay-dead-letters", "Publish dead letters again"), a.replayDead)
 	handleDeadAction(a, operation("POST "+path+"/purge", "purge-dead-letters", "Delete dead letters"), a.purgeDead)
-	handle(a, untimed(operation("POST "+path+"/{id}/replay", "edit-dead-letter", "Replay one dead letter with another payload")), a.editDead)
+	handle(a, a.carriesJobs(untimed(operation("POST "+path+"/{id}/replay", "edit-dead-letter", "Replay one dead letter with another payload"))), a.editDead)
 }
 
 func (f DeadFilter) parse() (filter deadletter.Filter, err error) {

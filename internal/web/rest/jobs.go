@@ -64,7 +64,7 @@ type stateChange struct {
 }
 
 func (a *API) addJobs() {
-	create := operation("POST /jobs", "create-job", "Publish a job")
+	create := a.carriesJobs(operation("POST /jobs", "create-job", "Publish a job"))
 	create.DefaultStatus = http.StatusCreated
 	handle(a, create, a.createJob)
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
@@ -45,10 +46,9 @@ type kueHandler func(*http.Request, *ops.Jobs) (any, error)
 type kueItems = func(context.Context, *listWriter) error
 
 func (a *API) kueRoute(pattern string, status int, fn func(*http.Request) (any, error)) {
-	a.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+	serve := func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
-		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 		body, err := fn(r.WithContext(ctx))
 		if err != nil {
 			WriteProblem(w, statusOf(err), err.Error())
@@ -57,6 +57,13 @@ func (a *API) kueRoute(pattern string, status int, fn func(*http.Request) (any, 
 		} else {
 			WriteJSON(w, status, body)
 		}
+	}
+	if !strings.HasSuffix(pattern, " /kue/job") { // no other route reads a body
+		a.mux.HandleFunc(pattern, serve)
+		return
+	}
+	a.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		a.withJobBody(w, r, func() { serve(w, r) })
 	})
 }
 

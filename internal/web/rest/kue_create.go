@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -90,9 +89,6 @@ func (a *API) kueIDs(ctx context.Context, batch []publication) []kueCreated {
 
 func readKueJobs(body io.Reader) (jobs []kueNewJob, isArray bool, err error) {
 	data, err := io.ReadAll(body)
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return nil, false, problem(http.StatusRequestEntityTooLarge, "the request body exceeds the limit of %d bytes", maxBodyBytes)
-	}
 	items := []json.RawMessage{data}
 	if isArray = bytes.HasPrefix(bytes.TrimSpace(data), []byte("[")); isArray && err == nil {
 		items = nil

@@ -14,6 +14,7 @@ const (
 	maxJobLists    = 8
 	maxDeadLists   = 4 // each holds a page of several MiB
 	maxLargeBodies = 8
+	maxHugeBodies  = 2 // above maxBodyBytes
 	largeBodyBytes = 64 << 10
 )
 
