@@ -23,6 +23,9 @@ var (
 	// ErrNotSent is returned for the valid jobs of a batch that contains an invalid one. No
 	// job of that batch is published.
 	ErrNotSent = errors.New("not sent: another job of the batch is invalid")
+	// ErrUnregistered is wrapped by a handler that passes jobs on to a program without a handler
+	// for the job's type. The engine treats the job like one that its own registry does not know.
+	ErrUnregistered = errors.New("unregistered jobType")
 	// ErrClosed is returned by a closed publisher, source or driver.
 	ErrClosed = errors.New("closed")
 )

@@ -32,10 +32,33 @@ func (r *Registry) HandlePool(pattern string, pool Pool, mw ...Middleware) error
 	if err := r.Handle(pattern, pool.Handle, mw...); err != nil {
 		return err
 	}
+	r.addPool(pattern, pool)
+	return nil
+}
+
+// BulkPool is a Pool whose workers take several jobs in one call. Its Size counts calls.
+type BulkPool interface {
+	Pool
+	// HandleBulk runs one call; see [HandleBulk].
+	HandleBulk(ctx context.Context, jobs []BulkJob[[]byte]) error
+}
+
+// HandleBulkPool is [HandleBulk] for a [BulkPool].
+func (r *Registry) HandleBulkPool(pattern string, options BulkOptions, pool BulkPool, mw ...Middleware) error {
+	if pool == nil {
+		return r.Handle(pattern, nil)
+	}
+	if err := HandleBulk(r, pattern, options, pool.HandleBulk, mw...); err != nil {
+		return err
+	}
+	r.addPool(pattern, struct{ Pool }{pool}) // hides Reserver, which would take a worker for each job of a call
+	return nil
+}
+
+func (r *Registry) addPool(pattern string, pool Pool) {
 	pools := map[string]Pool{pattern: pool} // a copy, because clones and views share the map
 	maps.Copy(pools, r.pools)
 	r.pools = pools
-	return nil
 }
 
 // limitConcurrency lowers concurrency to the number of jobs that the handlers can run.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/internal/goroutine"
+	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/fault"
 )
 
@@ -201,6 +202,11 @@ func (e *Engine) decideResult(t *task, err error, limit time.Duration) {
 func (e *Engine) decisionFor(job *Job, err, cause error, limit time.Duration) Decision {
 	if err != nil && errors.Is(cause, ErrCancelled) {
 		return cancelled()
+	}
+	if errors.Is(err, ErrUnregistered) {
+		d := e.policy.Unregistered(job)
+		d.Error = errtext.Cut(err.Error(), maxErrorBytes)
+		return d
 	}
 	r := ResultOf(err)
 	if r.Status == StatusRetry && e.requeueRequested(err) {
