@@ -109,10 +109,63 @@ func testReleases(t *testing.T, l *e2e.Lab, configFile string, env ...string) {
 	await(t, p, "config.refused", 1)
 	expect("first")
 
+	if strings.Contains(valid, "worker:") {
+		deploy("unbootable", valid)
+		writeFile(t, filepath.Join(root, "unbootable", "handler.sh"), "exit 1")
+		p.Signal(syscall.SIGHUP)
+		await(t, p, "config.refused", 2)
+		expect("first")
+	}
+
 	deploy("second", valid)
 	must(t, os.RemoveAll(filepath.Join(root, "first")))
 	p.Signal(syscall.SIGHUP)
 	await(t, p, "config.reloaded", 1)
 	expect("second")
 	p.Stop(patience)
+}
+
+func TestReloadKeepsTheOldWorkersUntilNewOnesAreReady(t *testing.T) {
+	t.Parallel()
+	for name, settings := range map[string]string{"SameConfig": "", "ChangedHandler": "count: 3", "ChildProcess": ""} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := e2e.NewRedisLab(t, config(oneAttempt+", isolation: goroutine", "{worker: {command: [sh, worker.sh], count: 2}}"))
+			if name == "ChildProcess" {
+				l.Edit("goroutine", "os")
+			}
+			l.Dir = t.TempDir()
+			script := filepath.Join(l.Dir, "worker.sh")
+			writeFile(t, script+".go", "")
+			writeFile(t, script, versioned("old"))
+			p, done := l.Start(e2e.Stock, nil, "run", "--all"), 0
+			expect := func(version string) {
+				t.Helper()
+				l.Push("play", "t", done, 4, payload(`{}`))
+				for _, line := range await(t, p, "job.discarded", done+4)[done:] {
+					contains(t, line.Error, version)
+				}
+				done += 4
+			}
+			expect("old")
+			if settings != "" {
+				l.Edit("count: 2", settings)
+			}
+
+			writeFile(t, script, "echo syntax error >&2; exit 1")
+			p.Signal(syscall.SIGHUP)
+			await(t, p, "config.refused", 1)
+			contains(t, p.Stderr.String(), "handler for *: worker cannot start: exit status 1: syntax error")
+			expect("old")
+
+			writeFile(t, script, "echo loading; until [ -e loaded ]; do sleep 0.02; done\n"+versioned("new"))
+			p.Signal(syscall.SIGHUP)
+			e2e.Eventually(t, patience, "new workers start", func() bool { return strings.Contains(p.Stderr.String(), "loading") })
+			expect("old")
+			writeFile(t, filepath.Join(l.Dir, "loaded"), "")
+			await(t, p, "config.reloaded", 1)
+			expect("new")
+			p.Stop(patience)
+		})
+	}
 }

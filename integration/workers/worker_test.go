@@ -89,7 +89,11 @@ func TestBootFailureCostsNoAttemptAndSIGHUPLoadsNewCode(t *testing.T) {
 			}
 			writeFile(t, script, versioned("new"))
 			p.Signal(syscall.SIGHUP)
-			notReady("stopping")
+			if isolation == "os" {
+				notReady("stopping")
+			} else {
+				await(t, p, "config.reloaded", 1)
+			}
 			writeFile(t, script+".go", "")
 			e2e.AwaitReadiness(t, p.AdminAddr(), http.StatusOK, patience)
 			l.Push("play", "t", 2, 1, payload(`{}`))
@@ -189,4 +193,18 @@ func TestKilledNoisyWorkersLoseNoJobAndSwapNoResult(t *testing.T) {
 	if kills == 0 || retries > kills {
 		t.Error("want kills, and at most one retry for each")
 	}
+}
+
+func TestTypeThatAWorkerDoesNotKnowFollowsTheUnregisteredSetting(t *testing.T) {
+	eachLanguage(t, func(t *testing.T, language scaffold.Language) {
+		worker := fmt.Sprintf("{worker: {command: [%s, ../../examples/workers/worker%s], count: 1}}", language.Program, language.Extension)
+		l := e2e.NewRedisLab(t, config("unregistered: retry, max_defers: 2, retry: {base_delay: 1ms}", worker))
+		l.Push("play", "new.type", 0, 1, payload(`{}`))
+		p := l.Start(e2e.Stock, nil, "run", "--all")
+		dead := await(t, p, "job.dead", 1)[0]
+		contains(t, p.Stderr.String(), `"reason":"unregistered"`)
+		if deferrals := count(p, "job.deferred"); deferrals != 2 || dead.Attempt != 1 {
+			t.Errorf("dead at attempt %d after %d deferrals:\n%s", dead.Attempt, deferrals, p.Stderr.Tail())
+		}
+	})
 }

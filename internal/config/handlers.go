@@ -23,6 +23,8 @@ type Handler struct {
 	Exec    *ExecHandler
 	Worker  *builtin.WorkerConfig // without a Logger
 	Log     bool
+
+	WorkerBulk *core.BulkOptions // nil: one job per call
 }
 
 // HTTPHandler posts the envelope to URL.
@@ -53,24 +55,43 @@ func handlersKey() schema.Key {
 				Name: "header", NameType: schema.Pattern("^[\\w!#$%&'*+.^`|~-]+$", "is not a valid header name"), Secret: true,
 				Type: schema.Pattern(`^\P{Cc}*\s*$`, "must not contain line breaks or other control characters"),
 			}},
-			{Name: "bulk", Optional: true, Doc: "Post several jobs in one request, as a JSON array.", Keys: []schema.Key{
-				{Name: "size", Type: schema.Int(1, core.MaxBulkSize), Default: 100, Doc: "Most jobs in one request."},
-				{Name: "wait", Type: schema.Duration(time.Millisecond), Default: 100 * time.Millisecond, Doc: "How long the first job waits for others; at most 1m."},
-			}},
+			bulkKey("Post several jobs in one request, as a JSON array.", "request"),
 			tlsKey(),
 		}},
 		{Name: "exec", Doc: "Run a command for each job.", Keys: []schema.Key{command}},
 		{Name: "worker", Doc: "Send jobs to a pool of long-lived child processes.", Optional: true, Keys: []schema.Key{
 			command,
-			{Name: "count", Type: schema.Int(1, 1024), Default: 4, Doc: "Child processes. Each runs one job at a time."},
-			{Name: "max_jobs", Type: schema.Int(0, 1<<31-1), Default: 0, Doc: "Jobs after which a worker is replaced; 0 means never."},
+			{Name: "count", Type: schema.Int(1, 1024), Default: 4, Doc: "Child processes."},
+			{Name: "concurrency", Type: schema.Int(1, 10_000), Default: 1, Doc: "Jobs or bulk calls at once in each worker. Needs the Node or Python library."},
+			bulkKey("Send several jobs in one call.", "call"),
+			{Name: "max_jobs", Type: schema.Int(0, 1<<31-1), Default: 0, Doc: "Jobs after which a worker is replaced; 0 means never. Above 1, it works on until its replacement is ready."},
+			{Name: "max_failures", Type: schema.Int(0, 1000), Default: 5, Doc: "Different jobs that fail in a row before their worker is replaced; 0 means never."},
 			{Name: "max_memory", Type: schema.Size(1 << 20), Doc: "Resident memory above which a worker is replaced after its job. Linux only."},
-			{Name: "boot_timeout", Type: schema.Duration(time.Millisecond), Default: time.Minute, Doc: "Time from a worker's start to its first read of stdin."},
+			{Name: "boot_timeout", Type: schema.Duration(time.Millisecond), Default: time.Minute, Doc: "Time from a worker's start until it is ready for a job."},
 		}},
 		{Name: "log", Doc: "Log each job and succeed.", Keys: []schema.Key{}},
 	}
 	return schema.Key{Name: "handlers", Doc: "Handlers by job type or pattern, in addition to those registered in Go.",
 		Each: &schema.Key{Name: "handler", NameType: schema.NonEmpty(), Keys: kinds}}
+}
+
+func bulkKey(doc, unit string) schema.Key {
+	return schema.Key{Name: "bulk", Optional: true, Doc: doc, Keys: []schema.Key{
+		{Name: "size", Type: schema.Int(1, core.MaxBulkSize), Default: 100, Doc: "Most jobs in one " + unit + "."},
+		{Name: "wait", Type: schema.Duration(time.Millisecond), Default: 100 * time.Millisecond, Doc: "How long the first job waits for others; at most 1m."},
+	}}
+}
+
+// loadBulk returns nil if the section is absent.
+func loadBulk(s section) *core.BulkOptions {
+	if !s.exists() {
+		return nil
+	}
+	options := &core.BulkOptions{Size: get[int](s, "size"), Wait: get[time.Duration](s, "wait")}
+	if options.Wait > core.MaxBulkWait {
+		s.errorf("wait", "must be at most 1m, because brokers limit the time until an acknowledgement")
+	}
+	return options
 }
 
 func (l *loader) loadHandlers() {
@@ -83,6 +104,7 @@ func (l *loader) loadHandlers() {
 		}
 		if s.at("worker").exists() {
 			handler.Worker = loadWorker(s.at("worker"))
+			handler.WorkerBulk = loadBulk(s.at("worker").at("bulk"))
 		}
 		if exec := s.at("exec"); exec.exists() {
 			handler.Exec = &ExecHandler{Command: loadCommand(exec)}
@@ -100,11 +122,7 @@ func loadHTTPHandler(s section) *HTTPHandler {
 	for _, header := range s.at("headers").children() {
 		h.Header.Add(header.name, strings.TrimSpace(get[string](header, "")))
 	}
-	if bulk := s.at("bulk"); bulk.exists() {
-		if h.Bulk = (&core.BulkOptions{Size: get[int](bulk, "size"), Wait: get[time.Duration](bulk, "wait")}); h.Bulk.Wait > core.MaxBulkWait {
-			bulk.errorf("wait", "must be at most 1m, because brokers limit the time until an acknowledgement")
-		}
-	}
+	h.Bulk = loadBulk(s.at("bulk"))
 	if s.at("tls").exists() && strings.HasPrefix(strings.ToLower(h.URL), "http:") {
 		s.errorf("tls", "needs an https:// URL")
 	}
@@ -124,6 +142,7 @@ func loadWorker(s section) *builtin.WorkerConfig {
 	return &builtin.WorkerConfig{
 		Command: loadCommand(s), Count: get[int](s, "count"), MaxJobs: get[int](s, "max_jobs"),
 		MaxMemory: int64(get[int](s, "max_memory")), BootTimeout: get[time.Duration](s, "boot_timeout"),
+		Concurrency: get[int](s, "concurrency"), MaxFailures: get[int](s, "max_failures"), Bulk: s.at("bulk").exists(),
 	}
 }
 
@@ -154,17 +173,28 @@ func checkPattern(registry *core.Registry, sectionName string, s section) {
 	}
 }
 
-// runsCommands reports whether a handler that starts a command serves any of the
-// types. No types means every type.
-func (l *loader) runsCommands(types []string) bool {
-	commands := core.NewRegistry()
-	for _, h := range l.config.Handlers {
-		if (h.Exec != nil || h.Worker != nil) && commands.Handle(h.Pattern, noopHandler) == nil && len(types) == 0 {
+// handlersOf returns the config's handlers that serve any of the types. No types means every type.
+func (l *loader) handlersOf(types []string) []Handler {
+	return slices.DeleteFunc(slices.Clone(l.config.Handlers), func(h Handler) bool {
+		own := core.NewRegistry()
+		if err := own.Handle(h.Pattern, noopHandler); err != nil {
 			return true
 		}
-	}
-	return slices.ContainsFunc(types, func(filter string) bool {
-		_, err := commands.View([]string{filter})
-		return err == nil
+		return len(types) > 0 && !slices.ContainsFunc(types, func(filter string) bool {
+			_, err := own.View([]string{filter})
+			return err == nil
+		})
 	})
+}
+
+func (h Handler) startsCommands() bool { return h.Exec != nil || h.Worker != nil }
+
+// concurrentCalls is the number of calls that those workers can run which take several at once.
+func concurrentCalls(handlers []Handler) (calls int) {
+	for _, h := range handlers {
+		if h.Worker != nil && h.Worker.Concurrency > 1 {
+			calls += h.Worker.Count * h.Worker.Concurrency
+		}
+	}
+	return calls
 }

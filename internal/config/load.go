@@ -16,7 +16,7 @@ type loader struct {
 	config   *Config
 	registry *core.Registry // the program's handlers and those of the file
 
-	computedDefaults map[string]any    // by path; set by transports
+	computedDefaults map[string]any    // by path; defaults that depend on other keys
 	endpointErrors   map[string]Errors // by endpoint; they stop the processes that use it
 }
 

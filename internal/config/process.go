@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -51,8 +52,13 @@ func (l *loader) loadProcess(s section) *Process {
 	if configured {
 		l.loadDeadLetter(p, t)
 	}
-	if l.runsCommands(p.Types) {
+	handlers := l.handlersOf(p.Types)
+	if slices.ContainsFunc(handlers, Handler.startsCommands) {
 		p.Grace = builtin.KillAfter + 500*time.Millisecond
+	}
+	if calls := min(concurrentCalls(handlers), manySlots); calls > p.Concurrency && !s.at("concurrency").exists() {
+		p.Concurrency = calls
+		l.computedDefaults[s.at("concurrency").path] = calls
 	}
 	p.checkCombinations(s)
 	l.checkTypes(p)

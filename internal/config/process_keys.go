@@ -22,7 +22,7 @@ func processKeys() []schema.Key {
 		{Name: "queue", Type: schema.NonEmpty(), Doc: "Name of the list, queue or topic. Required."},
 		{Name: "types", List: schema.NonEmpty(), Doc: "Job types or patterns to run. The default is every registered type."},
 		{Name: "replicas", Type: schema.Int(1, 1000), Default: d.Replicas, Doc: "Independent consumers on this host."},
-		{Name: "concurrency", Type: schema.Int(1, 100_000), Default: d.Concurrency, Doc: "Jobs that run at once in each replica."},
+		{Name: "concurrency", Type: schema.Int(1, 100_000), Default: d.Concurrency, Doc: "Jobs that run at once in each replica. The default rises to fit worker.concurrency."},
 		{Name: "isolation", Type: schema.Enum("goroutine", "os"), Default: string(d.Isolation), Doc: "os runs each replica in a child process."},
 		{Name: "priority", Type: schema.Enum("none", "levels"), Default: string(d.Priority), Doc: "levels runs jobs by meta.priority."},
 		{Name: "ordering", Type: schema.Enum("none", "key", "partition", "queue"), Default: string(d.Ordering),

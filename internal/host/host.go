@@ -34,14 +34,16 @@ type Host struct {
 	metrics   *telemetry.Metrics // nil in a child
 	listeners []core.Listener
 	commands  builtin.Commands
-	reroutes  int // reloads that gave a process another queue or broker
+	pools     workerPools
+	restarts  map[string]int // by process: reloads that must restart it to load new worker code
+	reroutes  int            // reloads that gave a process another queue or broker
 }
 
 // NewHost prepares to run the given processes. A Service has at most one Host.
 func (s *Service) NewHost(picked []*config.Process, opts RunOptions) (*Host, error) {
-	h := &Host{service: s, opts: opts, metrics: telemetry.NewMetrics()}
+	h := &Host{service: s, opts: opts, metrics: telemetry.NewMetrics(), pools: workerPools{}}
 	h.listeners = append([]core.Listener{h.metrics.Listener(), telemetry.LogListener(s.Logger(), h.logsSuccess)}, opts.Listeners...)
-	setup, err := h.setup(s.Config(), picked)
+	setup, err := h.setup(s.Config(), picked, h.pools)
 	if err != nil {
 		return nil, err
 	}

@@ -26,8 +26,8 @@ func (s *Service) registry(cfg *config.Config, register func(*core.Registry, *co
 	return registry, nil
 }
 
-// register adds one of the config's handlers to r.
-func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handler) error {
+// register adds one of the config's handlers to r, and its resident workers to pools.
+func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handler, pools workerPools) error {
 	switch {
 	case entry.HTTP != nil:
 		endpoint, err := httpConfig(entry.HTTP, slots(cfg))
@@ -41,11 +41,13 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handl
 	case entry.Exec != nil:
 		return r.Handle(entry.Pattern, h.commands.Exec(entry.Exec.Command...))
 	case entry.Worker != nil:
-		worker := *entry.Worker
-		worker.Logger = h.service.Logger().With("handler", entry.Pattern)
-		pool, err := h.commands.Workers(worker)
+		pool, err := h.poolFor(entry)
 		if err != nil {
 			return err
+		}
+		pools[entry.Pattern] = pool
+		if entry.WorkerBulk != nil {
+			return r.HandleBulkPool(entry.Pattern, *entry.WorkerBulk, pool)
 		}
 		return r.HandlePool(entry.Pattern, pool)
 	}

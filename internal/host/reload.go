@@ -1,7 +1,6 @@
 package host
 
 import (
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -21,6 +20,9 @@ type Reload struct {
 	config   *config.Config
 	setup    processes.Setup
 	reroutes int
+	restarts map[string]int
+	pools    workerPools
+	rollouts []rollout
 }
 
 // PrepareReload checks a new config and changes nothing. Reloads must not overlap.
@@ -29,22 +31,32 @@ func (h *Host) PrepareReload(cfg *config.Config, picked []*config.Process) (*Rel
 	if rerouted(h.service.Config(), cfg) {
 		reroutes++
 	}
-	setup, err := h.setup(cfg, picked)
+	pools := workerPools{}
+	setup, err := h.setup(cfg, picked, pools)
 	if err != nil {
 		return nil, err
 	}
 	restartChildren(cfg, setup, reroutes)
+	restarts := h.restartForWorkers(setup, pools)
 	if _, err := processes.New(setup.Specs, h.managerOptions(setup)); err != nil {
 		return nil, err
 	}
-	return &Reload{h, cfg, setup, reroutes}, nil
+	return &Reload{host: h, config: cfg, setup: setup, reroutes: reroutes, restarts: restarts, pools: pools}, nil
 }
+
+// Config returns the new config.
+func (r *Reload) Config() *config.Config { return r.config }
 
 // Apply switches to the new config and restarts only the processes that changed. It fails only
 // if the host is not running.
 func (r *Reload) Apply() (processes.Changes, error) {
 	h, s, cfg := r.host, r.host.service, r.config
 	before := s.config.Swap(cfg) // the processes that start now read it
+	for _, next := range r.rollouts {
+		if !next.trial {
+			next.Commit()
+		}
+	}
 	changes, err := h.manager.Reload(r.setup)
 	if err != nil {
 		s.config.Store(before)
@@ -53,7 +65,7 @@ func (r *Reload) Apply() (processes.Changes, error) {
 	if err != nil {
 		return changes, err
 	}
-	h.reroutes = r.reroutes
+	h.reroutes, h.restarts, h.pools = r.reroutes, r.restarts, r.pools
 	s.drivers.keep(cfg.Transports)
 	for _, name := range changes.Started {
 		h.watchQueue(name)
@@ -99,6 +111,31 @@ func restartChildren(cfg *config.Config, setup processes.Setup, reroutes int) {
 	}
 }
 
+// restartForWorkers makes the manager restart the processes whose resident workers a rollout
+// cannot replace: those in child processes, and those that have failed. It returns the new counts.
+func (h *Host) restartForWorkers(setup processes.Setup, pools workerPools) map[string]int {
+	failed := map[string]bool{}
+	for _, status := range h.manager.Status() {
+		failed[status.Name] = status.State == processes.StateFailed
+	}
+	restarts := map[string]int{}
+	for i, spec := range setup.Specs {
+		view, err := setup.Registry.View(spec.Types)
+		if err != nil || !slices.ContainsFunc(view.Types(), func(pattern string) bool { return pools[pattern] != nil }) {
+			continue
+		}
+		n := h.restarts[spec.Name]
+		if spec.Isolation == processes.IsolationOS || failed[spec.Name] {
+			n++
+		}
+		if n > 0 {
+			restarts[spec.Name] = n
+			setup.Specs[i].Revision += "+" + strconv.Itoa(n)
+		}
+	}
+	return restarts
+}
+
 // sameQueue reports whether a process and its endpoint are equal in two configs.
 func sameQueue(a, b *config.Config, name string) bool {
 	process := a.Process(name)
@@ -108,9 +145,11 @@ func sameQueue(a, b *config.Config, name string) bool {
 	return SameEndpoint(a, b, process.Transport)
 }
 
-// setup translates a config for the process manager.
-func (h *Host) setup(cfg *config.Config, picked []*config.Process) (processes.Setup, error) {
-	registry, err := h.service.registry(cfg, h.register)
+// setup translates a config for the process manager. It adds the resident workers to pools.
+func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerPools) (processes.Setup, error) {
+	registry, err := h.service.registry(cfg, func(r *core.Registry, cfg *config.Config, entry config.Handler) error {
+		return h.register(r, cfg, entry, pools)
+	})
 	if err != nil {
 		return processes.Setup{}, err
 	}
@@ -151,9 +190,6 @@ func revision(cfg *config.Config, process config.Process, patterns []string) (st
 	for _, pattern := range patterns {
 		entry, _ := FindHandler(cfg, pattern)
 		parts = append(parts, entry)
-		if entry.Worker != nil { // every reload restarts resident workers, so that they load new code
-			parts = append(parts, rand.Text())
-		}
 	}
 	text, err := json.Marshal(parts)
 	sum := sha256.Sum256(text)

@@ -120,7 +120,7 @@ func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hoo
 	single := *process
 	single.Isolation, single.Replicas, single.MemoryLimit, single.Recycle = processes.IsolationGoroutine, 1, 0, processes.Recycle{}
 	single.Restart.Limit = 1
-	setup, err := h.setup(s.Config(), []*config.Process{&single})
+	setup, err := h.setup(s.Config(), []*config.Process{&single}, workerPools{})
 	if err != nil {
 		return nil, err
 	}

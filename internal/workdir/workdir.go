@@ -41,13 +41,27 @@ func Linked(configPath string) string {
 	return ""
 }
 
-// Enter changes to the current target of a path from Linked and calls check. If that fails, it
-// returns to the previous directory, so that the old config keeps running the old code. check
-// must be quick and must not call Start.
+// Visit calls check in the current target of a path from Linked, and returns that target. The
+// working directory is the same afterwards. check must be quick and must not call Start.
+func Visit(link string, check func() error) (target string, err error) {
+	if link == "" {
+		return "", check()
+	}
+	if target, err = filepath.EvalSymlinks(link); err != nil {
+		return "", fmt.Errorf("enter the working directory: %w", err)
+	}
+	return target, change(target, check, false)
+}
+
+// Enter is Visit for its target, but stays there unless check fails.
 func Enter(dir string, check func() error) error {
 	if dir == "" {
 		return check()
 	}
+	return change(dir, check, true)
+}
+
+func change(dir string, check func() error, stay bool) error {
 	changing.Lock()
 	defer changing.Unlock()
 	previous, err := os.Open(".")
@@ -57,8 +71,9 @@ func Enter(dir string, check func() error) error {
 	if err := os.Chdir(dir); err != nil {
 		return fmt.Errorf("enter the working directory: %w", err)
 	}
-	if err = check(); err != nil && previous != nil {
-		_ = previous.Chdir() // the check's error matters more
+	err = check()
+	if previous != nil && (err != nil || !stay) {
+		_ = previous.Chdir() // fails only if the directory is no longer accessible
 	}
 	return err
 }

@@ -12,7 +12,6 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/stepctx"
 )
 
 const maxBulkResponse = 16 << 20
@@ -23,19 +22,13 @@ const maxBulkResponse = 16 << 20
 func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) error {
 	cfg = cfg.withClient()
 	return func(ctx context.Context, jobs []core.BulkJob[[]byte]) error {
-		var request []byte
-		for _, job := range jobs {
-			described, err := stepctx.Describe(job.Context(), job.Job)
-			if err != nil && job.Context().Err() != nil { // only this job is cancelled
-				described = job.Job
-			} else if err != nil {
-				return core.Split(err)
-			}
-			request = described.As(core.FormatJob).Append(append(request, ','))
+		described, err := describeJobs(jobs)
+		if err != nil {
+			return err
 		}
-		request[0] = '['
+		request := task{jobs: described, bulk: true}.appendJSON(nil)
 		var body []byte
-		response, err := cfg.post(ctx, append(request, ']'), http.Header{"X-Job-Count": {strconv.Itoa(len(jobs))}}, func(r io.Reader) (err error) {
+		response, err := cfg.post(ctx, request, http.Header{"X-Job-Count": {strconv.Itoa(len(jobs))}}, func(r io.Reader) (err error) {
 			if body, err = io.ReadAll(io.LimitReader(r, maxBulkResponse+1)); len(body) > maxBulkResponse {
 				return errors.New("it is larger than 16 MiB")
 			}
@@ -45,7 +38,7 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 			return err
 		}
 		if replies, found := findResults(body); replies != nil {
-			return resultsOf(jobs, replies, response.StatusCode)
+			return resultsOf(described, replies, fmt.Sprintf("HTTP %d", response.StatusCode))
 		} else if found && statusOfCode(response.StatusCode) == core.StatusSuccess {
 			return fmt.Errorf(`HTTP %d with "results" that are not a valid JSON array`, response.StatusCode)
 		}
@@ -77,7 +70,7 @@ func findResults(body []byte) (replies []json.RawMessage, found bool) {
 }
 
 // resultsOf matches replies to jobs. The engine reports a wrong number of them.
-func resultsOf(jobs []core.BulkJob[[]byte], replies []json.RawMessage, code int) error {
+func resultsOf(jobs []taskJob, replies []json.RawMessage, source string) error {
 	results := make(core.BulkErrors, len(replies))
 	if len(replies) != len(jobs) {
 		return results
@@ -87,18 +80,17 @@ func resultsOf(jobs []core.BulkJob[[]byte], replies []json.RawMessage, code int)
 		for name, value := range core.Members(raw) {
 			lines[i].set([]byte(strconv.Quote(name)), value, false)
 		}
-		if id := lines[i].jobID; id != "" && id != jobs[i].Job.ID {
+		if id := lines[i].jobID; id != "" && id != jobs[i].ID {
 			return fmt.Errorf("result %d is for job %q, but results must be in the order of the request", i+1, printable(id))
 		}
 	}
-	source := fmt.Sprintf("HTTP %d", code)
 	for i, reply := range lines {
 		if reply.isObject = true; !reply.hasStatus {
 			results[i] = fmt.Errorf("%s without a status in the job's result", source)
 			continue
 		}
-		reply.report(jobs[i].Context())
-		reply.reportResult(jobs[i].Context())
+		reply.report(jobs[i].ctx)
+		reply.reportResult(jobs[i].ctx)
 		results[i] = reply.outcome(source)
 	}
 	return results

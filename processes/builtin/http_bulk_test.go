@@ -83,7 +83,8 @@ func FuzzBulkResults(f *testing.F) {
 	f.Add([]byte("x\n{\"results\":[[],\"SUCCESS\"]}"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		replies, _ := findResults(body)
-		each, _ := errors.AsType[core.BulkErrors](resultsOf(twoJobs(5), replies, 200))
+		described, _ := describeJobs(twoJobs(5)) // fails only for workflow steps
+		each, _ := errors.AsType[core.BulkErrors](resultsOf(described, replies, "HTTP 200"))
 		for i, err := range each {
 			var members map[string]any
 			if len(each) == 2 && err == nil && (json.Unmarshal(replies[i], &members) != nil || len(members) == 0) {

@@ -11,7 +11,15 @@ import (
 type inputPipe struct {
 	read, write *os.File
 	closeOnce   sync.Once
-	unread      int64 // set by close
+
+	writing sync.Mutex // held during a write; taken before mu
+	written int64      // guarded by writing until close
+
+	mu       sync.Mutex
+	pending  []byte // added, and not yet taken by flush
+	added    int64
+	flushDue bool  // a goroutine is about to call flush
+	taken    int64 // by the worker; set by close
 }
 
 func (p *inputPipe) open() (err error) {
@@ -19,11 +27,59 @@ func (p *inputPipe) open() (err error) {
 	return err
 }
 
+// add queues a line, which it takes over, and returns its offset. It does not block.
+func (p *inputPipe) add(line []byte) (offset int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	offset = p.added
+	p.added += int64(len(line))
+	if p.pending == nil {
+		p.pending = line
+	} else {
+		p.pending = append(p.pending, line...)
+	}
+	return offset
+}
+
+// flush writes the queued lines. It blocks while the pipe is full.
+func (p *inputPipe) flush() {
+	p.writing.Lock()
+	defer p.writing.Unlock()
+	p.mu.Lock()
+	lines := p.pending
+	p.pending, p.flushDue = nil, false
+	p.mu.Unlock()
+	n, _ := p.write.Write(lines) // fails only when the worker exits or switches
+	p.written += int64(n)
+}
+
+// flushSoon calls flush in the background.
+func (p *inputPipe) flushSoon() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.flushDue {
+		p.flushDue = true
+		go p.flush()
+	}
+}
+
+// consumed returns how many of the added bytes the worker has read. It is valid after close.
+func (p *inputPipe) consumed() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.taken
+}
+
 // close interrupts a write and discards the unread bytes. It is safe on an unopened pipe.
 func (p *inputPipe) close() {
 	p.closeOnce.Do(func() {
 		_ = p.write.Close()
-		p.unread, _ = io.Copy(io.Discard, p.read)
+		unread, _ := io.Copy(io.Discard, p.read)
 		_ = p.read.Close()
+		p.writing.Lock()
+		defer p.writing.Unlock()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.taken = p.written - unread
 	})
 }

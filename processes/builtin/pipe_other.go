@@ -2,20 +2,39 @@
 
 package builtin
 
-import "os/exec"
+import (
+	"os/exec"
+	"sync"
+)
 
 // isDrained cannot inspect a pipe on this platform, so a worker counts as booted once started.
 func (*inputPipe) isDrained() bool { return true }
 
 // outputPipe leaves the reading to package exec.
-type outputPipe struct{ lines scanner }
+type outputPipe struct {
+	mu    sync.Mutex
+	lines scanner
+}
 
-func (p *outputPipe) flush() { p.lines.flush() }
+func (p *outputPipe) Write(data []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lines.Write(data)
+}
 
-func (p *outputPipe) close() { p.flush() }
+// catchUp and flush do nothing, because this platform cannot read a pipe without blocking.
+func (*outputPipe) catchUp() {}
 
-// connect sets the command's stdout. This platform cannot pass further descriptors.
+func (*outputPipe) flush() {}
+
+func (p *outputPipe) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lines.flush()
+}
+
+// connect sets the command's output. This platform cannot pass further descriptors.
 func (w *worker) connect(cmd *exec.Cmd) error {
-	cmd.Stdout = &w.stdout.lines
+	cmd.Stdout, cmd.Stderr = &w.stdout, &w.stderr
 	return nil
 }

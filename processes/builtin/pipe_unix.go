@@ -13,16 +13,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connect sets the command's stdout and passes the protocol pipes as descriptors 3 and 4.
+// connect sets the command's output and passes the protocol pipes as descriptors 3 and 4.
 // Their inode numbers let the worker detect a wrapper that has closed or reused them.
 func (w *worker) connect(cmd *exec.Cmd) error {
-	if err := errors.Join(w.stdout.open(), w.jobPipe.open(), w.replyPipe.open()); err != nil {
+	if err := errors.Join(w.stdout.open(), w.stderr.open(), w.jobPipe.open(), w.replyPipe.open()); err != nil {
 		return err
 	}
 	var jobs, replies unix.Stat_t
 	err := errors.Join(unix.Fstat(int(w.jobPipe.read.Fd()), &jobs), unix.Fstat(int(w.replyPipe.write.Fd()), &replies))
-	cmd.Stdout, cmd.ExtraFiles = w.stdout.write, []*os.File{w.jobPipe.read, w.replyPipe.write}
-	cmd.Env = append(os.Environ(), fmt.Sprintf("CONSUMER_PIPES=%d,%d", jobs.Ino, replies.Ino))
+	cmd.Stdout, cmd.Stderr = w.stdout.write, w.stderr.write
+	cmd.ExtraFiles = []*os.File{w.jobPipe.read, w.replyPipe.write}
+	cmd.Env = append(cmd.Env, fmt.Sprintf("CONSUMER_PIPES=%d,%d", jobs.Ino, replies.Ino))
 	return err
 }
 
@@ -78,8 +79,8 @@ func (p *outputPipe) readOnce(fd uintptr) bool {
 	return n == readSize || errors.Is(err, unix.EINTR)
 }
 
-// flush scans the data that is in the pipe, and ends an unfinished line.
-func (p *outputPipe) flush() {
+// catchUp scans the data that is in the pipe.
+func (p *outputPipe) catchUp() {
 	_ = p.conn.Control(func(fd uintptr) { // fails if the pipe is closed
 		for range maxPipeCapacity / readSize { // a background process may never stop writing
 			if !p.readOnce(fd) {
@@ -87,6 +88,11 @@ func (p *outputPipe) flush() {
 			}
 		}
 	})
+}
+
+// flush is catchUp, and ends an unfinished line.
+func (p *outputPipe) flush() {
+	p.catchUp()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lines.flush()

@@ -6,279 +6,197 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/procfs"
 	"github.com/goconsumer/consumer/internal/stepctx"
 )
 
 // WorkerConfig describes a pool of resident workers.
 type WorkerConfig struct {
-	Command     []string      // program and arguments
-	Count       int           // child processes; default 4
-	MaxJobs     int           // a worker is replaced after this many jobs; 0 = never
-	MaxMemory   int64         // a worker is replaced after a job that leaves it with more resident bytes (Linux only); 0 = never
+	Command     []string // program and arguments
+	Count       int      // child processes; default 4
+	Concurrency int      // calls at once in each worker that supports it; default 1
+	// MaxJobs is the number of jobs after which a worker is replaced; 0 = never. The worker takes
+	// further jobs until its replacement is ready, unless MaxJobs is 1.
+	MaxJobs   int
+	MaxMemory int64 // a worker is replaced after a job that leaves it with more resident bytes (Linux only); 0 = never
+	// MaxFailures is the number of different jobs that fail in a row before their worker is
+	// replaced. It also keeps a job's last attempt from a worker that may be broken; 0 = neither.
+	MaxFailures int
 	BootTimeout time.Duration // from a worker's start until it is ready for a job; default 1 minute
+	Bulk        bool          // the pool is for [core.Registry.HandleBulkPool], so its workers must support bulk calls
 	Logger      *slog.Logger  // default slog.Default()
 }
 
-// Workers returns a supervised pool of long-lived child processes for
-// [core.Registry.HandlePool]. Each reads one envelope per line from stdin and replies
-// with one line on stdout, {"jobId":"…","status":"SUCCESS"}. Other output is logged.
-// The libraries in sdk/ use descriptors 3 and 4 instead; see docs/other-languages.md.
-// A worker that exits or times out is replaced, and only its own job is retried.
-// The processes run while at least one engine uses the pool.
-func (c *Commands) Workers(cfg WorkerConfig) (core.Pool, error) {
-	if len(cfg.Command) == 0 {
-		return nil, errors.New("worker pool needs a command")
-	}
-	if cfg.Count < 0 || cfg.MaxJobs < 0 || cfg.MaxMemory < 0 || cfg.BootTimeout < 0 {
-		return nil, errors.New("worker pool count and limits must not be negative")
-	}
-	cfg.Count = cmp.Or(cfg.Count, 4)
-	cfg.BootTimeout = cmp.Or(cfg.BootTimeout, time.Minute)
-	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
-	return &pool{cfg: cfg, commands: c, idle: make(chan *worker, cfg.Count), engines: map[*func(error)]struct{}{}, err: errNotStarted}, nil
+// WorkerPool is a supervised pool of long-lived child processes, which run while at least one
+// engine uses the pool. docs/worker-protocol.md describes how it talks to them. A worker that
+// exits, or ignores the cancellation of a job, is replaced.
+type WorkerPool struct {
+	cfg      WorkerConfig
+	commands *Commands
+
+	lateHello       atomic.Bool // a worker's stdin was read before its hello, so that does not show readiness
+	warnConcurrency sync.Once
+
+	lifecycle  sync.Mutex     // serialises the start and stop of the pool; taken before mu
+	goroutines sync.WaitGroup // of all generations
+
+	mu      sync.Mutex // guards generations and members too; taken after worker.mu
+	engines map[*func(error)]struct{}
+	holds   int         // rollouts that keep the workers running without an engine
+	linger  *time.Timer // ends the hold of a rollout that waits for an engine
+	current *generation // takes the jobs; nil while the pool is stopped
+	err     error       // why no job can run
+	queue   queue
+	history history
 }
+
+var (
+	_ core.BulkPool = (*WorkerPool)(nil)
+	_ core.Reserver = (*WorkerPool)(nil)
+)
 
 var errNotStarted = errors.New("no worker has started yet")
 
-// pool runs one supervisor goroutine per worker.
-type pool struct {
-	cfg      WorkerConfig
-	commands *Commands
-	idle     chan *worker // sent to under mu; holds each live worker at most once
-
-	lifecycle   sync.Mutex // serialises Attach and detach; taken before mu
-	stop        context.CancelFunc
-	supervisors sync.WaitGroup
-
-	mu      sync.Mutex
-	engines map[*func(error)]struct{}
-	live    int   // booted workers
-	err     error // why no job can run
+// Workers is [Commands.WorkerPool] for [core.Registry.HandlePool].
+func (c *Commands) Workers(cfg WorkerConfig) (core.Pool, error) {
+	pool, err := c.WorkerPool(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return pool, nil
 }
 
-func (p *pool) Size() int { return p.cfg.Count }
+// WorkerPool returns a pool that has not started any process yet.
+func (c *Commands) WorkerPool(cfg WorkerConfig) (*WorkerPool, error) {
+	if len(cfg.Command) == 0 {
+		return nil, errors.New("worker pool needs a command")
+	}
+	if min(cfg.Count, cfg.Concurrency, cfg.MaxJobs, cfg.MaxFailures) < 0 || cfg.MaxMemory < 0 || cfg.BootTimeout < 0 {
+		return nil, errors.New("worker pool count and limits must not be negative")
+	}
+	cfg.Count = cmp.Or(cfg.Count, 4)
+	cfg.Concurrency = cmp.Or(cfg.Concurrency, 1)
+	cfg.BootTimeout = cmp.Or(cfg.BootTimeout, time.Minute)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
+	return &WorkerPool{cfg: cfg, commands: c, engines: map[*func(error)]struct{}{}, err: errNotStarted}, nil
+}
 
-func (p *pool) Attach(report func(error)) (detach func()) {
+// Size implements [core.Pool].
+func (p *WorkerPool) Size() int { return p.cfg.Count * p.cfg.Concurrency }
+
+// Available reports whether the pool can run jobs.
+func (p *WorkerPool) Available() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.err == nil
+}
+
+// Attach implements [core.Pool].
+func (p *WorkerPool) Attach(report func(error)) (detach func()) {
 	p.lifecycle.Lock()
 	defer p.lifecycle.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.engines) == 0 {
-		var ctx context.Context
-		ctx, p.stop = context.WithCancel(context.Background())
-		p.err = errNotStarted
-		for range p.cfg.Count {
-			p.supervisors.Go(func() { p.supervise(ctx) })
-		}
+	if p.current == nil {
+		p.current = p.startGeneration("")
 	}
+	p.endLingerLocked()
 	p.engines[&report] = struct{}{}
 	report(p.err)
-	return func() { p.detach(&report) }
+	return func() {
+		p.leave(func() { delete(p.engines, &report) })
+	}
 }
 
-func (p *pool) detach(report *func(error)) {
+// leave removes a user of the pool by calling remove under mu. If it was the last, leave stops
+// the workers and waits for them.
+func (p *WorkerPool) leave(remove func()) {
 	p.lifecycle.Lock()
 	defer p.lifecycle.Unlock()
 	p.mu.Lock()
-	delete(p.engines, report)
-	last := len(p.engines) == 0
+	remove()
+	last := len(p.engines) == 0 && p.holds == 0
+	if last {
+		p.switchLocked(nil)
+	}
 	p.mu.Unlock()
 	if last {
-		p.stop()
-		p.supervisors.Wait()
+		p.goroutines.Wait()
 	}
 }
 
-func (p *pool) Handle(ctx context.Context, job *core.Job) error {
+// switchLocked gives the jobs to another generation, or to none. The old workers finish their calls.
+func (p *WorkerPool) switchLocked(next *generation) {
+	if p.current != nil {
+		p.current.stopLocked()
+	}
+	p.current = next
+	if next == nil {
+		p.err = errNotStarted
+	}
+	p.updateLocked()
+}
+
+// updateLocked follows any change of the workers. The pool stays available while workers are
+// being replaced, until a replacement fails too.
+func (p *WorkerPool) updateLocked() {
+	if g := p.current; g != nil {
+		live := len(g.members) > 0
+		switch {
+		case live && p.err != nil:
+			p.reportLocked(nil)
+		case !live && g.bootErr != nil:
+			p.reportLocked(g.bootErr)
+		}
+	}
+	p.dispatchLocked()
+}
+
+func (p *WorkerPool) reportLocked(err error) {
+	p.err = err
+	for report := range p.engines {
+		(*report)(err)
+	}
+}
+
+// Handle implements [core.Pool].
+func (p *WorkerPool) Handle(ctx context.Context, job *core.Job) error {
 	job, err := stepctx.Describe(ctx, job)
 	if err != nil {
 		return err
 	}
+	return p.run(ctx, task{jobs: []taskJob{{ctx: ctx, Job: job}}})
+}
+
+// HandleBulk implements [core.BulkPool].
+func (p *WorkerPool) HandleBulk(ctx context.Context, jobs []core.BulkJob[[]byte]) error {
+	if !p.cfg.Bulk {
+		return errors.New("a bulk call needs a worker pool with WorkerConfig.Bulk")
+	}
+	described, err := describeJobs(jobs)
+	if err != nil {
+		return err
+	}
+	return p.run(ctx, task{jobs: described, bulk: true})
+}
+
+func (p *WorkerPool) run(ctx context.Context, t task) error {
 	for {
-		w, err := p.acquire(ctx)
+		m, err := p.acquire(ctx, t)
 		if errors.Is(err, core.ErrStopping) {
 			return err // the engine requeues the job
 		}
 		if err != nil {
 			return core.Postpone(time.Second, fmt.Errorf("no free worker: %w", err))
 		}
-		if err := w.run(ctx, job); !errors.Is(err, errNotRead) {
-			p.release(w)
-			return err
-		}
-	}
-}
-
-// reservation is an idle worker that the engine holds for a job.
-type reservation struct {
-	pool   *pool
-	worker *worker
-}
-
-func (r reservation) Release() { r.pool.offer(r.worker) }
-
-var _ core.Reserver = (*pool)(nil)
-
-func (p *pool) Reserve(ctx context.Context) core.Reservation {
-	select {
-	case w := <-p.idle:
-		return reservation{p, w}
-	case <-ctx.Done():
-		return nil
-	}
-}
-
-func (p *pool) TryReserve() core.Reservation {
-	select {
-	case w := <-p.idle:
-		return reservation{p, w}
-	default:
-		return nil
-	}
-}
-
-// acquire returns the job's reserved worker. It waits for another only if there is none or
-// that one has exited, and the wait does not use up the job's time limit.
-func (p *pool) acquire(ctx context.Context) (*worker, error) {
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	taken := core.TakeReservation(ctx)
-	if r, ok := taken.(reservation); ok && r.pool == p {
-		return r.worker, nil
-	} else if taken != nil {
-		taken.Release()
-	}
-	defer core.SuspendTimeout(ctx)()
-	for {
-		p.mu.Lock()
-		err := p.err
-		p.mu.Unlock()
-		if err != nil {
-			return nil, err
-		}
-		select {
-		case w := <-p.idle:
-			if ctx.Err() == nil {
-				return w, nil
-			}
-			p.offer(w)
-			return nil, context.Cause(ctx)
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(time.Second):
-		}
-	}
-}
-
-// release returns a worker to the pool after a job, or recycles it.
-func (p *pool) release(w *worker) {
-	limit := p.reachedLimit(w)
-	if limit == "" {
-		p.offer(w)
-		return
-	}
-	p.cfg.Logger.Info("worker.recycled", "pid", w.pid.Load(), "limit", limit, "jobs", w.jobs.Load())
-	w.retire()
-}
-
-func (p *pool) reachedLimit(w *worker) string {
-	if p.cfg.MaxJobs > 0 && w.jobs.Load() >= int64(p.cfg.MaxJobs) {
-		return "max_jobs"
-	}
-	if p.cfg.MaxMemory > 0 {
-		if used, err := procfs.Resident(int(w.pid.Load())); err == nil && used > p.cfg.MaxMemory {
-			return "max_memory"
-		}
-	}
-	return ""
-}
-
-func (p *pool) offer(w *worker) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if w.isUsable() {
-		p.idle <- w
-	}
-}
-
-// supervise keeps one worker running until ctx ends.
-func (p *pool) supervise(ctx context.Context) {
-	backoff := core.RetryPolicy{BaseDelay: 100 * time.Millisecond, Multiplier: 2, MaxDelay: 5 * time.Second, Jitter: 0.2}
-	for failures := 0; ctx.Err() == nil; {
-		err := p.runWorker(ctx)
-		if err == nil || ctx.Err() != nil {
-			failures = 0
-			continue
-		}
-		failures++
-		delay := backoff.Delay(failures, nil, rand.Float64())
-		p.cfg.Logger.Error("worker.boot_failed", "error", err.Error(), "tries", failures, "delay_ms", delay.Milliseconds())
-		p.update(0, fmt.Errorf("worker cannot start: %w", err))
-		select {
-		case <-ctx.Done():
-		case <-time.After(delay):
-		}
-	}
-}
-
-// runWorker runs one worker until it exits. It returns an error if that happened
-// before the worker read a job.
-func (p *pool) runWorker(ctx context.Context) error {
-	w, err := startWorker(p.commands, p.cfg.Command, p.cfg.Logger)
-	if err != nil {
-		return err
-	}
-	if err := w.awaitBoot(ctx, p.cfg.BootTimeout); err != nil {
-		return err
-	}
-	p.cfg.Logger.Debug("worker.started", "pid", w.pid.Load())
-	p.offer(w)
-	p.update(+1, nil)
-	stop := context.AfterFunc(ctx, w.retire)
-	<-w.exited
-	stop()
-	p.update(-1, nil)
-	switch jobs := w.jobs.Load(); {
-	case w.retired.Load():
-	case jobs == 0 || jobs == 1 && w.input().unread > 0:
-		return w.err
-	default:
-		p.cfg.Logger.Warn("worker.exited", "pid", w.pid.Load(), "error", w.err.Error(), "jobs", jobs)
-	}
-	return nil
-}
-
-// update records a change in the number of live workers, or a boot failure. The pool
-// stays available while workers are being replaced, until a replacement fails too.
-func (p *pool) update(change int, bootErr error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.live += change
-	p.dropExitedLocked()
-	if recovered, failed := p.live > 0 && p.err != nil, p.live == 0 && bootErr != nil; recovered || failed {
-		p.err = bootErr
-		for report := range p.engines {
-			(*report)(p.err)
-		}
-	}
-}
-
-// dropExitedLocked makes room in idle for replacements.
-func (p *pool) dropExitedLocked() {
-	for range len(p.idle) {
-		select {
-		case w := <-p.idle:
-			if w.isUsable() {
-				p.idle <- w
-			}
-		default:
+		end := m.worker.run(ctx, t)
+		result := p.release(m, t, end)
+		if end.kind != endUnread {
+			return result
 		}
 	}
 }

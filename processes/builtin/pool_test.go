@@ -3,13 +3,16 @@
 package builtin_test
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,24 +25,55 @@ import (
 const replyPID = `echo '{"jobId":"job_1","status":"FAIL","error":"'$$'"}'`
 
 type testPool struct {
-	core.Pool
+	*builtin.WorkerPool
+	log    *logBuffer
 	t      *testing.T
 	detach func()
 	state  atomic.Value // "ready" or the reported error
 }
 
-// attachPool starts a pool with one shell worker.
+type logBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *logBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+// count returns the number of lines that contain all parts.
+func (b *logBuffer) count(parts ...string) (n int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for line := range strings.Lines(b.text.String()) {
+		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(line, part) }) {
+			n++
+		}
+	}
+	return n
+}
+
+func (p *testPool) awaitLog(n int, parts ...string) {
+	p.t.Helper()
+	waitFor(p.t, func() bool { return p.log.count(parts...) >= n })
+}
+
+// attachPool starts a pool of shell workers, by default one.
 func attachPool(t *testing.T, cfg builtin.WorkerConfig, script string) *testPool {
 	t.Helper()
 	if cfg.Command == nil {
 		cfg.Command = []string{"/bin/sh", "-c", script}
 	}
-	cfg.Count, cfg.Logger = 1, slog.New(slog.DiscardHandler)
-	pool, err := new(builtin.Commands).Workers(cfg)
+	log := &logBuffer{}
+	cfg.Count = cmp.Or(cfg.Count, 1)
+	cfg.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	pool, err := new(builtin.Commands).WorkerPool(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &testPool{Pool: pool, t: t}
+	p := &testPool{WorkerPool: pool, t: t, log: log}
 	p.detach = pool.Attach(func(err error) {
 		if err == nil {
 			p.state.Store("ready")
@@ -152,8 +186,14 @@ func TestWorkersAreRecycled(t *testing.T) {
 	t.Parallel()
 	const script = `while read -r job; do ` + replyPID + `; done`
 	p := startPool(t, builtin.WorkerConfig{MaxJobs: 2}, script)
-	if a, b, c := p.pid("{}"), p.pid("{}"), p.pid("{}"); a != b || b == c {
-		t.Errorf("max_jobs: jobs ran in processes %d, %d and %d", a, b, c)
+	first := p.pid("{}")
+	if second := p.pid("{}"); first != second {
+		t.Errorf("max_jobs 2: jobs ran in processes %d and %d", first, second)
+	}
+	waitFor(t, func() bool { return !alive(first) })
+	p = startPool(t, builtin.WorkerConfig{MaxJobs: 1}, script)
+	if a, b, c := p.pid("{}"), p.pid("{}"), p.pid("{}"); a == b || b == c {
+		t.Errorf("max_jobs 1: jobs ran in processes %d, %d and %d", a, b, c)
 	}
 	p = startPool(t, builtin.WorkerConfig{MaxMemory: 1}, script)
 	if a, b := p.pid("{}"), p.pid("{}"); a == b && runtime.GOOS == "linux" {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"slices"
 	"strconv"
@@ -29,32 +30,37 @@ type line struct {
 	isObject   bool   // exactly one complete object; otherwise the fields below are partial
 	spansLines bool
 
-	tagged      bool // has the member consumerProtocol
-	hasLogLevel bool
-	jobID       string
-	status      core.ResultStatus
-	hasStatus   bool
-	errorText   string
-	delay       time.Duration // retryAfterMs; 0 = the policy's
-	result      json.RawMessage
-	badResult   bool            // too large or not JSON
-	steps       json.RawMessage // to add to the job's workflow
-	badSteps    bool            // too large
-	progress    map[string]json.RawMessage
-	log         string
+	protocolMembers
+	hasLogLevel  bool // has one of logLevels
+	hasLevel     bool
+	level        slog.Level
+	jobID        string
+	status       core.ResultStatus
+	hasStatus    bool
+	unregistered bool // the status is UNREGISTERED, and status is FAIL
+	errorText    string
+	delay        time.Duration // retryAfterMs; 0 = the policy's
+	result       json.RawMessage
+	badResult    bool            // too large or not JSON
+	steps        json.RawMessage // to add to the job's workflow
+	badSteps     bool            // too large
+	progress     map[string]json.RawMessage
+	log          string
 }
 
 // set reads one member. Unknown members and values of the wrong type are ignored.
 func (l *line) set(key, value []byte, truncated bool) {
-	switch string(bytes.ToLower(key)) {
-	case `"consumerprotocol"`:
-		l.tagged = true
+	name := string(bytes.ToLower(key))
+	switch name {
 	case `"level"`, `"levelname"`, `"level_name"`, `"severity"`:
 		l.hasLogLevel = l.hasLogLevel || slices.Contains(logLevels, strings.ToLower(stringOf(value, false)))
+		if level, ok := levelOf(value); ok {
+			l.level, l.hasLevel = level, true
+		}
 	case `"jobid"`:
 		l.jobID = stringOf(value, false)
 	case `"status"`:
-		l.status, l.hasStatus = statusOf(stringOf(value, false))
+		l.setStatus(stringOf(value, false))
 	case `"error"`:
 		l.errorText = errtext.Cut(stringOf(value, truncated), maxError)
 	case `"retryafterms"`:
@@ -71,8 +77,21 @@ func (l *line) set(key, value []byte, truncated bool) {
 		l.progress = core.Members(bytes.Clone(value))
 	case `"log"`:
 		l.log = stringOf(value, truncated)
+	default:
+		l.setProtocolMember(name, value, truncated)
 	}
 }
+
+func (l *line) setStatus(name string) {
+	l.unregistered = strings.EqualFold(name, "UNREGISTERED")
+	if l.unregistered {
+		name = core.StatusFail.String()
+	}
+	l.status, l.hasStatus = statusOf(name)
+}
+
+// isReply reports whether the line is meant to end a call of a resident worker.
+func (l *line) isReply() bool { return l.hasStatus || l.hasResults }
 
 var logLevels = []string{"trace", "debug", "info", "notice", "warn", "warning", "error"}
 
@@ -140,6 +159,8 @@ func (l *line) outcome(source string) error {
 		return core.Retry(fmt.Errorf("reply with status %s is not valid JSON (%s)", l.status, source))
 	case l.status == core.StatusSuccess:
 		return nil
+	case l.unregistered:
+		return core.Fail(fmt.Errorf("%w: %s", core.ErrUnregistered, cmp.Or(l.errorText, "replied UNREGISTERED ("+source+")")))
 	}
 	return result(l.status, errors.New(cmp.Or(l.errorText, fmt.Sprintf("replied %s (%s)", l.status, source))), l.delay)
 }

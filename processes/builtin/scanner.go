@@ -17,6 +17,7 @@ const (
 // the status.
 type scanner struct {
 	multiline bool        // an object may span lines
+	bulk      bool        // the member "results" may have up to maxBulkResponse bytes
 	emit      func(*line) // called for each non-blank line, which is valid during the call
 
 	line      line
@@ -86,10 +87,15 @@ func (s *scanner) stepObject(c byte) {
 	case s.depth == 1 && c == ',' && !s.inString:
 		s.endMember()
 	default:
-		if s.member = append(s.member, c); len(s.member) == maxMember {
+		s.member = append(s.member, c)
+		if len(s.member) >= maxMember && !s.mayGrow() {
 			s.member, s.truncated = keepEnds(s.member, memberEnd), true
 		}
 	}
+}
+
+func (s *scanner) mayGrow() bool {
+	return s.bulk && len(s.member) < maxBulkResponse && bytes.HasPrefix(bytes.TrimLeft(s.member, " "), []byte(`"results"`))
 }
 
 func (s *scanner) endMember() {
@@ -106,5 +112,5 @@ func (s *scanner) flush() {
 		s.line.isObject = s.state == afterObject
 		s.emit(&s.line)
 	}
-	*s = scanner{multiline: s.multiline, emit: s.emit, member: s.member, line: line{text: s.line.text[:0]}}
+	*s = scanner{multiline: s.multiline, bulk: s.bulk, emit: s.emit, member: s.member, line: line{text: s.line.text[:0]}}
 }

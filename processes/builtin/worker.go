@@ -1,61 +1,78 @@
 package builtin
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
-// errNotRead means that a worker exited before it read the job, which therefore has not run.
-var errNotRead = errors.New("worker exited before it read the job")
-
-// worker is one resident child process. It runs one job at a time.
+// worker is one resident child process.
 //
 // Jobs go to stdin and replies come from stdout, until the worker writes a message to
 // replyPipe. From then on the protocol uses jobPipe and replyPipe only.
+//
+// Locks are taken in this order: replyPipe, stdout, stderr, mu, an input pipe.
 type worker struct {
-	stdin, jobPipe    inputPipe
-	stdout, replyPipe outputPipe
-	switched          chan struct{} // closed at the first message on replyPipe
-	started           chan struct{} // closed once the process has started and pid is set
+	stdin, jobPipe            inputPipe
+	stdout, stderr, replyPipe outputPipe
+	switched                  chan struct{} // closed at the first message on replyPipe
+	started                   chan struct{} // closed once the process has started and pid is set
+	changed                   chan struct{} // capacity 1: the result of capacity or isUsable has changed
 
-	logger    *slog.Logger
-	terminate context.CancelFunc // SIGTERM, then SIGKILL after KillAfter
-	replies   chan error         // cap 1: the current job's result
-	pid       atomic.Int64
-	jobs      atomic.Int64 // sent to it
-	retired   atomic.Bool  // the host asked it to exit
+	logger       *slog.Logger
+	concurrency  int                // that the host offers
+	terminate    context.CancelFunc // SIGTERM, then SIGKILL after KillAfter
+	process      *os.Process        // set before started is closed
+	pid          atomic.Int64
+	hello        atomic.Pointer[hello] // nil for protocol 1
+	helloWasLate atomic.Bool
+	jobs         atomic.Int64           // sent to it
+	retirement   atomic.Pointer[string] // the reason, if it has asked to be replaced
+	exitExpected atomic.Bool            // the host has ended it, or it has retired
+	stopOnce     sync.Once
 
 	exited chan struct{} // closed once the pipes are closed and the fields below are set
 	err    error         // why it exited
 	state  *os.ProcessState
 
-	mu           sync.Mutex
-	ctx          context.Context // of the current job; nil when idle
-	jobID        string
-	recent       excerpt // other output since the last job began
-	tagsMessages bool    // untagged lines on stdout are application output
+	mu       sync.Mutex
+	calls    map[int64]*call // running, by run number
+	lastRun  int64
+	firstEnd int64   // offset in the input of the end of the first call
+	killed   bool    // for ignoring a cancellation
+	recent   excerpt // other output since it was last idle
+}
+
+// hello is what a worker has announced in its first message.
+type hello struct {
+	multiplexed bool // protocol 3
+	concurrency int
+	cancels     bool
 }
 
 // startWorker starts the command in the background; a failure to start closes exited.
-func startWorker(commands *Commands, command []string, logger *slog.Logger) (*worker, error) {
+func startWorker(commands *Commands, cfg WorkerConfig, dir string) (*worker, error) {
 	ctx, terminate := context.WithCancel(context.Background())
 	w := &worker{
-		logger: logger, terminate: terminate, replies: make(chan error, 1),
-		started: make(chan struct{}), exited: make(chan struct{}), switched: make(chan struct{}),
+		logger: cfg.Logger, concurrency: cfg.Concurrency, terminate: terminate, calls: map[int64]*call{},
+		started: make(chan struct{}), exited: make(chan struct{}), switched: make(chan struct{}), changed: make(chan struct{}, 1),
 	}
-	w.stdout.lines.emit, w.replyPipe.lines.emit = w.onStdout, w.onReplyPipe
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	w.stdout.lines = scanner{emit: w.onStdout, bulk: cfg.Bulk}
+	w.replyPipe.lines = scanner{emit: w.onReplyPipe, bulk: cfg.Bulk}
+	w.stderr.lines = scanner{emit: w.onStderr}
+	cmd := exec.CommandContext(ctx, cfg.Command[0], cfg.Command[1:]...)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "CONSUMER_PROTOCOL=3", "CONSUMER_CONCURRENCY="+strconv.Itoa(cfg.Concurrency))
 	err := errors.Join(w.stdin.open(), w.connect(cmd))
 	if err == nil {
 		// The boot probe: JSON parsers skip a space before the first envelope.
@@ -72,19 +89,18 @@ func startWorker(commands *Commands, command []string, logger *slog.Logger) (*wo
 // execute runs the process until it exits.
 func (w *worker) execute(commands *Commands, cmd *exec.Cmd) {
 	defer close(w.exited)
-	stderr := &scanner{emit: w.onStderr}
-	cmd.Stdin, cmd.Stderr = w.stdin.read, stderr
-	onStart := func() {
+	cmd.Stdin = w.stdin.read
+	_, w.err = commands.run(cmd, func() {
+		w.process = cmd.Process
 		w.pid.Store(int64(cmd.Process.Pid))
 		close(w.started)
-	}
-	if _, w.err = commands.run(cmd, onStart); w.err != nil {
+	})
+	if w.err != nil {
 		w.close()
 		return
 	}
 	killGroup(cmd.Process)
 	w.close()
-	stderr.flush()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.state = cmd.ProcessState
@@ -95,6 +111,7 @@ func (w *worker) execute(commands *Commands, cmd *exec.Cmd) {
 func (w *worker) close() {
 	w.replyPipe.close()
 	w.stdout.close()
+	w.stderr.close()
 	w.stdin.close()
 	w.jobPipe.close()
 	w.terminate()
@@ -110,93 +127,95 @@ func (w *worker) input() *inputPipe {
 	return &w.stdin
 }
 
-// awaitBoot waits until the worker reads stdin or switches to the protocol pipes. After an
-// error the worker has exited.
-func (w *worker) awaitBoot(ctx context.Context, timeout time.Duration) error {
+func (w *worker) isMultiplexed() bool {
+	h := w.hello.Load()
+	return h != nil && h.multiplexed
+}
+
+// capacity is the number of calls that the worker runs at once.
+func (w *worker) capacity() int {
+	if h := w.hello.Load(); h != nil {
+		return h.concurrency
+	}
+	return 1
+}
+
+// awaitBoot waits until the worker has switched to the protocol pipes or read stdin. With
+// needHello, reading stdin is not enough. After an error the worker has exited.
+func (w *worker) awaitBoot(ctx context.Context, timeout time.Duration, needHello bool) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for !isClosed(w.started) || !w.usesPipes() && !w.stdin.isDrained() {
+	for !w.hasBooted(needHello) {
 		select {
 		case <-w.exited:
 			return w.err
 		case <-ctx.Done():
 			w.terminate()
 			<-w.exited
+			if needHello {
+				return fmt.Errorf("no hello of worker protocol 3 within %v (boot_timeout)", timeout)
+			}
 			return fmt.Errorf("not ready for a job within %v (boot_timeout)", timeout)
+		case <-w.changed:
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
 	return nil
 }
 
-// run sends one job and returns its result. When ctx ends, the worker is terminated.
-func (w *worker) run(ctx context.Context, job *core.Job) error {
-	w.mu.Lock()
-	w.ctx, w.jobID = ctx, job.ID
-	w.recent.reset()
-	w.mu.Unlock()
-	w.jobs.Add(1)
-	stop := context.AfterFunc(ctx, w.terminate)
-	defer func() {
-		if !stop() {
-			w.retired.Store(true)
-		}
-	}()
-	return w.exchange(ctx, envelopeLine(job))
-}
-
-// exchange writes an envelope and waits for the reply or the worker's exit.
-func (w *worker) exchange(ctx context.Context, envelope []byte) error {
-	start, input, switched := time.Now(), w.input(), w.switched
-	if input == &w.jobPipe {
-		switched = nil
-	}
-	written, _ := input.write.Write(envelope) // fails only when the worker exits or switches
-	select {
-	case result := <-w.replies:
-		return result
-	case <-switched: // application code read the boot probe, so the job went to stdin too early
-		return w.exchange(ctx, envelope)
-	case <-w.exited:
-	}
+func (w *worker) hasBooted(needHello bool) bool {
 	switch {
-	case len(w.replies) > 0:
-		return <-w.replies
-	case input.unread >= int64(written):
-		return errNotRead
-	case ctx.Err() != nil:
-		return core.Retry(context.Cause(ctx))
+	case !isClosed(w.started):
+		return false
+	case w.usesPipes():
+		return true
+	case !w.stdin.isDrained():
+		return false
 	}
-	return crashResult(ctx, w.state, time.Since(start), fmt.Errorf("worker exited: %w", w.err))
+	w.stdout.catchUp() // a hello precedes the first read
+	return !needHello || w.hello.Load() != nil
 }
 
-// lineBreaks are the characters at which line readers split, with their JSON equivalents.
-// CR and LF occur only between tokens, and the others only inside strings.
-var lineBreaks = [...][2]string{{"\n", " "}, {"\r", " "}, {"\u0085", `\u0085`}, {"\u2028", `\u2028`}, {"\u2029", `\u2029`}}
+// falseStart returns an error if the worker has retired or exited before it read a job.
+func (w *worker) falseStart() error {
+	unused := w.jobs.Load() == 0
+	if reason := w.retirement.Load(); reason != nil && unused {
+		return fmt.Errorf("retired before its first job: %s", *reason)
+	}
+	if !isClosed(w.exited) || w.exitExpected.Load() {
+		return nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if unused || w.input().consumed() < w.firstEnd {
+		return w.err
+	}
+	return nil
+}
 
-// envelopeLine encodes a job as one line.
-func envelopeLine(job *core.Job) []byte {
-	text := job.As(core.FormatJob).Append(nil)
-	for _, pair := range lineBreaks {
-		if bytes.Contains(text, []byte(pair[0])) {
-			text = bytes.ReplaceAll(text, []byte(pair[0]), []byte(pair[1]))
+// stop asks an idle worker to exit by closing its input.
+func (w *worker) stop() {
+	w.stopOnce.Do(func() {
+		if isClosed(w.exited) {
+			return
 		}
-	}
-	return append(text, '\n')
+		w.exitExpected.Store(true)
+		if w.jobs.Load() == 0 && w.hello.Load() == nil { // it would read the boot probe as a last, invalid line
+			w.terminate()
+			return
+		}
+		_ = w.input().write.Close()
+		time.AfterFunc(KillAfter, w.terminate)
+	})
 }
 
-// retire asks an idle worker to exit by closing its input.
-func (w *worker) retire() {
-	w.retired.Store(true)
-	if w.jobs.Load() == 0 && !w.usesPipes() { // it would read the boot probe as a last, invalid line
-		w.terminate()
-		return
-	}
-	_ = w.input().write.Close()
-	time.AfterFunc(KillAfter, w.terminate)
+// withdraw makes the pool send no more jobs, and replace the worker.
+func (w *worker) withdraw() {
+	w.exitExpected.Store(true)
+	notify.Wake(w.changed)
 }
 
-func (w *worker) isUsable() bool { return !isClosed(w.exited) && !w.retired.Load() }
+func (w *worker) isUsable() bool { return !isClosed(w.exited) && !w.exitExpected.Load() }
 
 func isClosed(c <-chan struct{}) bool {
 	select {

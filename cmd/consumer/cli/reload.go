@@ -16,21 +16,29 @@ func (h *hostRunner) reloadOnSignal(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-h.program.reload:
-			if err := h.reload(); err != nil && ctx.Err() == nil {
+			if err := h.reload(ctx); err != nil && ctx.Err() == nil {
 				h.logRejected(err)
 			}
 		}
 	}
 }
 
-// reload loads and applies the config. An invalid config changes nothing.
-func (h *hostRunner) reload() error {
+// reload loads and applies the config, and replaces the resident workers. An invalid config, or
+// new workers that cannot start, change nothing.
+func (h *hostRunner) reload(ctx context.Context) error {
 	var next *host.Reload
-	err := workdir.Enter(h.workDir, func() (err error) {
+	release, err := workdir.Visit(h.workDir, func() (err error) {
 		next, err = h.prepareReload()
 		return err
 	})
 	if err != nil {
+		return err
+	}
+	defer next.Close()
+	if err := next.StartWorkers(ctx, release); err != nil {
+		return err
+	}
+	if err := workdir.Enter(release, func() error { return h.admin.configure(next.Config().Admin) }); err != nil {
 		return err
 	}
 	changes, err := next.Apply()
@@ -42,7 +50,7 @@ func (h *hostRunner) reload() error {
 	return nil
 }
 
-// prepareReload does every step of a reload that can reject the config.
+// prepareReload reads and checks the config.
 func (h *hostRunner) prepareReload() (*host.Reload, error) {
 	cfg, err := h.program.loadHosted(h.flags.embedded)
 	if err != nil {
@@ -52,11 +60,7 @@ func (h *hostRunner) prepareReload() (*host.Reload, error) {
 	if err != nil {
 		return nil, err
 	}
-	next, err := h.service.Host().PrepareReload(cfg, picked)
-	if err != nil {
-		return nil, err
-	}
-	return next, h.admin.configure(cfg.Admin)
+	return h.service.Host().PrepareReload(cfg, picked)
 }
 
 // logRejected logs each error of a rejected config.
@@ -69,7 +73,7 @@ func (h *hostRunner) logRejected(err error) {
 	} else {
 		logger.Error("config.fault", "fault", host.Masked(err))
 	}
-	logger.Error("config.refused", "config", h.service.Config().Path, "fix", "fix the errors and send SIGHUP again; the old config stays in force")
+	logger.Error("config.refused", "config", h.service.Config().Path, "fix", "fix the errors and send SIGHUP again; the old config and workers stay in force")
 }
 
 // nonNil makes an empty list appear in JSON logs as [] instead of null.

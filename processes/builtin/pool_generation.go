@@ -1,0 +1,151 @@
+package builtin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/notify"
+)
+
+// generation is the workers of one release of the application. It has Count supervisors, each
+// of which keeps one worker serving. The pool's mu guards members and bootErr.
+type generation struct {
+	pool    *WorkerPool
+	dir     string // of the workers; "" = the host's
+	ctx     context.Context
+	cancel  context.CancelFunc
+	changed chan struct{} // capacity 1: a worker has booted or failed to
+
+	members []*member // excluding those that are draining
+	bootErr error     // of the latest start
+}
+
+func (p *WorkerPool) startGeneration(dir string) *generation {
+	g := &generation{pool: p, dir: dir, changed: make(chan struct{}, 1)}
+	g.ctx, g.cancel = context.WithCancel(context.Background())
+	for range p.cfg.Count {
+		p.goroutines.Go(g.supervise)
+	}
+	return g
+}
+
+func (g *generation) stopLocked() {
+	g.cancel()
+	for _, m := range slices.Clone(g.members) {
+		m.drainLocked()
+	}
+}
+
+// supervise starts a worker, and another whenever the last one needs a replacement.
+func (g *generation) supervise() {
+	backoff := core.RetryPolicy{BaseDelay: 100 * time.Millisecond, Multiplier: 2, MaxDelay: 5 * time.Second, Jitter: 0.2}
+	var last *member
+	for failures := 0; g.ctx.Err() == nil; {
+		w, err := g.boot()
+		if err == nil {
+			last = g.join(w, last)
+			<-last.outgoing
+			err = w.falseStart()
+		}
+		if err == nil || g.ctx.Err() != nil {
+			failures = 0
+			continue
+		}
+		failures++
+		delay := backoff.Delay(failures, nil, rand.Float64())
+		g.pool.cfg.Logger.Error("worker.boot_failed", "error", err.Error(), "tries", failures, "delay_ms", delay.Milliseconds())
+		g.bootFailed(last, fmt.Errorf("worker cannot start: %w", err))
+		select {
+		case <-g.ctx.Done():
+		case <-time.After(delay):
+		}
+	}
+}
+
+// boot returns a worker that is ready for a job.
+func (g *generation) boot() (*worker, error) {
+	p := g.pool
+	w, err := startWorker(p.commands, p.cfg, g.dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.awaitBoot(g.ctx, p.cfg.BootTimeout, p.cfg.Bulk || p.lateHello.Load()); err != nil {
+		return nil, err
+	}
+	if p.cfg.Bulk && !w.isMultiplexed() {
+		w.stop()
+		<-w.exited
+		return nil, errors.New("bulk needs worker protocol 3: upgrade the worker's library")
+	}
+	p.cfg.Logger.Debug("worker.started", "pid", w.pid.Load())
+	if w.capacity() < p.cfg.Concurrency {
+		p.warnConcurrency.Do(func() {
+			p.cfg.Logger.Warn("worker.concurrency_lowered", "configured", p.cfg.Concurrency, "supported", w.capacity(),
+				"fix", "raise count instead, or use a library that runs several jobs at once")
+		})
+	}
+	return w, nil
+}
+
+// join puts a worker in the place of its predecessor, which may be nil.
+func (g *generation) join(w *worker, predecessor *member) *member {
+	p, now := g.pool, time.Now()
+	m := &member{worker: w, generation: g, outgoing: make(chan struct{}), health: health{readyAt: now, provenAt: now}}
+	p.goroutines.Go(func() { g.watch(m) })
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !m.draining { // it may have exited already
+		g.members = append(g.members, m)
+	}
+	g.bootErr = nil
+	if predecessor != nil {
+		m.health.futile = predecessor.health.futile
+		predecessor.drainLocked()
+	}
+	if g.ctx.Err() != nil || !w.isUsable() {
+		m.drainLocked()
+	}
+	p.updateLocked()
+	notify.Wake(g.changed)
+	return m
+}
+
+func (g *generation) bootFailed(predecessor *member, err error) {
+	g.pool.mu.Lock()
+	defer g.pool.mu.Unlock()
+	g.bootErr = err
+	if predecessor != nil {
+		predecessor.successorErr = err
+	}
+	g.pool.updateLocked()
+	notify.Wake(g.changed)
+}
+
+// watch tells the pool of changes in a worker, until it has exited.
+func (g *generation) watch(m *member) {
+	p, w := g.pool, m.worker
+	for exited := false; !exited; {
+		select {
+		case <-w.changed:
+		case <-w.exited:
+			exited = true
+		}
+		if w.helloWasLate.Load() {
+			p.lateHello.Store(true)
+		}
+		if exited && !w.exitExpected.Load() && w.falseStart() == nil {
+			p.cfg.Logger.Warn("worker.exited", "pid", w.pid.Load(), "error", w.err.Error(), "jobs", w.jobs.Load())
+		}
+		p.mu.Lock()
+		if !w.isUsable() {
+			m.drainLocked()
+		}
+		p.dispatchLocked()
+		p.mu.Unlock()
+	}
+}

@@ -1,0 +1,110 @@
+package builtin
+
+import (
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/procfs"
+)
+
+// member is a booted worker as its pool sees it. The pool's mu guards its fields.
+//
+//	serving ──► outgoing: serves until its replacement is ready ──► draining: finishes its calls ──► exited
+//	   └───────────── retire, max_memory, cancellation, reload ────────▲
+type member struct {
+	worker     *worker
+	generation *generation
+
+	calls int   // running
+	jobs  int   // ever assigned
+	turn  int64 // of its latest call
+	alone bool  // its call must not share the worker
+
+	outgoing     chan struct{} // closed to ask its supervisor for a replacement
+	successorErr error         // why the replacement has not started
+	draining     bool
+
+	health health
+}
+
+// room is the number of further calls that the worker can take.
+func (m *member) room() int {
+	if m.alone || !m.worker.isUsable() {
+		return 0
+	}
+	return m.worker.capacity() - m.calls
+}
+
+// replaceLocked starts a replacement. The worker takes jobs until that is ready.
+func (m *member) replaceLocked() {
+	if !isClosed(m.outgoing) {
+		close(m.outgoing)
+	}
+}
+
+// drainLocked starts a replacement, and stops the worker once its calls have ended.
+func (m *member) drainLocked() {
+	g := m.generation
+	g.members = slices.DeleteFunc(g.members, func(other *member) bool { return other == m })
+	m.draining = true
+	m.replaceLocked()
+	if m.calls == 0 {
+		m.worker.stop()
+	}
+}
+
+// beginLocked assigns a task to a worker.
+func (p *WorkerPool) beginLocked(m *member, r *request) {
+	p.queue.turn++
+	m.turn = p.queue.turn
+	m.calls++
+	m.jobs += len(r.task.jobs)
+	m.alone = r.caution.alone
+	if p.cfg.MaxJobs == 0 || m.jobs < p.cfg.MaxJobs {
+		return
+	}
+	p.recycleLocked(m, "max_jobs")
+	if p.cfg.MaxJobs == 1 { // asks for a new process per job
+		m.drainLocked()
+	}
+}
+
+func (p *WorkerPool) recycleLocked(m *member, limit string) {
+	if !isClosed(m.outgoing) {
+		p.cfg.Logger.Info("worker.recycled", "pid", m.worker.pid.Load(), "limit", limit, "jobs", m.jobs)
+	}
+	m.replaceLocked()
+}
+
+// release ends a call and returns its result for the engine.
+func (p *WorkerPool) release(m *member, t task, end callEnd) error {
+	tooLarge := p.exceedsMemory(m.worker)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	defer p.dispatchLocked()
+	m.calls--
+	m.alone = false
+	if tooLarge {
+		p.recycleLocked(m, "max_memory")
+	}
+	if tooLarge || m.draining || !m.worker.isUsable() {
+		m.drainLocked()
+	}
+	switch {
+	case end.kind == endReplied:
+		p.recordLocked(m, t, end.result, time.Now())
+	case end.kind == endSharedCrash && t.hasLastAttempt():
+		p.history.isolate(t)
+		return core.Postpone(0, end.result)
+	}
+	return end.result
+}
+
+func (p *WorkerPool) exceedsMemory(w *worker) bool {
+	if p.cfg.MaxMemory == 0 {
+		return false
+	}
+	used, err := procfs.Resident(int(w.pid.Load()))
+	return err == nil && used > p.cfg.MaxMemory
+}

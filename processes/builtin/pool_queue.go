@@ -1,0 +1,174 @@
+package builtin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// queue holds those who wait for a worker. A reservation is a claim on the pool's capacity and
+// not on one worker, so it survives the replacement of a worker.
+type queue struct {
+	requests  []*request      // tasks that have an engine's slot; served first
+	reservers []chan struct{} // each is closed when it gets a reservation
+	reserved  int
+	turn      int64 // counts the calls, to rotate among idle workers
+}
+
+// request is a task that needs a worker.
+type request struct {
+	task    task
+	caution caution
+	// One of these is set under the pool's mu, before done is closed.
+	member *member
+	err    error
+	done   chan struct{}
+}
+
+// reservation is room for one call.
+type reservation struct{ pool *WorkerPool }
+
+func (r reservation) Release() {
+	r.pool.mu.Lock()
+	defer r.pool.mu.Unlock()
+	r.pool.queue.reserved--
+	r.pool.dispatchLocked()
+}
+
+// Reserve implements [core.Reserver].
+func (p *WorkerPool) Reserve(ctx context.Context) core.Reservation {
+	granted := make(chan struct{})
+	p.mu.Lock()
+	p.queue.reservers = append(p.queue.reservers, granted)
+	p.dispatchLocked()
+	p.mu.Unlock()
+	select {
+	case <-granted:
+		return reservation{p}
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if isClosed(granted) {
+		return reservation{p}
+	}
+	p.queue.reservers = slices.DeleteFunc(p.queue.reservers, func(c chan struct{}) bool { return c == granted })
+	return nil
+}
+
+// TryReserve implements [core.Reserver].
+func (p *WorkerPool) TryReserve() core.Reservation {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.hasRoomLocked() {
+		return nil
+	}
+	p.queue.reserved++
+	return reservation{p}
+}
+
+func (p *WorkerPool) hasRoomLocked() bool {
+	room := 0
+	for _, m := range p.membersLocked() {
+		room += m.room()
+		if room > p.queue.reserved {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *WorkerPool) membersLocked() []*member {
+	if p.current == nil {
+		return nil
+	}
+	return p.current.members
+}
+
+// acquire returns the worker for a task, which the caller must release. A wait does not use up
+// the job's time limit.
+func (p *WorkerPool) acquire(ctx context.Context, t task) (*member, error) {
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	taken := core.TakeReservation(ctx)
+	reserved := taken == reservation{p}
+	if taken != nil && !reserved {
+		taken.Release()
+	}
+	r := &request{task: t, done: make(chan struct{})}
+	p.mu.Lock()
+	if reserved {
+		p.queue.reserved--
+	}
+	r.caution = p.cautionLocked(t)
+	p.queue.requests = append(p.queue.requests, r)
+	p.dispatchLocked()
+	p.mu.Unlock()
+	if isClosed(r.done) {
+		return r.member, r.err
+	}
+	return p.await(ctx, r)
+}
+
+func (p *WorkerPool) await(ctx context.Context, r *request) (*member, error) {
+	resume := core.SuspendTimeout(ctx)
+	defer resume()
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if isClosed(r.done) {
+		return r.member, r.err
+	}
+	p.queue.requests = slices.DeleteFunc(p.queue.requests, func(other *request) bool { return other == r })
+	return nil, context.Cause(ctx)
+}
+
+// dispatchLocked hands out the free capacity.
+func (p *WorkerPool) dispatchLocked() {
+	q := &p.queue
+	q.requests = slices.DeleteFunc(q.requests, p.serveLocked)
+	for len(q.reservers) > 0 && p.hasRoomLocked() {
+		q.reserved++
+		close(q.reservers[0])
+		q.reservers = slices.Delete(q.reservers, 0, 1)
+	}
+}
+
+// serveLocked gives r a worker or an error, and reports false if r has to wait.
+func (p *WorkerPool) serveLocked(r *request) bool {
+	r.err = p.err
+	if r.err == nil {
+		r.member, r.err = p.chooseLocked(r.caution)
+	}
+	if r.member == nil && r.err == nil {
+		return false
+	}
+	if r.member != nil {
+		p.beginLocked(r.member, r)
+	}
+	close(r.done)
+	return true
+}
+
+// bestLocked returns the worker with room that should get the next call, or nil.
+func (p *WorkerPool) bestLocked(accept func(*member) bool) (best *member) {
+	for _, m := range p.membersLocked() {
+		if m.room() > 0 && accept(m) && (best == nil || p.prefers(m, best)) {
+			best = m
+		}
+	}
+	return best
+}
+
+func (p *WorkerPool) prefers(a, b *member) bool {
+	if p.isFailing(a) != p.isFailing(b) {
+		return p.isFailing(b)
+	}
+	return cmp.Or(cmp.Compare(a.calls, b.calls), cmp.Compare(a.turn, b.turn)) < 0
+}

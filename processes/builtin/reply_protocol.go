@@ -1,0 +1,57 @@
+package builtin
+
+import (
+	"bytes"
+	"math"
+)
+
+// protocolMembers are the members of a line that only resident workers send.
+type protocolMembers struct {
+	tagged      bool // has the member consumerProtocol
+	protocol    int
+	concurrency int
+	cancels     bool
+
+	run      int64
+	index    int // of a job in a bulk call
+	hasIndex bool
+
+	results    []byte // nil if too large
+	hasResults bool
+	split      bool
+
+	output    string
+	hasOutput bool
+
+	retireReason string
+	retires      bool
+}
+
+func (m *protocolMembers) setProtocolMember(name string, value []byte, truncated bool) {
+	switch name {
+	case `"consumerprotocol"`:
+		m.tagged, m.protocol = true, intOf(value)
+	case `"concurrency"`:
+		m.concurrency = intOf(value)
+	case `"cancel"`:
+		m.cancels = string(value) == "true"
+	case `"run"`:
+		m.run = int64(numberOf(value))
+	case `"index"`:
+		m.index, m.hasIndex = intOf(value), string(value) != "null"
+	case `"results"`:
+		m.hasResults = string(value) != "null"
+		if !truncated {
+			m.results = bytes.Clone(value)
+		}
+	case `"split"`:
+		m.split = string(value) == "true"
+	case `"output"`:
+		m.output = stringOf(value, truncated)
+		m.hasOutput = m.output != ""
+	case `"retire"`:
+		m.retireReason, m.retires = stringOf(value, truncated), bytes.HasPrefix(value, []byte(`"`))
+	}
+}
+
+func intOf(value []byte) int { return int(min(max(numberOf(value), -1), math.MaxInt32)) }

@@ -1,0 +1,86 @@
+package builtin
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/stepctx"
+)
+
+// task is the jobs of one call: a single job, or those of a bulk call.
+type task struct {
+	jobs []taskJob
+	bulk bool
+}
+
+// taskJob is a job with the context that takes its reports.
+type taskJob struct {
+	*core.Job
+	ctx context.Context
+}
+
+// describeJobs adds the outcomes of their needed steps to the jobs of a bulk call.
+func describeJobs(jobs []core.BulkJob[[]byte]) ([]taskJob, error) {
+	described := make([]taskJob, len(jobs))
+	for i, job := range jobs {
+		own, err := stepctx.Describe(job.Context(), job.Job)
+		if err != nil && job.Context().Err() != nil { // only this job is cancelled
+			own = job.Job
+		} else if err != nil {
+			return nil, core.Split(err)
+		}
+		described[i] = taskJob{Job: own, ctx: job.Context()}
+	}
+	return described, nil
+}
+
+func (t task) hasLastAttempt() bool {
+	return slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.MaxAttempts > 0 && j.Attempt >= j.MaxAttempts })
+}
+
+func (t task) hasRetry() bool {
+	return slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.Attempt > 1 })
+}
+
+// appendJSON appends the envelope, or for a bulk call an array of envelopes.
+func (t task) appendJSON(text []byte) []byte {
+	if !t.bulk {
+		return t.jobs[0].As(core.FormatJob).Append(text)
+	}
+	text = append(text, '[')
+	for i, job := range t.jobs {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = job.As(core.FormatJob).Append(text)
+	}
+	return append(text, ']')
+}
+
+// lineBreaks are the characters at which line readers split, with their JSON equivalents.
+// CR and LF occur only between tokens, and the others only inside strings.
+var lineBreaks = [...][2]string{{"\n", " "}, {"\r", " "}, {"\u0085", `\u0085`}, {"\u2028", `\u2028`}, {"\u2029", `\u2029`}}
+
+// line encodes the task for a worker. Protocols 1 and 2 have a bare envelope, which run 0 selects.
+func (t task) line(run int64) []byte {
+	text := make([]byte, 0, 512)
+	if run == 0 {
+		text = t.appendJSON(text)
+	} else {
+		member := `,"job":`
+		if t.bulk {
+			member = `,"jobs":`
+		}
+		text = strconv.AppendInt(append(text, `{"run":`...), run, 10)
+		text = append(t.appendJSON(append(text, member...)), '}')
+	}
+	for _, pair := range lineBreaks {
+		if bytes.Contains(text, []byte(pair[0])) {
+			text = bytes.ReplaceAll(text, []byte(pair[0]), []byte(pair[1]))
+		}
+	}
+	return append(text, '\n')
+}

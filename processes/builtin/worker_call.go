@@ -1,0 +1,158 @@
+package builtin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// call is a task that has been sent to a worker.
+type call struct {
+	task
+	ctx     context.Context
+	run     int64
+	input   *inputPipe
+	offset  int64 // of its line in input
+	started time.Time
+	ended   chan callEnd // capacity 1; sent to by whoever removes the call from worker.calls
+}
+
+// callEnd is how a call ended.
+type callEnd struct {
+	kind   endKind
+	result error
+}
+
+type endKind uint8
+
+const (
+	endReplied     endKind = iota
+	endUnread              // the task has not run, so another worker can take it
+	endInterrupted         // by a cancellation or a crash
+	endSharedCrash         // the worker exited with several calls, any of which may be the cause
+)
+
+// run sends a task and waits for the reply or the worker's exit.
+func (w *worker) run(ctx context.Context, t task) callEnd {
+	c := w.begin(ctx, t)
+	stop := context.AfterFunc(ctx, func() { w.cancel(c) })
+	defer stop()
+	if w.capacity() == 1 {
+		c.input.flush()
+	} else {
+		c.input.flushSoon() // one write then carries the lines of many calls
+	}
+	select {
+	case end := <-c.ended:
+		return end
+	case <-w.exited:
+	}
+	if len(c.ended) > 0 {
+		return <-c.ended
+	}
+	return w.endAfterExit(c)
+}
+
+func (w *worker) begin(ctx context.Context, t task) *call {
+	c := &call{task: t, ctx: ctx, started: time.Now(), ended: make(chan callEnd, 1)}
+	w.jobs.Add(int64(len(t.jobs)))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.isMultiplexed() {
+		w.lastRun++
+		c.run = w.lastRun
+	}
+	if len(w.calls) == 0 {
+		w.recent.reset()
+	}
+	w.calls[c.run] = c
+	line := t.line(c.run)
+	c.input = w.input()
+	c.offset = c.input.add(line)
+	if c.offset == 0 {
+		w.firstEnd = int64(len(line))
+	}
+	return c
+}
+
+func (w *worker) endLocked(c *call, end callEnd) {
+	delete(w.calls, c.run)
+	c.ended <- end
+}
+
+// cancel ends a call whose context has ended. A worker that cannot cancel one call is terminated.
+func (w *worker) cancel(c *call) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.calls[c.run] != c {
+		return
+	}
+	if h := w.hello.Load(); h == nil || !h.cancels {
+		w.killed = true
+		w.withdraw()
+		w.terminate()
+		return
+	}
+	c.input.add(fmt.Appendf(nil, "{\"run\":%d,\"cancel\":%q}\n", c.run, cancelReason(c.ctx)))
+	c.input.flushSoon()
+	time.AfterFunc(KillAfter, func() { w.killIfRunning(c) })
+}
+
+func cancelReason(ctx context.Context) string {
+	switch cause := context.Cause(ctx); {
+	case errors.Is(cause, core.ErrTimedOut), errors.Is(cause, context.DeadlineExceeded):
+		return "timeout"
+	case errors.Is(cause, core.ErrStopping):
+		return "shutdown"
+	}
+	return "cancelled"
+}
+
+func (w *worker) killIfRunning(c *call) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.calls[c.run] != c || w.killed || isClosed(w.exited) {
+		return
+	}
+	w.logger.Warn("worker.killed", "pid", w.pid.Load(), "jobId", c.jobs[0].ID, "otherCalls", len(w.calls)-1,
+		"fix", "make the handler return when its job is cancelled or times out")
+	w.killed = true
+	w.withdraw()
+	killGroup(w.process)
+}
+
+// endAfterExit is the end of a call that got no reply.
+func (w *worker) endAfterExit(c *call) callEnd {
+	if c.wasUnread() {
+		return callEnd{kind: endUnread}
+	}
+	if c.ctx.Err() != nil {
+		return callEnd{kind: endInterrupted, result: core.Retry(context.Cause(c.ctx))}
+	}
+	w.mu.Lock()
+	killed, running := w.killed, 0
+	for _, other := range w.calls {
+		if !other.wasUnread() {
+			running++
+		}
+	}
+	w.mu.Unlock()
+	if killed {
+		return callEnd{kind: endInterrupted, result: core.Postpone(0, errors.New("the worker was killed to stop another job"))}
+	}
+	result := crashResult(c.ctx, w.state, time.Since(c.started), fmt.Errorf("worker exited: %w", w.err))
+	switch {
+	case errors.Is(result, core.ErrStopping):
+	case len(c.jobs) > 1:
+		result = core.Split(result)
+	case running > 1:
+		return callEnd{kind: endSharedCrash, result: result}
+	}
+	return callEnd{kind: endInterrupted, result: result}
+}
+
+// wasUnread is valid once the worker has exited.
+func (c *call) wasUnread() bool { return c.input.consumed() <= c.offset }
