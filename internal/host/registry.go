@@ -34,10 +34,7 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handl
 		if err != nil {
 			return err
 		}
-		if entry.HTTP.Bulk != nil {
-			return core.HandleBulk(r, entry.Pattern, *entry.HTTP.Bulk, builtin.HTTPBulk(endpoint))
-		}
-		return r.Handle(entry.Pattern, builtin.HTTP(endpoint))
+		return registerHTTP(r, entry, endpoint)
 	case entry.Exec != nil:
 		return r.Handle(entry.Pattern, h.commands.Exec(entry.Exec.Command...))
 	case entry.Worker != nil:
@@ -52,6 +49,13 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handl
 		return r.HandlePool(entry.Pattern, pool)
 	}
 	return r.Handle(entry.Pattern, builtin.Log(h.service.Logger()))
+}
+
+func registerHTTP(r *core.Registry, entry config.Handler, endpoint builtin.HTTPConfig) error {
+	if entry.HTTP.Bulk != nil {
+		return core.HandleBulk(r, entry.Pattern, *entry.HTTP.Bulk, builtin.HTTPBulk(endpoint))
+	}
+	return r.Handle(entry.Pattern, builtin.HTTP(endpoint))
 }
 
 func httpConfig(h *config.HTTPHandler, connections int) (builtin.HTTPConfig, error) {

@@ -25,6 +25,11 @@ import (
 //
 // When the job's context ends, the group gets SIGTERM, and SIGKILL after KillAfter.
 func (c *Commands) Exec(command ...string) core.Handler {
+	return execHandler(command, func(cmd *exec.Cmd) (bool, error) { return c.run(cmd, func() {}) })
+}
+
+// execHandler leaves starting the command and waiting for it to run; see Commands.run.
+func execHandler(command []string, run func(*exec.Cmd) (terminated bool, err error)) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
 		job, err := stepctx.Describe(ctx, job)
 		if err != nil {
@@ -37,7 +42,7 @@ func (c *Commands) Exec(command ...string) core.Handler {
 		cmd.Env = append(os.Environ(),
 			"JOB_ID="+printable(job.ID), "JOB_TYPE="+printable(job.Type), "JOB_ATTEMPT="+strconv.Itoa(job.Attempt))
 		start := time.Now()
-		terminated, err := c.run(cmd, func() {})
+		terminated, err := run(cmd)
 		switch {
 		case terminated:
 			killGroup(cmd.Process)

@@ -3,6 +3,7 @@
 package builtin
 
 import (
+	"errors"
 	"os/exec"
 	"sync"
 )
@@ -22,6 +23,8 @@ func (p *outputPipe) Write(data []byte) (int, error) {
 	return p.lines.Write(data)
 }
 
+func (*outputPipe) open() error { return nil }
+
 // catchUp and flush do nothing, because this platform cannot read a pipe without blocking.
 func (*outputPipe) catchUp() {}
 
@@ -38,3 +41,7 @@ func (w *worker) connect(cmd *exec.Cmd) error {
 	cmd.Stdout, cmd.Stderr = &w.stdout, &w.stderr
 	return nil
 }
+
+const hasProtocolPipes = false
+
+func passProtocolPipes(*exec.Cmd, *inputPipe, *outputPipe) error { return errors.ErrUnsupported }

@@ -13,16 +13,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connect sets the command's output and passes the protocol pipes as descriptors 3 and 4.
-// Their inode numbers let the worker detect a wrapper that has closed or reused them.
+const hasProtocolPipes = true
+
+// connect sets the command's output and passes the protocol pipes.
 func (w *worker) connect(cmd *exec.Cmd) error {
 	if err := errors.Join(w.stdout.open(), w.stderr.open(), w.jobPipe.open(), w.replyPipe.open()); err != nil {
 		return err
 	}
-	var jobs, replies unix.Stat_t
-	err := errors.Join(unix.Fstat(int(w.jobPipe.read.Fd()), &jobs), unix.Fstat(int(w.replyPipe.write.Fd()), &replies))
 	cmd.Stdout, cmd.Stderr = w.stdout.write, w.stderr.write
-	cmd.ExtraFiles = []*os.File{w.jobPipe.read, w.replyPipe.write}
+	return passProtocolPipes(cmd, &w.jobPipe, &w.replyPipe)
+}
+
+// passProtocolPipes makes two open pipes the command's descriptors 3 and 4. Their inode numbers
+// let the worker detect a wrapper that has closed or reused them.
+func passProtocolPipes(cmd *exec.Cmd, jobPipe *inputPipe, replyPipe *outputPipe) error {
+	var jobs, replies unix.Stat_t
+	err := errors.Join(unix.Fstat(int(jobPipe.read.Fd()), &jobs), unix.Fstat(int(replyPipe.write.Fd()), &replies))
+	cmd.ExtraFiles = []*os.File{jobPipe.read, replyPipe.write}
 	cmd.Env = append(cmd.Env, fmt.Sprintf("CONSUMER_PIPES=%d,%d", jobs.Ino, replies.Ino))
 	return err
 }

@@ -71,6 +71,8 @@ func (d *dlq) trapSIGPIPE() {
 	}
 }
 
-func (d *dlq) unknownID(id string) error {
-	return fmt.Errorf("no dead letter of process %s has the id %q: see consumer dlq ls --process=%s", d.Process.Name, id, d.Process.Name)
+func (d *dlq) unknownID(id string) error { return unknownDeadLetter(d.Process.Name, id) }
+
+func unknownDeadLetter(process, id string) error {
+	return fmt.Errorf("no dead letter of process %s has the id %q: see consumer dlq ls --process=%s", process, id, process)
 }

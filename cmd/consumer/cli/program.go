@@ -21,7 +21,7 @@ type program struct {
 	opts    Options
 	process Process
 	halt    context.Context // cancelled by the second signal
-	reload  <-chan struct{} // signalled by SIGHUP
+	reload  chan struct{}   // cap 1; signalled by SIGHUP and by run --watch
 
 	handlers *handlers.Set // nil without Options.Handlers
 
@@ -94,6 +94,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.runCommand(),
 		p.serveCommand(),
 		p.publishCommand(),
+		p.debugCommand(),
 		p.statsCommand(),
 		p.listCommand(),
 		p.jobsCommand(),

@@ -14,6 +14,8 @@ type runFlags struct {
 	processes   []string
 	all         bool
 	embedded    bool
+	watch       bool
+	watchPaths  []string
 	giveUpAfter time.Duration
 }
 
@@ -25,7 +27,7 @@ func (p *program) runCommand() *cobra.Command {
 		Long: `Run processes until SIGINT or SIGTERM. Running jobs then get shutdown_timeout to finish,
 and the rest are requeued. A second signal exits immediately. SIGHUP reloads the config.`,
 		Example: `  consumer run --process=orders,mails
-  consumer run --all --embedded`,
+  consumer run --all --embedded --watch`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return p.runProcesses(cmd.Context(), flags) },
 	}
@@ -33,6 +35,8 @@ and the rest are requeued. A second signal exits immediately. SIGHUP reloads the
 	f.StringSliceVar(&flags.processes, "process", nil, "names of the processes to run")
 	f.BoolVar(&flags.all, "all", false, "run every enabled process")
 	f.BoolVar(&flags.embedded, "embedded", false, "use in-memory brokers for development; Redis stands in for RabbitMQ")
+	f.BoolVar(&flags.watch, "watch", false, "reload when the config or a source file below the working directory changes")
+	f.StringArrayVar(&flags.watchPaths, "watch-path", nil, "reload when the config, this file or a source file below this directory changes; repeatable")
 	durationVar(f, &flags.giveUpAfter, "give-up-after", 0, "exit 69 when a broker is unreachable for this long (0 = never)")
 	return cmd
 }
@@ -49,6 +53,10 @@ func (p *program) runProcesses(ctx context.Context, flags runFlags) error {
 	if err != nil {
 		return err
 	}
+	watcher, err := newWatcher(cfg, flags) // before any worker loads its code
+	if err != nil {
+		return err
+	}
 	options := p.serviceOptions(host.RoleHost)
 	options.Embedded = flags.embedded
 	service, err := host.Open(cfg, options)
@@ -56,7 +64,7 @@ func (p *program) runProcesses(ctx context.Context, flags runFlags) error {
 		return err
 	}
 	defer service.Close()
-	return (&hostRunner{program: p, service: service, flags: flags}).run(ctx, picked)
+	return (&hostRunner{program: p, service: service, flags: flags, watcher: watcher}).run(ctx, picked)
 }
 
 // pickHosted returns the processes selected by --process or --all. Exactly one of the flags is

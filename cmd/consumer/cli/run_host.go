@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/sourcewatch"
 	"github.com/goconsumer/consumer/internal/workdir"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -16,7 +17,8 @@ type hostRunner struct {
 	service *host.Service
 	flags   runFlags
 	admin   *adminServer
-	workDir string // see workdir.Linked
+	workDir string               // see workdir.Linked
+	watcher *sourcewatch.Watcher // nil unless files are watched
 }
 
 func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
@@ -37,6 +39,9 @@ func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 	defer wg.Wait()
 	defer stopReloading()
 	wg.Go(func() { h.reloadOnSignal(reloading) })
+	if h.watcher != nil {
+		wg.Go(func() { h.reloadOnChange(reloading) })
+	}
 
 	err = running.Run(ctx)
 	if p.halt.Err() != nil {

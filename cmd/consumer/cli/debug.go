@@ -1,0 +1,179 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/jobrequest"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes/builtin"
+)
+
+type debugFlags struct {
+	job        publishFlags // its process, type, payload and meta
+	deadLetter string
+	jobOnStdin bool
+}
+
+func (p *program) debugCommand() *cobra.Command {
+	flags := debugFlags{job: publishFlags{count: 1}}
+	cmd := &cobra.Command{
+		Use:   "debug (--type=TYPE [--payload=JSON] | --dead-letter=ID --process=NAME) [-- COMMAND…]",
+		Short: "Run one job or dead letter in the foreground, where a debugger works",
+		Long: `Run one attempt of a job with the handler of the config, and print its outcome.
+
+The handler has this terminal and no time limit. The job is not published, retried or
+tracked, and a dead letter stays where it is. The handler's own effects are real.
+COMMAND replaces the command of a worker or exec handler. The exit code is 0 for SUCCESS.`,
+		Example: `  consumer debug --type=order.close --payload='{"id":7}'
+  consumer debug --dead-letter=job_17 --process=orders
+  consumer debug --type=order.close -- node --inspect-brk worker.mjs`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
+				return usageErrorf("debug takes no argument %q: write --dead-letter=ID, or -- before a command", args[0])
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error { return p.debug(cmd, flags, args) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&flags.job.process, "process", "", "name of the process (default: the only one that takes the type)")
+	f.StringVar(&flags.job.jobType, "type", "", "job type")
+	f.StringVar(&flags.job.payload, "payload", "{}", "a JSON object or array, or @FILE to read it from a file")
+	f.StringArrayVar(&flags.job.meta, "meta", nil, "set a meta field as `key=value`; repeatable")
+	f.StringVar(&flags.deadLetter, "dead-letter", "", "run the oldest dead letter with this `id`")
+	f.BoolVar(&flags.jobOnStdin, "job-on-stdin", false, "for a worker that reads its jobs from stdin, which then is not the terminal")
+	return cmd
+}
+
+func (p *program) debug(cmd *cobra.Command, flags debugFlags, command []string) error {
+	for _, other := range []string{"type", "payload", "meta"} {
+		if flags.deadLetter != "" && cmd.Flags().Changed(other) {
+			return usageErrorf("--dead-letter and --%s cannot be combined", other)
+		}
+	}
+	if flags.deadLetter == "" && flags.job.jobType == "" {
+		return usageErrorf("specify --type=TYPE or --dead-letter=ID")
+	}
+	cfg, err := p.loadHosted(false)
+	if err != nil {
+		return err
+	}
+	process, err := p.debugProcess(cfg, flags)
+	if err != nil {
+		return err
+	}
+	service, err := host.Open(cfg, p.serviceOptions(host.RoleClient))
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	job, err := debugJob(cmd, service, process, flags)
+	if err != nil {
+		return err
+	}
+	handler, err := service.ForegroundHandler(process, job.Type, command, builtin.Terminal{
+		Stdin: p.process.Stdin, Stdout: p.process.Stdout, Stderr: p.process.Stderr,
+		JobOnStdin: flags.jobOnStdin, Logger: p.logger,
+	})
+	if err != nil {
+		return err
+	}
+	report := &debugReport{out: cmd.OutOrStdout()}
+	result := core.ResultOf(handler(core.WithReporter(cmd.Context(), report), job))
+	if cmd.Context().Err() != nil {
+		return cmd.Context().Err()
+	}
+	return report.finish(job, result)
+}
+
+func (p *program) debugProcess(cfg *config.Config, flags debugFlags) (*config.Process, error) {
+	if flags.deadLetter == "" && flags.job.process == "" {
+		return jobrequest.ProcessFor(cfg, flags.job.jobType)
+	}
+	return p.pickOne(cfg, flags.job.process)
+}
+
+func debugJob(cmd *cobra.Command, service *host.Service, process *config.Process, flags debugFlags) (job *core.Job, err error) {
+	if flags.deadLetter != "" {
+		return readDeadLetter(cmd.Context(), service, process, flags.deadLetter)
+	}
+	flags.job.payload, err = readPayload(cmd.Context(), flags.job.payload, cmd.InOrStdin(), inputLimit(process))
+	if err != nil {
+		return nil, err
+	}
+	return flags.job.job()
+}
+
+// readDeadLetter returns the job that a replay would publish.
+func readDeadLetter(ctx context.Context, service *host.Service, process *config.Process, id string) (*core.Job, error) {
+	letters, err := ops.OpenDeadLetters(ctx, service, process.Name)
+	if err != nil {
+		return nil, brokerError(err)
+	}
+	var found *deadletter.Entry
+	err = letters.Select(ctx, deadletter.Filter{ID: id, Limit: 1}, func(e *deadletter.Entry) error {
+		found = e
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, brokerError(err)
+	case found == nil:
+		return nil, unknownDeadLetter(process.Name, id)
+	case found.Record.Job == nil:
+		return nil, fmt.Errorf("dead letter %q is not a job: %w", id, found.Err)
+	}
+	return deadletter.Revive(found.Record.Job, time.Now())
+}
+
+// debugReport prints a job's reports as they arrive.
+type debugReport struct {
+	mu  sync.Mutex // guards out
+	out io.Writer
+}
+
+var _ core.Reporter = (*debugReport)(nil)
+
+func (r *debugReport) Progress(done, total int64, data json.RawMessage) {
+	r.print("progress", fmt.Sprintf("%d/%d %s", done, total, data))
+}
+
+func (r *debugReport) Log(line string) { r.print("log", line) }
+
+func (r *debugReport) Result(value json.RawMessage) {
+	r.print("result", string(safeJSON(deadletter.OneLine(value))))
+}
+
+func (r *debugReport) print(label, text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fmt.Fprintf(r.out, "%s: %s\n", label, linesOf(strings.TrimSpace(text)))
+}
+
+// finish prints the outcome, and returns an error unless it is a success.
+func (r *debugReport) finish(job *core.Job, result core.Result) error {
+	if result.Err != nil {
+		r.print("error", host.Masked(result.Err))
+	}
+	outcome := result.Status.String()
+	if result.HasDelay {
+		outcome += " after " + result.Delay.String()
+	}
+	r.print("job "+quoteUnsafe(job.ID), outcome)
+	if result.Status != core.StatusSuccess {
+		return errReported
+	}
+	return nil
+}

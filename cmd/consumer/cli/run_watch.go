@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/sourcewatch"
+)
+
+// newWatcher returns the watcher of --watch and --watch-path, or nil without these flags.
+func newWatcher(cfg *config.Config, flags runFlags) (*sourcewatch.Watcher, error) {
+	if !flags.watch && len(flags.watchPaths) == 0 {
+		return nil, nil
+	}
+	roots := []string{cfg.Path}
+	if flags.watch {
+		roots = append(roots, ".")
+	}
+	watcher, err := sourcewatch.New(append(roots, flags.watchPaths...))
+	if err != nil {
+		return nil, usageErrorf("%w", err)
+	}
+	return watcher, nil
+}
+
+// reloadOnChange requests a reload whenever watched files have changed, until ctx ends.
+func (h *hostRunner) reloadOnChange(ctx context.Context) {
+	logger := h.program.logger
+	logger.Info("watch.started", "files", h.watcher.Files())
+	for {
+		changed := h.watcher.Next(ctx)
+		if changed == nil {
+			return
+		}
+		logger.Info("watch.changed", "file", changed[0], "files", len(changed))
+		select {
+		case h.program.reload <- struct{}{}:
+		default: // the pending reload covers this change too
+		}
+	}
+}

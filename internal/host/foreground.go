@@ -1,0 +1,71 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/processes/builtin"
+)
+
+// ForegroundHandler returns a process's handler for a job type, for a single call outside an
+// engine. It has its middleware, but no time limit and no stages. A command, if there is one,
+// replaces that of the config.
+func (s *Service) ForegroundHandler(process *config.Process, jobType string, command []string, terminal builtin.Terminal) (core.Handler, error) {
+	registry, err := s.registry(s.Config(), func(r *core.Registry, _ *config.Config, entry config.Handler) error {
+		return s.registerForeground(r, entry, command, terminal)
+	})
+	if err != nil {
+		return nil, err
+	}
+	view, err := registry.View(process.Types)
+	if err != nil {
+		return nil, err
+	}
+	handler, pattern := view.Lookup(jobType)
+	if handler == nil {
+		return nil, Errorf(ErrInvalid, "process %s has no handler for job type %q", process.Name, jobType)
+	}
+	entry, _ := FindHandler(s.Config(), pattern)
+	if len(command) > 0 && entry.Worker == nil && entry.Exec == nil {
+		return nil, Errorf(ErrInvalid, "the handler for %q is not a worker or exec handler, so it has no command to replace", pattern)
+	}
+	policy, err := RetryPolicy(process)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, job *core.Job) (err error) {
+		defer func() {
+			value := recover()
+			if value != nil {
+				err = fmt.Errorf("panic: %v\n%s", value, debug.Stack())
+			}
+		}()
+		if job.MaxAttempts == 0 {
+			job.MaxAttempts = policy.MaxAttempts(job.Type)
+		}
+		return handler(s.Context(ctx), job)
+	}, nil
+}
+
+func (s *Service) registerForeground(r *core.Registry, entry config.Handler, command []string, terminal builtin.Terminal) error {
+	if len(command) == 0 {
+		_, command = HandlerKind(entry)
+	}
+	switch {
+	case entry.HTTP != nil:
+		endpoint, err := httpConfig(entry.HTTP, 1)
+		if err != nil {
+			return err
+		}
+		endpoint.Timeout = 0
+		return registerHTTP(r, entry, endpoint)
+	case entry.Exec != nil:
+		return r.Handle(entry.Pattern, terminal.Exec(command...))
+	case entry.Worker != nil:
+		return r.Handle(entry.Pattern, terminal.Worker(command...))
+	}
+	return r.Handle(entry.Pattern, builtin.Log(s.Logger()))
+}

@@ -1,0 +1,166 @@
+package builtin
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+const (
+	// foregroundVariable tells a library that a person may be stepping through the job.
+	foregroundVariable = "CONSUMER_FOREGROUND=1"
+	// bootHintAfter is how long a worker may take to load before the user gets a hint.
+	bootHintAfter = 5 * time.Second
+)
+
+// Terminal creates handlers whose child process uses the caller's terminal, so that a debugger
+// works. The child stays in the caller's process group, which may read the terminal.
+type Terminal struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	// JobOnStdin sends a worker its job on stdin, for workers that do not use descriptors 3 and 4.
+	JobOnStdin bool
+	Logger     *slog.Logger
+}
+
+// Exec is like [Commands.Exec], and also shows the command's output. Stdin has the envelope.
+func (t Terminal) Exec(command ...string) core.Handler {
+	return execHandler(command, func(cmd *exec.Cmd) (terminated bool, err error) {
+		cmd.Stdout = io.MultiWriter(t.Stdout, cmd.Stdout)
+		cmd.Stderr = io.MultiWriter(t.Stderr, cmd.Stderr)
+		err = startInForeground(cmd)
+		if err == nil {
+			_ = cmd.Wait() // ProcessState has the details
+		}
+		return false, err
+	})
+}
+
+// Worker returns a handler that starts a resident worker for each job, and stops it afterwards.
+// It offers only protocol 2, in which a library runs the job as plainly as it can.
+func (t Terminal) Worker(command ...string) core.Handler {
+	return func(ctx context.Context, job *core.Job) error {
+		running, stop := context.WithCancel(ctx)
+		defer stop()
+		cmd := exec.CommandContext(running, command[0], command[1:]...)
+		cmd.Env = os.Environ()
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = t.Stdin, t.Stdout, t.Stderr
+
+		only := task{jobs: []taskJob{{Job: job, ctx: ctx}}}
+		call := &foregroundCall{ctx: ctx, jobID: job.ID, envelope: only.line(0), stop: stop}
+		var err error
+		if t.JobOnStdin || !hasProtocolPipes {
+			err = call.overStdin(cmd)
+		} else {
+			call.bootHint = time.AfterFunc(bootHintAfter, func() {
+				t.Logger.Info("worker.starting", "hint", "a worker that reads its jobs from stdin needs --job-on-stdin")
+			})
+			defer call.bootHint.Stop()
+			err = call.overPipes(cmd)
+		}
+		switch {
+		case err != nil:
+			return core.Retry(fmt.Errorf("worker did not start: %w", err))
+		case !call.replied:
+			return core.Retry(fmt.Errorf("worker exited without a reply: %s", cmd.ProcessState))
+		}
+		return call.result
+	}
+}
+
+func startInForeground(cmd *exec.Cmd) error {
+	cmd.Env = append(cmd.Env, foregroundVariable)
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = KillAfter
+	return cmd.Start()
+}
+
+// foregroundCall is the only job of a worker. One goroutine calls onLine, and the results are
+// read after it has ended.
+type foregroundCall struct {
+	ctx      context.Context
+	jobID    string
+	envelope []byte
+	stop     context.CancelFunc // terminates the worker
+	bootHint *time.Timer        // nil over stdin
+	input    io.Closer          // nil over stdin, which ends after the job
+
+	replied bool
+	result  error
+}
+
+func (c *foregroundCall) overStdin(cmd *exec.Cmd) error {
+	tagsMessages := false // other lines are then the application's
+	replies := &scanner{emit: func(l *line) {
+		tagsMessages = tagsMessages || l.tagged
+		if l.tagged || !tagsMessages {
+			c.onLine(l)
+		}
+	}}
+	cmd.Stdin = bytes.NewReader(c.envelope)
+	cmd.Stdout = io.MultiWriter(cmd.Stdout, replies)
+	err := startInForeground(cmd)
+	if err != nil {
+		return err
+	}
+	_ = cmd.Wait() // ProcessState has the details
+	replies.flush()
+	return nil
+}
+
+func (c *foregroundCall) overPipes(cmd *exec.Cmd) error {
+	var jobs inputPipe
+	var replies outputPipe
+	replies.lines.emit = c.onLine
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer jobs.close()
+	defer replies.close()
+
+	err := jobs.open()
+	if err != nil {
+		return err
+	}
+	c.input = jobs.write
+	err = errors.Join(replies.open(), passProtocolPipes(cmd, &jobs, &replies))
+	if err == nil {
+		err = startInForeground(cmd)
+	}
+	if err != nil {
+		return err
+	}
+	writer.Go(func() {
+		_, _ = jobs.write.Write(c.envelope) // fails only if the worker exits first
+	})
+	_ = cmd.Wait() // ProcessState has the details
+	return nil
+}
+
+func (c *foregroundCall) onLine(l *line) {
+	if c.bootHint != nil {
+		c.bootHint.Stop()
+	}
+	if c.replied || l.logsSuccess() || l.jobID != "" && l.jobID != c.jobID {
+		return
+	}
+	l.report(c.ctx)
+	if l.jobID == "" || !l.isObject || !l.hasStatus {
+		return
+	}
+	l.reportResult(c.ctx)
+	c.replied, c.result = true, l.outcome("worker")
+	if c.input != nil {
+		_ = c.input.Close() // asks the worker to exit
+	}
+	time.AfterFunc(KillAfter, c.stop)
+}
