@@ -16,12 +16,18 @@
 . "$(dirname "$0")/common.sh"
 
 default_tier="redis rabbitmq kafka postgres"
-full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer php node sdk-tools chromium nginx prometheus amqp-clients"
+full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer php php-frameworks node sdk-tools chromium nginx prometheus amqp-clients"
 
 provide_postgres() { packaged postgresql has_program initdb /usr/lib/postgresql/'*'/bin/initdb; }
 provide_mariadb() { packaged mariadb-server has_program mariadbd /usr/sbin/mariadbd; }
 provide_pgbouncer() { packaged pgbouncer has_program pgbouncer /usr/sbin/pgbouncer; }
 provide_php() { packaged "php-cli php-redis" php -r 'exit(extension_loaded("redis") ? 0 : 1);'; }
+provide_php-frameworks() {
+	packaged "composer phpunit php-laravel-framework php-doctrine-orm php-predis php-pgsql php-mysql php-redis" php -r '
+		$files = ["Illuminate", "Doctrine/ORM", "Predis", "PHPUnit/Framework"];
+		$missing = array_filter($files, fn ($dir) => !stream_resolve_include_path($dir));
+		exit($missing || array_diff(["pdo_pgsql", "pdo_mysql", "redis"], get_loaded_extensions()) ? 1 : 0);'
+}
 provide_node() { packaged nodejs has_program node; }
 provide_sdk-tools() {
 	packaged composer has_program composer && packaged npm has_program npm && packaged python3-pip has_program pip3 &&

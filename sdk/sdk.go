@@ -7,7 +7,7 @@ import "embed"
 // Files holds the libraries in the directories php, python and node.
 //
 //go:embed */LICENSE
-//go:embed php/composer.json php/autoload.php php/src/*.php
+//go:embed php/composer.json php/autoload.php php/src
 //go:embed python/pyproject.toml python/goconsumer/*.py python/goconsumer/py.typed
 //go:embed node/package.json node/*.js node/types/*.d.ts
 var Files embed.FS

@@ -14,9 +14,9 @@ final class ApiError extends \RuntimeException
      * @param int $status the HTTP status, or 0 without a response
      * @param array{detail?: string, errors?: list<array{value?: string}>} $problem
      */
-    public function __construct(public readonly int $status, array $problem = [])
+    public function __construct(public readonly int $status, array $problem = [], ?\Throwable $cause = null)
     {
-        parent::__construct($problem['detail'] ?? "unexpected HTTP $status response", $status);
+        parent::__construct($problem['detail'] ?? "unexpected HTTP $status response", $status, $cause);
         $this->duplicateOf = $status === 409 ? $problem['errors'][0]['value'] ?? null : null;
     }
 }

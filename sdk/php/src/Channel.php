@@ -7,8 +7,10 @@ namespace GoConsumer;
 /** @internal The connection between a worker and its host. Creating it announces the worker as ready. */
 final class Channel
 {
-    /** @var resource has one job per line, and ends when the host stops the worker */
-    public readonly mixed $jobs;
+    /** 3 if the host offers it, and otherwise 2. */
+    public readonly int $protocol;
+    /** @var resource has one call per line, and ends when the host stops the worker */
+    public readonly mixed $calls;
     /** @var resource */
     private readonly mixed $replies;
     /** Starts a message. On stdout, its newline ends a line that the application left open. */
@@ -16,17 +18,42 @@ final class Channel
 
     public function __construct()
     {
+        $this->protocol = (int) getenv('CONSUMER_PROTOCOL') >= 3 ? 3 : 2;
+        foreach (['CONSUMER_PROTOCOL', 'CONSUMER_CONCURRENCY'] as $name) { // not offered to child processes
+            putenv($name);
+            unset($_ENV[$name], $_SERVER[$name]);
+        }
         $pipes = self::openPipes();
-        [$this->jobs, $this->replies] = $pipes ?? [STDIN, STDOUT];
-        fwrite($this->replies, "\n{\"consumerProtocol\":2}\n");
-        $this->prefix = $pipes ? '{' : "\n{\"consumerProtocol\":2,";
+        [$this->calls, $this->replies] = $pipes ?? [STDIN, STDOUT];
+        $tag = "{\"consumerProtocol\":$this->protocol";
+        $this->prefix = $pipes ? "$tag," : "\n$tag,";
+        fwrite($this->replies, $this->protocol === 3 ? "\n$tag,\"concurrency\":1}\n" : "\n$tag}\n");
     }
 
-    /** @param non-empty-array<string, mixed> $message whose values have passed Json::convert */
+    /**
+     * Replaces invalid UTF-8, and throws for other values that JSON lacks.
+     *
+     * @param non-empty-array<string, mixed> $message whose values have passed Json::convert
+     */
     public function send(array $message): void
     {
         $json = \json_encode($message, Json::FLAGS | \JSON_INVALID_UTF8_SUBSTITUTE);
         \fwrite($this->replies, $this->prefix . \substr($json, 1) . "\n");
+    }
+
+    /**
+     * Sends a message only if it needs no change, and returns whether it did.
+     *
+     * @param non-empty-array<string, mixed> $message whose values have passed Json::convert
+     */
+    public function sendExact(array $message): bool
+    {
+        $json = \json_encode($message, Json::FLAGS & ~\JSON_THROW_ON_ERROR);
+        if ($json === false) {
+            return false;
+        }
+        \fwrite($this->replies, $this->prefix . \substr($json, 1) . "\n");
+        return true;
     }
 
     /**

@@ -4,8 +4,8 @@ declare(strict_types=1);
 
 namespace GoConsumer;
 
-/** Publishes and controls jobs and workflows through the host's REST API. It needs allow_url_fopen. */
-final class Client
+/** Publishes and controls jobs, workflows and schedules through the host's REST API. It needs allow_url_fopen. */
+class Client implements ClientInterface
 {
     private const REQUEST_TIMEOUT_S = 30;
     private const WORKFLOW_CHANGE_TIMEOUT_S = 300; // for up to 200,000 steps
@@ -31,20 +31,12 @@ final class Client
         }
     }
 
-    /** Returns once the broker has confirmed the job. Failures are not retried. */
     public function publish(NewJob $job): JobRef
     {
         $created = $this->request('POST', '/jobs', Json::encode($job));
         return new JobRef($created['id'], $created['process']);
     }
 
-    /**
-     * Publishes up to 1,000 jobs in one request.
-     *
-     * @param iterable<NewJob> $jobs
-     * @return list<JobRef>
-     * @throws BatchError if some fail
-     */
     public function publishBatch(iterable $jobs): array
     {
         $list = is_array($jobs) ? array_values($jobs) : iterator_to_array($jobs, false);
@@ -59,35 +51,33 @@ final class Client
         return count($published) === count($results) ? $published : throw new BatchError($results);
     }
 
-    /** @return array<string, mixed> the job's tracking record */
     public function get(JobRef $job): array
     {
         return $this->request('GET', self::path($job, ''));
     }
 
-    /** Cancels a waiting or running job. */
     public function cancel(JobRef $job): void
     {
         $this->request('POST', self::path($job, '/cancel'));
     }
 
-    /**
-     * Returns the job's result. The wait continues while the host restarts.
-     *
-     * @throws JobFailed|WaitTimeout
-     */
+    public function reschedule(JobRef $job, ?\DateTimeInterface $at = null, ?int $delayMs = null): void
+    {
+        $body = array_filter(['at' => $at, 'delay_ms' => $delayMs], static fn (mixed $value): bool => $value !== null);
+        $this->request('POST', self::path($job, '/reschedule'), Json::encode((object) $body));
+    }
+
     public function wait(JobRef $job, int $timeoutMs = 60_000): mixed
     {
         $path = static fn (array $query): string => self::path($job, '/wait', $query);
         $record = $this->poll($path, ['complete', 'dead', 'discarded'], $timeoutMs, "job $job->id");
-        return $record['state'] === 'complete' ? $record['result'] ?? null : throw new JobFailed($record);
+        return match (true) {
+            $record['state'] !== 'complete' => throw new JobFailed($record),
+            ($record['reason'] ?? '') === 'result_not_stored' => throw new ResultNotStored($record),
+            default => $record['result'] ?? null,
+        };
     }
 
-    /**
-     * Returns the workflow's id. Submitting a stored id again changes nothing.
-     *
-     * @param Step|Steps|iterable<Step|Steps> $steps
-     */
     public function submitWorkflow(
         Step|Steps|iterable $steps,
         ?string $id = null,
@@ -103,16 +93,11 @@ final class Client
         return $this->request('POST', '/workflows', Json::encode($body))['id'];
     }
 
-    /** @return array<string, mixed> the workflow's status */
     public function getWorkflow(string $id): array
     {
         return $this->request('GET', self::workflowPath($id, ''));
     }
 
-    /**
-     * @return array<string, mixed> the status after success
-     * @throws WorkflowFailed|WaitTimeout
-     */
     public function waitWorkflow(string $id, int $timeoutMs = 60_000): array
     {
         $path = static fn (array $query): string => self::workflowPath($id, '/wait', $query);
@@ -120,11 +105,6 @@ final class Client
         return $status['state'] === 'succeeded' ? $status : throw new WorkflowFailed($status);
     }
 
-    /**
-     * Yields the matching steps, reading a page at a time.
-     *
-     * @return \Generator<int, array<string, mixed>>
-     */
     public function workflowSteps(
         string $id,
         ?string $name = null,
@@ -145,36 +125,71 @@ final class Client
         } while (($cursor = $page['next'] ?? null) !== null);
     }
 
-    /**
-     * Adds steps on behalf of the running step named $parent.
-     *
-     * @param Step|Steps|iterable<Step|Steps> $steps
-     */
     public function addSteps(string $id, string $parent, Step|Steps|iterable $steps): void
     {
         $body = ['parent' => $parent, 'steps' => (object) Steps::batch($steps)->byName()];
         $this->request('POST', self::workflowPath($id, '/steps'), Json::encode($body));
     }
 
-    /**
-     * Cancels a running workflow.
-     *
-     * @param bool $force also cancels always and failed steps
-     * @return array<string, mixed> the status
-     */
     public function cancelWorkflow(string $id, bool $force = false): array
     {
         return $this->request('POST', self::workflowPath($id, '/cancel'), Json::encode(['force' => $force]));
     }
 
-    /**
-     * Runs the failed and cancelled steps again.
-     *
-     * @return array<string, mixed> the status
-     */
     public function retryWorkflow(string $id): array
     {
         return $this->request('POST', self::workflowPath($id, '/retry'));
+    }
+
+    public function createSchedule(Schedule $schedule): array
+    {
+        $body = ['name' => $schedule->name] + $schedule->jsonSerialize();
+        return $this->request('POST', '/schedules', Json::encode($body));
+    }
+
+    public function saveSchedule(Schedule $schedule): array
+    {
+        return $this->request('PUT', self::schedulePath($schedule->name), Json::encode($schedule));
+    }
+
+    public function getSchedule(string $name): array
+    {
+        return $this->request('GET', self::schedulePath($name));
+    }
+
+    public function schedules(?string $process = null, ?string $type = null): \Generator
+    {
+        $query = ['process' => $process, 'type' => $type, 'limit' => 1000];
+        do {
+            $page = $this->request('GET', '/schedules?' . http_build_query($query, '', '&'));
+            if (isset($page['error'])) { // the page lacks the run-time schedules
+                throw new ApiError(502, ['detail' => $page['error']]);
+            }
+            foreach ($page['items'] as $status) {
+                yield $status;
+            }
+            $query['cursor'] = $page['next_cursor'] ?? null;
+        } while ($query['cursor'] !== null);
+    }
+
+    public function pauseSchedule(string $name): array
+    {
+        return $this->request('POST', self::schedulePath($name) . '/pause');
+    }
+
+    public function resumeSchedule(string $name): array
+    {
+        return $this->request('POST', self::schedulePath($name) . '/resume');
+    }
+
+    public function runSchedule(string $name): JobRef
+    {
+        return new JobRef($this->request('POST', self::schedulePath($name) . '/run')['job_id']);
+    }
+
+    public function deleteSchedule(string $name): void
+    {
+        $this->request('DELETE', self::schedulePath($name));
     }
 
     /**
@@ -211,6 +226,14 @@ final class Client
     private static function workflowPath(string $id, string $action, array $query = []): string
     {
         return '/workflows/' . rawurlencode($id) . "$action?" . http_build_query($query, '', '&');
+    }
+
+    private static function schedulePath(string $name): string
+    {
+        if (trim($name, '.') === '') {
+            throw new \InvalidArgumentException("\"$name\" is not the name of a schedule");
+        }
+        return '/schedules/' . rawurlencode($name);
     }
 
     /** @param array<string, int> $query */

@@ -9,10 +9,16 @@ final class Job
 {
     /** @var array<mixed> the JSON form of the steps that addSteps was given, by name */
     public array $addedSteps = [];
+    /** @var list<array{log?: string, progress?: array<string, mixed>}> in a unit test, the job's reports */
+    public array $reports = [];
+    /** @internal Why the worker must be replaced after this job. */
+    public ?string $retireReason = null;
 
     /**
      * @param array<mixed> $payload
      * @param array<string, mixed> $meta
+     * @param int $maxAttempts the limit in the job's envelope, or 0 if it has none
+     * @param array<string, string|int> $address names the job in messages to the host
      */
     public function __construct(
         public readonly array $payload,
@@ -21,6 +27,8 @@ final class Job
         public readonly array $meta = [],
         public readonly int $attempt = 1,
         private readonly ?Channel $channel = null,
+        public readonly int $maxAttempts = 0,
+        private readonly array $address = [],
     ) {
     }
 
@@ -28,13 +36,25 @@ final class Job
     public function progress(int $done, int $total, mixed $data = null): void
     {
         $progress = ['done' => $done, 'total' => $total] + ($data === null ? [] : ['data' => $data]);
-        $this->channel?->send(['jobId' => $this->id, 'progress' => Json::convert($progress)]);
+        $this->send(['progress' => Json::convert($progress)]);
     }
 
     /** Adds a line to the job's tracked log. */
     public function log(string $text): void
     {
-        $this->channel?->send(['jobId' => $this->id, 'log' => $text]);
+        $this->send(['log' => $text]);
+    }
+
+    /** Makes the host replace the worker after this job. */
+    public function retire(string $reason): void
+    {
+        $this->retireReason ??= $reason === '' ? 'no reason given' : $reason;
+    }
+
+    /** @internal Replies from inside the handler, for a process that is about to end. */
+    public function abandon(Outcome $outcome, string $reason): void
+    {
+        $this->send(Errors::outcomeReply($outcome) + ['retire' => $reason]);
     }
 
     /** Returns the id of the job's workflow, or '' if the job is not a step. */
@@ -52,10 +72,10 @@ final class Job
     /**
      * Returns the needed steps by name.
      *
-     * @param ?Client $client reads those that did not fit into the job; without one that is a Fail
+     * @param ?ClientInterface $client reads those that did not fit into the job; without one that is a Fail
      * @return array<array{state: string, result?: mixed, error?: string}>
      */
-    public function neededSteps(?Client $client = null): array
+    public function neededSteps(?ClientInterface $client = null): array
     {
         $steps = $this->meta['workflowNeeds'] ?? [];
         if (($cursor = $this->meta['workflowNeedsNext'] ?? '') !== '') {
@@ -70,9 +90,9 @@ final class Job
     /**
      * Returns the result of a step, or throws Fail if it has not succeeded.
      *
-     * @param ?Client $client reads a step that the job does not hold
+     * @param ?ClientInterface $client reads a step that the job does not hold
      */
-    public function stepResult(string $name, ?Client $client = null): mixed
+    public function stepResult(string $name, ?ClientInterface $client = null): mixed
     {
         $step = $this->meta['workflowNeeds'][$name]
             ?? $client?->workflowSteps($this->workflowId(), $name)->current()
@@ -98,5 +118,15 @@ final class Job
         foreach ($added as $name => $step) { // += would copy a typed property on each call
             $this->addedSteps[$name] = $step;
         }
+    }
+
+    /** @param non-empty-array<string, mixed> $message */
+    private function send(array $message): void
+    {
+        if ($this->channel === null) {
+            $this->reports[] = $message;
+            return;
+        }
+        $this->channel->send($this->address + $message);
     }
 }

@@ -7,12 +7,18 @@ namespace GoConsumer;
 /** A resident worker that runs one job at a time. A handler's return value is the job's result. */
 final class Worker
 {
-    /** @var array<string, callable(Job): mixed> */
-    private array $handlers = [];
-    /** @var array<string, string> regular expressions by pattern, longest text before the first * first */
-    private array $patterns = [];
-    /** @var array<class-string<\Throwable>, string> */
-    private array $statuses = [];
+    private readonly Routes $routes;
+    private readonly Errors $errors;
+    private readonly Runner $runner;
+    private readonly Session $session;
+
+    public function __construct()
+    {
+        $this->routes = new Routes();
+        $this->errors = new Errors();
+        $this->runner = new Runner($this->routes, $this->errors);
+        $this->session = new Session($this->runner);
+    }
 
     /**
      * Registers the handler for a job type, or a pattern with *.
@@ -21,14 +27,39 @@ final class Worker
      */
     public function handle(string $pattern, callable $handler): void
     {
-        if (isset($this->handlers[$pattern])) {
-            throw new \InvalidArgumentException("$pattern already has a handler");
-        }
-        $this->handlers[$pattern] = $handler;
-        if (str_contains($pattern, '*')) {
-            $this->patterns[$pattern] = '/^' . str_replace('\*', '.*', preg_quote($pattern, '/')) . '$/sD';
-            uksort($this->patterns, static fn (string $a, string $b): int => strpos($b, '*') <=> strpos($a, '*'));
-        }
+        $this->routes->add($pattern, $handler, bulk: false);
+    }
+
+    /**
+     * Registers a handler that takes a list of jobs. It may return a list with each job's result or exception.
+     * Any other value, and an exception that it throws, counts for every job. See also Split.
+     *
+     * @param callable(non-empty-list<Job>): mixed $handler
+     */
+    public function handleBulk(string $pattern, callable $handler): void
+    {
+        $this->routes->add($pattern, $handler, bulk: true);
+    }
+
+    /**
+     * Adds middleware, which calls $next() and returns its value. The first one added is the outermost.
+     * Around a bulk handler it runs once per call, with the first job.
+     *
+     * @param callable(Job $job, callable(): mixed $next): mixed $middleware
+     */
+    public function use(callable $middleware): void
+    {
+        array_unshift($this->runner->middleware, $middleware);
+    }
+
+    /**
+     * Adds a hook for the exceptions of handlers and middleware, except for an Outcome such as Retry.
+     *
+     * @param callable(\Throwable, Job): mixed $hook
+     */
+    public function onError(callable $hook): void
+    {
+        $this->errors->hooks[] = $hook;
     }
 
     /**
@@ -42,105 +73,50 @@ final class Worker
         if (!class_exists($error) && !interface_exists($error)) {
             throw new \InvalidArgumentException("class $error does not exist");
         }
-        $this->statuses[$error] ??= $outcome::STATUS;
+        $this->errors->statuses[$error] ??= $outcome::STATUS;
+    }
+
+    /** Makes the host replace this worker after the current job. */
+    public function retire(string $reason): void
+    {
+        $this->session->retireReason ??= $reason === '' ? 'no reason given' : $reason;
     }
 
     /** Runs jobs until the host stops the worker. */
     public function run(): void
     {
-        $channel = new Channel();
-        // The success path is inline, because each call is a measurable part of a short job.
-        while (($line = \fgets($channel->jobs)) !== false) {
-            try {
-                $in = Json::decode($line);
-            } catch (\JsonException $error) {
-                self::reject($line, $error, $channel);
-                continue;
-            }
-            $job = new Job($in['payload'], $in['jobId'], $in['jobType'], $in['meta'], $in['attempt'], $channel);
-            try {
-                $result = ($this->handlers[$job->type] ?? $this->find($job->type))($job);
-                $result = \is_object($result) ? self::await($result) : $result;
-            } catch (\Throwable $error) {
-                $channel->send(['jobId' => $job->id] + $this->errorReply($error));
-                continue;
-            }
-            $reply = ['jobId' => $job->id, 'status' => 'SUCCESS'];
-            try {
-                if ($result !== null) {
-                    $reply['result'] = \is_string($result) || \is_int($result) ? $result : Json::convert($result);
-                }
-                if ($job->addedSteps) {
-                    $reply['steps'] = (object) $job->addedSteps;
-                }
-                $channel->send($reply);
-            } catch (\Throwable $error) { // the work is done, so it must not run again
-                $channel->send(['jobId' => $job->id] + self::unencodableReply($job, $error));
-            }
-        }
+        $this->session->serve(new Channel());
     }
 
-    /** @return array<string, string> FAIL for a step, because later steps would miss its result */
-    private static function unencodableReply(Job $job, \Throwable $error): array
+    /** Runs one job without a host, for a unit test. */
+    public function runJob(Job $job): Result
     {
-        return $job->stepName() === ''
-            ? ['status' => 'SUCCESS', 'log' => "result dropped: {$error->getMessage()}"]
-            : ['status' => 'FAIL', 'error' => "encode result: {$error->getMessage()}"];
+        return $this->runJobs([$job])[0];
     }
 
-    /** Fails a job that is beyond the parser's limits. */
-    private static function reject(string $line, \JsonException $error, Channel $channel): void
+    /**
+     * Runs jobs as one bulk call without a host, for a unit test.
+     *
+     * @param array<Job> $jobs
+     * @return list<Result>
+     */
+    public function runJobs(array $jobs): array
     {
-        if (preg_match('/"jobId":("(?:[^"\\\\]++|\\\\.)*+")/', $line, $match)) {
-            $text = "decode job: {$error->getMessage()}";
-            $channel->send(['jobId' => Json::decode($match[1]), 'status' => 'FAIL', 'error' => $text]);
+        $jobs = array_values($jobs);
+        $results = [];
+        foreach ($this->runner->runAll($jobs, hostSplits: false) as $index => $reply) {
+            $job = $jobs[$index];
+            $reply = Runner::encodable($job, $reply);
+            $json = json_encode($reply['result'] ?? null, Json::FLAGS | JSON_INVALID_UTF8_SUBSTITUTE);
+            $results[] = new Result(
+                $reply['status'],
+                Json::decode($json),
+                $reply['error'] ?? $reply['log'] ?? '',
+                $reply['retryAfterMs'] ?? 0,
+                $this->session->retireReason ?? $job->retireReason,
+            );
         }
-    }
-
-    /** @return array<string, string|int> */
-    private function errorReply(\Throwable $error): array
-    {
-        if ($error instanceof Outcome) {
-            return ['status' => $error::STATUS, 'error' => $error->getMessage(), 'retryAfterMs' => $error->delayMs];
-        }
-        foreach ($this->statuses as $class => $status) {
-            if ($error instanceof $class) {
-                return ['status' => $status, 'error' => self::describe($error)];
-            }
-        }
-        return ['status' => Retry::STATUS, 'error' => self::describe($error)];
-    }
-
-    private function find(string $type): callable
-    {
-        foreach ($this->patterns as $pattern => $regexp) {
-            if (preg_match($regexp, $type)) {
-                return $this->handlers[$pattern];
-            }
-        }
-        throw new Fail("the worker has no handler for job type $type");
-    }
-
-    /** Finishes the work behind a future, promise or generator. */
-    private static function await(object $result): mixed
-    {
-        return match (true) {
-            $result instanceof \Generator => iterator_to_array($result),
-            method_exists($result, 'await') => $result->await(),
-            !method_exists($result, 'then') => $result,
-            method_exists($result, 'wait') => $result->wait(),
-            default => throw new \LogicException('the handler returned a promise without wait(): await it there'),
-        };
-    }
-
-    /** Returns the stack of an exception and its causes, without arguments, which may be secrets. */
-    private static function describe(\Throwable $error): string
-    {
-        $text = get_debug_type($error) . ": {$error->getMessage()}\n    at {$error->getFile()}:{$error->getLine()}";
-        foreach ($error->getTrace() as $frame) {
-            $text .= sprintf("\n    at %s:%d %s()", $frame['file'] ?? '?', $frame['line'] ?? 0, $frame['function']);
-        }
-        $cause = $error->getPrevious();
-        return $cause ? "$text\nCaused by: " . self::describe($cause) : $text;
+        $this->session->retireReason = null;
+        return $results;
     }
 }

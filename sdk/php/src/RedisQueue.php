@@ -1,0 +1,166 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer;
+
+/** Pushes jobs to a queue through the application's own Redis client. It needs no running host. */
+final class RedisQueue implements Publisher
+{
+    /** These members take effect in the state store at the time of publishing. */
+    private const UNSUPPORTED_META = [
+        'uniqueKey', 'uniqueForMs', 'uniqueUntil', 'debounceKey', 'debounceMs', 'debounceMaxMs',
+    ];
+
+    /**
+     * KEYS: delay set, wake-up list. ARGV: pairs of job and delay. Trailing spaces keep identical jobs apart,
+     * and a job that is due first wakes a worker.
+     */
+    private const SCHEDULE = <<<'LUA'
+        local time = redis.call('TIME')
+        local now = time[1] * 1000 + math.ceil(time[2] / 1000)
+        for at = 1, #ARGV, 2 do
+            local job, due = ARGV[at], now + ARGV[at + 1]
+            while redis.call('ZADD', KEYS[1], 'NX', due, job) == 0 do
+                job = job .. ' '
+            end
+            if redis.pcall('ZRANK', KEYS[1], job) == 0 then
+                redis.pcall('DEL', KEYS[2])
+                redis.pcall('LPUSH', KEYS[2], due)
+                redis.pcall('PEXPIRE', KEYS[2], 60000)
+            end
+        end
+        return 1
+        LUA;
+
+    private readonly RedisCommands $redis;
+    private readonly string $queueInKey;
+
+    /**
+     * The arguments after $queue repeat the settings of the queue's process.
+     *
+     * @param object $client a Redis or RedisCluster of phpredis, or a Predis\Client; its key prefix is not used
+     * @param ?string $process the process's name; the default is the queue's
+     * @param bool $priorities whether the process has priority: levels
+     * @param 'hashtag'|'plain' $keyStyle
+     */
+    public function __construct(
+        object $client,
+        private readonly string $queue,
+        private readonly ?string $process = null,
+        private readonly bool $priorities = false,
+        private readonly string $prefix = 'dq',
+        string $keyStyle = 'hashtag',
+    ) {
+        if (!preg_match('/^\P{Cc}{1,1000}$/uD', $queue)) {
+            throw new \InvalidArgumentException('a queue name has 1 to 1,000 characters and no control characters');
+        }
+        $this->redis = new RedisCommands($client);
+        $this->queueInKey = match ($keyStyle) {
+            'hashtag' => '{' . $queue . '}',
+            'plain' => $queue,
+            default => throw new \InvalidArgumentException("keyStyle must be hashtag or plain, not $keyStyle"),
+        };
+    }
+
+    /** @throws ApiError with status 0 if Redis did not confirm the job, which may then be stored or not */
+    public function publish(NewJob $job): JobRef
+    {
+        $result = $this->store([$this->envelope($job)])[0];
+        return $result instanceof ApiError ? throw $result : $result;
+    }
+
+    public function publishBatch(iterable $jobs): array
+    {
+        $envelopes = [];
+        foreach ($jobs as $job) {
+            $envelopes[] = $this->envelope($job);
+        }
+        $results = $this->store($envelopes);
+        foreach ($results as $result) {
+            if ($result instanceof ApiError) {
+                throw new BatchError($results);
+            }
+        }
+        return $results;
+    }
+
+    /** @internal Returns a key of the queue, such as that of the ready list for 'ready'. */
+    public function key(string $part): string
+    {
+        return "$this->prefix:$part:$this->queueInKey";
+    }
+
+    private function envelope(NewJob $job): Envelope
+    {
+        $process = $this->process ?? $this->queue;
+        if ($job->process !== null && $job->process !== $process) {
+            throw new \InvalidArgumentException("this RedisQueue publishes to process $process, not $job->process");
+        }
+        foreach (self::UNSUPPORTED_META as $key) {
+            if (isset($job->meta[$key])) {
+                throw new \InvalidArgumentException("RedisQueue cannot honour meta.$key: use Client or Outbox");
+            }
+        }
+        $envelope = new Envelope($job, setDueAt: true);
+        if ($envelope->priority !== 'normal' && !$this->priorities) {
+            throw new \InvalidArgumentException(
+                "priority $envelope->priority needs priority: levels in the process and priorities: true in RedisQueue",
+            );
+        }
+        return $envelope;
+    }
+
+    /**
+     * After an error the remaining jobs are not sent, which keeps their order.
+     *
+     * @param list<Envelope> $envelopes
+     * @return list<JobRef|ApiError>
+     */
+    private function store(array $envelopes): array
+    {
+        $byKey = [];
+        foreach ($envelopes as $index => $envelope) {
+            $byKey[$this->keyOf($envelope)][$index] = $envelope;
+        }
+        $results = [];
+        try {
+            foreach ($byKey as $key => $group) {
+                foreach (Chunks::of($group) as $chunk) {
+                    $this->redis->call($key, $this->command($key, $chunk));
+                    $results += array_map(fn (Envelope $e): JobRef => new JobRef($e->id, $this->process), $chunk);
+                }
+            }
+        } catch (\Exception $cause) {
+            $error = new ApiError(0, ['detail' => "publish to queue $this->queue: {$cause->getMessage()}"], $cause);
+            $results += array_fill(0, count($envelopes), $error);
+        }
+        ksort($results);
+        return $results;
+    }
+
+    private function keyOf(Envelope $envelope): string
+    {
+        return match (true) {
+            $envelope->delayMs > 0 => $this->key('delay'),
+            $envelope->priority === 'normal' => $this->key('ready'),
+            default => $this->key('ready') . ":$envelope->priority",
+        };
+    }
+
+    /**
+     * @param array<Envelope> $chunk
+     * @return list<string|int>
+     */
+    private function command(string $key, array $chunk): array
+    {
+        if ($key !== $this->key('delay')) {
+            return ['LPUSH', $key, ...array_column($chunk, 'json')];
+        }
+        $command = ['EVAL', self::SCHEDULE, 2, $key, $this->key('bell')];
+        foreach ($chunk as $envelope) {
+            array_push($command, $envelope->json, $envelope->delayMs);
+        }
+        return $command;
+    }
+}

@@ -1,0 +1,121 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer;
+
+/** @internal Reads the host's calls and sends the replies. */
+final class Session
+{
+    /** Why the worker must be replaced. It goes out with the next reply. */
+    public ?string $retireReason = null;
+
+    public function __construct(private readonly Runner $runner)
+    {
+    }
+
+    /** Returns when the host closes the input. */
+    public function serve(Channel $channel): void
+    {
+        $numbered = $channel->protocol === 3;
+        while (($line = \fgets($channel->calls)) !== false) {
+            try {
+                $call = Json::decode($line);
+            } catch (\JsonException $error) {
+                self::reject($line, $error, $channel);
+                continue;
+            }
+            if (!$numbered) {
+                $this->serveJob($call, ['jobId' => $call['jobId']], $channel);
+            } elseif (isset($call['job'])) {
+                $this->serveJob($call['job'], ['run' => $call['run']], $channel);
+            } elseif (isset($call['jobs'])) {
+                $this->serveBulk($call['jobs'], ['run' => $call['run']], $channel);
+            }
+            if ($this->retireReason !== null && !$numbered) {
+                return; // a host with protocol 2 replaces only a worker that has exited
+            }
+        }
+    }
+
+    /**
+     * @param array<string, mixed> $envelope
+     * @param array<string, string|int> $address names the call in a message
+     */
+    private function serveJob(array $envelope, array $address, Channel $channel): void
+    {
+        $job = self::job($envelope, $address, $channel);
+        $reply = $this->runner->run($job);
+        if ($reply['status'] === Unregistered::STATUS && $channel->protocol === 2) {
+            $reply['status'] = Fail::STATUS;
+        }
+        $this->retireReason ??= $job->retireReason;
+        if ($this->retireReason !== null) {
+            $address['retire'] = $this->retireReason;
+        }
+        $sent = $channel->sendExact($address + $reply);
+        if (!$sent) {
+            $channel->send($address + Runner::encodable($job, $reply));
+        }
+    }
+
+    /**
+     * @param list<array<string, mixed>> $envelopes
+     * @param array<string, string|int> $address
+     */
+    private function serveBulk(array $envelopes, array $address, Channel $channel): void
+    {
+        $jobs = [];
+        foreach ($envelopes as $index => $envelope) {
+            $jobs[] = self::job($envelope, $address + ['index' => $index], $channel);
+        }
+        try {
+            $reply = ['results' => $this->runner->runAll($jobs, hostSplits: true)];
+        } catch (Split $split) {
+            $reply = ['status' => Retry::STATUS, 'error' => Errors::describe($split->cause), 'split' => true];
+        }
+        foreach ($jobs as $job) {
+            $this->retireReason ??= $job->retireReason;
+        }
+        if ($this->retireReason !== null) {
+            $address['retire'] = $this->retireReason;
+        }
+        $sent = $channel->sendExact($address + $reply);
+        if ($sent) {
+            return;
+        }
+        if (isset($reply['results'])) {
+            $reply['results'] = array_map(Runner::encodable(...), $jobs, $reply['results']);
+        }
+        $channel->send($address + $reply);
+    }
+
+    /**
+     * @param array<string, mixed> $in the envelope
+     * @param array<string, string|int> $address
+     */
+    private static function job(array $in, array $address, Channel $channel): Job
+    {
+        return new Job(
+            $in['payload'],
+            $in['jobId'],
+            $in['jobType'],
+            $in['meta'],
+            $in['attempt'],
+            $channel,
+            $in['maxAttempts'] ?? 0,
+            $address,
+        );
+    }
+
+    /** Fails a job that is beyond the parser's limits. A bulk call is split until that job is alone. */
+    private static function reject(string $line, \JsonException $error, Channel $channel): void
+    {
+        $reply = ['status' => Fail::STATUS, 'error' => "decode job: {$error->getMessage()}"];
+        if ($channel->protocol === 3 && preg_match('/^\s*\{"run":(\d+),"job(s?)"/', $line, $match)) {
+            $channel->send(['run' => (int) $match[1]] + $reply + ($match[2] ? ['split' => true] : []));
+        } elseif (preg_match('/"jobId":("(?:[^"\\\\]++|\\\\.)*+")/', $line, $match)) {
+            $channel->send(['jobId' => Json::decode($match[1])] + $reply);
+        }
+    }
+}
