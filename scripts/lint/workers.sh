@@ -27,8 +27,9 @@ export PATH=$tools/python/bin:$tools/node_modules/.bin:$PATH PYTHONPATH=$tools/p
 sources=(sdk examples/workers internal/scaffold/files integration/workers/testdata)
 
 # Debian packages no PHP type checker. strict_types enforces the declared types in the tests.
-find "${sources[@]}" -name '*.php' -print0 | xargs -0 -n1 php -l >/dev/null
-phpcs --standard=PSR12 --extensions=php "${sources[@]}"
+php_sources=("${sources[@]}" integration/frameworks/testdata/laravel)
+find "${php_sources[@]}" -name '*.php' -print0 | xargs -0 -n1 php -l >/dev/null
+phpcs --standard=PSR12 --extensions=php "${php_sources[@]}"
 
 # The RabbitMQ test producers are single-file scripts, and their libraries ship no types.
 producers=transport/amqp/testdata/producers

@@ -1,0 +1,260 @@
+package frameworks
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
+)
+
+// laravel is a site whose jobs write notes on what they do.
+type laravel struct{ *Site }
+
+// eachLaravelDriver installs the application once per queue connection. QUEUE_CONNECTION is its only setting.
+func eachLaravelDriver(t *testing.T, test func(t *testing.T, site laravel, connection string)) {
+	testenv.Full(t)
+	t.Parallel()
+	err := exec.CommandContext(t.Context(), "php", "-r", `require "Illuminate/autoload.php";`).Run()
+	if err != nil {
+		testserver.Missing(t, "php-frameworks", "Laravel is not installed: run scripts/brokers.sh php-frameworks")
+	}
+	for _, connection := range []string{"consumer", "consumer-outbox"} {
+		t.Run(connection, func(t *testing.T) {
+			t.Parallel()
+			site := NewSite(t, App{
+				Testdata: "testdata/laravel",
+				Install:  func(s *Site) { installLaravel(s, connection) },
+				Web:      []string{"php", "-q", "-S", "127.0.0.1:$PORT", "public/index.php"},
+				Worker:   `{command: [php, artisan, "consumer:work"], count: 2}`,
+				Handler:  "app/Jobs/CloseOrder.php",
+			})
+			test(t, laravel{site}, connection)
+		})
+	}
+}
+
+func installLaravel(s *Site, connection string) {
+	for _, dir := range []string{"bootstrap/cache", "storage/framework"} {
+		s.must(os.MkdirAll(filepath.Join(s.Dir, dir), 0o700))
+	}
+	schema, err := os.ReadFile(filepath.Join(s.Dir, "schema.sql"))
+	s.must(err)
+	s.DB.Exec(string(schema))
+	s.Env = append(s.Env, "QUEUE_CONNECTION="+connection)
+	s.Run("composer", "config", "repositories.consumer", fmt.Sprintf(`{"type":"path","url":%q,"options":{"symlink":false}}`, s.Library("php")))
+	s.Run("composer", "require", "--no-interaction", "--no-audit", "goconsumer/consumer")
+	s.t.Log(s.Run("php", "artisan", "--version"))
+}
+
+func TestLaravelAcceptance(t *testing.T) {
+	eachLaravelDriver(t, func(_ *testing.T, site laravel, _ string) { site.Accept() })
+}
+
+// start runs a host with the processes app and default. Its retry policy allows three attempts, an hour apart, so
+// that any other number or delay is Laravel's.
+func (l laravel) start() *e2e.Program {
+	l.Lab.Edit("processes:\n", "processes:\n  default: {transport: redis, queue: default, retry: {max_attempts: 3, base_delay: 1h}}\n")
+	l.StartWeb()
+	return l.StartHost()
+}
+
+// on returns the site for a subtest.
+func (l laravel) on(t *testing.T) laravel {
+	site := *l.Site
+	site.t = t
+	return laravel{&site}
+}
+
+func (l laravel) dispatch(subject, script, properties string) {
+	l.Post(fmt.Sprintf("/scripted/%s/%s?properties=%s", subject, script, url.QueryEscape("{"+properties+"}")))
+}
+
+func (l laravel) notes(subject string) []string {
+	return l.DB.Column("SELECT note FROM notes WHERE subject = '" + subject + "' ORDER BY id")
+}
+
+// expect waits for the notes, and checks that they are all once the queue is empty.
+func (l laravel) expect(subject string, want ...string) {
+	l.t.Helper()
+	e2e.Eventually(l.t, Patience, fmt.Sprintf("%s has the notes %q", subject, want), func() bool {
+		return len(l.notes(subject)) >= len(want)
+	})
+	l.awaitIdle()
+	got := l.notes(subject)
+	if !slices.Equal(got, want) {
+		l.t.Errorf("%s: got %q\nwant %q", subject, got, want)
+	}
+}
+
+func (l laravel) awaitIdle() {
+	e2e.Eventually(l.t, Patience, "no job is left", func() bool {
+		return l.DB.IsEmpty("consumer_outbox") && l.Lab.Contents("default").Waiting() == 0
+	})
+}
+
+// expectGap checks the least time between the nth note and the next one, counting from 0.
+func (l laravel) expectGap(subject string, n int, least time.Duration) {
+	l.t.Helper()
+	gaps := l.DB.Column("SELECT coalesce(extract(epoch FROM lead(at) OVER (ORDER BY id) - at), 0) FROM notes WHERE subject = '" + subject + "' ORDER BY id")
+	seconds, err := strconv.ParseFloat(gaps[n], 64)
+	l.must(err)
+	if seconds < least.Seconds() {
+		l.t.Errorf("%s: %.3f s after note %d, want at least %s", subject, seconds, n, least)
+	}
+}
+
+func TestLaravelJobsRunUnchanged(t *testing.T) {
+	const outOfStock, overLimit = "failed: out of stock", "failed: over the limit"
+	eachLaravelDriver(t, func(t *testing.T, site laravel, connection string) {
+		site.start()
+		for _, c := range []struct {
+			name, script, properties string
+			want                     []string
+		}{
+			{"OneTryByDefault", "throw", ``, []string{"1 throw", outOfStock}},
+			{"TriesEndInFailed", "throw", `"tries":2`, []string{"1 throw", "2 throw", outOfStock}},
+			{"MoreTriesThanTheProcessAllows", "throw", `"tries":7`, []string{"1 throw", "2 throw", "3 throw", "4 throw", "5 throw", "6 throw", "7 throw", outOfStock}},
+			{"ReleaseUsesATry", "release", `"tries":2`, []string{"1 release", "2 release", overLimit}},
+			{"FailEndsTheJobAtOnce", "fail", `"tries":5`, []string{"1 fail", "failed: no such order"}},
+			{"MaxExceptions", "throw,release,throw", `"tries":9,"maxExceptions":2`, []string{"1 throw", "2 release", "3 throw", outOfStock}},
+			{"RetryUntilReplacesTries", "throw,release,succeed", `"retryUntil":4000000000`, []string{"1 throw", "2 release", "3 succeed"}},
+			{"RetryUntilHasPassed", "succeed", `"retryUntil":1000000000`, []string{overLimit}},
+			{"TimeoutIsRetriedAndThenFails", "hang", `"timeout":3,"tries":2`, []string{"1 hang", "2 hang", overLimit}},
+			{"FailOnTimeout", "hang", `"timeout":3,"tries":2,"failOnTimeout":true`, []string{"1 hang", overLimit}},
+			{"OnQueue", "queue", `"queue":"app"`, []string{"1 queue", "app"}},
+		} {
+			t.Run(c.name, func(t *testing.T) {
+				site.on(t).dispatch(c.name, c.script, c.properties)
+				site.on(t).expect(c.name, c.want...)
+			})
+		}
+		for _, c := range []struct {
+			name, path string
+			want       []string
+		}{
+			{"AfterCommit", "/transaction/%s/commit?afterCommit", []string{"end of the transaction", "1 succeed"}},
+			{"AfterCommitWithARollback", "/transaction/%s/rollBack?afterCommit", nil},
+			{"Chain", "/chain/%s/second", []string{"1 first", "1 second", "1 third"}},
+			{"BrokenChain", "/chain/%s/throw", []string{"1 first", "1 throw", "caught", outOfStock}},
+			{"Batch", "/batch/%s", []string{"1 succeed", "1 succeed", "then"}},
+			{"UniqueJob", "/unique/%s", []string{"1 succeed"}},
+			{"UniqueJobAfterTheFirstHasRun", "/unique/%s", []string{"1 succeed"}},
+			{"QueuedMail", "/mail/%s", []string{"sent by cli"}},
+			{"QueuedListener", "/listener/%s", []string{"heard by cli"}},
+			{"QueuedClosure", "/closure/%s", []string{"called by cli"}},
+		} {
+			t.Run(c.name, func(t *testing.T) {
+				site.on(t).Post(fmt.Sprintf(c.path, c.name))
+				site.on(t).expect(c.name, c.want...)
+			})
+		}
+		t.Run("DelayBackoffAndRelease", func(t *testing.T) {
+			site := site.on(t)
+			site.DB.Exec("INSERT INTO notes (subject, note) VALUES ('delays', 'dispatched')")
+			site.dispatch("delays", "throw,throw,wait,succeed", `"delay":1,"tries":4,"backoff":[1,2]`)
+			site.expect("delays", "dispatched", "1 throw", "2 throw", "3 wait", "4 succeed")
+			for n, seconds := range []time.Duration{1, 1, 2, 2} {
+				site.expectGap("delays", n, seconds*time.Second)
+			}
+		})
+		t.Run("OnlyTheOutboxJoinsTheTransaction", func(t *testing.T) {
+			site := site.on(t)
+			site.Post("/transaction/joined/rollBack")
+			site.expect("joined", map[string][]string{"consumer": {"1 succeed"}}[connection]...)
+		})
+	})
+}
+
+func TestLaravelCommandsKeepWorking(t *testing.T) {
+	eachLaravelDriver(t, func(t *testing.T, site laravel, connection string) {
+		site.start()
+		t.Run("FailedJobIsDebuggedReplayedAndRetried", func(t *testing.T) {
+			site := site.on(t)
+			once := []string{"1 throw", "failed: out of stock"}
+			site.dispatch("failing", "throw", `"timeout":600`)
+			site.expect("failing", once...)
+			dead := site.Lab.Broker.DeadLetters(t, "default")[0]
+			for _, want := range []string{"RuntimeException: out of stock", `"jobType":"App\\Jobs\\Scripted"`, `"timeoutMs":610000`} {
+				if !strings.Contains(dead.Err+dead.Body, want) {
+					t.Errorf("the dead letter lacks %s: %+v", want, dead)
+				}
+			}
+
+			site.Lab.Start(e2e.Stock, site.Env, "debug", "--process=default", "--dead-letter="+dead.ID).Wait(Patience)
+			site.expect("failing", slices.Repeat(once, 2)...)
+			site.Lab.Run(e2e.Stock, "dlq", "replay", "--process=default", "--id="+dead.ID)
+			site.expect("failing", slices.Repeat(once, 3)...)
+			site.Run("php", "artisan", "queue:retry", dead.ID)
+			site.expect("failing", slices.Repeat(once, 4)...)
+			// The first run, the replay and the retry have each written a row and removed the previous one.
+			rows := site.DB.Column("SELECT concat_ws(' ', id, uuid, connection, queue) FROM failed_jobs")
+			if !slices.Equal(rows, []string{"3 " + dead.ID + " " + connection + " default"}) {
+				t.Errorf("failed_jobs has %q", rows)
+			}
+		})
+		t.Run("QueueRestartReplacesWorkersAndUsesNoTry", func(t *testing.T) {
+			site := site.on(t)
+			run := func(subject string) (pids []string) {
+				for range 4 {
+					site.dispatch(subject, "pid", ``)
+				}
+				site.expect(subject, slices.Repeat([]string{"1 pid"}, 4)...)
+				return site.notes(subject + " pid")
+			}
+			before := run("before")
+			site.Run("php", "artisan", "queue:restart")
+			after := run("after")
+			if slices.ContainsFunc(after, func(pid string) bool { return slices.Contains(before, pid) }) {
+				t.Errorf("the workers were %s and are %s", before, after)
+			}
+		})
+		t.Run("MaintenanceModeHoldsJobsAndUsesNoTry", func(t *testing.T) {
+			site := site.on(t)
+			site.Run("php", "artisan", "down")
+			site.dispatch("held", "succeed", ``)
+			e2e.Eventually(t, Patience, "the job is deferred", func() bool { return len(site.Lab.Contents("default").Delayed) == 1 })
+			site.DB.Exec("INSERT INTO notes (subject, note) VALUES ('held', 'up')")
+			site.Run("php", "artisan", "up")
+			site.expect("held", "up", "1 succeed")
+		})
+		t.Run("ClassOfANewerReleaseIsUnregistered", func(t *testing.T) {
+			id := site.on(t).Post("/newer")
+			e2e.Eventually(t, Patience, "the job is dead as unregistered", func() bool {
+				return slices.ContainsFunc(site.Lab.Broker.DeadLetters(t, "default"), func(d e2e.DeadLetter) bool {
+					return d.ID == id && d.Reason == "unregistered"
+				})
+			})
+		})
+		t.Run("CrashUsesATry", func(t *testing.T) {
+			site := site.on(t)
+			site.dispatch("crash", "exit", `"queue":"app"`)
+			site.expect("crash", "1 exit", "failed: over the limit")
+		})
+		t.Run("InvalidOptionIsNamed", func(t *testing.T) {
+			output, err := site.command("php", "artisan", "consumer:work", "--tries=many").CombinedOutput()
+			if err == nil || !strings.Contains(string(output), "--tries must be a whole number") {
+				t.Errorf("%v: %s", err, output)
+			}
+		})
+		if connection == "consumer" {
+			t.Run("QueueSize", func(t *testing.T) {
+				site := site.on(t)
+				site.dispatch("waiting", "succeed", `"delay":3600`)
+				sizes := site.Post("/sizes")
+				if sizes != "[1,0,1]" {
+					t.Errorf("size, pending and delayed are %s", sizes)
+				}
+			})
+		}
+	})
+}

@@ -1,0 +1,64 @@
+<?php
+
+declare(strict_types=1);
+
+namespace App\Jobs;
+
+use App\Notes;
+use Illuminate\Bus\Batchable;
+use Illuminate\Bus\Queueable;
+use Illuminate\Contracts\Queue\ShouldQueue;
+use Illuminate\Foundation\Bus\Dispatchable;
+use Illuminate\Queue\InteractsWithQueue;
+
+/** Takes one action of its script per attempt, and repeats the last. */
+class Scripted implements ShouldQueue
+{
+    use Batchable;
+    use Dispatchable;
+    use InteractsWithQueue;
+    use Queueable;
+
+    public ?int $tries = null;
+    public ?int $timeout = null;
+    public ?int $maxExceptions = null;
+    /** @var list<int>|null */
+    public ?array $backoff = null;
+    public ?int $retryUntil = null;
+    public bool $failOnTimeout = false;
+
+    /**
+     * @param list<string> $script
+     * @param array<string, mixed> $properties
+     */
+    public function __construct(protected string $subject, private array $script = ['succeed'], array $properties = [])
+    {
+        foreach ($properties as $name => $value) {
+            $this->$name = $value;
+        }
+    }
+
+    public function handle(): void
+    {
+        $action = $this->script[$this->attempts() - 1] ?? last($this->script);
+        Notes::add($this->subject, "{$this->attempts()} $action");
+        match ($action) {
+            'throw' => throw new \RuntimeException('out of stock'),
+            'release' => $this->release(),
+            'wait' => $this->release(2),
+            'fail' => $this->fail(new \DomainException('no such order')),
+            'hang' => sleep(600),
+            'exit' => exit(1),
+            'pid' => Notes::add("$this->subject pid", (string) getmypid()),
+            'queue' => Notes::add($this->subject, $this->job->getQueue()),
+            default => null,
+        };
+    }
+
+    public function failed(?\Throwable $error): void
+    {
+        // Laravel 10 added a subclass for timeouts.
+        $overLimit = $error instanceof \Illuminate\Queue\MaxAttemptsExceededException;
+        Notes::add($this->subject, 'failed: ' . ($overLimit ? 'over the limit' : $error->getMessage()));
+    }
+}

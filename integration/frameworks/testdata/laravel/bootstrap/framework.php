@@ -1,0 +1,6 @@
+<?php
+
+declare(strict_types=1);
+
+// Laravel comes from PHP's include path, where Debian installs it.
+require_once 'Illuminate/autoload.php';

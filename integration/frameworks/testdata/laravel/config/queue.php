@@ -1,0 +1,10 @@
+<?php
+
+declare(strict_types=1);
+
+return [
+    'default' => env('QUEUE_CONNECTION', 'sync'),
+    'connections' => ['sync' => ['driver' => 'sync']],
+    'batching' => ['database' => 'pgsql', 'table' => 'job_batches'],
+    'failed' => ['driver' => 'database-uuids', 'database' => 'pgsql', 'table' => 'failed_jobs'],
+];

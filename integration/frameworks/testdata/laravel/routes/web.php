@@ -1,0 +1,71 @@
+<?php
+
+declare(strict_types=1);
+
+use App\Jobs\{CloseOrder, Scripted, UniqueAndEncrypted};
+use App\{Notes, Receipt};
+use Illuminate\Support\Facades\{Bus, DB, Mail, Queue, Route};
+
+Route::get('/up', static fn (): string => 'up');
+
+Route::post('/orders/{id}', static function (string $id): void {
+    CloseOrder::dispatch((int) $id)->onQueue('app');
+});
+
+Route::post('/scripted/{subject}/{script}', static function (string $subject, string $script): void {
+    Scripted::dispatch($subject, explode(',', $script), json_decode(request('properties', '{}'), true));
+});
+
+Route::post('/transaction/{subject}/{end}', static function (string $subject, string $end): void {
+    DB::beginTransaction();
+    Scripted::dispatch($subject, properties: ['afterCommit' => request()->has('afterCommit')]);
+    usleep(300_000); // time for a job that was published too early
+    Notes::add($subject, 'end of the transaction');
+    DB::$end();
+});
+
+Route::post('/chain/{subject}/{second}', static function (string $subject, string $second): void {
+    $jobs = [new Scripted($subject, ['first']), new Scripted($subject, [$second]), new Scripted($subject, ['third'])];
+    Bus::chain($jobs)
+        ->catch(static function () use ($subject): void {
+            Notes::add($subject, 'caught');
+        })
+        ->dispatch();
+});
+
+Route::post('/batch/{subject}', static function (string $subject): void {
+    Bus::batch([new Scripted($subject), new Scripted($subject)])
+        ->then(static function () use ($subject): void {
+            Notes::add($subject, 'then');
+        })
+        ->dispatch();
+});
+
+Route::post('/unique/{subject}', static function (string $subject): void {
+    // Both are dispatched before the first can run.
+    DB::transaction(static function () use ($subject): void {
+        UniqueAndEncrypted::dispatch($subject)->afterCommit();
+        UniqueAndEncrypted::dispatch($subject)->afterCommit();
+    });
+});
+
+Route::post('/mail/{subject}', static function (string $subject): void {
+    Mail::to('customer@example.com')->send((new Receipt())->subject($subject));
+});
+
+Route::post('/listener/{subject}', static function (string $subject): void {
+    event('order.paid', [$subject]);
+});
+
+Route::post('/closure/{subject}', static function (string $subject): void {
+    dispatch(static function () use ($subject): void {
+        Notes::add($subject, 'called by ' . PHP_SAPI);
+    });
+});
+
+Route::post('/newer', static function (): string {
+    $payload = ['job' => 'Illuminate\Queue\CallQueuedHandler@call', 'data' => ['commandName' => 'App\Jobs\Newer']];
+    return Queue::pushRaw(json_encode($payload));
+});
+
+Route::post('/sizes', static fn (): array => [Queue::size(), Queue::pendingSize(), Queue::delayedSize()]);

@@ -1,0 +1,17 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer\Laravel;
+
+use Illuminate\Queue\Connectors\ConnectorInterface;
+
+/** @internal Creates the queue of a connection in config/queue.php. */
+final class Connector implements ConnectorInterface
+{
+    /** @param array<string, mixed> $config */
+    public function connect(array $config): Queue
+    {
+        return $config['driver'] === 'consumer-outbox' ? new OutboxQueue($config) : new RedisQueue($config);
+    }
+}

@@ -1,0 +1,110 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer\Laravel;
+
+use GoConsumer\NewJob;
+use Illuminate\Contracts\Queue\Queue as QueueContract;
+use Illuminate\Queue\InvalidPayloadException;
+
+/**
+ * Publishes Laravel's jobs. The payload is Laravel's own, and the job type is its display name.
+ * Parameters have no types where Laravel's contract has none.
+ */
+abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
+{
+    /** The host's time limit is longer than the job's, so that Laravel handles a timeout first. */
+    private const TIMEOUT_MARGIN_S = 10;
+    /** Stands for $timeout = 0, which means no limit. */
+    private const YEAR_S = 365 * 24 * 3600;
+
+    /** @param array<string, mixed> $settings of the connection */
+    public function __construct(protected readonly array $settings)
+    {
+        $this->dispatchAfterCommit = $settings['after_commit'] ?? false;
+    }
+
+    abstract protected function publish(NewJob $job): void;
+
+    /** @internal Rolls back a transaction that a failed job has left open, if it would hold the next publish. */
+    public function abandonTransaction(): void
+    {
+    }
+
+    public function push($job, $data = '', $queue = null): mixed
+    {
+        $payload = $this->createPayload($job, $this->queueName($queue), $data);
+        return $this->enqueueUsing($job, $payload, $queue, null, fn (string $payload): string
+            => $this->pushRaw($payload, $queue));
+    }
+
+    public function later($delay, $job, $data = '', $queue = null): mixed
+    {
+        $payload = $this->createPayload($job, $this->queueName($queue), $data, $delay);
+        return $this->enqueueUsing($job, $payload, $queue, $delay, fn (string $payload): string
+            => $this->pushRaw($payload, $queue, ['delay' => $delay]));
+    }
+
+    public function bulk($jobs, $data = '', $queue = null): void
+    {
+        foreach ((array) $jobs as $job) {
+            if (isset($job->delay)) {
+                $this->later($job->delay, $job, $data, $queue);
+            } else {
+                $this->push($job, $data, $queue);
+            }
+        }
+    }
+
+    /**
+     * Returns the job's id, which is Laravel's uuid for a job that has made no attempts.
+     *
+     * @param array{delay?: \DateTimeInterface|\DateInterval|int, attempts?: int} $options
+     */
+    public function pushRaw($payload, $queue = null, array $options = []): string
+    {
+        $members = json_decode($payload, true);
+        if (!is_string($members['job'] ?? null)) {
+            throw new InvalidPayloadException('a raw payload must be a JSON object with the member "job"');
+        }
+        $queue = $this->queueName($queue);
+        $attempts = $options['attempts'] ?? 0;
+        $id = ($members['uuid'] ?? bin2hex(random_bytes(16))) . ($attempts > 0 ? "_$attempts" : '');
+        $meta = ['laravelConnection' => $this->getConnectionName(), 'laravelQueue' => $queue];
+        if ($attempts > 0) {
+            $meta['laravelAttempts'] = $attempts;
+        }
+        if (isset($members['timeout'])) {
+            $seconds = $members['timeout'] > 0 ? (int) $members['timeout'] : self::YEAR_S;
+            $meta['timeoutMs'] = ($seconds + self::TIMEOUT_MARGIN_S) * 1000;
+        }
+        $this->publish(new NewJob(
+            type: (string) ($members['displayName'] ?? '') ?: $members['job'],
+            payload: $members,
+            process: $queue,
+            id: $id,
+            meta: $meta,
+            delayMs: max($this->secondsUntil($options['delay'] ?? 0), 0) * 1000,
+        ));
+        return $id;
+    }
+
+    public function pop($queue = null): never
+    {
+        throw new \LogicException(
+            "the jobs of the connection {$this->getConnectionName()} come from a host: "
+            . 'use `consumer run` with the worker `php artisan consumer:work` in place of queue:work',
+        );
+    }
+
+    protected function queueName(mixed $queue): string
+    {
+        $name = match (true) {
+            $queue instanceof \BackedEnum => $queue->value,
+            $queue instanceof \UnitEnum => $queue->name,
+            default => $queue,
+        };
+        return (string) ($name ?: $this->settings['queue'] ?? 'default');
+    }
+}

@@ -1,0 +1,177 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer\Laravel;
+
+use GoConsumer\Defer;
+use GoConsumer\Discard;
+use GoConsumer\Errors;
+use GoConsumer\Fail;
+use GoConsumer\Outcome;
+use GoConsumer\Retry;
+use Illuminate\Contracts\Cache\Repository;
+use Illuminate\Queue\Events\JobExceptionOccurred;
+use Illuminate\Queue\Worker;
+use Illuminate\Queue\WorkerOptions;
+
+/**
+ * @internal Laravel's own worker, with the host in place of its loop. Laravel decides on tries, backoff and
+ * timeouts, and this class tells the host.
+ */
+final class QueueWorker extends Worker
+{
+    private const MAX_PAUSE_DELAY_S = 30;
+
+    private readonly mixed $restartAtBoot;
+    private ?QueuedJob $running = null;
+
+    /**
+     * @param Worker $stock the application's worker, whose callbacks differ between Laravel versions
+     * @param bool $foreground for `consumer debug`: the job has no time limit and is not queued again
+     */
+    public function __construct(
+        Worker $stock,
+        Repository $cache,
+        private readonly WorkerOptions $workerOptions,
+        private readonly bool $foreground,
+    ) {
+        parent::__construct(
+            $stock->manager,
+            $stock->events,
+            $stock->exceptions,
+            $stock->isDownForMaintenance,
+            $stock->resetScope,
+        );
+        $this->setName($workerOptions->name);
+        $this->setCache($cache);
+        $this->restartAtBoot = $this->getTimestampOfLastQueueRestart();
+        $this->events->listen(JobExceptionOccurred::class, static function (JobExceptionOccurred $event): void {
+            if ($event->job instanceof QueuedJob) {
+                $event->job->error ??= $event->exception;
+            }
+        });
+    }
+
+    /**
+     * Runs one attempt.
+     *
+     * @throws Outcome unless the job is done
+     */
+    public function attempt(QueuedJob $job): void
+    {
+        $this->admit($job);
+        $timed = $this->supportsAsyncSignals() && !$this->foreground;
+        $this->running = $job;
+        if ($timed) {
+            pcntl_async_signals(true);
+            $this->registerTimeoutHandler($job, $this->workerOptions);
+        }
+        try {
+            $this->runJob($job, $job->getConnectionName(), $this->workerOptions);
+        } finally {
+            $this->running = null;
+            if ($timed) {
+                $this->resetTimeoutHandler();
+            }
+        }
+        $this->retireIfNeeded($job);
+        $outcome = $this->outcome($job, timedOut: false);
+        if ($outcome !== null) {
+            throw $outcome;
+        }
+    }
+
+    /** Laravel calls this at a job's timeout, from a signal handler. */
+    public function kill($status = 0, $options = null, $reason = null): never
+    {
+        $job = $this->running;
+        try {
+            $job?->consumerJob->abandon($this->outcome($job, timedOut: true), 'a job timed out');
+        } finally {
+            parent::kill($status, $options, $reason);
+        }
+    }
+
+    /**
+     * Makes the checks that queue:work makes before it takes a job.
+     *
+     * @throws Defer which uses none of the job's tries
+     */
+    private function admit(QueuedJob $job): void
+    {
+        $deferrals = (int) ($job->consumerJob->meta['deferred'] ?? 0);
+        $delayMs = min($deferrals + 1, self::MAX_PAUSE_DELAY_S) * 1000;
+        try {
+            $restart = $this->queueShouldRestart($this->restartAtBoot);
+            $paused = !$restart && $this->isPausedFor($job);
+            if ($this->resetScope !== null) {
+                ($this->resetScope)();
+            }
+        } catch (\Throwable $error) { // the cache is down, for example
+            $this->exceptions->report($error);
+            $job->consumerJob->retire('the checks before a job failed');
+            throw new Defer(Errors::describe($error), $delayMs);
+        }
+        if ($restart) {
+            $job->consumerJob->retire('queue:restart');
+            throw new Defer('the worker restarts', 1);
+        }
+        if ($paused) {
+            $this->sleep(1); // or the worker would defer the whole backlog at full speed
+            throw new Defer('the application is in maintenance mode, or its queue is paused', $delayMs);
+        }
+    }
+
+    private function isPausedFor(QueuedJob $job): bool
+    {
+        [$connection, $queue] = [$job->getConnectionName(), $job->getQueue()];
+        if (!$this->daemonShouldRun($this->workerOptions, $connection, $queue)) {
+            return true;
+        }
+        $pausable = static::$pausable ?? false; // from Laravel 12
+        return $pausable && $this->manager->isPaused($connection, $queue);
+    }
+
+    private function retireIfNeeded(QueuedJob $job): void
+    {
+        $memory = (int) $this->workerOptions->memory;
+        if ($this->shouldQuit || ($this->lostConnection ?? false)) {
+            $job->consumerJob->retire('Laravel stopped the worker, as it does after a lost connection');
+        } elseif ($memory > 0 && $this->memoryExceeded($memory)) {
+            $job->consumerJob->retire("the worker uses more than --memory=$memory");
+        }
+    }
+
+    /** Returns null if the job is done. */
+    private function outcome(QueuedJob $job, bool $timedOut): ?Outcome
+    {
+        $error = $job->error === null ? null : Errors::describe($job->error);
+        if ($timedOut) {
+            $error = "timed out after {$this->timeoutForJob($job, $this->workerOptions)} s";
+            $job->releaseDelayMs = $this->calculateBackoff($job, $this->workerOptions) * 1000;
+        }
+        if ($job->hasFailed()) {
+            return new Fail($error ?? 'the job called fail()');
+        }
+        if ($job->isReleased() || $timedOut) {
+            return $this->retry($job, $error ?? 'released');
+        }
+        return null;
+    }
+
+    /** A job with more tries than the process's retry.max_attempts continues as a new job. */
+    private function retry(QueuedJob $job, string $error): Outcome
+    {
+        $current = $job->consumerJob;
+        $queue = $this->manager->connection($job->getConnectionName());
+        $hostRetries = $current->maxAttempts === 0 || $current->attempt < $current->maxAttempts;
+        if ($hostRetries || !$queue instanceof Queue || $this->foreground) {
+            return new Retry($error, max($job->releaseDelayMs, 1)); // 0 would select the retry policy's delay
+        }
+        $queue->abandonTransaction();
+        $options = ['delay' => intdiv($job->releaseDelayMs, 1000), 'attempts' => $job->attempts()];
+        $id = $queue->pushRaw($job->getRawBody(), $job->getQueue(), $options);
+        return new Discard("continues as job $id, because retry.max_attempts is $current->maxAttempts: $error");
+    }
+}

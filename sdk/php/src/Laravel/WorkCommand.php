@@ -1,0 +1,117 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer\Laravel;
+
+use GoConsumer\Job;
+use GoConsumer\Unregistered;
+use GoConsumer\Worker;
+use Illuminate\Console\Command;
+use Illuminate\Queue\Events\JobFailed;
+use Illuminate\Queue\Events\JobProcessing;
+use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
+use Illuminate\Queue\WorkerOptions;
+
+/** The resident worker that a host starts. Its options are those of queue:work. */
+final class WorkCommand extends Command
+{
+    /** @var string */
+    protected $signature = 'consumer:work
+        {--name=default : Name of the worker}
+        {--tries=1 : Attempts of a job that sets none; 0 for no limit}
+        {--backoff=0 : Seconds before the retry of a job that sets none, or a list such as 1,5,10}
+        {--timeout=60 : Seconds that a job may run if it sets none; 0 for no limit}
+        {--memory=128 : MiB above which the worker is replaced; 0 for no limit}
+        {--force : Run jobs in maintenance mode too}';
+
+    /** @var string */
+    protected $description = 'Run queued jobs as a worker of a consumer host';
+
+    public function handle(Worker $worker): int
+    {
+        $problem = $this->usageProblem();
+        if ($problem !== null) {
+            $this->error($problem);
+            return 2;
+        }
+        $foreground = getenv('CONSUMER_FOREGROUND') !== false;
+        $queueWorker = new QueueWorker(
+            $this->laravel->make('queue.worker'),
+            $this->laravel->make('cache.store'),
+            $this->workerOptions(),
+            $foreground,
+        );
+        if (!$foreground) {
+            $this->laravel->make('events')->listen(JobFailed::class, $this->recordFailure(...));
+            $this->laravel->make('events')->listen(JobProcessing::class, $this->forgetFailure(...));
+        }
+        $worker->handle('*', function (Job $job) use ($queueWorker): void {
+            self::requireClass($job);
+            $queueWorker->attempt(new QueuedJob($this->laravel, $job));
+        });
+        $worker->run();
+        return $queueWorker->stop(0, $this->workerOptions());
+    }
+
+    private function usageProblem(): ?string
+    {
+        foreach (['tries', 'backoff', 'timeout', 'memory'] as $name) {
+            $pattern = $name === 'backoff' ? '/^\d+(,\d+)*$/D' : '/^\d+$/D';
+            if (!preg_match($pattern, (string) $this->option($name))) {
+                return "--$name must be a whole number of 0 or more";
+            }
+        }
+        if (getenv('CONSUMER_PIPES') === false && stream_isatty(STDIN)) {
+            return 'A host starts this command: make it the worker in consumer.yaml, and use `consumer run --all`.';
+        }
+        return null;
+    }
+
+    private function workerOptions(): WorkerOptions
+    {
+        $options = new WorkerOptions();
+        $options->name = $this->option('name');
+        $options->maxTries = (int) $this->option('tries');
+        $options->backoff = (string) $this->option('backoff');
+        $options->timeout = (int) $this->option('timeout');
+        $options->memory = (int) $this->option('memory');
+        $options->force = (bool) $this->option('force');
+        return $options;
+    }
+
+    /** Leaves a job of a newer release, or of another producer, to the process's `unregistered` setting. */
+    private static function requireClass(Job $job): void
+    {
+        if (!is_string($job->payload['job'] ?? null)) {
+            throw new Unregistered("the worker has no handler for job type $job->type");
+        }
+        $class = $job->payload['data']['commandName'] ?? null;
+        if (is_string($class) && !class_exists($class)) {
+            throw new Unregistered("the application has no class $class");
+        }
+    }
+
+    private function recordFailure(JobFailed $event): void
+    {
+        $job = $event->job;
+        if (!$job instanceof QueuedJob) {
+            return;
+        }
+        $failer = $this->laravel->make('queue.failer');
+        $failer->log($event->connectionName, $job->getQueue(), $job->getRawBody(), $event->exception);
+    }
+
+    /** Removes a replayed dead letter from failed_jobs, as queue:retry would. The table's uuid is unique. */
+    private function forgetFailure(JobProcessing $event): void
+    {
+        $job = $event->job;
+        if (!$job instanceof QueuedJob || !$job->isReplayed() || $job->uuid() === null) {
+            return;
+        }
+        $failer = $this->laravel->make('queue.failer');
+        if ($failer instanceof DatabaseUuidFailedJobProvider) {
+            $failer->forget($job->uuid());
+        }
+    }
+}
