@@ -131,6 +131,7 @@ func TestLaravelJobsRunUnchanged(t *testing.T) {
 			{"RetryUntilHasPassed", "succeed", `"retryUntil":1000000000`, []string{overLimit}},
 			{"TimeoutIsRetriedAndThenFails", "hang", `"timeout":3,"tries":2`, []string{"1 hang", "2 hang", overLimit}},
 			{"FailOnTimeout", "hang", `"timeout":3,"tries":2,"failOnTimeout":true`, []string{"1 hang", overLimit}},
+			{"OpenTransactionIsRolledBack", "leak,leak,leak,succeed", `"tries":4`, []string{"1 leak", "2 leak", "3 leak", "4 succeed"}},
 			{"OnQueue", "queue", `"queue":"app"`, []string{"1 queue", "app"}},
 		} {
 			t.Run(c.name, func(t *testing.T) {
@@ -250,8 +251,10 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			t.Run("QueueSize", func(t *testing.T) {
 				site := site.on(t)
 				site.dispatch("waiting", "succeed", `"delay":3600`)
+				site.dispatch("running", "hang", `"timeout":0`)
+				e2e.Eventually(t, Patience, "the job runs", func() bool { return len(site.notes("running")) == 1 })
 				sizes := site.Post("/sizes")
-				if sizes != "[1,0,1]" {
+				if sizes != "[2,0,1]" {
 					t.Errorf("size, pending and delayed are %s", sizes)
 				}
 			})

@@ -198,5 +198,6 @@ deleted: 404
 later: "2099-01-02"
 no time: 400
 now: ["moved"]
+generator: [1,2,3,4,5]
 large: job big is complete, but its result was not stored`, "max_value_size")
 }

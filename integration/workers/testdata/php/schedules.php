@@ -40,5 +40,11 @@ $show('no time', fn (): mixed => $client->reschedule($job));
 $client->reschedule($job, delayMs: 0);
 $show('now', fn (): array => $client->wait($job));
 
+$items = static function (): Generator {
+    yield from [1, 2, 3];
+    yield from [4, 5];
+};
+$show('generator', fn (): array => $client->wait($client->publish(new NewJob('echo', $items()))));
+
 $large = $client->publish(new NewJob('echo', [str_repeat('x', 70_000)], id: 'big'));
 $show('large', fn (): mixed => $client->wait($large));

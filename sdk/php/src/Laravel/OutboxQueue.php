@@ -6,7 +6,6 @@ namespace GoConsumer\Laravel;
 
 use GoConsumer\NewJob;
 use GoConsumer\Outbox;
-use Illuminate\Database\Connection;
 
 /** The driver consumer-outbox: inserts through one of the application's database connections. */
 final class OutboxQueue extends Queue
@@ -36,19 +35,10 @@ final class OutboxQueue extends Queue
         throw self::unknown();
     }
 
-    public function abandonTransaction(): void
-    {
-        $this->database()->rollBack(0);
-    }
-
     protected function publish(NewJob $job): void
     {
-        (new Outbox($this->database()))->publish($job);
-    }
-
-    private function database(): Connection
-    {
-        return $this->container->make('db')->connection($this->settings['connection'] ?? null);
+        $connection = $this->container->make('db')->connection($this->settings['connection'] ?? null);
+        (new Outbox($connection))->publish($job);
     }
 
     private static function unknown(): \LogicException

@@ -27,11 +27,6 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
 
     abstract protected function publish(NewJob $job): void;
 
-    /** @internal Rolls back a transaction that a failed job has left open, if it would hold the next publish. */
-    public function abandonTransaction(): void
-    {
-    }
-
     public function push($job, $data = '', $queue = null): mixed
     {
         $payload = $this->createPayload($job, $this->queueName($queue), $data);

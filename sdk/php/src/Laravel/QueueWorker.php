@@ -75,6 +75,7 @@ final class QueueWorker extends Worker
                 $this->resetTimeoutHandler();
             }
         }
+        $this->rollBackTransactions($job);
         $this->retireIfNeeded($job);
         $outcome = $this->outcome($job, timedOut: false);
         if ($outcome !== null) {
@@ -87,7 +88,10 @@ final class QueueWorker extends Worker
     {
         $job = $this->running;
         try {
-            $job?->consumerJob->abandon($this->outcome($job, timedOut: true), 'a job timed out');
+            if ($job !== null) {
+                $this->rollBackTransactions($job);
+                $job->consumerJob->abandon($this->outcome($job, timedOut: true), 'a job timed out');
+            }
         } finally {
             parent::kill($status, $options, $reason);
         }
@@ -133,6 +137,24 @@ final class QueueWorker extends Worker
         return $pausable && $this->manager->isPaused($connection, $queue);
     }
 
+    /** A transaction that a job has left open would keep the writes of all later jobs from being committed. */
+    private function rollBackTransactions(QueuedJob $job): void
+    {
+        $container = $job->getContainer();
+        foreach ($container->resolved('db') ? $container->make('db')->getConnections() : [] as $name => $connection) {
+            if ($connection->transactionLevel() === 0) {
+                continue;
+            }
+            $text = "job {$job->resolveName()} left a transaction open on the connection $name, which is rolled back";
+            $this->exceptions->report(new \LogicException($text));
+            try {
+                $connection->rollBack(0);
+            } catch (\Throwable $error) {
+                $job->consumerJob->retire("a rollback failed: {$error->getMessage()}");
+            }
+        }
+    }
+
     private function retireIfNeeded(QueuedJob $job): void
     {
         $memory = (int) $this->workerOptions->memory;
@@ -169,7 +191,6 @@ final class QueueWorker extends Worker
         if ($hostRetries || !$queue instanceof Queue || $this->foreground) {
             return new Retry($error, max($job->releaseDelayMs, 1)); // 0 would select the retry policy's delay
         }
-        $queue->abandonTransaction();
         $options = ['delay' => intdiv($job->releaseDelayMs, 1000), 'attempts' => $job->attempts()];
         $id = $queue->pushRaw($job->getRawBody(), $job->getQueue(), $options);
         return new Discard("continues as job $id, because retry.max_attempts is $current->maxAttempts: $error");

@@ -10,6 +10,7 @@ use Illuminate\Bus\Queueable;
 use Illuminate\Contracts\Queue\ShouldQueue;
 use Illuminate\Foundation\Bus\Dispatchable;
 use Illuminate\Queue\InteractsWithQueue;
+use Illuminate\Support\Facades\DB;
 
 /** Takes one action of its script per attempt, and repeats the last. */
 class Scripted implements ShouldQueue
@@ -48,6 +49,7 @@ class Scripted implements ShouldQueue
             'wait' => $this->release(2),
             'fail' => $this->fail(new \DomainException('no such order')),
             'hang' => sleep(600),
+            'leak' => $this->releaseInOpenTransaction(),
             'exit' => exit(1),
             'pid' => Notes::add("$this->subject pid", (string) getmypid()),
             'queue' => Notes::add($this->subject, $this->job->getQueue()),
@@ -60,5 +62,12 @@ class Scripted implements ShouldQueue
         // Laravel 10 added a subclass for timeouts.
         $overLimit = $error instanceof \Illuminate\Queue\MaxAttemptsExceededException;
         Notes::add($this->subject, 'failed: ' . ($overLimit ? 'over the limit' : $error->getMessage()));
+    }
+
+    private function releaseInOpenTransaction(): void
+    {
+        DB::beginTransaction();
+        Notes::add($this->subject, 'never committed');
+        $this->release();
     }
 }
