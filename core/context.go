@@ -102,6 +102,15 @@ func JobFrom(ctx context.Context) *Job {
 	return nil
 }
 
+// AttemptLimit returns the number of attempts that the running job gets: the lower of its own limit
+// and that of the retry policy. Outside a handler it is job.MaxAttempts.
+func AttemptLimit(ctx context.Context, job *Job) int {
+	if t, ok := ctx.Value(runKey{}).(*task); ok && t.worker != nil {
+		return t.worker.e.policy.retryFor(job.Type).Attempts(job)
+	}
+	return job.MaxAttempts
+}
+
 // PublisherFrom returns a publisher for the queue of the handler's process, or nil outside a
 // handler.
 func PublisherFrom(ctx context.Context) *Publisher {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
@@ -26,9 +25,9 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 		if err != nil {
 			return err
 		}
-		request := task{jobs: described, bulk: true}.appendJSON(nil)
+		call := task{jobs: described, bulk: true}
 		var body []byte
-		response, err := cfg.post(ctx, request, http.Header{"X-Job-Count": {strconv.Itoa(len(jobs))}}, func(r io.Reader) (err error) {
+		response, err := cfg.post(ctx, call.appendJSON(nil), http.Header{"X-Job-Count": {strconv.Itoa(len(jobs))}}, func(r io.Reader) (err error) {
 			if body, err = io.ReadAll(io.LimitReader(r, maxBulkResponse+1)); len(body) > maxBulkResponse {
 				return errors.New("it is larger than 16 MiB")
 			}
@@ -44,7 +43,7 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 		}
 		reply, _ := readReply(ctx, bytes.NewReader(body)) // the reader cannot fail
 		result := responseResult(response, reply, cfg.Result)
-		lastAttempt := slices.ContainsFunc(jobs, func(j core.BulkJob[[]byte]) bool { return j.Job.Attempt >= j.Job.MaxAttempts })
+		lastAttempt := call.hasLastAttempt()
 		if !reply.hasStatus && (core.ResultOf(result).Status == core.StatusFail || lastAttempt && response.StatusCode == http.StatusInternalServerError) {
 			return core.Split(result)
 		}

@@ -38,11 +38,28 @@ func describeJobs(jobs []core.BulkJob[[]byte]) ([]taskJob, error) {
 }
 
 func (t task) hasLastAttempt() bool {
-	return slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.MaxAttempts > 0 && j.Attempt >= j.MaxAttempts })
+	return slices.ContainsFunc(t.jobs, func(j taskJob) bool {
+		limit := core.AttemptLimit(j.ctx, j.Job)
+		return limit > 0 && j.Attempt >= limit
+	})
 }
 
 func (t task) hasRetry() bool {
 	return slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.Attempt > 1 })
+}
+
+// withAttemptLimits returns a copy whose envelopes have the limit that applies, which the retry
+// policy may have lowered.
+func (t task) withAttemptLimits() task {
+	t.jobs = slices.Clone(t.jobs)
+	for i, job := range t.jobs {
+		if limit := core.AttemptLimit(job.ctx, job.Job); limit != job.MaxAttempts {
+			lowered := *job.Job
+			lowered.MaxAttempts = limit
+			t.jobs[i].Job = &lowered
+		}
+	}
+	return t
 }
 
 // appendJSON appends the envelope, or for a bulk call an array of envelopes.
@@ -75,7 +92,7 @@ func (t task) line(run int64) []byte {
 			member = `,"jobs":`
 		}
 		text = strconv.AppendInt(append(text, `{"run":`...), run, 10)
-		text = append(t.appendJSON(append(text, member...)), '}')
+		text = append(t.withAttemptLimits().appendJSON(append(text, member...)), '}')
 	}
 	for _, pair := range lineBreaks {
 		if bytes.Contains(text, []byte(pair[0])) {

@@ -18,10 +18,7 @@ func (w *worker) onStderr(l *line) {
 
 // logRawLocked logs a line of stdout or stderr. level applies unless the line names its own.
 func (w *worker) logRawLocked(l *line, level slog.Level, stream string) {
-	if l.isObject && l.hasLevel {
-		level = l.level
-	}
-	w.logLocked(level, "worker.output", w.onlyJobLocked(), string(l.text), "stream", stream)
+	w.logLocked(l.levelOr(level), "worker.output", w.onlyJobLocked(), string(l.text), "stream", stream)
 }
 
 // logOutputLocked logs output that the worker has attributed itself. c may be nil.
@@ -30,7 +27,13 @@ func (w *worker) logOutputLocked(l *line, c *call) {
 	if c != nil && c.job(l) != nil {
 		jobID = c.job(l).ID
 	}
-	w.logLocked(l.level, "worker.output", jobID, l.output)
+	level := l.level
+	if strings.HasPrefix(l.output, "{") {
+		record := scanner{emit: func(r *line) { level = r.levelOr(level) }}
+		_, _ = record.Write([]byte(l.output)) // a scanner never fails
+		record.flush()
+	}
+	w.logLocked(level, "worker.output", jobID, l.output)
 }
 
 func (w *worker) ignoreReplyLocked(l *line, fix string) {
@@ -56,6 +59,14 @@ func (w *worker) logLocked(level slog.Level, message, jobID, text string, attrs 
 
 func logText(text string) string {
 	return errtext.Cut(mask.URL(strings.TrimRight(text, "\r\n")), maxText)
+}
+
+// levelOr returns the level of a JSON log record, or fallback for any other line.
+func (l *line) levelOr(fallback slog.Level) slog.Level {
+	if l.isObject && l.hasLevel {
+		return l.level
+	}
+	return fallback
 }
 
 // levelOf reads the level of a JSON log record: a name, or a number as pino and bunyan write it.
