@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the BullMQ contender of the workflows benchmark and prints its directory.
+# Installs the BullMQ contender of the benchmarks and prints its directory.
 . "$(dirname "$0")/common.sh"
 
 src=$PWD/integration/bench/bullmq

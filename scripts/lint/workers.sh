@@ -51,7 +51,7 @@ check_js() {
 project=$(mktemp -d)
 trap 'rm -rf "$project"' EXIT
 check_js --declaration --emitDeclarationOnly --outDir "$project/types" sdk/node/index.js
-rm "$project"/types/{channel,json}.d.ts # not exported
+rm "$project"/types/lib/{batch,call,channel,context,dispatcher,envelope,json,output,reply,sentry,session,trial}.d.cts # not exported
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node
 diff -ru sdk/node/types "$project/types" || {
 	say "run scripts/lint/workers.sh --write"
@@ -62,8 +62,20 @@ cp -r sdk/node "$project/node_modules/goconsumer"
 cp -r sdk/node "$project/goconsumer"
 cp -r internal/scaffold/files/node/* integration/workers/testdata/node "$project"
 cp examples/workers/worker.mjs "$project/example.mjs"
-check_js --noEmit examples/workers/worker.mjs "$project"/{worker,publish}.mjs "$project"/node/*.mjs
-(cd "$project" && biome lint --error-on-warnings ./*.mjs node goconsumer/*.js)
+check_js --noEmit examples/workers/worker.mjs integration/node/testdata/wait.mjs "$project"/{worker,publish}.mjs "$project"/node/*.mjs
+(cd "$project" && biome lint --error-on-warnings ./*.mjs node goconsumer/index.* goconsumer/lib)
+
+# These projects find their packages in a parent directory.
+for dir in integration/node/testdata examples/nestjs; do
+	mkdir -p "$project/$dir"
+	cp -r "$dir" "$project/$dir/source"
+	ln -s "$(scripts/node-packages.sh "$dir")" "$project/$dir/node_modules"
+done
+(cd "$project/integration/node/testdata/source/project" && check_js --noEmit ./*.*js ./*.ts unit/*.js && biome lint --error-on-warnings .)
+# Dependency injection needs imports that look like those of types alone.
+(cd "$project/examples/nestjs/source" && ../node_modules/.bin/tsc --noEmit &&
+	echo '{"javascript": {"parser": {"unsafeParameterDecoratorsEnabled": true}}}' >biome.json &&
+	biome lint --error-on-warnings --skip=style/useImportType src)
 
 bullmq=$(scripts/bullmq.sh)
-(cd "$bullmq" && check_js --noEmit flows.mjs && biome lint --error-on-warnings flows.mjs)
+(cd "$bullmq" && check_js --noEmit ./*.mjs && biome lint --error-on-warnings ./*.mjs)

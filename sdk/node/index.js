@@ -1,6 +1,2 @@
-export * from "./client.js";
-export * from "./worker.js";
-export { batch, chain, Steps } from "./workflow.js";
-
-/** @typedef {import("./workflow.js").Step} Step */
-/** @typedef {import("./workflow.js").Part} Part */
+// Both module systems share one copy of each class, so instanceof works across them.
+export * from "./index.cjs";

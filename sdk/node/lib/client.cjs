@@ -1,12 +1,17 @@
 // A client for the host's REST API.
-import { setTimeout as sleep } from "node:timers/promises";
-import { parse, stringify } from "./json.js";
-import { stepsDocument } from "./workflow.js";
+"use strict";
+const { setTimeout: sleep } = require("node:timers/promises");
+const { ApiError, BatchError, JobFailed, ResultNotStored, WaitTimeout, WorkflowFailed } = require("./errors.cjs");
+const { parse, stringify } = require("./json.cjs");
+const { stepsDocument } = require("./workflow.cjs");
+
+/** @import { Part } from "./workflow.cjs" */
 
 const requestTimeoutMs = 30_000;
 const workflowChangeTimeoutMs = 300_000; // for up to 200,000 steps
 const pollMs = 15_000;
 const transient = [0, 429, 502, 503, 504];
+const finishedStates = ["complete", "dead", "discarded"];
 
 /**
  * @typedef {object} NewJob
@@ -25,63 +30,29 @@ const transient = [0, 429, 502, 503, 504];
 /** @typedef {{id: string, state: string, error?: string, counts: Record<string, number>, [field: string]: any}} WorkflowStatus */
 /** @typedef {{name: string, state: string, result?: any, error?: string, [field: string]: any}} StepStatus */
 
-/** A failed request. */
-export class ApiError extends Error {
-  name = "ApiError";
+/**
+ * @typedef {object} Schedule
+ * @property {string} name
+ * @property {string} type
+ * @property {string} [cron] set this or every
+ * @property {string} [timezone] of cron; the default is UTC
+ * @property {string} [every] such as 90s, 10m or 1d
+ * @property {"latest" | "all" | "skip"} [missed]
+ * @property {string} [process] optional if exactly one process takes the type
+ * @property {object} [payload]
+ * @property {Record<string, unknown>} [meta]
+ */
 
-  /**
-   * @param {number} status the HTTP status, or 0 without a response
-   * @param {{detail?: string, errors?: {value?: string}[]}} [problem]
-   */
-  constructor(status, problem) {
-    super(problem?.detail ?? `unexpected HTTP ${status} response`);
-    this.status = status;
-    /** The id of the job that holds the new job's uniqueKey. */
-    this.duplicateOf = status === 409 ? problem?.errors?.[0]?.value : undefined;
-  }
-}
+/** @typedef {Schedule & {paused: boolean, source: string, next_run?: string, last_run?: string | null, [field: string]: any}} ScheduleStatus */
+/** @typedef {{at: Date} | {delayMs: number}} NewTime */
 
-/** Part of a batch failed. */
-export class BatchError extends Error {
-  name = "BatchError";
+/**
+ * The methods that Client, FakeClient, Outbox and RedisQueue share.
+ * @typedef {{publish(job: NewJob): Promise<JobRef>, publishBatch(jobs: Iterable<NewJob>): Promise<JobRef[]>}} Publisher
+ */
 
-  /** @param {(JobRef | ApiError)[]} results one entry per job, in order */
-  constructor(results) {
-    const errors = results.filter((result) => result instanceof ApiError);
-    super(`${errors.length} of ${results.length} jobs failed: ${errors[0].message}`);
-    this.results = results;
-  }
-}
-
-/** The awaited job is dead or was discarded. */
-export class JobFailed extends Error {
-  name = "JobFailed";
-
-  /** @param {JobRecord} job */
-  constructor(job) {
-    super(`job ${job.id} is ${job.state}: ${job.error ?? job.reason ?? ""}`);
-    this.job = job;
-  }
-}
-
-/** The awaited workflow has failed or was cancelled. */
-export class WorkflowFailed extends Error {
-  name = "WorkflowFailed";
-
-  /** @param {WorkflowStatus} workflow */
-  constructor(workflow) {
-    super(`workflow ${workflow.id} ended as ${workflow.state}: ${workflow.error ?? ""}`);
-    this.workflow = workflow;
-  }
-}
-
-/** The awaited job or workflow has not finished in time. It is not cancelled. */
-export class WaitTimeout extends Error {
-  name = "WaitTimeout";
-}
-
-/** Publishes and controls jobs and workflows. */
-export class Client {
+/** Publishes and controls jobs, workflows and schedules. */
+class Client {
   #url;
   #headers = new Headers({ "Content-Type": "application/json" });
 
@@ -139,20 +110,28 @@ export class Client {
   }
 
   /**
-   * Returns the job's result, or throws JobFailed or WaitTimeout. The wait continues while the host restarts.
+   * Moves a waiting job to a time, or to a delay from now.
+   * @param {JobRef} job
+   * @param {NewTime} time
+   */
+  async reschedule(job, time) {
+    await this.#request("POST", path(job, "/reschedule"), timeChange(time));
+  }
+
+  /**
+   * Returns the job's result, or throws JobFailed, ResultNotStored or WaitTimeout. The wait continues while the host restarts.
    * @param {JobRef} job
    * @param {{timeoutMs?: number}} [options]
    * @returns {Promise<any>}
    */
   async wait(job, { timeoutMs = 60_000 } = {}) {
-    const record = await this.#poll((query) => path(job, "/wait", query), ["complete", "dead", "discarded"], timeoutMs, `job ${job.id}`);
-    if (record.state !== "complete") throw new JobFailed(record);
-    return record.result ?? null;
+    const record = await this.#poll((query) => path(job, "/wait", query), finishedStates, timeoutMs, `job ${job.id}`);
+    return resultOf(record);
   }
 
   /**
    * Returns the workflow's id. Submitting a stored id again changes nothing.
-   * @param {import("./workflow.js").Part} steps
+   * @param {Part} steps
    * @param {{id?: string, name?: string, timeoutMs?: number, retentionMs?: number}} [options]
    * @returns {Promise<string>}
    */
@@ -200,7 +179,7 @@ export class Client {
    * Adds steps on behalf of the running step named parent.
    * @param {string} id
    * @param {string} parent
-   * @param {import("./workflow.js").Part} steps
+   * @param {Part} steps
    */
   async addSteps(id, parent, steps) {
     await this.#request("POST", workflowPath(id, "/steps"), { parent, steps: stepsDocument(steps) });
@@ -223,6 +202,85 @@ export class Client {
    */
   async retryWorkflow(id) {
     return await this.#request("POST", workflowPath(id, "/retry"));
+  }
+
+  /**
+   * Creates a run-time schedule. A name that is taken is an ApiError.
+   * @param {Schedule} schedule
+   * @returns {Promise<ScheduleStatus>}
+   */
+  async createSchedule(schedule) {
+    return await this.#request("POST", "/schedules", schedule);
+  }
+
+  /**
+   * Creates or replaces a run-time schedule. A pause stays.
+   * @param {Schedule} schedule
+   * @returns {Promise<ScheduleStatus>}
+   */
+  async saveSchedule(schedule) {
+    const { name, ...definition } = schedule;
+    return await this.#request("PUT", schedulePath(name), definition);
+  }
+
+  /**
+   * Returns a schedule's definition with its last and next run.
+   * @param {string} name
+   * @returns {Promise<ScheduleStatus>}
+   */
+  async getSchedule(name) {
+    return await this.#request("GET", schedulePath(name));
+  }
+
+  /**
+   * Yields the matching schedules, reading a page at a time.
+   * @param {{process?: string, type?: string}} [query]
+   * @returns {AsyncGenerator<ScheduleStatus, void>}
+   */
+  async *schedules(query = {}) {
+    /** @type {string | undefined} */
+    let cursor;
+    do {
+      const page = await this.#request("GET", `/schedules?${queryString({ ...query, cursor })}`);
+      if (page.error) throw new ApiError(502, { detail: page.error }); // the run-time schedules are missing
+      yield* page.items;
+      cursor = page.next_cursor;
+    } while (cursor);
+  }
+
+  /**
+   * Pauses a schedule on all hosts.
+   * @param {string} name
+   * @returns {Promise<ScheduleStatus>}
+   */
+  async pauseSchedule(name) {
+    return await this.#request("POST", schedulePath(name, "/pause"));
+  }
+
+  /**
+   * Resumes a schedule with its next tick.
+   * @param {string} name
+   * @returns {Promise<ScheduleStatus>}
+   */
+  async resumeSchedule(name) {
+    return await this.#request("POST", schedulePath(name, "/resume"));
+  }
+
+  /**
+   * Publishes the schedule's job now.
+   * @param {string} name
+   * @returns {Promise<JobRef>}
+   */
+  async runSchedule(name) {
+    return { id: (await this.#request("POST", schedulePath(name, "/run"))).job_id };
+  }
+
+  /**
+   * Deletes a run-time schedule.
+   * @param {string} name
+   */
+  async deleteSchedule(name) {
+    await this.#request("DELETE", schedulePath(name));
   }
 
   /**
@@ -299,6 +357,38 @@ function path({ id, process }, action, query = {}) {
  */
 function workflowPath(id, action, query = {}) {
   if (!id || typeof id !== "string") throw new TypeError("the workflow's id must be a string that is not empty");
-  const pairs = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]]));
-  return `/workflows/${encodeURIComponent(id)}${action}?${new URLSearchParams(pairs)}`;
+  return `/workflows/${encodeURIComponent(id)}${action}?${queryString(query)}`;
 }
+
+/**
+ * @param {string} name
+ * @param {string} [action]
+ */
+function schedulePath(name, action = "") {
+  if (!name || typeof name !== "string") throw new TypeError("the schedule's name must be a string that is not empty");
+  return `/schedules/${encodeURIComponent(name)}${action}`;
+}
+
+/** @param {Record<string, unknown>} query */
+function queryString(query) {
+  return new URLSearchParams(Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])));
+}
+
+/** @param {{at?: Date, delayMs?: number}} time */
+function timeChange({ at, delayMs }) {
+  if ((at === undefined) === (delayMs === undefined)) throw new TypeError("give either at or delayMs");
+  if (at !== undefined && Number.isNaN(at.getTime?.() ?? NaN)) throw new TypeError("at must be a valid Date");
+  return { at, delay_ms: delayMs };
+}
+
+/** @param {JobRecord} record of a finished job */
+function resultOf(record) {
+  if (record.state !== "complete") throw new JobFailed(record);
+  if (record.reason === "result_not_stored") throw new ResultNotStored(record);
+  return record.result ?? null;
+}
+
+exports.Client = Client;
+exports.finishedStates = finishedStates;
+exports.resultOf = resultOf;
+exports.timeChange = timeChange;

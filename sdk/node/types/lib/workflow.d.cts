@@ -1,3 +1,7 @@
+export { batch };
+export { chain };
+export { Steps };
+export { stepsDocument };
 export type Step = {
     name: string;
     type: string;
@@ -30,7 +34,7 @@ export type Part = Step | Steps | Iterable<Step | Steps>;
  */
 /** @typedef {Step | Steps | Iterable<Step | Steps>} Part */
 /** A chain or batch. first and last name the steps at its two ends. */
-export declare class Steps {
+declare class Steps {
     steps: Step[];
     first: string[];
     last: string[];
@@ -46,17 +50,17 @@ export declare class Steps {
  * @param {...Part} parts
  * @returns {Steps}
  */
-export declare function batch(...parts: Part[]): Steps;
+declare function batch(...parts: Part[]): Steps;
 /**
  * Runs the parts one after another. An empty part is passed over.
  * @param {...Part} parts
  * @returns {Steps}
  */
-export declare function chain(...parts: Part[]): Steps;
+declare function chain(...parts: Part[]): Steps;
 /**
  * Returns the JSON form of the steps. Unknown fields are passed on, so that the host rejects a misspelled one.
  * @param {Part} part
  * @param {Map<string, object>} [taken] names that are in use
  * @returns {Map<string, object>}
  */
-export declare function stepsDocument(part: Part, taken?: Map<string, object>): Map<string, object>;
+declare function stepsDocument(part: Part, taken?: Map<string, object>): Map<string, object>;

@@ -1,4 +1,5 @@
 // The steps of a workflow, and shorthands that connect them.
+"use strict";
 
 /**
  * A named job that is published once the steps that it needs have ended.
@@ -18,7 +19,7 @@
 /** @typedef {Step | Steps | Iterable<Step | Steps>} Part */
 
 /** A chain or batch. first and last name the steps at its two ends. */
-export class Steps {
+class Steps {
   /**
    * @param {Step[]} steps
    * @param {string[]} first
@@ -36,7 +37,7 @@ export class Steps {
  * @param {...Part} parts
  * @returns {Steps}
  */
-export function batch(...parts) {
+function batch(...parts) {
   return group(parts);
 }
 
@@ -45,7 +46,7 @@ export function batch(...parts) {
  * @param {...Part} parts
  * @returns {Steps}
  */
-export function chain(...parts) {
+function chain(...parts) {
   const result = new Steps([], [], []);
   for (const { steps, first, last } of parts.map(group)) {
     const heads = new Set(first);
@@ -80,7 +81,7 @@ function group(part) {
  * @param {Map<string, object>} [taken] names that are in use
  * @returns {Map<string, object>}
  */
-export function stepsDocument(part, taken) {
+function stepsDocument(part, taken) {
   const document = new Map();
   for (const { name, delayMs, maxAttempts, ...rest } of group(part).steps) {
     if (document.has(name) || taken?.has(name)) throw new TypeError(`two steps are named ${name}`);
@@ -88,3 +89,8 @@ export function stepsDocument(part, taken) {
   }
   return document;
 }
+
+exports.batch = batch;
+exports.chain = chain;
+exports.Steps = Steps;
+exports.stepsDocument = stepsDocument;

@@ -1,3 +1,9 @@
+export { Client };
+export { finishedStates };
+export { resultOf };
+export { timeChange };
+import type { Part } from "./workflow.cjs";
+declare const finishedStates: string[];
 export type NewJob = {
     type: string;
     payload?: object;
@@ -35,6 +41,45 @@ export type StepStatus = {
     error?: string;
     [field: string]: any;
 };
+export type Schedule = {
+    name: string;
+    type: string;
+    /**
+     * set this or every
+     */
+    cron?: string;
+    /**
+     * of cron; the default is UTC
+     */
+    timezone?: string;
+    /**
+     * such as 90s, 10m or 1d
+     */
+    every?: string;
+    missed?: "latest" | "all" | "skip";
+    /**
+     * optional if exactly one process takes the type
+     */
+    process?: string;
+    payload?: object;
+    meta?: Record<string, unknown>;
+};
+export type ScheduleStatus = Schedule & {
+    paused: boolean;
+    source: string;
+    next_run?: string;
+    last_run?: string | null;
+    [field: string]: any;
+};
+export type NewTime = {
+    at: Date;
+} | {
+    delayMs: number;
+};
+export type Publisher = {
+    publish(job: NewJob): Promise<JobRef>;
+    publishBatch(jobs: Iterable<NewJob>): Promise<JobRef[]>;
+};
 /**
  * @typedef {object} NewJob
  * @property {string} type
@@ -50,50 +95,26 @@ export type StepStatus = {
 /** @typedef {{id: string, process: string, state: string, [field: string]: any}} JobRecord */
 /** @typedef {{id: string, state: string, error?: string, counts: Record<string, number>, [field: string]: any}} WorkflowStatus */
 /** @typedef {{name: string, state: string, result?: any, error?: string, [field: string]: any}} StepStatus */
-/** A failed request. */
-export declare class ApiError extends Error {
-    status: number;
-    /** The id of the job that holds the new job's uniqueKey. */
-    duplicateOf: string | undefined;
-    name: string;
-    /**
-     * @param {number} status the HTTP status, or 0 without a response
-     * @param {{detail?: string, errors?: {value?: string}[]}} [problem]
-     */
-    constructor(status: number, problem?: {
-        detail?: string;
-        errors?: {
-            value?: string;
-        }[];
-    });
-}
-/** Part of a batch failed. */
-export declare class BatchError extends Error {
-    results: (ApiError | JobRef)[];
-    name: string;
-    /** @param {(JobRef | ApiError)[]} results one entry per job, in order */
-    constructor(results: (JobRef | ApiError)[]);
-}
-/** The awaited job is dead or was discarded. */
-export declare class JobFailed extends Error {
-    job: JobRecord;
-    name: string;
-    /** @param {JobRecord} job */
-    constructor(job: JobRecord);
-}
-/** The awaited workflow has failed or was cancelled. */
-export declare class WorkflowFailed extends Error {
-    workflow: WorkflowStatus;
-    name: string;
-    /** @param {WorkflowStatus} workflow */
-    constructor(workflow: WorkflowStatus);
-}
-/** The awaited job or workflow has not finished in time. It is not cancelled. */
-export declare class WaitTimeout extends Error {
-    name: string;
-}
-/** Publishes and controls jobs and workflows. */
-export declare class Client {
+/**
+ * @typedef {object} Schedule
+ * @property {string} name
+ * @property {string} type
+ * @property {string} [cron] set this or every
+ * @property {string} [timezone] of cron; the default is UTC
+ * @property {string} [every] such as 90s, 10m or 1d
+ * @property {"latest" | "all" | "skip"} [missed]
+ * @property {string} [process] optional if exactly one process takes the type
+ * @property {object} [payload]
+ * @property {Record<string, unknown>} [meta]
+ */
+/** @typedef {Schedule & {paused: boolean, source: string, next_run?: string, last_run?: string | null, [field: string]: any}} ScheduleStatus */
+/** @typedef {{at: Date} | {delayMs: number}} NewTime */
+/**
+ * The methods that Client, FakeClient, Outbox and RedisQueue share.
+ * @typedef {{publish(job: NewJob): Promise<JobRef>, publishBatch(jobs: Iterable<NewJob>): Promise<JobRef[]>}} Publisher
+ */
+/** Publishes and controls jobs, workflows and schedules. */
+declare class Client {
     #private;
     /**
      * @param {string} url of the admin server, such as http://127.0.0.1:9090
@@ -124,7 +145,13 @@ export declare class Client {
      */
     cancel(job: JobRef): Promise<void>;
     /**
-     * Returns the job's result, or throws JobFailed or WaitTimeout. The wait continues while the host restarts.
+     * Moves a waiting job to a time, or to a delay from now.
+     * @param {JobRef} job
+     * @param {NewTime} time
+     */
+    reschedule(job: JobRef, time: NewTime): Promise<void>;
+    /**
+     * Returns the job's result, or throws JobFailed, ResultNotStored or WaitTimeout. The wait continues while the host restarts.
      * @param {JobRef} job
      * @param {{timeoutMs?: number}} [options]
      * @returns {Promise<any>}
@@ -134,11 +161,11 @@ export declare class Client {
     }): Promise<any>;
     /**
      * Returns the workflow's id. Submitting a stored id again changes nothing.
-     * @param {import("./workflow.js").Part} steps
+     * @param {Part} steps
      * @param {{id?: string, name?: string, timeoutMs?: number, retentionMs?: number}} [options]
      * @returns {Promise<string>}
      */
-    submitWorkflow(steps: import("./workflow.js").Part, { timeoutMs, retentionMs, ...rest }?: {
+    submitWorkflow(steps: Part, { timeoutMs, retentionMs, ...rest }?: {
         id?: string;
         name?: string;
         timeoutMs?: number;
@@ -178,9 +205,9 @@ export declare class Client {
      * Adds steps on behalf of the running step named parent.
      * @param {string} id
      * @param {string} parent
-     * @param {import("./workflow.js").Part} steps
+     * @param {Part} steps
      */
-    addSteps(id: string, parent: string, steps: import("./workflow.js").Part): Promise<void>;
+    addSteps(id: string, parent: string, steps: Part): Promise<void>;
     /**
      * Cancels a running workflow.
      * @param {string} id
@@ -196,4 +223,64 @@ export declare class Client {
      * @returns {Promise<WorkflowStatus>}
      */
     retryWorkflow(id: string): Promise<WorkflowStatus>;
+    /**
+     * Creates a run-time schedule. A name that is taken is an ApiError.
+     * @param {Schedule} schedule
+     * @returns {Promise<ScheduleStatus>}
+     */
+    createSchedule(schedule: Schedule): Promise<ScheduleStatus>;
+    /**
+     * Creates or replaces a run-time schedule. A pause stays.
+     * @param {Schedule} schedule
+     * @returns {Promise<ScheduleStatus>}
+     */
+    saveSchedule(schedule: Schedule): Promise<ScheduleStatus>;
+    /**
+     * Returns a schedule's definition with its last and next run.
+     * @param {string} name
+     * @returns {Promise<ScheduleStatus>}
+     */
+    getSchedule(name: string): Promise<ScheduleStatus>;
+    /**
+     * Yields the matching schedules, reading a page at a time.
+     * @param {{process?: string, type?: string}} [query]
+     * @returns {AsyncGenerator<ScheduleStatus, void>}
+     */
+    schedules(query?: {
+        process?: string;
+        type?: string;
+    }): AsyncGenerator<ScheduleStatus, void>;
+    /**
+     * Pauses a schedule on all hosts.
+     * @param {string} name
+     * @returns {Promise<ScheduleStatus>}
+     */
+    pauseSchedule(name: string): Promise<ScheduleStatus>;
+    /**
+     * Resumes a schedule with its next tick.
+     * @param {string} name
+     * @returns {Promise<ScheduleStatus>}
+     */
+    resumeSchedule(name: string): Promise<ScheduleStatus>;
+    /**
+     * Publishes the schedule's job now.
+     * @param {string} name
+     * @returns {Promise<JobRef>}
+     */
+    runSchedule(name: string): Promise<JobRef>;
+    /**
+     * Deletes a run-time schedule.
+     * @param {string} name
+     */
+    deleteSchedule(name: string): Promise<void>;
 }
+/** @param {{at?: Date, delayMs?: number}} time */
+declare function timeChange({ at, delayMs }: {
+    at?: Date;
+    delayMs?: number;
+}): {
+    at: Date | undefined;
+    delay_ms: number | undefined;
+};
+/** @param {JobRecord} record of a finished job */
+declare function resultOf(record: JobRecord): any;

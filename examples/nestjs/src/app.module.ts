@@ -1,0 +1,14 @@
+import { Module } from "@nestjs/common";
+import { TypeOrmModule } from "@nestjs/typeorm";
+import { HealthController } from "./health.controller";
+import { JobsModule } from "./jobs/jobs.module";
+import { Ledger } from "./orders/ledger";
+import { OrdersController } from "./orders/orders.controller";
+import { OrderJobs } from "./orders/orders.jobs";
+
+@Module({
+  imports: [TypeOrmModule.forRoot({ type: "postgres", url: process.env.DATABASE_URL }), JobsModule],
+  controllers: [HealthController, OrdersController],
+  providers: [Ledger, OrderJobs],
+})
+export class AppModule {}

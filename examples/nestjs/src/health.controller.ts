@@ -1,0 +1,9 @@
+import { Controller, Get } from "@nestjs/common";
+
+@Controller("up")
+export class HealthController {
+  @Get()
+  up(): string {
+    return "ok";
+  }
+}

@@ -1,0 +1,37 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { test } from "node:test";
+import { Inject, Injectable, type Provider, Scope } from "@nestjs/common";
+import { REQUEST } from "@nestjs/core";
+import { Test } from "@nestjs/testing";
+import { Job, Worker } from "goconsumer";
+import { JobHandler, JobsModule } from "../jobs/jobs.module";
+import { Ledger } from "./ledger";
+import { OrderJobs } from "./orders.jobs";
+
+async function workerWith(...providers: Provider[]): Promise<Worker> {
+  const app = await Test.createTestingModule({ imports: [JobsModule], providers }).compile();
+  await app.init();
+  return app.get(Worker);
+}
+
+test("closing an order records it", async () => {
+  const recorded: number[] = [];
+  const worker = await workerWith(OrderJobs, { provide: Ledger, useValue: { record: (id: number) => recorded.push(id) } });
+  deepEqual((await worker.runJob({ type: "order.close", payload: { id: 7 } })).result, { closed: 7 });
+  equal((await worker.runJob({ type: "order.close" })).status, "FAIL");
+  deepEqual(recorded, [7]);
+});
+
+test("a request-scoped provider is created for each job", async () => {
+  @Injectable({ scope: Scope.REQUEST })
+  class TenantJobs {
+    constructor(@Inject(REQUEST) private readonly job: Job) {}
+
+    @JobHandler("tenant")
+    tenant(): unknown {
+      return this.job.meta.tenant;
+    }
+  }
+  const worker = await workerWith(TenantJobs);
+  for (const tenant of ["a", "b"]) equal((await worker.runJob({ type: "tenant", meta: { tenant } })).result, tenant);
+});

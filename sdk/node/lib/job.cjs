@@ -1,0 +1,128 @@
+"use strict";
+const { context } = require("./context.cjs");
+const { entriesOf, parse, stringify } = require("./json.cjs");
+const { Fail } = require("./outcome.cjs");
+const { stepsDocument } = require("./workflow.cjs");
+
+/** @import { Client } from "./client.cjs" */
+/** @import { Part } from "./workflow.cjs" */
+/** @typedef {{state: string, result?: any, error?: string}} NeededStep */
+
+/**
+ * One attempt at a job. `new Job({payload})` makes one for a unit test.
+ * @template [Payload=any]
+ */
+class Job {
+  #send;
+  #cancellation;
+
+  /**
+   * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number}} envelope
+   * @param {(message: object) => void} [send]
+   * @param {{readonly signal: AbortSignal}} [cancellation]
+   */
+  constructor({ payload, jobId = "", jobType = "", meta = {}, attempt = 1, maxAttempts = 0 }, send = () => {}, cancellation = new AbortController()) {
+    this.payload = payload;
+    this.id = jobId;
+    this.type = jobType;
+    this.meta = meta;
+    this.attempt = attempt;
+    /** The limit of attempts, or 0 if it is unknown. */
+    this.maxAttempts = maxAttempts;
+    /** The id of the job's workflow, or "" if the job is not a step. */
+    this.workflowId = String(meta?.workflowId ?? "");
+    /** The job's name in its workflow, or "" if the job is not a step. */
+    this.stepName = String(meta?.workflowStep ?? "");
+    /** @type {Map<string, object>} */
+    this.addedSteps = new Map();
+    this.#send = send;
+    this.#cancellation = cancellation;
+  }
+
+  /**
+   * Aborts when the job times out (with a TimeoutError), is cancelled or outlasts a shutdown (with an AbortError).
+   * @returns {AbortSignal}
+   */
+  get signal() {
+    return this.#cancellation.signal;
+  }
+
+  /**
+   * Reports progress, which restarts the job's time limit.
+   * @param {number} done
+   * @param {number} total
+   * @param {unknown} [data]
+   */
+  progress(done, total, data) {
+    this.#send({ progress: { done, total, data } });
+  }
+
+  /**
+   * Adds a line to the job's tracked log.
+   * @param {string} text
+   */
+  log(text) {
+    this.#send({ log: text });
+  }
+
+  /**
+   * Asks the host to replace this worker once its running jobs have ended.
+   * @param {string} [reason]
+   */
+  retire(reason = "") {
+    this.#send({ retire: String(reason) });
+  }
+
+  /**
+   * Returns the needed steps by name, in the order of the definition.
+   * @param {Client} [client] reads those that did not fit into the job; without one that is a Fail
+   * @returns {Promise<Map<string, NeededStep>>}
+   */
+  async neededSteps(client) {
+    const steps = new Map(this.#needs());
+    if (this.meta.workflowNeedsNext) {
+      if (!client) throw new Fail("the job holds only some of its needed steps: pass a client");
+      const query = { neededBy: this.stepName, cursor: String(this.meta.workflowNeedsNext) };
+      for await (const step of client.workflowSteps(this.workflowId, query)) steps.set(step.name, step);
+    }
+    return steps;
+  }
+
+  /**
+   * Returns the result of a step, or throws Fail if it has not succeeded.
+   * @param {string} name
+   * @param {Client} [client] reads a step that the job does not hold
+   * @returns {Promise<any>}
+   */
+  async stepResult(name, client) {
+    const step = this.#needs().find(([needed]) => needed === name)?.[1] ?? (await client?.workflowSteps(this.workflowId, { name }).next())?.value;
+    if (!step) throw new Fail(`the job does not hold step ${name}: need it, or pass a client`);
+    if (step.state !== "succeeded") throw new Fail(`step ${name} has not succeeded: its state is ${step.state}`);
+    return step.result ?? null;
+  }
+
+  /**
+   * Adds steps to the job's workflow once the handler has returned.
+   * @param {Part} steps
+   */
+  addSteps(steps) {
+    if (!this.stepName) throw new Fail("only a step of a workflow can add steps");
+    for (const [name, step] of parse(stringify([...stepsDocument(steps, this.addedSteps)]))) this.addedSteps.set(name, step);
+  }
+
+  /** @returns {[string, NeededStep][]} */
+  #needs() {
+    return entriesOf(/** @type {Record<string, NeededStep>} */ (this.meta.workflowNeeds ?? {}));
+  }
+}
+
+/**
+ * Returns the job whose handler or middleware has started the calling code, for example to add its id to a log record.
+ * @returns {Job | undefined}
+ */
+function currentJob() {
+  return context.getStore()?.job;
+}
+
+exports.currentJob = currentJob;
+exports.Job = Job;

@@ -1,0 +1,57 @@
+export { ApiError };
+export { BatchError };
+export { JobFailed };
+export { ResultNotStored };
+export { WaitTimeout };
+export { WorkflowFailed };
+import type { JobRecord, JobRef, WorkflowStatus } from "./client.cjs";
+/** @import { JobRecord, JobRef, WorkflowStatus } from "./client.cjs" */
+/** A failed request. */
+declare class ApiError extends Error {
+    status: number;
+    /** The id of the job that holds the new job's uniqueKey. */
+    duplicateOf: string | undefined;
+    name: string;
+    /**
+     * @param {number} status the HTTP status, or 0 without a response
+     * @param {{detail?: string, errors?: {value?: string}[]}} [problem]
+     */
+    constructor(status: number, problem?: {
+        detail?: string;
+        errors?: {
+            value?: string;
+        }[];
+    });
+}
+/** Part of a batch failed. */
+declare class BatchError extends Error {
+    results: (ApiError | JobRef)[];
+    name: string;
+    /** @param {(JobRef | ApiError)[]} results one entry per job, in order */
+    constructor(results: (JobRef | ApiError)[]);
+}
+/** The awaited job is dead or was discarded. */
+declare class JobFailed extends Error {
+    job: JobRecord;
+    name: string;
+    /** @param {JobRecord} job */
+    constructor(job: JobRecord);
+}
+/** The awaited job has completed, but its result could not be stored. */
+declare class ResultNotStored extends Error {
+    job: JobRecord;
+    name: string;
+    /** @param {JobRecord} job */
+    constructor(job: JobRecord);
+}
+/** The awaited workflow has failed or was cancelled. */
+declare class WorkflowFailed extends Error {
+    workflow: WorkflowStatus;
+    name: string;
+    /** @param {WorkflowStatus} workflow */
+    constructor(workflow: WorkflowStatus);
+}
+/** The awaited job or workflow has not finished in time. It is not cancelled. */
+declare class WaitTimeout extends Error {
+    name: string;
+}

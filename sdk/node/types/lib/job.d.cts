@@ -1,0 +1,92 @@
+export { currentJob };
+export { Job };
+import type { Client } from "./client.cjs";
+import type { Part } from "./workflow.cjs";
+export type NeededStep = {
+    state: string;
+    result?: any;
+    error?: string;
+};
+/** @import { Client } from "./client.cjs" */
+/** @import { Part } from "./workflow.cjs" */
+/** @typedef {{state: string, result?: any, error?: string}} NeededStep */
+/**
+ * One attempt at a job. `new Job({payload})` makes one for a unit test.
+ * @template [Payload=any]
+ */
+declare class Job<Payload = any> {
+    #private;
+    payload: Payload;
+    id: string;
+    type: string;
+    meta: Record<string, unknown>;
+    attempt: number;
+    /** The limit of attempts, or 0 if it is unknown. */
+    maxAttempts: number;
+    /** The id of the job's workflow, or "" if the job is not a step. */
+    workflowId: string;
+    /** The job's name in its workflow, or "" if the job is not a step. */
+    stepName: string;
+    /** @type {Map<string, object>} */
+    addedSteps: Map<string, object>;
+    /**
+     * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number}} envelope
+     * @param {(message: object) => void} [send]
+     * @param {{readonly signal: AbortSignal}} [cancellation]
+     */
+    constructor({ payload, jobId, jobType, meta, attempt, maxAttempts }: {
+        payload: Payload;
+        jobId?: string;
+        jobType?: string;
+        meta?: Record<string, unknown>;
+        attempt?: number;
+        maxAttempts?: number;
+    }, send?: (message: object) => void, cancellation?: {
+        readonly signal: AbortSignal;
+    });
+    /**
+     * Aborts when the job times out (with a TimeoutError), is cancelled or outlasts a shutdown (with an AbortError).
+     * @returns {AbortSignal}
+     */
+    get signal(): AbortSignal;
+    /**
+     * Reports progress, which restarts the job's time limit.
+     * @param {number} done
+     * @param {number} total
+     * @param {unknown} [data]
+     */
+    progress(done: number, total: number, data?: unknown): void;
+    /**
+     * Adds a line to the job's tracked log.
+     * @param {string} text
+     */
+    log(text: string): void;
+    /**
+     * Asks the host to replace this worker once its running jobs have ended.
+     * @param {string} [reason]
+     */
+    retire(reason?: string): void;
+    /**
+     * Returns the needed steps by name, in the order of the definition.
+     * @param {Client} [client] reads those that did not fit into the job; without one that is a Fail
+     * @returns {Promise<Map<string, NeededStep>>}
+     */
+    neededSteps(client?: Client): Promise<Map<string, NeededStep>>;
+    /**
+     * Returns the result of a step, or throws Fail if it has not succeeded.
+     * @param {string} name
+     * @param {Client} [client] reads a step that the job does not hold
+     * @returns {Promise<any>}
+     */
+    stepResult(name: string, client?: Client): Promise<any>;
+    /**
+     * Adds steps to the job's workflow once the handler has returned.
+     * @param {Part} steps
+     */
+    addSteps(steps: Part): void;
+}
+/**
+ * Returns the job whose handler or middleware has started the calling code, for example to add its id to a log record.
+ * @returns {Job | undefined}
+ */
+declare function currentJob(): Job | undefined;
