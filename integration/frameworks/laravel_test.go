@@ -178,7 +178,8 @@ func TestLaravelJobsRunUnchanged(t *testing.T) {
 
 func TestLaravelCommandsKeepWorking(t *testing.T) {
 	eachLaravelDriver(t, func(t *testing.T, site laravel, connection string) {
-		site.start()
+		host := site.start()
+		parent := site // a host that it starts outlives the subtest
 		t.Run("FailedJobIsDebuggedReplayedAndRetried", func(t *testing.T) {
 			site := site.on(t)
 			once := []string{"1 throw", "failed: out of stock"}
@@ -195,7 +196,10 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			site.expect("failing", slices.Repeat(once, 2)...)
 			site.Lab.Run(e2e.Stock, "dlq", "replay", "--process=default", "--id="+dead.ID)
 			site.expect("failing", slices.Repeat(once, 3)...)
+			// queue:retry publishes first and then deletes by uuid, which would remove the row of a quick failure.
+			host.Stop(Patience)
 			site.Run("php", "artisan", "queue:retry", dead.ID)
+			parent.StartHost()
 			site.expect("failing", slices.Repeat(once, 4)...)
 			// The first run, the replay and the retry have each written a row and removed the previous one.
 			rows := site.DB.Column("SELECT concat_ws(' ', id, uuid, connection, queue) FROM failed_jobs")
