@@ -14,7 +14,7 @@ import (
 
 // carriesJobs raises an operation's body limit to jobBodyLimit.
 func (a *API) carriesJobs(op huma.Operation) huma.Operation {
-	op.MaxBodyBytes = -1 // huma's limit is fixed, and ours follows reloads
+	op.MaxBodyBytes = -1    // huma's limit is fixed, and ours follows reloads
 	op.BodyReadTimeout = -1 // withJobBody sets it
 	op.Middlewares = append(op.Middlewares, func(call huma.Context, next func(huma.Context)) {
 		r, w := humago.Unwrap(call)
