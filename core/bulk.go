@@ -104,6 +104,16 @@ func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(
 	return nil
 }
 
+// AdjustBulk replaces the options of every bulk handler, as a test does to skip their waits.
+// adjust must return a Size from 1 to MaxBulkSize and a positive Wait.
+func (r *Registry) AdjustBulk(adjust func(BulkOptions) BulkOptions) {
+	bulk := make(map[string]BulkOptions, len(r.bulk)) // clones and views share the old map
+	for pattern, options := range r.bulk {
+		bulk[pattern] = adjust(options)
+	}
+	r.bulk = bulk
+}
+
 // resultsOf returns the result of each of n jobs, or nil if they must be split.
 func resultsOf(err error, n int) []error {
 	if each, ok := onlyBulkErrors(err); ok && (len(each) == n || each == nil) {
