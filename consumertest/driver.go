@@ -76,13 +76,15 @@ func (p port) Publish(ctx context.Context, messages []core.Message) []error {
 		return nil
 	}
 	r := p.recorder
-	if r.runsSteps && workflow.IsStepID(messages[0].ID) { // steps are published apart from other jobs
+	if r.runsStep != nil && workflow.IsStepID(messages[0].ID) { // steps are published apart from other jobs
 		queue := p.queue
 		if p.config.Process(queue) == nil {
 			queue = defaultQueue
 		}
 		for _, message := range messages {
-			p.broker.Push(queue, message.Body)
+			if r.runsStep(message) {
+				p.broker.Push(queue, message.Body)
+			}
 		}
 		return nil
 	}

@@ -30,8 +30,8 @@ import (
 
 // Recorder holds the jobs that a client has published. It is safe for concurrent use.
 type Recorder struct {
-	t         testing.TB
-	runsSteps bool // workflow steps go to the broker instead
+	t        testing.TB
+	runsStep func(core.Message) bool // selects the steps that run; nil: steps are recorded
 
 	mu   sync.Mutex
 	jobs []Published

@@ -1,14 +1,12 @@
 package consumertest
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 )
 
@@ -63,59 +61,8 @@ func (r *Result) String() string {
 			fmt.Fprintf(&b, ": %v", a.Err)
 		}
 	}
+	if errors.Is(r.Err, consumer.ErrNotAStep) {
+		b.WriteString("\nuse consumertest.RunStep for a step")
+	}
 	return b.String()
-}
-
-// maxRuns ends a test whose handler postpones its job forever.
-const maxRuns = 10_000
-
-// collector builds a Result from a worker's events.
-type collector struct {
-	stop func()
-
-	mu     sync.Mutex
-	result Result
-	// running maps deliveries to their index in Attempts. A retry can start before the
-	// previous run is reported as finished.
-	running map[*core.Job]int
-}
-
-// keepError is middleware that records the handler's error, of which events have only the text.
-func (c *collector) keepError(next core.Handler) core.Handler {
-	return func(ctx context.Context, job *core.Job) error {
-		err := next(ctx, job)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if i, running := c.running[core.DeliveredJob(ctx)]; running {
-			c.result.Attempts[i].Err = err
-		}
-		return err
-	}
-}
-
-func (c *collector) listen(e *core.Event) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r := &c.result
-	switch e.Kind {
-	case core.EventStarted:
-		c.running[e.Job] = len(r.Attempts)
-		if r.Attempts = append(r.Attempts, Attempt{}); len(r.Attempts) == maxRuns {
-			c.stop()
-		}
-	case core.EventFinished:
-		var err error
-		if e.ErrText != "" { // also covers a panic, a stuck handler and a job that never ran
-			err = errors.New(e.ErrText)
-		}
-		if i, ran := c.running[e.Job]; ran {
-			err = cmp.Or(r.Attempts[i].Err, err)
-			r.Attempts[i] = Attempt{e.Job.Attempt, e.Outcome, err, e.Delay}
-			delete(c.running, e.Job)
-		}
-		if e.Outcome == Succeeded || e.Outcome == Dead || e.Outcome == Discarded {
-			r.Outcome, r.Reason, r.Err = e.Outcome, e.Reason, err
-			c.stop()
-		}
-	}
 }

@@ -3,6 +3,7 @@ package consumertest
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
@@ -16,31 +17,62 @@ import (
 // discarded or becomes a dead letter. Jobs that the handler publishes are recorded and do
 // not run. Pass the consumer.WithQueue options that production uses.
 //
-// Delays, rate limits and concurrency limits are skipped. The clock is real, so the handler may use
-// databases and HTTP servers. To test a timeout without waiting, call Run inside synctest.Test.
+// Delays, bulk waits, rate limits and concurrency limits are skipped. The clock is real, so the handler
+// may use databases and HTTP servers. To test a timeout without waiting, call Run inside synctest.Test.
+//
+// A handler that reads or adds workflow steps needs [RunStep].
 //
 // Run fails the test if the setup is invalid, or if the job has not ended after 10,000 runs.
 func Run[P any](t testing.TB, register func(*consumer.Worker), job consumer.Definition[P], payload P, options ...consumer.Option) *Result {
 	t.Helper()
+	return RunBulk(t, register, job, []P{payload}, options...)[0]
+}
+
+// RunBulk is [Run] for several jobs, with a result for each. A bulk handler gets them in one call,
+// up to its Size. The results share one Published.
+func RunBulk[P any](t testing.TB, register func(*consumer.Worker), job consumer.Definition[P], payloads []P, options ...consumer.Option) []*Result {
+	t.Helper()
+	if len(payloads) == 0 {
+		t.Fatal("consumertest: RunBulk needs at least one payload")
+	}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	worker, recorder := newWorker(t, job.Queue(), options)
-	events := &collector{stop: stop, running: map[*core.Job]int{}, result: Result{Published: recorder}}
-	handlers.Of(worker).Listeners = []core.Listener{events.listen}
-	handlers.Of(worker).AllowUnreachable = true
-	worker.Use(events.keepError)
+	events := newCollector(worker, len(payloads), stop)
 	register(worker)
+	skipBulkWaits(worker, len(payloads))
 
-	if _, err := job.Publish(context.WithValue(ctx, underTest{}, true), worker.Client(), payload, consumer.Delay(0)); err != nil {
+	results := make([]*Result, len(payloads))
+	for i, payload := range payloads {
+		id, err := job.Publish(context.WithValue(ctx, underTest{}, true), worker.Client(), payload, consumer.Delay(0))
+		if err != nil {
+			t.Fatalf("consumertest: %v", err)
+		}
+		if events.results[id] != nil {
+			t.Fatalf("consumertest: two jobs have the id %s: remove consumer.ID from the definition", id)
+		}
+		results[i] = &Result{Published: recorder}
+		events.results[id] = results[i]
+	}
+	err := worker.Run(ctx)
+	if err != nil {
 		t.Fatalf("consumertest: %v", err)
 	}
-	if err := worker.Run(ctx); err != nil {
+	err = events.unfinished()
+	if err != nil {
 		t.Fatalf("consumertest: %v", err)
 	}
-	if events.result.Outcome == "" {
-		t.Fatalf("consumertest: the job has not ended after %d runs", len(events.result.Attempts))
-	}
-	return &events.result
+	return results
+}
+
+// bulkWait is the wait of a batch that cannot fill, such as one of retried jobs.
+const bulkWait = 100 * time.Millisecond
+
+// skipBulkWaits lets a batch start once it has all the jobs of the test.
+func skipBulkWaits(worker *consumer.Worker, jobs int) {
+	handlers.Of(worker).Registry.AdjustBulk(func(options core.BulkOptions) core.BulkOptions {
+		return core.BulkOptions{Size: min(options.Size, jobs), Wait: bulkWait}
+	})
 }
 
 // Registry returns the handlers of register for package core/coretest, which can inject
@@ -66,6 +98,7 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 		t.Fatalf("consumertest: %v", err)
 	}
 	t.Cleanup(service.Close)
+	handlers.Of(worker).AllowUnreachable = true
 	d.config = service.Config()
 	for _, process := range d.config.Processes { // no engine has started yet
 		process.RateLimit, process.ConcurrencyLimit = config.RateLimit{}, config.ConcurrencyLimit{}

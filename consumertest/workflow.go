@@ -32,26 +32,39 @@ type WorkflowResult struct {
 func RunWorkflow(t testing.TB, register func(*consumer.Worker), workflow consumer.Workflow, options ...consumer.Option) *WorkflowResult {
 	t.Helper()
 	ctx, stop := context.WithCancelCause(t.Context())
+	defer stop(nil)
 	worker, recorder := newWorker(t, defaultQueue, append([]consumer.Option{consumer.Consume(configuredQueues(t, options)...)}, options...))
-	recorder.runsSteps = true
+	recorder.runsStep = func(core.Message) bool { return true }
 	handlers.Of(worker).Listeners = []core.Listener{limitRuns(stop)}
-	handlers.Of(worker).AllowUnreachable = true
 	register(worker)
+	skipBulkWaits(worker, core.MaxBulkSize)
+	var result *WorkflowResult
+	err := whileRunning(ctx, worker, func(ctx context.Context) (err error) {
+		result, err = awaitWorkflow(ctx, worker.Client(), workflow)
+		return err
+	})
+	if err != nil {
+		t.Fatalf("consumertest: %v", err)
+	}
+	result.Published = recorder
+	return result
+}
+
+// whileRunning runs the worker for the duration of use. If the worker or ctx ends first, it returns the cause.
+func whileRunning(ctx context.Context, worker *consumer.Worker, use func(context.Context) error) error {
+	ctx, stop := context.WithCancelCause(ctx)
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
 		stop(worker.Run(ctx))
 	}()
-	result, err := awaitWorkflow(ctx, worker.Client(), workflow)
+	err := use(ctx)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	stop(nil)
-	if <-stopped; err != nil {
-		t.Fatalf("consumertest: %v", err)
-	}
-	result.Published = recorder
-	return result
+	<-stopped
+	return err
 }
 
 func configuredQueues(t testing.TB, options []consumer.Option) (names []string) {
@@ -92,14 +105,22 @@ func awaitWorkflow(ctx context.Context, client *consumer.Client, workflow consum
 	if result.WorkflowStatus, err = client.WaitWorkflow(ctx, id); err != nil {
 		return nil, err
 	}
-	for query := (consumer.StepQuery{Results: true}); ; {
+	steps, err := allSteps(ctx, client, id)
+	for _, step := range steps {
+		result.Steps[step.Name], result.order = step, append(result.order, step.Name)
+	}
+	return result, err
+}
+
+func allSteps(ctx context.Context, client *consumer.Client, id string) (steps []consumer.StepStatus, err error) {
+	query := consumer.StepQuery{Results: true}
+	for {
 		page, err := client.WorkflowSteps(ctx, id, query)
-		for _, step := range page.Steps {
-			result.Steps[step.Name], result.order = step, append(result.order, step.Name)
+		steps = append(steps, page.Steps...)
+		if err != nil || page.Next == "" {
+			return steps, err
 		}
-		if query.Cursor = page.Next; err != nil || page.Next == "" {
-			return result, err
-		}
+		query.Cursor = page.Next
 	}
 }
 

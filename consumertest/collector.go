@@ -1,0 +1,108 @@
+package consumertest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/handlers"
+)
+
+// maxRuns ends a test whose handler postpones its job forever.
+const maxRuns = 10_000
+
+// collector builds the results of the jobs under test from a worker's events.
+type collector struct {
+	keyOf func(*core.Job) string // the job's id, unless it is replaced before the worker runs
+	done  func()                 // called when all jobs have ended, or one has had maxRuns
+
+	mu      sync.Mutex
+	results map[string]*Result // by key; filled before the worker runs
+	left    int
+	// running maps deliveries to their index in Attempts. A retry can start before the
+	// previous run is reported as finished.
+	running map[*core.Job]int
+}
+
+// newCollector must be called before the handlers are registered, so that its middleware is outermost.
+func newCollector(worker *consumer.Worker, jobs int, done func()) *collector {
+	c := &collector{
+		keyOf: func(job *core.Job) string { return job.ID }, done: done,
+		results: map[string]*Result{}, left: jobs, running: map[*core.Job]int{},
+	}
+	handlers.Of(worker).Listeners = []core.Listener{c.listen}
+	worker.Use(c.keepError)
+	return c
+}
+
+// keepError is middleware that records the handler's error, of which events have only the text.
+func (c *collector) keepError(next core.Handler) core.Handler {
+	return func(ctx context.Context, job *core.Job) error {
+		err := next(ctx, job)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delivered := core.DeliveredJob(ctx)
+		if i, running := c.running[delivered]; running {
+			c.results[c.keyOf(delivered)].Attempts[i].Err = err
+		}
+		return err
+	}
+}
+
+func (c *collector) listen(e *core.Event) {
+	if e.Job == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.results[c.keyOf(e.Job)]
+	switch {
+	case r == nil:
+	case e.Kind == core.EventStarted:
+		c.running[e.Job] = len(r.Attempts)
+		r.Attempts = append(r.Attempts, Attempt{})
+		if len(r.Attempts) == maxRuns {
+			c.done()
+		}
+	case e.Kind == core.EventFinished:
+		c.finishLocked(r, e)
+	}
+}
+
+func (c *collector) finishLocked(r *Result, e *core.Event) {
+	var err error
+	if e.ErrText != "" { // also covers a panic, a stuck handler and a job that never ran
+		err = errors.New(e.ErrText)
+	}
+	if i, ran := c.running[e.Job]; ran {
+		err = cmp.Or(r.Attempts[i].Err, err)
+		r.Attempts[i] = Attempt{Number: e.Job.Attempt, Outcome: e.Outcome, Err: err, Delay: e.Delay}
+		delete(c.running, e.Job)
+	}
+	if e.Outcome != Succeeded && e.Outcome != Dead && e.Outcome != Discarded {
+		return
+	}
+	r.Outcome, r.Reason, r.Err = e.Outcome, e.Reason, err
+	c.left--
+	if c.left == 0 {
+		c.done()
+	}
+}
+
+// unfinished returns an error if a job has no outcome.
+func (c *collector) unfinished() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.left == 0 {
+		return nil
+	}
+	runs := 0
+	for _, r := range c.results {
+		runs = max(runs, len(r.Attempts))
+	}
+	return fmt.Errorf("the job has not ended after %d runs", runs)
+}
