@@ -138,8 +138,9 @@ func TestHeadlineCommandHandlesAJobOnRabbitMQ(t *testing.T) {
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
 		lab := e2e.NewBareLab(t, b)
 		lab.Configure(read(t, "consumer.yaml"))
-		// The management plugin is optional, so nothing listens at its address.
-		lab.Edit("amqp://guest:guest@127.0.0.1:5672/", b.URL(), "127.0.0.1:15672", e2e.FreeAddress(t), "127.0.0.1:9090", "127.0.0.1:0")
+		// The management plugin and the state store are optional, so nothing listens at their addresses.
+		lab.Edit("amqp://guest:guest@127.0.0.1:5672/", b.URL(), "127.0.0.1:15672", e2e.FreeAddress(t),
+			"127.0.0.1:6379", e2e.FreeAddress(t), "127.0.0.1:9090", "127.0.0.1:0")
 		worker := lab.Start(e2e.Stock, nil, "run", "--process=job-amqp")
 		mustRun(lab, e2e.Stock, "publish", "--process=job-amqp", "--type=demo.hello")
 		awaitLog(t, worker, "job.done")

@@ -136,6 +136,15 @@ func TestInitWritesAProjectThatRunsWithoutARegistry(t *testing.T) {
 		contains(t, steps, "run --all --embedded", language.Program+" "+script)
 		host := lab.Start(e2e.Stock, []string{"CONSUMER_LISTEN=127.0.0.1:0"}, "run", "--all", "--embedded")
 		contains(t, execute(t, lab.Dir, "", "env", "CONSUMER_URL=http://"+host.AdminAddr(), language.Program, script), "closed order 7")
+
+		api := &app{url: "http://" + host.AdminAddr()}
+		var workflow struct{ State string }
+		const step = `"type":"order.close","payload":{"id":7}`
+		api.rest(t, "POST", "/workflows", `{"id":"w","steps":{"a":{`+step+`},"b":{`+step+`,"needs":["a"]}}}`, &workflow)
+		e2e.Eventually(t, patience, "the workflow has succeeded", func() bool {
+			api.rest(t, "GET", "/workflows/w/wait", "", &workflow)
+			return workflow.State == "succeeded"
+		})
 		host.Stop(patience)
 	})
 }

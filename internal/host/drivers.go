@@ -132,6 +132,9 @@ func (s *Service) dialURL(endpoint processes.Endpoint) (string, error) {
 	address := s.effectiveURL(endpoint)
 	switch {
 	case !transport.IsEmbedded(address):
+		if s.Role() == RoleClient {
+			s.warnIfEmbeddedElsewhere(endpoint)
+		}
 		return address, nil
 	case s.drivers.closed:
 		return "", core.ErrClosed
@@ -169,6 +172,13 @@ func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBro
 		product := strings.NewReplacer("amqp", "RabbitMQ", "redis", "Redis").Replace
 		s.Logger().Warn("embedded.stand_in", "transport", endpoint.Name, "detail",
 			"embedded "+product(kind.Name)+" stands in for "+product(own.Name)+", which cannot be embedded; "+own.Name+" settings are ignored")
+	}
+	if s.opts.Embedded {
+		stopBroker, removeNote := broker.stop, s.noteEmbedded(endpoint, broker.url)
+		broker.stop = func() {
+			removeNote()
+			stopBroker()
+		}
 	}
 	s.Logger().Info("embedded.listening", "transport", endpoint.Name, "url", broker.url)
 	return broker, nil

@@ -20,6 +20,9 @@ processes:
 handlers:
   "*": {worker: {command: [COMMAND], count: 4, max_jobs: 10000}}
 
+# Holds workflows, schedules, limits and unique keys.
+state: {transport: redis}
+
 # Records state, progress and results. The client's wait and cancel need it.
 tracking: {transport: redis, retention: 24h}
 
