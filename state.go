@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -74,6 +75,9 @@ func WithSchedule(entry Schedule) Option {
 			entry := entry
 			if len(s.consume) == 1 {
 				entry.Process = cmp.Or(entry.Process, s.consume[0])
+			}
+			if entry.Process == "" && len(s.consume) > 1 {
+				return core.Setupf("schedule %s: set Schedule.Process to one of the worker's queues: %s", entry.Name, strings.Join(s.consume, ", "))
 			}
 			cfg.Schedules = append(cfg.Schedules, entry)
 			return nil
