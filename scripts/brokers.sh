@@ -7,7 +7,7 @@
 # A program in PATH is preferred. Otherwise root gets Debian's package, and users with Docker
 # get the files of a broker's public image. Kafka comes from the jars in kafka/pom.xml.
 # redis8, valkey and rabbitmq4 come from an image or from a Debian 13 root that is made once.
-# Oracle MySQL comes from conda-forge, through micromamba.
+# Oracle MySQL comes from conda-forge, through micromamba. So does Python 3.12, if it is missing.
 #
 # env lists what it provided in CONSUMER_REQUIRE_BROKERS (rabbitmq as amqp), and fails only
 # if something that was already listed there is unavailable.
@@ -16,7 +16,7 @@
 . "$(dirname "$0")/common.sh"
 
 default_tier="redis rabbitmq kafka postgres"
-full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer php php-frameworks node sdk-tools chromium nginx prometheus amqp-clients"
+full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer php php-frameworks node sdk-tools python-packages django6 chromium nginx prometheus amqp-clients"
 
 provide_postgres() { packaged postgresql has_program initdb /usr/lib/postgresql/'*'/bin/initdb; }
 provide_mariadb() { packaged mariadb-server has_program mariadbd /usr/sbin/mariadbd; }
@@ -246,6 +246,36 @@ provide_mysql() {
 	}
 	program oracle-mysqld "'$server'"
 	echo "$PWD/.build/bin"
+}
+
+# python_with NAME PYTHON FILE writes the wrapper NAME, which runs PYTHON with the packages that
+# scripts/python/FILE lists.
+python_with() {
+	local python packages list=scripts/python/$3
+	python=$("$2" -c 'import sys; print(sys.executable)') || return 1
+	packages=$cache/python-$({ "$python" -VV && cat "$list"; } | cksum | cut -d' ' -f1)
+	once "$packages" "$python" -m pip install --quiet --disable-pip-version-check --requirement "$list" --target >/dev/null || return 1
+	program "$1" "env PYTHONPATH='$packages' '$python'"
+	echo "$PWD/.build/bin"
+}
+
+provide_python-packages() {
+	packaged python3-pip python3 -m pip --version && python_with python-with-packages python3 packages.txt
+}
+
+make_python() {
+	type -P micromamba >/dev/null || return 1
+	say "installing Python from conda-forge into $1"
+	micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge python=3.12 pip
+}
+
+provide_django6() {
+	local python=python3
+	python3 -c 'import pip, sys; sys.exit(sys.version_info < (3, 12))' || python=$(once "$cache/python-3.12" make_python)/bin/python3 || {
+		say "no Python 3.12: put it as python3, or micromamba, into PATH, then run this again"
+		return 1
+	}
+	python_with python-with-django6 "$python" django6.txt
 }
 
 # wanted NAME fails for the servers of a transport that is not selected.

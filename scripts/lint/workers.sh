@@ -38,9 +38,12 @@ phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects "$producers"
 ruff check --quiet --no-cache --select E,F,I,B,UP,ANN --target-version py310 "$producers"
 mypy --strict --ignore-missing-imports --no-error-summary --cache-dir "$tools/mypy" "$producers"
 
-ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "${sources[@]}"
-for dir in sdk/python examples/workers internal/scaffold/files/python integration/workers/testdata/python; do
-	MYPYPATH=sdk/python mypy --strict --python-version 3.10 --no-error-summary --cache-dir "$tools/mypy" "$dir"
+ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 integration/workers/testdata/8ab7b53
+python=$(scripts/brokers.sh python-packages)/python-with-packages
+for dir in sdk/python examples/workers internal/scaffold/files/python integration/workers/testdata/python \
+	integration/frameworks/testdata/django; do
+	ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "$dir"
+	MYPYPATH=sdk/python mypy --strict --python-version 3.10 --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy" "$dir"
 done
 
 check_js() {

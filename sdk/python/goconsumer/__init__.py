@@ -1,31 +1,49 @@
-"""Worker and REST client for the consumer job framework."""
+"""Worker and publishers for the consumer job framework."""
 
-from .client import (
+from ._json import register_encoder
+from ._trial import JobResult
+from .client import Client
+from .errors import (
     ApiError,
     BatchError,
-    Client,
     JobFailed,
-    JobRef,
-    NewJob,
+    ResultNotStored,
     WaitTimeout,
     WorkflowFailed,
 )
-from .worker import Defer, Discard, Fail, Job, Outcome, Retry, Worker
+from .job import Job
+from .outbox import Outbox
+from .outcome import Cancelled, Defer, Discard, Fail, Outcome, Retry, Split
+from .publisher import JobRef, NewJob, Publisher
+from .redis_queue import RedisQueue
+from .schedule import Schedule
+from .testing import FakeClient
+from .worker import Next, Worker
 from .workflow import Step, Steps, batch, chain
 
 __all__ = [
     "ApiError",
     "BatchError",
+    "Cancelled",
     "Client",
     "Defer",
     "Discard",
     "Fail",
+    "FakeClient",
     "Job",
     "JobFailed",
     "JobRef",
+    "JobResult",
     "NewJob",
+    "Next",
+    "Outbox",
     "Outcome",
+    "Publisher",
+    "RedisQueue",
+    "ResultNotStored",
     "Retry",
+    "Schedule",
+    "Split",
     "Step",
     "Steps",
     "WaitTimeout",
@@ -33,4 +51,5 @@ __all__ = [
     "WorkflowFailed",
     "batch",
     "chain",
+    "register_encoder",
 ]

@@ -1,34 +1,62 @@
 """The connection between a worker and its host."""
 
-import io
 import os
-import sys
 import threading
 
-from ._json import encode_lenient
+from ._json import encode
 
 
 class Channel:
-    """Reads jobs and writes messages. Creating it announces the worker as ready."""
+    """Reads the host's lines and writes messages. Any thread may write."""
 
     def __init__(self) -> None:
-        jobs, replies = (3, 4) if _has_pipes() else (os.dup(0), os.dup(1))
+        self.has_pipes = _has_pipes()
+        jobs, self._replies = (3, 4) if self.has_pipes else (os.dup(0), os.dup(1))
         os.set_inheritable(jobs, False)
-        os.set_inheritable(replies, False)
-        self.jobs = open(jobs, "rb")
-        self._replies = open(replies, "wb")
-        self._lock = threading.Lock()
-        if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.closed:
-            sys.stdout.reconfigure(line_buffering=True)  # log output with its own job
-        self.send()
+        os.set_inheritable(self._replies, False)
+        self.lines = open(jobs, "rb")
+        self.protocol = 3 if _take_number("CONSUMER_PROTOCOL") >= 3 else 2
+        offered = _take_number("CONSUMER_CONCURRENCY")
+        self.concurrency = max(offered, 1) if self.protocol == 3 else 1
+        self.retired = False
+        self._muted = False
+        self._reset_lock()
+        if hasattr(os, "register_at_fork"):  # another thread may hold it at a fork
+            os.register_at_fork(after_in_child=self._reset_lock)
 
-    def send(self, **message: object) -> None:
-        """Write one message. Any thread may call it."""
-        line = encode_lenient({"consumerProtocol": 2, **message})
+    def greet(self) -> None:
+        """Announce the worker as ready."""
+        abilities = {"concurrency": self.concurrency, "cancel": True}
+        self.send(dict(abilities) if self.protocol == 3 else {})
+
+    def send(self, message: dict[str, object]) -> None:
+        """Write one message."""
+        self.send_members(encode(message, lenient=True)[1:-1])
+
+    def send_members(self, members: bytes) -> None:
+        """Write one message, given as a JSON object without its braces."""
+        if self._muted:
+            return
+        # The first newline ends a line that the application or an interrupt left open.
+        comma = b"," if members else b""
+        line = b'\n{"consumerProtocol":%d%b%b}\n' % (self.protocol, comma, members)
         with self._lock:
-            # On stdout, the first newline ends a line that the application left open.
-            self._replies.write(f"\n{line}\n".encode())
-            self._replies.flush()
+            written = os.write(self._replies, line)
+            while written < len(line):
+                written += os.write(self._replies, memoryview(line)[written:])
+
+    def retire(self, reason: str) -> None:
+        """Ask for a replacement. An older host replaces the worker when it exits."""
+        if not self.retired and self.protocol == 3:
+            self.send({"retire": reason})
+        self.retired = True
+
+    def mute(self) -> None:
+        """Drop all further messages, so that an exit decides the running jobs."""
+        self._muted = True
+
+    def _reset_lock(self) -> None:
+        self._lock = threading.RLock()  # signal handlers and finalizers may log
 
 
 def _has_pipes() -> bool:
@@ -38,3 +66,9 @@ def _has_pipes() -> bool:
         return inodes == f"{os.fstat(3).st_ino},{os.fstat(4).st_ino}"
     except OSError:
         return False
+
+
+def _take_number(variable: str) -> int:
+    """Remove a variable, which is not meant for child processes, and return it."""
+    text = os.environ.pop(variable, "")
+    return int(text) if text.isdecimal() else 0

@@ -2,15 +2,36 @@
 
 import json
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
-from dataclasses import KW_ONLY, dataclass
+from datetime import datetime
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._json import encode
+from .errors import (
+    ApiError,
+    BatchError,
+    JobFailed,
+    ResultNotStored,
+    WaitTimeout,
+    WorkflowFailed,
+)
+from .publisher import JobRef, NewJob
+from .schedule import Schedule
 from .workflow import Part, _document
+
+__all__ = [
+    "ApiError",
+    "BatchError",
+    "Client",
+    "JobFailed",
+    "JobRef",
+    "NewJob",
+    "WaitTimeout",
+    "WorkflowFailed",
+]
 
 _REQUEST_TIMEOUT_S = 30
 _WORKFLOW_CHANGE_TIMEOUT_S = 300  # for up to 200,000 steps
@@ -18,75 +39,8 @@ _POLL_MS = 15_000
 _TRANSIENT = (0, 429, 502, 503, 504)
 
 
-@dataclass(frozen=True)
-class NewJob:
-    """A job to publish. process is optional if exactly one process takes the type."""
-
-    type: str
-    payload: object = None
-    _: KW_ONLY
-    process: str | None = None
-    id: str | None = None
-    meta: Mapping[str, object] | None = None
-    priority: str | int | None = None
-    delay_ms: int | None = None
-    max_attempts: int | None = None
-
-
-@dataclass(frozen=True)
-class JobRef:
-    """Identifies a published job."""
-
-    id: str
-    process: str = ""
-
-
-class ApiError(Exception):
-    """A failed request. status is the HTTP status, or 0 without a response.
-
-    duplicate_of is the id of the job that holds the new job's uniqueKey.
-    """
-
-    def __init__(self, status: int, problem: Mapping[str, Any]) -> None:
-        super().__init__(problem.get("detail") or f"unexpected HTTP {status} response")
-        self.status = status
-        causes = problem.get("errors") if status == 409 else None
-        self.duplicate_of: str | None = causes[0].get("value") if causes else None
-
-
-class BatchError(Exception):
-    """Part of a batch failed. results has one entry per job, in order."""
-
-    def __init__(self, results: list[JobRef | ApiError]) -> None:
-        errors = [r for r in results if isinstance(r, ApiError)]
-        super().__init__(f"{len(errors)} of {len(results)} jobs failed: {errors[0]}")
-        self.results = results
-
-
-class JobFailed(Exception):
-    """The awaited job is dead or was discarded. job is its tracking record."""
-
-    def __init__(self, job: dict[str, Any]) -> None:
-        cause = job.get("error") or job.get("reason", "")
-        super().__init__(f"job {job['id']} is {job['state']}: {cause}")
-        self.job = job
-
-
-class WorkflowFailed(Exception):
-    """The awaited workflow has failed or was cancelled. workflow is its status."""
-
-    def __init__(self, workflow: dict[str, Any]) -> None:
-        state, cause = workflow["state"], workflow.get("error", "")
-        super().__init__(f"workflow {workflow['id']} ended as {state}: {cause}")
-        self.workflow = workflow
-
-
-class WaitTimeout(TimeoutError):
-    """The awaited job or workflow has not finished in time. It is not cancelled."""
-
-
 class Client:
-    """Controls jobs and workflows. Calls block, and threads may share a client."""
+    """Controls jobs, workflows and schedules. Calls block; threads may share it."""
 
     def __init__(self, url: str, token: str = "") -> None:
         """Use the admin server at url, such as http://127.0.0.1:9090."""
@@ -126,12 +80,20 @@ class Client:
         """Cancel a waiting or running job."""
         self._request("POST", _path(job, "/cancel"))
 
+    def reschedule(
+        self, job: JobRef, *, at: datetime | None = None, delay_ms: int | None = None
+    ) -> None:
+        """Move a waiting job to a time, or to a delay from now."""
+        self._request("POST", _path(job, "/reschedule"), _new_time(at, delay_ms))
+
     def wait(self, job: JobRef, timeout_ms: float = 60_000) -> Any:  # noqa: ANN401 (JSON)
-        """Return the job's result, or raise JobFailed or WaitTimeout.
+        """Return the job's result, or raise JobFailed, ResultNotStored or WaitTimeout.
 
         The wait continues while the host restarts.
         """
         for record in self._poll(lambda **q: _path(job, "/wait", **q), timeout_ms):
+            if record.get("reason") == "result_not_stored":
+                raise ResultNotStored(record)
             if record["state"] == "complete":
                 return record.get("result")
             if record["state"] in ("dead", "discarded"):
@@ -189,7 +151,7 @@ class Client:
             state=state,
             process=process,
             type=type,
-            results=encode(results),
+            results=json.dumps(results),
             limit=1000,
         )
         while True:
@@ -212,6 +174,50 @@ class Client:
         """Run the failed and cancelled steps again, and return the status."""
         return self._request("POST", _workflow(id, "/retry"))
 
+    def create_schedule(self, schedule: Schedule) -> dict[str, Any]:
+        """Return the new schedule's status. A name that is taken is an ApiError."""
+        return self._request("POST", "/schedules", _present(**vars(schedule)))
+
+    def save_schedule(self, schedule: Schedule) -> dict[str, Any]:
+        """Create or replace a schedule, and return its status. A pause stays."""
+        body = _present(**vars(schedule))
+        del body["name"]
+        return self._request("PUT", _schedule(schedule.name), body)
+
+    def get_schedule(self, name: str) -> dict[str, Any]:
+        """Return the schedule's definition with its last and next run."""
+        return self._request("GET", _schedule(name))
+
+    def schedules(
+        self, *, process: str | None = None, type: str | None = None
+    ) -> Iterator[dict[str, Any]]:
+        """Yield the status of the matching schedules, reading a page at a time."""
+        query = _present(process=process, type=type, limit=1000)
+        while True:
+            page = self._request("GET", f"/schedules?{urlencode(query)}")
+            if "error" in page:  # the page lacks the run-time schedules
+                raise ApiError(502, {"detail": page["error"]})
+            yield from page["items"]
+            if "next_cursor" not in page:
+                return
+            query["cursor"] = page["next_cursor"]
+
+    def pause_schedule(self, name: str) -> dict[str, Any]:
+        """Pause a schedule on all hosts, and return its status."""
+        return self._request("POST", _schedule(name) + "/pause")
+
+    def resume_schedule(self, name: str) -> dict[str, Any]:
+        """Resume a schedule with its next tick, and return its status."""
+        return self._request("POST", _schedule(name) + "/resume")
+
+    def run_schedule(self, name: str) -> JobRef:
+        """Publish the schedule's job now."""
+        return JobRef(self._request("POST", _schedule(name) + "/run")["job_id"])
+
+    def delete_schedule(self, name: str) -> None:
+        """Delete a run-time schedule."""
+        self._request("DELETE", _schedule(name))
+
     def _poll(
         self, path: Callable[..., str], timeout_ms: float
     ) -> Iterator[dict[str, Any]]:
@@ -231,7 +237,7 @@ class Client:
                 return
 
     def _request(self, method: str, path: str, body: object = None) -> dict[str, Any]:
-        data = None if body is None else encode(body).encode()
+        data = None if body is None else encode(body)
         target = f"{self._url.path.rstrip('/')}/api/v1{path}"
         connect = HTTPSConnection if self._url.scheme == "https" else HTTPConnection
         slow = method == "POST" and path.startswith("/workflows")
@@ -264,6 +270,18 @@ def _fields(job: NewJob) -> dict[str, object]:
 
 def _present(**fields: object) -> dict[str, object]:
     return {name: value for name, value in fields.items() if value is not None}
+
+
+def _new_time(at: datetime | None, delay_ms: int | None) -> dict[str, object]:
+    if (at is None) == (delay_ms is None):
+        raise ValueError("give either at or delay_ms")
+    if at and at.utcoffset() is None:
+        raise ValueError("at must have a time zone")
+    return _present(at=at, delay_ms=delay_ms)
+
+
+def _schedule(name: str) -> str:
+    return f"/schedules/{quote(name, safe='')}"
 
 
 def _workflow(id: str, action: str, **query: object) -> str:

@@ -1,231 +1,122 @@
 """A resident worker that runs the jobs that its host sends."""
 
 import asyncio
-import inspect
-import json
-import re
-import traceback
-from collections.abc import Callable
-from dataclasses import dataclass, field
-from typing import Any, ClassVar, TypeVar
+from collections.abc import Callable, Iterable
+from contextlib import closing
+from typing import Any, TypeVar
 
+from ._chain import Layer
 from ._channel import Channel
-from ._json import encode
-from .client import Client
-from .workflow import Part, _document
+from ._execution import finish
+from ._registry import Registry, Route
+from ._session import Session
+from ._trial import JobResult, Trial
+from .job import Job
+from .outcome import Defer, Discard, Fail, Outcome, Retry
 
-
-class Outcome(Exception):
-    """Base of the exceptions that choose a job's result.
-
-    For Retry and Defer, a positive delay_ms replaces the retry policy's delay.
-    """
-
-    status: ClassVar[str] = "RETRY"
-
-    def __init__(self, message: str = "", delay_ms: float = 0) -> None:
-        super().__init__(message)
-        self.delay_ms = delay_ms
-
-
-class Retry(Outcome):
-    """Run the job again. This uses an attempt."""
-
-
-class Defer(Outcome):
-    """Run the job again without using an attempt."""
-
-    status = "DEFER"
-
-
-class Fail(Outcome):
-    """Make the job a dead letter."""
-
-    status = "FAIL"
-
-
-class Discard(Outcome):
-    """Drop the job without a dead letter."""
-
-    status = "DISCARD"
-
-
-@dataclass(frozen=True)
-class Job:
-    """One attempt at a job. Job(payload=...) makes one for a unit test."""
-
-    payload: Any
-    id: str = ""
-    type: str = ""
-    meta: dict[str, Any] = field(default_factory=dict)
-    attempt: int = 1
-    _channel: Channel | None = field(default=None, repr=False)
-    added_steps: dict[str, Any] = field(default_factory=dict, init=False, repr=False)
-
-    @property
-    def workflow_id(self) -> str:
-        """The id of the job's workflow, or "" if the job is not a step."""
-        return str(self.meta.get("workflowId", ""))
-
-    @property
-    def step_name(self) -> str:
-        """The job's name in its workflow, or "" if the job is not a step."""
-        return str(self.meta.get("workflowStep", ""))
-
-    def progress(self, done: int, total: int, data: object = None) -> None:
-        """Report progress, which restarts the job's time limit."""
-        extra = {} if data is None else {"data": data}
-        self._send(progress={"done": done, "total": total, **extra})
-
-    def log(self, text: str) -> None:
-        """Add a line to the job's tracked log."""
-        self._send(log=text)
-
-    def needed_steps(self, client: Client | None = None) -> dict[str, dict[str, Any]]:
-        """Return the state, result and error of the needed steps, by name.
-
-        A client reads those that did not fit into the job. Without one that is a Fail.
-        """
-        steps = dict(self.meta.get("workflowNeeds") or {})
-        if cursor := self.meta.get("workflowNeedsNext"):
-            if not client:
-                raise Fail("the job holds only some of its needed steps: pass a client")
-            rest = client.workflow_steps(
-                self.workflow_id, needed_by=self.step_name, cursor=cursor
-            )
-            steps.update((step["name"], step) for step in rest)
-        return steps
-
-    def step_result(self, name: str, client: Client | None = None) -> Any:  # noqa: ANN401 (JSON)
-        """Return the result of a step, or raise Fail if it has not succeeded.
-
-        A client reads a step that the job does not hold.
-        """
-        step = (self.meta.get("workflowNeeds") or {}).get(name)
-        if not step and client:
-            step = next(client.workflow_steps(self.workflow_id, name=name))
-        if not step:
-            raise Fail(f"the job does not hold step {name}: need it, or pass a client")
-        if step["state"] != "succeeded":
-            raise Fail(f"step {name} has not succeeded: its state is {step['state']}")
-        return step.get("result")
-
-    def add_steps(self, steps: Part) -> None:
-        """Add steps to the job's workflow once the handler has returned."""
-        if not self.step_name:
-            raise Fail("only a step of a workflow can add steps")
-        self.added_steps.update(json.loads(encode(_document(steps, self.added_steps))))
-
-    def _send(self, **message: object) -> None:
-        if self._channel:
-            self._channel.send(jobId=self.id, **message)
-
+__all__ = ["Defer", "Discard", "Fail", "Handler", "Job", "Outcome", "Retry", "Worker"]
 
 Handler = Callable[[Job], object]
+Next = Callable[..., Any]
 H = TypeVar("H", bound=Handler)
+B = TypeVar("B", bound=Callable[[list[Job]], object])
+M = TypeVar("M", bound=Callable[[Job, Next], object])
+E = TypeVar("E", bound=Callable[[BaseException, Job], object])
 
 
 class Worker:
-    """Runs one job at a time. A handler's return value is the job's result."""
+    """Runs as many jobs at once as the host's worker.concurrency allows.
+
+    Handlers, middleware and hooks may be plain functions or coroutine functions.
+    """
 
     def __init__(self) -> None:
-        self._handlers: dict[str, Handler] = {}
-        self._errors: list[tuple[type[Exception], type[Outcome]]] = []
+        self._registry = Registry()
+        self._channel: Channel | None = None
 
     def handle(self, pattern: str) -> Callable[[H], H]:
-        """Register the decorated function for a job type, or a pattern with *."""
+        """Register the decorated function for a job type, or a pattern with *.
+
+        Its return value is the job's result.
+        """
 
         def register(handler: H) -> H:
-            if pattern in self._handlers:
-                raise ValueError(f"{pattern} already has a handler")
-            self._handlers[pattern] = handler
+            self._registry.add(pattern, Route(Layer.of(handler, "handler")))
             return handler
 
         return register
 
+    def handle_bulk(self, pattern: str) -> Callable[[B], B]:
+        """Like handle, for a function that takes a list of jobs.
+
+        It returns None, or a list with a result or an exception for each job. An
+        exception that it raises counts for all of them, unless it is a Split.
+        """
+
+        def register(handler: B) -> B:
+            route = Route(Layer.of(handler, "handler"), is_bulk=True)
+            self._registry.add(pattern, route)
+            return handler
+
+        return register
+
+    def use(self, middleware: M) -> M:
+        """Run middleware(job, next) around each call of a handler.
+
+        It returns next(), or await next() if it is async. The first one is outermost.
+        Around a bulk handler it runs once, with the first job.
+        """
+        self._registry.middleware.append(Layer.of(middleware, "middleware"))
+        return middleware
+
+    def on_error(self, hook: E) -> E:
+        """Call hook(error, job) for any exception but an Outcome or a cancellation."""
+        self._registry.error_hooks.append(Layer.of(hook, "error hook"))
+        return hook
+
     def map_error(self, error: type[Exception], outcome: type[Outcome]) -> None:
         """Give an exception class a result other than Retry. The first match wins."""
-        self._errors.append((error, outcome))
+        self._registry.mapped_errors.append((error, outcome))
+
+    def retire(self, reason: str) -> None:
+        """Have a running worker replaced once its jobs have ended."""
+        if self._channel:
+            self._channel.retire(reason)
 
     def run(self) -> None:
         """Run jobs until the host stops the worker.
 
-        Async handlers share one event loop. Other handlers run outside it.
+        Coroutines share one event loop. Plain functions run outside it.
         """
-        channel, loop = Channel(), asyncio.new_event_loop()
-        for line in channel.jobs:
-            if job := _decode(line, channel):
-                try:
-                    result = self._find(job.type)(job)
-                    if inspect.isawaitable(result):
-                        result = loop.run_until_complete(result)
-                except (Exception, asyncio.CancelledError) as error:
-                    self._reply_error(job, error)
-                else:
-                    _reply_success(job, result)
-        loop.close()
+        self._channel = channel = Channel()
+        if channel.concurrency > 1:
+            asyncio.run(self._serve_async(channel))
+            return
+        with closing(asyncio.new_event_loop()) as loop:
+            Session(self._registry, channel, loop).serve()
 
     async def run_async(self) -> None:
         """Like run, on the application's event loop, which also runs between jobs."""
-        channel = Channel()
-        while line := await asyncio.to_thread(channel.jobs.readline):
-            if job := _decode(line, channel):
-                try:
-                    result = self._find(job.type)(job)
-                    if inspect.isawaitable(result):
-                        result = await result
-                except Exception as error:
-                    self._reply_error(job, error)
-                else:
-                    _reply_success(job, result)
+        self._channel = Channel()
+        await self._serve_async(self._channel)
 
-    def _find(self, job_type: str) -> Handler:
-        """Prefer the exact type, then the longest text before a pattern's first *."""
-        if job_type in self._handlers:
-            return self._handlers[job_type]
-        for pattern in sorted(self._handlers, key=lambda p: -p.find("*")):
-            if re.fullmatch(re.escape(pattern).replace(r"\*", ".*"), job_type, re.S):
-                return self._handlers[pattern]
-        raise Fail(f"the worker has no handler for job type {job_type}")
+    def run_job(self, job: Job) -> JobResult:
+        """Run one attempt through the middleware and hooks, for a unit test."""
+        return self.run_jobs([job])[0]
 
-    def _reply_error(self, job: Job, error: BaseException) -> None:
-        if isinstance(error, Outcome):
-            job._send(
-                status=error.status, error=str(error), retryAfterMs=error.delay_ms
-            )
-            return
-        outcome = next((o for e, o in self._errors if isinstance(error, e)), Retry)
-        text = "".join(traceback.format_exception(error)).rstrip()
-        job._send(status=outcome.status, error=text)
+    def run_jobs(self, jobs: Iterable[Job]) -> list[JobResult]:
+        """Like run_job, for the jobs of one bulk call."""
+        with closing(asyncio.new_event_loop()) as loop:
+            return finish(Trial(self._registry, loop, list(jobs)).run(on_loop=False))
 
+    async def run_job_async(self, job: Job) -> JobResult:
+        """Like run_job, on the running event loop."""
+        return (await self.run_jobs_async([job]))[0]
 
-def _reply_success(job: Job, result: object) -> None:
-    reply = {} if result is None else {"result": result}
-    if job.added_steps:
-        reply["steps"] = job.added_steps
-    try:
-        job._send(status="SUCCESS", **reply)
-    except Exception as error:  # the work is done, so it must not run again
-        if job.step_name:  # later steps would miss the result
-            job._send(status="FAIL", error=f"encode result: {error}")
-        else:
-            job._send(status="SUCCESS", log=f"result dropped: {error}")
+    async def run_jobs_async(self, jobs: Iterable[Job]) -> list[JobResult]:
+        """Like run_jobs, on the running event loop."""
+        trial = Trial(self._registry, asyncio.get_running_loop(), list(jobs))
+        return await trial.run(on_loop=True)
 
-
-def _decode(line: bytes, channel: Channel) -> Job | None:
-    """Return the job on a line. A job beyond the parser's limits is failed."""
-    try:
-        envelope = json.loads(line)
-    except (ValueError, RecursionError) as error:
-        if match := re.search(rb'"jobId":("(?:[^"\\]|\\.)*")', line):
-            text = f"decode job: {error}"
-            channel.send(jobId=json.loads(match[1]), status="FAIL", error=text)
-        return None
-    return Job(
-        envelope["payload"],
-        envelope["jobId"],
-        envelope["jobType"],
-        envelope.get("meta") or {},
-        envelope.get("attempt", 1),
-        channel,
-    )
+    async def _serve_async(self, channel: Channel) -> None:
+        await Session(self._registry, channel, asyncio.get_running_loop()).serve_async()

@@ -1,0 +1,64 @@
+package frameworks
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
+)
+
+// django is a version of the framework, as scripts/brokers.sh provides it.
+type django struct{ dependency, python string }
+
+func eachDjango(t *testing.T, test func(*testing.T, django)) {
+	testenv.Full(t)
+	t.Parallel()
+	for name, d := range map[string]django{
+		"OwnTasks": {dependency: "django6", python: "python-with-django6"},
+		"Backport": {dependency: "python-packages", python: "python-with-packages"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			_, err := exec.LookPath(d.python)
+			if err != nil {
+				testserver.Missing(t, d.dependency, d.python+` is missing: run eval "$(scripts/brokers.sh env full)"`)
+			}
+			test(t, d)
+		})
+	}
+}
+
+func (d django) site(t *testing.T, workerSettings string) *Site {
+	return NewSite(t, App{
+		Testdata: "testdata/django",
+		Install: func(s *Site) {
+			s.Run(d.python, "-m", "pip", "install", "--disable-pip-version-check", "--target=.", s.Library("python"))
+			testserver.TellVersion(t, "Django", s.Run(d.python, "-m", "django", "--version"))
+		},
+		Web:     []string{d.python, "manage.py", "runserver", "--noreload", "127.0.0.1:$PORT"},
+		Worker:  fmt.Sprintf("{command: [%s, manage.py, consumer_worker], %s}", d.python, workerSettings),
+		Handler: "shop/tasks.py",
+	})
+}
+
+func TestDjangoAcceptance(t *testing.T) {
+	eachDjango(t, func(t *testing.T, d django) {
+		host := d.site(t, "count: 2, concurrency: 4").Accept()
+		if strings.Contains(host.Stderr.String(), "OperationalError") {
+			t.Error("a job has failed on a lost connection")
+		}
+	})
+}
+
+func TestDjangoBackend(t *testing.T) {
+	eachDjango(t, func(t *testing.T, d django) {
+		site := d.site(t, "count: 1, max_failures: 0")
+		site.Lab.Edit("queue: app,", "queue: app, priority: levels,")
+		t.Log(site.Run(d.python, "behaviour.py", "--verbose", "WithoutHostTest"))
+		site.StartHost()
+		t.Log(site.Run(d.python, "behaviour.py", "--verbose", "BackendTest"))
+	})
+}

@@ -1,0 +1,182 @@
+"""Tests of the backend, for a site with one worker. WithoutHostTest needs no host."""
+
+import os
+import time
+import unittest
+from collections.abc import Callable
+from datetime import timedelta
+from typing import Any
+
+import django
+from asgiref.sync import async_to_sync
+from django.core.exceptions import ImproperlyConfigured
+from django.db import connection, transaction
+from django.utils import timezone
+
+os.environ["DJANGO_SETTINGS_MODULE"] = "shop.settings"
+django.setup()
+
+from goconsumer import (  # noqa: E402
+    Client,
+    Fail,
+    Job,
+    JobFailed,
+    JobRef,
+    NewJob,
+    ResultNotStored,
+)
+from goconsumer.django.backend import ConsumerBackend  # noqa: E402
+from goconsumer.django.worker import worker  # noqa: E402
+from shop import tasks  # noqa: E402 (needs the settings)
+from shop.framework import exceptions  # noqa: E402
+from shop.models import Done  # noqa: E402
+from shop.sentry import EVENTS  # noqa: E402
+
+client = Client(os.environ["CONSUMER_URL"])
+
+
+def eventually(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline, "the condition did not come true"
+        time.sleep(0.02)
+
+
+def finished(result: Any) -> Any:  # noqa: ANN401
+    eventually(lambda: result.refresh() or result.is_finished)
+    return result
+
+
+def count(rows: str) -> int:
+    with connection.cursor() as cursor:
+        cursor.execute(f"SELECT count(*) FROM {rows}")
+        return int(cursor.fetchone()[0])
+
+
+class WithoutHostTest(unittest.TestCase):
+    def test_a_task_in_the_outbox_is_ready(self) -> None:
+        id = tasks.echo.enqueue("世", times=2).id
+        result = tasks.echo.get_result(id)
+        self.assertEqual(result.status, "READY")
+        self.assertEqual((result.args, result.kwargs), (["世"], {"times": 2}))
+
+    def test_a_task_runs_in_a_unit_test_inside_its_transaction(self) -> None:
+        with transaction.atomic():
+            end = worker.run_job(Job({"args": [-2]}, type="shop.tasks.close_order"))
+            self.assertEqual((end.status, end.retire_reason), ("SUCCESS", None))
+            self.assertTrue(Done.objects.filter(id=-2).exists())
+            transaction.set_rollback(True)
+
+    def test_wrong_options_name_the_cause(self) -> None:
+        for options, cause in [
+            ({"URI": ""}, "has the key URI"),
+            ({"PUBLISH": "kafka"}, "outbox, redis or rest"),
+            ({"PUBLISH": "redis"}, "need each other"),
+            ({"DATABASE": "other"}, "not a key of DATABASES"),
+        ]:
+            with self.assertRaisesRegex(ImproperlyConfigured, cause):
+                ConsumerBackend("alias", {"OPTIONS": options})
+        with self.assertRaisesRegex(exceptions.TaskException, "priority"):
+            tasks.echo.using(backend="rest", priority=1)
+
+
+class BackendTest(unittest.TestCase):
+    def test_a_result_has_the_return_value_and_the_times(self) -> None:
+        for backend in ("default", "rest"):
+            task = tasks.echo.using(backend=backend)
+            result = finished(async_to_sync(task.aenqueue)(2**60, times=2))
+            self.assertEqual(result.status, "SUCCESSFUL")
+            self.assertEqual(result.return_value, [2**60, 2**60])
+            self.assertLessEqual(result.enqueued_at, result.started_at)
+            self.assertLessEqual(result.started_at, result.finished_at)
+            self.assertEqual(task.get_result(result.id).task, task)
+
+    def test_a_task_is_published_only_if_its_transaction_commits(self) -> None:
+        for n, backend in enumerate(("default", "rest", "redis")):
+            task = tasks.close_order.using(backend=backend)
+            with transaction.atomic():
+                task.enqueue(-100)
+                transaction.set_rollback(True)
+            with transaction.atomic():
+                kept = task.enqueue(-10 - n)
+                self.assertEqual(kept.id in tasks.events, backend == "default")
+            self.assertEqual(tasks.events[kept.id], ["READY"])
+            eventually(Done.objects.filter(id=-10 - n).exists)
+        self.assertFalse(Done.objects.filter(id=-100).exists())
+
+    def test_a_retried_task_has_its_errors_attempts_and_signals(self) -> None:
+        result = finished(tasks.flaky.using(priority=50).enqueue(1))
+        self.assertEqual((result.return_value, result.attempts), ([2, 50], 2))
+        self.assertEqual([e.exception_class for e in result.errors], [LookupError])
+        self.assertEqual(client.get(JobRef(result.id))["priority"], -10)
+        events = client.wait(client.publish(NewJob("shop.events", [result.id])))
+        self.assertEqual(events, ["RUNNING", "FAILED", "RUNNING", "SUCCESSFUL"])
+        self.assertEqual(EVENTS.read_text().count(result.id), 1)
+
+    def test_a_failed_task_names_its_exception_even_with_a_long_message(self) -> None:
+        result = finished(tasks.flaky.enqueue(9, size=10_000))
+        self.assertEqual(result.status, "FAILED")
+        self.assertEqual([e.exception_class for e in result.errors], [LookupError] * 3)
+        self.assertTrue(result.errors[0].traceback.startswith("Traceback"))
+
+    def test_fail_and_a_return_value_that_is_not_json_are_not_retried(self) -> None:
+        for task, text in ((tasks.refuse, "refused"), (tasks.not_json, "not JSON")):
+            result = finished(task.enqueue())
+            self.assertEqual([e.exception_class for e in result.errors], [Fail])
+            self.assertIn(text, result.errors[0].traceback)
+            self.assertNotIn(text, EVENTS.read_text() if EVENTS.exists() else "")
+
+    def test_a_return_value_that_was_not_stored_is_an_error(self) -> None:
+        result = finished(tasks.echo.enqueue("x" * 1000, times=70))
+        self.assertEqual(result.status, "SUCCESSFUL")
+        with self.assertRaisesRegex(ResultNotStored, "max_value_size"):
+            print(result.return_value)
+
+    def test_run_after_delays_a_task_and_a_cancelled_one_has_failed(self) -> None:
+        soon = timezone.now() + timedelta(seconds=1)
+        result = finished(tasks.echo.using(run_after=soon).enqueue())
+        self.assertGreaterEqual(result.started_at, soon - timedelta(milliseconds=1))
+        late = tasks.echo.using(backend="rest", run_after=soon + timedelta(days=1))
+        result = late.get_result(late.enqueue().id)
+        self.assertEqual((result.status, result.task), ("READY", late))
+        client.cancel(JobRef(result.id))
+        self.assertEqual(finished(result).status, "FAILED")
+        self.assertIn("cancel", result.errors[0].traceback)
+
+    def test_an_unknown_id_does_not_exist(self) -> None:
+        for id in ("missing", "%", "'", "", "\0", ".."):
+            with self.subTest(id), self.assertRaises(exceptions.TaskResultDoesNotExist):
+                tasks.echo.get_result(id)
+
+    def test_any_producer_can_run_a_task_and_nothing_but_a_task(self) -> None:
+        job = client.publish(NewJob("shop.tasks.echo", {"args": [1]}))
+        self.assertEqual(client.wait(job), [1])
+        for type, payload, cause in [
+            ("shop.tasks.echo", {"id": 1}, "payload of a task"),
+            ("shop.tasks.note", {}, "no handler"),
+            ("shop.missing.echo", {}, "no handler"),
+            ("shop.broken.echo", {}, "a_missing_dependency"),
+        ]:
+            with self.assertRaisesRegex(JobFailed, cause):
+                client.wait(client.publish(NewJob(type, payload)))
+
+    def test_a_connection_is_kept_until_a_task_leaves_a_transaction_open(self) -> None:
+        first = finished(tasks.session.enqueue()).return_value
+        second = finished(tasks.session.enqueue(leave_open=True)).return_value
+        third = finished(tasks.session.enqueue()).return_value
+        self.assertEqual(first, second)
+        self.assertNotEqual(first[0], third[0])
+
+    def test_a_cancelled_task_stops_its_query_and_rolls_back(self) -> None:
+        sleeping = "pg_stat_activity WHERE wait_event = 'PgSleep'"
+        before = finished(tasks.session.enqueue()).return_value
+        result = tasks.slow_query.using(backend="rest").enqueue()
+        eventually(lambda: count(sleeping))
+        client.cancel(JobRef(result.id))
+        eventually(lambda: not count(sleeping))
+        after = finished(tasks.session.enqueue()).return_value
+        self.assertEqual(before[0], after[0])
+        self.assertFalse(Done.objects.filter(id=-1).exists())
+
+
+unittest.main()

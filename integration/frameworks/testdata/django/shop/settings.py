@@ -1,0 +1,40 @@
+"""The shop runs on Django 6, and on Django 5.2 with django-tasks."""
+
+import os
+
+import django
+import redis
+import sentry_sdk
+
+from .sentry import FileTransport
+
+SECRET_KEY = "for tests"
+ALLOWED_HOSTS = ["127.0.0.1"]
+ROOT_URLCONF = "shop.urls"
+INSTALLED_APPS = ["shop", "goconsumer.django"]
+if django.VERSION < (6, 0):
+    INSTALLED_APPS.append("django_tasks")
+
+# The server is in the PG variables. Connections are kept, without health checks.
+DATABASES = {
+    "default": {
+        "ENGINE": "django.db.backends.postgresql",
+        "NAME": "postgres",
+        "CONN_MAX_AGE": None,
+    }
+}
+
+TASKS = {
+    alias: {
+        "BACKEND": "goconsumer.django.backend.ConsumerBackend",
+        "QUEUES": ["app"],
+        "OPTIONS": {"URL": os.environ["CONSUMER_URL"], **options},
+    }
+    for alias, options in dict[str, dict[str, object]](
+        default={"PRIORITIES": True},
+        rest={"PUBLISH": "rest"},
+        redis={"PUBLISH": "redis", "REDIS": redis.from_url(os.environ["REDIS_URL"])},
+    ).items()
+}
+
+sentry_sdk.init(dsn="http://key@127.0.0.1/1", transport=FileTransport)

@@ -1,0 +1,40 @@
+"""Keeps a lost database connection from failing every later job of a worker."""
+
+import re
+import sys
+
+_DRIVER_ERRORS = {"OperationalError", "InterfaceError"}  # of PEP 249
+# How the PostgreSQL and MySQL drivers report a connection that was open. PyMySQL
+# gives only the code 0 for a query on such a connection.
+_LOST = re.compile(
+    r"connection (is|already|was) (closed|lost)|server closed the connection"
+    r"|terminating connection|SSL connection has been closed|SSL SYSCALL error"
+    r"|server has gone away|Lost connection to|^\(0, ''\)$"
+)
+_MAX_CAUSES = 20
+
+
+def check_django_connections() -> None:
+    """Have Django test this thread's open connections before their next query."""
+    database = sys.modules.get("django.db")
+    if not database or not sys.modules["django.conf"].settings.configured:
+        return
+    if sys.modules["django"].VERSION < (4, 1):  # it has no health checks
+        return
+    for connection in database.connections.all(initialized_only=True):
+        if connection.connection and connection.autocommit:  # no transaction is open
+            connection.health_check_enabled = True
+            connection.health_check_done = False
+
+
+def lost_connection(error: BaseException) -> bool:
+    """Report whether the error or one of its causes is a lost database connection."""
+    cause: BaseException | None = error
+    for _ in range(_MAX_CAUSES):
+        if cause is None:
+            break
+        names = {cls.__name__ for cls in type(cause).__mro__}
+        if names & _DRIVER_ERRORS and _LOST.search(str(cause)):
+            return True
+        cause = cause.__cause__ or cause.__context__
+    return False

@@ -1,0 +1,156 @@
+"""Takes the jobs of one call through their handlers, and decides their replies."""
+
+import asyncio
+import inspect
+import logging
+import threading
+from collections.abc import Coroutine, Sequence
+from typing import Any, TypeVar
+
+from . import _sentry
+from ._call import Call
+from ._chain import Bridge, Chain, Layer, awaited
+from ._connections import lost_connection
+from ._output import JobOutput
+from ._registry import Registry, Route
+from ._reply import Reply
+from .job import Job
+from .outcome import Cancelled, Outcome, Retry, Split
+
+T = TypeVar("T")
+
+_logger = logging.getLogger("goconsumer")
+
+
+class Execution:
+    """Runs on the event loop, or blocks a thread.
+
+    One set of coroutines serves both: with on_loop False, they never suspend.
+    """
+
+    def __init__(
+        self, registry: Registry, bridge: Bridge, call: Call, jobs: list[Job]
+    ) -> None:
+        self.call = call
+        self.jobs = jobs
+        self.on_loop = False
+        self.may_split = False  # the host can repeat the call with each half
+        self.split: Reply | None = None  # set if it must do so
+        self._registry = registry
+        self._bridge = bridge
+        self._routes = [registry.find(job.type) for job in jobs]
+
+    def starts_async(self) -> bool:
+        """Report whether the first code to run is a coroutine."""
+        route = self._routes[0]
+        return route is not None and self._layers(route)[0].is_async
+
+    async def replies(self) -> list[Reply]:
+        """Run the jobs. Those that share a bulk handler go into one call of it."""
+        replies: dict[int, Reply] = {}
+        groups: dict[Route, list[int]] = {}
+        for index, route in enumerate(self._routes):
+            job = self.jobs[index]
+            if route is None:
+                text = f"the worker has no handler for job type {job.type}"
+                replies[index] = Reply("UNREGISTERED", text)
+            elif route.is_bulk:
+                groups.setdefault(route, []).append(index)
+            else:
+                replies[index] = (await self._run(route, [job]))[0]
+        for route, indexes in groups.items():
+            group = await self._run(route, [self.jobs[index] for index in indexes])
+            replies.update(zip(indexes, group, strict=True))
+        return [replies[index] for index in range(len(self.jobs))]
+
+    def _layers(self, route: Route) -> list[Layer]:
+        return [*self._registry.middleware, route.layer]
+
+    async def _run(self, route: Route, jobs: list[Job]) -> list[Reply]:
+        first = jobs[0]
+        argument = list(jobs) if route.is_bulk else first
+        chain = Chain(self._bridge, self.call, self._layers(route), first, argument)
+        author = first if len(jobs) == 1 else Job(None, _call=self.call)
+        with JobOutput(author), _sentry.job_scope(first):
+            try:
+                result = await chain.run_async() if self.on_loop else chain.run()
+                results = _per_job(result, len(jobs)) if route.is_bulk else None
+            except Split as split:
+                return await self._split(route, jobs, split.cause)
+            except BaseException as error:
+                return [await self._failure(error, first)] * len(jobs)
+            if results is None:
+                return [Reply.success(first, result)]
+            return [
+                await self._failure(value, job)
+                if isinstance(value, Exception | asyncio.CancelledError)
+                else Reply.success(job, value)
+                for job, value in zip(jobs, results, strict=True)
+            ]
+
+    async def _split(
+        self, route: Route, jobs: list[Job], cause: Exception
+    ) -> list[Reply]:
+        if len(jobs) == 1:
+            return [await self._failure(cause, jobs[0])]
+        if self.may_split and len(jobs) == len(self.jobs):
+            self.split = Reply(Retry.status, self._registry.describe(cause))
+            return [self.split] * len(jobs)
+        for job in jobs:
+            job.added_steps.clear()
+        middle = len(jobs) // 2
+        first_half = await self._run(route, jobs[:middle])
+        return first_half + await self._run(route, jobs[middle:])
+
+    async def _failure(self, error: BaseException, job: Job) -> Reply:
+        if isinstance(error, Outcome):
+            return Reply.outcome(error)
+        text = self._registry.describe(error)
+        is_cancellation = isinstance(error, Cancelled | asyncio.CancelledError)
+        if is_cancellation and self.call.cancel_reason:
+            return Reply(Retry.status, text, exception=error)
+        if isinstance(error, SystemExit | KeyboardInterrupt):
+            if threading.current_thread() is threading.main_thread():
+                raise error
+            job.retire(f"a handler raised {type(error).__name__}")
+        if lost_connection(error):
+            job.retire("a database connection was lost")
+        outcome = self._registry.outcome_of(error)
+        sentry = [] if outcome else [Layer(_sentry.capture, is_async=False)]
+        for hook in self._registry.error_hooks + sentry:
+            await self._call_hook(hook, error, job)
+        return Reply((outcome or Retry).status, text, exception=error)
+
+    async def _call_hook(self, hook: Layer, error: BaseException, job: Job) -> None:
+        try:
+            if self.on_loop and not hook.is_async:
+                result = await self._bridge.in_thread(lambda: hook.function(error, job))
+            else:
+                result = hook.function(error, job)
+            if inspect.isawaitable(result) and self.on_loop:
+                await result
+            elif inspect.isawaitable(result):
+                self._bridge.block(awaited(result))
+        except Exception:  # it must not hide the job's error
+            _logger.exception("error hook failed")
+
+
+def finish(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Run a coroutine that never suspends."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+    raise RuntimeError("a blocking call was suspended")
+
+
+def _per_job(returned: object, count: int) -> Sequence[object]:
+    if returned is None:
+        return [None] * count
+    if not isinstance(returned, list | tuple) or len(returned) != count:
+        raise TypeError(
+            f"a bulk handler must return None, or a list with a result for each of "
+            f"its {count} jobs"
+        )
+    return returned

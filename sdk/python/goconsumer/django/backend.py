@@ -1,0 +1,137 @@
+"""The backend to name in the TASKS setting."""
+
+import json
+from functools import partial
+from typing import Any
+
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DEFAULT_DB_ALIAS, connections, transaction
+from django.utils.module_loading import import_string
+
+from .._envelope import Envelope, is_addressable, new_id, prefix
+from ..client import Client
+from ..errors import ApiError
+from ..outbox import Outbox
+from ..publisher import JobRef, NewJob, Publisher
+from ..redis_queue import RedisQueue
+from ._job import find_task, job_of
+from ._result import ready_result, tracked_result
+from ._tasks import (
+    AnyResult,
+    AnyTask,
+    BaseTaskBackend,
+    TaskResultDoesNotExist,
+    normalize_json,
+    signals,
+)
+
+_DEFAULTS: dict[str, Any] = {
+    "PUBLISH": "outbox",
+    "DATABASE": DEFAULT_DB_ALIAS,
+    "URL": "http://127.0.0.1:9090",
+    "TOKEN": "",
+    "REDIS": None,
+    "PRIORITIES": False,
+}
+
+
+class ConsumerBackend(BaseTaskBackend):
+    """Publishes a task if the current transaction commits, and reads its result."""
+
+    supports_defer = True
+    supports_async_task = True
+    supports_get_result = True
+
+    def __init__(self, alias: str, params: dict[str, Any]) -> None:
+        super().__init__(alias, params)
+        self._settings = _checked(f"TASKS[{alias!r}]['OPTIONS']", self.options)
+        self.supports_priority = bool(self._settings["PRIORITIES"])
+        self.client = Client(self._settings["URL"], self._settings["TOKEN"])
+
+    def enqueue(self, task: AnyTask, args: Any, kwargs: Any) -> AnyResult:  # noqa: ANN401
+        self.validate_task(task)
+        new_job = partial(
+            job_of, task, new_id(), normalize_json(args), normalize_json(kwargs)
+        )
+        checked = Envelope.of(new_job())  # fails now, and not after the commit
+        result = ready_result(task, checked.id, checked.payload, checked.meta)
+
+        def publish() -> None:
+            job = new_job()  # its delay counts from now
+            self._publisher(job).publish(job)
+            signals.task_enqueued.send(type(self), task_result=result)
+
+        if self._settings["PUBLISH"] == "outbox":
+            publish()
+        else:
+            transaction.on_commit(publish, using=self._settings["DATABASE"])
+        return result
+
+    def get_result(self, result_id: str) -> AnyResult:
+        if not is_addressable(result_id):
+            raise TaskResultDoesNotExist(result_id)
+        # A relay records a job before it deletes the row, so this order misses none.
+        waiting = self._in_outbox(result_id)
+        if waiting:
+            task = _task(result_id, waiting["jobType"])
+            return ready_result(task, result_id, waiting["payload"], waiting["meta"])
+        try:
+            record = self.client.get(JobRef(result_id))
+        except ApiError as error:
+            if error.status == 404:
+                raise TaskResultDoesNotExist(result_id) from error
+            raise
+        return tracked_result(_task(result_id, record["type"]), record)
+
+    def _publisher(self, job: NewJob) -> Publisher:
+        if self._settings["PUBLISH"] == "outbox":
+            return Outbox(connections[self._settings["DATABASE"]])
+        if self._settings["PUBLISH"] == "rest":
+            return self.client
+        redis = self._settings["REDIS"]
+        if isinstance(redis, str):
+            redis = import_string(redis)
+        if callable(redis):
+            redis = redis()
+        return RedisQueue(redis, job.process or "", priorities=self.supports_priority)
+
+    def _in_outbox(self, result_id: str) -> dict[str, Any] | None:
+        """Return the envelope of a job that no host has relayed yet."""
+        if self._settings["PUBLISH"] != "outbox":
+            return None
+        start = prefix(result_id)
+        with connections[self._settings["DATABASE"]].cursor() as cursor:
+            cursor.execute(
+                "SELECT job FROM consumer_outbox WHERE substr(job, 1, %s) = %s LIMIT 1",
+                [len(start), start],
+            )
+            row = cursor.fetchone()
+        return dict(json.loads(row[0])) if row else None
+
+
+def _task(result_id: str, path: str) -> AnyTask:
+    task = find_task(path)
+    if not task:
+        raise TaskResultDoesNotExist(f"{result_id} has the type {path}, not a task")
+    return task
+
+
+def _checked(name: str, options: dict[str, Any]) -> dict[str, Any]:
+    for key in options:
+        if key not in _DEFAULTS:
+            known = ", ".join(_DEFAULTS)
+            raise ImproperlyConfigured(f"{name} has the key {key}: choose from {known}")
+    settings = _DEFAULTS | options
+    if settings["PUBLISH"] not in ("outbox", "redis", "rest"):
+        raise ImproperlyConfigured(f"{name}: PUBLISH must be outbox, redis or rest")
+    if (settings["PUBLISH"] == "redis") != (settings["REDIS"] is not None):
+        raise ImproperlyConfigured(f"{name}: PUBLISH redis and REDIS need each other")
+    if settings["DATABASE"] not in connections:
+        raise ImproperlyConfigured(f"{name}: DATABASE is not a key of DATABASES")
+    vendor = connections[settings["DATABASE"]].vendor
+    if settings["PUBLISH"] == "outbox" and vendor not in ("postgresql", "mysql"):
+        raise ImproperlyConfigured(
+            f"{name}: the outbox needs PostgreSQL or MySQL, not {vendor}: "
+            "set PUBLISH to redis or rest"
+        )
+    return settings

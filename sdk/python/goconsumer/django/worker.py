@@ -1,0 +1,178 @@
+"""The worker that manage.py consumer_worker runs.
+
+Add middleware, error hooks and handlers to it in an application's tasks module.
+"""
+
+import inspect
+import os
+import socket
+import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+
+from asgiref.sync import ThreadSensitiveContext, sync_to_async
+from django.db import connections, reset_queries
+from django.utils import timezone
+
+from .._chain import Layer
+from .._registry import Registry, Route
+from ..job import Job
+from ..outcome import Cancelled, Defer, Fail
+from ..worker import Worker
+from ._job import find_task
+from ._result import class_path, ready_result, update, with_class
+from ._tasks import (
+    AnyTask,
+    TaskContext,
+    TaskError,
+    TaskResultStatus,
+    normalize_json,
+    signals,
+)
+
+
+class _Attempt:
+    """One run of a task, with the signals of the Tasks framework."""
+
+    def __init__(self, task: AnyTask, job: Job) -> None:
+        _check_payload(job.payload)
+        self.result = ready_result(task, job.id, job.payload, job.meta)
+        context = [TaskContext(task_result=self.result)] if task.takes_context else []
+        self.call = partial(
+            task.func, *context, *self.result.args, **self.result.kwargs
+        )
+        self._sender = type(self.result.task.get_backend())
+        self._number = job.attempt
+
+    def start(self) -> None:
+        now = timezone.now()
+        update(
+            self.result,
+            status=TaskResultStatus.RUNNING,
+            started_at=now,
+            last_attempted_at=now,
+            # Django counts attempts by these. A job does not name its earlier workers.
+            worker_ids=[f"{socket.gethostname()}:{os.getpid()}"] * self._number,
+        )
+        signals.task_started.send(self._sender, task_result=self.result)
+
+    def succeed(self, value: object) -> None:
+        update(self.result, _return_value=value)
+        self._finish("SUCCESSFUL")
+
+    def fail(self, error: BaseException) -> None:
+        if isinstance(error, Defer):  # the attempt does not count
+            return
+        text = "".join(traceback.format_exception(error))
+        self.result.errors.append(
+            TaskError(exception_class_path=class_path(error), traceback=text)
+        )
+        self._finish("FAILED")
+
+    def _finish(self, status: str) -> None:
+        update(self.result, status=TaskResultStatus(status), finished_at=timezone.now())
+        # A failing receiver is logged. It must not repeat work that is done.
+        signals.task_finished.send_robust(self._sender, task_result=self.result)
+
+
+def _check_payload(payload: object) -> None:
+    kinds = {"args": list, "kwargs": dict}
+    if not isinstance(payload, dict) or not all(
+        isinstance(value, kinds.get(key, ())) for key, value in payload.items()
+    ):
+        raise Fail('the payload of a task must be like {"args": [], "kwargs": {}}')
+
+
+def _return_value(value: object) -> object:
+    try:
+        return normalize_json(value)
+    except (TypeError, ValueError, RecursionError) as error:
+        raise Fail(f"the task's return value is not JSON: {error}") from error
+
+
+def _run(task: AnyTask, job: Job) -> object:
+    with _like_a_request(job):
+        attempt = _Attempt(task, job)
+        attempt.start()
+        try:
+            value = _return_value(attempt.call())
+        except BaseException as error:
+            attempt.fail(error)
+            raise
+        attempt.succeed(value)
+        return value
+
+
+async def _run_async(task: AnyTask, job: Job) -> object:
+    # As in an ASGI request, the ORM gets a thread of its own, whose connections end.
+    async with ThreadSensitiveContext():
+        try:
+            attempt = _Attempt(task, job)
+            await sync_to_async(attempt.start)()
+            try:
+                value = _return_value(await attempt.call())
+            except BaseException as error:
+                await sync_to_async(attempt.fail)(error)
+                raise
+            await sync_to_async(attempt.succeed)(value)
+            return value
+        finally:
+            await sync_to_async(connections.close_all)()
+
+
+@contextmanager
+def _like_a_request(job: Job) -> Iterator[None]:
+    """Close broken and expired connections before and after a job."""
+    # A transaction that is already open belongs to middleware, or to a test case.
+    own = [each for each in connections.all() if not each.in_atomic_block]
+    reset_queries()
+    for connection in own:
+        connection.close_if_unusable_or_obsolete()
+    try:
+        yield
+    except Cancelled:  # possibly in the middle of a query
+        for connection in own:
+            connection.close()
+        raise
+    finally:
+        for connection in own:
+            if connection.in_atomic_block:
+                job.retire("a task left an atomic block open")
+                connection.close()
+            connection.close_if_unusable_or_obsolete()
+
+
+class _TaskRegistry(Registry):
+    """Also finds the task whose path is a job's type."""
+
+    def find(self, job_type: str) -> Route | None:
+        route = super().find(job_type)
+        if route:
+            return route
+        try:
+            task = find_task(job_type)
+        except Exception as error:
+            return Route(Layer(partial(_raise, error), is_async=False))
+        if not task:
+            return None
+        is_async = inspect.iscoroutinefunction(task.func)
+        return Route(Layer(partial(_run_async if is_async else _run, task), is_async))
+
+    def describe(self, error: BaseException) -> str:
+        return with_class(super().describe(error), error)
+
+
+def _raise(error: Exception, _: Job) -> None:
+    raise error
+
+
+class TaskWorker(Worker):
+    """Runs Django's tasks, and the handlers that are registered with it."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._registry = _TaskRegistry()
+
+
+worker = TaskWorker()
