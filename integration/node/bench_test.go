@@ -127,7 +127,9 @@ func (c contest) drain(ready, running string, programs ...*exec.Cmd) (s sample) 
 	}
 	c.poll(func() bool { return c.client.LLen(ctx, ready).Val() < int64(c.jobs) })
 	start := time.Now()
-	c.poll(func() bool { return c.client.LLen(ctx, ready).Val() == 0 && len(c.client.Keys(ctx, running).Val()) == 0 })
+	c.poll(func() bool {
+		return c.client.LLen(ctx, ready).Val() == 0 && len(c.client.Keys(ctx, running).Val()) == 0
+	})
 	s.rate = float64(c.jobs) / time.Since(start).Seconds()
 	for _, program := range programs {
 		s.mib += peakMiB(program.Process.Pid)

@@ -141,6 +141,7 @@ func TestOutputIsLoggedWithItsJobAndLevel(t *testing.T) {
 		say '"run":'"$held"',"output":"of the held job","level":"error"'
 		say '"run":'$run',"output":"of this job","level":"debug"'
 		say '"output":"of no job"'
+		say '"output":"{\"level\":\"fatal\"}","level":"info"'
 		say '"run":99,"jobId":"ended","output":"late"'
 		say '"run":99,"status":"SUCCESS"'
 		echo ambiguous;;
@@ -150,6 +151,7 @@ func TestOutputIsLoggedWithItsJobAndLevel(t *testing.T) {
 	p.awaitLog(1, "level=ERROR", `jobId=held line="of the held job"`)
 	p.awaitLog(1, "level=DEBUG", `jobId=printing line="of this job"`)
 	p.awaitLog(1, "level=INFO", `jobId="" line="of no job"`)
+	p.awaitLog(1, "level=ERROR", "fatal")
 	p.awaitLog(1, "jobId=ended line=late")
 	p.awaitLog(1, "worker.reply_ignored")
 	p.awaitLog(1, `jobId="" line=ambiguous`)
@@ -259,4 +261,41 @@ func TestBulkNeedsProtocol3(t *testing.T) {
 	t.Parallel()
 	attachPool(t, builtin.WorkerConfig{Bulk: true}, hello+` >&4; cat <&3`).await("bulk needs worker protocol 3")
 	attachPool(t, builtin.WorkerConfig{Bulk: true, BootTimeout: 200 * time.Millisecond}, `cat`).await("no hello of worker protocol 3")
+}
+
+func TestSingleJobIsNotMixedUpWithABulkCall(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{}, multiplexed(`*job*) say '"run":'$run',"results":[{"status":"SUCCESS"}]';;`))
+	check(t, p.run(t.Context(), "{}"), outcome{core.StatusRetry, policyDelay, `the worker replied to a single job with "results" instead of a status`})
+	err := p.HandleBulk(t.Context(), []core.BulkJob[[]byte]{{Job: newJob("a", "{}")}})
+	check(t, err, outcome{core.StatusRetry, policyDelay, "a bulk call needs a worker pool with WorkerConfig.Bulk"})
+}
+
+func TestCancelledCallersLeaveThePoolsCapacity(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{}, multiplexed(""))
+	held := p.Reserve(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if p.Reserve(ctx) != nil {
+		t.Fatal("one worker gave two reservations")
+	}
+	held.Release()
+	if p.Reserve(ctx) == nil {
+		t.Fatal("the cancelled caller has kept the worker")
+	}
+	check(t, p.run(ctx, "{}"), outcome{core.StatusDefer, time.Second, "no free worker: context canceled"})
+}
+
+func TestWorkerThatCannotCancelIsTerminated(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{}, strings.Replace(multiplexed(""), `"cancel":true`, `"cancel":false`, 1))
+	pid := p.pid("{}")
+	ctx, cancel := context.WithCancelCause(t.Context())
+	done := p.hold(ctx, newJob("a", `["hold"]`))
+	cancel(core.ErrTimedOut)
+	check(t, <-done, outcome{core.StatusRetry, policyDelay, core.ErrTimedOut.Error()})
+	if p.pid("{}") == pid || p.log.count("worker.killed") > 0 {
+		t.Error("want a new worker, without a grace period")
+	}
 }

@@ -115,7 +115,7 @@ func TestOneJobOutlivesAPoolOfBrokenWorkers(t *testing.T) {
 	// Every worker of the first start is broken, and most have not shown it by the last attempt.
 	marker := filepath.Join(t.TempDir(), "repaired")
 	p := startPool(t, builtin.WorkerConfig{Count: 6, MaxFailures: 5}, `[ -e `+marker+` ] || broken=1; `+fragile)
-	p.awaitLog(6, "worker.started")
+	waitFor(t, func() bool { return p.hasRoomFor(6) })
 	gate{t: t, path: marker}.set("")
 	for attempt, want := range []core.ResultStatus{core.StatusRetry, core.StatusRetry, core.StatusSuccess} {
 		if got := p.attempt("only", `{}`, attempt+1, 3); got != want {
@@ -216,5 +216,38 @@ func TestWorkersOfARolloutOutlastARestartOfTheirEngine(t *testing.T) {
 	detach()
 	if alive(pid) {
 		t.Error("the worker outlived the last engine")
+	}
+}
+
+func TestJobsAvoidAFailingWorkerWhileAnotherIsFree(t *testing.T) {
+	t.Parallel()
+	g := newGate(t)
+	p := startPool(t, builtin.WorkerConfig{Count: 2, MaxFailures: 1}, g.before(fragile))
+	waitFor(t, func() bool { return p.hasRoomFor(2) })
+	g.set("closed")
+	p.attempt("a", `["break"]`, 1, 5)
+	for i := range 4 {
+		if status := p.attempt(fmt.Sprint(i), `{}`, 1, 5); status != core.StatusSuccess {
+			t.Errorf("job %d got %v", i, status)
+		}
+	}
+}
+
+func (p *testPool) hasRoomFor(calls int) bool {
+	for range calls {
+		room := p.TryReserve()
+		if room == nil {
+			return false
+		}
+		defer room.Release()
+	}
+	return true
+}
+
+func TestWorkerBelowMaxMemoryIsKept(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{MaxMemory: 1 << 40}, multiplexed(""))
+	if first, second := p.pid("{}"), p.pid("{}"); first != second {
+		t.Errorf("jobs ran in processes %d and %d", first, second)
 	}
 }
