@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -297,5 +298,23 @@ func TestWorkerThatCannotCancelIsTerminated(t *testing.T) {
 	check(t, <-done, outcome{core.StatusRetry, policyDelay, core.ErrTimedOut.Error()})
 	if p.pid("{}") == pid || p.log.count("worker.killed") > 0 {
 		t.Error("want a new worker, without a grace period")
+	}
+}
+
+func TestOversizedErrorThatIsNotAStringIsLeftOut(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{},
+		multiplexed(`*job*) say '"run":'$run',"status":"FAIL","error":["'$(head -c 1100000 /dev/zero | tr '\0' x)'"]';;`))
+	check(t, p.run(t.Context(), "{}"), outcome{core.StatusFail, policyDelay, "replied FAIL (worker)"})
+}
+
+func TestForegroundWorkerSeesTheEndOfItsInputAfterItsReply(t *testing.T) {
+	t.Parallel()
+	var output logBuffer
+	terminal := builtin.Terminal{Stdout: &output, Stderr: &output, Logger: slog.New(slog.DiscardHandler)}
+	handler := terminal.Worker("/bin/sh", "-c", `while read -r job <&3; do echo '{"jobId":"a","status":"SUCCESS"}' >&4; done; echo cleaned up`)
+	check(t, handler(t.Context(), newJob("a", "{}")), outcome{core.StatusSuccess, policyDelay, ""})
+	if output.count("cleaned up") != 1 {
+		t.Error("the worker was terminated before it could clean up")
 	}
 }
