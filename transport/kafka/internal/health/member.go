@@ -30,7 +30,7 @@ type Member struct {
 	errs    chan error  // cap 1; from PollError to AwaitJoin
 
 	mu          sync.Mutex
-	connections int
+	connections map[net.Conn]bool // that have completed their handshake
 }
 
 var (
@@ -41,27 +41,27 @@ var (
 
 // NewMember returns the reporter of the Jobs or Retries member.
 func (m *Monitor) NewMember(role Component, group string, fatal func(error)) *Member {
-	return &Member{monitor: m, role: role, group: group, fatal: fatal, errs: make(chan error, 1)}
+	return &Member{monitor: m, role: role, group: group, fatal: fatal, errs: make(chan error, 1), connections: map[net.Conn]bool{}}
 }
 
 // OnBrokerConnect reports a failed dial if the client has no other connection.
-func (m *Member) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+func (m *Member) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
 	case err == nil:
-		m.connections++
+		m.connections[conn] = true
 		m.monitor.Report(connection+m.role, nil)
-	case m.connections == 0 && !errors.Is(err, context.Canceled):
+	case len(m.connections) == 0 && !errors.Is(err, context.Canceled):
 		m.monitor.Report(connection+m.role, fmt.Errorf("broker %s:%d cannot be reached: %w", broker.Host, broker.Port, err))
 	}
 }
 
-// OnBrokerDisconnect implements kgo.HookBrokerDisconnect.
-func (m *Member) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) {
+// OnBrokerDisconnect is also called after a failed handshake.
+func (m *Member) OnBrokerDisconnect(_ kgo.BrokerMetadata, conn net.Conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.connections--
+	delete(m.connections, conn)
 }
 
 // OnBrokerRead clears a membership error at each heartbeat response. The client reports the
