@@ -154,6 +154,11 @@ func (d *doctor) checkConsumerTimeout(ctx context.Context, settings retention.Se
 	if err != nil {
 		return err
 	}
+	if o.QueueType == QueueClassic && since43(d.conn.Version()) {
+		d.add("consumer_timeout", transport.SeverityInfo, "from RabbitMQ 4.3 on, classic queues have no consumer timeout",
+			"a worker that hangs keeps its jobs for as long as its connection is open", "set handler_timeout, or use amqp.queue_type: quorum")
+		return nil
+	}
 	timeout, origin := d.consumerTimeout(ctx, settings)
 	text := fmt.Sprintf("consumer_timeout is %s (%s)", timeout, origin)
 	if mayTimeOut(d.binding, o, timeout) {

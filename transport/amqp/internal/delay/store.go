@@ -61,6 +61,9 @@ func (s *Store) route(r *confirm.Request, left time.Duration) {
 		r.Key = t.TTLQueue
 		r.Msg.Expiration = strconv.FormatInt(ceilMillis(min(left, maxExpiration)), 10)
 	default:
+		if t.QueueType == topology.Quorum {
+			message.SuspendPriority(&r.Msg)
+		}
 		r.Key = t.DelayQueue()
 		if step := s.step(left); step > 0 {
 			r.Key = t.TierQueue(step)

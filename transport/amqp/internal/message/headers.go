@@ -13,9 +13,10 @@ import (
 
 // The driver's own headers. Copy omits them.
 const (
-	HeaderDue          = "x-job-due"     // unix ms; of delayed jobs
-	HeaderIsolated     = "x-job-charged" // unique token of a suspected poison job with one crash counted in advance
-	HeaderRedeliveries = "x-job-found"   // redeliveries before this copy was published
+	HeaderDue          = "x-job-due"      // unix ms; of delayed jobs
+	HeaderIsolated     = "x-job-charged"  // unique token of a suspected poison job with one crash counted in advance
+	HeaderRedeliveries = "x-job-found"    // redeliveries before this copy was published
+	HeaderPriority     = "x-job-priority" // of a message that waits without one; see SuspendPriority
 	HeaderError        = "x-job-error"
 	HeaderAt           = "x-job-at" // unix seconds
 	HeaderReason       = "x-job-reason"
@@ -38,7 +39,7 @@ func BrokerOwned(name string) bool {
 
 func isOwn(name string) bool {
 	switch name {
-	case HeaderDue, HeaderIsolated, HeaderRedeliveries,
+	case HeaderDue, HeaderIsolated, HeaderRedeliveries, HeaderPriority,
 		HeaderError, HeaderAt, HeaderReason, HeaderQueue, HeaderProcess, HeaderTransport, HeaderSource, HeaderType:
 		return true
 	}

@@ -2,6 +2,8 @@
 package message
 
 import (
+	"math"
+
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
@@ -25,10 +27,22 @@ func Copy(m *amqp091.Delivery, body []byte) amqp091.Publishing {
 			p.Headers[name] = value
 		}
 	}
+	if suspended := Number(m.Headers[HeaderPriority]); p.Priority == 0 && suspended > 0 {
+		p.Priority = uint8(min(suspended, math.MaxUint8))
+	}
 	if p.MessageId == "" || p.Type == "" {
 		describe(&p)
 	}
 	return p
+}
+
+// SuspendPriority moves the priority to a header, from which Copy restores it. A quorum queue
+// orders by priority, and checks the TTL of its next message only.
+func SuspendPriority(p *amqp091.Publishing) {
+	if p.Priority > 0 {
+		p.Headers[HeaderPriority] = int32(p.Priority)
+		p.Priority = 0
+	}
 }
 
 // describe fills in a missing message id, type and content type from the envelope.
@@ -61,6 +75,7 @@ func DeadLetter(d *core.Delivery, m *amqp091.Delivery, r *core.DeadRecord) amqp0
 		body = r.Job.Append(nil)
 	}
 	p := Copy(m, body)
+	SuspendPriority(&p) // dead letters are read oldest first
 	jobType := ""
 	if r.Job == nil {
 		p.MessageId = m.MessageId // keep the id that was logged
