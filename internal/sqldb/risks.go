@@ -2,6 +2,7 @@ package sqldb
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 )
 
@@ -45,6 +46,23 @@ func (d Dialect) riskChecks(table string, maxJobSize int) []riskCheck {
 	}
 }
 
+var galeraRisk = Risk{
+	Message:     "the server is a Galera node, where GET_LOCK does not reach the other nodes",
+	Consequence: "hosts on different nodes can publish the same rows twice and out of order", Fix: "connect all hosts to the same node",
+}
+
+// isGalera lists the variable, because selecting one that the server lacks is an error.
+func (tx *Tx) isGalera(ctx context.Context, dialect Dialect) (on bool, err error) {
+	if dialect != MySQL {
+		return false, nil
+	}
+	err = tx.Each(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'", nil, func(*sql.Rows) (bool, error) {
+		on = true
+		return false, nil
+	})
+	return on, err
+}
+
 // Risks checks the settings of the server and of a table that has passed Verify.
 func (db *DB) Risks(ctx context.Context, a Access, maxJobSize int) (risks []Risk, err error) {
 	err = db.Read(ctx, func(tx *Tx) error {
@@ -55,6 +73,13 @@ func (db *DB) Risks(ctx context.Context, a Access, maxJobSize int) (risks []Risk
 			} else if applies {
 				risks = append(risks, check.risk)
 			}
+		}
+		galera, err := tx.isGalera(ctx, db.Dialect)
+		if err != nil {
+			return err
+		}
+		if galera {
+			risks = append(risks, galeraRisk)
 		}
 		for _, command := range a.commands() {
 			if rows, err := tx.permittedRows(ctx, a.Table, command); err != nil {
