@@ -76,7 +76,9 @@ func NewPool(e *Endpoint, size int, tlsConfig *tls.Config) *Pool {
 // NewClient returns an independent go-redis client with the pool's settings.
 func (p *Pool) NewClient() goredis.UniversalClient {
 	if p.Endpoint.Mode == Cluster {
-		return goredis.NewClusterClient(p.Endpoint.universal().Cluster())
+		options := p.Endpoint.universal().Cluster()
+		options.DisableRoutingPolicies = true // they need COMMAND, which is asked again at every call that an ACL denies
+		return goredis.NewClusterClient(options)
 	}
 	return p.Endpoint.newMasterClient()
 }

@@ -10,16 +10,11 @@ import (
 
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
 // lockTTL is how long a crashed replay blocks other replays.
 const lockTTL = 4 * time.Second
-
-// The replay lock is an expiring key that holds its owner's token.
-var (
-	renewLock   = goredis.NewScript(`return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('PEXPIRE', KEYS[1], ARGV[2])`)
-	releaseLock = goredis.NewScript(`return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1])`)
-)
 
 // Lock acquires a queue's replay lock and renews it until unlock. It waits long enough for
 // the lock of a crashed replay to expire. held ends if the lock is lost.
@@ -42,7 +37,7 @@ func Lock(ctx context.Context, q *broker.Queue) (held context.Context, unlock fu
 	}
 	held, cancel := context.WithCancelCause(ctx)
 	stopRenewing := wait.Every(held, lockTTL/4, func() {
-		if renewLock.Run(held, q.Client(), []string{key}, token, lockTTL.Milliseconds()).Err() == goredis.Nil { // Lua's false
+		if script.RenewLock.Run(held, q.Client(), []string{key}, token, lockTTL.Milliseconds()).Err() == goredis.Nil { // Lua's false
 			cancel(errLocked)
 		}
 	})
@@ -51,6 +46,6 @@ func Lock(ctx context.Context, q *broker.Queue) (held context.Context, unlock fu
 		stopRenewing()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), broker.CommandTimeout)
 		defer cancel()
-		_ = releaseLock.Run(ctx, q.Client(), []string{key}, token).Err() // otherwise it expires
+		_ = script.ReleaseLock.Run(ctx, q.Client(), []string{key}, token).Err() // otherwise it expires
 	}, nil
 }

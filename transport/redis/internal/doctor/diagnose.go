@@ -33,6 +33,7 @@ func Diagnose(ctx context.Context, q *broker.Queue, objects []transport.Object) 
 		c.eviction()
 		c.persistence(ctx)
 		c.replication(q.WaitReplicas)
+		c.denials()
 	}
 	c.permissions(ctx, CheckACL(ctx, q))
 	c.clock(ctx)
@@ -49,6 +50,7 @@ func DiagnoseServer(ctx context.Context, q *broker.Queue) []transport.Finding {
 		c.eviction()
 		c.persistence(ctx)
 		c.memory()
+		c.denials()
 	}
 	return c.findings
 }
@@ -143,6 +145,15 @@ func (c *diagnosis) permissions(ctx context.Context, denied error) {
 			fmt.Sprintf("an idle worker takes up to %s to stop or to see a job in a priority list", broker.ShortBlock), "grant +client|id +client|unblock if the provider allows it")
 	default:
 		c.pass(check, "the commands of a worker are available")
+	}
+}
+
+// denials reports commands that the ACL has refused, including those that a client library sends by itself.
+func (c *diagnosis) denials() {
+	count, _ := strconv.Atoi(strings.TrimPrefix(c.info["errorstat_NOPERM"], "count="))
+	if count > 0 {
+		c.add("denials", transport.SeverityInfo, fmt.Sprintf("the server has denied %d commands, of any user, since its start or CONFIG RESETSTAT", count),
+			"if the number grows while only this program runs, its user lacks a permission", "run ACL LOG to see the users and commands")
 	}
 }
 

@@ -30,6 +30,9 @@ var (
 	ReadDead  = goredis.NewScript(source("read_dead"))
 	CheckACL  = goredis.NewScript(source("check_acl"))
 
+	RenewLock   = goredis.NewScript(source("renew_lock"))
+	ReleaseLock = goredis.NewScript(source("release_lock"))
+
 	// This script frees memory, so it may run above maxmemory. Flags need Redis 7.
 	removeDead        = goredis.NewScript("#!lua flags=allow-oom\n" + source("remove_dead"))
 	removeDeadNoFlags = goredis.NewScript(source("remove_dead"))

@@ -1,6 +1,6 @@
 -- Settles a batch of jobs. The call's sequence number and reply are stored, so a repeated
 -- call returns the same reply and changes nothing.
--- KEYS leases processing sequence crashes delay wakeup dead dead_raw ready…
+-- KEYS leases processing sequence crashes delay wakeup dead dead_raw ready… [fence]
 -- ARGV id number acks max_len drop_oldest(0|1) unit(µs), then `acks` bodies that are only
 --      removed (oldest first), then for each other job: op body next arg
 -- op removes body and stores next:

@@ -100,6 +100,11 @@ func (s *Settler) flush(c *lease.Consumer) (err error) {
 		return nil
 	}
 	keys := append([]string{k.Leases, c.Processing, c.Sequence, k.Crashes, k.Delay, k.Wakeup, k.Dead, k.DeadRaw}, k.Lists...)
+	if s.q.Endpoint.Mode == broker.Cluster {
+		// A node would run the script while its slot migrates if all keys existed, and abort it between
+		// the removal of a job and its next place. This key never exists.
+		keys = append(keys, c.Sequence+":fence")
+	}
 	for _, backoff := range backoffs {
 		time.Sleep(backoff)
 		var result any
