@@ -84,10 +84,24 @@ func (c *Client) ForceCancelWorkflow(ctx context.Context, id string) error {
 	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Cancel(ctx, id, true) })
 }
 
-// RetryWorkflow publishes the failed and cancelled steps again. Steps that have succeeded are not
+// RetryWorkflow publishes the failed, cancelled and stalled steps again. Steps that have succeeded are not
 // repeated. A workflow with nothing to retry is tracking.ErrWrongState.
 func (c *Client) RetryWorkflow(ctx context.Context, id string) error {
 	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Retry(ctx, id) })
+}
+
+// WorkflowRetryOptions change what [Client.RetryWorkflowWith] does.
+type WorkflowRetryOptions = workflow.RetryOptions
+
+// RetryWorkflowWith is [Client.RetryWorkflow] that can repeat cleanup steps, or continue under a
+// new process name.
+func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts WorkflowRetryOptions) error {
+	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, opts) })
+}
+
+// RemoveWorkflow deletes a workflow with its results. One that is running is tracking.ErrWrongState.
+func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
+	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Remove(ctx, id) })
 }
 
 func (c *Client) changeWorkflow(operation func(*workflow.Workflows) error) error {

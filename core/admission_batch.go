@@ -109,7 +109,7 @@ func (t *task) takeRefusal(stage int) bool {
 	case k.rejected != nil:
 		t.rejected = k.rejected
 	case k.wait != nil:
-		t.wait, t.waitsFor = k.wait, waitKey{stage: stage, key: k.wait.Key}
+		t.wait, t.waitsFor = k.wait, waitKey{stage: stage, key: k.wait.Key, stay: k.wait.Stay}
 	default:
 		return false
 	}

@@ -33,6 +33,7 @@ func (a *admitter) attachStages() {
 		s.Attach(func(key string) {
 			a.mu.Lock()
 			a.waits.wake(waitKey{stage: stage, key: key})
+			a.waits.wake(waitKey{stage: stage, key: key, stay: true})
 			a.mu.Unlock()
 			notify.Wake(a.wake)
 		})

@@ -341,4 +341,6 @@ type QueueStats struct {
 	OldestSeconds *float64 // time since the oldest ready job became due; see Job.DueAt
 	Lag           *int64
 	Paused        *bool // see QueuePauser
+	// InFlightIsLocal means that the jobs which other OS processes hold are in none of the counts.
+	InFlightIsLocal bool
 }

@@ -193,6 +193,13 @@ func (e *Engine) wakeFetcher() { notify.Wake(e.wake) }
 // Running returns the number of running handlers.
 func (e *Engine) Running() int { return int(e.running.Load()) }
 
+// Held returns the number of deliveries that are not settled: running, waiting or prefetched.
+func (e *Engine) Held() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.tasks)
+}
+
 // Stuck returns the number of abandoned handlers that have not returned.
 func (e *Engine) Stuck() int { return int(e.stuck.Load()) }
 

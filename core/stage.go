@@ -63,6 +63,9 @@ type Wait struct {
 	// Keep is how many jobs of the key will start soon, if that is more than two. The engine
 	// keeps as many of them as it has room for.
 	Keep int
+	// Stay keeps the jobs of the key from being postponed. Once the engine has no room for more of
+	// them, the backlog stays at the broker. Set it if nothing tells when the wait will end.
+	Stay bool
 }
 
 // Ticket is one delivery as one Stage sees it.
@@ -108,12 +111,16 @@ type Completion struct {
 	Cost      time.Duration // its run time
 	Abandoned bool          // it ignored its cancellation and may still be running
 	Lost      bool          // the broker took the delivery back, so the decision has no effect
+	Rejection error         // the argument of Ticket.Reject, if a stage has ended the job with it
 }
 
 // Completion is valid in Stage.Commit and Stage.Complete.
 func (k *Ticket) Completion() Completion {
 	t := k.task
-	return Completion{t.decision, !t.started.IsZero(), t.cost, t.state.Load() == taskAbandoned, t.isLost()}
+	return Completion{
+		Decision: t.decision, Started: !t.started.IsZero(), Cost: t.cost,
+		Abandoned: t.state.Load() == taskAbandoned, Lost: t.isLost(), Rejection: t.rejected,
+	}
 }
 
 // issueTickets gives a task its admission state, with one ticket per stage.

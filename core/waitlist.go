@@ -25,11 +25,12 @@ type waitList struct {
 type waitKey struct {
 	stage int
 	key   string
+	stay  bool // see Wait.Stay
 	pool  *poolWaiter
 }
 
 // postpones reports whether a long queue moves to the broker's delay queue.
-func (k waitKey) postpones() bool { return k.key != "" && k.pool == nil }
+func (k waitKey) postpones() bool { return k.key != "" && !k.stay && k.pool == nil }
 
 type waitQueue struct {
 	waitKey

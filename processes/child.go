@@ -196,7 +196,7 @@ func (c *child) exitError(exit error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	hadWork := c.busy || c.status.Finished > 0
-	c.status.Running, c.status.Stuck = 0, 0 // its handlers died with it
+	c.status.Running, c.status.Held, c.status.Stuck = 0, 0, 0 // its handlers died with it
 	switch {
 	case c.end != nil:
 		return c.end.err(c.spec.Name)

@@ -53,6 +53,8 @@ func (c *child) Slots() int { return c.lastStatus().Slots }
 
 func (c *child) Running() int { return c.lastStatus().Running }
 
+func (c *child) Held() int { return c.lastStatus().Held }
+
 func (c *child) Stuck() int { return c.lastStatus().Stuck }
 
 func (c *child) Finished() int64 { return c.lastStatus().Finished }

@@ -155,7 +155,10 @@ func (l *Link) reportNow(m *Manager, last *childStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := m.Status()[0]
-	now := childStatus{s.Ready, s.State == StatePaused, s.Reason, s.Running, s.Stuck, s.Finished, s.Slots, s.Override}
+	now := childStatus{
+		Ready: s.Ready, Paused: s.State == StatePaused, Reason: s.Reason,
+		Running: s.Running, Held: s.Held, Stuck: s.Stuck, Finished: s.Finished, Slots: s.Slots, Override: s.Override,
+	}
 	r := report{Events: l.events, Longest: l.changedLongest(m, s.Name)}
 	if idle := l.busy && now.Running == 0; now != *last || idle {
 		r.Status = &now

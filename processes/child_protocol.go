@@ -46,6 +46,7 @@ type childStatus struct {
 	Paused   bool
 	Reason   string
 	Running  int
+	Held     int
 	Stuck    int
 	Finished int64
 	Slots    int

@@ -20,6 +20,7 @@ type engine interface {
 	Slots() int
 	LongestRunning(n int) []core.RunningJob
 	Running() int
+	Held() int
 	Stuck() int
 	Finished() int64
 }

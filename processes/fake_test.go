@@ -36,6 +36,7 @@ func (e *fakeEngine) Abort()                        { e.once.Do(func() { close(e
 func (e *fakeEngine) WindDown()                     { e.wind.Do(func() { close(e.winding) }) }
 func (e *fakeEngine) Pause()                        { e.update(func(s *core.Status) { s.Paused = true }) }
 func (e *fakeEngine) Resume()                       { e.update(func(s *core.Status) { s.Paused = false }) }
+func (e *fakeEngine) Held() int                     { return 1 }
 func (e *fakeEngine) Running() int                  { return 1 }
 func (e *fakeEngine) Stuck() int                    { return 0 }
 func (e *fakeEngine) Finished() int64               { return 10 }

@@ -177,6 +177,7 @@ func (r *replica) addTo(s *ProcessStatus) {
 	if e := r.current(); e != nil {
 		s.Slots += e.Slots()
 		s.Running += e.Running()
+		s.Held += e.Held()
 		s.Stuck += e.Stuck()
 		s.Finished += e.Finished()
 		if c, ok := e.(*child); ok && c.pid.Load() > 0 {

@@ -33,6 +33,7 @@ type ProcessStatus struct {
 	Replicas     int
 	PIDs         []int // of child OS processes
 	Running      int   // running handlers
+	Held         int   // deliveries that are not settled, including the running ones
 	Stuck        int   // handlers that ignored their cancellation and have not returned
 	Finished     int64 // deliveries settled since the start
 	Restarts     int64 // restarts after a crash

@@ -93,13 +93,54 @@ func (t *Tracker) cancel(e *edit, now time.Time) error {
 			t.options.cancelPublish(e, p, now)
 		}
 	}
+	e.markCancelled(now)
+	return nil
+}
+
+// markCancelled discards a waiting job. A running one is left to its worker.
+func (e *edit) markCancelled(now time.Time) {
 	if e.State.Finished() {
-		return nil
+		return
 	}
-	if e.Cancelled = true; e.State != StateActive {
+	e.Cancelled = true
+	if e.State != StateActive {
 		e.conclude(core.OutcomeDiscarded, core.ReasonCancelled, core.ErrCancelled.Error(), now)
 	}
-	return nil
+}
+
+// Withdraw cancels jobs for the feature that has published them, and does not call the function of
+// OnCancel. It cancels the publish that each envelope identifies, and those of its id that were made
+// before a time. A later publish of the id runs. Unknown jobs are skipped.
+func (t *Tracker) Withdraw(ctx context.Context, jobs []*core.Job, before time.Time) error {
+	if err := t.Flush(ctx); err != nil {
+		return err
+	}
+	identities := make(map[string]identity, len(jobs))
+	for _, job := range jobs {
+		identities[job.ID], _ = identityOf(job)
+	}
+	now, markers := time.Now(), map[string]*marker{}
+	err := t.store.modify(ctx, slices.Collect(maps.Keys(identities)), func(n *entry) {
+		named := identities[n.id]
+		for _, e := range n.records {
+			for i := range e.publishes {
+				p := &e.publishes[i]
+				if !p.live() || !p.matches(&named) && p.revision >= before.UnixMicro() {
+					continue
+				}
+				t.options.cancelPublish(e, p, now)
+				if p.current {
+					e.markCancelled(now)
+				}
+				t.options.touch(e, now)
+			}
+		}
+		markers[n.id] = n.marker()
+	})
+	if err == nil {
+		t.applyMarkers(markers, t.heldRuns())
+	}
+	return storeError(err)
 }
 
 // Remove cancels a job if it is unfinished, and deletes its record and log. It does not

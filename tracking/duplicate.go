@@ -10,8 +10,9 @@ import (
 const reasonDuplicate = "duplicate"
 
 // skippedAsDone reports whether idempotency discarded a job as a duplicate of itself.
-func skippedAsDone(job *core.Job, d core.Decision) bool {
-	return d.Outcome == core.OutcomeDiscarded && d.Error == duplicate.Of(job.ID)
+func skippedAsDone(job *core.Job, end core.Completion) bool {
+	id, ok := duplicate.DoneBy(end)
+	return ok && id == job.ID
 }
 
 // inheritResult gives a duplicate the result of the publish that did the work, whichever of

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -38,8 +38,7 @@ const (
 type redisStore struct {
 	client redis.UniversalClient
 	prefix string
-
-	infoRefusedAt atomic.Int64 // Unix seconds
+	gauge  state.MemoryGauge
 }
 
 func (s *redisStore) read(ctx context.Context, id string) (*entry, error) {
@@ -52,6 +51,17 @@ func (s *redisStore) read(ctx context.Context, id string) (*entry, error) {
 }
 
 func (s *redisStore) load(ctx context.Context, keys []string) (records []*record, err error) {
+	for part := range slices.Chunk(keys, state.MaxArguments) {
+		loaded, err := s.loadPart(ctx, part)
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, loaded...)
+	}
+	return records, nil
+}
+
+func (s *redisStore) loadPart(ctx context.Context, keys []string) (records []*record, err error) {
 	ids := idsOf(keys)
 	var stored, envelopes *redis.SliceCmd
 	err = s.readTogether(ctx, func(pipe redis.Pipeliner) {
@@ -73,8 +83,23 @@ func (s *redisStore) load(ctx context.Context, keys []string) (records []*record
 	return records, nil
 }
 
+// readFields is HMGET for any number of fields.
+func (s *redisStore) readFields(ctx context.Context, key string, fields []string) (values []any, err error) {
+	if len(fields) <= state.MaxArguments {
+		return s.client.HMGet(ctx, s.prefix+key, fields...).Result()
+	}
+	for part := range slices.Chunk(fields, state.MaxArguments) {
+		read, err := s.readFields(ctx, key, part)
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, read...)
+	}
+	return values, nil
+}
+
 func (s *redisStore) markers(ctx context.Context, ids []string) (map[string]*marker, error) {
-	values, err := s.client.HMGet(ctx, s.prefix+keyMarkers, ids...).Result()
+	values, err := s.readFields(ctx, keyMarkers, ids)
 	markers := map[string]*marker{}
 	for i, value := range values {
 		if data, ok := value.(string); ok {
@@ -86,21 +111,6 @@ func (s *redisStore) markers(ctx context.Context, ids []string) (map[string]*mar
 	}
 	return markers, err
 }
-
-// claimDue lists due ids and postpones them, so that sweepers on several hosts share the
-// work. ZREM comes first because a full Redis refuses a script that starts by adding data.
-var claimDue = redis.NewScript(`
-local ids = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', ARGV[1], 'LIMIT', 0, ARGV[3])
-if #ids > 0 then
-  redis.call('ZREM', KEYS[1], ids[1])
-  local members = {}
-  for i, id in ipairs(ids) do
-    members[2 * i - 1] = ARGV[2]
-    members[2 * i] = id
-  end
-  redis.call('ZADD', KEYS[1], unpack(members))
-end
-return ids`)
 
 func (s *redisStore) due(ctx context.Context, now time.Time, limit int) ([]string, error) {
 	retryAt := now.Add(2 * storeTimeout)

@@ -2,17 +2,11 @@ package tracking
 
 import (
 	"crypto/rand"
-	_ "embed" // for the script
 	"slices"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/goconsumer/consumer/internal/state"
 )
-
-//go:embed redis_commit.lua
-var commitSource string
-
-var commitScript = redis.NewScript(commitSource)
 
 // commit builds the keys and arguments of commitScript. It sends one command per key for the
 // whole batch, and each list of arguments once, because Lua costs more than most of the changes.
@@ -28,7 +22,7 @@ type commit struct {
 type span struct{ from, to int }
 
 func newCommit(prefix string, entries []redisEntry) (keys []string, args []any) {
-	c := commit{prefix: prefix, keys: []string{prefix + keyJobs, prefix + keyEvents}, args: make([]any, 3, 96+9*len(entries))}
+	c := commit{prefix: prefix, keys: []string{prefix + keyJobs, prefix + keyEvents, prefix + keyProbe}, args: make([]any, 4, 96+9*len(entries))}
 	stamps, edits := make([]byte, 0, len(noStamp)*len(entries)), make([]*edit, 0, len(entries))
 	for _, n := range entries {
 		stamps, c.args = append(stamps, n.stamp...), append(c.args, n.records[0].member())
@@ -38,13 +32,33 @@ func newCommit(prefix string, entries []redisEntry) (keys []string, args []any) 
 			}
 		}
 	}
-	c.ids = span{3, len(c.args)}
-	c.addEntries(entries)
+	c.ids = span{4, len(c.args)}
+	stamp := make([]byte, len(noStamp))
+	_, _ = rand.Read(stamp) // never fails
+	c.addEntries(entries, stamp)
 	c.addIndexes(edits)
 	c.addContents(edits)
 	c.addEvents(edits)
-	c.args[0], c.args[1], c.args[2] = len(entries), stamps, len(c.args)+1
+	c.args[0], c.args[1], c.args[2], c.args[3] = len(entries), stamps, len(c.args)+1, stamp
 	return c.keys, append(c.args, c.commands...)
+}
+
+// commitCall is one run of commitScript.
+type commitCall struct {
+	entries []redisEntry
+	keys    []string
+	args    []any
+}
+
+// appendCommits adds the calls for a batch, which it splits until each fits in a request.
+func appendCommits(calls []commitCall, prefix string, entries []redisEntry) []commitCall {
+	keys, args := newCommit(prefix, entries)
+	if len(keys)+len(args) <= state.MaxArguments || len(entries) == 1 {
+		return append(calls, commitCall{entries, keys, args})
+	}
+	half := len(entries) / 2
+	calls = appendCommits(calls, prefix, entries[:half])
+	return appendCommits(calls, prefix, entries[half:])
 }
 
 // member is the record's key as an argument.
@@ -81,9 +95,7 @@ func (c *commit) add(command, key string, args ...any) {
 	}
 }
 
-func (c *commit) addEntries(entries []redisEntry) {
-	var stamp [len(noStamp)]byte
-	_, _ = rand.Read(stamp[:]) // never fails
+func (c *commit) addEntries(entries []redisEntry, stamp []byte) {
 	var deleted, due, notDue, marked, unmarked []any
 	var stale staleChanges
 	values := make([]any, 0, 2*len(entries))
@@ -92,7 +104,7 @@ func (c *commit) addEntries(entries []redisEntry) {
 		if n.empty() {
 			deleted = append(deleted, id)
 		} else {
-			values = append(values, id, append(encode(make([]byte, 0, 192), n.entry, entryLayout), stamp[:]...))
+			values = append(values, id, append(encode(make([]byte, 0, 192), n.entry, entryLayout), stamp...))
 		}
 		if at := n.due(); at.IsZero() {
 			notDue = append(notDue, id)

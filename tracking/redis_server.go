@@ -3,10 +3,9 @@ package tracking
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -33,42 +32,12 @@ func addressesOf(client redis.UniversalClient) []string {
 	return nil
 }
 
-// headroom keeps a tenth of maxmemory free, or more on a very small server. If it cannot read
-// the memory use, or Redis evicts keys itself, it can only tell whether writes are refused.
 func (s *redisStore) headroom(ctx context.Context) (bytes int64, full bool, err error) {
-	const mib = 1 << 20
-	info := s.memoryInfo(ctx)
-	number := func(name string) int64 {
-		n, _ := strconv.ParseInt(info[name], 10, 64)
-		return n
+	bytes, full, err = s.gauge.Headroom(ctx, s.client, s.prefix+keyProbe)
+	if bytes == math.MaxInt64 { // a limit may be set later
+		bytes = 64 << 20
 	}
-	switch limit := number("maxmemory"); {
-	case info["maxmemory"] == "0":
-		return 64 * mib, false, nil
-	case limit > 0 && info["maxmemory_policy"] == "noeviction":
-		free := limit - number("used_memory") + number("mem_not_counted_for_evict")
-		return free - min(max(limit/10, min(limit/3, 2*mib)), 64*mib), free <= 0, nil
-	}
-	if err := s.client.ZAddXX(ctx, s.prefix+keyProbe, redis.Z{Member: ""}).Err(); !redis.HasErrorPrefix(err, "OOM") {
-		return mib, false, err
-	}
-	return -1, true, nil
-}
-
-// memoryInfo returns nil if INFO is not available.
-func (s *redisStore) memoryInfo(ctx context.Context) map[string]string {
-	node, _ := s.client.(*redis.Client)
-	if cluster, ok := s.client.(*redis.ClusterClient); ok {
-		node, _ = cluster.MasterForKey(ctx, s.prefix)
-	}
-	if node == nil || time.Since(time.Unix(s.infoRefusedAt.Load(), 0)) < time.Hour {
-		return nil
-	}
-	info, err := node.InfoMap(ctx, "memory").Result()
-	if _, refused := errors.AsType[redis.Error](err); refused && !redis.HasErrorPrefix(err, "BUSY") {
-		s.infoRefusedAt.Store(time.Now().Unix())
-	}
-	return info["Memory"]
+	return bytes, full, err
 }
 
 // readTogether runs reads in a transaction. A server that refuses it, as a full one does, gets a pipeline.
@@ -83,20 +52,6 @@ func (s *redisStore) readTogether(ctx context.Context, reads func(redis.Pipeline
 	}
 	return err
 }
-
-// checkScript tries a write that changes nothing. From Redis 7 on it also asks the ACL about
-// each command, which takes the given number of arguments after its key.
-var checkScript = redis.NewScript(`
-redis.call('HDEL', KEYS[1], '')
-local commands = {DEL = 0, EXISTS = 0, HGET = 1, HINCRBY = 2, HMGET = 1, HSET = 2, LRANGE = 2, LTRIM = 2, RPUSH = 1,
-  SADD = 1, SMEMBERS = 0, SREM = 1, XADD = 3, XRANGE = 2, XREVRANGE = 2, ZADD = 2, ZCARD = 0, ZCOUNT = 2,
-  ZRANGEBYSCORE = 2, ZREM = 1, ZREVRANGEBYSCORE = 2}
-for name, n in pairs(rawget(redis, 'acl_check_cmd') and commands or {}) do
-  if not redis.acl_check_cmd(name, KEYS[1], unpack({'0', '0', '0'}, 1, n)) then
-    return redis.error_reply('NOPERM the user may not run ' .. name)
-  end
-end
-return 1`)
 
 func (s *redisStore) check(ctx context.Context) error {
 	if err := checkScript.Run(ctx, s.client, []string{s.prefix + keyProbe}).Err(); err != nil {

@@ -43,13 +43,6 @@ func (s *redisStore) countStale(ctx context.Context, process string, now time.Ti
 	return upToNow.Val(), max(all.Val()-upToNow.Val(), 0), err
 }
 
-var trimStale = redis.NewScript(`
-local names = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', ARGV[1], 'LIMIT', 0, ARGV[2])
-if #names > 0 then
-  redis.call('ZREM', KEYS[1], unpack(names))
-end
-return #names`)
-
 func (s *redisStore) forgetStale(ctx context.Context, process string, before time.Time) error {
 	return trimStale.Run(ctx, s.client, []string{s.prefix + keyStale + process}, before.UnixMilli(), staleArguments).Err()
 }

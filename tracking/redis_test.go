@@ -1,7 +1,10 @@
 package tracking
 
 import (
+	"context"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -61,4 +64,76 @@ func TestRedisLeavesRecordsOfALaterFormatAlone(t *testing.T) {
 	if _, err := f.Get(f.ctx, "j"); err == nil || !strings.Contains(err.Error(), "format version 2") {
 		t.Fatalf("error = %v, want one that names the version", err)
 	}
+}
+
+// requestWatcher notes the largest request. It can send each script twice, as a Cluster client does
+// after a lost reply.
+type requestWatcher struct {
+	largest atomic.Int64
+	resends bool
+}
+
+func (*requestWatcher) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (w *requestWatcher) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		w.note(cmd)
+		return next(ctx, cmd)
+	}
+}
+
+func (w *requestWatcher) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, cmds []redis.Cmder) error {
+		for _, cmd := range cmds {
+			w.note(cmd)
+		}
+		if w.resends && cmds[0].Name() == "evalsha" {
+			_ = next(ctx, cmds)
+		}
+		return next(ctx, cmds)
+	}
+}
+
+func (w *requestWatcher) note(cmd redis.Cmder) {
+	for n := int64(len(cmd.Args())); w.largest.Load() < n; {
+		w.largest.Store(n)
+	}
+}
+
+func TestRedisRequestsFitElastiCacheServerless(t *testing.T) {
+	t.Parallel()
+	client, watcher := connect(t, testredis.Start(t).URL()), &requestWatcher{}
+	client.AddHook(watcher)
+	f := newFixture(t, NewRedisStore(client, ""), Options{})
+	ids := make([]string, 5000)
+	for i := range ids {
+		ids[i] = strconv.Itoa(i)
+	}
+	for _, id := range ids[:commitBatch] {
+		f.record(id, 0)
+	}
+	lines := make([]LogLine, 100)
+	must(t, f.store.modify(f.ctx, ids, func(n *entry) {
+		for _, e := range n.records {
+			e.logs, e.changed = lines, e.stored()
+		}
+	}))
+	stored, err := f.store.logs(f.ctx, ids[commitBatch-1])
+	if must(t, err); len(stored) != len(lines) || watcher.largest.Load() > 3999 {
+		t.Errorf("%d lines are stored, and a request had %d arguments", len(stored), watcher.largest.Load())
+	}
+}
+
+func TestRedisAppliesAResentCommitOnce(t *testing.T) {
+	t.Parallel()
+	client := connect(t, testredis.Start(t).URL())
+	client.AddHook(&requestWatcher{resends: true})
+	f := newFixture(t, NewRedisStore(client, ""), Options{})
+	f.record("j", 0)
+	edits := 0
+	must(t, f.store.modify(f.ctx, []string{"j"}, func(n *entry) {
+		edits++
+		n.records[0].changed = edits < 10
+	}))
+	equal(t, "edits", edits, 1)
 }

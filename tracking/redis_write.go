@@ -55,7 +55,7 @@ func (s *redisStore) modify(ctx context.Context, ids []string, fn func(*entry)) 
 // tryModify commits up to size entries in each script, and returns the ids that conflicted. It
 // edits the next part of the ids while Redis writes the previous one.
 func (s *redisStore) tryModify(ctx context.Context, ids []string, size int, fn func(*entry)) ([]string, error) {
-	values, err := s.client.HMGet(ctx, s.prefix+keyJobs, ids...).Result()
+	values, err := s.readFields(ctx, keyJobs, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -85,9 +85,6 @@ func (s *redisStore) tryModify(ctx context.Context, ids []string, size int, fn f
 	writes.Wait()
 	return slices.Concat(conflicts...), cmp.Or(errs...)
 }
-
-// takeNumbers works on a full server; see redis_commit.lua.
-var takeNumbers = redis.NewScript(`redis.call('HDEL', KEYS[1], '') return redis.call('HINCRBY', KEYS[1], 'seq', ARGV[1])`)
 
 // prepare decodes entries, edits them and numbers the new records. It leaves entries in an
 // unknown format alone.
@@ -121,25 +118,28 @@ func (s *redisStore) prepare(ctx context.Context, memory *batchMemory, ids []str
 
 // commit writes batches in one round trip and returns the ids of those that conflicted.
 func (s *redisStore) commit(ctx context.Context, batches [][]redisEntry) (conflicts []string, err error) {
-	pipe, replies := s.client.Pipeline(), make([]*redis.Cmd, len(batches))
-	for i, batch := range batches {
-		keys, args := newCommit(s.prefix, batch)
-		replies[i] = commitScript.EvalSha(ctx, pipe, keys, args...)
+	var calls []commitCall
+	for _, batch := range batches {
+		calls = appendCommits(calls, s.prefix, batch)
+	}
+	pipe, replies := s.client.Pipeline(), make([]*redis.Cmd, len(calls))
+	for i, call := range calls {
+		replies[i] = commitScript.EvalSha(ctx, pipe, call.keys, call.args...)
 	}
 	if _, err := pipe.Exec(ctx); err != nil && !redis.HasErrorPrefix(err, "NOSCRIPT") {
 		return nil, err
 	}
-	for i, reply := range replies {
+	for i, call := range calls {
+		reply := replies[i]
 		if redis.HasErrorPrefix(reply.Err(), "NOSCRIPT") {
-			keys, args := newCommit(s.prefix, batches[i])
-			reply = commitScript.Eval(ctx, s.client, keys, args...)
+			reply = commitScript.Eval(ctx, s.client, call.keys, call.args...)
 		}
 		stored, err := reply.Bool()
 		if err != nil {
 			return nil, err
 		}
-		for j := 0; !stored && j < len(batches[i]); j++ {
-			conflicts = append(conflicts, batches[i][j].id)
+		for j := 0; !stored && j < len(call.entries); j++ {
+			conflicts = append(conflicts, call.entries[j].id)
 		}
 	}
 	return conflicts, nil

@@ -69,7 +69,7 @@ func (r *run) finish(cancel bool) *update {
 		end.Decision = core.Decision{Outcome: core.OutcomeDiscarded, Reason: core.ReasonCancelled, Error: core.ErrCancelled.Error()}
 	case end.Outcome == core.OutcomeSuccess && r.resultError != "":
 		end.Reason, end.Error = ReasonResultNotStored, r.resultError
-	case skippedAsDone(r.job, end.Decision):
+	case skippedAsDone(r.job, end):
 		end.Decision = core.Decision{Outcome: core.OutcomeSuccess, Reason: reasonDuplicate}
 	}
 	if r.finished = false; r.ctx == nil {

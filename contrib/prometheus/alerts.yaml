@@ -66,6 +66,13 @@ groups:
         annotations:
           summary: "No host runs {{ $labels.process }}."
 
+      - alert: ConsumerWorkflowsStalled
+        expr: max by (job) (consumer_workflows_stalled) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No host can continue {{ $value }} workflows. Run: consumer workflows ls --state=stalled"
+
       - alert: ConsumerOutboxStalled
         expr: max by (process) (consumer_outbox_oldest_seconds) > 60
         for: 5m

@@ -44,6 +44,7 @@ tests:
       - {series: 'consumer_process_up{instance="a",process="bad"}', values: 1x9 stale}
       - {series: 'consumer_process_up{instance="scaled-down",process="good"}', values: 1x9 stale}
       - {series: 'consumer_process_up{instance="c",process="good"}', values: 1x30}
+      - {series: 'consumer_workflows_stalled{instance="c"}', values: 0x9 3x20}
       - {series: 'consumer_outbox_oldest_seconds{process="bad"}', values: 0x9 61+60x20}
       - {series: 'consumer_outbox_oldest_seconds{process="good"}', values: 60x30}
       - {series: 'consumer_outbox_errors_total{instance="b"}', values: 0x9 12+12x20}
@@ -61,6 +62,7 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="ConsumerHostDown",instance="a"}'}
           - {value: 1, labels: '{alertname="ConsumerNoHost",process="bad"}'}
+          - {value: 1, labels: '{alertname="ConsumerWorkflowsStalled"}'}
           - {value: 1, labels: '{alertname="ConsumerOutboxStalled",process="bad"}'}
           - {value: 1, labels: '{alertname="ConsumerOutboxErrors",instance="b"}'}
           - {value: 1, labels: '{alertname="ConsumerOutboxRejected"}'}

@@ -2,6 +2,7 @@ package drivertest
 
 import (
 	"bytes"
+	"container/heap"
 	"encoding/json"
 	"slices"
 	"time"
@@ -69,6 +70,36 @@ func (m *Memory) Push(queue string, body []byte, headers ...core.Header) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.queue(queue).add(&message{body: bytes.Clone(body), headers: headers}, 0)
+}
+
+// Purged is a message that Purge has deleted.
+type Purged struct {
+	Body []byte
+	Key  string
+	Due  time.Time // zero for a ready message
+}
+
+// Purge deletes up to limit ready and delayed messages, oldest first, like an operator with the
+// broker's own tools. A limit of 0 deletes all.
+func (m *Memory) Purge(queue string, limit int) (purged []Purged) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	q := m.queue(queue)
+	q.advance()
+	hasRoom := func() bool { return limit == 0 || len(purged) < limit }
+	for _, l := range q.lanes {
+		for len(l.ready.items) > 0 && hasRoom() {
+			msg := heap.Pop(&l.ready).(*message)
+			l.inFlight++
+			l.finish(msg)
+			purged = append(purged, Purged{Body: msg.body, Key: msg.key})
+		}
+	}
+	for len(q.delayed.items) > 0 && hasRoom() {
+		msg := heap.Pop(&q.delayed).(*message)
+		purged = append(purged, Purged{Body: msg.body, Key: msg.key, Due: msg.due})
+	}
+	return purged
 }
 
 // oldest is the age of the oldest ready message.

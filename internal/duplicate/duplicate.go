@@ -3,19 +3,26 @@ package duplicate
 
 import (
 	"bytes"
-	"strings"
+	"errors"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// Of is the reason for discarding a job whose work the job with this id has done.
-func Of(jobID string) string { return "duplicate of job " + jobID + ", which has succeeded" }
+// Error is the cause for discarding a job whose work another job has done.
+type Error struct {
+	JobID string // of that job
+}
 
-// Is reports whether a reason comes from Of.
-func Is(reason string) bool {
-	before, after, _ := strings.Cut(Of("\x00"), "\x00")
-	return strings.HasPrefix(reason, before) && strings.HasSuffix(reason, after)
+func (e *Error) Error() string { return "duplicate of job " + e.JobID + ", which has succeeded" }
+
+// DoneBy returns the id of the job that has done the work of a discarded one.
+func DoneBy(end core.Completion) (jobID string, ok bool) {
+	cause, ok := errors.AsType[*Error](end.Rejection)
+	if !ok || end.Outcome != core.OutcomeDiscarded || end.Reason == core.ReasonCancelled {
+		return "", false
+	}
+	return cause.JobID, true
 }
 
 // UniqueKey returns the unique key that publishing a job takes, or "".

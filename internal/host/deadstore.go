@@ -31,6 +31,24 @@ func (s *Service) DeadStore(ctx context.Context, process *config.Process) (deadl
 	return opener.OpenDeadLetters(ctx, s.Binding(process))
 }
 
+// AllDeadStores opens the stores that can have dead letters of a process and can be read. A broker
+// puts those that it makes itself in its own, even if the process keeps its others elsewhere.
+func (s *Service) AllDeadStores(ctx context.Context, name string) (stores []deadletter.Store) {
+	process, driver, err := s.Resolve(name)
+	if err != nil {
+		return nil
+	}
+	if external, err := s.ExternalDeadStore(process); err == nil && external != nil {
+		stores = append(stores, external)
+	}
+	if opener, ok := driver.(deadletter.Opener); ok {
+		if own, err := opener.OpenDeadLetters(ctx, s.Binding(process)); err == nil {
+			stores = append(stores, own)
+		}
+	}
+	return stores
+}
+
 // ExternalDeadStore returns the store of a process whose dead letters are kept by a
 // feature or by another transport, and nil for any other process.
 func (s *Service) ExternalDeadStore(process *config.Process) (DeadLetterStore, error) {

@@ -31,6 +31,10 @@ type Attachment struct {
 	DeadLetters func(*config.Process) (DeadLetterStore, error)
 	// Diagnose adds the feature's doctor checks for one process. It changes no data.
 	Diagnose func(context.Context, *Checkup)
+	// Stalls returns the feature's stalled work. It changes no data.
+	Stalls func(context.Context) []Stall
+	// Jobs are called when an operator deletes or moves waiting jobs.
+	Jobs JobHooks
 
 	// Start is called before a Host starts its processes, but not in child processes. It may
 	// delay them by a few seconds. stop is called after the last process has stopped.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -22,6 +21,7 @@ type emptying struct {
 	service *host.Service
 	process *config.Process
 	tracker *tracking.Tracker // nil if tracking is off
+	steps   *workflow.Emptying
 	opts    tracking.ActionOptions
 	report  tracking.ActionReport
 }
@@ -34,7 +34,7 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 	if err = cmp.Or(checkActionLimit(opts.Limit), err); err != nil {
 		return tracking.ActionReport{}, err
 	}
-	e := &emptying{service: s, process: process, opts: opts}
+	e := &emptying{service: s, process: process, steps: workflow.NewEmptying(s, name), opts: opts}
 	if jobs, err := JobsOf(s); err == nil {
 		e.tracker = jobs.Tracker
 	} else if s.Config().Tracking != nil { // its records would stay waiting
@@ -56,7 +56,9 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 	if err = e.drain(ctx, drainer, stale); err == nil && !exclusive {
 		err = e.cancelUnreachable(ctx)
 	}
-	if finished(e.report, err); err == nil {
+	e.steps.Finish(context.WithoutCancel(ctx))
+	finished(e.report, err)
+	if err == nil {
 		e.report.Left, _, _, _ = e.count(ctx) // only a hint
 	}
 	return e.report, err
@@ -108,8 +110,12 @@ func (e *emptying) drain(ctx context.Context, drainer transport.Drainer, stale i
 // discard frees the keys and updates the records of a batch, before the driver deletes it.
 func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) error {
 	var jobs, live []*core.Job
+	malformed := 0
 	for _, stored := range batch {
-		if job := e.decode(stored); job != nil {
+		switch job := e.decode(stored); {
+		case job == nil:
+			malformed++
+		case !e.steps.Holds(job):
 			jobs = append(jobs, job)
 		}
 	}
@@ -124,14 +130,14 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 			live = append(live, job)
 		}
 	}
-	n := len(batch) - len(jobs) + len(live)
+	n := malformed + len(live)
 	if n > e.room() {
 		return errLimit
 	}
-	if err := unique.Free(ctx, e.service, e.process.Name, live); err != nil {
-		return fmt.Errorf("free unique keys: %w", err)
+	if err := e.service.JobsRemoved(ctx, e.process.Name, live); err != nil {
+		return fmt.Errorf("free the keys of the jobs: %w", err)
 	}
-	if err := workflow.Emptied(ctx, e.service, jobs); err != nil {
+	if err := e.steps.Fail(ctx, jobs); err != nil {
 		return fmt.Errorf("fail workflow steps: %w", err)
 	}
 	if e.tracker != nil {

@@ -57,13 +57,13 @@ func (j *Jobs) publishTo(ctx context.Context, to route, jobs []core.Outgoing) []
 	if errs == nil {
 		errs = make([]error, len(jobs))
 	}
-	var published []*core.Job
+	var published []core.Outgoing
 	for i, out := range jobs {
 		if errors.Is(errs[i], core.ErrNotSent) {
 			errs[i] = publisher.PublishAfter(ctx, out.Job, out.Delay)
 		}
 		if errs[i] == nil {
-			published = append(published, out.Job)
+			published = append(published, out)
 		}
 	}
 	// Without this record, the old job of a step must not be cancelled. The first of the two then runs.

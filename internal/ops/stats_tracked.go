@@ -12,15 +12,16 @@ import (
 // reconcileTimeout keeps a slow tracking store from delaying the broker's counts.
 const reconcileTimeout = time.Second
 
-// reconcile removes from a broker's counts the messages that tracking knows will not run. It
+// reconcile removes from a broker's counts the messages that features know will not run. It
 // returns how many of the delayed jobs wait for a retry, or nil if that is unknown.
 func reconcile(ctx context.Context, s *host.Service, process string, stats *core.QueueStats) (retrying *int64) {
+	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
+	defer cancel()
+	s.Recount(ctx, process, stats)
 	tracker, ok := host.Lookup[*tracking.Tracker](s)
 	if !ok || !tracker.Healthy() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
-	defer cancel()
 	n, err := tracker.Reconcile(ctx, process, stats)
 	if err != nil {
 		return nil

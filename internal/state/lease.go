@@ -135,18 +135,17 @@ func (s *Store) flushOutcomes(ctx context.Context) error {
 // renew ignores errors: they are logged, and the next renewal is still in time.
 func (s *Store) renew() {
 	ctx, l := context.Background(), &s.leases
-	var claims []Claim
-	var owned []Call
+	var claims, owned []Claim
 	l.mu.Lock()
 	for owner, c := range l.held {
 		if c.Owned {
-			owned = append(owned, Call{c.Key, []string{leasedPrefix + owner, leasedPrefix + owner, formatMillis(LeaseTime)}})
+			owned = append(owned, c)
 		} else {
 			claims = append(claims, Claim{Key: c.Key, Owner: owner})
 		}
 	}
 	l.mu.Unlock()
-	_, _ = s.Run(ctx, ownedScript, owned...)
+	_ = s.extend(ctx, LeaseTime, owned...)
 	_, _ = s.Acquire(ctx, LeaseTime, claims...)
 	l.mu.Lock() // a lease that was freed meanwhile may just have been taken again
 	l.delayed = append(l.delayed, slices.DeleteFunc(claims, func(c Claim) bool { return l.held[c.Owner].Key != "" })...)
@@ -162,11 +161,4 @@ func (s *Store) closeLeases(ctx context.Context) error {
 		stop()
 	}
 	return s.flushOutcomes(ctx)
-}
-
-// KeepAlive renews leases from Acquire until ctx ends or stop is called.
-func KeepAlive(ctx context.Context, store *Store, lease time.Duration, claims ...Claim) (stop func()) {
-	return wait.Every(ctx, lease/3, func() {
-		_, _ = store.Acquire(ctx, lease, claims...) // the next renewal is still in time
-	})
 }

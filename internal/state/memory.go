@@ -3,6 +3,8 @@ package state
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -11,15 +13,24 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Memory is a Backend for one OS process. It runs scripts in a Lua interpreter.
+// Memory is a Backend for one OS process. It runs scripts in a Lua interpreter, and refuses those
+// that break the rules of LoadScript or would exceed a request's limit on Redis.
 type Memory struct {
 	mu   sync.Mutex
 	vm   *lua.LState // nil until the first call
 	keys keyspace
+
+	clockOffset time.Duration
+
+	// Of the current run.
+	declared map[string]bool
+	wrote    bool
 }
 
 // NewMemoryBackend returns an empty backend.
-func NewMemoryBackend() *Memory { return &Memory{keys: keyspace{values: map[string]*value{}}} }
+func NewMemoryBackend() *Memory {
+	return &Memory{keys: keyspace{values: map[string]*value{}}, declared: map[string]bool{}}
+}
 
 // Run implements Backend.
 func (m *Memory) Run(_ context.Context, script *Script, calls []Call) ([]string, error) {
@@ -32,13 +43,23 @@ func (m *Memory) Run(_ context.Context, script *Script, calls []Call) ([]string,
 	if m.vm == nil {
 		m.vm = m.newInterpreter()
 	}
-	if m.keys.now = time.Now(); len(m.keys.values) >= m.keys.sweepAt {
+	m.keys.now = time.Now().Add(m.clockOffset)
+	if len(m.keys.values) >= m.keys.sweepAt {
 		m.keys.sweep()
 	}
-	keys, args := m.vm.CreateTable(len(calls), 0), m.vm.CreateTable(1+len(calls)*len(calls[0].Args), 0)
+	if n := len(script.keys) + len(calls[0].Keys) + len(calls[0].Args); n >= MaxArguments {
+		return nil, fmt.Errorf("a call has %d keys and arguments", n)
+	}
+	keys, args := m.vm.CreateTable(len(calls), 0), m.vm.CreateTable(2+len(calls)*len(calls[0].Args), 0)
+	clear(m.declared)
+	m.wrote = false
+	for _, key := range script.keysOf("", calls) {
+		keys.Append(lua.LString(key))
+		m.declared[key] = true
+	}
 	args.Append(lua.LString("0"))
+	args.Append(lua.LString(strconv.Itoa(len(calls))))
 	for _, call := range calls {
-		keys.Append(lua.LString(call.Key))
 		for _, arg := range call.Args {
 			args.Append(lua.LString(arg))
 		}
@@ -57,6 +78,9 @@ func (m *Memory) Run(_ context.Context, script *Script, calls []Call) ([]string,
 			return nil, fmt.Errorf("reply %d of the script is not a string", i+1)
 		}
 		replies[i] = string(text)
+	}
+	if len(replies) > 0 && replies[0] == undeclaredMarker && (m.wrote || len(calls) > 1) {
+		return nil, fmt.Errorf("the script asks for the keys %q after a write or in a batch", replies[1:])
 	}
 	return replies, nil
 }
@@ -86,6 +110,16 @@ func (m *Memory) call(vm *lua.LState) int {
 	if command == nil {
 		vm.RaiseError("the memory store has no command %s", args[0])
 	}
+	keys := args[1:min(len(args), 2)]
+	if args[0] == "DEL" {
+		keys = args[1:]
+	}
+	for _, key := range keys {
+		if !m.declared[key] {
+			vm.RaiseError("the script has not declared the key %s", key)
+		}
+	}
+	m.wrote = m.wrote || !slices.Contains(readCommands, args[0])
 	vm.Push(toLua(vm, command(&m.keys, args[1:])))
 	return 1
 }
@@ -120,6 +154,28 @@ func (m *Memory) Snapshot() map[string]string {
 		}
 	}
 	return snapshot
+}
+
+// SetClockOffset makes the backend's clock differ from the host's.
+func (m *Memory) SetClockOffset(ahead time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.clockOffset = ahead
+}
+
+// Backup returns a function that puts the current data back, as a restart from a snapshot does.
+func (m *Memory) Backup() (restore func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	values := make(map[string]*value, len(m.keys.values))
+	for key, v := range m.keys.values {
+		values[key] = &value{text: v.text, fields: maps.Clone(v.fields), expires: v.expires}
+	}
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.keys.values = values
+	}
 }
 
 // Close implements Backend.

@@ -40,6 +40,8 @@ var memoryCommands = map[string]func(k *keyspace, args []string) any{
 	"ZADD":   (*keyspace).setScores, "ZREM": (*keyspace).remove,
 }
 
+var readCommands = []string{"TIME", "GET", "HGET", "HMGET", "HGETALL", "HLEN", "ZSCORE", "ZCARD", "ZRANGE", "ZCOUNT"}
+
 func (v *value) expired(now time.Time) bool { return !v.expires.IsZero() && !now.Before(v.expires) }
 
 func (k *keyspace) sweep() {

@@ -9,15 +9,27 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// maxScriptKeys keeps one script short, since the same Redis may be the broker.
-const maxScriptKeys = 256
+// maxScriptCalls keeps one script short, since the same Redis may be the broker.
+const maxScriptCalls = 256
+
+// MaxArguments is the most keys and arguments in one request. ElastiCache Serverless takes 3,999,
+// including the name of the command.
+const MaxArguments = 3900
+
+// FenceSuffix ends the name of a key that is never created. While a slot migrates, a node runs a
+// script if it still has all the declared keys, but aborts it halfway when it touches one that it
+// has just emptied. A script that declares a missing key is refused as a whole instead.
+const FenceSuffix = ":fence"
 
 // Redis is a Backend that hosts share.
 type Redis struct {
 	client    redis.UniversalClient
 	prefix    string
 	overdraft bool
-	sharded   atomic.Bool // a script may touch only one key
+	sharded   atomic.Bool // a script may touch only one slot
+
+	gauge       MemoryGauge
+	unlimitedAt atomic.Int64 // Unix milliseconds; see Store.Headroom
 }
 
 // NewRedis takes over a client. Keys start with prefix.
@@ -33,7 +45,8 @@ func NewRedis(client redis.UniversalClient, prefix string, overdraft bool) *Redi
 
 // Run implements Backend.
 func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string, error) {
-	size := maxScriptKeys
+	perCall := 1 + len(script.keys) + len(calls[0].Keys) + len(calls[0].Args)
+	size := max(min(maxScriptCalls, MaxArguments/perCall), 1)
 	if r.sharded.Load() {
 		size = 1
 	}
@@ -43,7 +56,7 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 		pipe := r.client.Pipeline()
 		for i, chunk := range chunks {
 			if cmds[i] == nil || redis.HasErrorPrefix(cmds[i].Err(), "NOSCRIPT") {
-				keys, args := r.arguments(chunk)
+				keys, args := r.arguments(script, chunk)
 				cmds[i] = eval(ctx, pipe, keys, args...)
 			}
 		}
@@ -66,10 +79,13 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 	return replies, nil
 }
 
-func (r *Redis) arguments(calls []Call) (keys []string, args []any) {
-	keys, args = make([]string, len(calls)), append(make([]any, 0, 1+len(calls)*len(calls[0].Args)), r.overdraft)
-	for i, call := range calls {
-		keys[i] = r.prefix + call.Key
+func (r *Redis) arguments(script *Script, calls []Call) (keys []string, args []any) {
+	keys = script.keysOf(r.prefix, calls)
+	if len(keys) > 1 && len(calls) == 1 && r.sharded.Load() {
+		keys = append(keys, keys[0]+FenceSuffix)
+	}
+	args = append(make([]any, 0, 2+len(calls)*len(calls[0].Args)), r.overdraft, len(calls))
+	for _, call := range calls {
 		for j := range call.Args {
 			args = append(args, &call.Args[j]) // a pointer is not copied to the heap
 		}

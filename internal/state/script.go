@@ -1,6 +1,9 @@
 package state
 
 import (
+	"embed"
+	"io/fs"
+	"slices"
 	"strings"
 	"sync"
 
@@ -9,77 +12,88 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
+//go:embed lua/*.lua
+var sources embed.FS
+
+// undeclaredMarker starts the reply of a script that needs more keys; see lua/frame.lua.
+const undeclaredMarker = "\xffundeclared"
+
 // Script is an atomic operation in Lua. Redis and the memory backend run the same source.
 type Script struct {
+	keys     []string // suffixes that every call declares
 	lua      *redis.Script
 	compiled func() (*lua.FunctionProto, error) // for the memory backend
 }
 
-// NewScript defines an operation. source is the body of a function(key, ...) that returns a
-// string or a list of strings. A call has at most 4,000 arguments. The script may use:
+// LoadScript reads lua/NAME.lua, and panics if it is missing. The file is the body of a
+// function(key, ...) that returns a string or a list of strings. It must be safe to repeat, because
+// a Cluster client resends a call whose reply is lost. It may use:
 //
 //	now()                     the store's time in microseconds
 //	set(key, value, ...)      SET, with NX or GET as the first option if used
 //	write(command, key, ...)  a write to a hash or sorted set that needs memory
 //	redis.call(command, ...)  any other command in memoryCommands
+//	declared(name)            name if the call has declared that key, and otherwise false
+//	lacksKeys()               whether declared has returned false
 //
-// It may also touch keys that start with key, if key has a {hash tag}. Lua prints numbers with
-// 14 digits, so format larger ones with %.0f.
-func NewScript(source string) *Script {
-	source = luaHead + source + luaTail
-	return &Script{redis.NewScript(source), sync.OnceValues(func() (*lua.FunctionProto, error) {
-		chunk, err := parse.Parse(strings.NewReader(source), "script")
+// A script touches only the keys that it declares, which start with key and share its {hash tag}.
+// The comment "-- @keys :a :b" lists the suffixes that it always needs, and Call.Keys adds others.
+// A script that finds out from its data which keys it needs asks declared. If it lacks one, it
+// must return without a write; Store.Run then repeats the call with those keys.
+//
+// The comment "-- @include a b" inserts other files. Lua prints numbers with 14 digits, so format
+// larger ones with %.0f.
+func LoadScript(files fs.FS, name string) *Script {
+	var body strings.Builder
+	keys := appendSource(&body, files, name)
+
+	var frame strings.Builder
+	appendSource(&frame, sources, "frame")
+	source := strings.Replace(frame.String(), scriptMarker, body.String(), 1)
+	compile := func() (*lua.FunctionProto, error) {
+		chunk, err := parse.Parse(strings.NewReader(source), name)
 		if err != nil {
 			return nil, err
 		}
-		return lua.Compile(chunk, "script")
-	})}
+		return lua.Compile(chunk, name)
+	}
+	return &Script{keys: keys, lua: redis.NewScript(source), compiled: sync.OnceValues(compile)}
 }
 
-// ARGV[1] says whether to write to a full server. Redis refuses only a script's first write,
-// and never a DEL or PEXPIRE.
-const luaHead = `
-local clock
-local function now()
-  if not clock then
-    local time = redis.call('TIME')
-    clock = time[1] * 1e6 + time[2]
-  end
-  return clock
-end
-local call = redis.pcall
-local function set(key, value, ...)
-  local reply = call('SET', key, value, ...)
-  if type(reply) ~= 'table' or not reply.err then return reply end
-  if ARGV[1] == '1' and reply.err:find('OOM ') then
-    local old = redis.call('GET', key)
-    if old and ... == 'NX' then return false end
-    redis.call('DEL', key)
-    reply = redis.call('SET', key, value, ...)
-    return ... == 'GET' and old or reply
-  end
-  return redis.call('SET', key, value, ...) -- raises the error
-end
-local function write(command, key, ...)
-  local reply = call(command, key, ...)
-  if type(reply) ~= 'table' or not reply.err then return reply end
-  if ARGV[1] == '1' and reply.err:find('OOM ') then redis.call('PEXPIRE', key, 0, 'GT') end -- changes nothing
-  return redis.call(command, key, ...)
-end
-local function apply(key, ...)
-`
+const scriptMarker = "-- @script"
 
-const luaTail = `
-end
-local replies, n, width, unpack, ARGV = {}, 0, (#ARGV - 1) / #KEYS, unpack, ARGV
-for i, key in ipairs(KEYS) do
-  local reply = apply(key, unpack(ARGV, 2 + (i - 1) * width, 1 + i * width))
-  if type(reply) == 'table' then
-    for j = 1, #reply do replies[n + j] = reply[j] or '' end
-    n = n + #reply
-  else
-    n = n + 1
-    replies[n] = reply or ''
-  end
-end
-return replies`
+// appendSource adds a file with its includes, and returns the keys that they declare. It leaves
+// out comments, which an embedded Redis would parse at every call.
+func appendSource(source *strings.Builder, files fs.FS, name string) (keys []string) {
+	text, err := fs.ReadFile(files, "lua/"+name+".lua")
+	if err != nil {
+		panic(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		switch {
+		case strings.HasPrefix(line, "-- @keys "):
+			keys = append(keys, strings.Fields(line)[2:]...)
+		case strings.HasPrefix(line, "-- @include "):
+			for _, included := range strings.Fields(line)[2:] {
+				keys = append(keys, appendSource(source, files, included)...)
+			}
+		case strings.HasPrefix(line, scriptMarker), !strings.HasPrefix(line, "--"):
+			source.WriteString(line)
+		}
+	}
+	return keys
+}
+
+// keysOf returns the KEYS of one run of the script; see lua/frame.lua.
+func (s *Script) keysOf(prefix string, calls []Call) []string {
+	keys := make([]string, len(calls), len(calls)*(1+len(s.keys))+len(calls[0].Keys)+1)
+	for i, call := range calls {
+		keys[i] = prefix + call.Key
+	}
+	for i, call := range calls {
+		for _, suffix := range slices.Concat(s.keys, call.Keys) {
+			keys = append(keys, keys[i]+suffix)
+		}
+	}
+	return keys
+}

@@ -14,7 +14,7 @@ import (
 )
 
 // anyCommand replies with the type and the text of a command's reply.
-var anyCommand = state.NewScript(`
+var anyCommand = teststate.Script(`
 local function run(command, ...) return redis.call(command, key, ...) end
 local reply = run(...)
 if type(reply) ~= 'table' then return tostring(reply) .. (reply == 'OK' and '' or ' ' .. type(reply)) end
@@ -68,7 +68,7 @@ func TestOverdraftWritesCollectionsToAFullServer(t *testing.T) {
 	if err := server.Client().ConfigSet(t.Context(), "maxmemory", "1").Err(); err != nil {
 		t.Fatal(err)
 	}
-	count := state.NewScript(`return tostring(write('HINCRBY', key, 'n', 1))`)
+	count := teststate.Script(`return tostring(write('HINCRBY', key, 'n', 1))`)
 	for _, overdraft := range []bool{false, true} {
 		store := state.New(state.NewRedis(server.Client(), "test", overdraft), slog.New(slog.DiscardHandler))
 		store.Run(t.Context(), count, state.Call{Key: "k"})

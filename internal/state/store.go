@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +23,15 @@ const callTimeout = 2 * time.Second
 
 const checkKey = "{check}"
 
+// maxDeclarations bounds how often one call is repeated with more keys.
+const maxDeclarations = 8
+
+var (
+	checkScript            = LoadScript(sources, "check")
+	checkCollectionsScript = LoadScript(sources, "check_collections")
+	clockScript            = LoadScript(sources, "clock")
+)
+
 // Backend runs scripts. Each call is atomic and uses the backend's clock; a batch is not
 // atomic. After an error, any of the calls may have been applied.
 type Backend interface {
@@ -28,14 +39,18 @@ type Backend interface {
 	Close() error
 }
 
-// Call applies a script to one key. All calls of a batch have the same number of arguments.
+// Call applies a script to one key. All calls of a batch have the same number of arguments. A
+// call has at most MaxArguments keys and arguments.
 type Call struct {
 	Key  string
+	Keys []string // suffixes of Key for the keys that this call needs beyond those of its script
 	Args []string
 }
 
 // Store adds health and leases to a Backend. It is safe for concurrent use.
 type Store struct {
+	claimStore
+
 	backend Backend
 	name    string // prefix of its log events
 	log     *slog.Logger
@@ -52,13 +67,19 @@ type Store struct {
 
 // New takes over a backend. It does not contact the server.
 func New(backend Backend, log *slog.Logger) *Store {
-	return &Store{backend: backend, name: "state", log: log, check: checkScript}
+	return newStore(backend, "state", log, checkScript)
+}
+
+func newStore(backend Backend, name string, log *slog.Logger, check *Script) *Store {
+	s := &Store{backend: backend, name: name, log: log, check: check}
+	s.claimStore = claimScripts{s}
+	return s
 }
 
 // Separate returns a store on the same backend that has its own health, so that its errors
 // never delay a job. It logs outages as NAME.unavailable and needs no closing.
 func (s *Store) Separate(name string) *Store {
-	return &Store{backend: s.backend, name: name, log: s.log, check: checkCollectionsScript}
+	return newStore(s.backend, name, s.log, checkCollectionsScript)
 }
 
 // Quiet is Separate for calls whose errors are not worth a log line.
@@ -70,9 +91,31 @@ func NewMemory() *Store { return New(NewMemoryBackend(), slog.Default()) }
 // Run applies a script to each call's key, in one round trip, and returns the replies in order. A
 // reply that is a list adds all its elements. Errors match core.ErrUnavailable.
 func (s *Store) Run(ctx context.Context, script *Script, calls ...Call) ([]string, error) {
-	if len(calls) == 0 {
+	switch len(calls) {
+	case 0:
 		return nil, nil
+	case 1:
+		replies, _, err := s.RunDeclaring(ctx, script, calls[0])
+		return replies, err
 	}
+	return s.send(ctx, script, calls)
+}
+
+// RunDeclaring is Run for one call, whose script may ask for more keys. It also returns those, as
+// suffixes, so that later calls can declare them at once.
+func (s *Store) RunDeclaring(ctx context.Context, script *Script, call Call) (replies, added []string, err error) {
+	for range maxDeclarations {
+		replies, err = s.send(ctx, script, []Call{call})
+		if len(replies) == 0 || replies[0] != undeclaredMarker {
+			return replies, added, err
+		}
+		added = append(added, replies[1:]...)
+		call.Keys = slices.Concat(call.Keys, replies[1:])
+	}
+	return nil, added, storeError{errors.New("the data changed during each of several tries")}
+}
+
+func (s *Store) send(ctx context.Context, script *Script, calls []Call) ([]string, error) {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	replies, err := s.backend.Run(limited, script, calls)
@@ -147,32 +190,11 @@ func (s *Store) Responsive() error {
 	return nil
 }
 
-var checkScript = NewScript(`
-now()
-redis.call('GET', key)
-set(key, '', 'PX', 1)
-redis.call('DEL', key)
-return ''`)
-
 // Check uses every command that string scripts use, and leaves no data behind.
 func (s *Store) Check(ctx context.Context) error {
 	_, err := s.Run(ctx, checkScript, Call{Key: checkKey})
 	return err
 }
-
-var checkCollectionsScript = NewScript(`
-local hash, sorted = key .. ':hash', key .. ':sorted'
-write('HSET', hash, 'f', 1)
-redis.call('PEXPIRE', hash, 1000)
-for _, c in ipairs({{'HSETNX', 'f', 1}, {'HINCRBY', 'f', 1}, {'HGET', 'f'}, {'HMGET', 'f'}, {'HLEN'}, {'HGETALL'}, {'HDEL', 'f'}}) do
-  redis.call(c[1], hash, unpack(c, 2))
-end
-redis.call('ZADD', sorted, 1, 'm')
-redis.call('PEXPIRE', sorted, 1000)
-for _, c in ipairs({{'ZSCORE', 'm'}, {'ZCARD'}, {'ZCOUNT', 0, 1}, {'ZRANGE', 0, 1}, {'ZREM', 'm'}}) do
-  redis.call(c[1], sorted, unpack(c, 2))
-end
-return ''`)
 
 // CheckCollections is Check for the commands on hashes and sorted sets.
 func (s *Store) CheckCollections(ctx context.Context) error {
@@ -180,7 +202,22 @@ func (s *Store) CheckCollections(ctx context.Context) error {
 	return err
 }
 
+// Now returns the time on the store's clock.
+func (s *Store) Now(ctx context.Context) (time.Time, error) {
+	replies, err := s.Run(ctx, clockScript, Call{Key: checkKey})
+	if err != nil {
+		return time.Time{}, err
+	}
+	return time.UnixMicro(parseInt(replies[0])), nil
+}
+
 // Close writes the lease outcomes that an outage has delayed, and closes the backend.
 func (s *Store) Close(ctx context.Context) error {
 	return errors.Join(s.closeLeases(ctx), s.backend.Close())
+}
+
+// parseInt returns 0 for the empty value of a missing key.
+func parseInt(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
 }

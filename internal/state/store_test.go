@@ -18,7 +18,7 @@ func TestStores(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, test := range map[string]func(*testing.T, *state.Store){
-			"claims": testClaims, "expiry": testExpiry, "one winner": testOneWinner, "advance": testAdvance,
+			"claims": testClaims, "expiry": testExpiry, "one winner": testOneWinner,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, store) })
 		}
@@ -72,13 +72,5 @@ func testOneWinner(t *testing.T, store *state.Store) {
 	}
 	if group.Wait(); winners.Load() != 1 {
 		t.Errorf("%d owners hold one key", winners.Load())
-	}
-}
-
-func testAdvance(t *testing.T, store *state.Store) {
-	for _, step := range [][2]int64{{0, 0}, {1800000000001, 1800000000001}, {9, 1800000000001}} {
-		if got, err := store.Advance(t.Context(), "position", step[0]); err != nil || got != step[1] {
-			t.Errorf("Advance(%d) = %d, %v", step[0], got, err)
-		}
 	}
 }

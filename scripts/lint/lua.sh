@@ -1,17 +1,41 @@
 #!/usr/bin/env bash
-# Runs Luacheck on the workflow scripts, each with the files that precede it in the store.
+# Runs Luacheck on every Redis script, with the text that precedes it in the store.
 . "$(dirname "$0")/../common.sh"
 
 command -v luacheck >/dev/null || apt_install lua-check || {
 	say "install luacheck"
 	exit 1
 }
-cd internal/feature/workflow/lua
-for script in *.lua; do
-	[[ $script == records.lua || $script == graph.lua ]] && continue
-	shared=()
-	! grep -q 'advanceAll\|stops' "$script" || shared=(records.lua graph.lua)
-	# A script uses only some of the shared functions (211).
-	cat "${shared[@]}" "$script" | luacheck --quiet --formatter plain --std lua51 --max-line-length 150 --ignore 211 \
-		--read-globals redis key now write --filename "$script" -
-done
+
+# check reads the text of a script. The further arguments are the globals that it may read.
+check() {
+	local name=$1
+	shift
+	# A script uses only some of the shared functions and variables (211, 212, 231, 311).
+	luacheck --quiet --formatter plain --std lua51 --max-line-length 150 --ignore 211 212 231 311 --read-globals redis "$@" --filename "$name" -
+}
+
+# expand prints a script of the state store with the files that it includes.
+expand() {
+	local line name
+	while IFS= read -r line; do
+		printf '%s\n' "$line"
+		[[ $line == '-- @include '* ]] || continue
+		for name in ${line#'-- @include '}; do
+			expand "$(dirname "$1")/$name.lua"
+		done
+	done <"$1"
+}
+
+is_included() { grep -qE "^-- @include .*\b$(basename "$1" .lua)\b" "$(dirname "$1")"/*.lua; }
+
+failed=0
+while read -r script; do
+	case $script in
+	transport/redis/*/lib.lua) ;;
+	transport/redis/*) cat "$(dirname "$script")/lib.lua" "$script" | check "$script" KEYS ARGV cjson || failed=1 ;;
+	tracking/* | */frame.lua) check "$script" KEYS ARGV <"$script" || failed=1 ;;
+	*) is_included "$script" || expand "$script" | check "$script" key now set write declared lacksKeys || failed=1 ;;
+	esac
+done < <(find internal tracking transport -name '*.lua' | sort)
+exit $failed

@@ -45,8 +45,8 @@ is an unreachable broker. Warnings exit with 0.`,
 func printFindings(w io.Writer, findings []host.Finding) {
 	counts := map[transport.Severity]int{}
 	for i, f := range findings {
-		if i == 0 || f.Process != findings[i-1].Process {
-			fmt.Fprintf(w, "%s (transport %s)\n", f.Process, f.Transport)
+		if i == 0 || findingHeading(f) != findingHeading(findings[i-1]) {
+			fmt.Fprintln(w, findingHeading(f))
 		}
 		counts[f.Severity]++
 		label := string(f.Severity)
@@ -62,6 +62,13 @@ func printFindings(w io.Writer, findings []host.Finding) {
 	fmt.Fprintf(w, "\n%d passed, %s, %s, %s of data loss\n", counts[transport.SeverityOK],
 		counted(counts[transport.SeverityWarning], "warning", "warnings"), counted(counts[transport.SeverityError], "error", "errors"),
 		counted(counts[transport.SeverityDataLoss], "risk", "risks"))
+}
+
+func findingHeading(f host.Finding) string {
+	if f.Transport == "" { // the finding is about stored work, whose process the config may lack
+		return "state store"
+	}
+	return fmt.Sprintf("%s (transport %s)", f.Process, f.Transport)
 }
 
 func doctorExit(findings []host.Finding) (err error) {

@@ -61,6 +61,7 @@ func (p *program) move(cmd *cobra.Command, flags moveFlags, output outputFlag) e
 	}
 	if source := service.Config().Process(flags.from); source != nil && service.Config().State != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: the idempotency keys, unique keys and limits of %s are not moved, so %s can run a duplicate of a job that has succeeded\n", flags.from, flags.to)
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: to move later workflow steps and run-time schedules too, run: %s reassign --from=%s --to=%s\n", p.opts.Name, flags.from, flags.to)
 	}
 	flags.Progress = func(r move.Report) { bar.at(r.Total(), r.Total()) }
 	report, err := move.Run(cmd.Context(), service, flags.from, flags.to, flags.Options)

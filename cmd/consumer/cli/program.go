@@ -112,6 +112,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.explainCommand(),
 		p.topologyCommand(),
 		p.moveCommand(),
+		p.reassignCommand(),
 		p.benchCommand(),
 		p.versionCommand(),
 		p.replicaCommand(),

@@ -9,18 +9,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 func (p *program) workflowsCommand() *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "workflows",
-		Short:   "Submit, inspect, cancel and retry graphs of jobs",
+		Short:   "Submit, inspect, cancel, retry and delete graphs of jobs",
 		Example: "  consumer workflows submit video.yaml --wait\n  consumer workflows ls --state=failed",
-	}, p.workflowsSubmitCommand(), p.workflowsListCommand(), p.workflowsShowCommand(), p.workflowsCancelCommand(), p.workflowsRetryCommand())
+	}, p.workflowsSubmitCommand(), p.workflowsListCommand(), p.workflowsShowCommand(),
+		p.workflowsCancelCommand(), p.workflowsRetryCommand(), p.workflowsRemoveCommand())
 }
 
 // withWorkflows runs fn with the workflows of the config's state store.
 func (p *program) withWorkflows(fn func(*workflow.Workflows) error) error {
+	return p.withServiceAndWorkflows(func(_ *host.Service, workflows *workflow.Workflows) error { return fn(workflows) })
+}
+
+func (p *program) withServiceAndWorkflows(fn func(*host.Service, *workflow.Workflows) error) error {
 	service, err := p.openService()
 	if err != nil {
 		return err
@@ -31,7 +37,7 @@ func (p *program) withWorkflows(fn func(*workflow.Workflows) error) error {
 		return &exitError{ExitConfig, err}
 	}
 	if err == nil {
-		err = fn(workflows)
+		err = fn(service, workflows)
 	}
 	if _, hasCode := errors.AsType[*exitError](err); hasCode {
 		return err
@@ -57,9 +63,16 @@ func (p *program) workflowsCancelCommand() *cobra.Command {
 }
 
 func (p *program) workflowsRetryCommand() *cobra.Command {
-	return p.changingWorkflow(&cobra.Command{
-		Use: "retry ID", Short: "Run a workflow's failed and cancelled steps again", Example: "  consumer workflows retry video-7",
-	}, (*workflow.Workflows).Retry)
+	cmd := &cobra.Command{
+		Use: "retry ID", Short: "Run a workflow's failed, cancelled and stalled steps again",
+		Example: "  consumer workflows retry video-7\n  consumer workflows retry video-7 --process=encode-v2",
+	}
+	var opts workflow.RetryOptions
+	f := cmd.Flags()
+	f.BoolVar(&opts.RepeatCleanup, "repeat-cleanup", false, "let the always and failed steps that have already run do so again")
+	f.StringVar(&opts.Process, "process", "", "publish the unfinished steps of the old process to this one")
+	f.StringVar(&opts.OldProcess, "old-process", "", "the process that --process replaces (default: the one that the workflow is stalled on)")
+	return p.changingWorkflow(cmd, func(w *workflow.Workflows, ctx context.Context, id string) error { return w.RetryWith(ctx, id, opts) })
 }
 
 // changingWorkflow makes cmd change the workflow that its argument names, and print its state.
@@ -83,8 +96,14 @@ func (p *program) changingWorkflow(cmd *cobra.Command, change func(*workflow.Wor
 	return cmd
 }
 
+// stalledState is how commands name a running workflow that no host can continue.
+const stalledState = "stalled"
+
 func workflowState(s workflow.Status) string {
-	if s.Stopping && s.State == workflow.Running {
+	switch {
+	case s.Stalled != "":
+		return stalledState
+	case s.Stopping && s.State == workflow.Running:
 		return "stopping"
 	}
 	return string(s.State)

@@ -22,12 +22,15 @@ func (p *program) workflowsListCommand() *cobra.Command {
 		Example: "  consumer workflows ls --state=failed -o json",
 	}
 	var q workflow.Query
-	cmd.Flags().StringVar((*string)(&q.State), "state", "", "running, succeeded, failed or cancelled")
+	cmd.Flags().StringVar((*string)(&q.State), "state", "", "running, stalled, succeeded, failed or cancelled")
 	limit := cmd.Flags().Int("limit", 50, "maximum number of workflows; 0 lists all")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := checkListing(q.State, workflow.States(), *limit); err != nil {
+		if err := checkListing(q.State, append(workflow.States(), stalledState), *limit); err != nil {
 			return err
+		}
+		if q.State == stalledState {
+			q.State, q.Stalled = workflow.Running, true
 		}
 		return p.withWorkflows(func(workflows *workflow.Workflows) error {
 			all, more, err := collectPages(*limit, func(cursor string, size int) ([]workflow.Status, string, error) {
@@ -75,7 +78,7 @@ func printWorkflows(w io.Writer, all []workflow.Status) {
 	for _, s := range all {
 		t.AppendRow([]any{
 			oneLine(s.ID, math.MaxInt), oneLine(s.Name, 40), workflowState(s), fmt.Sprintf("%d/%d", s.Counts.Succeeded, s.Counts.Total),
-			jobTime(s.CreatedAt), jobTime(s.FinishedAt), errorLine(s.Error, 60),
+			jobTime(s.CreatedAt), jobTime(s.FinishedAt), errorLine(cmp.Or(s.Stalled, s.Error), 60),
 		})
 	}
 	t.Render()

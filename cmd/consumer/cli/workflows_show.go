@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
 )
 
 type workflowDetails struct {
@@ -78,8 +79,13 @@ func printWorkflow(w io.Writer, d workflowDetails) {
 	if d.State == workflow.Running {
 		expiry = "timeout"
 	}
+	fix := ""
+	if d.Stalled != "" {
+		fix = host.Stall{Process: d.StalledProcess}.Fix()
+	}
 	printLabelled(w, [][2]string{
-		{"id", d.ID}, {"name", d.Name}, {"state", workflowState(d.Status)}, {"error", d.Error}, {"steps", stepCounts(d.Counts)},
+		{"id", d.ID}, {"name", d.Name}, {"state", workflowState(d.Status)}, {"stalled", d.Stalled}, {"fix", fix},
+		{"error", d.Error}, {"steps", stepCounts(d.Counts)},
 		{"created", jobTime(d.CreatedAt)}, {"finished", jobTime(d.FinishedAt)}, {expiry, jobTime(d.ExpiresAt)}, {"trace", d.TraceID},
 	})
 	fmt.Fprintln(w)

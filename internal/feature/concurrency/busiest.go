@@ -3,12 +3,10 @@ package concurrency
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -40,80 +38,29 @@ type KeyUsage struct {
 	Postponed int    `json:"postponed" doc:"Estimate of the jobs that were postponed at the broker. It is too low for a long backlog, and excludes jobs that no worker has seen."`
 }
 
-func indexName(process string) string { return keyPrefix(process) + "busiest" }
-
-// indexScript merges lines "name value load" into a process's list of busy keys, and returns
-// the list. value is in hex. Each stored line also has its expiry.
-var indexScript = state.NewScript(fmt.Sprintf("local most, listedFor = %d, %d", maxListed, listedFor.Microseconds()) + `
-local offered, stored = ..., redis.call('GET', key) or ''
-if offered == '' then return stored end
-local lines, seen = {}, {}
-local function add(text, name, load)
-  if not seen[name] then
-    seen[name], lines[#lines + 1] = true, {text, tonumber(load)}
-  end
-end
-local expiry = string.format(' %.0f\n', now() + listedFor)
-for text, name, load in offered:gmatch('((%x+) %x* (%d+))\n') do add(text .. expiry, name, load) end
-for text, name, load, expires in stored:gmatch('((%x+) %x* (%d+) (%d+)\n)') do
-  if tonumber(expires) > now() then add(text, name, load) end
-end
-table.sort(lines, function(a, b) return a[2] > b[2] end)
-local kept = {}
-for i = 1, math.min(#lines, most) do kept[i] = lines[i][1] end
-set(key, table.concat(kept), 'PX', listedFor / 1000)
-return ''`)
-
-// readScript replies "running waiting postponed".
-var readScript = state.NewScript(prelude + `
-local running, waiting = 0, 0
-for _, _, _, n, lease, w, _, claim in (stored or ''):gmatch(entry) do
-  if tonumber(lease) > t then running = running + n end
-  if tonumber(claim) > t then waiting = waiting + w end
-end
-return string.format('%.0f %.0f %.0f', running, waiting, postponed())`)
-
 // report offers the holder's busiest keys to the list, at most once per reportInterval.
 func (h *holder) report(ctx context.Context) {
-	if lines := h.busiest(); lines != "" {
-		_, _ = h.store.Run(ctx, indexScript, state.Call{Key: indexName(h.process), Args: []string{lines}}) // the store logs errors
+	keys := h.busiest()
+	if len(keys) > 0 {
+		_ = h.store.offerBusiest(ctx, h.process, keys) // the store logs errors
 	}
 }
 
-func (h *holder) busiest() string {
+func (h *holder) busiest() (listed []listedKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.By == "" || time.Since(h.reportedAt) < reportInterval {
-		return ""
+		return nil
 	}
 	h.reportedAt = time.Now()
 	keys := slices.SortedFunc(maps.Values(h.keys), func(a, b *key) int { return cmp.Compare(b.load(), a.load()) })
-	var lines strings.Builder
 	for _, k := range keys[:min(len(keys), maxListed)] {
-		lines.WriteString(indexLine(h.process, k))
+		listed = append(listed, listedKey{name: k.name, value: core.CutText(k.value, maxValueBytes), load: k.load()})
 	}
-	return lines.String()
+	return listed
 }
 
 func (k *key) load() int { return k.last.running + k.last.backlog }
-
-func indexLine(process string, k *key) string {
-	return fmt.Sprintf("%s %x %d\n", strings.TrimPrefix(k.name, keyPrefix(process)), core.CutText(k.value, maxValueBytes), k.load())
-}
-
-// parseIndex returns a call of readScript and the value for each listed key.
-func parseIndex(process, index string) (calls []state.Call, values []string) {
-	for line := range strings.Lines(index) {
-		hash, rest, _ := strings.Cut(line, " ")
-		encoded, _, _ := strings.Cut(rest, " ")
-		value, _ := hex.DecodeString(encoded) // the script stores only hex
-		calls, values = append(calls, state.Call{Key: keyPrefix(process) + hash}), append(values, string(value))
-	}
-	return calls, values
-}
-
-// keyPrefix is what precedes the hash in keyName.
-func keyPrefix(process string) string { return "concurrency:" + process + ":" }
 
 // List returns the usage of the named process, or with an empty name that of all processes with a
 // concurrency limit.
@@ -137,7 +84,7 @@ func List(ctx context.Context, s *host.Service, name string) ([]Usage, error) {
 		if err != nil {
 			return nil, err
 		}
-		keys, err := readKeys(ctx, store, p.Name, p.ConcurrencyLimit.By)
+		keys, err := readKeys(ctx, scripts{store}, p.Name, p.ConcurrencyLimit.By)
 		if err != nil {
 			return nil, fmt.Errorf("read the concurrency limit of %s: %w", p.Name, err)
 		}
@@ -153,22 +100,15 @@ func readStore(s *host.Service) (*state.Store, error) {
 	return s.State()
 }
 
-func readKeys(ctx context.Context, store *state.Store, process, by string) ([]KeyUsage, error) {
-	calls, values := []state.Call{{Key: keyName(process, "")}}, []string{""}
+func readKeys(ctx context.Context, store store, process, by string) (keys []KeyUsage, err error) {
+	listed := []listedKey{{name: keyName(process, "")}}
 	if by != "" {
-		index, err := store.Run(ctx, indexScript, state.Call{Key: indexName(process), Args: []string{""}})
-		if err != nil {
+		if listed, err = store.busiest(ctx, process); err != nil {
 			return nil, err
 		}
-		calls, values = parseIndex(process, index[0])
 	}
-	replies, err := store.Run(ctx, readScript, calls...)
-	keys := []KeyUsage{}
-	for i, reply := range replies {
-		if n := numbers(reply); n[0]+n[1]+n[2] > 0 {
-			keys = append(keys, KeyUsage{values[i], int(n[0]), int(n[1]), int(n[2])})
-		}
-	}
+	keys, err = store.usage(ctx, listed)
+	keys = slices.DeleteFunc(keys, func(k KeyUsage) bool { return k.Running+k.Waiting+k.Postponed == 0 })
 	slices.SortFunc(keys, func(a, b KeyUsage) int {
 		return cmp.Or(cmp.Compare(b.Running+b.Waiting+b.Postponed, a.Running+a.Waiting+a.Postponed), cmp.Compare(a.Key, b.Key))
 	})

@@ -17,12 +17,15 @@ const (
 	tick = 250 * time.Millisecond
 	// renewAfter leaves two thirds of a lease for an outage.
 	renewAfter = state.LeaseTime / 3
+	// firstGuess is the run time that is assumed before a job of the key has ended, unless the
+	// holder's other jobs were quicker or the key's have already run longer.
+	firstGuess = 25 * time.Millisecond
 )
 
 // holder has the places of one engine.
 type holder struct {
 	config.ConcurrencyLimit
-	store       *state.Store
+	store       store
 	process, id string
 	loops       *loops
 	wake        func(key string) // the engine's waiting jobs
@@ -65,7 +68,7 @@ type request struct {
 	answer   answer
 }
 
-func newHolder(store *state.Store, process string, limit config.ConcurrencyLimit, loops *loops) *holder {
+func newHolder(store store, process string, limit config.ConcurrencyLimit, loops *loops) *holder {
 	return &holder{
 		ConcurrencyLimit: limit, store: store, process: process, id: state.NewOwner(), loops: loops, created: time.Now(), cost: firstGuess,
 		calling: make(chan struct{}, 1), changed: make(chan struct{}, 1), keys: map[string]*key{},
@@ -109,7 +112,7 @@ func (h *holder) sync(ctx context.Context, requests []*request) error {
 	}
 	began := time.Now()
 	keys, updates, frees, sequence := h.beginCall(requests, began)
-	answers, err := send(ctx, h.store, h.id, sequence, h.Limit, updates)
+	answers, err := h.store.sync(ctx, h.id, sequence, h.Limit, updates)
 
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -39,21 +39,30 @@ func (k *keys) storeKey(job *core.Job) string {
 	return "debounce:{" + strings.TrimPrefix(state.Key("debounce", k.process, duplicate.DebounceKey(job)), "debounce:") + "}"
 }
 
-// sequenceOf returns "0" for a replay and for a job that bypassed publish.
-func sequenceOf(job *core.Job) string {
-	n, err := strconv.ParseUint(job.Meta.String(sequenceMember), 10, 52) // exact in Lua
-	if err != nil || job.Meta.Replayed() > 0 {
-		return "0"
+// sequenceOf returns 0 for a replay and for a job that bypassed publish.
+func sequenceOf(job *core.Job) uint64 {
+	if job.Meta.Replayed() > 0 {
+		return 0
 	}
-	return strconv.FormatUint(n, 10)
+	return parseNumber(job.Meta.String(sequenceMember))
 }
 
-// call describes a job to a script. The second argument is equal for the copies of a publish that
-// its sender has repeated, and 0 if that cannot be known.
-func (k *keys) call(job *core.Job) state.Call {
-	var publish uint64
-	if id := state.MetaText(job, "publishId"); id != "" {
-		publish = xxhash.Sum64String(job.ID+"\xff"+id)>>12 | 1
+// parseNumber returns 0 for a text that is no number, or too large to be exact in Lua.
+func parseNumber(text string) uint64 {
+	n, err := strconv.ParseUint(text, 10, 52)
+	if err != nil {
+		return 0
 	}
-	return state.Call{Key: k.storeKey(job), Args: []string{sequenceOf(job), strconv.FormatUint(publish, 10), errtext.Cut(job.ID, maxIDBytes)}}
+	return n
+}
+
+func formatNumber(n uint64) string { return strconv.FormatUint(n, 10) }
+
+// describe returns a job as the store sees it.
+func (k *keys) describe(job *core.Job) storedJob {
+	described := storedJob{key: k.storeKey(job), id: errtext.Cut(job.ID, maxIDBytes), sequence: sequenceOf(job)}
+	if id := state.MetaText(job, "publishId"); id != "" {
+		described.publish = xxhash.Sum64String(job.ID+"\xff"+id)>>12 | 1
+	}
+	return described
 }

@@ -2,9 +2,7 @@ package debounce
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -30,17 +28,18 @@ func (k *keys) publish(ctx context.Context, jobs []core.Outgoing, next core.Publ
 		return publishOthers(ctx, jobs, next, fmt.Errorf("debounce: %w", err))
 	}
 	errs := next(ctx, jobs)
-	var confirmed []state.Call
+	var confirmed []storedJob
 	for i, out := range jobs {
 		if isDebounced(out.Job) && (errs == nil || errs[i] == nil) {
-			confirmed = append(confirmed, k.call(out.Job))
+			confirmed = append(confirmed, k.describe(out.Job))
 		}
 	}
 	// The broker has the jobs, so a failure here is not the caller's. Older jobs then run too.
 	ctx, cancel := wait.WithGrace(ctx, confirmGrace, confirmTimeout)
 	defer cancel()
 	for {
-		if _, err := store.Run(ctx, confirmScript, confirmed...); err == nil || !wait.Sleep(ctx, 100*time.Millisecond) {
+		err := storeOn(store).confirm(ctx, confirmed)
+		if err == nil || !wait.Sleep(ctx, 100*time.Millisecond) {
 			return errs
 		}
 	}
@@ -52,7 +51,7 @@ func (k *keys) number(ctx context.Context, store *state.Store, jobs []core.Outgo
 		return err
 	}
 	var debounced []*core.Outgoing
-	var calls []state.Call
+	var described []newJob
 	for i, out := range jobs {
 		if !isDebounced(out.Job) {
 			continue
@@ -62,24 +61,21 @@ func (k *keys) number(ctx context.Context, store *state.Store, jobs []core.Outgo
 			return err
 		}
 		debounced = append(debounced, &jobs[i])
-		calls = append(calls, state.Call{Key: k.storeKey(out.Job), Args: []string{formatMicros(quiet), formatMicros(maxWait)}})
+		described = append(described, newJob{key: k.storeKey(out.Job), wait: quiet, maxWait: maxWait})
 	}
-	replies, err := store.Run(ctx, numberScript, calls...)
+	numbers, err := storeOn(store).number(ctx, described)
 	if err != nil {
 		return err
 	}
 	for i, out := range debounced {
-		micros, err := strconv.ParseInt(replies[2*i+1], 10, 64)
-		if err = errors.Join(err, out.Job.Meta.Set(sequenceMember, replies[2*i])); err != nil {
+		if err := out.Job.Meta.Set(sequenceMember, formatNumber(numbers[i].sequence)); err != nil {
 			return err
 		}
 		// Without a delay, Kafka would also give the job to the other groups of its topic.
-		out.Delay = max(time.Duration(micros)*time.Microsecond, time.Millisecond)
+		out.Delay = max(numbers[i].delay, time.Millisecond)
 	}
 	return nil
 }
-
-func formatMicros(d time.Duration) string { return strconv.FormatInt(d.Microseconds(), 10) }
 
 // publishOthers fails the debounced jobs with cause and sends the rest.
 func publishOthers(ctx context.Context, jobs []core.Outgoing, next core.PublishFunc, cause error) []error {

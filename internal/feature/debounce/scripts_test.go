@@ -17,12 +17,13 @@ import (
 func TestOnlyAConfirmedNewerJobSupersedes(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		k := &keys{open: func() (*state.Store, error) { return store, nil }, process: "p", defaults: config.Debounce{Wait: time.Second, MaxWait: time.Hour}}
-		run := func(script *state.Script, call state.Call) string {
-			replies, err := store.Run(t.Context(), script, call)
+		bursts := storeOn(store)
+		admit := func(job *core.Job) verdict {
+			verdicts, err := bursts.admit(t.Context(), []storedJob{k.describe(job)})
 			if err != nil {
 				t.Fatal(err)
 			}
-			return replies[0]
+			return verdicts[0]
 		}
 		for seed := range uint64(5) {
 			r, jobs := rand.New(rand.NewPCG(seed, 0)), make([]core.Outgoing, 10)
@@ -44,21 +45,21 @@ func TestOnlyAConfirmedNewerJobSupersedes(t *testing.T) {
 			}
 			for latest, step := 0, 0; step < 20; step++ {
 				i := r.IntN(len(jobs))
-				want := sequenceOf(jobs[i].Job)
+				want := verdict{sequence: sequenceOf(jobs[i].Job)}
 				if i < latest {
-					want = supersededPrefix + jobs[latest].Job.ID
+					want = verdict{superseded: true, latestID: jobs[latest].Job.ID}
 				}
-				if latest = max(latest, i); r.IntN(2) == 0 {
-					run(confirmScript, k.call(jobs[i].Job))
-				} else if got := run(admitScript, k.call(jobs[i].Job)); got != want {
-					t.Fatalf("seed %d: job %d got %q, want %q", seed, i, got, want)
+				latest = max(latest, i)
+				if r.IntN(2) == 0 {
+					bursts.confirm(t.Context(), []storedJob{k.describe(jobs[i].Job)})
+				} else if got := admit(jobs[i].Job); got != want {
+					t.Fatalf("seed %d: job %d got %+v, want %+v", seed, i, got, want)
 				}
 			}
-			last := k.call(jobs[len(jobs)-1].Job)
-			number := run(admitScript, last)
-			run(finishScript, state.Call{Key: last.Key, Args: []string{number, "1"}})
-			if got := run(admitScript, k.call(jobs[0].Job)); got != supersededPrefix+"job 9" {
-				t.Fatalf("seed %d: after the run, job 0 got %q", seed, got)
+			last := jobs[len(jobs)-1].Job
+			bursts.finish(t.Context(), []deliveryEnd{{key: k.storeKey(last), sequence: admit(last).sequence, ending: endSucceeded}})
+			if got := admit(jobs[0].Job); got.latestID != "job 9" {
+				t.Fatalf("seed %d: after the run, job 0 got %+v", seed, got)
 			}
 		}
 	})

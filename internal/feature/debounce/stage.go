@@ -36,7 +36,7 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 	}
 	claims := make([]state.Claim, len(current))
 	for i, ticket := range current {
-		claims[i] = state.Claim{Key: k.storeKey(ticket.Job()) + leaseSuffix, Owner: numbers[i] + "/" + state.NewOwner()}
+		claims[i] = state.Claim{Key: k.storeKey(ticket.Job()) + leaseSuffix, Owner: formatNumber(numbers[i]) + "/" + state.NewOwner()}
 	}
 	statuses, err := store.Hold(ctx, claims...)
 	var leased []*core.Ticket
@@ -54,24 +54,28 @@ func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ti
 }
 
 // dropSuperseded rejects the jobs that must not run. It returns the others with the numbers of their runs.
-func (k *keys) dropSuperseded(ctx context.Context, store *state.Store, tickets []*core.Ticket) (current []*core.Ticket, numbers []string, err error) {
-	calls := make([]state.Call, len(tickets))
+func (k *keys) dropSuperseded(ctx context.Context, store *state.Store, tickets []*core.Ticket) (current []*core.Ticket, numbers []uint64, err error) {
+	jobs := make([]storedJob, len(tickets))
 	for i, ticket := range tickets {
-		calls[i] = k.call(ticket.Job())
+		jobs[i] = k.describe(ticket.Job())
 	}
-	replies, err := store.Run(ctx, admitScript, calls...)
-	for i, reply := range replies {
-		switch latest, superseded := strings.CutPrefix(reply, supersededPrefix); {
-		case superseded:
-			tickets[i].Reject(core.Discard(errors.New("superseded by job " + latest)))
-		case reply == repeatedReply:
-			tickets[i].Reject(core.Discard(errors.New(duplicate.Of(tickets[i].Job().ID))))
+	verdicts, err := storeOn(store).admit(ctx, jobs)
+	for i, v := range verdicts {
+		switch {
+		case v.superseded:
+			tickets[i].Reject(core.Discard(supersededError{v.latestID}))
+		case v.repeated:
+			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: tickets[i].Job().ID}))
 		default:
-			current, numbers = append(current, tickets[i]), append(numbers, reply)
+			current, numbers = append(current, tickets[i]), append(numbers, v.sequence)
 		}
 	}
 	return current, numbers, err
 }
+
+type supersededError struct{ latestID string }
+
+func (e supersededError) Error() string { return "superseded by job " + e.latestID }
 
 // takeClaims removes the leases from tickets.
 func takeClaims(tickets ...*core.Ticket) (claims []state.Claim) {
@@ -96,22 +100,61 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	if err != nil { // nothing was admitted
 		return
 	}
-	var runs []state.Call
+	var ends []deliveryEnd
 	for _, ticket := range tickets {
-		end, success := ticket.Completion(), "0"
-		if end.Outcome == core.OutcomeSuccess {
-			success = "1"
-		}
-		if claim, held := ticket.Value.(*state.Claim); held && end.Started {
-			number, _, _ := strings.Cut(claim.Owner, "/")
-			runs = append(runs, state.Call{Key: k.storeKey(ticket.Job()), Args: []string{number, success}})
+		end := ticket.Completion()
+		if described, ok := k.endOf(ticket, end); ok {
+			ends = append(ends, described)
 		}
 		if end.Abandoned { // the next run must not start beside it at once
 			store.Abandon(takeClaims(ticket)...)
 		}
 	}
 	if _, down := store.Outage(); !down {
-		_, _ = store.Run(ctx, finishScript, runs...) // the store logs the error
+		_ = storeOn(store).finish(ctx, ends) // the store logs the error
 	}
 	store.Release(ctx, takeClaims(tickets...)...)
+}
+
+// endOf reports false for a delivery that changes nothing: its job is superseded, or will return
+// without having run.
+func (k *keys) endOf(ticket *core.Ticket, end core.Completion) (_ deliveryEnd, ok bool) {
+	claim, held := ticket.Value.(*state.Claim)
+	if held && end.Started {
+		number, _, _ := strings.Cut(claim.Owner, "/")
+		ended := deliveryEnd{key: k.storeKey(ticket.Job()), sequence: parseNumber(number), ending: endFailed}
+		if end.Outcome == core.OutcomeSuccess {
+			ended.ending = endSucceeded
+		}
+		return ended, true
+	}
+	_, superseded := errors.AsType[supersededError](end.Rejection)
+	if superseded || end.Lost || end.Verdict != core.VerdictDone && end.Verdict != core.VerdictDead {
+		return deliveryEnd{}, false
+	}
+	return k.dropped(ticket.Job())
+}
+
+// dropped reports false for a job that has no place in a burst.
+func (k *keys) dropped(job *core.Job) (_ deliveryEnd, ok bool) {
+	sequence := sequenceOf(job)
+	return deliveryEnd{key: k.storeKey(job), sequence: sequence, ending: endDropped}, sequence > 0
+}
+
+// removed lets other jobs take the places of those that are deleted from their queue.
+func (k *keys) removed(ctx context.Context, jobs []*core.Job) error {
+	var ends []deliveryEnd
+	for _, job := range jobs {
+		if end, ok := k.dropped(job); ok {
+			ends = append(ends, end)
+		}
+	}
+	if len(ends) == 0 {
+		return nil
+	}
+	store, err := k.open()
+	if err != nil {
+		return err
+	}
+	return storeOn(store).finish(ctx, ends)
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -33,7 +32,7 @@ type agent struct {
 	stopping atomic.Bool
 
 	mu       sync.Mutex // held during calls to the store
-	store    *state.Store
+	store    store
 	known    instructions
 	polledAt time.Time
 	beatAt   time.Time                 // zero if a heartbeat is due
@@ -110,15 +109,15 @@ func (a *agent) run(ctx context.Context, quit <-chan struct{}) {
 func (a *agent) poll(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	store, _, _ := a.service.FleetStore() // nil after an error
-	if store != a.store {                 // this host's own overrides must not reach all hosts
+	store, _, _ := openStore(a.service) // nil after an error
+	if store != a.store {               // this host's own overrides must not reach all hosts
 		a.store, a.beatAt = store, time.Time{}
 		a.apply(instructions{})
 	}
 	if store == nil {
 		return
 	}
-	revision, err := readRevision(ctx, store)
+	revision, err := store.readRevision(ctx)
 	if err == nil && revision != a.known.revision {
 		err = a.synchronize(ctx)
 	}
@@ -130,11 +129,11 @@ func (a *agent) poll(ctx context.Context) {
 }
 
 func (a *agent) synchronize(ctx context.Context) error {
-	known := a.known
+	known := a.known.settings
 	if time.Since(a.polledAt) > resetRetention { // the store may have forgotten a reset
-		known = instructions{}
+		known = nil
 	}
-	current, restored, err := readInstructions(ctx, a.store, known)
+	current, restored, err := a.store.readInstructions(ctx, known)
 	if err != nil {
 		return err
 	}
@@ -171,7 +170,8 @@ func (a *agent) report(ctx context.Context, force bool) {
 	if !force && !due && a.config == a.service.Config() && slices.EqualFunc(statuses, a.reported, sameState) {
 		return
 	}
-	if a.beatAt, a.reported = time.Now(), statuses; writeHeartbeat(ctx, a.store, a.describe(statuses)) != nil {
+	a.beatAt, a.reported = time.Now(), statuses
+	if err := a.store.writeHeartbeat(ctx, a.describe(statuses)); err != nil {
 		a.beatAt = time.Time{}
 	}
 }
@@ -184,7 +184,7 @@ func (a *agent) leave(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.store != nil && !a.failing.Load() {
-		_ = removeHeartbeat(ctx, a.store, a.id) // the host is then listed as lost
+		_ = a.store.removeHeartbeat(ctx, a.id) // the host is then listed as lost
 	}
 }
 

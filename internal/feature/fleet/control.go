@@ -57,11 +57,11 @@ func change(ctx context.Context, s *host.Service, process, setting string, value
 	if _, err := s.Process(process); errors.Is(err, host.ErrUnknownProcess) && !Knows(ctx, s, process) {
 		return Override{}, err
 	}
-	store, _, err := s.FleetStore()
+	store, _, err := openStore(s)
 	if err != nil {
 		return Override{}, err
 	}
-	if err := writeSetting(ctx, store, setting, process, value); err != nil {
+	if err := store.writeSetting(ctx, setting, process, value); err != nil {
 		return Override{}, err
 	}
 	return awaitCompliance(ctx, s, process)
@@ -82,14 +82,14 @@ func awaitCompliance(ctx context.Context, s *host.Service, process string) (Over
 
 // Overrides returns the overrides in force by process, in one call to the store.
 func Overrides(ctx context.Context, s *host.Service) (map[string]processes.Override, error) {
-	store, _, err := s.FleetStore()
+	store, _, err := openStore(s)
 	if err == nil {
 		err = store.Responsive()
 	}
 	if err != nil {
 		return nil, err
 	}
-	current, _, err := readInstructions(ctx, store, instructions{})
+	current, _, err := store.readInstructions(ctx, nil)
 	return current.overrides, err
 }
 

@@ -22,14 +22,14 @@ type snapshot struct {
 }
 
 func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
-	store, shared, err := s.FleetStore()
+	store, shared, err := openStore(s)
 	if err != nil {
 		return snapshot{}, err
 	}
 	refreshLocal(ctx, s)
 	current := snapshot{shared: shared}
-	if current.roster, err = readRoster(ctx, store); err == nil {
-		current.instructions, _, err = readInstructions(ctx, store, instructions{})
+	if current.roster, err = store.readRoster(ctx); err == nil {
+		current.instructions, _, err = store.readInstructions(ctx, nil)
 	}
 	return current, err
 }

@@ -58,7 +58,7 @@ func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 	p := HostProcess{
 		Process: s.Name, Transport: s.Transport, Queue: s.Queue,
 		State: string(s.State), Ready: s.Ready, Reason: errtext.Cut(s.Reason, maxTextBytes),
-		Replicas: s.Replicas, Slots: s.Slots, Busy: s.Running, Stuck: s.Stuck, Restarts: s.Restarts,
+		Replicas: s.Replicas, Slots: s.Slots, Busy: s.Running, Held: &s.Held, Stuck: s.Stuck, Restarts: s.Restarts,
 		FleetPaused: s.Override.Paused, FleetConcurrency: s.Override.Concurrency, Pending: s.OverridePending,
 	}
 	if configured := a.config.Process(s.Name); configured != nil { // nil while a removed process drains

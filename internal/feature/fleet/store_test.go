@@ -24,13 +24,13 @@ func must(t *testing.T, err error) {
 
 func beat(t *testing.T, store *state.Store, id string) {
 	t.Helper()
-	must(t, writeHeartbeat(t.Context(), store, heartbeat{HostStatus: HostStatus{ID: id, Health: HealthOK}}))
+	must(t, (scripts{store}).writeHeartbeat(t.Context(), heartbeat{HostStatus: HostStatus{ID: id, Health: HealthOK}}))
 }
 
 // expectHosts takes "ID HEALTH" for each host.
 func expectHosts(t *testing.T, store *state.Store, want ...string) roster {
 	t.Helper()
-	r, err := readRoster(t.Context(), store)
+	r, err := (scripts{store}).readRoster(t.Context())
 	must(t, err)
 	var got []string
 	for _, h := range r.hosts {
@@ -44,9 +44,9 @@ func expectHosts(t *testing.T, store *state.Store, want ...string) roster {
 
 func expectOverrides(t *testing.T, store *state.Store, known instructions, wantRestored int, want overrides) instructions {
 	t.Helper()
-	got, restored, err := readInstructions(t.Context(), store, known)
+	got, restored, err := (scripts{store}).readInstructions(t.Context(), known.settings)
 	must(t, err)
-	revision, err := readRevision(t.Context(), store)
+	revision, err := (scripts{store}).readRevision(t.Context())
 	must(t, err)
 	if !maps.Equal(got.overrides, want) || restored != wantRestored || revision != got.revision {
 		t.Errorf("got %v with %d restored at revision %s, want %v with %d at %s", got.overrides, restored, got.revision, want, wantRestored, revision)
@@ -65,19 +65,19 @@ func TestScriptsOnEveryBackend(t *testing.T) {
 		beat(t, store, "b")
 		beat(t, store, "a")
 		expectHosts(t, store, "a ok", "b ok")
-		must(t, removeHeartbeat(ctx, store, "a"))
+		must(t, (scripts{store}).removeHeartbeat(ctx, "a"))
 		expectHosts(t, store, "b ok")
 
 		expectOverrides(t, store, instructions{}, 0, nil)
-		must(t, writeSetting(ctx, store, settingPaused, "a:b", 1))
-		must(t, writeSetting(ctx, store, settingConcurrency, "a:b", 10))
-		must(t, writeSetting(ctx, store, settingPaused, "c", 1))
+		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "a:b", 1))
+		must(t, (scripts{store}).writeSetting(ctx, settingConcurrency, "a:b", 10))
+		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "c", 1))
 		known := expectOverrides(t, store, instructions{}, 0, overrides{"a:b": {Paused: true, Concurrency: 10}, "c": {Paused: true}})
 
 		// A resume after a loss of data wins over the pause that a host restores.
-		_, err := store.Run(ctx, state.NewScript(`redis.call('DEL', key) return ''`), state.Call{Key: overridesKey})
+		_, err := store.Run(ctx, teststate.Script(`redis.call('DEL', key) return ''`), state.Call{Key: overridesKey})
 		must(t, err)
-		must(t, writeSetting(ctx, store, settingPaused, "c", 0))
+		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "c", 0))
 		want := overrides{"a:b": {Paused: true, Concurrency: 10}}
 		expectOverrides(t, store, known, 2, want)
 		expectOverrides(t, store, known, 0, want)
@@ -128,7 +128,7 @@ func TestHostsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := state.NewMemory()
 		listed := func(id string) bool {
-			r, err := readRoster(t.Context(), store)
+			r, err := (scripts{store}).readRoster(t.Context())
 			if must(t, err); len(r.hosts) != maxHosts {
 				t.Fatalf("%d hosts are listed", len(r.hosts))
 			}
@@ -152,18 +152,18 @@ func TestSettingsAreBoundedAndResetsExpire(t *testing.T) {
 		ctx, store := t.Context(), state.NewMemory()
 		var full instructions
 		for i := range maxSettings {
-			full.stored = append(full.stored, "paused:"+strconv.Itoa(i), strconv.FormatInt(time.Now().UnixMicro(), 10)+" 0")
+			full.settings = append(full.settings, setting{name: settingPaused, process: strconv.Itoa(i), changedAt: time.Now()})
 		}
 		expectOverrides(t, store, full, maxSettings, nil)
-		if err := writeSetting(ctx, store, settingPaused, "more", 1); !errors.Is(err, host.ErrInvalid) {
+		if err := (scripts{store}).writeSetting(ctx, settingPaused, "more", 1); !errors.Is(err, host.ErrInvalid) {
 			t.Errorf("above the limit: %v", err)
 		}
-		must(t, writeSetting(ctx, store, settingConcurrency, "more", 0))
-		must(t, writeSetting(ctx, store, settingPaused, "7", 1))
+		must(t, (scripts{store}).writeSetting(ctx, settingConcurrency, "more", 0))
+		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "7", 1))
 		time.Sleep(resetRetention + time.Second)
-		must(t, writeSetting(ctx, store, settingPaused, "more", 1))
-		if left := expectOverrides(t, store, full, 0, overrides{"7": {Paused: true}, "more": {Paused: true}}); len(left.stored) != 4 {
-			t.Errorf("%d settings are left", len(left.stored)/2)
+		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "more", 1))
+		if left := expectOverrides(t, store, full, 0, overrides{"7": {Paused: true}, "more": {Paused: true}}); len(left.settings) != 2 {
+			t.Errorf("%d settings are left", len(left.settings))
 		}
 	})
 }

@@ -29,6 +29,7 @@ const (
 	WarningNoWorker      = "no_worker"
 	WarningConfigDiffers = "config_differs"
 	WarningTooManyHosts  = "too_many_hosts"
+	WarningStalled       = "stalled"
 )
 
 // Overview describes the hosts that share a state store.
@@ -70,6 +71,7 @@ type HostProcess struct {
 	Replicas  int    `json:"replicas"`
 	Slots     int    `json:"slots" doc:"Jobs that all replicas together can run at once. Worker pools, ordering and a fixed prefetch can make it less than replicas times concurrency."`
 	Busy      int    `json:"busy" doc:"Slots that run a job."`
+	Held      *int   `json:"held,omitempty" doc:"Jobs that it has received and not settled. Absent for a host of release 32e2c20."`
 	Stuck     int    `json:"stuck" doc:"Handlers that ignored their cancellation."`
 	Restarts  int64  `json:"restarts"`
 
@@ -105,8 +107,8 @@ type Override struct {
 
 // Warning is a problem that no single host can see.
 type Warning struct {
-	Kind    string   `json:"kind" enum:"no_worker,config_differs,too_many_hosts"`
+	Kind    string   `json:"kind" enum:"no_worker,config_differs,too_many_hosts,stalled"`
 	Message string   `json:"message"`
-	Process string   `json:"process,omitempty" doc:"With no_worker."`
+	Process string   `json:"process,omitempty" doc:"With no_worker and stalled."`
 	HostIDs []string `json:"host_ids,omitempty" doc:"With config_differs: the hosts that differ from the majority."`
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/processes"
 )
 
 const (
@@ -21,6 +20,9 @@ const (
 
 func warnings(ctx context.Context, s *host.Service, current snapshot) []Warning {
 	all := append([]Warning{}, workerWarnings(ctx, s, current)...)
+	for _, stall := range s.Stalls(ctx) {
+		all = append(all, Warning{Kind: WarningStalled, Process: stall.Process, Message: stall.Message + "; " + stall.Fix()})
+	}
 	live := slices.DeleteFunc(slices.Clone(current.hosts), func(h heartbeat) bool { return h.Health == HealthLost })
 	if warning, differs := configWarning(live); differs {
 		all = append(all, warning)
@@ -70,7 +72,7 @@ func withoutWorker(s *host.Service, current snapshot) []string {
 	}
 	for _, h := range current.hosts {
 		for _, p := range h.Processes {
-			works := h.Health != HealthLost && p.State != string(processes.StateStopped) && p.State != string(processes.StateFailed)
+			works := h.Health != HealthLost && p.works()
 			if working[p.Process] = working[p.Process] || works; works {
 				served[queue{p.Transport, p.Queue}] = true
 			}

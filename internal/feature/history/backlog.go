@@ -2,13 +2,11 @@ package history
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -52,30 +50,14 @@ func (b *Backlog) addEncoded(text string) {
 	})
 }
 
-// claimScript lets one caller per interval sample. A host's own next turn is never too early.
-var claimScript = state.NewScript(fmt.Sprintf(`
-local last = redis.call('GET', key .. ':sampled')
-if last and math.abs(now() - tonumber(last)) < %d then return '' end
-redis.call('HLEN', key) -- a user who may not write buckets must not claim
-set(key .. ':sampled', string.format('%%.0f', now()), 'PX', %d)
-return 'claimed'`, (sampleInterval * 9 / 10).Microseconds(), sampleLifetime.Milliseconds()))
-
-var sampleScript = state.NewScript(luaBuckets + fmt.Sprintf("local field = %q", backlogField) + `
-local sample = ...
-eachBucket(now(), function(bucket)
-  local old = redis.call('HGET', bucket, field) or ''
-  local peak = fold(old .. sample, math.max)
-  if peak == old then return false end
-  write('HSET', bucket, field, peak)
-  return true
-end)
-return ''`)
-
 // sampleBacklogs takes this host's share of the samples until ctx ends.
 func sampleBacklogs(ctx context.Context, s *host.Service) error {
 	manager := s.Host().Manager()
 	sampler := sampler{inspect: func(ctx context.Context, process string) (core.QueueStats, error) {
 		stats, err := manager.Inspect(ctx, process)
+		if err == nil {
+			s.Recount(ctx, process, &stats)
+		}
 		if tracker, ok := host.Lookup[*tracking.Tracker](s); ok && err == nil && tracker.Healthy() {
 			_, _ = tracker.Reconcile(ctx, process, &stats) // after an error the broker's counts stand, as in stats
 		}
@@ -88,7 +70,7 @@ func sampleBacklogs(ctx context.Context, s *host.Service) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if store, _, err := s.FleetStore(); err == nil {
+		if store, _, err := openStore(s); err == nil {
 			var names []string
 			for _, status := range manager.Status() {
 				names = append(names, status.Name)
@@ -105,20 +87,19 @@ type sampler struct {
 
 // sample records the backlog of the processes that no other host has just sampled. Errors leave
 // a gap. Engines and the store log their own outages.
-func (s *sampler) sample(ctx context.Context, store *state.Store, processes []string) {
+func (s *sampler) sample(ctx context.Context, store store, processes []string) {
 	var names []string
-	var calls []state.Call
 	for _, name := range processes {
 		if _, failed := s.failed.LoadAndDelete(name); !failed {
-			names, calls = append(names, name), append(calls, state.Call{Key: keyOf(name)})
+			names = append(names, name)
 		}
 	}
-	claims, _ := store.Run(ctx, claimScript, calls...)
+	claims, _ := store.claimSamples(ctx, names)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	turns := make(chan struct{}, 4) // RabbitMQ and Kafka open a connection for each inspection
-	for i, claim := range claims {
-		if claim == "" {
+	for i, claimed := range claims {
+		if !claimed {
 			continue
 		}
 		turns <- struct{}{}
@@ -132,7 +113,7 @@ func (s *sampler) sample(ctx context.Context, store *state.Store, processes []st
 				return
 			}
 			backlog := Backlog{stats.Ready, stats.InFlight, stats.Delayed, stats.Dead}
-			_, _ = store.Run(ctx, sampleScript, state.Call{Key: calls[i].Key, Args: []string{backlog.encode()}})
+			_ = store.addSample(ctx, names[i], backlog)
 		})
 	}
 }

@@ -19,7 +19,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	if s.Role() == host.RoleClient {
 		return host.Attachment{}, nil
 	}
-	r := newRecorder(s.FleetStore, s.Logger())
+	r := newRecorder(func() (store, bool, error) { return openStore(s) }, s.Logger())
 	return host.Attachment{
 		Name: "history",
 		Extend: func(p *config.Process) core.Extension {

@@ -3,31 +3,21 @@ package history
 import (
 	"context"
 	"errors"
-	"fmt"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // liveBuckets is the number of the shortest buckets behind a current rate.
 const liveBuckets = 2
 
-// settleMicros is how long a bucket's last writes may take to arrive.
-const settleMicros = 250_000
-
-var liveScript = state.NewScript(fmt.Sprintf(`
-local step, count, settle, field = %d, %d, %d, %q`, resolutions[0].step, liveBuckets, settleMicros, totalField) + `
-local current, text = math.floor((now() - settle) / 1e6 / step), ''
-for index = current - count, current - 1 do
-  text = text .. (redis.call('HGET', string.format('%s:%.0f:%.0f', key, step, index), field) or '')
-end
-if text == '' and redis.call('GET', key .. ':sampled') then return ',' end -- idle hosts
-return text`)
+// settleTime is how long a bucket's last writes may take to arrive.
+const settleTime = 250 * time.Millisecond
 
 // Live returns the figures of all hosts for the last few seconds, by process. It omits processes
 // that no host reports. The error wraps errors.ErrUnsupported if hosts share no store.
 func Live(ctx context.Context, s *host.Service, processes []string) (map[string]Figures, error) {
-	store, shared, err := s.FleetStore()
+	store, shared, err := openStore(s)
 	if err != nil {
 		return nil, err
 	} else if !shared {
@@ -38,18 +28,18 @@ func Live(ctx context.Context, s *host.Service, processes []string) (map[string]
 	return readLive(ctx, store, processes)
 }
 
-func readLive(ctx context.Context, store *state.Store, processes []string) (map[string]Figures, error) {
-	calls := make([]state.Call, len(processes))
-	for i, name := range processes {
-		calls[i].Key = keyOf(name)
+func readLive(ctx context.Context, store store, processes []string) (map[string]Figures, error) {
+	now, err := store.Now(ctx)
+	if err != nil {
+		return nil, err
 	}
-	replies, err := store.Run(ctx, liveScript, calls...)
+	step := resolutions[0].step
+	current := now.Add(-settleTime).Unix() / step
+	totals, err := store.totals(ctx, processes, step, current-liveBuckets, current-1)
 	live := map[string]Figures{}
-	for i, text := range replies {
-		if text != "" {
-			var t tally
-			t.addEncoded(text)
-			live[processes[i]] = t.figures(float64(liveBuckets * resolutions[0].step))
+	for i, total := range totals {
+		if total != nil {
+			live[processes[i]] = total.figures(float64(liveBuckets * step))
 		}
 	}
 	return live, err

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // maxTypeRows bounds the named types of one process in a Timeline, since each bucket may have others.
@@ -28,7 +27,7 @@ func Read(ctx context.Context, s *host.Service, q Query) (Timeline, error) {
 	if err != nil {
 		return Timeline{}, err
 	}
-	store, shared, err := s.FleetStore()
+	store, shared, err := openStore(s)
 	if err != nil {
 		return Timeline{}, err
 	}
@@ -53,8 +52,8 @@ func selectProcesses(s *host.Service, name string) (names []string, err error) {
 	return names, err
 }
 
-func read(ctx context.Context, store *state.Store, r resolution, processes []string, q Query) (Timeline, error) {
-	now, err := storeTime(ctx, store)
+func read(ctx context.Context, store store, r resolution, processes []string, q Query) (Timeline, error) {
+	now, err := store.Now(ctx)
 	if err != nil {
 		return Timeline{}, err
 	}
@@ -98,7 +97,7 @@ type bucket struct {
 
 func newWindow(r resolution, now time.Time) window {
 	if r == resolutions[0] { // a part of so short a step would show the flushes instead of the rate
-		current := now.Add(-settleMicros*time.Microsecond).Unix() / r.step
+		current := now.Add(-settleTime).Unix() / r.step
 		return window{r.step, current - r.span/r.step, current - 1, time.Unix(current*r.step, 0)}
 	}
 	return window{r.step, (now.Unix() - r.span) / r.step, now.Unix() / r.step, now}
@@ -109,7 +108,7 @@ func (w window) seconds() float64      { return w.end.Sub(w.start(0)).Seconds() 
 func (w window) newSeries() []bucket   { return make([]bucket, w.last-w.first+1) }
 
 // readProcess returns a process's series and, for Query.ByType, its totals by type.
-func (w window) readProcess(ctx context.Context, store *state.Store, process string, q Query) ([]bucket, map[string]*tally, error) {
+func (w window) readProcess(ctx context.Context, store store, process string, q Query) ([]bucket, map[string]*tally, error) {
 	wanted, fetched := totalField, totalField
 	if q.Type != "" {
 		wanted, fetched = typePrefix+q.Type, typePrefix+q.Type
@@ -117,7 +116,7 @@ func (w window) readProcess(ctx context.Context, store *state.Store, process str
 		fetched = ""
 	}
 	series, types := w.newSeries(), map[string]*tally{}
-	err := scan(ctx, store, process, w.step, w.first, w.last, fetched, func(index int64, field, value string) {
+	err := store.scan(ctx, process, w.step, w.first, w.last, fetched, func(index int64, field, value string) {
 		if field == wanted {
 			series[index-w.first].tally.addEncoded(value)
 		} else if field == backlogField && q.Type == "" {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 const (
@@ -18,8 +17,8 @@ const (
 	closeTimeout  = 1500 * time.Millisecond // leaves time for the features that close later
 )
 
-// storeFunc is host.Service.FleetStore.
-type storeFunc func() (store *state.Store, shared bool, err error)
+// storeFunc is openStore for one Service.
+type storeFunc func() (_ store, shared bool, _ error)
 
 // recorder moves the counts of one OS process to the store. It has its own goroutine from the
 // first job on, because Attachment.Run ends before the last job and does not run in children.
@@ -98,7 +97,7 @@ func (r *recorder) flush(ctx context.Context, limit time.Duration) error {
 			if !ok {
 				continue
 			}
-			if err = add(ctx, store, p.name, r.id, w); err != nil {
+			if err = store.add(ctx, p.name, r.id, w); err != nil {
 				break
 			}
 			p.buffer.confirm()

@@ -18,15 +18,15 @@ import (
 
 var discard = slog.New(slog.DiscardHandler)
 
-func recorderOn(t *testing.T, store *state.Store) *recorder {
-	r := newRecorder(func() (*state.Store, bool, error) { return store, true, nil }, discard)
+func recorderOn(t *testing.T, shared *state.Store) *recorder {
+	r := newRecorder(func() (store, bool, error) { return scripts{shared}, true, nil }, discard)
 	t.Cleanup(func() { r.close(context.Background()) })
 	return r
 }
 
 func readRange(t *testing.T, store *state.Store, resolution int, q Query, processes ...string) Timeline {
 	t.Helper()
-	timeline, err := read(t.Context(), store, resolutions[resolution], processes, q)
+	timeline, err := read(t.Context(), scripts{store}, resolutions[resolution], processes, q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
 				b.push(time.Now().Add(-10*time.Second), c.take())
 			}
 			for w, ok := b.next(); ok; w, ok = b.next() {
-				if err := errors.Join(add(t.Context(), store, process, writer, w), add(t.Context(), store, process, writer, w)); err != nil {
+				if err := errors.Join((scripts{store}).add(t.Context(), process, writer, w), (scripts{store}).add(t.Context(), process, writer, w)); err != nil {
 					t.Fatal(err)
 				}
 				b.confirm()
@@ -80,7 +80,7 @@ func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
 		s := sampler{inspect: func(context.Context, string) (core.QueueStats, error) {
 			return core.QueueStats{Ready: new(int64(7)), Dead: new(int64(0))}, nil
 		}}
-		s.sample(t.Context(), store, []string{process, "idle"})
+		s.sample(t.Context(), scripts{store}, []string{process, "idle"})
 		for i := range resolutions {
 			got := readRange(t, store, i, Query{ByType: true}, process, "idle")
 			var byType int64
@@ -103,7 +103,7 @@ func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
 		if ready != 7 && ready != 14 { // a minute can end between the two samples
 			t.Errorf("ready is %d", ready)
 		}
-		live, err := readLive(t.Context(), store, []string{"idle", "unreported"})
+		live, err := readLive(t.Context(), scripts{store}, []string{"idle", "unreported"})
 		if _, ok := live["idle"]; err != nil || !ok || len(live) != 1 {
 			t.Errorf("live figures %v, error %v", live, err)
 		}
@@ -123,7 +123,7 @@ func TestLiveRateCoversAllHosts(t *testing.T) {
 				time.Sleep(time.Millisecond) // out of step with the flushes
 			}
 		}
-		if live, err := readLive(t.Context(), store, []string{"p"}); err != nil || live["p"].Rate != 20 || *live["p"].RunSeconds != 0.01 {
+		if live, err := readLive(t.Context(), scripts{store}, []string{"p"}); err != nil || live["p"].Rate != 20 || *live["p"].RunSeconds != 0.01 {
 			t.Errorf("live figures %+v, error %v", live, err)
 		}
 		time.Sleep(5 * time.Second)
@@ -189,7 +189,7 @@ func TestStorageIsBoundedAndExpires(t *testing.T) {
 		backend, store := newFlaky()
 		for i := range 300 {
 			w := write{sequence: 1, at: time.Now(), total: "0:1,", types: []string{"type " + strconv.Itoa(i), "0:1,"}}
-			if err := add(t.Context(), store, "p", strconv.Itoa(i), w); err != nil {
+			if err := (scripts{store}).add(t.Context(), "p", strconv.Itoa(i), w); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -227,7 +227,7 @@ func TestOneHostSamplesTheBacklog(t *testing.T) {
 		}
 		for range 6 {
 			for i := range hosts {
-				hosts[i].sample(t.Context(), store, []string{"p"})
+				hosts[i].sample(t.Context(), scripts{store}, []string{"p"})
 			}
 			time.Sleep(sampleInterval)
 		}

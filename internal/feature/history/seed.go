@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // SampleJobs are made-up jobs of one type. Their times spread from half to twice Wait and Run.
@@ -16,39 +15,34 @@ type SampleJobs struct {
 	Wait, Run                           time.Duration
 }
 
-var seedScript = state.NewScript(`
-local suffix, ttl = ...
-local fields = {select(3, ...)}
-for i = 1, #fields, 2 do write('HSET', key .. suffix, fields[i], fields[i + 1]) end
-redis.call('PEXPIRE', key .. suffix, ttl)
-return ''`)
-
 // Seed overwrites the hour, day and week of a process with sample data, for the demo. Call it
 // before any host runs. sample describes the period from a time on.
 func Seed(ctx context.Context, s *host.Service, process string, sample func(from time.Time, length time.Duration) ([]SampleJobs, Backlog)) error {
-	store, _, err := s.FleetStore()
+	store, _, err := openStore(s)
 	if err != nil {
 		return err
 	}
 	now := time.Now()
-	var calls []state.Call
+	var values []seeded
 	for _, r := range resolutions[1:] {
 		w := newWindow(r, now)
 		for i := range w.newSeries() {
 			jobs, backlog := sample(w.start(i), min(w.start(i+1).Sub(w.start(i)), now.Sub(w.start(i))))
-			ttl := w.start(i+2).Sub(now).Milliseconds() + r.span*1000
-			args := []string{":" + itoa(r.step) + ":" + itoa(w.first+int64(i)), itoa(ttl), backlogField, backlog.encode()}
+			lifetime := w.start(i+2).Sub(now) + time.Duration(r.span)*time.Second
+			put := func(series, encoded string) {
+				values = append(values, seeded{step: r.step, index: w.first + int64(i), series: series, encoded: encoded, lifetime: lifetime})
+			}
+			put(backlogField, backlog.encode())
 			var total tally
 			for _, some := range jobs {
 				t := some.tally()
 				total.add(t)
-				args = append(args, typePrefix+some.Type, t.encode())
+				put(typePrefix+some.Type, t.encode())
 			}
-			calls = append(calls, state.Call{Key: keyOf(process), Args: append(args, totalField, total.encode())})
+			put(totalField, total.encode())
 		}
 	}
-	_, err = store.Run(ctx, seedScript, calls...)
-	return err
+	return store.seed(ctx, process, values)
 }
 
 func (j SampleJobs) tally() *tally {

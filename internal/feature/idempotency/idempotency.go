@@ -5,7 +5,6 @@ package idempotency
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -57,7 +56,7 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 		case status.Acquired:
 			tickets[i].Value = &claims[i]
 		case status.Done:
-			tickets[i].Reject(core.Discard(errors.New(duplicate.Of(status.JobID))))
+			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: status.JobID}))
 		default:
 			tickets[i].Wait(core.Wait{Reason: "idempotency key in use", Key: claims[i].Key, Retry: retryDelay})
 		}

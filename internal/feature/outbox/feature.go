@@ -37,6 +37,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			NewRelay(db, outboxTarget{s}, Options{PollInterval: settings.PollInterval, UnknownGrace: unknownGrace}, s.Logger(), metrics).Run(ctx)
 			return nil
 		})
+	attachment.Value = &written{jobs: map[address]writtenJob{}}
 	attachment.Collectors = append(attachment.Collectors, s.WithHostLabel(metrics))
 	attachment.Diagnose = func(ctx context.Context, c *host.Checkup) { diagnose(ctx, s, c) }
 	return attachment, nil
@@ -71,5 +72,8 @@ func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, 
 		return slices.Repeat([]error{err}, len(jobs))
 	}
 	tracing.InjectAll(ctx, s, jobs)
+	if w, attached := host.Lookup[*written](s); attached && s.Config().Tracking != nil {
+		jobs = w.remember(name, jobs)
+	}
 	return core.NewPublisher(host.LimitSize(Port{Tx: tx, Process: name}, process)).PublishBatch(ctx, jobs)
 }

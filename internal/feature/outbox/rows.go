@@ -57,16 +57,19 @@ func (r *row) decode(delayMs int64) error {
 	return nil
 }
 
+// publishIDMember is the member of meta by which tracking tells publishes apart.
+const publishIDMember = "publishId"
+
 // setPublishID makes every relay of this row the same publish. The creation time tells rows
 // apart after the table's sequence is reset.
 func (r *row) setPublishID(process string) error {
-	if r.out.Job.Meta.String("publishId") != "" {
+	if r.out.Job.Meta.String(publishIDMember) != "" {
 		return nil
 	}
 	hash := sha256.New()
 	fmt.Fprintf(hash, "%d/%d/%s\x00", r.id, r.created, process)
 	hash.Write(r.body)
-	return r.out.Job.Meta.Set("publishId", base64.RawURLEncoding.EncodeToString(hash.Sum(nil)[:12]))
+	return r.out.Job.Meta.Set(publishIDMember, base64.RawURLEncoding.EncodeToString(hash.Sum(nil)[:12]))
 }
 
 // needsState reports whether publishing the row fails while the state store is down.

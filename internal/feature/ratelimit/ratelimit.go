@@ -29,7 +29,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			l := newLimiter(store, p.Name, p.RateLimit)
+			l := newLimiter(scripts{store}, p.Name, p.RateLimit)
 			return core.Extension{Stage: &core.Stage{Admit: l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete}}
 		})
 	}}, nil
@@ -37,9 +37,9 @@ func Feature(s *host.Service) (host.Attachment, error) {
 
 // limiter is the rate limit of one process. A ticket's value is a grant or a refusal.
 type limiter struct {
-	store               *state.Store
-	scope, by           string
-	interval, tolerance time.Duration
+	pace
+	store     store
+	scope, by string
 }
 
 type (
@@ -47,14 +47,20 @@ type (
 	refusal struct{ *request }
 )
 
-func newLimiter(store *state.Store, process string, limit config.RateLimit) *limiter {
+func newLimiter(store store, process string, limit config.RateLimit) *limiter {
 	interval := limit.Per / time.Duration(limit.Limit)
 	slack := 2 * maxJitter // for timers that fire late
 	if limit.By != "" {    // for brokers that return postponed jobs late
 		slack = max(200*time.Millisecond, interval/20)
 	}
+	tolerance := time.Duration(max(limit.Burst-1, 0))*interval + slack
 	// With the interval in the key, a new limit does not wait for start times of the old one.
-	return &limiter{store, fmt.Sprintf("%s:%d", process, interval), limit.By, interval, time.Duration(max(limit.Burst-1, 0))*interval + slack}
+	scope := fmt.Sprintf("%s:%d", process, interval)
+	return &limiter{pace: pace{interval, tolerance}, store: store, scope: scope, by: limit.By}
+}
+
+func (l *limiter) run(ctx context.Context, requests []*request) error {
+	return l.store.apply(ctx, l.pace, requests)
 }
 
 // perBucket returns one request for each bucket of a batch.

@@ -4,15 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"regexp"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/notify"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // MaxSize limits the encoded definition of a run-time schedule, in bytes.
@@ -24,42 +20,16 @@ const (
 	chunkSize    = 200  // schedules in one script, which keeps it short
 )
 
-var errConflict = errors.New("the schedule is being changed by someone else")
-
 // catalog keeps the run-time schedules in the state store.
 type catalog struct {
-	store   *state.Store
-	changed chan struct{} // see feature
-}
-
-// denied matches the replies of Redis versions to a command that the ACL lacks.
-var denied = regexp.MustCompile(`NOPERM|ACL failure|can't run this command`)
-
-func (c catalog) run(ctx context.Context, script *state.Script, args ...string) ([]string, error) {
-	replies, err := c.store.Run(ctx, script, state.Call{Key: catalogKey, Args: args})
-	if err != nil && denied.MatchString(err.Error()) {
-		return nil, core.Setupf("run-time schedules need the state store ACL listed in docs/stores.md: %s", err)
-	}
-	return replies, err
-}
-
-// records runs a script that returns the store's time and records. It leaves out the missing ones.
-func (c catalog) records(ctx context.Context, script *state.Script, args ...string) (found []record, now time.Time, err error) {
-	replies, err := c.run(ctx, script, args...)
-	if err != nil {
-		return nil, now, err
-	}
-	for fields := range slices.Chunk(replies[1:], recordWidth) {
-		if r := decodeRecord(fields); r.revision != "" {
-			found = append(found, r)
-		}
-	}
-	return found, time.UnixMilli(parseMillis(replies[0])), nil
+	store     catalogStore
+	positions positionStore
+	changed   chan struct{} // see feature
 }
 
 // load returns nil if there is no such schedule.
 func (c catalog) load(ctx context.Context, name string) (r *record, now time.Time, err error) {
-	found, now, err := c.records(ctx, loadScript, name)
+	found, now, err := c.store.load(ctx, name)
 	if len(found) == 0 {
 		return nil, now, err
 	}
@@ -84,32 +54,32 @@ func (c catalog) save(ctx context.Context, old, r *record) error {
 	if size := len(summaryText) + len(contentText); size > MaxSize && (old == nil || old.Paused == r.Paused) {
 		return host.Errorf(core.ErrTooLarge, "schedule %s is %d bytes with its payload and meta, and the limit is %d", r.name, size, MaxSize)
 	}
-	expected, position := "", time.UnixMilli(r.position)
-	if old != nil {
-		expected = old.revision
+	position := time.UnixMilli(r.position)
+	next := revision{
+		name: r.name, id: rand.Text()[:12], summary: summaryText, content: contentText, oldLane: activeLane(old), lane: activeLane(r),
+		position: position, due: table.Next(position), maxSchedules: maxSchedules, maxLanes: maxLanes,
 	}
-	return c.write(ctx, saveScript, r.name, expected, rand.Text()[:12], summaryText, contentText, activeLane(old), activeLane(r),
-		formatMillis(position), formatMillis(table.Next(position)), strconv.Itoa(maxSchedules), strconv.Itoa(maxLanes))
+	if old != nil {
+		next.expected = old.revision
+	}
+	return c.afterWrite(c.store.save(ctx, next))
 }
 
 func (c catalog) delete(ctx context.Context, old *record) error {
-	return c.write(ctx, deleteScript, old.name, old.revision, activeLane(old))
+	return c.afterWrite(c.store.delete(ctx, old))
 }
 
-func (c catalog) write(ctx context.Context, script *state.Script, args ...string) error {
-	replies, err := c.run(ctx, script, args...)
+// afterWrite explains a limit, and wakes the poller after a success.
+func (c catalog) afterWrite(err error) error {
 	switch {
-	case err != nil:
-		return err
-	case replies[0] == "conflict":
-		return errConflict
-	case replies[0] == "schedules":
+	case errors.Is(err, errTooManySchedules):
 		return host.Errorf(host.ErrInvalid, "the limit of %d run-time schedules is reached: delete some first", maxSchedules)
-	case replies[0] == "lanes":
+	case errors.Is(err, errTooManyLanes):
 		return host.Errorf(host.ErrInvalid, "the limit of %d queues with active run-time schedules is reached", maxLanes)
+	case err == nil:
+		notify.Wake(c.changed)
 	}
-	notify.Wake(c.changed)
-	return nil
+	return err
 }
 
 // modify calls change with the stored schedule, or nil, and repeats that after errConflict.

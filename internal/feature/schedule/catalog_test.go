@@ -47,7 +47,7 @@ func edit(t *testing.T, c catalog, name string, change func(*record)) {
 func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		c, ctx := catalog{store: store}, t.Context()
+		c, ctx := catalog{store: scripts{store}}, t.Context()
 		for _, name := range []string{"changed", "deleted", "paused", "same"} {
 			addOverdue(t, c, name)
 		}
@@ -67,11 +67,11 @@ func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
 		if len(published) != 4 || published[0] != `sched_changed_20191220T000000Z{"n":12345678901234567890,"s":"<é>"}` {
 			t.Errorf("published %v", published)
 		}
-		left, _, err := c.records(ctx, loadScript, "changed", "deleted", "paused", "same")
+		left, _, err := c.store.load(ctx, "changed", "deleted", "paused", "same")
 		if err != nil || len(left) != 3 || left[0].Type != "new" || !left[1].Paused || slices.ContainsFunc(left, func(r record) bool { return r.lastRun == 0 }) {
 			t.Errorf("left %+v, %v", left, err)
 		}
-		if due, err := c.run(ctx, pollScript, "1000"); len(due) > 0 || err != nil {
+		if due, err := c.store.poll(ctx, time.Second); err != nil || len(due.lanes) > 0 {
 			t.Errorf("still due: %v, %v", due, err)
 		}
 	})
@@ -80,26 +80,24 @@ func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
 func TestLeaseExcludesOthersUntilItExpires(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		c, ctx := catalog{store: store}, t.Context()
-		lease := func(owner, millis string) int {
-			found, _, err := c.records(ctx, leaseScript, testLane.String(), owner, millis, "10")
+		c, ctx := catalog{store: scripts{store}}, t.Context()
+		take := func(owner string) int {
+			found, _, err := c.store.lease(ctx, lease{lane: testLane.String(), owner: owner}, 10)
 			must(t, err)
 			return len(found)
 		}
 		addOverdue(t, c, "s")
-		due, err := c.run(ctx, pollScript, "0")
-		if err != nil || len(due) != 2 || due[0] != testLane.String() || parseMillis(due[1]) >= 0 {
+		due, err := c.store.poll(ctx, 0)
+		if err != nil || len(due.lanes) != 1 || due.lanes[0].name != testLane.String() || due.lanes[0].wait >= 0 {
 			t.Fatalf("poll: %v, %v", due, err)
 		}
-		if lease("crashed", "0") != 1 || lease("second", "0") != 1 {
+		if take("crashed") != 1 || take("second") != 1 {
 			t.Fatal("an expired lease was not taken over")
 		}
-		_, err = c.run(ctx, renewScript, testLane.String(), "second", "600000", "s")
-		must(t, err)
-		_, err = c.run(ctx, finishScript, testLane.String(), "crashed", "s", "any", "0", "0", "0", "")
-		must(t, err)
+		must(t, c.store.renew(ctx, lease{lane: testLane.String(), owner: "second", duration: 10 * time.Minute}, []string{"s"}))
+		must(t, c.store.finish(ctx, lease{lane: testLane.String(), owner: "crashed"}, []outcome{{name: "s", progress: progress{revision: "any"}}}))
 		edit(t, c, "s", func(r *record) { r.Type = "new" })
-		if lease("third", "0") != 0 {
+		if take("third") != 0 {
 			t.Error("a renewed lease was lost")
 		}
 	})
@@ -108,9 +106,9 @@ func TestLeaseExcludesOthersUntilItExpires(t *testing.T) {
 func TestSaveChecksRevisionAndLimitsAndSurvivesALostReply(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		c := catalog{store: store}
-		save := func(name, revision, lane string) error {
-			return c.write(t.Context(), saveScript, name, "", revision, "{}", "{}", "", lane, "0", "0", "2", "1")
+		c := catalog{store: scripts{store}}
+		save := func(name, id, lane string) error {
+			return c.afterWrite(c.store.save(t.Context(), revision{name: name, id: id, summary: "{}", content: "{}", lane: lane, maxSchedules: 2, maxLanes: 1}))
 		}
 		must(t, save("a", "r1", "lane"))
 		must(t, save("a", "r1", "lane"))
@@ -124,7 +122,7 @@ func TestSaveChecksRevisionAndLimitsAndSurvivesALostReply(t *testing.T) {
 		if err := save("c", "r5", "lane"); !strings.Contains(fmt.Sprint(err), "delete some first") {
 			t.Errorf("third schedule: %v", err)
 		}
-		if listed, err := c.run(t.Context(), scanScript, "1", "10"); !slices.Equal(listed, []string{"b", "2", "{}"}) {
+		if listed, err := c.store.scan(t.Context(), 1, 10); !slices.Equal(listed, []listing{{name: "b", number: 2}}) {
 			t.Errorf("listed %v, %v", listed, err)
 		}
 	})
@@ -133,7 +131,7 @@ func TestSaveChecksRevisionAndLimitsAndSurvivesALostReply(t *testing.T) {
 func TestDeletingTheLastScheduleLeavesNoKeys(t *testing.T) {
 	t.Parallel()
 	backend := state.NewMemoryBackend()
-	c := catalog{store: state.New(backend, slog.Default())}
+	c := catalog{store: scripts{state.New(backend, slog.Default())}}
 	addOverdue(t, c, "s")
 	edit(t, c, "s", func(r *record) { r.Lane.Queue = "other" })
 	must(t, c.modify(t.Context(), "s", func(old *record, _ time.Time) error { return c.delete(t.Context(), old) }))
@@ -147,7 +145,7 @@ func TestPauseOfAConfigSchedule(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		var got []string
 		for _, action := range []pauseAction{readPause, endPause, setPause, readPause, endPause, readPause} {
-			paused, resumed, err := pauseState(t.Context(), store, "s", action)
+			paused, resumed, err := scripts{store}.pause(t.Context(), "s", action)
 			must(t, err)
 			got = append(got, fmt.Sprint(paused, resumed > 1e12))
 		}

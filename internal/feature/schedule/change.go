@@ -106,8 +106,8 @@ func check(s *host.Service, entry schedule.Schedule) (record, error) {
 
 // checkOtherConfigs refuses a name that a running host has in a config that this program lacks.
 func checkOtherConfigs(ctx context.Context, c catalog, name string, now time.Time) error {
-	seen, err := c.store.Advance(ctx, anyTimingKey(name), 0)
-	if err == nil && now.Sub(time.UnixMilli(seen)) < 3*heartbeatInterval {
+	seen, err := c.positions.advance(ctx, anyTimingKey(name), 0)
+	if err == nil && now.Sub(time.UnixMilli(seen.value)) < 3*heartbeatInterval {
 		return host.Errorf(schedule.ErrInConfig, "a host has had schedule %q in its config within the last %s", name, 3*heartbeatInterval)
 	}
 	return err
@@ -143,7 +143,7 @@ func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedu
 	if paused {
 		action = setPause
 	}
-	if _, _, err := pauseState(ctx, store, entry.Name, action); err != nil {
+	if _, _, err := (scripts{store}).pause(ctx, entry.Name, action); err != nil {
 		return schedule.Status{}, err
 	}
 	return Get(ctx, s, entry.Name)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -56,27 +55,28 @@ func (d *dispatcher) drain(ctx context.Context) {
 func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 	ctx, cancel := wait.WithGrace(ctx, shutdownGrace, publishTimeout+leaseTime)
 	defer cancel()
-	lease := []string{d.lane, rand.Text()[:12], strconv.FormatInt(leaseTime.Milliseconds(), 10)}
-	leased, now, err := d.catalog.records(ctx, leaseScript, append(lease, strconv.Itoa(chunkSize))...)
+	held := lease{lane: d.lane, owner: rand.Text()[:12], duration: leaseTime}
+	leased, now, err := d.catalog.store.lease(ctx, held, chunkSize)
 	if len(leased) == 0 {
 		return false, err
 	}
-	renewal := slices.Clone(lease)
+	var names []string
 	for i := range leased {
-		renewal = append(renewal, leased[i].name)
+		names = append(names, leased[i].name)
 	}
 	defer wait.Every(ctx, leaseTime/3, func() {
-		_, _ = d.catalog.run(ctx, renewScript, renewal...) // the next renewal is still in time
+		_ = d.catalog.store.renew(ctx, held, names) // the next renewal is still in time
 	})()
 
 	batch := d.plan(leased, now)
 	d.send(ctx, batch)
-	outcomes := slices.Clone(lease[:2])
+	var outcomes []outcome
 	for _, a := range batch {
-		outcomes = append(outcomes, a.outcome(now)...)
+		outcomes = append(outcomes, a.outcome(now))
 	}
 	for { // giving up repeats the ticks
-		if _, err = d.catalog.run(ctx, finishScript, outcomes...); err == nil || !wait.Sleep(ctx, busyDelay) {
+		err = d.catalog.store.finish(ctx, held, outcomes)
+		if err == nil || !wait.Sleep(ctx, busyDelay) {
 			break
 		}
 	}
@@ -183,9 +183,9 @@ func (a *attempt) rejected() bool {
 	return a.table == nil || errors.Is(a.err, core.ErrTooLarge) || errors.Is(a.err, host.ErrInvalid)
 }
 
-// outcome returns the arguments of finishScript. A schedule that is still behind goes to the end
+// outcome says when to look at the schedule again. A schedule that is still behind goes to the end
 // of the line. After an error it waits as long as its tick is late, which doubles the delay.
-func (a *attempt) outcome(now time.Time) []string {
+func (a *attempt) outcome(now time.Time) outcome {
 	due, failure := now.Add(rejectedDelay), ""
 	if !a.rejected() {
 		if due = a.table.Next(time.UnixMilli(a.position)); a.err != nil {
@@ -197,5 +197,5 @@ func (a *attempt) outcome(now time.Time) []string {
 	if a.err != nil {
 		failure = errtext.Cut(host.Masked(a.err), maxFailureBytes)
 	}
-	return []string{a.name, a.revision, strconv.FormatInt(a.position, 10), strconv.FormatInt(a.lastRun, 10), formatMillis(due), failure}
+	return outcome{name: a.name, due: due, progress: progress{revision: a.revision, position: a.position, lastRun: a.lastRun, failure: failure}}
 }

@@ -38,6 +38,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		func(cfg *config.Config) settings { return settings{cfg.Schedules, cfg.State != nil} },
 		func(ctx context.Context, current settings) error { return runAll(ctx, s, current.schedules) })
 	attachment.Value = &feature{changed: make(chan struct{}, 1)}
+	attachment.Stalls = func(ctx context.Context) []host.Stall { return stalls(ctx, s) }
 	return attachment, nil
 }
 
@@ -50,7 +51,7 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 			return err
 		}
 		r := &runner{
-			timeline: timeline{entry, table}, store: store, log: s.Logger().With("schedule", entry.Name),
+			timeline: timeline{entry, table}, store: scripts{store}, log: s.Logger().With("schedule", entry.Name),
 			publish: func(ctx context.Context, jobs []core.Outgoing) []error { return s.Publish(ctx, entry.Process, jobs) },
 		}
 		loops = append(loops, r.run)
@@ -83,7 +84,7 @@ func openCatalog(s *host.Service) (catalog, error) {
 	if f.store == nil {
 		f.store = store.Separate("schedules")
 	}
-	return catalog{f.store, f.changed}, nil
+	return catalog{store: scripts{f.store}, positions: scripts{f.store}, changed: f.changed}, nil
 }
 
 // noCatalog reports whether an error of openCatalog means that this program has no run-time schedules.

@@ -25,8 +25,9 @@ func (r *runner) heartbeat(ctx context.Context) error {
 		return nil
 	}
 	thisTiming, anyTiming := r.heartbeatKeys()
+	at := r.clock.now().UnixMilli()
 	for _, key := range []string{thisTiming, anyTiming} {
-		if _, err := r.store.Advance(ctx, key, now.UnixMilli()); err != nil {
+		if _, err := r.advance(ctx, key, at); err != nil {
 			return err
 		}
 	}
@@ -38,14 +39,15 @@ func (r *runner) heartbeat(ctx context.Context) error {
 // During a rolling deploy both heartbeats are recent, and nothing is skipped.
 func (r *runner) skipOtherTimings(ctx context.Context, position int64) (int64, error) {
 	thisTiming, anyTiming := r.heartbeatKeys()
-	latest, err := r.store.Advance(ctx, anyTiming, 0)
+	latest, err := r.advance(ctx, anyTiming, 0)
 	if err != nil {
 		return 0, err
 	}
-	own, err := r.store.Advance(ctx, thisTiming, 0)
-	if err != nil || latest-max(own, position) <= missedAfter.Milliseconds() {
+	own, err := r.advance(ctx, thisTiming, 0)
+	if err != nil || latest.value-max(own.value, position) <= missedAfter.Milliseconds() {
 		return position, err
 	}
-	until := time.UnixMilli(min(latest, time.Now().UnixMilli())) // another host's clock may be ahead
-	return r.store.Advance(ctx, positionKey(r.schedule), startingPosition(until).UnixMilli())
+	until := time.UnixMilli(min(latest.value, r.clock.now().UnixMilli())) // another host's clock may be ahead
+	skipped, err := r.advance(ctx, positionKey(r.schedule), startingPosition(until).UnixMilli())
+	return skipped.value, err
 }

@@ -3,7 +3,6 @@ package schedule
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -102,26 +101,24 @@ func addStored(ctx context.Context, s *host.Service, q schedule.Query, after int
 	var names []string
 	next := ""
 	for more := true; more && next == ""; {
-		replies, err := c.run(ctx, scanScript, strconv.FormatInt(after, 10), strconv.Itoa(chunkSize))
+		found, err := c.store.scan(ctx, after, chunkSize)
 		if err != nil {
 			return err
 		}
-		more = len(replies) == 3*chunkSize
-		for fields := range slices.Chunk(replies, 3) {
-			var found summary
-			_ = json.Unmarshal([]byte(fields[2]), &found) // the status reports a damaged record
-			if matches(q, fields[0], found) {
+		more = len(found) == chunkSize
+		for _, l := range found {
+			if matches(q, l.name, l.summary) {
 				if len(page.Schedules)+len(names) == q.Limit {
 					next = "r" + strconv.FormatInt(after, 10)
 					break
 				}
-				names = append(names, fields[0])
+				names = append(names, l.name)
 			}
-			after = parseMillis(fields[1])
+			after = l.number
 		}
 	}
 	for chunk := range slices.Chunk(names, chunkSize) {
-		records, now, err := c.records(ctx, loadScript, chunk...)
+		records, now, err := c.store.load(ctx, chunk...)
 		if err != nil {
 			return err
 		}
@@ -181,14 +178,15 @@ func addState(ctx context.Context, s *host.Service, entry schedule.Schedule, sta
 	} else if err != nil {
 		return err
 	}
-	position, err := store.Advance(ctx, positionKey(entry), 0)
+	var positions positionStore = scripts{store}
+	position, err := positions.advance(ctx, positionKey(entry), 0)
 	if err != nil {
 		return err
 	}
-	if position > 0 && position%1000 == 0 { // otherwise it is the starting position
-		setLastRun(status, position)
+	if position.value > 0 && position.value%1000 == 0 { // otherwise it is the starting position
+		setLastRun(status, position.value)
 	}
-	status.Paused, _, err = pauseState(ctx, store, entry.Name, readPause)
+	status.Paused, _, err = positions.pause(ctx, entry.Name, readPause)
 	return err
 }
 

@@ -2,8 +2,6 @@ package schedule
 
 import (
 	"context"
-	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -27,6 +25,7 @@ type poller struct {
 
 	// Only the goroutine of run uses these.
 	dispatchers map[string]*dispatcher // by lane; nil while that lane's dispatcher runs
+	stalled     map[string]bool        // by lane, at the latest poll
 	running     sync.WaitGroup
 	finished    chan *dispatcher
 }
@@ -61,27 +60,41 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	if p.inMemory {
 		horizon, sleep = memoryHorizon, memoryMaxSleep
 	}
-	replies, err := p.catalog.run(ctx, pollScript, strconv.FormatInt(horizon.Milliseconds(), 10))
-	if err != nil { // the store logs its outage once
+	due, err := p.catalog.store.poll(ctx, horizon)
+	switch {
+	case err != nil: // the store logs its outage once
 		return pollInterval
-	}
-	if p.inMemory && len(replies) == 0 {
+	case due == nil && p.inMemory:
 		return 0
+	case due == nil:
+		return sleep
+	case due.clockBack > clockTolerance:
+		p.service.Logger().Warn("schedule.clock_jumped", "back", due.clockBack.Round(time.Second).String(),
+			"detail", "the state store's clock has gone back; run-time schedules continue from now")
+		_ = p.catalog.rewind(ctx) // the next poll repeats it
+		return busyDelay
 	}
-	for pair := range slices.Chunk(replies, 2) {
-		l, err := parseLane(pair[0])
+	stalled := map[string]bool{}
+	for _, next := range due.lanes {
+		l, err := parseLane(next.name)
 		if err != nil {
 			continue
 		}
 		process, served := l.declared(p.service)
-		switch wait := time.Duration(parseMillis(pair[1])) * time.Millisecond; {
+		switch {
+		case !served && next.wait < -stalledAfter:
+			stalled[next.name] = true
+			if !p.stalled[next.name] {
+				p.service.Logger().Warn("schedule.stalled", "process", l.name(), "fix", l.stall().Fix())
+			}
 		case !served:
-		case wait > 0:
-			sleep = min(sleep, wait)
+		case next.wait > 0:
+			sleep = min(sleep, next.wait)
 		default:
-			p.start(ctx, pair[0], process)
+			p.start(ctx, next.name, process)
 		}
 	}
+	p.stalled = stalled
 	return sleep
 }
 

@@ -3,8 +3,6 @@ package schedule
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -92,26 +90,3 @@ func (r *record) encode() (summaryText, contentText string, err error) {
 	summaryText, contentText, _ = strings.Cut(strings.TrimSpace(text.String()), "\n")
 	return summaryText, contentText, err
 }
-
-// recordWidth is the number of replies for one record: name, summary, content and progress.
-const recordWidth = 4
-
-func decodeRecord(replies []string) record {
-	r := record{name: replies[0]}
-	if fields := strings.SplitN(replies[3], " ", 5); len(fields) == 5 { // see luaCommon
-		r.revision, r.failure = fields[0], fields[4]
-		r.position, r.lastRun = parseMillis(fields[1]), parseMillis(fields[2])
-	}
-	if err := errors.Join(json.Unmarshal([]byte(replies[1]), &r.summary), json.Unmarshal([]byte(replies[2]), &r.content)); err != nil {
-		r.damage = fmt.Errorf("read the stored definition: %w", err)
-	}
-	return r
-}
-
-// parseMillis reads a number that a script wrote. Redis may print a score with an exponent.
-func parseMillis(text string) int64 {
-	number, _ := strconv.ParseFloat(text, 64)
-	return int64(number)
-}
-
-func formatMillis(t time.Time) string { return strconv.FormatInt(max(t.UnixMilli(), 0), 10) }

@@ -30,7 +30,8 @@ var errBusy = errors.New("another host is publishing")
 // runner publishes the ticks of one schedule of the config.
 type runner struct {
 	timeline
-	store   *state.Store
+	store   positionStore
+	clock   clock
 	publish core.PublishFunc
 	log     *slog.Logger
 
@@ -47,7 +48,7 @@ func positionKey(s schedule.Schedule) string {
 func startingPosition(t time.Time) time.Time { return t.Truncate(time.Second).Add(time.Millisecond) }
 
 func (r *runner) run(ctx context.Context) {
-	r.position = startingPosition(time.Now())
+	r.position = startingPosition(r.clock.now())
 	claim := state.Claim{Key: positionKey(r.schedule) + ":lease", Owner: rand.Text()}
 	for backoff := busyDelay; ctx.Err() == nil; {
 		switch err := r.step(ctx, claim); {
@@ -66,11 +67,11 @@ func (r *runner) run(ctx context.Context) {
 
 // sleepUntil follows the wall clock, which may be set or may run on during a suspend.
 func (r *runner) sleepUntil(ctx context.Context, t time.Time) {
-	for ctx.Err() == nil && time.Now().Before(t) {
-		limited, cancel := context.WithDeadline(ctx, t)
+	for ctx.Err() == nil && r.clock.now().Before(t) && !r.isAhead() {
+		limited, cancel := context.WithTimeout(ctx, t.Sub(r.clock.now()))
 		_ = r.heartbeat(limited) // the next step reports a store that is down
 		cancel()
-		wait.Sleep(ctx, min(time.Until(t), heartbeatInterval))
+		wait.Sleep(ctx, min(t.Sub(r.clock.now()), heartbeatInterval))
 	}
 }
 
@@ -86,12 +87,11 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 		return errBusy
 	}
 	defer func() { _ = r.store.Finish(ctx, claim) }() // otherwise the lease expires
-	defer state.KeepAlive(ctx, r.store, leaseTime, claim)()
+	defer wait.Every(ctx, leaseTime/3, func() {
+		_, _ = r.store.Acquire(ctx, leaseTime, claim) // the next renewal is still in time
+	})()
 
-	stored, err := r.store.Advance(ctx, positionKey(r.schedule), 0)
-	if err == nil && stored == 0 { // the schedule is new, or the store has lost its data
-		stored, err = r.store.Advance(ctx, positionKey(r.schedule), r.position.UnixMilli())
-	}
+	stored, err := r.storedPosition(ctx)
 	if err == nil && r.lastHeartbeat.IsZero() {
 		stored, err = r.skipOtherTimings(ctx, stored)
 	}
@@ -101,8 +101,8 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 	if err != nil {
 		return err
 	}
-	now := time.Now()
-	paused, resumed, err := pauseState(ctx, r.store, r.schedule.Name, readPause)
+	now := r.clock.now()
+	paused, resumed, err := r.store.pause(ctx, r.schedule.Name, readPause)
 	if err != nil {
 		return err
 	}
@@ -115,6 +115,25 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 		r.log.Warn("schedule.missed", "from", r.table.Next(position), "resumes", r.table.Next(r.position))
 	}
 	return r.publishDue(ctx, now)
+}
+
+// storedPosition returns the position in the store. The runner's own replaces it if the schedule is
+// new, if the store has lost it, or if a wrong clock has put it in the future.
+func (r *runner) storedPosition(ctx context.Context) (int64, error) {
+	stored, err := r.advance(ctx, positionKey(r.schedule), 0)
+	if err != nil {
+		return 0, err
+	}
+	if stored.wasAhead {
+		r.log.Warn("schedule.clock_jumped", "detail", "a wrong clock had put the schedule in the future; it continues from now")
+	}
+	if r.isAhead() || r.lastHeartbeat.IsZero() && r.clock.skewed {
+		r.position = startingPosition(r.clock.now())
+	}
+	if stored.value == 0 {
+		stored, err = r.advance(ctx, positionKey(r.schedule), r.position.UnixMilli())
+	}
+	return stored.value, err
 }
 
 // publishDue publishes first and stores the position afterwards, so a crash can repeat a
@@ -130,6 +149,6 @@ func (r *runner) publishDue(ctx context.Context, now time.Time) error {
 	}
 	r.position = ticks[n-1]
 	r.log.Debug("schedule.published", "jobId", r.schedule.JobID(r.position), "ticks", n)
-	_, err = r.store.Advance(ctx, positionKey(r.schedule), r.position.UnixMilli())
+	_, err = r.advance(ctx, positionKey(r.schedule), r.position.UnixMilli())
 	return errors.Join(failed, err)
 }

@@ -1,164 +1,174 @@
 package schedule
 
-import "github.com/goconsumer/consumer/internal/state"
+import (
+	"context"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
 
-// catalogKey is a string that exists while there are run-time schedules. Readers check it first,
-// so a user who may only use strings is denied nothing. These keys start with it:
-//
-//	:summaries, :contents  hashes of JSON by name
-//	:progress              hash by name: revision, position, last run, lease owner and error
-//	:names                 sorted set of names by the number that :sequence gave them
-//	:due:LANE              sorted set of the lane's active schedules, by next tick or end of lease
-//	:lanes                 sorted set of lanes, by a time no later than their first due time
-//
-// A due time only says when to look at a schedule. Its position decides which ticks are published.
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+// catalogKey starts the keys that lua/catalog.lua describes.
 const catalogKey = "{schedules}"
 
-const luaCommon = `
-local summaries, contents, progress = key .. ':summaries', key .. ':contents', key .. ':progress'
-local names, lanes = key .. ':names', key .. ':lanes'
-local function dueKey(lane) return key .. ':due:' .. lane end
-local function millis(later) return string.format('%.0f', math.floor(now() / 1000) + (later or 0)) end
-local function later(a, b) return tonumber(a) > tonumber(b) and a or b end
-local function decode(text)
-  local revision, position, last, owner, failure = string.match(text or '', '^(%S+) (%d+) (%d+) (%S*) (.*)$')
-  return revision and {revision = revision, position = position, last = last, owner = owner, failure = failure}
-end
-local function encode(p) return table.concat({p.revision, p.position, p.last, p.owner, p.failure}, ' ') end
-local function push(list, a, b) list[#list + 1] = a; list[#list + 1] = b end
-local function writeAll(command, target, list) if #list > 0 then write(command, target, unpack(list)) end end
-local function readAll(hash, list) return #list > 0 and redis.call('HMGET', hash, unpack(list)) or {} end
-local function records(list)
-  local reply, a, b, c = {millis()}, readAll(summaries, list), readAll(contents, list), readAll(progress, list)
-  for i, name in ipairs(list) do
-    push(reply, name, a[i] or '')
-    push(reply, b[i] or '', c[i] or '')
-  end
-  return reply, c
-end
-local function reindex(lane)
-  local first = redis.call('ZRANGE', dueKey(lane), 0, 0, 'WITHSCORES')
-  if first[1] then write('ZADD', lanes, first[2], lane) else redis.call('ZREM', lanes, lane) end
-end
-local function leave(lane, name)
-  redis.call('ZREM', dueKey(lane), name)
-  if redis.call('ZCARD', dueKey(lane)) == 0 then redis.call('ZREM', lanes, lane) end
-end
-`
+//go:embed lua/*.lua
+var sources embed.FS
 
-// loadScript returns the time and the named records.
-var loadScript = state.NewScript(luaCommon + `
-return (records(redis.call('GET', key) and {...} or {}))`)
+var (
+	advanceScript = state.LoadScript(sources, "advance")
+	pauseScript   = state.LoadScript(sources, "pause")
 
-// scanScript returns the name, number and summary of the schedules after a number.
-var scanScript = state.NewScript(luaCommon + `
-local after, limit = ...
-if not redis.call('GET', key) then return {} end
-local found, list, reply = redis.call('ZRANGE', names, '(' .. after, '+inf', 'BYSCORE', 'LIMIT', 0, limit, 'WITHSCORES'), {}, {}
-for i = 1, #found, 2 do list[#list + 1] = found[i] end
-local texts = readAll(summaries, list)
-for i, name in ipairs(list) do
-  push(reply, name, found[2 * i])
-  reply[#reply + 1] = texts[i] or ''
-end
-return reply`)
+	loadScript   = state.LoadScript(sources, "load")
+	scanScript   = state.LoadScript(sources, "scan")
+	saveScript   = state.LoadScript(sources, "save")
+	deleteScript = state.LoadScript(sources, "delete")
+	pollScript   = state.LoadScript(sources, "poll")
+	leaseScript  = state.LoadScript(sources, "lease")
+	renewScript  = state.LoadScript(sources, "renew")
+	finishScript = state.LoadScript(sources, "finish")
+	rewindScript = state.LoadScript(sources, "rewind")
+)
 
-// saveScript stores a definition if the schedule still has the expected revision. The lane of a
-// paused schedule is empty. A lease in the same lane stays, so a change does not repeat a tick.
-var saveScript = state.NewScript(luaCommon + `
-local name, expected, revision, summary, content, oldLane, lane, position, due, maxSchedules, maxLanes = ...
-local p = decode(redis.call('HGET', progress, name)) or {revision = '', position = '0', last = '0', owner = ''}
-if p.revision == revision then return 'ok' end
-if p.revision ~= expected then return 'conflict' end
-local listed, first = redis.call('ZSCORE', names, name), redis.call('ZSCORE', lanes, lane)
-if not listed and redis.call('ZCARD', names) >= tonumber(maxSchedules) then return 'schedules' end
-if lane ~= '' and not first and redis.call('ZCARD', lanes) >= tonumber(maxLanes) then return 'lanes' end
-if not listed then write('ZADD', names, write('HINCRBY', key .. ':sequence', 'last', 1), name) end
-if lane ~= oldLane then
-  leave(oldLane, name)
-  p.owner = ''
-end
-p.revision, p.position, p.failure = revision, later(p.position, position), ''
-write('HSET', summaries, name, summary)
-write('HSET', contents, name, content)
-write('HSET', progress, name, encode(p))
-if lane ~= '' and p.owner == '' then
-  write('ZADD', dueKey(lane), due, name)
-  if not first or tonumber(due) < tonumber(first) then write('ZADD', lanes, due, lane) end
-end
-set(key, '1')
-return 'ok'`)
+// scripts is the positionStore and the catalogStore on Redis or in memory.
+type scripts struct{ *state.Store }
 
-var deleteScript = state.NewScript(luaCommon + `
-local name, expected, lane = ...
-local p = decode(redis.call('HGET', progress, name))
-if p and p.revision ~= expected then return 'conflict' end
-leave(lane, name)
-for _, hash in ipairs({summaries, contents, progress}) do redis.call('HDEL', hash, name) end
-redis.call('ZREM', names, name)
-if redis.call('ZCARD', names) == 0 then redis.call('DEL', key, key .. ':sequence') end
-return 'ok'`)
+func (s scripts) advance(ctx context.Context, key string, to int64) (reading, error) {
+	replies, err := s.Run(ctx, advanceScript, state.Call{Key: key, Args: []string{itoa(to), itoa(clockTolerance.Milliseconds())}})
+	if err != nil {
+		return reading{}, err
+	}
+	return reading{value: parseNumber(replies[0]), now: time.UnixMilli(parseNumber(replies[1])), wasAhead: replies[2] != ""}, nil
+}
 
-// pollScript returns the lanes that are due within a time, each with the milliseconds until then.
-var pollScript = state.NewScript(`
-if not redis.call('GET', key) then return {} end
-local time = math.floor(now() / 1000)
-local found = redis.call('ZRANGE', key .. ':lanes', '-inf', string.format('%.0f', time + tonumber((...))), 'BYSCORE', 'WITHSCORES')
-for i = 2, #found, 2 do found[i] = string.format('%.0f', tonumber(found[i]) - time) end
-return found`)
+func (s scripts) pause(ctx context.Context, name string, action pauseAction) (paused bool, resumed int64, err error) {
+	args := []string{string(action), itoa(clockTolerance.Milliseconds())}
+	replies, err := s.Run(ctx, pauseScript, state.Call{Key: state.Key("schedule", name, "") + ":pause", Args: args})
+	if err != nil {
+		return false, 0, err
+	}
+	return replies[0] == "paused", parseNumber(replies[0]), nil
+}
 
-// leaseScript returns the time and the first due records of a lane, and postpones them by a lease.
-var leaseScript = state.NewScript(luaCommon + `
-local lane, owner, lease, limit = ...
-local list = redis.call('ZRANGE', dueKey(lane), '-inf', millis(), 'BYSCORE', 'LIMIT', 0, limit)
-local reply, texts = records(list)
-local fields, scores, expiry = {}, {}, millis(tonumber(lease))
-for i, name in ipairs(list) do
-  local p = decode(texts[i])
-  if p then
-    p.owner = owner
-    push(fields, name, encode(p))
-    push(scores, expiry, name)
-  else
-    redis.call('ZREM', dueKey(lane), name)
-  end
-end
-writeAll('HSET', progress, fields)
-writeAll('ZADD', dueKey(lane), scores)
-reindex(lane)
-return reply`)
+// denied matches the replies of Redis versions to a command that the ACL lacks.
+var denied = regexp.MustCompile(`NOPERM|ACL failure|can't run this command`)
 
-var renewScript = state.NewScript(luaCommon + `
-local lane, owner, lease = ...
-local list, scores = {select(4, ...)}, {}
-local texts, expiry = readAll(progress, list), millis(tonumber(lease))
-for i, name in ipairs(list) do
-  local p = decode(texts[i])
-  if p and p.owner == owner then push(scores, expiry, name) end
-end
-writeAll('ZADD', dueKey(lane), scores)
-return ''`)
+// call runs a script of the catalog, which may use the due times of the given lanes.
+func (s scripts) call(ctx context.Context, script *state.Script, lanes []string, args ...string) ([]string, error) {
+	call := state.Call{Key: catalogKey, Args: args}
+	for _, lane := range lanes {
+		call.Keys = append(call.Keys, ":due:"+lane)
+	}
+	replies, err := s.Run(ctx, script, call)
+	if err != nil && denied.MatchString(err.Error()) {
+		return nil, core.Setupf("run-time schedules need the state store ACL listed in docs/stores.md: %s", err)
+	}
+	return replies, err
+}
 
-// finishScript records what was published, and ends the leases that the owner still holds. A
-// schedule that has changed meanwhile is due at once, so that its next tick is computed again.
-var finishScript = state.NewScript(luaCommon + `
-local args, list, fields, scores = {...}, {}, {}, {}
-local lane, owner = args[1], args[2]
-for at = 3, #args, 6 do list[#list + 1] = args[at] end
-local texts = readAll(progress, list)
-for i, name in ipairs(list) do
-  local p, revision, position, last, due, failure = decode(texts[i]), unpack(args, 6 * i - 2, 6 * i + 2)
-  if p then
-    p.position, p.last = later(p.position, position), later(p.last, last)
-    if p.owner == owner then
-      if p.revision == revision then p.failure = failure else due = millis() end
-      p.owner = ''
-      push(scores, due, name)
-    end
-    push(fields, name, encode(p))
-  end
-end
-writeAll('HSET', progress, fields)
-writeAll('ZADD', dueKey(lane), scores)
-reindex(lane)
-return ''`)
+func (s scripts) load(ctx context.Context, names ...string) ([]record, time.Time, error) {
+	return decodeRecords(s.call(ctx, loadScript, nil, names...))
+}
+
+// decodeRecords reads the store's time and then records. It leaves out the missing ones.
+func decodeRecords(replies []string, err error) (found []record, now time.Time, _ error) {
+	if err != nil {
+		return nil, now, err
+	}
+	for fields := range slices.Chunk(replies[1:], 4) {
+		name, summary, content, progress := fields[0], fields[1], fields[2], strings.SplitN(fields[3], " ", 5)
+		if len(progress) < 5 {
+			continue
+		}
+		r := record{name: name}
+		r.revision, r.position, r.lastRun, r.failure = progress[0], parseNumber(progress[1]), parseNumber(progress[2]), progress[4]
+		if err := errors.Join(json.Unmarshal([]byte(summary), &r.summary), json.Unmarshal([]byte(content), &r.content)); err != nil {
+			r.damage = fmt.Errorf("read the stored definition: %w", err)
+		}
+		found = append(found, r)
+	}
+	return found, time.UnixMilli(parseNumber(replies[0])), nil
+}
+
+func (s scripts) scan(ctx context.Context, after int64, limit int) (found []listing, err error) {
+	replies, err := s.call(ctx, scanScript, nil, itoa(after), strconv.Itoa(limit))
+	for fields := range slices.Chunk(replies, 3) {
+		l := listing{name: fields[0], number: parseNumber(fields[1])}
+		_ = json.Unmarshal([]byte(fields[2]), &l.summary) // load reports a damaged record
+		found = append(found, l)
+	}
+	return found, err
+}
+
+func (s scripts) save(ctx context.Context, r revision) error {
+	return refusal(s.call(ctx, saveScript, []string{r.oldLane, r.lane}, r.name, r.expected, r.id, r.summary, r.content, r.oldLane, r.lane,
+		formatMillis(r.position), formatMillis(r.due), strconv.Itoa(r.maxSchedules), strconv.Itoa(r.maxLanes)))
+}
+
+func (s scripts) delete(ctx context.Context, old *record) error {
+	lane := activeLane(old)
+	return refusal(s.call(ctx, deleteScript, []string{lane}, old.name, old.revision, lane))
+}
+
+func refusal(replies []string, err error) error {
+	if err != nil {
+		return err
+	}
+	return map[string]error{"conflict": errConflict, "schedules": errTooManySchedules, "lanes": errTooManyLanes}[replies[0]]
+}
+
+func (s scripts) poll(ctx context.Context, within time.Duration) (*agenda, error) {
+	replies, err := s.call(ctx, pollScript, nil, itoa(within.Milliseconds()))
+	if len(replies) == 0 {
+		return nil, err
+	}
+	a := &agenda{clockBack: time.Duration(parseNumber(replies[0])) * time.Millisecond}
+	for pair := range slices.Chunk(replies[1:], 2) {
+		a.lanes = append(a.lanes, dueLane{name: pair[0], wait: time.Duration(parseNumber(pair[1])) * time.Millisecond})
+	}
+	return a, nil
+}
+
+func (s scripts) lease(ctx context.Context, l lease, limit int) ([]record, time.Time, error) {
+	return decodeRecords(s.call(ctx, leaseScript, []string{l.lane}, l.lane, l.owner, itoa(l.duration.Milliseconds()), strconv.Itoa(limit)))
+}
+
+func (s scripts) renew(ctx context.Context, l lease, names []string) error {
+	args := append([]string{l.lane, l.owner, itoa(l.duration.Milliseconds())}, names...)
+	_, err := s.call(ctx, renewScript, []string{l.lane}, args...)
+	return err
+}
+
+func (s scripts) finish(ctx context.Context, l lease, outcomes []outcome) error {
+	args := []string{l.lane, l.owner}
+	for _, o := range outcomes {
+		args = append(args, o.name, o.revision, itoa(o.position), itoa(o.lastRun), formatMillis(o.due), o.failure)
+	}
+	_, err := s.call(ctx, finishScript, []string{l.lane}, args...)
+	return err
+}
+
+func (s scripts) rewind(ctx context.Context, lane string, names []string) error {
+	args := append([]string{lane, itoa(clockTolerance.Milliseconds())}, names...)
+	_, err := s.call(ctx, rewindScript, []string{lane}, args...)
+	return err
+}
+
+func (s scripts) endRewind(ctx context.Context) error { return s.rewind(ctx, "", nil) }
+
+// parseNumber reads a number that a script wrote, or 0. Redis may print a score with an exponent.
+func parseNumber(text string) int64 {
+	number, _ := strconv.ParseFloat(text, 64)
+	return int64(number)
+}
+
+func formatMillis(t time.Time) string { return itoa(max(t.UnixMilli(), 0)) }
+
+func itoa(n int64) string { return strconv.FormatInt(n, 10) }

@@ -3,10 +3,12 @@ package unique
 import (
 	"bytes"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -14,8 +16,8 @@ import (
 // and the process that it was published to. A job id would not do, since ids can repeat.
 const ownerMember = "uniqueOwner"
 
-// minExpiry is how long a key outlasts the due time of a job that never finishes, for example
-// because its queue was purged.
+// minExpiry is how long a key outlasts the due time of a job that never finishes, if no host sees
+// that the job is gone.
 const minExpiry = 24 * time.Hour
 
 func setOwner(job *core.Job, owner, process string) {
@@ -32,26 +34,42 @@ func expiryOf(job *core.Job, window, delay time.Duration) time.Duration {
 	return expiry + min(max(delay, 0), math.MaxInt64-expiry)
 }
 
-// claimOf returns the claim of a job's key. Finishing it frees the key.
-func claimOf(job *core.Job) (claim state.Claim, ok bool) {
-	owner, process, ok := strings.Cut(job.Meta.String(ownerMember), "@")
-	return state.Claim{Key: storeKey(process, state.MetaText(job, "uniqueKey")), Owner: owner, JobID: job.ID, Owned: true}, ok
+// claimOf returns the claim of a job's key, and the process that the job was published to.
+// Finishing the claim frees the key.
+func claimOf(job *core.Job) (claim state.Claim, origin string, ok bool) {
+	owner, origin, ok := strings.Cut(job.Meta.String(ownerMember), "@")
+	return state.Claim{Key: storeKey(origin, state.MetaText(job, "uniqueKey")), Owner: owner, JobID: job.ID, Owned: true}, origin, ok
+}
+
+// dueChanges record a new due time. The key may also be listed for the process that the job was
+// published to, if that shares the queue.
+func dueChanges(process, origin string, claim state.Claim, delay time.Duration) []change {
+	changes := []change{{kind: changeSet, process: process, claim: claim, delay: delay}}
+	if origin != process {
+		changes = append(changes, change{kind: changeUpdate, process: origin, claim: claim, delay: delay})
+	}
+	return changes
 }
 
 // outcomes frees the keys of the jobs that have finished, and extends those of the jobs that
 // will run again.
-func outcomes(tickets []*core.Ticket, window time.Duration, tracked bool) (claims []state.Claim) {
+func outcomes(tickets []*core.Ticket, p *config.Process, tracked bool) (claims []state.Claim, changes []change) {
 	for _, ticket := range tickets {
-		claim, ok := claimOf(ticket.Job())
+		claim, origin, ok := claimOf(ticket.Job())
 		switch end := ticket.Completion(); {
 		case !ok, end.Lost, end.Verdict == core.VerdictRelease:
 			continue
 		case tracked && end.Reason == core.ReasonCancelled:
 			continue // Tracker.Cancel has freed the key, or a replacement of this copy still needs it
 		case end.Next != nil:
-			claim.TTL = expiryOf(ticket.Job(), window, end.Delay)
+			claim.TTL = expiryOf(ticket.Job(), p.UniqueWindow, end.Delay)
+			changes = append(changes, dueChanges(p.Name, origin, claim, end.Delay)...)
+		default:
+			for _, process := range slices.Compact([]string{p.Name, origin}) {
+				changes = append(changes, change{kind: changeRemove, process: process, claim: claim})
+			}
 		}
 		claims = append(claims, claim)
 	}
-	return claims
+	return claims, changes
 }

@@ -10,53 +10,75 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/duplicate"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
-// freeWorkers is how many keys Free frees at once. The store batches the calls.
+// freeWorkers is how many keys removed frees at once. The store batches the calls.
 const freeWorkers = 32
 
-// Free frees the unique keys of jobs that are deleted from a queue without reaching a worker.
-func Free(ctx context.Context, s *host.Service, process string, jobs []*core.Job) error {
+// removed frees the unique keys of jobs that are deleted from a queue without reaching a worker.
+func (w *watcher) removed(ctx context.Context, process string, jobs []*core.Job) error {
 	jobs = slices.DeleteFunc(slices.Clone(jobs), func(job *core.Job) bool { return duplicate.UniqueKey(job) == "" })
-	if len(jobs) == 0 || s.Config().State == nil {
+	if len(jobs) == 0 || w.service.Config().State == nil {
 		return nil
 	}
-	store, err := s.State()
+	shared, err := w.service.State()
+	if err != nil {
+		return err
+	}
+	var owned []state.Claim
 	for part := range slices.Chunk(jobs, freeWorkers) {
-		if err != nil {
-			break
-		}
 		var calls sync.WaitGroup
 		errs := make([]error, len(part))
 		for i, job := range part {
-			calls.Go(func() {
-				if claim, owned := claimOf(job); owned {
-					errs[i] = store.Finish(ctx, claim)
-				} else {
-					errs[i] = store.Forget(ctx, storeKey(process, duplicate.UniqueKey(job)), job.ID)
-				}
-			})
+			if claim, _, ok := claimOf(job); ok {
+				owned = append(owned, claim)
+			} else {
+				calls.Go(func() { errs[i] = shared.Forget(ctx, storeKey(process, duplicate.UniqueKey(job)), job.ID) })
+			}
 		}
 		calls.Wait()
-		err = cmp.Or(errs...)
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
 	}
-	return err
+	if err := shared.Finish(ctx, owned...); err != nil {
+		return err
+	}
+	_ = w.apply(ctx, removals(process, owned)...) // otherwise they stay listed until the queue is idle
+	return nil
+}
+
+// moved watches the keys of jobs in their new queue.
+func (w *watcher) moved(ctx context.Context, from, to string, jobs []core.Outgoing) error {
+	var changes []change
+	for _, out := range jobs {
+		if claim, _, ok := claimOf(out.Job); ok && w.service.Config().State != nil {
+			changes = append(changes, change{kind: changeRemove, process: from, claim: claim}, change{kind: changeSet, process: to, claim: claim, delay: out.Delay})
+		}
+	}
+	return w.apply(ctx, changes...)
 }
 
 // Rescheduled makes the key of a job that is unique until finished outlast its new delay.
 func Rescheduled(ctx context.Context, s *host.Service, process string, job *core.Job, delay time.Duration) error {
-	claim, owned := claimOf(job)
-	if !owned || s.Config().State == nil {
+	claim, origin, owned := claimOf(job)
+	w, attached := host.Lookup[*watcher](s)
+	if !owned || !attached || s.Config().State == nil {
 		return nil
 	}
 	p, err := s.Process(process)
 	if err != nil {
 		return err
 	}
-	store, err := s.State()
+	shared, err := s.State()
 	if err != nil {
 		return err
 	}
 	claim.TTL = expiryOf(job, p.UniqueWindow, delay)
-	return store.Finish(ctx, claim)
+	if err := shared.Finish(ctx, claim); err != nil {
+		return err
+	}
+	_ = w.apply(ctx, dueChanges(process, origin, claim, delay)...) // an account may lack the permissions
+	return nil
 }

@@ -33,6 +33,7 @@ func (e *DuplicateError) Unwrap() error { return ErrDuplicate }
 // keys are the unique keys of one process.
 type keys struct {
 	store         *state.Store
+	watch         func(context.Context, ...change) error
 	process       string
 	untilFinished bool // for jobs without meta.uniqueUntil
 }
@@ -138,12 +139,20 @@ func (k keys) claimKeys(ctx context.Context, pending []*candidate) (free, leased
 // It returns the error for the jobs of the batch that are still waiting.
 func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.PublishFunc) (failed error) {
 	jobs := make([]core.Outgoing, len(free))
+	var watched []change
 	for i, c := range free {
-		if jobs[i] = *c.out; c.claim.Owned {
+		jobs[i] = *c.out
+		if c.claim.Owned {
 			setOwner(c.out.Job, c.claim.Owner, k.process)
+			watched = append(watched, change{kind: changeSet, process: k.process, claim: c.claim, delay: c.out.Delay})
 		}
 	}
 	defer k.store.Abandon(claimsOf(free)...) // after a panic
+	// This precedes the publish, or it could follow the worker's removal. The key of a failed publish
+	// stays listed until the queue is idle.
+	if len(watched) > 0 {
+		_ = k.watch(ctx, watched...) // they stay pending
+	}
 	for i, err := range next(ctx, jobs) {
 		if err != nil {
 			*free[i].err, free[i].claim.TTL, failed = err, 0, cmp.Or(failed, err)

@@ -32,12 +32,21 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		})
 	}
 	var warn sync.Once
-	return host.Attachment{Name: "unique", Extend: func(p *config.Process) core.Extension {
+	w := newWatcher(s)
+	a := host.FollowConfig(s, "unique", func(cfg *config.Config) bool { return cfg.State != nil }, w.run)
+	a.Value, a.Jobs = w, host.JobHooks{Removed: w.removed, Moved: w.moved}
+	a.Close = func(ctx context.Context) error {
+		_ = w.apply(ctx) // the store has logged its outage
+		return nil
+	}
+	a.Extend = func(p *config.Process) core.Extension {
 		var stage *core.Stage
 		if s.StateConfig().State != nil {
 			stage = &core.Stage{Applies: hasOwner, Complete: func(ctx context.Context, tickets []*core.Ticket) {
 				if store, err := s.State(); err == nil { // otherwise no key was taken
-					store.Record(ctx, outcomes(tickets, p.UniqueWindow, tracked)...)
+					claims, changes := outcomes(tickets, p, tracked)
+					store.Record(ctx, claims...)
+					_ = w.apply(ctx, changes...) // they stay pending
 				}
 			}}
 		}
@@ -56,10 +65,12 @@ func Feature(s *host.Service) (host.Attachment, error) {
 				if err != nil {
 					return slices.Repeat([]error{err}, len(jobs))
 				}
-				return keys{store, p.Name, p.UniqueUntilFinished}.publish(ctx, jobs, cmp.Or(p.UniqueWindow, config.DefaultUniqueWindow), next)
+				k := keys{store: store, watch: w.apply, process: p.Name, untilFinished: p.UniqueUntilFinished}
+				return k.publish(ctx, jobs, cmp.Or(p.UniqueWindow, config.DefaultUniqueWindow), next)
 			}
 		}}
-	}}, nil
+	}
+	return a, nil
 }
 
 func storeKey(process, key string) string { return state.Key("unique", process, key) }

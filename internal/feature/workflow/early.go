@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // The worker that finishes a step of a chain often receives the next one. So the call that stores
@@ -15,81 +17,82 @@ const earlyWait = 10 * time.Millisecond
 
 // earlyAdmissions are those that the store has not been told the result of.
 type earlyAdmissions struct {
-	mu      sync.Mutex
-	byEntry map[string]earlyAdmission
+	mu    sync.Mutex
+	byJob map[jobRef]earlyAdmission
 }
 
 type earlyAdmission struct {
-	asked time.Time
-	used  bool
+	process, owner string
+	asked          time.Time
+	used           bool
 }
 
 func (a earlyAdmission) expired() bool { return time.Since(a.asked) >= earlyWait }
 
 // recordAndAdmit is record for a single event of a process, which may get an early admission.
-func (w *Workflows) recordAndAdmit(ctx context.Context, e event, process string) error {
-	asked := time.Now()
-	effects, err := w.change(ctx, eventsScript, append(e.appendTo(make([]string, 0, 7)), process)...)
-	if effects.early != "" && w.early.add(effects.early, asked) {
-		w.spawn(w.reportEarly)
+func (w *Workflows) recordAndAdmit(ctx context.Context, st store, process string, e event) error {
+	owner := state.NewOwner()
+	effects, err := st.record(ctx, process, []event{e}, owner)
+	if effects.early != nil {
+		isOnlyOne := w.early.add(*effects.early, earlyAdmission{process: process, owner: owner, asked: effects.began})
+		if isOnlyOne {
+			w.spawn(w.reportEarly)
+		}
 	}
 	w.driveLater(effects)
 	return err
 }
 
 // reportEarly runs while there are early admissions. If the store misses a report, its step counts
-// as running until it is delivered or has an outcome.
+// as running until it is delivered or its lease expires.
 func (w *Workflows) reportEarly() {
 	for more := true; more; {
 		time.Sleep(earlyWait)
 		var events []event
 		events, more = w.early.takeDecided()
-		w.recordIfUp(w.ctx, events)
+		w.recordIfUp(w.ctx, "", events)
 	}
 }
 
 // add reports whether there was no other admission.
-func (a *earlyAdmissions) add(entry string, asked time.Time) bool {
+func (a *earlyAdmissions) add(job jobRef, admission earlyAdmission) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.byEntry == nil {
-		a.byEntry = map[string]earlyAdmission{}
+	if a.byJob == nil {
+		a.byJob = map[jobRef]earlyAdmission{}
 	}
-	a.byEntry[entry] = earlyAdmission{asked: asked}
-	return len(a.byEntry) == 1
+	a.byJob[job] = admission
+	return len(a.byJob) == 1
 }
 
-// use reports whether a delivery may start without a call. Each admission serves one delivery.
-func (a *earlyAdmissions) use(r *Run) bool {
+// use returns the owner name with which a delivery may start without a call. Each admission serves
+// one delivery.
+func (a *earlyAdmissions) use(process string, job jobRef) (owner string, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.byEntry) == 0 {
-		return false
+	admission, found := a.byJob[job]
+	if !found || admission.used || admission.process != process || admission.expired() {
+		return "", false
 	}
-	entry := r.run + " " + r.index + " " + r.revision
-	admission, found := a.byEntry[entry]
-	if !found || admission.used || admission.expired() {
-		return false
-	}
-	a.byEntry[entry] = earlyAdmission{used: true}
-	return true
+	admission.used = true
+	a.byJob[job] = admission
+	return admission.owner, true
 }
 
 // takeDecided removes the admissions that are used or have expired, and reports whether any are left.
 func (a *earlyAdmissions) takeDecided() (events []event, more bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for entry, admission := range a.byEntry {
-		r, revision := leased{entry: entry}.parts()
+	for job, admission := range a.byJob {
 		switch {
 		case admission.used:
-			events = append(events, event{ref: r, revision: revision, kind: "R"})
+			events = append(events, event{jobRef: job, owner: admission.owner, kind: eventStarted})
 		case admission.expired():
-			events = append(events, event{ref: r, revision: revision, kind: "Q"})
+			events = append(events, event{jobRef: job, owner: admission.owner, kind: eventUnstarted})
 		default:
 			continue
 		}
-		delete(a.byEntry, entry)
+		delete(a.byJob, job)
 	}
-	return events, len(a.byEntry) > 0
+	return events, len(a.byJob) > 0
 }

@@ -3,6 +3,8 @@ package workflow
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -13,32 +15,43 @@ import (
 
 const maxErrorBytes = 1024
 
-// event is something that has happened to a step's job. lua/events.lua describes the fields.
-type event struct {
-	ref
-	revision, kind, detail, result string
-}
-
-func (e event) appendTo(args []string) []string {
-	return append(args, e.run, e.index, e.revision, e.kind, e.detail, e.result)
-}
-
 // record stores events and has the steps that they release published. It is safe to repeat.
-func (w *Workflows) record(ctx context.Context, events []event) error {
+func (w *Workflows) record(ctx context.Context, process string, events []event) error {
+	return w.recordWith(ctx, process, events, w.driveLater)
+}
+
+// recordWith is record that leaves the effects to handle.
+func (w *Workflows) recordWith(ctx context.Context, process string, events []event, handle func(effects)) error {
 	for len(events) > 0 {
-		n := nextCall(events, func(e event) int { return len(e.detail) + len(e.result) })
-		args := make([]string, 0, 6*n)
-		for _, e := range events[:n] {
-			args = e.appendTo(args)
-		}
-		effects, err := w.change(ctx, eventsScript, args...)
+		st, err := w.open()
 		if err != nil {
 			return err
 		}
-		w.driveLater(effects)
+		n := nextCall(events, func(e event) int { return len(e.value) })
+		effects, err := st.record(ctx, process, events[:n], "")
+		if err != nil {
+			return err
+		}
+		handle(effects)
 		events = events[n:]
 	}
 	return nil
+}
+
+// recordIfUp is for events that the next delivery of the job, or the audit, makes up for.
+func (w *Workflows) recordIfUp(ctx context.Context, process string, events []event) {
+	if len(events) == 0 {
+		return
+	}
+	st, err := w.open()
+	if err == nil && st.Up(ctx) {
+		_ = w.record(ctx, process, events) // the store logs it
+	}
+}
+
+// failure returns an event that ends a step outside a worker.
+func failure(job jobRef, kind eventKind, reason, cause string) event {
+	return event{jobRef: job, kind: kind, ended: &attempt{ended: time.Now(), reason: reason, err: cause}}
 }
 
 // recordCancelled fails the steps of cancelled jobs now. After an error their workers do so later.
@@ -46,34 +59,29 @@ func (w *Workflows) recordCancelled(ctx context.Context, jobIDs []string) {
 	var events []event
 	for _, id := range jobIDs {
 		if r, ok := refOf(id); ok {
-			events = append(events, event{r, "", "C", attempt{ended: time.Now(), reason: core.ReasonCancelled, err: core.ErrCancelled.Error()}.String(), ""})
+			events = append(events, failure(jobRef{ref: r}, eventCancelled, core.ReasonCancelled, core.ErrCancelled.Error()))
 		}
 	}
-	_ = w.record(ctx, events) // the store logs it
+	_ = w.record(ctx, "", events) // the store logs it
 }
 
-// recordJobs records an event for those of the jobs that are steps.
-func recordJobs(ctx context.Context, s *host.Service, jobs []*core.Job, kind, detail string) error {
-	var events []event
-	for _, job := range jobs {
-		if isStep(job) {
-			r, _ := refOf(job.ID)
-			events = append(events, event{r, revisionOf(job), kind, detail, ""})
+// eventsOf returns an event for each of the jobs that is a step, and is now at the broker.
+func eventsOf(jobs []core.Outgoing, kind eventKind, value string) (events []event) {
+	for _, out := range jobs {
+		if isStep(out.Job) {
+			queued := &queuedJob{delay: out.Delay, attempt: out.Job.Attempt}
+			events = append(events, event{jobRef: jobRefOf(out.Job), kind: kind, queued: queued, value: value})
 		}
 	}
-	if len(events) == 0 {
+	return events
+}
+
+// moved gives the steps of moved jobs their new process.
+func (w *Workflows) moved(ctx context.Context, _, to string, jobs []core.Outgoing) error {
+	if w.service.StateConfig().State == nil {
 		return nil
 	}
-	w, err := Of(s)
-	if err != nil {
-		return err
-	}
-	return w.record(ctx, events)
-}
-
-// Emptied fails the steps of jobs that are about to be deleted from their queue.
-func Emptied(ctx context.Context, s *host.Service, jobs []*core.Job) error {
-	return recordJobs(ctx, s, jobs, "C", attempt{ended: time.Now(), reason: tracking.ReasonEmptied, err: "its queue was emptied"}.String())
+	return w.record(ctx, to, eventsOf(jobs, eventMoved, to))
 }
 
 // Replace prepares a job that will take the place of a waiting one, for example at another time.
@@ -84,8 +92,15 @@ func Replace(job *core.Job) {
 }
 
 // Replaced records that such jobs are published. Cancelling the old jobs then does not fail their steps.
-func Replaced(ctx context.Context, s *host.Service, jobs []*core.Job) error {
-	return recordJobs(ctx, s, jobs, "N", "")
+func Replaced(ctx context.Context, s *host.Service, jobs []core.Outgoing) error {
+	if !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return isStep(out.Job) }) {
+		return nil
+	}
+	w, err := Of(s)
+	if err != nil {
+		return err
+	}
+	return w.record(ctx, "", eventsOf(jobs, eventReplaced, ""))
 }
 
 // SetResult stores the result of an unfinished step whose handler runs elsewhere. It does nothing
@@ -98,38 +113,16 @@ func (w *Workflows) SetResult(ctx context.Context, jobID string, value json.RawM
 	if err := checkResult(value); err != nil {
 		return err
 	}
-	switch rows, err := w.rows(ctx, r.run, []int{number(r.index)}, "s"); {
+	step, err := w.step(ctx, r, stepParts{})
+	switch {
+	case errors.Is(err, tracking.ErrNotFound):
+		return host.Errorf(tracking.ErrNotFound, "no workflow has a step with the job id %s", quote(jobID))
 	case err != nil:
 		return err
-	case rows[0][0] == "":
-		return host.Errorf(tracking.ErrNotFound, "no workflow has a step with the job id %s", quote(jobID))
-	case stateOf(rows[0][0]) != StepRunning && stateOf(rows[0][0]) != StepQueued:
-		return host.Errorf(tracking.ErrWrongState, "the state of job %s's step is %s", quote(jobID), stateOf(rows[0][0]))
+	case step.State != StepRunning && step.State != StepQueued:
+		return host.Errorf(tracking.ErrWrongState, "the state of job %s's step is %s", quote(jobID), step.State)
+	case len(value) == 0:
+		return nil
 	}
-	return w.record(ctx, []event{{ref: r, kind: "V", result: string(value)}})
-}
-
-// Cancel stops a workflow. Unless force is set, it waits for running steps and runs cleanup steps.
-func (w *Workflows) Cancel(ctx context.Context, id string, force bool) error {
-	if force {
-		return w.control(ctx, id, "2")
-	}
-	return w.control(ctx, id, "1")
-}
-
-// Retry publishes the failed and cancelled steps of a workflow again.
-func (w *Workflows) Retry(ctx context.Context, id string) error { return w.control(ctx, id, "0") }
-
-func (w *Workflows) control(ctx context.Context, id, level string) error {
-	e, err := w.change(ctx, controlScript, id, level)
-	switch why := e.refused(); {
-	case why == "missing":
-		return notFound(id)
-	case State(why) == Running:
-		return host.Errorf(tracking.ErrWrongState, "workflow %s is running and has no failed step", quote(id))
-	case why != "":
-		return host.Errorf(tracking.ErrWrongState, "workflow %s has already %s", quote(id), why)
-	}
-	w.drive(ctx, e)
-	return err
+	return w.record(ctx, "", []event{{jobRef: jobRef{ref: r}, kind: eventResult, value: string(value)}})
 }

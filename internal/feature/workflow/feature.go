@@ -1,6 +1,6 @@
-// Package workflow runs graphs of jobs. The state store has the state of every step, and its
-// scripts derive all transitions. The caller of a script publishes the steps that it releases.
-// Hosts take over publishes and work whose leases have expired.
+// Package workflow runs graphs of jobs. The store has the state of every step, and derives all
+// transitions. The caller of a change publishes the steps that it releases. Hosts take over
+// publishes and work whose leases have expired, and audit the steps against their queues.
 package workflow
 
 import (
@@ -14,7 +14,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -24,18 +23,21 @@ const closeWait = time.Second
 // Workflows has the operations on the workflows of one Service.
 type Workflows struct {
 	service *host.Service
-	changed chan struct{} // wakes an idle poller
+	tracker *tracking.Tracker // nil if tracking is off
+	changed chan struct{}     // wakes an idle poller
 	metrics metrics
 
 	ctx        context.Context // of the background work; ends at Close
 	stop       context.CancelFunc
 	background sync.WaitGroup
 
-	mu        sync.Mutex
-	store     *state.Store // nil until the first use
-	closed    bool
-	failedAt  map[string]time.Time // by process, while publishing fails
-	confirmed map[string][]string  // by process: outbox entries to remove
+	mu            sync.Mutex
+	store         store // nil until the first use
+	closed        bool
+	failedAt      map[string]time.Time // by process, while publishing fails
+	confirmed     map[string][]jobRef  // by process: published steps that the store has not been told of
+	dead          map[string]deadSteps // by process
+	evictLoggedAt time.Time
 
 	runs  runs
 	early earlyAdmissions
@@ -43,20 +45,21 @@ type Workflows struct {
 
 // Feature runs the steps of workflows in every process, and makes Of work.
 func Feature(s *host.Service) (host.Attachment, error) {
-	w := &Workflows{service: s, changed: make(chan struct{}, 1), failedAt: map[string]time.Time{}, confirmed: map[string][]string{}}
+	w := &Workflows{
+		service: s, changed: make(chan struct{}, 1),
+		failedAt: map[string]time.Time{}, confirmed: map[string][]jobRef{}, dead: map[string]deadSteps{},
+	}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	if tracker, ok := host.Lookup[*tracking.Tracker](s); ok {
+		w.tracker = tracker
 		tracker.OnCancel(w.recordCancelled)
 	}
 	a := host.FollowConfig(s, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poll)
-	a.Value, a.Close = w, w.close
+	a.Value, a.Close, a.Stalls = w, w.close, w.stalls
+	a.Jobs = host.JobHooks{Moved: w.moved, Recount: w.recount}
 	a.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(w.metrics.collect))}
 	a.Extend = func(p *config.Process) core.Extension {
-		commit := func(ctx context.Context, tickets []*core.Ticket) error { return w.commit(ctx, p.Name, tickets) }
-		return core.Extension{
-			Stage:      &core.Stage{Applies: isStep, Admit: w.admit, Release: w.release, Commit: commit, Complete: w.complete},
-			Middleware: w.middleware,
-		}
+		return core.Extension{Stage: stage{w, p.Name}.hooks(), Middleware: w.middleware}
 	}
 	return a, nil
 }
@@ -72,15 +75,15 @@ func Of(s *host.Service) (*Workflows, error) {
 }
 
 // open returns a store with its own health, so that errors here never delay a job that is no step.
-func (w *Workflows) open() (*state.Store, error) {
+func (w *Workflows) open() (store, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.store != nil {
 		return w.store, nil
 	}
-	store, err := w.service.HostsState("workflows")
+	shared, err := w.service.HostsState("workflows")
 	if err == nil {
-		w.store = store.Separate("workflows")
+		w.store = newScripts(shared.Separate("workflows"))
 	}
 	return w.store, err
 }

@@ -17,7 +17,7 @@ const (
 type vertex struct {
 	plan
 	state StepState
-	needs string
+	needs indexRanges
 	shape int
 	node  int // 0 if it is omitted
 }
@@ -28,16 +28,14 @@ func (w *Workflows) Graph(ctx context.Context, id string) (Graph, error) {
 	if err != nil {
 		return Graph{}, err
 	}
-	rows, err := w.rows(ctx, h.run, allIndexes(h), "spe")
+	vertices := make([]vertex, 1, h.Counts.Total+1)
+	err = w.scan(ctx, h.run, allIndexes(h), stepParts{needs: true}, func(s storedStep) bool {
+		p := plan{when: s.When, process: s.Process, name: s.Name, parent: s.parent, jobType: s.Type}
+		vertices = append(vertices, vertex{plan: p, state: s.State, needs: s.needs})
+		return true
+	})
 	if err != nil {
 		return Graph{}, err
-	}
-	vertices := make([]vertex, 1, len(rows)+1)
-	for _, row := range rows {
-		if row[0] == "" {
-			return Graph{}, notFound(id)
-		}
-		vertices = append(vertices, vertex{plan: parsePlan(row[1]), state: stateOf(row[0]), needs: row[2]})
 	}
 	g := fold(vertices)
 	g.Edges = edgesOf(vertices)
@@ -47,9 +45,10 @@ func (w *Workflows) Graph(ctx context.Context, id string) (Graph, error) {
 // fold assigns the nodes. A step comes after its parent and its needs, so their shapes are known.
 func fold(vertices []vertex) Graph {
 	type shape struct {
-		when                    When
-		process, jobType, needs string
-		parent                  int
+		when             When
+		process, jobType string
+		needs            indexRanges
+		parent           int
 	}
 	shapes, sizes := map[shape]int{}, map[int]int{}
 	for i := 1; i < len(vertices); i++ {

@@ -3,12 +3,9 @@ package workflow
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -17,53 +14,10 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-const (
-	maxPage = 1000
-	// headerWidth is the number of strings that lua/describe.lua has for one workflow.
-	headerWidth = 25
-)
-
-// header is a workflow without its steps.
-type header struct {
-	Status
-	run     string
-	timeout time.Duration
-	trace   map[string]string
-}
+const maxPage = 1000
 
 func notFound(id string) error {
 	return host.Errorf(tracking.ErrNotFound, "no workflow has the id %s", quote(id))
-}
-
-func parseHeader(f []string) (*header, error) {
-	run, id, encoded, state, stopped, timeout, created, finished := f[0], f[1], f[2], State(f[3]), f[4], f[5], f[6], f[7]
-	counts, version, timer, cause := f[9:20], f[20], f[21], f[22:]
-	var stored info
-	if version != "1" || json.Unmarshal([]byte(encoded), &stored) != nil {
-		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads version 1", quote(id), version)
-	}
-	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), trace: stored.Trace}
-	h.Status = Status{ID: id, Name: stored.Name, State: state, Stopping: state == Running && stopped != "", CreatedAt: timeOf(created), ExpiresAt: timeOf(timer)}
-	if state != Running {
-		h.FinishedAt = timeOf(finished)
-	}
-	if parts := strings.Split(stored.Trace["traceparent"], "-"); len(parts) > 1 {
-		h.TraceID = parts[1]
-	}
-	for i, n := range counts {
-		h.Counts.add(stateOf(stateLetters[i:]), number(n))
-	}
-	switch last := parseAttempt(cause[1]); {
-	case state == Succeeded:
-	case stopped == "cancel":
-		h.Error = "the workflow was cancelled"
-	case stopped == "timeout":
-		h.Error = "the workflow timed out after " + h.timeout.String()
-	case cause[0] != "":
-		h.FailedStep = parsePlan(cause[0]).name
-		h.Error = fmt.Sprintf("step %s %s: %s", quote(h.FailedStep), describeFailure(stateOf(cause[2]), last.reason), cmp.Or(last.err, last.reason))
-	}
-	return h, nil
 }
 
 func describeFailure(state StepState, reason string) string {
@@ -82,14 +36,15 @@ func (w *Workflows) header(ctx context.Context, id string) (*header, error) {
 	if id == "" {
 		return nil, notFound(id)
 	}
-	replies, err := w.call(ctx, describeScript, id)
+	st, err := w.open()
 	if err != nil {
 		return nil, err
 	}
-	if len(replies) == 0 {
+	h, err := st.header(ctx, id)
+	if h == nil && err == nil {
 		return nil, notFound(id)
 	}
-	return parseHeader(replies)
+	return h, err
 }
 
 // Get describes a workflow.
@@ -98,6 +53,7 @@ func (w *Workflows) Get(ctx context.Context, id string) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
+	w.explainStalls(ctx, h)
 	return h.Status, nil
 }
 
@@ -122,37 +78,55 @@ func (w *Workflows) Wait(ctx context.Context, id string) (last Status, err error
 
 // List returns a page of workflows.
 func (w *Workflows) List(ctx context.Context, q Query) (Page, error) {
-	limit, before := cmp.Or(q.Limit, 50), "+inf"
+	selected := listing{state: q.State, stalled: q.Stalled, limit: cmp.Or(q.Limit, 50)}
 	if q.State != "" && !slices.Contains(States(), q.State) {
 		return Page{}, invalid("state must be running, succeeded, failed or cancelled, not %s", quote(string(q.State)))
 	}
-	cursor, err := checkPage(limit, q.Cursor)
+	if q.Stalled && cmp.Or(q.State, Running) != Running {
+		return Page{}, invalid("only running workflows can be stalled, not %s ones", q.State)
+	}
+	cursor, err := checkPage(selected.limit, q.Cursor)
 	if err != nil {
 		return Page{}, err
 	}
 	if q.Cursor != "" {
-		before = "(" + strconv.FormatInt(cursor, 10)
+		selected.before = time.UnixMicro(cursor)
 	}
-	replies, err := w.call(ctx, describeScript, "", string(q.State), before, strconv.Itoa(limit+1))
+	st, err := w.open()
 	if err != nil {
 		return Page{}, err
 	}
-	page := Page{Workflows: []Status{}, Totals: map[State]int{}}
-	for i, state := range States() {
-		page.Totals[state] = number(replies[i])
+	return w.list(ctx, st, selected)
+}
+
+func (w *Workflows) list(ctx context.Context, st store, q listing) (Page, error) {
+	oldest, counts, err := st.headers(ctx, listing{state: Running, oldest: true, limit: 1})
+	if err != nil {
+		return Page{}, err
 	}
-	for fields := range slices.Chunk(replies[len(States()):], headerWidth) {
-		if len(page.Workflows) == limit {
-			page.Next = strconv.FormatInt(page.Workflows[limit-1].CreatedAt.UnixMicro(), 10)
-			break
-		}
-		h, err := parseHeader(fields)
-		if err != nil {
-			return Page{}, err
-		}
-		page.Workflows = append(page.Workflows, h.Status)
+	w.explainStalls(ctx, oldest...)
+	page := Page{Workflows: []Status{}, Totals: counts.byState, Stalled: counts.stalled}
+	noHost := len(oldest) > 0 && oldest[0].Stalled != "" && oldest[0].StalledProcess == ""
+	if noHost {
+		page.Stalled = counts.byState[Running]
 	}
-	return page, nil
+	onlyStalled, limit := q.stalled, q.limit
+	if onlyStalled && noHost {
+		q.state, q.stalled = Running, false
+	}
+	q.limit++
+	headers, _, err := st.headers(ctx, q)
+	if len(headers) > limit {
+		headers = headers[:limit]
+		page.Next = strconv.FormatInt(headers[limit-1].CreatedAt.UnixMicro(), 10)
+	}
+	w.explainStalls(ctx, headers...)
+	for _, h := range headers {
+		if !onlyStalled || h.Stalled != "" {
+			page.Workflows = append(page.Workflows, h.Status)
+		}
+	}
+	return page, err
 }
 
 func checkPage(limit int, cursor string) (position int64, err error) {

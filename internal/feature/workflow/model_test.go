@@ -1,12 +1,15 @@
 package workflow
 
 import (
+	"bytes"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
@@ -14,16 +17,19 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 )
 
-// The scripts with a budget that interrupts them everywhere.
-var smallAdmit, smallEvents, smallAdvance, smallControl = smallScript("admit"), smallScript("events"), smallScript("advance"), smallScript("control")
-
-func smallScript(name string) *state.Script {
-	before, after, found := strings.Cut(sourceOf("records", "graph", name), "local budget = 1000")
-	if !found {
+// smallScripts have a budget that interrupts them everywhere.
+var smallScripts = loadChangeScripts(func(name string) *state.Script {
+	files := fstest.MapFS{}
+	paths, _ := fs.Glob(sources, "lua/*")
+	for _, path := range paths {
+		text, _ := sources.ReadFile(path)
+		files[path] = &fstest.MapFile{Data: bytes.Replace(text, []byte("local budget = 1000"), []byte("local budget = 4"), 1)}
+	}
+	if !bytes.Contains(files["lua/records.lua"].Data, []byte("local budget = 4")) {
 		panic("the scripts have no budget")
 	}
-	return state.NewScript(before + "local budget = 4" + after)
-}
+	return state.LoadScript(files, name)
+})
 
 // modelStep is a step with the behaviour of its handler.
 type modelStep struct {
@@ -33,14 +39,14 @@ type modelStep struct {
 	fails  bool
 
 	added, succeeded bool
+	owner            string // of its running job
 }
 
 // copyOfJob is a job at the broker or in a handler.
 type copyOfJob struct {
-	ref
-	step     *modelStep
-	revision int
-	replayed bool
+	delivery
+	step    *modelStep
+	outcome eventKind // that its worker has reported, or will report for an early admission
 }
 
 // model plays the brokers, the workers and an operator for one random workflow.
@@ -48,6 +54,7 @@ type model struct {
 	*testing.T
 	*rand.Rand
 	w     *Workflows
+	store store
 	h     *header
 	steps map[string]*modelStep
 
@@ -55,6 +62,7 @@ type model struct {
 	early                 []copyOfJob // admitted early, and the result is not reported
 	more                  bool        // a call has left work
 	disturbed             bool        // by an operator, so the first outcome is not final
+	forced                bool        // a cancellation has not waited for running steps
 }
 
 func (m *model) generate(parent *modelStep, n, depth int) (steps []*modelStep) {
@@ -117,12 +125,9 @@ func (m *model) apply(e effects, err error) effects {
 	for _, released := range e.released["p"] {
 		out, err := released.outgoing()
 		must(m.T, err)
-		r, revision := released.parts()
 		s := m.steps[out.Job.Meta.String(stepMember)]
-		m.queued = append(m.queued, copyOfJob{r, s, number(revision), false})
-		if m.checkStart(s); released.entry == e.early {
-			m.early = append(m.early, m.queued[len(m.queued)-1])
-		}
+		m.queued = append(m.queued, copyOfJob{delivery: delivery{jobRef: released.jobRef}, step: s})
+		m.checkStart(s)
 	}
 	return e
 }
@@ -152,48 +157,79 @@ func (m *model) take(list *[]copyOfJob) copyOfJob {
 	return c
 }
 
+// deliver admits a job. Its second delivery must be refused while the first one runs.
 func (m *model) deliver() {
-	c, replayed := m.take(&m.queued), ""
-	if c.replayed {
-		replayed = "1"
+	c := m.take(&m.queued)
+	c.owner, c.redelivered = state.NewOwner(), true
+	switch m.apply(m.store.admit(m.Context(), "p", []delivery{c.delivery})).refused() {
+	case "":
+		m.run(c)
+	case refusedOwned, refusedResuming:
+		if !slices.ContainsFunc(m.queued, func(other copyOfJob) bool { return other.jobRef == c.jobRef }) {
+			m.queued = append(m.queued, c)
+		}
 	}
-	if m.apply(m.w.change(m.Context(), smallAdmit, c.run, c.index, strconv.Itoa(c.revision), replayed)).refused() != "" {
-		return
-	}
-	if c.step.succeeded {
-		m.Fatalf("%s runs again", c.step.Name)
-	}
-	m.run(c)
 }
 
 func (m *model) run(c copyOfJob) {
+	if c.step.succeeded || c.step.owner != "" {
+		m.Fatalf("%s runs again, or twice at once", c.step.Name)
+	}
+	for _, name := range c.step.Needs {
+		if m.steps[name].owner != "" && !m.forced {
+			m.Fatalf("%s starts while %s runs", c.step.Name, name)
+		}
+	}
+	for _, other := range m.steps {
+		if other.owner != "" && slices.Contains(other.Needs, c.step.Name) && !m.forced {
+			m.Fatalf("%s starts while its dependant %s runs", c.step.Name, other.Name)
+		}
+	}
+	c.step.owner = c.owner
 	m.running = append(m.running, c)
-	must(m.T, m.w.add(m.Context(), m.h, number(c.index), m.shuffled(c.step.adds)))
-	c.step.added = true
+	if m.state(c.step) != StepCancelled { // an early admission can be cancelled
+		must(m.T, m.w.add(m.Context(), m.h, c.index, m.shuffled(c.step.adds)))
+		c.step.added = true
+	}
 }
 
 func (m *model) finish() {
-	c, kind := m.take(&m.running), "S"
-	if c.step.fails {
-		kind, m.dead = "D", append(m.dead, c)
+	c, kind := m.take(&m.running), eventSucceeded
+	if c.step.owner != c.owner { // its outcome is stored again
+		kind = c.outcome
+	} else if c.step.fails {
+		kind, m.dead = eventDead, append(m.dead, c)
 	}
-	process := []string{"p", "another"}[m.IntN(2)]
-	e, err := m.w.change(m.Context(), smallEvents, c.run, c.index, strconv.Itoa(c.revision), kind, "", "", process)
+	if c.step.owner == c.owner {
+		c.step.owner = ""
+	}
+	for i := range m.running {
+		if m.running[i].owner == c.owner {
+			m.running[i].outcome = kind
+		}
+	}
+	process, owner := []string{"p", "another"}[m.IntN(2)], state.NewOwner()
+	e, err := m.store.record(m.Context(), process, []event{{jobRef: c.jobRef, owner: c.owner, kind: kind}}, owner)
 	c.step.succeeded = c.step.succeeded || m.state(c.step) == StepSucceeded
-	if m.apply(e, err); e.early != "" && m.IntN(2) == 0 {
-		next := m.early[len(m.early)-1]
-		m.queued = slices.DeleteFunc(m.queued, func(c copyOfJob) bool { return c == next })
+	m.apply(e, err)
+	if e.early == nil {
+		return
+	}
+	i := slices.IndexFunc(m.queued, func(c copyOfJob) bool { return c.jobRef == *e.early })
+	next := m.queued[i]
+	next.owner, next.outcome = owner, eventUnstarted
+	if m.IntN(2) == 0 {
+		next.outcome = eventStarted
+		m.queued = slices.Delete(m.queued, i, i+1)
 		m.run(next)
 	}
+	m.early = append(m.early, next)
 }
 
 // reportEarly ends an early admission.
 func (m *model) reportEarly() {
-	c, kind := m.take(&m.early), "Q"
-	if slices.Contains(m.running, c) {
-		kind = "R"
-	}
-	m.apply(m.w.change(m.Context(), smallEvents, c.run, c.index, strconv.Itoa(c.revision), kind, "", ""))
+	c := m.take(&m.early)
+	m.apply(m.store.record(m.Context(), "p", []event{{jobRef: c.jobRef, owner: c.owner, kind: c.outcome}}, ""))
 }
 
 func (m *model) state(s *modelStep) StepState {
@@ -202,8 +238,9 @@ func (m *model) state(s *modelStep) StepState {
 	return stored[s.Name].State
 }
 
-func (m *model) control(level int) {
-	m.apply(m.w.change(m.Context(), smallControl, m.h.ID, strconv.Itoa(level)))
+func (m *model) control(a action) {
+	m.forced = m.forced || a == actionForce
+	m.apply(m.store.control(m.Context(), m.h.run, command{action: a}))
 }
 
 // play runs until nothing is left to do, with the given number of an operator's actions on the way.
@@ -218,10 +255,10 @@ func (m *model) play(actions int) Status {
 			m.finish()
 		case n < 15 && m.more:
 			m.more = false
-			m.apply(m.w.change(m.Context(), smallAdvance, m.h.run))
+			m.apply(m.store.advance(m.Context(), []string{m.h.run}))
 		case n == 15 && actions > 0:
 			if m.disturbed, actions = true, actions-1; len(m.dead) == 0 || m.IntN(2) == 0 {
-				m.control(m.IntN(5) / 2)
+				m.control([]action{actionRetry, actionRetry, actionCancel, actionCancel, actionForce}[m.IntN(5)])
 				break
 			}
 			c := m.take(&m.dead)
@@ -247,8 +284,8 @@ func (m *model) play(actions int) Status {
 	return status
 }
 
-func playModel(t *testing.T, w *Workflows, seed uint64) {
-	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), w: w, steps: map[string]*modelStep{}}
+func playModel(t *testing.T, w *Workflows, small store, seed uint64) {
+	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), w: w, store: small, steps: map[string]*modelStep{}}
 	m.h = &header{Status: Status{ID: fmt.Sprint("seed-", seed)}, run: newRun(), timeout: time.Hour}
 	defer func() {
 		if t.Failed() {
@@ -257,13 +294,14 @@ func playModel(t *testing.T, w *Workflows, seed uint64) {
 	}()
 	steps, _, err := w.prepare(m.h, m.shuffled(m.generate(nil, 1+m.IntN(10), 2)))
 	must(t, err)
-	m.apply(w.write(t.Context(), m.h, 0, steps, map[string]int{}, []string{m.h.ID, "{}", micros(time.Hour), micros(time.Hour)}))
+	m.apply(w.submit(t.Context(), m.h, steps, submission{id: m.h.ID, timeout: time.Hour, retention: time.Hour}))
 	m.play(int(seed%2) * 6)
 	for _, s := range m.steps {
 		s.fails = false
 	}
 	m.disturbed = true
-	if m.control(0); m.play(0).State != Succeeded {
+	m.control(actionRetry)
+	if m.play(0).State != Succeeded {
 		t.Fatal("the last retry has not succeeded")
 	}
 }
@@ -272,6 +310,8 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		w, _ := open(t, store)
+		small := newScripts(store)
+		small.lua = smallScripts
 		seeds := uint64(4)
 		if strings.HasSuffix(t.Name(), "redis") {
 			if seeds = 60; testenv.IsFull() {
@@ -279,7 +319,7 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 			}
 		}
 		for seed := range seeds {
-			playModel(t, w, seed)
+			playModel(t, w, small, seed)
 		}
 	})
 }

@@ -2,55 +2,57 @@ package workflow
 
 import (
 	"context"
-	"strconv"
-	"sync/atomic"
+	"sync"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 const (
 	pollInterval = time.Second
 	// idlePollInterval applies while no workflow is stored.
 	idlePollInterval = 10 * time.Second
+	// auditPause is the time between the calls of a long audit. It bounds the audit's share of the store.
+	auditPause = 100 * time.Millisecond
 )
 
-// poll handles timeouts, deletion and expired leases while a host runs.
+// poll does a host's share of what no caller is responsible for: timeouts, deletion, expired leases
+// and the audit.
 func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 	if !hasState {
 		return nil
 	}
-	store, err := w.open()
+	st, err := w.open()
 	if err != nil {
 		return nil //nolint:nilerr // submitting and running steps report it
 	}
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	watched := make(chan []string, 1)
+	reporting.Go(func() { w.reportQueues(ctx, st, watched) })
+
 	// An account that lacks the permissions must not log errors until it uses workflows.
-	quiet, inMemory := store.Quiet(), w.service.StateConfig().State.Transport == ""
+	quiet, inMemory := st.quiet(), w.service.StateConfig().State.Transport == ""
 	for inUse := false; ctx.Err() == nil; {
 		polled := quiet
 		if inUse {
-			polled = store
+			polled = st
 		}
-		replies, err := polled.Run(ctx, pollScript, state.Call{Key: storeKey, Args: w.publishable()})
-		e := w.effectsOf(replies)
+		a, err := polled.poll(ctx)
 		if err == nil {
-			inUse = len(replies) > 0
-			w.metrics.latest.Store(&e.other)
-		}
-		if len(e.more) > 0 {
-			w.driveLater(effects{more: e.more})
-		}
-		if w.publishAll(ctx, e.released, publishWait); len(e.other) > 0 && e.other[0][0] == "busy" {
-			continue
+			inUse = a != nil
 		}
 		var timer <-chan time.Time
 		changed := w.changed
-		if inUse {
+		switch {
+		case a != nil:
+			offer(watched, a.watched)
+			timer, changed = time.After(w.maintain(ctx, st, a)), nil
+		case inUse:
 			timer, changed = time.After(pollInterval), nil
-		} else if !inMemory { // otherwise only this program can store a workflow
-			timer = time.After(idlePollInterval)
+		default:
+			w.metrics.latest.Store(nil)
+			if !inMemory { // otherwise only this program can store a workflow
+				timer = time.After(idlePollInterval)
+			}
 		}
 		select {
 		case <-timer:
@@ -62,42 +64,76 @@ func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 	return nil
 }
 
-// publishable returns each process with the number of steps to take: none if a publish has just failed.
-func (w *Workflows) publishable() (args []string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, process := range w.service.Config().Processes {
-		limit := callSteps
-		if time.Since(w.failedAt[process.Name]) < publishRetry {
-			limit = 0
-		}
-		args = append(args, process.Name, strconv.Itoa(limit))
+// offer replaces the value in a channel of capacity 1 that has one sender.
+func offer[T any](c chan T, value T) {
+	select {
+	case <-c:
+	default:
 	}
-	return args
+	c <- value
 }
 
-// metrics reports the figures of the latest poll. They cover the whole store.
-type metrics struct{ latest atomic.Pointer[[][]string] }
-
-var (
-	storedDesc      = prometheus.NewDesc("consumer_workflows", "Workflows in the state store.", []string{"state"}, nil)
-	finishedDesc    = prometheus.NewDesc("consumer_workflows_finished_total", "Workflows that have ended, on all hosts.", []string{"state"}, nil)
-	unpublishedDesc = prometheus.NewDesc("consumer_workflow_steps_unpublished", "Workflow steps that are ready and that their broker has not confirmed.", []string{"process"}, nil)
-)
-
-func (m *metrics) collect(out chan<- prometheus.Metric) {
-	latest := m.latest.Load()
-	if latest == nil {
-		return
+// maintain works through an agenda, and returns the time until the next poll. The store logs its
+// errors, and that poll repeats the work.
+func (w *Workflows) maintain(ctx context.Context, st store, a *agenda) (pause time.Duration) {
+	pause = pollInterval
+	if a.byState[Succeeded]+a.byState[Failed]+a.byState[Cancelled] > 0 && w.evict(ctx, st) == evictBatch {
+		pause = 0
 	}
-	for _, r := range *latest {
-		switch r[0] {
-		case "unpublished":
-			out <- prometheus.MustNewConstMetric(unpublishedDesc, prometheus.GaugeValue, float64(number(r[2])), r[1])
-		case "state":
-			if out <- prometheus.MustNewConstMetric(storedDesc, prometheus.GaugeValue, float64(number(r[2])), r[1]); State(r[1]) != Running {
-				out <- prometheus.MustNewConstMetric(finishedDesc, prometheus.CounterValue, float64(number(r[3])), r[1])
-			}
+	if len(a.due) > 0 {
+		e, err := st.maintain(ctx, a.due)
+		w.driveLater(e)
+		if err == nil {
+			pause = 0
 		}
 	}
+	if a.hasTurn {
+		e, _ := st.audit(ctx, a.audit, len(a.audit) < auditRuns)
+		w.driveLater(e)
+		if e.auditing {
+			pause = min(pause, auditPause)
+		}
+	}
+	outboxes, err := st.unpublished(ctx, w.publishLimits())
+	if err == nil {
+		w.metrics.latest.Store(&figures{agenda: a, outboxes: outboxes})
+	}
+	if w.publishExpired(ctx, st, outboxes) {
+		pause = 0
+	}
+	return pause
+}
+
+// publishLimits returns the number of steps to take for each process: none if a publish has just failed.
+func (w *Workflows) publishLimits() map[string]int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	limits := map[string]int{}
+	for _, process := range w.service.Config().Processes {
+		limits[process.Name] = callSteps
+		if time.Since(w.failedAt[process.Name]) < publishRetry {
+			limits[process.Name] = 0
+		}
+	}
+	return limits
+}
+
+// publishExpired takes over the steps that their publishers have not confirmed, and reports whether
+// there were any.
+func (w *Workflows) publishExpired(ctx context.Context, st store, outboxes map[string]outbox) (took bool) {
+	all := map[string][]released{}
+	for process, o := range outboxes {
+		if len(o.expired) == 0 {
+			continue
+		}
+		e, err := st.take(ctx, process, o.expired)
+		took = took || err == nil
+		for to, steps := range e.released {
+			all[to] = append(all[to], steps...)
+		}
+		e.released = nil
+		w.driveLater(e)
+	}
+	w.publishAll(ctx, all, publishWait)
+	return took
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"iter"
+	"strconv"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -29,13 +30,16 @@ const (
 // Run is one delivery of a step's job, and what its handler can do with the workflow.
 type Run struct {
 	workflows *Workflows
-	ref
-	job      *core.Job
-	revision string
+	jobRef
+	job    *core.Job
+	ticket *core.Ticket
 
 	// Owned by the stage.
-	admitted bool   // it is registered
-	refusal  string // why the store refused it
+	owner   string      // its name in the lease of the step; changes only while it is not registered
+	mayOwn  bool        // the store may have given it that lease
+	refusal refusalKind // why the store has rejected it
+
+	leasedAt time.Time // see runs
 
 	mu      sync.Mutex
 	ctx     context.Context // the handler's, as outer middleware made it; nil until it starts
@@ -131,7 +135,7 @@ func (r *Run) Add(ctx context.Context, steps []Step) error {
 	}
 	h, err := r.header(ctx)
 	if err == nil {
-		err = r.workflows.add(ctx, h, number(r.index), steps)
+		err = r.workflows.add(ctx, h, r.index, steps)
 	}
 	return AsResult(err)
 }
@@ -143,24 +147,22 @@ func (r *Run) Result(ctx context.Context, name string) (json.RawMessage, error) 
 	if err != nil {
 		return nil, AsResult(err)
 	}
-	rows, err := r.workflows.rows(ctx, r.run, []int{index}, "sr")
+	step, err := r.workflows.step(ctx, ref{r.run, index}, stepParts{result: true})
 	switch {
 	case err != nil:
 		return nil, AsResult(err)
-	case stateOf(rows[0][0]) != StepSucceeded:
-		return nil, host.Errorf(tracking.ErrWrongState, "step %s has no result, because its state is %s", quote(name), stateOf(rows[0][0]))
-	case rows[0][1] == "":
-		return nil, nil
+	case step.State != StepSucceeded:
+		return nil, host.Errorf(tracking.ErrWrongState, "step %s has no result, because its state is %s", quote(name), step.State)
 	}
-	return json.RawMessage(rows[0][1]), nil
+	return step.Result, nil
 }
 
 // Needs yields the steps that this one needs and those that they have added, without their own needs.
 func (r *Run) Needs(ctx context.Context) iter.Seq2[StepStatus, error] {
 	return func(yield func(StepStatus, error) bool) {
-		indexes, err := r.workflows.neededBy(ctx, r.run, number(r.index))
+		indexes, err := r.workflows.neededBy(ctx, r.run, r.index)
 		if err == nil {
-			err = r.workflows.scan(ctx, r.run, indexes, true, func(s storedStep) bool { return yield(s.StepStatus, nil) })
+			err = r.workflows.scan(ctx, r.run, indexes, stepParts{attempt: true, result: true}, func(s storedStep) bool { return yield(s.StepStatus, nil) })
 		}
 		if err != nil {
 			yield(StepStatus{}, AsResult(err))
@@ -204,7 +206,7 @@ func (r *Run) Describe(ctx context.Context, job *core.Job) (*core.Job, error) {
 		}
 		if count++; count > maxInlineNeeds || len(object)+len(step.Result) > maxInlineBytes {
 			last, _ := refOf(previous)
-			_ = described.Meta.Set(needsNextMember, last.index) // a string always encodes
+			_ = described.Meta.Set(needsNextMember, strconv.Itoa(last.index)) // a string always encodes
 			break
 		}
 		member, err := json.Marshal(map[string]outcome{step.Name: {step.State, step.Result, step.Error}})

@@ -2,47 +2,46 @@ package workflow
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
-// interruptInterval is how often running handlers are checked for the cancellation of their workflow.
-const interruptInterval = 500 * time.Millisecond
+const (
+	// watchInterval is how often admitted steps are checked for the cancellation of their workflow.
+	watchInterval = 500 * time.Millisecond
+	// renewAfter leaves two thirds of a lease for an outage.
+	renewAfter = state.LeaseTime / 3
+)
 
 // runs are the admitted steps of this OS process.
 type runs struct {
-	mu       sync.Mutex
+	mu       sync.Mutex // also guards Run.leasedAt
 	byJob    map[*core.Job]*Run
-	watching bool // a call of interrupt is due
+	watching bool // a call of watch is due
 }
 
-func (w *Workflows) register(admitted []*Run) {
+func (w *Workflows) register(admitted []*Run, leasedAt time.Time) {
 	w.runs.mu.Lock()
 	defer w.runs.mu.Unlock()
 	if w.runs.byJob == nil {
 		w.runs.byJob = map[*core.Job]*Run{}
 	}
 	for _, r := range admitted {
-		r.admitted, w.runs.byJob[r.job] = true, r
+		r.leasedAt, w.runs.byJob[r.job] = leasedAt, r
 	}
-	w.watchLocked()
+	w.watchSoonLocked()
 }
 
-// unregister returns the runs that were registered.
-func (w *Workflows) unregister(tickets []*core.Ticket) (removed []*Run) {
+func (w *Workflows) unregister(tickets []*core.Ticket) {
 	w.runs.mu.Lock()
 	defer w.runs.mu.Unlock()
 	for _, ticket := range tickets {
-		if r := w.runs.byJob[ticket.Job()]; r != nil {
-			r.admitted, removed = false, append(removed, r)
-			delete(w.runs.byJob, r.job)
-		}
+		delete(w.runs.byJob, ticket.Job())
 	}
-	return removed
 }
 
 // registered returns the run that ctx's handler is for, or nil.
@@ -56,38 +55,73 @@ func (w *Workflows) registered(ctx context.Context, job *core.Job) *Run {
 	return w.runs.byJob[delivered]
 }
 
-func (w *Workflows) watchLocked() {
+func (w *Workflows) watchSoonLocked() {
 	if !w.runs.watching && len(w.runs.byJob) > 0 {
 		w.runs.watching = true
-		time.AfterFunc(interruptInterval, func() { w.spawn(w.interrupt) })
+		time.AfterFunc(watchInterval, func() { w.spawn(w.watch) })
 	}
 }
 
-// interrupt cancels the handlers of the steps that are cancelled.
-func (w *Workflows) interrupt() {
-	w.runs.mu.Lock()
-	all := slices.Collect(maps.Values(w.runs.byJob))
-	w.runs.mu.Unlock()
-	for part := range slices.Chunk(all, callSteps) {
-		var args []string
-		for _, r := range part {
-			args = append(args, r.run, r.index)
-		}
-		e, err := w.change(w.ctx, interruptsScript, args...)
-		if err != nil {
-			break
-		}
-		for _, stopped := range e.refusals {
-			part[number(stopped.position)].cancel()
-		}
-	}
+// watch renews the leases of the admitted steps, and cancels those whose workflows are cancelled.
+func (w *Workflows) watch() {
+	began := time.Now()
+	all, deliveries := w.admitted()
+	var cancelled []*Run
+	err := w.renew(w.ctx, deliveries, func(position int) { cancelled = append(cancelled, all[position]) })
+
 	w.runs.mu.Lock()
 	defer w.runs.mu.Unlock()
+	for _, r := range cancelled {
+		if w.runs.byJob[r.job] == r { // otherwise its ticket may be complete
+			r.cancel()
+		}
+	}
+	for i, r := range all {
+		if err == nil && deliveries[i].owner != "" {
+			r.leasedAt = began
+		}
+	}
 	w.runs.watching = false
-	w.watchLocked()
+	w.watchSoonLocked()
 }
 
+// admitted returns the registered runs. The delivery of one has an owner if its lease is due for renewal.
+func (w *Workflows) admitted() (all []*Run, deliveries []delivery) {
+	w.runs.mu.Lock()
+	defer w.runs.mu.Unlock()
+	for _, r := range w.runs.byJob {
+		d := delivery{jobRef: r.jobRef}
+		if time.Since(r.leasedAt) >= renewAfter {
+			d.owner = r.owner
+		}
+		all, deliveries = append(all, r), append(deliveries, d)
+	}
+	return all, deliveries
+}
+
+// renew calls cancelled with the position of each delivery that is cancelled.
+func (w *Workflows) renew(ctx context.Context, deliveries []delivery, cancelled func(position int)) error {
+	st, err := w.open()
+	if err != nil {
+		return err
+	}
+	first := 0
+	for part := range slices.Chunk(deliveries, callSteps) {
+		positions, err := st.renew(ctx, part)
+		if err != nil {
+			return err
+		}
+		for _, position := range positions {
+			cancelled(first + position)
+		}
+		first += len(part)
+	}
+	return nil
+}
+
+// cancel keeps a step from starting, or interrupts its handler.
 func (r *Run) cancel() {
+	r.ticket.Cancel()
 	r.mu.Lock()
 	ctx := r.ctx
 	r.mu.Unlock()

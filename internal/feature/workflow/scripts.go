@@ -3,121 +3,304 @@ package workflow
 import (
 	"context"
 	"embed"
+	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
+	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
 // storeKey starts all keys. One hash tag lets a script change a workflow and its indexes together.
 const storeKey = "{workflows}"
 
-// One call has at most this many steps and about this many bytes, so that it stays short.
-const (
-	callSteps = 250
-	callBytes = 1 << 20
-)
+// maxKnownKeys bounds the keys of processes that every call declares.
+const maxKnownKeys = 16
 
 //go:embed lua/*.lua
 var sources embed.FS
 
+// changeScripts are the scripts that work within a budget. Tests give them a smaller one.
+type changeScripts struct{ add, admit, events, renew, advance, control, take, maintain, audit *state.Script }
+
+func loadChangeScripts(load func(name string) *state.Script) *changeScripts {
+	return &changeScripts{
+		add: load("add"), admit: load("admit"), events: load("events"), renew: load("renew"), advance: load("advance"),
+		control: load("control"), take: load("take"), maintain: load("maintain"), audit: load("audit"),
+	}
+}
+
+func loadScript(name string) *state.Script { return state.LoadScript(sources, name) }
+
 var (
-	addScript        = script("records", "graph", "add")
-	admitScript      = script("records", "graph", "admit")
-	eventsScript     = script("records", "graph", "events")
-	advanceScript    = script("records", "graph", "advance")
-	controlScript    = script("records", "graph", "control")
-	interruptsScript = script("records", "graph", "interrupts")
-	pollScript       = script("records", "graph", "poll")
-	confirmScript    = script("confirm")
-	describeScript   = script("describe")
-	readScript       = script("read")
+	defaultScripts = loadChangeScripts(loadScript)
+	confirmScript  = loadScript("confirm")
+	pollScript     = loadScript("poll")
+	outboxesScript = loadScript("outboxes")
+	reportScript   = loadScript("report")
 )
 
-func script(names ...string) *state.Script { return state.NewScript(sourceOf(names...)) }
+// scripts is the store on Redis or in memory.
+type scripts struct {
+	*state.Store
+	lua *changeScripts
+	// known has the keys of processes that recent calls have needed. A caller cannot tell which
+	// steps a call will release, and declaring those keys saves the script from asking for them.
+	known atomic.Pointer[[]string]
+}
 
-// sourceOf joins files, leaving out comments, which an embedded Redis would parse at every call.
-func sourceOf(names ...string) string {
-	var source strings.Builder
-	for _, name := range names {
-		text, err := sources.ReadFile("lua/" + name + ".lua")
-		if err != nil {
-			panic(err)
-		}
-		for line := range strings.Lines(string(text)) {
-			if !strings.HasPrefix(line, "--") {
-				source.WriteString(line)
-			}
+func newScripts(shared *state.Store) *scripts {
+	s := &scripts{Store: shared, lua: defaultScripts}
+	s.known.Store(new([]string))
+	return s
+}
+
+func (s *scripts) quiet() store { return newScripts(s.Quiet()) }
+
+func runKey(run string) string { return ":run:" + run }
+
+func outboxKey(process string) string { return ":outbox:" + process }
+
+// runKeys returns the distinct keys of the runs of items.
+func runKeys[T any](items []T, run func(T) string) (keys []string) {
+	last := ""
+	for _, item := range items {
+		if next := run(item); next != last {
+			keys, last = append(keys, runKey(next)), next
 		}
 	}
-	return source.String()
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
-func (w *Workflows) call(ctx context.Context, script *state.Script, args ...string) ([]string, error) {
-	store, err := w.open()
-	if err != nil {
-		return nil, err
+func keysOfRuns(runs []string) []string { return runKeys(runs, func(run string) string { return run }) }
+
+func (s *scripts) change(ctx context.Context, script *state.Script, keys []string, args ...string) (effects, error) {
+	began, known := time.Now(), *s.known.Load()
+	replies, added, err := s.RunDeclaring(ctx, script, state.Call{Key: storeKey, Keys: append(keys, known...), Args: args})
+	added = slices.DeleteFunc(added, func(key string) bool { return strings.HasPrefix(key, runKey("")) })
+	if len(added) > 0 {
+		known = append(added, known...)
+		known = known[:min(len(known), maxKnownKeys)]
+		s.known.Store(&known)
 	}
-	return store.Run(ctx, script, state.Call{Key: storeKey, Args: args})
+	e := parseEffects(replies)
+	e.began = began
+	return e, err
 }
 
-// effects are the reply of a script that changes workflows.
-type effects struct {
-	released map[string][]leased // by process; the caller must publish them
-	more     []string            // runs whose remaining work the caller must do
-	early    string              // the outbox entry of a released step that is admitted early
-	refusals []refusal
-	other    [][]string // four strings each, starting with their kind
-}
-
-// leased is a step to publish.
-type leased struct{ entry, job string }
-
-type refusal struct{ why, position, detail string }
-
-func (w *Workflows) change(ctx context.Context, script *state.Script, args ...string) (effects, error) {
-	replies, err := w.call(ctx, script, args...)
-	return w.effectsOf(replies), err
-}
-
-func (w *Workflows) effectsOf(replies []string) (e effects) {
+// parseEffects reads groups of four strings, each starting with its kind.
+func parseEffects(replies []string) (e effects) {
+	var last *released // some kinds describe the step before them
 	for r := range slices.Chunk(replies, 4) {
-		switch r[0] {
+		switch kind := r[0]; kind {
 		case "step":
 			if e.released == nil {
-				e.released = map[string][]leased{}
+				e.released = map[string][]released{}
 			}
-			e.released[r[2]] = append(e.released[r[2]], leased{r[1], r[3]})
+			steps := append(e.released[r[2]], released{jobRef: parseEntry(r[1]), job: r[3]})
+			e.released[r[2]], last = steps, &steps[len(steps)-1]
+		case "conditional":
+			last.conditional = true
+		case "resent":
+			last.resent = &queuedJob{attempt: number(r[1]), delay: time.Duration(number(r[2])) * time.Microsecond}
+			last.lost = r[3] != ""
 		case "early":
-			e.early = r[1]
+			e.early = new(last.jobRef)
+		case "withdrawn":
+			e.withdrawn = append(e.withdrawn, parseEntry(r[1]))
 		case "more":
 			e.more = append(e.more, r[1])
 		case "refused":
-			e.refusals = append(e.refusals, refusal{r[1], r[2], r[3]})
-		case "ended":
-			if w.service.Role() != host.RoleClient { // a client has caused it, and shows the state itself
-				w.service.Logger().Info("workflow.finished", "workflowId", r[1], "state", r[2])
-			}
+			e.refusals = append(e.refusals, refusal{why: refusalKind(r[1]), position: number(r[2]), ended: parseAttempt(r[3])})
+		case "base":
+			e.base = number(r[1])
+		case "reassigned":
+			e.reassigned++
+		case "deleting":
+			e.deleting = append(e.deleting, r[1])
+		case "auditing":
+			e.auditing = true
 		default:
-			e.other = append(e.other, r)
+			e.notices = append(e.notices, notice{kind: noticeKind(kind), workflowID: r[1], detail: r[2]})
 		}
 	}
 	return e
 }
 
-// refused returns the reason if the script refused its only request, or "".
-func (e effects) refused() string {
-	if len(e.refusals) == 0 {
-		return ""
+func flag(set bool, text string) string {
+	if set {
+		return text
 	}
-	return e.refusals[0].why
+	return ""
 }
 
-// nextCall returns how many of the items fit in one call.
-func nextCall[T any](items []T, size func(T) int) (n int) {
-	for bytes := 0; n < min(len(items), callSteps) && bytes < callBytes; n++ {
-		bytes += size(items[n])
+func (s *scripts) add(ctx context.Context, a addition) (effects, error) {
+	keys := []string{runKey(a.run)}
+	args := append(make([]string, 0, 9+5*len(a.steps)), a.run, strconv.Itoa(a.parent), strconv.Itoa(a.maxSteps))
+	if sub := a.submission; sub == nil {
+		args = append(args, make([]string, 6)...)
+	} else {
+		encoded, _ := json.Marshal(sub.info) // strings always encode
+		args = append(args, sub.id, string(encoded), micros(sub.timeout), micros(sub.retention), strconv.Itoa(sub.stored), flag(sub.isLast, "1"))
+		for _, process := range sub.processes {
+			keys = append(keys, outboxKey(process))
+		}
 	}
-	return n
+	for _, step := range a.steps {
+		args = append(args, step.name, formatPlan(step.plan), step.job, string(formatRanges(step.storedNeeds)), string(formatRanges(step.newNeeds)))
+	}
+	return s.change(ctx, s.lua.add, keys, args...)
+}
+
+func (j jobRef) appendTo(args []string) []string {
+	return append(args, j.run, strconv.Itoa(j.index), strconv.FormatInt(j.revision, 10))
+}
+
+func (s *scripts) admit(ctx context.Context, process string, deliveries []delivery) (effects, error) {
+	args := append(make([]string, 0, 1+5*len(deliveries)), process)
+	for _, d := range deliveries {
+		kind := flag(d.redelivered, "redelivered")
+		if d.replayed {
+			kind = "replayed"
+		}
+		args = append(d.appendTo(args), d.owner, kind)
+	}
+	return s.change(ctx, s.lua.admit, runKeys(deliveries, func(d delivery) string { return d.run }), args...)
+}
+
+func (s *scripts) record(ctx context.Context, process string, events []event, earlyOwner string) (effects, error) {
+	args := append(make([]string, 0, 2+8*len(events)), process, earlyOwner)
+	for _, e := range events {
+		var queued, ended string
+		if q := e.queued; q != nil {
+			queued = micros(max(q.delay, 0)) + " " + strconv.Itoa(max(q.attempt, 0)) + " " + flag(q.abandoned, "keep")
+		}
+		if e.ended != nil {
+			ended = formatAttempt(*e.ended)
+		}
+		args = append(e.appendTo(args), e.owner, string(e.kind), queued, ended, e.value)
+	}
+	return s.change(ctx, s.lua.events, runKeys(events, func(e event) string { return e.run }), args...)
+}
+
+func (s *scripts) renew(ctx context.Context, deliveries []delivery) (cancelled []int, err error) {
+	args := make([]string, 0, 4*len(deliveries))
+	for _, d := range deliveries {
+		args = append(d.appendTo(args), d.owner)
+	}
+	e, err := s.change(ctx, s.lua.renew, runKeys(deliveries, func(d delivery) string { return d.run }), args...)
+	for _, refused := range e.refusals {
+		cancelled = append(cancelled, refused.position)
+	}
+	return cancelled, err
+}
+
+func (s *scripts) advance(ctx context.Context, runs []string) (effects, error) {
+	return s.change(ctx, s.lua.advance, keysOfRuns(runs), runs...)
+}
+
+func (s *scripts) control(ctx context.Context, run string, c command) (effects, error) {
+	return s.change(ctx, s.lua.control, []string{runKey(run)}, run, state.NewOwner(), string(c.action), c.from, c.to)
+}
+
+func (s *scripts) confirm(ctx context.Context, process string, jobs []jobRef, retryAfter time.Duration) error {
+	for part := range slices.Chunk(jobs, 4*callSteps) {
+		args := appendEntries([]string{process, micros(retryAfter)}, part)
+		if _, err := s.Run(ctx, confirmScript, state.Call{Key: storeKey, Keys: []string{outboxKey(process)}, Args: args}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *scripts) poll(ctx context.Context) (*agenda, error) {
+	replies, err := s.Run(ctx, pollScript, state.Call{Key: storeKey, Args: []string{strconv.Itoa(auditRuns)}})
+	if len(replies) == 0 {
+		return nil, err
+	}
+	a := &agenda{totals: totals{byState: map[State]int{}}, ended: map[State]int{}}
+	for r := range slices.Chunk(replies, 4) {
+		switch kind, name := r[0], r[1]; {
+		case kind == "state" && name == "stalled":
+			a.stalled = number(r[2])
+		case kind == "state":
+			a.byState[State(name)], a.ended[State(name)] = number(r[2]), number(r[3])
+		case kind == "due":
+			a.due = append(a.due, name)
+		case kind == "watched":
+			a.watched = append(a.watched, name)
+		case kind == "turn":
+			a.hasTurn = true
+		case kind == "audit":
+			a.audit = append(a.audit, name)
+		}
+	}
+	return a, nil
+}
+
+func (s *scripts) unpublished(ctx context.Context, limits map[string]int) (map[string]outbox, error) {
+	var calls []state.Call
+	for process, limit := range limits {
+		if len(calls) == 0 || len(calls[len(calls)-1].Keys) == callSteps {
+			calls = append(calls, state.Call{Key: storeKey})
+		}
+		call := &calls[len(calls)-1]
+		call.Keys = append(call.Keys, outboxKey(process))
+		call.Args = append(call.Args, process, strconv.Itoa(limit))
+	}
+	outboxes := map[string]outbox{}
+	for _, call := range calls {
+		replies, err := s.Run(ctx, outboxesScript, call)
+		if err != nil {
+			return nil, err
+		}
+		for r := range slices.Chunk(replies, 3) {
+			o := outboxes[r[1]]
+			if r[0] == "size" {
+				o.size = number(r[2])
+			} else {
+				o.expired = append(o.expired, parseEntry(r[2]))
+			}
+			outboxes[r[1]] = o
+		}
+	}
+	return outboxes, nil
+}
+
+func (s *scripts) take(ctx context.Context, process string, jobs []jobRef) (effects, error) {
+	keys := append(runKeys(jobs, func(j jobRef) string { return j.run }), outboxKey(process))
+	return s.change(ctx, s.lua.take, keys, appendEntries([]string{process}, jobs)...)
+}
+
+func (s *scripts) maintain(ctx context.Context, runs []string) (effects, error) {
+	return s.change(ctx, s.lua.maintain, keysOfRuns(runs), append([]string{""}, runs...)...)
+}
+
+func (s *scripts) remove(ctx context.Context, runs []string) (effects, error) {
+	return s.change(ctx, s.lua.maintain, keysOfRuns(runs), append([]string{"remove"}, runs...)...)
+}
+
+func (s *scripts) audit(ctx context.Context, runs []string, endsRound bool) (effects, error) {
+	return s.change(ctx, s.lua.audit, keysOfRuns(runs), append([]string{flag(endsRound, "1")}, runs...)...)
+}
+
+func (s *scripts) report(ctx context.Context, reports []queueReport) error {
+	age := func(t time.Time) string { return flag(!t.IsZero(), micros(time.Since(t))) }
+	for part := range slices.Chunk(reports, callSteps) {
+		var args []string
+		for _, r := range part {
+			args = append(args, r.process, flag(r.hasWorker, "1"), age(r.idleAt), age(r.emptyAt))
+		}
+		if _, err := s.Run(ctx, reportScript, state.Call{Key: storeKey, Args: args}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *scripts) headroom(ctx context.Context) (bytes int64, full bool, err error) {
+	return s.Headroom(ctx, storeKey)
 }

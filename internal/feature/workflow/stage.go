@@ -13,181 +13,237 @@ import (
 	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
-// outageDelay is how often a step checks whether the store is back.
-const outageDelay = time.Second
+const (
+	// outageDelay is how often a step checks whether the store is back.
+	outageDelay = time.Second
+	// ownerDelay is how often a job checks whether another job of its step, or a cleanup step, has ended.
+	ownerDelay = 250 * time.Millisecond
+)
 
 var errStoreDown = host.Errorf(core.ErrUnavailable, "the state store is unavailable")
 
-// runOf returns the run of a ticket, which is its value.
-func (w *Workflows) runOf(ticket *core.Ticket) *Run {
+// stage takes part in the admission and completion of one process's steps. A ticket's value is its *Run.
+type stage struct {
+	*Workflows
+	process string
+}
+
+func (s stage) hooks() *core.Stage {
+	return &core.Stage{
+		Applies: isStep, Admit: s.admit, Release: s.release, Commit: s.commit, Complete: s.complete,
+		Recheck: s.recheck, Cancelled: s.cancelled,
+	}
+}
+
+func (s stage) runOf(ticket *core.Ticket) *Run {
 	if ticket.Value == nil {
 		job := ticket.Job()
-		r, _ := refOf(job.ID)
-		ticket.Value = &Run{workflows: w, ref: r, job: job, revision: revisionOf(job)}
+		ticket.Value = &Run{workflows: s.Workflows, jobRef: jobRefOf(job), job: job, ticket: ticket, owner: state.NewOwner()}
 	}
 	return ticket.Value.(*Run)
 }
 
-// admit marks steps as running, and rejects the jobs that must not run. It returns no error, which
-// would also stop the jobs that are no steps.
-func (w *Workflows) admit(ctx context.Context, tickets []*core.Ticket) error {
-	store, openErr := w.open()
-	notify.Wake(w.changed)
-	var others []*core.Ticket
+// admit leases steps, and rejects the jobs that must not run. It returns no error, which would also
+// stop the jobs that are no steps.
+func (s stage) admit(ctx context.Context, tickets []*core.Ticket) error {
+	st, openErr := s.open()
+	notify.Wake(s.changed)
+	var others []*Run
 	for _, ticket := range tickets {
-		if r := w.runOf(ticket); w.early.use(r) {
-			w.register([]*Run{r})
+		r := s.runOf(ticket)
+		if owner, ok := s.early.use(s.process, r.jobRef); ok {
+			r.owner, r.mayOwn = owner, true
+			s.register([]*Run{r}, time.Now())
 		} else {
-			others = append(others, ticket)
+			others = append(others, r)
 		}
 	}
 	for part := range slices.Chunk(others, callSteps) {
-		if openErr == nil && store.Up(ctx) && w.admitPart(ctx, part) == nil {
+		if openErr == nil && st.Up(ctx) && s.admitPart(ctx, st, part) == nil {
 			continue
 		}
-		for _, ticket := range part {
+		for _, r := range part {
 			if errors.Is(openErr, errors.ErrUnsupported) {
-				w.runOf(ticket).refusal = "missing"
-				ticket.Reject(core.Fail(openErr))
+				r.refusal = refusedMissing
+				r.ticket.Reject(core.Fail(openErr))
 			} else {
-				ticket.Wait(core.Wait{Reason: "store unavailable", Key: "store", Retry: outageDelay})
+				r.ticket.Wait(core.Wait{Reason: "store unavailable", Key: "store", Retry: outageDelay, Stay: true})
 			}
 		}
 	}
 	return nil
 }
 
-func (w *Workflows) admitPart(ctx context.Context, tickets []*core.Ticket) error {
-	args, runs := make([]string, 0, 4*len(tickets)), make([]*Run, len(tickets))
-	for i, ticket := range tickets {
-		r, isReplay := w.runOf(ticket), ""
-		if r.job.Meta.Replayed() > 0 {
-			isReplay = "1"
-		}
-		r.refusal, runs[i], args = "", r, append(args, r.run, r.index, r.revision, isReplay)
+func (s stage) admitPart(ctx context.Context, st store, runs []*Run) error {
+	deliveries := make([]delivery, len(runs))
+	for i, r := range runs {
+		r.refusal, r.mayOwn = "", true
+		redelivered := r.ticket.Delivery().Found.N > 0
+		deliveries[i] = delivery{jobRef: r.jobRef, owner: r.owner, replayed: r.job.Meta.Replayed() > 0, redelivered: redelivered}
 	}
-	e, err := w.change(ctx, admitScript, args...)
+	e, err := st.admit(ctx, s.process, deliveries)
 	if err != nil {
 		return err
 	}
 	for _, refused := range e.refusals {
-		i := number(refused.position)
-		runs[i].refusal = refused.why
-		tickets[i].Reject(refused.result(runs[i].job))
+		runs[refused.position].refuse(refused)
 	}
-	w.register(slices.DeleteFunc(runs, func(r *Run) bool { return r.refusal != "" }))
-	w.driveLater(e)
+	s.register(slices.DeleteFunc(slices.Clone(runs), func(r *Run) bool { return !r.mayOwn }), e.began)
+	s.driveLater(e)
 	return nil
 }
 
-// result is the outcome of a job that the store has refused.
-func (r refusal) result(job *core.Job) error {
-	id := quote(job.Meta.String(idMember))
-	switch r.why {
-	case "missing":
-		return core.Fail(fmt.Errorf("workflow %s is not in the state store: its retention has passed, or the store has lost it or is another one", id))
-	case "succeeded":
-		return core.Discard(errors.New(duplicate.Of(job.ID)))
-	case "dead": // its worker may have crashed before it stored the dead letter
-		return core.Fail(errors.New(parseAttempt(r.detail).err))
-	case "stopped":
-		return core.Discard(fmt.Errorf("workflow %s is cancelled or has timed out", id))
-	case "ended":
-		return core.Discard(fmt.Errorf("this step of workflow %s has already failed or was cancelled", id))
+// refuse makes a job wait, or gives it its outcome.
+func (r *Run) refuse(refused refusal) {
+	id := quote(r.job.Meta.String(idMember))
+	r.mayOwn = false
+	switch refused.why {
+	case refusedOwned:
+		r.ticket.Wait(core.Wait{Reason: "step runs elsewhere", Key: r.job.ID, Retry: ownerDelay})
+		return
+	case refusedResuming:
+		r.ticket.Wait(core.Wait{Reason: "workflow cleanup runs", Key: r.run, Retry: ownerDelay})
+		return
+	case refusedStopped:
+		r.ticket.Reject(core.ErrCancelled)
+	case refusedMissing:
+		r.ticket.Reject(core.Fail(fmt.Errorf("workflow %s is not in the state store: it was removed, its retention has passed, or the store has lost it or is another one", id)))
+	case refusedSucceeded:
+		r.ticket.Reject(core.Discard(&duplicate.Error{JobID: r.job.ID}))
+	case refusedDead: // its worker may have crashed before it stored the dead letter
+		r.ticket.Reject(core.Fail(errors.New(refused.ended.err)))
+	case refusedEnded:
+		r.ticket.Reject(core.Discard(fmt.Errorf("this step of workflow %s has already failed or was cancelled", id)))
+	default:
+		r.ticket.Reject(core.Discard(fmt.Errorf("superseded by a later job for this step of workflow %s", id)))
 	}
-	return core.Discard(fmt.Errorf("superseded by a later job for this step of workflow %s", id))
+	r.refusal = refused.why
 }
 
-// release marks admitted steps as queued again.
-func (w *Workflows) release(ctx context.Context, tickets []*core.Ticket) {
+// release ends the leases of steps that have to wait after all.
+func (s stage) release(ctx context.Context, tickets []*core.Ticket) {
+	s.unregister(tickets)
 	var events []event
-	for _, r := range w.unregister(tickets) {
-		events = append(events, event{ref: r.ref, revision: r.revision, kind: "B"})
+	for _, ticket := range tickets {
+		if r := s.runOf(ticket); r.mayOwn {
+			r.mayOwn = false
+			events = append(events, event{jobRef: r.jobRef, owner: r.owner, kind: eventReturned, queued: &queuedJob{attempt: r.job.Attempt}})
+		}
 	}
-	w.recordIfUp(ctx, events)
+	s.recordIfUp(ctx, s.process, events)
+}
+
+// recheck cancels the steps of a bulk batch whose workflows were cancelled while it filled.
+func (s stage) recheck(ctx context.Context, tickets []*core.Ticket) error {
+	cancelled, err := s.areCancelled(ctx, tickets)
+	for i, ticket := range tickets {
+		if cancelled[i] {
+			ticket.Cancel()
+		}
+	}
+	return err
+}
+
+func (s stage) cancelled(ctx context.Context, tickets []*core.Ticket) []bool {
+	cancelled, _ := s.areCancelled(ctx, tickets) // the engine asks again
+	return cancelled
+}
+
+func (s stage) areCancelled(ctx context.Context, tickets []*core.Ticket) ([]bool, error) {
+	cancelled, deliveries := make([]bool, len(tickets)), make([]delivery, len(tickets))
+	for i, ticket := range tickets {
+		deliveries[i].jobRef = jobRefOf(ticket.Job())
+	}
+	err := s.renew(ctx, deliveries, func(position int) { cancelled[position] = true })
+	return cancelled, err
 }
 
 // commit stores the final outcomes.
-func (w *Workflows) commit(ctx context.Context, process string, tickets []*core.Ticket) error {
+func (s stage) commit(ctx context.Context, tickets []*core.Ticket) error {
 	events := make([]event, 0, len(tickets))
 	for _, ticket := range tickets {
-		r, end := w.runOf(ticket), ticket.Completion()
+		r, end := s.runOf(ticket), ticket.Completion()
 		if kind := finalEvent(end); kind != "" && r.refusal == "" {
 			events = append(events, r.event(kind, end))
 		}
 	}
-	store, err := w.open()
+	st, err := s.open()
 	switch {
 	case len(events) == 0 || errors.Is(err, errors.ErrUnsupported):
 		return nil
 	case err != nil:
 		return err
-	case !store.Up(ctx):
+	case !st.Up(ctx):
 		return errStoreDown
 	case len(events) == 1: // a busy worker admits its steps in batches anyway
-		return w.recordAndAdmit(ctx, events[0], process)
+		return s.recordAndAdmit(ctx, st, s.process, events[0])
 	}
-	return w.record(ctx, events)
+	return s.record(ctx, s.process, events)
 }
 
-// finalEvent returns the state that a decision gives its step, or "" if the job will be delivered again.
-func finalEvent(end core.Completion) string {
+// finalEvent returns the event that a decision is for its step, or "" if the job will be delivered again.
+func finalEvent(end core.Completion) eventKind {
+	_, doneBefore := duplicate.DoneBy(end)
 	switch {
 	case end.Outcome == core.OutcomeSuccess:
-		return "S"
+		return eventSucceeded
 	case end.Lost:
 		return ""
+	case end.Reason == core.ReasonCrashed:
+		return eventCrashed
 	case end.Outcome == core.OutcomeDead:
-		return "D"
+		return eventDead
 	case end.Outcome != core.OutcomeDiscarded:
 		return ""
 	case end.Reason == core.ReasonCancelled:
-		return "C"
-	case !end.Started && duplicate.Is(end.Error): // idempotency has found its work done
-		return "S"
+		return eventCancelled
+	case doneBefore: // idempotency has found its work done
+		return eventSucceeded
 	}
-	return "F"
+	return eventFailed
 }
 
-// complete marks the steps that will be delivered again as queued.
-func (w *Workflows) complete(ctx context.Context, tickets []*core.Ticket) {
+// complete tells the store when the jobs that return to the broker are due, and which withdrawn
+// jobs have left it.
+func (s stage) complete(ctx context.Context, tickets []*core.Ticket) {
+	s.unregister(tickets)
 	var events []event
 	for _, ticket := range tickets {
-		if r, end := w.runOf(ticket), ticket.Completion(); r.admitted && !end.Lost && finalEvent(end) == "" {
-			events = append(events, r.event("B", end))
+		r, end := s.runOf(ticket), ticket.Completion()
+		switch kind := finalEvent(end); {
+		case kind == "" && (r.mayOwn || end.Next != nil):
+			events = append(events, r.event(eventReturned, end))
+		case kind != "" && (kind == eventCancelled || r.refusal != ""):
+			events = append(events, event{jobRef: r.jobRef, kind: eventDropped})
 		}
 	}
-	w.unregister(tickets)
-	w.recordIfUp(ctx, events)
+	s.recordIfUp(ctx, s.process, events)
 }
 
-// recordIfUp is for events that the next delivery of the job makes up for.
-func (w *Workflows) recordIfUp(ctx context.Context, events []event) {
-	if store, err := w.open(); len(events) > 0 && err == nil && store.Up(ctx) {
-		_ = w.record(ctx, events) // the store logs it
-	}
-}
-
-func (r *Run) event(kind string, end core.Completion) event {
+func (r *Run) event(kind eventKind, end core.Completion) event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e := event{ref: r.ref, revision: r.revision, kind: kind}
+	e := event{jobRef: r.jobRef, owner: r.owner, kind: kind}
 	last := attempt{number: r.job.Attempt, started: r.started, ended: time.Now(), err: errtext.Cut(end.Error, maxErrorBytes)}
 	if end.Started && !r.started.IsZero() {
 		last.ended = r.started.Add(end.Cost)
 	}
+	if kind == eventReturned || end.Abandoned {
+		e.queued = &queuedJob{delay: end.Delay, attempt: cmp.Or(end.Next, r.job).Attempt, abandoned: end.Abandoned}
+	}
 	switch kind {
-	case "S":
-		e.result, last.err = r.result, ""
-	case "B":
-		if !end.Started {
+	case eventSucceeded:
+		e.value, last.err = r.result, ""
+	case eventReturned:
+		if !end.Started || end.Lost {
 			return e
 		}
 	default:
 		last.reason = cmp.Or(end.Reason, "discarded")
 	}
-	e.detail = last.String()
+	e.ended = &last
 	return e
 }

@@ -83,6 +83,9 @@ type Status struct {
 	CreatedAt  time.Time `json:"created_at"`
 	FinishedAt time.Time `json:"finished_at,omitzero"`
 	ExpiresAt  time.Time `json:"expires_at" doc:"When a running workflow times out, or a finished one is deleted."`
+
+	Stalled        string `json:"stalled,omitempty" doc:"Why no host can continue this running workflow."`
+	StalledProcess string `json:"stalled_process,omitempty" doc:"The process that it is stalled on."`
 }
 
 // StepStatus describes a step.
@@ -99,7 +102,7 @@ type StepStatus struct {
 	AddedBy   string   `json:"added_by,omitempty" doc:"The step that added it."`
 
 	Attempt    int             `json:"attempt,omitempty" doc:"The last attempt that has ended."`
-	Reason     string          `json:"reason,omitempty" doc:"Why it failed: a dead letter's reason, expired, discarded, cancelled or not_published."`
+	Reason     string          `json:"reason,omitempty" doc:"Why it failed: a dead letter's reason, expired, discarded, cancelled, emptied, lost or not_published."`
 	Error      string          `json:"error,omitempty"`
 	Result     json.RawMessage `json:"result,omitempty"`
 	StartedAt  time.Time       `json:"started_at,omitzero" doc:"Of that attempt."`
@@ -108,9 +111,10 @@ type StepStatus struct {
 
 // Query selects workflows, newest first.
 type Query struct {
-	State  State  // "" = all
-	Limit  int    // default 50, at most 1,000
-	Cursor string // Page.Next
+	State   State  // "" = all
+	Limit   int    // default 50, at most 1,000
+	Cursor  string // Page.Next
+	Stalled bool   // only the running workflows that no host can continue
 }
 
 // Page is one page of workflows.
@@ -118,6 +122,7 @@ type Page struct {
 	Workflows []Status      `json:"workflows"`
 	Totals    map[State]int `json:"totals" doc:"The stored workflows in each state."`
 	Next      string        `json:"next,omitempty" doc:"The cursor of the next page."`
+	Stalled   int           `json:"stalled" doc:"How many of the running workflows no host can continue."`
 }
 
 // StepQuery selects the steps of a workflow. A step comes after those that it needs.

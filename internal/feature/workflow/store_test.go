@@ -31,10 +31,9 @@ func succeedAll(t *testing.T, w *Workflows, bodies [][]byte, result func(i int) 
 	for i, body := range bodies {
 		job, err := core.Decode(body)
 		must(t, err)
-		r, _ := refOf(job.ID)
-		events = append(events, event{r, revisionOf(job), "S", "", result(i)})
+		events = append(events, event{jobRef: jobRefOf(job), kind: eventSucceeded, value: result(i)})
 	}
-	must(t, w.record(t.Context(), events))
+	must(t, w.record(t.Context(), "p", events))
 }
 
 func eventually(t *testing.T, done func() bool) {
@@ -65,8 +64,7 @@ func TestLargeWorkflowIsStoredReadAndDeletedInParts(t *testing.T) {
 
 	last, err := core.Decode(broker.Held("p").Ready[n])
 	must(t, err)
-	r, _ := refOf(last.ID)
-	described, err := (&Run{workflows: w, ref: r, job: last}).Describe(t.Context(), last)
+	described, err := (&Run{workflows: w, jobRef: jobRefOf(last), job: last}).Describe(t.Context(), last)
 	must(t, err)
 	inline := core.Members(described.Meta.Get(needsMember))
 	count, size := len(inline), len(inline)*MaxResultSize
@@ -123,10 +121,14 @@ func TestListPagesAndMetrics(t *testing.T) {
 	var got []string
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
-			got = append(got, fmt.Sprint(m.GetLabel()[0].GetValue(), "=", m.GetGauge().GetValue()+m.GetCounter().GetValue()))
+			name := "stalled"
+			if len(m.GetLabel()) > 0 {
+				name = m.GetLabel()[0].GetValue()
+			}
+			got = append(got, fmt.Sprint(name, "=", m.GetGauge().GetValue()+m.GetCounter().GetValue()))
 		}
 	}
-	if want := "cancelled=1 failed=0 running=1 succeeded=3 cancelled=1 failed=0 succeeded=3"; !strings.HasPrefix(got[0], "p=") || strings.Join(got[1:], " ") != want {
+	if want := "cancelled=1 failed=0 running=1 succeeded=3 cancelled=1 failed=0 succeeded=3 stalled=0"; !strings.HasPrefix(got[0], "p=") || strings.Join(got[1:], " ") != want {
 		t.Errorf("got %v, want %s", got, want)
 	}
 }

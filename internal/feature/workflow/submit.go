@@ -5,12 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/jobrequest"
 	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -48,19 +47,36 @@ func (w *Workflows) Submit(ctx context.Context, d Definition) (id string, create
 	if err != nil {
 		return "", false, err
 	}
-	stored, _ := json.Marshal(info{d.Name, trace}) // strings always encode
-	e, err := w.write(ctx, h, 0, steps, map[string]int{}, []string{id, string(stored), micros(h.timeout), micros(retention)})
+	e, err := w.submit(ctx, h, steps, submission{id: id, info: info{d.Name, trace}, timeout: h.timeout, retention: retention})
 	notify.Wake(w.changed)
 	switch {
 	case err != nil:
 		return id, false, err
-	case e.refused() == "exists":
+	case e.refused() == refusedExists:
 		return id, false, nil
 	case e.refused() != "":
 		return id, false, host.Errorf(core.ErrUnavailable, "the submission stalled for a minute and was deleted: submit it again")
 	}
 	w.drive(ctx, e)
 	return id, true, nil
+}
+
+// submit stores the steps of a new workflow. If the store is full, it first deletes finished ones.
+func (w *Workflows) submit(ctx context.Context, h *header, steps []prepared, sub submission) (effects, error) {
+	st, err := w.open()
+	if err != nil {
+		return effects{}, err
+	}
+	for _, step := range steps {
+		if !slices.Contains(sub.processes, step.process) {
+			sub.processes = append(sub.processes, step.process)
+		}
+	}
+	e, err := write(ctx, st, addition{run: h.run, submission: new(sub)}, steps, map[string]int{})
+	if state.IsFull(err) && w.evict(ctx, st) > 0 {
+		return write(ctx, st, addition{run: h.run, submission: new(sub)}, steps, map[string]int{})
+	}
+	return e, err
 }
 
 func newRun() string {
@@ -87,20 +103,24 @@ func (w *Workflows) add(ctx context.Context, h *header, parent int, steps []Step
 	if err != nil {
 		return err
 	}
+	st, err := w.open()
+	if err != nil {
+		return err
+	}
 	for {
 		fresh, indexes, err := w.resolve(ctx, h, parent, ordered, outside)
 		if err != nil || len(fresh) == 0 {
 			return err
 		}
-		e, err := w.write(ctx, h, parent, fresh, indexes, make([]string, 4))
+		e, err := write(ctx, st, addition{run: h.run, parent: parent}, fresh, indexes)
 		switch e.refused() {
 		case "":
 			return err
-		case "too many":
+		case refusedTooMany:
 			return StepError(fresh[len(fresh)-1].name, fmt.Errorf("a workflow has at most %d steps", MaxSteps))
-		case "not running":
+		case refusedNotRunning:
 			return host.Errorf(tracking.ErrWrongState, "step %s cannot be added, because the step that adds it is not running", quote(fresh[0].name))
-		case "missing":
+		case refusedMissing:
 			return notFound(h.ID)
 		}
 		// A name was stored meanwhile, so the next round has fewer steps or an error.
@@ -124,7 +144,7 @@ func (w *Workflows) resolve(ctx context.Context, h *header, parent int, steps []
 		case !exists && isNeed:
 			return nil, nil, unknownNeed(map[string]string{name: neededBy}, nil)
 		case !exists:
-		case s.parent == parent, isNeed && strings.HasPrefix(s.record, "Sy"):
+		case s.parent == parent, isNeed && s.complete:
 			indexes[name] = s.index
 		case !isNeed:
 			return nil, nil, StepError(name, errors.New("the workflow has a step of that name, which this step did not add"))
@@ -135,34 +155,33 @@ func (w *Workflows) resolve(ctx context.Context, h *header, parent int, steps []
 	return slices.DeleteFunc(slices.Clone(steps), func(s prepared) bool { return indexes[s.name] > 0 }), indexes, nil
 }
 
-// write stores steps in as many calls as they need, and returns the effects of the last. indexes has
-// the stored steps. submission has the id, info, timeout and retention of a new workflow.
-func (w *Workflows) write(ctx context.Context, h *header, parent int, steps []prepared, indexes map[string]int, submission []string) (effects, error) {
+// write stores steps in as many additions as they need, and returns the effects of the last. indexes
+// has the stored steps.
+func write(ctx context.Context, st store, a addition, steps []prepared, indexes map[string]int) (effects, error) {
 	for {
 		n := nextCall(steps, func(s prepared) int { return len(s.job) + 10*len(s.needs) })
-		isLast, own := "", make(map[string]int, n)
-		if n == len(steps) {
-			isLast = "1"
+		isLast, own := n == len(steps), make(map[string]int, n)
+		a.maxSteps, a.steps = MaxSteps-(len(steps)-n), make([]addedStep, n)
+		if a.submission != nil {
+			a.submission.stored, a.submission.isLast = len(indexes), isLast
 		}
-		args := append(append(make([]string, 0, 8+5*n), h.run, strconv.Itoa(parent), strconv.Itoa(MaxSteps-(len(steps)-n))), submission...)
-		args = append(args, isLast)
 		for i, step := range steps[:n] {
-			step.parent, own[step.name] = parent, i+1
-			args = append(args, step.name, step.plan.String(), step.job, rangesOf(step.needs, indexes), rangesOf(step.needs, own))
+			step.parent, own[step.name] = a.parent, i+1
+			a.steps[i] = addedStep{plan: step.plan, job: step.job, storedNeeds: indexesIn(step.needs, indexes), newNeeds: indexesIn(step.needs, own)}
 		}
-		e, err := w.change(ctx, addScript, args...)
-		if err != nil || e.refused() != "" || isLast != "" {
+		e, err := st.add(ctx, a)
+		if err != nil || e.refused() != "" || isLast {
 			return e, err
 		}
 		for name, position := range own {
-			indexes[name] = number(e.other[0][1]) + position
+			indexes[name] = e.base + position
 		}
-		steps, submission[1] = steps[n:], "" // only the first call creates the run
+		steps = steps[n:]
 	}
 }
 
-// rangesOf formats those of the needs that have an index.
-func rangesOf(needs []string, indexes map[string]int) string {
+// indexesIn returns the distinct indexes of those of the needs that have one, in ascending order.
+func indexesIn(needs []string, indexes map[string]int) []int {
 	var found []int
 	for _, name := range needs {
 		if index, ok := indexes[name]; ok {
@@ -170,5 +189,5 @@ func rangesOf(needs []string, indexes map[string]int) string {
 		}
 	}
 	slices.Sort(found)
-	return formatRanges(slices.Compact(found))
+	return slices.Compact(found)
 }

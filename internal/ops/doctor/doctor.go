@@ -43,8 +43,19 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 			results[i] = c.Findings
 		})
 	}
+	stalled := stalls(bounded, s)
 	wg.Wait()
-	return append([]host.Finding{}, slices.Concat(results...)...), ctx.Err()
+	return append([]host.Finding{}, append(slices.Concat(results...), stalled...)...), ctx.Err()
+}
+
+// stalls reports the stalled work of all processes, because the config may lack the one that it waits for.
+func stalls(ctx context.Context, s *host.Service) (findings []host.Finding) {
+	for _, stall := range s.Stalls(ctx) {
+		c := host.Checkup{Process: &config.Process{Spec: processes.Spec{Name: stall.Process}}}
+		c.Add("stalled", transport.SeverityWarning, stall.Message, "this work waits until a host takes it", stall.Fix())
+		findings = append(findings, c.Findings...)
+	}
+	return findings
 }
 
 // checkup runs the checks of one process.

@@ -49,6 +49,8 @@ type move struct {
 	report   Report
 	cycle    *cycleDetector
 	tracker  *tracking.Tracker // nil if tracking is off or has failed
+
+	storeFailed bool
 }
 
 // Run transfers the waiting jobs of one process to another. A batch leaves the source only
@@ -105,9 +107,14 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 
 func (m *move) publish(ctx context.Context, port core.PublishPort, batch []transport.StoredJob) error {
 	messages, ids := make([]core.Message, len(batch)), make([]string, len(batch))
+	var jobs []core.Outgoing
 	for i, stored := range batch {
-		messages[i] = m.message(stored)
+		var job *core.Job
+		messages[i], job = m.message(stored)
 		ids[i] = messages[i].ID
+		if job != nil {
+			jobs = append(jobs, core.Outgoing{Job: job, Delay: messages[i].Delay})
+		}
 	}
 	if m.cycle.cycles(ids) {
 		return host.Errorf(host.ErrInvalid, "the same jobs keep returning to %s, so %s seems to use the same queue; no job was lost", m.from.Name, m.to.Name)
@@ -118,6 +125,7 @@ func (m *move) publish(ctx context.Context, port core.PublishPort, batch []trans
 		}
 	}
 	m.track(ctx, ids)
+	m.tellFeatures(ctx, jobs)
 	for _, message := range messages {
 		if message.Delay > 0 {
 			m.report.Delayed++
@@ -143,9 +151,21 @@ func (m *move) track(ctx context.Context, ids []string) {
 	}
 }
 
+// tellFeatures lets workflows and unique keys follow their jobs. After a store error the move
+// continues without that. The jobs then count as lost once the old queue is idle.
+func (m *move) tellFeatures(ctx context.Context, jobs []core.Outgoing) {
+	if m.storeFailed {
+		return
+	}
+	if err := m.service.JobsMoved(ctx, m.from.Name, m.to.Name, jobs); err != nil {
+		m.storeFailed = true
+		m.service.Logger().Warn("state.move_not_recorded", "error", host.Masked(err))
+	}
+}
+
 // message prepares a job for the target. The body changes only if the job would otherwise
-// lose its type, id or key. A malformed body is moved as it is.
-func (m *move) message(stored transport.StoredJob) core.Message {
+// lose its type, id or key. A malformed body is moved as it is, and its job is nil.
+func (m *move) message(stored transport.StoredJob) (core.Message, *core.Job) {
 	message := core.Message{Body: stored.Body, ID: stored.ID, Key: stored.Key}
 	if wait := time.Until(stored.Due); wait > 0 {
 		message.Delay = wait + time.Millisecond // brokers round to milliseconds
@@ -156,7 +176,7 @@ func (m *move) message(stored transport.StoredJob) core.Message {
 		job, changed, err = core.Wrap(stored.Body, m.from.DefaultJobType)
 	}
 	if err != nil {
-		return message
+		return message, nil
 	}
 	if job.ID == "" {
 		job.ID, changed = cmp.Or(stored.ID, core.DeriveID(m.from.Queue, stored.Body)), true
@@ -169,7 +189,7 @@ func (m *move) message(stored transport.StoredJob) core.Message {
 	}
 	message.ID, message.Type, message.Key = job.ID, job.Type, cmp.Or(stored.Key, job.Meta.PartitionKey())
 	message.Priority, _ = job.Meta.Priority()
-	return message
+	return message, job
 }
 
 func (m *move) count(ctx context.Context) error {

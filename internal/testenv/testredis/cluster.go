@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -150,17 +151,44 @@ func (c *Cluster) BeginMove(slot int, from, to *Server) {
 // EndMove migrates the slot's keys and assigns the slot to its new owner.
 func (c *Cluster) EndMove(slot int, from, to *Server) {
 	c.t.Helper()
-	host, port, _ := net.SplitHostPort(to.Addr)
-	for {
-		keys := c.do(from, "CLUSTER", "GETKEYSINSLOT", slot, 100).([]any)
-		if len(keys) == 0 {
-			break
-		}
-		c.do(from, append([]any{"MIGRATE", host, port, "", 0, 5000, "KEYS"}, keys...)...)
+	for more := true; more; {
+		more = c.migrateKeys(slot, from, to, 100) > 0
 	}
 	for _, node := range append([]*Server{to, from}, c.Nodes...) {
 		_, _ = do(node, "CLUSTER", "SETSLOT", slot, "NODE", c.id(to)) // replicas refuse it
 	}
+}
+
+// Reshard moves every slot that has keys to the next master. It pauses after half of each slot's keys.
+func (c *Cluster) Reshard(pause time.Duration) {
+	c.t.Helper()
+	const masters = 3
+	owners := map[int]int{}
+	for i, node := range c.Nodes[:masters] {
+		for _, key := range c.do(node, "KEYS", "*{*").([]any) { // the other keys have a slot each
+			owners[int(c.do(node, "CLUSTER", "KEYSLOT", key).(int64))] = i
+		}
+	}
+	for slot, i := range owners {
+		from, to := c.Nodes[i], c.Nodes[(i+1)%masters]
+		c.BeginMove(slot, from, to)
+		c.migrateKeys(slot, from, to, c.do(from, "CLUSTER", "COUNTKEYSINSLOT", slot).(int64)/2)
+	}
+	time.Sleep(pause)
+	for slot, i := range owners {
+		c.EndMove(slot, c.Nodes[i], c.Nodes[(i+1)%masters])
+	}
+}
+
+// migrateKeys moves up to limit keys of a slot, and returns their number.
+func (c *Cluster) migrateKeys(slot int, from, to *Server, limit int64) int {
+	c.t.Helper()
+	host, port, _ := net.SplitHostPort(to.Addr)
+	keys := c.do(from, "CLUSTER", "GETKEYSINSLOT", slot, limit).([]any)
+	if len(keys) > 0 {
+		c.do(from, append([]any{"MIGRATE", host, port, "", 0, 5000, "KEYS"}, keys...)...)
+	}
+	return len(keys)
 }
 
 func (c *Cluster) id(node *Server) string {

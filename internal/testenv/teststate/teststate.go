@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/fstest"
 
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -35,4 +36,9 @@ func Each(t *testing.T, test func(*testing.T, *state.Store)) {
 			test(t, store)
 		})
 	}
+}
+
+// Script returns a script with the given source.
+func Script(source string) *state.Script {
+	return state.LoadScript(fstest.MapFS{"lua/test.lua": {Data: []byte(source + "\n")}}, "test")
 }

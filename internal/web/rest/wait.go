@@ -53,6 +53,8 @@ func waitForJob(ctx context.Context, jobs *ops.Jobs, in *waitInput) (tracking.Jo
 		return job, nil
 	case ctx.Err() != nil:
 		return job, problem(http.StatusServiceUnavailable, "the wait was interrupted: repeat the request")
+	case poll.Err() != nil && job.State != "": // the record is that of an earlier job
+		return job, nil
 	case poll.Err() != nil:
 		return jobs.Get(ctx, in.ID)
 	}

@@ -17,9 +17,10 @@ type WorkflowPath struct {
 }
 
 type listWorkflowsInput struct {
-	State  workflow.State `query:"state" enum:"running,succeeded,failed,cancelled"`
-	Limit  int            `query:"limit" default:"50" minimum:"1" maximum:"1000"`
-	Cursor string         `query:"cursor" doc:"next of the previous page."`
+	State   workflow.State `query:"state" enum:"running,succeeded,failed,cancelled"`
+	Stalled bool           `query:"stalled" doc:"Only the running workflows that no host can continue."`
+	Limit   int            `query:"limit" default:"50" minimum:"1" maximum:"1000"`
+	Cursor  string         `query:"cursor" doc:"next of the previous page."`
 }
 
 type listStepsInput struct {
@@ -41,6 +42,11 @@ type waitWorkflowInput struct {
 type cancelWorkflowInput struct {
 	WorkflowPath
 	Body *workflowCancellation
+}
+
+type retryWorkflowInput struct {
+	WorkflowPath
+	Body *workflow.RetryOptions
 }
 
 type workflowCancellation struct {
@@ -71,13 +77,8 @@ func (a *API) addWorkflows() {
 			}
 			return w.Get(ctx, in.ID)
 		})
-	onWorkflows(a, untimed(operation("POST /workflows/{id}/retry", "retry-workflow", "Run a workflow's failed and cancelled steps again")),
-		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Status, error) {
-			if err := w.Retry(ctx, in.ID); err != nil {
-				return workflow.Status{}, err
-			}
-			return w.Get(ctx, in.ID)
-		})
+	onWorkflows(a, untimed(operation("POST /workflows/{id}/retry", "retry-workflow", "Run a workflow's failed, cancelled and stalled steps again")), retryWorkflow)
+	onWorkflows(a, untimed(operation("DELETE /workflows/{id}", "delete-workflow", "Delete a workflow that has ended, and get its last status")), deleteWorkflow)
 }
 
 // onWorkflows registers an operation that needs a state store and answers with JSON.
@@ -92,9 +93,28 @@ func onWorkflows[In, Out any](a *API, op huma.Operation, fn func(context.Context
 }
 
 func listWorkflows(ctx context.Context, w *workflow.Workflows, in *listWorkflowsInput) (workflow.Page, error) {
-	found, err := w.List(ctx, workflow.Query(*in))
+	found, err := w.List(ctx, workflow.Query{State: in.State, Stalled: in.Stalled, Limit: in.Limit, Cursor: in.Cursor})
 	found.Workflows = list(found.Workflows)
 	return found, err
+}
+
+func retryWorkflow(ctx context.Context, w *workflow.Workflows, in *retryWorkflowInput) (workflow.Status, error) {
+	var opts workflow.RetryOptions
+	if in.Body != nil {
+		opts = *in.Body
+	}
+	if err := w.RetryWith(ctx, in.ID, opts); err != nil {
+		return workflow.Status{}, err
+	}
+	return w.Get(ctx, in.ID)
+}
+
+func deleteWorkflow(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Status, error) {
+	status, err := w.Get(ctx, in.ID)
+	if err != nil {
+		return status, err
+	}
+	return status, w.Remove(ctx, in.ID)
 }
 
 func listSteps(ctx context.Context, w *workflow.Workflows, in *listStepsInput) (workflow.StepPage, error) {

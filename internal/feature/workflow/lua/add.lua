@@ -1,15 +1,20 @@
 -- Adds steps to a parent. A submission is stored under a new run, in as many calls as it needs,
--- and gets its id only with the last. One that is abandoned is deleted by its timer.
+-- and gets its id only with the last. One that is abandoned is deleted by its timer. The call
+-- declares the outboxes of all steps, so this script may write before save.
 --
--- Each step has five arguments: name, plan, job, needs that are stored, and needs in this call.
-local args = {...}
-local run, parentIndex, maxSteps, id, info, timeout, retention, isLast = unpack(args, 1, 8)
-local submitting = parentIndex == '0'
+-- After the named arguments, each step has five: name, plan, job, the needs that are stored, and
+-- the needs in this call.
+-- @include sweep
+local run, parentIndex, maxSteps, id, info, timeout, retention, submitted, isLast = ...
+local steps, WIDTH = {select(10, ...)}, 5
+local submitting, count = parentIndex == '0', #steps / WIDTH
 
 if submitting then
   local stored = redis.call('HGET', key .. ':ids', id)
+  if stored == run then return {} end -- a resent call
   if stored and open(stored) then return {'refused', 'exists', '', ''} end
-  if info ~= '' then
+  if lacksKeys() then return {} end
+  if submitted == '0' and redis.call('HLEN', key .. ':run:' .. run) == 0 then
     redis.call('SET', key, '1') -- a full server refuses this
     write('HSET', key .. ':run:' .. run, 'version', '1', 'state', 'submitting', 'work', '-1', 's0', 'S-00 0 -1 -1 1 0 0s',
       'id', id, 'info', info, 'timeout', timeout, 'retention', retention)
@@ -17,14 +22,17 @@ if submitting then
 end
 local w = open(run)
 if not w then return {'refused', 'missing', '', ''} end
-local parent, base, count = load(w, tonumber(parentIndex)), w.size, (#args - 8) / 5
+if submitting and w.size > tonumber(submitted) then return {'base', submitted, '', ''} end -- a resent call
+if submitting and w.size < tonumber(submitted) then return {'refused', 'missing', '', ''} end -- the store has lost a part
+
+local parent, base = load(w, tonumber(parentIndex)), w.size
 -- A parent that is back at the broker may still be running as a second copy.
 if not submitting and not RUNNING[parent.state] and parent.state ~= 'B' then return {'refused', 'not running', '', ''} end
 if base + count > tonumber(maxSteps) then return {'refused', 'too many', '', ''} end
 
 local names = {}
-for i = 1, count do names[i] = 'n:' .. args[4 + 5 * i] end
-if not submitting then -- another delivery of the parent may be adding them too
+for i = 1, count do names[i] = 'n:' .. steps[WIDTH * (i - 1) + 1] end
+if not submitting then -- this call may be resent, or another delivery of the parent may be adding them too
   for _, taken in ipairs(redis.call('HMGET', w.hash, unpack(names))) do
     if taken then return {'refused', 'name taken', '', ''} end
   end
@@ -32,25 +40,25 @@ end
 
 local function shifted(position) return decimal(base + position) end
 for i = 1, count do
-  local index, at = decimal(base + i), 4 + 5 * i
+  local index, plan, job, storedNeeds, newNeeds = decimal(base + i), unpack(steps, WIDTH * (i - 1) + 2, WIDTH * i)
+  local needs = newNeeds == '' and storedNeeds or storedNeeds .. newNeeds:gsub('%d+', shifted)
   put(w, names[i], index)
-  put(w, 'p' .. index, args[at + 1])
-  put(w, 'j' .. index, args[at + 2])
-  local needs = args[at + 4] == '' and args[at + 3] or args[at + 3] .. args[at + 4]:gsub('%d+', shifted)
+  put(w, 'p' .. index, plan)
+  put(w, 'j' .. index, job)
   if needs ~= '' then put(w, 'e' .. index, needs) end
-  put(w, 's' .. index, (needs == '' and 'W-00 0 -1 -1 1 0 0' or 'W-00 0 -1 -1 1 0 1') .. args[at + 1]:match('^.\t[^\t]*'))
+  put(w, 's' .. index, (needs == '' and 'W-00 0 -1 -1 1 0 0' or 'W-00 0 -1 -1 1 0 1') .. plan:match('^.\t[^\t]*'))
 end
 if count > 0 then
-  local ranges, tail = parent.adds == '1' and rangesOf(w, parent, 'c') or '', '-' .. base .. ','
-  local start = ranges:sub(-#tail) == tail and ranges:sub(1, -#tail - 1) or ranges .. (base + 1)
-  put(w, 'c' .. parentIndex, start .. '-' .. (base + count) .. ',')
+  local ranges, tail = parent.adds == '1' and fieldOf(w, parent, 'c') or '', '-' .. base .. ','
+  local first = ranges:sub(-#tail) == tail and ranges:sub(1, -#tail - 1) or ranges .. (base + 1)
+  setField(w, parent, 'c', first .. '-' .. (base + count) .. ',')
   w.size, w.W, parent.adds = base + count, w.W + count, '1'
   touch(w, parent)
 end
 reply('base', decimal(base))
 if not submitting then return save() end
 if isLast == '' then
-  write('ZADD', key .. ':timers', decimal(now() + 4 * LEASE), run)
+  later('ZADD', key .. ':timers', decimal(now() + 4 * LEASE), run)
   return save()
 end
 
@@ -59,9 +67,10 @@ local created = decimal(math.max(now(), (redis.call('HGET', key .. ':totals', 'l
 write('HSET', key .. ':totals', 'latest', created)
 write('HSET', key .. ':ids', id, run)
 write('ZADD', key .. ':list:', created, run)
-put(w, 'created', created)
+setSetting(w, 'created', created)
 callAll('HSET', w.hash, w.writes) -- the work below reads them
-w.writes, w.written, parent.c = {}, 0, nil
+w.writes, w.written = {}, 0
 setWorkflowState(w, 'running', now() + timeout)
 conclude(w, parent)
-return advanceAll()
+advanceAll()
+return save()

@@ -1,6 +1,8 @@
 -- Continues the work of the runs whose lease the caller holds.
+-- @include sweep
 for _, run in ipairs({...}) do
   local w = open(run)
   if w then w.owner = true end
 end
-return advanceAll()
+advanceAll()
+return save()

@@ -1,17 +1,46 @@
--- Retries or cancels a workflow. The level is 0 for a retry, or else that of stop.
-local id, level = ...
-local run = redis.call('HGET', key .. ':ids', id)
-local w = run and open(run)
-level = tonumber(level)
+-- Applies an operator's command to a run; store.go describes the actions. A command has a unique
+-- id, by which a resent call is recognized.
+-- @include sweep
+local run, commandID, action, from, to = ...
+local w = open(run)
 if not w then return {'refused', 'missing', '', ''} end
-if level > 0 and w.state == 'running' then
-  if level > w.stop then stop(w, level, 'cancel') end
-elseif level == 0 and w.state ~= 'succeeded' and w.D + w.F + w.C + w.stop > 0 then
-  write('HSET', w.hash, 'stopped', '')
-  setWorkflowState(w, 'running', now() + redis.call('HGET', w.hash, 'timeout'))
-  w.stop, w.retry, w.owner = 0, 1, true
+
+local function refuse(why) return {'refused', why, '', ''} end
+
+local function reassignSteps()
+  if w.stalled == from and from ~= to then setStalled(w, '') end
+  setSetting(w, 'reassign', from .. '\t' .. to)
+  w.owner = true
   restart(w)
-elseif w.state ~= 'cancelled' then
-  return {'refused', w.state, '', ''}
 end
-return advanceAll()
+
+local function retry()
+  if from == '' then from, to = w.stalled, w.stalled end
+  local hasFailed = w.D + w.F + w.C + w.stop > 0
+  if w.state == 'succeeded' or not hasFailed and from == '' then return w.state end
+  if action == 'repeat' and w.A + w.R > 0 then return 'steps running' end
+  if hasFailed then
+    setSetting(w, 'stopped', '')
+    setWorkflowState(w, 'running', now() + setting(w, 'timeout'))
+    w.stop, w.retry, w.owner = 0, 1, true
+    resume(w, action == 'repeat' and REPEAT or RESUME)
+  end
+  if from ~= '' then reassignSteps() end
+end
+
+if setting(w, 'command') == commandID then
+  w.owner = true
+elseif action == 'retry' or action == 'repeat' then
+  local why = retry()
+  if why then return refuse(why) end
+elseif w.state ~= 'running' then
+  if w.state ~= 'cancelled' then return refuse(w.state) end
+elseif action == 'reassign' then
+  reassignSteps()
+else
+  local level = action == 'force' and 2 or 1
+  if level > w.stop then stop(w, level, 'cancel') end
+end
+setSetting(w, 'command', commandID)
+advanceAll()
+return save()

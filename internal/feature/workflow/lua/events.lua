@@ -1,29 +1,69 @@
--- Records what has happened to jobs. The first outcome of a step counts, and a superseded job
--- counts only if it has succeeded.
+-- Records what has happened to jobs in a process. store.go describes the events. If earlyOwner is
+-- set, one released step of that process is admitted early for it.
 --
--- Each event has six arguments: run, index, revision (empty for any), event, detail and result. An
--- event is the step's new state, N for a job that replaces the current one, or V for a result alone.
--- The states Q and R only end an early admission. An optional last argument asks for one in a process.
-local args = {...}
-if #args % 6 == 1 then early[table.remove(args)] = true end
-fetchArguments(args, 6)
-for i = 1, #args, 6 do
-  local w, index, event = open(args[i]), args[i + 1], args[i + 3]
+-- After the named arguments, each event has eight: run, index, revision (0 for any), owner, kind,
+-- "DELAY ATTEMPT KEEP" or "", the attempt that has ended, and a result or a process.
+-- @include sweep
+local process, earlyOwner = ...
+local events, WIDTH = {select(3, ...)}, 8
+
+local ENDINGS = {dead = 'D', crashed = 'D', failed = 'F', cancelled = 'C'}
+
+local function succeed(w, s)
+  if not isCleanup(s) then remove(w, 'j' .. s.id) end -- a retry may repeat a cleanup step
+  remove(w, 'l' .. s.id)
+  remove(w, 'd' .. s.id)
+  finish(w, s, 'S')
+end
+
+-- endLease ends the lease of a delivery, and reports whether another one runs the step instead.
+local function endLease(w, s, owner, keep)
+  local current = ownerOf(w, s)
+  if leaseOf(w, s) == owner and not keep then setField(w, s, 'l', '') end
+  return current and current ~= owner and s.state == 'R'
+end
+
+local function applyEarlyReport(w, s, owner, kind)
+  if s.state ~= 'A' or (leaseOf(w, s) or owner) ~= owner then return end
+  if kind == 'started' then return setState(w, s, 'R') end
+  setField(w, s, 'l', '')
+  requeue(w, s, 'Q')
+end
+
+local function applyEvent(w, s, rev, owner, kind, next, ended, value)
+  if kind == 'succeeded' and ACTIVE[s.state] then -- the success of any copy counts
+    if ended ~= '' then put(w, 'o' .. s.id, ended) end
+    if value ~= '' then put(w, 'r' .. s.id, value) end
+    return succeed(w, s)
+  end
+  if kind == 'started' or kind == 'unstarted' then return applyEarlyReport(w, s, owner, kind) end
+
+  local delay, attempt, keep = next:match('^(%d+) (%d+) (%a*)$')
+  local overtaken = endLease(w, s, owner, keep == 'keep')
+  if not ACTIVE[s.state] or rev < s.rev then return end
+  if kind == 'result' then return put(w, 'r' .. s.id, value) end
+  if overtaken and kind ~= 'replaced' and kind ~= 'crashed' then return end
+
+  if rev > s.rev then setRevision(w, s, rev) end
+  if ended ~= '' then setField(w, s, 'o', ended) end
+  if ENDINGS[kind] then return finish(w, s, ENDINGS[kind]) end
+  if kind == 'deleted' then return resend(w, s) end
+  if kind == 'moved' then setProcess(w, s, value) end
+  if delay then setQueued(w, s, {due = now() + delay, attempt = tonumber(attempt), returnedBy = owner}) end
+  if kind == 'returned' then requeue(w, s, 'B') end
+end
+
+if earlyOwner ~= '' then early = {process = process, owner = earlyOwner} end
+fetchArguments(events, WIDTH)
+for at = 1, #events, WIDTH do
+  local run, index, rev, owner, kind, next, ended, value = unpack(events, at, at + WIDTH - 1)
+  local w = open(run)
   local s = w and load(w, tonumber(index))
-  local rev = s and (tonumber(args[i + 2]) or s.rev)
-  local applies = s and ACTIVE[s.state] and (event == 'S' or rev >= s.rev)
-  if applies and (s.state == 'A' or event ~= 'Q' and event ~= 'R') then
-    if args[i + 4] ~= '' then put(w, 'o' .. index, args[i + 4]) end
-    if args[i + 5] ~= '' then put(w, 'r' .. index, args[i + 5]) end
-    if rev > s.rev then setRevision(w, s, rev) end
-    if event == 'B' or event == 'Q' then
-      requeue(w, s, event)
-    elseif event == 'R' then
-      setState(w, s, event)
-    elseif event ~= 'N' and event ~= 'V' then
-      finish(w, s, event)
-    end
-    if event == 'S' then w.deletes[#w.deletes + 1] = 'j' .. index end
+  if kind == 'dropped' then
+    later('ZREM', withdrawnOf(process), run .. ' ' .. index .. ' ' .. rev)
+  elseif s then
+    applyEvent(w, s, rev == '0' and s.rev or tonumber(rev), owner, kind, next, ended, value)
   end
 end
-return advanceAll()
+advanceAll()
+return save()

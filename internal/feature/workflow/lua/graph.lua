@@ -3,13 +3,14 @@
 -- A step that waits is in the waiter list of its first incomplete need, and has a cursor into its
 -- needs. So each edge is read about once, and nothing is counted. Steps with something to do are on
 -- the workflow's work stack, which any later call can continue.
+-- @include records
 
 local ACTIVE = {Q = true, B = true, A = true, R = true}
 local RUNNING = {A = true, R = true}
 local FAILED = {D = true, F = true, C = true}
 local FINE, UNNEEDED, FAILURE = '0', '1', '2' -- the worst that a step has seen among its needs
 
-local early = {} -- the caller's process, until one of its steps is admitted early
+local early -- the process and the owner for an early admission, until a step has got it
 
 local function setState(w, s, state)
   w[s.state] = w[s.state] - 1
@@ -19,7 +20,7 @@ end
 
 -- setRevision makes the job with this revision the only one that may run.
 local function setRevision(w, s, rev)
-  if s.rev > 0 then redis.call('ZREM', outboxOf(s.process), entryOf(w, s)) end
+  if s.rev > 0 then later('ZREM', outboxOf(s.process), entryOf(w, s)) end
   s.rev = rev
   touch(w, s)
 end
@@ -29,21 +30,31 @@ local function push(w, s)
   touch(w, s)
 end
 
+-- setStalled names the process that a workflow waits for in vain, or none with ''.
+local function setStalled(w, process)
+  if process == w.stalled then return end
+  w.stalled = process
+  if process == '' then
+    later('ZREM', key .. ':list:stalled', w.run)
+  else
+    later('ZADD', key .. ':list:stalled', setting(w, 'created'), w.run)
+  end
+end
+
 local function setWorkflowState(w, state, timer)
-  local created = redis.call('HGET', w.hash, 'created')
-  write('ZADD', key .. ':timers', decimal(timer), w.run)
-  redis.call('ZREM', key .. ':list:' .. w.state, w.run)
-  write('ZADD', key .. ':list:' .. state, created, w.run)
+  later('ZREM', key .. ':list:' .. (w.state == 'submitting' and 'running' or w.state), w.run)
+  later('ZADD', key .. ':timers', decimal(timer), w.run)
+  later('ZADD', key .. ':list:' .. state, setting(w, 'created'), w.run)
   w.state = state
 end
 
 local function endWorkflow(w, succeeded)
-  local stored = redis.call('HMGET', w.hash, 'id', 'retention', 'stopped')
-  local state = succeeded and 'succeeded' or stored[3] == 'cancel' and 'cancelled' or 'failed'
-  setWorkflowState(w, state, now() + stored[2])
+  local state = succeeded and 'succeeded' or setting(w, 'stopped') == 'cancel' and 'cancelled' or 'failed'
+  setWorkflowState(w, state, now() + setting(w, 'retention'))
+  setStalled(w, '')
   put(w, 'finished', decimal(now()))
-  write('HINCRBY', key .. ':totals', state, 1)
-  reply('ended', stored[1], state)
+  later('HINCRBY', key .. ':totals', state, 1)
+  reply('ended', setting(w, 'id'), state)
 end
 
 -- complete lets the dependants of a step go on. The step and all that it added have ended.
@@ -73,16 +84,8 @@ end
 -- stops reports whether a cancellation or timeout of the workflow covers a step.
 local function stops(w, s) return w.stop == 2 or w.stop == 1 and s.when == 's' end
 
--- requeue is for a step that was running. If a cancellation has waited for it, it ends instead.
-local function requeue(w, s, state)
-  if stops(w, s) then finish(w, s, 'C') else setState(w, s, state) end
-end
-
-local function fetchRange(w, first, last)
-  local ids = {}
-  for index = first, last do ids[index - first + 1] = decimal(index) end
-  fetch(w, ids)
-end
+-- isCleanup reports whether a step was released after a failure among its needs.
+local function isCleanup(s) return s.when ~= 's' and s.seen == FAILURE end
 
 -- each calls visit for the indexes in ranges, from the cursor of s. It returns false if visit does,
 -- or if the budget is used up.
@@ -124,24 +127,34 @@ local function await(w, s, index)
   return true
 end
 
+-- start gives a step whose needs are complete a new job.
+local function start(w, s)
+  -- A replay adds 1 to a revision, so a later release takes the time to be above all replays.
+  setRevision(w, s, s.rev == 0 and 1 or math.max(math.floor(now() / 1000), s.rev + 1))
+  release(w, s)
+  if early and early.process == s.process and s.rev == 1 then
+    setState(w, s, 'A')
+    setOwner(w, s, early.owner)
+    reply('early')
+    early = nil
+  else
+    setState(w, s, 'Q')
+  end
+end
+
 -- evaluate releases or skips a waiting step, if its needs are complete.
 local function evaluate(w, s)
-  if s.hasNeeds and not each(w, s, rangesOf(w, s, 'e'), await) then return end
+  if s.hasNeeds and not each(w, s, fieldOf(w, s, 'e'), await) then return end
   if s.when == 's' and s.seen == FAILURE then
     finish(w, s, 'K')
   elseif s.when == 's' and s.seen == UNNEEDED or s.when == 'f' and s.seen ~= FAILURE then
     finish(w, s, 'U')
   elseif stops(w, s) then
     finish(w, s, 'C')
+  elseif s.replayed then -- the caller holds its job
+    setState(w, s, 'Q')
   else
-    -- A replay adds 1 to a revision, so a later release takes the time to be above all replays.
-    setRevision(w, s, s.rev == 0 and 1 or math.max(math.floor(now() / 1000), s.rev + 1))
-    setState(w, s, early[s.process] and 'A' or 'Q')
-    lease(w, s)
-    if s.state == 'A' then
-      early[s.process] = nil
-      reply('early', entryOf(w, s))
-    end
+    start(w, s)
   end
 end
 
@@ -162,82 +175,15 @@ local function work(w, s)
   if s.phase == '-' then
     evaluate(w, s)
   elseif s.phase == 'a' then
-    if not each(w, s, rangesOf(w, s, 'c'), activate) then return end
+    if not each(w, s, fieldOf(w, s, 'c'), activate) then return end
     s.phase, s.seen, s.position, s.at = 'j', FINE, 1, 0
     push(w, s)
   elseif s.phase == 'j' then
-    if each(w, s, rangesOf(w, s, 'c'), await) then complete(w, s, s.seen == FAILURE) end
+    if each(w, s, fieldOf(w, s, 'c'), await) then complete(w, s, s.seen == FAILURE) end
   else -- moving all waiters to the stack first restores their order
     local waiter = load(w, s.waiters)
     s.waiters = waiter.link
     push(w, waiter)
     if s.waiters ~= NONE then push(w, s) else touch(w, s) end
   end
-end
-
--- restart discards all cursors and lists, and derives them again from the states. It follows a
--- retry, a replay and a cancellation.
-local function restart(w)
-  if w.state ~= 'running' then
-    setWorkflowState(w, 'running', now() + redis.call('HGET', w.hash, 'timeout'))
-  end
-  w.sweep, w.work, w.cause = 1, NONE, 0
-end
-
--- sweep resets the next step. Nothing else is derived until all are reset.
-local function sweep(w)
-  if w.sweep > w.size then
-    w.sweep, w.retry = 0, 0
-    return conclude(w, load(w, 0))
-  end
-  if w.texts[w.sweep] == nil then fetchRange(w, w.sweep, math.min(w.sweep + 63, w.size)) end
-  local s = load(w, w.sweep)
-  w.sweep = w.sweep + 1
-  if s.phase == 'y' and s.waiters == NONE then return end
-  s.phase, s.waiters, s.position, s.at = s.phase == 'y' and 'y' or '-', NONE, 1, 0
-  touch(w, s)
-  if s.state == 'K' or w.retry == 1 and FAILED[s.state] then
-    setState(w, s, 'W')
-  elseif ACTIVE[s.state] and stops(w, s) and (not RUNNING[s.state] or w.stop == 2) then
-    setState(w, s, 'C')
-  end
-  if FAILED[s.state] and w.cause == 0 then w.cause = s.index end
-end
-
--- stop cancels the steps of a level: 1 spares running steps and cleanup steps, and 2 spares none.
-local function stop(w, level, why)
-  if w.stop == 0 then write('HSET', w.hash, 'stopped', why) end
-  w.stop, w.retry, w.owner = level, 0, true
-  restart(w)
-end
-
--- advance does a workflow's work within the budget. If some is left, the caller gets a lease on
--- it. Other callers then only add to it, so that steps are released no faster than they are published.
-local function advance(w)
-  if w.leased == 1 and not w.owner then return end
-  while budget > 0 and (w.sweep > 0 or w.work ~= NONE) do
-    budget = budget - 1
-    if w.sweep > 0 then
-      sweep(w)
-    else
-      local s = load(w, w.work)
-      w.work = s.link
-      work(w, s)
-    end
-  end
-  if w.sweep > 0 or w.work ~= NONE then
-    w.leased = 1
-    write('ZADD', key .. ':work', decimal(now() + LEASE), w.run)
-    reply('more', w.run)
-  elseif w.leased == 1 then
-    w.leased = 0
-    redis.call('ZREM', key .. ':work', w.run)
-  end
-end
-
-local function advanceAll()
-  for _, w in ipairs(opened) do
-    if w.state ~= 'deleting' then advance(w) end
-  end
-  return save()
 end

@@ -1,77 +1,45 @@
--- Does what no caller is responsible for: timeouts, deletion, and the work and publishes whose
--- leases have expired. Each of the caller's processes has two arguments: its name, and how many
--- steps the caller takes for it.
+-- Replies with the work that no caller is responsible for, and with the figures for metrics. It gives
+-- one caller at a time the next runs to audit. Without any workflow the reply is empty.
+-- @keys :ids :timers :work :totals :audit :queues :list:running :list:succeeded :list:failed :list:cancelled :list:stalled
+local auditLimit = ...
 if not redis.call('GET', key) then return {} end
-
-local CLEANUP_TIME = 3600e6 -- from a timeout until running steps and cleanup steps are cancelled too
-
-local function due(set, limit)
-  local members = redis.call('ZRANGE', set, '-inf', decimal(now()), 'BYSCORE', 'LIMIT', 0, limit)
-  if #members > 0 then reply('busy', '') end
-  return members
-end
-
--- delete removes a workflow's steps within the budget, since deleting a large hash blocks the server.
-local function delete(w)
-  if w.state ~= 'deleting' then
-    if w.state ~= 'submitting' then redis.call('HDEL', key .. ':ids', redis.call('HGET', w.hash, 'id')) end
-    for _, set in ipairs({':list:', ':list:' .. w.state, ':work'}) do redis.call('ZREM', key .. set, w.run) end
-    w.state = 'deleting'
-  end
-  while w.size > 0 and budget > 0 do
-    local s, i = load(w, w.size), decimal(w.size)
-    local name = redis.call('HGET', w.hash, 'p' .. i):match('^.\t[^\t]*\t([^\t]*)')
-    redis.call('ZREM', outboxOf(s.process), entryOf(w, s))
-    redis.call('HDEL', w.hash, 'n:' .. name, 's' .. i, 'p' .. i, 'e' .. i, 'j' .. i, 'c' .. i, 'o' .. i, 'r' .. i)
-    w.size, budget = w.size - 1, budget - 3
-  end
-  if w.size == 0 then
-    w.deleted = true
-    redis.call('DEL', w.hash)
-    redis.call('ZREM', key .. ':timers', w.run)
-  end
-end
-
-local args = {...}
-for i = 1, #args, 2 do
-  local process = args[i]
-  for _, entry in ipairs(args[i + 1] == '0' and {} or due(outboxOf(process), args[i + 1])) do
-    if budget <= 0 then break end
-    local run, index = entry:match('^(%S+) (%d+)')
-    local w = open(run)
-    local s = w and load(w, tonumber(index))
-    budget = budget - 2
-    if s and s.state == 'A' and entryOf(w, s) == entry then requeue(w, s, 'Q') end
-    if s and s.state == 'Q' and entryOf(w, s) == entry then lease(w, s) else redis.call('ZREM', outboxOf(process), entry) end
-  end
-end
-
-for _, run in ipairs(due(key .. ':work', 50)) do
-  local w = open(run)
-  if w then w.owner = true else redis.call('ZREM', key .. ':work', run) end
-end
-
-for _, run in ipairs(due(key .. ':timers', 50)) do
-  local w = openAny(run)
-  if not w then -- evicted
-    for _, set in ipairs({':timers', ':list:', ':list:running', ':list:succeeded', ':list:failed', ':list:cancelled'}) do
-      redis.call('ZREM', key .. set, run)
-    end
-  elseif w.state == 'running' then
-    stop(w, math.min(w.stop + 1, 2), 'timeout')
-    write('ZADD', key .. ':timers', decimal(now() + CLEANUP_TIME), run)
-  else
-    delete(w)
-  end
-end
-
-advanceAll()
 if redis.call('ZCARD', key .. ':timers') == 0 then
-  redis.call('DEL', key, key .. ':totals', key .. ':ids')
+  redis.call('DEL', key, key .. ':totals', key .. ':ids', key .. ':audit', key .. ':queues', key .. ':list:stalled')
   return {}
 end
-for _, state in ipairs({'running', 'succeeded', 'failed', 'cancelled'}) do
+
+local TURN = 5e6 -- a host that has failed during its turn delays the audit by this time
+local MIN_AGE = 3e6 -- younger workflows are not audited, which spares most of them
+
+local replies = {}
+local function decimal(n) return string.format('%d', n) end
+local function reply(kind, a, b, c)
+  local n = #replies
+  replies[n + 1], replies[n + 2], replies[n + 3], replies[n + 4] = kind, a or '', b or '', c or ''
+end
+
+for _, state in ipairs({'running', 'succeeded', 'failed', 'cancelled', 'stalled'}) do
   reply('state', state, decimal(redis.call('ZCARD', key .. ':list:' .. state)), redis.call('HGET', key .. ':totals', state))
 end
-for i = 1, #args, 2 do reply('unpublished', args[i], decimal(redis.call('ZCARD', outboxOf(args[i])))) end
+for _, set in ipairs({':work', ':timers'}) do
+  for _, run in ipairs(redis.call('ZRANGE', key .. set, '-inf', decimal(now()), 'BYSCORE', 'LIMIT', 0, 50)) do reply('due', run) end
+end
+local queues = redis.call('HGETALL', key .. ':queues')
+for i = 1, #queues, 2 do reply('watched', queues[i]) end
+
+local nextTurn, cursor = unpack(redis.call('HMGET', key .. ':audit', 'next', 'cursor'))
+local wait = (nextTurn or 0) - now()
+if wait <= 0 or wait > 2 * TURN then -- the second means that the clock has gone back
+  redis.pcall('HSET', key .. ':audit', 'next', decimal(now() + TURN)) -- a full server must still reply
+  reply('turn')
+  local runs = redis.call('ZRANGE', key .. ':list:running', '(' .. (cursor or 0), '+inf', 'BYSCORE', 'LIMIT', 0, auditLimit, 'WITHSCORES')
+  for i = 1, #runs, 2 do
+    if math.abs(now() - runs[i + 1]) > MIN_AGE then reply('audit', runs[i]) end
+  end
+  if not cursor then -- hosts of release 32e2c20 end a workflow without unlisting it
+    for _, run in ipairs(redis.call('ZRANGE', key .. ':list:stalled', 0, 199)) do
+      if not redis.call('ZSCORE', key .. ':list:running', run) then redis.call('ZREM', key .. ':list:stalled', run) end
+    end
+  end
+end
 return replies

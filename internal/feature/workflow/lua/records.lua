@@ -1,22 +1,28 @@
 -- Reads and writes the records of workflows. docs/internals/workflows.md describes the format.
--- A script loads each record once, changes it in memory, and writes all changes in save.
+-- A script loads each record once, changes it in memory, and writes all changes in save. It finds
+-- out on the way which processes' keys it needs, so it must not write earlier.
+-- @keys :ids :timers :work :totals :list: :list:running :list:succeeded :list:failed :list:cancelled :list:stalled
 
-local LEASE = 15e6 -- microseconds for a publish, or for the next part of a workflow's work
+local LEASE = 15e6 -- microseconds for a running step, a publish, or the next part of a workflow's work
 local NONE = -1 -- ends a list of steps
 
--- The numeric fields of a workflow. The single letters count the steps in each state, for display.
-local NUMBERS = {'version', 'size', 'stop', 'work', 'sweep', 'retry', 'leased', 'cause',
+-- The fields of a workflow that scripts change. The single letters count the steps in each state.
+local NUMBERS = {'version', 'size', 'stop', 'work', 'sweep', 'retry', 'resume', 'leased', 'cause',
   'W', 'Q', 'B', 'A', 'R', 'S', 'D', 'F', 'C', 'K', 'U'}
+local TEXTS = {'state', 'stalled', 'cleaning'}
 
 local budget = 1000 -- work that this call may still do, in steps
-local opened, workflows, leases, replies = {}, {}, {}, {}
+local opened, workflows, releases, commands, replies = {}, {}, {}, {}, {}
 
 local function decimal(n) return string.format('%d', n) end
 
 local function reply(kind, a, b, c)
   local n = #replies
-  replies[n + 1], replies[n + 2], replies[n + 3], replies[n + 4] = kind, a, b or '', c or ''
+  replies[n + 1], replies[n + 2], replies[n + 3], replies[n + 4] = kind, a or '', b or '', c or ''
 end
+
+-- later queues a command for save.
+local function later(...) commands[#commands + 1] = {...} end
 
 -- callAll sends a command with a long list of arguments, in parts.
 local function callAll(command, target, list)
@@ -30,19 +36,38 @@ local function put(w, field, value)
   w.writes[n + 1], w.writes[n + 2], w.written = field, value, n + 2
 end
 
+local function remove(w, field) w.deletes[#w.deletes + 1] = field end
+
+-- setting returns a rarely used field of a workflow, and setSetting changes it.
+local function setting(w, field)
+  w.settings = w.settings or {}
+  w.settings[field] = w.settings[field] or redis.call('HGET', w.hash, field) or ''
+  return w.settings[field]
+end
+
+local function setSetting(w, field, value)
+  w.settings = w.settings or {}
+  w.settings[field] = value
+  put(w, field, value)
+end
+
 -- openAny returns a workflow in any state, or false.
 local function openAny(run)
   local w = workflows[run]
   if w ~= nil then return w end
-  local hash = key .. ':run:' .. run
-  local stored = redis.call('HMGET', hash, 'state', unpack(NUMBERS))
-  w = stored[1] and {run = run, hash = hash, state = stored[1], stored = stored,
+  local hash = declared(key .. ':run:' .. run)
+  local stored = hash and redis.call('HMGET', hash, TEXTS[1], TEXTS[2], TEXTS[3], unpack(NUMBERS))
+  w = stored and stored[1] and {run = run, hash = hash, stored = stored,
     ids = {}, texts = {}, steps = {}, changed = {}, writes = {}, written = 0, deletes = {}}
   workflows[run] = w
   if not w then return false end
+  for i = 1, #TEXTS do
+    stored[i] = stored[i] or ''
+    w[TEXTS[i]] = stored[i]
+  end
   for i = 1, #NUMBERS do
-    local n = stored[i + 1] and stored[i + 1] + 0 or 0
-    w[NUMBERS[i]], stored[i + 1] = n, n
+    local n = stored[#TEXTS + i] and stored[#TEXTS + i] + 0 or 0
+    w[NUMBERS[i]], stored[#TEXTS + i] = n, n
   end
   if w.version ~= 1 then error('workflow data has format version ' .. w.version .. ', but this release reads version 1') end
   opened[#opened + 1] = w
@@ -65,12 +90,19 @@ local function fetch(w, ids)
   end
 end
 
+local function fetchRange(w, first, last)
+  local ids = {}
+  for index = first, last do ids[index - first + 1] = decimal(index) end
+  fetch(w, ids)
+end
+
 -- fetchArguments is fetch for a list of arguments, in groups that start with a run and an index.
 local function fetchArguments(args, width)
   local byRun = {}
   for i = 1, #args, width do
-    local ids = byRun[args[i]] or {}
-    byRun[args[i]], ids[#ids + 1] = ids, args[i + 1]
+    local run, index = args[i], args[i + 1]
+    local ids = byRun[run] or {}
+    byRun[run], ids[#ids + 1] = ids, index
   end
   for i = 1, #args, width do
     local ids, w = byRun[args[i]], open(args[i])
@@ -103,7 +135,7 @@ end
 local function load(w, index)
   local s = peek(w, index)
   if s and not s.index then
-    s = setmetatable({index = index, state = s.state, phase = s.phase, touched = false}, s)
+    s = setmetatable({index = index, id = w.ids[index], state = s.state, phase = s.phase, touched = false}, s)
     w.steps[index] = s
   end
   return s
@@ -113,27 +145,69 @@ local function touch(w, s)
   if not s.touched then s.touched, w.changed[#w.changed + 1] = true, s end
 end
 
--- rangesOf returns the needs (e) or the added steps (c) of a step.
-local function rangesOf(w, s, letter)
+-- fieldOf returns the field of a step that starts with a letter, or '' if it has none.
+local function fieldOf(w, s, letter)
   if not s[letter] then
-    s[letter] = redis.call('HGET', w.hash, letter .. w.ids[s.index])
+    s[letter] = redis.call('HGET', w.hash, letter .. s.id) or ''
     budget = budget - #s[letter] / 1000
   end
   return s[letter]
 end
 
-local function outboxOf(process) return key .. ':outbox:' .. process end
+local function setField(w, s, letter, value)
+  s[letter] = value
+  if value == '' then remove(w, letter .. s.id) else put(w, letter .. s.id, value) end
+end
 
-local function entryOf(w, s) return w.run .. ' ' .. w.ids[s.index] .. (s.rev == 1 and ' 1' or ' ' .. decimal(s.rev)) end
+local function outboxOf(process) return declared(key .. ':outbox:' .. process) end
 
--- lease hands a step to the caller, who must publish it and confirm that.
-local function lease(w, s)
-  local entry, job = entryOf(w, s), redis.call('HGET', w.hash, 'j' .. w.ids[s.index])
-  local list = leases[s.process] or {expiry = decimal(now() + LEASE)}
+local function withdrawnOf(process) return declared(key .. ':withdrawn:' .. process) end
+
+local function entryOf(w, s) return w.run .. ' ' .. s.id .. (s.rev == 1 and ' 1' or ' ' .. decimal(s.rev)) end
+
+-- leaseOf returns the owner and the expiry of a step's lease, or nil. An expiry that is too far
+-- ahead comes from a clock that has gone back since.
+local function leaseOf(w, s)
+  local owner, expiry = fieldOf(w, s, 'l'):match('^(%S+) (%d+)')
+  return owner, owner and (expiry - now() <= 2 * LEASE and expiry + 0 or 0)
+end
+
+-- ownerOf returns the delivery whose lease of a step has not expired, or nil.
+local function ownerOf(w, s)
+  local owner, expiry = leaseOf(w, s)
+  return owner and expiry > now() and owner or nil
+end
+
+local leaseEnd
+local function setOwner(w, s, owner)
+  leaseEnd = leaseEnd or decimal(now() + LEASE)
+  put(w, 'l' .. s.id, owner .. ' ' .. leaseEnd)
+  s.l = w.writes[w.written]
+end
+
+-- queuedOf returns what is known about the job of a step's current revision at the broker, or nil.
+local function queuedOf(w, s)
+  local rev, due, resends, attempt, returnedBy = fieldOf(w, s, 'd'):match('^(%d+) (%d+) (%d+) (%d+) (%S*)')
+  return rev and rev + 0 == s.rev and {due = due + 0, resends = resends + 0, attempt = attempt + 0, returnedBy = returnedBy} or nil
+end
+
+local function setQueued(w, s, queued)
+  local text = string.format('%d %d %d %d ', s.rev, queued.due, queued.resends or 0, queued.attempt or 0)
+  setField(w, s, 'd', text .. (queued.returnedBy or ''))
+end
+
+-- delayOf returns the delay of a step's first job, in microseconds.
+local function delayOf(w, s) return tonumber(fieldOf(w, s, 'j'):match('^%d+') or 0) end
+
+-- release hands a step to the caller, who must publish it and confirm that.
+local function release(w, s)
+  local entry, job = entryOf(w, s), redis.call('HGET', w.hash, 'j' .. s.id)
+  local list = releases[s.process] or {key = outboxOf(s.process), expiry = decimal(now() + LEASE)}
   local n = #list
-  leases[s.process], list[n + 1], list[n + 2] = list, list.expiry, entry
+  releases[s.process], list[n + 1], list[n + 2] = list, list.expiry, entry
   budget = budget - #job / 2000
   reply('step', entry, s.process, job)
+  if s.when ~= 's' then reply('conditional') end
 end
 
 local function format(s)
@@ -145,14 +219,20 @@ local function format(s)
 end
 
 local function save()
-  for process, list in pairs(leases) do callAll('ZADD', outboxOf(process), list) end
+  if lacksKeys() then return {} end
+  for _, command in ipairs(commands) do write(unpack(command)) end
+  for _, list in pairs(releases) do callAll('ZADD', list.key, list) end
   for _, w in ipairs(opened) do
-    for _, s in ipairs(w.changed) do put(w, 's' .. w.ids[s.index], format(s)) end
-    for i = 1, #NUMBERS do
-      if w[NUMBERS[i]] ~= w.stored[i + 1] then put(w, NUMBERS[i], decimal(w[NUMBERS[i]])) end
+    for _, s in ipairs(w.changed) do put(w, 's' .. s.id, format(s)) end
+    for i = 1, #TEXTS do
+      if w[TEXTS[i]] ~= w.stored[i] then put(w, TEXTS[i], w[TEXTS[i]]) end
     end
-    if w.state ~= w.stored[1] then put(w, 'state', w.state) end
-    if not w.deleted then
+    for i = 1, #NUMBERS do
+      if w[NUMBERS[i]] ~= w.stored[#TEXTS + i] then put(w, NUMBERS[i], decimal(w[NUMBERS[i]])) end
+    end
+    if w.deleted then
+      redis.call('DEL', w.hash)
+    else
       callAll('HSET', w.hash, w.writes)
       callAll('HDEL', w.hash, w.deletes)
     end

@@ -35,7 +35,7 @@ export function BrokerAlerts({ processes }) {
 }
 
 /** @type {Record<string, string | undefined>} */
-const warningTitles = { no_worker: "No live worker.", config_differs: "Configurations differ.", too_many_hosts: "The host list is full." };
+const warningTitles = { no_worker: "No live worker.", config_differs: "Configurations differ.", too_many_hosts: "The host list is full.", stalled: "Work is stalled." };
 
 /** @param {{fleet: Resource<Fleet>}} props */
 export function FleetWarnings({ fleet }) {

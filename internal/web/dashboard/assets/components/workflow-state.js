@@ -6,8 +6,9 @@ import { Badge } from "./display.js";
 
 /** @import { StepCounts, StepState } from "../lib/types.js" */
 
-/** @param {{state: StepState, stopping?: boolean}} props */
-export function WorkflowState({ state, stopping }) {
+/** @param {{state: StepState, stopping?: boolean, stalled?: string}} props */
+export function WorkflowState({ state, stopping, stalled }) {
+  if (stalled) return html`<${Badge} state="Stalled" tone="amber" />`;
   return stopping && state === "running" ? html`<${Badge} state="Stopping" tone="amber" />` : html`<${Badge} state=${capitalize(state)} tone=${tones[state]} />`;
 }
 

@@ -108,9 +108,9 @@
  * @typedef {Record<StepState | "total", number>} StepCounts
  * @typedef {{
  *   id: string, name?: string, state: "running" | "succeeded" | "failed" | "cancelled", stopping?: boolean, error?: string, failed_step?: string,
- *   counts: StepCounts, trace_id?: string, created_at: string, finished_at?: string, expires_at: string,
+ *   counts: StepCounts, trace_id?: string, created_at: string, finished_at?: string, expires_at: string, stalled?: string, stalled_process?: string,
  * }} Workflow
- * @typedef {{workflows: Workflow[], totals: Record<string, number>, next?: string}} WorkflowList
+ * @typedef {{workflows: Workflow[], totals: Record<string, number>, stalled: number, next?: string}} WorkflowList
  * @typedef {{
  *   name: string, process: string, type: string, job_id: string, when: string, state: StepState,
  *   needs?: string[], need_count?: number, added_by?: string,

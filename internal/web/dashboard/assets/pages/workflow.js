@@ -53,13 +53,23 @@ function Cause({ workflow: { state, stopping, error, failed_step } }) {
 }
 
 /** @param {{workflow: Workflow}} props */
+function Stall({ workflow: { stalled, stalled_process } }) {
+  if (!stalled) return null;
+  return html`<${Alert} title="Stalled:" tone="amber">
+    ${capitalize(stalled)}. It continues when a host starts.
+    ${stalled_process && html` After a rename, run <code>consumer reassign --from=${stalled_process} --to=NEW_NAME</code>.`}
+  <//>`;
+}
+
+/** @param {{workflow: Workflow}} props */
 function Summary({ workflow: w }) {
   const running = w.state === "running";
   return html`
+    <${Stall} workflow=${w} />
     <${Cause} workflow=${w} />
     <section class="card workflow-summary">
       <${Facts} facts=${{
-        State: html`<${WorkflowState} state=${w.state} stopping=${w.stopping} />`,
+        State: html`<${WorkflowState} state=${w.state} stopping=${w.stopping} stalled=${w.stalled} />`,
         Steps: number(w.counts.total),
         Created: html`<${Time} at=${w.created_at} />`,
         Duration: elapsed(w.created_at, w.finished_at),

@@ -15,11 +15,14 @@ import { elapsed } from "../lib/workflow.js";
 
 const states = ["running", "succeeded", "failed", "cancelled"];
 
+/** @param {{text?: string}} props */
+const Problem = ({ text }) => (text ? html`<span class="clamp error">${errorSummary(text)}</span>` : null);
+
 /** @type {Column<Workflow>[]} */
 const columns = [
   { name: "Workflow", kind: "title", cell: ({ id, name }) => html`<a href=${link("workflow", { id })}>${name || id}</a>${name && html`<small><code>${id}</code></small>`}` },
-  { name: "State", cell: (w) => html`<${WorkflowState} state=${w.state} stopping=${w.stopping} />` },
-  { name: "Steps", kind: "text", cell: (w) => html`<${StepProgress} counts=${w.counts} />${w.error && html`<span class="clamp error">${errorSummary(w.error)}</span>`}` },
+  { name: "State", cell: (w) => html`<${WorkflowState} state=${w.state} stopping=${w.stopping} stalled=${w.stalled} />` },
+  { name: "Steps", kind: "text", cell: (w) => html`<${StepProgress} counts=${w.counts} /><${Problem} text=${w.stalled || w.error} />` },
   { name: "Duration", kind: "number", cell: (w) => elapsed(w.created_at, w.finished_at) },
   { name: "Created", kind: "number", cell: (w) => html`<${Time} at=${w.created_at} />` },
 ];
@@ -31,6 +34,8 @@ function List({ page, query: { state = "", cursor } }) {
     { value: "", label: "All", count: sum(Object.values(totals ?? {})) },
     ...states.map((value) => ({ value, label: capitalize(value), count: totals?.[value] })),
   ];
+  const stalled = page.data?.stalled;
+  if (stalled || state === "stalled") tabs.push({ value: "stalled", label: "Stalled", count: stalled });
   return html`
     <${Tabs} name="state" current=${state} tabs=${tabs} />
     <section class="card workflows">
@@ -46,8 +51,9 @@ function List({ page, query: { state = "", cursor } }) {
 
 /** @param {PageProps} props */
 export function WorkflowsPage({ query }) {
+  const filter = query.state === "stalled" ? { stalled: "true" } : { state: query.state };
   /** @type {Resource<WorkflowList>} */
-  const page = useResource(withQuery("workflows", { state: query.state, cursor: query.cursor, limit: "25" }), () => !rowsInUse());
+  const page = useResource(withQuery("workflows", { ...filter, cursor: query.cursor, limit: "25" }), () => !rowsInUse());
   return html`
     <${PageHeader} title="Workflows" subtitle="Graphs of jobs, newest first." />
     ${page.error?.status === 422 && !query.state ? html`

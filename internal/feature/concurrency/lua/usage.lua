@@ -1,0 +1,8 @@
+-- Replies "running waiting postponed".
+-- @include entries
+local running, waiting = 0, 0
+for _, _, _, places, lease, waiters, _, claim in (stored or ''):gmatch(ENTRY) do
+  if tonumber(lease) > t then running = running + places end
+  if tonumber(claim) > t then waiting = waiting + waiters end
+end
+return string.format('%.0f %.0f %.0f', running, waiting, postponed())

@@ -1,0 +1,55 @@
+package debounce
+
+import (
+	"context"
+	"time"
+)
+
+// store keeps the bursts. Each element of a call is applied atomically, and is safe to repeat.
+type store interface {
+	// number returns the sequence number and the delay of each new job.
+	number(ctx context.Context, jobs []newJob) ([]numbered, error)
+	// confirm records that the broker has the jobs.
+	confirm(ctx context.Context, jobs []storedJob) error
+	// admit confirms delivered jobs, and decides which of them may run.
+	admit(ctx context.Context, jobs []storedJob) ([]verdict, error)
+	// finish records the ends of deliveries.
+	finish(ctx context.Context, ends []deliveryEnd) error
+}
+
+type newJob struct {
+	key           string
+	wait, maxWait time.Duration
+}
+
+type numbered struct {
+	sequence uint64
+	delay    time.Duration
+}
+
+type storedJob struct {
+	key, id  string
+	sequence uint64 // 0 = it supersedes no job, and none supersedes it
+	publish  uint64 // equal for the copies of a publish that its sender has repeated; 0 = unknown
+}
+
+type verdict struct {
+	superseded bool
+	latestID   string // of the job that supersedes it
+	repeated   bool   // a copy of its publish has succeeded
+	sequence   uint64 // that its run counts as
+}
+
+type deliveryEnd struct {
+	key      string
+	sequence uint64
+	ending   ending
+}
+
+type ending string
+
+const (
+	endSucceeded ending = "succeeded"
+	endFailed    ending = "failed"
+	endDropped   ending = "dropped" // the job has left its queue without a run
+)

@@ -1,0 +1,2 @@
+-- Replies with the revision of the latest change; see settings.lua.
+return redis.call('HGET', key, 'revision')

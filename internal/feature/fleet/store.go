@@ -1,0 +1,121 @@
+package fleet
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes"
+)
+
+const (
+	heartbeatInterval = 3 * time.Second
+	lostAfter         = 10 * time.Second
+	hostRetention     = 15 * time.Minute
+	maxHosts          = 1000
+
+	// reconnectTime is how long a host may need to report again after an outage.
+	reconnectTime = 3 * time.Second
+
+	settingPaused      = "paused"
+	settingConcurrency = "concurrency"
+
+	maxSettings = 1000
+	// Hosts write back the settings that the store has lost, and the higher revision wins. So that
+	// this cannot undo a reset, the reset is stored as the value 0 for resetRetention.
+	resetRetention = 24 * time.Hour
+)
+
+// store keeps the heartbeats of hosts and the overrides for all of them. Times are on its clock.
+type store interface {
+	writeHeartbeat(ctx context.Context, beat heartbeat) error
+	removeHeartbeat(ctx context.Context, id string) error
+	readRoster(ctx context.Context) (roster, error)
+
+	// readRevision returns a value that differs after each change of a setting.
+	readRevision(ctx context.Context) (string, error)
+	// readInstructions first restores the known settings that are newer than those in the store.
+	readInstructions(ctx context.Context, known []setting) (_ instructions, restored int, _ error)
+	writeSetting(ctx context.Context, name, process string, value int) error
+
+	Responsive() error
+	// quiet returns the same store, without a log of its outages.
+	quiet() store
+}
+
+// openStore is host.Service.FleetStore. The store is nil after an error.
+func openStore(s *host.Service) (_ store, shared bool, _ error) {
+	opened, shared, err := s.FleetStore()
+	if err != nil {
+		return nil, false, err
+	}
+	return scripts{opened}, shared, nil
+}
+
+// heartbeat is the stored form of a host.
+type heartbeat struct {
+	HostStatus
+	ConfigParts map[string]string `json:"config_parts"`
+}
+
+// roster is the list of hosts at one moment of the store's clock.
+type roster struct {
+	at             time.Time
+	gapFrom, gapTo time.Time // the latest time in which the store may have been down
+	hosts          []heartbeat
+}
+
+// reconnecting reports whether hosts may be silent only because the store has just come back.
+func (r roster) reconnecting() bool {
+	if since := r.at.Sub(r.gapTo); since < 0 || since >= reconnectTime {
+		return false
+	}
+	if len(r.hosts) == 0 { // the store may have lost or expired them
+		return r.gapTo.Sub(r.gapFrom) > hostRetention-lostAfter
+	}
+	return slices.ContainsFunc(r.hosts, func(h heartbeat) bool {
+		return h.Health == HealthLost && r.gapFrom.Sub(h.SeenAt) <= lostAfter
+	})
+}
+
+// setting is one value of an override.
+type setting struct {
+	name, process string
+	value         int
+	changedAt     time.Time
+}
+
+// instructions are all settings, and the overrides that they amount to.
+type instructions struct {
+	revision  string
+	settings  []setting
+	overrides map[string]processes.Override
+	changedAt map[string]time.Time
+}
+
+// newInstructions ignores the settings that it does not know.
+func newInstructions(revision string, settings []setting) instructions {
+	in := instructions{revision: revision, overrides: map[string]processes.Override{}, changedAt: map[string]time.Time{}}
+	for _, s := range settings {
+		override := in.overrides[s.process]
+		switch {
+		case s.value < 0 || s.value > MaxConcurrency:
+			continue
+		case s.name == settingPaused:
+			override.Paused = s.value != 0
+		case s.name == settingConcurrency:
+			override.Concurrency = s.value
+		default:
+			continue
+		}
+		in.settings = append(in.settings, s)
+		if override != (processes.Override{}) {
+			in.overrides[s.process] = override
+		}
+		if s.changedAt.After(in.changedAt[s.process]) {
+			in.changedAt[s.process] = s.changedAt
+		}
+	}
+	return in
+}

@@ -1,0 +1,66 @@
+package fleet
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// Worker is a process that a live host runs.
+type Worker struct {
+	Process, Transport, Queue string
+
+	Fetching bool
+	Held     int  // jobs that it has received and not settled
+	Outdated bool // its host is of release 32e2c20, which counts only running jobs as held
+}
+
+// ReadWorkers returns the workers of this host as they are, and those of other hosts as of their
+// heartbeats. seesAll is false if there may be further hosts.
+func ReadWorkers(ctx context.Context, s *host.Service) (workers []Worker, seesAll bool) {
+	own := ""
+	if a, ok := host.Lookup[*agent](s); ok {
+		own = a.id
+	}
+	if running := s.Host(); running != nil {
+		for _, status := range running.Manager().Status() {
+			workers = appendWorker(workers, HostProcess{
+				Process: status.Name, Transport: status.Transport, Queue: status.Queue, State: string(status.State), Held: &status.Held,
+			})
+		}
+	}
+	if cfg := s.StateConfig().State; cfg != nil && cfg.Transport == "" && !s.InFleet() {
+		return workers, true // no other host can use a store in this one's memory
+	}
+	store, _, err := openStore(s)
+	if err != nil {
+		return workers, false
+	}
+	r, err := store.quiet().readRoster(ctx)
+	for _, h := range r.hosts {
+		for _, p := range h.Processes {
+			if h.ID != own && h.Health != HealthLost {
+				workers = appendWorker(workers, p)
+			}
+		}
+	}
+	return workers, err == nil && !r.reconnecting() && len(r.hosts) < maxHosts
+}
+
+func appendWorker(workers []Worker, p HostProcess) []Worker {
+	if !p.works() {
+		return workers
+	}
+	w := Worker{Process: p.Process, Transport: p.Transport, Queue: p.Queue, Fetching: p.State == string(processes.StateRunning)}
+	if p.Held == nil {
+		w.Held, w.Outdated = p.Busy, true
+	} else {
+		w.Held = *p.Held
+	}
+	return append(workers, w)
+}
+
+func (p HostProcess) works() bool {
+	return p.State != string(processes.StateStopped) && p.State != string(processes.StateFailed)
+}

@@ -1,0 +1,38 @@
+package ratelimit
+
+import (
+	"context"
+	"time"
+)
+
+// store keeps the buckets. Turns are granted only for now and a proposal reserves nothing, so a job
+// that never starts cannot use up the rate.
+type store interface {
+	// apply carries out each request atomically, and fills in its reply.
+	apply(ctx context.Context, p pace, requests []*request) error
+	Check(ctx context.Context) error
+}
+
+// pace is the interval between starts, and how far starts may run ahead of it.
+type pace struct{ interval, tolerance time.Duration }
+
+// The operations on a bucket, for n jobs.
+const (
+	opTake    = "take"    // grant up to n turns; wait is the time until the next one
+	opRefund  = "refund"  // return n turns, unless others were granted since the receipt
+	opPropose = "propose" // grant up to n return times, one interval apart; wait is the first
+	opReset   = "reset"   // forget the proposals
+)
+
+// horizon bounds how far a return time lies beyond the next turn. After this time, a purged
+// backlog or a raised limit delays no job.
+const horizon = 15 * time.Minute
+
+// request is one operation on a bucket, with its reply.
+type request struct {
+	op, key, receipt string
+	jobs             []int // positions in the batch
+
+	granted int
+	wait    time.Duration
+}

@@ -1,0 +1,3 @@
+-- Replies with members of the sorted set that is the key, whose jobs were due longer ago than an age.
+local ageMicros, limit = ...
+return redis.call('ZRANGE', key, '-inf', string.format('%.0f', now() - ageMicros), 'BYSCORE', 'LIMIT', 0, limit)

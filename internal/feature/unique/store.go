@@ -1,0 +1,36 @@
+package unique
+
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+// store lists the keys that are taken until their jobs finish, by the process that has the job and
+// by the time at which it is due. The keys themselves are claims of the state store.
+type store interface {
+	// apply is safe to repeat.
+	apply(ctx context.Context, process string, changes []change) error
+	// processes returns those with a key whose job is due.
+	processes(ctx context.Context) ([]string, error)
+	// overdue returns up to limit keys whose jobs were due longer ago than age.
+	overdue(ctx context.Context, process string, age time.Duration, limit int) ([]state.Claim, error)
+	// Up reports whether the latest call succeeded. It does not wait.
+	Up(ctx context.Context) bool
+}
+
+type change struct {
+	kind    changeKind
+	process string
+	claim   state.Claim
+	delay   time.Duration // until the job is due
+}
+
+type changeKind string
+
+const (
+	changeSet    changeKind = "set"
+	changeUpdate changeKind = "update" // only if the key is listed
+	changeRemove changeKind = "remove"
+)

@@ -1,0 +1,180 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// Cancel stops a workflow. Unless force is set, it waits for running steps and runs cleanup steps.
+func (w *Workflows) Cancel(ctx context.Context, id string, force bool) error {
+	h, err := w.header(ctx, id)
+	if err != nil {
+		return err
+	}
+	c := command{action: actionCancel}
+	if force {
+		c.action = actionForce
+	}
+	_, err = w.control(ctx, h, c)
+	return err
+}
+
+// RetryOptions change what a retry does.
+type RetryOptions struct {
+	// RepeatCleanup lets the always and failed steps that have run after a failure run again.
+	RepeatCleanup bool `json:"repeat_cleanup,omitempty" doc:"Let the always and failed steps that have run after a failure run again."`
+	// Process is the new name of OldProcess. Its unfinished steps are published there.
+	Process string `json:"process,omitempty" doc:"Publish the unfinished steps of old_process to this process."`
+	// OldProcess defaults to the process that the workflow is stalled on.
+	OldProcess string `json:"old_process,omitempty" doc:"By default, the process that the workflow is stalled on."`
+}
+
+// Retry publishes the failed, cancelled and stalled steps of a workflow again.
+func (w *Workflows) Retry(ctx context.Context, id string) error {
+	return w.RetryWith(ctx, id, RetryOptions{})
+}
+
+// RetryWith is Retry with options.
+func (w *Workflows) RetryWith(ctx context.Context, id string, opts RetryOptions) error {
+	h, err := w.header(ctx, id)
+	if err != nil {
+		return err
+	}
+	c := command{action: actionRetry, from: cmp.Or(opts.OldProcess, h.StalledProcess), to: opts.Process}
+	if opts.RepeatCleanup {
+		c.action = actionRepeat
+	}
+	switch {
+	case c.to != "" && c.from == "":
+		return invalid("workflow %s is not stalled, so name the old process as well as the new one", quote(id))
+	case c.to != "":
+		err = w.checkReassignment(c.from, c.to)
+	case opts.OldProcess != "":
+		return invalid("name the new process for the steps of %s", quote(opts.OldProcess))
+	case c.from != "":
+		c.to = c.from
+		if _, unknown := w.service.Process(c.from); unknown != nil {
+			return host.Errorf(tracking.ErrWrongState, "workflow %s is stalled on process %s, which the config lacks: retry it with the process's new name", quote(id), c.from)
+		}
+	}
+	if err == nil {
+		_, err = w.control(ctx, h, c)
+	}
+	return err
+}
+
+func (w *Workflows) checkReassignment(from, to string) error {
+	if _, err := w.service.Process(to); err != nil {
+		return err
+	}
+	return cmp.Or(checkName("the old process", from), checkName("the new process", to))
+}
+
+// Reassign gives the unfinished steps of one process to another, in all running workflows. It
+// returns the number of workflows that had such a step. The config need not have the first process.
+func (w *Workflows) Reassign(ctx context.Context, from, to string) (changed int, err error) {
+	if err := w.checkReassignment(from, to); err != nil {
+		return 0, err
+	}
+	st, err := w.open()
+	if err != nil {
+		return 0, err
+	}
+	for q := (listing{state: Running, limit: maxPage}); ; {
+		headers, _, err := st.headers(ctx, q)
+		if len(headers) == 0 {
+			return changed, err
+		}
+		for _, h := range headers {
+			steps, err := w.control(ctx, h, command{action: actionReassign, from: from, to: to})
+			hasEnded := errors.Is(err, tracking.ErrWrongState) || errors.Is(err, tracking.ErrNotFound)
+			if err != nil && !hasEnded {
+				return changed, err
+			}
+			changed += min(steps, 1)
+			q.before = h.CreatedAt
+		}
+	}
+}
+
+// control returns the number of steps that it has reassigned.
+func (w *Workflows) control(ctx context.Context, h *header, c command) (reassigned int, err error) {
+	st, err := w.open()
+	if err != nil {
+		return 0, err
+	}
+	e, err := st.control(ctx, h.run, c)
+	switch why := e.refused(); {
+	case err != nil:
+		return 0, err
+	case why == refusedMissing:
+		return 0, notFound(h.ID)
+	case why == refusedStepsRunning:
+		return 0, host.Errorf(tracking.ErrWrongState, "workflow %s has running steps: wait for them before you repeat its cleanup", quote(h.ID))
+	case State(why) == Running:
+		return 0, host.Errorf(tracking.ErrWrongState, "workflow %s is running and has no failed step", quote(h.ID))
+	case why != "":
+		return 0, host.Errorf(tracking.ErrWrongState, "workflow %s has already %s", quote(h.ID), why)
+	}
+	w.driveWith(ctx, e, func(next *effects) { reassigned += next.reassigned })
+	return reassigned, nil
+}
+
+// Remove deletes a workflow that has ended, with its results.
+func (w *Workflows) Remove(ctx context.Context, id string) error {
+	h, err := w.header(ctx, id)
+	if err != nil {
+		return err
+	}
+	return w.remove(ctx, h)
+}
+
+// RemoveAll deletes the workflows in a final state that ended at least minAge ago, and returns their number.
+func (w *Workflows) RemoveAll(ctx context.Context, state State, minAge time.Duration, dryRun bool) (removed int, err error) {
+	if state == Running || !slices.Contains(States(), state) {
+		return 0, invalid("state must be succeeded, failed or cancelled, not %s", quote(string(state)))
+	}
+	st, err := w.open()
+	if err != nil {
+		return 0, err
+	}
+	for q := (listing{state: state, limit: maxPage}); ; {
+		headers, _, err := st.headers(ctx, q)
+		if len(headers) == 0 {
+			return removed, err
+		}
+		for _, h := range headers {
+			q.before = h.CreatedAt
+			if h.State != state || h.now.Sub(h.FinishedAt) < minAge {
+				continue
+			}
+			if !dryRun {
+				err = w.remove(ctx, h)
+			}
+			if err == nil {
+				removed++
+			} else if !errors.Is(err, tracking.ErrWrongState) { // otherwise it has just been retried
+				return removed, err
+			}
+		}
+	}
+}
+
+func (w *Workflows) remove(ctx context.Context, h *header) error {
+	st, err := w.open()
+	for runs := []string{h.run}; err == nil && len(runs) > 0; {
+		var e effects
+		e, err = st.remove(ctx, runs)
+		if e.refused() != "" {
+			return host.Errorf(tracking.ErrWrongState, "workflow %s is running: cancel it first", quote(h.ID))
+		}
+		runs = e.deleting
+	}
+	return err
+}

@@ -1,0 +1,104 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// publishWait is how long further releases wait for a publish, so that a broker that is down does
+// not stop the steps on other brokers.
+const publishWait = time.Second
+
+// drive carries out effects and does the remaining work, until none is left or the store fails.
+// Hosts take over the rest when its leases expire.
+func (w *Workflows) drive(ctx context.Context, e effects) { w.driveWith(ctx, e, func(*effects) {}) }
+
+// driveWith is drive that first shows each of the effects to see, which may change them.
+func (w *Workflows) driveWith(ctx context.Context, e effects, see func(*effects)) {
+	st, err := w.open()
+	for err == nil {
+		see(&e)
+		w.log(e.notices)
+		w.withdraw(ctx, e)
+		if len(e.more) == 0 {
+			w.publishAll(ctx, e.released, publishTimeout) // a command may exit next
+			return
+		}
+		if !w.publishAll(ctx, e.released, publishWait) {
+			return
+		}
+		e, err = st.advance(ctx, e.more)
+	}
+}
+
+// driveLater is drive in the background.
+func (w *Workflows) driveLater(e effects) {
+	if len(e.more)+len(e.withdrawn) > 0 {
+		w.spawn(func() { w.drive(w.ctx, e) })
+		return
+	}
+	w.log(e.notices)
+	for process, steps := range e.released {
+		w.spawn(func() { w.publish(process, steps) })
+	}
+}
+
+// publishAll waits for the publishes up to limit. It reports false if the caller must stop.
+func (w *Workflows) publishAll(ctx context.Context, byProcess map[string][]released, limit time.Duration) bool {
+	done := make(chan struct{}, len(byProcess))
+	for process, steps := range byProcess {
+		if !w.spawn(func() { w.publish(process, steps); done <- struct{}{} }) {
+			return false
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for range byProcess {
+		select {
+		case <-done:
+		case <-limited.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// withdraw cancels the records of withdrawn jobs. After an error, that happens at their delivery.
+func (w *Workflows) withdraw(ctx context.Context, e effects) {
+	if w.tracker == nil || len(e.withdrawn) == 0 || !w.tracker.Healthy() {
+		return
+	}
+	jobs := make([]*core.Job, len(e.withdrawn))
+	for i, withdrawn := range e.withdrawn {
+		jobs[i] = &core.Job{}
+		withdrawn.identify(jobs[i])
+	}
+	_ = w.tracker.Withdraw(ctx, jobs, e.began) // the tracker logs its outages
+}
+
+func (w *Workflows) log(notices []notice) {
+	if w.service.Role() == host.RoleClient { // it has caused them, and shows the state itself
+		return
+	}
+	logger := w.service.Logger()
+	counts, first := map[notice]int{}, map[notice]string{}
+	for _, n := range notices {
+		if n.kind == noticeEnded {
+			logger.Info("workflow.finished", "workflowId", n.workflowID, "state", n.detail)
+			continue
+		}
+		group := notice{kind: n.kind, detail: n.detail}
+		counts[group]++
+		first[group] = cmp.Or(first[group], n.workflowID)
+	}
+	for group, n := range counts {
+		if group.kind == noticeLost {
+			logger.Warn("workflow.step_lost", "process", group.detail, "steps", n, "workflowId", first[group], "detail", "no worker or queue has the job")
+		} else {
+			logger.Warn("workflow.stalled", "process", group.detail, "workflows", n, "workflowId", first[group], "fix", host.Stall{Process: group.detail}.Fix())
+		}
+	}
+}

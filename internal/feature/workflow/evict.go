@@ -1,0 +1,58 @@
+package workflow
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// evictBatch is the most workflows that one poll deletes from a full store.
+	evictBatch = 200
+	// minKept is how long a finished workflow is safe from eviction, so that its waiters see its end.
+	minKept = 2 * time.Second
+	// evictLogInterval is the least time between two warnings.
+	evictLogInterval = time.Minute
+)
+
+// evict deletes the oldest finished workflows while the store is nearly full, and returns their number.
+// An operator may still want to retry a failed or cancelled one, so those go only when it is full.
+func (w *Workflows) evict(ctx context.Context, st store) (evicted int) {
+	for _, state := range []State{Succeeded, Cancelled, Failed} {
+		needsRoom := func() bool {
+			bytes, full, err := st.headroom(ctx)
+			return err == nil && (full || bytes < 0 && state == Succeeded)
+		}
+		if !needsRoom() {
+			break
+		}
+		oldest, _, _ := st.headers(ctx, listing{state: state, oldest: true, limit: evictBatch - evicted}) // the store logs an error
+		for _, h := range oldest {
+			if h.now.Sub(h.FinishedAt) < minKept || w.remove(ctx, h) != nil {
+				continue
+			}
+			evicted++
+			if !needsRoom() {
+				break
+			}
+		}
+		if evicted == evictBatch {
+			break
+		}
+	}
+	if evicted > 0 && w.isDue(&w.evictLoggedAt, evictLogInterval) {
+		w.service.Logger().Warn("workflows.evicting", "detail", "the state store is nearly full, so the oldest finished workflows are deleted early",
+			"fix", "raise maxmemory, lower workflows.retention or store smaller results")
+	}
+	return evicted
+}
+
+// isDue reports whether an interval has passed since a time, and if so sets that time to now.
+func (w *Workflows) isDue(last *time.Time, interval time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(*last) < interval {
+		return false
+	}
+	*last = time.Now()
+	return true
+}

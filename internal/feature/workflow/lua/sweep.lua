@@ -1,0 +1,160 @@
+-- Applies a retry, replay, cancellation or reassignment to every step of a workflow, and continues
+-- the work that is left after any change.
+-- @include graph
+
+local RESUME, REPEAT = 1, 2 -- values of w.resume: the sweep withdraws queued cleanup steps, or also repeats finished ones
+local WITHDRAWN_TIME = 30 * 86400e6 -- how long after its due time a withdrawn job is still recognized
+
+local lastDue = {} -- of each set of withdrawn jobs
+
+-- withdraw records that the job of a step will not run, although the broker may still have it.
+local function withdraw(w, s)
+  local queued, set = queuedOf(w, s), withdrawnOf(s.process)
+  local due = math.max(queued and queued.due or now() + delayOf(w, s), now())
+  later('ZADD', set, decimal(due), entryOf(w, s))
+  if set and due > (lastDue[set] or 0) then
+    local last = redis.call('ZRANGE', set, -1, -1, 'WITHSCORES')[2]
+    lastDue[set] = math.max(due, tonumber(last or 0))
+    later('PEXPIRE', set, decimal((lastDue[set] + WITHDRAWN_TIME - now()) / 1000))
+  end
+  reply('withdrawn', entryOf(w, s))
+  budget = budget - 2
+end
+
+-- resend releases a queued step again, with the attempt and the due time that its job had.
+local function resend(w, s)
+  local queued = queuedOf(w, s)
+  setState(w, s, 'Q')
+  release(w, s)
+  if queued then
+    reply('resent', decimal(queued.attempt), decimal(math.max(queued.due - now(), 0)), queued.resends > 0 and 'lost' or '')
+    queued.due = math.max(queued.due, now())
+    setQueued(w, s, queued)
+  end
+end
+
+local function setProcess(w, s, process)
+  if s.rev > 0 then later('ZREM', outboxOf(s.process), entryOf(w, s)) end
+  local plan = fieldOf(w, s, 'p')
+  setField(w, s, 'p', plan:sub(1, 2) .. process .. plan:sub(3 + #s.process))
+  s.traits, s.process = s.traits:sub(1, 3) .. process, process
+  touch(w, s)
+end
+
+-- restart discards all cursors and lists, and derives them again from the states.
+local function restart(w)
+  if w.state ~= 'running' then setWorkflowState(w, 'running', now() + setting(w, 'timeout')) end
+  w.sweep, w.work, w.cause = 1, NONE, 0
+end
+
+-- resume is restart for failed steps that run again. Their cleanup steps must wait for the new outcome.
+local function resume(w, level)
+  w.resume, w.cleaning = math.max(w.resume, level), ''
+  restart(w)
+end
+
+-- wasCleaning reports whether a step was a running cleanup step when the workflow was resumed.
+local function wasCleaning(w, s) return w.cleaning ~= '' and (',' .. w.cleaning):find(',' .. s.id .. ',', 1, true) end
+
+-- requeue is for a step that was running. If a cancellation has waited for it, it ends instead.
+local function requeue(w, s, state)
+  if stops(w, s) then
+    withdraw(w, s)
+    return finish(w, s, 'C')
+  end
+  setState(w, s, state)
+  if wasCleaning(w, s) then resume(w, RESUME) end
+end
+
+-- mayRepeat is for a step that has succeeded. Only a cleanup step still has its job. Nothing would
+-- release it again under a parent that is complete.
+local function mayRepeat(w, s)
+  if s.when == 's' or fieldOf(w, s, 'j') == '' then return false end
+  local parent = tonumber(fieldOf(w, s, 'p'):match('^.\t[^\t]*\t[^\t]*\t(%d+)'))
+  return parent == 0 or peek(w, parent).phase ~= 'y'
+end
+
+local function sweepActive(w, s)
+  if stops(w, s) and (not RUNNING[s.state] or w.stop == 2) then
+    withdraw(w, s)
+    setState(w, s, 'C')
+  elseif w.resume > 0 and isCleanup(s) and RUNNING[s.state] then
+    if not wasCleaning(w, s) then w.cleaning = w.cleaning .. s.id .. ',' end
+  elseif w.resume > 0 and isCleanup(s) then
+    if not s.replayed then withdraw(w, s) end
+    setState(w, s, 'W')
+  end
+end
+
+local function reassign(w, s)
+  local from, to = setting(w, 'reassign'):match('^(.*)\t(.*)$')
+  if s.process ~= from or s.state == 'S' then return end
+  if to ~= from then
+    setProcess(w, s, to)
+    reply('reassigned', w.run)
+  end
+  if s.state == 'Q' or s.state == 'B' then resend(w, s) end
+end
+
+-- sweep resets the next step. Nothing else is derived until all are reset.
+local function sweep(w)
+  if w.sweep > w.size then
+    w.sweep, w.retry, w.resume = 0, 0, 0
+    if setting(w, 'reassign') ~= '' then setSetting(w, 'reassign', '') end
+    return conclude(w, load(w, 0))
+  end
+  if w.texts[w.sweep] == nil then fetchRange(w, w.sweep, math.min(w.sweep + 63, w.size)) end
+  local s = load(w, w.sweep)
+  w.sweep = w.sweep + 1
+  if w.resume == REPEAT and s.state == 'S' and mayRepeat(w, s) then
+    s.phase = '-'
+    setState(w, s, 'W')
+  end
+  if s.phase == 'y' and s.waiters == NONE then return end
+  s.phase, s.waiters, s.position, s.at = s.phase == 'y' and 'y' or '-', NONE, 1, 0
+  touch(w, s)
+  if s.state == 'K' or w.retry == 1 and FAILED[s.state] then
+    setState(w, s, 'W')
+  elseif ACTIVE[s.state] then
+    sweepActive(w, s)
+  end
+  reassign(w, s)
+  if FAILED[s.state] and w.cause == 0 then w.cause = s.index end
+end
+
+-- stop cancels the steps of a level: 1 spares running steps and cleanup steps, and 2 spares none.
+local function stop(w, level, why)
+  if w.stop == 0 then setSetting(w, 'stopped', why) end
+  w.stop, w.retry, w.resume, w.owner = level, 0, 0, true
+  restart(w)
+end
+
+-- advance does a workflow's work within the budget. If some is left, the caller gets a lease on
+-- it. Other callers then only add to it, so that steps are released no faster than they are published.
+local function advance(w)
+  if w.leased == 1 and not w.owner then return end
+  while budget > 0 and (w.sweep > 0 or w.work ~= NONE) do
+    budget = budget - 1
+    if w.sweep > 0 then
+      sweep(w)
+    else
+      local s = load(w, w.work)
+      w.work = s.link
+      work(w, s)
+    end
+  end
+  if w.sweep > 0 or w.work ~= NONE then
+    w.leased, w.owner = 1, false
+    later('ZADD', key .. ':work', decimal(now() + LEASE), w.run)
+    reply('more', w.run)
+  elseif w.leased == 1 then
+    w.leased = 0
+    later('ZREM', key .. ':work', w.run)
+  end
+end
+
+local function advanceAll()
+  for _, w in ipairs(opened) do
+    if w.state ~= 'deleting' then advance(w) end
+  end
+end

@@ -1,0 +1,134 @@
+package workflow
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/feature/idle"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+const (
+	// deadSearchTimeout and publishTimeout together stay within the lease of a publish.
+	deadSearchTimeout = 4 * time.Second
+	// deadSearchLifetime is how long one search serves further steps. A step is found lost only when
+	// its queue has been idle for longer, so its dead letter was there for that search.
+	deadSearchLifetime = 3 * time.Second
+)
+
+// reportQueues tells the store what this host sees of the processes that the audit watches.
+func (w *Workflows) reportQueues(ctx context.Context, st store, watched <-chan []string) {
+	observer := idle.NewObserver(w.service)
+	for {
+		var processes []string
+		select {
+		case processes = <-watched:
+		case <-ctx.Done():
+			return
+		}
+		var reports []queueReport
+		for process, seen := range observer.Observe(ctx, processes) {
+			reports = append(reports, queueReport{process: process, hasWorker: seen.HasWorker, idleAt: seen.IdleAt, emptyAt: seen.EmptyAt})
+		}
+		if len(reports) > 0 {
+			_ = st.report(ctx, reports) // the store logs it
+			wait.Sleep(ctx, idle.Interval)
+		}
+	}
+}
+
+// deadSteps are the steps among the dead letters of a process.
+type deadSteps struct {
+	searched time.Time
+	causes   map[jobRef]attempt
+}
+
+// failDeadLettered fails the lost steps that have a dead letter, and returns the other steps. The
+// broker writes one after a TTL or a length limit, and so does a host that knows no workflows.
+func (w *Workflows) failDeadLettered(process string, steps []released) []released {
+	if !slices.ContainsFunc(steps, func(step released) bool { return step.lost }) {
+		return steps
+	}
+	causes := w.deadStepsOf(process)
+	var dead effects
+	var events []event
+	dead.began = time.Now()
+	steps = slices.DeleteFunc(steps, func(step released) bool {
+		cause, found := causes[step.jobRef]
+		if found {
+			events = append(events, event{jobRef: step.jobRef, kind: eventDead, ended: &cause})
+			dead.withdrawn = append(dead.withdrawn, step.jobRef)
+		}
+		return found
+	})
+	if w.record(w.ctx, process, events) == nil { // otherwise their leases expire
+		w.withdraw(w.ctx, dead)
+	}
+	return steps
+}
+
+func (w *Workflows) deadStepsOf(process string) map[jobRef]attempt {
+	w.mu.Lock()
+	known := w.dead[process]
+	w.mu.Unlock()
+	if time.Since(known.searched) < deadSearchLifetime {
+		return known.causes
+	}
+	causes := w.searchDeadLetters(process)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.dead, func(_ string, d deadSteps) bool { return time.Since(d.searched) >= deadSearchLifetime })
+	w.dead[process] = deadSteps{searched: time.Now(), causes: causes}
+	return causes
+}
+
+// searchDeadLetters ignores errors. A step that it misses is published again.
+func (w *Workflows) searchDeadLetters(process string) map[jobRef]attempt {
+	ctx, cancel := context.WithTimeout(w.ctx, deadSearchTimeout)
+	defer cancel()
+	causes := map[jobRef]attempt{}
+	for _, letters := range w.service.AllDeadStores(ctx, process) {
+		_ = deadletter.Select(ctx, letters, deadletter.Filter{}, func(e *deadletter.Entry) error {
+			if r := e.Record; r.Job != nil && isStep(r.Job) {
+				causes[jobRefOf(r.Job)] = attempt{number: r.Job.Attempt, ended: r.At, reason: r.Reason, err: errtext.Cut(r.Error, maxErrorBytes)}
+			}
+			return nil
+		})
+	}
+	return causes
+}
+
+const (
+	// withdrawnKept is how long after its due time a withdrawn job is expected at most.
+	withdrawnKept = 30 * 24 * time.Hour
+	// goneAfter is how long past its due time such a job may be missing from the broker's counts.
+	goneAfter = 10 * time.Second
+)
+
+// recount removes the jobs of cancelled steps from the counts of a process. With tracking, the
+// tracker does that.
+func (w *Workflows) recount(ctx context.Context, process string, stats *core.QueueStats) {
+	st, err := w.open()
+	if err != nil || w.tracker != nil || stats.Ready == nil {
+		return
+	}
+	st = st.quiet() // the account may lack the permissions for workflows
+	due, delayed, err := st.countWithdrawn(ctx, process, withdrawnKept)
+	if err != nil {
+		return
+	}
+	atMost := func(count *int64, n int64) bool { return count == nil || *count <= n }
+	if due > 0 && *stats.Ready == 0 && atMost(stats.InFlight, 0) && atMost(stats.Delayed, delayed) {
+		_, _, _ = st.countWithdrawn(ctx, process, goneAfter) // repeated by the next call
+	}
+	fromReady := min(due, *stats.Ready)
+	stats.Ready = new(*stats.Ready - fromReady)
+	if stats.Delayed != nil { // a due job stays among the delayed ones until a worker moves it
+		stats.Delayed = new(max(*stats.Delayed-delayed-(due-fromReady), 0))
+	}
+}

@@ -1,0 +1,138 @@
+package workflow
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// number reads a stored number, or 0.
+func number(text string) int {
+	n, _ := strconv.Atoi(text)
+	return n
+}
+
+func timeOf(micros string) time.Time {
+	if n, err := strconv.ParseFloat(micros, 64); err == nil && n > 0 {
+		return time.UnixMicro(int64(n)).UTC()
+	}
+	return time.Time{}
+}
+
+func micros(d time.Duration) string { return strconv.FormatInt(d.Microseconds(), 10) }
+
+// appendEntries adds jobs as they are named in outboxes: "RUN INDEX REVISION".
+func appendEntries(args []string, jobs []jobRef) []string {
+	for _, j := range jobs {
+		args = append(args, j.run+" "+strconv.Itoa(j.index)+" "+strconv.FormatInt(j.revision, 10))
+	}
+	return args
+}
+
+func parseEntry(entry string) (j jobRef) {
+	run, rest, _ := strings.Cut(entry, " ")
+	index, revision, _ := strings.Cut(rest, " ")
+	j.run, j.index = run, number(index)
+	j.revision, _ = strconv.ParseInt(revision, 10, 64) // written by a script
+	return j
+}
+
+func formatPlan(p plan) string {
+	return string(p.when[:1]) + "\t" + p.process + "\t" + p.name + "\t" + strconv.Itoa(p.parent) + "\t" + p.jobType
+}
+
+func parsePlan(text string) (p plan) {
+	parts := strings.SplitN(text, "\t", 5)
+	if len(parts) < 5 { // it is being deleted
+		return p
+	}
+	p = plan{when: WhenSucceeded, process: parts[1], name: parts[2], parent: number(parts[3]), jobType: parts[4]}
+	switch parts[0] {
+	case "a":
+		p.when = WhenAlways
+	case "f":
+		p.when = WhenFailed
+	}
+	return p
+}
+
+// stateLetters are the stored states, in the order of a header's counts.
+const stateLetters = "WQBARSDFCKU"
+
+// stateOf reads the state at the start of a step's record.
+func stateOf(record string) StepState {
+	if record == "" {
+		return ""
+	}
+	switch record[0] {
+	case 'Q', 'B':
+		return StepQueued
+	case 'A', 'R':
+		return StepRunning
+	case 'S':
+		return StepSucceeded
+	case 'D', 'F':
+		return StepFailed
+	case 'C':
+		return StepCancelled
+	case 'K', 'U':
+		return StepSkipped
+	}
+	return StepWaiting
+}
+
+func formatAttempt(a attempt) string {
+	millis := func(t time.Time) string { return strconv.FormatInt(max(t.UnixMilli(), 0), 10) }
+	return strconv.Itoa(a.number) + "\t" + millis(a.started) + "\t" + millis(a.ended) + "\t" + a.reason + "\t" + a.err
+}
+
+func parseAttempt(text string) attempt {
+	parts := strings.SplitN(text, "\t", 5)
+	if len(parts) < 5 {
+		return attempt{}
+	}
+	return attempt{number: number(parts[0]), started: timeOf(parts[1] + "000"), ended: timeOf(parts[2] + "000"), reason: parts[3], err: parts[4]}
+}
+
+// headerWidth is the number of strings that lua/describe.lua has for one workflow.
+const headerWidth = 27
+
+func parseHeader(f []string) (*header, error) {
+	run, now, audited, timer := f[0], f[1], f[2], f[3]
+	id, encoded, state, stopped, stalled := f[4], f[5], State(f[6]), f[7], f[8]
+	timeout, created, finished, version := f[9], f[10], f[11], f[12]
+	counts, causePlan, causeAttempt, causeRecord := f[13:24], f[24], parseAttempt(f[25]), f[26]
+
+	var stored info
+	if version != "1" || json.Unmarshal([]byte(encoded), &stored) != nil {
+		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads version 1", quote(id), version)
+	}
+	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), trace: stored.Trace, now: timeOf(now), auditedAt: timeOf(audited)}
+	h.Status = Status{ID: id, Name: stored.Name, State: state, CreatedAt: timeOf(created), ExpiresAt: timeOf(timer)}
+	if state == Running {
+		h.Stopping, h.StalledProcess = stopped != "", stalled
+	} else {
+		h.FinishedAt = timeOf(finished)
+	}
+	if parts := strings.Split(stored.Trace["traceparent"], "-"); len(parts) > 1 {
+		h.TraceID = parts[1]
+	}
+	for i, n := range counts {
+		h.Counts.add(stateOf(stateLetters[i:]), number(n))
+	}
+	switch {
+	case state == Succeeded:
+	case stopped == "cancel":
+		h.Error = "the workflow was cancelled"
+	case stopped == "timeout":
+		h.Error = "the workflow timed out after " + h.timeout.String()
+	case causePlan != "":
+		h.FailedStep = parsePlan(causePlan).name
+		failure := describeFailure(stateOf(causeRecord), causeAttempt.reason)
+		h.Error = fmt.Sprintf("step %s %s: %s", quote(h.FailedStep), failure, cmp.Or(causeAttempt.err, causeAttempt.reason))
+	}
+	return h, nil
+}

@@ -1,0 +1,151 @@
+package workflow
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// readFields is the most fields in one call.
+const readFields = 2000
+
+var (
+	listScript      = loadScript("list")
+	describeScript  = loadScript("describe")
+	readScript      = loadScript("read")
+	withdrawnScript = loadScript("withdrawn")
+)
+
+func (s *scripts) header(ctx context.Context, id string) (*header, error) {
+	replies, err := s.Run(ctx, describeScript, state.Call{Key: storeKey, Args: []string{id}})
+	if len(replies) == 0 {
+		return nil, err
+	}
+	return parseHeader(replies)
+}
+
+func (s *scripts) headers(ctx context.Context, q listing) (found []*header, counts totals, err error) {
+	list, before := string(q.state), "+inf"
+	if q.stalled {
+		list = "stalled"
+	}
+	if q.oldest {
+		before = "oldest"
+	} else if !q.before.IsZero() {
+		before = "(" + strconv.FormatInt(q.before.UnixMicro(), 10)
+	}
+	replies, err := s.Run(ctx, listScript, state.Call{Key: storeKey, Args: []string{list, before, strconv.Itoa(q.limit)}})
+	if err != nil {
+		return nil, counts, err
+	}
+	counts = totals{byState: map[State]int{}, stalled: number(replies[len(States())])}
+	for i, state := range States() {
+		counts.byState[state] = number(replies[i])
+	}
+	runs := replies[len(States())+1:]
+	if len(runs) == 0 {
+		return nil, counts, nil
+	}
+	replies, err = s.Run(ctx, describeScript, state.Call{Key: storeKey, Keys: keysOfRuns(runs), Args: append([]string{""}, runs...)})
+	for fields := range slices.Chunk(replies, headerWidth) {
+		h, err := parseHeader(fields)
+		if err != nil {
+			return nil, counts, err
+		}
+		found = append(found, h)
+	}
+	return found, counts, err
+}
+
+// readSome returns the values of at least the first of some fields. A missing one is empty.
+func (s *scripts) readSome(ctx context.Context, run string, fields []string) ([]string, error) {
+	return s.Run(ctx, readScript, state.Call{Key: storeKey + runKey(run), Args: fields[:min(len(fields), readFields)]})
+}
+
+func (s *scripts) indexes(ctx context.Context, run string, names []string) ([]int, error) {
+	fields := make([]string, len(names))
+	for i, name := range names {
+		fields[i] = "n:" + name
+	}
+	indexes := make([]int, 0, len(names))
+	for len(indexes) < len(fields) {
+		values, err := s.readSome(ctx, run, fields[len(indexes):])
+		if err != nil {
+			return nil, err
+		}
+		for _, value := range values {
+			indexes = append(indexes, number(value))
+		}
+	}
+	return indexes, nil
+}
+
+func (s *scripts) steps(ctx context.Context, run string, indexes []int, wanted stepParts, visit func(storedStep) bool) error {
+	letters := "sp" + flag(wanted.attempt, "o") + flag(wanted.result, "r") + flag(wanted.needs, "e") + flag(wanted.added, "c")
+	var values []string // of a step that the previous reply ended in
+	for len(indexes) > 0 {
+		fields := fieldsOf(indexes[:min(len(indexes), readFields/len(letters))], letters)
+		part, err := s.readSome(ctx, run, fields[len(values):])
+		if err != nil {
+			return err
+		}
+		values = append(values, part...)
+		for len(values) >= len(letters) {
+			if values[0] == "" {
+				return host.Errorf(tracking.ErrNotFound, "the workflow has just been deleted")
+			}
+			if !visit(parseStep(ref{run, indexes[0]}, letters, values)) {
+				return nil
+			}
+			values, indexes = values[len(letters):], indexes[1:]
+		}
+	}
+	return nil
+}
+
+func fieldsOf(indexes []int, letters string) []string {
+	fields := make([]string, 0, len(indexes)*len(letters))
+	for _, index := range indexes {
+		for i := range letters {
+			fields = append(fields, letters[i:i+1]+strconv.Itoa(index))
+		}
+	}
+	return fields
+}
+
+// parseStep reads the values of the fields that start with letters.
+func parseStep(r ref, letters string, values []string) storedStep {
+	field := func(letter byte) string {
+		if i := strings.IndexByte(letters, letter); i >= 0 {
+			return values[i]
+		}
+		return ""
+	}
+	p := parsePlan(field('p'))
+	s := storedStep{
+		index: r.index, parent: p.parent, complete: strings.HasPrefix(field('s'), "Sy"), needs: indexRanges(field('e')), added: indexRanges(field('c')),
+		StepStatus: StepStatus{Name: p.name, Process: p.process, Type: p.jobType, When: p.when, State: stateOf(field('s')), JobID: r.jobID()},
+	}
+	if s.State != StepWaiting && s.State != StepSkipped { // otherwise any attempt is from before a retry
+		last := parseAttempt(field('o'))
+		s.Attempt, s.Reason, s.Error, s.StartedAt, s.FinishedAt = last.number, last.reason, last.err, last.started, last.ended
+	}
+	if s.State == StepSucceeded && field('r') != "" {
+		s.Result = []byte(field('r'))
+	}
+	return s
+}
+
+func (s *scripts) countWithdrawn(ctx context.Context, process string, goneAfter time.Duration) (due, delayed int64, err error) {
+	replies, err := s.Run(ctx, withdrawnScript, state.Call{Key: storeKey + ":withdrawn:" + process, Args: []string{micros(goneAfter)}})
+	if err != nil {
+		return 0, 0, err
+	}
+	return int64(number(replies[0])), int64(number(replies[1])), nil
+}

@@ -1,0 +1,64 @@
+package workflow
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// unattendedAfter is how long no host may have audited the workflows before all count as stalled.
+const unattendedAfter = 30 * time.Second
+
+func (h *header) isUnattended() bool {
+	return h.State == Running && h.now.Sub(h.auditedAt) > unattendedAfter && h.now.Sub(h.CreatedAt) > unattendedAfter
+}
+
+// explainStalls sets Status.Stalled. Hosts mark a workflow that waits for a process without a
+// worker. Without any host nothing does, and the reader has to notice.
+func (w *Workflows) explainStalls(ctx context.Context, headers ...*header) {
+	noHost := slices.ContainsFunc(headers, (*header).isUnattended)
+	if noHost {
+		workers, _ := fleet.ReadWorkers(ctx, w.service) // hosts of release 32e2c20 do not audit
+		noHost = len(workers) == 0
+	}
+	for _, h := range headers {
+		switch {
+		case noHost && h.isUnattended():
+			h.Stalled, h.StalledProcess = "no host is running", ""
+		case h.StalledProcess != "":
+			h.Stalled = "no live host runs process " + h.StalledProcess
+		}
+	}
+}
+
+// stalls reports the processes that workflows are stalled on.
+func (w *Workflows) stalls(ctx context.Context) (all []host.Stall) {
+	st, err := w.open()
+	if err != nil {
+		return nil
+	}
+	page, _ := w.list(ctx, st.quiet(), listing{stalled: true, limit: maxPage}) // the checks of the store report an error
+	byProcess := map[string]int{}
+	for _, status := range page.Workflows {
+		byProcess[status.StalledProcess]++
+	}
+	for _, process := range slices.Sorted(maps.Keys(byProcess)) {
+		subject := fmt.Sprintf("%d workflows are", byProcess[process])
+		if page.Next != "" {
+			subject = "at least " + subject
+		} else if byProcess[process] == 1 {
+			subject = "1 workflow is"
+		}
+		cause := "no live host runs process " + process
+		if process == "" {
+			cause = "no host is running"
+		}
+		all = append(all, host.Stall{Process: process, Message: subject + " stalled, because " + cause})
+	}
+	return all
+}

@@ -1,0 +1,72 @@
+package host
+
+import (
+	"context"
+	"errors"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// JobHooks tell a feature what has happened to waiting jobs outside a worker, so that it can
+// release or move what it holds for them. Every field is optional. A call is safe to repeat.
+type JobHooks struct {
+	// Removed is called before jobs are deleted from the queue of a process.
+	Removed func(ctx context.Context, process string, jobs []*core.Job) error
+	// Moved is called once the queue of another process has the jobs. Delay is what is left of theirs.
+	Moved func(ctx context.Context, from, to string, jobs []core.Outgoing) error
+	// Recount removes the jobs that the feature has cancelled from the broker's counts of a process.
+	Recount func(ctx context.Context, process string, stats *core.QueueStats)
+}
+
+// JobsRemoved calls JobHooks.Removed of all features.
+func (s *Service) JobsRemoved(ctx context.Context, process string, jobs []*core.Job) (err error) {
+	for _, a := range s.attachments {
+		if a.Jobs.Removed != nil {
+			err = errors.Join(err, a.Jobs.Removed(ctx, process, jobs))
+		}
+	}
+	return err
+}
+
+// JobsMoved calls JobHooks.Moved of all features.
+func (s *Service) JobsMoved(ctx context.Context, from, to string, jobs []core.Outgoing) (err error) {
+	for _, a := range s.attachments {
+		if a.Jobs.Moved != nil {
+			err = errors.Join(err, a.Jobs.Moved(ctx, from, to, jobs))
+		}
+	}
+	return err
+}
+
+// Recount calls JobHooks.Recount of all features.
+func (s *Service) Recount(ctx context.Context, process string, stats *core.QueueStats) {
+	for _, a := range s.attachments {
+		if a.Jobs.Recount != nil {
+			a.Jobs.Recount(ctx, process, stats)
+		}
+	}
+}
+
+// Stall is stored work that no live host can continue.
+type Stall struct {
+	Process string // "" if no host is running at all
+	Message string // one sentence that names the process
+}
+
+// Fix tells an operator how to continue the work.
+func (s Stall) Fix() string {
+	if s.Process == "" {
+		return "start a host"
+	}
+	return "start a host with that process, or after a rename run: consumer reassign --from=" + s.Process + " --to=NEW_NAME"
+}
+
+// Stalls asks all features for their stalled work.
+func (s *Service) Stalls(ctx context.Context) (all []Stall) {
+	for _, a := range s.attachments {
+		if a.Stalls != nil {
+			all = append(all, a.Stalls(ctx)...)
+		}
+	}
+	return all
+}

@@ -1,0 +1,73 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"math"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// unlimitedFor is how long a store trusts that its server has no memory limit.
+const unlimitedFor = 10 * time.Second
+
+// MemoryGauge tells how full the Redis servers of one client are. Its zero value is ready for use.
+type MemoryGauge struct {
+	infoRefusedAt atomic.Int64 // Unix seconds
+}
+
+// Headroom returns how many bytes may be added to the server of a key that never exists. It keeps a
+// tenth of maxmemory free, or more on a very small server. If it cannot read the memory use, or Redis
+// evicts keys itself, it can only tell whether writes are refused. Without a limit it is MaxInt64.
+func (g *MemoryGauge) Headroom(ctx context.Context, client redis.UniversalClient, key string) (bytes int64, full bool, err error) {
+	const mib = 1 << 20
+	info := g.memoryInfo(ctx, client, key)
+	switch limit := parseInt(info["maxmemory"]); {
+	case info["maxmemory"] == "0":
+		return math.MaxInt64, false, nil
+	case limit > 0 && info["maxmemory_policy"] == "noeviction":
+		free := limit - parseInt(info["used_memory"]) + parseInt(info["mem_not_counted_for_evict"])
+		return free - min(max(limit/10, min(limit/3, 2*mib)), 64*mib), free <= 0, nil
+	}
+	if err := client.ZAddXX(ctx, key, redis.Z{Member: ""}).Err(); !redis.HasErrorPrefix(err, "OOM") {
+		return mib, false, err
+	}
+	return -1, true, nil
+}
+
+// memoryInfo returns nil if INFO is not available.
+func (g *MemoryGauge) memoryInfo(ctx context.Context, client redis.UniversalClient, key string) map[string]string {
+	node, _ := client.(*redis.Client)
+	if cluster, ok := client.(*redis.ClusterClient); ok {
+		node, _ = cluster.MasterForKey(ctx, key)
+	}
+	if node == nil || time.Since(time.Unix(g.infoRefusedAt.Load(), 0)) < time.Hour {
+		return nil
+	}
+	info, err := node.InfoMap(ctx, "memory").Result()
+	if _, refused := errors.AsType[redis.Error](err); refused && !redis.HasErrorPrefix(err, "BUSY") {
+		g.infoRefusedAt.Store(time.Now().Unix())
+	}
+	return info["Memory"]
+}
+
+// Headroom is MemoryGauge.Headroom for the server that has a key with a hash tag. Only Redis has a limit.
+func (s *Store) Headroom(ctx context.Context, key string) (bytes int64, full bool, err error) {
+	r, ok := s.backend.(*Redis)
+	if !ok || time.Since(time.UnixMilli(r.unlimitedAt.Load())) < unlimitedFor {
+		return math.MaxInt64, false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	bytes, full, err = r.gauge.Headroom(ctx, r.client, r.prefix+key+FenceSuffix)
+	if bytes == math.MaxInt64 {
+		r.unlimitedAt.Store(time.Now().UnixMilli())
+	}
+	return bytes, full, err
+}
+
+// IsFull reports whether an error means that the store has reached its memory limit.
+func IsFull(err error) bool { return isErrorReply(err) && strings.Contains(err.Error(), "OOM ") }
