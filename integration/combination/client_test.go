@@ -98,6 +98,9 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 	c.waiters.Wait()
 	c.readFinalState(t.Context())
 	c.readWorkflows(t.Context())
+	if h.variant == outside {
+		c.readLastKeys(t.Context())
+	}
 	h.addRuns(t, env.reports())
 	if checkModel(t, h); t.Failed() {
 		t.Log(h)
@@ -106,6 +109,10 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 
 func (c *client) perform(ctx context.Context, e *event) {
 	defer func() { e.end = time.Now() }()
+	if e.isOnQueue() {
+		e.err = c.performOnQueue(ctx, e)
+		return
+	}
 	if e.target != nil {
 		e.err = c.performOnWorkflow(ctx, e)
 		return

@@ -99,7 +99,16 @@ func (m model) bulkLag(r *run) time.Duration {
 	if m.bulkWait == 0 {
 		return 0
 	}
-	return m.bulkWait + longestWork + m.downtime(trackingStore, m.events[0].begin, r.Start)
+	longest := longestWork
+	for _, other := range m.runs {
+		longest = max(longest, other.publish.Work)
+	}
+	return m.bulkWait + longest + m.downtime(trackingStore, m.events[0].begin, r.Start)
+}
+
+// happened reports whether one of the actions had begun by the given time.
+func (m model) happened(by time.Time, actions ...action) bool {
+	return m.has(func(e *event) bool { return e.is(actions...) && !e.begin.After(by) })
 }
 
 // follows reports whether e is a later operation on the record of p.

@@ -20,6 +20,8 @@ var errNetwork = errors.New("injected network error")
 // network holds the latency and the faults of the simulated stores.
 type network struct {
 	latency time.Duration
+	resends bool
+	scripts atomic.Int64
 
 	mu     sync.Mutex
 	faults []*event
@@ -74,6 +76,9 @@ type remoteState struct {
 
 func (r remoteState) Run(ctx context.Context, script *state.Script, calls []state.Call) (replies []string, err error) {
 	err = r.link.call(ctx, stateStore, func() (err error) {
+		if r.link.resends && r.link.scripts.Add(1)%3 == 0 {
+			_, _ = r.Backend.Run(ctx, script, calls)
+		}
 		replies, err = r.Backend.Run(ctx, script, calls)
 		return err
 	})

@@ -177,7 +177,9 @@ func (h *history) String() string {
 	}
 	for _, e := range h.events {
 		if e.isFault() {
-			add(e.begin, e.end, "fault: %s (host %d, %s)", e.action, e.hostID, e.server)
+			add(e.begin, e.end, "fault: %s (host %d, %s%s)", e.action, e.hostID, e.server, e.process)
+		} else if e.isOnQueue() {
+			add(e.begin, e.end, "%s %s: %v", e.action, e.process, e.err)
 		} else if e.target != nil {
 			add(e.begin, e.end, "%s %s: %v", e.action, e.target.Step, e.err)
 		} else {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -22,27 +23,42 @@ type model struct {
 	errorf func(format string, args ...any)
 }
 
+// workflowRules hold in every scenario.
+var workflowRules = map[string]func(model){
+	"workflow end":    model.workflowsEnd,
+	"workflow cancel": model.cancelledWorkflowsStartNothing,
+	"step needs":      model.stepsWaitForNeeds,
+	"step once":       model.succeededStepsNeverStart,
+	"step owner":      model.stepsHaveOneOwner,
+}
+
+// jobRules assume that no job or key is lost, and that jobs stay in their process.
+var jobRules = map[string]func(model){
+	"final state": model.jobsFinish,
+	"cancel":      model.cancelledJobsNeverStart,
+	"order":       model.orderHolds,
+	"rate":        model.rateHolds,
+	"concurrency": model.concurrencyHolds,
+	"limit":       model.concurrencyLimitHolds,
+	"time":        model.delaysAndDeadlinesHold,
+	"attempts":    model.attemptsAreCounted,
+	"idempotency": model.keysSucceedOnce,
+	"unique":      model.uniqueKeysHaveOneOwner,
+	"finished":    model.keysLastUntilFinished,
+	"debounce":    model.debounceHolds,
+	"record":      model.recordsMatchRuns,
+	"operation":   model.operationsSucceed,
+	"leftover":    model.noKeyIsLeft,
+}
+
 func checkModel(t *testing.T, h *history) {
-	for name, rule := range map[string]func(model){
-		"final state":  model.jobsFinish,
-		"cancel":       model.cancelledJobsNeverStart,
-		"order":        model.orderHolds,
-		"rate":         model.rateHolds,
-		"concurrency":  model.concurrencyHolds,
-		"limit":        model.concurrencyLimitHolds,
-		"time":         model.delaysAndDeadlinesHold,
-		"attempts":     model.attemptsAreCounted,
-		"idempotency":  model.keysSucceedOnce,
-		"unique":       model.uniqueKeysHaveOneOwner,
-		"finished":     model.keysLastUntilFinished,
-		"debounce":     model.debounceHolds,
-		"workflow end": model.workflowsEnd,
-		"step needs":   model.stepsWaitForNeeds,
-		"step once":    model.succeededStepsNeverStart,
-		"record":       model.recordsMatchRuns,
-		"operation":    model.operationsSucceed,
-		"leftover":     model.noKeyIsLeft,
-	} {
+	rules := maps.Clone(workflowRules)
+	if h.variant == outside {
+		rules["leftover"] = model.noKeyOutlivesItsJob
+	} else {
+		maps.Copy(rules, jobRules)
+	}
+	for name, rule := range rules {
 		rule(model{h, func(format string, args ...any) { t.Errorf("rule %q: %s", name, fmt.Sprintf(format, args...)) }})
 	}
 }
@@ -234,7 +250,7 @@ func (m model) uniqueKeysHaveOneOwner() {
 func (m model) noKeyIsLeft() {
 	for key, value := range m.keys {
 		switch feature, _, _ := strings.Cut(key, ":"); {
-		case feature == "fleet", feature == "history", strings.HasPrefix(key, "{workflows}"):
+		case feature == "fleet", feature == "history", strings.HasPrefix(key, "{workflows}"), strings.HasPrefix(key, "{unique}"): // see noKeyOutlivesItsJob
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
 		case feature == "unique" && m.mayOwnKey(m.uniqueOwner(key, len(m.events)), len(m.events)):
@@ -244,6 +260,25 @@ func (m model) noKeyIsLeft() {
 			m.errorf("key %s is left with value %s", key, value)
 		}
 	}
+}
+
+// noKeyOutlivesItsJob allows the keys that expire by themselves and hold up no job.
+func (m model) noKeyOutlivesItsJob() {
+	for key, value := range m.keys {
+		switch feature, _, _ := strings.Cut(key, ":"); {
+		case feature == "fleet", feature == "history", feature == "debounce", strings.HasPrefix(key, "{workflows}:withdrawn:"):
+		case strings.HasPrefix(value, "L"):
+			m.errorf("%s is still leased", key)
+		case feature == "idempotency", m.hasWindow(key):
+		default:
+			m.errorf("key %s is left with value %s", key, value)
+		}
+	}
+}
+
+// hasWindow reports whether a key is a unique key for a fixed time.
+func (m model) hasWindow(key string) bool {
+	return m.has(func(e *event) bool { return e.job != nil && state.Key("unique", e.job.process, e.job.uniqueKey) == key })
 }
 
 func (m model) operationsSucceed() {

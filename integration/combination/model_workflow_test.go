@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -19,7 +20,7 @@ func (m model) operated(w *workflowRun, by time.Time, actions ...action) bool {
 }
 
 func (m model) mayBeStopped(w *workflowRun, by time.Time) bool {
-	return m.operated(w, by, actCancelWorkflow, actForceCancel, actCancelStep)
+	return m.operated(w, by, actCancelWorkflow, actForceCancel, actCancelStep) || m.happened(by, actEmpty, actRollback)
 }
 
 func (m model) mayBeResumed(w *workflowRun, by time.Time) bool {
@@ -30,7 +31,8 @@ func (m model) mayBeResumed(w *workflowRun, by time.Time) bool {
 func (m model) succeededBy(s *stepSpec, at time.Time) bool {
 	p := m.publishOf(s)
 	return slices.ContainsFunc(m.runs, func(r *run) bool {
-		return r.Result == "SUCCESS" && !r.End.After(at) && (r.publish == p || m.idempotency && r.publish.idempotencyScope() == p.idempotencyScope())
+		sameKey := r.publish.idempotencyScope() == p.idempotencyScope() || r.publish.idempotencyKey == p.idempotencyKey && m.happened(at, actMove)
+		return r.Result == "SUCCESS" && !r.End.After(at) && (r.publish == p || m.idempotency && sameKey)
 	})
 }
 
@@ -44,7 +46,7 @@ func (m model) workflowsEnd() {
 	now := time.Now()
 	for _, w := range m.workflows {
 		if !w.stored {
-			if w.submission.err == nil {
+			if w.submission.err == nil && !m.happened(now, actRollback) {
 				m.errorf("%s was submitted but is not stored", w.id)
 			}
 			continue
@@ -128,10 +130,49 @@ func (m model) succeededStepsNeverStart() {
 		for _, s := range w.steps {
 			stored, ok := m.successStored(w, s)
 			for _, r := range m.publishOf(s).runs {
-				if ok && r.Start.Sub(stored) > m.startLag+m.bulkLag(r) && !m.mayRunAlone(r) {
+				if ok && r.Start.Sub(stored) > m.startLag+m.bulkLag(r) && !m.mayRunAlone(r) && !m.happened(r.Start, actRollback) {
 					m.errorf("%s started at %s, but its success was stored by %s", s.Step, m.clock(r.Start), m.clock(stored))
 				}
 			}
 		}
 	}
+}
+
+// stepsHaveOneOwner holds while leases do.
+func (m model) stepsHaveOneOwner() {
+	for _, p := range m.stepPublishes {
+		for i, r := range p.runs {
+			for _, other := range p.runs[:i] {
+				leaseHolds := m.downtime(stateStore, other.Start, r.Start) <= state.LeaseTime*2/3 && !m.happened(r.Start, actRollback)
+				if other.End.After(r.Start) && leaseHolds {
+					m.errorf("%s started at %s beside its run on host %d", p.Step, m.clock(r.Start), other.Host)
+				}
+			}
+		}
+	}
+}
+
+func (m model) cancelledWorkflowsStartNothing() {
+	for _, e := range m.events {
+		if !e.is(actCancelWorkflow, actForceCancel) || e.err != nil {
+			continue
+		}
+		for _, s := range e.target.workflow.steps {
+			if s.when != workflow.WhenSucceeded && !e.is(actForceCancel) {
+				continue
+			}
+			for _, r := range m.publishOf(s).runs {
+				if r.Start.Sub(e.end) > m.startLag && !m.mayBeUndone(e, r.Start) && !m.mayRunAlone(r) {
+					m.errorf("%s started at %s, after the %s at %s", s.Step, m.clock(r.Start), e.action, m.clock(e.end))
+				}
+			}
+		}
+	}
+}
+
+// mayBeUndone reports whether a retry or a rollback has followed the cancellation of a workflow.
+func (m model) mayBeUndone(cancel *event, by time.Time) bool {
+	return m.happened(by, actRollback) || m.has(func(e *event) bool {
+		return e.is(actRetryWorkflow) && e.target.workflow == cancel.target.workflow && e.index > cancel.index && !e.refused() && !e.begin.After(by)
+	})
 }

@@ -47,7 +47,19 @@ type settings struct {
 
 	limit         int // of jobs that run at once; 0 = none
 	limitByTenant bool
+
+	variant variant
 }
+
+// variant is what a scenario has beyond the usual operations and faults.
+type variant string
+
+const (
+	ordinary variant = "ordinary"
+	longJobs variant = "long jobs"
+	resends  variant = "resends" // the state store runs every third call twice, as after a lost reply on a Cluster
+	outside  variant = "outside" // see outside_test.go
+)
 
 func (s settings) tracked() bool { return s.onOutage != "" }
 
@@ -82,17 +94,20 @@ const (
 )
 
 type step struct {
-	after  time.Duration // since the end of the previous step
-	action action
-	job    *jobSpec  // of an operation on a job
-	target *stepSpec // of an operation on a step or its workflow
+	after   time.Duration // since the end of the previous step
+	action  action
+	job     *jobSpec  // of an operation on a job
+	target  *stepSpec // of an operation on a step or its workflow
+	process string    // of an action on a whole queue
 
 	host     int
 	server   server
 	duration time.Duration
 }
 
-func (s step) isFault() bool { return s.job == nil && s.target == nil }
+func (s step) isFault() bool { return s.job == nil && s.target == nil && !s.isOnQueue() }
+
+func (s step) isOnQueue() bool { return s.action == actMove || s.action == actEmpty }
 
 // address names the record of a job.
 type address struct{ process, id string }
@@ -130,7 +145,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 		onOutage:    pick(r, "", tracking.OutageRun, tracking.OutageWait, tracking.OutageWait, tracking.OutageWait),
 		idempotency: pick(r, true, false), unique: pick(r, true, false),
 		rate: pick(r, 0, 2, 10), burst: pick(r, 1, 2), byTenant: pick(r, true, false),
-		keysPerTenant: pick(r, 1, 5),
+		keysPerTenant: pick(r, 1, 5), variant: ordinary,
 	}}
 	keys := rand.New(rand.NewPCG(uint64(seed), 1))
 	s.debounce, s.untilFinished = pick(keys, true, false), pick(keys, true, false)
@@ -167,6 +182,12 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	}
 	if s.addKeys(keys); s.hasWorkflows {
 		s.addWorkflows(workflows)
+	}
+	if s.variant == longJobs || s.variant == outside && workflows.IntN(4) == 0 {
+		s.lengthenJobs(workflows)
+	}
+	if s.variant == outside {
+		s.addOutsideActions(workflows)
 	}
 	return s
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/integration/internal/memdrain"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
@@ -25,25 +26,32 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-var seeds = flag.Int("seeds", 300, "number of scenarios on the virtual clock")
+var seeds = flag.Int("seeds", 300, "number of ordinary scenarios on the virtual clock")
 
 func TestVirtualClock(t *testing.T) {
 	n := *seeds
 	if testing.Short() {
 		n = 10
 	}
-	for seed := range n {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { simulate(t, seed) })
-		})
+	for v, count := range map[variant]int{ordinary: n, longJobs: n / 10, resends: n / 10, outside: n / 3} {
+		for seed := range count {
+			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) { simulate(t, v, seed) })
+			})
+		}
 	}
 }
 
-func simulate(t *testing.T, seed int) {
+func simulate(t *testing.T, v variant, seed int) {
 	time.Sleep(25 * 365 * 24 * time.Hour) // the clock starts in 2000, too early for plausible timestamps
 	var shape drivertest.Shape
 	s := generate(seed, func(r *rand.Rand, s *settings) {
+		s.variant = v
+		s.hasWorkflows = s.hasWorkflows || v == outside || v != ordinary && seed%2 == 0
+		if v == longJobs {
+			s.limit = max(s.limit, 1)
+		}
 		if pick(r, true, false) {
 			s.types, s.bulkWait = pick(r, []string{"bulk"}, append(slices.Clip(s.types), "bulk")), millis(r, 5, 400)
 		}
@@ -58,7 +66,7 @@ func simulate(t *testing.T, seed int) {
 	}
 	t.Log("broker:", shape.Name)
 	sim := &simulation{
-		settings: s.settings, t: t, broker: drivertest.NewMemory(shape), network: &network{latency: s.latency},
+		settings: s.settings, t: t, broker: drivertest.NewMemory(shape), network: &network{latency: s.latency, resends: v == resends},
 		records: tracking.NewMemoryStore(), state: state.NewMemoryBackend(), dead: map[string]*deadList{},
 	}
 	for _, process := range s.processes {
@@ -131,7 +139,14 @@ func (s *simulation) open(l *link, driver core.Driver, opts host.Options) *host.
 }
 
 func (s *simulation) openClient(wrap func(core.Driver) core.Driver) *host.Service {
-	return s.open(&link{network: s.network}, wrap(s.broker.Open()), host.Options{})
+	driver := memdrain.Open(s.broker)
+	return s.open(&link{network: s.network}, operatorDriver{wrap(driver), driver, driver}, host.Options{})
+}
+
+type operatorDriver struct {
+	core.Driver
+	core.Inspector
+	transport.Drainer
 }
 
 func (s *simulation) start() *node {
@@ -236,6 +251,12 @@ func (s *simulation) inject(e *event) {
 	case e.is(actPause):
 		must(s.t, n.host.Manager().Pause(s.t.Context(), s.processes[0]))
 		undo = func() { _ = n.host.Manager().Resume(s.t.Context(), s.processes[0]) } // the host may have stopped
+	case e.is(actPurge):
+		s.broker.Purge(e.process, 0)
+	case e.is(actDrop):
+		s.broker.Purge(e.process, 1)
+	case e.is(actRollback):
+		undo = s.state.Backup()
 	case e.server != broker:
 		s.network.add(e)
 	case e.is(actLoseReply):

@@ -111,7 +111,11 @@ func (c *client) performOnWorkflow(ctx context.Context, e *event) error {
 		if err != nil {
 			return err
 		}
-		return c.jobs.In(e.target.process).Cancel(ctx, page.Steps[0].JobID)
+		jobs, jobID := c.jobs.In(page.Steps[0].Process), page.Steps[0].JobID
+		if e.is(actReschedule) {
+			return jobs.Reschedule(ctx, jobID, time.Now().Add(e.duration))
+		}
+		return jobs.Cancel(ctx, jobID)
 	}
 }
 
@@ -140,12 +144,16 @@ func (c *client) replayedStep(name string) {
 	}
 }
 
-// awaitWorkflows gives up silently; the model reports the workflows that still run. A step may be
-// unpublished while all queues are empty.
+// awaitWorkflows gives up silently a minute after the last run; the model reports the workflows that
+// still run. A step may be unpublished or lost while all queues are empty.
 func (c *client) awaitWorkflows(ctx context.Context) {
-	for deadline := time.Now().Add(3 * time.Minute); time.Now().Before(deadline); time.Sleep(time.Second) {
+	limit := time.Minute + 40*c.handlerLag
+	for reports, since := 0, time.Now(); time.Since(since) < limit; time.Sleep(time.Second) {
 		if page, err := c.flows.List(ctx, workflow.Query{State: workflow.Running}); err == nil && len(page.Workflows) == 0 {
 			return
+		}
+		if n := len(c.env.reports()); n != reports {
+			reports, since = n, time.Now()
 		}
 	}
 }

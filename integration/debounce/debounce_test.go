@@ -245,3 +245,26 @@ func TestInvalidOptions(t *testing.T) {
 		})
 	}
 }
+
+func TestCancellingJobsOfABurstKeepsItsMaximumWait(t *testing.T) {
+	simulate(t, "behind a backlog", "debounce: {wait: 1s, max_wait: 3s}", func(t *testing.T, s *simulation) {
+		s.broker.Pause("p")
+		s.work()
+		for i := range 120 { // 24 s
+			s.publish(`"debounceKey":"k"`, strconv.Itoa(i))
+			if i < 18 {
+				must(t, s.jobs.Cancel(t.Context(), strconv.Itoa(i)))
+			}
+			if i == 20 {
+				s.broker.Resume("p")
+			}
+			time.Sleep(200 * time.Millisecond)
+			s.mu.Lock()
+			runs := len(s.started)
+			s.mu.Unlock()
+			if i == 38 && runs == 0 || i == 119 && runs < 5 {
+				t.Fatalf("%d runs after job %d", runs, i)
+			}
+		}
+	})
+}

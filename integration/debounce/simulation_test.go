@@ -112,6 +112,7 @@ processes:
     `+cmp.Or(s.keys, "concurrency: 4")), config.Options{Transports: opts.Transports})
 	must(s.t, err)
 	cfg.Tracking.Store = s.records
+	cfg.State.Transport = "shared" // an idle host does not poll a store that it takes for its own memory
 	opts.Drivers, opts.StateBackend = map[string]core.Driver{"broker": s.broker.Open()}, &s.store
 	opts.Logger = slog.New(slog.DiscardHandler)
 	opts.Features = []host.Feature{trackingfeature.Feature, unique.Feature, debounce.Feature, s.delayConfirmations}

@@ -123,3 +123,30 @@ func TestUniqueKeyIsKept(t *testing.T) {
 		s.owner("a")
 	})
 }
+
+func TestUniqueKeyFollowsItsQueue(t *testing.T) {
+	simulate(t, "it is freed when its job is gone from an idle queue", "", func(_ *testing.T, s *simulation) {
+		s.publish(untilFinished, "a")
+		s.broker.Purge("p", 0)
+		s.work()
+		s.after(time.Minute)
+		s.owner("")
+	})
+	simulate(t, "it is kept while its job waits in a paused queue", "", func(_ *testing.T, s *simulation) {
+		s.broker.Pause("p")
+		s.publish(untilFinished, "a")
+		s.work()
+		s.after(10 * time.Minute)
+		s.owner("a")
+	})
+	simulate(t, "it is kept while its job is delayed or waits for a retry", "", func(t *testing.T, s *simulation) {
+		delayed := s.job("a:retry", untilFinished)
+		delayed.Delay = 5 * time.Minute
+		must(t, s.send(delayed))
+		s.work()
+		s.after(4 * time.Minute)
+		s.owner("a")
+		s.after(115*time.Second, "a")
+		s.owner("a")
+	})
+}

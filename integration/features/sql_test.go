@@ -7,11 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 // insertRows commits n outbox rows, with the job ids row-1 and so on.
@@ -105,4 +108,33 @@ func TestDeadLetterDatabaseOutageIsNotShownAsACrash(t *testing.T) {
 	e2e.Eventually(t, limit, "the dead letter", func() bool { return !db.IsEmpty("consumer_dead_letters") })
 	l.awaitState("A", tracking.StateDead)
 	wantRuns(t, l.ReadLedger(), "A")
+}
+
+func TestWaitGivesEachOutboxJobOfAnIDItsOwnResult(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newLab(t, newRedis(t))
+	withoutDatabase := l.client
+	_, db := l.addDatabase()
+	l.Edit("outbox: {database: main}", "outbox: {database: main, poll_interval: 500ms}")
+	l.addSections(`handlers: {echo: {exec: {command: [sed, -E, 's/.*"payload":([0-9]+).*/{"status":"SUCCESS","result":\1}/']}}}`)
+	withDatabase, err := consumer.LoadClient(l.ConfigFile, all.Transports(), consumer.WithDatabaseDrivers(postgres.Driver()))
+	must(t, err)
+	defer withDatabase.Close()
+	l.work()
+	for want := 1; want <= 6; want++ {
+		waiter := withoutDatabase // it knows what it has written, and the other reads the table
+		if want > 3 {
+			waiter = withDatabase
+		}
+		tx, err := db.Pool.BeginTx(t.Context(), nil)
+		must(t, err)
+		_, err = withoutDatabase.WithTx(postgres.Tx(tx)).Publish(t.Context(), "play", "echo", want, consumer.ID("same"))
+		must(t, err)
+		must(t, tx.Commit())
+		var got int
+		if must(t, waiter.Wait(t.Context(), "same", &got)); got != want {
+			t.Errorf("job %d has the result %d", want, got)
+		}
+	}
 }

@@ -20,8 +20,9 @@ func TestMain(m *testing.M) { e2e.Main(m) }
 
 // The releases of scripts/baseline.sh.
 const (
-	firstRelease  = "aac609e"
-	storesRelease = "8ab7b53" // the first with tracking, state and SQL
+	firstRelease     = "aac609e"
+	storesRelease    = "8ab7b53" // the first with tracking, state and SQL
+	workflowsRelease = "32e2c20" // the first with workflows, the fleet, run-time schedules and flow control
 )
 
 const (
@@ -60,10 +61,15 @@ func build(t *testing.T, release, source string) e2e.Binary {
 	return binary
 }
 
-// deploy returns storesRelease and the current build on one Redis with both stores. keys are
-// added to the process.
+// deploy is deployRelease for storesRelease.
 func deploy(t *testing.T, keys ...string) (old, current e2e.CLI) {
-	binary, l := build(t, storesRelease, workerPackage), e2e.NewRedisPlay(t, "1")
+	return deployRelease(t, storesRelease, keys...)
+}
+
+// deployRelease returns a release and the current build on one Redis with both stores. keys are
+// added to the process.
+func deployRelease(t *testing.T, release string, keys ...string) (old, current e2e.CLI) {
+	binary, l := build(t, release, workerPackage), e2e.NewRedisPlay(t, "1")
 	for _, key := range keys {
 		l.Extend(key)
 	}

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -187,27 +186,16 @@ func TestFaults(t *testing.T) {
 		s.after(soon, workflow.Running, "")
 		s.after(time.Minute, workflow.Succeeded, "done")
 	})
-	simulate(t, "two copies of a member finish together", "", func(_ *testing.T, s *simulation) {
+	simulate(t, "a second copy waits for the first, and is then dropped", "", func(t *testing.T, s *simulation) {
 		s.submit("m1 slow", "m2 ok 1m", "done ok <m1,m2")
 		s.p.Push("p", s.p.Held("p").Ready[0])
 		s.work()
-		s.after(30*time.Second, workflow.Running, "m1 m1")
-		s.after(time.Minute, workflow.Succeeded, "done m2")
-	})
-	simulate(t, "the first outcome of two copies counts", "", func(_ *testing.T, s *simulation) {
-		s.custom = func(context.Context, *workflow.Run) error {
-			if s.fixed.Swap(true) {
-				time.Sleep(5 * time.Second)
-				return core.Fail(errInjected)
-			}
-			time.Sleep(time.Second)
-			return nil
-		}
-		s.submit("m1 custom", "m2 slow", "done ok <m1,m2")
-		s.p.Push("p", s.p.Held("p").Ready[0])
 		s.work()
-		s.after(time.Minute, workflow.Succeeded, "done m1 m1 m2")
-		s.wantStates(workflow.StepSucceeded, "m1")
+		s.after(30*time.Second, workflow.Running, "m1")
+		s.after(time.Minute, workflow.Succeeded, "done m2")
+		if held := s.p.Held("p"); held.Waiting()+len(held.Dead) > 0 {
+			t.Errorf("the broker has %+v", held)
+		}
 	})
 	simulate(t, "a dead step that is delivered again stays a dead letter", "", func(t *testing.T, s *simulation) {
 		s.submit("a fail")
@@ -231,8 +219,10 @@ func TestFaults(t *testing.T) {
 		s.store.losesReplyTo.Store(new(`"a"`))
 		s.work()
 		s.submit("a ok", "b ok <a")
-		s.after(soon, workflow.Running, "a")
-		s.after(15*time.Second, workflow.Succeeded, "b")
+		s.after(15*time.Second+soon, workflow.Succeeded, "a b")
+		if s.store.losesReplyTo.Load() != nil {
+			s.t.Error("no reply was lost")
+		}
 	})
 	for _, name := range []string{"down", "hanging"} {
 		simulate(t, "steps wait while the store is "+name, "", func(t *testing.T, s *simulation) {

@@ -4,9 +4,11 @@ package simulation
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +18,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/integration/internal/memdrain"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
@@ -42,6 +46,7 @@ type store struct {
 	*state.Memory
 	calls         atomic.Int64
 	down, hanging atomic.Bool
+	resends       atomic.Bool            // every call runs twice, as after a lost reply on a Cluster
 	losesReplyTo  atomic.Pointer[string] // the next call with this argument
 }
 
@@ -52,6 +57,9 @@ func (s *store) Run(ctx context.Context, script *state.Script, calls []state.Cal
 	}
 	if s.down.Load() {
 		return nil, errInjected
+	}
+	if s.resends.Load() {
+		_, _ = s.Memory.Run(ctx, script, calls)
 	}
 	replies, err := s.Memory.Run(ctx, script, calls)
 	if arg := s.losesReplyTo.Load(); arg != nil && slices.Contains(calls[0].Args, *arg) && s.losesReplyTo.CompareAndSwap(arg, nil) {
@@ -74,6 +82,8 @@ type simulation struct {
 	jobs      *ops.Jobs
 	fixed     atomic.Bool // steps of the type fail succeed
 	custom    func(context.Context, *workflow.Run) error
+	edit      *strings.Replacer // of the config of the programs that start from now on
+	log       e2e.Buffer
 
 	mu      sync.Mutex
 	started []string
@@ -86,21 +96,29 @@ func simulate(t *testing.T, name, processKeys string, test func(*testing.T, *sim
 			time.Sleep(25 * 365 * 24 * time.Hour) // the clock starts in 2000, too early for plausible timestamps
 			s := &simulation{t: t, keys: processKeys, features: features, records: tracking.NewMemoryStore()}
 			s.p, s.q, s.store.Memory = drivertest.NewMemory(drivertest.Leased()), drivertest.NewMemory(drivertest.Republishing()), state.NewMemoryBackend()
-			s.client = s.open(host.Options{})
-			defer s.client.Close()
-			var err error
-			s.jobs, err = ops.JobsOf(s.client)
-			must(t, err)
-			s.workflows, err = workflow.Of(s.client)
-			must(t, err)
+			s.reconfigure()
+			defer func() { s.client.Close() }()
 			test(t, s)
 		})
 	})
 }
 
+// reconfigure replaces the client. Its config, and that of later hosts, is changed by old, new pairs.
+func (s *simulation) reconfigure(pairs ...string) {
+	if s.client != nil {
+		s.client.Close()
+	}
+	s.edit = strings.NewReplacer(pairs...)
+	s.client = s.open(host.Options{})
+	s.jobs, _ = ops.JobsOf(s.client) // nil without tracking
+	var err error
+	s.workflows, err = workflow.Of(s.client)
+	must(s.t, err)
+}
+
 func (s *simulation) open(opts host.Options) *host.Service {
 	opts.Transports = transport.Set{{Name: "memory", Schemes: []string{"memory"}}}
-	cfg, err := config.Parse("consumer.yaml", []byte(`
+	cfg, err := config.Parse("consumer.yaml", []byte(s.edit.Replace(`
 transports: {p: {url: 'memory://p'}, q: {url: 'memory://q'}}
 state: {store: memory}
 tracking: {store: memory}
@@ -112,11 +130,13 @@ processes:
     queue: p
     shutdown_timeout: 5s
     retry: {type: fixed, max_attempts: 2, base_delay: 10s, jitter: 0}
-    `+cmp.Or(s.keys, "concurrency: 8")), config.Options{Transports: opts.Transports})
+    `+cmp.Or(s.keys, "concurrency: 8"))), config.Options{Transports: opts.Transports})
 	must(s.t, err)
-	cfg.Tracking.Store = s.records
-	opts.Drivers, opts.StateBackend = map[string]core.Driver{"p": s.p.Open(), "q": s.q.Open()}, &s.store
-	opts.Logger = slog.New(slog.DiscardHandler)
+	if cfg.Tracking != nil {
+		cfg.Tracking.Store = s.records
+	}
+	opts.Drivers, opts.StateBackend = map[string]core.Driver{"p": memdrain.Open(s.p), "q": memdrain.Open(s.q)}, &s.store
+	opts.Logger = slog.New(slog.NewTextHandler(&s.log, nil))
 	opts.Features = slices.Concat(s.features, []host.Feature{trackingfeature.Feature, idempotency.Feature, workflow.Feature})
 	service, err := host.Open(cfg, opts)
 	must(s.t, err)
@@ -127,6 +147,7 @@ processes:
 func (s *simulation) work() (service *host.Service, stop func()) {
 	registry := core.NewRegistry()
 	must(s.t, registry.Handle("do.*", s.handle))
+	must(s.t, core.HandleBulk(registry, "bulk", core.BulkOptions{Size: 10, Wait: 6 * time.Second}, s.handleBulk))
 	service = s.open(host.Options{Role: host.RoleHost, Registry: registry})
 	h, err := service.NewHost(service.Config().Processes, host.RunOptions{})
 	must(s.t, err)
@@ -144,6 +165,13 @@ func (s *simulation) work() (service *host.Service, stop func()) {
 	return service, stop
 }
 
+func (s *simulation) handleBulk(ctx context.Context, jobs []core.BulkJob[json.RawMessage]) error {
+	for _, job := range jobs {
+		_ = s.handle(ctx, job.Job) // the type is none that fails
+	}
+	return nil
+}
+
 func (s *simulation) handle(ctx context.Context, job *core.Job) error {
 	name := job.Meta.String("workflowStep")
 	s.mu.Lock()
@@ -152,6 +180,10 @@ func (s *simulation) handle(ctx context.Context, job *core.Job) error {
 	switch strings.TrimPrefix(job.Type, "do.") {
 	case "slow":
 		if !wait.Sleep(ctx, 10*time.Second) {
+			return ctx.Err()
+		}
+	case "long":
+		if !wait.Sleep(ctx, 10*time.Minute) {
 			return ctx.Err()
 		}
 	case "retry":
@@ -192,7 +224,7 @@ func (s *simulation) steps(lines ...string) (steps []workflow.Step) {
 			}
 		}
 		jobType := "do." + words[1]
-		if words[1] == "unregistered" {
+		if words[1] == "unregistered" || words[1] == "bulk" {
 			jobType = words[1]
 		}
 		job, err := core.Decode([]byte(`{"jobType":"` + jobType + `","meta":{` + meta + `}}`))
@@ -230,6 +262,34 @@ func (s *simulation) ran(after time.Duration, want string) {
 		s.t.Fatalf("ran %q, want %q", s.started, want)
 	}
 	s.started = nil
+}
+
+// runs returns the number of runs since the last check.
+func (s *simulation) runs() int {
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := len(s.started)
+	s.started = nil
+	return n
+}
+
+func (s *simulation) wantLog(parts ...string) {
+	s.t.Helper()
+	for line := range strings.Lines(s.log.String()) {
+		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(line, part) }) {
+			return
+		}
+	}
+	s.t.Errorf("no log line has %q:\n%s", parts, s.log.String())
+}
+
+// numbered returns n lines for steps, in which # stands for the number.
+func numbered(n int, line string) (lines []string) {
+	for i := range n {
+		lines = append(lines, strings.ReplaceAll(line, "#", strconv.Itoa(i)))
+	}
+	return lines
 }
 
 func (s *simulation) step(name string) workflow.StepStatus {

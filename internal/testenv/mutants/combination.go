@@ -13,6 +13,14 @@ func combinationMutants() []mutant {
 			old: "s.below(m.floor), nil", new: "s.revision < m.cancelBelow, nil",
 		},
 		{
+			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/holder.go", pkg: pkg, test: test,
+			old: "if k.running > 0 && time.Since(k.renewedAt) >= renewAfter {", new: "if k.running < 0 {",
+		},
+		{
+			bug: "combination: a plain workflow cancel spares ordinary steps", file: "internal/feature/workflow/lua/graph.lua", pkg: pkg, test: test,
+			old: "w.stop == 2 or w.stop == 1 and s.when == 's' end", new: "w.stop == 2 end",
+		},
+		{
 			bug: "combination: a job is acknowledged before its record is stored", file: "tracking/stage.go", pkg: pkg, test: test,
 			old: "	if !h.commit(ctx) {\n", new: "	if len(updates) > 0 {\n",
 		},

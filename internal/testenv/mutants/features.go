@@ -4,20 +4,20 @@ package main
 func featureMutants() []mutant {
 	return []mutant{
 		{
-			bug: "feature: a concurrency limit ignores other hosts", file: "internal/feature/concurrency/semaphore.go",
+			bug: "feature: a concurrency limit ignores other hosts", file: "internal/feature/concurrency/lua/sync.lua",
 			pkg: "./internal/feature/concurrency", test: "TestManyKeysShareThreeHosts",
 			old: "limit - taken - running - ahead", new: "limit - running - ahead",
 		},
 		{
-			bug: "feature: a superseded job runs", file: "internal/feature/debounce/scripts.go", pkg: "./integration/debounce", test: "TestBursts",
-			old: "number == latest", new: "number <= latest",
+			bug: "feature: a superseded job runs", file: "internal/feature/debounce/lua/admit.lua", pkg: "./integration/debounce", test: "TestBursts",
+			old: "or number == latest", new: "or number <= latest",
 		},
 		{
 			bug: "feature: a retry frees its unique key", file: "internal/feature/unique/finished.go", pkg: "./integration/debounce", test: "TestUniqueKeyIsKept",
 			old: "case end.Next != nil:", new: "case false:",
 		},
 		{
-			bug: "feature: history counts a repeated write twice", file: "internal/feature/history/store.go",
+			bug: "feature: history counts a repeated write twice", file: "internal/feature/history/lua/add.lua",
 			pkg: "./internal/feature/history", test: "TestOutageKeepsCountsAndTheirTime",
 			old: "tonumber(last) >= tonumber(sequence)", new: "tonumber(last) > tonumber(sequence)",
 		},

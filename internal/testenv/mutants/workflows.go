@@ -17,7 +17,7 @@ func workflowMutants() []mutant {
 			old: "min(keyed, budget)+held", new: "min(keyed, budget)",
 		},
 		{
-			bug: "workflow: cleanup does not wait for a step that was admitted early", file: dir + "lua/graph.lua", pkg: simulation, test: "TestEarlyAdmission",
+			bug: "workflow: cleanup does not wait for a step that was admitted early", file: dir + "lua/sweep.lua", pkg: simulation, test: "TestEarlyAdmission",
 			old: "(not RUNNING[s.state] or", new: "(s.state ~= 'R' or",
 		},
 		{
@@ -25,16 +25,24 @@ func workflowMutants() []mutant {
 			old: "if s.state == 'S' then return 'succeeded' end", new: "if s.state == 'S' then return end",
 		},
 		{
-			bug: "workflow: a repeated outcome counts", file: dir + "lua/events.lua", pkg: simulation, test: "TestFaults",
-			old: "s and ACTIVE[s.state] and", new: "s and",
+			bug: "workflow: a repeated outcome counts", file: dir + "lua/events.lua", pkg: "./" + dir, test: ".",
+			old: "if not ACTIVE[s.state] or rev < s.rev then return end", new: "if rev < s.rev then return end",
 		},
 		{
 			bug: "workflow: dependants do not wait for added steps", file: dir + "lua/graph.lua", pkg: simulation, test: "TestAddedSteps",
-			old: "if each(w, s, rangesOf(w, s, 'c'), await) then complete", new: "if s then complete",
+			old: "if each(w, s, fieldOf(w, s, 'c'), await) then complete", new: "if s then complete",
 		},
 		{
 			bug: "workflow: a failed publish is confirmed", file: dir + "publish.go", pkg: simulation, test: "TestFaults",
-			old: "w.confirm(process, micros(publishRetry), failed)", new: `w.confirm(process, "", failed)`,
+			old: "w.confirm(process, failed, publishRetry)", new: "w.confirm(process, failed, 0)",
+		},
+		{
+			bug: "workflow: two copies of a step run at once", file: dir + "lua/admit.lua", pkg: simulation, test: "TestAStepHasOneOwner",
+			old: "return current and current ~= owner", new: "return false",
+		},
+		{
+			bug: "workflow: a backlog counts as a loss", file: "internal/feature/idle/idle.go", pkg: simulation, test: "TestWaitingIsNoLoss",
+			old: "stats.Ready == nil || *stats.Ready > 0", new: "stats.Ready == nil",
 		},
 		{
 			bug: "workflow: a rescheduled job cancels its step", file: dir + "events.go", pkg: simulation, test: "TestEveryWorkflowEnds",

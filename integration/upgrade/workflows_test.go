@@ -1,0 +1,119 @@
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+)
+
+// reconcileLimit is for what a host does once it has seen a queue idle.
+const reconcileLimit = 2 * time.Minute
+
+var untilFinished = []string{"--meta=uniqueKey=k", "--meta=uniqueUntil=finished"}
+
+// submit takes steps such as "b: {type: report, needs: [a]}".
+func submit(c e2e.CLI, id string, steps ...string) {
+	c.T.Helper()
+	text := "id: " + id + "\nsteps:\n"
+	for _, step := range steps {
+		text += "  " + strings.Replace(step, "{", "{process: play, ", 1) + "\n"
+	}
+	file := filepath.Join(c.T.TempDir(), "workflow.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		c.T.Fatal(err)
+	}
+	c.Command("workflows", "submit", file)
+}
+
+func awaitWorkflows(c e2e.CLI, state string, n int) {
+	c.T.Helper()
+	e2e.Eventually(c.T, reconcileLimit, fmt.Sprint(n, " workflows are ", state), func() bool {
+		time.Sleep(200 * time.Millisecond)
+		var found []any
+		c.Decode(&found, "workflows", "ls", "--limit=0", "--state="+state)
+		return len(found) == n
+	})
+}
+
+func TestOldWorkflowsSchedulesAndKeysOpenWhole(t *testing.T) {
+	t.Parallel()
+	old, current := deployRelease(t, workflowsRelease, "concurrency_limit: {limit: 4}", "debounce: {wait: 100ms}")
+	submit(old, "done", "a: {type: report}", "b: {type: report, needs: [a]}")
+	submit(old, "failed", "a: {type: play.job, payload: {do: [FAIL]}}", "b: {type: report, needs: [a]}", "c: {type: report, needs: [b], when: always}")
+	host := old.Work()
+	awaitWorkflows(old, "succeeded", 1)
+	awaitWorkflows(old, "failed", 1)
+	host.Stop(limit)
+	submit(old, "queued", "a: {type: play.job}", "b: {type: play.job, needs: [a]}")
+	old.Command("schedules", "create", "tick", "--every=1s", "--process=play", "--type=play.job")
+	owner, superseded := old.Publish(untilFinished...), old.Publish("--meta=debounceKey=d")
+	for _, id := range []string{"done", "failed", "queued"} {
+		sameOutput(old, current, "workflows", "show", id)
+	}
+	sameOutput(old, current, "workflows", "ls")
+	if got := current.Publish(untilFinished...); got != owner {
+		t.Errorf("a duplicate of %s was published as %s", owner, got)
+	}
+	latest := current.Publish("--meta=debounceKey=d")
+
+	current.Command("workflows", "retry", "failed")
+	current.Work()
+	awaitWorkflows(current, "succeeded", 2)
+	awaitWorkflows(current, "failed", 1)
+	current.AwaitState("complete", owner, latest)
+	current.AwaitState("discarded", superseded)
+	e2e.Eventually(t, limit, "the schedule goes on and the key is free", func() bool {
+		ticked := slices.ContainsFunc(current.RunIDs(), func(id string) bool { return strings.HasPrefix(id, "sched_tick") })
+		return ticked && current.Publish(untilFinished...) != owner
+	})
+	sameOutput(old, current, "workflows", "show", "queued")
+}
+
+func TestOldAndNewHostShareWorkflows(t *testing.T) {
+	t.Parallel()
+	old, current := deployRelease(t, workflowsRelease, "concurrency_limit: {limit: 6}", "rate_limit: {limit: 500}")
+	hosts := []*e2e.Program{old.Work(), current.Work()}
+	steps := []string{"first: {type: play.job}"}
+	for i := range 10 {
+		steps = append(steps, fmt.Sprintf("s%d: {type: play.job, needs: [first], payload: {ms: 50, do: [RETRY, SUCCESS]}}", i))
+	}
+	steps = append(steps, "last: {type: play.job, needs: [s0, s5, s9]}")
+	workflows := 0
+	for _, host := range hosts {
+		e2e.Eventually(t, limit, "each host has run a step", func() bool {
+			for _, submitter := range []e2e.CLI{old, current, old, current} {
+				submit(submitter, fmt.Sprint("w", workflows), steps...)
+				workflows++
+			}
+			return slices.ContainsFunc(current.ReadLedger(), func(run e2e.Run) bool { return run.PID == host.Cmd.Process.Pid })
+		})
+	}
+	awaitWorkflows(old, "succeeded", workflows)
+	if runs := len(current.ReadLedger()); runs != 22*workflows {
+		t.Errorf("%d runs for %d workflows of 22 runs", runs, workflows)
+	}
+	sameOutput(old, current, "workflows", "show", "w0")
+}
+
+func TestJobsThatAHostWithoutWorkflowsRunsAreMadeUpFor(t *testing.T) {
+	t.Parallel()
+	old, current := deploy(t)
+	submit(current, "w", "a: {type: play.job}", "b: {type: play.job, needs: [a]}")
+	owner := current.Publish(untilFinished...)
+	host := old.Work()
+	current.AwaitEmpty("play", limit)
+	host.Stop(limit)
+
+	current.Work()
+	awaitWorkflows(current, "succeeded", 1)
+	e2e.Eventually(t, reconcileLimit, "the key is free", func() bool {
+		time.Sleep(time.Second)
+		return current.Publish(untilFinished...) != owner
+	})
+}

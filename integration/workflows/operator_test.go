@@ -1,0 +1,184 @@
+package workflows
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+)
+
+// patience is for what hosts do within a minute on an idle machine.
+const patience = 2 * time.Minute
+
+// site is one process with a store, as an operator sees it.
+type site struct {
+	e2e.CLI
+	process string
+}
+
+func newSite(t *testing.T, process, config string) site {
+	l := e2e.NewBareLab(t, nil)
+	l.Configure(config)
+	return site{e2e.CLI{Lab: l, Binary: e2e.Worker}, process}
+}
+
+func newRabbitSite(t *testing.T, options string) (site, *testrabbit.Vhost) {
+	rabbit := e2e.NewRabbitMQ(t, testrabbit.V3, "quorum")
+	vhost := rabbit.Server.Vhost(t)
+	return newSite(t, "job-amqp", fmt.Sprintf(`
+transports: {store: {url: %q}, rabbit: {url: %q}}
+state: {transport: store}
+tracking: {transport: store}
+processes:
+  job-amqp: {transport: rabbit, queue: jobs, delay_tiers: [1s], amqp: {queue_type: quorum%s}}
+`, testredis.Start(t).URL(), vhost.URL, options)), vhost
+}
+
+// submit submits a chain of steps.
+func (s site) submit(id, jobType string, names ...string) {
+	s.T.Helper()
+	text, needs := "id: "+id+"\nsteps:\n", ""
+	for _, name := range names {
+		text += fmt.Sprintf("  %s: {process: %s, type: %s, needs: [%s]}\n", name, s.process, jobType, needs)
+		needs = name
+	}
+	file := filepath.Join(s.T.TempDir(), "workflow.yaml")
+	must(s.T, os.WriteFile(file, []byte(text), 0o600))
+	s.Command("workflows", "submit", file)
+}
+
+func (s site) status(id string) (status consumer.WorkflowStatus) {
+	s.T.Helper()
+	s.Decode(&status, "workflows", "show", id)
+	return status
+}
+
+// await polls slowly, because each check starts a program.
+func (s site) await(what string, ok func() bool) {
+	s.T.Helper()
+	e2e.Eventually(s.T, patience, what, func() bool {
+		time.Sleep(500 * time.Millisecond)
+		return ok()
+	})
+}
+
+func (s site) awaitState(id string, want consumer.WorkflowState) (status consumer.WorkflowStatus) {
+	s.T.Helper()
+	s.await(id+" is "+string(want), func() bool {
+		status = s.status(id)
+		return status.State == want
+	})
+	return status
+}
+
+func (s site) wantOutput(want string, args ...string) {
+	s.T.Helper()
+	if _, stdout, stderr := s.Run(s.Binary, args...); !strings.Contains(stdout+stderr, want) {
+		s.T.Errorf("%v does not print %q:\n%s%s", args, want, stdout, stderr)
+	}
+}
+
+func TestWorkflowFinishesAfterRabbitMQPurgesItsQueue(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	s, vhost := newRabbitSite(t, "")
+	s.submit("emptied", "play.job", "a", "b")
+	s.Command("empty", "--process=job-amqp", "--yes")
+	if status := s.status("emptied"); status.State != consumer.WorkflowFailed || !strings.Contains(status.Error, "emptied") {
+		t.Errorf("got %+v", status)
+	}
+
+	s.submit("purged", "play.job", "a", "b")
+	vhost.Server.Ctl(t, "purge_queue", "-p", vhost.Name, "jobs")
+	host := s.Start(s.Binary, nil, "run", "--process=job-amqp")
+	s.awaitState("purged", consumer.WorkflowSucceeded)
+	if runs := len(s.ReadLedger()); runs != 2 || len(host.Entries("workflow.step_lost")) != 1 {
+		t.Errorf("%d runs:\n%s", runs, host.Stderr.Tail())
+	}
+}
+
+func TestJobsThatRabbitMQExpiresEndTheirWorkflowAndFreeTheirKey(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	s, _ := newRabbitSite(t, ", arguments: {x-message-ttl: 500}")
+	publish := func() string {
+		return s.Command("publish", "--process=job-amqp", "--type=play.job", "--meta=uniqueKey=k", "--meta=uniqueUntil=finished")
+	}
+	first := publish()
+	s.submit("w", "play.job", "a", "b")
+	s.await("both jobs are dead letters", func() bool {
+		var letters []any
+		s.Decode(&letters, "dlq", "ls", "--process=job-amqp")
+		return len(letters) == 2
+	})
+	s.Work()
+	if status := s.awaitState("w", consumer.WorkflowFailed); !strings.Contains(status.Error, "expired") {
+		t.Errorf("got %+v", status)
+	}
+	s.await("the key is free", func() bool { return publish() != first })
+}
+
+func TestRenamedProcessIsReportedAndReassigned(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	s := newSite(t, "old", fmt.Sprintf(`
+transports: {redis: {url: %q}}
+state: {transport: redis}
+processes:
+  old: {transport: redis, queue: jobs}
+`, testredis.Start(t).URL()))
+	s.submit("w", "play.job", "a", "b")
+	s.Command("schedules", "create", "tick", "--every=1s", "--process=old", "--type=play.job")
+	s.Edit("  old:", "  new:")
+	host := s.Work()
+	s.await("the workflow and the schedule are stalled", func() bool {
+		return s.status("w").StalledProcess == "old" && len(host.Entries("workflow.stalled")) > 0 && len(host.Entries("schedule.stalled")) > 0
+	})
+	s.wantOutput("no live host runs process old", "workflows", "ls", "--state=stalled")
+	s.wantOutput("reassign --from=old", "workflows", "show", "w")
+	for _, command := range []string{"hosts", "doctor"} {
+		s.wantOutput("1 workflow is stalled, because no live host runs process old", command)
+		s.wantOutput("run-time schedules are overdue", command)
+	}
+
+	s.wantOutput("reassigned 1 workflow and 1 schedule from old to new", "reassign", "--from=old", "--to=new")
+	s.awaitState("w", consumer.WorkflowSucceeded)
+	s.await("the schedule goes on", func() bool { return strings.Contains(strings.Join(s.RunIDs(), " "), "sched_tick") })
+	s.wantOutput("would delete 1 workflow", "workflows", "rm", "--state=succeeded", "--dry-run")
+	s.wantOutput("add --yes", "workflows", "rm", "--state=succeeded")
+	s.wantOutput("deleted 1 workflow", "workflows", "rm", "w")
+	s.wantOutput(`no workflow has the id "w"`, "workflows", "rm", "w")
+}
+
+func TestFinishedWorkflowsGiveWayInAFullStore(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	s := newSite(t, "play", fmt.Sprintf(`
+transports: {redis: {url: %q}}
+state: {transport: redis}
+processes:
+  play: {transport: redis, queue: jobs}
+handlers:
+  large: {exec: {command: [printf, '{"status":"SUCCESS","result":"%%0200000d"}\n', '0']}}
+`, testredis.Start(t, "--maxmemory", "16mb").URL()))
+	host := s.Work()
+	const workflows = 40 // their results take 32 MB
+	for i := range workflows {
+		id := fmt.Sprint("w", i)
+		s.submit(id, "large", "a", "b", "c", "d")
+		s.awaitState(id, consumer.WorkflowSucceeded)
+	}
+	s.Publish()
+	s.wantOutput("no workflow has the id", "workflows", "show", "w0")
+	if len(host.Entries("workflows.evicting")) == 0 {
+		t.Errorf("no warning:\n%s", host.Stderr.Tail())
+	}
+}

@@ -1,0 +1,204 @@
+package simulation
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/ops/move"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+func TestLostStepsArePublishedAgain(t *testing.T) {
+	simulate(t, "the store returns to a time before a step was released", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.submit("a slow", "b ok <a 30s")
+		s.after(soon, workflow.Running, "a")
+		restore := s.store.Backup()
+		s.after(20*time.Second, workflow.Running, "")
+		restore()
+		s.after(2*time.Minute, workflow.Succeeded, "a b")
+	}, fleet.Feature)
+	simulate(t, "a plain cancel ends a workflow whose running step no worker has", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a slow", "b ok <a")
+		s.after(soon, workflow.Running, "a")
+		restore := s.store.Backup()
+		s.after(20*time.Second, workflow.Succeeded, "b")
+		restore()
+		must(t, s.workflows.Cancel(t.Context(), "w", false))
+		s.after(time.Minute, workflow.Cancelled, "")
+	}, fleet.Feature)
+	simulate(t, "the queue is purged", "", func(_ *testing.T, s *simulation) {
+		s.submit("a ok", "b ok <a")
+		s.p.Purge("p", 0)
+		s.work()
+		s.after(30*time.Second, workflow.Succeeded, "a b")
+		s.wantLog("workflow.step_lost", "process=p")
+	}, fleet.Feature)
+	simulate(t, "a lost retry keeps its attempt and its time", "", func(t *testing.T, s *simulation) {
+		s.reconfigure("base_delay: 10s", "base_delay: 5m", "transport: p", "transport: q") // the broker p counts attempts itself
+		s.work()
+		s.submit("a retry")
+		s.after(soon, workflow.Running, "a")
+		s.q.Purge("p", 0)
+		s.after(4*time.Minute, workflow.Running, "")
+		s.after(2*time.Minute, workflow.Succeeded, "a")
+		if step := s.step("a"); step.Attempt != 2 {
+			t.Errorf("got %+v", step)
+		}
+	}, fleet.Feature)
+	simulate(t, "a step that is lost every time fails with the cause", "", func(t *testing.T, s *simulation) {
+		s.p.Pause("p")
+		s.work()
+		s.submit("a ok", "b ok <a", "alert ok <b failed q")
+		dropped := 0
+		for range 120 {
+			dropped += len(s.p.Purge("p", 0))
+			time.Sleep(time.Second)
+		}
+		status := s.after(0, workflow.Failed, "alert")
+		if dropped != 4 || s.step("a").Reason != "lost" || !strings.Contains(status.Error, "published 4 times") {
+			t.Errorf("the broker dropped %d jobs; got %+v", dropped, status)
+		}
+		s.p.Resume("p")
+		must(t, s.workflows.Retry(t.Context(), "w"))
+		s.after(soon, workflow.Succeeded, "a b")
+	}, fleet.Feature)
+}
+
+func TestWaitingIsNoLoss(t *testing.T) {
+	published := func(s *simulation, want int) {
+		s.t.Helper()
+		if held := s.p.Held("p"); held.Waiting() != want || strings.Contains(s.log.String(), "step_lost") {
+			s.t.Errorf("the broker has %d jobs, want %d:\n%s", held.Waiting(), want, s.log.String())
+		}
+	}
+	simulate(t, "a backlog", "concurrency: 1\n    handler_timeout: 1h", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.submit(append([]string{"first long"}, numbered(100, "s# ok")...)...)
+		s.after(9*time.Minute, workflow.Running, "first")
+		published(s, 101)
+	}, fleet.Feature)
+	simulate(t, "a pause", "", func(t *testing.T, s *simulation) {
+		s.work()
+		_, err := fleet.Pause(t.Context(), s.client, "p")
+		must(t, err)
+		time.Sleep(10 * time.Second)
+		s.submit("a ok")
+		if status := s.after(10*time.Minute, workflow.Running, ""); status.Stalled != "" {
+			t.Errorf("got %+v", status)
+		}
+		published(s, 1)
+	}, fleet.Feature)
+	simulate(t, "a step that runs for many leases, beside an idle host", "handler_timeout: 1h", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.work()
+		s.submit("a long")
+		s.after(9*time.Minute, workflow.Running, "a")
+		published(s, 1)
+		s.after(2*time.Minute, workflow.Succeeded, "")
+	}, fleet.Feature)
+	simulate(t, "a broker that cannot be inspected", "", func(_ *testing.T, s *simulation) {
+		s.p.Pause("p")
+		s.p.Inject(drivertest.Fault{Op: drivertest.OpInspect, Err: errInjected})
+		s.work()
+		s.submit("a ok")
+		s.after(10*time.Minute, workflow.Running, "")
+		published(s, 1)
+	}, fleet.Feature)
+}
+
+// renameP gives the process p the name r. It keeps its queue.
+var renameP = []string{"\n  p:\n", "\n  r:\n"}
+
+func TestStalledWorkflows(t *testing.T) {
+	stall := func(t *testing.T, s *simulation) {
+		s.submit("a ok", "b ok <a", "c ok <b q")
+		s.reconfigure(renameP...)
+		s.work()
+		status := s.after(time.Minute, workflow.Running, "a")
+		page, err := s.workflows.List(t.Context(), workflow.Query{Stalled: true})
+		must(t, err)
+		if status.StalledProcess != "p" || page.Stalled != 1 || len(page.Workflows) != 1 {
+			t.Fatalf("got %+v in %+v", status, page)
+		}
+		s.wantLog("workflow.stalled", "process=p", "reassign --from=p")
+		if stalls := s.client.Stalls(t.Context()); len(stalls) != 1 || stalls[0].Process != "p" {
+			t.Errorf("got %+v", stalls)
+		}
+	}
+	simulate(t, "a retry continues under the new name", "", func(t *testing.T, s *simulation) {
+		stall(t, s)
+		if err := s.workflows.Retry(t.Context(), "w"); !errors.Is(err, tracking.ErrWrongState) || !strings.Contains(err.Error(), "new name") {
+			t.Errorf("without a name: %v", err)
+		}
+		must(t, s.workflows.RetryWith(t.Context(), "w", workflow.RetryOptions{Process: "r"}))
+		s.after(soon, workflow.Succeeded, "b c")
+	}, fleet.Feature)
+	simulate(t, "all workflows are reassigned", "", func(t *testing.T, s *simulation) {
+		stall(t, s)
+		for _, want := range []int{1, 0} {
+			if changed, err := s.workflows.Reassign(t.Context(), "p", "r"); err != nil || changed != want {
+				t.Errorf("changed %d, want %d: %v", changed, want, err)
+			}
+		}
+		s.after(soon, workflow.Succeeded, "b c")
+		if stalls := s.client.Stalls(t.Context()); len(stalls) > 0 {
+			t.Errorf("got %+v", stalls)
+		}
+	}, fleet.Feature)
+	simulate(t, "a host with the old name returns", "", func(t *testing.T, s *simulation) {
+		stall(t, s)
+		s.reconfigure()
+		s.work()
+		s.after(30*time.Second, workflow.Succeeded, "b c")
+	}, fleet.Feature)
+	simulate(t, "no host is running", "", func(t *testing.T, s *simulation) {
+		s.submit("a ok")
+		if status := s.after(time.Minute, workflow.Running, ""); status.Stalled != "no host is running" {
+			t.Errorf("got %+v", status)
+		}
+		s.work()
+		s.after(soon, workflow.Succeeded, "a")
+	}, fleet.Feature)
+	simulate(t, "a moved step waits in its new queue", "", func(t *testing.T, s *simulation) {
+		s.submit("a ok", "b ok <a")
+		s.q.Pause("q")
+		_, err := move.Run(t.Context(), s.client, "p", "q", move.Options{})
+		must(t, err)
+		s.work()
+		s.after(2*time.Minute, workflow.Running, "")
+		s.q.Resume("q")
+		s.after(soon, workflow.Succeeded, "a b")
+	}, fleet.Feature)
+}
+
+func TestFinishedWorkflowsCanBeRemoved(t *testing.T) {
+	simulate(t, "one or all", "", func(t *testing.T, s *simulation) {
+		s.submit("a ok")
+		if err := s.workflows.Remove(t.Context(), "w"); !errors.Is(err, tracking.ErrWrongState) {
+			t.Errorf("a running workflow: %v", err)
+		}
+		s.work()
+		s.after(time.Minute, workflow.Succeeded, "a")
+		for _, c := range []struct {
+			state  workflow.State
+			minAge time.Duration
+			dryRun bool
+			want   int
+		}{{workflow.Failed, 0, false, 0}, {workflow.Succeeded, 2 * time.Minute, false, 0}, {workflow.Succeeded, 0, true, 1}, {workflow.Succeeded, time.Second, false, 1}} {
+			if removed, err := s.workflows.RemoveAll(t.Context(), c.state, c.minAge, c.dryRun); err != nil || removed != c.want {
+				t.Errorf("%+v: removed %d: %v", c, removed, err)
+			}
+		}
+		time.Sleep(soon)
+		if keys := s.store.Snapshot(); len(keys) > 0 {
+			t.Errorf("the store has %v", keys)
+		}
+	})
+}
