@@ -117,7 +117,7 @@ func TestWaitGivesEachOutboxJobOfAnIDItsOwnResult(t *testing.T) {
 	withoutDatabase := l.client
 	_, db := l.addDatabase()
 	l.Edit("outbox: {database: main}", "outbox: {database: main, poll_interval: 500ms}")
-	l.addSections(`handlers: {echo: {exec: {command: [sed, -E, 's/.*"payload":([0-9]+).*/{"status":"SUCCESS","result":\1}/']}}}`)
+	l.addSections(`handlers: {echo: {exec: {command: [sed, -E, 's/.*"payload":.([0-9]+).*/{"status":"SUCCESS","result":\1}/']}}}`)
 	withDatabase, err := consumer.LoadClient(l.ConfigFile, all.Transports(), consumer.WithDatabaseDrivers(postgres.Driver()))
 	must(t, err)
 	defer withDatabase.Close()
@@ -129,7 +129,7 @@ func TestWaitGivesEachOutboxJobOfAnIDItsOwnResult(t *testing.T) {
 		}
 		tx, err := db.Pool.BeginTx(t.Context(), nil)
 		must(t, err)
-		_, err = withoutDatabase.WithTx(postgres.Tx(tx)).Publish(t.Context(), "play", "echo", want, consumer.ID("same"))
+		_, err = withoutDatabase.WithTx(postgres.Tx(tx)).Publish(t.Context(), "play", "echo", []int{want}, consumer.ID("same"))
 		must(t, err)
 		must(t, tx.Commit())
 		var got int

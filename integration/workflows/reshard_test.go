@@ -120,7 +120,7 @@ func TestEverythingGoesOnThroughReshardings(t *testing.T) {
 func TestTheManualsACLDeniesNothingOnACluster(t *testing.T) {
 	t.Parallel()
 	nodes := testredis.StartCluster(t, false)
-	rules := []any{"ACL", "SETUSER", "app", "+asking", "+cluster|slots", "+client|id", "+client|unblock", "+info"}
+	rules := []any{"ACL", "SETUSER", "app", "+asking", "+cluster|slots", "+client|id", "+client|unblock", "+info", "+scan"} // the last four are optional
 	for _, rule := range slices.Concat(manualACL(t, "transports/redis.md", "consumer"), manualACL(t, "stores.md", "state"), manualACL(t, "stores.md", "tracking")) {
 		rules = append(rules, strings.ReplaceAll(rule, "{orders}", "{play}"))
 	}
