@@ -113,7 +113,7 @@ class Session:
         """Yield the calls of the input, and apply its cancellations."""
         for line in self._channel.lines:
             try:
-                message = json.loads(line)
+                message = json.loads(line.decode())
             except (ValueError, RecursionError) as error:
                 self._refuse(line, f"decode job: {error}")
                 continue
