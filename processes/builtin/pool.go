@@ -169,7 +169,7 @@ func (p *WorkerPool) Handle(ctx context.Context, job *core.Job) error {
 	if err != nil {
 		return err
 	}
-	return p.run(ctx, task{jobs: []taskJob{{ctx: ctx, Job: job}}})
+	return p.run(ctx, task{jobs: []taskJob{newTaskJob(ctx, job)}})
 }
 
 // HandleBulk implements [core.BulkPool].

@@ -24,7 +24,7 @@ type request struct {
 	// One of these is set under the pool's mu, before done is closed.
 	member *member
 	err    error
-	done   chan struct{}
+	done   chan struct{} // nil unless the request is queued
 }
 
 // reservation is room for one call.
@@ -98,19 +98,23 @@ func (p *WorkerPool) acquire(ctx context.Context, t task) (*member, error) {
 	if taken != nil && !reserved {
 		taken.Release()
 	}
-	r := &request{task: t, done: make(chan struct{})}
 	p.mu.Lock()
 	if reserved {
 		p.queue.reserved--
 	}
-	r.caution = p.cautionLocked(t)
-	p.queue.requests = append(p.queue.requests, r)
+	first := request{task: t, caution: p.cautionLocked(t)}
+	served := p.serveLocked(&first) // any earlier request waits for something else, or for room that this one lacks too
+	var waiting *request
+	if !served {
+		waiting = &request{task: t, caution: first.caution, done: make(chan struct{})}
+		p.queue.requests = append(p.queue.requests, waiting)
+	}
 	p.dispatchLocked()
 	p.mu.Unlock()
-	if isClosed(r.done) {
-		return r.member, r.err
+	if served {
+		return first.member, first.err
 	}
-	return p.await(ctx, r)
+	return p.await(ctx, waiting)
 }
 
 func (p *WorkerPool) await(ctx context.Context, r *request) (*member, error) {
@@ -152,7 +156,9 @@ func (p *WorkerPool) serveLocked(r *request) bool {
 	if r.member != nil {
 		p.beginLocked(r.member, r)
 	}
-	close(r.done)
+	if r.done != nil {
+		close(r.done)
+	}
 	return true
 }
 

@@ -19,7 +19,12 @@ type task struct {
 // taskJob is a job with the context that takes its reports.
 type taskJob struct {
 	*core.Job
-	ctx context.Context
+	ctx   context.Context
+	limit int // of attempts; 0 if unknown
+}
+
+func newTaskJob(ctx context.Context, job *core.Job) taskJob {
+	return taskJob{Job: job, ctx: ctx, limit: core.AttemptLimit(ctx, job)}
 }
 
 // describeJobs adds the outcomes of their needed steps to the jobs of a bulk call.
@@ -32,32 +37,30 @@ func describeJobs(jobs []core.BulkJob[[]byte]) ([]taskJob, error) {
 		} else if err != nil {
 			return nil, core.Split(err)
 		}
-		described[i] = taskJob{Job: own, ctx: job.Context()}
+		described[i] = newTaskJob(job.Context(), own)
 	}
 	return described, nil
 }
 
 func (t task) hasLastAttempt() bool {
-	return slices.ContainsFunc(t.jobs, func(j taskJob) bool {
-		limit := core.AttemptLimit(j.ctx, j.Job)
-		return limit > 0 && j.Attempt >= limit
-	})
+	return slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.limit > 0 && j.Attempt >= j.limit })
 }
 
 func (t task) hasRetry() bool {
 	return slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.Attempt > 1 })
 }
 
-// withAttemptLimits returns a copy whose envelopes have the limit that applies, which the retry
+// withAttemptLimits returns a task whose envelopes have the limit that applies, which the retry
 // policy may have lowered.
 func (t task) withAttemptLimits() task {
+	if !slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.limit != j.MaxAttempts }) {
+		return t
+	}
 	t.jobs = slices.Clone(t.jobs)
 	for i, job := range t.jobs {
-		if limit := core.AttemptLimit(job.ctx, job.Job); limit != job.MaxAttempts {
-			lowered := *job.Job
-			lowered.MaxAttempts = limit
-			t.jobs[i].Job = &lowered
-		}
+		lowered := *job.Job
+		lowered.MaxAttempts = job.limit
+		t.jobs[i].Job = &lowered
 	}
 	return t
 }
@@ -83,7 +86,8 @@ var lineBreaks = [...][2]string{{"\n", " "}, {"\r", " "}, {"\u0085", `\u0085`}, 
 
 // line encodes the task for a worker. Protocols 1 and 2 have a bare envelope, which run 0 selects.
 func (t task) line(run int64) []byte {
-	text := make([]byte, 0, 512)
+	const room = 224 // for the other members of a usual envelope
+	text := make([]byte, 0, len(t.jobs[0].Payload)+room)
 	if run == 0 {
 		text = t.appendJSON(text)
 	} else {
