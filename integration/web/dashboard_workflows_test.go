@@ -6,18 +6,22 @@ import (
 	"net/url"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes/admin"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 func TestDashboardWorkflows(t *testing.T) {
 	b := startBrowser(t)
 	t.Run("FanOut", b.testWorkflowFanOut)
 	t.Run("MarkupOnPhone", b.testWorkflowMarkup)
+	t.Run("Stalled", b.testStalledWorkflow)
 	t.Run("Unavailable", b.testWorkflowsUnavailable)
 }
 
@@ -138,6 +142,36 @@ func (b browser) testWorkflowMarkup(t *testing.T) {
 	p.press(".summary a", markup)
 	p.see(".workflow-summary .badge", "Failed")
 	p.seeCount(".injected", 0)
+}
+
+func (b browser) testStalledWorkflow(t *testing.T) {
+	lab := redisLab(t, "state: {transport: redis}")
+	before := lab.ReadConfig()
+	lab.Edit("processes:\n", "processes:\n  old: {transport: redis, queue: old}\n")
+	client, err := consumer.LoadClient(lab.ConfigFile, all.Transports())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if _, err := client.SubmitWorkflow(t.Context(), consumer.Workflow{ID: "w", Steps: consumer.Step("a", "old", "t", script{})}); err != nil {
+		t.Fatal(err)
+	}
+	lab.Configure(before)
+	s := startSite(t, lab, admin.HandlerOptions{})
+	e2e.Eventually(t, 2*time.Minute, "the workflow is stalled", func() bool {
+		status, err := client.Workflow(t.Context(), "w")
+		return err == nil && status.StalledProcess == "old"
+	})
+
+	p := b.open(s, "workflows")
+	p.press(".tabs a", "Stalled 1")
+	p.see("tbody tr:only-child", "no live host runs process old")
+	p.press("td a", "w")
+	p.see(".workflow-summary .badge", "Stalled")
+	p.see(".alert", "consumer reassign --from=old")
+	p.audit("stalled")
+	s.call("POST /api/v1/workflows/w/retry", `{"process":"play"}`, http.StatusOK)
+	p.see(".workflow-summary .badge", "Succeeded")
 }
 
 func (b browser) testWorkflowsUnavailable(t *testing.T) {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"fmt"
+	"maps"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -85,6 +86,8 @@ var walk = []struct{ operation, id, body, want string }{
 	{"wait-for-workflow", "w", "", `{"state":"cancelled"}`},
 	{"list-workflows", "", "", `{"workflows":[{"id":"w"}]}`},
 	{"retry-workflow", "w", "", `{"state":"running"}`},
+	{"cancel-workflow", "w", `{"force":true}`, `{"state":"cancelled"}`},
+	{"delete-workflow", "w", "", `{"state":"cancelled"}`},
 	{"get-history", "", "", `{"range":"1h"}`},
 	{"get-info", "", "", `{"tracking":true,"read_only":false}`},
 	{"get-stats", "", "", `{"processes":[{"dead":0}]}`},
@@ -118,9 +121,10 @@ func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 	must(t, schemas.AddResource("openapi.json", decode[any](t, s.call(openAPIRoute, "", 200))))
 	pointer := strings.NewReplacer("/", "~1").Replace
 
-	untested := s.operations()
+	operations := s.operations()
+	untested := maps.Clone(operations)
 	for _, step := range walk {
-		op, name := untested[step.operation], "play"
+		op, name := operations[step.operation], "play"
 		delete(untested, step.operation)
 		if strings.HasSuffix(step.operation, "-schedule") {
 			name = "yearly"

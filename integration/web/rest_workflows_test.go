@@ -72,6 +72,8 @@ func TestWorkflowIsSubmittedExtendedAndAwaitedOverREST(t *testing.T) {
 			s.expect("GET "+path+"/steps?type=u", "", `{"steps":[{"name":"added","added_by":"first","result":null}]}`)
 			s.expect("GET "+path+"/steps?state=failed", "", `{"steps":[]}`)
 			s.expect("GET /api/v1/workflows?state=failed", "", `{"workflows":[],"totals":{"succeeded":1}}`)
+			s.expect("DELETE "+path, "", `{"state":"succeeded"}`)
+			s.call("GET "+path, "", 404)
 		})
 	}
 }
@@ -151,6 +153,12 @@ func TestBadWorkflowRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 		{"GET " + path + "/steps?limit=1001", "", 422, "limit"},
 		{"POST " + path + "/cancel", `{"forced":true}`, 422, "forced"},
 		{"POST " + path + "/cancel?force=true", "", 422, "force"},
+		{"POST " + path + "/retry", `{"process":"play"}`, 400, "stalled old"},
+		{"POST " + path + "/retry", `{"process":"plya","old_process":"play"}`, 404, "plya"},
+		{"POST " + path + "/retry", `{"old_process":"play"}`, 400, "new"},
+		{"DELETE " + path, "", 409, "running cancel"},
+		{"DELETE /api/v1/workflows/missing", "", 404, "missing"},
+		{"GET /api/v1/workflows?stalled=true&state=failed", "", 400, "stalled"},
 		{"PUT /api/v1/jobs/" + s.stepsOf("w", "")[1].JobID + "0/result", `{"result":1}`, 404, "wf_"},
 	} {
 		got := decode[struct{ Detail string }](t, s.call(c.route, c.body, c.status))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -132,6 +133,7 @@ func TestRenamedProcessIsReportedAndReassigned(t *testing.T) {
 	s := newSite(t, "old", fmt.Sprintf(`
 transports: {redis: {url: %q}}
 state: {transport: redis}
+admin: {listen: "127.0.0.1:0"}
 processes:
   old: {transport: redis, queue: jobs}
 `, testredis.Start(t).URL()))
@@ -141,6 +143,10 @@ processes:
 	host := s.Work()
 	s.await("the workflow and the schedule are stalled", func() bool {
 		return s.status("w").StalledProcess == "old" && len(host.Entries("workflow.stalled")) > 0 && len(host.Entries("schedule.stalled")) > 0
+	})
+	s.await("the metric counts it", func() bool {
+		_, page := e2e.Get(host.AdminAddr(), "/metrics")
+		return regexp.MustCompile(`(?m)^consumer_workflows_stalled\S* 1$`).MatchString(page)
 	})
 	s.wantOutput("no live host runs process old", "workflows", "ls", "--state=stalled")
 	s.wantOutput("reassign --from=old", "workflows", "show", "w")
