@@ -40,6 +40,8 @@ func (c *Commands) run(cmd *exec.Cmd, started func()) (terminated bool, err erro
 	}
 	c.add(cmd.Process)
 	defer c.remove(cmd.Process)
+	orphans.add(cmd.Process)
+	defer orphans.remove(cmd.Process)
 	started()
 	_ = cmd.Wait() // ProcessState has the details
 	return terminated, nil
