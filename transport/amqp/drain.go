@@ -52,7 +52,7 @@ func warnOfUnreachableJobs(c *broker.Conn, t topology.Topology, log *slog.Logger
 		log.Warn("with this amqp.delay, delayed jobs cannot be read: move again when they are due", "queue", t.Queue, "delay", t.Delay)
 	}
 	if q, err := broker.QueueState(c, t.DelayQueue()); err == nil && q.Consumers > 0 {
-		log.Warn("running workers keep the jobs that they hold: stop them to move everything", "queue", t.Queue)
+		log.Warn("running workers keep the jobs that they hold: stop them to include those jobs", "queue", t.Queue)
 	}
 }
 

@@ -33,6 +33,15 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 		must(t, s.workflows.Cancel(t.Context(), "w", false))
 		s.after(time.Minute, workflow.Cancelled, "")
 	}, fleet.Feature)
+	simulate(t, "a workflow that the store loses while its step runs is logged", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		restore := s.store.Backup()
+		s.submit("a slow", "b ok <a")
+		s.after(soon, workflow.Running, "a")
+		restore()
+		s.ran(time.Minute, "")
+		s.wantLog("workflow.missing", "workflowId=w ")
+	}, fleet.Feature)
 	simulate(t, "the queue is purged", "", func(_ *testing.T, s *simulation) {
 		s.submit("a ok", "b ok <a")
 		s.p.Purge("p", 0)
@@ -157,6 +166,38 @@ func TestStalledWorkflows(t *testing.T) {
 		s.reconfigure()
 		s.work()
 		s.after(30*time.Second, workflow.Succeeded, "b c")
+	}, fleet.Feature)
+	simulate(t, "a workflow that failed under the old name needs the new one", "", func(t *testing.T, s *simulation) {
+		_, stop := s.work()
+		s.submit("a fail", "b ok <a")
+		s.after(soon, workflow.Failed, "a")
+		stop()
+		s.fixed.Store(true)
+		s.reconfigure(renameP...)
+		s.work()
+		time.Sleep(time.Minute)
+		for cause, opts := range map[string]workflow.RetryOptions{"new name": {}, `no step of process "typo"`: {Process: "r", OldProcess: "typo"}} {
+			if err := s.workflows.RetryWith(t.Context(), "w", opts); err == nil || !strings.Contains(err.Error(), cause) {
+				t.Errorf("%+v: %v", opts, err)
+			}
+		}
+		must(t, s.workflows.RetryWith(t.Context(), "w", workflow.RetryOptions{Process: "r"}))
+		s.after(soon, workflow.Succeeded, "a b")
+	}, fleet.Feature)
+	simulate(t, "a reassigned step and its record leave the old process", "", func(t *testing.T, s *simulation) {
+		s.work()
+		s.submit("a ok 1m")
+		time.Sleep(30 * time.Second)
+		_, err := s.workflows.Reassign(t.Context(), "p", "q")
+		must(t, err)
+		s.q.Pause("q")
+		if record, err := s.jobs.Get(t.Context(), s.step("a").JobID); err != nil || record.Process != "q" || record.State != tracking.StateDelayed {
+			t.Errorf("the record is %+v: %v", record, err)
+		}
+		must(t, s.jobs.Reschedule(t.Context(), s.step("a").JobID, time.Now().Add(time.Minute)))
+		s.after(2*time.Minute, workflow.Running, "")
+		s.q.Resume("q")
+		s.after(soon, workflow.Succeeded, "a")
 	}, fleet.Feature)
 	simulate(t, "no host is running", "", func(t *testing.T, s *simulation) {
 		s.submit("a ok")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -46,27 +47,62 @@ func (w *Workflows) RetryWith(ctx context.Context, id string, opts RetryOptions)
 	if err != nil {
 		return err
 	}
-	c := command{action: actionRetry, from: cmp.Or(opts.OldProcess, h.StalledProcess), to: opts.Process}
+	c := command{action: actionRetry, to: opts.Process}
 	if opts.RepeatCleanup {
 		c.action = actionRepeat
 	}
+	c.from, err = w.oldProcess(ctx, h, opts)
 	switch {
+	case err != nil:
+		return err
 	case c.to != "" && c.from == "":
-		return invalid("workflow %s is not stalled, so name the old process as well as the new one", quote(id))
+		return invalid("workflow %s is not stalled, so name the old process as well (--old-process, or old_process)", quote(id))
 	case c.to != "":
 		err = w.checkReassignment(c.from, c.to)
 	case opts.OldProcess != "":
-		return invalid("name the new process for the steps of %s", quote(opts.OldProcess))
+		return invalid("name the new process for the steps of %s (--process, or process)", quote(opts.OldProcess))
 	case c.from != "":
 		c.to = c.from
 		if _, unknown := w.service.Process(c.from); unknown != nil {
-			return host.Errorf(tracking.ErrWrongState, "workflow %s is stalled on process %s, which the config lacks: retry it with the process's new name", quote(id), c.from)
+			return host.Errorf(tracking.ErrWrongState,
+				"workflow %s needs process %s, which the config lacks and no live host runs: retry it with the new name (--process, or process)", quote(id), c.from)
 		}
 	}
 	if err == nil {
 		_, err = w.control(ctx, h, c)
 	}
 	return err
+}
+
+// oldProcess returns the process that a retry names, or else one on which it would stall, or "".
+func (w *Workflows) oldProcess(ctx context.Context, h *header, opts RetryOptions) (string, error) {
+	if opts.OldProcess != "" {
+		page, err := w.Steps(ctx, h.ID, StepQuery{Process: opts.OldProcess, Limit: 1})
+		if err == nil && len(page.Steps) == 0 {
+			err = invalid("workflow %s has no step of process %s", quote(h.ID), quote(opts.OldProcess))
+		}
+		return opts.OldProcess, err
+	}
+	if h.StalledProcess != "" || h.FailedStep == "" {
+		return h.StalledProcess, nil
+	}
+	page, err := w.Steps(ctx, h.ID, StepQuery{Name: h.FailedStep})
+	if err != nil {
+		return "", err
+	}
+	if process := page.Steps[0].Process; w.isGone(ctx, process) {
+		return process, nil
+	}
+	return "", nil
+}
+
+// isGone reports whether hosts are running, and neither they nor the config have a process.
+func (w *Workflows) isGone(ctx context.Context, process string) bool {
+	if _, unknown := w.service.Process(process); unknown == nil {
+		return false
+	}
+	workers, seesAll := fleet.ReadWorkers(ctx, w.service)
+	return seesAll && len(workers) > 0 && !slices.ContainsFunc(workers, func(worker fleet.Worker) bool { return worker.Process == process })
 }
 
 func (w *Workflows) checkReassignment(from, to string) error {

@@ -95,9 +95,13 @@ func (w *Workflows) log(notices []notice) {
 		first[group] = cmp.Or(first[group], n.workflowID)
 	}
 	for group, n := range counts {
-		if group.kind == noticeLost {
+		switch group.kind {
+		case noticeLost:
 			logger.Warn("workflow.step_lost", "process", group.detail, "steps", n, "workflowId", first[group], "detail", "no worker or queue has the job")
-		} else {
+		case noticeMissing:
+			logger.Error("workflow.missing", "steps", n, "workflowId", w.workflowIDOf(first[group]),
+				"detail", "a step has succeeded, but the state store has lost its workflow or it was removed, so no further step runs")
+		default:
 			logger.Warn("workflow.stalled", "process", group.detail, "workflows", n, "workflowId", first[group], "fix", host.Stall{Process: group.detail}.Fix())
 		}
 	}

@@ -55,6 +55,18 @@ func (w *Workflows) registered(ctx context.Context, job *core.Job) *Run {
 	return w.runs.byJob[delivered]
 }
 
+// workflowIDOf returns "" for a run of which no step is admitted here.
+func (w *Workflows) workflowIDOf(run string) string {
+	w.runs.mu.Lock()
+	defer w.runs.mu.Unlock()
+	for job, r := range w.runs.byJob {
+		if r.run == run {
+			return job.Meta.String(idMember)
+		}
+	}
+	return ""
+}
+
 func (w *Workflows) watchSoonLocked() {
 	if !w.runs.watching && len(w.runs.byJob) > 0 {
 		w.runs.watching = true

@@ -251,6 +251,7 @@ const (
 	noticeEnded   noticeKind = "ended"
 	noticeLost    noticeKind = "lost"
 	noticeStalled noticeKind = "stalled"
+	noticeMissing noticeKind = "missing" // it has a run in place of a workflow id
 )
 
 // agenda is the result of a poll.

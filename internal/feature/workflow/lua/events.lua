@@ -12,7 +12,6 @@ local ENDINGS = {dead = 'D', crashed = 'D', failed = 'F', cancelled = 'C'}
 local function succeed(w, s)
   if not isCleanup(s) then remove(w, 'j' .. s.id) end -- a retry may repeat a cleanup step
   remove(w, 'l' .. s.id)
-  remove(w, 'd' .. s.id)
   finish(w, s, 'S')
 end
 
@@ -63,6 +62,8 @@ for at = 1, #events, WIDTH do
     later('ZREM', withdrawnOf(process), run .. ' ' .. index .. ' ' .. rev)
   elseif s then
     applyEvent(w, s, rev == '0' and s.rev or tonumber(rev), owner, kind, next, ended, value)
+  elseif kind == 'succeeded' then
+    reply('missing', run)
   end
 end
 advanceAll()

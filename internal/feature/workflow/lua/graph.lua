@@ -127,10 +127,12 @@ local function await(w, s, index)
   return true
 end
 
+-- A replay adds 1 to a revision, so a later release takes the time to be above all replays.
+local function laterRevision(s) return math.max(math.floor(now() / 1000), s.rev + 1) end
+
 -- start gives a step whose needs are complete a new job.
 local function start(w, s)
-  -- A replay adds 1 to a revision, so a later release takes the time to be above all replays.
-  setRevision(w, s, s.rev == 0 and 1 or math.max(math.floor(now() / 1000), s.rev + 1))
+  setRevision(w, s, s.rev == 0 and 1 or laterRevision(s))
   release(w, s)
   if early and early.process == s.process and s.rev == 1 then
     setState(w, s, 'A')

@@ -86,14 +86,24 @@ local function sweepActive(w, s)
   end
 end
 
+-- replace withdraws the job of a queued step, and keeps its attempt and due time for the next one.
+local function replace(w, s)
+  local queued = queuedOf(w, s)
+  withdraw(w, s)
+  setRevision(w, s, laterRevision(s))
+  if queued then setQueued(w, s, queued) end
+end
+
 local function reassign(w, s)
   local from, to = setting(w, 'reassign'):match('^(.*)\t(.*)$')
   if s.process ~= from or s.state == 'S' then return end
+  local isQueued = s.state == 'Q' or s.state == 'B'
   if to ~= from then
+    if isQueued then replace(w, s) end
     setProcess(w, s, to)
     reply('reassigned', w.run)
   end
-  if s.state == 'Q' or s.state == 'B' then resend(w, s) end
+  if isQueued then resend(w, s) end
 end
 
 -- sweep resets the next step. Nothing else is derived until all are reset.
