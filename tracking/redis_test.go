@@ -119,7 +119,8 @@ func TestRedisRequestsFitElastiCacheServerless(t *testing.T) {
 		}
 	}))
 	stored, err := f.store.logs(f.ctx, ids[commitBatch-1])
-	if must(t, err); len(stored) != len(lines) || watcher.largest.Load() > 3999 {
+	must(t, err)
+	if len(stored) != len(lines) || watcher.largest.Load() > 3999 {
 		t.Errorf("%d lines are stored, and a request had %d arguments", len(stored), watcher.largest.Load())
 	}
 }

@@ -133,7 +133,8 @@ func TestWaitGivesEachOutboxJobOfAnIDItsOwnResult(t *testing.T) {
 		must(t, err)
 		must(t, tx.Commit())
 		var got int
-		if must(t, waiter.Wait(t.Context(), "same", &got)); got != want {
+		must(t, waiter.Wait(t.Context(), "same", &got))
+		if got != want {
 			t.Errorf("job %d has the result %d", want, got)
 		}
 	}

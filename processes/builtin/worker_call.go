@@ -17,7 +17,7 @@ type call struct {
 	input   *inputPipe
 	offset  int64 // of its line in input
 	started time.Time
-	ended   chan callEnd // capacity 1; sent to by whoever removes the call from worker.calls
+	ended   chan callEnd // capacity 1; the goroutine that removes the call from worker.calls sends to it
 }
 
 // callEnd is how a call ended.

@@ -34,7 +34,8 @@ func TestCancelDoesWhatJobsCancelDoes(t *testing.T) {
 			must(t, s.workflows.Cancel(t.Context(), "w", false))
 			s.after(soon, workflow.Cancelled, "")
 			stats, err := ops.Stats(t.Context(), s.client, "p")
-			if must(t, err); *stats.Delayed != 0 {
+			must(t, err)
+			if *stats.Delayed != 0 {
 				t.Errorf("%d jobs count as delayed", *stats.Delayed)
 			}
 			if tracked {

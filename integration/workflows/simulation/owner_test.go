@@ -95,7 +95,8 @@ func TestEmptyingKeepsTheCleanupThatItReleases(t *testing.T) {
 	simulate(t, "several batches", "", func(t *testing.T, s *simulation) {
 		s.submit(slices.Concat(numbered(steps, "work# ok"), numbered(10, "clean# ok <work# always"))...)
 		report, err := ops.Empty(t.Context(), s.client, "p", tracking.ActionOptions{})
-		if must(t, err); report.Done != steps {
+		must(t, err)
+		if report.Done != steps {
 			t.Errorf("got %+v", report)
 		}
 		s.work()

@@ -51,7 +51,11 @@ func (w *Workflows) driveLater(e effects) {
 func (w *Workflows) publishAll(ctx context.Context, byProcess map[string][]released, limit time.Duration) bool {
 	done := make(chan struct{}, len(byProcess))
 	for process, steps := range byProcess {
-		if !w.spawn(func() { w.publish(process, steps); done <- struct{}{} }) {
+		started := w.spawn(func() {
+			w.publish(process, steps)
+			done <- struct{}{}
+		})
+		if !started {
 			return false
 		}
 	}
