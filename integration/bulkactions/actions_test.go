@@ -130,7 +130,7 @@ func TestReschedule(t *testing.T) {
 	if job := l.job("retrying0"); job.State != tracking.StateDelayed || time.Until(job.RunAt) < 29*24*time.Hour {
 		t.Fatalf("job = %+v", job)
 	}
-	keys := l.store.Client().Keys(ctx, "*unique*").Val()
+	keys := l.store.Client().Keys(ctx, "*:unique:*").Val()
 	if len(keys) != 1 || l.store.Client().PTTL(ctx, keys[0]).Val() < 30*24*time.Hour {
 		t.Errorf("the unique key %q does not outlast the new delay", keys)
 	}

@@ -194,7 +194,7 @@ func TestStalledWorkflows(t *testing.T) {
 		if record, err := s.jobs.Get(t.Context(), s.step("a").JobID); err != nil || record.Process != "q" || record.State != tracking.StateDelayed {
 			t.Errorf("the record is %+v: %v", record, err)
 		}
-		must(t, s.jobs.Reschedule(t.Context(), s.step("a").JobID, time.Now().Add(time.Minute)))
+		must(t, s.jobs.In("q").Reschedule(t.Context(), s.step("a").JobID, time.Now().Add(time.Minute)))
 		s.after(2*time.Minute, workflow.Running, "")
 		s.q.Resume("q")
 		s.after(soon, workflow.Succeeded, "a")
