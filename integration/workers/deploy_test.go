@@ -148,6 +148,7 @@ func TestReloadKeepsTheOldWorkersUntilNewOnesAreReady(t *testing.T) {
 				done += 4
 			}
 			expect("old")
+			e2e.AwaitReadiness(t, p.AdminAddr(), http.StatusOK, patience) // a child reports it up to 100 ms after its first job
 			if settings != "" {
 				l.Edit("count: 2", settings)
 			}
