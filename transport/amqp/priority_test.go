@@ -27,14 +27,14 @@ func withLevels(b *core.Binding) { b.Priority = core.PriorityLevels }
 // A quorum queue of RabbitMQ 4 checks the TTL of the message that it would deliver next.
 func TestHighPrioritiesDoNotHoldBackEarlierJobsInATier(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, testrabbit.V4, Options{DelayTiers: []time.Duration{time.Hour}})
+	w := newFixture(t, testrabbit.V4, Options{DelayTiers: []time.Duration{5 * time.Minute}})
 	s, _ := w.open(withLevels)
 	for _, d := range receiveInOrder(w, s) {
-		w.must(w.settle(s, core.Settlement{D: d, Verdict: core.VerdictRetry, Next: d.Body, Delay: time.Hour})[0])
+		w.must(w.settle(s, core.Settlement{D: d, Verdict: core.VerdictRetry, Next: d.Body, Delay: 5 * time.Minute})[0])
 	}
 	var order []string
 	var priorities []uint8
-	for _, m := range w.drain(s.topology.TierQueue(time.Hour)) {
+	for _, m := range w.drain(s.topology.TierQueue(5 * time.Minute)) {
 		order = append(order, m.MessageId)
 		priorities = append(priorities, message.Copy(&m, m.Body).Priority)
 	}
