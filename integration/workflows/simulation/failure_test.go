@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -196,6 +197,18 @@ func TestFaults(t *testing.T) {
 		if held := s.p.Held("p"); held.Waiting()+len(held.Dead) > 0 {
 			t.Errorf("the broker has %+v", held)
 		}
+	})
+	simulate(t, "emptying a copy of a step that has succeeded changes nothing", "", func(t *testing.T, s *simulation) {
+		s.submit("a ok", "b ok <a q 1m")
+		first := s.p.Held("p").Ready[0]
+		s.work()
+		s.after(soon, workflow.Running, "a")
+		s.p.Pause("p")
+		s.p.Push("p", first)
+		_, err := ops.Empty(t.Context(), s.client, "p", tracking.ActionOptions{})
+		must(t, err)
+		s.after(time.Minute, workflow.Succeeded, "b")
+		s.wantStates(workflow.StepSucceeded, "a")
 	})
 	simulate(t, "a dead step that is delivered again stays a dead letter", "", func(t *testing.T, s *simulation) {
 		s.submit("a fail")

@@ -25,7 +25,7 @@ func workflowMutants() []mutant {
 			old: "if s.state == 'S' then return 'succeeded' end", new: "if s.state == 'S' then return end",
 		},
 		{
-			bug: "workflow: a repeated outcome counts", file: dir + "lua/events.lua", pkg: "./" + dir, test: ".",
+			bug: "workflow: a repeated outcome counts", file: dir + "lua/events.lua", pkg: simulation, test: "TestFaults",
 			old: "if not ACTIVE[s.state] or rev < s.rev then return end", new: "if rev < s.rev then return end",
 		},
 		{
