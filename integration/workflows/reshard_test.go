@@ -120,7 +120,8 @@ func TestEverythingGoesOnThroughReshardings(t *testing.T) {
 func TestTheManualsACLDeniesNothingOnACluster(t *testing.T) {
 	t.Parallel()
 	nodes := testredis.StartCluster(t, false)
-	rules := []any{"ACL", "SETUSER", "app", "+asking", "+cluster|slots", "+client|id", "+client|unblock", "+info", "+scan"} // the last four are optional
+	rules := []any{"ACL", "SETUSER", "app", "+asking", "+cluster|slots"}
+	rules = append(rules, "+client|id", "+client|unblock", "+scan", "+script|load", "+info") // the manual lists these as optional
 	for _, rule := range slices.Concat(manualACL(t, "transports/redis.md", "consumer"), manualACL(t, "stores.md", "state"), manualACL(t, "stores.md", "tracking")) {
 		rules = append(rules, strings.ReplaceAll(rule, "{orders}", "{play}"))
 	}
@@ -135,8 +136,8 @@ func TestTheManualsACLDeniesNothingOnACluster(t *testing.T) {
 	}
 	s.awaitState("w19", consumer.WorkflowSucceeded)
 	for _, node := range nodes.Nodes {
-		if denied := node.Client().ACLLog(t.Context(), 10).Val(); len(denied) > 0 {
-			t.Errorf("%d calls were denied for %s", denied[0].Count, denied[0].Object)
+		for _, denied := range node.Client().ACLLog(t.Context(), 10).Val() {
+			t.Errorf("%d calls were denied for %s", denied.Count, denied.Object)
 		}
 	}
 
