@@ -83,6 +83,7 @@ func TestEveryWorkflowEnds(t *testing.T) {
 	simulate(t, "the timeout ends steps that never run", "", func(t *testing.T, s *simulation) {
 		s.q.Pause("q")
 		s.work()
+		time.Sleep(time.Second) // its first poll finds no workflow
 		_, _, err := s.workflows.Submit(t.Context(), workflow.Definition{ID: "w", Timeout: time.Minute, Steps: s.steps("a ok q", "b ok <a always", "c ok <b always q")})
 		must(t, err)
 		if status := s.after(time.Minute+soon, workflow.Running, "b"); !status.Stopping {

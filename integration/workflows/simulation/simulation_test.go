@@ -132,6 +132,7 @@ processes:
     retry: {type: fixed, max_attempts: 2, base_delay: 10s, jitter: 0}
     `+cmp.Or(s.keys, "concurrency: 8"))), config.Options{Transports: opts.Transports})
 	must(s.t, err)
+	cfg.State.Transport = "shared" // an idle host does not poll a store that it takes for its own memory
 	if cfg.Tracking != nil {
 		cfg.Tracking.Store = s.records
 	}
