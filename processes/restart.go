@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -91,10 +92,11 @@ func (r *replica) backOff(ctx context.Context, err error, failures failureCounts
 	wait.Sleep(ctx, delay)
 }
 
-// delay returns the backoff after n consecutive failures.
+// delay returns the backoff after n consecutive failures. The configured delay is a minimum, so
+// the random part is added to it.
 func (r Restart) delay(n int) time.Duration {
-	backoff := core.RetryPolicy{Type: core.RetryExponential, MaxAttempts: 1, BaseDelay: r.Initial, Multiplier: 2, MaxDelay: r.Max, Jitter: 0.2}
-	return backoff.Delay(max(n, 1), nil, rand.Float64())
+	step := backoff.Policy{First: r.Initial, Limit: r.Max}.Step(n)
+	return step + rand.N(step/5+1)
 }
 
 // isPermanent reports whether restarting the engine cannot fix err.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/storehealth"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -272,7 +273,7 @@ func TestSlowStoreHoldsUpJobsOnlyForAWhile(t *testing.T) {
 				for i := range jobs {
 					s.broker.Push("q", newJob(strconv.Itoa(i), "t", payload).Append(nil))
 				}
-				time.Sleep(outageWait + 2*commitWait)
+				time.Sleep(outageWait + 2*storehealth.Patience)
 				equal(t, "handler calls", s.calls.Load(), jobs)
 				equal(t, "dropped updates", s.host.Dropped() > 0, drops)
 				s.link.latency.Store(0)

@@ -14,7 +14,7 @@ import (
 // flushForRead lets a read see this tracker's own updates. If writes fail, the read still
 // returns what is stored.
 func (t *Tracker) flushForRead(ctx context.Context) {
-	if !t.writes.down() {
+	if !t.writes.Down() {
 		_ = t.Flush(ctx) // logged, and retried in the background
 	}
 }

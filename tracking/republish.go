@@ -11,7 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/storehealth"
 )
 
 // republishTimeout limits how long Republish locks a job.
@@ -159,11 +159,16 @@ func (t *Tracker) endRepublish(ctx context.Context, olds []*edit, errs []error) 
 	}
 	// Giving up would let both publishes run, so a short outage is waited for.
 	ids := slices.Collect(maps.Keys(byID))
-	err := t.store.modify(ctx, ids, unlock)
-	for err != nil && slices.Contains(errs, nil) && time.Since(now) < commitWait && wait.Sleep(ctx, 100*time.Millisecond) {
-		flushErr = t.Flush(ctx)
-		err = t.store.modify(ctx, ids, unlock)
+	isRetry := false
+	write := func() error {
+		if isRetry {
+			flushErr = t.Flush(ctx)
+		}
+		isRetry = true
+		return t.store.modify(ctx, ids, unlock)
 	}
+	giveUp := func() bool { return !slices.Contains(errs, nil) || time.Since(now) >= storehealth.Patience }
+	err := storehealth.Retry(ctx, write, giveUp)
 	if err == nil {
 		t.applyMarkers(markers, t.heldRuns())
 	}

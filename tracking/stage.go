@@ -7,14 +7,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/storehealth"
 )
 
 const (
 	// outageWait is how long into an outage jobs wait under OutageRun.
 	outageWait = 10 * time.Second
-	// commitWait is how long into an outage acknowledgements wait for their records.
-	commitWait = 5 * time.Second
 )
 
 // deliveryOf is subjectOf for a job that a worker holds.
@@ -59,7 +57,7 @@ func jobIDs(tickets []*core.Ticket) []string {
 // admit drops cancelled jobs.
 func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 	runs := h.runsOf(tickets)
-	if !h.required && (len(tickets) == 0 || h.lookups.outage() >= outageWait) {
+	if !h.required && (len(tickets) == 0 || h.lookups.Outage() >= outageWait) {
 		return nil
 	}
 	markers, err := h.lookUp(ctx, jobIDs(tickets))
@@ -75,7 +73,7 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 
 // recheck is admit for jobs that are registered and may be completing.
 func (h *hooks) recheck(ctx context.Context, tickets []*core.Ticket) error {
-	if !h.required && h.lookups.outage() >= outageWait {
+	if !h.required && h.lookups.Outage() >= outageWait {
 		return nil
 	}
 	runs := make([]*run, len(tickets))
@@ -128,13 +126,9 @@ func (h *hooks) complete(ctx context.Context, tickets []*core.Ticket) {
 
 // commit writes the queued updates and reports whether it succeeded. If not, they stay buffered.
 func (h *hooks) commit(ctx context.Context) bool {
-	if !h.required && (h.writes.outage() >= commitWait || h.lookups.outage() >= outageWait) {
+	if !h.required && (h.writes.Prolonged() || h.lookups.Outage() >= outageWait) {
 		return false
 	}
-	for h.flushQueued(ctx) != nil {
-		if h.writes.outage() >= commitWait || !wait.Sleep(ctx, 100*time.Millisecond) {
-			return false
-		}
-	}
-	return true
+	err := storehealth.Retry(ctx, func() error { return h.flushQueued(ctx) }, h.writes.Prolonged)
+	return err == nil
 }

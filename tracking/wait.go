@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -19,15 +20,16 @@ const unknownJobGrace = 3 * time.Second
 func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 	t.flushForRead(ctx) // an earlier publish's outcome must not end the wait
 	since, key := time.Now(), ""
-	for pause := 10 * time.Millisecond; ; pause = min(pause*3/2, watchInterval) {
-		asked, buffering := time.Now(), t.writes.down() // before the read, which may outlast an outage
+	pauses := backoff.Policy{First: 10 * time.Millisecond, Limit: watchInterval}
+	for polls := 1; ; polls++ {
+		asked, buffering := time.Now(), t.writes.Down() // before the read, which may outlast an outage
 		r, err := t.awaited(ctx, id, &key)
 		switch {
 		case t.running.Err() != nil:
 			return Job{}, fmt.Errorf("wait for job %q: the tracker is closed", id)
 		case errors.Is(err, errUnreadable), errors.Is(err, ErrAmbiguous):
 			return Job{}, err
-		case err != nil || r.State == "" && (buffering || t.writes.down()):
+		case err != nil || r.State == "" && (buffering || t.writes.Down()):
 			since = time.Now()
 		case r.State == StateComplete:
 			return r.job(), nil
@@ -36,7 +38,7 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 		case r.removed || r.State == "" && asked.Sub(since) > unknownJobGrace:
 			return Job{}, notFound(id)
 		}
-		if !wait.Sleep(ctx, pause) {
+		if !wait.Sleep(ctx, pauses.Step(polls)) {
 			return Job{}, fmt.Errorf("wait for job %q: %w", id, errors.Join(context.Cause(ctx), err))
 		}
 	}

@@ -50,7 +50,7 @@ func (t *Tracker) watch() {
 		}
 	}
 	t.mu.Unlock()
-	if len(ids) > 0 || t.lookups.down() {
+	if len(ids) > 0 || t.lookups.Down() {
 		markers, _ := t.lookUp(t.running, ids) // logged, and repeated at the next interval
 		t.applyMarkers(markers, runs)
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // Bounds of the backoff between restarts of a feature's background work.
@@ -18,7 +20,7 @@ const (
 
 // supervise calls a.Run until it succeeds or ctx ends. It returns only setup errors.
 func supervise(ctx context.Context, a Attachment, logger *slog.Logger) error {
-	for delay := minRestartDelay; ; delay = min(2*delay, maxRestartDelay) {
+	for failures := 1; ; failures++ {
 		started := time.Now()
 		err := runRecovered(ctx, a.Run)
 		switch {
@@ -27,12 +29,11 @@ func supervise(ctx context.Context, a Attachment, logger *slog.Logger) error {
 		case core.IsSetup(err):
 			return err
 		case time.Since(started) > 2*maxRestartDelay:
-			delay = minRestartDelay
+			failures = 1
 		}
+		delay := backoff.Policy{First: minRestartDelay, Limit: maxRestartDelay}.Step(failures)
 		logger.Error("feature.failed", "feature", a.Name, "error", Masked(err), "delay_ms", delay.Milliseconds())
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, delay) {
 			return nil
 		}
 	}

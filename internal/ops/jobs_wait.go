@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
@@ -13,7 +14,8 @@ import (
 // Wait is Tracker.Wait that does not take the outcome of an earlier job for that of one which is
 // still in the outbox. If ctx ends meanwhile, the job that it returns with the error is inactive.
 func (j *Jobs) Wait(ctx context.Context, id string) (tracking.Job, error) {
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+	pauses := backoff.Policy{First: 10 * time.Millisecond, Limit: 500 * time.Millisecond}
+	for polls := 1; ; polls++ {
 		job, err := j.Tracker.Wait(ctx, id)
 		if !job.State.Finished() {
 			return job, err
@@ -24,7 +26,7 @@ func (j *Jobs) Wait(ctx context.Context, id string) (tracking.Job, error) {
 			return j.In(job.Process).Tracker.Wait(ctx, id)
 		case !later:
 			return job, err
-		case !wait.Sleep(ctx, pause):
+		case !wait.Sleep(ctx, pauses.Step(polls)):
 			pending := tracking.Job{ID: id, Process: job.Process, Type: job.Type, State: tracking.StateInactive}
 			return pending, fmt.Errorf("wait for job %q, which is still in the outbox: %w", id, context.Cause(ctx))
 		}

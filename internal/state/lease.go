@@ -8,14 +8,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/storehealth"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const (
 	// LeaseTime is how long a key stays blocked after its owner has crashed.
 	LeaseTime = 15 * time.Second
-	// commitWait is how long into an outage Commit keeps its caller waiting.
-	commitWait = 5 * time.Second
 	// maxDelayed bounds the outcomes that Record keeps through an outage.
 	maxDelayed = 20_000
 )
@@ -72,7 +71,7 @@ func (s *Store) Abandon(claims ...Claim) {
 // Release is Finish for held leases. If the store fails, it is repeated in the background.
 func (s *Store) Release(ctx context.Context, claims ...Claim) {
 	s.Abandon(claims...)
-	if _, down := s.Outage(); down || s.Finish(ctx, claims...) != nil {
+	if s.health.Down() || s.Finish(ctx, claims...) != nil {
 		s.FinishLater(claims...)
 	}
 }
@@ -80,17 +79,14 @@ func (s *Store) Release(ctx context.Context, claims ...Claim) {
 // Commit is Release that waits through a short outage, for outcomes that must survive a crash.
 func (s *Store) Commit(ctx context.Context, claims ...Claim) {
 	s.Abandon(claims...)
-	for {
-		err := s.Finish(ctx, claims...)
-		if err == nil {
-			return
-		}
-		if age, _ := s.Outage(); age >= commitWait || !wait.Sleep(ctx, 100*time.Millisecond) {
-			s.log.Warn("state.not_recorded", "jobId", claims[0].JobID, "jobs", len(claims), "error", err.Error())
-			s.FinishLater(claims...)
-			return
-		}
+	if err := s.finishThroughOutage(ctx, claims); err != nil {
+		s.log.Warn("state.not_recorded", "jobId", claims[0].JobID, "jobs", len(claims), "error", err.Error())
+		s.FinishLater(claims...)
 	}
+}
+
+func (s *Store) finishThroughOutage(ctx context.Context, claims []Claim) error {
+	return storehealth.Retry(ctx, func() error { return s.Finish(ctx, claims...) }, s.health.Prolonged)
 }
 
 // Record is Commit for owned keys that another OS process may have taken. No Hold limits their
@@ -101,15 +97,9 @@ func (s *Store) Record(ctx context.Context, claims ...Claim) {
 	s.startRenewalsLocked() // which write the delayed outcomes
 	room := max(maxDelayed-len(l.delayed), 0)
 	l.mu.Unlock()
-	for age, _ := s.Outage(); age < commitWait; age, _ = s.Outage() {
-		if s.Finish(ctx, claims...) == nil {
-			return
-		}
-		if !wait.Sleep(ctx, 100*time.Millisecond) {
-			break
-		}
+	if s.health.Prolonged() || s.finishThroughOutage(ctx, claims) != nil {
+		s.FinishLater(claims[:min(room, len(claims))]...)
 	}
-	s.FinishLater(claims[:min(room, len(claims))]...)
 }
 
 // FinishLater queues outcomes, which are written before the next Hold or renewal.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/storehealth"
 )
 
 // callTimeout bounds one batch.
@@ -57,11 +58,11 @@ type Store struct {
 	leases  leases
 	check   *Script // tells whether a server that refused a call has recovered
 
+	health   storehealth.Status
 	refusing atomic.Bool // the last call got an error reply
 	probing  atomic.Bool // see Up
 
 	mu         sync.Mutex
-	downSince  time.Time // zero while calls succeed
 	timedOutAt time.Time // zero unless the last call timed out
 }
 
@@ -144,33 +145,28 @@ func (s *Store) observe(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refusing.Store(isErrorReply(err))
-	if s.timedOutAt = (time.Time{}); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+	s.timedOutAt = time.Time{}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
 		s.timedOutAt = time.Now()
 	}
+	changed := s.health.Observe(err, time.Now())
 	switch {
-	case err != nil && s.downSince.IsZero():
-		s.downSince = time.Now()
+	case changed && err != nil:
 		s.log.Error(s.name+".unavailable", "error", mask.URL(err.Error()))
-	case err == nil && !s.downSince.IsZero():
-		s.downSince = time.Time{}
+	case changed:
 		s.log.Info(s.name + ".available")
 	}
 }
 
 // Outage reports whether the last call failed, and for how long calls have been failing.
 func (s *Store) Outage() (age time.Duration, down bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.downSince.IsZero() {
-		return 0, false
-	}
-	return time.Since(s.downSince), true
+	return s.health.Outage(), s.health.Down()
 }
 
 // Up reports whether the last call succeeded. If not, it checks the store in the background, for
 // callers that must not wait for a call that hangs.
 func (s *Store) Up(ctx context.Context) bool {
-	_, down := s.Outage()
+	down := s.health.Down()
 	if down && s.probing.CompareAndSwap(false, true) {
 		go func() {
 			defer s.probing.Store(false)

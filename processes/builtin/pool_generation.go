@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/notify"
 )
 
@@ -43,7 +42,7 @@ func (g *generation) stopLocked() {
 
 // supervise starts a worker, and another whenever the last one needs a replacement.
 func (g *generation) supervise() {
-	backoff := core.RetryPolicy{BaseDelay: 100 * time.Millisecond, Multiplier: 2, MaxDelay: 5 * time.Second, Jitter: 0.2}
+	bootBackoff := backoff.Policy{First: 100 * time.Millisecond, Limit: 5 * time.Second}
 	var last *member
 	for failures := 0; g.ctx.Err() == nil; {
 		w, err := g.boot()
@@ -57,7 +56,7 @@ func (g *generation) supervise() {
 			continue
 		}
 		failures++
-		delay := backoff.Delay(failures, nil, rand.Float64())
+		delay := bootBackoff.Step(failures)
 		g.pool.cfg.Logger.Error("worker.boot_failed", "error", err.Error(), "tries", failures, "delay_ms", delay.Milliseconds())
 		g.bootFailed(last, fmt.Errorf("worker cannot start: %w", err))
 		select {

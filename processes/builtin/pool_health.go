@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/backoff"
 )
 
 // A resident application can break for good, for example by losing its database connection. It
@@ -164,6 +165,5 @@ func replacementDelay(futile int) time.Duration {
 	if futile < freeReplacements {
 		return 0
 	}
-	backoff := core.RetryPolicy{BaseDelay: time.Second, Multiplier: 2, MaxDelay: maxReplacementDelay}
-	return backoff.Delay(futile-freeReplacements+1, nil, 0)
+	return backoff.Policy{First: time.Second, Limit: maxReplacementDelay}.Step(futile - freeReplacements + 1)
 }

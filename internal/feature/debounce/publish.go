@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/storehealth"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -37,12 +38,8 @@ func (k *keys) publish(ctx context.Context, jobs []core.Outgoing, next core.Publ
 	// The broker has the jobs, so a failure here is not the caller's. Older jobs then run too.
 	ctx, cancel := wait.WithGrace(ctx, confirmGrace, confirmTimeout)
 	defer cancel()
-	for {
-		err := storeOn(store).confirm(ctx, confirmed)
-		if err == nil || !wait.Sleep(ctx, 100*time.Millisecond) {
-			return errs
-		}
-	}
+	_ = storehealth.Retry(ctx, func() error { return storeOn(store).confirm(ctx, confirmed) }, nil)
+	return errs
 }
 
 // number gives each debounced job its sequence number and delay.

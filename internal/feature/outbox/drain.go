@@ -28,7 +28,7 @@ type drain struct {
 
 // run relays until no row is left or another relay takes over.
 func (d *drain) run(ctx context.Context) {
-	slots, backoff := d.healthy, minBackoff
+	slots, failures := d.healthy, 0
 	for ctx.Err() == nil {
 		start := time.Now()
 		more, err := d.relayInSlot(ctx, slots)
@@ -37,10 +37,11 @@ func (d *drain) run(ctx context.Context) {
 				d.limit = max(d.limit/2, 1)
 			}
 			slots, d.held.queue = d.failing, nil
-			backoff = d.backOff(ctx, backoff, err, "process", d.process)
+			failures++
+			d.backOff(ctx, failures, err, "process", d.process)
 			continue
 		}
-		slots, backoff = d.healthy, minBackoff
+		slots, failures = d.healthy, 0
 		switch {
 		case more:
 		case d.held.isEmpty():

@@ -17,7 +17,7 @@ type heldRows struct {
 	blocked map[partitionKey]int64 // id of the first failed row of each key
 	queue   []int64                // listed ids that are still to be relayed, ascending
 
-	backoff    time.Duration
+	failures   int // rounds of retries since the last progress, which set the backoff
 	retryAt    time.Time
 	retryAfter int64 // retries rotate through the failed rows and continue after this id
 }
@@ -40,8 +40,8 @@ func (h *heldRows) plan(ids []int64, now time.Time) {
 	h.rows, h.blocked, h.queue = make(map[int64]heldRow, len(previous)), map[partitionKey]int64{}, nil
 	due := !now.Before(h.retryAt)
 	if due {
-		h.backoff = min(2*h.backoff, maxBackoff)
-		h.retryAt, h.retryAfter = now.Add(h.backoff), 0
+		h.failures++
+		h.retryAt, h.retryAfter = now.Add(retryDelay(h.failures)), 0
 	}
 	for _, id := range ids {
 		held := previous[id]
@@ -72,7 +72,7 @@ func (h *heldRows) isBlocked(id int64, key partitionKey) bool {
 func (h *heldRows) hold(id int64, held heldRow) {
 	if h.rows == nil {
 		h.rows, h.blocked = map[int64]heldRow{}, map[partitionKey]int64{}
-		h.backoff, h.retryAt = minBackoff, time.Now().Add(minBackoff)
+		h.failures, h.retryAt = 1, time.Now().Add(retryDelay(1))
 	}
 	h.rows[id] = held
 	if held.failed && held.key != noKey && !h.isBlocked(id, held.key) {
@@ -106,6 +106,6 @@ func (h *heldRows) record(batch []*row) {
 	if recovered && !failed {
 		*h = heldRows{}
 	} else if recovered {
-		h.backoff, h.retryAt = minBackoff, time.Time{}
+		h.failures, h.retryAt = 1, time.Time{}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/mask"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/internal/wait"
@@ -77,13 +78,15 @@ func (r *Relay) Run(ctx context.Context) {
 	group.Go(func() { r.sampleLoop(ctx) })
 
 	unknown := unknownProcesses{}
-	for idle, backoff := minPoll, minBackoff; ctx.Err() == nil; {
+	polling := backoff.Policy{First: minPoll, Limit: r.opts.PollInterval}
+	for idlePolls, failures := 1, 0; ctx.Err() == nil; {
 		names, err := r.pendingProcesses(ctx)
 		if err != nil {
-			backoff = r.backOff(ctx, backoff, sqldb.Wrap("read the outbox", err))
+			failures++
+			r.backOff(ctx, failures, sqldb.Wrap("read the outbox", err))
 			continue
 		}
-		backoff = minBackoff
+		failures = 0
 		for _, name := range r.toDrain(names, unknown) {
 			if _, running := r.draining.LoadOrStore(name, true); !running {
 				group.Go(func() { r.drainProcess(ctx, name) })
@@ -93,9 +96,9 @@ func (r *Relay) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-r.wake:
-			idle = minPoll
-		case <-time.After(idle - minPoll):
-			idle = min(2*idle, r.opts.PollInterval)
+			idlePolls = 1
+		case <-time.After(polling.Step(idlePolls) - minPoll):
+			idlePolls++
 		}
 	}
 }
@@ -108,11 +111,14 @@ func (r *Relay) drainProcess(ctx context.Context, process string) {
 	}
 }
 
-// backOff reports an error, sleeps and returns the next backoff.
-func (r *Relay) backOff(ctx context.Context, backoff time.Duration, err error, attrs ...any) time.Duration {
+// backOff reports the latest of some consecutive failures and sleeps.
+func (r *Relay) backOff(ctx context.Context, failures int, err error, attrs ...any) {
 	r.report(ctx, err, attrs...)
-	wait.Sleep(ctx, backoff)
-	return min(2*backoff, maxBackoff)
+	wait.Sleep(ctx, retryDelay(failures))
+}
+
+func retryDelay(failures int) time.Duration {
+	return backoff.Policy{First: minBackoff, Limit: maxBackoff}.Step(failures)
 }
 
 func (r *Relay) report(ctx context.Context, err error, attrs ...any) {

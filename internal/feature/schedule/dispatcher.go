@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/storehealth"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -74,12 +75,8 @@ func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 	for _, a := range batch {
 		outcomes = append(outcomes, a.outcome(now))
 	}
-	for { // giving up repeats the ticks
-		err = d.catalog.store.finish(ctx, held, outcomes)
-		if err == nil || !wait.Sleep(ctx, busyDelay) {
-			break
-		}
-	}
+	// Giving up would repeat the ticks.
+	err = storehealth.Retry(ctx, func() error { return d.catalog.store.finish(ctx, held, outcomes) }, nil)
 	more = len(batch) == chunkSize
 	if more && !slices.ContainsFunc(batch, func(a *attempt) bool { return a.err == nil || a.rejected() }) {
 		err = batch[0].err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/mask"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/wait"
@@ -50,16 +51,17 @@ func startingPosition(t time.Time) time.Time { return t.Truncate(time.Second).Ad
 func (r *runner) run(ctx context.Context) {
 	r.position = startingPosition(r.clock.now())
 	claim := state.Claim{Key: positionKey(r.schedule) + ":lease", Owner: rand.Text()}
-	for backoff := busyDelay; ctx.Err() == nil; {
-		switch err := r.step(ctx, claim); {
+	for failures := 0; ctx.Err() == nil; {
+		err := r.step(ctx, claim)
+		switch {
 		case errors.Is(err, errBusy):
 			wait.Sleep(ctx, busyDelay)
 		case err != nil && ctx.Err() == nil:
 			r.log.Error("schedule.error", "error", mask.URL(err.Error()))
-			wait.Sleep(ctx, backoff)
-			backoff = min(2*backoff, maxBackoff)
+			failures++
+			wait.Sleep(ctx, backoff.Policy{First: busyDelay, Limit: maxBackoff}.Step(failures))
 		default:
-			backoff = busyDelay
+			failures = 0
 			r.sleepUntil(ctx, r.table.Next(r.position))
 		}
 	}

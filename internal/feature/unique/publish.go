@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/wait"
@@ -63,13 +64,15 @@ func (k keys) publish(ctx context.Context, jobs []core.Outgoing, window time.Dur
 			}
 		}
 	}
-	for pause := time.Millisecond; len(pending) > 0; pause = min(2*pause, 200*time.Millisecond) {
+	pauses := backoff.Policy{First: time.Millisecond, Limit: 200 * time.Millisecond}
+	for tries := 1; len(pending) > 0; tries++ {
 		var err error
 		free, leased := k.claimKeys(ctx, pending)
 		if len(free) > 0 {
 			err = k.publishClaimed(ctx, free, next)
 		}
-		if pending = leased; err == nil && len(pending) > 0 && !wait.Sleep(ctx, pause) {
+		pending = leased
+		if err == nil && len(pending) > 0 && !wait.Sleep(ctx, pauses.Step(tries)) {
 			err = fmt.Errorf("wait for another publish with the same unique key: %w", ctx.Err())
 		}
 		if err != nil {
