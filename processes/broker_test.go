@@ -104,7 +104,7 @@ func ready(m *processes.Manager, process string) (bool, string) {
 	return false, ""
 }
 
-func TestB53_ReadinessReflectsABrokerOutage(t *testing.T) {
+func TestReadinessReflectsABrokerOutage(t *testing.T) {
 	t.Parallel()
 	for name, inject := range map[string]func(m *drivertest.Memory) (end func()){
 		"the broker is down": func(m *drivertest.Memory) func() { m.Down(); return m.Up },
@@ -185,7 +185,7 @@ func TestBrokerOutageSetsStateRetrying(t *testing.T) {
 	})
 }
 
-func TestB53_LongBrokerOutageEndsTheHostAtGiveUpAfter(t *testing.T) {
+func TestLongBrokerOutageEndsTheHostAtGiveUpAfter(t *testing.T) {
 	t.Parallel()
 	for name, upFirst := range map[string]bool{"from the start": false, "after it worked": true} {
 		t.Run(name, func(t *testing.T) {

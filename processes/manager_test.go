@@ -273,7 +273,7 @@ func TestGivingUpAbortsOnlyUnreadyProcesses(t *testing.T) {
 	})
 }
 
-func TestB49_AStopIsNeverIgnored(t *testing.T) {
+func TestAStopIsNeverIgnored(t *testing.T) {
 	t.Parallel()
 	t.Run("while the broker is down", func(t *testing.T) {
 		t.Parallel()

@@ -105,7 +105,7 @@ func TestProcessGaugesExportTheSamples(t *testing.T) {
 	}
 }
 
-func TestB44_PanicInAMetricsCallbackIsRecovered(t *testing.T) {
+func TestPanicInAMetricsCallbackIsRecovered(t *testing.T) {
 	t.Parallel()
 	m := telemetry.NewMetrics()
 	m.WatchProcesses(func() []telemetry.ProcessSample { panic("boom") })

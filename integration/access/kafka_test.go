@@ -15,8 +15,8 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 )
 
-// TestB52_… also has every way to be refused: on a server that asks for logins.
-func TestB52_LoginsAndTLSOfKafkaWorkOrAre78AndPasswordsStayOutOfAllOutput(t *testing.T) {
+// The server asks for logins, so this also covers every way to be refused.
+func TestKafkaLoginsAndTLSWorkOrExitWith78AndPasswordsStayOutOfAllOutput(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	closed := e2e.FreeAddress(t)

@@ -91,7 +91,7 @@ func TestRefusedLoginsRightsAndVhostsOfRabbitAre78AndSayWhatToChange(t *testing.
 	}
 }
 
-func TestB52_PasswordsOfRabbitStayOutOfAllOutput(t *testing.T) {
+func TestPasswordsOfRabbitStayOutOfAllOutput(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	closed := e2e.FreeAddress(t)

@@ -34,7 +34,7 @@ func wantNoCanary(t *testing.T, where, text, canary string) {
 	}
 }
 
-func TestB52_PasswordsAndPayloadsStayOutOfAllOutput(t *testing.T) {
+func TestPasswordsAndPayloadsStayOutOfAllOutput(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	closed := e2e.FreeAddress(t)

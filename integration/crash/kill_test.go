@@ -76,7 +76,7 @@ func TestWorkersKilledAtRandomMomentsLoseNothing(t *testing.T) {
 	}
 }
 
-func TestB50_AJobThatKillsItsWorkerStopsAloneAndInnocentsPass(t *testing.T) {
+func TestAJobThatKillsItsWorkerStopsAloneAndInnocentsPass(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	for _, replicas := range []string{"1", "2"} {
@@ -95,7 +95,7 @@ func TestB50_AJobThatKillsItsWorkerStopsAloneAndInnocentsPass(t *testing.T) {
 	}
 }
 
-func TestB13_AJobThatKillsItsWorkerTakesNoneOfItsBatchAlong(t *testing.T) {
+func TestAJobThatKillsItsWorkerTakesNoneOfItsBatchAlong(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	withBatch := func(t *testing.T, b *e2e.RabbitMQ, replicas string) {

@@ -13,7 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
-func TestB46_DeadLettersOfKafkaHaveNoCapAndOnesThatAreRefusedLeaveTheirJobs(t *testing.T) {
+func TestDeadLettersOfKafkaHaveNoCapAndOnesThatAreRefusedLeaveTheirJobs(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	const jobs, large = 150, 50

@@ -54,7 +54,7 @@ func TestDeadLettersKeepTheirOrderWhenTheirReaderGoes(t *testing.T) {
 	})
 }
 
-func TestB46_AFullDeadQueueLeavesItsJobsInTheWorkQueue(t *testing.T) {
+func TestAFullDeadQueueLeavesItsJobsInTheWorkQueue(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	e2e.EachRabbitMQ(t, func(t *testing.T, b *e2e.RabbitMQ) {

@@ -12,7 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
-func TestB47_ReplayIsCutShortTwiceAndLosesNothing(t *testing.T) {
+func TestReplayIsCutShortTwiceAndLosesNothing(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	e2e.EachVersion(t, replaysInPieces)
@@ -125,7 +125,7 @@ func replaysInPieces(t *testing.T, b e2e.Broker) {
 	}
 }
 
-func TestB47_ManyDeadLettersNeedLittleMemory(t *testing.T) {
+func TestManyDeadLettersNeedLittleMemory(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	e2e.On(t, func(t *testing.T, b e2e.Broker) { needLittleMemory(t, b, e2e.Sized(20_000, 1_000_000)) }, "Redis", "Kafka")
@@ -165,7 +165,7 @@ func needLittleMemory(t *testing.T, b e2e.Broker, n int) {
 	}
 }
 
-func TestB47_JobsThatFailAgainDuringAReplayAreNotReplayedTwice(t *testing.T) {
+func TestJobsThatFailAgainDuringAReplayAreNotReplayedTwice(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	l := e2e.NewRedisPlay(t, "1")

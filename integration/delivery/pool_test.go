@@ -9,9 +9,9 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
-// TestB28_ConnectionsAreCountedByTheConfigAndNotByConcurrency: a host has `pool`
+// TestConnectionsAreCountedByTheConfigAndNotByConcurrency: a host has `pool`
 // connections for commands to a Redis, and two that wait for each replica.
-func TestB28_ConnectionsAreCountedByTheConfigAndNotByConcurrency(t *testing.T) {
+func TestConnectionsAreCountedByTheConfigAndNotByConcurrency(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	const pool, replicas = 4, 2

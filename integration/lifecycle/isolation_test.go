@@ -113,7 +113,7 @@ func TestAStopReachesChildrenAndASecondSignalEndsThemAtOnce(t *testing.T) {
 	})
 }
 
-func TestB49_ASignalAtAnyMomentOfTheStartEndsAHostWithChildren(t *testing.T) {
+func TestASignalAtAnyMomentOfTheStartEndsAHostWithChildren(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	l := newIsolated(t, "2")

@@ -81,7 +81,7 @@ func replicasAreKilled(t *testing.T, b e2e.Broker) {
 	}
 }
 
-func TestB50_AJobThatKillsItsReplicaStopsAloneAndTheHostGoesOn(t *testing.T) {
+func TestAJobThatKillsItsReplicaStopsAloneAndTheHostGoesOn(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	const crashLimit = 3

@@ -14,7 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
-func TestB49_ASignalAtAnyMomentOfTheStartEndsTheWorker(t *testing.T) {
+func TestASignalAtAnyMomentOfTheStartEndsTheWorker(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	t.Run("Redis", func(t *testing.T) {
@@ -47,7 +47,7 @@ func endsAtAnyMoment(t *testing.T, b e2e.Broker, step, last time.Duration) {
 	}
 }
 
-func TestB49_ASecondSignalEndsAWorkerWithAStuckHandlerAtOnce(t *testing.T) {
+func TestASecondSignalEndsAWorkerWithAStuckHandlerAtOnce(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	redis := func(t *testing.T) e2e.Broker { return e2e.NewRedis(testredis.Start(t)) }
@@ -87,7 +87,7 @@ func TestB49_ASecondSignalEndsAWorkerWithAStuckHandlerAtOnce(t *testing.T) {
 	}
 }
 
-func TestB49_TwoSignalsAtOnceAreOneExit(t *testing.T) {
+func TestTwoSignalsAtOnceAreOneExit(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	l := e2e.NewRedisPlay(t, "1")
@@ -112,7 +112,7 @@ func TestB49_TwoSignalsAtOnceAreOneExit(t *testing.T) {
 // embeddingHost is a larger program with a worker inside.
 var embeddingHost = e2e.Build("host", "./integration/host")
 
-func TestB49_AHostGetsItsSignalsBackAfterItsWorkerEnded(t *testing.T) {
+func TestAHostGetsItsSignalsBackAfterItsWorkerEnded(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	l := e2e.NewRedisPlay(t, "1")

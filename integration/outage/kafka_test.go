@@ -19,7 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
-func TestB53_ATopicOfKafkaThatIsDeletedUnderAWorkerIsNamedAndReadAgainOnceItIsMade(t *testing.T) {
+func TestATopicOfKafkaThatIsDeletedUnderAWorkerIsNamedAndReadAgainOnceItIsMade(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	b := e2e.NewKafka(t)
@@ -60,7 +60,7 @@ func cpuTime(t *testing.T, pid int) time.Duration {
 	return time.Duration(ticks) * 10 * time.Millisecond // USER_HZ is 100
 }
 
-func TestB25_AWorkerStopsInTimeAlthoughKafkaDoesNotAnswer(t *testing.T) {
+func TestAWorkerStopsInTimeAlthoughKafkaDoesNotAnswer(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	for name, test := range map[string]struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
-func TestB05_AChannelThatTheBrokerClosesAloneIsOpenedAgain(t *testing.T) {
+func TestAChannelThatTheBrokerClosesAloneIsOpenedAgain(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	b := e2e.NewRabbitMQOn(testrabbit.Start(t, testrabbit.V3).Vhost(t), "quorum")

@@ -130,7 +130,7 @@ func processLog(p *e2e.Program) string {
 	return strings.Join(lines[max(0, len(lines)-20):], "")
 }
 
-func TestB29_DelayedJobsRunSoonAfterALongOutage(t *testing.T) {
+func TestDelayedJobsRunSoonAfterALongOutage(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	server := testredis.Start(t, e2e.DurableRedis...)
@@ -153,7 +153,7 @@ func TestB29_DelayedJobsRunSoonAfterALongOutage(t *testing.T) {
 	p.Stop(10 * time.Second)
 }
 
-func TestB53_ADeadSubscriptionIsNotReadyAndNamed(t *testing.T) {
+func TestADeadSubscriptionIsNotReadyAndNamed(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	l := e2e.NewRedisAdmin(t)

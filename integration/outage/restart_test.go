@@ -25,7 +25,7 @@ func goroutines(t *testing.T, addr string) int {
 	return n
 }
 
-func TestB01_CutsAndRestartsOfTheBrokerUnderLoadLoseNothing(t *testing.T) {
+func TestCutsAndRestartsOfTheBrokerUnderLoadLoseNothing(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	for _, name := range []string{"RabbitMQ", "Kafka"} { // where delays have places that a restart could hurt
@@ -104,7 +104,7 @@ func outlivesCutsAndRestarts(t *testing.T, b e2e.Private) {
 	}
 }
 
-func TestB53_ABrokerThatIsAwayIsWaitedForAndOneThatIsGoneForGoodEndsTheWorker(t *testing.T) {
+func TestABrokerThatIsAwayIsWaitedForAndOneThatIsGoneForGoodEndsTheWorker(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	for name, start := range e2e.PrivateBrokers {
@@ -159,7 +159,7 @@ func isWaitedFor(t *testing.T, b e2e.Private) {
 	}
 }
 
-func TestB49_ASignalWhileTheBrokerIsDownEndsTheWorker(t *testing.T) {
+func TestASignalWhileTheBrokerIsDownEndsTheWorker(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	closed := e2e.FreeAddress(t)

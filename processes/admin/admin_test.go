@@ -182,7 +182,7 @@ func TestListenRejectsUnsafeOrUsedAddresses(t *testing.T) {
 	}
 }
 
-func TestB44_PanicInAHealthCallbackFailsOneRequest(t *testing.T) {
+func TestPanicInAHealthCallbackFailsOneRequest(t *testing.T) {
 	t.Parallel()
 	host := &fixedHost{} // its Status dereferences nil
 	address := serve(t, admin.Config{}, host)
@@ -195,7 +195,7 @@ func TestB44_PanicInAHealthCallbackFailsOneRequest(t *testing.T) {
 	}
 }
 
-func TestB53_ReadyzFollowsTheSubscription(t *testing.T) {
+func TestReadyzFollowsTheSubscription(t *testing.T) {
 	t.Parallel()
 	broker := drivertest.NewMemory(drivertest.Republishing())
 	opened := make(chan struct{})

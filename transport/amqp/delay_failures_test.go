@@ -92,7 +92,7 @@ func named(id string) amqp091.Publishing {
 	return amqp091.Publishing{MessageId: id, Body: []byte(job(id)), DeliveryMode: amqp091.Persistent}
 }
 
-func TestB07_AShortDelayDoesNotWaitBehindALongerOne(t *testing.T) {
+func TestAShortDelayDoesNotWaitBehindALongerOne(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		o := Options{QueueType: kind, DelayTiers: []time.Duration{time.Second, 2 * time.Second}}
@@ -141,7 +141,7 @@ func TestB07_AShortDelayDoesNotWaitBehindALongerOne(t *testing.T) {
 	})
 }
 
-func TestB10_UnroutableRetryLeavesTheOriginalUnacked(t *testing.T) {
+func TestUnroutableRetryLeavesTheOriginalUnacked(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind, DelayTiers: []time.Duration{time.Second}})
@@ -229,7 +229,7 @@ func TestTiersOfQuorumQueuesDeadLetterAtLeastOnce(t *testing.T) {
 }
 
 // Before 4.0.1, the broker drops a message that reenters a TTL queue listed in its x-death.
-func TestB11_RepeatedRetriesAreNotADeadLetterCycle(t *testing.T) {
+func TestRepeatedRetriesAreNotADeadLetterCycle(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind, DelayTiers: []time.Duration{time.Second}})

@@ -275,7 +275,7 @@ func TestDelayedJobPassesItsTiersWithoutBrokerHeaders(t *testing.T) {
 	})
 }
 
-func TestB08_DelayQueuesOfTwoWorkQueuesAreIndependent(t *testing.T) {
+func TestDelayQueuesOfTwoWorkQueuesAreIndependent(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind, DelayTiers: []time.Duration{time.Second}})
@@ -312,7 +312,7 @@ func TestB08_DelayQueuesOfTwoWorkQueuesAreIndependent(t *testing.T) {
 	})
 }
 
-func TestB08_InequivalentDelayQueueNamesTheArgument(t *testing.T) {
+func TestInequivalentDelayQueueNamesTheArgument(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind, DelayTiers: []time.Duration{time.Second}})

@@ -36,7 +36,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-func TestB01_ConsumingResumesAfterRepeatedDisconnects(t *testing.T) {
+func TestConsumingResumesAfterRepeatedDisconnects(t *testing.T) {
 	t.Parallel()
 	jobs, cuts, every, down := 100, 8, 250*time.Millisecond, 50*time.Millisecond
 	if full {
@@ -113,7 +113,7 @@ func soonFrom[T any](t *testing.T, ch <-chan T) T {
 	}
 }
 
-func TestB02_StaleDeliveryTagNeverReachesTheNewChannel(t *testing.T) {
+func TestStaleDeliveryTagNeverReachesTheNewChannel(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind, Prefetch: 1})
@@ -173,7 +173,7 @@ func TestB02_StaleDeliveryTagNeverReachesTheNewChannel(t *testing.T) {
 	})
 }
 
-func TestB04_ConfirmTimeoutLeavesTheOriginalUnacked(t *testing.T) {
+func TestConfirmTimeoutLeavesTheOriginalUnacked(t *testing.T) {
 	t.Parallel()
 	for _, cut := range []bool{false, true} {
 		t.Run(fmt.Sprintf("cut-%v", cut), func(t *testing.T) {
@@ -219,7 +219,7 @@ func TestB04_ConfirmTimeoutLeavesTheOriginalUnacked(t *testing.T) {
 	}
 }
 
-func TestB05_ClosedChannelIsReplacedAndFenced(t *testing.T) {
+func TestClosedChannelIsReplacedAndFenced(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind})
@@ -278,7 +278,7 @@ func (s *source) channel(t *testing.T) amqp091.Acknowledger {
 	return nil
 }
 
-func TestB10_UnroutableDeadLetterLeavesTheOriginalUnacked(t *testing.T) {
+func TestUnroutableDeadLetterLeavesTheOriginalUnacked(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind, DeadExchange: "graves"})
@@ -307,7 +307,7 @@ func TestB10_UnroutableDeadLetterLeavesTheOriginalUnacked(t *testing.T) {
 	})
 }
 
-func TestB11_RetriesThroughDelayQueuesCarryNoDeathHeaders(t *testing.T) {
+func TestRetriesThroughDelayQueuesCarryNoDeathHeaders(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		tier := 300 * time.Millisecond
@@ -342,7 +342,7 @@ func TestB11_RetriesThroughDelayQueuesCarryNoDeathHeaders(t *testing.T) {
 	})
 }
 
-func TestB13_PoisonJobDoesNotUseUpOthersDeliveryLimit(t *testing.T) {
+func TestPoisonJobDoesNotUseUpOthersDeliveryLimit(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		const innocents, restarts = 19, 25

@@ -12,7 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 )
 
-func TestB10_ReturnFromTheDelayedExchangeIsIgnored(t *testing.T) {
+func TestReturnFromTheDelayedExchangeIsIgnored(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind, Delay: DelayPlugin})

@@ -70,7 +70,7 @@ func TestLossyDeadQueueIsRefusedAtStart(t *testing.T) {
 	}
 }
 
-func TestB13_LowDeliveryLimitIsReportedAtStart(t *testing.T) {
+func TestLowDeliveryLimitIsReportedAtStart(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		release testrabbit.Release

@@ -92,7 +92,7 @@ func (w *clusterFixture) spied(d *Driver) *slotSpy {
 	return spy
 }
 
-func TestB32_NoCrossSlotCallsOnACluster(t *testing.T) {
+func TestNoCrossSlotCallsOnACluster(t *testing.T) {
 	t.Parallel()
 	w := newClusterFixture(t, false)
 	d := w.driver(quick)

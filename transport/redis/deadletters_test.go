@@ -55,7 +55,7 @@ func TestReplayProcess(t *testing.T) {
 	}
 }
 
-func TestB47_ReplayLosesNothing(t *testing.T) {
+func TestReplayLosesNothing(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	w := newFixture(t)

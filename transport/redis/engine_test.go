@@ -99,7 +99,7 @@ func (w *worker) end() error {
 	return err
 }
 
-func TestB26_AnIdleWorkerStopsAtOnceAndTakesNothing(t *testing.T) {
+func TestAnIdleWorkerStopsAtOnceAndTakesNothing(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	w := newFixture(t)
@@ -123,7 +123,7 @@ func TestB26_AnIdleWorkerStopsAtOnceAndTakesNothing(t *testing.T) {
 	}
 }
 
-func TestB26_JobsRunAfterALostBLMOVEReply(t *testing.T) {
+func TestJobsRunAfterALostBLMOVEReply(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	w := newFixture(t)
@@ -166,7 +166,7 @@ func cutAt(text string, done chan<- struct{}) func(testproxy.Chunk) testproxy.Ac
 	}
 }
 
-func TestB29_ScriptsAreReloadedAfterARestart(t *testing.T) {
+func TestScriptsAreReloadedAfterARestart(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	w := newFixture(t, "--appendonly", "yes", "--appendfsync", "always")
@@ -196,7 +196,7 @@ func TestB29_ScriptsAreReloadedAfterARestart(t *testing.T) {
 	}
 }
 
-func TestB29_FlushedScriptsAreLoadedAgain(t *testing.T) {
+func TestFlushedScriptsAreLoadedAgain(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	var runs runCounter

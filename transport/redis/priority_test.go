@@ -134,7 +134,7 @@ func TestPromotionKeepsPriorities(t *testing.T) {
 	}
 }
 
-func TestB40_RequeueKeepsPriorities(t *testing.T) {
+func TestRequeueKeepsPriorities(t *testing.T) {
 	t.Parallel()
 	w := newLeveled(t)
 	s, _ := w.open(quick, byLevel)
@@ -307,7 +307,7 @@ func (w *fixture) commands() (sum int64) {
 
 // The worker has a small pool, high concurrency and five lists, and idles for longer than a
 // lease.
-func TestB28_BlockingCommandsDoNotExhaustThePool(t *testing.T) {
+func TestBlockingCommandsDoNotExhaustThePool(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	w := newLeveled(t)

@@ -98,7 +98,7 @@ func TestExternalDelayedJobsArePolled(t *testing.T) {
 	}
 }
 
-func TestB31_TwoPromotersMoveEachDueJobOnce(t *testing.T) {
+func TestTwoPromotersMoveEachDueJobOnce(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	w := newFixture(t)
@@ -160,7 +160,7 @@ func TestB31_TwoPromotersMoveEachDueJobOnce(t *testing.T) {
 
 // The driver only measures durations, so it has no clock to inject. The server computes and
 // compares all due times and leases.
-func TestB37_OnlyTheServerClockIsUsed(t *testing.T) {
+func TestOnlyTheServerClockIsUsed(t *testing.T) {
 	t.Parallel()
 	t.Run("retries wait as long as they should", func(t *testing.T) {
 		t.Parallel()

@@ -151,7 +151,7 @@ func TestBLMOVEDeliversTheCrashCount(t *testing.T) {
 	}
 }
 
-func TestB34_LeaseOwnership(t *testing.T) {
+func TestAConsumerSettlesOnlyWhileItOwnsItsLease(t *testing.T) {
 	t.Parallel()
 	t.Run("late but not recovered: it renews and goes on", func(t *testing.T) {
 		t.Parallel()
@@ -252,7 +252,7 @@ func TestB34_LeaseOwnership(t *testing.T) {
 	})
 }
 
-func TestB35_OrphansWithoutALeaseAreRecovered(t *testing.T) {
+func TestOrphansWithoutALeaseAreRecovered(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.raw.LPush(t.Context(), w.keys.Processing+"orphan", jobs(5)...)
@@ -339,7 +339,7 @@ func TestCloseKeepsTheIDAfterAnAbandonedBLMOVE(t *testing.T) {
 	w.wantKeys()
 }
 
-func TestB35_OrphanScanRunsOnce(t *testing.T) {
+func TestOrphanScanRunsOnce(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	const others = 30_000
@@ -388,7 +388,7 @@ func calls(t *testing.T, raw *goredis.Client, command string) (n int) {
 	return n
 }
 
-func TestB35_UnregisteredListsAreRecoveredAtStart(t *testing.T) {
+func TestUnregisteredListsAreRecoveredAtStart(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	live, _ := w.open(quick)

@@ -327,7 +327,7 @@ func TestReleaseUndoesAnIsolateWithALostReply(t *testing.T) {
 	}
 }
 
-func TestB46_DeadLetterCap(t *testing.T) {
+func TestFullDeadListFollowsItsOnFullPolicy(t *testing.T) {
 	t.Parallel()
 	kill := func(t *testing.T, w *fixture, s *source, n int) (settled int, errs []error) {
 		w.push(jobs(n)...)

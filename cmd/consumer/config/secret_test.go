@@ -10,7 +10,7 @@ import (
 
 const canary = "hush-hush"
 
-func TestB52_ErrorsAndValuesContainNoSecret(t *testing.T) {
+func TestErrorsAndValuesContainNoSecret(t *testing.T) {
 	t.Parallel()
 	process := "processes:\n  p: {transport: r, queue: q}\n"
 	faulty := map[string]string{

@@ -6,7 +6,7 @@ func amqpMutants() []mutant {
 	const one = "/^amqp-quorum$" // of the brokers that each test runs on
 	return []mutant{
 		{
-			bug: "AMQP: acked before the confirm", file: "transport/amqp/settle.go", pkg: pkg, test: "TestB10_UnroutableDeadLetterLeavesTheOriginalUnacked" + one,
+			bug: "AMQP: acked before the confirm", file: "transport/amqp/settle.go", pkg: pkg, test: "TestUnroutableDeadLetterLeavesTheOriginalUnacked" + one,
 			old: "		case err != nil:\n			report(err)\n		default:\n			s.ack(h, report)\n",
 			new: "		default:\n			s.ack(h, report)\n",
 		},
@@ -43,11 +43,11 @@ func amqpMutants() []mutant {
 			old: "	for _, tag := range tags {\n		if t.isOpenLocked(tag) {\n			t.open[tag-t.base] = false\n		}\n	}\n	t.shrinkLocked()\n", new: "	_ = tags\n",
 		},
 		{
-			bug: "AMQP: returned messages count as stored", file: "transport/amqp/internal/confirm/channel.go", pkg: pkg, test: "TestB10_UnroutableDeadLetterLeavesTheOriginalUnacked" + one,
+			bug: "AMQP: returned messages count as stored", file: "transport/amqp/internal/confirm/channel.go", pkg: pkg, test: "TestUnroutableDeadLetterLeavesTheOriginalUnacked" + one,
 			old: "			p.returned = true\n", new: "			p.returned = false\n",
 		},
 		{
-			bug: "AMQP: x-death is copied into retries", file: "transport/amqp/internal/message/headers.go", pkg: pkg, test: "TestB11_RetriesThroughDelayQueuesCarryNoDeathHeaders|TestDelayedJobPassesItsTiersWithoutBrokerHeaders" + one,
+			bug: "AMQP: x-death is copied into retries", file: "transport/amqp/internal/message/headers.go", pkg: pkg, test: "TestRetriesThroughDelayQueuesCarryNoDeathHeaders|TestDelayedJobPassesItsTiersWithoutBrokerHeaders" + one,
 			old: "	case \"x-death\", ", new: "	case ",
 		},
 		{
@@ -59,7 +59,7 @@ func amqpMutants() []mutant {
 			old: "(s.topology.SingleActive || redelivery.Count(&h.Delivery) == 0)", new: "(s.topology.SingleActive || redelivery.Count(&h.Delivery) >= 0)",
 		},
 		{
-			bug: "AMQP: a closed channel is not replaced", file: "transport/amqp/internal/consume/subscription.go", pkg: pkg, test: "TestB05_ClosedChannelIsReplacedAndFenced" + one,
+			bug: "AMQP: a closed channel is not replaced", file: "transport/amqp/internal/consume/subscription.go", pkg: pkg, test: "TestClosedChannelIsReplacedAndFenced" + one,
 			old: "			s.OnState(session.Cause())\n			session.Close()\n			session = nil\n", new: "			s.OnState(session.Cause())\n			session.Close()\n			return\n",
 		},
 		{

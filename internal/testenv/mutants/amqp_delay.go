@@ -43,7 +43,7 @@ func amqpDelayMutants() []mutant {
 			old: `		args["x-dead-letter-strategy"] = "at-least-once"` + "\n", new: "",
 		},
 		{
-			bug: "RabbitMQ: a return from the delayed exchange counts as unroutable", file: "transport/amqp/internal/confirm/channel.go", pkg: pkg, test: "TestB10_ReturnFromTheDelayedExchangeIsIgnored/amqp4-classic",
+			bug: "RabbitMQ: a return from the delayed exchange counts as unroutable", file: "transport/amqp/internal/confirm/channel.go", pkg: pkg, test: "TestReturnFromTheDelayedExchangeIsIgnored/amqp4-classic",
 			old: "		if !p.NotMandatory && ", new: "		if ",
 		},
 		{

@@ -9,7 +9,7 @@ func kafkaMutants() []mutant {
 			old: "Offset: p.progress.Base}", new: "Offset: p.progress.Top()}",
 		},
 		{
-			bug: "Kafka: a record is finished after its revocation", file: dir + "group/settle.go", pkg: pkg, test: "TestB14_RevocationCommitsDrainedJobsAndLateResultsAreStale",
+			bug: "Kafka: a record is finished after its revocation", file: dir + "group/settle.go", pkg: pkg, test: "TestRevocationCommitsDrainedJobsAndLateResultsAreStale",
 			old: "\tif p.stale {\n\t\tdone(core.ErrStale)\n\t\treturn\n\t}\n", new: "",
 		},
 		{
@@ -17,7 +17,7 @@ func kafkaMutants() []mutant {
 			old: "\tp.progress.Finished = meta.Finished\n", new: "",
 		},
 		{
-			bug: "Kafka: a record is committed although its successor was not stored", file: dir + "group/settle.go", pkg: pkg, test: "TestB23_MissingDeadLetterTopicLeavesTheJobUncommitted",
+			bug: "Kafka: a record is committed although its successor was not stored", file: dir + "group/settle.go", pkg: pkg, test: "TestMissingDeadLetterTopicLeavesTheJobUncommitted",
 			old: "			if err != nil {\n				done(err)\n				return\n			}\n			s.finish(e, done)\n", new: "			s.finish(e, done)\n",
 		},
 		{
@@ -65,7 +65,7 @@ func kafkaMutants() []mutant {
 			old: "			needed = append(needed, t.Due())\n", new: "",
 		},
 		{
-			bug: "Kafka: the producer keeps the id of a deleted topic", file: dir + "producer/options.go", pkg: pkg, test: "TestB23_RecreatedDeadLetterTopicNeedsNoRestart",
+			bug: "Kafka: the producer keeps the id of a deleted topic", file: dir + "producer/options.go", pkg: pkg, test: "TestRecreatedDeadLetterTopicNeedsNoRestart",
 			old: "if errors.Is(err, kerr.UnknownTopicID) {", new: "if err != nil && err == nil {",
 		},
 		{
@@ -73,7 +73,7 @@ func kafkaMutants() []mutant {
 			old: "if s.cfg.NextProtocol && m.instanceID", new: "if false && m.instanceID",
 		},
 		{
-			bug: "Kafka: a retry keeps the original timestamp", file: dir + "message/message.go", pkg: pkg, test: "TestB40_RetryKeepsKeyHeadersAndOrigin",
+			bug: "Kafka: a retry keeps the original timestamp", file: dir + "message/message.go", pkg: pkg, test: "TestRetryKeepsKeyHeadersAndOrigin",
 			old: "c := &kgo.Record{Key: r.Key, Value: body, Headers: UserHeaders(r.Headers)}\n	AddHeader(c, HeaderOrigin", new: "c := &kgo.Record{Key: r.Key, Value: body, Timestamp: r.Timestamp, Headers: UserHeaders(r.Headers)}\n	AddHeader(c, HeaderOrigin",
 		},
 		{

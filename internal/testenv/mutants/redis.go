@@ -27,7 +27,7 @@ func redisMutants() []mutant {
 			new: "		last_error = err or last_error\n		return code\n",
 		},
 		{
-			bug: "Redis: a lost consumer still settles", file: "transport/redis/internal/script/settle.lua", pkg: pkg, test: "TestB34_LeaseOwnership|TestStaleSettlementChangesNothing",
+			bug: "Redis: a lost consumer still settles", file: "transport/redis/internal/script/settle.lua", pkg: pkg, test: "TestAConsumerSettlesOnlyWhileItOwnsItsLease|TestStaleSettlementChangesNothing",
 			old: "	return 'LOST'\n", new: "	redis.call('EXISTS', leases)\n",
 		},
 		{
@@ -48,11 +48,11 @@ func redisMutants() []mutant {
 			old: "redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now_score, 'LIMIT', 0, want)", new: "redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now_score + 200, 'LIMIT', 0, want)",
 		},
 		{
-			bug: "Redis: promotion leaves the job in the delay set", file: "transport/redis/internal/script/promote.lua", pkg: pkg, test: "TestB31_TwoPromotersMoveEachDueJobOnce",
+			bug: "Redis: promotion leaves the job in the delay set", file: "transport/redis/internal/script/promote.lua", pkg: pkg, test: "TestTwoPromotersMoveEachDueJobOnce",
 			old: "redis.call('ZREMRANGEBYRANK', KEYS[1], 0, #due - 1)\n", new: "redis.call('ZREMRANGEBYRANK', KEYS[1], 1, #due - 1)\n",
 		},
 		{
-			bug: "Redis: the dead-letter cap is ignored", file: "transport/redis/internal/script/lib.lua", pkg: pkg, test: "TestB46_DeadLetterCap",
+			bug: "Redis: the dead-letter cap is ignored", file: "transport/redis/internal/script/lib.lua", pkg: pkg, test: "TestFullDeadListFollowsItsOnFullPolicy",
 			old: "		return 'F'\n", new: "		cap = 0\n",
 		},
 		{
@@ -65,7 +65,7 @@ func redisMutants() []mutant {
 			old: "		local level = level_of(body)\n", new: "		local level = 4\n",
 		},
 		{
-			bug: "Redis: a released job goes to the normal list", file: "transport/redis/internal/script/settle.lua", pkg: pkg, test: "TestB40_RequeueKeepsPriorities",
+			bug: "Redis: a released job goes to the normal list", file: "transport/redis/internal/script/settle.lua", pkg: pkg, test: "TestRequeueKeepsPriorities",
 			old: "push('RPUSH', KEYS[ready + list], next)", new: "push('RPUSH', KEYS[#KEYS - 1], next)",
 		},
 		{

@@ -18,7 +18,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-func TestB22_MalformedRecordsBecomeDeadLetters(t *testing.T) {
+func TestMalformedRecordsBecomeDeadLetters(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{})
 	bad := [][]byte{nil, {}, []byte("{"), {0xff, 0xfe}, []byte("[1]")}
@@ -50,7 +50,7 @@ func TestB22_MalformedRecordsBecomeDeadLetters(t *testing.T) {
 	}
 }
 
-func TestB23_DeadLetterKeepsItsSourcePartition(t *testing.T) {
+func TestDeadLetterKeepsItsSourcePartition(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 6, kafka.Options{})
 	q.Push(5, testqueue.Job("a"))
@@ -65,7 +65,7 @@ func TestB23_DeadLetterKeepsItsSourcePartition(t *testing.T) {
 	}
 }
 
-func TestB23_MissingDeadLetterTopicLeavesTheJobUncommitted(t *testing.T) {
+func TestMissingDeadLetterTopicLeavesTheJobUncommitted(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{})
 	q.Push(0, testqueue.Jobs(2)...)
@@ -94,7 +94,7 @@ func TestB23_MissingDeadLetterTopicLeavesTheJobUncommitted(t *testing.T) {
 	}
 }
 
-func TestB23_RecreatedDeadLetterTopicNeedsNoRestart(t *testing.T) {
+func TestRecreatedDeadLetterTopicNeedsNoRestart(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{})
 	k := q.StartWorker(func(_ context.Context, j *core.Job) error {

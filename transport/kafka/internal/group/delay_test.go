@@ -22,7 +22,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
 
-func TestB20_RetryDelaysAreIndependent(t *testing.T) {
+func TestRetryDelaysAreIndependent(t *testing.T) {
 	t.Parallel()
 	const long = 2 * testqueue.Timeout
 	waits := []time.Duration{500 * time.Millisecond, time.Second, 2 * time.Second}

@@ -91,7 +91,7 @@ func TestDuplicateStaticIDLogsWhyItWaits(t *testing.T) {
 	<-over
 }
 
-func TestB25_CloseReturnsWhileListOffsetsFails(t *testing.T) {
+func TestCloseReturnsWhileListOffsetsFails(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{})
 	made, _, _ := q.Open() // creates the topics
@@ -121,7 +121,7 @@ func TestB25_CloseReturnsWhileListOffsetsFails(t *testing.T) {
 	}
 }
 
-func TestB25_CloseReturnsWhileNoBrokerResponds(t *testing.T) {
+func TestCloseReturnsWhileNoBrokerResponds(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{})
 	q.Push(0, testqueue.Job("a"))

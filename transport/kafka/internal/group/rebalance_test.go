@@ -19,7 +19,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
 
-func TestB14_RevocationCommitsDrainedJobsAndLateResultsAreStale(t *testing.T) {
+func TestRevocationCommitsDrainedJobsAndLateResultsAreStale(t *testing.T) {
 	t.Parallel()
 	const half = 20
 	q := testqueue.New(t, 2, kafka.Options{RebalanceTimeout: 4 * time.Second}) // half of it to drain
@@ -85,7 +85,7 @@ func TestB14_RevocationCommitsDrainedJobsAndLateResultsAreStale(t *testing.T) {
 
 func partitionOf(d *core.Delivery) int32 { return group.RecordOf(d).Partition }
 
-func TestB16_LostCommitResponseDoesNotBlockARebalance(t *testing.T) {
+func TestLostCommitResponseDoesNotBlockARebalance(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 2, kafka.Options{RebalanceTimeout: 4 * testqueue.Timeout}) // a commit without a timeout would block for this long
 	q.Push(0, testqueue.Jobs(4)...)
@@ -125,7 +125,7 @@ func TestB16_LostCommitResponseDoesNotBlockARebalance(t *testing.T) {
 	})
 }
 
-func TestB17_HandlerThatOutlivesTheDrainIsFenced(t *testing.T) {
+func TestHandlerThatOutlivesTheDrainIsFenced(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 2, kafka.Options{RebalanceTimeout: 2 * time.Second})
 	blocks := func(ctx context.Context, _ *core.Job) error {
@@ -160,7 +160,7 @@ func TestB17_HandlerThatOutlivesTheDrainIsFenced(t *testing.T) {
 	}
 }
 
-func TestB19_DelayedJobSurvivesReassignment(t *testing.T) {
+func TestDelayedJobSurvivesReassignment(t *testing.T) {
 	t.Parallel()
 	for name, leaves := range map[string]time.Duration{"before it is due": time.Second, "after it is due": 3500 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {

@@ -67,7 +67,7 @@ func TestFinalCommitDoesNotConfirmTheAssignment(t *testing.T) {
 	}
 }
 
-func TestB17_SlowHandlerKeepsItsPartition(t *testing.T) {
+func TestSlowHandlerKeepsItsPartition(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{SessionTimeout: testqueue.ShortSession, RebalanceTimeout: 2 * time.Second})
 	q.Push(0, testqueue.Job("slow"))

@@ -18,7 +18,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
 
-func TestB40_RetryKeepsKeyHeadersAndOrigin(t *testing.T) {
+func TestRetryKeepsKeyHeadersAndOrigin(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 2, kafka.Options{})
 	foreign := []kgo.RecordHeader{
