@@ -47,7 +47,7 @@ func features(deadLetters host.Feature) []host.Feature {
 	}
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -69,20 +70,18 @@ func (l *link) call(ctx context.Context, s server, apply func() error) error {
 	return err
 }
 
-type remoteState struct {
-	state.Backend
-	link *link
-}
-
-func (r remoteState) Run(ctx context.Context, script *state.Script, calls []state.Call) (replies []string, err error) {
-	err = r.link.call(ctx, stateStore, func() (err error) {
-		if r.link.resends && r.link.scripts.Add(1)%3 == 0 {
-			_, _ = r.Backend.Run(ctx, script, calls)
-		}
-		replies, err = r.Backend.Run(ctx, script, calls)
-		return err
+// connect returns the program's connection to the state store. With resends, every third call runs twice.
+func (l *link) connect(store *sim.Store) *sim.Store {
+	connection := store.Connect()
+	connection.Intercept(func(ctx context.Context, _ []state.Call, apply func() error) error {
+		return l.call(ctx, stateStore, func() error {
+			if l.resends && l.scripts.Add(1)%3 == 0 {
+				_ = apply()
+			}
+			return apply()
+		})
 	})
-	return replies, err
+	return connection
 }
 
 // deadList is a dead-letter store with a single page.
@@ -133,46 +132,3 @@ func (r remoteDeadList) Store(ctx context.Context, records []*core.DeadRecord) [
 	}
 	return nil
 }
-
-// pool stands in for resident workers. They are interchangeable, so it is its own reservation.
-type pool struct {
-	busy    chan struct{} // one element for each reserved worker
-	handler core.Handler
-}
-
-var _ core.Reserver = pool{}
-
-func (p pool) Size() int { return cap(p.busy) }
-
-func (p pool) Attach(report func(error)) (detach func()) {
-	report(nil)
-	return func() {}
-}
-
-func (p pool) Handle(ctx context.Context, job *core.Job) error {
-	if core.TakeReservation(ctx) == nil && p.Reserve(ctx) == nil {
-		return ctx.Err()
-	}
-	defer p.Release()
-	return p.handler(ctx, job)
-}
-
-func (p pool) Reserve(ctx context.Context) core.Reservation {
-	select {
-	case p.busy <- struct{}{}:
-		return p
-	case <-ctx.Done():
-		return nil
-	}
-}
-
-func (p pool) TryReserve() core.Reservation {
-	select {
-	case p.busy <- struct{}{}:
-		return p
-	default:
-		return nil
-	}
-}
-
-func (p pool) Release() { <-p.busy }

@@ -5,22 +5,20 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/integration/internal/memdrain"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -37,14 +35,14 @@ func TestVirtualClock(t *testing.T) {
 		for seed := range count {
 			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {
 				t.Parallel()
-				synctest.Test(t, func(t *testing.T) { simulate(t, v, seed) })
+				sim.Run(t, func(t *testing.T, w *sim.World) { simulate(t, w, v, seed) })
 			})
 		}
 	}
 }
 
-func simulate(t *testing.T, v variant, seed int) {
-	time.Sleep(25 * 365 * 24 * time.Hour) // the clock starts in 2000, too early for plausible timestamps
+func simulate(t *testing.T, w *sim.World, v variant, seed int) {
+	sim.SkipToPresent()
 	var shape drivertest.Shape
 	s := generate(seed, func(r *rand.Rand, s *settings) {
 		s.variant = v
@@ -65,36 +63,38 @@ func simulate(t *testing.T, v variant, seed int) {
 		}
 	}
 	t.Log("broker:", shape.Name)
-	sim := &simulation{
-		settings: s.settings, t: t, broker: drivertest.NewMemory(shape), network: &network{latency: s.latency, resends: v == resends},
-		records: tracking.NewMemoryStore(), state: state.NewMemoryBackend(), dead: map[string]*deadList{},
+	env := &simulation{
+		World: w, settings: s.settings, broker: w.AddBroker("redis", shape),
+		network: &network{latency: s.latency, resends: v == resends}, dead: map[string]*deadList{},
+	}
+	w.Config = s.config() + "transports: {redis: {url: 'memory://broker'}}\n" + fmt.Sprintf("state: {store: memory, fleet: %t}\n", s.fleet)
+	if s.tracked() {
+		w.Config += fmt.Sprintf("tracking: {store: memory, on_outage: %s}\n", s.onOutage)
 	}
 	for _, process := range s.processes {
-		sim.dead[process] = &deadList{}
+		env.dead[process] = &deadList{}
 	}
-	defer sim.stop()
+	defer env.stop()
 	for range s.hosts {
-		sim.nodes = append(sim.nodes, sim.start())
+		env.nodes = append(env.nodes, env.start())
 	}
 	time.Sleep(100 * time.Millisecond) // partitions are assigned
-	play(t, s.steps, sim, &history{settings: s.settings, startLag: 2 * admissionTTL})
+	play(t, s.steps, env, &history{settings: s.settings, startLag: 2 * admissionTTL})
 }
 
 // simulation is the environment on the virtual clock.
 type simulation struct {
+	*sim.World
 	settings
-	t       *testing.T
 	network *network
 	broker  *drivertest.Memory
-	records tracking.Store
-	state   *state.Memory
 	dead    map[string]*deadList
 
-	nodes           []*node
-	started         int
-	running, faults sync.WaitGroup
-	faulty          bool
-	calls           atomic.Int64 // of bulk handlers
+	nodes   []*node
+	started int
+	faults  sync.WaitGroup
+	faulty  bool
+	calls   atomic.Int64 // of bulk handlers
 
 	mu  sync.Mutex
 	log []run
@@ -105,42 +105,29 @@ type node struct {
 	link
 	id     int
 	driver *drivertest.MemoryDriver
-	pool   pool
-	host   *host.Host
-	stop   context.CancelFunc
+	pool   sim.Pool
+	host   *sim.Host
 }
 
-func (s *simulation) open(l *link, driver core.Driver, opts host.Options) *host.Service {
-	opts.Transports = transport.Set{{Name: "memory", Schemes: []string{"memory"}}}
-	text := s.config() + "transports: {redis: {url: 'memory://broker'}}\n" + fmt.Sprintf("state: {store: memory, fleet: %t}\n", s.fleet)
-	if s.tracked() {
-		text += fmt.Sprintf("tracking: {store: memory, on_outage: %s}\n", s.onOutage)
+// program reaches the stores through l.
+func (s *simulation) program(l *link, driver core.Driver) sim.Program {
+	deadLetters := func(p *config.Process) (host.DeadLetterStore, error) { return remoteDeadList{s.dead[p.Name], l}, nil }
+	return sim.Program{
+		Drivers:  map[string]core.Driver{"redis": driver},
+		State:    l.connect(s.State),
+		Records:  tracking.Intercept(s.Records, func(ctx context.Context, call func() error) error { return l.call(ctx, trackingStore, call) }),
+		Features: features(func(*host.Service) (host.Attachment, error) { return host.Attachment{DeadLetters: deadLetters}, nil }),
+		Edit: func(cfg *config.Config) {
+			if !s.hasWorkflows { // idle hosts need not poll the store
+				cfg.State.Transport = ""
+			}
+		},
 	}
-	cfg, err := config.Parse("consumer.yaml", []byte(text), config.Options{Transports: opts.Transports})
-	must(s.t, err)
-	if s.hasWorkflows { // an idle host does not poll a store that it takes for its own memory
-		cfg.State.Transport = "shared"
-	}
-	if s.tracked() {
-		cfg.Tracking.Store = tracking.Intercept(s.records, func(ctx context.Context, call func() error) error {
-			return l.call(ctx, trackingStore, call)
-		})
-	}
-	opts.Drivers, opts.StateBackend = map[string]core.Driver{"redis": driver}, remoteState{s.state, l}
-	opts.Logger = slog.New(slog.DiscardHandler)
-	opts.Features = features(func(*host.Service) (host.Attachment, error) {
-		return host.Attachment{DeadLetters: func(p *config.Process) (host.DeadLetterStore, error) {
-			return remoteDeadList{s.dead[p.Name], l}, nil
-		}}, nil
-	})
-	service, err := host.Open(cfg, opts)
-	must(s.t, err)
-	return service
 }
 
 func (s *simulation) openClient(wrap func(core.Driver) core.Driver) *host.Service {
-	driver := memdrain.Open(s.broker)
-	return s.open(&link{network: s.network}, operatorDriver{wrap(driver), driver, driver}, host.Options{})
+	driver := sim.Connect(s.broker)
+	return s.Open(s.program(&link{network: s.network}, operatorDriver{wrap(driver), driver, driver}))
 }
 
 type operatorDriver struct {
@@ -152,28 +139,20 @@ type operatorDriver struct {
 func (s *simulation) start() *node {
 	s.started++
 	n := &node{link: link{network: s.network}, id: s.started, driver: s.broker.Open()}
-	n.pool = pool{make(chan struct{}, poolSize), s.handler(n)}
+	n.pool = sim.NewPool(poolSize, s.handler(n))
 	registry := core.NewRegistry()
 	for _, jobType := range s.types {
 		if jobType == "pooled" {
-			must(s.t, registry.HandlePool(jobType, n.pool))
+			must(s.T, registry.HandlePool(jobType, n.pool))
 		} else if jobType == "bulk" {
-			must(s.t, core.HandleBulk(registry, jobType, core.BulkOptions{Size: 4, Wait: s.bulkWait}, s.bulkHandler(n)))
+			must(s.T, core.HandleBulk(registry, jobType, core.BulkOptions{Size: 4, Wait: s.bulkWait}, s.bulkHandler(n)))
 		} else {
-			must(s.t, registry.Handle(jobType, s.handler(n)))
+			must(s.T, registry.Handle(jobType, s.handler(n)))
 		}
 	}
-	service := s.open(&n.link, n.driver, host.Options{Role: host.RoleHost, Registry: registry})
-	h, err := service.NewHost(service.Config().Processes, host.RunOptions{})
-	must(s.t, err)
-	ctx, stop := context.WithCancel(context.Background())
-	n.host, n.stop = h, stop
-	s.running.Go(func() {
-		defer service.Close()
-		if err := h.Run(ctx); ctx.Err() == nil {
-			s.t.Errorf("host %d stopped by itself: %v", n.id, err)
-		}
-	})
+	program := s.program(&n.link, n.driver)
+	program.Registry = registry
+	n.host = s.Start(program)
 	return n
 }
 
@@ -234,29 +213,29 @@ func (s *simulation) inject(e *event) {
 			n.crashed.Store(true)
 			defer n.host.Manager().Abort()
 		}
-		n.stop()
+		n.host.Shutdown()
 		s.nodes[e.host] = s.start()
 	case e.is(actPause) && s.fleet:
 		operator := s.openClient(func(d core.Driver) core.Driver { return d })
-		_, _ = fleet.Pause(s.t.Context(), operator, s.processes[0]) // the store may be down
+		_, _ = fleet.Pause(s.T.Context(), operator, s.processes[0]) // the store may be down
 		undo = func() {
 			defer operator.Close()
 			for {
-				if _, err := fleet.Resume(s.t.Context(), operator, s.processes[0]); err == nil {
+				if _, err := fleet.Resume(s.T.Context(), operator, s.processes[0]); err == nil {
 					return
 				}
 				time.Sleep(time.Second)
 			}
 		}
 	case e.is(actPause):
-		must(s.t, n.host.Manager().Pause(s.t.Context(), s.processes[0]))
-		undo = func() { _ = n.host.Manager().Resume(s.t.Context(), s.processes[0]) } // the host may have stopped
+		must(s.T, n.host.Manager().Pause(s.T.Context(), s.processes[0]))
+		undo = func() { _ = n.host.Manager().Resume(s.T.Context(), s.processes[0]) } // the host may have stopped
 	case e.is(actPurge):
 		s.broker.Purge(e.process, 0)
 	case e.is(actDrop):
 		s.broker.Purge(e.process, 1)
 	case e.is(actRollback):
-		undo = s.state.Backup()
+		undo = s.State.Backup()
 	case e.server != broker:
 		s.network.add(e)
 	case e.is(actLoseReply):
@@ -282,15 +261,15 @@ func (s *simulation) drain() {
 			time.Sleep(time.Second)
 		}
 		if held := s.broker.Held(queue); held.Waiting() > 0 {
-			s.t.Errorf("queue %s is stuck with %v, %d of them in flight", queue, held.IDs(), len(held.InFlight))
+			s.T.Errorf("queue %s is stuck with %v, %d of them in flight", queue, held.IDs(), len(held.InFlight))
 		}
 	}
 	if time.Sleep(3 * time.Second); s.faulty { // rate buckets expire, and so do the leases of crashed hosts
 		time.Sleep(state.LeaseTime)
 	}
 	for _, n := range s.nodes {
-		if busy := len(n.pool.busy); busy > 0 {
-			s.t.Errorf("host %d still reserves %d workers", n.id, busy)
+		if busy := n.pool.Busy(); busy > 0 {
+			s.T.Errorf("host %d still reserves %d workers", n.id, busy)
 		}
 	}
 }
@@ -298,10 +277,7 @@ func (s *simulation) drain() {
 // stop ends the hosts. synctest fails the test if any goroutine remains.
 func (s *simulation) stop() {
 	s.faults.Wait()
-	for _, n := range s.nodes {
-		n.stop()
-	}
-	s.running.Wait()
+	s.Stop()
 	time.Sleep(time.Minute)
 }
 
@@ -311,4 +287,4 @@ func (s *simulation) reports() []run {
 	return slices.Clone(s.log)
 }
 
-func (s *simulation) stateKeys() map[string]string { return s.state.Snapshot() }
+func (s *simulation) stateKeys() map[string]string { return s.State.Snapshot() }

@@ -98,11 +98,12 @@ func TestFailures(t *testing.T) {
 		s.after(soon, "a")
 	})
 	simulate(t, "the store forgets the key", "", func(_ *testing.T, s *simulation) {
+		forget := s.State.Backup()
 		s.work()
 		s.publish(debounced, "a")
 		time.Sleep(time.Second)
 		s.publish(debounced, "b")
-		s.store.forget()
+		forget()
 		s.after(soon, "a", "b")
 	})
 	simulate(t, "a job is delivered before its confirmation is recorded", "", func(_ *testing.T, s *simulation) {
@@ -121,7 +122,7 @@ func TestFailures(t *testing.T) {
 	})
 	simulate(t, "a job is superseded just before it gets its lease", "", func(_ *testing.T, s *simulation) {
 		s.work()
-		s.store.beforeLease.Store(new(func() { s.publish(debounced, "b") }))
+		s.beforeLease(func() { s.publish(debounced, "b") })
 		s.publish(debounced, "a")
 		s.after(2*soon, "b")
 	})
@@ -150,16 +151,16 @@ func TestFailures(t *testing.T) {
 			for i := range 100 {
 				s.publish(debounced, strconv.Itoa(i))
 			}
-			s.store.down.Store(true)
-			s.store.hanging.Store(hangs)
+			s.State.Down.Store(true)
+			s.State.Hangs.Store(hangs)
 			s.after(10 * time.Second)
 			errs := s.client.Publish(t.Context(), "p", []core.Outgoing{s.job("refused", debounced), s.job("plain", "")})
 			if !errors.Is(errs[0], core.ErrUnavailable) || errs[1] != nil {
 				t.Errorf("got %v", errs)
 			}
 			s.after(100*time.Millisecond, "plain")
-			s.store.down.Store(false)
-			s.store.hanging.Store(false)
+			s.State.Down.Store(false)
+			s.State.Hangs.Store(false)
 			s.after(10*time.Second, "plain", "99")
 		})
 	}

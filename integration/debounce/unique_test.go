@@ -14,15 +14,15 @@ const untilFinished = `"uniqueKey":"k","uniqueUntil":"finished"`
 
 // owner checks which job has the key. If want is "", the check takes the key itself.
 func (s *simulation) owner(want string) {
-	s.t.Helper()
+	s.T.Helper()
 	probe := s.job("probe", untilFinished)
 	probe.Delay = time.Hour
 	got, err := "", s.send(probe)
 	if duplicate, ok := errors.AsType[*unique.DuplicateError](err); ok {
 		got, err = duplicate.JobID, nil
 	}
-	if must(s.t, err); got != want {
-		s.t.Fatalf("the key belongs to %q, want %q", got, want)
+	if must(s.T, err); got != want {
+		s.T.Fatalf("the key belongs to %q, want %q", got, want)
 	}
 }
 
@@ -61,9 +61,9 @@ func TestUniqueKeyIsFreed(t *testing.T) {
 	simulate(t, "after an outage at completion", "", func(_ *testing.T, s *simulation) {
 		s.work()
 		s.publish(untilFinished, "a:slow")
-		s.store.down.Store(true)
+		s.State.Down.Store(true)
 		s.after(time.Minute, "a")
-		s.store.down.Store(false)
+		s.State.Down.Store(false)
 		time.Sleep(state.LeaseTime)
 		s.owner("")
 	})

@@ -11,13 +11,13 @@ import (
 
 func TestJobsCancelledDuringAStateOutageNeverRun(t *testing.T) {
 	simulate(t, idempotent, func(_ *testing.T, s *simulation) {
-		s.stateDown.Store(true)
-		s.startWithFailingState()
+		s.State.Down.Store(true)
+		s.startOnSharedState()
 		ids := s.publishMany("cancelled", 10)
 		s.publish("kept", `{}`)
 		s.wantAfter(30 * time.Second)
 		s.cancel(ids...)
-		s.stateDown.Store(false)
+		s.State.Down.Store(false)
 		s.wantAfter(5*time.Second, "kept")
 		s.wantEmptyQueue()
 	})

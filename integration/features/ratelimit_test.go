@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -78,7 +79,7 @@ func TestCancelledBacklogDoesNotDelayTheNextJob(t *testing.T) {
 
 func TestLimitAndDeadlineHoldBehindABusyResidentWorker(t *testing.T) {
 	simulateLimit(t, 2, time.Second, func(t *testing.T, s *simulation) {
-		must(t, s.registry.HandlePool("resident", residentPool{make(chan struct{}, 1), s.run}))
+		must(t, s.registry.HandlePool("resident", sim.NewPool(1, s.run)))
 		s.handle = func(job *core.Job) error {
 			if job.ID == "slow" {
 				time.Sleep(8 * time.Second)

@@ -2,7 +2,6 @@ package features
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -17,12 +16,13 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // simulation is a tracked worker for the queue play, with the broker and the stores in memory.
 type simulation struct {
+	*sim.World
 	producer
 	broker   *drivertest.Memory
 	registry *core.Registry
@@ -33,19 +33,17 @@ type simulation struct {
 	// handle gives the result of a run. The default is success.
 	handle func(*core.Job) error
 
-	trackingDown, stateDown atomic.Bool
+	trackingDown atomic.Bool
 }
-
-var errDown = errors.New("connection refused")
 
 func simulate(t *testing.T, queue consumer.QueueConfig, test func(*testing.T, *simulation)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := &simulation{broker: drivertest.NewMemory(drivertest.Republishing()), registry: core.NewRegistry()}
+	sim.Run(t, func(t *testing.T, w *sim.World) {
+		s := &simulation{World: w, broker: w.AddBroker("broker", drivertest.Republishing()), registry: core.NewRegistry()}
 		s.t, s.handle = t, func(*core.Job) error { return nil }
-		s.store = tracking.Intercept(tracking.NewMemoryStore(), func(_ context.Context, call func() error) error {
+		s.store = tracking.Intercept(w.Records, func(_ context.Context, call func() error) error {
 			if s.trackingDown.Load() {
-				return errDown
+				return sim.ErrInjected
 			}
 			return call()
 		})
@@ -71,28 +69,23 @@ func (s *simulation) start(options ...consumer.Option) {
 	s.background(s.worker.Run)
 }
 
-// startWithFailingState runs a host with tracking and idempotency whose state store obeys stateDown.
-func (s *simulation) startWithFailingState() {
+// startOnSharedState runs a host with tracking and idempotency on the state store s.State.
+func (s *simulation) startOnSharedState() {
 	client, err := host.ServiceOf(s.client)
 	must(s.t, err)
 	cfg := client.Config()
-	service, err := host.Open(cfg, host.Options{
-		Role: host.RoleHost, Registry: s.registry, Logger: client.Logger(),
-		Drivers:      map[string]core.Driver{cfg.Process("play").Transport: s.broker.Open()},
-		Features:     []host.Feature{trackingfeature.Feature, idempotency.Feature},
-		StateBackend: failingBackend{state.NewMemoryBackend(), &s.stateDown},
+	service := s.OpenForTest(sim.Program{
+		Role: host.RoleHost, Registry: s.registry, Config: cfg,
+		Drivers:  map[string]core.Driver{cfg.Process("play").Transport: s.broker.Open()},
+		Features: []host.Feature{trackingfeature.Feature, idempotency.Feature},
 	})
-	must(s.t, err)
-	s.t.Cleanup(service.Close)
 	h, err := service.NewHost(cfg.Processes, host.RunOptions{})
 	must(s.t, err)
 	s.background(h.Run)
 }
 
 func (s *simulation) background(run func(context.Context) error) {
-	done := make(chan error, 1)
-	go func() { done <- run(s.t.Context()) }()
-	s.t.Cleanup(func() { must(s.t, <-done) })
+	s.Go(run)
 	synctest.Wait()
 }
 
@@ -108,54 +101,4 @@ func (s *simulation) wantEmptyQueue() {
 	if left := s.broker.Held("play").IDs(); len(left) > 0 {
 		s.t.Errorf("the broker still has %v", left)
 	}
-}
-
-type failingBackend struct {
-	state.Backend
-	down *atomic.Bool
-}
-
-func (b failingBackend) Run(ctx context.Context, script *state.Script, calls []state.Call) ([]string, error) {
-	if b.down.Load() {
-		return nil, errDown
-	}
-	return b.Backend.Run(ctx, script, calls)
-}
-
-// residentPool simulates one resident worker.
-type residentPool struct {
-	busy    chan struct{} // capacity 1
-	handler core.Handler
-}
-
-func (p residentPool) Size() int { return 1 }
-
-func (p residentPool) Release() { <-p.busy }
-
-func (p residentPool) Attach(report func(error)) func() {
-	report(nil)
-	return func() {}
-}
-
-func (p residentPool) Reserve(ctx context.Context) core.Reservation {
-	select {
-	case p.busy <- struct{}{}:
-		return p
-	case <-ctx.Done():
-		return nil
-	}
-}
-
-func (p residentPool) TryReserve() core.Reservation {
-	select {
-	case p.busy <- struct{}{}:
-		return p
-	default:
-		return nil
-	}
-}
-
-func (p residentPool) Handle(ctx context.Context, job *core.Job) error {
-	defer core.TakeReservation(ctx).Release()
-	return p.handler(ctx, job)
 }

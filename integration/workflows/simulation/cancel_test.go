@@ -44,8 +44,8 @@ func TestCancelDoesWhatJobsCancelDoes(t *testing.T) {
 				}
 			}
 			s.ran(21*time.Minute, "") // beyond the retention
-			if held := s.p.Held("p"); held.Waiting()+len(held.Dead) > 0 || len(s.store.Snapshot()) > 0 {
-				t.Errorf("the broker has %+v, and the store %v", held, s.store.Snapshot())
+			if held := s.p.Held("p"); held.Waiting()+len(held.Dead) > 0 || len(s.State.Snapshot()) > 0 {
+				t.Errorf("the broker has %+v, and the store %v", held, s.State.Snapshot())
 			}
 		})
 	}
@@ -55,7 +55,7 @@ func TestStepsStayInTheirQueueDuringAnOutage(t *testing.T) {
 	const steps = 1000
 	simulate(t, "of 15 s", "", func(t *testing.T, s *simulation) {
 		s.submit(numbered(steps, "s# ok")...)
-		s.store.down.Store(true)
+		s.State.Down.Store(true)
 		s.work()
 		for range 150 {
 			time.Sleep(100 * time.Millisecond)
@@ -63,7 +63,7 @@ func TestStepsStayInTheirQueueDuringAnOutage(t *testing.T) {
 				t.Fatalf("%d steps were postponed", len(held.Delayed))
 			}
 		}
-		s.store.down.Store(false)
+		s.State.Down.Store(false)
 		time.Sleep(soon)
 		if n := s.runs(); n != steps {
 			t.Errorf("%d runs", n)

@@ -18,7 +18,7 @@ func TestEarlyAdmission(t *testing.T) {
 		s.work()
 		s.submit(chain...)
 		s.after(soon, workflow.Succeeded, names)
-		if calls := s.store.calls.Load(); calls > 60 { // the submission and polls make some too
+		if calls := s.State.Calls.Load(); calls > 60 { // the submission and polls make some too
 			t.Errorf("40 steps made %d calls", calls)
 		}
 	})

@@ -1,9 +1,12 @@
 package simulation
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -20,7 +24,7 @@ import (
 func (s *simulation) replay() {
 	dead := s.p.Held("p").Dead
 	job, err := deadletter.Revive(dead[len(dead)-1].Job, time.Now())
-	must(s.t, err)
+	must(s.T, err)
 	s.p.Push("p", job.Append(nil))
 }
 
@@ -98,8 +102,8 @@ func TestEveryWorkflowEnds(t *testing.T) {
 		s.submit("a fail", "b ok <a")
 		s.after(9*time.Minute, workflow.Failed, "a")
 		s.ran(time.Minute+soon, "")
-		if _, err := s.workflows.Get(t.Context(), "w"); !errors.Is(err, tracking.ErrNotFound) || len(s.store.Snapshot()) > 0 {
-			t.Errorf("%v, and the store has %v", err, s.store.Snapshot())
+		if _, err := s.workflows.Get(t.Context(), "w"); !errors.Is(err, tracking.ErrNotFound) || len(s.State.Snapshot()) > 0 {
+			t.Errorf("%v, and the store has %v", err, s.State.Snapshot())
 		}
 		s.submit("a slow") // the old job must not count for the new workflow
 		s.replay()
@@ -112,7 +116,7 @@ func TestEveryWorkflowEnds(t *testing.T) {
 
 func TestResume(t *testing.T) {
 	for name, resume := range map[string]func(*simulation){
-		"retry":  func(s *simulation) { must(s.t, s.workflows.Retry(s.t.Context(), "w")) },
+		"retry":  func(s *simulation) { must(s.T, s.workflows.Retry(s.T.Context(), "w")) },
 		"replay": (*simulation).replay,
 	} {
 		simulate(t, name, "idempotency: {}", func(t *testing.T, s *simulation) {
@@ -230,19 +234,26 @@ func TestFaults(t *testing.T) {
 		s.after(3*time.Second, workflow.Succeeded, "a")
 	})
 	simulate(t, "the reply that releases a step is lost", "", func(_ *testing.T, s *simulation) {
-		s.store.losesReplyTo.Store(new(`"a"`))
+		var lost atomic.Bool
+		s.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
+			err := apply()
+			if slices.Contains(calls[0].Args, `"a"`) && !lost.Swap(true) { // the result of a
+				return errInjected
+			}
+			return err
+		})
 		s.work()
 		s.submit("a ok", "b ok <a")
 		s.after(15*time.Second+soon, workflow.Succeeded, "a b")
-		if s.store.losesReplyTo.Load() != nil {
-			s.t.Error("no reply was lost")
+		if !lost.Load() {
+			s.T.Error("no reply was lost")
 		}
 	})
 	for _, name := range []string{"down", "hanging"} {
 		simulate(t, "steps wait while the store is "+name, "", func(t *testing.T, s *simulation) {
-			outage := &s.store.down
+			outage := &s.State.Down
 			if name == "hanging" {
-				outage = &s.store.hanging
+				outage = &s.State.Hangs
 			}
 			service, _ := s.work()
 			s.submit("a slow", "late ok 5s", "b ok <a")
@@ -264,22 +275,22 @@ func TestFaults(t *testing.T) {
 		s.work()
 		s.submit("a slow", "b slow", "c ok", "d ok")
 		s.after(soon, workflow.Running, "a b")
-		s.store.down.Store(true)
+		s.State.Down.Store(true)
 		must(t, errors.Join(s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: &core.Job{ID: "plain", Type: "do.ok"}}})...))
 		s.ran(15*time.Second, "plain")
-		s.store.down.Store(false)
+		s.State.Down.Store(false)
 		s.after(10*time.Second, workflow.Succeeded, "c d")
 	})
 	simulate(t, "a shutdown during an outage requeues a finished step", "idempotency: {}", func(t *testing.T, s *simulation) {
 		_, stop := s.work()
 		s.submit("a slow", "b ok <a")
 		s.after(soon, workflow.Running, "a")
-		s.store.down.Store(true)
+		s.State.Down.Store(true)
 		time.Sleep(20 * time.Second)
 		if stop(); len(s.p.Held("p").Ready) != 1 {
 			t.Errorf("the broker has %+v", s.p.Held("p"))
 		}
-		s.store.down.Store(false)
+		s.State.Down.Store(false)
 		s.work()
 		s.after(time.Minute, workflow.Succeeded, "a b")
 		s.wantResult("a", "a")

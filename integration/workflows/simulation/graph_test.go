@@ -39,9 +39,9 @@ func needsOf(ctx context.Context, run *workflow.Run) error {
 }
 
 func (s *simulation) wantResult(name, want string) {
-	s.t.Helper()
+	s.T.Helper()
 	if got := string(s.step(name).Result); got != `"`+want+`"` {
-		s.t.Errorf("the result of %s is %s, want %q", name, got, want)
+		s.T.Errorf("the result of %s is %s, want %q", name, got, want)
 	}
 }
 

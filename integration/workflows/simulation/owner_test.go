@@ -51,7 +51,7 @@ func TestAStepHasOneOwner(t *testing.T) {
 		}
 	})
 	for name, resume := range map[string]func(*simulation){
-		"retry":  func(s *simulation) { must(s.t, s.workflows.Retry(s.t.Context(), "w")) },
+		"retry":  func(s *simulation) { must(s.T, s.workflows.Retry(s.T.Context(), "w")) },
 		"replay": (*simulation).replay,
 	} {
 		simulate(t, "queued cleanup waits for the outcome of a "+name, "", func(_ *testing.T, s *simulation) {
@@ -110,9 +110,9 @@ func TestEmptyingKeepsTheCleanupThatItReleases(t *testing.T) {
 func TestResentCallsChangeNothing(t *testing.T) {
 	const steps = 600
 	simulate(t, "of a submission in several parts", "", func(t *testing.T, s *simulation) {
-		s.store.resends.Store(true)
+		s.State.Resends.Store(true)
 		s.submit(numbered(steps, "s# ok")...)
-		s.store.resends.Store(false)
+		s.State.Resends.Store(false)
 		s.work()
 		time.Sleep(2 * time.Minute)
 		if n := s.runs(); n != steps {

@@ -18,7 +18,7 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 		s.work()
 		s.submit("a slow", "b ok <a 30s")
 		s.after(soon, workflow.Running, "a")
-		restore := s.store.Backup()
+		restore := s.State.Backup()
 		s.after(20*time.Second, workflow.Running, "")
 		restore()
 		s.after(2*time.Minute, workflow.Succeeded, "a b")
@@ -27,7 +27,7 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 		s.work()
 		s.submit("a slow", "b ok <a")
 		s.after(soon, workflow.Running, "a")
-		restore := s.store.Backup()
+		restore := s.State.Backup()
 		s.after(20*time.Second, workflow.Succeeded, "b")
 		restore()
 		must(t, s.workflows.Cancel(t.Context(), "w", false))
@@ -35,7 +35,7 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 	}, fleet.Feature)
 	simulate(t, "a workflow that the store loses while its step runs is logged", "", func(_ *testing.T, s *simulation) {
 		s.work()
-		restore := s.store.Backup()
+		restore := s.State.Backup()
 		s.submit("a slow", "b ok <a")
 		s.after(soon, workflow.Running, "a")
 		restore()
@@ -82,9 +82,9 @@ func TestLostStepsArePublishedAgain(t *testing.T) {
 
 func TestWaitingIsNoLoss(t *testing.T) {
 	published := func(s *simulation, want int) {
-		s.t.Helper()
-		if held := s.p.Held("p"); held.Waiting() != want || strings.Contains(s.log.String(), "step_lost") {
-			s.t.Errorf("the broker has %d jobs, want %d:\n%s", held.Waiting(), want, s.log.String())
+		s.T.Helper()
+		if held := s.p.Held("p"); held.Waiting() != want || strings.Contains(s.Log.String(), "step_lost") {
+			s.T.Errorf("the broker has %d jobs, want %d:\n%s", held.Waiting(), want, s.Log.String())
 		}
 	}
 	simulate(t, "a backlog", "concurrency: 1\n    handler_timeout: 1h", func(_ *testing.T, s *simulation) {
@@ -238,7 +238,7 @@ func TestFinishedWorkflowsCanBeRemoved(t *testing.T) {
 			}
 		}
 		time.Sleep(soon)
-		if keys := s.store.Snapshot(); len(keys) > 0 {
+		if keys := s.State.Snapshot(); len(keys) > 0 {
 			t.Errorf("the store has %v", keys)
 		}
 	})

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,72 +17,36 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/integration/internal/memdrain"
-	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
-	"github.com/goconsumer/consumer/transport"
 )
 
 var errInjected = errors.New("injected")
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// store is a state backend that can fail, hang and lose replies.
-type store struct {
-	*state.Memory
-	calls         atomic.Int64
-	down, hanging atomic.Bool
-	resends       atomic.Bool            // every call runs twice, as after a lost reply on a Cluster
-	losesReplyTo  atomic.Pointer[string] // the next call with this argument
-}
-
-func (s *store) Run(ctx context.Context, script *state.Script, calls []state.Call) ([]string, error) {
-	if s.calls.Add(1); s.hanging.Load() {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	if s.down.Load() {
-		return nil, errInjected
-	}
-	if s.resends.Load() {
-		_, _ = s.Memory.Run(ctx, script, calls)
-	}
-	replies, err := s.Memory.Run(ctx, script, calls)
-	if arg := s.losesReplyTo.Load(); arg != nil && slices.Contains(calls[0].Args, *arg) && s.losesReplyTo.CompareAndSwap(arg, nil) {
-		return nil, errInjected
-	}
-	return replies, err
-}
-
 // simulation has a client and any number of hosts, with the processes p and q on two brokers. Its
 // workflow has the id w. The type of a step says what its handler does; see handle.
 type simulation struct {
-	t         *testing.T
+	*sim.World
 	keys      string // of p
 	p, q      *drivertest.Memory
-	records   tracking.Store
-	store     store
-	features  []host.Feature
 	client    *host.Service
 	workflows *workflow.Workflows
 	jobs      *ops.Jobs
 	fixed     atomic.Bool // steps of the type fail succeed
 	custom    func(context.Context, *workflow.Run) error
-	edit      *strings.Replacer // of the config of the programs that start from now on
-	log       e2e.Buffer
 
 	mu      sync.Mutex
 	started []string
@@ -92,10 +55,13 @@ type simulation struct {
 func simulate(t *testing.T, name, processKeys string, test func(*testing.T, *simulation), features ...host.Feature) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		synctest.Test(t, func(t *testing.T) {
-			time.Sleep(25 * 365 * 24 * time.Hour) // the clock starts in 2000, too early for plausible timestamps
-			s := &simulation{t: t, keys: processKeys, features: features, records: tracking.NewMemoryStore()}
-			s.p, s.q, s.store.Memory = drivertest.NewMemory(drivertest.Leased()), drivertest.NewMemory(drivertest.Republishing()), state.NewMemoryBackend()
+		sim.Run(t, func(t *testing.T, w *sim.World) {
+			sim.SkipToPresent()
+			w.Features = slices.Concat(features, []host.Feature{trackingfeature.Feature, idempotency.Feature, workflow.Feature})
+			s := &simulation{
+				World: w, keys: cmp.Or(processKeys, "concurrency: 8"),
+				p: w.AddBroker("p", drivertest.Leased()), q: w.AddBroker("q", drivertest.Republishing()),
+			}
 			s.reconfigure()
 			defer func() { s.client.Close() }()
 			test(t, s)
@@ -108,17 +74,16 @@ func (s *simulation) reconfigure(pairs ...string) {
 	if s.client != nil {
 		s.client.Close()
 	}
-	s.edit = strings.NewReplacer(pairs...)
-	s.client = s.open(host.Options{})
+	s.Config = strings.NewReplacer(pairs...).Replace(baseConfig + s.keys)
+	s.client = s.Open(sim.Program{})
 	s.jobs, _ = ops.JobsOf(s.client) // nil without tracking
 	var err error
 	s.workflows, err = workflow.Of(s.client)
-	must(s.t, err)
+	must(s.T, err)
 }
 
-func (s *simulation) open(opts host.Options) *host.Service {
-	opts.Transports = transport.Set{{Name: "memory", Schemes: []string{"memory"}}}
-	cfg, err := config.Parse("consumer.yaml", []byte(s.edit.Replace(`
+// baseConfig ends inside the process p.
+const baseConfig = `
 transports: {p: {url: 'memory://p'}, q: {url: 'memory://q'}}
 state: {store: memory}
 tracking: {store: memory}
@@ -130,40 +95,15 @@ processes:
     queue: p
     shutdown_timeout: 5s
     retry: {type: fixed, max_attempts: 2, base_delay: 10s, jitter: 0}
-    `+cmp.Or(s.keys, "concurrency: 8"))), config.Options{Transports: opts.Transports})
-	must(s.t, err)
-	cfg.State.Transport = "shared" // an idle host does not poll a store that it takes for its own memory
-	if cfg.Tracking != nil {
-		cfg.Tracking.Store = s.records
-	}
-	opts.Drivers, opts.StateBackend = map[string]core.Driver{"p": memdrain.Open(s.p), "q": memdrain.Open(s.q)}, &s.store
-	opts.Logger = slog.New(slog.NewTextHandler(&s.log, nil))
-	opts.Features = slices.Concat(s.features, []host.Feature{trackingfeature.Feature, idempotency.Feature, workflow.Feature})
-	service, err := host.Open(cfg, opts)
-	must(s.t, err)
-	return service
-}
+    `
 
 // work starts a host. stop shuts it down and waits for that.
 func (s *simulation) work() (service *host.Service, stop func()) {
 	registry := core.NewRegistry()
-	must(s.t, registry.Handle("do.*", s.handle))
-	must(s.t, core.HandleBulk(registry, "bulk", core.BulkOptions{Size: 10, Wait: 6 * time.Second}, s.handleBulk))
-	service = s.open(host.Options{Role: host.RoleHost, Registry: registry})
-	h, err := service.NewHost(service.Config().Processes, host.RunOptions{})
-	must(s.t, err)
-	ctx, cancel := context.WithCancel(s.t.Context())
-	var running sync.WaitGroup
-	running.Go(func() {
-		defer service.Close()
-		_ = h.Run(ctx)
-	})
-	stop = func() {
-		cancel()
-		running.Wait()
-	}
-	s.t.Cleanup(stop)
-	return service, stop
+	must(s.T, registry.Handle("do.*", s.handle))
+	must(s.T, core.HandleBulk(registry, "bulk", core.BulkOptions{Size: 10, Wait: 6 * time.Second}, s.handleBulk))
+	h := s.Start(sim.Program{Registry: registry})
+	return h.Service, h.Stop
 }
 
 func (s *simulation) handleBulk(ctx context.Context, jobs []core.BulkJob[json.RawMessage]) error {
@@ -229,7 +169,7 @@ func (s *simulation) steps(lines ...string) (steps []workflow.Step) {
 			jobType = words[1]
 		}
 		job, err := core.Decode([]byte(`{"jobType":"` + jobType + `","meta":{` + meta + `}}`))
-		must(s.t, err)
+		must(s.T, err)
 		step.Job = job
 		steps = append(steps, step)
 	}
@@ -237,30 +177,29 @@ func (s *simulation) steps(lines ...string) (steps []workflow.Step) {
 }
 
 func (s *simulation) submit(lines ...string) {
-	s.t.Helper()
-	_, _, err := s.workflows.Submit(s.t.Context(), workflow.Definition{ID: "w", Steps: s.steps(lines...)})
-	must(s.t, err)
+	s.T.Helper()
+	_, _, err := s.workflows.Submit(s.T.Context(), workflow.Definition{ID: "w", Steps: s.steps(lines...)})
+	must(s.T, err)
 }
 
 // after sleeps and then checks the workflow's state, and the names of the runs since the last check.
 func (s *simulation) after(d time.Duration, state workflow.State, ran string) workflow.Status {
-	s.t.Helper()
+	s.T.Helper()
 	s.ran(d, ran)
-	status, err := s.workflows.Get(s.t.Context(), "w")
-	if must(s.t, err); status.State != state {
-		s.t.Fatalf("got %+v, want %s", status, state)
+	status, err := s.workflows.Get(s.T.Context(), "w")
+	if must(s.T, err); status.State != state {
+		s.T.Fatalf("got %+v, want %s", status, state)
 	}
 	return status
 }
 
 func (s *simulation) ran(after time.Duration, want string) {
-	s.t.Helper()
-	time.Sleep(after)
-	synctest.Wait()
+	s.T.Helper()
+	sim.Advance(after)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.Sort(s.started); strings.Join(s.started, " ") != want {
-		s.t.Fatalf("ran %q, want %q", s.started, want)
+		s.T.Fatalf("ran %q, want %q", s.started, want)
 	}
 	s.started = nil
 }
@@ -276,13 +215,10 @@ func (s *simulation) runs() int {
 }
 
 func (s *simulation) wantLog(parts ...string) {
-	s.t.Helper()
-	for line := range strings.Lines(s.log.String()) {
-		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(line, part) }) {
-			return
-		}
+	s.T.Helper()
+	if s.Log.Count(parts...) == 0 {
+		s.T.Errorf("no log line has %q:\n%s", parts, &s.Log)
 	}
-	s.t.Errorf("no log line has %q:\n%s", parts, s.log.String())
 }
 
 // numbered returns n lines for steps, in which # stands for the number.
@@ -294,17 +230,17 @@ func numbered(n int, line string) (lines []string) {
 }
 
 func (s *simulation) step(name string) workflow.StepStatus {
-	s.t.Helper()
-	page, err := s.workflows.Steps(s.t.Context(), "w", workflow.StepQuery{Name: name, Results: true})
-	must(s.t, err)
+	s.T.Helper()
+	page, err := s.workflows.Steps(s.T.Context(), "w", workflow.StepQuery{Name: name, Results: true})
+	must(s.T, err)
 	return page.Steps[0]
 }
 
 func (s *simulation) wantStates(state workflow.StepState, names ...string) {
-	s.t.Helper()
+	s.T.Helper()
 	for _, name := range names {
 		if step := s.step(name); step.State != state {
-			s.t.Errorf("got %+v, want %s", step, state)
+			s.T.Errorf("got %+v, want %s", step, state)
 		}
 	}
 }

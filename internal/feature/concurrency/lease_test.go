@@ -19,7 +19,7 @@ func TestPlaceIsRenewedAndReturnsWithinOneLease(t *testing.T) {
 		f.start(1, byTenant(1))
 		f.push(1, "a", 0)
 		f.wantStarted(3*state.LeaseTime, "a", 1)
-		first.cut.Store(true)
+		first.store.Down.Store(true)
 		f.wantStarted(state.LeaseTime/2, "a", 1)
 		f.wantStarted(state.LeaseTime/2+maxPoll, "a", 2)
 	})
@@ -43,11 +43,11 @@ func TestOutageStartsNothingAndLosesNoFreeing(t *testing.T) {
 				n := f.start(1, byTenant(2))
 				f.push(6, "a", time.Second)
 				f.wantStarted(500*ms, "a", 2)
-				n.cut.Store(fault == "refused")
-				n.losesReplies.Store(true)
+				n.store.Down.Store(fault == "refused")
+				n.store.LosesReplies.Store(true)
 				f.wantStarted(3*time.Second, "a", 2)
-				n.cut.Store(false)
-				n.losesReplies.Store(false)
+				n.store.Down.Store(false)
+				n.store.LosesReplies.Store(false)
 				f.wantStarted(500*ms, "a", 4)
 				f.finish(2)
 			})
@@ -60,7 +60,7 @@ func TestNewLimitCountsRunningJobs(t *testing.T) {
 		old := f.start(1, byTenant(3))
 		f.push(3, "a", 10*time.Second)
 		f.wantStarted(time.Second, "a", 3)
-		old.stop()
+		old.Shutdown()
 		f.start(1, byTenant(4))
 		f.push(3, "a", 20*time.Second)
 		f.wantStarted(8*time.Second, "a", 4)
@@ -74,11 +74,11 @@ func TestBulkCallDoesNotStartOnExpiredPlaces(t *testing.T) {
 		first := f.start(1, "concurrency: 1, "+byTenant(1))
 		f.pushType("bulk", 1, "a", time.Second) // its batch is due after 30 s
 		time.Sleep(time.Second)
-		first.cut.Store(true)
+		first.store.Down.Store(true)
 		f.start(1, byTenant(1))
 		f.push(2, "a", 20*time.Second) // the first host may fetch one of them
 		f.wantStarted(31*time.Second, "a", 1)
-		first.cut.Store(false)
+		first.store.Down.Store(false)
 		f.wantStarted(2*time.Second, "a", 1)
 		f.finish(1)
 	})
@@ -90,13 +90,13 @@ func TestListShowsBusiestKeys(t *testing.T) {
 		f.push(1, long, time.Minute)
 		f.push(4, "busy", time.Minute)
 		time.Sleep(2 * time.Second)
-		all, err := List(t.Context(), n.service, "")
+		all, err := List(t.Context(), n.Service, "")
 		must(t, err)
 		want := []KeyUsage{{"busy", 2, 2, 0}, {long[:maxValueBytes], 1, 0, 0}}
 		if len(all) != 1 || all[0].Limit != 2 || !slices.Equal(all[0].Keys, want) {
 			t.Errorf("got %+v, want keys %+v", all, want)
 		}
-		if _, err := List(t.Context(), n.service, "missing"); !errors.Is(err, host.ErrUnknownProcess) {
+		if _, err := List(t.Context(), n.Service, "missing"); !errors.Is(err, host.ErrUnknownProcess) {
 			t.Errorf("an unknown process gives %v", err)
 		}
 		f.finish(2)

@@ -49,7 +49,7 @@ func TestBacklogKeepsItsKeyBusy(t *testing.T) {
 						f.push(1, "quiet", 0)
 					}
 					ratio, writes := f.finish(c.limit).Sub(began).Seconds()/ideal.Seconds(), 1+float64(f.postponed.Load())/float64(c.jobs)
-					t.Logf("%.3f of the ideal time, %.2f writes and %.1f store calls per job", ratio, writes, float64(f.calls.Load())/float64(c.jobs))
+					t.Logf("%.3f of the ideal time, %.2f writes and %.1f store calls per job", ratio, writes, float64(f.storeCalls())/float64(c.jobs))
 					if ratio > c.slack || writes > c.writes {
 						t.Errorf("want at most %.2f of the ideal time and %.0f writes", c.slack, c.writes)
 					}

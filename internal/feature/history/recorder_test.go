@@ -6,13 +6,13 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 )
 
@@ -33,27 +33,10 @@ func readRange(t *testing.T, store *state.Store, resolution int, q Query, proces
 	return timeline
 }
 
-// flaky is a memory backend that can be down, or apply calls and lose their replies.
-type flaky struct {
-	*state.Memory
-	down, loseReplies atomic.Bool
-	calls             atomic.Int64
-}
-
-func newFlaky() (*flaky, *state.Store) {
-	f := &flaky{Memory: state.NewMemoryBackend()}
-	return f, state.New(f, discard)
-}
-
-func (f *flaky) Run(ctx context.Context, script *state.Script, calls []state.Call) ([]string, error) {
-	if f.calls.Add(1); f.down.Load() {
-		return nil, errors.New("down")
-	}
-	replies, err := f.Memory.Run(ctx, script, calls)
-	if f.loseReplies.Load() {
-		return nil, errors.New("lost")
-	}
-	return replies, err
+// newStore returns a store in memory, and the backend that injects its faults.
+func newStore() (*sim.Store, *state.Store) {
+	backend := sim.NewStore()
+	return backend, state.New(backend, discard)
 }
 
 func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
@@ -113,7 +96,7 @@ func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
 func TestLiveRateCoversAllHosts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		backend, store := newFlaky()
+		backend, store := newStore()
 		hosts := []*recorder{recorderOn(t, store), recorderOn(t, store)}
 		for i := range 100 {
 			for _, r := range hosts {
@@ -127,8 +110,8 @@ func TestLiveRateCoversAllHosts(t *testing.T) {
 			t.Errorf("live figures %+v, error %v", live, err)
 		}
 		time.Sleep(5 * time.Second)
-		before := backend.calls.Load()
-		if time.Sleep(time.Minute); backend.calls.Load() != before {
+		before := backend.Calls.Load()
+		if time.Sleep(time.Minute); backend.Calls.Load() != before {
 			t.Error("idle hosts call the store")
 		}
 	})
@@ -137,21 +120,21 @@ func TestLiveRateCoversAllHosts(t *testing.T) {
 func TestOutageKeepsCountsAndTheirTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		backend, store := newFlaky()
+		backend, store := newStore()
 		r := recorderOn(t, store)
 		const jobs = 2 * maxBatches
-		backend.loseReplies.Store(true)
+		backend.LosesReplies.Store(true)
 		for i := range jobs {
 			r.counter("p").listen(finished("a", core.OutcomeSuccess))
 			time.Sleep(time.Second)
 			synctest.Wait()
-			backend.down.Store(i > 3)
+			backend.Down.Store(i > 3)
 		}
 		if n := len(r.all()[0].buffer.batches); n > maxBatches {
 			t.Errorf("%d batches wait", n)
 		}
-		backend.down.Store(false)
-		backend.loseReplies.Store(false)
+		backend.Down.Store(false)
+		backend.LosesReplies.Store(false)
 		time.Sleep(10 * time.Second)
 		got := readRange(t, store, 1, Query{}, "p")
 		if got.Total.Completed != jobs {
@@ -168,13 +151,13 @@ func TestOutageKeepsCountsAndTheirTime(t *testing.T) {
 func TestCloseWritesTheRestOrLogsIt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		backend, store := newFlaky()
+		backend, store := newStore()
 		var log strings.Builder
 		for _, down := range []bool{true, false} {
 			r := recorderOn(t, store)
 			r.log = slog.New(slog.NewTextHandler(&log, nil))
 			r.counter("p").listen(finished("a", core.OutcomeSuccess))
-			backend.down.Store(down)
+			backend.Down.Store(down)
 			r.close(t.Context())
 		}
 		if n := readRange(t, store, 1, Query{}, "p").Total.Completed; n != 1 || strings.Count(log.String(), "history.dropped process=p count=1") != 1 {
@@ -186,7 +169,7 @@ func TestCloseWritesTheRestOrLogsIt(t *testing.T) {
 func TestStorageIsBoundedAndExpires(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		backend, store := newFlaky()
+		backend, store := newStore()
 		for i := range 300 {
 			w := write{sequence: 1, at: time.Now(), total: "0:1,", types: []string{"type " + strconv.Itoa(i), "0:1,"}}
 			if err := (scripts{store}).add(t.Context(), "p", strconv.Itoa(i), w); err != nil {
@@ -213,7 +196,7 @@ func TestStorageIsBoundedAndExpires(t *testing.T) {
 func TestOneHostSamplesTheBacklog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		_, store := newFlaky()
+		_, store := newStore()
 		var samples int64
 		hosts := make([]sampler, 4)
 		for i := range hosts {

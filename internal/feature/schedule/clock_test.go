@@ -23,7 +23,7 @@ func TestHostWhoseClockJumpsAheadStopsNoSchedule(t *testing.T) {
 		table, err := everyMinute.Timetable()
 		must(t, err)
 		var ahead atomic.Int64
-		r := &runner{timeline: timeline{everyMinute, table}, store: scripts{store}, log: slog.New(slog.NewTextHandler(s, nil))}
+		r := &runner{timeline: timeline{everyMinute, table}, store: scripts{store}, log: slog.New(slog.NewTextHandler(&s.Log, nil))}
 		r.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return service.Publish(ctx, "a", jobs) }
 		r.clock.host = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		go r.run(t.Context())
@@ -35,7 +35,7 @@ func TestHostWhoseClockJumpsAheadStopsNoSchedule(t *testing.T) {
 		ahead.Store(0)
 		s.expect(2*time.Minute, "s_000200@000200 s_000300@000300")
 		if s.logged("schedule.clock_differs") != 1 {
-			t.Errorf("the log is:\n%s", &s.log)
+			t.Errorf("the log is:\n%s", &s.Log)
 		}
 	})
 }
@@ -51,7 +51,7 @@ func TestPositionInTheFutureIsReplaced(t *testing.T) {
 		must(t, err)
 		s.expect(2*time.Minute, "s_000200@000200 s_000300@000300")
 		if s.logged("schedule.clock_jumped") != 1 {
-			t.Errorf("the log is:\n%s", &s.log)
+			t.Errorf("the log is:\n%s", &s.Log)
 		}
 	})
 }
@@ -66,14 +66,14 @@ func TestSchedulesGoOnAfterTheStoresClockHasJumped(t *testing.T) {
 				s.start(2)
 			}
 			s.expect(65*time.Second, "s_000100@000100")
-			s.SetClockOffset(8 * time.Hour)
+			s.State.SetClockOffset(8 * time.Hour)
 			if early := s.after(25 * time.Second); len(early) != 1 || !strings.HasPrefix(early[0], "s_080100") {
 				t.Errorf("%s: published %v during the jump", source, early)
 			}
-			s.SetClockOffset(0)
+			s.State.SetClockOffset(0)
 			s.expect(2*time.Minute, "s_000200@000200 s_000300@000300")
 			if n := s.logged("schedule.clock_jumped"); n == 0 || n > 2 {
-				t.Errorf("%s: the log is:\n%s", source, &s.log)
+				t.Errorf("%s: the log is:\n%s", source, &s.Log)
 			}
 		})
 	}
@@ -91,7 +91,7 @@ func TestScheduleOfARenamedProcessIsReportedAndReassigned(t *testing.T) {
 		}
 		s.expect(10*time.Second, "")
 		if got := operator.Stalls(t.Context()); len(got) != 1 || got[0].Process != "a" || s.logged("schedule.stalled") != 1 {
-			t.Errorf("got %v, and the log is:\n%s", got, &s.log)
+			t.Errorf("got %v, and the log is:\n%s", got, &s.Log)
 		}
 		if n, err := Reassign(t.Context(), operator, "a", "renamed"); n != 1 || err != nil {
 			t.Errorf("reassigned %d: %v", n, err)

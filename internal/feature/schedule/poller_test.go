@@ -1,65 +1,43 @@
 package schedule
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
 // site is a store and a broker that several hosts share. Its clock starts at midnight.
 type site struct {
-	*state.Memory
-	t          *testing.T
-	storeDown  atomic.Bool
-	storeCalls atomic.Int64
+	*sim.World
 	beforeSend func(ctx context.Context, process string) error // set before any host runs
 
 	mu        sync.Mutex
-	log       bytes.Buffer
 	published []string // NAME_hhmmss@hhmmss: the tick, and when it was published
 }
 
 func onSite(t *testing.T, test func(*testing.T, *site)) {
-	synctest.Test(t, func(t *testing.T) {
-		test(t, &site{Memory: state.NewMemoryBackend(), t: t, beforeSend: func(context.Context, string) error { return nil }})
+	sim.Run(t, func(t *testing.T, w *sim.World) {
+		s := &site{World: w, beforeSend: func(context.Context, string) error { return nil }}
+		w.AddBroker("broker", drivertest.Shape{})
+		w.Features = []host.Feature{s.record, Feature}
+		test(t, s)
 	})
 }
 
-func (s *site) Run(ctx context.Context, script *state.Script, calls []state.Call) ([]string, error) {
-	if s.storeCalls.Add(1); s.storeDown.Load() {
-		return nil, errors.New("store down")
-	}
-	return s.Memory.Run(ctx, script, calls)
-}
-
-func (s *site) Write(line []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.log.Write(line)
-}
-
-func (s *site) logged(event string) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return strings.Count(s.log.String(), "msg="+event+" ")
-}
+func (s *site) logged(event string) int { return s.Log.Count("msg=" + event + " ") }
 
 // record is a feature that sees every confirmed job.
 func (s *site) record(*host.Service) (host.Attachment, error) {
@@ -94,35 +72,27 @@ func (s *site) open(edits ...func(*config.Config)) *host.Service {
 	for _, edit := range edits {
 		edit(cfg)
 	}
-	service, err := host.Open(cfg, host.Options{
-		Role: host.RoleHost, Features: []host.Feature{s.record, Feature}, StateBackend: s, Logger: slog.New(slog.NewTextHandler(s, nil)),
-		Drivers: map[string]core.Driver{"broker": drivertest.NewMemory(drivertest.Shape{}).Open()},
-	})
-	must(s.t, err)
-	s.t.Cleanup(service.Close)
-	return service
+	return s.OpenForTest(sim.Program{Role: host.RoleHost, Config: cfg})
 }
 
 // start runs n hosts until the test ends.
 func (s *site) start(n int, edits ...func(*config.Config)) {
 	for range n {
-		service, done := s.open(edits...), make(chan error)
-		go func() { done <- runAll(s.t.Context(), service, service.Config().Schedules) }()
-		s.t.Cleanup(func() { must(s.t, <-done) })
+		service := s.open(edits...)
+		s.Go(func(ctx context.Context) error { return runAll(ctx, service, service.Config().Schedules) })
 	}
 }
 
 func (s *site) save(entry schedule.Schedule) {
-	s.t.Helper()
+	s.T.Helper()
 	entry.Type = "t"
-	_, err := Save(s.t.Context(), s.open(), entry)
-	must(s.t, err)
+	_, err := Save(s.T.Context(), s.open(), entry)
+	must(s.T, err)
 }
 
 // after waits, and returns what has been published since its last call.
 func (s *site) after(d time.Duration) []string {
-	time.Sleep(d)
-	synctest.Wait()
+	sim.Advance(d)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	published := s.published
@@ -131,9 +101,9 @@ func (s *site) after(d time.Duration) []string {
 }
 
 func (s *site) expect(d time.Duration, want string) {
-	s.t.Helper()
+	s.T.Helper()
 	if got := strings.Join(s.after(d), " "); got != want {
-		s.t.Errorf("published %q, want %q", got, want)
+		s.T.Errorf("published %q, want %q", got, want)
 	}
 }
 
@@ -151,9 +121,9 @@ func TestThreeHostsPublishEachTickOnceDespiteACrashAndAStoreOutage(t *testing.T)
 		must(t, err)
 		s.start(3)
 		s.expect(9*time.Second, "s_000004@000009 s_000008@000009 s_000012@000012")
-		s.storeDown.Store(true)
+		s.State.Down.Store(true)
 		s.expect(8*time.Second, "")
-		s.storeDown.Store(false)
+		s.State.Down.Store(false)
 		s.expect(4*time.Second, "s_000016@000022 s_000020@000022 s_000024@000024")
 		if n := s.logged("schedules.unavailable"); n != 3 {
 			t.Errorf("three hosts logged the outage %d times", n)
@@ -304,9 +274,9 @@ func TestManySchedulesIdleAtOneCallASecondAndGoOutTogether(t *testing.T) {
 		}
 		s.start(3)
 		s.expect(0, "")
-		s.storeCalls.Store(0)
-		if s.expect(50*time.Second, ""); s.storeCalls.Load() != 3*50 {
-			t.Errorf("three idle hosts made %d calls in 50 s", s.storeCalls.Load())
+		s.State.Calls.Store(0)
+		if s.expect(50*time.Second, ""); s.State.Calls.Load() != 3*50 {
+			t.Errorf("three idle hosts made %d calls in 50 s", s.State.Calls.Load())
 		}
 		if got := s.after(10 * time.Second); len(got) != n || len(slices.Compact(got)) != n {
 			t.Errorf("published %d of %d", len(got), n)
@@ -341,8 +311,8 @@ func TestMemoryStoreIsNotPolledAndSeesChangesAtOnce(t *testing.T) {
 		service, done := s.open(func(cfg *config.Config) { cfg.State.Transport = "" }), make(chan error)
 		go func() { done <- runAll(t.Context(), service, nil) }()
 		t.Cleanup(func() { must(t, <-done) })
-		if s.expect(time.Hour, ""); s.storeCalls.Load() != 1 {
-			t.Errorf("%d calls in an idle hour", s.storeCalls.Load())
+		if s.expect(time.Hour, ""); s.State.Calls.Load() != 1 {
+			t.Errorf("%d calls in an idle hour", s.State.Calls.Load())
 		}
 		_, err := Create(t.Context(), service, schedule.Schedule{Name: "s", Every: 90 * time.Second, Process: "a", Type: "t"})
 		must(t, err)

@@ -56,7 +56,7 @@ func submitDocument(t *testing.T, w *Workflows, document string) (id string, err
 func TestInvalidDocumentsChangeNothing(t *testing.T) {
 	t.Parallel()
 	memory := state.NewMemoryBackend()
-	w, broker := open(t, state.New(memory, nil).Quiet())
+	w, broker := open(t, memory)
 	for document, want := range invalidDocuments {
 		if _, err := submitDocument(t, w, document); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.80s: got %v, want %s", document, err, want)
@@ -79,7 +79,7 @@ const validDocument = `{"id":"a/b é","timeout_ms":3.6e6,"steps":{
 
 func TestDocumentKeepsOrderAndBytes(t *testing.T) {
 	t.Parallel()
-	w, broker := open(t, state.NewMemory())
+	w, broker := open(t, state.NewMemoryBackend())
 	_, err := submitDocument(t, w, validDocument)
 	must(t, err)
 	ready := broker.Held("p").Ready
@@ -99,7 +99,7 @@ func FuzzSubmittedDocumentsAreStoredWhole(f *testing.F) {
 		f.Add(document)
 	}
 	f.Fuzz(func(t *testing.T, document string) {
-		w, _ := open(t, state.NewMemory())
+		w, _ := open(t, state.NewMemoryBackend())
 		id, err := submitDocument(t, w, document)
 		if err != nil {
 			return

@@ -1,16 +1,13 @@
 package workflow
 
 import (
-	"context"
-	"log/slog"
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 func must(t testing.TB, err error) {
@@ -20,30 +17,18 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// borrowed makes a store the backend of another.
-type borrowed struct{ store *state.Store }
-
-func (b borrowed) Run(ctx context.Context, script *state.Script, calls []state.Call) ([]string, error) {
-	return b.store.Run(ctx, script, calls...)
-}
-
-func (borrowed) Close() error { return nil }
-
-// open returns the workflows of a client with the process p, and its broker.
-func open(t testing.TB, store *state.Store) (*Workflows, *drivertest.Memory) {
-	broker, transports := drivertest.NewMemory(drivertest.Republishing()), transport.Set{{Name: "memory", Schemes: []string{"memory"}}}
-	cfg, err := config.Parse("consumer.yaml", []byte(`
+const baseConfig = `
 transports: {broker: {url: 'memory://broker'}}
 state: {store: memory}
 processes:
-  p: {transport: broker, queue: p, types: [t], max_size: 2KiB}`), config.Options{Transports: transports})
-	must(t, err)
-	service, err := host.Open(cfg, host.Options{
-		Transports: transports, Drivers: map[string]core.Driver{"broker": broker.Open()}, StateBackend: borrowed{store},
-		Features: []host.Feature{Feature}, Logger: slog.New(slog.DiscardHandler),
-	})
-	must(t, err)
-	t.Cleanup(service.Close)
+  p: {transport: broker, queue: p, types: [t], max_size: 2KiB}`
+
+// open returns the workflows of a client with the process p, and its broker.
+func open(t testing.TB, backend state.Backend) (*Workflows, *drivertest.Memory) {
+	world := sim.New(t)
+	world.Config, world.Features = baseConfig, []host.Feature{Feature}
+	broker := world.AddBroker("broker", drivertest.Republishing())
+	service := world.OpenForTest(sim.Program{State: backend})
 	w, err := Of(service)
 	must(t, err)
 	return w, broker

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -308,9 +309,9 @@ func playModel(t *testing.T, w *Workflows, small store, seed uint64) {
 
 func TestRandomGraphsMatchTheModel(t *testing.T) {
 	t.Parallel()
-	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		w, _ := open(t, store)
-		small := newScripts(store)
+	teststate.EachBackend(t, func(t *testing.T, backend state.Backend) {
+		w, _ := open(t, backend)
+		small := newScripts(state.New(backend, slog.New(slog.DiscardHandler)))
 		small.lua = smallScripts
 		seeds := uint64(4)
 		if strings.HasSuffix(t.Name(), "redis") {

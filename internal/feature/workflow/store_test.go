@@ -49,7 +49,7 @@ func TestLargeWorkflowIsStoredReadAndDeletedInParts(t *testing.T) {
 	t.Parallel()
 	const n, large = 2600, 12
 	server := testredis.Start(t).Client()
-	w, broker := open(t, state.New(state.NewRedis(server, "test", false), nil).Quiet())
+	w, broker := open(t, state.NewRedis(server, "test", false))
 	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(n), Retention: time.Millisecond})
 	must(t, err)
 	eventually(t, func() bool { return len(broker.Held("p").Ready) == n })
@@ -87,7 +87,7 @@ func TestLargeWorkflowIsStoredReadAndDeletedInParts(t *testing.T) {
 
 func TestListPagesAndMetrics(t *testing.T) {
 	t.Parallel()
-	w, _ := open(t, state.NewMemory())
+	w, _ := open(t, state.NewMemoryBackend())
 	for i := range 5 {
 		_, _, err := w.Submit(t.Context(), Definition{ID: strconv.Itoa(i), Steps: fanOut(0)[:i%2]})
 		must(t, err)
@@ -136,7 +136,7 @@ func TestListPagesAndMetrics(t *testing.T) {
 func TestFullStoreRefusesSubmissionsAndFinishesWorkflows(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t).Client()
-	w, broker := open(t, state.New(state.NewRedis(server, "test", true), nil).Quiet())
+	w, broker := open(t, state.NewRedis(server, "test", true))
 	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)})
 	must(t, err)
 	must(t, server.ConfigSet(t.Context(), "maxmemory", "1").Err())
@@ -155,7 +155,7 @@ func TestFullStoreRefusesSubmissionsAndFinishesWorkflows(t *testing.T) {
 func TestAnotherFormatVersionIsRefused(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t).Client()
-	w, _ := open(t, state.New(state.NewRedis(server, "test", false), nil).Quiet())
+	w, _ := open(t, state.NewRedis(server, "test", false))
 	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(1)})
 	must(t, err)
 	run := server.HGet(t.Context(), "test:v1:{workflows}:ids", id).Val()

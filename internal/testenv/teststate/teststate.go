@@ -15,6 +15,15 @@ import (
 
 // Each runs test with an empty store of each kind.
 func Each(t *testing.T, test func(*testing.T, *state.Store)) {
+	EachBackend(t, func(t *testing.T, backend state.Backend) {
+		store := state.New(backend, slog.New(slog.DiscardHandler))
+		t.Cleanup(func() { store.Close(context.Background()) })
+		test(t, store)
+	})
+}
+
+// EachBackend is Each for a test that builds its own store, and closes it.
+func EachBackend(t *testing.T, test func(*testing.T, state.Backend)) {
 	for name, open := range map[string]func(*testing.T) state.Backend{
 		"memory": func(*testing.T) state.Backend { return state.NewMemoryBackend() },
 		"redis":  func(t *testing.T) state.Backend { return state.NewRedis(testredis.Start(t).Client(), "test", false) },
@@ -30,11 +39,7 @@ func Each(t *testing.T, test func(*testing.T, *state.Store)) {
 			return state.NewRedis(driver.NewClient(), "test", false)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			store := state.New(open(t), slog.New(slog.DiscardHandler))
-			t.Cleanup(func() { store.Close(context.Background()) })
-			test(t, store)
-		})
+		t.Run(name, func(t *testing.T) { test(t, open(t)) })
 	}
 }
 

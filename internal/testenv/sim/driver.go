@@ -1,5 +1,4 @@
-// Package memdrain lets move and empty work on the in-memory broker.
-package memdrain
+package sim
 
 import (
 	"cmp"
@@ -11,22 +10,22 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-const batchSize = 500
+const drainBatch = 500
 
-// Driver is a client of the broker that is also a transport.Drainer.
+// Driver is a client of a broker on which move and empty work too.
 type Driver struct {
 	*drivertest.MemoryDriver
 	broker *drivertest.Memory
 }
 
-// Open returns a new client.
-func Open(broker *drivertest.Memory) Driver { return Driver{broker.Open(), broker} }
+// Connect returns a new client of a broker.
+func Connect(broker *drivertest.Memory) Driver { return Driver{broker.Open(), broker} }
 
 // Drain implements transport.Drainer. A batch that store refuses returns as ready, at the end of the queue.
 func (d Driver) Drain(_ context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
 	for room := cmp.Or(limit, math.MaxInt); room > 0; {
 		var batch []transport.StoredJob
-		for _, message := range d.broker.Purge(b.Queue, min(room, batchSize)) {
+		for _, message := range d.broker.Purge(b.Queue, min(room, drainBatch)) {
 			batch = append(batch, transport.StoredJob{Body: message.Body, Key: message.Key, Due: message.Due})
 		}
 		if len(batch) == 0 {
