@@ -32,7 +32,7 @@ func bulkActionsFamily() family {
 			{trial{Row: small, Kind: "bulk retry", Jobs: 10_000, Concurrency: 64}, both},
 			{trial{Row: large, Kind: "bulk retry", Jobs: 100_000, Concurrency: 64}, both},
 		},
-		summary: []headline{{"retry 100,000 jobs, jobs/s", large, rate}, {"peak memory, MiB", large, memory}},
+		summary: []headline{{label: "retry 100,000 jobs, jobs/s", row: large, value: rate}, {label: "peak memory, MiB", row: large, value: memory}},
 	}
 	for _, who := range both {
 		f.targets = append(f.targets,

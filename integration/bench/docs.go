@@ -13,7 +13,14 @@ import (
 )
 
 // headline is a line of a family's summary: one value of one row.
-type headline struct{ label, row, value string }
+type headline struct {
+	label, row, value string
+	// only names the contenders to show; nil shows all. Ratios are left out unless it has the limit.
+	only []string
+	// relative shows ratios alone. Several families measure the plain worker, each in a run of its
+	// own, and the manual gives its rate once.
+	relative bool
+}
 
 // The documents with generated tables, relative to this directory. A table stands between
 // "<!-- bench: NAME -->" and endMarker.
@@ -95,7 +102,7 @@ func (r *report) summary(f family) string {
 	var who []contender
 	header := table.Row{""}
 	for _, c := range f.contenders {
-		if slices.ContainsFunc(f.summary, func(h headline) bool { return len(r.series(h.row, c.name, h.value)) > 0 }) {
+		if slices.ContainsFunc(f.summary, func(h headline) bool { return r.summaryCell(f, h, c.name) != "-" }) {
 			who = append(who, c)
 			header = append(header, c.name)
 		}
@@ -104,11 +111,40 @@ func (r *report) summary(f family) string {
 	for _, h := range f.summary {
 		line := table.Row{h.label}
 		for _, c := range who {
-			line = append(line, r.cell(f, h.row, c.name, h.value))
+			line = append(line, r.summaryCell(f, h, c.name))
 		}
 		t.AppendRow(line)
 	}
 	m := r.Machine
 	return fmt.Sprintf("%s\n\n`make bench ARGS='-broker %s -summary -reps %d -scale %g'` on %s, %d cores of %s.",
 		t.RenderMarkdown(), f.name, r.Options.Repetitions, r.Options.Scale, m.At.Format(time.DateOnly), m.CPUs, m.CPU)
+}
+
+// summaryCell is a contender's median, and in brackets that median divided by the limit's. A reader
+// can check such a ratio against the table, unlike the paired ratio of [report.cell].
+func (r *report) summaryCell(f family, h headline, contender string) string {
+	own, limit := r.shownSeries(h, contender), r.shownSeries(h, f.limit)
+	if len(own) == 0 {
+		return "-"
+	}
+	value := number(median(own))
+	if len(limit) == 0 {
+		return value
+	}
+	ratio := number(median(own) / median(limit))
+	switch {
+	case h.relative:
+		return ratio
+	case contender == f.limit:
+		return value
+	}
+	return value + " (" + ratio + ")"
+}
+
+// shownSeries is empty for a contender that the headline leaves out.
+func (r *report) shownSeries(h headline, contender string) []float64 {
+	if h.only != nil && !slices.Contains(h.only, contender) {
+		return nil
+	}
+	return r.series(h.row, contender, h.value)
 }

@@ -15,7 +15,7 @@ func historyFamily() family {
 			workerWith(plainWorker, "the same with history and heartbeats on the broker's Redis", noFeature),
 		},
 		rows:    []row{{trial{Row: noop, Kind: "drain", Jobs: 500_000, Concurrency: 64}, []string{silent, plainWorker}}},
-		summary: []headline{{"no-op jobs, jobs/s", noop, rate}},
+		summary: []headline{{label: "no-op jobs, relative rate", row: noop, value: rate, relative: true}},
 		targets: []target{
 			{what: "reporting / without fleet", row: noop, who: plainWorker, value: rate, over: &divisor{noop, silent}, least: 0.98, goal: 0.98},
 		},

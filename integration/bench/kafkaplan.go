@@ -45,16 +45,16 @@ func kafkaTargets() []target {
 func kafkaSummary() []headline {
 	const busy = "drain noop c64"
 	return []headline{
-		{"no-op jobs, 10 slots, jobs/s", "drain noop c10", "jobs_per_s"},
-		{"no-op jobs, 64 slots, jobs/s", busy, "jobs_per_s"},
-		{"jobs of 5 ms, 64 slots, jobs/s", "drain io5ms c64", "jobs_per_s"},
-		{"the same on one partition, jobs/s", "one partition io5ms c64", "jobs_per_s"},
-		{"own CPU per no-op job, µs", busy, "own_cpu_us_per_job"},
-		{"Kafka CPU per no-op job, µs", busy, "broker_cpu_us_per_job"},
-		{"peak memory, MiB", busy, "peak_rss_mib"},
-		{"published to started, p50, ms", "latency", "p50_ms"},
-		{"a retry due in 100 ms is late by, p50, ms", "retry 100ms", "p50_ms"},
-		{"enqueued one by one, jobs/s", "enqueue 1", "jobs_per_s"},
-		{"enqueued in batches of 64, jobs/s", "enqueue 64", "jobs_per_s"},
+		{label: "no-op jobs, 10 slots, jobs/s", row: "drain noop c10", value: "jobs_per_s"},
+		{label: "no-op jobs, 64 slots, jobs/s", row: busy, value: "jobs_per_s"},
+		{label: "jobs of 5 ms, 64 slots, jobs/s", row: "drain io5ms c64", value: "jobs_per_s"},
+		{label: "the same on one partition, jobs/s", row: "one partition io5ms c64", value: "jobs_per_s"},
+		{label: "own CPU per no-op job, µs", row: busy, value: "own_cpu_us_per_job"},
+		{label: "Kafka CPU per no-op job, µs", row: busy, value: "broker_cpu_us_per_job"},
+		{label: "peak memory, MiB", row: busy, value: "peak_rss_mib"},
+		{label: "published to started, p50, ms", row: "latency", value: "p50_ms"},
+		{label: "a retry due in 100 ms is late by, p50, ms", row: "retry 100ms", value: "p50_ms"},
+		{label: "enqueued one by one, jobs/s", row: "enqueue 1", value: "jobs_per_s"},
+		{label: "enqueued in batches of 64, jobs/s", row: "enqueue 64", value: "jobs_per_s"},
 	}
 }

@@ -24,8 +24,8 @@ func schedulesFamily() family {
 			{trial{Row: burst, Kind: "ticks", Jobs: 10_000, Concurrency: 64, Most: 3}, []string{few}},
 		},
 		summary: []headline{
-			{"Redis commands of an idle worker in 30 s", quiet, "commands"},
-			{"10,000 more that are due together: last job starts after, ms", burst, "max_ms"},
+			{label: "Redis commands of an idle worker in 30 s", row: quiet, value: "commands"},
+			{label: "10,000 more that are due together: last job starts after, ms", row: burst, value: "max_ms"},
 		},
 		targets: []target{
 			{what: "idle commands, 10,000 / 100 schedules", row: quiet, who: many, value: "commands", over: &divisor{quiet, few}, atMost: true, least: 1.1, goal: 1},

@@ -26,12 +26,12 @@ func trackingFamily() family {
 			{trial{Row: large, Kind: "page", Jobs: 1_000_000, Concurrency: 64, Most: 1}, []string{trackedWorker}},
 		},
 		summary: []headline{
-			{"no-op jobs, jobs/s", noop, rate},
-			{"no-op jobs, long run, jobs/s", long, rate},
-			{"jobs of 5 ms, jobs/s", io5, rate},
-			{"page of 50 among 100,000 jobs, ms", small, "page_ms"},
-			{"page of 50 among 1,000,000 jobs, ms", large, "page_ms"},
-			{"peak memory over 1,000,000 jobs, MiB", large, "peak_rss_mib"},
+			{label: "no-op jobs, jobs/s", row: noop, value: rate, only: []string{trackedWorker, asynqRetained}},
+			{label: "300,000 no-op jobs, relative rate", row: long, value: rate, relative: true},
+			{label: "jobs of 5 ms, relative rate", row: io5, value: rate, relative: true},
+			{label: "page of 50 among 100,000 jobs, ms", row: small, value: "page_ms"},
+			{label: "page of 50 among 1,000,000 jobs, ms", row: large, value: "page_ms"},
+			{label: "peak memory over 1,000,000 jobs, MiB", row: large, value: "peak_rss_mib"},
 		},
 		targets: []target{
 			{what: "tracking off / no feature hooks", row: long, who: plainWorker, value: rate, over: &divisor{long, full}, least: 0.95, goal: 1},

@@ -24,9 +24,9 @@ func workflowsFamily() family {
 			{trial{Row: large, Kind: "life", Shape: fanIn, Jobs: 100_000, Concurrency: 64}, []string{bare}},
 		},
 		summary: []headline{
-			{"10,000 children and one parent, steps/s", small, "steps_per_s"},
-			{"a chain of 200, ms per step", chained, "ms_per_step"},
-			{"100,000 children and one parent, steps/s", large, "steps_per_s"},
+			{label: "10,000 children and one parent, steps/s", row: small, value: "steps_per_s"},
+			{label: "a chain of 200, ms per step", row: chained, value: "ms_per_step"},
+			{label: "100,000 children and one parent, steps/s", row: large, value: "steps_per_s"},
 		},
 		targets: []target{
 			{what: "rate with 10,000 children / BullMQ", row: small, value: "steps_per_s", over: &divisor{small, bullMQ}, least: 3, goal: 3},
@@ -41,7 +41,7 @@ func workflowsFamily() family {
 		{"it is deleted", "longest_delete_ms"},
 	} {
 		what := "longest Redis command while " + phase.label + ", ms"
-		f.summary = append(f.summary, headline{what, large, phase.value})
+		f.summary = append(f.summary, headline{label: what, row: large, value: phase.value})
 		f.targets = append(f.targets, target{what: what, row: large, value: phase.value, atMost: true, least: 50, goal: 50})
 	}
 	return f
