@@ -33,7 +33,7 @@ func processKeys() []schema.Key {
 			Doc: "How long running jobs may finish at shutdown before they are requeued."},
 		{Name: "max_crashes", Type: positive(), Default: d.MaxCrashes, Doc: "Worker crashes that one job may cause before it is dead-lettered."},
 		{Name: "max_defers", Type: positive(), Default: d.MaxDefers, Doc: "Deferrals of one job before a deferral counts as a retry."},
-		{Name: "max_stuck", Type: positive(), Default: d.MaxStuck, Doc: "Handlers that may ignore their timeout before the process is not ready."},
+		{Name: "max_stuck", Type: positive(), Default: d.MaxStuck, Doc: "Handlers that may ignore their timeout before the process stops, and /livez and /readyz fail."},
 		{Name: "max_size", Type: schema.Size(1), Default: d.MaxSize, Doc: "Largest message. Larger ones are dead-lettered."},
 		{Name: "default_job_type", Type: schema.NonEmpty(), Doc: "Job type for messages that are not envelopes."},
 		{Name: "format", Type: schema.Enum("job", "delayqueue"), Default: string(d.Format), Doc: "Wire format of the messages."},
