@@ -1,6 +1,11 @@
 package processes
 
-import "github.com/goconsumer/consumer/core"
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/deadletter"
+)
 
 // Resources supplies a Manager with drivers and dead-letter sinks that the rest of the
 // program also uses. The Manager does not close them. Methods may be called concurrently
@@ -12,4 +17,14 @@ type Resources interface {
 	DeadSink(Spec) (core.DeadSink, error)
 	// Release is called when the Manager or Inspector no longer needs the resources.
 	Release()
+}
+
+// QueueOperations may be implemented by Resources that know more about jobs than the broker does.
+// An Inspector then delegates its methods of the same names to them.
+type QueueOperations interface {
+	Stats(ctx context.Context, process string) (core.QueueStats, error)
+	// SetPaused serves Inspector.Pause and Inspector.Resume.
+	SetPaused(ctx context.Context, process string, paused bool) error
+	DeadLetters(ctx context.Context, process string) (deadletter.Store, error)
+	Replay(ctx context.Context, from, to string, f deadletter.Filter, o deadletter.ReplayOptions) (deadletter.Report, error)
 }

@@ -127,7 +127,7 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 		Endpoints:   setup.Endpoints,
 		Registry:    setup.Registry,
 		Child:       setup.Child,
-		Resources:   resources{s},
+		Resources:   s.Resources(),
 		Listeners:   h.listeners,
 		Hooks:       h.opts.Hooks,
 		GiveUpAfter: h.opts.GiveUpAfter,
@@ -153,7 +153,7 @@ func (s *Service) emit(event *core.Event) {
 
 func (h *Host) watchQueue(name string) {
 	h.metrics.WatchQueue(name, func(ctx context.Context) (core.QueueStats, error) {
-		return h.manager.Inspect(ctx, name)
+		return h.service.BrokerStats(ctx, name)
 	})
 }
 

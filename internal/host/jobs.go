@@ -38,15 +38,6 @@ func (s *Service) JobsMoved(ctx context.Context, from, to string, jobs []core.Ou
 	return err
 }
 
-// Recount calls JobHooks.Recount of all features.
-func (s *Service) Recount(ctx context.Context, process string, stats *core.QueueStats) {
-	for _, a := range s.attachments {
-		if a.Jobs.Recount != nil {
-			a.Jobs.Recount(ctx, process, stats)
-		}
-	}
-}
-
 // Stall is stored work that no live host can continue.
 type Stall struct {
 	Process string // "" if no host is running at all

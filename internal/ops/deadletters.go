@@ -114,7 +114,8 @@ func (d *DeadLetters) openTarget(ctx context.Context, to string, opts *deadlette
 		return nil, err
 	}
 	trackReplay(ctx, d.service, target.Name, opts)
-	opts.Format, opts.MaxSize = target.Format, target.MaxSize
+	opts.Format = cmp.Or(opts.Format, target.Format)
+	opts.MaxSize = cmp.Or(opts.MaxSize, target.MaxSize)
 	return d.service.Port(ctx, target.Name)
 }
 
@@ -124,6 +125,6 @@ func (d *DeadLetters) Own(filter deadletter.Filter) deadletter.Filter {
 	for _, process := range d.service.Config().Processes {
 		specs = append(specs, process.Spec)
 	}
-	filter.Without = processes.StrangersTo(d.Process.Spec, specs)
+	filter.Without = cmp.Or(filter.Without, processes.StrangersTo(d.Process.Spec, specs))
 	return filter
 }

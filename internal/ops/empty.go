@@ -66,18 +66,16 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 
 // count returns the waiting jobs, and the further messages that belong to cancelled jobs.
 func (e *emptying) count(ctx context.Context) (waiting, stale int, complete bool, err error) {
-	_, driver, err := e.service.Resolve(e.process.Name)
-	inspector, ok := driver.(core.Inspector)
-	if !ok {
-		return 0, 0, false, err
+	stats, err := e.service.Inspect(ctx, e.process.Name)
+	if errors.Is(err, host.ErrNoCounts) {
+		return 0, 0, false, nil
 	}
-	stats, err := inspector.Inspect(ctx, e.service.Binding(e.process))
 	if err != nil {
 		return 0, 0, false, err
 	}
 	sum := func() int { return int(*cmp.Or(stats.Ready, new(int64)) + *cmp.Or(stats.Delayed, new(int64))) }
 	messages := sum()
-	reconcile(ctx, e.service, e.process.Name, &stats)
+	e.service.Recount(ctx, e.process.Name, &stats)
 	return sum(), messages - sum(), stats.Ready != nil && stats.Delayed != nil, nil
 }
 

@@ -170,8 +170,13 @@ func trackReplay(ctx context.Context, s *host.Service, to string, opts *deadlett
 	if !ok {
 		return
 	}
-	progress := opts.Progress
-	opts.Replayed = func(job *core.Job) { tracker.Published(ctx, to, core.Outgoing{Job: job}) }
+	replayed, progress := opts.Replayed, opts.Progress
+	opts.Replayed = func(job *core.Job) {
+		tracker.Published(ctx, to, core.Outgoing{Job: job})
+		if replayed != nil {
+			replayed(job)
+		}
+	}
 	opts.Progress = func(report deadletter.Report) {
 		if tracker.Healthy() {
 			_ = tracker.Flush(ctx) // logged, and repeated in the background

@@ -9,7 +9,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/processes"
 )
 
 // ProcessStats are the numbers of one process. A nil number is unknown.
@@ -34,29 +33,21 @@ type ProcessStats struct {
 	Missing bool  `json:"-"` // there is no such queue
 }
 
-// Stats counts the jobs of a process: BrokerStats without the messages that will not run.
+// Stats is Service.Stats for an operator, to whom a missing count is not an error.
 func Stats(ctx context.Context, s *host.Service, name string) (core.QueueStats, error) {
-	stats, err := BrokerStats(ctx, s, name)
-	if err == nil {
-		reconcile(ctx, s, name, &stats)
-	}
-	return stats, err
+	return orUnknown(s.Stats(ctx, name))
 }
 
-// BrokerStats asks the broker for the size of a process's queue. All numbers are nil if the
-// driver cannot count, or if the broker is embedded in another program.
+// BrokerStats is Stats with the messages that will not run.
 func BrokerStats(ctx context.Context, s *host.Service, name string) (core.QueueStats, error) {
-	process, driver, err := s.Resolve(name)
-	if err != nil && !errors.Is(err, host.ErrEmbedded) {
-		return core.QueueStats{}, err
-	}
-	inspector, ok := driver.(core.Inspector)
-	if !ok {
+	return orUnknown(s.BrokerStats(ctx, name))
+}
+
+// orUnknown makes all numbers nil if the driver cannot count, or if the broker is embedded in
+// another program.
+func orUnknown(stats core.QueueStats, err error) (core.QueueStats, error) {
+	if errors.Is(err, host.ErrNoCounts) || errors.Is(err, host.ErrEmbedded) {
 		return core.QueueStats{}, nil
-	}
-	stats, err := inspector.Inspect(ctx, s.Binding(process))
-	if err == nil {
-		stats.Dead, err = CountDead(ctx, s, process, stats.Dead)
 	}
 	return stats, err
 }
@@ -84,22 +75,4 @@ func Overview(ctx context.Context, s *host.Service, names []string) (all []Proce
 		}
 	}
 	return all, err
-}
-
-// CountDead counts a process's dead letters. own is the count of its own transport.
-func CountDead(ctx context.Context, s *host.Service, process *config.Process, own *int64) (*int64, error) {
-	store, err := s.ExternalDeadStore(process)
-	switch {
-	case process.DeadLetter.Driver == processes.DeadLogOnly, errors.Is(err, host.ErrEmbedded):
-		return nil, nil
-	case err != nil:
-		return nil, err
-	case store == nil:
-		return own, nil
-	}
-	n, err := store.Count(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &n, nil
 }

@@ -88,7 +88,8 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 				}
 			}
 			if err == nil {
-				if s.Retrying = reconcile(ctx, o.service, process.Name, &stats); s.Retrying != nil {
+				s.Retrying = o.service.Recount(ctx, process.Name, &stats)
+				if s.Retrying != nil {
 					s.Running = countRunning(ctx, o.service, process.Name)
 				}
 			}

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -86,12 +85,7 @@ func withoutWorker(s *host.Service, current snapshot) []string {
 
 // countJobs returns 0 if the broker does not tell. Statistics report its errors.
 func countJobs(ctx context.Context, s *host.Service, name string) (jobs int64) {
-	process, driver, err := s.Resolve(name)
-	inspector, ok := driver.(core.Inspector)
-	if err != nil || !ok {
-		return 0
-	}
-	stats, err := inspector.Inspect(ctx, s.Binding(process))
+	stats, err := s.Inspect(ctx, name)
 	for _, n := range []*int64{stats.Ready, stats.Delayed, stats.InFlight} {
 		if err == nil && n != nil {
 			jobs += *n

@@ -7,7 +7,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 const (
@@ -53,16 +52,7 @@ func (b *Backlog) addEncoded(text string) {
 // sampleBacklogs takes this host's share of the samples until ctx ends.
 func sampleBacklogs(ctx context.Context, s *host.Service) error {
 	manager := s.Host().Manager()
-	sampler := sampler{inspect: func(ctx context.Context, process string) (core.QueueStats, error) {
-		stats, err := manager.Inspect(ctx, process)
-		if err == nil {
-			s.Recount(ctx, process, &stats)
-		}
-		if tracker, ok := host.Lookup[*tracking.Tracker](s); ok && err == nil && tracker.Healthy() {
-			_, _ = tracker.Reconcile(ctx, process, &stats) // after an error the broker's counts stand, as in stats
-		}
-		return stats, err
-	}}
+	sampler := sampler{inspect: s.Stats}
 	for timer := time.NewTimer(flushInterval); ; {
 		select {
 		case <-timer.C:

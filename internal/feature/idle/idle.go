@@ -124,13 +124,8 @@ func (o *Observer) inspect(ctx context.Context, name string, q *queue, w workers
 	if o.service.Config().Process(name) == nil {
 		return
 	}
-	process, driver, err := o.service.Resolve(name)
-	inspector, ok := driver.(core.Inspector)
-	if err != nil || !ok {
-		return
-	}
 	began := time.Now()
-	stats, err := inspector.Inspect(ctx, o.service.Binding(process))
+	stats, err := o.service.Inspect(ctx, name)
 	q.inspectedAt = began
 	if err != nil || !isEmpty(stats, w) {
 		return

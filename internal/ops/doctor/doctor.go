@@ -94,7 +94,7 @@ func (c *checkup) deadLetterStore(ctx context.Context) {
 	if c.Process.DeadLetter.Driver == config.DeadSQL { // the databases feature checks it
 		return
 	}
-	if _, err := ops.CountDead(ctx, c.service, c.Process, nil); err != nil {
+	if _, err := c.service.CountDead(ctx, c.Process, nil); err != nil {
 		c.Failed("dead_letters", err, "failed jobs stay in the queue until the dead-letter store works")
 		return
 	}

@@ -1,0 +1,98 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// recountTimeout keeps a slow store from delaying the broker's counts.
+const recountTimeout = time.Second
+
+// Stats counts the jobs of a process: BrokerStats without the messages that will not run.
+func (s *Service) Stats(ctx context.Context, name string) (core.QueueStats, error) {
+	stats, err := s.BrokerStats(ctx, name)
+	if err == nil {
+		s.Recount(ctx, name, &stats)
+	}
+	return stats, err
+}
+
+// BrokerStats is Inspect with the dead letters counted wherever the process keeps them.
+func (s *Service) BrokerStats(ctx context.Context, name string) (core.QueueStats, error) {
+	process, err := s.Process(name)
+	if err != nil {
+		return core.QueueStats{}, err
+	}
+	stats, err := s.Inspect(ctx, name)
+	if err == nil {
+		stats.Dead, err = s.CountDead(ctx, process, stats.Dead)
+	}
+	return stats, err
+}
+
+// ErrNoCounts is errors.ErrUnsupported for a driver that is not a core.Inspector.
+var ErrNoCounts = Errorf(errors.ErrUnsupported, "the transport cannot count the jobs of a queue")
+
+// Inspect asks the broker of a process for the size of its queue.
+func (s *Service) Inspect(ctx context.Context, name string) (core.QueueStats, error) {
+	process, driver, err := s.Resolve(name)
+	if err != nil {
+		return core.QueueStats{}, err
+	}
+	inspector, ok := driver.(core.Inspector)
+	if !ok {
+		return core.QueueStats{}, ErrNoCounts
+	}
+	return inspector.Inspect(ctx, s.Binding(process))
+}
+
+// CountDead counts a process's dead letters. own is the count of its own transport.
+func (s *Service) CountDead(ctx context.Context, process *config.Process, own *int64) (*int64, error) {
+	store, err := s.ExternalDeadStore(process)
+	switch {
+	case process.DeadLetter.Driver == processes.DeadLogOnly, errors.Is(err, ErrEmbedded):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case store == nil:
+		return own, nil
+	}
+	n, err := store.Count(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &n, nil
+}
+
+// reconciler is the Attachment.Value of the feature that has a record of each job.
+type reconciler interface {
+	Healthy() bool
+	Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error)
+}
+
+// Recount removes from a broker's counts the messages that features know will not run. It returns
+// how many of the delayed jobs wait for a retry, or nil if that is unknown. After a store error
+// the broker's counts stand.
+func (s *Service) Recount(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64) {
+	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
+	defer cancel()
+	for _, a := range s.attachments {
+		if a.Jobs.Recount != nil {
+			a.Jobs.Recount(ctx, process, stats)
+		}
+	}
+	records, ok := Lookup[reconciler](s)
+	if !ok || !records.Healthy() {
+		return nil
+	}
+	n, err := records.Reconcile(ctx, process, stats)
+	if err != nil {
+		return nil
+	}
+	return &n
+}
