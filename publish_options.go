@@ -63,7 +63,8 @@ func Key(key string) PublishOption {
 	}
 }
 
-// ID replaces the generated job id. It does not by itself prevent duplicates.
+// ID replaces the generated job id. It does not by itself prevent duplicates. Any UTF-8 text is
+// accepted. REST addresses an id that is not a usable path segment, such as "..", as /jobs/-?id=ID.
 func ID(id string) PublishOption {
 	return func(d *draft) error {
 		if id == "" || !utf8.ValidString(id) {
@@ -116,5 +117,5 @@ func (d *draft) check() error {
 	if deadline, set := d.Job.Meta.Deadline(); set && time.Until(deadline) <= d.Delay {
 		return fmt.Errorf("the deadline %s is before the job is due, so it would never run", deadline.UTC().Format(time.RFC3339))
 	}
-	return d.service.CheckJob(d.process, d.Outgoing)
+	return d.service.CheckOptions(d.process, d.Outgoing)
 }

@@ -1,12 +1,15 @@
 package web
 
 import (
+	"net/url"
 	"os/exec"
 	"strings"
 	"testing"
 
+	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/processes/admin"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 func TestReplyAndRecordGiveTheRealAttemptLimit(t *testing.T) {
@@ -47,6 +50,26 @@ func TestRESTSpellingIsPublishedFromAPipeWithoutATemporaryDirectory(t *testing.T
 	}
 	s.await("/api/v1/jobs/a", `{"state":"delayed","max_attempts":2,"priority":-10}`)
 	s.await("/api/v1/jobs/b", `{"state":"delayed","max_attempts":2}`)
+}
+
+func TestEveryIDThatGoPublishesCanBeAddressed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	client, err := consumer.LoadClient(s.lab.ConfigFile, all.Transports())
+	must(t, err)
+	defer client.Close()
+	for _, id := range []string{"..", ".", "/", "-", strings.Repeat("x", 300)} {
+		_, err := client.Publish(t.Context(), "play", "t", script{Fail: "no"}, consumer.ID(id))
+		must(t, err)
+		query := "?id=" + url.QueryEscape(id)
+		s.await("/api/v1/jobs/-"+query, encode(object{"id": id, "state": "dead"}))
+		s.await(deadPath+"/-"+query, encode(object{"id": id}))
+		s.expect("GET /kue/job/-"+query, "", encode(object{"job_id": id}))
+		s.call("POST /api/v1/jobs/-/retry"+query, "", 204)
+		s.await("/api/v1/jobs/-"+query, `{"state":"complete"}`)
+	}
+	s.expect("GET /api/v1/jobs/%2E%2E", "", `{"id":".."}`)
+	s.expect("GET /api/v1/jobs/"+strings.Repeat("x", 300), "", `{"state":"complete"}`)
 }
 
 func TestIDWithSlashesSurvivesADecodingProxy(t *testing.T) {

@@ -42,20 +42,6 @@ func (s *Service) Port(ctx context.Context, process string) (core.PublishPort, e
 	return entry.port, nil
 }
 
-// CheckPriority returns ErrInvalid if job has a priority that the process would ignore.
-func CheckPriority(process *config.Process, job *core.Job) error {
-	if priority, _ := job.Meta.Priority(); priority != core.PriorityNormal && process.Priority != core.PriorityLevels {
-		return Errorf(ErrInvalid, "process %s has priority: none, so priority %s would be ignored: leave it out, or set priority: levels", process.Name, priority)
-	}
-	return nil
-}
-
-// CheckSize returns an error that wraps core.ErrTooLarge if the process would dead-letter
-// job for its size.
-func CheckSize(process *config.Process, job *core.Job) error {
-	return maxsize.Check(process.Name, len(job.As(process.Format).Append(nil)), process.MaxSize)
-}
-
 func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPort, *core.Publisher, error) {
 	process, driver, err := s.Resolve(name)
 	if err != nil {

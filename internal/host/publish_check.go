@@ -11,23 +11,46 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/duplicate"
+	"github.com/goconsumer/consumer/internal/maxsize"
 )
 
 const stateHint = "needs a state store: add a state section to the config file, or consumer.WithState"
 
-// CheckJob returns ErrInvalid if a job's options for debounce and uniqueness are malformed or
-// cannot work in a process. It contacts no server.
+// CheckJob applies every rule for a job that a request describes. It contacts no server.
+//
+// A publish itself applies only CheckOptions and the size limit, because replays and files of
+// envelopes may carry a priority that the process ignores.
 func (s *Service) CheckJob(process *config.Process, out core.Outgoing) error {
+	return cmp.Or(CheckPriority(process, out.Job), s.CheckOptions(process, out), CheckSize(process, out.Job))
+}
+
+// CheckPriority returns ErrInvalid if job has a priority that the process would ignore.
+func CheckPriority(process *config.Process, job *core.Job) error {
+	if priority, _ := job.Meta.Priority(); priority != core.PriorityNormal && process.Priority != core.PriorityLevels {
+		return Errorf(ErrInvalid, "process %s has priority: none, so priority %s would be ignored: leave it out, or set priority: levels", process.Name, priority)
+	}
+	return nil
+}
+
+// CheckSize returns an error that wraps core.ErrTooLarge if the process would dead-letter
+// job for its size.
+func CheckSize(process *config.Process, job *core.Job) error {
+	return maxsize.Check(process.Name, len(job.As(process.Format).Append(nil)), process.MaxSize)
+}
+
+// CheckOptions returns ErrInvalid if a job's options for debounce and uniqueness are malformed or
+// cannot work in a process.
+func (s *Service) CheckOptions(process *config.Process, out core.Outgoing) error {
 	if !duplicate.HasOptions(out.Job) || out.Job.Meta.Replayed() > 0 { // a replay is neither debounced nor unique
 		return nil
 	}
-	if err := s.checkOptions(process, out); err != nil {
+	if err := s.optionsError(process, out); err != nil {
 		return Errorf(ErrInvalid, "%w", err)
 	}
 	return nil
 }
 
-func (s *Service) checkOptions(process *config.Process, out core.Outgoing) error {
+func (s *Service) optionsError(process *config.Process, out core.Outgoing) error {
 	job, stateless := out.Job, s.Config().State == nil
 	wait, _, err := duplicate.DebounceTimes(job, process.Debounce.Wait, process.Debounce.MaxWait)
 	deadline, hasDeadline := job.Meta.Deadline()
@@ -62,7 +85,7 @@ func (s *Service) checkJobs(process *config.Process) core.PublishInterceptor {
 				return next(ctx, jobs)
 			}
 			for i, out := range jobs {
-				if err := s.CheckJob(process, out); err != nil {
+				if err := s.CheckOptions(process, out); err != nil {
 					if errs == nil {
 						errs = slices.Repeat([]error{core.ErrNotSent}, len(jobs))
 					}

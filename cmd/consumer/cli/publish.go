@@ -109,7 +109,7 @@ func (p *program) publishInput(cmd *cobra.Command, service *host.Service, proces
 	ctx := cmd.Context()
 	check := func(out core.Outgoing) error {
 		out.Delay += flags.delay
-		return service.CheckJob(process, out)
+		return service.CheckOptions(process, out)
 	}
 	if flags.file != "" {
 		file, err := openJobFile(ctx, flags.file, cmd.InOrStdin(), process, check)
@@ -168,10 +168,7 @@ func (f publishFlags) job() (*core.Job, error) {
 		}
 	}
 	if f.priority != "" {
-		if err := job.Meta.Set("priority", metaValue("priority", strings.ToLower(f.priority))); err != nil {
-			return nil, usageErrorf("--priority: %w", err)
-		}
-		if _, known := job.Meta.Priority(); !known {
+		if err := jobrequest.SetMeta(job, "priority", metaValue("priority", strings.ToLower(f.priority))); err != nil {
 			return nil, usageErrorf("--priority=%s must be one of critical, high, medium, normal, low or a number", f.priority)
 		}
 	}

@@ -101,7 +101,7 @@ func check(s *host.Service, entry schedule.Schedule) (record, error) {
 		return invalid(errors.New("the payload or meta is not valid UTF-8"))
 	}
 	r.Lane = laneOf(s, process)
-	return r, cmp.Or(host.CheckPriority(process, job), s.CheckJob(process, core.Outgoing{Job: job}), host.CheckSize(process, job))
+	return r, s.CheckJob(process, core.Outgoing{Job: job})
 }
 
 // checkOtherConfigs refuses a name that a running host has in a config that this program lacks.

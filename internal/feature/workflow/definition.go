@@ -132,8 +132,7 @@ func (w *Workflows) prepareStep(h *header, step Step) (p prepared, err error) {
 	case process.Isolation == processes.IsolationOS && w.service.StateConfig().State.Transport == "":
 		return p, fmt.Errorf("process %s has isolation: os, whose children do not share state.store: memory", process.Name)
 	}
-	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name),
-		host.CheckPriority(process, &job), w.service.CheckJob(process, step.Outgoing)); err != nil {
+	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name), w.service.CheckJob(process, step.Outgoing)); err != nil {
 		return p, err
 	}
 	return prepared{plan{when: when, process: process.Name, name: step.Name, jobType: job.Type}, step.Needs, ""}.withJob(h, process, &job, step.Delay)

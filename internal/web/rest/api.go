@@ -35,7 +35,7 @@ type Options struct {
 type API struct {
 	opts    Options
 	service *host.Service
-	mux     *http.ServeMux
+	mux     router
 	huma    huma.API
 	streams streams
 	waits   streams // long polls
@@ -48,7 +48,7 @@ type API struct {
 
 // New creates the API.
 func New(opts Options) *API {
-	a := &API{opts: opts, service: opts.Service, mux: http.NewServeMux()}
+	a := &API{opts: opts, service: opts.Service, mux: router{http.NewServeMux()}}
 	a.jobLists, a.deadLists, a.largeBodies = make(slots, maxJobLists), make(slots, maxDeadLists), make(slots, maxLargeBodies)
 	a.hugeBodies = make(slots, maxHugeBodies)
 	a.huma = humago.New(a.mux, humaConfig(opts.Prefix))

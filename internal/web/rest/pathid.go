@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -13,9 +14,25 @@ var idRoute = regexp.MustCompile(`^(/api/v1/jobs/|/api/v1/workflows/|/api/v1/pro
 // maxSuffixSegments is the longest part of a route after its id, as in /state/{state}.
 const maxSuffixSegments = 2
 
-// restoreID supports proxies that decode %2F, as nginx does when it strips a prefix. The
-// segment "-" stands for the query parameter id, which such a proxy leaves alone. In a path
-// that matches no route, the extra segments are taken as part of the id.
+// router is a ServeMux whose routes take their {id} from restoreID, if that has found one.
+type router struct{ *http.ServeMux }
+
+// queryID is the context key of an id that came in the query. It cannot be put back into the
+// path, because no wildcard matches the id "/".
+type queryID struct{}
+
+func (m router) HandleFunc(pattern string, handler func(http.ResponseWriter, *http.Request)) {
+	m.ServeMux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		if id, ok := r.Context().Value(queryID{}).(string); ok {
+			r.SetPathValue("id", id)
+		}
+		handler(w, r)
+	})
+}
+
+// restoreID supports ids that a path cannot carry. Clients remove the segments "." and "..", and
+// proxies may decode %2F, as nginx does when it strips a prefix. So the segment "-" stands for the
+// query parameter id. In a path that matches no route, the extra segments are taken as part of the id.
 func (a *API) restoreID(r *http.Request) *http.Request {
 	match := idRoute.FindStringSubmatch(r.URL.EscapedPath())
 	if match == nil {
@@ -23,7 +40,7 @@ func (a *API) restoreID(r *http.Request) *http.Request {
 	}
 	segments := strings.Split(match[2], "/")
 	if query := r.URL.Query(); segments[0] == "-" && query.Get("id") != "" {
-		r = withID(r, match[1], strings.ReplaceAll(url.PathEscape(query.Get("id")), ".", "%2E"), segments[1:])
+		r = r.Clone(context.WithValue(r.Context(), queryID{}, query.Get("id")))
 		query.Del("id")
 		r.URL.RawQuery = query.Encode()
 		return r

@@ -90,7 +90,7 @@ func (a *API) prepare(n newJob) (publication, error) {
 	if a.knowsPolicy(process) {
 		p.attemptLimit, err = limitAttempts(process, job)
 	}
-	return p, cmp.Or(err, host.CheckPriority(process, job), a.service.CheckJob(process, out), host.CheckSize(process, job))
+	return p, cmp.Or(err, a.service.CheckJob(process, out))
 }
 
 // knowsPolicy is false for a queue that a Go client declared without a retry policy.

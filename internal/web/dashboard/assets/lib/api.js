@@ -57,11 +57,12 @@ export function parseJSON(text) {
 }
 
 /**
- * Moves an id with a slash to the query, because a proxy may decode and normalise the path.
+ * Moves an id to the query if it has a slash, which a proxy may decode and normalise, or if it is
+ * "." or "..", which the browser would remove from the path.
  * @param {string} url relative to api/v1/
  */
 function proxySafe(url) {
-  const match = /^(jobs|workflows|processes\/[^/]+\/dead-letters)\/([^/?]*%2F[^/?]*)(.*)/.exec(url);
+  const match = /^(jobs|workflows|processes\/[^/]+\/dead-letters)\/([^/?]*%2F[^/?]*|\.\.?(?![^/?]))(.*)/.exec(url);
   if (!match) return `api/v1/${url}`;
   const [, route, id, rest] = match;
   return `api/v1/${route}/-${rest}${rest.includes("?") ? "&" : "?"}id=${id}`;
