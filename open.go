@@ -6,7 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/databases"
+	"github.com/goconsumer/consumer/internal/feature/all"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testdriver"
 	"github.com/goconsumer/consumer/processes"
@@ -82,6 +82,6 @@ func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service
 		return nil, err
 	}
 	options.Logger, options.Registry = s.logger, s.registry
-	options.Features = append(s.features, databases.Feature(s.databases))
+	options.Features = slices.Concat(s.features, all.Features(s.databases))
 	return host.Open(cfg, options)
 }

@@ -26,6 +26,7 @@ type settings struct {
 	hooks    processes.Hooks
 	queues   map[string]QueueConfig
 	consume  []string
+	// features are attached outside those that every program has.
 	features []host.Feature
 	// configure adjusts the config before the features read it.
 	configure []func(*config.Config) error
@@ -38,7 +39,7 @@ type settings struct {
 }
 
 func newSettings(options []Option) *settings {
-	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}, features: defaultFeatures()}
+	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}}
 	for _, apply := range options {
 		apply(s)
 	}

@@ -1,7 +1,9 @@
-package consumer
+// Package all lists the features that every program has.
+package all
 
 import (
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
+	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/debounce"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/history"
@@ -15,11 +17,23 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// defaultFeatures lists the features that a config file can turn on without linking a
-// heavy dependency, outermost first. Others are added by an Option.
-func defaultFeatures() []host.Feature {
+// Features returns the features that a config file can turn on, outermost first. A Service closes
+// them in reverse order, so the outbox stops before the database pools are closed.
+//
+// Tracing is not among them, because its exporters are a heavy dependency. A program puts it first.
+func Features(sql databases.Options) []host.Feature {
 	return []host.Feature{
-		tracking.Feature, unique.Feature, debounce.Feature, idempotency.Feature, concurrency.Feature, ratelimit.Feature,
-		workflow.Feature, outbox.Feature, schedule.Feature, fleet.Feature, history.Feature,
+		tracking.Feature,
+		unique.Feature,
+		debounce.Feature,
+		idempotency.Feature,
+		concurrency.Feature,
+		ratelimit.Feature,
+		workflow.Feature,
+		databases.Feature(sql),
+		outbox.Feature,
+		schedule.Feature,
+		fleet.Feature,
+		history.Feature,
 	}
 }
