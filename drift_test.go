@@ -108,6 +108,7 @@ func TestGoAndYAMLSettingsGiveTheSameProcess(t *testing.T) {
 			continue
 		}
 		want, got := cfg.Process("q"), queue.process("q", drivertest.NewMemory(drivertest.Shape{}).Open(), nil)
+		got.Traits = want.Traits
 		got.Retry, got.Family, got.Options = got.Retry.WithDefaults(), want.Family, want.Options
 		got.DeadLetter.Transport = strings.Replace(got.DeadLetter.Transport, deadLetterTransport("q"), "default", 1)
 		for field, value := range reflect.ValueOf(*got).Fields() {

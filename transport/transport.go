@@ -49,9 +49,28 @@ type Transport struct {
 	Management bool
 	// DeadLetterCap means that the driver honours dead_letter.max_len.
 	DeadLetterCap bool
+	// Traits describe the broker to statistics and warnings.
+	Traits Traits
 
 	// Embed starts an in-process broker for embedded://NAME and returns a URL for Open.
 	Embed func() (url string, stop func(), err error)
+}
+
+// Traits say how a broker differs from a plain queue with exact counts, which is the zero value.
+type Traits struct {
+	// BacklogPerProcess means that each process of a queue receives all its jobs. Otherwise the
+	// processes share them, and a worker of one also serves the others.
+	BacklogPerProcess bool
+	// LateCounts means that the in-flight and delayed counts may be seconds old. Statistics raise
+	// them to the counts of a host.
+	LateCounts bool
+	// ReadyIncludesInFlight means that the ready count includes the jobs in flight, unless those
+	// have a count of their own. Statistics then subtract the count of a host.
+	ReadyIncludesInFlight bool
+	// NoCountIfMissing means that the ready count is nil exactly if the queue does not exist.
+	NoCountIfMissing bool
+	// HostsStores means that the server can also hold the state store and dead-letter lists.
+	HostsStores bool
 }
 
 // Endpoint is an entry of the config's transports section. Its URLs may hold passwords.

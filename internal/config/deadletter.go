@@ -56,7 +56,7 @@ func (l *loader) deadLetterRedis(p *Process) *processes.Endpoint {
 	if p.DeadLetter.Transport != "" {
 		return p.section.redisEndpoint("dead_letter.transport")
 	}
-	if p.Family == "redis" {
+	if p.Traits.HostsStores {
 		return l.endpointNamed(p.Transport)
 	}
 	candidates := slices.DeleteFunc(slices.Clone(l.config.Transports), func(e processes.Endpoint) bool { return !l.mayBeRedis(e) })

@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/builtin"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // Process is one entry of the processes section. Spec.Options has its driver options.
@@ -15,6 +16,7 @@ type Process struct {
 	processes.Spec
 	Enabled bool   // false: --all leaves it out
 	Family  string // Name of its transport.Transport
+	Traits  transport.Traits
 
 	IdempotencyTTL      time.Duration // 0 = off
 	UniqueWindow        time.Duration

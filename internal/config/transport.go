@@ -65,7 +65,7 @@ func (l *loader) configureTransport(p *Process) (transport.Transport, bool) {
 			t = embedded
 		}
 	}
-	p.Family = t.Name
+	p.Family, p.Traits = t.Name, t.Traits
 	for _, child := range s.children() {
 		if l.isForeignKey(p, child.name) {
 			child.warnf("", "has no effect: %s is not such a transport%s", e.Name, view.note)

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"path"
 	"reflect"
@@ -169,9 +170,8 @@ func (s *Service) startEmbedded(endpoint processes.Endpoint) (broker embeddedBro
 		return broker, err
 	}
 	if own, _ := s.opts.Transports.Find(endpoint.URL); own.Name != kind.Name {
-		product := strings.NewReplacer("amqp", "RabbitMQ", "redis", "Redis").Replace
 		s.Logger().Warn("embedded.stand_in", "transport", endpoint.Name, "detail",
-			"embedded "+product(kind.Name)+" stands in for "+product(own.Name)+", which cannot be embedded; "+own.Name+" settings are ignored")
+			"embedded "+cmp.Or(kind.Title, kind.Name)+" stands in for "+cmp.Or(own.Title, own.Name)+", which cannot be embedded; "+own.Name+" settings are ignored")
 	}
 	if s.opts.Embedded {
 		stopBroker, removeNote := broker.stop, s.noteEmbedded(endpoint, broker.url)

@@ -137,7 +137,7 @@ func (s *Service) openStateBackend() (state.Backend, error) {
 	// Two URLs can name one server, so any queue on Redis counts.
 	mayHoldQueue := slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool {
 		_, given := s.opts.Drivers[p.Transport].(RedisDriver)
-		return given || p.Family == "redis"
+		return given || p.Traits.HostsStores
 	})
 	return state.NewRedis(server.NewClient(), cfg.State.Prefix, mayHoldQueue), nil
 }

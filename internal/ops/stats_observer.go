@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/transport"
 )
 
 const (
@@ -79,12 +80,11 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			stats, err := BrokerStats(ctx, o.service, process.Name)
 			readings[i] = reading{at: time.Now(), waiting: waiting(stats)}
 			s := ProcessStats{Process: process.Name, Transport: process.Transport, Queue: process.Queue, Err: err}
-			// RabbitMQ reports a ready count for every queue that exists.
-			s.Missing = err == nil && process.Family == "amqp" && stats.Ready == nil
+			s.Missing = err == nil && process.Traits.NoCountIfMissing && stats.Ready == nil
 			if view := reports().metrics[process.Name]; view != nil {
 				readings[i].at, readings[i].settled, readings[i].activity = reports().at, &view.settled, &view.activity
 				if err == nil {
-					view.complete(process.Family, &stats)
+					view.complete(process.Traits, &stats)
 				}
 			}
 			if err == nil {
@@ -131,7 +131,7 @@ func (o *Observer) readReports(ctx context.Context) (r hostReports) {
 	r.fleet, r.fleetErr = history.Live(ctx, o.service, names)
 	if slices.ContainsFunc(o.picked, func(p *config.Process) bool {
 		_, reported := r.fleet[p.Name]
-		return !reported || p.Family == "amqp" || p.Family == "kafka"
+		return !reported || p.Traits.LateCounts || p.Traits.ReadyIncludesInFlight
 	}) {
 		r.at = time.Now()
 		r.metrics = o.host.read(ctx)
@@ -140,16 +140,14 @@ func (o *Observer) readReports(ctx context.Context) (r hostReports) {
 }
 
 // complete fills in the counts that the broker lacks from the host's metrics.
-func (view *hostMetrics) complete(family string, s *core.QueueStats) {
-	switch family {
-	case "amqp": // the management API lags by a few seconds
+func (view *hostMetrics) complete(broker transport.Traits, s *core.QueueStats) {
+	if broker.LateCounts {
 		s.InFlight = larger(s.InFlight, view.inFlight)
 		s.Delayed = larger(s.Delayed, view.delayed)
-	case "kafka": // the broker's ready count includes uncommitted jobs in flight
-		if s.Ready != nil && s.InFlight == nil && view.inFlight != nil {
-			s.InFlight = view.inFlight
-			s.Ready = new(max(*s.Ready-*s.InFlight, 0))
-		}
+	}
+	if broker.ReadyIncludesInFlight && s.Ready != nil && s.InFlight == nil && view.inFlight != nil {
+		s.InFlight = view.inFlight
+		s.Ready = new(max(*s.Ready-*s.InFlight, 0))
 	}
 }
 

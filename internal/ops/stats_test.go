@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 func dash[T any](v *T) string {
@@ -34,7 +35,8 @@ func TestHostMetricsCompleteBrokerStats(t *testing.T) {
 		{"kafka", new(int64(2)), new(int64(5)), nil, "0 5 4"},
 	} {
 		s := core.QueueStats{Ready: c.ready, Delayed: c.delayed, InFlight: c.flight}
-		view.complete(c.family, &s)
+		broker, _ := all.Transports().Find(c.family + "://")
+		view.complete(broker.Traits, &s)
 		if got := fmt.Sprintf("%s %s %s", dash(s.Ready), dash(s.Delayed), dash(s.InFlight)); got != c.want {
 			t.Errorf("%s: ready, delayed, in flight %s, want %s", c.family, got, c.want)
 		}

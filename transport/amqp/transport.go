@@ -28,6 +28,7 @@ func Transport() transport.Transport {
 		Configure:  configure,
 		QueueName:  queueName(maxQueueName),
 		Management: true,
+		Traits:     transport.Traits{LateCounts: true, NoCountIfMissing: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
 			return New(e.URL, Options{TLS: e.TLS, Management: e.Management})
 		},

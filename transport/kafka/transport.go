@@ -21,6 +21,7 @@ func Transport() transport.Transport {
 		CheckURL:   CheckURL,
 		Keys:       []schema.Key{transport.DelayTiersKey(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
 		Configure:  configure,
+		Traits:     transport.Traits{BacklogPerProcess: true, ReadyIncludesInFlight: true},
 		Open:       func(e transport.Endpoint) (core.Driver, error) { return New(e.URL, Options{TLS: e.TLS}) },
 	}
 }

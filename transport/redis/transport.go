@@ -34,6 +34,7 @@ func Transport() transport.Transport {
 		Configure:     configure,
 		PoolKey:       "redis.pool",
 		DeadLetterCap: true,
+		Traits:        transport.Traits{HostsStores: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
 			return New(e.URL, Options{TLS: e.TLS, Pool: e.Pool})
 		},

@@ -78,8 +78,8 @@ func withoutWorker(s *host.Service, current snapshot) []string {
 		}
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(working)), func(name string) bool {
-		p := cfg.Process(name) // on Kafka, each process of a topic has its own backlog
-		return working[name] || p != nil && p.Family != "kafka" && served[queue{p.Transport, p.Queue}]
+		p := cfg.Process(name)
+		return working[name] || p != nil && !p.Traits.BacklogPerProcess && served[queue{p.Transport, p.Queue}]
 	})
 }
 
