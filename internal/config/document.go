@@ -2,68 +2,27 @@ package config
 
 import (
 	"bytes"
-	"errors"
-	"regexp"
-	"unicode/utf8"
 
-	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
-	"github.com/goccy/go-yaml/parser"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/goconsumer/consumer/internal/yamldoc"
 )
 
-var (
-	fileStart = position{1, 1}
-	lineBreak = regexp.MustCompile(`\r\n?`)
-)
+var fileStart = position{1, 1}
 
 // document parses the file's only YAML document. It returns nil for an empty file and
 // for one that cannot be parsed.
-func (r *reader) document(body []byte) ast.Node {
-	file := r.parse(lineBreak.ReplaceAll(toUTF8(body), []byte("\n")))
-	if file == nil {
-		return nil
+func (r *reader) document(body []byte) (root ast.Node) {
+	text, err := yamldoc.Normalize(toUTF8(body))
+	if err == nil {
+		root, err = yamldoc.Parse(text, yamldoc.Limits{Depth: maxDepth, Keys: maxSiblings, Items: maxSiblings, Indicators: maxIndicators})
 	}
-	var root ast.Node
-	for _, doc := range file.Docs {
-		if _, directive := doc.Body.(*ast.DirectiveNode); directive || doc.Body == nil {
-			continue
-		}
-		if root != nil {
-			r.errorf(positionOf(doc.Body), "a second YAML document begins here; the file must be a single one")
-			break
-		}
-		root = doc.Body
+	if err != nil {
+		r.errorf(position{err.Line, err.Column}, "%s", err.Text)
 	}
 	return root
-}
-
-func (r *reader) parse(body []byte) *ast.File {
-	for i, line := range bytes.Split(body, []byte("\n")) {
-		if !utf8.Valid(line) {
-			r.errorf(position{i + 1, 1}, "is not UTF-8; save the file as UTF-8")
-			return nil
-		}
-	}
-	if countIndicators(body) > maxIndicators {
-		r.errorf(fileStart, "has more than the limit of %d YAML syntax characters", maxIndicators)
-		return nil
-	}
-	tokens := lexer.Tokenize(string(body))
-	if t, err := checkStructure(tokens); err != nil {
-		r.errorf(position{t.Position.Line, t.Position.Column}, "%s", err)
-		return nil
-	}
-	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
-	// The error's own text quotes the surrounding lines, which may hold secrets.
-	if e, ok := errors.AsType[*yaml.SyntaxError](err); ok && e.Token != nil {
-		r.errorf(position{e.Token.Position.Line, e.Token.Position.Column}, "is not valid YAML: %s", e.Message)
-	} else if err != nil {
-		r.errorf(fileStart, "is not valid YAML")
-	}
-	return file
 }
 
 // toUTF8 removes a byte order mark and decodes UTF-16, which PowerShell writes.
@@ -85,7 +44,7 @@ func explainInvisible(errs Errors, body []byte) {
 		switch line := bytes.TrimLeft(lines[err.Line-1], " "); {
 		case bytes.HasPrefix(line, []byte("\t")):
 			errs[i].Text += " (the line is indented with a tab; use spaces)"
-		case bytes.ContainsAny(line, "\u00a0\u200b\u3000"):
+		case bytes.ContainsAny(line, yamldoc.UnicodeSpaces):
 			errs[i].Text += " (the line has a non-breaking or other Unicode space; use plain spaces)"
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"github.com/goconsumer/consumer/internal/yamldoc"
 )
 
 var errNotJSON = errors.New("cannot be written as JSON")
@@ -13,7 +15,7 @@ var errNotJSON = errors.New("cannot be written as JSON")
 // toJSON encodes any YAML value. Keys keep their order and numbers keep their digits.
 func (r *reader) toJSON(n ast.Node, depth int) (string, error) {
 	n = r.resolve(n)
-	text, isScalar := scalarText(n)
+	text, isScalar := yamldoc.ScalarText(n)
 	if depth > maxDepth || !r.spend(positionOf(n), len(text)) {
 		return "", errTooDeep
 	}
@@ -28,11 +30,11 @@ func (r *reader) toJSON(n ast.Node, depth int) (string, error) {
 	if !isScalar {
 		return r.objectToJSON(n, depth)
 	}
-	if !quoted(n) && json.Valid([]byte(text)) { // a number
+	if !yamldoc.IsQuoted(n) && json.Valid([]byte(text)) { // a number
 		return text, nil
 	}
 	text, err := r.expand(text)
-	return jsonString(text), err
+	return string(yamldoc.JSONString(text)), err
 }
 
 func (r *reader) arrayToJSON(n *ast.SequenceNode, depth int) (string, error) {
@@ -57,15 +59,7 @@ func (r *reader) objectToJSON(n ast.Node, depth int) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		members[i] = jsonString(keyOf(pair)) + ":" + value
+		members[i] = string(yamldoc.JSONString(keyOf(pair))) + ":" + value
 	}
 	return "{" + strings.Join(members, ",") + "}", nil
-}
-
-func jsonString(text string) string {
-	var out strings.Builder
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(text) // a string always encodes
-	return strings.TrimSuffix(out.String(), "\n")
 }

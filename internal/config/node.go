@@ -2,7 +2,8 @@ package config
 
 import (
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
+
+	"github.com/goconsumer/consumer/internal/yamldoc"
 )
 
 // anchors maps the anchors of a file to their values.
@@ -33,18 +34,10 @@ func (r *reader) resolve(n ast.Node) ast.Node {
 }
 
 func positionOf(n ast.Node) position {
-	// A mapping's own token is the colon of its first pair.
-	switch v := n.(type) {
-	case nil:
+	if n == nil {
 		return fileStart
-	case *ast.MappingNode:
-		if len(v.Values) > 0 && !v.IsFlowStyle {
-			return positionOf(v.Values[0].Key)
-		}
-	case *ast.MappingValueNode:
-		return positionOf(v.Key)
 	}
-	p := n.GetToken().Position
+	p := yamldoc.FirstToken(n).Position
 	return position{p.Line, p.Column}
 }
 
@@ -100,24 +93,3 @@ func (r *reader) mergeSources(merge *ast.MappingValueNode) []ast.Node {
 }
 
 func keyOf(pair *ast.MappingValueNode) string { return pair.Key.GetToken().Value }
-
-func scalarText(n ast.Node) (string, bool) {
-	switch v := n.(type) {
-	case *ast.LiteralNode:
-		return v.Value.Value, true
-	case *ast.StringNode:
-		return v.Value, true
-	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode, *ast.InfinityNode, *ast.NanNode:
-		return n.GetToken().Value, true
-	}
-	return "", false
-}
-
-// quoted reports whether a scalar was written in quotes or as a block.
-func quoted(n ast.Node) bool {
-	if _, block := n.(*ast.LiteralNode); block {
-		return true
-	}
-	t := n.GetToken().Type
-	return t == token.SingleQuoteType || t == token.DoubleQuoteType
-}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/mask"
 	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/yamldoc"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -148,7 +149,7 @@ func (r *reader) scalar(t *schema.Type, n ast.Node, keyAt position, path string)
 		return nil
 	}
 	at := positionOf(n)
-	written, ok := scalarText(n)
+	written, ok := yamldoc.ScalarText(n)
 	if !ok {
 		r.errorf(at, "%s must be a single value", path)
 		return nil
@@ -158,7 +159,7 @@ func (r *reader) scalar(t *schema.Type, n ast.Node, keyAt position, path string)
 		r.errorf(at, "%s %s", path, err)
 		return nil
 	}
-	if t.Kind == schema.KindScalar && quoted(n) {
+	if t.Kind == schema.KindScalar && yamldoc.IsQuoted(n) {
 		t = schema.String()
 	}
 	return r.convert(t, written, text, at, path)
@@ -218,7 +219,7 @@ func (r *reader) list(t *schema.Type, n ast.Node, keyAt position, path string) *
 
 // listHint shows how to write a string as a list.
 func listHint(n ast.Node) string {
-	text, _ := scalarText(n)
+	text, _ := yamldoc.ScalarText(n)
 	text = mask.URL(text)
 	words := strings.Fields(text)
 	if len(words) == 0 || len(text) > 200 {

@@ -8,9 +8,9 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/internal/jobfile"
+	"github.com/goconsumer/consumer/internal/yamldoc"
 )
 
 const maxWorkflowFileBytes = 256 << 20
@@ -50,12 +50,9 @@ func workflowJSON(text []byte) ([]byte, error) {
 	if len(text) > maxWorkflowFileBytes {
 		return nil, fmt.Errorf("the file is larger than the limit of %d MiB", maxWorkflowFileBytes>>20)
 	}
-	text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
-	number := 0
-	for line := range bytes.Lines(text) {
-		if number++; !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
-			return nil, fmt.Errorf("line %d is not UTF-8 text; save the file as UTF-8", number)
-		}
+	text, fault := yamldoc.Normalize(text)
+	if fault != nil {
+		return nil, fault
 	}
 	if !startsAsJSON.Match(text) {
 		return yamlToJSON(text)
