@@ -14,9 +14,9 @@ import (
 // Process is one entry of the processes section. Spec.Options has its driver options.
 type Process struct {
 	processes.Spec
-	Enabled bool   // false: --all leaves it out
-	Family  string // Name of its transport.Transport
-	Traits  transport.Traits
+	Enabled bool             // false: --all leaves it out
+	Family  string           // Name of its transport.Transport
+	Traits  transport.Traits `json:"-"` // left out of the fingerprint that hosts of different releases compare
 
 	IdempotencyTTL      time.Duration // 0 = off
 	UniqueWindow        time.Duration
