@@ -4,19 +4,20 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/processes/stats"
 )
 
 type (
 	// FailureQuery selects failures by Processes, Type and Since. Limit bounds the number of groups
 	// (default 100), MaxScan the records read per process (100,000) and Timeout the time (30 s).
-	FailureQuery = ops.FailureQuery
+	FailureQuery = stats.FailureQuery
 	// FailureReport holds the Groups, largest first. If it is Partial, its Processes say why.
-	FailureReport = ops.FailureReport
+	FailureReport = stats.FailureReport
 	// FailureGroup counts the Failing and Dead jobs that have one Process, Type and Cause. Its ID is
 	// the value for the Cause of a dead-letter filter.
-	FailureGroup = ops.FailureGroup
+	FailureGroup = stats.FailureGroup
 	// ProcessFailures holds the totals of one process, and Warnings if they are too low.
-	ProcessFailures = ops.ProcessFailures
+	ProcessFailures = stats.ProcessFailures
 )
 
 // Failures groups dead letters, and with tracking the jobs that wait for a retry, by process,

@@ -3,7 +3,8 @@ package consumer
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/internal/feature/history"
+	historyfeature "github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/processes/history"
 )
 
 type (
@@ -31,5 +32,5 @@ func (c *Client) History(ctx context.Context, query HistoryQuery) (History, erro
 	if err != nil {
 		return History{}, err
 	}
-	return history.Read(ctx, service, query)
+	return historyfeature.Read(ctx, service, query)
 }

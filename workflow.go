@@ -6,8 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/workflow"
+	workflowfeature "github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes/workflow"
 )
 
 // Workflow is a graph of jobs for [Client.SubmitWorkflow].
@@ -81,11 +82,11 @@ func (s Steps) When(condition When) Steps {
 // builder flattens Steps.
 type builder struct {
 	service *host.Service
-	steps   []workflow.Step
+	steps   []workflowfeature.Step
 	needs   int
 }
 
-func buildSteps(service *host.Service, s Steps) ([]workflow.Step, error) {
+func buildSteps(service *host.Service, s Steps) ([]workflowfeature.Step, error) {
 	b := &builder{service: service}
 	_, err := b.add(s, nil, "")
 	return b.steps, err
@@ -119,12 +120,12 @@ func (b *builder) add(s Steps, needs []string, when When) (last []string, err er
 }
 
 func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
-	if b.needs += len(needs); b.needs-len(needs) > workflow.MaxNeeds {
+	if b.needs += len(needs); b.needs-len(needs) > workflowfeature.MaxNeeds {
 		return nil // the steps so far are enough for the error that names the limit
 	}
 	process, err := b.service.Process(step.queue)
 	if err != nil {
-		return workflow.StepError(step.name, err)
+		return workflowfeature.StepError(step.name, err)
 	}
 	request := step.Request
 	if len(request.Options) > 0 {
@@ -135,9 +136,9 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 		err = errors.New("the workflow chooses the job id: to prevent duplicates, set Workflow.ID")
 	}
 	if err != nil {
-		return workflow.StepError(step.name, err)
+		return workflowfeature.StepError(step.name, err)
 	}
-	b.steps = append(b.steps, workflow.Step{Name: step.name, Process: process.Name, Needs: needs, When: when, Outgoing: out})
+	b.steps = append(b.steps, workflowfeature.Step{Name: step.name, Process: process.Name, Needs: needs, When: when, Outgoing: out})
 	return nil
 }
 
@@ -153,13 +154,13 @@ func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err
 	if c.tx != nil {
 		return "", host.Errorf(ErrInvalid, "a workflow cannot be part of a transaction: publish a job whose handler submits it with a fixed id")
 	}
-	return onWorkflows(c, func(workflows *workflow.Workflows) (string, error) {
+	return onWorkflows(c, func(workflows *workflowfeature.Workflows) (string, error) {
 		service, _ := c.service() // onWorkflows has opened it
 		steps, err := buildSteps(service, w.Steps)
 		if err != nil {
 			return "", err
 		}
-		id, _, err := workflows.Submit(ctx, workflow.Definition{ID: w.ID, Name: w.Name, Timeout: w.Timeout, Retention: w.Retention, Steps: steps})
+		id, _, err := workflows.Submit(ctx, workflowfeature.Definition{ID: w.ID, Name: w.Name, Timeout: w.Timeout, Retention: w.Retention, Steps: steps})
 		return id, err
 	})
 }

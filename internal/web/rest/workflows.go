@@ -3,6 +3,7 @@ package rest
 import (
 	"context"
 	"net/http"
+	"path"
 	"reflect"
 	"time"
 
@@ -147,7 +148,7 @@ func schemaName(t reflect.Type, hint string) string {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if t.PkgPath() == reflect.TypeFor[workflow.Status]().PkgPath() {
+	if path.Base(t.PkgPath()) == "workflow" {
 		return "Workflow" + name
 	}
 	return name
