@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -424,6 +425,32 @@ func TestDeadLettersGoToTheConfiguredSink(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestInspectorWithoutAConfigUsesTheBroker(t *testing.T) {
+	t.Parallel()
+	b, ctx := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}, t.Context()
+	// This program has neither the handlers nor a way to start child processes.
+	spec := processes.Spec{Name: "p", Transport: "m", Queue: "q", Types: []string{"other.*"}, Isolation: processes.IsolationOS}
+	spec.DeadLetter.Driver = processes.DeadLogOnly
+	inspector, err := processes.NewInspector([]processes.Spec{spec}, b.options())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inspector.Close()
+	push(b["m"], "q", 0, 3)
+	stats, err := inspector.Stats(ctx, "p")
+	if err != nil || stats.Ready == nil || *stats.Ready != 3 || stats.Dead != nil {
+		t.Errorf("got %+v, %v", stats, err)
+	}
+	_, err = inspector.Replay(ctx, "p", "p", deadletter.Filter{}, deadletter.ReplayOptions{})
+	if !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("replay of dead letters that are only logged: %v", err)
+	}
+	err = inspector.Pause(ctx, "none")
+	if _, ok := errors.AsType[*processes.UnknownProcessError](err); !ok {
+		t.Errorf("unknown process: %v", err)
 	}
 }
 

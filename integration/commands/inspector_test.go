@@ -1,11 +1,13 @@
 package commands
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 )
@@ -59,6 +61,50 @@ func TestTheInspectorShowsInGoWhatTheCommandLineShows(t *testing.T) {
 		return h.Waiting() == 0 && len(h.Dead) == 10
 	})
 	p.Stop(10 * time.Second)
+}
+
+func TestTheInspectorKnowsTheRecordsOfJobs(t *testing.T) {
+	t.Parallel()
+	l, ctx := e2e.NewRedisPlay(t, "1"), t.Context()
+	l.Configure(l.ReadConfig() + "tracking: {transport: redis}\n")
+	command := func(args ...string) string {
+		t.Helper()
+		code, stdout, stderr := l.Run(e2e.Stock, args...)
+		if code != 0 {
+			t.Fatalf("%v: exit %d: %s", args, code, stderr)
+		}
+		return strings.TrimSpace(stdout)
+	}
+	inspector, err := cli.OpenInspector(l.ConfigFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inspector.Close()
+
+	ids := strings.Fields(command("publish", "--process=play", "--type=play.job", `--payload={"do":["FAIL"]}`, "--count=3"))
+	command("jobs", "cancel", ids[0])
+	command("jobs", "cancel", ids[1])
+	stats, err := inspector.Stats(ctx, "play")
+	if err != nil {
+		t.Fatal(err)
+	}
+	printed := command("stats", "-o", "json")
+	if *stats.Ready != 1 || !regexp.MustCompile(`"ready": ?1,`).MatchString(printed) {
+		t.Errorf("the Inspector counts %d ready jobs, want 1 as in %s", *stats.Ready, printed)
+	}
+
+	worker := l.Start(e2e.Worker, nil, "run", "--all")
+	l.AwaitEmpty("play", 10*time.Second)
+	worker.Stop(10 * time.Second)
+	replayed := 0
+	report, err := inspector.Replay(ctx, "play", "play", deadletter.Filter{}, deadletter.ReplayOptions{Replayed: func(*core.Job) { replayed++ }})
+	if err != nil || report.Replayed != 1 || replayed != 1 {
+		t.Fatalf("replay: %+v, %d calls of Replayed, %v", report, replayed, err)
+	}
+	record := command("jobs", "show", ids[2], "-o", "json")
+	if !regexp.MustCompile(`"state": ?"inactive"`).MatchString(record) {
+		t.Errorf("after the replay the record is %s", record)
+	}
 }
 
 func TestTheInspectorReplaysJobsInTheFormOfTheirProcess(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/database/mysql"
 	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -36,8 +37,13 @@ func placeOrder(ctx context.Context, db testsql.DB, client *consumer.Client, id 
 		return err
 	}
 	defer tx.Rollback()
-	if _, err = tx.Exec(db.Dialect.Bind("INSERT INTO orders VALUES (?)"), id); err == nil {
-		_, err = client.WithTx(database.NewTx(db.Dialect, tx)).Publish(ctx, "play", "play.job", nil, append(options, consumer.ID(id))...)
+	outboxTx := database.NewTx(db.Dialect, tx)
+	if db.Dialect == database.MySQL {
+		outboxTx = mysql.Tx(tx)
+	}
+	_, err = tx.Exec(db.Dialect.Bind("INSERT INTO orders VALUES (?)"), id)
+	if err == nil {
+		_, err = client.WithTx(outboxTx).Publish(ctx, "play", "play.job", nil, append(options, consumer.ID(id))...)
 	}
 	if err != nil || !commit {
 		return err
