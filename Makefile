@@ -10,8 +10,7 @@ BUILD  := .build
 PARTS  ?= packages transports integration modules acceptance containers mutants
 FAMILIES ?= $(basename $(notdir $(wildcard integration/bench/results/*.json)))
 
-# With -trimpath, all clones share one build cache.
-export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+# Add no build flag here or in scripts/: make would then compile again what go run has compiled.
 ifdef TRANSPORT
 export CONSUMER_TEST_TRANSPORTS := $(TRANSPORT)
 endif

@@ -6,11 +6,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Tools and servers are kept outside the checkout, so that all clones share them.
 cache=${CONSUMER_CACHE:-${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/consumer}
 
-# With -trimpath, all clones share one build cache too.
-GOFLAGS=$(go env GOFLAGS)
-[[ $GOFLAGS == *-trimpath* ]] || GOFLAGS="$GOFLAGS -trimpath"
-export GOFLAGS
-
 say() { echo "$(basename "$0" .sh): $*" >&2; }
 
 # nested_modules prints the directory of every Go module except the root.

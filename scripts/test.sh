@@ -23,8 +23,23 @@ packages_except() {
 # fault_points runs the tests that need the build tag faults.
 fault_points() { go_test -tags faults -run ^TestFault ./core; }
 
+# full_only matches the packages whose tests are all of the full tier. The default part would
+# compile and link them, and testcontainers, only to skip every test.
+full_only='/integration(/(frameworks|monitoring|node|outage|upgrade))?$'
+
+# compile_ahead PACKAGE... compiles tests at the lowest priority until the part ends. go test
+# compiles nothing while its three slots hold tests that wait.
+compile_ahead() {
+	nice -n 19 go list -export -test "$@" &>/dev/null &
+	trap 'kill $(jobs -pr) 2>/dev/null || true' EXIT
+}
+
 part_default() {
-	go_test -p 3 ./... # three packages at a time: they mostly wait for servers
+	local list
+	list=$(go list ./transport/... ./... | grep -Ev "$full_only") # the transports wait longest, so they start first
+	read -ra packages <<<"${list//$'\n'/ }"
+	compile_ahead "${packages[@]}"
+	go_test -p 3 "${packages[@]}" # three packages at a time: they mostly wait for servers
 	fault_points
 }
 

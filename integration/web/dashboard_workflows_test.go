@@ -1,10 +1,11 @@
+//go:build browser
+
 package web
 
 import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"testing"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes/admin"
 	"github.com/goconsumer/consumer/transport/all"
 )
@@ -188,22 +188,4 @@ func (b browser) testWorkflowsUnavailable(t *testing.T) {
 		p.visit("workflow?id=unknown")
 		p.see("h1", "Workflow not found")
 	})
-}
-
-func TestDemoWorkflowSucceedsAfterARetry(t *testing.T) {
-	t.Parallel()
-	testenv.Full(t)
-	var out e2e.Buffer
-	program := e2e.NewBareLab(t, nil).StartInto(&out, e2e.Stock, "demo", "--ui", "--listen=127.0.0.1:0")
-	c := client{t: t}
-	e2e.Eventually(t, patience, "the address is printed", func() bool {
-		c.base = regexp.MustCompile(`http://[\d.:]+`).FindString(out.String())
-		return c.base != ""
-	})
-	const first = "/api/v1/workflows/restock-1"
-	c.await(first, `{"state":"failed","failed_step":"purchase"}`)
-	c.expect("GET "+first+"/steps?type=product.count_stock&limit=1", "", `{"steps":[{"process":"search","added_by":"list","state":"succeeded"}]}`)
-	c.call("POST "+first+"/retry", "", http.StatusOK)
-	c.await(first, `{"state":"succeeded"}`)
-	interrupt(t, program)
 }

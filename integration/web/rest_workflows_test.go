@@ -2,13 +2,16 @@ package web
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/processes/admin"
 )
@@ -200,4 +203,22 @@ func TestSubmissionWithALostReplyCanBeRepeated(t *testing.T) {
 	}
 	proxy.Filter(nil)
 	s.expect(submitRoute, `{"id":"`+causes[0].Value+`",`+steps+"}", `{"created":false}`)
+}
+
+func TestDemoWorkflowSucceedsAfterARetry(t *testing.T) {
+	t.Parallel()
+	testenv.Full(t)
+	var out e2e.Buffer
+	program := e2e.NewBareLab(t, nil).StartInto(&out, e2e.Stock, "demo", "--ui", "--listen=127.0.0.1:0")
+	c := client{t: t}
+	e2e.Eventually(t, patience, "the address is printed", func() bool {
+		c.base = regexp.MustCompile(`http://[\d.:]+`).FindString(out.String())
+		return c.base != ""
+	})
+	const first = "/api/v1/workflows/restock-1"
+	c.await(first, `{"state":"failed","failed_step":"purchase"}`)
+	c.expect("GET "+first+"/steps?type=product.count_stock&limit=1", "", `{"steps":[{"process":"search","added_by":"list","state":"succeeded"}]}`)
+	c.call("POST "+first+"/retry", "", http.StatusOK)
+	c.await(first, `{"state":"succeeded"}`)
+	interrupt(t, program)
 }
