@@ -43,7 +43,8 @@ func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadlette
 		letters, err := c.openDeadLetters(ctx, queue, filter, 0)
 		if err == nil {
 			err = letters.Select(ctx, filter, func(e *deadletter.Entry) error {
-				if wanted = yield(e, nil); !wanted {
+				wanted = yield(e, nil)
+				if !wanted {
 					return deadletter.ErrEnough
 				}
 				return nil

@@ -41,7 +41,8 @@ func roundTrip[P any](t *testing.T, payload, want P) {
 			return err
 		})
 	}, job, payload)
-	if got = append(got, consumertest.Payloads(result.Published, job)...); !reflect.DeepEqual(got, []P{want, want}) {
+	got = append(got, consumertest.Payloads(result.Published, job)...)
+	if !reflect.DeepEqual(got, []P{want, want}) {
 		t.Errorf("%#v was handled and recorded as %#v: %s", payload, got, result)
 	}
 }

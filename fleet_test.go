@@ -49,7 +49,8 @@ func TestWorkerWithoutASharedStoreControlsItself(t *testing.T) {
 			t.Errorf("a concurrency of 0: %v", err)
 		}
 		close(release)
-		if stop(); <-done != nil {
+		stop()
+		if <-done != nil {
 			t.Error("the worker failed")
 		}
 	})

@@ -118,7 +118,8 @@ func (s *settings) configureState(cfg *config.Config, options *host.Options) err
 	if _, ok := options.Drivers[driverTransport].(host.RedisDriver); ok {
 		cfg.State = &config.State{Transport: driverTransport, Prefix: config.DefaultStatePrefix}
 	}
-	if cfg.State = cmp.Or(s.state, cfg.State); cfg.State != nil && s.noFleet {
+	cfg.State = cmp.Or(s.state, cfg.State)
+	if cfg.State != nil && s.noFleet {
 		cfg.State.NoFleet = true
 	}
 	if s.state != nil && s.state.Transport == stateTransport {
@@ -154,7 +155,8 @@ func checkQueueState(cfg *config.Config) error {
 
 func checkSchedules(cfg *config.Config, anyQueue bool) error {
 	for i, entry := range cfg.Schedules {
-		switch err := entry.Validate(); {
+		err := entry.Validate()
+		switch {
 		case err != nil:
 			return core.Setupf("schedule %q: %s", entry.Name, err)
 		case slices.ContainsFunc(cfg.Schedules[:i], func(other Schedule) bool { return other.Name == entry.Name }):

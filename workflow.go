@@ -120,7 +120,8 @@ func (b *builder) add(s Steps, needs []string, when When) (last []string, err er
 }
 
 func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
-	if b.needs += len(needs); b.needs-len(needs) > workflowfeature.MaxNeeds {
+	b.needs += len(needs)
+	if b.needs-len(needs) > workflowfeature.MaxNeeds {
 		return nil // the steps so far are enough for the error that names the limit
 	}
 	process, err := b.service.Process(step.queue)

@@ -90,7 +90,8 @@ func limitRuns(stop context.CancelCauseFunc) core.Listener {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if counts[e.Job.ID]++; counts[e.Job.ID] == maxRuns {
+		counts[e.Job.ID]++
+		if counts[e.Job.ID] == maxRuns {
 			stop(fmt.Errorf("a step of type %s has not ended after %d runs", e.Job.Type, maxRuns))
 		}
 	}

@@ -78,7 +78,8 @@ func (f Filter) choose(entries []*Entry, most int, usable func(*Entry) bool) (ch
 		if !f.Match(e) || !usable(e) {
 			continue
 		}
-		if chosen = append(chosen, e); len(chosen) == most {
+		chosen = append(chosen, e)
+		if len(chosen) == most {
 			return chosen, entries[i+1:]
 		}
 	}

@@ -31,7 +31,8 @@ func Purge(ctx context.Context, s Store, f Filter, o PurgeOptions) (purged int, 
 				return err
 			}
 			var part []*Entry
-			if part, rest = f.choose(rest, f.room(batch, purged), func(*Entry) bool { return true }); len(part) == 0 {
+			part, rest = f.choose(rest, f.room(batch, purged), func(*Entry) bool { return true })
+			if len(part) == 0 {
 				break
 			}
 			if o.DryRun {

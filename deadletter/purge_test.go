@@ -60,7 +60,8 @@ func TestPurgeKeepsTheRateReportsProgressAndStops(t *testing.T) {
 			t.Fatalf("cancelled after the first: %d, %v, %d are left", n, err, len(s.entries))
 		}
 		s.failAfter = 2
-		if n, err = Purge(t.Context(), s, Filter{}, PurgeOptions{}); n != 2 || err == nil {
+		n, err = Purge(t.Context(), s, Filter{}, PurgeOptions{})
+		if n != 2 || err == nil {
 			t.Fatalf("a store that breaks: %d, %v", n, err)
 		}
 	})

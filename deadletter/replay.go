@@ -93,7 +93,8 @@ func (r *replay) page(ctx context.Context, page Page) error {
 			return ctx.Err()
 		}
 		var batch []*Entry
-		if batch, rest = r.filter.choose(rest, r.room(page), r.isReadable); len(batch) == 0 {
+		batch, rest = r.filter.choose(rest, r.room(page), r.isReadable)
+		if len(batch) == 0 {
 			break
 		}
 		if r.options.DryRun {

@@ -305,7 +305,8 @@ func TestReplayKeepsTheRateAndReportsProgress(t *testing.T) {
 		if took := time.Since(start); err != nil || took != 2*time.Second {
 			t.Fatalf("10 jobs at 5/s took %s, %v", took, err)
 		}
-		if progress = slices.Compact(progress); !slices.Equal(progress, []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}) {
+		progress = slices.Compact(progress)
+		if !slices.Equal(progress, []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}) {
 			t.Fatalf("progress %v", progress)
 		}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -70,7 +70,8 @@ func Select(ctx context.Context, s Store, f Filter, visit func(*Entry) error) er
 			if err := visit(e); err != nil {
 				return err
 			}
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				return ErrEnough
 			}
 		}

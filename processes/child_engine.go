@@ -31,7 +31,8 @@ func (c *child) changeOverride(change func(*Override)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.override
-	if change(&c.override); c.serving && c.override != before {
+	change(&c.override)
+	if c.serving && c.override != before {
 		notify.Wake(c.overrideChanged)
 	}
 }

@@ -20,7 +20,8 @@ func openPipes(cmd *exec.Cmd) (p *childPipes, err error) {
 	p = &childPipes{}
 	pipe := func() (r, w *os.File) {
 		var e error
-		if r, w, e = os.Pipe(); e != nil {
+		r, w, e = os.Pipe()
+		if e != nil {
 			err = errors.Join(err, e)
 		}
 		return r, w

@@ -265,7 +265,8 @@ func TestRestartLimitIgnoresOutagesAndPoisonJobs(t *testing.T) {
 		{true, true, busy, failureCounts{exits: 1}},
 		{true, true, boom, failureCounts{crashes: 1, exits: 1}},
 	} {
-		if failures.add(step.stable, step.up, step.err); failures != step.want {
+		failures.add(step.stable, step.up, step.err)
+		if failures != step.want {
 			t.Errorf("step %d: %+v, want %+v", i, failures, step.want)
 		}
 	}

@@ -232,7 +232,8 @@ func TestHooksRunInLifecycleOrder(t *testing.T) {
 		hooks := Hooks{
 			Init: func(_ context.Context, process string) error {
 				note("init " + process)
-				if tries++; tries == 1 {
+				tries++
+				if tries == 1 {
 					return errors.New("no database yet")
 				}
 				if tries == 2 {

@@ -59,7 +59,8 @@ func caPool(text string, at time.Time) (*x509.CertPool, error) {
 	var invalid error
 	for rest := []byte(text); ; {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 		if block.Type != "CERTIFICATE" {

@@ -39,7 +39,8 @@ func TestAHandlerThatFailsTwiceIsRetriedByThePolicy(t *testing.T) {
 	t.Parallel()
 	calls := 0
 	reg, job := charge(t, func(_ context.Context, o order) error {
-		if calls++; calls < 3 {
+		calls++
+		if calls < 3 {
 			return errors.New("bank is busy")
 		}
 		if o.ID != 10001 {

@@ -32,7 +32,8 @@ func batchArrives(k *kit) {
 		got = append(got, string(d.Body))
 		k.done(s, d)
 	}
-	if slices.Sort(bodies); !slices.Equal(sorted(got), bodies) {
+	slices.Sort(bodies)
+	if !slices.Equal(sorted(got), bodies) {
 		k.Errorf("arrived as %q, want %q", got, bodies)
 	}
 }

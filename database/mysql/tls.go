@@ -20,7 +20,8 @@ func configureTLS(config *mysql.Config, host string) error {
 	name, mode := params.Take("useSSL", "ssl", "sslaccept", "sslmode", "ssl_mode", "ssl-mode")
 	settings := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
 	file, err := loadCertificates(settings, params)
-	if name = cmp.Or(name, file); err != nil || name == "" {
+	name = cmp.Or(name, file)
+	if err != nil || name == "" {
 		return err
 	}
 	if config.TLSConfig != "" && (mode != "" || config.TLSConfig != "true") {
@@ -32,7 +33,8 @@ func configureTLS(config *mysql.Config, host string) error {
 	case "preferred", "prefer":
 		settings.InsecureSkipVerify, config.AllowFallbackToPlaintext = true, true
 	case "required", "require", "accept_invalid_certs", `{"rejectunauthorized":false}`:
-		if settings.InsecureSkipVerify = true; settings.RootCAs != nil {
+		settings.InsecureSkipVerify = true
+		if settings.RootCAs != nil {
 			settings.VerifyConnection = verifyChain(settings.RootCAs)
 		}
 	case "verify_ca":
@@ -55,7 +57,8 @@ func loadCertificates(settings *tls.Config, params sqldb.Params) (string, error)
 		if err != nil {
 			return "", fmt.Errorf("parameter %s: %w", caName, err)
 		}
-		if settings.RootCAs = x509.NewCertPool(); !settings.RootCAs.AppendCertsFromPEM(pem) {
+		settings.RootCAs = x509.NewCertPool()
+		if !settings.RootCAs.AppendCertsFromPEM(pem) {
 			return "", fmt.Errorf("parameter %s: %s holds no PEM certificate", caName, ca)
 		}
 	}

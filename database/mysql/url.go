@@ -44,7 +44,8 @@ func translateParams(config *mysql.Config, host string) (poolSize int, err error
 		return 0, err
 	}
 	if name, seconds := params.Take("connect_timeout"); name != "" {
-		if config.Timeout, err = time.ParseDuration(seconds + "s"); err != nil || config.Timeout < 0 {
+		config.Timeout, err = time.ParseDuration(seconds + "s")
+		if err != nil || config.Timeout < 0 {
 			return 0, fmt.Errorf("parameter %s must be a number of seconds", name)
 		}
 	}

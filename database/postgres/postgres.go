@@ -69,7 +69,8 @@ func listen(ctx context.Context, pool *sql.DB, channel string, notify func()) er
 			return driver.ErrBadConn
 		}
 		conn := wrapper.Conn()
-		if err = checkDirect(ctx, conn); err == nil {
+		err = checkDirect(ctx, conn)
+		if err == nil {
 			_, err = conn.Exec(ctx, "SET idle_session_timeout = 0; LISTEN "+pgx.Identifier{channel}.Sanitize())
 		}
 		for err == nil {

@@ -30,9 +30,13 @@ func (s *source) LeaseDuration() time.Duration { return s.queue.options.AckWait 
 func (s *source) ExtendLease(_ context.Context, deliveries []*core.Delivery) []error {
 	errs := make([]error, len(deliveries))
 	for i, d := range deliveries {
-		if l := d.Native.(*lease); l.expired.Err() != nil {
+		l := d.Native.(*lease)
+		if l.expired.Err() != nil {
 			errs[i] = core.ErrStale
-		} else if errs[i] = s.queue.reply(l, "+WPI"); errs[i] == nil {
+			continue
+		}
+		errs[i] = s.queue.reply(l, "+WPI")
+		if errs[i] == nil {
 			l.timer.Reset(s.LeaseDuration())
 		}
 	}

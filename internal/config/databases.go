@@ -31,7 +31,8 @@ const DefaultPollInterval = 100 * time.Millisecond
 
 func databasesKey() schema.Key {
 	url := &schema.Type{Kind: schema.KindString, Parse: func(text string) (any, error) {
-		if text = strings.TrimSpace(text); sqldb.DialectOf(text) == "" {
+		text = strings.TrimSpace(text)
+		if sqldb.DialectOf(text) == "" {
 			return nil, errors.New("must start with postgres://, postgresql://, mysql:// or mariadb://")
 		}
 		return text, nil
@@ -62,7 +63,8 @@ func (l *loader) loadDatabases() {
 		}
 	}
 	for _, p := range l.config.Processes {
-		switch s := p.section.at("dead_letter"); {
+		s := p.section.at("dead_letter")
+		switch {
 		case p.DeadLetter.Driver == DeadSQL:
 			p.DeadDatabase = s.database()
 			if p.DeadLetter.MaxLen > 0 {

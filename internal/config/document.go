@@ -41,7 +41,8 @@ func explainInvisible(errs Errors, body []byte) {
 		if err.Line < 1 || err.Line > len(lines) {
 			continue
 		}
-		switch line := bytes.TrimLeft(lines[err.Line-1], " "); {
+		line := bytes.TrimLeft(lines[err.Line-1], " ")
+		switch {
 		case bytes.HasPrefix(line, []byte("\t")):
 			errs[i].Text += " (the line is indented with a tab; use spaces)"
 		case bytes.ContainsAny(line, yamldoc.UnicodeSpaces):

@@ -104,7 +104,8 @@ func endpointURL(opts Options) *schema.Type {
 			return nil, errors.New("has no scheme: write for example redis://127.0.0.1:6379/0")
 		}
 		address := strings.ToLower(scheme) + "://" + rest
-		switch t, known := opts.Transports.Find(address); {
+		t, known := opts.Transports.Find(address)
+		switch {
 		case !known && !opts.Partial:
 			return nil, unknownScheme(address, opts.Transports)
 		case t.CheckURL != nil && !transport.IsEmbedded(address):

@@ -22,7 +22,8 @@ func (l *loader) readEnvironment(keys []schema.Key) *entry {
 			continue
 		}
 		text, _ := l.lookupEnv(key.Env)
-		if text = strings.TrimSpace(text); text == "" {
+		text = strings.TrimSpace(text)
+		if text == "" {
 			continue
 		}
 		data, err := cmp.Or(key.EnvType, key.Type).Parse(text)

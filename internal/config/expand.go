@@ -61,7 +61,8 @@ func (in inputs) variable(expression string) (string, error) {
 		return "", errors.New("has a ${…} that is neither ${VAR} nor ${VAR:-default}; write $${ for a plain ${")
 	}
 	name, colon, operator, argument := match[1], match[2], match[3], match[4]
-	switch value, set := in.lookupEnv(name); {
+	value, set := in.lookupEnv(name)
+	switch {
 	case set && (value != "" || colon == ""):
 		return value, nil
 	case operator == "-":

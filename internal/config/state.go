@@ -156,7 +156,8 @@ func (l *loader) loadStateFeatures(p *Process) {
 		}
 	}
 	for _, key := range []string{"idempotency", "unique", "debounce", "rate_limit", "concurrency_limit"} {
-		switch s := p.section.at(key); {
+		s := p.section.at(key)
+		switch {
 		case !s.exists():
 		case !l.root.has("state"):
 			s.errorf("", needsState)

@@ -19,7 +19,8 @@ type Value struct {
 
 func (l *loader) collectValues() {
 	for _, key := range l.root.key.Keys {
-		switch s := l.root.child(key.Name); {
+		s := l.root.child(key.Name)
+		switch {
 		case key.Name == "processes":
 			for _, p := range l.config.Processes {
 				l.collectProcess(p)
@@ -66,7 +67,8 @@ func (s section) text() string {
 }
 
 func (s section) source() string {
-	switch e := s.entry(); e {
+	e := s.entry()
+	switch e {
 	case nil:
 		return "built-in"
 	case s.defaults:

@@ -46,7 +46,8 @@ func DebounceTimes(job *core.Job, defaultWait, defaultMax time.Duration) (wait, 
 	if wait, err = millis(job, "debounceMs", 1, defaultWait); err != nil {
 		return 0, 0, err
 	}
-	switch maxWait, err = millis(job, "debounceMaxMs", 0, defaultMax); {
+	maxWait, err = millis(job, "debounceMaxMs", 0, defaultMax)
+	switch {
 	case err != nil:
 		return 0, 0, err
 	case wait == 0:
@@ -77,7 +78,8 @@ func UntilFinished(job *core.Job, byDefault bool) bool {
 
 // CheckUntil validates meta.uniqueUntil.
 func CheckUntil(job *core.Job) error {
-	switch until := state.MetaText(job, "uniqueUntil"); {
+	until := state.MetaText(job, "uniqueUntil")
+	switch {
 	case until == "":
 	case until != "finished" && until != "window":
 		return errors.New("meta.uniqueUntil must be finished or window")

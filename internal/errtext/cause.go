@@ -151,7 +151,8 @@ func closingQuote(text string) int {
 // with a port, and the "=(value)" of PostgreSQL's constraint errors.
 func bracketedValue(text string) int {
 	if rest, ok := strings.CutPrefix(text, "["); ok {
-		if rest, ok = strings.CutPrefix(strings.TrimLeft(rest, "0123456789abcdef:."), "]:"); ok && rest != "" && isDigit(rest[0]) {
+		rest, ok = strings.CutPrefix(strings.TrimLeft(rest, "0123456789abcdef:."), "]:")
+		if ok && rest != "" && isDigit(rest[0]) {
 			return len(text) - len(strings.TrimLeft(rest, "0123456789"))
 		}
 	}

@@ -16,7 +16,8 @@ func FuzzCutKeepsStartAndEnd(f *testing.F) {
 		got, valid := Cut(text, limit), strings.ToValidUTF8(text, "?")
 		head, tail, _ := strings.Cut(got, Ellipsis)
 		ok := got == valid
-		if limit = max(limit, 0); len(valid) > limit {
+		limit = max(limit, 0)
+		if len(valid) > limit {
 			ok = len(got) <= limit && min(len(head), len(tail)) >= limit/2-5 && strings.HasPrefix(valid, head) && strings.HasSuffix(valid, tail)
 		}
 		if !ok || !utf8.ValidString(got) {

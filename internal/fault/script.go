@@ -85,14 +85,16 @@ func parseAction(spec string) (action, error) {
 		return a, nil
 	}
 	first, last, isRange := strings.Cut(passes, "-")
-	if a.first, err = strconv.ParseInt(first, 10, 64); err != nil || a.first < 1 {
+	a.first, err = strconv.ParseInt(first, 10, 64)
+	if err != nil || a.first < 1 {
 		return a, fmt.Errorf("invalid pass number %q", passes)
 	}
 	switch {
 	case !isRange:
 		a.last = a.first
 	case last != "":
-		if a.last, err = strconv.ParseInt(last, 10, 64); err != nil || a.last < a.first {
+		a.last, err = strconv.ParseInt(last, 10, 64)
+		if err != nil || a.last < a.first {
 			return a, fmt.Errorf("invalid pass range %q", passes)
 		}
 	}

@@ -60,7 +60,8 @@ func (s *Service) ExternalDeadStore(process *config.Process) (DeadLetterStore, e
 			return store, err
 		}
 	}
-	switch dead := process.DeadLetter; dead.Driver {
+	dead := process.DeadLetter
+	switch dead.Driver {
 	case "", processes.DeadAuto, processes.DeadLogOnly:
 		return nil, nil
 	case processes.DeadRedisList:

@@ -110,7 +110,8 @@ func (h *Host) Run(ctx context.Context) error {
 			continue
 		}
 		background.Go(func() {
-			if errs[i] = supervise(ctx, a, s.Logger()); errs[i] != nil {
+			errs[i] = supervise(ctx, a, s.Logger())
+			if errs[i] != nil {
 				stop()
 			}
 		})

@@ -54,7 +54,8 @@ func (s *Service) optionsError(process *config.Process, out core.Outgoing) error
 	job, stateless := out.Job, s.Config().State == nil
 	wait, _, err := duplicate.DebounceTimes(job, process.Debounce.Wait, process.Debounce.MaxWait)
 	deadline, hasDeadline := job.Meta.Deadline()
-	switch err = cmp.Or(err, duplicate.CheckUntil(job)); {
+	err = cmp.Or(err, duplicate.CheckUntil(job))
+	switch {
 	case duplicate.DebounceKey(job) != "" && duplicate.UniqueKey(job) != "":
 		return errors.New("debounce (meta.debounceKey) cannot be combined with unique (meta.uniqueKey): one keeps the last job and the other the first")
 	case err != nil:

@@ -56,7 +56,8 @@ func (p *publisherPool) entry(name string) (entry *publisherEntry, created bool,
 	if p.closed {
 		return nil, false, core.ErrClosed
 	}
-	if entry = p.entries[name]; entry != nil {
+	entry = p.entries[name]
+	if entry != nil {
 		return entry, false, nil
 	}
 	if p.entries == nil {
@@ -71,7 +72,8 @@ func (p *publisherPool) entry(name string) (entry *publisherEntry, created bool,
 // if the entry was dropped while it was connecting.
 func (p *publisherPool) finish(name string, entry *publisherEntry) (kept bool) {
 	p.mu.Lock()
-	if kept = p.entries[name] == entry; !kept {
+	kept = p.entries[name] == entry
+	if !kept {
 		entry.publisher = nil
 	} else if entry.err != nil {
 		delete(p.entries, name)

@@ -88,7 +88,8 @@ func TestBackgroundWorkIsRestartedUntilASetupError(t *testing.T) {
 		runs := 0
 		s := openOn(t, drivertest.NewMemory(drivertest.Shape{}).Open(), func(*Service) (Attachment, error) {
 			return Attachment{Run: func(context.Context) error {
-				switch runs++; runs {
+				runs++
+				switch runs {
 				case 1:
 					panic("bug")
 				case 2:

@@ -77,7 +77,8 @@ func (s *Service) State() (*state.Store, error) {
 // HostsState is State, unless the hosts would not see what this program writes to it. Its errors name
 // the feature, in the plural.
 func (s *Service) HostsState(feature string) (*state.Store, error) {
-	switch cfg := s.StateConfig(); {
+	cfg := s.StateConfig()
+	switch {
 	case cfg.State == nil && cfg.Path == "":
 		return nil, Errorf(errors.ErrUnsupported, "%s need a state store: add consumer.WithState or consumer.WithMemoryState", feature)
 	case cfg.State == nil:
@@ -94,7 +95,8 @@ func (s *Service) HostsState(feature string) (*state.Store, error) {
 // add a state store, so callers must not keep the result.
 func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
 	cfg := s.StateConfig().State
-	switch shared = cfg != nil && cfg.Transport != ""; {
+	shared = cfg != nil && cfg.Transport != ""
+	switch {
 	case cfg != nil && cfg.NoFleet:
 		return nil, false, Errorf(errors.ErrUnsupported, "fleet data is turned off by state.fleet: false or consumer.WithoutFleet")
 	case !shared && s.Role() != RoleHost && s.opts.StateBackend == nil:

@@ -108,7 +108,8 @@ func decodeMixed(jobType string, members map[string]json.RawMessage, process *co
 		}
 	}
 	out, err := decode([]byte("{"+strings.Join(kept, ",")+"}"), process)
-	if out.Delay = options.Delay; err == nil && attempts != nil {
+	out.Delay = options.Delay
+	if err == nil && attempts != nil {
 		out.Job.MaxAttempts = options.Job.MaxAttempts
 	}
 	return out, err
@@ -122,7 +123,8 @@ var (
 // withHint adds the likely cause to the error of a common mistake.
 func withHint(err error, text []byte) error {
 	hint := ""
-	switch members := core.Members(text); {
+	members := core.Members(text)
+	switch {
 	case bytes.HasPrefix(text, []byte("\x1f\x8b")):
 		hint = "decompress the file first"
 	case !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0:

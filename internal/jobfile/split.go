@@ -24,7 +24,8 @@ type splitter struct {
 func (s *splitter) next() (text []byte, line int, err error) {
 	for {
 		c, err := s.in.ReadByte()
-		switch inArray := s.arrayLine > 0; {
+		inArray := s.arrayLine > 0
+		switch {
 		case err == io.EOF && inArray:
 			return nil, s.arrayLine, errors.New("the array that starts here is not closed; is the file truncated?")
 		case err != nil:
@@ -62,7 +63,8 @@ func (s *splitter) value(first byte) ([]byte, error) {
 			return nil, fmt.Errorf("the entry is longer than the limit of %d bytes", s.limit)
 		case c == '\n':
 			// A line that is cut short ends where the next one starts a new object.
-			if s.line++; !object || quoted || s.line == firstLine+1 && s.follows(`{"`) {
+			s.line++
+			if !object || quoted || s.line == firstLine+1 && s.follows(`{"`) {
 				return text, nil
 			}
 		case !object:

@@ -43,7 +43,8 @@ type Pending struct {
 func (p *Pending) Add(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.n += n; p.n == 0 && p.empty != nil {
+	p.n += n
+	if p.n == 0 && p.empty != nil {
 		close(p.empty)
 		p.empty = nil
 	}

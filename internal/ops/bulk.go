@@ -195,7 +195,8 @@ func isBrokerError(err error) bool {
 const maxDetailBytes = 512
 
 func (b *bulk) skip(reason error) {
-	if b.report.Skipped++; b.report.Detail == "" {
+	b.report.Skipped++
+	if b.report.Detail == "" {
 		b.report.Detail = errtext.Cut(reason.Error(), maxDetailBytes)
 	}
 }

@@ -33,7 +33,8 @@ func (b *bulk) changeDead(ctx context.Context) error {
 		}
 		orphans, err := b.changeLetters(ctx, refs[:n])
 		for batch := range slices.Chunk(orphans, orphanBatch) {
-			if err = cmp.Or(err, ctx.Err()); err == nil {
+			err = cmp.Or(err, ctx.Err())
+			if err == nil {
 				err = b.change(ctx, batch)
 			}
 		}
@@ -78,7 +79,8 @@ func (b *bulk) replayLetters(ctx context.Context, letters *DeadLetters, wanted *
 	before := b.report.Done
 	report, err := letters.Replay(replay, "", wanted.filter(), deadletter.ReplayOptions{Progress: func(r deadletter.Report) {
 		b.report.Done = before + r.Replayed
-		if b.progress(); ctx.Err() != nil {
+		b.progress()
+		if ctx.Err() != nil {
 			stop()
 		}
 	}})

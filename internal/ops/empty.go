@@ -53,7 +53,8 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 		return tracking.ActionReport{Done: min(waiting, e.room()), Incomplete: err == nil && !complete}, err
 	}
 	finished := logAction(s, "empty", opts.Limit, slog.Group("filter", "process", name))
-	if err = e.drain(ctx, drainer, stale); err == nil && !exclusive {
+	err = e.drain(ctx, drainer, stale)
+	if err == nil && !exclusive {
 		err = e.cancelUnreachable(ctx)
 	}
 	e.steps.Finish(context.WithoutCancel(ctx))
@@ -93,7 +94,8 @@ func (e *emptying) drain(ctx context.Context, drainer transport.Drainer, stale i
 			asked = e.room() + min(stale, math.MaxInt-e.room())
 		}
 		err := drainer.Drain(work, e.service.Binding(e.process), asked, func(batch []transport.StoredJob) error {
-			if seen += len(batch); ctx.Err() != nil {
+			seen += len(batch)
+			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 			return e.discard(work, batch)
@@ -110,7 +112,8 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 	var jobs, live []*core.Job
 	malformed := 0
 	for _, stored := range batch {
-		switch job := e.decode(stored); {
+		job := e.decode(stored)
+		switch {
 		case job == nil:
 			malformed++
 		case !e.steps.Holds(job):
@@ -143,7 +146,8 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 			return err
 		}
 	}
-	if e.report.Done += n; e.opts.Progress != nil {
+	e.report.Done += n
+	if e.opts.Progress != nil {
 		e.opts.Progress(e.report)
 	}
 	return nil

@@ -41,7 +41,8 @@ type scanBudget struct {
 
 // take reports whether one more record may be read.
 func (b *scanBudget) take() bool {
-	if b.spent = b.left == 0; !b.spent {
+	b.spent = b.left == 0
+	if !b.spent {
 		b.left, b.read = b.left-1, b.read+1
 	}
 	return !b.spent
@@ -69,7 +70,8 @@ func (s *failureScan) run(ctx context.Context) {
 	for _, tallies := range byServer {
 		servers.Go(func() { s.readEach(ctx, deadline, tallies, "dead letters", s.readDead) })
 	}
-	if s.jobs, _ = JobsOf(s.service); s.jobs != nil { // the only error is that tracking is off
+	s.jobs, _ = JobsOf(s.service)
+	if s.jobs != nil { // the only error is that tracking is off
 		servers.Go(func() { s.readEach(ctx, deadline, s.tallies, "failing jobs", s.readFailing) })
 	}
 	servers.Wait()
@@ -77,7 +79,8 @@ func (s *failureScan) run(ctx context.Context) {
 
 // deadServer names the server that keeps the dead letters of a process.
 func deadServer(process *config.Process) string {
-	switch dead := process.DeadLetter; {
+	dead := process.DeadLetter
+	switch {
 	case dead.Driver == config.DeadSQL:
 		return "database " + process.DeadDatabase.Name
 	case dead.Driver == processes.DeadRedisList && dead.Transport != "":
@@ -169,7 +172,8 @@ func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budg
 				tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt})
 			}
 		}
-		if query.Cursor = page.Next; page.Next == "" {
+		query.Cursor = page.Next
+		if page.Next == "" {
 			return nil
 		}
 	}

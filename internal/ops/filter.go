@@ -17,7 +17,8 @@ import (
 // ParseTime reads a bound of a time filter: an age such as 1h or 7d, a date, a date with a
 // time, or Unix seconds. A time without a zone is UTC, as in listings. "" is the zero time.
 func ParseTime(text string, now time.Time) (time.Time, error) {
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return time.Time{}, nil
 	}
 	if age, err := units.ParseDuration(text); err == nil && age >= 0 {

@@ -98,10 +98,12 @@ consumer_queue_delayed{process="c"} 6
 			t.Errorf("of %s: %+v, want %s", name, v, want)
 		}
 	}
-	if body = "no metrics {"; counters.read(t.Context()) != nil {
+	body = "no metrics {"
+	if counters.read(t.Context()) != nil {
 		t.Error("a response that is not metrics gave numbers")
 	}
-	if status, body = http.StatusNotFound, ""; counters.read(t.Context()) != nil {
+	status, body = http.StatusNotFound, ""
+	if counters.read(t.Context()) != nil {
 		t.Error("an error page gave numbers")
 	}
 	server.Close()

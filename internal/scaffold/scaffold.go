@@ -64,7 +64,8 @@ func Write(dir string, opts Options) (Result, error) {
 		return result, err
 	}
 	for _, f := range files {
-		switch name, err := f.create(dir); {
+		name, err := f.create(dir)
+		switch {
 		case errors.Is(err, fs.ErrExist):
 			result.Kept = append(result.Kept, name)
 		case err != nil:

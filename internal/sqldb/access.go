@@ -45,7 +45,8 @@ func (db *DB) Verify(ctx context.Context, a Access) error {
 }
 
 func (tx *Tx) try(ctx context.Context, a Access, command string) (err error) {
-	switch columns := strings.Join(a.Insert, ", "); command {
+	columns := strings.Join(a.Insert, ", ")
+	switch command {
 	case "SELECT":
 		err = tx.Exec(ctx, "SELECT * FROM "+a.Table+" WHERE 1 = 0")
 	case "INSERT":

@@ -63,7 +63,8 @@ func (p Params) TakeClientOptions() (poolSize int, err error) {
 	if name == "" {
 		return 0, nil
 	}
-	if poolSize, err = strconv.Atoi(value); err != nil || poolSize < 1 {
+	poolSize, err = strconv.Atoi(value)
+	if err != nil || poolSize < 1 {
 		return 0, fmt.Errorf("parameter %s must be a positive number", name)
 	}
 	return max(poolSize, minPoolSize), nil

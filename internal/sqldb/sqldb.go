@@ -23,7 +23,8 @@ const (
 
 // DialectOf returns the dialect that a URL's scheme selects, or "".
 func DialectOf(url string) Dialect {
-	switch scheme, _, _ := strings.Cut(url, "//"); scheme {
+	scheme, _, _ := strings.Cut(url, "//")
+	switch scheme {
 	case "postgres:", "postgresql:":
 		return Postgres
 	case "mysql:", "mariadb:":

@@ -54,13 +54,15 @@ func (db *DB) begin(ctx context.Context, writable bool) (*Tx, error) {
 			return nil, err
 		}
 		tx := &Tx{db: db, conn: conn}
-		if err = tx.start(ctx); err == nil && writable {
+		err = tx.start(ctx)
+		if err == nil && writable {
 			err = tx.checkWritable(ctx)
 		}
 		if err == nil {
 			return tx, nil
 		}
-		if tx.discard(); idle == 0 {
+		tx.discard()
+		if idle == 0 {
 			return nil, err
 		}
 	}
@@ -84,7 +86,8 @@ func (tx *Tx) startMySQL(ctx context.Context) error {
 	if err != nil && strings.Contains(err.Error(), "25001") {
 		// With autocommit=0, any query of the application leaves a transaction open.
 		// START TRANSACTION would commit it too.
-		if err = tx.Exec(ctx, "COMMIT"+mysqlCompletion); err == nil {
+		err = tx.Exec(ctx, "COMMIT"+mysqlCompletion)
+		if err == nil {
 			err = tx.Exec(ctx, mysqlIsolation)
 		}
 	}

@@ -40,7 +40,8 @@ func TestNext(t *testing.T) {
 		times := strings.Fields(c.times)
 		at, _ := time.Parse(layout, times[0])
 		for _, want := range times[1:] {
-			if at = timetable(t, c.schedule).Next(at); at.Format(layout) != want {
+			at = timetable(t, c.schedule).Next(at)
+			if at.Format(layout) != want {
 				t.Errorf("%s: got %s, want %s", name, at, want)
 			}
 		}

@@ -106,7 +106,8 @@ func (p *program) controlCommand(action, short, scope string, do controlFunc) *c
 func (p *program) pause(ctx context.Context, action string, service *host.Service, process *config.Process) (controlResult, error) {
 	bounded, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
-	switch err := ops.PauseQueue(bounded, service, process.Name, action == "pause"); {
+	err := ops.PauseQueue(bounded, service, process.Name, action == "pause")
+	switch {
 	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, host.ErrEmbedded):
 		return p.callAdminAPI(ctx, action, service, process)
 	case err != nil:

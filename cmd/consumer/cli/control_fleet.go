@@ -87,7 +87,8 @@ func (p *program) changeOverrides(cmd *cobra.Command, change fleet.ChangeFunc) e
 	var changes sync.WaitGroup // each one waits for the hosts
 	for i, name := range named {
 		changes.Go(func() {
-			if results[i], errs[i] = change(cmd.Context(), service, name); errs[i] != nil {
+			results[i], errs[i] = change(cmd.Context(), service, name)
+			if errs[i] != nil {
 				errs[i] = fmt.Errorf("process %s: %w", name, errs[i])
 			}
 		})

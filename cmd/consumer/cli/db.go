@@ -63,7 +63,8 @@ func pickDatabases(cfg *config.Config, name string, named bool) ([]config.Databa
 	}
 	var names []string
 	for _, entry := range cfg.Databases {
-		if names = append(names, entry.Name); entry.Name == name {
+		names = append(names, entry.Name)
+		if entry.Name == name {
 			return []config.Database{entry}, nil
 		}
 	}

@@ -31,7 +31,8 @@ func (p *program) dlqExportCommand() *cobra.Command {
 		defer d.close()
 		records := &recordPrinter{out: bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer), array: *output == outputJSON}
 		bar := &progress{}
-		if records.terminal = isTerminal(p.process.Stdout); !records.terminal { // on a terminal, the records would overwrite the bar
+		records.terminal = isTerminal(p.process.Stdout)
+		if !records.terminal { // on a terminal, the records would overwrite the bar
 			bar = d.progress(cmd, "exported")
 		}
 		d.Store = progressStore{d.Store, func(n int) { bar.at(n, records.count) }}

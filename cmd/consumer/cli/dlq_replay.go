@@ -134,7 +134,8 @@ func (d *dlq) print(cmd *cobra.Command) error {
 		if _, err = fmt.Fprintf(out, "%s\n", line); err != nil {
 			return err
 		}
-		if report.Replayed++; report.Replayed == d.filter.Limit {
+		report.Replayed++
+		if report.Replayed == d.filter.Limit {
 			return deadletter.ErrEnough
 		}
 		return nil

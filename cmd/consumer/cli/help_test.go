@@ -30,7 +30,8 @@ func TestEveryCommandHasASummaryAndAValidExample(t *testing.T) {
 		}
 		for _, match := range invocation.FindAllStringSubmatch(cmd.Example, -1) {
 			target, args, err := stockCommands().Find(strings.Fields(match[1]))
-			if err = cmp.Or(err, target.ParseFlags(args)); err != nil || target.HasSubCommands() {
+			err = cmp.Or(err, target.ParseFlags(args))
+			if err != nil || target.HasSubCommands() {
 				t.Errorf("the example %q does not parse: %v", match[0], err)
 			}
 		}

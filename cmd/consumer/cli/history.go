@@ -100,7 +100,8 @@ func printTrends(w io.Writer, points []history.TimelinePoint) {
 			for _, point := range some {
 				peak = max(peak, trend.value(point))
 			}
-			if highest = max(highest, peak); peak < 0 {
+			highest = max(highest, peak)
+			if peak < 0 {
 				peak = math.NaN()
 			}
 			values = append(values, peak)

@@ -106,7 +106,8 @@ func TestJobTextCannotControlTheTerminal(t *testing.T) {
 	_, _ = server.Lpush(deadList, `{"job":`+job+`,"error":`+string(quoted)+`}`)
 	for _, args := range [][]string{{"ls"}, {"ls", "-ojson"}, {"show", id}, {"show", id, "-ojson"}} {
 		got := execute(t, config, append([]string{"dlq", "--process=play"}, args...)...)
-		if got.expect(t, 0, `\u202e`); strings.ContainsAny(got.stdout, unsafe) {
+		got.expect(t, 0, `\u202e`)
+		if strings.ContainsAny(got.stdout, unsafe) {
 			t.Errorf("%q printed %q", args, got.stdout)
 		}
 	}

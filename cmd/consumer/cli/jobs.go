@@ -34,7 +34,8 @@ func (p *program) withJobs(fn func(*host.Service, *ops.Jobs) error) error {
 	if err != nil {
 		return &exitError{ExitConfig, err}
 	}
-	if err = fn(service, jobs); errors.Is(err, tracking.ErrInvalid) {
+	err = fn(service, jobs)
+	if errors.Is(err, tracking.ErrInvalid) {
 		return &exitError{ExitUsage, err}
 	}
 	return brokerError(err)

@@ -104,7 +104,8 @@ func (p *program) jobsRescheduleCommand() *cobra.Command {
 		case *at != "":
 			_, notAge := units.ParseDuration(*at) // ParseTime would read it as a time in the past
 			parsed, err := ops.ParseTime(*at, due)
-			if due = parsed; err != nil || notAge == nil || due.IsZero() {
+			due = parsed
+			if err != nil || notAge == nil || due.IsZero() {
 				return usageErrorf("--at=%q is not a time like 2027-01-04T09:00:00Z; use --in for a duration", *at)
 			}
 		}

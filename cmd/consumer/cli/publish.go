@@ -260,7 +260,8 @@ func batches(jobs iter.Seq2[core.Outgoing, error], delay time.Duration) iter.Seq
 			}
 			out.Delay += delay
 			batch = append(batch, out)
-			if size += len(out.Job.Payload); len(batch) == publishBatch || size >= publishBatchBytes {
+			size += len(out.Job.Payload)
+			if len(batch) == publishBatch || size >= publishBatchBytes {
 				if !yield(batch, nil) {
 					return
 				}

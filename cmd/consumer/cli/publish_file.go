@@ -69,7 +69,8 @@ func checkJobs(r io.Reader, process *config.Process, check func(core.Outgoing) e
 	var invalid []string
 	for entry, err := range jobfile.Read(r, inputLimit(process), process) {
 		if err == nil {
-			if err = cmp.Or(host.CheckSize(process, entry.Job), check(entry.Outgoing)); err == nil {
+			err = cmp.Or(host.CheckSize(process, entry.Job), check(entry.Outgoing))
+			if err == nil {
 				total++
 				continue
 			}
@@ -91,7 +92,8 @@ func checkJobs(r io.Reader, process *config.Process, check func(core.Outgoing) e
 func (f *jobFile) jobs() iter.Seq2[core.Outgoing, error] {
 	return func(yield func(core.Outgoing, error) bool) {
 		for entry, err := range jobfile.Read(io.NewSectionReader(f.content, 0, math.MaxInt64), inputLimit(f.process), f.process) {
-			if f.nextLine = entry.NextLine; err == nil {
+			f.nextLine = entry.NextLine
+			if err == nil {
 				tracking.ResetIdentity(entry.Job) // an import is a new publish
 			}
 			if !yield(entry.Outgoing, err) {

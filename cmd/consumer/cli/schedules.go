@@ -34,7 +34,8 @@ func (p *program) onSchedule(cmd *cobra.Command, do func(ctx context.Context, se
 			return err
 		}
 		defer service.Close()
-		switch err := do(cmd.Context(), service, args[0]); {
+		err = do(cmd.Context(), service, args[0])
+		switch {
 		case errors.Is(err, schedule.ErrUnknown), errors.Is(err, schedule.ErrExists), errors.Is(err, schedule.ErrInConfig):
 			return &exitError{ExitUsage, err}
 		case errors.Is(err, errors.ErrUnsupported):

@@ -98,7 +98,8 @@ func (p *program) schedulesCreateCommand() *cobra.Command {
 	flags := addScheduleFlags(cmd)
 	replace := cmd.Flags().Bool("replace", false, "replace a run-time schedule of the same name")
 	return p.showingSchedule(cmd, func(ctx context.Context, service *host.Service, name string) (schedule.Status, error) {
-		switch err := flags.parse(ctx); {
+		err := flags.parse(ctx)
+		switch {
 		case err != nil:
 			return schedule.Status{}, err
 		case flags.entry.Process == "":
@@ -106,7 +107,8 @@ func (p *program) schedulesCreateCommand() *cobra.Command {
 		case flags.entry.Type == "":
 			return schedule.Status{}, usageErrorf("--type is missing")
 		}
-		if flags.entry.Name = name; *replace {
+		flags.entry.Name = name
+		if *replace {
 			return scheduling.Save(ctx, service, flags.entry)
 		}
 		return scheduling.Create(ctx, service, flags.entry)

@@ -154,7 +154,8 @@ func (b *board) lines(width, height int) []string {
 	const ranks = 6
 	var rows []string
 	for rank := ranks; rank > 0; rank-- {
-		if rows = b.rows(rank, 0); lineWidth(rows) <= width {
+		rows = b.rows(rank, 0)
+		if lineWidth(rows) <= width {
 			if spare := (width - lineWidth(rows)) / 2; spare >= 10 {
 				rows = b.rows(rank, min(spare-2, historyLen/2))
 			}

@@ -41,7 +41,8 @@ func (p *program) workflowsListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err = render(cmd, *output, all, printWorkflows); more {
+			err = render(cmd, *output, all, printWorkflows)
+			if more {
 				cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(*limit, "workflow", "workflows"))
 			}
 			return err
@@ -67,7 +68,8 @@ func collectPages[T any](limit int, read func(cursor string, size int) ([]T, str
 	for cursor := ""; ; {
 		var page []T
 		page, cursor, err = read(cursor, min(limit-len(all), workflowPageSize))
-		if all = append(all, page...); err != nil || cursor == "" || len(all) >= limit {
+		all = append(all, page...)
+		if err != nil || cursor == "" || len(all) >= limit {
 			return all, cursor != "", err
 		}
 	}

@@ -30,7 +30,8 @@ func (p *program) workflowsShowCommand() *cobra.Command {
 	limit := f.Int("limit", 100, "maximum number of steps; 0 lists all")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		switch err := checkListing(workflow.StepState(*state), workflow.StepStates(), *limit); {
+		err := checkListing(workflow.StepState(*state), workflow.StepStates(), *limit)
+		switch {
 		case err != nil:
 			return err
 		case f.Changed("step") && *step == "":
@@ -60,7 +61,8 @@ func showWorkflow(cmd *cobra.Command, workflows *workflow.Workflows, id string, 
 	if err != nil {
 		return err
 	}
-	if err = render(cmd, output, workflowDetails{status, steps}, printWorkflow); more {
+	err = render(cmd, output, workflowDetails{status, steps}, printWorkflow)
+	if more {
 		cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(limit, "step", "steps"))
 	}
 	return err

@@ -97,7 +97,8 @@ func (c *yamlConverter) alias(n *ast.AliasNode) (yamlValue, error) {
 	if !ok {
 		return value, yamldoc.ErrorAt(n.Start, "the alias *%s has no anchor before it", name)
 	}
-	if c.aliasBytes += len(value.json); c.aliasBytes > maxAliasBytes {
+	c.aliasBytes += len(value.json)
+	if c.aliasBytes > maxAliasBytes {
 		return value, yamldoc.ErrorAt(n.Start, "aliases expand beyond the limit of %d MiB", maxAliasBytes>>20)
 	}
 	return value, nil
@@ -169,7 +170,8 @@ func (v yamlValue) merged() (members []yamlMember, ok bool) {
 func yamlScalar(node ast.Node) ([]byte, error) {
 	text, ok := yamlText(node)
 	at := node.GetToken()
-	switch kind := node.Type(); {
+	kind := node.Type()
+	switch {
 	case !ok, kind == ast.InfinityType, kind == ast.NanType:
 		return nil, yamldoc.ErrorAt(at, "%s cannot be written as JSON", at.Value)
 	case kind == ast.NullType:

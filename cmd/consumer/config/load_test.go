@@ -94,7 +94,8 @@ func TestEveryValueReachesItsField(t *testing.T) {
 	}
 	encoded, err := json.Marshal(want) // as a child OS process gets it
 	var decoded config.Process
-	if err = errors.Join(err, json.Unmarshal(encoded, &decoded)); err != nil || !reflect.DeepEqual(decoded, want) {
+	err = errors.Join(err, json.Unmarshal(encoded, &decoded))
+	if err != nil || !reflect.DeepEqual(decoded, want) {
 		t.Errorf("through JSON it became %+v, %v", decoded, err)
 	}
 	other := c.Process("other")

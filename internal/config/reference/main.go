@@ -72,7 +72,8 @@ func rows(prefix string, keys []schema.Key) string {
 }
 
 func describe(key schema.Key) string {
-	switch t := key.Type; {
+	t := key.Type
+	switch {
 	case key.List != nil:
 		return "list of " + describe(schema.Key{Type: key.List})
 	case key.Each != nil:

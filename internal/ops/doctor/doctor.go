@@ -114,7 +114,8 @@ func (c *checkup) deadLetterStore(ctx context.Context) {
 }
 
 func (c *checkup) deadLetterPolicy() {
-	switch dead := c.Process.DeadLetter; {
+	dead := c.Process.DeadLetter
+	switch {
 	case dead.Driver == processes.DeadLogOnly:
 		c.Add("dead_letters", transport.SeverityDataLoss, "dead_letter.driver is log_only",
 			"a job that fails permanently is dropped and cannot be replayed", "set dead_letter.driver: auto")

@@ -52,7 +52,8 @@ func (c *cycleDetector) cycles(ids []string) bool {
 	if c == nil || len(ids) == 0 {
 		return false
 	}
-	if c.backlog -= len(ids); c.backlog >= 0 {
+	c.backlog -= len(ids)
+	if c.backlog >= 0 {
 		return false
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {

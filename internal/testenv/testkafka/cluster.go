@@ -101,7 +101,8 @@ func (c *Cluster) start() error {
 	var starting sync.WaitGroup
 	for i, s := range c.Nodes {
 		starting.Go(func() {
-			if errs[i] = s.format(); errs[i] == nil {
+			errs[i] = s.format()
+			if errs[i] == nil {
 				errs[i] = s.run()
 			}
 		})

@@ -38,7 +38,8 @@ func (a *Access) ShareState(t testing.TB, group, topic string) ShareState {
 	var shared ShareState
 	a.do(t, "read the state of share group "+group, func(ctx context.Context, client *kgo.Client) (err error) {
 		for {
-			if shared, err = readShareState(ctx, client, group, topic); !kerr.IsRetriable(err) {
+			shared, err = readShareState(ctx, client, group, topic)
+			if !kerr.IsRetriable(err) {
 				return err
 			}
 			if err := pause(ctx); err != nil {
@@ -89,7 +90,8 @@ func askCoordinator(ctx context.Context, client *kgo.Client, brokers kadm.Broker
 			continue
 		}
 		state = resp.(*kmsg.ReadShareGroupStateResponse).Topics[0].Partitions[0]
-		if err = kerr.ErrorForCode(state.ErrorCode); !errors.Is(err, kerr.NotCoordinator) {
+		err = kerr.ErrorForCode(state.ErrorCode)
+		if !errors.Is(err, kerr.NotCoordinator) {
 			return state, err
 		}
 	}

@@ -45,7 +45,8 @@ func (r Release) find(t testing.TB) commands {
 // lookPath finds the release's image, or the programs that scripts/brokers.sh installs.
 func (r Release) lookPath() (commands, error) {
 	plain := commands{server: "rabbitmq-server", ctl: "rabbitmqctl", epmd: "epmd"}
-	if plain.image = testserver.ImageOf(string(r)); plain.image != "" {
+	plain.image = testserver.ImageOf(string(r))
+	if plain.image != "" {
 		return plain, nil
 	}
 	candidates := []commands{{server: debianBin + "rabbitmq-server", ctl: debianBin + "rabbitmqctl", epmd: "epmd"}, plain}

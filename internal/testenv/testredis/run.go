@@ -14,7 +14,8 @@ func Run(dir string) (s *Server, stop func(), err error) {
 	if _, err := exec.LookPath(s.program.name); err != nil {
 		return nil, nil, err
 	}
-	if s.Addr, err = testserver.FreeAddress(); err == nil {
+	s.Addr, err = testserver.FreeAddress()
+	if err == nil {
 		err = s.run()
 	}
 	if err != nil {

@@ -62,7 +62,8 @@ func Run(kind Kind, args ...string) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{Kind: kind, dir: dir, port: ports[0], programs: testserver.Programs{Log: filepath.Join(dir, "log")}}
-	if err = s.initialize(args); err == nil {
+	err = s.initialize(args)
+	if err == nil {
 		err = s.Restart()
 	}
 	if err == nil && kind == PgBouncer {
@@ -108,7 +109,8 @@ func (s *Server) resolve(command []string) ([]string, error) {
 		if err != nil {
 			continue
 		}
-		if command[0] = program; os.Getuid() != 0 || s.Kind == MySQL {
+		command[0] = program
+		if os.Getuid() != 0 || s.Kind == MySQL {
 			return command, nil
 		}
 		return append([]string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"}, command...), os.Chown(s.dir, 65534, 65534)

@@ -78,7 +78,8 @@ func New(opts Options) *API {
 }
 
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r = a.restoreID(r); hasLargeBody(r) {
+	r = a.restoreID(r)
+	if hasLargeBody(r) {
 		a.largeBodies.run(w, r, func() { a.mux.ServeHTTP(w, r) })
 		return
 	}

@@ -45,7 +45,8 @@ type normalizer struct {
 
 // value reads the next value. name is its lower-case key, or empty in an array.
 func (n *normalizer) value(name string) error {
-	if n.values++; n.values > maxBodyValues {
+	n.values++
+	if n.values > maxBodyValues {
 		return fmt.Errorf("the body has more than %d values outside its payloads", maxBodyValues)
 	}
 	if name == "payload" || name == "data" || name == "result" {

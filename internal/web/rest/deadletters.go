@@ -137,7 +137,8 @@ func (a *API) listDead(ctx context.Context, in *listDeadInput, out *listWriter) 
 	end, seen := int(skip)+in.Limit, 0
 	filter.Limit = end + 1
 	return dead.Select(ctx, filter, func(e *deadletter.Entry) error {
-		if seen++; seen > end {
+		seen++
+		if seen > end {
 			out.nextCursor = strconv.Itoa(end)
 		} else if seen > int(skip) {
 			return out.add(ops.NewDeadEntry(e))
@@ -201,7 +202,8 @@ func (a *API) editDead(ctx context.Context, in *editDeadInput) (deadReport, erro
 	if in.Body.At > 0 {
 		edit.At = time.Unix(in.Body.At, 0)
 	}
-	switch err = dead.ReplayEdited(ctx, edit); {
+	err = dead.ReplayEdited(ctx, edit)
+	switch {
 	case errors.Is(err, deadletter.ErrNotFound):
 		err = problem(http.StatusNotFound, "%s", err)
 	case errors.Is(err, deadletter.ErrUnreadable):

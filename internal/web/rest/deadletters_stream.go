@@ -29,7 +29,8 @@ func handleDeadAction[In any](a *API, op huma.Operation, fn func(context.Context
 			ctx, cancel := context.WithCancel(r.Context())
 			defer cancel()
 			out := &actionWriter{w: w, stop: cancel, streams: strings.Contains(strings.Join(r.Header.Values("Accept"), ","), actionStreamType)}
-			switch report, err := fn(ctx, in, func(r deadReport) { out.progress(r.action()) }); {
+			report, err := fn(ctx, in, func(r deadReport) { out.progress(r.action()) })
+			switch {
 			case out.streams:
 				out.finish(report.action(), err)
 			case err != nil:

@@ -161,7 +161,8 @@ func listJobs(ctx context.Context, jobs *ops.Jobs, in *listJobsInput, out *listW
 }
 
 func reschedule(ctx context.Context, jobs *ops.Jobs, in *jobInput[timeChange]) error {
-	switch at, delay := in.Body.At, in.Body.DelayMS; {
+	at, delay := in.Body.At, in.Body.DelayMS
+	switch {
 	case (at == nil) == (delay == nil):
 		return badRequest("give either at or delay_ms")
 	case at != nil:

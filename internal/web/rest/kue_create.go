@@ -90,7 +90,8 @@ func (a *API) kueIDs(ctx context.Context, batch []publication) []kueCreated {
 func readKueJobs(body io.Reader) (jobs []kueNewJob, isArray bool, err error) {
 	data, err := io.ReadAll(body)
 	items := []json.RawMessage{data}
-	if isArray = bytes.HasPrefix(bytes.TrimSpace(data), []byte("[")); isArray && err == nil {
+	isArray = bytes.HasPrefix(bytes.TrimSpace(data), []byte("["))
+	if isArray && err == nil {
 		items = nil
 		err = unmarshalBody(data, &items)
 	}

@@ -51,7 +51,8 @@ func writeList(w http.ResponseWriter, r *http.Request, paged bool, fill func(con
 		out.buffer.WriteString(`{"items":`)
 	}
 	out.buffer.WriteByte('[')
-	switch err := fill(ctx, out); {
+	err := fill(ctx, out)
+	switch {
 	case err == nil:
 		out.finish(paged)
 	case !out.started:
@@ -62,7 +63,8 @@ func writeList(w http.ResponseWriter, r *http.Request, paged bool, fill func(con
 }
 
 func (l *listWriter) add(item any) error {
-	if l.items++; l.items > 1 {
+	l.items++
+	if l.items > 1 {
 		l.buffer.WriteByte(',')
 	}
 	if err := l.encode(item); err != nil || l.buffer.Len() < listBufferBytes {

@@ -70,7 +70,8 @@ func explainProblem(_ huma.Context, _ string, body any) (any, error) {
 		p.Errors = p.Errors[:min(len(p.Errors), maxCauses)]
 		for i, cause := range p.Errors {
 			cause.Location, cause.Message = errtext.Cut(cause.Location, maxDetailBytes), errtext.Cut(cause.Message, maxDetailBytes)
-			if cause.Value = nil; i == 0 {
+			cause.Value = nil
+			if i == 0 {
 				p.Detail = cause.Location + ": " + cause.Message
 			}
 		}

@@ -86,7 +86,8 @@ func (a *API) sample(ctx context.Context) stats {
 	if err := s.observer.FleetErr(); err != nil {
 		sample.Scope, sample.ScopeReason = history.ScopeHost, processes.MaskURL(err.Error())
 	}
-	if sample.At = time.Now(); ctx.Err() == nil { // a client that left must not spoil the sample of others
+	sample.At = time.Now()
+	if ctx.Err() == nil { // a client that left must not spoil the sample of others
 		s.last = sample
 	}
 	return sample

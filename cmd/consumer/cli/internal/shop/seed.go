@@ -49,7 +49,8 @@ func pastOf(process string) func(time.Time, time.Duration) ([]history.SampleJobs
 			}
 			failing := n * k.share * 2 * rand.Float64()
 			if k.failure != nil {
-				switch result, _ := errors.AsType[*core.Result](k.failure()); result.Status {
+				result, _ := errors.AsType[*core.Result](k.failure())
+				switch result.Status {
 				case core.StatusRetry:
 					some.Retried = failing
 				case core.StatusDiscard:
