@@ -2,8 +2,13 @@ package config
 
 import "github.com/goconsumer/consumer/internal/config"
 
-// Fault is one config error, with its File, Line, Column and Text.
-type Fault config.Error
+// Fault is one config error.
+type Fault struct {
+	File   string
+	Line   int // 0 if the error concerns the whole file
+	Column int
+	Text   string // one sentence, without values that may be secret
+}
 
 // Error returns "file:line: text".
 func (f Fault) Error() string { return config.Error(f).Error() }

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// go doc prints an alias without the fields of its type, so a reader must be able to follow it.
+// go doc prints "type A = p.B" and "type A p.B" without the fields of B, so a reader must be able to follow it.
 func TestPublicAliasesOfStructsLeadToPublicPackages(t *testing.T) {
 	t.Parallel()
 	structs := map[string]bool{}   // directory.Name
