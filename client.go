@@ -9,7 +9,6 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/internal/testdriver"
-	"github.com/goconsumer/consumer/processes/stats"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -82,7 +81,7 @@ func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, erro
 }
 
 // QueueOverview holds the numbers of one queue that consumer stats prints. A nil number is unknown.
-type QueueOverview = stats.ProcessStats
+type QueueOverview = ops.ProcessStats
 
 // Overview returns the sizes, current rates and mean times of queues, by default of all enabled
 // ones in the config file. Rates cover all workers that share the state store. If a broker fails,

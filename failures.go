@@ -4,20 +4,19 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/processes/stats"
 )
 
 type (
 	// FailureQuery selects failures by Processes, Type and Since. Limit bounds the number of groups
 	// (default 100), MaxScan the records read per process (100,000) and Timeout the time (30 s).
-	FailureQuery = stats.FailureQuery
+	FailureQuery = ops.FailureQuery
 	// FailureReport holds the Groups, largest first. If it is Partial, its Processes say why.
-	FailureReport = stats.FailureReport
+	FailureReport = ops.FailureReport
 	// FailureGroup counts the Failing and Dead jobs that have one Process, Type and Cause. Its ID is
 	// the value for the Cause of a dead-letter filter.
-	FailureGroup = stats.FailureGroup
+	FailureGroup = ops.FailureGroup
 	// ProcessFailures holds the totals of one process, and Warnings if they are too low.
-	ProcessFailures = stats.ProcessFailures
+	ProcessFailures = ops.ProcessFailures
 )
 
 // Failures groups dead letters, and with tracking the jobs that wait for a retry, by process,

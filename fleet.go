@@ -3,8 +3,7 @@ package consumer
 import (
 	"context"
 
-	fleetfeature "github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/processes/fleet"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 )
 
 // Types that describe the workers and hosts that share a state store.
@@ -31,33 +30,33 @@ func (c *Client) Hosts(ctx context.Context) (Fleet, error) {
 	if err != nil {
 		return Fleet{}, err
 	}
-	return fleetfeature.Describe(ctx, service)
+	return fleet.Describe(ctx, service)
 }
 
 // PauseAllHosts stops every host from fetching the jobs of a queue, including hosts that start
 // later. Running jobs finish. It waits up to three seconds for the live hosts, and the result says
 // how many have complied.
 func (c *Client) PauseAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
-	return c.changeOverride(ctx, queue, fleetfeature.Pause)
+	return c.changeOverride(ctx, queue, fleet.Pause)
 }
 
 // ResumeAllHosts undoes [Client.PauseAllHosts].
 func (c *Client) ResumeAllHosts(ctx context.Context, queue string) (FleetOverride, error) {
-	return c.changeOverride(ctx, queue, fleetfeature.Resume)
+	return c.changeOverride(ctx, queue, fleet.Resume)
 }
 
 // SetConcurrency sets a queue's handlers per replica on every host, from 1 to 100,000, until
 // [Client.ResetConcurrency]. It interrupts no job, and waits as [Client.PauseAllHosts] does.
 func (c *Client) SetConcurrency(ctx context.Context, queue string, n int) (FleetOverride, error) {
-	return c.changeOverride(ctx, queue, fleetfeature.SetConcurrency(n))
+	return c.changeOverride(ctx, queue, fleet.SetConcurrency(n))
 }
 
 // ResetConcurrency makes every host use its configured concurrency again.
 func (c *Client) ResetConcurrency(ctx context.Context, queue string) (FleetOverride, error) {
-	return c.changeOverride(ctx, queue, fleetfeature.ResetConcurrency)
+	return c.changeOverride(ctx, queue, fleet.ResetConcurrency)
 }
 
-func (c *Client) changeOverride(ctx context.Context, queue string, change fleetfeature.ChangeFunc) (FleetOverride, error) {
+func (c *Client) changeOverride(ctx context.Context, queue string, change fleet.ChangeFunc) (FleetOverride, error) {
 	service, err := c.service()
 	if err != nil {
 		return FleetOverride{}, err

@@ -3,8 +3,7 @@ package consumer
 import (
 	"context"
 
-	historyfeature "github.com/goconsumer/consumer/internal/feature/history"
-	"github.com/goconsumer/consumer/processes/history"
+	"github.com/goconsumer/consumer/internal/feature/history"
 )
 
 type (
@@ -32,5 +31,5 @@ func (c *Client) History(ctx context.Context, query HistoryQuery) (History, erro
 	if err != nil {
 		return History{}, err
 	}
-	return historyfeature.Read(ctx, service, query)
+	return history.Read(ctx, service, query)
 }

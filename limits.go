@@ -5,12 +5,11 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
-	"github.com/goconsumer/consumer/processes/stats"
 )
 
 // KeyUsage is the load on one key of a [ConcurrencyLimit], across all workers: the jobs that are
 // Running, those Waiting in a worker, and an estimate of those Postponed at the broker.
-type KeyUsage = stats.KeyUsage
+type KeyUsage = concurrency.KeyUsage
 
 // BusiestKeys returns up to 50 keys of a queue's [ConcurrencyLimit] that have jobs, busiest first.
 // A key can take a second to appear. The client needs the limit in its own configuration;

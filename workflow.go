@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	workflowfeature "github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/processes/workflow"
 )
 
 // Workflow is a graph of jobs for [Client.SubmitWorkflow].
@@ -82,11 +81,11 @@ func (s Steps) When(condition When) Steps {
 // builder flattens Steps.
 type builder struct {
 	service *host.Service
-	steps   []workflowfeature.Step
+	steps   []workflow.Step
 	needs   int
 }
 
-func buildSteps(service *host.Service, s Steps) ([]workflowfeature.Step, error) {
+func buildSteps(service *host.Service, s Steps) ([]workflow.Step, error) {
 	b := &builder{service: service}
 	_, err := b.add(s, nil, "")
 	return b.steps, err
@@ -121,12 +120,12 @@ func (b *builder) add(s Steps, needs []string, when When) (last []string, err er
 
 func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 	b.needs += len(needs)
-	if b.needs-len(needs) > workflowfeature.MaxNeeds {
+	if b.needs-len(needs) > workflow.MaxNeeds {
 		return nil // the steps so far are enough for the error that names the limit
 	}
 	process, err := b.service.Process(step.queue)
 	if err != nil {
-		return workflowfeature.StepError(step.name, err)
+		return workflow.StepError(step.name, err)
 	}
 	request := step.Request
 	if len(request.Options) > 0 {
@@ -137,9 +136,9 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 		err = errors.New("the workflow chooses the job id: to prevent duplicates, set Workflow.ID")
 	}
 	if err != nil {
-		return workflowfeature.StepError(step.name, err)
+		return workflow.StepError(step.name, err)
 	}
-	b.steps = append(b.steps, workflowfeature.Step{Name: step.name, Process: process.Name, Needs: needs, When: when, Outgoing: out})
+	b.steps = append(b.steps, workflow.Step{Name: step.name, Process: process.Name, Needs: needs, When: when, Outgoing: out})
 	return nil
 }
 
@@ -155,13 +154,13 @@ func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err
 	if c.tx != nil {
 		return "", host.Errorf(ErrInvalid, "a workflow cannot be part of a transaction: publish a job whose handler submits it with a fixed id")
 	}
-	return onWorkflows(c, func(workflows *workflowfeature.Workflows) (string, error) {
+	return onWorkflows(c, func(workflows *workflow.Workflows) (string, error) {
 		service, _ := c.service() // onWorkflows has opened it
 		steps, err := buildSteps(service, w.Steps)
 		if err != nil {
 			return "", err
 		}
-		id, _, err := workflows.Submit(ctx, workflowfeature.Definition{ID: w.ID, Name: w.Name, Timeout: w.Timeout, Retention: w.Retention, Steps: steps})
+		id, _, err := workflows.Submit(ctx, workflow.Definition{ID: w.ID, Name: w.Name, Timeout: w.Timeout, Retention: w.Retention, Steps: steps})
 		return id, err
 	})
 }

@@ -3,8 +3,7 @@ package consumer
 import (
 	"context"
 
-	workflowfeature "github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/processes/workflow"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 )
 
 // WorkflowStatus describes a workflow.
@@ -55,40 +54,40 @@ type StepPage = workflow.StepPage
 
 // Workflow describes a workflow. An unknown id is tracking.ErrNotFound.
 func (c *Client) Workflow(ctx context.Context, id string) (WorkflowStatus, error) {
-	return onWorkflows(c, func(w *workflowfeature.Workflows) (WorkflowStatus, error) { return w.Get(ctx, id) })
+	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowStatus, error) { return w.Get(ctx, id) })
 }
 
 // WaitWorkflow returns when a workflow has ended or ctx has. A failed workflow is not an error:
 // check the status.
 func (c *Client) WaitWorkflow(ctx context.Context, id string) (WorkflowStatus, error) {
-	return onWorkflows(c, func(w *workflowfeature.Workflows) (WorkflowStatus, error) { return w.Wait(ctx, id) })
+	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowStatus, error) { return w.Wait(ctx, id) })
 }
 
 // Workflows returns a page of the stored workflows, newest first.
 func (c *Client) Workflows(ctx context.Context, query WorkflowQuery) (WorkflowPage, error) {
-	return onWorkflows(c, func(w *workflowfeature.Workflows) (WorkflowPage, error) { return w.List(ctx, query) })
+	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowPage, error) { return w.List(ctx, query) })
 }
 
 // WorkflowSteps returns a page of a workflow's steps.
 func (c *Client) WorkflowSteps(ctx context.Context, id string, query StepQuery) (StepPage, error) {
-	return onWorkflows(c, func(w *workflowfeature.Workflows) (StepPage, error) { return w.Steps(ctx, id, query) })
+	return onWorkflows(c, func(w *workflow.Workflows) (StepPage, error) { return w.Steps(ctx, id, query) })
 }
 
 // CancelWorkflow cancels a workflow's queued steps and the contexts of its running handlers. Steps
 // with [WhenAlways] or [WhenFailed] then run.
 func (c *Client) CancelWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflowfeature.Workflows) error { return w.Cancel(ctx, id, false) })
+	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Cancel(ctx, id, false) })
 }
 
 // ForceCancelWorkflow cancels all unfinished steps, and does not wait for running handlers.
 func (c *Client) ForceCancelWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflowfeature.Workflows) error { return w.Cancel(ctx, id, true) })
+	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Cancel(ctx, id, true) })
 }
 
 // RetryWorkflow publishes the failed, cancelled and stalled steps again. Steps that have succeeded are not
 // repeated. A workflow with nothing to retry is tracking.ErrWrongState.
 func (c *Client) RetryWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflowfeature.Workflows) error { return w.Retry(ctx, id) })
+	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Retry(ctx, id) })
 }
 
 // WorkflowRetryOptions change what [Client.RetryWorkflowWith] does.
@@ -97,25 +96,25 @@ type WorkflowRetryOptions = workflow.RetryOptions
 // RetryWorkflowWith is [Client.RetryWorkflow] that can repeat cleanup steps, or continue under a
 // new process name.
 func (c *Client) RetryWorkflowWith(ctx context.Context, id string, opts WorkflowRetryOptions) error {
-	return c.changeWorkflow(func(w *workflowfeature.Workflows) error { return w.RetryWith(ctx, id, opts) })
+	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.RetryWith(ctx, id, opts) })
 }
 
 // RemoveWorkflow deletes a workflow with its results. One that is running is tracking.ErrWrongState.
 func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
-	return c.changeWorkflow(func(w *workflowfeature.Workflows) error { return w.Remove(ctx, id) })
+	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Remove(ctx, id) })
 }
 
-func (c *Client) changeWorkflow(operation func(*workflowfeature.Workflows) error) error {
-	_, err := onWorkflows(c, func(w *workflowfeature.Workflows) (struct{}, error) { return struct{}{}, operation(w) })
+func (c *Client) changeWorkflow(operation func(*workflow.Workflows) error) error {
+	_, err := onWorkflows(c, func(w *workflow.Workflows) (struct{}, error) { return struct{}{}, operation(w) })
 	return err
 }
 
-func onWorkflows[T any](c *Client, operation func(*workflowfeature.Workflows) (T, error)) (result T, err error) {
+func onWorkflows[T any](c *Client, operation func(*workflow.Workflows) (T, error)) (result T, err error) {
 	service, err := c.service()
 	if err != nil {
 		return result, err
 	}
-	workflows, err := workflowfeature.Of(service)
+	workflows, err := workflow.Of(service)
 	if err != nil {
 		return result, err
 	}

@@ -24,6 +24,52 @@ const (
 	maxExampleBytes     = 2 << 10
 )
 
+// FailureQuery selects the failures to group. The zero value selects all.
+type FailureQuery struct {
+	Processes []string  // default: all that are configured
+	Type      string    // job type; * stands for any run of characters
+	Since     time.Time // only failures from this time on
+
+	Limit   int           // groups to return, the largest first; default 100
+	MaxScan int           // dead letters to read per process, and as many failing jobs; default 100,000
+	Timeout time.Duration // for reading; what has been read by then is returned; default 30 s
+}
+
+// FailureReport holds the groups of failures and says how complete they are.
+type FailureReport struct {
+	Groups      []FailureGroup    `json:"groups" nullable:"false" doc:"The largest first."`
+	TotalGroups int               `json:"total_groups" doc:"The number of groups before the limit was applied."`
+	Processes   []ProcessFailures `json:"processes" nullable:"false"`
+	Tracking    bool              `json:"tracking" doc:"Failing jobs are counted only with tracking."`
+	Partial     bool              `json:"partial" doc:"Some failures are in no group. The processes' warnings say why."`
+}
+
+// FailureGroup is the failing and dead jobs of a process that have the same type and cause.
+type FailureGroup struct {
+	ID      string    `json:"id" doc:"The value for the cause filter. It depends only on type and cause, so two processes can have the same."`
+	Process string    `json:"process"`
+	Type    string    `json:"type" doc:"Empty for messages that are not jobs, which cannot be replayed."`
+	Cause   string    `json:"cause" doc:"The error, with <*> in place of numbers, ids and other values."`
+	Failing int       `json:"failing" doc:"Jobs that wait for a retry."`
+	Dead    int       `json:"dead" doc:"Dead letters. As the limit of a replay or purge, it excludes those that arrive later."`
+	FirstAt time.Time `json:"first_at,omitzero" doc:"Absent if no failure has a time."`
+	LastAt  time.Time `json:"last_at,omitzero"`
+
+	ExampleID    string `json:"example_id" doc:"The id of the latest dead letter, or of the latest failing job if dead is 0."`
+	ExampleError string `json:"example_error" doc:"The error of that job."`
+
+	exampleAt time.Time
+}
+
+// ProcessFailures sums up what was read for one process.
+type ProcessFailures struct {
+	Process  string   `json:"process"`
+	Failing  int      `json:"failing"`
+	Dead     int      `json:"dead"`
+	Warnings []string `json:"warnings,omitempty" doc:"Why counts are too low: a limit was reached, or a broker or store failed."`
+	Err      error    `json:"-"` // the first error of a broker or store
+}
+
 // ScanLimiter admits one scan of dead letters. It may block, and it runs concurrently.
 type ScanLimiter func(ctx context.Context) (release func(), err error)
 
@@ -52,7 +98,7 @@ func Failures(ctx context.Context, s *host.Service, q FailureQuery, limiter Scan
 		if err != nil {
 			return FailureReport{}, err
 		}
-		scan.tallies = append(scan.tallies, &failureTally{process: process, capacity: capacity, groups: map[string]*groupTally{}})
+		scan.tallies = append(scan.tallies, &failureTally{process: process, capacity: capacity, groups: map[string]*FailureGroup{}})
 	}
 	scan.run(ctx)
 	return scan.report(), ctx.Err()
@@ -62,7 +108,7 @@ func (s *failureScan) report() FailureReport {
 	report := FailureReport{Groups: []FailureGroup{}, Tracking: s.jobs != nil}
 	for _, tally := range s.tallies {
 		for _, group := range tally.groups {
-			report.Groups = append(report.Groups, group.FailureGroup)
+			report.Groups = append(report.Groups, *group)
 		}
 		if tally.ungrouped > 0 {
 			tally.warnf("it has more than %d causes, so %d failures are in no group", tally.capacity, tally.ungrouped)

@@ -28,7 +28,7 @@ type failureTally struct {
 	capacity int
 
 	mu        sync.Mutex
-	groups    map[string]*groupTally
+	groups    map[string]*FailureGroup
 	ungrouped int
 	sum       ProcessFailures
 }
@@ -47,7 +47,7 @@ func (t *failureTally) add(f failure) {
 			t.ungrouped++
 			return
 		}
-		t.groups[id] = &groupTally{FailureGroup: FailureGroup{ID: id, Process: t.process.Name, Type: excerpt(f.jobType), Cause: errtext.Cause(f.err)}}
+		t.groups[id] = &FailureGroup{ID: id, Process: t.process.Name, Type: excerpt(f.jobType), Cause: errtext.Cause(f.err)}
 	}
 	t.groups[id].add(f)
 }
@@ -65,13 +65,7 @@ func (t *failureTally) fail(source string, err error) {
 	t.sum.Err = cmp.Or(t.sum.Err, err)
 }
 
-// groupTally is a group while its failures are counted.
-type groupTally struct {
-	FailureGroup
-	exampleAt time.Time
-}
-
-func (g *groupTally) add(f failure) {
+func (g *FailureGroup) add(f failure) {
 	// A dead letter is the better example, because it stays until someone has looked at it.
 	if isLatest := !f.at.Before(g.exampleAt); f.dead && (g.Dead == 0 || isLatest) || g.Dead == 0 && isLatest {
 		g.ExampleID, g.ExampleError, g.exampleAt = excerpt(f.id), excerpt(f.err), f.at

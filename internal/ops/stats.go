@@ -11,6 +11,28 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
+// ProcessStats are the numbers of one process. A nil number is unknown.
+type ProcessStats struct {
+	Process       string   `json:"process"`
+	Transport     string   `json:"transport"`
+	Queue         string   `json:"queue"`
+	Ready         *int64   `json:"ready"`
+	Delayed       *int64   `json:"delayed" doc:"Includes retrying."`
+	Retrying      *int64   `json:"retrying" doc:"Delayed jobs that wait after a failed attempt. Null without tracking."`
+	Running       *int64   `json:"running" doc:"Jobs whose handler runs, as in the job list. Null without tracking."`
+	InFlight      *int64   `json:"in_flight" doc:"Held by a worker: running, prefetched or waiting for a limit."`
+	Dead          *int64   `json:"dead"`
+	OldestSeconds *float64 `json:"oldest_seconds"`
+	Lag           *int64   `json:"lag"`
+	Scope         string   `json:"scope,omitempty" enum:"fleet,host" doc:"Whose jobs the rates and times cover. Absent if no host reports them."`
+	Activity
+	Rate   *float64 `json:"rate" doc:"Completed, discarded and dead jobs per second."`
+	Paused *bool    `json:"paused"`
+
+	Err     error `json:"-"` // why the broker query failed
+	Missing bool  `json:"-"` // there is no such queue
+}
+
 // Stats is Service.Stats for an operator, to whom a missing count is not an error.
 func Stats(ctx context.Context, s *host.Service, name string) (core.QueueStats, error) {
 	return orUnknown(s.Stats(ctx, name))

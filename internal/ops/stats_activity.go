@@ -6,6 +6,13 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
+// Activity describes the work on a process in the last seconds. A nil number is unknown.
+type Activity struct {
+	FailureRate *float64 `json:"failure_rate" doc:"Failed attempts per second."`
+	WaitSeconds *float64 `json:"wait_seconds" doc:"Mean time from due to start."`
+	RunSeconds  *float64 `json:"run_seconds" doc:"Mean run time of the handler."`
+}
+
 // activityTotals are the counters behind an Activity, since the host started.
 type activityTotals struct {
 	failures  float64

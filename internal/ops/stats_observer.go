@@ -102,8 +102,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 	for i := range all {
 		s := &all[i]
 		if f, ok := reports().fleet[s.Process]; ok {
-			s.Scope, s.Rate = history.ScopeFleet, &f.Rate
-			s.Activity = Activity{FailureRate: &f.FailureRate, WaitSeconds: f.WaitSeconds, RunSeconds: f.RunSeconds}
+			s.Scope, s.Rate, s.Activity = history.ScopeFleet, &f.Rate, Activity{&f.FailureRate, f.WaitSeconds, f.RunSeconds}
 		} else if o.last != nil {
 			s.Rate, s.Activity = readings[i].since(o.last[i]), readings[i].activitySince(o.last[i])
 			if s.FailureRate != nil {

@@ -30,6 +30,14 @@ type Usage struct {
 	Keys    []KeyUsage `json:"keys" nullable:"false" doc:"Up to 50 keys that have jobs, busiest first. A key can take a second to appear."`
 }
 
+// KeyUsage is the load on one key, across all hosts.
+type KeyUsage struct {
+	Key       string `json:"key" doc:"The job type or meta value, cut to 100 bytes. Empty without by, and for jobs that lack the value."`
+	Running   int    `json:"running" doc:"Jobs that have a place."`
+	Waiting   int    `json:"waiting" doc:"Jobs that wait for a place in a worker."`
+	Postponed int    `json:"postponed" doc:"Estimate of the jobs that were postponed at the broker. It is too low for a long backlog, and excludes jobs that no worker has seen."`
+}
+
 // report offers the holder's busiest keys to the list, at most once per reportInterval.
 func (h *holder) report(ctx context.Context) {
 	keys := h.busiest()

@@ -92,7 +92,7 @@ func TestListShowsBusiestKeys(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		all, err := List(t.Context(), n.Service, "")
 		must(t, err)
-		want := []KeyUsage{{Key: "busy", Running: 2, Waiting: 2}, {Key: long[:maxValueBytes], Running: 1}}
+		want := []KeyUsage{{"busy", 2, 2, 0}, {long[:maxValueBytes], 1, 0, 0}}
 		if len(all) != 1 || all[0].Limit != 2 || !slices.Equal(all[0].Keys, want) {
 			t.Errorf("got %+v, want keys %+v", all, want)
 		}

@@ -73,7 +73,7 @@ func (c snapshot) compliance(names ...string) []Override {
 			case h.Health == HealthLost:
 				o.LostHosts++
 			default:
-				countHost(o, p)
+				o.count(p)
 			}
 		}
 	}
@@ -81,8 +81,7 @@ func (c snapshot) compliance(names ...string) []Override {
 }
 
 // count adds the process of a live host.
-// countHost adds the process of one live host to the counts of an override.
-func countHost(o *Override, p HostProcess) {
+func (o *Override) count(p HostProcess) {
 	o.Hosts++
 	o.Slots += p.Slots
 	if p.State == string(processes.StatePaused) {

@@ -40,10 +40,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 			h.MemoryBytes += resident
 		}
 		for _, job := range running.Manager().LongestRunning(s.Name) {
-			h.Longest = append(h.Longest, HostJob{
-				ID: errtext.Cut(job.ID, maxTextBytes), Type: errtext.Cut(job.Type, maxTextBytes),
-				Process: s.Name, RunningSeconds: secondsSince(job.Started),
-			})
+			h.Longest = append(h.Longest, HostJob{errtext.Cut(job.ID, maxTextBytes), errtext.Cut(job.Type, maxTextBytes), s.Name, secondsSince(job.Started)})
 		}
 		if len(h.Processes) < maxProcesses {
 			h.Processes = append(h.Processes, a.describeProcess(s))

@@ -49,7 +49,7 @@ func ReadWorkers(ctx context.Context, s *host.Service) (workers []Worker, seesAl
 }
 
 func appendWorker(workers []Worker, p HostProcess) []Worker {
-	if !isWorking(p) {
+	if !p.works() {
 		return workers
 	}
 	w := Worker{Process: p.Process, Transport: p.Transport, Queue: p.Queue, Fetching: p.State == string(processes.StateRunning)}
@@ -61,6 +61,6 @@ func appendWorker(workers []Worker, p HostProcess) []Worker {
 	return append(workers, w)
 }
 
-func isWorking(p HostProcess) bool {
+func (p HostProcess) works() bool {
 	return p.State != string(processes.StateStopped) && p.State != string(processes.StateFailed)
 }

@@ -15,14 +15,22 @@ const (
 	inspectTimeout = 5 * time.Second
 )
 
-// backlogCounts lists the fields by their stored positions.
-func backlogCounts(b *Backlog) []**int64 {
+// Backlog holds the highest counts that were sampled during a step. A nil number is unknown.
+type Backlog struct {
+	Ready       *int64 `json:"ready" doc:"Highest sample of the step. Null without a sample, or with a type filter."`
+	Running     *int64 `json:"in_flight" doc:"Jobs that workers hold, as in /stats."`
+	Delayed     *int64 `json:"delayed" doc:"Includes retrying jobs."`
+	DeadLetters *int64 `json:"dead_letters" doc:"Stored dead letters."`
+}
+
+// counts lists the fields by their stored positions.
+func (b *Backlog) counts() []**int64 {
 	return []**int64{&b.Ready, &b.Running, &b.Delayed, &b.DeadLetters}
 }
 
-func encodeBacklog(b *Backlog) string {
+func (b *Backlog) encode() string {
 	var text []byte
-	for i, n := range backlogCounts(b) {
+	for i, n := range b.counts() {
 		if *n != nil {
 			text = appendPair(text, i, float64(**n))
 		}
@@ -30,9 +38,9 @@ func encodeBacklog(b *Backlog) string {
 	return string(text)
 }
 
-// addBacklog adds the backlog of another process.
-func addBacklog(b *Backlog, text string) {
-	counts := backlogCounts(b)
+// addEncoded adds the backlog of another process.
+func (b *Backlog) addEncoded(text string) {
+	counts := b.counts()
 	eachPair(text, len(counts), func(position int, n float64) {
 		if *counts[position] == nil {
 			*counts[position] = new(int64)
@@ -94,7 +102,7 @@ func (s *sampler) sample(ctx context.Context, store store, processes []string) {
 				s.failed.Store(names[i], true)
 				return
 			}
-			backlog := Backlog{Ready: stats.Ready, Running: stats.InFlight, Delayed: stats.Delayed, DeadLetters: stats.Dead}
+			backlog := Backlog{stats.Ready, stats.InFlight, stats.Delayed, stats.Dead}
 			_ = store.addSample(ctx, names[i], backlog)
 		})
 	}

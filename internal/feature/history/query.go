@@ -155,7 +155,7 @@ func (w window) points(series []bucket) []TimelinePoint {
 		p.At, p.Partial = w.start(i), w.start(i+1).After(w.end)
 		elapsed := math.Ceil(w.end.Sub(p.At).Seconds()) // hosts flush whole seconds
 		p.Figures = series[i].tally.figures(min(max(elapsed, 1), float64(w.step)))
-		addBacklog(&p.Backlog, series[i].backlog)
+		p.addEncoded(series[i].backlog)
 	}
 	return points
 }
@@ -169,11 +169,11 @@ func (w window) typeRows(process string, types map[string]*tally) (rows []TypeFi
 		if name == OtherType || len(rows) == maxTypeRows {
 			other.add(types[name])
 		} else {
-			rows = append(rows, TypeFigures{Process: process, Type: name, Figures: types[name].figures(w.seconds())})
+			rows = append(rows, TypeFigures{process, name, types[name].figures(w.seconds())})
 		}
 	}
 	if other != (tally{}) {
-		rows = append(rows, TypeFigures{Process: process, Type: OtherType, Figures: other.figures(w.seconds())})
+		rows = append(rows, TypeFigures{process, OtherType, other.figures(w.seconds())})
 	}
 	return rows
 }

@@ -82,7 +82,7 @@ func (s scripts) claimSamples(ctx context.Context, processes []string) ([]bool, 
 }
 
 func (s scripts) addSample(ctx context.Context, process string, sample Backlog) error {
-	_, err := s.Run(ctx, sampleScript, callAt(process, time.Now(), encodeBacklog(&sample)))
+	_, err := s.Run(ctx, sampleScript, callAt(process, time.Now(), sample.encode()))
 	return err
 }
 

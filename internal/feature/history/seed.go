@@ -32,7 +32,7 @@ func Seed(ctx context.Context, s *host.Service, process string, sample func(from
 			put := func(series, encoded string) {
 				values = append(values, seeded{step: r.step, index: w.first + int64(i), series: series, encoded: encoded, lifetime: lifetime})
 			}
-			put(backlogField, encodeBacklog(&backlog))
+			put(backlogField, backlog.encode())
 			var total tally
 			for _, some := range jobs {
 				t := some.tally()

@@ -26,6 +26,16 @@ func (w *Workflows) Cancel(ctx context.Context, id string, force bool) error {
 	return err
 }
 
+// RetryOptions change what a retry does.
+type RetryOptions struct {
+	// RepeatCleanup lets the always and failed steps that have run after a failure run again.
+	RepeatCleanup bool `json:"repeat_cleanup,omitempty" doc:"Let the always and failed steps that have run after a failure run again."`
+	// Process is the new name of OldProcess. Its unfinished steps are published there.
+	Process string `json:"process,omitempty" doc:"Publish the unfinished steps of old_process to this process."`
+	// OldProcess defaults to the process that the workflow is stalled on.
+	OldProcess string `json:"old_process,omitempty" doc:"By default, the process that the workflow is stalled on."`
+}
+
 // Retry publishes the failed, cancelled and stalled steps of a workflow again.
 func (w *Workflows) Retry(ctx context.Context, id string) error {
 	return w.RetryWith(ctx, id, RetryOptions{})

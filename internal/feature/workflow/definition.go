@@ -34,6 +34,16 @@ const (
 	releaseBytes = 256
 )
 
+// When says after which outcome of its needs a step runs.
+type When string
+
+// The conditions of a step. The zero value means WhenSucceeded.
+const (
+	WhenSucceeded When = "succeeded"
+	WhenAlways    When = "always"
+	WhenFailed    When = "failed"
+)
+
 // Definition is a workflow to submit. A zero ID, Timeout or Retention gets its default.
 type Definition struct {
 	ID, Name           string

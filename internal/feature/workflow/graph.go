@@ -74,7 +74,7 @@ func fold(vertices []vertex) Graph {
 			g.Omitted++
 			continue
 		}
-		if addSteps(&g.Nodes[v.node-1].Counts, v.state, 1); sizes[v.shape] > foldAbove {
+		if g.Nodes[v.node-1].Counts.add(v.state, 1); sizes[v.shape] > foldAbove {
 			folded[v.shape] = v.node
 		}
 	}

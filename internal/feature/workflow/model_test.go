@@ -273,7 +273,7 @@ func (m *model) play(actions int) Status {
 	must(m.T, err)
 	var counts Counts
 	for _, s := range page.Steps {
-		addSteps(&counts, s.State, 1)
+		counts.add(s.State, 1)
 		if want, _ := m.expected(m.steps[s.Name]); !m.disturbed && s.State != want {
 			m.Fatalf("%s is %s, want %s", s.Name, s.State, want)
 		}

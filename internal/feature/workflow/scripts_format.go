@@ -121,7 +121,7 @@ func parseHeader(f []string) (*header, error) {
 		h.TraceID = parts[1]
 	}
 	for i, n := range counts {
-		addSteps(&h.Counts, stateOf(stateLetters[i:]), number(n))
+		h.Counts.add(stateOf(stateLetters[i:]), number(n))
 	}
 	switch {
 	case state == Succeeded:

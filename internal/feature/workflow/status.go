@@ -1,14 +1,56 @@
 package workflow
 
+import (
+	"encoding/json"
+	"time"
+)
+
+// State is the state of a workflow.
+type State string
+
+// The states of a workflow. A retry makes a failed or cancelled one running again.
+const (
+	Running   State = "running"
+	Succeeded State = "succeeded"
+	Failed    State = "failed"
+	Cancelled State = "cancelled"
+)
+
 // States returns all states of a workflow.
 func States() []State { return []State{Running, Succeeded, Failed, Cancelled} }
+
+// StepState is the state of a step.
+type StepState string
+
+// The states of a step.
+const (
+	StepWaiting   StepState = "waiting" // for the steps that it needs
+	StepQueued    StepState = "queued"  // also while it is delayed or waits for a retry
+	StepRunning   StepState = "running"
+	StepSucceeded StepState = "succeeded"
+	StepFailed    StepState = "failed"
+	StepSkipped   StepState = "skipped"
+	StepCancelled StepState = "cancelled"
+)
 
 // StepStates returns all states of a step.
 func StepStates() []StepState {
 	return []StepState{StepWaiting, StepQueued, StepRunning, StepSucceeded, StepFailed, StepSkipped, StepCancelled}
 }
 
-func addSteps(c *Counts, state StepState, n int) {
+// Counts has the number of steps in each state.
+type Counts struct {
+	Total     int `json:"total"`
+	Waiting   int `json:"waiting"`
+	Queued    int `json:"queued"`
+	Running   int `json:"running"`
+	Succeeded int `json:"succeeded"`
+	Failed    int `json:"failed"`
+	Skipped   int `json:"skipped"`
+	Cancelled int `json:"cancelled"`
+}
+
+func (c *Counts) add(state StepState, n int) {
 	c.Total += n
 	switch state {
 	case StepWaiting:
@@ -26,6 +68,78 @@ func addSteps(c *Counts, state StepState, n int) {
 	case StepCancelled:
 		c.Cancelled += n
 	}
+}
+
+// Status describes a workflow.
+type Status struct {
+	ID         string    `json:"id"`
+	Name       string    `json:"name,omitempty"`
+	State      State     `json:"state" enum:"running,succeeded,failed,cancelled"`
+	Stopping   bool      `json:"stopping,omitempty" doc:"It is cancelled or has timed out, and waits for running steps and cleanup steps."`
+	Error      string    `json:"error,omitempty" doc:"The cause of the failure. It is set while other steps still run."`
+	FailedStep string    `json:"failed_step,omitempty" doc:"The step that the error comes from."`
+	Counts     Counts    `json:"counts"`
+	TraceID    string    `json:"trace_id,omitempty"`
+	CreatedAt  time.Time `json:"created_at"`
+	FinishedAt time.Time `json:"finished_at,omitzero"`
+	ExpiresAt  time.Time `json:"expires_at" doc:"When a running workflow times out, or a finished one is deleted."`
+
+	Stalled        string `json:"stalled,omitempty" doc:"Why no host can continue this running workflow."`
+	StalledProcess string `json:"stalled_process,omitempty" doc:"The process that it is stalled on."`
+}
+
+// StepStatus describes a step.
+type StepStatus struct {
+	Name    string    `json:"name"`
+	Process string    `json:"process"`
+	Type    string    `json:"type"`
+	JobID   string    `json:"job_id"`
+	When    When      `json:"when" enum:"succeeded,always,failed"`
+	State   StepState `json:"state" enum:"waiting,queued,running,succeeded,failed,skipped,cancelled"`
+
+	Needs     []string `json:"needs,omitempty" doc:"The first 20 steps that it needs."`
+	NeedCount int      `json:"need_count,omitempty"`
+	AddedBy   string   `json:"added_by,omitempty" doc:"The step that added it."`
+
+	Attempt    int             `json:"attempt,omitempty" doc:"The last attempt that has ended."`
+	Reason     string          `json:"reason,omitempty" doc:"Why it failed: a dead letter's reason, expired, discarded, cancelled, emptied, lost or not_published."`
+	Error      string          `json:"error,omitempty"`
+	Result     json.RawMessage `json:"result,omitempty"`
+	StartedAt  time.Time       `json:"started_at,omitzero" doc:"Of that attempt."`
+	FinishedAt time.Time       `json:"finished_at,omitzero"`
+}
+
+// Query selects workflows, newest first.
+type Query struct {
+	State   State  // "" = all
+	Limit   int    // default 50, at most 1,000
+	Cursor  string // Page.Next
+	Stalled bool   // only the running workflows that no host can continue
+}
+
+// Page is one page of workflows.
+type Page struct {
+	Workflows []Status      `json:"workflows"`
+	Totals    map[State]int `json:"totals" doc:"The stored workflows in each state."`
+	Next      string        `json:"next,omitempty" doc:"The cursor of the next page."`
+	Stalled   int           `json:"stalled" doc:"How many of the running workflows no host can continue."`
+}
+
+// StepQuery selects the steps of a workflow. A step comes after those that it needs.
+type StepQuery struct {
+	Name          string // one step; an unknown name is an error
+	NeededBy      string // the steps that this one needs, and those that they have added
+	State         StepState
+	Process, Type string
+	Results       bool   // include the results
+	Limit         int    // default 100, at most 1,000; a page with large results is shorter
+	Cursor        string // StepPage.Next
+}
+
+// StepPage is one page of steps.
+type StepPage struct {
+	Steps []StepStatus `json:"steps"`
+	Next  string       `json:"next,omitempty" doc:"The cursor of the next page."`
 }
 
 // Graph is a workflow for drawing. More than 8 steps of the same shape are one node.

@@ -3,7 +3,6 @@ package rest
 import (
 	"context"
 	"net/http"
-	"path"
 	"reflect"
 	"time"
 
@@ -148,7 +147,7 @@ func schemaName(t reflect.Type, hint string) string {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if path.Base(t.PkgPath()) == "workflow" {
+	if t.PkgPath() == reflect.TypeFor[workflow.Status]().PkgPath() {
 		return "Workflow" + name
 	}
 	return name
