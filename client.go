@@ -81,6 +81,28 @@ func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, erro
 }
 
 // QueueOverview holds the numbers of one queue that consumer stats prints. A nil number is unknown.
+//
+// Its fields are:
+//
+//	Process       string
+//	Transport     string
+//	Queue         string
+//	Ready         *int64
+//	Delayed       *int64 // Includes retrying.
+//	Retrying      *int64 // Delayed jobs that wait after a failed attempt. Null without tracking.
+//	Running       *int64 // Jobs whose handler runs, as in the job list. Null without tracking.
+//	InFlight      *int64 // Held by a worker: running, prefetched or waiting for a limit.
+//	Dead          *int64
+//	OldestSeconds *float64
+//	Lag           *int64
+//	Scope         string   // One of fleet, host. Whose jobs the rates and times cover. Absent if no host reports them.
+//	FailureRate   *float64 // Failed attempts per second.
+//	WaitSeconds   *float64 // Mean time from due to start.
+//	RunSeconds    *float64 // Mean run time of the handler.
+//	Rate          *float64 // Completed, discarded and dead jobs per second.
+//	Paused        *bool
+//	Err           error // why the broker query failed
+//	Missing       bool  // there is no such queue
 type QueueOverview = ops.ProcessStats
 
 // Overview returns the sizes, current rates and mean times of queues, by default of all enabled

@@ -7,15 +7,52 @@ import (
 )
 
 type (
-	// FailureQuery selects failures by Processes, Type and Since. Limit bounds the number of groups
-	// (default 100), MaxScan the records read per process (100,000) and Timeout the time (30 s).
+	// FailureQuery selects the failures to group. The zero value selects all.
+	//
+	// Its fields are:
+	//
+	//	Processes []string      // default: all that are configured
+	//	Type      string        // job type; * stands for any run of characters
+	//	Since     time.Time     // only failures from this time on
+	//	Limit     int           // groups to return, the largest first; default 100
+	//	MaxScan   int           // dead letters to read per process, and as many failing jobs; default 100,000
+	//	Timeout   time.Duration // for reading; what has been read by then is returned; default 30 s
 	FailureQuery = ops.FailureQuery
 	// FailureReport holds the Groups, largest first. If it is Partial, its Processes say why.
+	//
+	// Its fields are:
+	//
+	//	Groups      []FailureGroup // The largest first.
+	//	TotalGroups int            // The number of groups before the limit was applied.
+	//	Processes   []ProcessFailures
+	//	Tracking    bool // Failing jobs are counted only with tracking.
+	//	Partial     bool // Some failures are in no group. The processes' warnings say why.
 	FailureReport = ops.FailureReport
 	// FailureGroup counts the Failing and Dead jobs that have one Process, Type and Cause. Its ID is
 	// the value for the Cause of a dead-letter filter.
+	//
+	// Its fields are:
+	//
+	//	ID           string // The value for the cause filter. It depends only on type and cause, so two processes can have the same.
+	//	Process      string
+	//	Type         string    // Empty for messages that are not jobs, which cannot be replayed.
+	//	Cause        string    // The error, with <*> in place of numbers, ids and other values.
+	//	Failing      int       // Jobs that wait for a retry.
+	//	Dead         int       // Dead letters. As the limit of a replay or purge, it excludes those that arrive later.
+	//	FirstAt      time.Time // Absent if no failure has a time.
+	//	LastAt       time.Time
+	//	ExampleID    string // The id of the latest dead letter, or of the latest failing job if dead is 0.
+	//	ExampleError string // The error of that job.
 	FailureGroup = ops.FailureGroup
 	// ProcessFailures holds the totals of one process, and Warnings if they are too low.
+	//
+	// Its fields are:
+	//
+	//	Process  string
+	//	Failing  int
+	//	Dead     int
+	//	Warnings []string // Why counts are too low: a limit was reached, or a broker or store failed.
+	//	Err      error    // the first error of a broker or store
 	ProcessFailures = ops.ProcessFailures
 )
 

@@ -9,16 +9,88 @@ import (
 // Types that describe the workers and hosts that share a state store.
 type (
 	// Fleet is the result of [Client.Hosts].
+	//
+	// Its fields are:
+	//
+	//	Scope     string          // One of all_hosts, host. host: there is no shared state store, so only this host is covered.
+	//	At        time.Time       // The store's time.
+	//	Hosts     []HostStatus    // Sorted by name and pid.
+	//	Overrides []FleetOverride // The overrides in force, sorted by process.
+	//	Warnings  []FleetWarning
 	Fleet = fleet.Overview
 	// HostStatus is the latest heartbeat of a worker or host.
+	//
+	// Its fields are:
+	//
+	//	ID            string // Differs for every start of a host.
+	//	Name          string // The machine's host name.
+	//	PID           int
+	//	Version       string    // Of the program; empty if unknown.
+	//	Health        string    // One of ok, degraded, stopping, lost. degraded: a process is retrying, has failed or has stuck handlers. lost: no heartbeat for 10 s; the other values are then the last known ones.
+	//	StartedAt     time.Time // On the store's clock.
+	//	SeenAt        time.Time // Time of the heartbeat, on the store's clock.
+	//	UptimeSeconds float64
+	//	MemoryBytes   int64  // Resident memory, including the children of isolation: os.
+	//	Config        string // Fingerprint of the config, without secrets and per-host settings.
+	//	Slots         int    // Sum over the processes.
+	//	Busy          int    // Sum over the processes.
+	//	Processes     []HostProcess
+	//	Longest       []HostJob // Up to five jobs, the oldest first.
 	HostStatus = fleet.HostStatus
 	// HostProcess is one queue or process on one host.
+	//
+	// Its fields are:
+	//
+	//	Process          string
+	//	Transport        string
+	//	Queue            string
+	//	State            string // One of starting, running, paused, retrying, stopping, stopped, failed.
+	//	Ready            bool
+	//	Reason           string // Why the process is not ready.
+	//	Replicas         int
+	//	Slots            int  // Jobs that all replicas together can run at once. Worker pools, ordering and a fixed prefetch can make it less than replicas times concurrency.
+	//	Busy             int  // Slots that run a job.
+	//	Held             *int // Jobs that it has received and not settled. Absent for a host of release 32e2c20.
+	//	Stuck            int  // Handlers that ignored their cancellation.
+	//	Restarts         int64
+	//	Concurrency      int  // Handlers per replica in the host's config.
+	//	FleetPaused      bool // Whether the host has received a pause for all hosts.
+	//	FleetConcurrency int  // The concurrency for all hosts that the host has received.
+	//	Pending          bool // Whether a child process has yet to confirm them.
 	HostProcess = fleet.HostProcess
 	// HostJob is a running job.
+	//
+	// Its fields are:
+	//
+	//	ID             string
+	//	Type           string
+	//	Process        string
+	//	RunningSeconds float64
 	HostJob = fleet.HostJob
 	// FleetOverride is the instruction for one queue on all hosts, and how far they have followed it.
+	//
+	// Its fields are:
+	//
+	//	Process     string
+	//	Scope       string // One of all_hosts, host. host: there is no shared state store, so it applies to this host until it stops.
+	//	Paused      bool
+	//	Concurrency int // Handlers per replica. Absent if each host uses its config.
+	//	ChangedAt   time.Time
+	//	Hosts       int // Live hosts that have the process.
+	//	Complied    int // Those of them that have applied the override.
+	//	PausedHosts int // Those of them on which the process is paused, also by a pause of the host or the queue.
+	//	CappedHosts int // Those of them that have fewer slots than the concurrency asks for.
+	//	Slots       int // Jobs that the live hosts can run at once.
+	//	LostHosts   int // Lost hosts that had the process. One that is only cut off from the store keeps its last instruction.
 	FleetOverride = fleet.Override
 	// FleetWarning is a queue with jobs and no live worker, or a difference between configs.
+	//
+	// Its fields are:
+	//
+	//	Kind    string // One of no_worker, config_differs, too_many_hosts, stalled.
+	//	Message string
+	//	Process string   // With no_worker and stalled.
+	//	HostIDs []string // With config_differs: the hosts that differ from the majority.
 	FleetWarning = fleet.Warning
 )
 

@@ -7,6 +7,22 @@ import (
 )
 
 // WorkflowStatus describes a workflow.
+//
+// Its fields are:
+//
+//	ID             string
+//	Name           string
+//	State          WorkflowState // One of running, succeeded, failed, cancelled.
+//	Stopping       bool          // It is cancelled or has timed out, and waits for running steps and cleanup steps.
+//	Error          string        // The cause of the failure. It is set while other steps still run.
+//	FailedStep     string        // The step that the error comes from.
+//	Counts         StepCounts
+//	TraceID        string
+//	CreatedAt      time.Time
+//	FinishedAt     time.Time
+//	ExpiresAt      time.Time // When a running workflow times out, or a finished one is deleted.
+//	Stalled        string    // Why no host can continue this running workflow.
+//	StalledProcess string    // The process that it is stalled on.
 type WorkflowStatus = workflow.Status
 
 // WorkflowState is the state of a workflow.
@@ -21,12 +37,44 @@ const (
 )
 
 // WorkflowQuery selects workflows for [Client.Workflows].
+//
+// Its fields are:
+//
+//	State   WorkflowState // "" = all
+//	Limit   int           // default 50, at most 1,000
+//	Cursor  string        // Page.Next
+//	Stalled bool          // only the running workflows that no host can continue
 type WorkflowQuery = workflow.Query
 
 // WorkflowPage is one page of [Client.Workflows].
+//
+// Its fields are:
+//
+//	Workflows []WorkflowStatus
+//	Totals    map[WorkflowState]int // The stored workflows in each state.
+//	Next      string                // The cursor of the next page.
+//	Stalled   int                   // How many of the running workflows no host can continue.
 type WorkflowPage = workflow.Page
 
 // StepStatus describes a step of a workflow.
+//
+// Its fields are:
+//
+//	Name       string
+//	Process    string
+//	Type       string
+//	JobID      string
+//	When       When      // One of succeeded, always, failed.
+//	State      StepState // One of waiting, queued, running, succeeded, failed, skipped, cancelled.
+//	Needs      []string  // The first 20 steps that it needs.
+//	NeedCount  int
+//	AddedBy    string // The step that added it.
+//	Attempt    int    // The last attempt that has ended.
+//	Reason     string // Why it failed: a dead letter's reason, expired, discarded, cancelled, emptied, lost or not_published.
+//	Error      string
+//	Result     json.RawMessage
+//	StartedAt  time.Time // Of that attempt.
+//	FinishedAt time.Time
 type StepStatus = workflow.StepStatus
 
 // StepState is the state of a step.
@@ -44,12 +92,39 @@ const (
 )
 
 // StepCounts has the number of steps in each state.
+//
+// Its fields are:
+//
+//	Total     int
+//	Waiting   int
+//	Queued    int
+//	Running   int
+//	Succeeded int
+//	Failed    int
+//	Skipped   int
+//	Cancelled int
 type StepCounts = workflow.Counts
 
 // StepQuery selects steps for [Client.WorkflowSteps].
+//
+// Its fields are:
+//
+//	Name     string // one step; an unknown name is an error
+//	NeededBy string // the steps that this one needs, and those that they have added
+//	State    StepState
+//	Process  string
+//	Type     string
+//	Results  bool   // include the results
+//	Limit    int    // default 100, at most 1,000; a page with large results is shorter
+//	Cursor   string // StepPage.Next
 type StepQuery = workflow.StepQuery
 
 // StepPage is one page of [Client.WorkflowSteps].
+//
+// Its fields are:
+//
+//	Steps []StepStatus
+//	Next  string // The cursor of the next page.
 type StepPage = workflow.StepPage
 
 // Workflow describes a workflow. An unknown id is tracking.ErrNotFound.
@@ -91,6 +166,12 @@ func (c *Client) RetryWorkflow(ctx context.Context, id string) error {
 }
 
 // WorkflowRetryOptions change what [Client.RetryWorkflowWith] does.
+//
+// Its fields are:
+//
+//	RepeatCleanup bool   // RepeatCleanup lets the always and failed steps that have run after a failure run again.
+//	Process       string // Process is the new name of OldProcess. Its unfinished steps are published there.
+//	OldProcess    string // OldProcess defaults to the process that the workflow is stalled on.
 type WorkflowRetryOptions = workflow.RetryOptions
 
 // RetryWorkflowWith is [Client.RetryWorkflow] that can repeat cleanup steps, or continue under a
