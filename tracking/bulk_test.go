@@ -60,7 +60,7 @@ func testStaleMessagesAreCounted(t *testing.T, f *fixture) {
 	wantError(t, err, ErrNotFound)
 
 	f.sweepAfter(2 * time.Minute) // reduces the removed record to its marker, and ends the lease of the running job
-	due, delayed, err := f.store.countStale(f.ctx, "p", time.Now())
+	due, delayed, err := f.store.CountStale(f.ctx, "p", time.Now())
 	must(t, err)
 	equal(t, "stale messages", due+delayed, 3)
 	f.sweepAfter(100 * 24 * time.Hour)

@@ -3,6 +3,8 @@ package tracking
 import (
 	"testing"
 	"time"
+
+	"github.com/goconsumer/consumer/tracking/internal/codec"
 )
 
 // recordV1 is a stored record. Later releases must still read it.
@@ -23,10 +25,10 @@ func TestRecordFormatVersion1(t *testing.T) {
 		stepAt: at(7), due: at(8), markerUntil: at(9), lockedUntil: at(10),
 	}
 	var got record
-	must(t, decode(recordV1, &got, recordLayout))
+	must(t, codec.Decode(recordV1, &got, recordLayout))
 	equal(t, "record", got, want)
 	for n := range len(recordV1) {
-		wantError(t, decode(recordV1[:n], &record{}, recordLayout), errUnreadable)
+		wantError(t, codec.Decode(recordV1[:n], &record{}, recordLayout), codec.ErrUnreadable)
 	}
 }
 
@@ -35,7 +37,7 @@ func TestCancellationWithoutAPublishListCoversLowerRevisions(t *testing.T) {
 	n, err := decodeEntry("j", recordV1)
 	must(t, err)
 	equal(t, "floor", n.marker().floor, 10)
-	equal(t, "base layout", string(encode(nil, n, entryLayout)[:len(recordV1)]), recordV1)
+	equal(t, "base layout", string(codec.Encode(nil, n, entryLayout)[:len(recordV1)]), recordV1)
 }
 
 func FuzzEntryRoundTrip(f *testing.F) {
@@ -46,9 +48,9 @@ func FuzzEntryRoundTrip(f *testing.F) {
 		if err != nil {
 			return
 		}
-		encoded := encode(nil, first, entryLayout)
+		encoded := codec.Encode(nil, first, entryLayout)
 		second, err := decodeEntry("j", string(encoded))
 		must(t, err)
-		equal(t, "entry", encode(nil, second, entryLayout), encoded)
+		equal(t, "entry", codec.Encode(nil, second, entryLayout), encoded)
 	})
 }

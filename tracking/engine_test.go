@@ -15,33 +15,15 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/storehealth"
 	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
-
-// slowStore delays writes and lookups by latency.
-type slowStore struct {
-	Store
-	latency atomic.Int64
-}
-
-func (s *slowStore) modify(ctx context.Context, ids []string, fn func(*entry)) error {
-	if !wait.Sleep(ctx, time.Duration(s.latency.Load())) {
-		return ctx.Err()
-	}
-	return s.Store.modify(ctx, ids, fn)
-}
-
-func (s *slowStore) markers(ctx context.Context, ids []string) (map[string]*marker, error) {
-	if !wait.Sleep(ctx, time.Duration(s.latency.Load())) {
-		return nil, ctx.Err()
-	}
-	return s.Store.markers(ctx, ids)
-}
 
 // system is a client and a worker with separate trackers, on the virtual clock.
 type system struct {
 	*fixture
 	host      *fixture
-	link      *slowStore // the worker's view of the store
+	latency   atomic.Int64 // of the worker's store calls
+	down      atomic.Bool  // they fail
 	broker    *drivertest.Memory
 	publisher *core.Publisher
 	calls     atomic.Int64
@@ -50,8 +32,9 @@ type system struct {
 func withSystem(t *testing.T, options Options, handler core.Handler, test func(*testing.T, *system)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &system{link: &slowStore{Store: NewMemoryStore()}, broker: drivertest.NewMemory(drivertest.Shapes()[0])}
-		s.fixture, s.host = newFixture(t, s.link.Store, options), newFixture(t, s.link, options)
+		s := &system{broker: drivertest.NewMemory(drivertest.Shapes()[0])}
+		store := NewMemoryStore()
+		s.fixture, s.host = newFixture(t, store, options), newFixture(t, Intercept(store, s.link), options)
 		binding := core.Binding{Process: "p", Queue: "q", Concurrency: 4}
 		port, err := s.broker.Open().OpenPublisher(s.ctx, binding)
 		must(t, err)
@@ -74,6 +57,19 @@ func withSystem(t *testing.T, options Options, handler core.Handler, test func(*
 		test(t, s)
 	})
 }
+
+// link is the worker's connection to the store.
+func (s *system) link(ctx context.Context, call func() error) error {
+	if !wait.Sleep(ctx, time.Duration(s.latency.Load())) {
+		return ctx.Err()
+	}
+	if s.down.Load() {
+		return errDown
+	}
+	return call()
+}
+
+var errDown = errors.New("the store is down")
 
 func (s *system) publish(id string, delay time.Duration, meta map[string]any) {
 	job := newJob(id, "t", `{"n":1}`)
@@ -183,21 +179,21 @@ func TestRepublishRunsADelayedJobOnce(t *testing.T) {
 
 // interleavedStore calls beforeLoad once, before the next load.
 type interleavedStore struct {
-	Store
+	storage.Backend
 	beforeLoad func()
 }
 
-func (s *interleavedStore) load(ctx context.Context, keys []string) ([]*record, error) {
+func (s *interleavedStore) Load(ctx context.Context, keys []string) ([]storage.Loaded, error) {
 	if hook := s.beforeLoad; hook != nil {
 		s.beforeLoad = nil
 		hook()
 	}
-	return s.Store.load(ctx, keys)
+	return s.Backend.Load(ctx, keys)
 }
 
 func TestRepublishDoesNotReplaceAJobWithALaterOneOfItsID(t *testing.T) {
-	store := &interleavedStore{Store: NewMemoryStore()}
-	f := newFixture(t, store, Options{})
+	store := &interleavedStore{Backend: NewMemoryStore().backend()}
+	f := newFixture(t, entryStore{store}, Options{})
 	publish := func(payload string) {
 		confirm := func(context.Context, []core.Outgoing) []error { return nil }
 		f.Extension("p").Publish(confirm)(f.ctx, []core.Outgoing{{Job: newJob("j", "t", payload), Delay: time.Hour}})
@@ -208,7 +204,7 @@ func TestRepublishDoesNotReplaceAJobWithALaterOneOfItsID(t *testing.T) {
 		t.Errorf("the first job was replaced with %s", next.Payload)
 		return nil
 	}), ErrWrongState)
-	markers, err := store.markers(f.ctx, []string{"j"})
+	markers, err := f.store.markers(f.ctx, []string{"j"})
 	must(t, err)
 	equal(t, "cancellations", len(markers), 0)
 }
@@ -269,14 +265,14 @@ func TestSlowStoreHoldsUpJobsOnlyForAWhile(t *testing.T) {
 	for latency, drops := range map[time.Duration]bool{10 * time.Millisecond: false, 800 * time.Millisecond: true, time.Hour: true} {
 		t.Run(latency.String(), func(t *testing.T) {
 			withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
-				s.link.latency.Store(int64(latency))
+				s.latency.Store(int64(latency))
 				for i := range jobs {
 					s.broker.Push("q", newJob(strconv.Itoa(i), "t", payload).Append(nil))
 				}
 				time.Sleep(outageWait + 2*storehealth.Patience)
 				equal(t, "handler calls", s.calls.Load(), jobs)
 				equal(t, "dropped updates", s.host.Dropped() > 0, drops)
-				s.link.latency.Store(0)
+				s.latency.Store(0)
 				s.after(5*time.Second, "0", StateComplete)
 				equal(t, "healthy", s.host.Healthy(), true)
 			})

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // entry is the unit that a store reads and writes: the records of one job id. There is one
@@ -16,22 +18,19 @@ type entry struct {
 	records []*edit // the first is blank if unused
 }
 
-// slotSeparator joins id and slot in a record's key. It cannot occur in UTF-8.
-const slotSeparator = "\xff\x00"
-
 // key names a record in indexes and in the keys of its envelope and log.
 func (r *record) key() string {
 	if r.slot == 0 {
 		return r.ID
 	}
-	return r.ID + slotSeparator + strconv.Itoa(r.slot)
+	return r.ID + storage.SlotSeparator + strconv.Itoa(r.slot)
 }
 
 // idsOf returns the job id in each key.
 func idsOf(keys []string) []string {
 	ids := make([]string, len(keys))
 	for i, key := range keys {
-		ids[i], _, _ = strings.Cut(key, slotSeparator)
+		ids[i] = storage.IDOf(key)
 	}
 	return ids
 }

@@ -31,8 +31,8 @@ func publishedAgain(id string) error {
 }
 
 func storeError(err error) error {
-	if err == nil || errors.Is(err, ErrInvalid) {
-		return err
+	if err == nil {
+		return nil
 	}
 	return fmt.Errorf("tracking store: %w", err)
 }

@@ -2,9 +2,12 @@ package tracking
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // EventName says what happened to a job.
@@ -59,7 +62,10 @@ const eventPollInterval = 100 * time.Millisecond
 // ends or the tracker is closed; store outages only delay it. Each subscriber reads the
 // store at its own pace, so a slow one delays nobody else.
 func (t *Tracker) Subscribe(ctx context.Context, filter EventFilter) (<-chan Event, error) {
-	events, position, err := t.store.events(ctx, filter.After)
+	events, position, err := t.store.Events(ctx, filter.After)
+	if errors.Is(err, storage.ErrBadPosition) {
+		return nil, fmt.Errorf("%w: %q is not an event id", ErrInvalid, filter.After)
+	}
 	if err != nil {
 		return nil, storeError(err)
 	}
@@ -71,7 +77,7 @@ func (t *Tracker) Subscribe(ctx context.Context, filter EventFilter) (<-chan Eve
 		defer cancel()
 		defer stop()
 		for deliver(ctx, out, events, filter) && (len(events) > 0 || wait.Sleep(ctx, eventPollInterval)) {
-			more, next, err := t.store.events(ctx, position)
+			more, next, err := t.store.Events(ctx, position)
 			if events = more; err == nil {
 				position = next
 			}
@@ -81,13 +87,17 @@ func (t *Tracker) Subscribe(ctx context.Context, filter EventFilter) (<-chan Eve
 }
 
 // deliver sends the matching events. It reports false once ctx has ended.
-func deliver(ctx context.Context, out chan<- Event, events []Event, filter EventFilter) bool {
-	for i := range events {
-		if !filter.matches(&events[i]) {
+func deliver(ctx context.Context, out chan<- Event, events []storage.Event, filter EventFilter) bool {
+	for _, stored := range events {
+		event := Event{
+			ID: stored.ID, Name: EventName(stored.Name), Time: stored.Time, JobID: stored.JobID, Process: stored.Process, Type: stored.Type,
+			State: State(stored.State), Attempt: stored.Attempt, Progress: stored.Progress, Error: stored.Error,
+		}
+		if !filter.matches(&event) {
 			continue
 		}
 		select {
-		case out <- events[i]:
+		case out <- event:
 		case <-ctx.Done():
 			return false
 		}

@@ -15,7 +15,7 @@ func (t *Tracker) Dropped() int64 { return t.dropped.Load() }
 func (t *Tracker) Healthy() bool { return !t.lookups.Down() && !t.writes.Down() }
 
 // Check tests the connection to the store and its permissions. It changes no data.
-func (t *Tracker) Check(ctx context.Context) error { return storeError(t.store.check(ctx)) }
+func (t *Tracker) Check(ctx context.Context) error { return storeError(t.store.Check(ctx)) }
 
 // health is the status of one kind of store call. A replica, for example, refuses writes but
 // still answers lookups.

@@ -3,6 +3,9 @@ package tracking
 import (
 	"fmt"
 	"slices"
+
+	"github.com/goconsumer/consumer/tracking/internal/codec"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // An entry or marker is a base layout followed by an extension. Hosts that know only the base
@@ -16,7 +19,7 @@ type entryMemory struct {
 	entry   entry
 	records [1]*edit
 	first   edit
-	events  [2]Event // a start and an outcome
+	events  [2]storage.Event // a start and an outcome
 }
 
 // decode is decodeEntry into m, which must be zero.
@@ -25,7 +28,7 @@ func (m *entryMemory) decode(id, data string) (*entry, error) {
 	m.first.events, m.records[0] = m.events[:0], &m.first
 	n.id, n.records = id, m.records[:]
 	if data != "" {
-		if err := decode(data, n, entryLayout); err != nil {
+		if err := codec.Decode(data, n, entryLayout); err != nil {
 			return nil, fmt.Errorf("job %q: %w", id, err)
 		}
 	}
@@ -35,26 +38,26 @@ func (m *entryMemory) decode(id, data string) (*entry, error) {
 	return n, nil
 }
 
-func entryLayout(c *codec, n *entry) {
+func entryLayout(c *codec.Codec, n *entry) {
 	first := &n.records[0].record
 	if n.records[0].deleted {
 		first = &record{due: n.due()}
 	}
-	if recordLayout(c, first); c.atEnd() {
+	if recordLayout(c, first); c.AtEnd() {
 		first.deriveExtension()
 		return
 	}
 	extraLayout(c, first)
 	others := slices.DeleteFunc(slices.Clone(n.records[1:]), func(e *edit) bool { return !e.stored() })
-	items(c, &others, func(c *codec, e **edit) {
-		if c.reading {
+	codec.Items(c, &others, func(c *codec.Codec, e **edit) {
+		if c.Reading() {
 			*e = &edit{}
 		}
-		ints(c, &(*e).slot)
+		codec.Ints(c, &(*e).slot)
 		recordLayout(c, &(*e).record)
 		extraLayout(c, &(*e).record)
 	})
-	if c.reading {
+	if c.Reading() {
 		n.records = append(n.records, others...)
 	}
 }
@@ -70,68 +73,52 @@ func (r *record) deriveExtension() {
 	}}
 }
 
-func recordLayout(c *codec, r *record) {
-	ints(c, &r.Seq, &r.revision, &r.Progress.Done, &r.Progress.Total)
-	ints(c, &r.Attempt, &r.MaxAttempts, &r.Progress.Percent, &r.step, (*int)(&r.Priority))
-	texts(c, &r.Process, &r.Type, (*string)(&r.State), &r.Error, &r.Reason)
-	texts(c, &r.Result, &r.Progress.Data, &r.earlierResult)
-	times(c, &r.CreatedAt, &r.UpdatedAt, &r.RunAt, &r.StartedAt, &r.FailedAt, &r.FinishedAt)
-	times(c, &r.stepAt, &r.due, &r.markerUntil, &r.lockedUntil)
-	flags(c, &r.Cancelled, &r.removed, &r.removeOnComplete, &r.hasPayload, &r.hasLogs)
-	ints(c, &r.cancelBelow, &r.reports)
-	items(c, &r.outstanding, func(c *codec, revision *int64) { ints(c, revision) })
-	items(c, &r.Attempts, func(c *codec, a *Attempt) {
-		ints(c, &a.Number, &a.version)
-		texts(c, &a.Worker, (*string)(&a.Outcome), &a.Error)
-		times(c, &a.StartedAt, &a.FinishedAt)
+func recordLayout(c *codec.Codec, r *record) {
+	codec.Ints(c, &r.Seq, &r.revision, &r.Progress.Done, &r.Progress.Total)
+	codec.Ints(c, &r.Attempt, &r.MaxAttempts, &r.Progress.Percent, &r.step, (*int)(&r.Priority))
+	codec.Texts(c, &r.Process, &r.Type, (*string)(&r.State), &r.Error, &r.Reason)
+	codec.Texts(c, &r.Result, &r.Progress.Data, &r.earlierResult)
+	codec.Times(c, &r.CreatedAt, &r.UpdatedAt, &r.RunAt, &r.StartedAt, &r.FailedAt, &r.FinishedAt)
+	codec.Times(c, &r.stepAt, &r.due, &r.markerUntil, &r.lockedUntil)
+	codec.Flags(c, &r.Cancelled, &r.removed, &r.removeOnComplete, &r.hasPayload, &r.hasLogs)
+	codec.Ints(c, &r.cancelBelow, &r.reports)
+	codec.Items(c, &r.outstanding, func(c *codec.Codec, revision *int64) { codec.Ints(c, revision) })
+	codec.Items(c, &r.Attempts, func(c *codec.Codec, a *Attempt) {
+		codec.Ints(c, &a.Number, &a.version)
+		codec.Texts(c, &a.Worker, (*string)(&a.Outcome), &a.Error)
+		codec.Times(c, &a.StartedAt, &a.FinishedAt)
 	})
 }
 
 // extraLayout has the fields of a record that follow the base layout.
-func extraLayout(c *codec, r *record) {
-	texts(c, &r.origin)
-	ints(c, &r.floor, &r.forgottenBelow)
-	items(c, &r.publishes, func(c *codec, p *publish) { publishLayout(c, p, r.revision) })
+func extraLayout(c *codec.Codec, r *record) {
+	codec.Texts(c, &r.origin)
+	codec.Ints(c, &r.floor, &r.forgottenBelow)
+	codec.Items(c, &r.publishes, func(c *codec.Codec, p *publish) { publishLayout(c, p, r.revision) })
 }
 
 // publishLayout stores the revision relative to base, and only the fields still in use.
-func publishLayout(c *codec, p *publish, base int64) {
+func publishLayout(c *codec.Codec, p *publish, base int64) {
 	offset := p.revision - base
-	flags(c, &p.current, &p.finished, &p.cancelled, &p.foreign)
-	ints(c, &offset, &p.tag)
+	codec.Flags(c, &p.current, &p.finished, &p.cancelled, &p.foreign)
+	codec.Ints(c, &offset, &p.tag)
 	if p.revision = base + offset; p.foreign {
-		texts(c, &p.queue)
-		ints(c, &p.step)
-		ints(c, &p.holder)
-		times(c, &p.seenAt)
+		codec.Texts(c, &p.queue)
+		codec.Ints(c, &p.step)
+		codec.Ints(c, &p.holder)
+		codec.Times(c, &p.seenAt)
 	}
 	if !p.finished || p.cancelled {
-		times(c, &p.runAt, &p.until)
-		texts(c, &p.uniqueKey, &p.uniqueIn)
+		codec.Times(c, &p.runAt, &p.until)
+		codec.Texts(c, &p.uniqueKey, &p.uniqueIn)
 	}
 }
 
-func markerLayout(c *codec, m *marker) {
-	if ints(c, &m.cancelBelow, &m.reports); c.atEnd() {
+func markerLayout(c *codec.Codec, m *marker) {
+	if codec.Ints(c, &m.cancelBelow, &m.reports); c.AtEnd() {
 		m.floor = m.cancelBelow
 		return
 	}
-	ints(c, &m.floor)
-	items(c, &m.cancelled, func(c *codec, p *publish) { publishLayout(c, p, m.cancelBelow) })
-}
-
-func logLayout(c *codec, l *LogLine) {
-	times(c, &l.Time)
-	ints(c, &l.Attempt)
-	texts(c, &l.Text)
-}
-
-func eventsLayout(c *codec, events *[]Event) {
-	items(c, events, eventLayout)
-}
-
-func eventLayout(c *codec, e *Event) {
-	texts(c, (*string)(&e.Name), &e.JobID, &e.Process, &e.Type, (*string)(&e.State), &e.Error)
-	ints(c, &e.Attempt, &e.Progress)
-	times(c, &e.Time)
+	codec.Ints(c, &m.floor)
+	codec.Items(c, &m.cancelled, func(c *codec.Codec, p *publish) { publishLayout(c, p, m.cancelBelow) })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // MaxPageSize is the largest Query.Limit.
@@ -80,27 +81,30 @@ func (q *Query) normalize() (from int64, err error) {
 	return from, nil
 }
 
-// index names the jobs that share a process, type and state.
-type index struct {
-	process, jobType string
-	state            State
-}
-
 // index returns the zero index for a record that is not listed.
-func (r *record) index() index {
+func (r *record) index() storage.Index {
 	if !r.visible() {
-		return index{}
+		return storage.Index{}
 	}
-	return index{r.Process, r.Type, r.State}
+	return storage.Index{Process: r.Process, Type: r.Type, State: string(r.State)}
 }
 
-func (q *Query) covers(i index) bool {
-	return i.state != "" && (q.Process == "" || q.Process == i.process) &&
-		(q.Type == "" || q.Type == i.jobType) && (q.State == "" || q.State == i.state)
+// filter returns the part of q that a store can apply.
+func (q *Query) filter() storage.Filter {
+	filter := storage.Filter{Process: q.Process, Type: q.Type}
+	for _, state := range States() {
+		if q.State == "" || q.State == state {
+			filter.States = append(filter.States, string(state))
+		}
+	}
+	return filter
 }
 
 func (q *Query) matches(job *Job) bool {
-	if !q.covers(index{job.Process, job.Type, job.State}) || q.Priority != nil && *q.Priority != job.Priority {
+	if cmp.Or(q.Process, job.Process) != job.Process || cmp.Or(q.Type, job.Type) != job.Type || cmp.Or(q.State, job.State) != job.State {
+		return false
+	}
+	if q.Priority != nil && *q.Priority != job.Priority {
 		return false
 	}
 	if q.Cause != "" && (job.Error == "" || errtext.CauseID(job.Type, job.Error) != q.Cause) {
@@ -158,7 +162,7 @@ func (t *Tracker) List(ctx context.Context, q Query) (Page, error) {
 		if len(entries) < batch.Limit {
 			return Page{Jobs: jobs}, nil
 		}
-		from, batch.Offset = entries[len(entries)-1].seq, 0
+		from, batch.Offset = entries[len(entries)-1].Seq, 0
 	}
 	return Page{Jobs: jobs, Next: strconv.FormatInt(from, 10)}, nil
 }
@@ -175,7 +179,7 @@ func (t *Tracker) exactMatch(ctx context.Context, q Query) ([]Job, error) {
 	return []Job{job}, err
 }
 
-func (t *Tracker) loadRange(ctx context.Context, q Query, from int64) ([]indexEntry, []*record, error) {
+func (t *Tracker) loadRange(ctx context.Context, q Query, from int64) ([]storage.Listed, []*record, error) {
 	entries, err := t.store.scan(ctx, q, from)
 	if err != nil || len(entries) == 0 {
 		return nil, nil, err

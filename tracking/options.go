@@ -38,7 +38,6 @@ const (
 // Limits of one record.
 const (
 	maxAttempts  = 25
-	maxLogLines  = 1000
 	maxTextBytes = 2048 // of a log line or an error
 	maxTypeBytes = 256
 )

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // flushForRead lets a read see this tracker's own updates. If writes fail, the read still
@@ -35,10 +36,9 @@ func (t *Tracker) find(ctx context.Context, id string) (*record, error) {
 
 // loadKey returns a visible record with its envelope.
 func (t *Tracker) loadKey(ctx context.Context, key string) (*record, error) {
-	keys := []string{key}
-	records, err := t.store.load(ctx, keys)
+	records, err := t.store.load(ctx, []string{key})
 	if len(records) == 0 || !records[0].visible() {
-		return nil, cmp.Or(storeError(err), notFound(idsOf(keys)[0]))
+		return nil, cmp.Or(storeError(err), notFound(storage.IDOf(key)))
 	}
 	return records[0], nil
 }
@@ -107,10 +107,10 @@ func (t *Tracker) GetBySeq(ctx context.Context, seq int64) (Job, error) {
 	if err != nil {
 		return Job{}, storeError(err)
 	}
-	if len(entries) == 0 || entries[0].seq != seq {
+	if len(entries) == 0 || entries[0].Seq != seq {
 		return Job{}, notFound(strconv.FormatInt(seq, 10))
 	}
-	return t.getKey(ctx, entries[0].key)
+	return t.getKey(ctx, entries[0].Key)
 }
 
 // Logs returns the last 1,000 lines of a job's log, oldest first.
@@ -119,28 +119,25 @@ func (t *Tracker) Logs(ctx context.Context, id string) ([]LogLine, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines, err := t.store.logs(ctx, r.key())
+	stored, err := t.store.Logs(ctx, r.key())
+	lines := make([]LogLine, len(stored))
+	for i, line := range stored {
+		lines[i] = LogLine(line)
+	}
 	return lines, storeError(err)
 }
 
 // Counts returns the number of jobs in every state. An empty process or type matches all.
 func (t *Tracker) Counts(ctx context.Context, process, jobType string) (map[State]int64, error) {
 	t.flushForRead(ctx)
-	found, err := t.store.counts(ctx, process, jobType)
-	if err != nil {
-		return nil, storeError(err)
-	}
-	counts := map[State]int64{}
-	for _, state := range States() {
-		counts[state] = found[state]
-	}
-	return counts, nil
+	counts, err := t.store.counts(ctx, process, jobType)
+	return counts, storeError(err)
 }
 
 // Types returns the types of the stored jobs, sorted.
 func (t *Tracker) Types(ctx context.Context) ([]string, error) {
 	t.flushForRead(ctx)
-	types, err := t.store.types(ctx)
+	types, err := t.store.Types(ctx)
 	slices.Sort(types)
 	return slices.Compact(types), storeError(err)
 }
@@ -148,6 +145,6 @@ func (t *Tracker) Types(ctx context.Context) ([]string, error) {
 // WorkTime returns the total run time of all attempts that the store has ever recorded.
 func (t *Tracker) WorkTime(ctx context.Context) (time.Duration, error) {
 	t.flushForRead(ctx)
-	total, err := t.store.workTime(ctx)
+	total, err := t.store.WorkTime(ctx)
 	return total, storeError(err)
 }

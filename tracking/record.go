@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // record is a job with its bookkeeping.
@@ -110,17 +111,17 @@ func encodable(raw json.RawMessage) json.RawMessage {
 // give a record without Seq the next number.
 type edit struct {
 	record
-	listedIn index // before the edit
-	changed  bool  // store the edit
-	deleted  bool  // with changed: delete the record
-	logs     []LogLine
-	events   []Event
+	listedIn storage.Index // before the edit
+	changed  bool          // store the edit
+	deleted  bool          // with changed: delete the record
+	logs     []storage.LogLine
+	events   []storage.Event
 	worked   time.Duration
 }
 
 func (e *edit) emit(name EventName, at time.Time) {
-	e.events = append(e.events, Event{
-		Name: name, Time: at, JobID: e.ID, Process: e.Process, Type: e.Type, State: e.State,
+	e.events = append(e.events, storage.Event{
+		Name: string(name), Time: at, JobID: e.ID, Process: e.Process, Type: e.Type, State: string(e.State),
 		Attempt: e.Attempt, Progress: e.Progress.Percent, Error: errtext.Cut(e.Error, 200),
 	})
 }

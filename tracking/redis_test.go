@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 	redisdriver "github.com/goconsumer/consumer/transport/redis"
 )
 
@@ -112,13 +113,13 @@ func TestRedisRequestsFitElastiCacheServerless(t *testing.T) {
 	for _, id := range ids[:commitBatch] {
 		f.record(id, 0)
 	}
-	lines := make([]LogLine, 100)
+	lines := make([]storage.LogLine, 100)
 	must(t, f.store.modify(f.ctx, ids, func(n *entry) {
 		for _, e := range n.records {
 			e.logs, e.changed = lines, e.stored()
 		}
 	}))
-	stored, err := f.store.logs(f.ctx, ids[commitBatch-1])
+	stored, err := f.store.Logs(f.ctx, ids[commitBatch-1])
 	must(t, err)
 	if len(stored) != len(lines) || watcher.largest.Load() > 3999 {
 		t.Errorf("%d lines are stored, and a request had %d arguments", len(stored), watcher.largest.Load())

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // Progress reports that done of total steps of the handler's job are finished, and
@@ -63,7 +64,7 @@ func (t *Tracker) SetProgress(ctx context.Context, id string, done, total int64,
 // AddLog is Log for an unfinished job that runs elsewhere.
 func (t *Tracker) AddLog(ctx context.Context, id, text string) error {
 	return t.reportByID(ctx, id, func(e *edit) report {
-		return report{logs: []LogLine{newLogLine(max(e.Attempt, 1), text)}}
+		return report{logs: []storage.LogLine{newLogLine(max(e.Attempt, 1), text)}}
 	})
 }
 
@@ -107,6 +108,6 @@ func newProgress(done, total int64, data json.RawMessage) *JobProgress {
 	return p
 }
 
-func newLogLine(attempt int, text string) LogLine {
-	return LogLine{Time: time.Now().UTC(), Attempt: attempt, Text: strings.Clone(core.CutText(text, maxTextBytes))}
+func newLogLine(attempt int, text string) storage.LogLine {
+	return storage.LogLine{Time: time.Now().UTC(), Attempt: attempt, Text: strings.Clone(core.CutText(text, maxTextBytes))}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 const (
@@ -43,7 +45,7 @@ func (t *Tracker) sweepAt(now time.Time) {
 	defer t.sweeping.Unlock()
 	for more := true; more; {
 		ctx, cancel := context.WithTimeout(t.running, storeTimeout)
-		ids, err := t.store.due(ctx, now, sweepBatch)
+		ids, err := t.store.Due(ctx, now, sweepBatch)
 		if err == nil {
 			err = t.store.modify(ctx, ids, func(n *entry) {
 				for _, e := range n.records {
@@ -58,7 +60,7 @@ func (t *Tracker) sweepAt(now time.Time) {
 	}
 	ctx, cancel := context.WithTimeout(t.running, storeTimeout)
 	defer cancel()
-	processes, _ := t.store.processes(ctx)
+	processes, _ := t.store.Processes(ctx)
 	scans := map[retentionScan]scanState{}
 	for _, process := range processes {
 		t.mu.Lock()
@@ -100,7 +102,7 @@ func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState
 		return err
 	}
 	if s.after == 0 && scan.state == StateInactive && scan.hosted {
-		_ = t.store.forgetStale(ctx, scan.process, now.Add(-t.options.retention(StateInactive))) // repeated in the next pass
+		_ = t.store.ForgetStale(ctx, scan.process, now.Add(-t.options.retention(StateInactive))) // repeated in the next pass
 	}
 	if s.after == 0 {
 		s.earliest = now.Add(min(t.options.retention(scan.state), maxScanPause))
@@ -130,13 +132,13 @@ func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState
 	case last:
 		*s = scanState{resumeAt: later(s.earliest, now.Add(time.Duration(s.kept+1)*skipPause))}
 	default:
-		s.after = found[len(found)-1].seq
+		s.after = found[len(found)-1].Seq
 	}
 	return err
 }
 
 // modifyListed edits those of the listed records whose state still matches.
-func (t *Tracker) modifyListed(ctx context.Context, found []indexEntry, matches func(State) bool, fn func(*edit)) error {
+func (t *Tracker) modifyListed(ctx context.Context, found []storage.Listed, matches func(State) bool, fn func(*edit)) error {
 	keys := keysOf(found)
 	return t.store.modify(ctx, distinct(idsOf(keys)), func(n *entry) {
 		for _, e := range n.records {

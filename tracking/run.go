@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // run is one delivery, from its admission to its completion.
@@ -127,7 +128,7 @@ func (r *run) Log(text string) {
 	line := newLogLine(r.job.Attempt, text)
 	r.amend(func(u *update) {
 		kept, growth := u.logs, overhead+len(line.Text)
-		if len(kept) == maxLogLines {
+		if len(kept) == storage.MaxLogLines {
 			kept, growth = kept[1:], len(line.Text)-len(kept[0].Text)
 		}
 		if r.tracker.reserveLocked(u, growth) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // A batch of selected jobs ends at either limit.
@@ -53,20 +55,20 @@ func (w *selector) byIndex(ctx context.Context) error {
 	}
 	q := w.query
 	q.Ascending, q.Limit = true, w.options.loadBatch()
-	for from := int64(0); from < newest[0].seq && ctx.Err() == nil; {
+	for from := int64(0); from < newest[0].Seq && ctx.Err() == nil; {
 		entries, records, err := w.loadRange(ctx, q, from)
 		if err != nil || len(entries) == 0 {
 			return storeError(err)
 		}
 		for _, r := range records {
-			if r.Seq > newest[0].seq || w.check(r) != nil {
+			if r.Seq > newest[0].Seq || w.check(r) != nil {
 				continue
 			}
 			if err := w.add(r); err != nil {
 				return err
 			}
 		}
-		from = entries[len(entries)-1].seq
+		from = entries[len(entries)-1].Seq
 	}
 	return ctx.Err()
 }
@@ -88,7 +90,7 @@ func (w *selector) byID(ctx context.Context, ids []string, skip func(error)) err
 		records, err := w.loadKeys(ctx, keys)
 		for i := 0; i < len(keys) && err == nil; i++ {
 			if r := records[keys[i]]; r == nil {
-				skip(notFound(idsOf(keys[i : i+1])[0]))
+				skip(notFound(storage.IDOf(keys[i])))
 			} else if reason := w.check(r); reason != nil {
 				skip(reason)
 			} else {

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 const (
@@ -30,7 +32,7 @@ func (t *Tracker) makeSpace(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	for {
-		headroom, full, err := t.store.headroom(ctx)
+		headroom, full, err := t.store.Headroom(ctx)
 		// A quarter, because the broker and other hosts write too.
 		if t.space.allowance.Store(max(headroom/4, 64<<10)); err != nil {
 			return
@@ -51,12 +53,12 @@ func (t *Tracker) makeSpace(ctx context.Context) {
 
 // evict deletes one batch and reports whether there was any.
 func (t *Tracker) evict(ctx context.Context) (evicted bool) {
-	var oldest []indexEntry
+	var oldest []storage.Listed
 	for _, state := range finishedStates {
 		found, _ := t.store.scan(ctx, Query{State: state, Ascending: true, Limit: evictBatch}, 0)
 		oldest = append(oldest, found...)
 	}
-	slices.SortFunc(oldest, func(a, b indexEntry) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(oldest, func(a, b storage.Listed) int { return cmp.Compare(a.Seq, b.Seq) })
 	now := time.Now()
 	err := t.modifyListed(ctx, oldest[:min(len(oldest), evictBatch)], State.Finished, func(e *edit) {
 		e.removed, e.Attempts, e.due, evicted = true, nil, e.FinishedAt.Add(evictedResultTime), true

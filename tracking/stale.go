@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // A stale message belongs to a cancelled or replaced publish. It stays at the broker until a worker
@@ -14,9 +15,8 @@ import (
 // index is derived from the records on each write. A message that leaves the broker unseen, or
 // through a host that does not know the index, stays in it until Reconcile finds the queue idle.
 type staleMessage struct {
-	process, name string
-	runAt         int64 // Unix milliseconds, as is due
-	due           int64 // runAt, or the time of the write if that is later
+	storage.StaleMessage       // Due is runAt, or the time of the write if that is later
+	runAt                int64 // Unix milliseconds
 }
 
 // goneAfter is how long past its due time a stale message may be missing from the broker's counts.
@@ -28,27 +28,25 @@ func (n *entry) staleMessages() (all []staleMessage) {
 	for _, e := range n.records {
 		for _, p := range e.publishes {
 			if running := p.current && e.State == StateActive; p.stale() && !running && e.stored() && e.Process != "" {
-				name := e.key() + slotSeparator + strconv.FormatInt(p.revision, 36) + ":" + strconv.FormatInt(p.tag, 36)
-				all = append(all, staleMessage{e.Process, name, p.runAt.UnixMilli(), later(p.runAt, e.UpdatedAt).UnixMilli()})
+				name := e.key() + storage.SlotSeparator + strconv.FormatInt(p.revision, 36) + ":" + strconv.FormatInt(p.tag, 36)
+				message := storage.StaleMessage{Process: e.Process, Name: name, Due: later(p.runAt, e.UpdatedAt).UnixMilli()}
+				all = append(all, staleMessage{StaleMessage: message, runAt: p.runAt.UnixMilli()})
 			}
 		}
 	}
 	return all
 }
 
-// staleChanges are the changes that a write makes to the index. Removals come first.
-type staleChanges struct{ removed, added []staleMessage }
-
-func (c *staleChanges) compare(before, after []staleMessage) {
-	missing := func(dst, from, in []staleMessage) []staleMessage {
-		for _, m := range from {
-			if !slices.ContainsFunc(in, func(o staleMessage) bool { return o.name == m.name && o.process == m.process && o.runAt == m.runAt }) {
-				dst = append(dst, m)
-			}
+// staleOnlyIn returns the messages of a list that the other list lacks. A later write to the same
+// record does not move a message's due time.
+func staleOnlyIn(list, other []staleMessage) (only []storage.StaleMessage) {
+	for _, m := range list {
+		isSame := func(o staleMessage) bool { return o.Name == m.Name && o.Process == m.Process && o.runAt == m.runAt }
+		if !slices.ContainsFunc(other, isSame) {
+			only = append(only, m.StaleMessage)
 		}
-		return dst
 	}
-	c.removed, c.added = missing(c.removed, before, after), missing(c.added, after, before)
+	return only
 }
 
 // Reconcile removes the messages of cancelled and replaced jobs from the broker's Ready and Delayed
@@ -56,7 +54,7 @@ func (c *staleChanges) compare(before, after []staleMessage) {
 // many of the delayed jobs wait for a retry. It reads no records. After an error, stats is unchanged.
 func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error) {
 	now := time.Now()
-	due, notDue, err := t.store.countStale(ctx, process, now)
+	due, notDue, err := t.store.CountStale(ctx, process, now)
 	if err != nil {
 		return 0, storeError(err)
 	}
@@ -68,7 +66,7 @@ func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.Que
 	delayed := counts[StateDelayed] + counts[StateFailed]
 	subtract(&stats.Delayed, notDue, delayed)
 	if due > 0 && isIdle(stats, delayed) {
-		_ = t.store.forgetStale(ctx, process, now.Add(-goneAfter)) // repeated by the next call
+		_ = t.store.ForgetStale(ctx, process, now.Add(-goneAfter)) // repeated by the next call
 	}
 	// A due message stays in the delay queue until a worker moves it. Kafka also replays jobs through it.
 	subtract(&stats.Delayed, subtract(&stats.Ready, due, counts[StateInactive]), delayed)

@@ -2,57 +2,121 @@ package tracking
 
 import (
 	"context"
-	"time"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/tracking/internal/codec"
+	"github.com/goconsumer/consumer/tracking/internal/memstore"
+	"github.com/goconsumer/consumer/tracking/internal/redisstore"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // Store holds tracked jobs; see NewRedisStore and NewMemoryStore. Read it through a
 // Tracker. Stores only persist and index records. The rules that change a record are
 // the same for all of them.
 type Store interface {
-	// modify calls fn for each of the distinct ids and stores each entry atomically. After
-	// a conflict with another writer it calls fn again with the newer entry. fn must not keep
-	// pointers to the entry or its records.
-	modify(ctx context.Context, ids []string, fn func(*entry)) error
-	// read returns the entry of an id, without envelopes.
-	read(ctx context.Context, id string) (*entry, error)
-	// load returns the records that exist, in the order of keys, with their envelopes.
-	load(ctx context.Context, keys []string) ([]*record, error)
-	// scan lists up to q.Limit jobs after the sequence number from, skipping q.Offset. It
-	// applies only the query's process, type, state and order.
-	scan(ctx context.Context, q Query, from int64) ([]indexEntry, error)
-	// markers returns the markers of those ids that have one.
-	markers(ctx context.Context, ids []string) (map[string]*marker, error)
-	// due returns up to limit ids whose due time has passed.
-	due(ctx context.Context, now time.Time, limit int) ([]string, error)
-	// events returns some events after a position, and the next position. The empty
-	// position is the end of the stream.
-	events(ctx context.Context, after string) ([]Event, string, error)
-	// headroom is how many bytes may be added. If it is negative, records should be evicted.
-	headroom(ctx context.Context) (bytes int64, full bool, err error)
-
-	// countStale counts the stale messages of a process that are due at now, and the others.
-	countStale(ctx context.Context, process string, now time.Time) (due, delayed int64, err error)
-	// forgetStale stops counting some stale messages that were due before a time.
-	forgetStale(ctx context.Context, process string, before time.Time) error
-
-	check(ctx context.Context) error
-	addresses() []string
-	processes(ctx context.Context) ([]string, error)
-	logs(ctx context.Context, key string) ([]LogLine, error)
-	counts(ctx context.Context, process, jobType string) (map[State]int64, error)
-	types(ctx context.Context) ([]string, error)
-	workTime(ctx context.Context) (time.Duration, error)
+	backend() storage.Backend
 }
 
-type indexEntry struct {
-	key string
-	seq int64
+// NewRedisStore returns a store on a standalone, Sentinel or Cluster client, which the
+// caller closes. All keys start with "{prefix}:", so they share one Cluster slot. The
+// default prefix is "tracking". The client should set ContextTimeoutEnabled.
+func NewRedisStore(client redis.UniversalClient, prefix string) Store {
+	return entryStore{redisstore.New(client, prefix)}
 }
 
-func keysOf(entries []indexEntry) []string {
-	keys := make([]string, len(entries))
-	for i, e := range entries {
-		keys[i] = e.key
+// NewMemoryStore returns a store for one OS process. It loses its contents, including cancel
+// markers, when the program exits. Above 64 MiB it forgets the oldest jobs, finished ones first.
+func NewMemoryStore() Store { return entryStore{memstore.New(64<<20, deleteRecord)} }
+
+// Intercept returns a store that passes its writes, cancellation lookups and reads by id through
+// around, for example to measure them or to inject faults in a test. around calls call at most once.
+func Intercept(store Store, around func(ctx context.Context, call func() error) error) Store {
+	return entryStore{storage.Intercept(store.backend(), around)}
+}
+
+// StoredOn reports whether the tracker's store is on the server that client connects to, as far
+// as their addresses tell. Sentinel clients show no address, so any two count as one server.
+func (t *Tracker) StoredOn(client redis.UniversalClient) bool {
+	theirs := redisstore.AddressesOf(client)
+	return slices.ContainsFunc(t.store.Addresses(), func(address string) bool { return slices.Contains(theirs, address) })
+}
+
+// entryStore decodes the bytes of a backend. editor.go has the other direction.
+type entryStore struct{ storage.Backend }
+
+func (s entryStore) backend() storage.Backend { return s.Backend }
+
+// read returns the entry of an id, without envelopes.
+func (s entryStore) read(ctx context.Context, id string) (*entry, error) {
+	data, err := s.Read(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return decodeEntry(id, data)
+}
+
+// load returns the records that exist, in the order of keys, with their envelopes.
+func (s entryStore) load(ctx context.Context, keys []string) (records []*record, err error) {
+	loaded, err := s.Load(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	for i, stored := range loaded {
+		n, err := decodeEntry(storage.IDOf(keys[i]), stored.Entry)
+		if err != nil {
+			return nil, err
+		}
+		e := n.at(keys[i])
+		if e != nil {
+			e.envelope = []byte(stored.Envelope)
+			records = append(records, &e.record)
+		}
+	}
+	return records, nil
+}
+
+// markers returns the markers of those ids that have one in a known format.
+func (s entryStore) markers(ctx context.Context, ids []string) (map[string]*marker, error) {
+	values, err := s.Markers(ctx, ids)
+	markers := map[string]*marker{}
+	for i, data := range values {
+		if data != "" {
+			m := new(marker)
+			unreadable := codec.Decode(data, m, markerLayout)
+			if unreadable == nil {
+				markers[ids[i]] = m
+			}
+		}
+	}
+	return markers, err
+}
+
+// scan lists up to q.Limit jobs after the sequence number from, skipping q.Offset. It applies only
+// the query's process, type, state and order.
+func (s entryStore) scan(ctx context.Context, q Query, from int64) ([]storage.Listed, error) {
+	return s.Scan(ctx, storage.Range{Filter: q.filter(), Ascending: q.Ascending, From: from, Offset: q.Offset, Limit: q.Limit})
+}
+
+// counts has an element for every state.
+func (s entryStore) counts(ctx context.Context, process, jobType string) (map[State]int64, error) {
+	q := Query{Process: process, Type: jobType}
+	found, err := s.Counts(ctx, q.filter())
+	if err != nil {
+		return nil, err
+	}
+	counts := map[State]int64{}
+	for _, state := range States() {
+		counts[state] = found[string(state)]
+	}
+	return counts, nil
+}
+
+func keysOf(listed []storage.Listed) []string {
+	keys := make([]string, len(listed))
+	for i, record := range listed {
+		keys[i] = record.Key
 	}
 	return keys
 }

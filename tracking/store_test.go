@@ -10,7 +10,12 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/tracking/internal/memstore"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
+
+// commitBatch is the most entries that the Redis store writes in one script.
+const commitBatch = 128
 
 // testStore is the suite that every store passes. open returns an empty store.
 func testStore(t *testing.T, open func(*testing.T) Store) {
@@ -44,8 +49,7 @@ func TestMemoryStore(t *testing.T) {
 
 func TestMemoryStoreEvictsFinishedJobsFirst(t *testing.T) {
 	t.Parallel()
-	store := NewMemoryStore().(*memoryStore)
-	store.maxBytes = 20_000
+	store := entryStore{memstore.New(20_000, deleteRecord)}
 	f := newFixture(t, store, Options{})
 	f.record("waiting", 0)
 	for i := range 200 {
@@ -69,7 +73,7 @@ func (f *fixture) runOf(id string, attempt int, outcome core.Outcome) (start, en
 	start = &update{subject: f.subjectOf("p", job), at: now, ran: true, attempt: Attempt{Number: attempt, StartedAt: now, version: 1}}
 	end = new(*start)
 	end.attempt.Outcome, end.attempt.FinishedAt, end.attempt.version = outcome, now.Add(time.Second), 2
-	end.runAt, end.logs = now.Add(time.Hour), []LogLine{newLogLine(attempt, strconv.Itoa(attempt))}
+	end.runAt, end.logs = now.Add(time.Hour), []storage.LogLine{newLogLine(attempt, strconv.Itoa(attempt))}
 	return start, end
 }
 
@@ -244,16 +248,16 @@ func testConcurrentWriters(t *testing.T, f *fixture) {
 
 func testLogIsBounded(t *testing.T, f *fixture) {
 	start, end := f.runOf("j", 1, core.OutcomeSuccess)
-	for i := range maxLogLines + 5 {
+	for i := range storage.MaxLogLines + 5 {
 		start.logs = append(start.logs, newLogLine(1, fmt.Sprint("line ", i)))
 	}
 	f.send(start)
 	f.send(end)
-	equal(t, "lines", len(f.logTexts("j")), maxLogLines)
+	equal(t, "lines", len(f.logTexts("j")), storage.MaxLogLines)
 	equal(t, "first line", f.logTexts("j")[0], "line 6")
 	must(t, f.Remove(f.ctx, "j"))
 	f.send(end) // a late update must not bring the job back
-	lines, err := f.store.logs(f.ctx, "j")
+	lines, err := f.store.Logs(f.ctx, "j")
 	must(t, err)
 	equal(t, "lines after removal", len(lines), 0)
 	_, err = f.Get(f.ctx, "j")

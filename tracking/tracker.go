@@ -24,7 +24,7 @@ type Tracker struct {
 
 // shared is what the views of a Tracker have in common.
 type shared struct {
-	store      Store
+	store      entryStore
 	options    Options
 	worker     string
 	freeUnique func(ctx context.Context, process, key, jobID string) error
@@ -56,7 +56,7 @@ type shared struct {
 func New(store Store, options Options) *Tracker {
 	host, _ := os.Hostname() // only a label
 	t := &Tracker{shared: &shared{
-		store: store, options: options.withDefaults(), worker: fmt.Sprintf("%s:%d", host, os.Getpid()),
+		store: entryStore{store.backend()}, options: options.withDefaults(), worker: fmt.Sprintf("%s:%d", host, os.Getpid()),
 		wake: make(chan struct{}, 1), writing: make(chan struct{}, 1), runs: map[*core.Job]*run{},
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // subject is the job that an update is about.
@@ -29,7 +30,7 @@ type subject struct {
 type report struct {
 	progress *JobProgress
 	result   json.RawMessage
-	logs     []LogLine
+	logs     []storage.LogLine
 }
 
 // update is an observation by a publisher or a worker. Applying it twice has no effect.

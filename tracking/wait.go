@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/tracking/internal/codec"
 )
 
 // unknownJobGrace is how long Wait gives a job to appear in the store.
@@ -27,7 +28,7 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 		switch {
 		case t.running.Err() != nil:
 			return Job{}, fmt.Errorf("wait for job %q: the tracker is closed", id)
-		case errors.Is(err, errUnreadable), errors.Is(err, ErrAmbiguous):
+		case errors.Is(err, codec.ErrUnreadable), errors.Is(err, ErrAmbiguous):
 			return Job{}, err
 		case err != nil || r.State == "" && (buffering || t.writes.Down()):
 			since = time.Now()

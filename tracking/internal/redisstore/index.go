@@ -1,4 +1,4 @@
-package tracking
+package redisstore
 
 import (
 	"cmp"
@@ -9,29 +9,34 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
+
+// index is a storage.Index with the names of its keys.
+type index storage.Index
 
 // stored returns the two sorted sets that list a job: one for its process and state, and
 // one that also has its type. A query merges the sets that it covers, so its cost depends
 // on the number of processes and not on the number of jobs or types.
 func (i index) stored() []index {
-	return []index{{process: i.process, state: i.state}, i}
+	return []index{{Process: i.Process, State: i.State}, i}
 }
 
 func (i index) name() string {
-	return string(i.state) + ":" + url.QueryEscape(i.process) + ":" + i.jobType
+	return i.State + ":" + url.QueryEscape(i.Process) + ":" + i.Type
 }
 
 func parseIndex(name string) index {
 	state, rest, _ := strings.Cut(name, ":")
 	process, jobType, _ := strings.Cut(rest, ":")
 	process, _ = url.QueryUnescape(process) // escaped by name
-	return index{process, jobType, State(state)}
+	return index{Process: process, Type: jobType, State: state}
 }
 
 // directory is the key of the set that names i while it has members.
 func (i index) directory() string {
-	if i.jobType == "" {
+	if i.Type == "" {
 		return keyByState
 	}
 	return keyByType
@@ -39,12 +44,13 @@ func (i index) directory() string {
 
 // indexes returns the sets that a query covers. It includes empty states, because a job can
 // enter one before the sets are read.
-func (s *redisStore) indexes(ctx context.Context, q Query) (found []index, err error) {
-	processes, err := s.processes(ctx)
+func (s *store) indexes(ctx context.Context, filter storage.Filter) (found []index, err error) {
+	processes, err := s.Processes(ctx)
 	for _, process := range processes {
-		for _, state := range States() {
-			if i := (index{process, q.Type, state}); q.covers(i) {
-				found = append(found, i)
+		for _, state := range filter.States {
+			i := storage.Index{Process: process, Type: filter.Type, State: state}
+			if filter.Covers(i) {
+				found = append(found, index(i))
 			}
 		}
 	}
@@ -52,7 +58,7 @@ func (s *redisStore) indexes(ctx context.Context, q Query) (found []index, err e
 }
 
 // eachIndex runs one command per index in a transaction, so that no job is seen twice.
-func eachIndex[C redis.Cmder](ctx context.Context, s *redisStore, indexes []index, command func(tx redis.Pipeliner, key string) C) ([]C, error) {
+func eachIndex[C redis.Cmder](ctx context.Context, s *store, indexes []index, command func(tx redis.Pipeliner, key string) C) ([]C, error) {
 	replies := make([]C, len(indexes))
 	err := s.readTogether(ctx, func(tx redis.Pipeliner) {
 		for n, i := range indexes {
@@ -62,10 +68,11 @@ func eachIndex[C redis.Cmder](ctx context.Context, s *redisStore, indexes []inde
 	return replies, err
 }
 
-func (s *redisStore) scan(ctx context.Context, q Query, from int64) ([]indexEntry, error) {
-	indexes, err := s.indexes(ctx, q)
+func (s *store) Scan(ctx context.Context, q storage.Range) ([]storage.Listed, error) {
+	from := q.From
+	indexes, err := s.indexes(ctx, q.Filter)
 	if err == nil && q.Offset > 0 && len(indexes) > 0 {
-		from, err = s.skip(ctx, indexes, q, from)
+		from, err = s.skip(ctx, indexes, q)
 	}
 	if err != nil {
 		return nil, err
@@ -76,14 +83,14 @@ func (s *redisStore) scan(ctx context.Context, q Query, from int64) ([]indexEntr
 		}
 		return tx.ZRevRangeByScoreWithScores(ctx, key, &redis.ZRangeBy{Min: "-inf", Max: exclusive(from), Count: int64(q.Limit)})
 	})
-	var entries []indexEntry
+	var entries []storage.Listed
 	for _, reply := range replies {
 		for _, z := range reply.Val() {
 			id, _ := z.Member.(string)
-			entries = append(entries, indexEntry{id, int64(z.Score)})
+			entries = append(entries, storage.Listed{Key: id, Seq: int64(z.Score)})
 		}
 	}
-	slices.SortFunc(entries, func(a, b indexEntry) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(entries, func(a, b storage.Listed) int { return cmp.Compare(a.Seq, b.Seq) })
 	if !q.Ascending {
 		slices.Reverse(entries)
 	}
@@ -92,13 +99,13 @@ func (s *redisStore) scan(ctx context.Context, q Query, from int64) ([]indexEntr
 
 func exclusive(seq int64) string { return "(" + strconv.FormatInt(seq, 10) }
 
-// skip returns the sequence number that lies q.Offset jobs after from, by binary search.
-func (s *redisStore) skip(ctx context.Context, indexes []index, q Query, from int64) (int64, error) {
+// skip returns the sequence number that lies q.Offset jobs after q.From, by binary search.
+func (s *store) skip(ctx context.Context, indexes []index, q storage.Range) (int64, error) {
 	last, err := s.client.HGet(ctx, s.prefix+keyCounters, "seq").Int64()
 	if err != nil {
 		return 0, err
 	}
-	from = min(from, last+1)
+	from := min(q.From, last+1)
 	direction := int64(-1)
 	if q.Ascending {
 		direction = 1
@@ -126,32 +133,33 @@ func (s *redisStore) skip(ctx context.Context, indexes []index, q Query, from in
 	return from + direction*near, nil
 }
 
-func (s *redisStore) counts(ctx context.Context, process, jobType string) (map[State]int64, error) {
-	indexes, err := s.indexes(ctx, Query{Process: process, Type: jobType})
+func (s *store) Counts(ctx context.Context, filter storage.Filter) (map[string]int64, error) {
+	indexes, err := s.indexes(ctx, filter)
 	if err != nil {
 		return nil, err
 	}
 	replies, err := eachIndex(ctx, s, indexes, func(tx redis.Pipeliner, key string) *redis.IntCmd { return tx.ZCard(ctx, key) })
-	counts := map[State]int64{}
+	counts := map[string]int64{}
 	for n, i := range indexes {
-		counts[i.state] += replies[n].Val()
+		counts[i.State] += replies[n].Val()
 	}
 	return counts, err
 }
 
-func (s *redisStore) types(ctx context.Context) ([]string, error) {
+func (s *store) Types(ctx context.Context) ([]string, error) {
 	names, err := s.client.SMembers(ctx, s.prefix+keyByType).Result()
 	types := make([]string, len(names))
 	for i, name := range names {
-		types[i] = parseIndex(name).jobType
+		types[i] = parseIndex(name).Type
 	}
 	return types, err
 }
 
-func (s *redisStore) processes(ctx context.Context) ([]string, error) {
+func (s *store) Processes(ctx context.Context) ([]string, error) {
 	names, err := s.client.SMembers(ctx, s.prefix+keyByState).Result()
 	for i, name := range names {
-		names[i] = parseIndex(name).process
+		names[i] = parseIndex(name).Process
 	}
-	return distinct(names), err
+	slices.Sort(names)
+	return slices.Compact(names), err
 }

@@ -1,4 +1,4 @@
-package tracking
+package redisstore
 
 import (
 	"context"
@@ -7,21 +7,22 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // staleArguments is the most arguments of one command. It is even, and Lua can unpack that many.
 const staleArguments = 2000
 
-func (c *commit) addStale(changes staleChanges) {
-	if changes.removed == nil && changes.added == nil {
-		return
-	}
+func (c *commit) addStale(changes []storage.Change) {
 	removed, added := map[string][]any{}, map[string][]any{}
-	for _, m := range changes.removed {
-		removed[m.process] = append(removed[m.process], m.name)
-	}
-	for _, m := range changes.added {
-		added[m.process] = append(added[m.process], m.due, m.name)
+	for i := range changes {
+		for _, m := range changes[i].StaleRemoved {
+			removed[m.Process] = append(removed[m.Process], m.Name)
+		}
+		for _, m := range changes[i].StaleAdded {
+			added[m.Process] = append(added[m.Process], m.Due, m.Name)
+		}
 	}
 	run := func(command string, byProcess map[string][]any) {
 		for process, args := range byProcess {
@@ -34,7 +35,7 @@ func (c *commit) addStale(changes staleChanges) {
 	run("ZADD", added)
 }
 
-func (s *redisStore) countStale(ctx context.Context, process string, now time.Time) (due, delayed int64, err error) {
+func (s *store) CountStale(ctx context.Context, process string, now time.Time) (due, delayed int64, err error) {
 	var upToNow, all *redis.IntCmd
 	err = s.readTogether(ctx, func(tx redis.Pipeliner) {
 		key := s.prefix + keyStale + process
@@ -43,6 +44,6 @@ func (s *redisStore) countStale(ctx context.Context, process string, now time.Ti
 	return upToNow.Val(), max(all.Val()-upToNow.Val(), 0), err
 }
 
-func (s *redisStore) forgetStale(ctx context.Context, process string, before time.Time) error {
+func (s *store) ForgetStale(ctx context.Context, process string, before time.Time) error {
 	return trimStale.Run(ctx, s.client, []string{s.prefix + keyStale + process}, before.UnixMilli(), staleArguments).Err()
 }

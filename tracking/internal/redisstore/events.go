@@ -1,11 +1,13 @@
-package tracking
+package redisstore
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"regexp"
 	"strconv"
+
+	"github.com/goconsumer/consumer/tracking/internal/codec"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 const (
@@ -21,7 +23,7 @@ var redisEventID = regexp.MustCompile(`^(\d{1,18}-\d{1,18})-(\d{1,5})$`)
 
 func endOfEntry(id string) string { return id + "-" + strconv.Itoa(math.MaxUint16) }
 
-func (s *redisStore) events(ctx context.Context, after string) (events []Event, next string, err error) {
+func (s *store) Events(ctx context.Context, after string) (events []storage.Event, next string, err error) {
 	if after == "" {
 		last, err := s.client.XRevRangeN(ctx, s.prefix+keyEvents, "+", "-", 1).Result()
 		if len(last) == 0 {
@@ -31,7 +33,7 @@ func (s *redisStore) events(ctx context.Context, after string) (events []Event, 
 	}
 	parts := redisEventID.FindStringSubmatch(after)
 	if parts == nil {
-		return nil, "", fmt.Errorf("%w: %q is not an event id", ErrInvalid, after)
+		return nil, "", storage.ErrBadPosition
 	}
 	from := parts[1]
 	offset, _ := strconv.Atoi(parts[2]) // digits
@@ -40,11 +42,12 @@ func (s *redisStore) events(ctx context.Context, after string) (events []Event, 
 		return nil, after, err
 	}
 	if from != streamStart && entries[0].ID != from {
-		events = append(events, Event{Name: EventGap})
+		events = append(events, storage.Event{Name: storage.EventGap})
 	}
 	for _, entry := range entries {
-		var batch []Event
-		if data, _ := entry.Values[streamField].(string); decode(data, &batch, eventsLayout) != nil {
+		var batch []storage.Event
+		data, _ := entry.Values[streamField].(string)
+		if err := codec.Decode(data, &batch, eventsLayout); err != nil {
 			continue // written in a later format
 		}
 		for i, event := range batch {

@@ -1,10 +1,9 @@
-package tracking
+package redisstore
 
 import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -13,16 +12,10 @@ import (
 // keyProbe is never created. Commands on it test the server.
 const keyProbe = "probe"
 
-// StoredOn reports whether the tracker's store is on the server that client connects to, as far
-// as their addresses tell. Sentinel clients show no address, so any two count as one server.
-func (t *Tracker) StoredOn(client redis.UniversalClient) bool {
-	theirs := addressesOf(client)
-	return slices.ContainsFunc(t.store.addresses(), func(address string) bool { return slices.Contains(theirs, address) })
-}
+func (s *store) Addresses() []string { return AddressesOf(s.client) }
 
-func (s *redisStore) addresses() []string { return addressesOf(s.client) }
-
-func addressesOf(client redis.UniversalClient) []string {
+// AddressesOf returns the servers that a client connects to.
+func AddressesOf(client redis.UniversalClient) []string {
 	switch c := client.(type) {
 	case *redis.Client:
 		return []string{strings.Replace(c.Options().Addr, "localhost:", "127.0.0.1:", 1)}
@@ -32,7 +25,7 @@ func addressesOf(client redis.UniversalClient) []string {
 	return nil
 }
 
-func (s *redisStore) headroom(ctx context.Context) (bytes int64, full bool, err error) {
+func (s *store) Headroom(ctx context.Context) (bytes int64, full bool, err error) {
 	bytes, full, err = s.gauge.Headroom(ctx, s.client, s.prefix+keyProbe)
 	if bytes == math.MaxInt64 { // a limit may be set later
 		bytes = 64 << 20
@@ -41,7 +34,7 @@ func (s *redisStore) headroom(ctx context.Context) (bytes int64, full bool, err 
 }
 
 // readTogether runs reads in a transaction. A server that refuses it, as a full one does, gets a pipeline.
-func (s *redisStore) readTogether(ctx context.Context, reads func(redis.Pipeliner)) error {
+func (s *store) readTogether(ctx context.Context, reads func(redis.Pipeliner)) error {
 	queue := func(pipe redis.Pipeliner) error {
 		reads(pipe)
 		return nil
@@ -53,10 +46,10 @@ func (s *redisStore) readTogether(ctx context.Context, reads func(redis.Pipeline
 	return err
 }
 
-func (s *redisStore) check(ctx context.Context) error {
+func (s *store) Check(ctx context.Context) error {
 	if err := checkScript.Run(ctx, s.client, []string{s.prefix + keyProbe}).Err(); err != nil {
 		return err
 	}
-	_, err := s.load(ctx, []string{""})
+	_, err := s.Load(ctx, []string{""})
 	return err
 }

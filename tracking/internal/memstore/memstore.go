@@ -1,0 +1,191 @@
+// Package memstore keeps tracked jobs in the memory of one OS process.
+package memstore
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+const (
+	maxEvents = 10_000
+	// editBatch bounds the memory of one call of an editor.
+	editBatch = 128
+)
+
+// Store is a storage.Backend of limited size.
+type Store struct {
+	maxBytes     int
+	deleteRecord func(key string) storage.Editor
+
+	mu        sync.Mutex
+	entries   map[string]entry // by id
+	rows      map[string]*row  // by record key
+	order     []*row           // by sequence number; includes blank rows until the next compaction
+	sizes     map[storage.Index]int64
+	stale     map[string]map[string]int64 // by process and name: due time in Unix milliseconds
+	bytes     int
+	seq       int64
+	worked    time.Duration
+	stream    []storage.Event
+	lastEvent int64
+}
+
+var _ storage.Backend = (*Store)(nil)
+
+type entry struct {
+	data, marker string
+	due          time.Time
+}
+
+// row lists one record and holds its contents.
+type row struct {
+	storage.Listed
+	index    storage.Index
+	finished bool // or removed
+	envelope string
+	logs     []storage.LogLine
+	size     int
+}
+
+// New returns an empty store. Above maxBytes it takes records out of their entries, with the
+// editor that deleteRecord returns.
+func New(maxBytes int, deleteRecord func(key string) storage.Editor) *Store {
+	return &Store{
+		maxBytes: maxBytes, deleteRecord: deleteRecord,
+		entries: map[string]entry{}, rows: map[string]*row{}, sizes: map[storage.Index]int64{}, stale: map[string]map[string]int64{},
+		lastEvent: time.Now().UnixMicro(), // ids from before a restart then count as trimmed
+	}
+}
+
+// Modify implements storage.Backend. It holds the lock throughout, so edits never conflict.
+func (s *Store) Modify(_ context.Context, ids []string, edit storage.Editor) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for part := range slices.Chunk(ids, editBatch) {
+		if err := s.modifyLocked(part, edit); err != nil {
+			return err
+		}
+	}
+	s.compact()
+	return nil
+}
+
+func (s *Store) modifyLocked(ids []string, edit storage.Editor) error {
+	entries := make([]string, len(ids))
+	for i, id := range ids {
+		entries[i] = s.entries[id].data
+	}
+	changes, err := edit(ids, entries, s.reserve)
+	for i := range changes {
+		s.apply(&changes[i])
+	}
+	return err
+}
+
+func (s *Store) reserve(n int) (int64, error) {
+	s.seq += int64(n)
+	return s.seq, nil
+}
+
+func (s *Store) apply(change *storage.Change) {
+	s.updateStale(change)
+	for i := range change.Rows {
+		changed := &change.Rows[i]
+		s.put(changed)
+		s.publish(changed.Events)
+		s.worked += changed.Worked
+	}
+	s.bytes += len(change.Entry) - len(s.entries[change.ID].data)
+	if change.Entry == nil {
+		delete(s.entries, change.ID)
+		return
+	}
+	s.entries[change.ID] = entry{data: string(change.Entry), marker: string(change.Marker), due: change.Due}
+}
+
+func (s *Store) put(changed *storage.Row) {
+	r := s.rows[changed.Key]
+	var old row
+	if r != nil {
+		old = *r
+		s.drop(r)
+	}
+	if changed.Deleted {
+		return
+	}
+	if old.Seq != changed.Seq {
+		r = &row{}
+		s.order = append(s.order, r)
+	}
+	*r = row{Listed: storage.Listed{Key: changed.Key, Seq: changed.Seq}, index: changed.To, finished: changed.Finished || changed.Removed}
+	if !changed.Removed {
+		r.envelope = cmp.Or(string(changed.Envelope), old.envelope)
+		r.logs = append(old.logs, changed.Logs...)
+		r.logs = slices.Delete(r.logs, 0, max(len(r.logs)-storage.MaxLogLines, 0))
+	}
+	const rowOverhead, lineOverhead = 400, 48
+	r.size = rowOverhead + len(r.envelope)
+	for _, line := range r.logs {
+		r.size += lineOverhead + len(line.Text)
+	}
+	s.rows[r.Key] = r
+	s.bytes += r.size
+	s.sizes[r.index]++
+}
+
+// drop deletes a row and leaves it blank in order.
+func (s *Store) drop(r *row) {
+	delete(s.rows, r.Key)
+	s.bytes -= r.size
+	s.sizes[r.index]--
+	if s.sizes[r.index] == 0 {
+		delete(s.sizes, r.index)
+	}
+	*r = row{}
+}
+
+// compact enforces the size limit and removes blank rows. Records with a marker go last, because
+// a cancelled job runs once its marker is lost.
+func (s *Store) compact() {
+	if s.bytes > s.maxBytes {
+		unmarked := func(r *row) bool { return s.entries[storage.IDOf(r.Key)].marker == "" }
+		s.evict(func(r *row) bool { return r.finished && unmarked(r) })
+		s.evict(unmarked)
+		s.evict(func(*row) bool { return true })
+	}
+	if len(s.order) > 2*len(s.rows) {
+		s.order = slices.DeleteFunc(s.order, func(r *row) bool { return r.Seq == 0 })
+	}
+}
+
+// evict deletes the oldest allowed records until a tenth of the store is free.
+func (s *Store) evict(allowed func(*row) bool) {
+	for _, r := range s.order {
+		if s.bytes <= s.maxBytes/10*9 {
+			return
+		}
+		if r.Seq != 0 && allowed(r) {
+			_ = s.modifyLocked([]string{storage.IDOf(r.Key)}, s.deleteRecord(r.Key)) // only reserve could fail
+		}
+	}
+}
+
+func (s *Store) publish(events []storage.Event) {
+	s.lastEvent += int64(len(events))
+	s.stream = append(s.stream, events...)
+	s.stream = s.stream[max(len(s.stream)-maxEvents, 0):]
+}
+
+// Headroom is constant, because Modify enforces the limit.
+func (s *Store) Headroom(context.Context) (int64, bool, error) { return int64(s.maxBytes), false, nil }
+
+// Addresses returns none.
+func (*Store) Addresses() []string { return nil }
+
+// Check always succeeds.
+func (*Store) Check(context.Context) error { return nil }

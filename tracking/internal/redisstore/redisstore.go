@@ -1,0 +1,124 @@
+// Package redisstore keeps tracked jobs in Redis. All its keys share one Cluster slot.
+package redisstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/tracking/internal/codec"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+// New returns a store whose keys start with "{prefix}:". The caller closes the client.
+func New(client redis.UniversalClient, prefix string) storage.Backend {
+	s := &store{client: client, prefix: "{" + cmp.Or(prefix, "tracking") + "}:"}
+	return storage.Intercept(s, func(ctx context.Context, call func() error) error { return state.RefreshSlots(ctx, client, call()) })
+}
+
+// claimTime is how long Due keeps an id from other sweepers. It covers two calls that time out.
+const claimTime = 4 * time.Second
+
+// Key names, after the prefix.
+const (
+	keyJobs      = "jobs"      // hash: id → entry, followed by a write stamp
+	keyEnvelopes = "envelopes" // hash: record key → job envelope
+	keyMarkers   = "markers"   // hash: id → marker
+	keyDue       = "due"       // sorted set: id by due time in Unix milliseconds
+	keyEvents    = "events"    // stream: one entry of events per write
+	keyCounters  = "counters"  // hash: seq, work (microseconds)
+	keyLog       = "log:"      // + record key; list of log lines
+	keyIndex     = "index:"    // + index name; sorted set: record key by seq
+	keyStale     = "stale:"    // + process; sorted set: stale message by due time in Unix milliseconds
+	keyByState   = "by-state"  // set: names of the indexes per state and process
+	keyByType    = "by-type"   // set: names of the indexes per state, process and type
+)
+
+type store struct {
+	client redis.UniversalClient
+	prefix string
+	gauge  state.MemoryGauge
+}
+
+func (s *store) Read(ctx context.Context, id string) (string, error) {
+	values, err := s.client.HMGet(ctx, s.prefix+keyJobs, id).Result()
+	if err != nil {
+		return "", err
+	}
+	entry, _ := splitStamp(values[0])
+	return entry, nil
+}
+
+func (s *store) Load(ctx context.Context, keys []string) (loaded []storage.Loaded, err error) {
+	for part := range slices.Chunk(keys, state.MaxArguments) {
+		ids := make([]string, len(part))
+		for i, key := range part {
+			ids[i] = storage.IDOf(key)
+		}
+		var entries, envelopes *redis.SliceCmd
+		err := s.readTogether(ctx, func(pipe redis.Pipeliner) {
+			entries = pipe.HMGet(ctx, s.prefix+keyJobs, ids...)
+			envelopes = pipe.HMGet(ctx, s.prefix+keyEnvelopes, part...)
+		})
+		if err != nil {
+			return nil, err
+		}
+		for i, value := range entries.Val() {
+			entry, _ := splitStamp(value)
+			envelope, _ := envelopes.Val()[i].(string)
+			loaded = append(loaded, storage.Loaded{Entry: entry, Envelope: envelope})
+		}
+	}
+	return loaded, nil
+}
+
+// readFields is HMGET for any number of fields.
+func (s *store) readFields(ctx context.Context, key string, fields []string) (values []any, err error) {
+	if len(fields) <= state.MaxArguments {
+		return s.client.HMGet(ctx, s.prefix+key, fields...).Result()
+	}
+	for part := range slices.Chunk(fields, state.MaxArguments) {
+		read, err := s.readFields(ctx, key, part)
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, read...)
+	}
+	return values, nil
+}
+
+func (s *store) Markers(ctx context.Context, ids []string) ([]string, error) {
+	values, err := s.readFields(ctx, keyMarkers, ids)
+	markers := make([]string, len(values))
+	for i, value := range values {
+		markers[i], _ = value.(string)
+	}
+	return markers, err
+}
+
+func (s *store) Due(ctx context.Context, now time.Time, limit int) ([]string, error) {
+	retryAt := now.Add(claimTime)
+	return claimDue.Run(ctx, s.client, []string{s.prefix + keyDue}, now.UnixMilli(), retryAt.UnixMilli(), limit).StringSlice()
+}
+
+func (s *store) Logs(ctx context.Context, key string) ([]storage.LogLine, error) {
+	values, err := s.client.LRange(ctx, s.prefix+keyLog+key, 0, -1).Result()
+	lines := make([]storage.LogLine, len(values))
+	for i := 0; i < len(values) && err == nil; i++ {
+		err = codec.Decode(values[i], &lines[i], logLayout)
+	}
+	return lines, err
+}
+
+func (s *store) WorkTime(ctx context.Context) (time.Duration, error) {
+	micros, err := s.client.HGet(ctx, s.prefix+keyCounters, "work").Int64()
+	if errors.Is(err, redis.Nil) {
+		return 0, nil
+	}
+	return time.Duration(micros) * time.Microsecond, err
+}

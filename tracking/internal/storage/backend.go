@@ -1,0 +1,71 @@
+// Package storage is the contract between the rules of tracking and its stores.
+//
+// A store keeps one entry for each job id. The entry is opaque: a store never decodes it and knows
+// no state transition. With each new entry the rules pass a Change, which says how the store must
+// update its indexes.
+package storage
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Backend is a store. Its methods may block and may be called concurrently. They do not retry
+// after an error.
+type Backend interface {
+	// Modify passes the entries of distinct ids to edit, and applies each Change atomically. If
+	// another writer has changed an entry meanwhile, Modify edits the newer entry. The calls of edit
+	// do not overlap. After an error any of the changes may have been applied, and the store may
+	// still be reading them.
+	Modify(ctx context.Context, ids []string, edit Editor) error
+	// Read returns the entry of an id, or "".
+	Read(ctx context.Context, id string) (string, error)
+	// Load returns one result for each record key. Its entry and envelope are from the same moment.
+	Load(ctx context.Context, keys []string) ([]Loaded, error)
+	// Markers returns the marker of each id, or "".
+	Markers(ctx context.Context, ids []string) ([]string, error)
+	// Due returns up to limit ids whose due time has passed.
+	Due(ctx context.Context, now time.Time, limit int) ([]string, error)
+	// Logs returns the last MaxLogLines lines of a record.
+	Logs(ctx context.Context, key string) ([]LogLine, error)
+	// Events returns some events after a position, and the next position. The empty position is the
+	// end of the stream.
+	Events(ctx context.Context, after string) (events []Event, next string, err error)
+
+	// Scan lists the records in a range.
+	Scan(ctx context.Context, r Range) ([]Listed, error)
+	// Counts returns the number of selected records by state.
+	Counts(ctx context.Context, f Filter) (map[string]int64, error)
+	// Processes returns the distinct processes of the listed records.
+	Processes(ctx context.Context) ([]string, error)
+	// Types returns the types of the listed records, in any order and with repetitions.
+	Types(ctx context.Context) ([]string, error)
+	// WorkTime returns the sum of every Row.Worked.
+	WorkTime(ctx context.Context) (time.Duration, error)
+
+	// CountStale counts the stale messages of a process that are due at now, and the others.
+	CountStale(ctx context.Context, process string, now time.Time) (due, delayed int64, err error)
+	// ForgetStale stops counting some stale messages that were due before a time.
+	ForgetStale(ctx context.Context, process string, before time.Time) error
+
+	// Headroom is how many bytes may be added. If it is negative, records should be evicted.
+	Headroom(ctx context.Context) (bytes int64, full bool, err error)
+	// Check tests the connection and the permissions. It changes no data.
+	Check(ctx context.Context) error
+	// Addresses returns the servers of the store, as far as they are known.
+	Addresses() []string
+}
+
+// ErrBadPosition is returned by Backend.Events for a position that is no event id.
+var ErrBadPosition = errors.New("not an event id")
+
+// Editor returns the changes to some entries, in their order. An unknown id has the entry "". It
+// calls reserve if it needs sequence numbers for new records.
+type Editor func(ids, entries []string, reserve Reserve) ([]Change, error)
+
+// Reserve takes n consecutive sequence numbers and returns the last.
+type Reserve func(n int) (last int64, err error)
+
+// Loaded is the entry that contains a record, and that record's envelope. Either may be empty.
+type Loaded struct{ Entry, Envelope string }

@@ -1,0 +1,76 @@
+package storage
+
+import (
+	"strings"
+	"time"
+)
+
+// MaxLogLines is the number of lines that a store keeps for one record.
+const MaxLogLines = 1000
+
+// SlotSeparator follows the job id in the key of every record of an entry but the first, whose key
+// is the id. It cannot occur in UTF-8.
+const SlotSeparator = "\xff\x00"
+
+// IDOf returns the job id in a record's key.
+func IDOf(key string) string {
+	id, _, _ := strings.Cut(key, SlotSeparator)
+	return id
+}
+
+// Change replaces the entry of one job id. A store copies what it keeps, except for strings.
+type Change struct {
+	ID       string
+	Position int    // of ID in the arguments of the Editor
+	Entry    []byte // nil deletes the entry; the store may append to it
+
+	// A marker is the part of an entry that workers look up. Few entries have one.
+	Marker    []byte
+	HadMarker bool
+
+	Due  time.Time // from when Backend.Due returns the id; zero = never
+	Rows []Row     // the records that have changed
+
+	StaleRemoved, StaleAdded []StaleMessage // removals apply first
+}
+
+// Row is the change to one record of an entry.
+type Row struct {
+	Key      string
+	Seq      int64
+	From, To Index // the zero Index if it is not listed
+
+	Finished bool // a full store gives it up first
+	Removed  bool // its envelope and log are deleted
+	Deleted  bool // it is not part of the entry any more
+	HasLogs  bool // now or earlier
+
+	Envelope []byte // replaces the stored one, unless it is nil
+	Logs     []LogLine
+	Events   []Event
+	Worked   time.Duration
+}
+
+// StaleMessage is a message at the broker that no worker will run.
+type StaleMessage struct {
+	Process, Name string
+	Due           int64 // Unix milliseconds
+}
+
+// LogLine is one line of a job's log.
+type LogLine struct {
+	Time    time.Time
+	Attempt int
+	Text    string
+}
+
+// Event is one change of a job. The store sets its ID.
+type Event struct {
+	ID                                       string
+	Name, JobID, Process, Type, State, Error string
+	Attempt, Progress                        int
+	Time                                     time.Time
+}
+
+// EventGap is the name of the event that a store returns in place of those that it has trimmed.
+const EventGap = "gap"

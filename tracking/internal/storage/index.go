@@ -1,0 +1,32 @@
+package storage
+
+import "slices"
+
+// Index names the records that share a process, type and state.
+type Index struct{ Process, Type, State string }
+
+// Filter selects indexes. An empty process or type matches all.
+type Filter struct {
+	Process, Type string
+	States        []string
+}
+
+// Covers reports whether f selects an index.
+func (f *Filter) Covers(i Index) bool {
+	return (f.Process == "" || f.Process == i.Process) && (f.Type == "" || f.Type == i.Type) && slices.Contains(f.States, i.State)
+}
+
+// Range is up to Limit selected records in the order of their sequence numbers. It starts Offset
+// records after the number From, which it does not include.
+type Range struct {
+	Filter
+	Ascending     bool
+	From          int64
+	Offset, Limit int
+}
+
+// Listed is a record in an index.
+type Listed struct {
+	Key string
+	Seq int64
+}

@@ -1,0 +1,44 @@
+package storage
+
+import (
+	"context"
+	"time"
+)
+
+// Intercept returns a backend that passes Modify, Read, Markers and Due through around.
+func Intercept(backend Backend, around func(ctx context.Context, call func() error) error) Backend {
+	return intercepted{backend, around}
+}
+
+type intercepted struct {
+	Backend
+	around func(context.Context, func() error) error
+}
+
+func callThrough[T any](ctx context.Context, s intercepted, call func() (T, error)) (none T, err error) {
+	var value T
+	err = s.around(ctx, func() (err error) {
+		value, err = call()
+		return err
+	})
+	if err != nil {
+		return none, err
+	}
+	return value, nil
+}
+
+func (s intercepted) Modify(ctx context.Context, ids []string, edit Editor) error {
+	return s.around(ctx, func() error { return s.Backend.Modify(ctx, ids, edit) })
+}
+
+func (s intercepted) Read(ctx context.Context, id string) (string, error) {
+	return callThrough(ctx, s, func() (string, error) { return s.Backend.Read(ctx, id) })
+}
+
+func (s intercepted) Markers(ctx context.Context, ids []string) ([]string, error) {
+	return callThrough(ctx, s, func() ([]string, error) { return s.Backend.Markers(ctx, ids) })
+}
+
+func (s intercepted) Due(ctx context.Context, now time.Time, limit int) ([]string, error) {
+	return callThrough(ctx, s, func() ([]string, error) { return s.Backend.Due(ctx, now, limit) })
+}
