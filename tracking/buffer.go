@@ -37,7 +37,8 @@ func (t *Tracker) openLocked(u *update) bool {
 	if !t.reserveLocked(u, updateOverhead+len(u.job.ID)+len(u.job.Type)+len(u.job.Payload)+len(u.job.Meta.JSON())) {
 		return false
 	}
-	if t.buffer.open = append(t.buffer.open, u); len(t.buffer.open) == 1 {
+	t.buffer.open = append(t.buffer.open, u)
+	if len(t.buffer.open) == 1 {
 		select {
 		case t.wake <- struct{}{}:
 		default:
@@ -108,9 +109,7 @@ func (t *Tracker) writeLoop() {
 		t.mu.Lock()
 		t.buffer.ageing, t.buffer.open = t.buffer.open, nil
 		t.mu.Unlock()
-		if !wait.Sleep(t.running, writeDelay) {
-			return
-		}
+		wait.Sleep(t.running, writeDelay)
 		t.mu.Lock()
 		t.buffer.queueAll(&t.buffer.ageing)
 		t.mu.Unlock()
@@ -205,7 +204,8 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 			t.options.apply(n, u, now)
 		}
 	})
-	switch waiting, _ := t.backlog(); {
+	waiting, _ := t.backlog()
+	switch {
 	case ctx.Err() != nil: // says nothing about the store
 	case err == nil && waiting > len(batch) && time.Since(now) > storeTimeout/2:
 		t.observe(&t.writes, errSlow, now)

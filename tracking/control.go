@@ -40,7 +40,8 @@ func (t *Tracker) change(ctx context.Context, id string, which target, fn func(e
 			if which == unfinishedRecord && slices.ContainsFunc(records, (*edit).unfinished) {
 				records = slices.DeleteFunc(records, func(e *edit) bool { return !e.unfinished() })
 			}
-			if e, refused = n.only(records); refused == nil {
+			e, refused = n.only(records)
+			if refused == nil {
 				refused = fn(e, now)
 			}
 			if refused == nil {
@@ -158,7 +159,8 @@ func (t *Tracker) Remove(ctx context.Context, id string) error {
 		if err != nil {
 			return err
 		}
-		if t.announceCancelled(ctx, e); e.removed {
+		t.announceCancelled(ctx, e)
+		if e.removed {
 			return nil
 		}
 		if err := t.freeKeys(ctx, e); err != nil {
@@ -204,7 +206,8 @@ func (t *Tracker) freeKeys(ctx context.Context, e *edit) (err error) {
 		}
 		if p.current && p.tag == unknownTag {
 			var job *core.Job
-			if job, err = t.storedJob(ctx, &e.record); err == nil {
+			job, err = t.storedJob(ctx, &e.record)
+			if err == nil {
 				p.uniqueKey, p.uniqueIn = duplicate.UniqueKey(job), e.Process
 			}
 		}

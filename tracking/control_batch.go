@@ -25,7 +25,8 @@ func (t *Tracker) changeAll(ctx context.Context, refs []Ref, fn func(*edit, Ref,
 	err := t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
 		for _, i := range byID[n.id] {
 			e := n.at(refs[i].key)
-			if edits[i], errs[i] = nil, refs[i].check(e); errs[i] == nil {
+			edits[i], errs[i] = nil, refs[i].check(e)
+			if errs[i] == nil {
 				errs[i] = fn(e, refs[i], now)
 			}
 			if errs[i] == nil {

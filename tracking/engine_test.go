@@ -29,7 +29,11 @@ type system struct {
 	calls     atomic.Int64
 }
 
-func withSystem(t *testing.T, options Options, handler core.Handler, test func(*testing.T, *system)) {
+// bulkWait is how long a batch of the type bulk fills.
+const bulkWait = 5100 * time.Millisecond
+
+// withSystem runs handler for the type t. The extensions follow that of tracking.
+func withSystem(t *testing.T, options Options, handler core.Handler, test func(*testing.T, *system), extensions ...core.Extension) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &system{broker: drivertest.NewMemory(drivertest.Shapes()[0])}
@@ -44,11 +48,15 @@ func withSystem(t *testing.T, options Options, handler core.Handler, test func(*
 			s.calls.Add(1)
 			return handler(ctx, job)
 		}))
+		must(t, core.HandleBulk(registry, "bulk", core.BulkOptions{Size: 4, Wait: bulkWait}, func(_ context.Context, jobs []core.BulkJob[any]) error {
+			s.calls.Add(int64(len(jobs)))
+			return nil
+		}))
 		view, err := registry.View(nil)
 		must(t, err)
 		engine, err := core.NewEngine(core.EngineConfig{
 			Driver: s.broker.Open(), Binding: binding, Handlers: view, Timeout: time.Minute,
-			Extensions: []core.Extension{s.host.Extension("p")},
+			Extensions: append([]core.Extension{s.host.Extension("p")}, extensions...),
 		})
 		must(t, err)
 		stopped := make(chan error)

@@ -114,7 +114,8 @@ func (n *entry) only(records []*edit) (*edit, error) {
 	for _, e := range records {
 		processes = append(processes, e.Process)
 	}
-	switch processes = distinct(processes); len(processes) {
+	processes = distinct(processes)
+	switch len(processes) {
 	case 0:
 		return nil, notFound(n.id)
 	case 1:

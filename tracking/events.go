@@ -78,7 +78,8 @@ func (t *Tracker) Subscribe(ctx context.Context, filter EventFilter) (<-chan Eve
 		defer stop()
 		for deliver(ctx, out, events, filter) && (len(events) > 0 || wait.Sleep(ctx, eventPollInterval)) {
 			more, next, err := t.store.Events(ctx, position)
-			if events = more; err == nil {
+			events = more
+			if err == nil {
 				position = next
 			}
 		}

@@ -111,7 +111,8 @@ func (t *Tracker) published(ctx context.Context, process string, out core.Outgoi
 
 func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
-		switch r, cancelled := t.start(ctx); {
+		r, cancelled := t.start(ctx)
+		switch {
 		case cancelled:
 			core.Cancel(ctx)
 			return core.ErrCancelled
@@ -127,7 +128,8 @@ func (t *Tracker) start(ctx context.Context) (r *run, cancelled bool) {
 	job, now := core.DeliveredJob(ctx), t.uniqueNow()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r = t.runs[job]; r == nil {
+	r = t.runs[job]
+	if r == nil {
 		return nil, false
 	}
 	if !r.cancelled {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"reflect"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,11 +38,35 @@ type fixture struct {
 	*Tracker
 	t   *testing.T
 	ctx context.Context
+	log *messageLog
+}
+
+// messageLog is a slog.Handler that counts each message.
+type messageLog struct {
+	slog.Handler
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (*messageLog) Enabled(context.Context, slog.Level) bool { return true }
+
+func (l *messageLog) Handle(_ context.Context, r slog.Record) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.counts[r.Message]++
+	return nil
+}
+
+func (f *fixture) logged(message string) int {
+	f.log.mu.Lock()
+	defer f.log.mu.Unlock()
+	return f.log.counts[message]
 }
 
 func newFixture(t *testing.T, store Store, options Options) *fixture {
-	options.Logger = slog.New(slog.DiscardHandler)
-	f := &fixture{New(store, options), t, t.Context()}
+	log := &messageLog{Handler: slog.DiscardHandler, counts: map[string]int{}}
+	options.Logger = slog.New(log)
+	f := &fixture{Tracker: New(store, options), t: t, ctx: t.Context(), log: log}
 	t.Cleanup(func() { must(t, f.Close(context.Background())) })
 	return f
 }

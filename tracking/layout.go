@@ -43,7 +43,8 @@ func entryLayout(c *codec.Codec, n *entry) {
 	if n.records[0].deleted {
 		first = &record{due: n.due()}
 	}
-	if recordLayout(c, first); c.AtEnd() {
+	recordLayout(c, first)
+	if c.AtEnd() {
 		first.deriveExtension()
 		return
 	}
@@ -102,7 +103,8 @@ func publishLayout(c *codec.Codec, p *publish, base int64) {
 	offset := p.revision - base
 	codec.Flags(c, &p.current, &p.finished, &p.cancelled, &p.foreign)
 	codec.Ints(c, &offset, &p.tag)
-	if p.revision = base + offset; p.foreign {
+	p.revision = base + offset
+	if p.foreign {
 		codec.Texts(c, &p.queue)
 		codec.Ints(c, &p.step)
 		codec.Ints(c, &p.holder)
@@ -115,7 +117,8 @@ func publishLayout(c *codec.Codec, p *publish, base int64) {
 }
 
 func markerLayout(c *codec.Codec, m *marker) {
-	if codec.Ints(c, &m.cancelBelow, &m.reports); c.AtEnd() {
+	codec.Ints(c, &m.cancelBelow, &m.reports)
+	if c.AtEnd() {
 		m.floor = m.cancelBelow
 		return
 	}

@@ -62,7 +62,8 @@ func (q *Query) normalize() (from int64, err error) {
 			return 0, err
 		}
 	}
-	switch q.Limit = cmp.Or(q.Limit, 50); {
+	q.Limit = cmp.Or(q.Limit, 50)
+	switch {
 	case q.Limit < 0 || q.Limit > MaxPageSize:
 		return 0, fmt.Errorf("%w: limit %d is not between 1 and %d", ErrInvalid, q.Limit, MaxPageSize)
 	case q.Cause != "" && !errtext.IsCauseID(q.Cause):
@@ -72,7 +73,8 @@ func (q *Query) normalize() (from int64, err error) {
 	case q.Offset > 0 && q.searches():
 		return 0, fmt.Errorf("%w: a search by text, priority or cause takes a cursor, not an offset", ErrInvalid)
 	case q.Cursor != "":
-		if from, err = strconv.ParseInt(q.Cursor, 10, 64); err != nil || from < 0 || from > lastSeq {
+		from, err = strconv.ParseInt(q.Cursor, 10, 64)
+		if err != nil || from < 0 || from > lastSeq {
 			return 0, fmt.Errorf("%w: cursor %q is not from a previous page", ErrInvalid, q.Cursor)
 		}
 	case !q.Ascending:
@@ -139,7 +141,8 @@ func (t *Tracker) List(ctx context.Context, q Query) (Page, error) {
 		return Page{}, err
 	}
 	batch, exact, size := q, slices.Clone(jobs), 0
-	if batch.Limit = t.options.loadBatch(); !q.searches() { // one extra job shows whether there is a next page
+	batch.Limit = t.options.loadBatch()
+	if !q.searches() { // one extra job shows whether there is a next page
 		batch.Limit = min(batch.Limit, q.Limit+1)
 	}
 	if q.Cursor != "" {

@@ -57,7 +57,8 @@ func (p *publish) covers(s *subject) bool {
 func (n *entry) find(u *update) (record *edit, found *publish) {
 	for _, e := range n.records {
 		for i := range e.publishes {
-			switch p := &e.publishes[i]; {
+			p := &e.publishes[i]
+			switch {
 			case p.covers(&u.subject):
 				return e, p
 			case p.cancelled || !p.matches(&u.identity):
@@ -124,7 +125,8 @@ func (e *edit) takeUniqueKey(p *publish, u *update) {
 
 // follow applies a worker's update to the publish that it is about.
 func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
-	if p.runAt = later(p.runAt, u.runAt); p.cancelled {
+	p.runAt = later(p.runAt, u.runAt)
+	if p.cancelled {
 		p.until = later(p.until, p.runAt.Add(o.retention(StateInactive)))
 	}
 	if p.foreign && !p.finished {
@@ -134,7 +136,8 @@ func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 	if p.foreign && !p.finished && u.step >= p.step && !repeated {
 		p.step, p.holder = u.step, u.holder
 		if returns := u.attempt.Outcome != "" && !u.waiting && !state.Finished(); returns && !p.cancelled {
-			if p.holder = -u.holder; !u.runAt.IsZero() && u.reason != core.ReasonPostponed {
+			p.holder = -u.holder
+			if !u.runAt.IsZero() && u.reason != core.ReasonPostponed {
 				p.step++
 			}
 		}
@@ -142,7 +145,8 @@ func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 	if !state.Finished() {
 		return
 	}
-	if p.finished = true; p.cancelled && (p.foreign || !u.repeatable) {
+	p.finished = true
+	if p.cancelled && (p.foreign || !u.repeatable) {
 		p.until = now.Add(min(redeliveryWindow, o.retention(StateInactive)))
 	}
 }
@@ -182,7 +186,8 @@ func (n *entry) marker() *marker {
 		if e.deleted {
 			continue
 		}
-		if m.reports, m.floor = m.reports+e.reports, max(m.floor, e.floor); e.slot == 0 {
+		m.reports, m.floor = m.reports+e.reports, max(m.floor, e.floor)
+		if e.slot == 0 {
 			m.cancelBelow = e.cancelBelow
 		}
 		for _, p := range e.publishes {

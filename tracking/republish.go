@@ -77,7 +77,8 @@ func (t *Tracker) RepublishAll(ctx context.Context, refs []Ref, publish func(con
 			continue
 		}
 		var next *core.Job
-		if errs[i] = err; err == nil {
+		errs[i] = err
+		if err == nil {
 			next, errs[i] = old.jobFrom(loaded[keys[i]])
 		}
 		if errs[i] == nil {

@@ -113,7 +113,8 @@ func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState
 		if scan.hosted {
 			retention = t.options.retention(e.State)
 		}
-		switch expiry := e.retainedSince().Add(retention); {
+		expiry := e.retainedSince().Add(retention)
+		switch {
 		case !expiry.After(now):
 			e.due = now
 			t.options.expire(e, now)

@@ -73,7 +73,8 @@ func (r *run) finish(cancel bool) *update {
 	case skippedAsDone(r.job, end):
 		end.Decision = core.Decision{Outcome: core.OutcomeSuccess, Reason: reasonDuplicate}
 	}
-	if r.finished = false; r.ctx == nil {
+	r.finished = false
+	if r.ctx == nil {
 		if end.Lost || end.Outcome == core.OutcomeReleased && r.version == 0 {
 			return nil // it is still waiting
 		}

@@ -153,7 +153,8 @@ func (w *selector) check(r *record) error {
 
 func (w *selector) add(r *record) error {
 	w.batch = append(w.batch, refOf(r, w.query.State != ""))
-	if w.bytes += r.size(); len(w.batch) < selectBatch && w.bytes < selectBatchBytes {
+	w.bytes += r.size()
+	if len(w.batch) < selectBatch && w.bytes < selectBatchBytes {
 		return nil
 	}
 	return w.flush()
@@ -161,7 +162,8 @@ func (w *selector) add(r *record) error {
 
 func (w *selector) flush() error {
 	batch := w.batch
-	if w.batch, w.bytes = nil, 0; len(batch) == 0 {
+	w.batch, w.bytes = nil, 0
+	if len(batch) == 0 {
 		return nil
 	}
 	return w.visit(batch)

@@ -90,7 +90,8 @@ func refOf(r *record, byState bool) Ref {
 		Process: unique.Make(r.Process).Value(), State: unique.Make(r.State).Value(), FinishedAt: r.FinishedAt,
 		key: strings.Clone(r.key()), byState: byState,
 	}
-	if ref.ID = ref.key[:len(r.ID)]; r.current() != nil {
+	ref.ID = ref.key[:len(r.ID)]
+	if r.current() != nil {
 		ref.identity = r.current().identity
 		ref.identity.queue = unique.Make(ref.identity.queue).Value()
 	}

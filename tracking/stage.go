@@ -20,7 +20,8 @@ func (h *hooks) deliveryOf(ticket *core.Ticket) subject {
 	s, d := h.subjectOf(h.process, ticket.Job()), ticket.Delivery()
 	s.holder, s.redelivered = rand.Int64()|1, d.Found.N > 0 || d.Charged
 	s.repeatable = s.repeatable || d.Lane != "" || d.Ref != "" // a log keeps it for other readers
-	if s.maxAttempts = ticket.MaxAttempts(); s.foreign {
+	s.maxAttempts = ticket.MaxAttempts()
+	if s.foreign {
 		transport, queue := ticket.Queue()
 		s.queue = transport + "/" + queue
 	}
@@ -32,7 +33,8 @@ func (h *hooks) runsOf(tickets []*core.Ticket) []*run {
 	runs := make([]*run, len(tickets))
 	var added []*run
 	for i, ticket := range tickets {
-		if runs[i], _ = ticket.Value.(*run); runs[i] == nil {
+		runs[i], _ = ticket.Value.(*run)
+		if runs[i] == nil {
 			runs[i] = &run{tracker: h.Tracker, ticket: ticket, subject: h.deliveryOf(ticket)}
 			ticket.Value, added = runs[i], append(added, runs[i])
 		}

@@ -85,7 +85,6 @@ func (f *fixture) sweepAfter(d time.Duration) {
 }
 
 func testWaitingRecordsExpire(t *testing.T, f *fixture) {
-	const day = 24 * time.Hour
 	f.record("delayed", 10*day)
 	f.record("ready", 0)
 	for _, step := range []struct {
@@ -276,7 +275,6 @@ func testLeaseExpiry(t *testing.T, f *fixture) {
 }
 
 func testRetentionAndMarkers(t *testing.T, f *fixture) {
-	const day = 24 * time.Hour
 	f.send(f.runOf("complete", 1, core.OutcomeSuccess))
 	f.send(f.runOf("dead", 1, core.OutcomeDead))
 	f.record("waiting", 0)

@@ -56,16 +56,19 @@ func (u *update) isPublish() bool { return !u.ran && u.attempt.Outcome == "" }
 func (o *Options) apply(n *entry, u *update, now time.Time) {
 	e, p := n.find(u)
 	if p == nil {
-		if e = n.outlived(u); e != nil {
+		e = n.outlived(u)
+		if e != nil {
 			if u.ran && !e.removed && e.recordAttempt(u.attempt) {
 				o.touch(e, now)
 			}
 			return
 		}
-		if e = n.replayedFrom(u); e == nil {
+		e = n.replayedFrom(u)
+		if e == nil {
 			e = n.recordFor(u.process)
 		}
-		if p = e.addPublish(u.identity); e.supersededBy(u, now) {
+		p = e.addPublish(u.identity)
+		if e.supersededBy(u, now) {
 			e.show(p, u)
 		}
 		p.runAt = u.runAt
@@ -86,7 +89,8 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 	}
 	state, _ := transition(u.attempt.Outcome)
 	dropped := p.cancelled && !p.finished
-	if o.follow(p, u, state, now); state.Finished() {
+	o.follow(p, u, state, now)
+	if state.Finished() {
 		e.settleOutstanding(p.revision)
 	}
 	// Two runs with the same worker name and start time look like one, but a final outcome counts.
@@ -128,7 +132,8 @@ func (e *edit) show(p *publish, u *update) {
 	if old := e.current(); old != nil {
 		old.current = false
 	}
-	if p.current = true; e.origin == u.process {
+	p.current = true
+	if e.origin == u.process {
 		e.origin = e.Process
 	}
 	if e.Result != nil {

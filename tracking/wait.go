@@ -68,7 +68,8 @@ func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*record,
 	if err != nil {
 		return nil, err
 	}
-	if *key = e.key(); e.visible() && e.State.Finished() {
+	*key = e.key()
+	if e.visible() && e.State.Finished() {
 		if loaded, err := t.loadKey(ctx, *key); !errors.Is(err, ErrNotFound) {
 			return loaded, err
 		}

@@ -44,7 +44,8 @@ func (t *Tracker) watch() {
 	ids, now := make([]string, len(runs)), time.Now()
 	t.mu.Lock()
 	for i, r := range runs {
-		if ids[i] = r.job.ID; r.ctx != nil && now.Sub(r.renewed) >= heartbeatInterval {
+		ids[i] = r.job.ID
+		if r.ctx != nil && now.Sub(r.renewed) >= heartbeatInterval {
 			r.renewed = now
 			r.updateLocked()
 		}
@@ -75,7 +76,8 @@ func (t *Tracker) applyMarkers(markers map[string]*marker, runs []*run) {
 			continue
 		}
 		if cancelled, guess := m.cancels(&r.subject); cancelled && !r.cancelled {
-			if r.spared = guess != nil && t.isDroppingLocked(r.job.ID, guess); !r.spared {
+			r.spared = guess != nil && t.isDroppingLocked(r.job.ID, guess)
+			if !r.spared {
 				r.cancelled, r.guessed = true, guess != nil
 				r.ticket.Cancel()
 			}

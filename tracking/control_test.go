@@ -1,0 +1,234 @@
+package tracking
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+func TestCancelNeedsNoProcessIfOnlyOneJobIsUnfinished(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		first := r.enqueue("a", r.newPublish("j"))
+		r.enqueue("b", r.newPublish("j"))
+		wantError(t, r.Cancel(r.ctx, "j"), ErrAmbiguous)
+		r.ran("a", first, core.OutcomeSuccess)
+		must(t, r.Cancel(r.ctx, "j"))
+		r.in("a").wantState("j", StateComplete)
+		r.in("b").wantState("j", StateDiscarded)
+	})
+}
+
+func TestCancelOfAnEarlierPublishLeavesTheFinishedRecordAlone(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		earlier, latest := r.enqueue("p", r.newPublish("j")), r.enqueue("p", r.newPublish("j"))
+		r.ran("p", latest, core.OutcomeSuccess)
+		must(t, r.Cancel(r.ctx, "j"))
+		r.wantDropped([]*core.Job{earlier, latest}, true, false)
+		r.wantState("j", StateComplete)
+		equal(t, "cancelled", r.get("j").Cancelled, false)
+	})
+}
+
+func TestCancelledRunThatFailsIsDiscarded(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		job := r.newPublish("j")
+		r.ran("p", job, "")
+		must(t, r.Cancel(r.ctx, "j"))
+		r.wantState("j", StateActive)
+		r.ran("p", job, core.OutcomeRequeued)
+		r.wantState("j", StateDiscarded)
+	})
+}
+
+func TestOnCancelLearnsOnlyOfWaitingJobs(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		var announced [][]string
+		r.OnCancel(func(_ context.Context, ids []string) { announced = append(announced, ids) })
+		r.enqueue("p", r.newPublish("waiting"))
+		r.ran("p", r.newPublish("running"), "")
+		must(t, errors.Join(r.Cancel(r.ctx, "waiting"), r.Cancel(r.ctx, "running")))
+		equal(t, "announced", announced, [][]string{{"waiting"}})
+	})
+}
+
+func TestCancelFreesTheKeysOfCancelledPublishesOnce(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		freed := r.watchKeys()
+		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
+		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
+		must(t, r.Cancel(r.ctx, "j"))
+		equal(t, "freed", freed.keys, []string{"p/k"})
+	})
+}
+
+func TestCancelWorksWithoutAFunctionThatFreesKeys(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
+		must(t, r.Cancel(r.ctx, "j"))
+		r.wantState("j", StateDiscarded)
+	})
+}
+
+func TestCancelReadsTheKeyOfABaseLayoutRecordFromItsEnvelope(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		freed := r.watchKeys()
+		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
+		r.downgrade("j")
+		must(t, r.Cancel(r.ctx, "j"))
+		equal(t, "freed", freed.keys, []string{"p/k"})
+
+		r.ran("p", r.newPublish("done", "uniqueKey", "kept"), core.OutcomeSuccess)
+		r.downgrade("done")
+		must(t, r.Remove(r.ctx, "done"))
+		equal(t, "freed", freed.keys, []string{"p/k"})
+	})
+}
+
+func TestRepeatOfACancelledPublishFreesItsKeyAgain(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		freed := r.watchKeys()
+		r.publishThrough(foreignJob("j", publishIDKey, "row-1", "uniqueKey", "k"))
+		must(t, r.Cancel(r.ctx, "j"))
+		r.publishThrough(foreignJob("j", publishIDKey, "row-1", "uniqueKey", "k"))
+		r.wantState("j", StateDiscarded)
+		equal(t, "freed", freed.keys, []string{"p/k", "p/k"})
+	})
+}
+
+func TestRemoveKeepsTheRecordUntilItsKeyIsFree(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		freed := r.watchKeys()
+		r.enqueue("p", r.newPublish("j", "uniqueKey", "k"))
+		freed.err = errDown
+		wantError(t, r.Remove(r.ctx, "j"), errDown)
+		r.wantState("j", StateDiscarded)
+		freed.err = nil
+		must(t, r.Remove(r.ctx, "j"))
+		r.wantGone("j")
+		equal(t, "freed", freed.keys, []string{"p/k"})
+	})
+}
+
+func TestRemoveAllKeepsRecordsUntilTheirKeysAreFree(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		freed := r.watchKeys()
+		r.enqueue("p", r.newPublish("unique", "uniqueKey", "k"))
+		r.enqueue("p", r.newPublish("plain"))
+		refs, _ := r.selected(Selection{All: true})
+		freed.err = errDown
+		errs, err := r.RemoveAll(r.ctx, refs)
+		wantError(t, err, errDown)
+		wantError(t, errs[0], errDown)
+		r.wantState("unique", StateDiscarded)
+		r.wantGone("plain")
+
+		freed.err = nil
+		errs, err = r.RemoveAll(r.ctx, refs)
+		must(t, errors.Join(err, errs[0]))
+		wantError(t, errs[1], ErrNotFound)
+		r.wantGone("unique")
+	})
+}
+
+func TestRemoveAllTakesOneWriteWithoutUniqueKeys(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("p", r.newPublish("j"))
+		refs, _ := r.selected(Selection{All: true})
+		before := r.backend.count("Modify")
+		_, err := r.RemoveAll(r.ctx, refs)
+		must(t, err)
+		equal(t, "writes", r.backend.count("Modify")-before, 1)
+	})
+}
+
+func TestBulkChangesRefuseJobsThatHaveEndedSinceTheirSelection(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		dead := r.enqueue("p", r.newPublish("dead"))
+		r.enqueue("p", r.newPublish("waiting"))
+		refs, _ := r.selected(Selection{All: true})
+		r.ran("p", dead, core.OutcomeDead)
+
+		errs, err := r.RepublishAll(r.ctx, refs[:1], nil) // nothing is left to publish
+		must(t, err)
+		wantError(t, errs[0], ErrWrongState)
+		errs, err = r.RemoveAll(r.ctx, refs[:1])
+		must(t, err)
+		wantError(t, errs[0], ErrWrongState)
+		errs, err = r.CancelAll(r.ctx, refs)
+		must(t, errors.Join(err, errs[1]))
+		wantError(t, errs[0], ErrWrongState)
+		r.wantState("dead", StateDead)
+		r.wantState("waiting", StateDiscarded)
+	})
+}
+
+func TestWithdrawCancelsTheNamedAndEarlierPublishesOnly(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		earlier := r.enqueue("p", r.newPublish("j"))
+		time.Sleep(time.Second)
+		before := time.Now()
+		named, later := r.enqueue("p", r.newPublish("j")), r.enqueue("p", r.newPublish("j"))
+		must(t, r.Withdraw(r.ctx, []*core.Job{named, r.newPublish("unknown")}, before))
+		r.wantDropped([]*core.Job{earlier, named, later}, true, true, false)
+		r.wantState("j", StateInactive)
+		r.wantGone("unknown")
+
+		must(t, r.Withdraw(r.ctx, []*core.Job{later}, before))
+		r.wantState("j", StateDiscarded)
+	})
+}
+
+func TestPurgedRemovesOnlyTheRecordsOfItsDeadLetters(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		dead, replaced := r.newPublish("dead"), r.newPublish("replaced")
+		r.ran("p", dead, core.OutcomeDead)
+		r.ran("p", replaced, core.OutcomeDead)
+		r.enqueue("p", r.newPublish("replaced"))
+		must(t, r.Purged(r.ctx, []*core.Job{dead, replaced}))
+		r.wantGone("dead")
+		r.wantState("replaced", StateInactive)
+	})
+}
+
+func TestEmptiedDiscardsWaitingJobsAndSparesRunningCopies(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		waiting, running := r.enqueue("p", r.newPublish("waiting")), r.newPublish("running")
+		r.ran("p", running, "")
+		must(t, r.Emptied(r.ctx, "p", []*core.Job{waiting, running}))
+		equal(t, "reason", r.get("waiting").Reason, ReasonEmptied)
+		r.wantState("running", StateActive)
+	})
+}
+
+func TestMovedJobKeepsItsStateInTheNewProcess(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("a", r.newPublish("j"))
+		must(t, r.Moved(r.ctx, "a", "b", []string{"j", "unknown"}))
+		r.in("b").wantState("j", StateInactive)
+		r.in("a").wantGone("j")
+	})
+}
+
+func TestEmptyRequestsNeedNoStore(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.backend.fail("Modify", "Markers", "Load")
+		_, err := r.AreCancelled(r.ctx, "p", nil)
+		must(t, err)
+		_, err = r.RepublishAll(r.ctx, nil, nil)
+		must(t, err)
+		must(t, r.Purged(r.ctx, nil))
+	})
+}
+
+func TestReportsByID(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("p", r.newPublish("j"))
+		wantError(t, r.SetProgress(r.ctx, "j", -1, 2, nil), ErrInvalid)
+		must(t, errors.Join(r.SetProgress(r.ctx, "j", 1, 4, nil), r.SetResult(r.ctx, "j", []byte("7")), r.AddLog(r.ctx, "j", "line")))
+		job := r.get("j")
+		equal(t, "reports", []any{job.Progress.Percent, string(job.Result), r.logTexts("j")}, []any{25, "7", []string{"line"}})
+	})
+}

@@ -1,0 +1,273 @@
+package tracking
+
+import (
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/tracking/internal/codec"
+)
+
+func replayOf(job *core.Job) *core.Job {
+	replay := *job
+	_ = replay.Meta.Set("replayed", job.Meta.Replayed()+1)
+	return &replay
+}
+
+func TestRevisionFallsBackToTheCreationTime(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		job  *core.Job
+		want int64
+	}{
+		"tracked":  {foreignJob("j", revisionKey, 17), 17},
+		"replayed": {replayOf(foreignJob("j", revisionKey, 17)), 18},
+		"foreign":  {foreignJob("j"), 1_700_000_000_000_000},
+		"damaged":  {foreignJob("j", revisionKey, "x"), 1_700_000_000_000_000},
+		"undated":  {&core.Job{ID: "j"}, 0},
+	} {
+		id, _ := identityOf(c.job)
+		equal(t, name, id.revision, c.want)
+	}
+}
+
+func TestPublisherGivesEachPublishItsOwnIdentity(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		first, second := foreignJob("j"), foreignJob("j")
+		r.publishThrough(first)
+		must(t, r.Cancel(r.ctx, "j"))
+		r.publishThrough(second)
+		r.wantDropped([]*core.Job{first, second}, true, false)
+		shown := r.get("j")
+		equal(t, "described", []bool{shown.Describes(first), shown.Describes(second)}, []bool{false, true})
+	})
+}
+
+func TestEnvelopeIsStoredWithoutDefaultsAndShownWithItsIdentity(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		job := r.enqueue("p", r.newPublish("j", "tenantId", "acme"))
+		stored, err := r.loadKey(r.ctx, "j")
+		must(t, err)
+		equal(t, "start of the envelope", string(stored.envelope[:8]), `{"jobId"`)
+		equal(t, "meta", string(r.get("j").Meta), string(job.Meta.JSON()))
+		equal(t, "attempts", r.get("j").Attempts, []Attempt{})
+
+		replay := r.enqueue("p", replayOf(r.newPublish("replay")))
+		equal(t, "meta of a replay", string(r.get("replay").Meta), string(replay.Meta.JSON()))
+	})
+}
+
+func TestMetaIsStoredWithoutThePayload(t *testing.T) {
+	withRig(t, Options{OmitPayloads: true}, func(t *testing.T, r *rig) {
+		job := r.enqueue("p", r.newPublish("j", "tenantId", "acme"))
+		equal(t, "meta", string(r.get("j").Meta), string(job.Meta.JSON()))
+	})
+}
+
+func TestCreationTimeIsThatOfThePublishEvenIfAWorkerRecordsItFirst(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		published, job := time.Now(), r.newPublish("j")
+		time.Sleep(time.Minute)
+		r.ran("p", job, "")
+		equal(t, "created at", r.get("j").CreatedAt, published.UTC())
+	})
+}
+
+func TestRecordFollowsItsReplayToAnotherProcess(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		job := r.newPublish("j")
+		r.ran("a", job, core.OutcomeDead)
+		r.enqueue("b", replayOf(job))
+		r.in("a").wantGone("j")
+		equal(t, "attempts", len(r.in("b").get("j").Attempts), 1)
+	})
+}
+
+func TestReplayJoinsTheRecordThatItsProcessAlreadyHas(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		job := r.newPublish("j")
+		r.ran("a", job, core.OutcomeDead)
+		r.ran("b", r.newPublish("j"), core.OutcomeSuccess)
+		r.enqueue("b", replayOf(job))
+		r.in("a").wantState("j", StateDead)
+		r.in("b").wantState("j", StateInactive)
+	})
+}
+
+func TestPublisherAndWorkerMayNameOneQueueDifferently(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.ran("worker", r.enqueue("client", r.newPublish("publish first")), core.OutcomeSuccess)
+		fast := r.newPublish("run first")
+		r.ran("worker", fast, core.OutcomeSuccess)
+		r.enqueue("client", fast)
+		for _, id := range []string{"publish first", "run first"} {
+			r.in("client").wantState(id, StateComplete)
+			refs, _ := r.selected(Selection{IDs: []string{id}, Process: "client"})
+			equal(t, "selected", len(refs), 1)
+
+			r.enqueue("client", r.newPublish(id))
+			r.in("worker").wantState(id, StateInactive)
+		}
+	})
+}
+
+func TestPublishesBeyondTheListAreCancelledByRevision(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		oldest := r.enqueue("p", r.newPublish("j"))
+		for range maxPublishes {
+			r.enqueue("p", r.newPublish("j"))
+		}
+		n, err := r.store.read(r.ctx, "j")
+		must(t, err)
+		equal(t, "remembered publishes", len(n.records[0].publishes), maxPublishes)
+		r.wantDropped([]*core.Job{oldest}, false)
+
+		must(t, r.Cancel(r.ctx, "j"))
+		longAgo := foreignJob("j", revisionKey, time.Now().Add(-time.Hour).UnixMicro())
+		r.wantDropped([]*core.Job{oldest, r.newPublish("j"), replayOf(longAgo)}, true, false, false)
+	})
+}
+
+func TestCancellationOutlivesItsPlaceInTheList(t *testing.T) {
+	withRig(t, Options{Retention: time.Hour}, func(t *testing.T, r *rig) {
+		cancelled := r.enqueue("p", r.newPublish("j"))
+		must(t, r.Cancel(r.ctx, "j"))
+		var latest *core.Job
+		for range maxPublishes {
+			latest = r.enqueue("p", r.newPublish("j"))
+		}
+		r.ran("p", latest, core.OutcomeSuccess)
+		r.sweepAfter(day)
+		r.wantGone("j")
+		r.wantDropped([]*core.Job{cancelled, latest}, true, false)
+	})
+}
+
+func TestDropShortensACancellationUnlessThePublishCanBeRepeated(t *testing.T) {
+	withRig(t, Options{Retention: time.Minute}, func(t *testing.T, r *rig) {
+		jobs := []*core.Job{r.newPublish("once"), r.newPublish("repeatable", publishIDKey, "row-1")}
+		for _, job := range jobs {
+			r.enqueue("p", job)
+			must(t, r.Cancel(r.ctx, job.ID))
+			r.ran("p", job, core.OutcomeDiscarded)
+		}
+		r.sweepAfter(2 * redeliveryWindow)
+		r.wantDropped(jobs, false, true)
+	})
+}
+
+func TestCancellationLastsUntilARetryThatWasScheduledAfterIt(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		job := r.enqueue("p", r.newPublish("j"))
+		must(t, r.Cancel(r.ctx, "j"))
+		retry := r.runUpdate("p", job, core.OutcomeRequeued)
+		retry.runAt = time.Now().Add(60 * day)
+		r.send(retry)
+		r.sweepAfter(61 * day)
+		r.wantDropped([]*core.Job{job}, true)
+	})
+}
+
+// Hosts that know only the base layout read these fields.
+func TestCancellationIsAlsoStoredInTheBaseLayout(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		stored := func(id string) (outstanding []int64, cancelBelow int64) {
+			n, err := r.store.read(r.ctx, id)
+			must(t, err)
+			markers, err := r.store.markers(r.ctx, []string{id})
+			must(t, err)
+			return n.records[0].outstanding, markers[id].cancelBelow
+		}
+		for _, job := range []*core.Job{r.newPublish("dated"), {ID: "undated", Type: "t", Attempt: 1}} {
+			id, _ := identityOf(r.enqueue("p", job))
+			must(t, r.Cancel(r.ctx, job.ID))
+			outstanding, cancelBelow := stored(job.ID)
+			equal(t, "outstanding", outstanding, []int64{id.revision})
+			equal(t, "cancelBelow", cancelBelow, id.revision+1)
+
+			r.ran("p", job, core.OutcomeDiscarded)
+			outstanding, cancelBelow = stored(job.ID)
+			equal(t, "outstanding after the drop", outstanding, nil)
+			equal(t, "the revision runs again", cancelBelow == 0, job.ID == "undated")
+		}
+	})
+}
+
+func TestBaseLayoutMarkerCancelsLowerRevisions(t *testing.T) {
+	t.Parallel()
+	var m marker
+	must(t, codec.Decode("\x01\x14\x00", &m, markerLayout))
+	equal(t, "floor", m.floor, 10)
+}
+
+func TestBaseLayoutRecordAdoptsTheIdentityOfItsFirstRun(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		job := r.enqueue("p", foreignJob("j"))
+		r.downgrade("j")
+		r.ran("p", job, "")
+		equal(t, "describes other content", r.get("j").Describes(newJob("j", "t", `["other"]`)), false)
+	})
+}
+
+func TestLateRunOfACancelledForeignJobJoinsItsHistory(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		job := r.enqueue("p", foreignJob("j"))
+		lateStart, lateSuccess := r.runUpdate("p", job, ""), r.runUpdate("p", job, core.OutcomeSuccess)
+		must(t, r.Cancel(r.ctx, "j"))
+		r.ran("p", job, core.OutcomeDiscarded)
+		r.send(lateStart)
+		r.wantState("j", StateDiscarded)
+		equal(t, "attempts", len(r.get("j").Attempts), 2)
+
+		r.send(lateSuccess) // a final outcome is recorded even if it was another job
+		r.wantState("j", StateComplete)
+	})
+}
+
+func TestDuplicateInheritsTheResultInEitherOrder(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		skip := func(job *core.Job) {
+			u := r.runUpdate("p", job, core.OutcomeSuccess)
+			u.ran, u.reason = false, reasonDuplicate
+			r.send(u)
+		}
+		r.succeeded(r.newPublish("in order"), "1")
+		skip(r.enqueue("p", r.newPublish("in order")))
+
+		first := r.enqueue("p", r.newPublish("overlapping"))
+		second := r.enqueue("p", r.newPublish("overlapping"))
+		r.succeeded(first, "1")
+		skip(second)
+
+		r.succeeded(r.newPublish("reversed"), "0")
+		first = r.enqueue("p", r.newPublish("reversed"))
+		skip(r.enqueue("p", r.newPublish("reversed")))
+		r.succeeded(first, "1")
+
+		for _, id := range []string{"in order", "overlapping", "reversed"} {
+			equal(t, id, string(r.get(id).Result), "1")
+		}
+	})
+}
+
+func TestProcessesKeepTheirOwnRecordsOfOneID(t *testing.T) {
+	withRig(t, Options{Retention: time.Hour}, func(t *testing.T, r *rig) {
+		r.ran("a", r.newPublish("j"), core.OutcomeSuccess)
+		waiting := r.enqueue("b", r.newPublish("j"))
+		equal(t, "newest", r.get("j").Process, "b")
+		_, err := r.Resolve(r.ctx, "j")
+		wantError(t, err, ErrAmbiguous)
+
+		r.sweepAfter(2 * time.Hour)
+		job, err := r.Resolve(r.ctx, "j")
+		must(t, err)
+		equal(t, "process after the first record has expired", job.Process, "b")
+		n, err := r.store.read(r.ctx, "j")
+		must(t, err)
+		equal(t, "state of the first record", n.records[0].State, "")
+
+		r.ran("b", waiting, core.OutcomeSuccess)
+		r.sweepAfter(4 * time.Hour)
+		r.wantGone("j")
+	})
+}

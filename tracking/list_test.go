@@ -1,0 +1,110 @@
+package tracking
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+func TestSearchByIDAppliesTheOtherFilters(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("p", r.newPublish("order"))
+		for _, q := range []Query{{State: StateDead}, {Type: "other"}, {Process: "other"}, {Priority: new(core.PriorityHigh)}} {
+			q.Text = "order"
+			ids, _ := r.ids(q)
+			equal(t, "ids", ids, nil)
+		}
+		ids, _ := r.ids(Query{Text: "order", State: "INACTIVE"})
+		equal(t, "ids", ids, []string{"order"})
+	})
+}
+
+func TestPlainListingReadsNothingByID(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.backend.fail("Read", "Load")
+		page, err := r.List(r.ctx, Query{})
+		must(t, err)
+		equal(t, "jobs", page.Jobs, []Job{})
+	})
+}
+
+func TestPageEndsAtItsByteLimit(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		for _, id := range []string{"a", "b", "c"} {
+			r.enqueue("p", newJob(id, "t", `["`+strings.Repeat("x", 10_000)+`"]`))
+		}
+		ids, next := r.ids(Query{MaxBytes: 15_000})
+		equal(t, "first page", ids, []string{"c", "b"})
+		ids, _ = r.ids(Query{Cursor: next})
+		equal(t, "second page", ids, []string{"a"})
+	})
+}
+
+func TestSelectEndsABatchAtItsByteLimitAndPassesNoEmptyOne(t *testing.T) {
+	withRig(t, Options{MaxValueSize: 2 * selectBatchBytes}, func(t *testing.T, r *rig) {
+		r.enqueue("p", r.newPublish("small"))
+		r.enqueue("p", newJob("large", "t", `["`+strings.Repeat("x", selectBatchBytes)+`"]`))
+		var sizes []int
+		must(t, r.Select(r.ctx, Selection{All: true}, States(), func(refs []Ref) error {
+			sizes = append(sizes, len(refs))
+			return nil
+		}, nil))
+		equal(t, "batches", sizes, []int{2})
+	})
+}
+
+func TestSelectFindsNothingInAnEmptyStoreOrState(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		refs, _ := r.selected(Selection{All: true})
+		equal(t, "in an empty store", refs, nil)
+		r.Published(r.ctx, "p", core.Outgoing{Job: newJob("j", "t", `["needle"]`)})
+		refs, _ = r.selected(Selection{Text: "needle"})
+		equal(t, "buffered job by its payload", len(refs), 1)
+		refs, _ = r.selected(Selection{State: StateDead})
+		equal(t, "in an empty state", refs, nil)
+	})
+}
+
+func TestRecordThatExpiresDuringAReadIsNotFound(t *testing.T) {
+	withRig(t, Options{Retention: time.Second}, func(t *testing.T, r *rig) {
+		r.delayLoads(5 * time.Second)
+		r.ran("p", r.newPublish("read"), core.OutcomeSuccess)
+		r.wantGone("read")
+		r.ran("p", r.newPublish("selected"), core.OutcomeSuccess)
+		refs, skipped := r.selected(Selection{IDs: []string{"selected"}})
+		equal(t, "selected and skipped", []int{len(refs), skipped}, []int{0, 1})
+	})
+}
+
+func TestReadsReportEachFailedStoreCall(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("p", r.newPublish("j"))
+		ignore := func([]Ref) error { return nil }
+		for name, read := range map[string]func() error{
+			"Get":          func() error { return errorOf(r.Get(r.ctx, "j")) },
+			"GetBySeq":     func() error { return errorOf(r.GetBySeq(r.ctx, 1)) },
+			"List":         func() error { return errorOf(r.List(r.ctx, Query{Text: "j"})) },
+			"Select":       func() error { return r.Select(r.ctx, Selection{All: true}, States(), ignore, nil) },
+			"Select by id": func() error { return r.Select(r.ctx, Selection{IDs: []string{"j"}}, States(), ignore, nil) },
+		} {
+			for failing, calls := 1, 1; calls >= failing-1; failing++ {
+				calls = 0
+				r.backend.before(func(string) error {
+					calls++
+					if calls == failing {
+						return errDown
+					}
+					return nil
+				})
+				err := read()
+				equal(t, name+" fails with call "+strconv.Itoa(failing), errors.Is(err, errDown), calls >= failing)
+			}
+		}
+	})
+}
+
+func errorOf[T any](_ T, err error) error { return err }

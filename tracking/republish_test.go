@@ -1,0 +1,87 @@
+package tracking
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// republished replaces a job of the process p, and returns the new envelope.
+func (f *fixture) republished(id string) (next *core.Job) {
+	f.t.Helper()
+	must(f.t, f.Republish(f.ctx, id, func(_ context.Context, _ Job, job *core.Job) error {
+		next = f.enqueue("p", job)
+		return nil
+	}))
+	return next
+}
+
+func TestRepublishKeepsTheAttemptsOfAWaitingJobAndResetsThoseOfAFinishedOne(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		for outcome, want := range map[core.Outcome]int{core.OutcomeRequeued: 3, core.OutcomeReleased: 2, core.OutcomeDead: 1} {
+			job := r.enqueue("p", r.newPublish(string(outcome)))
+			job.Attempt = 2
+			r.ran("p", job, outcome)
+			equal(t, "attempt after "+string(outcome), r.republished(job.ID).Attempt, want)
+		}
+	})
+}
+
+func TestJobCannotBeCancelledWhileItIsRepublished(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("p", r.newPublish("j"))
+		must(t, r.Republish(r.ctx, "j", func(ctx context.Context, _ Job, job *core.Job) error {
+			wantError(t, r.Cancel(ctx, "j"), ErrWrongState)
+			r.enqueue("p", job)
+			return nil
+		}))
+		must(t, r.Cancel(r.ctx, "j"))
+	})
+}
+
+func TestRepublishWaitsThroughAShortOutageToCancelTheOldPublish(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		old := r.enqueue("p", r.newPublish("j"))
+		must(t, r.Republish(r.ctx, "j", func(ctx context.Context, _ Job, job *core.Job) error {
+			r.backend.fail("Modify")
+			time.AfterFunc(time.Second, func() { r.backend.fail() })
+			r.Published(ctx, "p", core.Outgoing{Job: job})
+			return nil
+		}))
+		r.wantDropped([]*core.Job{old}, true)
+	})
+}
+
+func TestRepublishSucceedsIfTheRecordExpiresMeanwhile(t *testing.T) {
+	withRig(t, Options{Retention: time.Second}, func(t *testing.T, r *rig) {
+		r.ran("p", r.newPublish("j"), core.OutcomeDead)
+		must(t, r.Republish(r.ctx, "j", func(context.Context, Job, *core.Job) error {
+			time.Sleep(5 * time.Second)
+			return nil
+		}))
+		r.wantGone("j")
+	})
+}
+
+func TestRepublishAllReportsARecordThatExpiresBeforeItIsLoaded(t *testing.T) {
+	withRig(t, Options{Retention: time.Second}, func(t *testing.T, r *rig) {
+		r.ran("p", r.newPublish("j"), core.OutcomeDead)
+		refs, _ := r.selected(Selection{All: true})
+		r.delayLoads(5 * time.Second)
+		errs, err := r.RepublishAll(r.ctx, refs, nil)
+		must(t, err)
+		wantError(t, errs[0], ErrNotFound)
+	})
+}
+
+// delayLoads leaves time for a change between the first read of a record and that of its envelope.
+func (r *rig) delayLoads(d time.Duration) {
+	r.backend.before(func(method string) error {
+		if method == "Load" {
+			time.Sleep(d)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,239 @@
+package tracking
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/tracking/internal/codec"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+const day = 24 * time.Hour
+
+// rig is a tracker without workers on the virtual clock. Its tests play the part of the workers.
+type rig struct {
+	*fixture
+	backend *watchedBackend
+}
+
+func withRig(t *testing.T, options Options, test func(*testing.T, *rig)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(25 * 365 * day) // the clock starts in 2000, too early for plausible timestamps
+		backend := &watchedBackend{Backend: NewMemoryStore().backend(), calls: map[string]int{}}
+		r := &rig{fixture: newFixture(t, entryStore{backend}, options), backend: backend}
+		defer backend.before(nil)
+		test(t, r)
+	})
+}
+
+// watchedBackend counts calls by the name of their method, and can fail them.
+type watchedBackend struct {
+	storage.Backend
+
+	mu       sync.Mutex
+	calls    map[string]int
+	hook     func(method string) error
+	headroom func() (bytes int64, full bool, err error)
+}
+
+// before sets a function that runs before each call. Its error fails the call.
+func (b *watchedBackend) before(hook func(method string) error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.hook = hook
+}
+
+// fail makes every call of the methods fail from now on, and no other.
+func (b *watchedBackend) fail(methods ...string) {
+	b.before(func(method string) error {
+		if strings.Contains(strings.Join(methods, " ")+" ", method+" ") {
+			return errDown
+		}
+		return nil
+	})
+}
+
+func (b *watchedBackend) count(method string) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.calls[method]
+}
+
+func (b *watchedBackend) setHeadroom(headroom func() (int64, bool, error)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.headroom = headroom
+}
+
+func watched[T any](b *watchedBackend, method string, call func() (T, error)) (none T, err error) {
+	b.mu.Lock()
+	b.calls[method]++
+	hook := b.hook
+	b.mu.Unlock()
+	if hook != nil {
+		if err := hook(method); err != nil {
+			return none, err
+		}
+	}
+	return call()
+}
+
+func (b *watchedBackend) Modify(ctx context.Context, ids []string, edit storage.Editor) error {
+	_, err := watched(b, "Modify", func() (any, error) { return nil, b.Backend.Modify(ctx, ids, edit) })
+	return err
+}
+
+func (b *watchedBackend) Read(ctx context.Context, id string) (string, error) {
+	return watched(b, "Read", func() (string, error) { return b.Backend.Read(ctx, id) })
+}
+
+func (b *watchedBackend) Load(ctx context.Context, keys []string) ([]storage.Loaded, error) {
+	return watched(b, "Load", func() ([]storage.Loaded, error) { return b.Backend.Load(ctx, keys) })
+}
+
+func (b *watchedBackend) Markers(ctx context.Context, ids []string) ([]string, error) {
+	return watched(b, "Markers", func() ([]string, error) { return b.Backend.Markers(ctx, ids) })
+}
+
+func (b *watchedBackend) Scan(ctx context.Context, r storage.Range) ([]storage.Listed, error) {
+	return watched(b, "Scan", func() ([]storage.Listed, error) { return b.Backend.Scan(ctx, r) })
+}
+
+func (b *watchedBackend) Headroom(ctx context.Context) (int64, bool, error) {
+	b.mu.Lock()
+	headroom := b.headroom
+	b.mu.Unlock()
+	if headroom == nil {
+		return b.Backend.Headroom(ctx)
+	}
+	return headroom()
+}
+
+// foreignJob returns a job without an identity. meta has pairs of a name and a value.
+func foreignJob(id string, meta ...any) *core.Job {
+	job := newJob(id, "t", "{}")
+	for i := 0; i < len(meta); i += 2 {
+		_ = job.Meta.Set(meta[i].(string), meta[i+1])
+	}
+	return job
+}
+
+// newPublish is foreignJob with the identity that a tracked publisher gives it.
+func (f *fixture) newPublish(id string, meta ...any) *core.Job {
+	job := foreignJob(id, meta...)
+	setRevision(job, f.uniqueNow().UnixMicro())
+	return job
+}
+
+// enqueue records the publish of a job to a process.
+func (f *fixture) enqueue(process string, job *core.Job) *core.Job {
+	f.t.Helper()
+	f.Published(f.ctx, process, core.Outgoing{Job: job})
+	must(f.t, f.Flush(f.ctx))
+	return job
+}
+
+// runUpdate returns what a worker reports about a new run of a job. An empty outcome is its start.
+func (f *fixture) runUpdate(process string, job *core.Job, outcome core.Outcome) *update {
+	now := f.uniqueNow()
+	u := &update{subject: f.subjectOf(process, job), at: now, ran: true, attempt: Attempt{Number: job.Attempt, StartedAt: now, version: 1}}
+	u.holder = now.UnixMicro()
+	if outcome != "" {
+		u.attempt.Outcome, u.attempt.FinishedAt = outcome, now
+	}
+	if outcome == core.OutcomeRequeued {
+		u.runAt = now.Add(time.Hour)
+	}
+	return u
+}
+
+// ran records such a run.
+func (f *fixture) ran(process string, job *core.Job, outcome core.Outcome) {
+	f.t.Helper()
+	f.send(f.runUpdate(process, job, outcome))
+}
+
+// succeeded records a successful run in the process p.
+func (f *fixture) succeeded(job *core.Job, result string) {
+	u := f.runUpdate("p", job, core.OutcomeSuccess)
+	u.result = json.RawMessage(result)
+	f.send(u)
+}
+
+// wantDropped checks which of the messages a worker of p would drop.
+func (f *fixture) wantDropped(jobs []*core.Job, want ...bool) {
+	f.t.Helper()
+	dropped, err := f.AreCancelled(f.ctx, "p", jobs)
+	must(f.t, err)
+	equal(f.t, "dropped", dropped, want)
+}
+
+func (f *fixture) wantState(id string, want State) {
+	f.t.Helper()
+	equal(f.t, "state of "+id, f.get(id).State, want)
+}
+
+func (f *fixture) wantGone(id string) {
+	f.t.Helper()
+	_, err := f.Get(f.ctx, id)
+	wantError(f.t, err, ErrNotFound)
+}
+
+// in returns the view of one process.
+func (f *fixture) in(process string) *fixture {
+	view := *f
+	view.Tracker = f.In(process)
+	return &view
+}
+
+// rewrite replaces the stored bytes of an entry and nothing else.
+func (f *fixture) rewrite(id string, encode func(*entry) []byte) {
+	n, err := f.store.read(f.ctx, id)
+	must(f.t, err)
+	change := storage.Change{ID: id, Entry: encode(n)}
+	must(f.t, f.store.Modify(f.ctx, []string{id}, func([]string, []string, storage.Reserve) ([]storage.Change, error) {
+		return []storage.Change{change}, nil
+	}))
+}
+
+// downgrade stores a record as a host does that knows only the base layout.
+func (f *fixture) downgrade(id string) {
+	f.rewrite(id, func(n *entry) []byte { return codec.Encode(nil, &n.records[0].record, recordLayout) })
+}
+
+// freedKeys collects the unique keys that the tracker frees, as process/key.
+type freedKeys struct {
+	mu   sync.Mutex
+	keys []string
+	err  error // fails every call
+}
+
+func (f *fixture) watchKeys() *freedKeys {
+	freed := &freedKeys{}
+	f.FreeUniqueKeysWith(func(_ context.Context, process, key, _ string) error {
+		freed.mu.Lock()
+		defer freed.mu.Unlock()
+		if freed.err == nil {
+			freed.keys = append(freed.keys, process+"/"+key)
+		}
+		return freed.err
+	})
+	return freed
+}
+
+// publishThrough passes jobs through the extension of p to a broker that confirms them.
+func (f *fixture) publishThrough(jobs ...*core.Job) {
+	var outgoing []core.Outgoing
+	for _, job := range jobs {
+		outgoing = append(outgoing, core.Outgoing{Job: job})
+	}
+	confirm := func(context.Context, []core.Outgoing) []error { return nil }
+	f.Extension("p").Publish(confirm)(f.ctx, outgoing)
+}

@@ -1,0 +1,49 @@
+package tracking
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/tracking/internal/codec"
+)
+
+func TestWaitEndsWithItsContext(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("p", r.newPublish("j"))
+		ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+		defer cancel()
+		wantError(t, errorOf(r.Wait(ctx, "j")), context.DeadlineExceeded)
+	})
+}
+
+func TestWaitReturnsTheJobWithItsPayload(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.succeeded(r.newPublish("j"), "1")
+		job, err := r.Wait(r.ctx, "j")
+		must(t, err)
+		equal(t, "payload", string(job.Payload), "{}")
+	})
+}
+
+func TestWaitKeepsFollowingTheJobThatItFoundFirst(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		first := r.enqueue("p", r.newPublish("j"))
+		time.AfterFunc(time.Second, func() { r.enqueue("other", r.newPublish("j")) })
+		time.AfterFunc(2*time.Second, func() { r.succeeded(first, "1") })
+		job, err := r.Wait(r.ctx, "j")
+		must(t, err)
+		equal(t, "process", job.Process, "p")
+		wantError(t, errorOf(r.Wait(r.ctx, "j")), ErrAmbiguous)
+
+		must(t, r.In("other").Remove(r.ctx, "j"))
+		must(t, errorOf(r.Wait(r.ctx, "j")))
+	})
+}
+
+func TestWaitRefusesARecordOfALaterFormat(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.rewrite("j", func(*entry) []byte { return []byte("\x02later") })
+		wantError(t, errorOf(r.Wait(r.ctx, "j")), codec.ErrUnreadable)
+	})
+}

@@ -1,0 +1,213 @@
+package tracking
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/duplicate"
+	"github.com/goconsumer/consumer/internal/storehealth"
+)
+
+// gate is a stage that keeps jobs waiting until it is opened.
+type gate struct{ open atomic.Bool }
+
+func (g *gate) extension() core.Extension {
+	return core.Extension{Stage: &core.Stage{Admit: func(_ context.Context, tickets []*core.Ticket) error {
+		for _, ticket := range tickets {
+			if !g.open.Load() {
+				ticket.Wait(core.Wait{Reason: "gate", Retry: 100 * time.Millisecond})
+			}
+		}
+		return nil
+	}}}
+}
+
+func TestRecordSaysWhyAJobWaitsInAdmission(t *testing.T) {
+	var g gate
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		job := s.after(2*time.Second, "j", StateInactive)
+		equal(t, "reason", job.Reason, "gate")
+		equal(t, "attempts", len(job.Attempts), 0)
+		g.open.Store(true)
+		equal(t, "reason", s.after(time.Second, "j", StateComplete).Reason, "")
+	}, g.extension())
+}
+
+func TestJobThatIsCancelledInAdmissionNeverStarts(t *testing.T) {
+	var g gate
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(time.Second, "j", StateInactive)
+		must(t, s.Cancel(s.ctx, "j"))
+		time.Sleep(time.Second)
+		equal(t, "at the broker", s.broker.Held("q").Waiting(), 0)
+		equal(t, "handler calls", s.calls.Load(), 0)
+	}, g.extension())
+}
+
+func TestDuplicateOfItselfCompletesAndThatOfAnotherJobIsDiscarded(t *testing.T) {
+	doneByJ := core.Extension{Stage: &core.Stage{Admit: func(_ context.Context, tickets []*core.Ticket) error {
+		for _, ticket := range tickets {
+			ticket.Reject(core.Discard(&duplicate.Error{JobID: "j"}))
+		}
+		return nil
+	}}}
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.publish("other", 0, nil)
+		equal(t, "reason", s.after(time.Second, "j", StateComplete).Reason, reasonDuplicate)
+		s.after(0, "other", StateDiscarded)
+	}, doneByJ)
+}
+
+func TestWithdrawStopsAHandlerOfTheSameProgramAtOnce(t *testing.T) {
+	withSystem(t, Options{}, block, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(1100*time.Millisecond, "j", StateActive)
+		must(t, s.host.Withdraw(s.ctx, []*core.Job{foreignJob("j")}, time.Now()))
+		s.after(50*time.Millisecond, "j", StateDiscarded)
+	})
+}
+
+func TestFailureJustAfterACancellationIsNoDeadLetter(t *testing.T) {
+	var fail atomic.Bool
+	withSystem(t, Options{}, func(context.Context, *core.Job) error {
+		for !fail.Load() {
+			time.Sleep(time.Millisecond)
+		}
+		return core.Fail(errDown)
+	}, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(1100*time.Millisecond, "j", StateActive)
+		must(t, s.Cancel(s.ctx, "j"))
+		fail.Store(true) // before the worker's next lookup
+		s.after(10*time.Millisecond, "j", StateDiscarded)
+		equal(t, "outcomes", outcomes(s.get("j")), []core.Outcome{core.OutcomeDiscarded})
+		equal(t, "dead letters", len(s.broker.Held("q").Dead), 0)
+	})
+}
+
+func TestOneCancellationDropsOneOfTwoIdenticalForeignJobs(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		job := s.enqueue("p", foreignJob("j"))
+		must(t, s.Cancel(s.ctx, "j"))
+		s.broker.Pause("q")
+		s.broker.Push("q", job.Append(nil))
+		s.broker.Push("q", job.Append(nil))
+		s.latency.Store(int64(20 * time.Millisecond)) // both are admitted before the drop is stored
+		s.broker.Resume("q")
+		time.Sleep(time.Second)
+		equal(t, "handler calls", s.calls.Load(), 1)
+		equal(t, "warnings", s.host.logged("tracking.cancelled_by_content"), 1)
+		equal(t, "log", strings.HasPrefix(s.logTexts("j")[0], "dropped one message"), true)
+	})
+}
+
+func TestJobsRunAfterAWhileWithoutTheStore(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.down.Store(true)
+		s.publish("j", 0, nil)
+		time.Sleep(outageWait - time.Second)
+		equal(t, "handler calls while it waits", s.calls.Load(), 0)
+		time.Sleep(2 * time.Second)
+		equal(t, "handler calls", s.calls.Load(), 1)
+		equal(t, "at the broker", s.broker.Held("q").Waiting(), 0)
+		s.down.Store(false)
+		s.after(time.Second, "j", StateComplete)
+	})
+}
+
+func TestAcknowledgementWaitsForItsRecordThroughAShortOutage(t *testing.T) {
+	withSystem(t, Options{}, func(context.Context, *core.Job) error {
+		time.Sleep(time.Second)
+		return nil
+	}, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(900*time.Millisecond, "j", StateActive)
+		s.down.Store(true)
+		time.Sleep(storehealth.Patience - time.Second)
+		equal(t, "at the broker", s.broker.Held("q").Waiting(), 1)
+		time.Sleep(2 * time.Second)
+		equal(t, "at the broker afterwards", s.broker.Held("q").Waiting(), 0)
+		s.down.Store(false)
+	})
+}
+
+func TestBulkBatchDropsAJobThatIsCancelledWhileItFills(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		for _, id := range []string{"cancelled", "kept"} {
+			must(t, s.publisher.Publish(s.ctx, newJob(id, "bulk", "{}")))
+		}
+		time.Sleep(bulkWait - 10*time.Millisecond)
+		must(t, s.Cancel(s.ctx, "cancelled"))
+		s.after(time.Second, "kept", StateComplete)
+		equal(t, "handler calls", s.calls.Load(), 1)
+	})
+}
+
+func TestBulkBatchStartsAfterAWhileWithoutTheStore(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		must(t, s.publisher.Publish(s.ctx, newJob("j", "bulk", "{}")))
+		synctest.Wait()
+		s.down.Store(true)
+		time.Sleep(outageWait + 2*bulkWait)
+		equal(t, "handler calls", s.calls.Load(), 1)
+		s.down.Store(false)
+	})
+}
+
+func TestReportsAfterTheHandlerHasReturnedAreIgnored(t *testing.T) {
+	withSystem(t, Options{}, func(ctx context.Context, _ *core.Job) error {
+		time.AfterFunc(time.Second, func() { Log(ctx, "late") })
+		return nil
+	}, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		job := s.after(2*time.Second, "j", StateComplete)
+		equal(t, "log", s.logTexts("j"), nil)
+		equal(t, "outcomes", outcomes(job), []core.Outcome{core.OutcomeSuccess})
+	})
+}
+
+func TestChattyHandlerDoesNotFillTheBuffer(t *testing.T) {
+	large := json.RawMessage(`"` + strings.Repeat("x", 60_000) + `"`)
+	line := strings.Repeat("x", maxTextBytes)
+	withSystem(t, Options{}, func(ctx context.Context, _ *core.Job) error {
+		for range bufferMax/len(large) + 1 {
+			core.ReportProgress(ctx, 1, 2, large)
+		}
+		for range bufferMax / len(line) {
+			core.ReportLog(ctx, line)
+		}
+		return nil
+	}, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(time.Second, "j", StateComplete)
+		equal(t, "dropped", s.host.Dropped(), 0)
+	})
+}
+
+func TestResultThatCannotBeEncodedIsExplained(t *testing.T) {
+	withSystem(t, Options{}, func(ctx context.Context, _ *core.Job) error {
+		Result(ctx, errors.Is)
+		return nil
+	}, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		equal(t, "reason", s.after(time.Second, "j", StateComplete).Reason, ReasonResultNotStored)
+	})
+}
+
+func TestMiddlewarePassesOnAJobThatItsStageHasNotSeen(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		handler := r.Extension("p").Middleware(func(context.Context, *core.Job) error { return errDown })
+		wantError(t, handler(r.ctx, foreignJob("j")), errDown)
+		r.wantGone("j")
+	})
+}
