@@ -111,7 +111,8 @@ func awaitLine(t *testing.T, from io.Reader, line string) {
 	t.Helper()
 	var read []string
 	for lines := bufio.NewScanner(from); lines.Scan(); {
-		if read = append(read, lines.Text()); lines.Text() == line {
+		read = append(read, lines.Text())
+		if lines.Text() == line {
 			return
 		}
 	}

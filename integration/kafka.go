@@ -66,7 +66,8 @@ func kafkaVersion(ctx context.Context, url string) (string, error) {
 	}
 	err = errors.New("no node has registered yet")
 	for _, broker := range versions.Sorted() {
-		if err = broker.Err; err == nil {
+		err = broker.Err
+		if err == nil {
 			return "Kafka " + strings.TrimPrefix(broker.VersionGuess(), "v"), nil
 		}
 	}

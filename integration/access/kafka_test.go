@@ -45,7 +45,8 @@ func TestKafkaLoginsAndTLSWorkOrExitWith78AndPasswordsStayOutOfAllOutput(t *test
 		t.Fatalf("publish: exit code %d: %s", code, stderr)
 	}
 	published := strings.Fields(stdout)
-	if code, stdout, stderr = l.Run(e2e.Stock, "publish", "--process=play", "--type=play.job", `--payload={"do":["PANIC"],"secret":"`+payloadCanary+`"}`); code != 0 {
+	code, stdout, stderr = l.Run(e2e.Stock, "publish", "--process=play", "--type=play.job", `--payload={"do":["PANIC"],"secret":"`+payloadCanary+`"}`)
+	if code != 0 {
 		t.Fatalf("publish: exit code %d: %s", code, stderr)
 	}
 	published = append(published, strings.Fields(stdout)...)

@@ -23,7 +23,8 @@ func newDurations(want int) *durations {
 func (d *durations) add(one time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.all = append(d.all, one); len(d.all) == d.want {
+	d.all = append(d.all, one)
+	if len(d.all) == d.want {
 		close(d.done)
 	}
 }

@@ -78,7 +78,8 @@ func (r *workflowRunner) submit(ctx context.Context, n int, stepType string) (id
 func (r *workflowRunner) run(ctx context.Context, n int) (id string, took time.Duration, err error) {
 	r.handled.Store(0)
 	begin := time.Now()
-	if id, err = r.submit(ctx, n, jobType); err == nil {
+	id, err = r.submit(ctx, n, jobType)
+	if err == nil {
 		err = r.awaitSuccess(ctx, id, n)
 	}
 	took = time.Since(begin)
@@ -95,7 +96,8 @@ func (r *workflowRunner) awaitSuccess(ctx context.Context, id string, n int) err
 		return err
 	}
 	for {
-		switch status, err := r.client.Workflow(ctx, id); {
+		status, err := r.client.Workflow(ctx, id)
+		switch {
 		case err != nil:
 			return err
 		case status.State == consumer.WorkflowRunning:

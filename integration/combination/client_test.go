@@ -80,7 +80,8 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 	for i, s := range steps {
 		wait.Sleep(ctx, s.after)
 		e := &event{step: s, index: i, begin: time.Now()}
-		if h.events = append(h.events, e); s.isFault() {
+		h.events = append(h.events, e)
+		if s.isFault() {
 			e.end = e.begin.Add(s.duration)
 			env.inject(e)
 		} else if s.action == actWait {
@@ -89,7 +90,8 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 			c.perform(ctx, e)
 		}
 	}
-	if env.drain(); h.hasWorkflows {
+	env.drain()
+	if h.hasWorkflows {
 		c.awaitWorkflows(ctx)
 		env.drain()
 	}
@@ -102,7 +104,8 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 		c.readLastKeys(t.Context())
 	}
 	h.addRuns(t, env.reports())
-	if checkModel(t, h); t.Failed() {
+	checkModel(t, h)
+	if t.Failed() {
 		t.Log(h)
 	}
 }
@@ -117,7 +120,8 @@ func (c *client) perform(ctx context.Context, e *event) {
 		e.err = c.performOnWorkflow(ctx, e)
 		return
 	}
-	switch process, id := e.job.process, e.job.id; e.action {
+	process, id := e.job.process, e.job.id
+	switch e.action {
 	case actCancel:
 		e.err = c.jobs.In(process).Cancel(ctx, id)
 	case actRetry:

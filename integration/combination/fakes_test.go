@@ -41,7 +41,8 @@ func (n *network) faultOf(s server) (kind action, end time.Time) {
 	defer n.mu.Unlock()
 	for _, e := range n.faults {
 		if e.server == s && time.Now().Before(e.end) {
-			if n.calls++; !e.is(actLoseReply) || n.calls%2 == 0 {
+			n.calls++
+			if !e.is(actLoseReply) || n.calls%2 == 0 {
 				return e.action, e.end
 			}
 		}
@@ -60,11 +61,13 @@ func (l *link) call(ctx context.Context, s server, apply func() error) error {
 	if fault == actStall {
 		wait.Sleep(ctx, time.Until(end))
 	}
-	if time.Sleep(l.latency); ctx.Err() != nil || fault == actOutage || l.crashed.Load() {
+	time.Sleep(l.latency)
+	if ctx.Err() != nil || fault == actOutage || l.crashed.Load() {
 		return cmp.Or(ctx.Err(), errNetwork)
 	}
 	err := apply()
-	if time.Sleep(l.latency); fault == actLoseReply {
+	time.Sleep(l.latency)
+	if fault == actLoseReply {
 		return errNetwork
 	}
 	return err

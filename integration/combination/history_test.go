@@ -123,7 +123,8 @@ func (h *history) addRuns(t *testing.T, reports []run) {
 			open.End, open.Result = r.End, r.Result
 			continue
 		}
-		if r.publish = h.find(r.Identity); r.publish == nil {
+		r.publish = h.find(r.Identity)
+		if r.publish == nil {
 			t.Fatalf("%s ran but was never published", r.Identity)
 		}
 		h.runs, r.publish.runs = append(h.runs, &r), append(r.publish.runs, &r)

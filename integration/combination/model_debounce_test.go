@@ -28,7 +28,8 @@ func (s *scenario) addKeys(r *rand.Rand) {
 		if next.action != actPublish && next.action != actOutbox || job.uniqueKey != "" {
 			continue
 		}
-		switch n := r.IntN(10); {
+		n := r.IntN(10)
+		switch {
 		case n < 5 && s.debounce && s.ordering != core.OrderingQueue:
 			job.debounceKey, job.delay, job.deadline, job.partitionKey = pick(r, "plain", cappedKey), 0, 0, ""
 		case n > 5 && s.untilFinished && next.action == actPublish:
@@ -134,7 +135,8 @@ func (m model) keysLastUntilFinished() {
 		if !e.is(actPublish) || e.job.untilFinishedKey == "" {
 			continue
 		}
-		switch owner := m.finishedOwner(state.Key("unique", e.job.process, e.job.untilFinishedKey), e.index); {
+		owner := m.finishedOwner(state.Key("unique", e.job.process, e.job.untilFinishedKey), e.index)
+		switch {
 		case errors.Is(e.err, unique.ErrDuplicate) && owner != nil && m.hasFreedKey(owner, e.begin):
 			m.errorf("%s was rejected at %s although %s had finished", e.job.id, m.clock(e.begin), owner)
 		case e.err == nil && owner != nil && !m.mayHaveFreedKey(owner, e):

@@ -67,7 +67,8 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 	starts, most := map[int64]bool{}, 0
 	for _, p := range publishes {
 		for _, r := range p.runs {
-			if most++; !m.mayBeRemoved(p) && !m.diesWithHost(r) {
+			most++
+			if !m.mayBeRemoved(p) && !m.diesWithHost(r) {
 				starts[r.Start.UnixMilli()] = true
 			}
 		}

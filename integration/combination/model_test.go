@@ -65,7 +65,8 @@ func checkModel(t *testing.T, h *history) {
 
 func (m model) jobsFinish() {
 	for _, p := range m.publishes {
-		switch died := p.reached(tracking.StateDead); {
+		died := p.reached(tracking.StateDead)
+		switch {
 		case m.dead[p.identity] && !died:
 			m.errorf("%s has a dead letter but did not fail", p)
 		case !p.confirmed, p.reached(tracking.StateComplete), p.reached(tracking.StateDiscarded), m.dead[p.identity]:
@@ -98,7 +99,8 @@ func (m model) orderHolds() {
 		if m.ordering == core.OrderingQueue {
 			key[1] = ""
 		}
-		switch before := last[key]; {
+		before := last[key]
+		switch {
 		case before == nil:
 		case before.publish.Serial > p.Serial:
 			m.errorf("%s was overtaken by %s", p, before.publish)
@@ -238,7 +240,8 @@ func (m model) uniqueKeysHaveOneOwner() {
 		if !e.is(actPublish) || e.job.uniqueKey == "" {
 			continue
 		}
-		switch owner := m.uniqueOwner(state.Key("unique", e.job.process, e.job.uniqueKey), e.index); {
+		owner := m.uniqueOwner(state.Key("unique", e.job.process, e.job.uniqueKey), e.index)
+		switch {
 		case errors.Is(e.err, unique.ErrDuplicate) && !m.mayOwnKey(owner, e.index):
 			m.errorf("%s was rejected at %s for a free key, last owned by %s", e.job.id, m.clock(e.begin), owner)
 		case e.err == nil && owner != nil && !m.has(func(c *event) bool { return c.index < e.index && c.mayCancel(owner) }):
@@ -249,7 +252,8 @@ func (m model) uniqueKeysHaveOneOwner() {
 
 func (m model) noKeyIsLeft() {
 	for key, value := range m.keys {
-		switch feature, _, _ := strings.Cut(key, ":"); {
+		feature, _, _ := strings.Cut(key, ":")
+		switch {
 		case feature == "fleet", feature == "history", strings.HasPrefix(key, "{workflows}"), strings.HasPrefix(key, "{unique}"): // see noKeyOutlivesItsJob
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
@@ -265,7 +269,8 @@ func (m model) noKeyIsLeft() {
 // noKeyOutlivesItsJob allows the keys that expire by themselves and hold up no job.
 func (m model) noKeyOutlivesItsJob() {
 	for key, value := range m.keys {
-		switch feature, _, _ := strings.Cut(key, ":"); {
+		feature, _, _ := strings.Cut(key, ":")
+		switch {
 		case feature == "fleet", feature == "history", feature == "debounce", strings.HasPrefix(key, "{workflows}:withdrawn:"):
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)

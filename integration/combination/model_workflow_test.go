@@ -65,7 +65,8 @@ func (m model) workflowsEnd() {
 
 func (m model) stepMatchesRuns(w *workflowRun, s *stepSpec, now time.Time) {
 	status, stopped := w.states[s.Step], m.mayBeStopped(w, now)
-	switch succeeded := status.State == workflow.StepSucceeded; {
+	succeeded := status.State == workflow.StepSucceeded
+	switch {
 	case succeeded && !m.succeededBy(s, now):
 		m.errorf("%s is %s without a successful run", s.Step, status.State)
 	case stopped:

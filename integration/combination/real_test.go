@@ -197,7 +197,8 @@ func (d *deployment) relay(_ context.Context, _ *host.Service, process string, o
 func (d *deployment) inject(e *event) {
 	if e.is(actCrash, actRestart) {
 		p := d.programs[e.host]
-		if e.hostID, e.begin = p.Cmd.Process.Pid, time.Now(); e.is(actCrash) {
+		e.hostID, e.begin = p.Cmd.Process.Pid, time.Now()
+		if e.is(actCrash) {
 			p.Kill()
 		} else {
 			p.Signal(syscall.SIGTERM)
@@ -214,7 +215,8 @@ func (d *deployment) inject(e *event) {
 		proxy.Stall(testproxy.ToClient)
 	}
 	d.faults.Go(func() {
-		if wait.Sleep(d.T.Context(), e.duration); e.is(actLoseReply) {
+		wait.Sleep(d.T.Context(), e.duration)
+		if e.is(actLoseReply) {
 			proxy.Cut()
 		}
 		proxy.Refuse(false)

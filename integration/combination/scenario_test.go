@@ -165,10 +165,12 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	var jobs []*jobSpec
 	for range 60 {
 		next := step{after: millis(r, 0, 0, 0, 0, 5, 40, 200, 900)}
-		switch n := r.IntN(100); {
+		n := r.IntN(100)
+		switch {
 		case n < 55 || len(jobs) == 0:
 			next.action, next.job = pick(r, actPublish, actPublish, actPublish, actOutbox, actForeign), s.newJob(r, jobs)
-			if jobs = append(jobs, next.job); s.unique && next.action == actPublish {
+			jobs = append(jobs, next.job)
+			if s.unique && next.action == actPublish {
 				next.job.uniqueKey = pick(r, "", "", "", "u1", "u2")
 			}
 		case n < 88 || len(faults) == 0:
@@ -180,7 +182,8 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 		}
 		s.steps = append(s.steps, next)
 	}
-	if s.addKeys(keys); s.hasWorkflows {
+	s.addKeys(keys)
+	if s.hasWorkflows {
 		s.addWorkflows(workflows)
 	}
 	if s.variant == longJobs || s.variant == outside && workflows.IntN(4) == 0 {

@@ -53,7 +53,8 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int) {
 		if pick(r, true, false) {
 			s.types, s.bulkWait = pick(r, []string{"bulk"}, append(slices.Clip(s.types), "bulk")), millis(r, 5, 400)
 		}
-		if shape = pick(r, append(drivertest.Shapes(), drivertest.Lanes(), drivertest.Lanes())...); shape.Partitions > 0 {
+		shape = pick(r, append(drivertest.Shapes(), drivertest.Lanes(), drivertest.Lanes())...)
+		if shape.Partitions > 0 {
 			s.ordering = pick(r, core.OrderingNone, core.OrderingKey, core.OrderingKey, core.OrderingPartition)
 		}
 	})
@@ -264,7 +265,8 @@ func (s *simulation) drain() {
 			s.T.Errorf("queue %s is stuck with %v, %d of them in flight", queue, held.IDs(), len(held.InFlight))
 		}
 	}
-	if time.Sleep(3 * time.Second); s.faulty { // rate buckets expire, and so do the leases of crashed hosts
+	time.Sleep(3 * time.Second)
+	if s.faulty { // rate buckets expire, and so do the leases of crashed hosts
 		time.Sleep(state.LeaseTime)
 	}
 	for _, n := range s.nodes {

@@ -99,7 +99,8 @@ type workflowRun struct {
 func stepIdentity(name string) string { return "step " + name }
 
 func (c *client) performOnWorkflow(ctx context.Context, e *event) error {
-	switch id := e.target.workflow.id; e.action {
+	id := e.target.workflow.id
+	switch e.action {
 	case actSubmit:
 		return c.submit(ctx, e)
 	case actCancelWorkflow, actForceCancel:
@@ -161,7 +162,8 @@ func (c *client) awaitWorkflows(ctx context.Context) {
 func (c *client) readWorkflows(ctx context.Context) {
 	for _, w := range c.workflows {
 		var err error
-		if w.status, err = c.flows.Get(ctx, w.id); errors.Is(err, tracking.ErrNotFound) {
+		w.status, err = c.flows.Get(ctx, w.id)
+		if errors.Is(err, tracking.ErrNotFound) {
 			continue
 		}
 		must(c.t, err)
@@ -169,7 +171,8 @@ func (c *client) readWorkflows(ctx context.Context) {
 		must(c.t, err)
 		w.stored, w.states, w.records = true, map[string]workflow.StepStatus{}, map[string]tracking.Job{}
 		for _, s := range page.Steps {
-			if w.states[s.Name] = s; !c.tracked() {
+			w.states[s.Name] = s
+			if !c.tracked() {
 				continue
 			}
 			if record, err := c.jobs.In(s.Process).Get(ctx, s.JobID); !errors.Is(err, tracking.ErrNotFound) {

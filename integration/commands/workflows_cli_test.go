@@ -78,14 +78,16 @@ steps:
 		workflow.Status
 		Steps []workflow.StepStatus
 	}
-	if l.Decode(&shown, "workflows", "show", "v", "--state=succeeded"); shown.FailedStep != "check" || len(shown.Steps) != 1 || string(shown.Steps[0].Result) != "9007199254740993" {
+	l.Decode(&shown, "workflows", "show", "v", "--state=succeeded")
+	if shown.FailedStep != "check" || len(shown.Steps) != 1 || string(shown.Steps[0].Result) != "9007199254740993" {
 		t.Errorf("show -o json: %+v", shown)
 	}
 
 	l.write("open", "")
 	l.expect("retry v", 0, "v is ")
 	var status workflow.Status
-	if l.Decode(&status, "workflows", "submit", "video.yaml", "--id=v", "--wait"); status.Counts.Succeeded != 3 {
+	l.Decode(&status, "workflows", "submit", "video.yaml", "--id=v", "--wait")
+	if status.Counts.Succeeded != 3 {
 		t.Errorf("after the retry: %+v", status)
 	}
 	l.expect("retry v", 1, "succeeded")
@@ -103,7 +105,8 @@ func TestWorkflowFromStdinOutlastsItsWaitAndIsCancelled(t *testing.T) {
 		t.Fatalf("exit code %d: %s%s", code, submit.Stdout.String(), submit.Stderr.String())
 	}
 	var all []workflow.Status
-	if l.Decode(&all, "workflows", "ls"); len(all) != 1 || all[0].ExpiresAt.Sub(all[0].CreatedAt).Round(time.Hour) != 2*time.Hour {
+	l.Decode(&all, "workflows", "ls")
+	if len(all) != 1 || all[0].ExpiresAt.Sub(all[0].CreatedAt).Round(time.Hour) != 2*time.Hour {
 		t.Fatalf("ls -o json: %+v", all)
 	}
 	l.write("w.json", definition)

@@ -58,9 +58,11 @@ func replay(t *testing.T, path string) (succeeded map[string]bool, peak int) {
 	}
 	for line := range strings.Lines(string(text)) {
 		var end e2e.Run
-		switch fields := strings.Fields(line); {
+		fields := strings.Fields(line)
+		switch {
 		case json.Unmarshal([]byte(line), &end) == nil:
-			if add(end.ID, end.PID, -1); end.Attempt != 1 {
+			add(end.ID, end.PID, -1)
+			if end.Attempt != 1 {
 				t.Fatalf("waiting cost an attempt: %+v", end)
 			}
 			if end.Result == "SUCCESS" {
@@ -145,7 +147,8 @@ func TestCommandAndRouteShowBusiestKeys(t *testing.T) {
 		}
 		cli := e2e.CLI{Lab: l, Binary: e2e.Worker}
 		var all []concurrency.Usage
-		if cli.Decode(&all, "limits", "play"); len(all) != 1 || len(all[0].Keys) != 2 || all[0].Keys[0].Running != 2 {
+		cli.Decode(&all, "limits", "play")
+		if len(all) != 1 || len(all[0].Keys) != 2 || all[0].Keys[0].Running != 2 {
 			t.Errorf("the command gives %+v", all)
 		}
 		if table := cli.Command("limits"); !strings.Contains(table, "quiet") {

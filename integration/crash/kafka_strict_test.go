@@ -54,7 +54,8 @@ func TestRetriesInStrictOrderOnKafkaKeepTheOrderOfTheirKeysOverKills(t *testing.
 		if _, err := fmt.Sscanf(r.ID, "play-%d", &i); err != nil {
 			t.Fatal(err)
 		}
-		switch first := next[keyOf(i)]; {
+		first := next[keyOf(i)]
+		switch {
 		case i/keys > first:
 			t.Errorf("%s ran before the end of job %d of its key", r.ID, first)
 		case i/keys == first && r.Result == "SUCCESS":

@@ -124,7 +124,8 @@ func TestPurgeRemovesWhatTheFiltersChooseAndNothingElse(t *testing.T) {
 	if text := purge(1, "--id=nobody"); !strings.Contains(text, "nobody") {
 		t.Errorf("an unknown id: %s", text)
 	}
-	if purge(0, "--id="+ids[0]); slices.Contains(idsOf(e2e.DeadRecords(l)), ids[0]) {
+	purge(0, "--id="+ids[0])
+	if slices.Contains(idsOf(e2e.DeadRecords(l)), ids[0]) {
 		t.Error("the one with the id is still there")
 	}
 
@@ -143,10 +144,12 @@ func TestPurgeRemovesWhatTheFiltersChooseAndNothingElse(t *testing.T) {
 	if !slices.Equal(e2e.DeadRecords(l), others) {
 		t.Error("the others are not what and where they were")
 	}
-	if purge(0, "--limit=10"); !slices.Equal(e2e.DeadRecords(l), others[10:]) {
+	purge(0, "--limit=10")
+	if !slices.Equal(e2e.DeadRecords(l), others[10:]) {
 		t.Error("a limited purge did not take the oldest")
 	}
-	if purge(0, "--yes"); len(e2e.DeadRecords(l)) != 0 {
+	purge(0, "--yes")
+	if len(e2e.DeadRecords(l)) != 0 {
 		t.Error("something is left")
 	}
 }

@@ -133,7 +133,8 @@ func TestFailures(t *testing.T) {
 			s.publish(debounced+`,"publishId":"row2"`, "b")
 			time.Sleep(time.Second)
 		}
-		if s.after(soon, "b"); s.record("b").State != tracking.StateComplete {
+		s.after(soon, "b")
+		if s.record("b").State != tracking.StateComplete {
 			t.Errorf("b is %s", s.record("b").State)
 		}
 	})

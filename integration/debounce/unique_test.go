@@ -21,7 +21,8 @@ func (s *simulation) owner(want string) {
 	if duplicate, ok := errors.AsType[*unique.DuplicateError](err); ok {
 		got, err = duplicate.JobID, nil
 	}
-	if must(s.T, err); got != want {
+	must(s.T, err)
+	if got != want {
 		s.T.Fatalf("the key belongs to %q, want %q", got, want)
 	}
 }

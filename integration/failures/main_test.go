@@ -100,7 +100,8 @@ func (s *site) work() {
 	registry := core.NewRegistry()
 	must(s.t, registry.Handle("*", func(_ context.Context, job *core.Job) error {
 		var do script
-		switch err := json.Unmarshal(job.Payload, &do); {
+		err := json.Unmarshal(job.Payload, &do)
+		switch {
 		case err != nil:
 			return core.Fail(err)
 		case job.Meta.Replayed() > 0:
@@ -156,7 +157,8 @@ func (s *site) expectDead(filter deadletter.Filter, want ...string) {
 		must(s.t, err)
 		ids = append(ids, entry.ID)
 	}
-	if slices.Sort(ids); !slices.Equal(ids, want) {
+	slices.Sort(ids)
+	if !slices.Equal(ids, want) {
 		s.t.Fatalf("%+v: got the dead letters %q, want %q", filter, ids, want)
 	}
 }

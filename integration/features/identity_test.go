@@ -55,7 +55,8 @@ func TestForeignJobRunsAfterItsIDWasCancelled(t *testing.T) {
 						return consumer.RetryAfter(time.Minute, errors.New("no luck"))
 					}
 					s.start()
-					if time.Sleep(100 * time.Millisecond); first == "tracked" {
+					time.Sleep(100 * time.Millisecond)
+					if first == "tracked" {
 						s.publish("A", `{}`)
 					} else {
 						s.broker.Push("play", []byte(body))

@@ -94,11 +94,13 @@ func TestThreeHostsCountEachJobOnceAndSurviveARestart(t *testing.T) {
 			}
 		}
 		var mail consumer.History
-		if l.Decode(&mail, "history", "--process=play", "--type=play.mail"); mail.Total.Completed != runs["SUCCESS"] || mail.Total.Failed != 0 || mail.Total.RunP95Seconds == nil {
+		l.Decode(&mail, "history", "--process=play", "--type=play.mail")
+		if mail.Total.Completed != runs["SUCCESS"] || mail.Total.Failed != 0 || mail.Total.RunP95Seconds == nil {
 			t.Errorf("one type: %+v", mail.Total)
 		}
 		text := l.Command("history")
-		if t.Log("\n" + text); !strings.Contains(text, `play.\u202ebad`) || !strings.Contains(text, "finished/s") {
+		t.Log("\n" + text)
+		if !strings.Contains(text, `play.\u202ebad`) || !strings.Contains(text, "finished/s") {
 			t.Error("the table lacks an escaped type or the trends")
 		}
 	})
@@ -116,7 +118,8 @@ func TestLiveNumbersCoverTheFleet(t *testing.T) {
 		return s.Scope == "fleet" && p.Scope == "fleet" && *p.Rate > 0 && p.RunSeconds != nil && last.Rate > 0 && last.Ready != nil && *last.Ready > 0
 	})
 	text := l.Command("stats")
-	if t.Log("\n" + text); !strings.Contains(text, "fleet") {
+	t.Log("\n" + text)
+	if !strings.Contains(text, "fleet") {
 		t.Error("stats does not name the scope")
 	}
 

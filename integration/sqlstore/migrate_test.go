@@ -24,7 +24,8 @@ func testConcurrentMigrations(t *testing.T, server *testsql.Server) {
 			}
 		})
 	}
-	if group.Wait(); !slices.Equal(slices.Concat(applied...), []string{"001_outbox", "002_dead_letters"}) {
+	group.Wait()
+	if !slices.Equal(slices.Concat(applied...), []string{"001_outbox", "002_dead_letters"}) {
 		t.Errorf("applied %v", applied)
 	}
 }

@@ -88,7 +88,8 @@ func testDeleteRevoked(t *testing.T, server *testsql.Server) {
 	commit(t, db, job("2", ""))
 	to.awaitLog(t, cause, 2)
 	db.Exec(grant)
-	if awaitRelayed(t, db); len(to.published()) != 2 {
+	awaitRelayed(t, db)
+	if len(to.published()) != 2 {
 		t.Errorf("published %q", to.awaitIDs(t, 0))
 	}
 }
@@ -103,7 +104,8 @@ func testCannotReject(t *testing.T, server *testsql.Server) {
 	commit(t, db, job("2", ""))
 	to.awaitIDs(t, 2)
 	db.Exec("GRANT " + missing + " TO " + user)
-	if awaitRelayed(t, db); len(to.published()) != 2 || db.IsEmpty("consumer_outbox_rejected") {
+	awaitRelayed(t, db)
+	if len(to.published()) != 2 || db.IsEmpty("consumer_outbox_rejected") {
 		t.Errorf("published %q", to.awaitIDs(t, 0))
 	}
 }

@@ -139,7 +139,8 @@ func testLateCommit(t *testing.T, server *testsql.Server) {
 		must(t, err)
 	}
 	startRelay(t, db, to)
-	if awaitRelayed(t, db); len(to.published()) != 2 {
+	awaitRelayed(t, db)
+	if len(to.published()) != 2 {
 		t.Fatalf("published %d jobs before the commit", len(to.published()))
 	}
 	must(t, late.Commit())
@@ -173,7 +174,8 @@ func testInvalidRows(t *testing.T, server *testsql.Server) {
 func testKeyOrder(t *testing.T, server *testsql.Server) {
 	db, random, calls := server.Migrated(t), rand.New(rand.NewPCG(1, 2)), 0
 	to := &target{refuse: func(*core.Job) error {
-		if calls++; calls%700 == 1 {
+		calls++
+		if calls%700 == 1 {
 			return errors.New("refused once")
 		}
 		return nil
@@ -186,7 +188,8 @@ func testKeyOrder(t *testing.T, server *testsql.Server) {
 		startRelay(t, db, to)
 	}
 	commit(t, db, msgs...)
-	if awaitRelayed(t, db); len(to.published()) != len(msgs) {
+	awaitRelayed(t, db)
+	if len(to.published()) != len(msgs) {
 		t.Errorf("published %d of %d jobs", len(to.published()), len(msgs))
 	}
 	last := map[string]string{}
@@ -224,7 +227,8 @@ func testFailingBroker(t *testing.T, server *testsql.Server) {
 		return len(to.published()) == 1 && first["backlog"] == 1 && first["oldest_seconds"] > 0 && first["errors_total"] > 0
 	})
 	up.Store(true)
-	if awaitRelayed(t, db); len(to.published()) != 2 || to.published()[1].Job.ID != refusedID.Load() {
+	awaitRelayed(t, db)
+	if len(to.published()) != 2 || to.published()[1].Job.ID != refusedID.Load() {
 		t.Errorf("published %v, want the id %v again", to.published(), refusedID.Load())
 	}
 }
@@ -238,7 +242,8 @@ func testNotification(t *testing.T, server *testsql.Server) {
 	defer cancel()
 	calls := 0
 	err := db.Listen(ctx, "consumer_outbox", func() {
-		if calls++; calls == 1 { // it listens now
+		calls++
+		if calls == 1 { // it listens now
 			db.Exec(insert, "a", "{}")
 		} else {
 			cancel()

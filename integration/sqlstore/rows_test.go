@@ -58,7 +58,8 @@ func testFailingRows(t *testing.T, server *testsql.Server) {
 		t.Fatalf("published %q during the outage", ids)
 	}
 	up.Store(true)
-	if awaitRelayed(t, db); len(to.published()) != len(failing)+4 {
+	awaitRelayed(t, db)
+	if len(to.published()) != len(failing)+4 {
 		t.Errorf("published %d of %d jobs", len(to.published()), len(failing)+4)
 	}
 	keyed := slices.DeleteFunc(to.awaitIDs(t, 0), func(id string) bool { return id[0] != 'k' })
@@ -88,7 +89,8 @@ func testUnknownProcess(t *testing.T, server *testsql.Server) {
 	db.Exec(insert, "b", job("2", ""))
 	old.awaitIDs(t, 1)
 	startRelay(t, db, current)
-	if awaitRelayed(t, db); len(current.published()) != 100 {
+	awaitRelayed(t, db)
+	if len(current.published()) != 100 {
 		t.Errorf("published %d of 100 jobs", len(current.published()))
 	}
 }

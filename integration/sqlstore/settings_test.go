@@ -193,7 +193,8 @@ func testSharedPooler(t *testing.T, server *testsql.Server) {
 	for i := range 200 {
 		commit(t, db, job(fmt.Sprint(i), ""))
 	}
-	if awaitRelayed(t, db); len(to.published()) != 200 || !db.IsEmpty("pg_prepared_statements") {
+	awaitRelayed(t, db)
+	if len(to.published()) != 200 || !db.IsEmpty("pg_prepared_statements") {
 		t.Errorf("published %d of 200 jobs; statements: %q", len(to.published()), db.Column("SELECT statement FROM pg_prepared_statements"))
 	}
 }
@@ -236,7 +237,8 @@ func testSwitchover(t *testing.T, server *testsql.Server) {
 	commit(t, primary, job("after", ""))
 	commit(t, old, job("after", "")) // as replication would
 	proxy.Redirect(next.Addr())
-	if awaitRelayed(t, primary); !slices.Equal(to.awaitIDs(t, 2), []string{"before", "after"}) {
+	awaitRelayed(t, primary)
+	if !slices.Equal(to.awaitIDs(t, 2), []string{"before", "after"}) {
 		t.Errorf("published %q", to.awaitIDs(t, 2))
 	}
 	checkDeadLetters(t, primary, idle)

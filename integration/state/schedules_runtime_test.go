@@ -54,7 +54,8 @@ func TestRunTimeScheduleCommands(t *testing.T) {
 		cli.Command("schedules", "update", "c1", "--cron=@daily", "--timezone=Asia/Tokyo")
 		l.AwaitSuccess(time.Minute, cli.Command("schedules", "run", "c1"))
 		var listed []schedule.Status
-		if cli.Decode(&listed, "schedules", "ls", "--state=paused"); len(listed) != 2 || listed[1].Cron != "@daily" || listed[1].Every != "" ||
+		cli.Decode(&listed, "schedules", "ls", "--state=paused")
+		if len(listed) != 2 || listed[1].Cron != "@daily" || listed[1].Every != "" ||
 			listed[1].LastRun == nil || string(listed[1].Meta["tenantId"]) != `"7"` {
 			t.Errorf("listed %+v", listed)
 		}
@@ -72,7 +73,8 @@ func TestRunTimeScheduleCommands(t *testing.T) {
 			}
 		}
 		cli.Command("schedules", "rm", "c1")
-		if cli.Decode(&listed, "schedules", "ls"); len(listed) != 1 {
+		cli.Decode(&listed, "schedules", "ls")
+		if len(listed) != 1 {
 			t.Errorf("after rm: %+v", listed)
 		}
 	})
@@ -113,7 +115,8 @@ func TestThreeHostsPublishEachRunTimeTickOnce(t *testing.T) {
 		// Only the killed host's batch, which holds one tick of each schedule, may have run again.
 		ran := e2e.Results(l.ReadLedger(), "SUCCESS")
 		repeated := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return ran[id] == 1 })
-		if t.Logf("%d ticks, %d ran twice", len(ids), len(repeated)); len(repeated) > len(first) {
+		t.Logf("%d ticks, %d ran twice", len(ids), len(repeated))
+		if len(repeated) > len(first) {
 			t.Errorf("ran more than once: %v", repeated)
 		}
 	})

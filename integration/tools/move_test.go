@@ -44,7 +44,8 @@ func newTour(t *testing.T, n int) *tour {
 		pipe := x.Client.Pipeline()
 		for _, i := range batch {
 			body := e2e.Envelope(strconv.Itoa(i), "play.job", `{"big": 9007199254740993, "one":1.0, "text":"é<\u00e9"}`)
-			if x.due[body] = 0; i%10 != 0 {
+			x.due[body] = 0
+			if i%10 != 0 {
 				pipe.LPush(t.Context(), readyKey, body)
 				continue
 			}

@@ -66,7 +66,8 @@ func TestWaitsAreLimitedAndEndAtShutdown(t *testing.T) {
 			status := http.StatusOK
 			for status == http.StatusOK {
 				response, err := s.server.Client().Get(s.base + "/api/v1/jobs/a/wait")
-				if status = 0; err == nil {
+				status = 0
+				if err == nil {
 					status = response.StatusCode
 					_ = response.Body.Close()
 				}

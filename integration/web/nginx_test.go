@@ -86,7 +86,8 @@ func TestNginxRecipeServesTheAPI(t *testing.T) {
 	proxy.call(cancel, "", 401)
 	proxy.call(cancel, "", 403, append(token, "Origin", "http://other.test")...)
 	preflight := proxy.send("OPTIONS /api/v1/jobs", "", "Origin", "http://other.test", "Access-Control-Request-Headers", "x-consumer-origin")
-	if proxy.read(preflight); preflight.StatusCode < 400 {
+	proxy.read(preflight)
+	if preflight.StatusCode < 400 {
 		t.Errorf("a preflight of another origin got %s", preflight.Status)
 	}
 	proxy.call(cancel, "", 204, append(token, "Origin", "http://"+address)...)

@@ -27,7 +27,8 @@ func (c client) stepsOf(id, query string) (all []workflow.StepStatus) {
 	c.t.Helper()
 	for cursor := ""; ; {
 		page := decode[workflow.StepPage](c.t, c.call("GET /api/v1/workflows/"+id+"/steps?"+query+"&cursor="+url.QueryEscape(cursor), "", 200))
-		if all, cursor = append(all, page.Steps...), page.Next; cursor == "" {
+		all, cursor = append(all, page.Steps...), page.Next
+		if cursor == "" {
 			return all
 		}
 	}

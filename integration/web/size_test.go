@@ -134,7 +134,8 @@ func TestConcurrentListingsOfLargeJobsStayBelow150MiB(t *testing.T) {
 	}
 	dryRuns.Wait()
 	peak := e2e.PeakKiB(server.Cmd.Process.Pid)
-	if t.Logf("peak memory: %d MiB", peak>>10); peak == 0 || peak >= limitKiB {
+	t.Logf("peak memory: %d MiB", peak>>10)
+	if peak == 0 || peak >= limitKiB {
 		t.Errorf("want a peak below %d MiB", limitKiB>>10)
 	}
 }

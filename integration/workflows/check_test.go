@@ -45,7 +45,8 @@ func (m model) checkLog(id string, entries []entry) (p problems, repeats int) {
 func (m model) checkOutcome(got outcome) (p problems) {
 	counts := map[string]int{}
 	for _, s := range got.steps {
-		switch want := m[s.Name]; {
+		want := m[s.Name]
+		switch {
 		case want == nil:
 			p.add("%s must not exist", s.Name)
 		case string(s.State) != want.state():
@@ -59,7 +60,8 @@ func (m model) checkOutcome(got outcome) (p problems) {
 		c.Succeeded != counts["succeeded"] || c.Failed != counts["failed"] || c.Skipped != counts["skipped"] {
 		p.add("the model has %d steps, the list %v and the status %+v", len(m), counts, c)
 	}
-	switch cause := m[got.FailedStep]; {
+	cause := m[got.FailedStep]
+	switch {
 	case !m.fails() && got.State != consumer.WorkflowSucceeded, m.fails() && got.State != consumer.WorkflowFailed:
 		p.add("the workflow is %s (%s)", got.State, got.Error)
 	case m.fails() && (cause == nil || !cause.runs || cause.succeeds() || got.Error == ""):

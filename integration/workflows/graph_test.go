@@ -89,7 +89,8 @@ func (g generator) steps(prefix string, n, depth int, succeeded []string) []step
 		if len(s.Needs) > 0 || depth > 0 {
 			s.When = pick(g.Rand, onSuccess, onSuccess, onSuccess, onSuccess, onSuccess, always, always, onFailure)
 		}
-		switch n := g.IntN(20); {
+		n := g.IntN(20)
+		switch {
 		case n == 0:
 			s.Does = retryOnce
 		case n < 5 && g.failing:

@@ -58,7 +58,8 @@ func handle(ctx context.Context, job *core.Job, log *os.File) error {
 		return err
 	}
 	entry{ended, id, name, job.Attempt}.write(log)
-	switch scripted := fmt.Errorf("%s: %s", s.Name, s.Does); {
+	scripted := fmt.Errorf("%s: %s", s.Name, s.Does)
+	switch {
 	case s.Does == fail:
 		return core.Fail(scripted)
 	case s.Does == discard:

@@ -42,7 +42,8 @@ func (m model) run(steps []step, parent *expectation) (all []*expectation) {
 	for _, s := range steps {
 		e := &expectation{step: s}
 		allSucceeded := true
-		if m[s.Name] = e; parent != nil {
+		m[s.Name] = e
+		if parent != nil {
 			e.after, allSucceeded = append(e.after, parent), parent.succeeds()
 		}
 		for _, name := range s.Needs {
@@ -51,7 +52,8 @@ func (m model) run(steps []step, parent *expectation) (all []*expectation) {
 		anyFailure := slices.ContainsFunc(e.after, func(need *expectation) bool { return need.failure })
 		// A step that a need has added counts only if it fails, not if its condition skips it.
 		e.runs = s.When == always || s.When == onSuccess && allSucceeded && !anyFailure || s.When == onFailure && anyFailure
-		if e.failure = anyFailure; e.runs {
+		e.failure = anyFailure
+		if e.runs {
 			e.failure = !s.Does.succeeds()
 			e.added = m.run(s.Adds, e)
 		}

@@ -88,7 +88,8 @@ func (c *cluster) check() (repeats int) {
 	for _, g := range c.graphs {
 		m := modelOf(g)
 		problems, n := m.checkLog(g.id, log[g.id])
-		if problems = append(problems, m.checkOutcome(c.outcomes[g.id])...); len(problems) > 0 {
+		problems = append(problems, m.checkOutcome(c.outcomes[g.id])...)
+		if len(problems) > 0 {
 			definition, _ := json.Marshal(g.steps)
 			c.T.Errorf("%s: %q\ngraph: %s\nlog: %v", g.id, problems, definition, log[g.id])
 		}

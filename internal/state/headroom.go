@@ -25,7 +25,8 @@ type MemoryGauge struct {
 func (g *MemoryGauge) Headroom(ctx context.Context, client redis.UniversalClient, key string) (bytes int64, full bool, err error) {
 	const mib = 1 << 20
 	info := g.memoryInfo(ctx, client, key)
-	switch limit := parseInt(info["maxmemory"]); {
+	limit := parseInt(info["maxmemory"])
+	switch {
 	case info["maxmemory"] == "0":
 		return math.MaxInt64, false, nil
 	case limit > 0 && info["maxmemory_policy"] == "noeviction":

@@ -20,7 +20,8 @@ func Key(feature, scope, value string) string {
 // MetaText returns a member of meta as text, so that 7 and "7" are one key. A missing or
 // null member is empty.
 func MetaText(job *core.Job, name string) string {
-	switch raw := job.Meta.Get(name); {
+	raw := job.Meta.Get(name)
+	switch {
 	case raw == nil || string(raw) == "null":
 		return ""
 	case raw[0] != '"':

@@ -149,7 +149,8 @@ func (m *Memory) Snapshot() map[string]string {
 	m.keys.sweep()
 	snapshot := map[string]string{}
 	for key, v := range m.keys.values {
-		if snapshot[key] = v.text; v.fields != nil {
+		snapshot[key] = v.text
+		if v.fields != nil {
 			snapshot[key] = fmt.Sprint(v.fields)
 		}
 	}

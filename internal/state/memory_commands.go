@@ -227,7 +227,8 @@ func (k *keyspace) sortedRange(args []string) any {
 	}
 	first, end := 0, len(members)
 	if i := slices.Index(options, "LIMIT"); i >= 0 {
-		if first = int(parseInt(options[i+1])); parseInt(options[i+2]) >= 0 {
+		first = int(parseInt(options[i+1]))
+		if parseInt(options[i+2]) >= 0 {
 			end = first + int(parseInt(options[i+2]))
 		}
 	} else if !byScore {
@@ -235,7 +236,8 @@ func (k *keyspace) sortedRange(args []string) any {
 	}
 	var reply []any
 	for i := max(first, 0); i < min(end, len(members)); i++ {
-		if reply = append(reply, members[i].member); slices.Contains(options, "WITHSCORES") {
+		reply = append(reply, members[i].member)
+		if slices.Contains(options, "WITHSCORES") {
 			reply = append(reply, formatScore(members[i].score))
 		}
 	}

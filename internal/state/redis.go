@@ -60,7 +60,8 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 				cmds[i] = eval(ctx, pipe, keys, args...)
 			}
 		}
-		switch _, err := pipe.Exec(ctx); {
+		_, err := pipe.Exec(ctx)
+		switch {
 		case redis.HasErrorPrefix(err, "CROSSSLOT") && size > 1: // a sharded server behind one address
 			r.sharded.Store(true)
 			return r.Run(ctx, script, calls)

@@ -70,7 +70,8 @@ func testOneWinner(t *testing.T, store *state.Store) {
 			}
 		})
 	}
-	if group.Wait(); winners.Load() != 1 {
+	group.Wait()
+	if winners.Load() != 1 {
 		t.Errorf("%d owners hold one key", winners.Load())
 	}
 }

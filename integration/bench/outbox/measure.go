@@ -94,7 +94,8 @@ func live(ctx context.Context, t *trial) (float64, error) {
 	for i := range errs {
 		producers.Go(func() { errs[i] = t.commit(ctx, (t.jobs+i)/len(errs), 1) })
 	}
-	if producers.Wait(); errors.Join(errs...) != nil {
+	producers.Wait()
+	if errors.Join(errs...) != nil {
 		return 0, errors.Join(errs...)
 	}
 	return t.rate(ctx, began)

@@ -80,7 +80,8 @@ func TestEveryWorkflowEnds(t *testing.T) {
 		s.q.Inject(drivertest.Fault{Op: drivertest.OpPublish, Err: fmt.Errorf("%w: too long", core.ErrTooLarge)})
 		s.work()
 		s.submit("a ok", "b ok <a q")
-		if s.after(soon, workflow.Failed, "a"); s.step("b").Reason != "not_published" {
+		s.after(soon, workflow.Failed, "a")
+		if s.step("b").Reason != "not_published" {
 			t.Errorf("got %+v", s.step("b"))
 		}
 	})
@@ -221,7 +222,8 @@ func TestFaults(t *testing.T) {
 		s.work()
 		s.after(soon, workflow.Failed, "a")
 		s.p.Push("p", first)
-		if s.after(soon, workflow.Failed, ""); len(s.p.Held("p").Dead) != 2 {
+		s.after(soon, workflow.Failed, "")
+		if len(s.p.Held("p").Dead) != 2 {
 			t.Errorf("the broker has %+v", s.p.Held("p"))
 		}
 	})
@@ -266,7 +268,8 @@ func TestFaults(t *testing.T) {
 				t.Errorf("ready: %t, and the broker has %v", isReady(service), held.IDs())
 			}
 			outage.Store(false)
-			if s.after(10*time.Second, workflow.Succeeded, "b late"); !isReady(service) || s.step("late").Attempt != 1 {
+			s.after(10*time.Second, workflow.Succeeded, "b late")
+			if !isReady(service) || s.step("late").Attempt != 1 {
 				t.Errorf("ready: %t; %+v", isReady(service), s.step("late"))
 			}
 		})
@@ -287,7 +290,8 @@ func TestFaults(t *testing.T) {
 		s.after(soon, workflow.Running, "a")
 		s.State.Down.Store(true)
 		time.Sleep(20 * time.Second)
-		if stop(); len(s.p.Held("p").Ready) != 1 {
+		stop()
+		if len(s.p.Held("p").Ready) != 1 {
 			t.Errorf("the broker has %+v", s.p.Held("p"))
 		}
 		s.State.Down.Store(false)

@@ -139,7 +139,8 @@ func TestGraphs(t *testing.T) {
 func TestAddedSteps(t *testing.T) {
 	simulate(t, "members are added while others finish", "", func(_ *testing.T, s *simulation) {
 		s.custom = func(ctx context.Context, run *workflow.Run) error {
-			switch _, name := run.Names(); name {
+			_, name := run.Names()
+			switch name {
 			case "callback":
 				return needsOf(ctx, run)
 			case "m1":

@@ -151,7 +151,8 @@ func (s *simulation) steps(lines ...string) (steps []workflow.Step) {
 		words := strings.Fields(line)
 		step, meta := workflow.Step{Name: words[0], Process: "p"}, ""
 		for _, word := range words[2:] {
-			switch delay, err := time.ParseDuration(word); {
+			delay, err := time.ParseDuration(word)
+			switch {
 			case word[0] == '<':
 				step.Needs = strings.Split(word[1:], ",")
 			case word[0] == '"':
@@ -187,7 +188,8 @@ func (s *simulation) after(d time.Duration, state workflow.State, ran string) wo
 	s.T.Helper()
 	s.ran(d, ran)
 	status, err := s.workflows.Get(s.T.Context(), "w")
-	if must(s.T, err); status.State != state {
+	must(s.T, err)
+	if status.State != state {
 		s.T.Fatalf("got %+v, want %s", status, state)
 	}
 	return status
@@ -198,7 +200,8 @@ func (s *simulation) ran(after time.Duration, want string) {
 	sim.Advance(after)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slices.Sort(s.started); strings.Join(s.started, " ") != want {
+	slices.Sort(s.started)
+	if strings.Join(s.started, " ") != want {
 		s.T.Fatalf("ran %q, want %q", s.started, want)
 	}
 	s.started = nil

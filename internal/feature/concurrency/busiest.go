@@ -71,7 +71,8 @@ func List(ctx context.Context, s *host.Service, name string) ([]Usage, error) {
 		if err != nil {
 			return nil, err
 		}
-		if selected = []*config.Process{p}; p.ConcurrencyLimit.Limit == 0 {
+		selected = []*config.Process{p}
+		if p.ConcurrencyLimit.Limit == 0 {
 			return nil, host.Errorf(errors.ErrUnsupported, "process %s has no concurrency limit", p.Name)
 		}
 	}

@@ -156,7 +156,8 @@ func (f *fleet) started(tenant string) (runs []run) {
 
 func (f *fleet) wantStarted(after time.Duration, tenant string, want int) {
 	f.T.Helper()
-	if time.Sleep(after); len(f.started(tenant)) != want {
+	time.Sleep(after)
+	if len(f.started(tenant)) != want {
 		f.T.Fatalf("%d jobs of %s have started, want %d", len(f.started(tenant)), tenant, want)
 	}
 }
@@ -175,7 +176,8 @@ func (f *fleet) finish(limit int) (end time.Time) {
 			f.T.Fatalf("the queue is stuck with %d jobs", f.broker.Held("play").Waiting())
 		}
 	}
-	if time.Sleep(listedFor + tick); len(f.State.Snapshot()) > 0 {
+	time.Sleep(listedFor + tick)
+	if len(f.State.Snapshot()) > 0 {
 		f.T.Errorf("the store still has %v", f.State.Snapshot())
 	}
 	f.mu.Lock()

@@ -82,7 +82,8 @@ func (h *holder) keyLocked(value string) *key {
 	k := h.keys[value]
 	if k == nil {
 		k = &key{value: value, name: keyName(h.process, value)}
-		if h.keys[value] = k; !h.looping {
+		h.keys[value] = k
+		if !h.looping {
 			h.looping = true
 			h.loops.start(h.loop)
 		}
@@ -118,12 +119,14 @@ func (h *holder) sync(ctx context.Context, requests []*request) error {
 	defer h.mu.Unlock()
 	h.syncedAt = time.Now()
 	for i, k := range keys {
-		switch k.inCall = false; {
+		k.inCall = false
+		switch {
 		case err == nil:
 			if updates[i].running > 0 && h.syncedAt.Sub(k.renewedAt) >= state.LeaseTime {
 				k.lapsedAt = h.syncedAt
 			}
-			if k.last, k.renewedAt = answers[i], began; i < len(requests) {
+			k.last, k.renewedAt = answers[i], began
+			if i < len(requests) {
 				h.answerLocked(requests[i], answers[i], k.frees != frees[i])
 			}
 		case began.Sub(k.sentAt) < state.LeaseTime: // or nothing is left to free
@@ -143,7 +146,8 @@ func (h *holder) beginCall(requests []*request, now time.Time) (keys []*key, upd
 		if !k.waitingSince.IsZero() {
 			u.waited = now.Sub(k.waitingSince)
 		}
-		if u.cost = min(h.cost, firstGuess); k.ended > 0 {
+		u.cost = min(h.cost, firstGuess)
+		if k.ended > 0 {
 			u.cost = k.endedCost / time.Duration(k.ended)
 		}
 		if k.running+want > 0 {
@@ -156,7 +160,8 @@ func (h *holder) beginCall(requests []*request, now time.Time) (keys []*key, upd
 		add(r.key, len(r.want), r.postpone)
 	}
 	for _, k := range h.dirty {
-		if k.dirty = false; !k.inCall {
+		k.dirty = false
+		if !k.inCall {
 			add(k, 0, 0)
 		}
 	}
@@ -199,7 +204,8 @@ func (h *holder) loop() {
 			return
 		case <-changed:
 			timer.Reset(flushDelay)
-			if <-timer.C; h.justSynced() {
+			<-timer.C
+			if h.justSynced() {
 				continue
 			}
 		case <-ticker.C:

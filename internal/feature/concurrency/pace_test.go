@@ -97,7 +97,8 @@ func TestProcessLimitLeavesBacklogAtBrokerAndStarvesNoHost(t *testing.T) {
 		f.start(3, "concurrency: 4, concurrency_limit: {limit: 1}")
 		began := time.Now()
 		f.push(200, "a", 50*ms)
-		if time.Sleep(3 * time.Second); len(f.broker.Held("play").InFlight) > 12 {
+		time.Sleep(3 * time.Second)
+		if len(f.broker.Held("play").InFlight) > 12 {
 			t.Errorf("the hosts hold %d jobs", len(f.broker.Held("play").InFlight))
 		}
 		if took := f.finish(1).Sub(began); took > 11*time.Second || f.postponed.Load() > 0 {

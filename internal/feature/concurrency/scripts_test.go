@@ -44,7 +44,8 @@ func TestScripts(t *testing.T) {
 			t.Errorf("postponing gave %+v", a)
 		}
 		keys, err := readKeys(t.Context(), scripts{store}, "p", "")
-		if must(t, err); len(keys) != 1 || keys[0].Running != 3 {
+		must(t, err)
+		if len(keys) != 1 || keys[0].Running != 3 {
 			t.Errorf("read %+v", keys)
 		}
 	})

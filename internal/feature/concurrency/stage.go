@@ -135,7 +135,8 @@ func (h *holder) postpone(ctx context.Context, tickets []*core.Ticket) []time.Du
 			continue
 		}
 		a := &r.answer
-		if delays[i] = a.delay; a.spaced > 0 {
+		delays[i] = a.delay
+		if a.spaced > 0 {
 			a.delay, a.spaced = a.delay+a.interval, a.spaced-1
 		}
 	}
@@ -161,7 +162,8 @@ func (h *holder) complete(_ context.Context, tickets []*core.Ticket) {
 	for _, ticket := range tickets {
 		p, ok := ticket.Value.(*place)
 		ticket.Value = nil
-		switch end := ticket.Completion(); {
+		end := ticket.Completion()
+		switch {
 		case !ok, end.Abandoned: // see listen
 		case p.held:
 			if cost := now.Sub(p.since); end.Started {
@@ -190,13 +192,15 @@ func (h *holder) listen(ev *core.Event) {
 func (h *holder) freeLocked(k *key) {
 	k.running, k.frees, k.retryAt = k.running-1, k.frees+1, time.Time{}
 	h.markLocked(k)
-	if notify.Wake(h.changed); k.waiting > 0 {
+	notify.Wake(h.changed)
+	if k.waiting > 0 {
 		h.wake(h.waitKey(k))
 	}
 }
 
 func (h *holder) stopWaitingLocked(k *key) {
-	if k.waiting--; k.waiting == 0 { // no place must be kept for this holder
+	k.waiting--
+	if k.waiting == 0 { // no place must be kept for this holder
 		k.waitingSince = time.Time{}
 		h.markLocked(k)
 		notify.Wake(h.changed)

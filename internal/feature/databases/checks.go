@@ -50,7 +50,8 @@ func (k Check) Run(ctx context.Context, s *host.Service, c *host.Checkup, entry 
 	if err == nil {
 		risks, err = k.inspect(ctx, db, c.Process.MaxSize)
 	}
-	switch err = sqldb.Wrap("check "+k.Subject, err); {
+	err = sqldb.Wrap("check "+k.Subject, err)
+	switch {
 	case err == nil:
 		c.Add(k.Name, transport.SeverityOK, "the user has "+k.grants(), "", "")
 		for _, risk := range risks {

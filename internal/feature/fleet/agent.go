@@ -68,7 +68,8 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 	return func() {
 		defer cancel()
 		unwatch()
-		if close(quit); a.failing.Load() {
+		close(quit)
+		if a.failing.Load() {
 			return
 		}
 		select {
@@ -146,7 +147,8 @@ func (a *agent) synchronize(ctx context.Context) error {
 
 func (a *agent) apply(next instructions) {
 	before := a.known.overrides
-	if a.known = next; maps.Equal(before, next.overrides) {
+	a.known = next
+	if maps.Equal(before, next.overrides) {
 		return
 	}
 	manager := a.service.Host().Manager()

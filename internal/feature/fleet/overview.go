@@ -28,7 +28,8 @@ func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
 	}
 	refreshLocal(ctx, s)
 	current := snapshot{shared: shared}
-	if current.roster, err = store.readRoster(ctx); err == nil {
+	current.roster, err = store.readRoster(ctx)
+	if err == nil {
 		current.instructions, _, err = store.readInstructions(ctx, nil)
 	}
 	return current, err
@@ -68,7 +69,8 @@ func (c snapshot) compliance(names ...string) []Override {
 	}
 	for _, h := range c.hosts {
 		for _, p := range h.Processes {
-			switch o := byName[p.Process]; {
+			o := byName[p.Process]
+			switch {
 			case o == nil:
 			case h.Health == HealthLost:
 				o.LostHosts++

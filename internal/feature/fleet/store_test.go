@@ -129,7 +129,8 @@ func TestHostsAreBounded(t *testing.T) {
 		store := state.NewMemory()
 		listed := func(id string) bool {
 			r, err := (scripts{store}).readRoster(t.Context())
-			if must(t, err); len(r.hosts) != maxHosts {
+			must(t, err)
+			if len(r.hosts) != maxHosts {
 				t.Fatalf("%d hosts are listed", len(r.hosts))
 			}
 			return slices.ContainsFunc(r.hosts, func(h heartbeat) bool { return h.ID == id })
@@ -137,11 +138,13 @@ func TestHostsAreBounded(t *testing.T) {
 		for i := range maxHosts {
 			beat(t, store, strconv.Itoa(i))
 		}
-		if beat(t, store, "new"); listed("new") {
+		beat(t, store, "new")
+		if listed("new") {
 			t.Error("a new host replaced a live one")
 		}
 		time.Sleep(lostAfter + time.Second)
-		if beat(t, store, "new"); !listed("new") {
+		beat(t, store, "new")
+		if !listed("new") {
 			t.Error("a new host did not replace a lost one")
 		}
 	})

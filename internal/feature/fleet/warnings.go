@@ -72,7 +72,8 @@ func withoutWorker(s *host.Service, current snapshot) []string {
 	for _, h := range current.hosts {
 		for _, p := range h.Processes {
 			works := h.Health != HealthLost && p.works()
-			if working[p.Process] = working[p.Process] || works; works {
+			working[p.Process] = working[p.Process] || works
+			if works {
 				served[queue{p.Transport, p.Queue}] = true
 			}
 		}

@@ -32,7 +32,8 @@ func Read(ctx context.Context, s *host.Service, q Query) (Timeline, error) {
 		return Timeline{}, err
 	}
 	timeline, err := read(ctx, store, resolutions[i], processes, q)
-	if timeline.Scope = ScopeHost; shared {
+	timeline.Scope = ScopeHost
+	if shared {
 		timeline.Scope = ScopeFleet
 	}
 	return timeline, err

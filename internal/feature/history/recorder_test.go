@@ -102,7 +102,8 @@ func TestLiveRateCoversAllHosts(t *testing.T) {
 			for _, r := range hosts {
 				r.counter("p").listen(finished("a", core.OutcomeSuccess))
 			}
-			if time.Sleep(100 * time.Millisecond); i == 0 {
+			time.Sleep(100 * time.Millisecond)
+			if i == 0 {
 				time.Sleep(time.Millisecond) // out of step with the flushes
 			}
 		}
@@ -111,7 +112,8 @@ func TestLiveRateCoversAllHosts(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		before := backend.Calls.Load()
-		if time.Sleep(time.Minute); backend.Calls.Load() != before {
+		time.Sleep(time.Minute)
+		if backend.Calls.Load() != before {
 			t.Error("idle hosts call the store")
 		}
 	})
@@ -187,7 +189,8 @@ func TestStorageIsBoundedAndExpires(t *testing.T) {
 				t.Errorf("at the end of %s: %d jobs", r.name, n)
 			}
 		}
-		if time.Sleep(4 * time.Hour); len(backend.Snapshot()) > 0 {
+		time.Sleep(4 * time.Hour)
+		if len(backend.Snapshot()) > 0 {
 			t.Errorf("after a week: %v", backend.Snapshot())
 		}
 	})

@@ -86,7 +86,8 @@ func TestCounterLimitsTypes(t *testing.T) {
 	}
 	var sum tally
 	for jobType, text := range c.take() {
-		if sum.addEncoded(text); len(jobType) > maxTypeBytes {
+		sum.addEncoded(text)
+		if len(jobType) > maxTypeBytes {
 			t.Error("a long type was kept")
 		}
 	}

@@ -84,7 +84,8 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	claims, finish := make([]state.Claim, 0, len(tickets)), k.store.Release
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
-		switch end := ticket.Completion(); {
+		end := ticket.Completion()
+		switch {
 		case !held:
 			continue
 		case end.Abandoned: // its retry must not start beside it at once

@@ -36,12 +36,14 @@ func (d *drain) relayBatch(ctx context.Context) (more bool, err error) {
 	d.sawRows = true
 	route, unknown := d.target.Route(d.process)
 	if unknown != nil {
-		if batch = filter(batch, func(r *row) bool { return r.age >= d.opts.UnknownGrace }); len(batch) == 0 {
+		batch = filter(batch, func(r *row) bool { return r.age >= d.opts.UnknownGrace })
+		if len(batch) == 0 {
 			return false, nil
 		}
 	}
 	for _, r := range batch {
-		if r.invalid = cmp.Or(unknown, r.invalid); r.invalid == nil && route.PublishID {
+		r.invalid = cmp.Or(unknown, r.invalid)
+		if r.invalid == nil && route.PublishID {
 			r.invalid = r.setPublishID(d.process)
 		}
 	}
@@ -52,7 +54,8 @@ func (d *drain) relayBatch(ctx context.Context) (more bool, err error) {
 	if err := cmp.Or(sqldb.Wrap("delete from the outbox", d.settle(ctx, tx, batch)), outage); err != nil {
 		return false, err
 	}
-	if d.held.record(batch); !finished {
+	d.held.record(batch)
+	if !finished {
 		d.held.queue = nil // the rest of this batch comes first
 	}
 	d.reportFailed(ctx, batch)

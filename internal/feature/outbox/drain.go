@@ -85,7 +85,8 @@ func (d *drain) nextBatch(ctx context.Context, tx *sqldb.Tx) (batch []*row, more
 			return nil, false, err
 		}
 		d.held.plan(ids, start)
-		if d.listTime = time.Since(start); len(d.held.queue) == 0 {
+		d.listTime = time.Since(start)
+		if len(d.held.queue) == 0 {
 			return nil, false, nil
 		}
 	}

@@ -55,7 +55,8 @@ func (h *heldRows) plan(ids []int64, now time.Time) {
 			if !due || id <= after {
 				continue
 			}
-			if retries++; retries <= maxBatchRows {
+			retries++
+			if retries <= maxBatchRows {
 				h.queue = append(h.queue, id)
 			} else if h.retryAfter == 0 {
 				h.retryAfter = id - 1

@@ -17,7 +17,8 @@ func TestHeldRowsStarveNoRowAndKeepKeyOrder(t *testing.T) {
 		keys, failures, stuck := map[int64]partitionKey{}, map[int64]int{}, map[partitionKey]bool{}
 		for id := int64(1); id <= 5000; id++ {
 			keys[id], failures[id] = partitionKey(random.IntN(2)*random.IntN(500)), random.IntN(3)-1
-			if table = append(table, id); failures[id] < 0 || stuck[keys[id]] {
+			table = append(table, id)
+			if failures[id] < 0 || stuck[keys[id]] {
 				want, stuck[keys[id]] = append(want, id), keys[id] != noKey
 			}
 		}
@@ -33,7 +34,8 @@ func TestHeldRowsStarveNoRowAndKeepKeyOrder(t *testing.T) {
 				if len(held.withoutBlocked([]*row{r})) == 0 {
 					continue
 				}
-				if batch = append(batch, r); failures[id] != 0 {
+				batch = append(batch, r)
+				if failures[id] != 0 {
 					failures[id]--
 					r.failed = errors.New("refused")
 					held.hold(id, heldRow{key: r.key, failed: true})

@@ -106,7 +106,8 @@ func (r *Relay) Run(ctx context.Context) {
 func (r *Relay) drainProcess(ctx context.Context, process string) {
 	d := &drain{Relay: r, process: process, limit: maxBatchRows}
 	d.run(ctx)
-	if r.draining.Delete(process); d.sawRows {
+	r.draining.Delete(process)
+	if d.sawRows {
 		r.notify()
 	}
 }

@@ -19,7 +19,8 @@ func (r *Relay) toDrain(names []string, unknown unknownProcesses) (due []string)
 	expired := func(_ string, since time.Time) bool { return now.Sub(since) >= r.opts.UnknownGrace }
 	for _, name := range names {
 		_, err := r.target.Route(name)
-		switch since, seen := unknown[name]; {
+		since, seen := unknown[name]
+		switch {
 		case err == nil, seen && expired(name, since):
 			due = append(due, name)
 		case !seen:

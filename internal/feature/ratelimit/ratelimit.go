@@ -129,7 +129,8 @@ func (l *limiter) release(ctx context.Context, tickets []*core.Ticket) {
 	refunds := map[grant]*request{}
 	for i, ticket := range tickets {
 		if g, ok := ticket.Value.(grant); ok {
-			if ticket.Value = nil; refunds[g] == nil {
+			ticket.Value = nil
+			if refunds[g] == nil {
 				refunds[g] = &request{op: opRefund, key: g.key, receipt: g.receipt}
 			}
 			refunds[g].jobs = append(refunds[g].jobs, i)
@@ -142,7 +143,8 @@ func (l *limiter) complete(ctx context.Context, tickets []*core.Ticket) {
 	var unstarted, cancelled []*core.Ticket
 	for _, ticket := range tickets {
 		_, waited := ticket.Value.(refusal)
-		switch end := ticket.Completion(); {
+		end := ticket.Completion()
+		switch {
 		case waited && end.Reason == core.ReasonCancelled:
 			cancelled = append(cancelled, ticket)
 		case !waited && !end.Started:

@@ -164,7 +164,8 @@ func Run(ctx context.Context, s *host.Service, name string) (jobID string, err e
 	if !ok {
 		err = withStored(ctx, s, name, func(_ catalog, r *record, _ time.Time) error {
 			entry = r.schedule()
-			if entry.Process, ok = r.Lane.reachable(s); !ok && r.damage == nil {
+			entry.Process, ok = r.Lane.reachable(s)
+			if !ok && r.damage == nil {
 				return host.Errorf(host.ErrUnknownProcess, "schedule %q is for %s, which this program cannot publish to", name, r.Process)
 			}
 			return r.damage

@@ -90,8 +90,10 @@ func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
 	tables := map[timing]*schedule.Timetable{}
 	for _, r := range leased {
 		a := &attempt{record: r, table: tables[r.timing]}
-		if batch = append(batch, a); a.table == nil || a.damage != nil {
-			if a.table, a.err = a.timetable(); a.err != nil {
+		batch = append(batch, a)
+		if a.table == nil || a.damage != nil {
+			a.table, a.err = a.timetable()
+			if a.err != nil {
 				continue
 			}
 			tables[r.timing] = a.table
@@ -102,10 +104,12 @@ func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
 		}
 		line, stored := timeline{a.schedule(), a.table}, time.UnixMilli(a.position)
 		position := line.skipMissed(stored, now)
-		if a.position = position.UnixMilli(); line.hasTick(stored, position) {
+		a.position = position.UnixMilli()
+		if line.hasTick(stored, position) {
 			missed = append(missed, a.name)
 		}
-		if a.ticks, a.jobs, a.err = line.due(position, now, maxBatch/len(leased)); a.err != nil {
+		a.ticks, a.jobs, a.err = line.due(position, now, maxBatch/len(leased))
+		if a.err != nil {
 			a.table = nil
 		}
 	}
@@ -132,7 +136,8 @@ func (d *dispatcher) send(ctx context.Context, batch []*attempt) {
 		for _, a := range pending {
 			own := errs[:len(a.jobs)]
 			errs = errs[len(own):]
-			if d.confirm(a, own); errors.Is(a.err, core.ErrNotSent) {
+			d.confirm(a, own)
+			if errors.Is(a.err, core.ErrNotSent) {
 				unsent = append(unsent, a)
 			}
 		}
@@ -148,7 +153,8 @@ func (d *dispatcher) send(ctx context.Context, batch []*attempt) {
 			failed, cause = append(failed, a.name), a.err
 		}
 	}
-	if slices.Reverse(failed); cause != nil {
+	slices.Reverse(failed)
+	if cause != nil {
 		d.report(slog.LevelError, "schedule.error", failed, "error", host.Masked(cause))
 	}
 }
@@ -156,7 +162,8 @@ func (d *dispatcher) send(ctx context.Context, batch []*attempt) {
 // confirm moves a schedule's position past its confirmed ticks.
 func (d *dispatcher) confirm(a *attempt, errs []error) {
 	var n int
-	if n, a.err = confirmed(a.jobs, errs); n > 0 {
+	n, a.err = confirmed(a.jobs, errs)
+	if n > 0 {
 		a.position, a.lastRun = a.ticks[n-1].UnixMilli(), a.ticks[n-1].UnixMilli()
 		d.log.Debug("schedule.published", "schedule", a.name, "jobId", a.jobs[n-1].Job.ID, "ticks", n)
 	}
@@ -185,7 +192,8 @@ func (a *attempt) rejected() bool {
 func (a *attempt) outcome(now time.Time) outcome {
 	due, failure := now.Add(rejectedDelay), ""
 	if !a.rejected() {
-		if due = a.table.Next(time.UnixMilli(a.position)); a.err != nil {
+		due = a.table.Next(time.UnixMilli(a.position))
+		if a.err != nil {
 			due = now.Add(min(max(now.Sub(due), busyDelay), maxBackoff))
 		} else if due.Before(now) {
 			due = now

@@ -54,7 +54,8 @@ func (l lane) declared(s *host.Service) (process string, ok bool) {
 
 // reachable is declared for an explicit request, which may also use a queue that is not declared.
 func (l lane) reachable(s *host.Service) (process string, ok bool) {
-	if process, ok = l.declared(s); ok || s.Config().Path != "" {
+	process, ok = l.declared(s)
+	if ok || s.Config().Path != "" {
 		return process, ok
 	}
 	p, err := s.Process(l.Queue)

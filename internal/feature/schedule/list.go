@@ -150,7 +150,8 @@ func (r *record) status(s *host.Service, now time.Time) schedule.Status {
 		status.Error = err.Error()
 		return status
 	}
-	if status.NextRun = table.Next(now); !r.Paused {
+	status.NextRun = table.Next(now)
+	if !r.Paused {
 		status.NextRun = table.Next(time.UnixMilli(r.position))
 	}
 	if r.lastRun > 0 {

@@ -275,7 +275,8 @@ func TestManySchedulesIdleAtOneCallASecondAndGoOutTogether(t *testing.T) {
 		s.start(3)
 		s.expect(0, "")
 		s.State.Calls.Store(0)
-		if s.expect(50*time.Second, ""); s.State.Calls.Load() != 3*50 {
+		s.expect(50*time.Second, "")
+		if s.State.Calls.Load() != 3*50 {
 			t.Errorf("three idle hosts made %d calls in 50 s", s.State.Calls.Load())
 		}
 		if got := s.after(10 * time.Second); len(got) != n || len(slices.Compact(got)) != n {
@@ -293,7 +294,8 @@ func TestManySchedulesIdleAtOneCallASecondAndGoOutTogether(t *testing.T) {
 				page, err := List(t.Context(), client, q)
 				must(t, err)
 				for _, status := range page.Schedules {
-					if names[status.Name]++; names[status.Name] > 1 {
+					names[status.Name]++
+					if names[status.Name] > 1 {
 						t.Fatalf("%+v: %s is listed twice", q, status.Name)
 					}
 				}
@@ -311,7 +313,8 @@ func TestMemoryStoreIsNotPolledAndSeesChangesAtOnce(t *testing.T) {
 		service, done := s.open(func(cfg *config.Config) { cfg.State.Transport = "" }), make(chan error)
 		go func() { done <- runAll(t.Context(), service, nil) }()
 		t.Cleanup(func() { must(t, <-done) })
-		if s.expect(time.Hour, ""); s.State.Calls.Load() != 1 {
+		s.expect(time.Hour, "")
+		if s.State.Calls.Load() != 1 {
 			t.Errorf("%d calls in an idle hour", s.State.Calls.Load())
 		}
 		_, err := Create(t.Context(), service, schedule.Schedule{Name: "s", Every: 90 * time.Second, Process: "a", Type: "t"})

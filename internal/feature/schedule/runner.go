@@ -113,7 +113,8 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 		return nil
 	}
 	position := time.UnixMilli(max(stored, resumed))
-	if r.position = r.skipMissed(position, now); r.hasTick(position, r.position) {
+	r.position = r.skipMissed(position, now)
+	if r.hasTick(position, r.position) {
 		r.log.Warn("schedule.missed", "from", r.table.Next(position), "resumes", r.table.Next(r.position))
 	}
 	return r.publishDue(ctx, now)

@@ -87,7 +87,8 @@ func literal(text string) string {
 // become wildcards. So do i and k, which have upper-case forms outside ASCII.
 func lowerPattern(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r = unicode.ToLower(r); r >= utf8.RuneSelf || r == 'i' || r == 'k' {
+		r = unicode.ToLower(r)
+		if r >= utf8.RuneSelf || r == 'i' || r == 'k' {
 			return '%'
 		}
 		return r

@@ -116,7 +116,8 @@ func end(ctx context.Context, span trace.Span, err error) {
 	defer span.End()
 	status := core.ResultOf(err).Status
 	result, failed := strings.ToLower(status.String()), status == core.StatusRetry || status == core.StatusFail
-	switch cause := context.Cause(ctx); {
+	cause := context.Cause(ctx)
+	switch {
 	case !failed:
 	case errors.Is(err, errPanic):
 		result = "panic"

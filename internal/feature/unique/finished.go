@@ -56,7 +56,8 @@ func dueChanges(process, origin string, claim state.Claim, delay time.Duration) 
 func outcomes(tickets []*core.Ticket, p *config.Process, tracked bool) (claims []state.Claim, changes []change) {
 	for _, ticket := range tickets {
 		claim, origin, ok := claimOf(ticket.Job())
-		switch end := ticket.Completion(); {
+		end := ticket.Completion()
+		switch {
 		case !ok, end.Lost, end.Verdict == core.VerdictRelease:
 			continue
 		case tracked && end.Reason == core.ReasonCancelled:

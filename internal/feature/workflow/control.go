@@ -146,7 +146,8 @@ func (w *Workflows) control(ctx context.Context, h *header, c command) (reassign
 		return 0, err
 	}
 	e, err := st.control(ctx, h.run, c)
-	switch why := e.refused(); {
+	why := e.refused()
+	switch {
 	case err != nil:
 		return 0, err
 	case why == refusedMissing:

@@ -91,7 +91,8 @@ func (w *Workflows) prepare(h *header, steps []Step) (ordered []prepared, outsid
 	positions, needs := make(map[string]int, len(steps)), 0
 	for i, step := range steps {
 		_, repeated := positions[step.Name]
-		switch positions[step.Name], needs = i, needs+len(step.Needs); {
+		positions[step.Name], needs = i, needs+len(step.Needs)
+		switch {
 		case repeated:
 			err = errors.New("another step has the same name")
 		case i == MaxSteps:
@@ -171,7 +172,8 @@ func sortSteps(steps []Step, positions map[string]int) (order []int, outside map
 			}
 			name := step.Needs[top.nextNeed]
 			top.nextNeed++
-			switch need, known := positions[name]; {
+			need, known := positions[name]
+			switch {
 			case !known:
 				outside[name] = cmp.Or(outside[name], step.Name)
 			case marks[need] == 0:

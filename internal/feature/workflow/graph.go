@@ -66,7 +66,8 @@ func fold(vertices []vertex) Graph {
 	g, folded := Graph{Nodes: []Node{}}, map[int]int{}
 	for i := 1; i < len(vertices); i++ {
 		v := &vertices[i]
-		if v.node = folded[v.shape]; v.node == 0 && len(g.Nodes) < maxNodes {
+		v.node = folded[v.shape]
+		if v.node == 0 && len(g.Nodes) < maxNodes {
 			v.node = len(g.Nodes) + 1
 			g.Nodes = append(g.Nodes, Node{ID: v.node, Name: v.name, Process: v.process, Type: v.jobType, When: v.when})
 		}
@@ -74,7 +75,8 @@ func fold(vertices []vertex) Graph {
 			g.Omitted++
 			continue
 		}
-		if g.Nodes[v.node-1].Counts.add(v.state, 1); sizes[v.shape] > foldAbove {
+		g.Nodes[v.node-1].Counts.add(v.state, 1)
+		if sizes[v.shape] > foldAbove {
 			folded[v.shape] = v.node
 		}
 	}

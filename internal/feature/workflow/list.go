@@ -133,7 +133,8 @@ func checkPage(limit int, cursor string) (position int64, err error) {
 	if limit < 1 || limit > maxPage {
 		return 0, invalid("the limit must be between 1 and %d, not %d", maxPage, limit)
 	}
-	if position, err = strconv.ParseInt(cmp.Or(cursor, "0"), 10, 64); err != nil || position < 0 {
+	position, err = strconv.ParseInt(cmp.Or(cursor, "0"), 10, 64)
+	if err != nil || position < 0 {
 		return 0, invalid("the cursor %s is not from an earlier page", quote(cursor))
 	}
 	return position, nil

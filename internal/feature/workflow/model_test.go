@@ -73,7 +73,8 @@ func (m *model) generate(parent *modelStep, n, depth int) (steps []*modelStep) {
 		for range min(i, m.IntN(4)) {
 			s.Needs = append(s.Needs, steps[m.IntN(i)].Name)
 		}
-		if m.steps[s.Name], steps = s, append(steps, s); depth > 0 && m.IntN(5) == 0 {
+		m.steps[s.Name], steps = s, append(steps, s)
+		if depth > 0 && m.IntN(5) == 0 {
 			s.adds = m.generate(s, 1+m.IntN(4), depth-1)
 		}
 	}
@@ -247,7 +248,8 @@ func (m *model) control(a action) {
 // play runs until nothing is left to do, with the given number of an operator's actions on the way.
 func (m *model) play(actions int) Status {
 	for m.more || len(m.queued)+len(m.running)+len(m.early)+actions > 0 {
-		switch n := m.IntN(16); {
+		n := m.IntN(16)
+		switch {
 		case n < 2 && len(m.early) > 0:
 			m.reportEarly()
 		case n < 5 && len(m.queued) > 0:
@@ -258,7 +260,8 @@ func (m *model) play(actions int) Status {
 			m.more = false
 			m.apply(m.store.advance(m.Context(), []string{m.h.run}))
 		case n == 15 && actions > 0:
-			if m.disturbed, actions = true, actions-1; len(m.dead) == 0 || m.IntN(2) == 0 {
+			m.disturbed, actions = true, actions-1
+			if len(m.dead) == 0 || m.IntN(2) == 0 {
 				m.control([]action{actionRetry, actionRetry, actionCancel, actionCancel, actionForce}[m.IntN(5)])
 				break
 			}
@@ -315,7 +318,8 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 		small.lua = smallScripts
 		seeds := uint64(4)
 		if strings.HasSuffix(t.Name(), "redis") {
-			if seeds = 60; testenv.IsFull() {
+			seeds = 60
+			if testenv.IsFull() {
 				seeds = 1500
 			}
 		}

@@ -84,7 +84,8 @@ func (r *Run) afterSuccess(ctx context.Context) error {
 		return core.Fail(err)
 	}
 	for err = r.Add(ctx, steps); errors.Is(err, core.ErrUnavailable); err = r.Add(ctx, steps) {
-		if core.RestartTimeout(ctx); !wait.Sleep(ctx, outageDelay) {
+		core.RestartTimeout(ctx)
+		if !wait.Sleep(ctx, outageDelay) {
 			return ctx.Err()
 		}
 	}
@@ -108,7 +109,8 @@ func (r reporter) Result(value json.RawMessage) {
 	err := checkResult(value)
 	r.run.mu.Lock()
 	defer r.run.mu.Unlock()
-	if r.run.failure = err; err == nil {
+	r.run.failure = err
+	if err == nil {
 		r.run.result = string(value)
 	}
 }
@@ -204,7 +206,8 @@ func (r *Run) Describe(ctx context.Context, job *core.Job) (*core.Job, error) {
 		if err != nil {
 			return nil, err
 		}
-		if count++; count > maxInlineNeeds || len(object)+len(step.Result) > maxInlineBytes {
+		count++
+		if count > maxInlineNeeds || len(object)+len(step.Result) > maxInlineBytes {
 			last, _ := refOf(previous)
 			_ = described.Meta.Set(needsNextMember, strconv.Itoa(last.index)) // a string always encodes
 			break

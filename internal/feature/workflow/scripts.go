@@ -95,7 +95,8 @@ func (s *scripts) change(ctx context.Context, script *state.Script, keys []strin
 func parseEffects(replies []string) (e effects) {
 	var last *released // some kinds describe the step before them
 	for r := range slices.Chunk(replies, 4) {
-		switch kind := r[0]; kind {
+		kind := r[0]
+		switch kind {
 		case "step":
 			if e.released == nil {
 				e.released = map[string][]released{}
@@ -223,7 +224,8 @@ func (s *scripts) poll(ctx context.Context) (*agenda, error) {
 	}
 	a := &agenda{totals: totals{byState: map[State]int{}}, ended: map[State]int{}}
 	for r := range slices.Chunk(replies, 4) {
-		switch kind, name := r[0], r[1]; {
+		kind, name := r[0], r[1]
+		switch {
 		case kind == "state" && name == "stalled":
 			a.stalled = number(r[2])
 		case kind == "state":

@@ -213,7 +213,8 @@ func (s stage) complete(ctx context.Context, tickets []*core.Ticket) {
 	var events []event
 	for _, ticket := range tickets {
 		r, end := s.runOf(ticket), ticket.Completion()
-		switch kind := finalEvent(end); {
+		kind := finalEvent(end)
+		switch {
 		case kind == "" && (r.mayOwn || end.Next != nil):
 			events = append(events, r.event(eventReturned, end))
 		case kind != "" && (kind == eventCancelled || r.refusal != ""):

@@ -119,7 +119,8 @@ func (w *Workflows) Steps(ctx context.Context, id string, q StepQuery) (StepPage
 		if cmp.Or(q.State, s.State) != s.State || cmp.Or(q.Process, s.Process) != s.Process || cmp.Or(q.Type, s.Type) != s.Type {
 			return true
 		}
-		if size += len(s.Result); len(found) == limit || size > maxInlineBytes {
+		size += len(s.Result)
+		if len(found) == limit || size > maxInlineBytes {
 			page.Next = strconv.Itoa(found[len(found)-1].index)
 			return false
 		}

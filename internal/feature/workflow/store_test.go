@@ -101,7 +101,8 @@ func TestListPagesAndMetrics(t *testing.T) {
 			for _, status := range page.Workflows {
 				ids = append(ids, status.ID)
 			}
-			if q.Cursor = page.Next; page.Next == "" {
+			q.Cursor = page.Next
+			if page.Next == "" {
 				break
 			}
 		}

@@ -140,7 +140,8 @@ func (w *Workflows) resolve(ctx context.Context, h *header, parent int, steps []
 	indexes = map[string]int{}
 	for _, name := range names {
 		s, exists := stored[name]
-		switch neededBy, isNeed := outside[name]; {
+		neededBy, isNeed := outside[name]
+		switch {
 		case !exists && isNeed:
 			return nil, nil, unknownNeed(map[string]string{name: neededBy}, nil)
 		case !exists:

@@ -10,7 +10,8 @@ import (
 
 // setting returns the exporter variable for traces if it is set, and otherwise the general one.
 func setting(suffix string) (name, value string) {
-	if name = "OTEL_EXPORTER_OTLP_TRACES_" + suffix; os.Getenv(name) == "" {
+	name = "OTEL_EXPORTER_OTLP_TRACES_" + suffix
+	if os.Getenv(name) == "" {
 		name = "OTEL_EXPORTER_OTLP_" + suffix
 	}
 	return name, strings.TrimSpace(os.Getenv(name))
@@ -31,7 +32,8 @@ func override(name, value string) (restore func()) {
 // host:port, which the SDK cannot read.
 func endpointURL() (name, value string) {
 	name, endpoint := setting("ENDPOINT")
-	switch _, protocol := setting("PROTOCOL"); {
+	_, protocol := setting("PROTOCOL")
+	switch {
 	case strings.EqualFold(protocol, "grpc"):
 		endpoint = cmp.Or(endpoint, "localhost:4317")
 	case endpoint == "":

@@ -23,7 +23,8 @@ import (
 // contact the collector.
 func NewProvider(ctx context.Context, service string) (*sdk.TracerProvider, error) {
 	_, endpoint := setting("ENDPOINT")
-	switch kind := strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER")); {
+	kind := strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER"))
+	switch {
 	case strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true"), kind == "none", kind == "" && endpoint == "":
 		return nil, nil
 	case kind != "" && kind != "otlp":
