@@ -271,3 +271,35 @@ func TestProcessesKeepTheirOwnRecordsOfOneID(t *testing.T) {
 		r.wantGone("j")
 	})
 }
+
+func TestCancelCoversAForeignJobThatHasReturnedToTheBroker(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		job := foreignJob("j")
+		r.ran("p", job, core.OutcomeReleased)
+		must(t, r.Cancel(r.ctx, "j"))
+		r.wantDropped([]*core.Job{job, foreignJob("other")}, true, false)
+	})
+}
+
+func TestCancellationExpiresWhileAnotherProcessKeepsTheID(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("a", r.newPublish("j"))
+		must(t, r.Cancel(r.ctx, "j"))
+		r.Published(r.ctx, "b", core.Outgoing{Job: r.newPublish("j"), Delay: 90 * day})
+		must(t, r.Flush(r.ctx))
+		r.sweepAfter(40 * day)
+		markers, err := r.store.markers(r.ctx, []string{"j"})
+		must(t, err)
+		equal(t, "markers", len(markers), 0)
+	})
+}
+
+func TestRepeatWithoutAKeyLeavesThePublishItsKey(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		freed := r.watchKeys()
+		r.enqueue("p", foreignJob("j", publishIDKey, "row-1", "uniqueKey", "k"))
+		r.enqueue("p", foreignJob("j", publishIDKey, "row-1"))
+		must(t, r.Cancel(r.ctx, "j"))
+		equal(t, "freed", freed.keys, []string{"p/k"})
+	})
+}

@@ -108,3 +108,9 @@ func TestReadsReportEachFailedStoreCall(t *testing.T) {
 }
 
 func errorOf[T any](_ T, err error) error { return err }
+
+func TestFiltersCopyNoPayloadAndASearchDecodesOnlyEscapedText(t *testing.T) {
+	job := &Job{ID: "j", Payload: []byte(`{"a":[1,2,3]}`)}
+	equal(t, "allocations of a filter", testing.AllocsPerRun(100, func() { new(Query).matches(job) }), 0)
+	equal(t, "text", searchable(job.Payload), string(job.Payload))
+}

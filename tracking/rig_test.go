@@ -3,7 +3,8 @@ package tracking
 import (
 	"context"
 	"encoding/json"
-	"strings"
+	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -53,7 +54,7 @@ func (b *watchedBackend) before(hook func(method string) error) {
 // fail makes every call of the methods fail from now on, and no other.
 func (b *watchedBackend) fail(methods ...string) {
 	b.before(func(method string) error {
-		if strings.Contains(strings.Join(methods, " ")+" ", method+" ") {
+		if slices.Contains(methods, method) {
 			return errDown
 		}
 		return nil
@@ -99,6 +100,9 @@ func (b *watchedBackend) Load(ctx context.Context, keys []string) ([]storage.Loa
 }
 
 func (b *watchedBackend) Markers(ctx context.Context, ids []string) ([]string, error) {
+	if len(ids) == 0 {
+		return nil, errors.New("a lookup needs an id, as it does on Redis")
+	}
 	return watched(b, "Markers", func() ([]string, error) { return b.Backend.Markers(ctx, ids) })
 }
 

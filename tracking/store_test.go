@@ -299,3 +299,13 @@ func testRetentionAndMarkers(t *testing.T, f *fixture) {
 		equal(t, "markers after "+step.after.String(), len(markers), step.markers)
 	}
 }
+
+func TestEditReportsOnlyChangedEntriesAndReservesOnlyForNewRecords(t *testing.T) {
+	t.Parallel()
+	refuse := func(int) (int64, error) { return 0, errDown }
+	changes, err := new(editBatch).edit([]string{"same", "changed"}, []string{recordV1, recordV1}, refuse, func(n *entry) {
+		n.records[0].changed = n.id == "changed"
+	})
+	must(t, err)
+	equal(t, "changes", []any{len(changes), changes[0].ID, changes[0].Position}, []any{1, "changed", 1})
+}

@@ -211,3 +211,48 @@ func TestMiddlewarePassesOnAJobThatItsStageHasNotSeen(t *testing.T) {
 		r.wantGone("j")
 	})
 }
+
+func TestCancelSparesTheOtherJobsOfAWorker(t *testing.T) {
+	withSystem(t, Options{}, block, func(t *testing.T, s *system) {
+		s.publish("cancelled", 0, nil)
+		s.publish("kept", 0, nil)
+		s.after(time.Second, "cancelled", StateActive)
+		must(t, s.Cancel(s.ctx, "cancelled"))
+		s.after(time.Second, "cancelled", StateDiscarded)
+		s.after(0, "kept", StateActive)
+	})
+}
+
+func TestOnlyAWaitEventChangesTheRecordOfAnAdmittedJob(t *testing.T) {
+	var g gate
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.publish("j", 0, nil)
+		s.after(2*time.Second, "j", StateInactive)
+		s.host.listen(&core.Event{Kind: core.EventFinished, Job: s.host.heldRuns()[0].ticket.Job(), Reason: "other"})
+		must(t, s.host.Flush(s.ctx))
+		equal(t, "reason", s.get("j").Reason, "gate")
+	}, g.extension())
+}
+
+func TestForeignJobIsToldApartByItsQueue(t *testing.T) {
+	withSystem(t, Options{}, block, func(t *testing.T, s *system) {
+		elsewhere := s.runUpdate("other", foreignJob("j"), "")
+		elsewhere.queue = "broker/other"
+		s.send(elsewhere)
+		s.broker.Push("q", foreignJob("j").Append(nil))
+		time.Sleep(time.Second)
+		wantError(t, errorOf(s.Resolve(s.ctx, "j")), ErrAmbiguous)
+	})
+}
+
+func TestAcknowledgementsStopWaitingForAStoreThatHangs(t *testing.T) {
+	withSystem(t, Options{}, answer, func(t *testing.T, s *system) {
+		s.latency.Store(int64(time.Hour))
+		s.publish("first", 0, nil)
+		time.Sleep(2 * outageWait)
+		s.publish("second", 0, nil)
+		time.Sleep(10 * time.Millisecond)
+		equal(t, "at the broker", s.broker.Held("q").Waiting(), 0)
+		s.latency.Store(0)
+	})
+}

@@ -34,6 +34,9 @@ func TestBacklogKeepsItsKeyBusy(t *testing.T) {
 			return 20 * ms
 		}, 1.5, 6},
 	} {
+		if testing.Short() && c.jobs > 100 {
+			continue
+		}
 		for _, hosts := range []int{1, 3} {
 			t.Run(fmt.Sprint(name, "/hosts=", hosts), func(t *testing.T) {
 				simulate(t, func(t *testing.T, f *fleet) {

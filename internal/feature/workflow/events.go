@@ -40,9 +40,6 @@ func (w *Workflows) recordWith(ctx context.Context, process string, events []eve
 
 // recordIfUp is for events that the next delivery of the job, or the audit, makes up for.
 func (w *Workflows) recordIfUp(ctx context.Context, process string, events []event) {
-	if len(events) == 0 {
-		return
-	}
 	st, err := w.open()
 	if err == nil && st.Up(ctx) {
 		_ = w.record(ctx, process, events) // the store logs it

@@ -1,0 +1,185 @@
+package concurrency
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+)
+
+// callsDuring returns the store calls of all hosts in the next d.
+func (f *fleet) callsDuring(d time.Duration) int64 {
+	before := f.storeCalls()
+	time.Sleep(d)
+	return f.storeCalls() - before
+}
+
+func TestProcessWithoutALimitNeverUsesTheStore(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fleet) {
+		n := f.start(1, "concurrency: 4")
+		f.push(4, "a", time.Minute)
+		f.wantStarted(time.Second, "a", 4)
+		all, err := List(t.Context(), n.Service, "")
+		if len(all) > 0 || err != nil || f.storeCalls() > 0 {
+			t.Errorf("listed %v with the error %v, after %d calls", all, err, f.storeCalls())
+		}
+		if _, err := List(t.Context(), n.Service, "play"); !errors.Is(err, errors.ErrUnsupported) {
+			t.Errorf("listing the process gives %v", err)
+		}
+	})
+}
+
+func TestClientCannotListAStoreInTheMemoryOfAHost(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fleet) {
+		f.start(1, byTenant(1))
+		client := f.OpenForTest(sim.Program{Role: host.RoleClient, Edit: func(cfg *config.Config) { cfg.State.Transport = "" }})
+		_, err := List(t.Context(), client, "")
+		if err == nil || !strings.Contains(err.Error(), "memory of the host") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestRunningJobCostsOneReportASecondAndItsRenewals(t *testing.T) {
+	for settings, want := range map[string]int64{byTenant(1): 12, "concurrency_limit: {limit: 1}": 2} {
+		t.Run(settings, func(t *testing.T) {
+			simulate(t, func(t *testing.T, f *fleet) {
+				f.start(1, settings)
+				f.push(1, "a", time.Minute)
+				time.Sleep(1100 * ms)
+				calls := f.callsDuring(10 * time.Second)
+				if calls > want {
+					t.Errorf("%d calls in 10 s, want at most %d", calls, want)
+				}
+			})
+		})
+	}
+}
+
+func TestFullKeyIsAskedForOnlyAtIntervals(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fleet) {
+		f.start(1, "concurrency_limit: {limit: 1}")
+		f.push(2, "a", time.Minute)
+		time.Sleep(5 * time.Second)
+		calls := f.callsDuring(10 * maxPoll)
+		if calls > 12 {
+			t.Errorf("%d calls in ten intervals", calls)
+		}
+	})
+}
+
+func TestFreedPlaceGoesToAWaitingJobOfTheSameHostAtOnce(t *testing.T) {
+	simulate(t, func(_ *testing.T, f *fleet) {
+		f.start(1, "concurrency_limit: {limit: 1}")
+		f.push(2, "a", 10*time.Second)
+		f.wantStarted(10*time.Second+5*ms, "a", 2)
+	})
+}
+
+func TestHostThatStopsWaitingWithdrawsItsClaim(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fleet) {
+		first := f.start(1, "concurrency: 1, concurrency_limit: {limit: 1}")
+		f.push(1, "a", time.Minute)
+		time.Sleep(time.Second)
+		must(t, first.Manager().Pause(t.Context(), "play"))
+		second := f.start(1, "concurrency_limit: {limit: 1}")
+		f.push(1, "a", 0)
+		time.Sleep(time.Second)
+		second.Stop()
+		all, err := List(t.Context(), first.Service, "")
+		must(t, err)
+		if all[0].Keys[0] != (KeyUsage{Running: 1}) {
+			t.Errorf("got %+v", all)
+		}
+	})
+}
+
+func TestHostIsNotReadyUntilTheStoreIsBack(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fleet) {
+		n := f.start(1, byTenant(1))
+		n.store.Down.Store(true)
+		f.push(1, "a", 0)
+		time.Sleep(time.Second)
+		for range 50 {
+			time.Sleep(100 * ms)
+			if n.Manager().Status()[0].Ready {
+				t.Fatal("the host is ready")
+			}
+		}
+		n.store.Down.Store(false)
+		f.wantStarted(2*time.Second, "a", 1)
+	})
+}
+
+// withHolder gives test a holder without an engine that has one place of the key k.
+func withHolder(t *testing.T, test func(t *testing.T, h *holder, k *key, store *sim.Store)) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T, w *sim.World) {
+		loops := newLoops()
+		defer loops.close(t.Context())
+		h := newHolder(scripts{state.New(w.State, slog.New(slog.DiscardHandler))}, "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, loops)
+		h.wake = func(string) {}
+		h.mu.Lock()
+		k := h.keyLocked("a")
+		k.waiting = 1
+		h.mu.Unlock()
+		must(t, h.sync(t.Context(), []*request{{key: k, want: []*place{{}}}}))
+		test(t, h, k, w.State)
+	})
+}
+
+func (h *holder) locked(f func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f()
+}
+
+func TestFreeingIsRepeatedAfterAFailedCall(t *testing.T) {
+	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
+		store.Down.Store(true)
+		h.locked(func() { h.freeLocked(k) })
+		sim.Advance(time.Second)
+		store.Down.Store(false)
+		sim.Advance(tick)
+		if left := store.Snapshot(); strings.Contains(left[k.name], h.id) {
+			t.Errorf("the store still has %v", left)
+		}
+	})
+}
+
+func TestChangesDuringAnOutageWaitForTheNextTick(t *testing.T) {
+	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
+		store.Down.Store(true)
+		h.locked(func() { k.running = 100 })
+		before := store.Calls.Load()
+		for range 20 {
+			h.locked(func() { h.freeLocked(k) })
+			sim.Advance(2 * flushDelay)
+		}
+		if calls := store.Calls.Load() - before; calls != 1 {
+			t.Errorf("%d calls", calls)
+		}
+	})
+}
+
+func TestPlacesThatAreFreedJustAfterACallWaitForTheNextAdmission(t *testing.T) {
+	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
+		h.locked(func() { k.running = 100 })
+		before := store.Calls.Load()
+		const admissions = 20
+		for range admissions {
+			must(t, h.sync(t.Context(), []*request{{key: k}}))
+			h.locked(func() { h.freeLocked(k) })
+			sim.Advance(flushDelay * 3 / 4)
+		}
+		if calls := store.Calls.Load() - before; calls != admissions {
+			t.Errorf("%d calls for %d admissions", calls, admissions)
+		}
+	})
+}

@@ -1,0 +1,158 @@
+package workflow
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+func TestRetryRefusesAWorkflowWithoutSteps(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w")
+		wantError(t, r.w.Retry(r.ctx, "w"), tracking.ErrWrongState, "has already succeeded")
+	})
+}
+
+func TestRetryTakesAProcessOfTheConfigForPresentEvenWithoutAHost(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a"))
+		r.end(eventFailed, "")
+		r.Features = []host.Feature{fleet.Feature}
+		r.Config = strings.Replace(rigConfig, "  p:", "  other:", 1)
+		r.work(nothing)
+		sim.Advance(time.Second)
+		wantError(t, r.w.RetryWith(r.ctx, "w", RetryOptions{Process: "q"}), host.ErrInvalid, "is not stalled")
+		must(t, r.w.RetryWith(r.ctx, "w", RetryOptions{Process: "q", OldProcess: "p"}))
+		equal(t, "process", r.step("w", "a").Process, "q")
+	})
+}
+
+func nothing(context.Context, *core.Job) error { return nil }
+
+func TestReassignReportsAFailedChange(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a"))
+		r.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
+			if slices.Contains(calls[0].Args, string(actionReassign)) {
+				return sim.ErrInjected
+			}
+			return apply()
+		})
+		wantError(t, errorOf(r.w.Reassign(r.ctx, "p", "q")), core.ErrUnavailable, "")
+	})
+}
+
+func TestRemoveAllTakesOnlyOldWorkflowsInAFinalState(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("running", newStep("a"))
+		r.submit("old")
+		time.Sleep(time.Minute)
+		r.submit("young")
+		wantError(t, errorOf(r.w.RemoveAll(r.ctx, Running, 0, false)), host.ErrInvalid, "state must be")
+		wantError(t, r.w.Remove(r.ctx, "running"), tracking.ErrWrongState, "cancel it first")
+		for _, dryRun := range []bool{true, false} {
+			removed, err := r.w.RemoveAll(r.ctx, Succeeded, time.Second, dryRun)
+			must(t, err)
+			equal(t, "removed", removed, 1)
+		}
+		wantError(t, errorOf(r.w.Get(r.ctx, "old")), tracking.ErrNotFound, "")
+		r.wantState(0, "young", Succeeded)
+	})
+}
+
+func TestRemoveAllStopsAtAFailedRemoval(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w")
+		r.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
+			if slices.Contains(calls[0].Args, "remove") {
+				return sim.ErrInjected
+			}
+			return apply()
+		})
+		wantError(t, errorOf(r.w.RemoveAll(r.ctx, Succeeded, 0, false)), core.ErrUnavailable, "")
+	})
+}
+
+func TestSetResultAcceptsOnlyUnfinishedSteps(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a"), newStep("b", "a"))
+		must(t, r.w.SetResult(r.ctx, "no step", []byte("not even JSON")))
+		wantError(t, r.w.SetResult(r.ctx, r.step("w", "b").JobID, []byte("1")), tracking.ErrWrongState, "waiting")
+		must(t, r.w.SetResult(r.ctx, r.step("w", "a").JobID, []byte("1")))
+		r.end(eventSucceeded, "")
+		equal(t, "result", string(r.step("w", "a").Result), "1")
+	})
+}
+
+func TestOtherJobsNeedNoStateStore(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a"))
+		step, plain := r.take()[0], &core.Job{ID: "plain", Type: "t"}
+		r.Config = strings.Replace(rigConfig, "state: {store: memory}", "", 1)
+		r.connect(host.RoleClient)
+		service := r.w.service
+		must(t, NewEmptying(service, "p").Fail(r.ctx, []*core.Job{plain}))
+		must(t, Replaced(r.ctx, service, []core.Outgoing{{Job: plain}}))
+		must(t, r.w.moved(r.ctx, "p", "q", []core.Outgoing{{Job: step}}))
+		wantError(t, NewEmptying(service, "p").Fail(r.ctx, []*core.Job{step}), errors.ErrUnsupported, "need a state store")
+
+		r.work(nothing)
+		r.broker.Push("p", step.Append(nil))
+		sim.Advance(time.Second)
+		equal(t, "dead letters of a host without a store", len(r.broker.Held("p").Dead), 1)
+	})
+}
+
+func TestProgramWithoutTheFeatureHasNoWorkflows(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.Features = nil
+		wantError(t, errorOf(Of(r.OpenForTest(sim.Program{}))), errors.ErrUnsupported, "no workflows")
+	})
+}
+
+func TestTrackingAndWorkflowsLearnOfEachOthersCancellations(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.Config, r.Features = rigConfig+"tracking: {store: memory}", []host.Feature{trackingfeature.Feature, Feature}
+		r.connect(host.RoleClient)
+		r.submit("job", newStep("a"))
+		must(t, r.w.tracker.Cancel(r.ctx, r.step("job", "a").JobID))
+		equal(t, "step", r.step("job", "a").State, StepCancelled)
+
+		r.submit("workflow", newStep("a"))
+		must(t, r.w.Cancel(r.ctx, "workflow", false))
+		record, err := r.w.tracker.Get(r.ctx, r.step("workflow", "a").JobID)
+		must(t, err)
+		equal(t, "record", record.State, tracking.StateDiscarded)
+	})
+}
+
+func TestCountsLeaveOutTheJobsOfCancelledStepsUntilTheQueueIsIdle(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		recount := func(ready, delayed int64) []int64 {
+			stats := core.QueueStats{Ready: &ready, Delayed: &delayed}
+			r.w.recount(r.ctx, "p", &stats)
+			return []int64{*stats.Ready, *stats.Delayed}
+		}
+		r.submit("w", newStep("a"), newStep("b").delayed(time.Hour))
+		must(t, r.w.Cancel(r.ctx, "w", false))
+		time.Sleep(2 * goneAfter)
+		equal(t, "counts", recount(5, 5), []int64{4, 4})
+		recount(0, 1)
+		equal(t, "counts after an idle queue", recount(5, 5), []int64{5, 4})
+
+		var unknown core.QueueStats
+		r.w.recount(r.ctx, "p", &unknown)
+		equal(t, "unknown counts", unknown, core.QueueStats{})
+	})
+}

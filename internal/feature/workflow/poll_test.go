@@ -1,0 +1,141 @@
+package workflow
+
+import (
+	"context"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+)
+
+// limitedStore has room for a number of workflows. With strict it refuses writes beyond that.
+type limitedStore struct {
+	store
+	room   int
+	strict bool
+}
+
+func (s limitedStore) headroom(ctx context.Context) (bytes int64, full bool, err error) {
+	_, counts, err := s.headers(ctx, listing{state: Running, limit: 1})
+	free := s.room
+	for _, n := range counts.byState {
+		free -= n
+	}
+	return int64(free), s.strict && free < 0, err
+}
+
+func (r *rig) storedIDs() (ids []string) {
+	page, err := r.w.List(r.ctx, Query{})
+	must(r.T, err)
+	for _, status := range page.Workflows {
+		ids = append(ids, status.ID)
+	}
+	return ids
+}
+
+func TestEvictionTakesTheOldestSucceededWorkflowsAndFailedOnesOnlyFromAFullStore(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("failed", newStep("a"))
+		r.end(eventFailed, "")
+		r.submit("oldest")
+		r.submit("old")
+		time.Sleep(minKept)
+		r.submit("young")
+
+		r.w.evict(r.ctx, limitedStore{store: r.w.store, room: 3})
+		equal(t, "with room for three", r.storedIDs(), []string{"young", "old", "failed"})
+		r.w.evict(r.ctx, limitedStore{store: r.w.store})
+		equal(t, "nearly full", r.storedIDs(), []string{"young", "failed"})
+		r.w.evict(r.ctx, limitedStore{store: r.w.store, strict: true})
+		equal(t, "full", r.storedIDs(), []string{"young"})
+		equal(t, "warnings", r.Log.Count("workflows.evicting"), 1)
+	})
+}
+
+// oomReply is the error of a Redis that has reached maxmemory.
+type oomReply struct{}
+
+func (oomReply) Error() string { return "OOM command not allowed" }
+func (oomReply) RedisError()   {}
+
+func (s limitedStore) add(ctx context.Context, a addition) (effects, error) {
+	_, full, _ := s.headroom(ctx)
+	if full {
+		return effects{}, oomReply{}
+	}
+	return s.store.add(ctx, a)
+}
+
+func TestSubmissionToAFullStoreEvictsFinishedWorkflows(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("old")
+		time.Sleep(minKept)
+		r.w.store = limitedStore{store: r.w.store, strict: true}
+		r.submit("new")
+		equal(t, "stored", r.storedIDs(), []string{"new"})
+	})
+}
+
+// pollOnce returns the pause until the next poll.
+func (r *rig) pollOnce(st store) time.Duration {
+	a, err := st.poll(r.ctx)
+	must(r.T, err)
+	return r.w.maintain(r.ctx, st, a)
+}
+
+func TestPollIsRepeatedAtOnceAfterWork(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		_, _, err := r.w.Submit(r.ctx, Definition{ID: "late", Timeout: time.Second, Steps: []Step{newStep("a")}})
+		must(t, err)
+		equal(t, "pause without work", r.pollOnce(r.w.store), pollInterval)
+		time.Sleep(time.Second + time.Millisecond)
+		equal(t, "pause after a timeout", r.pollOnce(r.w.store), 0)
+		r.wantState(0, "late", Failed)
+
+		r.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, Err: sim.ErrInjected, Times: 1})
+		r.submit("unpublished", newStep("a").in("q"))
+		time.Sleep(2 * publishRetry)
+		equal(t, "pause after a publish", r.pollOnce(r.w.store), 0)
+		equal(t, "published", r.broker.Held("q").Waiting(), 1)
+	})
+}
+
+func TestLongEvictionsAndAuditsContinueSoon(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		for i := range max(evictBatch, auditRuns) + 1 {
+			r.submit("running"+strconv.Itoa(i), newStep("a"))
+			r.submit("finished" + strconv.Itoa(i))
+		}
+		time.Sleep(5 * time.Second)
+		equal(t, "pause during an audit", r.pollOnce(r.w.store), auditPause)
+		equal(t, "pause after a full batch", r.pollOnce(limitedStore{store: r.w.store, strict: true}), 0)
+	})
+}
+
+func TestHostPollsOnlyWithAStateSection(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+		defer cancel()
+		equal(t, "calls", r.storeCalls(func() { must(t, r.w.poll(ctx, false)) }), 0)
+	})
+}
+
+func TestIdleHostFindsWorkflowsOfOthersAndOnlyThenLogsOutages(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.State.Down.Store(true)
+		r.work(nothing)
+		sim.Advance(time.Second)
+		equal(t, "errors while no workflow is stored", r.Log.Count("workflows.unavailable"), 0)
+
+		r.State.Down.Store(false)
+		r.broker.Pause("p")
+		_, _, err := r.w.Submit(r.ctx, Definition{ID: "w", Timeout: time.Second, Steps: []Step{newStep("a")}})
+		must(t, err)
+		r.wantState(idlePollInterval, "w", Failed)
+		r.State.Down.Store(true)
+		sim.Advance(2 * pollInterval)
+		equal(t, "errors", r.Log.Count("workflows.unavailable"), 1)
+	})
+}

@@ -1,0 +1,176 @@
+package workflow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+func TestInvalidQueriesAreRefusedWithoutTheStore(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.State.Down.Store(true)
+		for text, q := range map[string]Query{
+			"state must be": {State: "done"}, "only running": {State: Failed, Stalled: true}, "the limit": {Limit: maxPage + 1}, "the cursor": {Cursor: "x"},
+		} {
+			wantError(t, errorOf(r.w.List(r.ctx, q)), host.ErrInvalid, text)
+		}
+		wantError(t, errorOf(r.w.Steps(r.ctx, "w", StepQuery{State: "done"})), host.ErrInvalid, "state must be")
+		wantError(t, errorOf(r.w.Get(r.ctx, "")), tracking.ErrNotFound, "")
+	})
+}
+
+func TestReadsReportEachFailedStoreCall(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a"), newStep("b", "a"))
+		for name, read := range map[string]func() error{
+			"Get":   func() error { return errorOf(r.w.Get(r.ctx, "w")) },
+			"List":  func() error { return errorOf(r.w.List(r.ctx, Query{})) },
+			"Graph": func() error { return errorOf(r.w.Graph(r.ctx, "w")) },
+			"Steps": func() error { return errorOf(r.w.Steps(r.ctx, "w", StepQuery{NeededBy: "b"})) },
+		} {
+			for n, failed := 1, true; failed; n++ {
+				hasFailed := r.State.FailCall(n)
+				err := read()
+				failed = hasFailed()
+				equal(t, fmt.Sprint(name, " fails with call ", n), errors.Is(err, core.ErrUnavailable), failed)
+			}
+		}
+	})
+}
+
+func TestStepsAreFilteredAndPaged(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a"), newStep("b").in("q"), newStep("c", "a", "b"))
+		names := func(q StepQuery) (names []string, next string) {
+			page, err := r.w.Steps(r.ctx, "w", q)
+			must(t, err)
+			for _, step := range page.Steps {
+				names = append(names, step.Name+"<"+strings.Join(step.Needs, ","))
+			}
+			return names, page.Next
+		}
+		got, _ := names(StepQuery{Process: "p"})
+		equal(t, "steps of p", got, []string{"a<", "c<a,b"})
+		got, next := names(StepQuery{Limit: 2})
+		equal(t, "first page", got, []string{"a<", "b<"})
+		got, _ = names(StepQuery{Cursor: next})
+		equal(t, "second page", got, []string{"c<a,b"})
+		wantError(t, errorOf(r.w.Steps(r.ctx, "w", StepQuery{Name: "x"})), tracking.ErrNotFound, `no step named "x"`)
+	})
+}
+
+func TestReadingTheStepsOfADeletedWorkflowFails(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a"))
+		id := r.step("w", "a").JobID
+		r.end(eventSucceeded, "")
+		must(t, r.w.Remove(r.ctx, "w"))
+		wantError(t, r.w.SetResult(r.ctx, id, []byte("1")), tracking.ErrNotFound, "no workflow has a step")
+	})
+}
+
+func TestWaitReturnsTheLastStatusWhenItsContextEnds(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a"))
+		ctx, cancel := context.WithTimeout(r.ctx, 50*time.Millisecond)
+		defer cancel()
+		status, err := r.w.Wait(ctx, "w")
+		wantError(t, err, context.DeadlineExceeded, "")
+		equal(t, "state", status.State, Running)
+	})
+}
+
+func TestWorkflowsAreStalledWhileNoHostRuns(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		wantStalls := func(message string) {
+			t.Helper()
+			equal(t, "stalls", r.w.stalls(r.ctx), []host.Stall{{Message: message + " stalled, because no host is running"}})
+		}
+		r.submit("first", newStep("a"))
+		time.Sleep(2 * unattendedAfter)
+		wantStalls("1 workflow is")
+		r.submit("second", newStep("a"))
+		time.Sleep(2 * unattendedAfter)
+		wantStalls("2 workflows are")
+
+		r.submit("young", newStep("a"))
+		page, err := r.w.List(r.ctx, Query{Stalled: true})
+		must(t, err)
+		equal(t, "listed and counted", []int{len(page.Workflows), page.Stalled}, []int{2, 3})
+	})
+}
+
+func TestHostThatDoesNotAuditStillCountsAsRunning(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("w", newStep("a").delayed(time.Hour))
+		r.Features = []host.Feature{fleet.Feature}
+		r.work(nothing)
+		sim.Advance(unattendedAfter + time.Second)
+		equal(t, "stalled", r.status("w").Stalled, "")
+	})
+}
+
+func TestGraphLeavesOutStepsBeyondItsLimit(t *testing.T) {
+	t.Parallel()
+	vertices := make([]vertex, 1+maxNodes+5)
+	for i := range vertices {
+		vertices[i].jobType = strconv.Itoa(i)
+	}
+	graph := fold(vertices)
+	equal(t, "nodes and omitted steps", []int{len(graph.Nodes), graph.Omitted}, []int{maxNodes, 5})
+}
+
+func TestEdgesLeaveFromTheLastAddedSteps(t *testing.T) {
+	t.Parallel()
+	// Step 1 has added the chain 3, 4. Step 2 needs step 1.
+	vertices := []vertex{{}, {}, {needs: "1-1,"}, {plan: plan{parent: 1}}, {plan: plan{parent: 1}, needs: "3-3,"}}
+	fold(vertices)
+	equal(t, "edges", edgesOf(vertices), []Edge{{From: 4, To: 2}, {From: 1, To: 3, Added: true}, {From: 3, To: 4}})
+}
+
+func TestDamagedValuesAreReadAsEmpty(t *testing.T) {
+	t.Parallel()
+	equal(t, "plan", parsePlan("s\tp"), plan{})
+	equal(t, "attempt", parseAttempt("1"), attempt{})
+	equal(t, "state", stateOf(""), "")
+}
+
+func TestRangesCanBeReadInPart(t *testing.T) {
+	t.Parallel()
+	var got []int
+	for index := range indexesOf("1-2,7-9,") {
+		got = append(got, index)
+		if index == 7 {
+			break
+		}
+	}
+	equal(t, "indexes", got, []int{1, 2, 7})
+}
+
+func TestOnlyWellFormedJobsReferToTheCurrentStep(t *testing.T) {
+	t.Parallel()
+	id := newRun() + "_1"
+	equal(t, "step ids", []bool{IsStepID(jobIDPrefix + id), IsStepID(id)}, []bool{true, false})
+	damaged := &core.Job{ID: jobIDPrefix + id}
+	must(t, damaged.Meta.Set(revisionMember, "x"))
+	equal(t, "revision", jobRefOf(damaged).revision, -1)
+}
+
+func TestNoMetricsAreReportedBeforeTheFirstPoll(t *testing.T) {
+	t.Parallel()
+	out := make(chan prometheus.Metric, 100)
+	new(metrics).collect(out)
+	equal(t, "metrics", len(out), 0)
+}
