@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/wait"
@@ -87,48 +86,14 @@ func (l *link) connect(store *sim.Store) *sim.Store {
 	return connection
 }
 
-// deadList is a dead-letter store with a single page.
-type deadList struct {
-	mu      sync.Mutex
-	entries []*deadletter.Entry
-}
-
-func (d *deadList) Count(context.Context) (int64, error) { return int64(len(d.Entries())), nil }
-
-func (d *deadList) Visit(_ context.Context, visit func(deadletter.Page) error) error {
-	if err := visit(d); !errors.Is(err, deadletter.ErrEnough) {
-		return err
-	}
-	return nil
-}
-
-func (d *deadList) Entries() []*deadletter.Entry {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.Clone(d.entries)
-}
-
-func (d *deadList) Remove(_ context.Context, entries []*deadletter.Entry) (int, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	before := len(d.entries)
-	d.entries = slices.DeleteFunc(d.entries, func(e *deadletter.Entry) bool { return slices.Contains(entries, e) })
-	return before - len(d.entries), nil
-}
-
 type remoteDeadList struct {
-	*deadList
+	*sim.DeadLetters
 	link *link
 }
 
 func (r remoteDeadList) Store(ctx context.Context, records []*core.DeadRecord) []error {
 	err := r.link.call(ctx, deadStore, func() error {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		for _, record := range records {
-			r.entries = append(r.entries, deadletter.Read(deadletter.Append(nil, record)))
-		}
-		return nil
+		return errors.Join(r.DeadLetters.Store(ctx, records)...)
 	})
 	if err != nil {
 		return slices.Repeat([]error{err}, len(records))

@@ -66,14 +66,14 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int) {
 	t.Log("broker:", shape.Name)
 	env := &simulation{
 		World: w, settings: s.settings, broker: w.AddBroker("redis", shape),
-		network: &network{latency: s.latency, resends: v == resends}, dead: map[string]*deadList{},
+		network: &network{latency: s.latency, resends: v == resends}, dead: map[string]*sim.DeadLetters{},
 	}
 	w.Config = s.config() + "transports: {redis: {url: 'memory://broker'}}\n" + fmt.Sprintf("state: {store: memory, fleet: %t}\n", s.fleet)
 	if s.tracked() {
 		w.Config += fmt.Sprintf("tracking: {store: memory, on_outage: %s}\n", s.onOutage)
 	}
 	for _, process := range s.processes {
-		env.dead[process] = &deadList{}
+		env.dead[process] = &sim.DeadLetters{}
 	}
 	defer env.stop()
 	for range s.hosts {
@@ -89,7 +89,7 @@ type simulation struct {
 	settings
 	network *network
 	broker  *drivertest.Memory
-	dead    map[string]*deadList
+	dead    map[string]*sim.DeadLetters
 
 	nodes   []*node
 	started int

@@ -1,23 +1,33 @@
 package concurrency
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
-// callsDuring returns the store calls of all hosts in the next d.
-func (f *fleet) callsDuring(d time.Duration) int64 {
-	before := f.storeCalls()
+// callsDuring returns the calls of a host in the next d, without its checks of the store's health.
+func (n *node) callsDuring(d time.Duration) int64 {
+	var count atomic.Int64
+	n.store.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
+		if strings.HasPrefix(calls[0].Key, keyPrefix("play")) {
+			count.Add(1)
+		}
+		return apply()
+	})
 	time.Sleep(d)
-	return f.storeCalls() - before
+	return count.Load()
 }
 
 func TestProcessWithoutALimitNeverUsesTheStore(t *testing.T) {
@@ -50,10 +60,10 @@ func TestRunningJobCostsOneReportASecondAndItsRenewals(t *testing.T) {
 	for settings, want := range map[string]int64{byTenant(1): 12, "concurrency_limit: {limit: 1}": 2} {
 		t.Run(settings, func(t *testing.T) {
 			simulate(t, func(t *testing.T, f *fleet) {
-				f.start(1, settings)
+				n := f.start(1, settings)
 				f.push(1, "a", time.Minute)
 				time.Sleep(1100 * ms)
-				calls := f.callsDuring(10 * time.Second)
+				calls := n.callsDuring(10 * time.Second)
 				if calls > want {
 					t.Errorf("%d calls in 10 s, want at most %d", calls, want)
 				}
@@ -64,10 +74,10 @@ func TestRunningJobCostsOneReportASecondAndItsRenewals(t *testing.T) {
 
 func TestFullKeyIsAskedForOnlyAtIntervals(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fleet) {
-		f.start(1, "concurrency_limit: {limit: 1}")
+		n := f.start(1, "concurrency_limit: {limit: 1}")
 		f.push(2, "a", time.Minute)
 		time.Sleep(5 * time.Second)
-		calls := f.callsDuring(10 * maxPoll)
+		calls := n.callsDuring(10 * maxPoll)
 		if calls > 12 {
 			t.Errorf("%d calls in ten intervals", calls)
 		}
@@ -181,5 +191,44 @@ func TestPlacesThatAreFreedJustAfterACallWaitForTheNextAdmission(t *testing.T) {
 		if calls := store.Calls.Load() - before; calls != admissions {
 			t.Errorf("%d calls for %d admissions", calls, admissions)
 		}
+	})
+}
+
+func TestEmptyAdmissionChecksTheStore(t *testing.T) {
+	withHolder(t, func(t *testing.T, h *holder, _ *key, store *sim.Store) {
+		store.Down.Store(true)
+		if err := h.admit(t.Context(), nil); !errors.Is(err, core.ErrUnavailable) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestPostponedJobsReturnOneRunApartExceptThoseThatHaveWaitedLong(t *testing.T) {
+	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
+		h.locked(func() { k.waiting, k.ended, k.endedCost = 3, 2, 2400*ms })
+		recent := &core.Ticket{Value: &place{key: k, since: time.Now()}}
+		tickets := []*core.Ticket{{Value: &place{key: k, since: time.Now().Add(-longWait)}}, recent, recent}
+		want := []time.Duration{shortDelay, 600 * ms, 1600 * ms} // a fifth faster than runs of 1.2 s
+		delays := h.postpone(t.Context(), tickets)
+		if !slices.Equal(delays, want) {
+			t.Errorf("got %v, want %v", delays, want)
+		}
+		store.Down.Store(true)
+		delays = h.postpone(t.Context(), tickets)
+		if delays != nil {
+			t.Errorf("without the store: got %v", delays)
+		}
+	})
+}
+
+func TestJobThatMustWaitForAnotherFeatureReturnsItsPlace(t *testing.T) {
+	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
+		tickets := []*core.Ticket{{Value: &place{key: k, held: true}}}
+		h.release(t.Context(), tickets)
+		sim.Advance(tick)
+		if left := store.Snapshot(); strings.Contains(left[k.name], h.id) {
+			t.Errorf("the store still has %v", left)
+		}
+		must(t, h.recheck(t.Context(), tickets)) // it has no place that could have lapsed
 	})
 }

@@ -46,7 +46,7 @@ func TestEvictionTakesTheOldestSucceededWorkflowsAndFailedOnesOnlyFromAFullStore
 
 		r.w.evict(r.ctx, limitedStore{store: r.w.store, room: 3})
 		equal(t, "with room for three", r.storedIDs(), []string{"young", "old", "failed"})
-		r.w.evict(r.ctx, limitedStore{store: r.w.store})
+		equal(t, "evicted", r.w.evict(r.ctx, limitedStore{store: r.w.store}), 1)
 		equal(t, "nearly full", r.storedIDs(), []string{"young", "failed"})
 		r.w.evict(r.ctx, limitedStore{store: r.w.store, strict: true})
 		equal(t, "full", r.storedIDs(), []string{"young"})

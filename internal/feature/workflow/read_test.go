@@ -174,3 +174,19 @@ func TestNoMetricsAreReportedBeforeTheFirstPoll(t *testing.T) {
 	new(metrics).collect(out)
 	equal(t, "metrics", len(out), 0)
 }
+
+func TestEmptyListTakesNoCallToDescribeWorkflows(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		equal(t, "calls", r.storeCalls(func() { must(t, errorOf(r.w.List(r.ctx, Query{}))) }), 2)
+	})
+}
+
+func TestOnlyStalledWorkflowsTakeUpAPageOfThem(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("first", newStep("a"))
+		r.submit("second", newStep("a"))
+		page, err := r.w.List(r.ctx, Query{Stalled: true, Limit: 1})
+		must(t, err)
+		equal(t, "cursor", page.Next, "")
+	})
+}

@@ -141,11 +141,6 @@ func (s Step) in(process string) Step {
 	return s
 }
 
-func (s Step) with(member string, value any) Step {
-	_ = s.Job.Meta.Set(member, value)
-	return s
-}
-
 func (s Step) delayed(d time.Duration) Step {
 	s.Delay = d
 	return s

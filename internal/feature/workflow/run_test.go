@@ -166,3 +166,19 @@ func TestEarlyAdmissionServesOneDeliveryOfItsProcess(t *testing.T) {
 	}
 	equal(t, "used", used, []bool{false, true, false})
 }
+
+func TestStepThatIsCancelledJustBeforeItsBulkCallDoesNotStart(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		const fills = 5 * watchInterval / 2
+		registry := core.NewRegistry()
+		must(t, core.HandleBulk(registry, "t", core.BulkOptions{Size: 2, Wait: fills}, func(context.Context, []core.BulkJob[any]) error {
+			t.Error("the step has started")
+			return nil
+		}))
+		r.submit("w", newStep("a"))
+		r.Start(sim.Program{Registry: registry})
+		sim.Advance(fills - 10*time.Millisecond)
+		must(t, r.w.Cancel(r.ctx, "w", false))
+		r.wantState(time.Second, "w", Cancelled)
+	})
+}

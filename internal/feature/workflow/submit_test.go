@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -125,5 +126,22 @@ func TestDeadLettersAreSearchedOnlyForLostStepsAndNotForEachOne(t *testing.T) {
 		time.Sleep(deadSearchLifetime / 2)
 		r.w.failDeadLettered("p", lost)
 		equal(t, "time of the search", r.w.dead["p"].searched, first)
+	})
+}
+
+func TestLostStepWithADeadLetterFailsInsteadOfRunningAgain(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		var letters sim.DeadLetters
+		open := func(*config.Process) (host.DeadLetterStore, error) { return &letters, nil }
+		r.Features = append(r.Features, func(*host.Service) (host.Attachment, error) { return host.Attachment{DeadLetters: open}, nil })
+		r.connect(host.RoleClient)
+		r.submit("w", newStep("dead"), newStep("lost"))
+		jobs := r.take()
+		letters.Store(r.ctx, []*core.DeadRecord{{Job: jobs[0], Reason: "expired", At: time.Now()}})
+
+		lost := []released{{jobRef: jobRefOf(jobs[0]), lost: true}, {jobRef: jobRefOf(jobs[1]), lost: true}}
+		want := []released{lost[1]}
+		equal(t, "steps to publish", r.w.failDeadLettered("p", lost), want)
+		equal(t, "reason", r.step("w", "dead").Reason, "expired")
 	})
 }

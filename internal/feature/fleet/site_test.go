@@ -1,0 +1,249 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// site is an operator's client and any number of hosts, on the virtual clock.
+type site struct {
+	*sim.World
+	ctx      context.Context
+	broker   *drivertest.Memory
+	operator *host.Service
+}
+
+const siteConfig = `
+transports: {broker: {url: 'memory://broker'}}
+state: {store: memory}
+processes:
+  p: {transport: broker, queue: p, concurrency: 2}
+`
+
+func onSite(t *testing.T, test func(*testing.T, *site)) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T, w *sim.World) {
+		w.Config, w.Features = siteConfig, []host.Feature{Feature}
+		s := &site{World: w, ctx: t.Context(), broker: w.AddBroker("broker", drivertest.Republishing())}
+		s.operator = w.OpenForTest(sim.Program{Role: host.RoleClient})
+		test(t, s)
+	})
+}
+
+// start runs a host whose jobs take ten seconds. It returns the host with its connection to the store.
+func (s *site) start() (*sim.Host, *sim.Store) {
+	registry := core.NewRegistry()
+	s.must(registry.Handle("t", func(context.Context, *core.Job) error {
+		time.Sleep(10 * time.Second)
+		return nil
+	}))
+	connection := s.State.Connect()
+	h := s.Start(sim.Program{Registry: registry, State: connection})
+	sim.Advance(2 * pollInterval)
+	return h, connection
+}
+
+func (s *site) push() { s.broker.Push("p", []byte(`{"jobType":"t"}`)) }
+
+func (s *site) describe() Overview {
+	s.T.Helper()
+	overview, err := Describe(s.ctx, s.operator)
+	s.must(err)
+	return overview
+}
+
+func (s *site) must(err error) {
+	s.T.Helper()
+	if err != nil {
+		s.T.Fatal(err)
+	}
+}
+
+func (s *site) equal(name string, got, want any) {
+	s.T.Helper()
+	if !reflect.DeepEqual(got, want) {
+		s.T.Fatalf("%s = %+v, want %+v", name, got, want)
+	}
+}
+
+func (s *site) wantHealth(want ...string) {
+	s.T.Helper()
+	var got []string
+	for _, h := range s.describe().Hosts {
+		got = append(got, h.Health)
+	}
+	s.equal("health", got, want)
+}
+
+func TestHostIsListedUntilItHasStopped(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		h, _ := s.start()
+		s.wantHealth(HealthOK)
+		s.equal("configured concurrency", s.describe().Hosts[0].Processes[0].Concurrency, 2)
+		s.push()
+		sim.Advance(time.Second)
+		h.Shutdown()
+		sim.Advance(heartbeatInterval + pollInterval)
+		s.wantHealth(HealthStopping)
+		h.Stop()
+		s.wantHealth()
+	})
+}
+
+func TestSilentHostIsLostAndLaterForgotten(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.start()
+		h, connection := s.start()
+		connection.Hangs.Store(true)
+		sim.Advance(lostAfter + time.Second)
+		paused, err := Pause(s.ctx, s.operator, "p")
+		s.must(err)
+		s.equal("live and lost hosts", []int{paused.Hosts, paused.LostHosts}, []int{1, 1})
+
+		began := time.Now()
+		h.Stop()
+		s.equal("the shutdown waits for the store", time.Since(began) >= leaveTimeout, false)
+		sim.Advance(hostRetention)
+		s.wantHealth(HealthOK)
+	})
+}
+
+func TestIdleHostWritesOnlyItsHeartbeats(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		_, connection := s.start()
+		connection.Calls.Store(0)
+		sim.Advance(4 * heartbeatInterval)
+		s.equal("calls", connection.Calls.Load(), int64(4*heartbeatInterval/pollInterval+4))
+	})
+}
+
+func TestOverridesReachRunningAndLaterHosts(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.start()
+		scaled, err := SetConcurrency(5)(s.ctx, s.operator, "p")
+		s.must(err)
+		s.equal("complied and slots", []int{scaled.Complied, scaled.Slots}, []int{1, 5})
+		paused, err := Pause(s.ctx, s.operator, "p")
+		s.must(err)
+		s.equal("paused hosts", paused.PausedHosts, 1)
+		s.equal("log lines", s.Log.Count("fleet.override_applied"), 2)
+
+		s.push()
+		s.start()
+		s.equal("ready jobs", len(s.broker.Held("p").Ready), 1)
+		s.equal("time of the change is known", s.describe().Overrides[0].ChangedAt.IsZero(), false)
+	})
+}
+
+func TestHostsRestoreOverridesThatTheStoreHasLost(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		forget := s.State.Backup()
+		s.start()
+		_, err := Pause(s.ctx, s.operator, "p")
+		s.must(err)
+		forget()
+		sim.Advance(2 * pollInterval)
+		s.equal("paused", IsPaused(s.ctx, s.operator, "p"), true)
+		s.equal("warnings", s.Log.Count("fleet.overrides_restored"), 1)
+	})
+}
+
+func TestInvalidOverridesAreRefused(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		for _, c := range []struct {
+			change  ChangeFunc
+			process string
+			want    error
+		}{
+			{SetConcurrency(0), "p", host.ErrInvalid},
+			{Pause, strings.Repeat("x", maxNameBytes+1), host.ErrInvalid},
+			{Pause, "unknown", host.ErrUnknownProcess},
+		} {
+			_, err := c.change(s.ctx, s.operator, c.process)
+			s.equal(fmt.Sprint(err, " has its class"), errors.Is(err, c.want), true)
+		}
+	})
+}
+
+func TestQueueWithJobsAndNoWorkerIsReported(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.equal("warnings", s.describe().Warnings, []Warning{})
+		for _, jobs := range []string{"1 job", "2 jobs"} {
+			s.push()
+			want := Warning{Kind: WarningNoWorker, Process: "p", Message: "process p has " + jobs + " and no live worker"}
+			s.equal("warnings", s.describe().Warnings, []Warning{want})
+		}
+		s.Config = strings.Replace(siteConfig, "  p:", "  renamed:", 1)
+		s.start()
+		s.equal("warnings while another process has the queue", s.describe().Warnings, []Warning{})
+	})
+}
+
+func TestHostWithAnotherConfigIsNamed(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.start()
+		s.Config = strings.Replace(siteConfig, "concurrency: 2", "concurrency: 2, enabled: true", 1)
+		s.start()
+		s.equal("warnings", s.describe().Warnings, []Warning{})
+		s.Config = strings.Replace(siteConfig, "concurrency: 2", "concurrency: 3", 1)
+		s.start()
+		warning := s.describe().Warnings[0]
+		s.equal("hosts", len(warning.HostIDs), 1)
+		s.equal(warning.Message, strings.HasSuffix(warning.Message, "hosts in processes.p"), true)
+	})
+}
+
+func TestWorkersAreCountedOnce(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		h, _ := s.start()
+		s.start()
+		workers, seesAll := ReadWorkers(s.ctx, h.Service)
+		worker := Worker{Process: "p", Transport: "broker", Queue: "p", Fetching: true}
+		s.equal("workers", workers, []Worker{worker, worker})
+		s.equal("sees all", seesAll, true)
+
+		outdated := appendWorker(nil, HostProcess{Busy: 3})
+		s.equal("worker without a count of held jobs", outdated, []Worker{{Held: 3, Outdated: true}})
+		s.equal("stopped workers", appendWorker(nil, HostProcess{State: "stopped"}), []Worker(nil))
+	})
+}
+
+func TestHostWithoutAStateStoreAnswersForItself(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.Config = strings.Replace(siteConfig, "state: {store: memory}", "", 1)
+		h, connection := s.start()
+		paused, err := Pause(s.ctx, h.Service, "p")
+		s.must(err)
+		s.equal("scope and hosts", []any{paused.Scope, paused.PausedHosts}, []any{ScopeHost, 1})
+		s.equal("calls", connection.Calls.Load(), int64(0))
+	})
+}
+
+func TestWorkerWithoutAFileIsComparedByItsQueues(t *testing.T) {
+	t.Parallel()
+	cfg := &config.Config{Processes: []*config.Process{{}}}
+	cfg.Processes[0].Name = "p"
+	parts := configParts(cfg, []processes.ProcessStatus{{Name: "p"}})
+	if len(parts) != 1 || parts["queue p"] == "" {
+		t.Errorf("got %v", parts)
+	}
+}
+
+func TestLongListsOfNamesAreCut(t *testing.T) {
+	t.Parallel()
+	if got := enumerate(strings.Fields("a b c d e f g")); got != "a, b, c, d, e and 2 more" {
+		t.Errorf("got %s", got)
+	}
+}

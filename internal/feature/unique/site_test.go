@@ -1,0 +1,141 @@
+package unique
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+)
+
+// site is a client of the processes p and q, whose jobs are unique until finished.
+type site struct {
+	*sim.World
+	broker  *drivertest.Memory
+	client  *host.Service
+	watcher *watcher
+}
+
+const siteConfig = `
+transports: {broker: {url: 'memory://broker'}}
+state: {store: memory}
+processes: {p: {transport: broker, queue: p}, q: {transport: broker, queue: q}}
+`
+
+func onSite(t *testing.T, test func(*testing.T, *site)) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T, w *sim.World) {
+		w.Config, w.Features = siteConfig, []host.Feature{fleet.Feature, Feature}
+		s := &site{World: w, broker: w.AddBroker("broker", drivertest.Republishing())}
+		s.connect()
+		test(t, s)
+	})
+}
+
+func (s *site) connect() {
+	s.client = s.OpenForTest(sim.Program{Role: host.RoleClient})
+	s.watcher, _ = host.Lookup[*watcher](s.client)
+}
+
+func (s *site) work() {
+	registry := core.NewRegistry()
+	s.want(registry.Handle("t", func(context.Context, *core.Job) error { return nil }), nil)
+	s.Start(sim.Program{Registry: registry})
+}
+
+// publish sends a job with a key to p, and checks the result. until is finished or window.
+func (s *site) publish(key, until string, want error) *core.Job {
+	s.T.Helper()
+	job := jobWith(core.NewID(), "uniqueKey", key)
+	if until == "finished" {
+		s.want(job.Meta.Set("uniqueUntil", until), nil)
+	}
+	s.want(errors.Join(s.client.Publish(s.T.Context(), "p", []core.Outgoing{{Job: job}})...), want)
+	return job
+}
+
+func (s *site) want(got, want error) {
+	s.T.Helper()
+	if !errors.Is(got, want) {
+		s.T.Fatalf("error = %v, want %v", got, want)
+	}
+}
+
+func TestKeyOfAJobThatHasVanishedIsFreedOnceItsQueueIsIdle(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("k", "finished", nil)
+		s.broker.Purge("p", 0)
+		s.publish("k", "finished", ErrDuplicate)
+		s.work()
+		sim.Advance(pollInterval + 3*idleGrace)
+		if s.Log.Count("unique.freed", "keys=1") != 1 {
+			t.Errorf("the log is:\n%s", &s.Log)
+		}
+		if listed := s.State.Snapshot()[watchKey+":due:p"]; listed != "" {
+			t.Errorf("still listed: %s", listed)
+		}
+		s.publish("k", "finished", nil)
+	})
+}
+
+func TestRemovedJobsFreeTheirKeys(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		jobs := []*core.Job{s.publish("a", "finished", nil), s.publish("b", "window", nil)}
+		s.want(s.watcher.removed(t.Context(), "p", jobs), nil)
+		s.publish("a", "finished", nil)
+		s.publish("b", "window", nil)
+	})
+}
+
+func TestKeyOfAMovedJobIsWatchedInItsNewQueue(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		job := s.publish("k", "finished", nil)
+		s.want(s.watcher.moved(t.Context(), "p", "q", []core.Outgoing{{Job: job}}), nil)
+		stored := s.State.Snapshot()
+		if stored[watchKey+":due:p"] != "" || stored[watchKey+":due:q"] == "" {
+			t.Errorf("the store has %v", stored)
+		}
+	})
+}
+
+func TestChangesThatAnOutageHasKeptAreWrittenLater(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		job := s.publish("k", "finished", nil)
+		s.State.Hangs.Store(true)
+		s.want(s.watcher.moved(t.Context(), "p", "q", []core.Outgoing{{Job: job}}), core.ErrUnavailable)
+		began := time.Now()
+		s.want(s.watcher.apply(t.Context()), core.ErrUnavailable)
+		if time.Since(began) > 0 {
+			t.Error("the second write waited for the store")
+		}
+		s.State.Hangs.Store(false)
+		sim.Advance(time.Minute)
+		_ = s.watcher.apply(t.Context()) // finds the store back
+		sim.Advance(time.Second)
+		s.want(s.watcher.apply(t.Context()), nil)
+		if s.State.Snapshot()[watchKey+":due:q"] == "" {
+			t.Errorf("the store has %v", s.State.Snapshot())
+		}
+	})
+}
+
+func TestKeysHaveNoEffectWithoutAStateStore(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		owned := s.publish("k", "finished", nil)
+		s.Config = strings.Replace(siteConfig, "state: {store: memory}", "", 1)
+		s.connect()
+		s.publish("k", "window", nil)
+		s.publish("k", "window", nil)
+		s.want(s.watcher.removed(t.Context(), "p", []*core.Job{owned}), nil)
+		s.want(Rescheduled(t.Context(), s.client, "p", owned, time.Hour), nil)
+		if s.Log.Count("unique.ignored") != 1 {
+			t.Errorf("the log is:\n%s", &s.Log)
+		}
+	})
+}
