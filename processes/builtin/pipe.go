@@ -4,12 +4,14 @@ import (
 	"io"
 	"os"
 	"sync"
+	"syscall"
 )
 
 // inputPipe carries jobs to a worker. The host keeps the read end open too: bytes left in
 // the pipe show that a worker has not booted yet, or that it exited without reading its job.
 type inputPipe struct {
 	read, write *os.File
+	conn        syscall.RawConn // of write
 	closeOnce   sync.Once
 
 	writing sync.Mutex // held during a write; taken before mu
@@ -24,6 +26,9 @@ type inputPipe struct {
 
 func (p *inputPipe) open() (err error) {
 	p.read, p.write, err = os.Pipe()
+	if err == nil {
+		p.conn, err = p.write.SyscallConn()
+	}
 	return err
 }
 
@@ -49,7 +54,11 @@ func (p *inputPipe) flush() {
 	lines := p.pending
 	p.pending, p.flushDue = nil, false
 	p.mu.Unlock()
-	n, _ := p.write.Write(lines) // fails only when the worker exits or switches
+	n := p.writeSome(lines)
+	if n < len(lines) {
+		rest, _ := p.write.Write(lines[n:]) // fails only when the worker exits or switches
+		n += rest
+	}
 	p.written += int64(n)
 }
 

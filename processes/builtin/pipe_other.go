@@ -11,6 +11,9 @@ import (
 // isDrained cannot inspect a pipe on this platform, so a worker counts as booted once started.
 func (*inputPipe) isDrained() bool { return true }
 
+// writeSome writes nothing, because this platform cannot do so without blocking.
+func (*inputPipe) writeSome([]byte) int { return 0 }
+
 // outputPipe leaves the reading to package exec.
 type outputPipe struct {
 	mu    sync.Mutex

@@ -45,6 +45,14 @@ func (p *inputPipe) isDrained() (drained bool) {
 	return drained
 }
 
+// writeSome writes as much as the pipe has room for.
+func (p *inputPipe) writeSome(data []byte) (n int) {
+	_ = p.conn.Control(func(fd uintptr) { // fails if the pipe is closed
+		n, _ = writePipe(fd, data)
+	})
+	return max(n, 0)
+}
+
 const (
 	readSize        = 32 << 10
 	maxPipeCapacity = 1 << 20
@@ -81,7 +89,7 @@ func (p *outputPipe) open() (err error) {
 func (p *outputPipe) readOnce(fd uintptr) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n, err := unix.Read(int(fd), p.buffer[:])
+	n, err := readPipe(fd, p.buffer[:])
 	_, _ = p.lines.Write(p.buffer[:max(n, 0)]) // a scanner never fails
 	return n == readSize || errors.Is(err, unix.EINTR)
 }

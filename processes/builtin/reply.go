@@ -50,8 +50,9 @@ type line struct {
 
 // set reads one member. Unknown members and values of the wrong type are ignored.
 func (l *line) set(key, value []byte, truncated bool) {
-	name := string(bytes.ToLower(key))
-	switch name {
+	var buffer [32]byte
+	name := appendLower(buffer[:0], key)
+	switch string(name) {
 	case `"level"`, `"levelname"`, `"level_name"`, `"severity"`:
 		l.hasLogLevel = l.hasLogLevel || slices.Contains(logLevels, strings.ToLower(stringOf(value, false)))
 		if level, ok := levelOf(value); ok {
@@ -80,6 +81,17 @@ func (l *line) set(key, value []byte, truncated bool) {
 	default:
 		l.setProtocolMember(name, value, truncated)
 	}
+}
+
+// appendLower is bytes.ToLower for ASCII, without an allocation.
+func appendLower(text, key []byte) []byte {
+	for _, c := range key {
+		if c >= 'A' && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		text = append(text, c)
+	}
+	return text
 }
 
 func (l *line) setStatus(name string) {

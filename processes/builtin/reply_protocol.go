@@ -27,8 +27,8 @@ type protocolMembers struct {
 	retires      bool
 }
 
-func (m *protocolMembers) setProtocolMember(name string, value []byte, truncated bool) {
-	switch name {
+func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) {
+	switch string(name) {
 	case `"consumerprotocol"`:
 		m.tagged, m.protocol = true, intOf(value)
 	case `"concurrency"`:

@@ -39,10 +39,32 @@ const (
 )
 
 func (s *scanner) Write(p []byte) (int, error) {
-	for _, c := range p {
-		s.step(c)
+	for rest := p; len(rest) > 0; {
+		n := s.copyPlain(rest)
+		if n == 0 {
+			s.step(rest[0])
+			n = 1
+		}
+		rest = rest[n:]
 	}
 	return len(p), nil
+}
+
+// structural marks the bytes that can change the state inside an object.
+var structural = [256]bool{'\n': true, '\\': true, '"': true, ',': true, '{': true, '}': true, '[': true, ']': true}
+
+// copyPlain takes the leading bytes that step would only append, and returns their number.
+func (s *scanner) copyPlain(p []byte) (n int) {
+	if s.state != inObject || s.escaped {
+		return 0
+	}
+	limit := min(len(p), 4*maxText-1-len(s.line.text), maxMember-1-len(s.member))
+	for n < limit && !structural[p[n]] {
+		n++
+	}
+	s.line.text = append(s.line.text, p[:n]...)
+	s.member = append(s.member, p[:n]...)
+	return n
 }
 
 func (s *scanner) step(c byte) {
@@ -107,6 +129,9 @@ func (s *scanner) endMember() {
 
 // flush ends the current line. Call it at the end of the output.
 func (s *scanner) flush() {
+	if s.state == beforeLine && len(s.line.text) == 0 {
+		return
+	}
 	if s.state != beforeLine {
 		s.endMember()
 		s.line.isObject = s.state == afterObject
