@@ -8,14 +8,15 @@ namespace GoConsumer;
 final class Json
 {
     private const MAX_DEPTH = 512;
+    /** A bulk call wraps its jobs in two levels. */
+    public const DECODE_DEPTH = self::MAX_DEPTH + 2;
     public const FLAGS = JSON_THROW_ON_ERROR | JSON_PRESERVE_ZERO_FRACTION | JSON_UNESCAPED_UNICODE
         | JSON_UNESCAPED_SLASHES;
 
     /** Objects become arrays, and integers beyond PHP_INT_MAX become strings. */
     public static function decode(string $text): mixed
     {
-        $depth = self::MAX_DEPTH + 2; // a bulk call wraps its jobs in two levels
-        return \json_decode($text, true, $depth, \JSON_THROW_ON_ERROR | \JSON_BIGINT_AS_STRING);
+        return \json_decode($text, true, self::DECODE_DEPTH, \JSON_THROW_ON_ERROR | \JSON_BIGINT_AS_STRING);
     }
 
     /** Throws for NAN, INF and invalid UTF-8. */

@@ -31,7 +31,10 @@ final class Runner
         } catch (\Throwable $error) {
             return $this->errors->handle($error, $job);
         }
-        return self::success($job, $result);
+        if ($job->addedSteps || $result !== null && !\is_string($result)) {
+            return self::success($job, $result);
+        }
+        return $result === null ? ['status' => 'SUCCESS'] : ['status' => 'SUCCESS', 'result' => $result];
     }
 
     /**

@@ -17,35 +17,56 @@ final class Session
     /** Returns when the host closes the input. */
     public function serve(Channel $channel): void
     {
-        $numbered = $channel->protocol === 3;
+        // The usual path is inline, because each call is a measurable part of a short job.
         while (($line = \fgets($channel->calls)) !== false) {
-            try {
-                $call = Json::decode($line);
-            } catch (\JsonException $error) {
-                self::reject($line, $error, $channel);
+            $call = \json_decode($line, true, Json::DECODE_DEPTH, \JSON_BIGINT_AS_STRING);
+            if ($channel->protocol === 2 || !isset($call['job'])) {
+                $this->serveOther($line, $call, $channel);
+                if ($this->retireReason !== null && $channel->protocol === 2) {
+                    return; // such a host replaces only a worker that has exited
+                }
                 continue;
             }
-            if (!$numbered) {
-                $this->serveJob($call, ['jobId' => $call['jobId']], $channel);
-            } elseif (isset($call['job'])) {
-                $this->serveJob($call['job'], ['run' => $call['run']], $channel);
-            } elseif (isset($call['jobs'])) {
-                $this->serveBulk($call['jobs'], ['run' => $call['run']], $channel);
-            }
-            if ($this->retireReason !== null && !$numbered) {
-                return; // a host with protocol 2 replaces only a worker that has exited
+            $in = $call['job'];
+            $address = ['run' => $call['run']];
+            $job = new Job(
+                $in['payload'],
+                $in['jobId'],
+                $in['jobType'],
+                $in['meta'],
+                $in['attempt'],
+                $channel,
+                $in['maxAttempts'] ?? 0,
+                $address,
+            );
+            $reply = $this->runner->run($job);
+            $sent = ($this->retireReason ?? $job->retireReason) === null && $channel->sendExact($reply + $address);
+            if (!$sent) {
+                $this->reply($job, $reply, $address, $channel);
             }
         }
     }
 
+    /** @param ?array<string, mixed> $call null if the line could not be decoded */
+    private function serveOther(string $line, ?array $call, Channel $channel): void
+    {
+        if ($call === null) {
+            self::reject($line, json_last_error_msg(), $channel);
+        } elseif ($channel->protocol === 2) {
+            $address = ['jobId' => $call['jobId']];
+            $job = self::job($call, $address, $channel);
+            $this->reply($job, $this->runner->run($job), $address, $channel);
+        } elseif (isset($call['jobs'])) {
+            $this->serveBulk($call['jobs'], ['run' => $call['run']], $channel);
+        }
+    }
+
     /**
-     * @param array<string, mixed> $envelope
+     * @param array<string, mixed> $reply
      * @param array<string, string|int> $address names the call in a message
      */
-    private function serveJob(array $envelope, array $address, Channel $channel): void
+    private function reply(Job $job, array $reply, array $address, Channel $channel): void
     {
-        $job = self::job($envelope, $address, $channel);
-        $reply = $this->runner->run($job);
         if ($reply['status'] === Unregistered::STATUS && $channel->protocol === 2) {
             $reply['status'] = Fail::STATUS;
         }
@@ -109,9 +130,9 @@ final class Session
     }
 
     /** Fails a job that is beyond the parser's limits. A bulk call is split until that job is alone. */
-    private static function reject(string $line, \JsonException $error, Channel $channel): void
+    private static function reject(string $line, string $cause, Channel $channel): void
     {
-        $reply = ['status' => Fail::STATUS, 'error' => "decode job: {$error->getMessage()}"];
+        $reply = ['status' => Fail::STATUS, 'error' => "decode job: $cause"];
         if ($channel->protocol === 3 && preg_match('/^\s*\{"run":(\d+),"job(s?)"/', $line, $match)) {
             $channel->send(['run' => (int) $match[1]] + $reply + ($match[2] ? ['split' => true] : []));
         } elseif (preg_match('/"jobId":("(?:[^"\\\\]++|\\\\.)*+")/', $line, $match)) {

@@ -16,6 +16,8 @@ from ._connections import check_django_connections
 from .job import Job
 from .outcome import Cancelled
 
+_GENERATORS = (GeneratorType, AsyncGeneratorType)
+
 
 @dataclass(frozen=True)
 class Layer:
@@ -98,6 +100,12 @@ class Chain:
         if self.layers[depth].is_async:
             return self._block(partial(self.run_async, depth))
         result = self.call.interruptible(partial(self._enter_plain, depth))
+        return self.complete(result)
+
+    def complete(self, result: object) -> object:
+        """Finish the work behind what a plain function has returned."""
+        if isinstance(result, _GENERATORS):
+            return self.call.interruptible(partial(_consumed, result))
         if result is not None and inspect.isawaitable(result):
             return self._block(partial(self.call.cancellable, lambda: result))
         return result

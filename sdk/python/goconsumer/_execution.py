@@ -5,12 +5,13 @@ import inspect
 import logging
 import threading
 from collections.abc import Coroutine, Sequence
+from functools import partial
 from typing import Any, TypeVar
 
 from . import _sentry
 from ._call import Call
 from ._chain import Bridge, Chain, Layer, awaited
-from ._connections import lost_connection
+from ._connections import check_django_connections, lost_connection
 from ._output import JobOutput
 from ._registry import Registry, Route
 from ._reply import Reply
@@ -44,6 +45,28 @@ class Execution:
         """Report whether the first code to run is a coroutine."""
         route = self._routes[0]
         return route is not None and self._layers(route)[0].is_async
+
+    def run_directly(self) -> Reply | None:
+        """Run a single job's plain handler if there is no middleware. Else return None.
+
+        This equals replies(), whose coroutines would double the cost of a short job.
+        """
+        route, job = self._routes[0], self.jobs[0]
+        if route is None or route.is_bulk or route.layer.is_async:
+            return None
+        if self.may_split or self._registry.middleware:
+            return None
+        with JobOutput(job), _sentry.job_scope(job):
+            try:
+                check_django_connections()
+                result = self.call.interruptible(partial(route.layer.function, job))
+                if result is not None:
+                    chain = Chain(self._bridge, self.call, (route.layer,), job, job)
+                    result = chain.complete(result)
+            except BaseException as error:
+                cause = error.cause if isinstance(error, Split) else error
+                return finish(self._failure(cause, job))
+            return Reply.success(job, result)
 
     async def replies(self) -> list[Reply]:
         """Run the jobs. Those that share a bulk handler go into one call of it."""

@@ -22,6 +22,7 @@ from ._registry import Registry
 from ._reply import Reply, bulk_members
 from .job import Job
 
+_parse = json.JSONDecoder().raw_decode  # json.loads adds two calls and two searches
 _RUN = re.compile(rb'\s*\{"run":(\d+),"(jobs?)"')
 _JOB_ID = re.compile(rb'"jobId":("(?:[^"\\]|\\.)*")')
 
@@ -51,7 +52,7 @@ class Session:
         if self._channel.protocol == 3:
             executions = read_while_busy(executions)
         for execution in executions:
-            finish(self._execute(execution))
+            self._execute_blocking(execution)
 
     async def serve_async(self) -> None:
         """Run the calls on the running event loop, and in threads."""
@@ -94,7 +95,7 @@ class Session:
             if self._bridge.inline or execution.starts_async():
                 loop.call_soon_threadsafe(self._start_task, execution, context=context)
             else:
-                self._bridge.pool.submit(finish, self._execute(execution))
+                self._bridge.pool.submit(self._execute_blocking, execution)
 
         read_in_thread(
             self._read(), dispatch, lambda: loop.call_soon_threadsafe(input_ended.set)
@@ -113,7 +114,7 @@ class Session:
         """Yield the calls of the input, and apply its cancellations."""
         for line in self._channel.lines:
             try:
-                message = json.loads(line.decode())
+                message = _parse(line.decode().lstrip())[0]
             except (ValueError, RecursionError) as error:
                 self._refuse(line, f"decode job: {error}")
                 continue
@@ -151,18 +152,37 @@ class Session:
         elif job_id:
             self._channel.send({"jobId": json.loads(job_id[1])} | failure)
 
+    def _execute_blocking(self, execution: Execution) -> None:
+        members = b""
+        try:
+            reply = execution.run_directly()
+            if reply:
+                members = reply.members()
+            else:
+                members = _members(execution, finish(execution.replies()))
+        except Exception as error:  # such as an Outcome with an odd delay_ms
+            members = Reply("RETRY", self._registry.describe(error)).members()
+        finally:
+            self._end(execution, members)
+
     async def _execute(self, execution: Execution) -> None:
+        members = b""
+        try:
+            members = _members(execution, await execution.replies())
+        except Exception as error:
+            members = Reply("RETRY", self._registry.describe(error)).members()
+        finally:
+            self._end(execution, members)
+
+    def _end(self, execution: Execution, members: bytes) -> None:
+        """Send the reply, which is empty if the worker is exiting."""
         run = execution.call.run
         try:
-            try:
-                members = _members(execution, await execution.replies())
-            except Exception as error:  # such as an Outcome with an odd delay_ms
-                members = Reply("RETRY", self._registry.describe(error)).members()
-            if run is None:
+            if members and run is not None:
+                self._channel.send_members(b'"run":%d,%b' % (run, members))
+            elif members:
                 job_id = encode(execution.jobs[0].id)
                 self._channel.send_members(b'"jobId":%b,%b' % (job_id, members))
-            else:
-                self._channel.send_members(b'"run":%d,%b' % (run, members))
         finally:
             if run is not None:
                 del self._calls[run]
@@ -192,12 +212,15 @@ def _members(execution: Execution, replies: list[Reply]) -> bytes:
 
 
 def _job(envelope: dict[str, Any], call: Call, index: int | None) -> Job:
-    return Job(
-        envelope["payload"],
-        envelope["jobId"],
-        envelope["jobType"],
-        envelope.get("meta") or {},
-        envelope.get("attempt", 1),
-        call,
-        index,
+    job = object.__new__(Job)  # a frozen dataclass's __init__ makes a call per field
+    job.__dict__.update(
+        payload=envelope["payload"],
+        id=envelope["jobId"],
+        type=envelope["jobType"],
+        meta=envelope.get("meta") or {},
+        attempt=envelope.get("attempt", 1),
+        _call=call,
+        _index=index,
+        added_steps={},
     )
+    return job
