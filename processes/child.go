@@ -61,6 +61,9 @@ type child struct {
 	commands chan command // read by writeCommands; opSetup comes first
 	pid      atomic.Int64
 
+	finished  chan struct{} // closed when Run returns
+	refreshes refreshes
+
 	overrideChanged chan struct{} // capacity 1; makes writeCommands send override
 
 	mu       sync.Mutex
@@ -82,6 +85,7 @@ func newChild(spec Spec, config Child, watch core.Listener, relay func(*core.Eve
 	c := &child{
 		spec: spec, config: config, watch: watch, relay: relay, onRecycleMemory: onRecycleMemory, output: output,
 		aborting: make(chan struct{}), commands: make(chan command, 64), overrideChanged: make(chan struct{}, 1),
+		finished: make(chan struct{}), refreshes: refreshes{changed: make(chan struct{}, 1)},
 	}
 	c.send(command{Op: opSetup, Setup: config.Setup})
 	return c
@@ -89,6 +93,7 @@ func newChild(spec Spec, config Child, watch core.Listener, relay func(*core.Eve
 
 // Run starts the OS process and waits for it to exit.
 func (c *child) Run(ctx context.Context) error {
+	defer close(c.finished)
 	cmd, pipes, err := c.start()
 	if err != nil {
 		return fmt.Errorf("start a child process: %w", err)
@@ -235,6 +240,9 @@ func (c *child) applyReport(r *report) {
 	if r.Serving {
 		c.serving = true
 		notify.Wake(c.overrideChanged)
+	}
+	if r.Refreshed {
+		c.refreshes.answerLocked()
 	}
 	if r.Longest != nil {
 		c.longest = r.Longest.Jobs

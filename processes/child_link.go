@@ -22,9 +22,10 @@ const (
 // Link is a child process's connection to its parent. Call Connect, create a Manager for the
 // replica with the link's Listener, then call Serve.
 type Link struct {
-	setup    []byte
-	commands *gob.Decoder
-	reports  *sender[report]
+	setup     []byte
+	commands  *gob.Decoder
+	reports   *sender[report]
+	onRefresh func(ctx context.Context, dir string)
 
 	mu     sync.Mutex
 	busy   bool // the parent knows that handlers may be running
@@ -95,7 +96,7 @@ func (l *Link) Serve(ctx context.Context, m *Manager) error {
 	// The parent may have paused the process while this OS process was starting.
 	starting, start := context.WithCancel(ctx)
 	defer start()
-	go l.readCommands(m, start, stop)
+	go l.readCommands(ctx, m, start, stop)
 	_ = l.reports.send(&report{Serving: true}) // readCommands detects a dead parent
 	select {
 	case <-starting.Done():
@@ -111,7 +112,8 @@ func (l *Link) Serve(ctx context.Context, m *Manager) error {
 	return err
 }
 
-func (l *Link) readCommands(m *Manager, start, stop func()) {
+func (l *Link) readCommands(ctx context.Context, m *Manager, start, stop func()) {
+	var refreshed <-chan struct{}
 	for {
 		var o command
 		if l.commands.Decode(&o) != nil {
@@ -128,6 +130,8 @@ func (l *Link) readCommands(m *Manager, start, stop func()) {
 			stop()
 		case opAbort:
 			m.Abort()
+		case opRefresh:
+			refreshed = l.refreshAfter(ctx, refreshed, o.Dir)
 		}
 	}
 }

@@ -23,22 +23,25 @@ const (
 	opWindDown               // exit after the running jobs
 	opStop                   // graceful shutdown
 	opAbort                  // forced shutdown
+	opRefresh                // call Link.OnRefresh's function
 )
 
 type command struct {
 	Op       op
 	Setup    []byte   // opSetup
 	Override Override // opOverride
+	Dir      string   // opRefresh
 }
 
 // report is a message from child to parent. A nil field means no change.
 type report struct {
-	Serving bool // the child is about to start and waits for opOverride
-	Busy    bool // sent before the first handler starts after an idle Status
-	Status  *childStatus
-	Longest *childJobs
-	Events  []childEvent
-	End     *childExit // the last report
+	Serving   bool // the child is about to start and waits for opOverride
+	Busy      bool // sent before the first handler starts after an idle Status
+	Refreshed bool // answers one opRefresh
+	Status    *childStatus
+	Longest   *childJobs
+	Events    []childEvent
+	End       *childExit // the last report
 }
 
 type childStatus struct {

@@ -170,3 +170,41 @@ func TestReloadKeepsTheOldWorkersUntilNewOnesAreReady(t *testing.T) {
 		})
 	}
 }
+
+func TestChildProcessRunsJobsWhileItsNewWorkersLoad(t *testing.T) {
+	t.Parallel()
+	l := e2e.NewRedisLab(t, config(oneAttempt+", isolation: os", "{worker: {command: [sh, worker.sh], count: 1}}"))
+	l.Dir = t.TempDir()
+	script := filepath.Join(l.Dir, "worker.sh")
+	writeFile(t, script+".go", "")
+	writeFile(t, script, versioned("old"))
+	p, done := l.Start(e2e.Stock, nil, "run", "--all"), 0
+	expect := func(version string) {
+		t.Helper()
+		l.Push("play", "t", done, 1, payload(`{}`))
+		contains(t, await(t, p, "job.discarded", done+1)[done].Error, version)
+		done++
+	}
+	// The host's trial worker starts first and passes. The child's worker then runs the command.
+	reload := func(trial, command string) {
+		writeFile(t, script, fmt.Sprintf("mkdir %s 2>/dev/null || { %s; }\n", trial, command)+versioned("new"))
+		p.Signal(syscall.SIGHUP)
+	}
+	expect("old")
+
+	reload("first", "exit 1")
+	await(t, p, "worker.reload_failed", 1)
+	await(t, p, "config.reloaded", 1)
+	expect("old")
+
+	reload("second", "echo loading; until [ -e loaded ]; do sleep 0.02; done")
+	e2e.Eventually(t, patience, "the child's worker starts", func() bool { return strings.Contains(p.Stderr.String(), "loading") })
+	expect("old")
+	writeFile(t, filepath.Join(l.Dir, "loaded"), "")
+	await(t, p, "config.reloaded", 2)
+	expect("new")
+	if n := count(p, "child.started"); n != 1 {
+		t.Errorf("%d child processes have started", n)
+	}
+	p.Stop(patience)
+}

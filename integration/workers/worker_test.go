@@ -89,11 +89,7 @@ func TestBootFailureCostsNoAttemptAndSIGHUPLoadsNewCode(t *testing.T) {
 			}
 			writeFile(t, script, versioned("new"))
 			p.Signal(syscall.SIGHUP)
-			if isolation == "os" {
-				notReady("stopping")
-			} else {
-				await(t, p, "config.reloaded", 1)
-			}
+			await(t, p, "config.reloaded", 1)
 			writeFile(t, script+".go", "")
 			e2e.AwaitReadiness(t, p.AdminAddr(), http.StatusOK, patience)
 			l.Push("play", "t", 2, 1, payload(`{}`))

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/builtin"
@@ -17,6 +18,21 @@ type workerPools map[string]*workerPool
 type workerPool struct {
 	*builtin.WorkerPool
 	entry config.Handler
+}
+
+// usedBy returns the pools that run jobs of a process.
+func (all workerPools) usedBy(registry *core.Registry, spec processes.Spec) workerPools {
+	view, err := registry.View(spec.Types)
+	if err != nil {
+		return nil
+	}
+	used := workerPools{}
+	for _, pattern := range view.Types() {
+		if pool := all[pattern]; pool != nil {
+			used[pattern] = pool
+		}
+	}
+	return used
 }
 
 // poolFor returns the running pool of a handler if its settings are the same, so that a reload
@@ -47,12 +63,17 @@ type rollout struct {
 // fails if workers that are running would be replaced by ones that cannot start. Call Close
 // afterwards in either case.
 func (r *Reload) StartWorkers(ctx context.Context, dir string) error {
+	r.dir = dir
 	for pattern, pool := range r.pools {
 		if err := r.startRollout(pattern, pool, dir); err != nil {
 			return err
 		}
 	}
-	for _, next := range r.rollouts {
+	return awaitRollouts(ctx, r.rollouts)
+}
+
+func awaitRollouts(ctx context.Context, rollouts []rollout) error {
+	for _, next := range rollouts {
 		err := next.Wait(ctx)
 		if err != nil && (next.guards || ctx.Err() != nil) {
 			return fmt.Errorf("handler for %s: %w", next.pattern, err)
@@ -61,10 +82,17 @@ func (r *Reload) StartWorkers(ctx context.Context, dir string) error {
 	return nil
 }
 
+func commitRollouts(rollouts []rollout) {
+	for _, next := range rollouts {
+		if !next.trial {
+			next.Commit()
+		}
+	}
+}
+
 func (r *Reload) startRollout(pattern string, pool *workerPool, dir string) error {
 	users := slices.DeleteFunc(slices.Clone(r.setup.Specs), func(spec processes.Spec) bool {
-		view, err := r.setup.Registry.View(spec.Types)
-		return err != nil || !slices.Contains(view.Types(), pattern)
+		return r.pools.usedBy(r.setup.Registry, spec)[pattern] == nil
 	})
 	if len(users) == 0 {
 		return nil

@@ -23,6 +23,7 @@ type Reload struct {
 	restarts map[string]int
 	pools    workerPools
 	rollouts []rollout
+	dir      string // of the new workers
 }
 
 // PrepareReload checks a new config and changes nothing. Reloads must not overlap.
@@ -52,11 +53,7 @@ func (r *Reload) Config() *config.Config { return r.config }
 func (r *Reload) Apply() (processes.Changes, error) {
 	h, s, cfg := r.host, r.host.service, r.config
 	before := s.config.Swap(cfg) // the processes that start now read it
-	for _, next := range r.rollouts {
-		if !next.trial {
-			next.Commit()
-		}
-	}
+	commitRollouts(r.rollouts)
 	changes, err := h.manager.Reload(r.setup)
 	if err != nil {
 		s.config.Store(before)
@@ -78,6 +75,7 @@ func (r *Reload) Apply() (processes.Changes, error) {
 			a.Reloaded(cfg)
 		}
 	}
+	r.replaceWorkersOfChildren(changes)
 	return changes, nil
 }
 
@@ -111,8 +109,8 @@ func restartChildren(cfg *config.Config, setup processes.Setup, reroutes int) {
 	}
 }
 
-// restartForWorkers makes the manager restart the processes whose resident workers a rollout
-// cannot replace: those in child processes, and those that have failed. It returns the new counts.
+// restartForWorkers makes the manager restart the failed processes that have resident workers,
+// because new code may repair them. It returns the new counts.
 func (h *Host) restartForWorkers(setup processes.Setup, pools workerPools) map[string]int {
 	failed := map[string]bool{}
 	for _, status := range h.manager.Status() {
@@ -120,12 +118,11 @@ func (h *Host) restartForWorkers(setup processes.Setup, pools workerPools) map[s
 	}
 	restarts := map[string]int{}
 	for i, spec := range setup.Specs {
-		view, err := setup.Registry.View(spec.Types)
-		if err != nil || !slices.ContainsFunc(view.Types(), func(pattern string) bool { return pools[pattern] != nil }) {
+		if len(pools.usedBy(setup.Registry, spec)) == 0 {
 			continue
 		}
 		n := h.restarts[spec.Name]
-		if spec.Isolation == processes.IsolationOS || failed[spec.Name] {
+		if failed[spec.Name] {
 			n++
 		}
 		if n > 0 {
@@ -181,8 +178,12 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerP
 // revision covers the settings that the manager does not compare itself: the process's
 // handlers and its feature keys. It is a hash because handlers may hold secrets.
 func revision(cfg *config.Config, process config.Process, patterns []string) (string, error) {
+	hasWorkers := slices.ContainsFunc(patterns, func(pattern string) bool {
+		entry, _ := FindHandler(cfg, pattern)
+		return entry.Worker != nil
+	})
 	var workDir string
-	if process.Isolation == processes.IsolationOS { // a child must restart to follow the host into a new release
+	if process.Isolation == processes.IsolationOS && !hasWorkers { // such a child follows the host into a new release by a restart
 		workDir, _ = syscall.Getwd() // without symbolic links, unlike os.Getwd; "" if it was deleted
 	}
 	process.Spec, process.Enabled = processes.Spec{}, true

@@ -83,6 +83,7 @@ func ServeReplica(ctx, abort context.Context, link *processes.Link, opts Options
 	}
 	defer h.commands.Kill()
 	defer context.AfterFunc(abort, h.manager.Abort)()
+	link.OnRefresh(h.replaceOwnWorkers)
 	return link.Serve(ctx, h.manager)
 }
 
@@ -114,16 +115,17 @@ func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hoo
 	if err := processes.LimitMemory(process.MemoryLimit); err != nil {
 		return nil, err
 	}
-	h := &Host{service: s, opts: RunOptions{Hooks: hooks}}
+	h := &Host{service: s, opts: RunOptions{Hooks: hooks}, pools: workerPools{}}
 	h.listeners = []core.Listener{link.Listener(), telemetry.LogListener(s.Logger().With("replica", replica.Replica), h.logsSuccess)}
 	// The parent decides how many replicas run and when one is replaced.
 	single := *process
 	single.Isolation, single.Replicas, single.MemoryLimit, single.Recycle = processes.IsolationGoroutine, 1, 0, processes.Recycle{}
 	single.Restart.Limit = 1
-	setup, err := h.setup(s.Config(), []*config.Process{&single}, workerPools{})
+	setup, err := h.setup(s.Config(), []*config.Process{&single}, h.pools)
 	if err != nil {
 		return nil, err
 	}
+	h.pools = h.pools.usedBy(setup.Registry, setup.Specs[0])
 	options := h.managerOptions(setup)
 	options.FirstReplica = replica.Replica
 	if h.manager, err = processes.New(setup.Specs, options); err != nil {

@@ -144,6 +144,17 @@ func TestLastAttemptWaitsForTheReplacementOfAFailingWorker(t *testing.T) {
 	waitFor(t, func() bool { return p.attempt("last", `{}`, 1, 1) == core.StatusSuccess })
 }
 
+func TestMaxFailuresOfOneSparesJobsWithASingleAttempt(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{MaxFailures: 1}, fragile)
+	p.attempt("a", `["break"]`, 1, 1)
+	for i := range 5 {
+		if status := p.attempt(fmt.Sprint(i), `{}`, 1, 1); status != core.StatusSuccess {
+			t.Errorf("job %d got %v", i, status)
+		}
+	}
+}
+
 func TestBadJobsAreNotHeldUpByReplacementsThatDoNotHelp(t *testing.T) {
 	t.Parallel()
 	p := startPool(t, builtin.WorkerConfig{MaxFailures: 2}, fragile)
