@@ -195,3 +195,26 @@ func TestDebugNamesWrongUsage(t *testing.T) {
 	expectDebug(t, lab, []string{"--type=known", "--payload=7"}, 2, "object or list")
 	expectDebug(t, lab, []string{"--type=unknown"}, 2, `no handler for job type "unknown"`)
 }
+
+func TestDebugGivesAStepTheResultsThatItNeeds(t *testing.T) {
+	t.Parallel()
+	lab := e2e.NewRedisLab(t, config("", `{exec: {command: [echo, '{"status":"SUCCESS","result":42}']}}`)+"state: {transport: redis}\n")
+	lab.Edit("handlers:\n", "handlers:\n  broken: {exec: {command: [sh, -c, 'exit 65']}}\n")
+	definition := filepath.Join(t.TempDir(), "workflow.json")
+	writeFile(t, definition, `{"id":"w","steps":{"a":{"type":"fine"},"b":{"type":"broken","needs":["a"]}}}`)
+	host := lab.Start(e2e.Stock, nil, "run", "--all")
+	code, _, stderr := lab.Run(e2e.Stock, "workflows", "submit", definition)
+	if code != 0 {
+		t.Fatal(stderr)
+	}
+	e2e.Eventually(t, patience, "step b is dead", func() bool { return len(lab.Broker.DeadLetters(t, "play")) == 1 })
+	host.Stop(patience)
+
+	const needs = `"workflowNeeds":{"a":{"state":"succeeded","result":42}}`
+	step := []string{"--process=play", "--dead-letter=" + lab.Broker.DeadLetters(t, "play")[0].ID, "--job-on-stdin", "--", "cat"}
+	expectDebug(t, lab, step, 0, needs)
+	lab.Edit("broken: {exec", "broken: {worker")
+	expectDebug(t, lab, step, 1, needs)
+	lab.Edit("state: {transport: redis}\n", "")
+	expectDebug(t, lab, step, 1, "workflow.unreadable", `"workflowStep":"b"`)
+}

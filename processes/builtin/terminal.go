@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/stepctx"
 )
 
 const (
@@ -50,6 +51,10 @@ func (t Terminal) Exec(command ...string) core.Handler {
 // It offers only protocol 2, in which a library runs the job as plainly as it can.
 func (t Terminal) Worker(command ...string) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
+		job, err := stepctx.Describe(ctx, job)
+		if err != nil {
+			return err
+		}
 		running, stop := context.WithCancel(ctx)
 		defer stop()
 		cmd := exec.CommandContext(running, command[0], command[1:]...)
@@ -58,7 +63,6 @@ func (t Terminal) Worker(command ...string) core.Handler {
 
 		only := task{jobs: []taskJob{{Job: job, ctx: ctx}}}
 		call := &foregroundCall{ctx: ctx, jobID: job.ID, envelope: only.line(0), stop: stop}
-		var err error
 		if t.JobOnStdin || !hasProtocolPipes {
 			err = call.overStdin(cmd)
 		} else {

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/jobrequest"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -90,8 +91,12 @@ func (p *program) debug(cmd *cobra.Command, flags debugFlags, command []string) 
 	if err != nil {
 		return err
 	}
+	ctx, err := workflow.Foreground(cmd.Context(), service, job)
+	if err != nil {
+		p.logger.Warn("workflow.unreadable", "error", host.Masked(err), "detail", "the step runs without the results that it needs")
+	}
 	report := &debugReport{out: cmd.OutOrStdout()}
-	result := core.ResultOf(handler(core.WithReporter(cmd.Context(), report), job))
+	result := core.ResultOf(handler(core.WithReporter(ctx, report), job))
 	if cmd.Context().Err() != nil {
 		return cmd.Context().Err()
 	}

@@ -31,8 +31,9 @@ const (
 type Run struct {
 	workflows *Workflows
 	jobRef
-	job    *core.Job
-	ticket *core.Ticket
+	job      *core.Job
+	ticket   *core.Ticket
+	readOnly bool // see Foreground
 
 	// Owned by the stage.
 	owner   string      // its name in the lease of the step; changes only while it is not registered
@@ -132,7 +133,7 @@ func (r *Run) Names() (workflowID, step string) {
 
 // Add adds steps that follow this one.
 func (r *Run) Add(ctx context.Context, steps []Step) error {
-	if len(steps) == 0 {
+	if len(steps) == 0 || r.readOnly {
 		return nil
 	}
 	h, err := r.header(ctx)
