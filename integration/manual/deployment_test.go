@@ -19,6 +19,9 @@ func TestShippedConfigMatchesTheComposeFile(t *testing.T) {
 			t.Errorf("job-%s is %+v", family, p)
 		}
 	}
+	if cfg.State != nil {
+		t.Error("with a state store, job-amqp and job-kafka need Redis too")
+	}
 	for _, e := range cfg.Transports {
 		for _, address := range regexp.MustCompile(`127\.0\.0\.1:\d+`).FindAllString(e.URL+" "+e.Management, -1) {
 			if !strings.Contains(read(t, "compose.yaml"), `"`+address+":") {

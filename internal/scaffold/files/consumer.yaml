@@ -40,8 +40,8 @@ handlers:
 admin:
   listen: ${CONSUMER_LISTEN:-127.0.0.1:9090}
 
-# Holds workflows, schedules, limits and unique keys. Remove it to run without Redis.
-state: {transport: redis}
+# Hold workflows, schedules, limits and unique keys in Redis.
+# state: {transport: redis}
 
 # Record the state, progress and result of each job.
 # tracking: {transport: redis, retention: 24h}
