@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -133,10 +132,7 @@ func (s *Site) StartWeb() {
 	var output e2e.Buffer
 	cmd := s.command(args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr = &output, &output
-	// Development servers start children, so the whole process group is ended.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	s.must(cmd.Start())
+	s.must(startTethered(cmd))
 	s.t.Cleanup(func() {
 		_ = cmd.Wait() // killed by the end of the test's context
 		if s.t.Failed() {
