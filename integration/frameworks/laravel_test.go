@@ -61,9 +61,10 @@ func TestLaravelAcceptance(t *testing.T) {
 }
 
 // start runs a host with the processes app and default. Its retry policy allows three attempts, an hour apart, so
-// that any other number or delay is Laravel's.
+// that any other number or delay is Laravel's. The process spare has the attempts that the manual advises.
 func (l laravel) start() *e2e.Program {
 	l.Lab.Edit("processes:\n", "processes:\n  default: {transport: redis, queue: default, retry: {max_attempts: 3, base_delay: 1h}}\n")
+	l.Lab.Edit("processes:\n", "processes:\n  spare: {transport: redis, queue: spare, handler_timeout: 5s, retry: {max_attempts: 100}}\n")
 	l.StartWeb()
 	return l.StartHost()
 }
@@ -132,6 +133,7 @@ func TestLaravelJobsRunUnchanged(t *testing.T) {
 			{"TimeoutIsRetriedAndThenFails", "hang", `"timeout":3,"tries":2`, []string{"1 hang", "2 hang", overLimit}},
 			{"FailOnTimeout", "hang", `"timeout":3,"tries":2,"failOnTimeout":true`, []string{"1 hang", overLimit}},
 			{"OpenTransactionIsRolledBack", "leak,leak,leak,succeed", `"tries":4`, []string{"1 leak", "2 leak", "3 leak", "4 succeed"}},
+			{"FailedIsCalledAfterTheHostsTimeout", "hang", `"queue":"spare"`, []string{"1 hang", overLimit}},
 			{"OnQueue", "queue", `"queue":"app"`, []string{"1 queue", "app"}},
 		} {
 			t.Run(c.name, func(t *testing.T) {
@@ -167,6 +169,15 @@ func TestLaravelJobsRunUnchanged(t *testing.T) {
 			for n, seconds := range []time.Duration{1, 1, 2, 2} {
 				site.expectGap("delays", n, seconds*time.Second)
 			}
+		})
+		t.Run("SpareAttemptsKeepTheJobsID", func(t *testing.T) {
+			site := site.on(t)
+			site.dispatch("oneID", "throw", `"tries":6,"queue":"spare"`)
+			site.expect("oneID", "1 throw", "2 throw", "3 throw", "4 throw", "5 throw", "6 throw", outOfStock)
+			e2e.Eventually(t, Patience, "the dead letter has the job's uuid", func() bool {
+				uuids := site.DB.Column("SELECT uuid FROM failed_jobs WHERE payload LIKE '%oneID%'")
+				return slices.ContainsFunc(site.Lab.Broker.DeadLetters(t, "spare"), func(d e2e.DeadLetter) bool { return slices.Contains(uuids, d.ID) })
+			})
 		})
 		t.Run("OnlyTheOutboxJoinsTheTransaction", func(t *testing.T) {
 			site := site.on(t)
@@ -252,6 +263,17 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			}
 		})
 		if connection == "consumer" {
+			t.Run("QueueClear", func(t *testing.T) {
+				site := site.on(t)
+				site.dispatch("cleared", "succeed", `"queue":"unserved"`)
+				site.dispatch("cleared", "succeed", `"queue":"unserved","delay":3600`)
+				for _, want := range []string{"Cleared 2 jobs", "Cleared 0 jobs"} {
+					output := site.Run("php", "artisan", "queue:clear", "--queue=unserved", "--force")
+					if !strings.Contains(output, want) {
+						t.Errorf("got %q, want %s", output, want)
+					}
+				}
+			})
 			t.Run("QueueSize", func(t *testing.T) {
 				site := site.on(t)
 				site.dispatch("waiting", "succeed", `"delay":3600`)

@@ -7,10 +7,25 @@ namespace GoConsumer\Laravel;
 use GoConsumer\ApiError;
 use GoConsumer\NewJob;
 use GoConsumer\RedisCommands;
+use Illuminate\Contracts\Queue\ClearableQueue;
 
 /** The driver consumer: pushes through one of the application's Redis connections. */
-final class RedisQueue extends Queue
+final class RedisQueue extends Queue implements ClearableQueue
 {
+    /** KEYS: ready list, delay set. */
+    private const CLEAR = <<<'LUA'
+        local count = redis.call('LLEN', KEYS[1]) + redis.call('ZCARD', KEYS[2])
+        redis.call('UNLINK', KEYS[1], KEYS[2])
+        return count
+        LUA;
+
+    /** Deletes the ready and delayed jobs and returns their number. Jobs that a host has fetched still run. */
+    public function clear($queue = null): int
+    {
+        $keys = [$this->key($queue, 'ready'), $this->key($queue, 'delay')];
+        return (new RedisCommands($this->client()))->call($keys[0], ['EVAL', self::CLEAR, 2, ...$keys]);
+    }
+
     public function size($queue = null): int
     {
         return $this->pendingSize($queue) + $this->delayedSize($queue) + $this->reservedSize($queue);
