@@ -150,6 +150,18 @@ final class WorkerTest extends TestCase
         self::assertSame('stored', $results[0]->value);
     }
 
+    public function testMiddlewareSurroundsEachCallOfABulkHandlerWithItsFirstJob(): void
+    {
+        $seen = [];
+        $this->worker->use(static function (Job $job, callable $next) use (&$seen): mixed {
+            $seen[] = $job->payload[0];
+            return $next();
+        });
+        $this->worker->handleBulk('row', static fn (array $jobs) => count($jobs) > 2 ? throw new Split(new Fail()) : 0);
+        $this->worker->runJobs(self::rows(1, 2, 3, 4));
+        self::assertSame([1, 1, 3], $seen);
+    }
+
     public function testBulkResultsOfTheWrongLengthRetryAllJobs(): void
     {
         $this->worker->handleBulk('row', static fn (): array => [null]);

@@ -142,6 +142,22 @@ class BulkTest(unittest.TestCase):
         self.assertEqual([end.status for end in ends], ["SUCCESS", "FAIL", "RETRY"])
         self.assertEqual(ends[0].result, 7)
 
+    def test_middleware_surrounds_each_call_with_its_first_job(self) -> None:
+        worker, seen = Worker(), []
+
+        @worker.use
+        def note(job: Job, next: Callable[[], object]) -> object:
+            seen.append(job.payload)
+            return next()
+
+        @worker.handle_bulk("t")
+        def insert(jobs: list[Job]) -> None:
+            if len(jobs) > 2:
+                raise Split(Fail())
+
+        worker.run_jobs(jobs(1, 2, 3, 4))
+        self.assertEqual(seen, [[1], [1], [3]])
+
     def test_a_list_of_the_wrong_length_retries_all(self) -> None:
         worker = Worker()
         worker.handle_bulk("t")(lambda _: [7])
