@@ -44,7 +44,7 @@ func TestWatchReloadsWorkersWhenTheirFilesChange(t *testing.T) {
 	awaitCode("second")
 
 	writeFile(t, source, "exit 1 # does not load\n")
-	await(t, host, "watch.changed", 2)
+	await(t, host, "config.refused", 1)
 	awaitCode("second")
 	writeFile(t, source, discardingWorker("the third"))
 	awaitCode("the third")
