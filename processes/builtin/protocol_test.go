@@ -116,6 +116,35 @@ func TestIgnoredCancellationKillsTheWorkerAndCostsOtherJobsNoAttempt(t *testing.
 	}
 }
 
+func TestLastAttemptThatTimesOutInABlockedWorkerIsRepeatedAlone(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{Concurrency: 2}, multiplexed(`*'"cancel"'*) ;;`))
+	last := newJob("last", `["hold"]`)
+	last.Attempt = last.MaxAttempts
+	ctx, cancel := context.WithCancelCause(t.Context())
+	shared, blocker := p.hold(ctx, last), p.hold(t.Context(), newJob("blocker", `["hold"]`))
+	cancel(core.ErrTimedOut)
+	check(t, <-shared, outcome{core.StatusDefer, 0, ""})
+	<-blocker
+
+	ctx, cancel = context.WithCancelCause(t.Context())
+	alone := p.hold(ctx, last)
+	if p.TryReserve() != nil {
+		t.Error("another job may join the repeated attempt")
+	}
+	cancel(core.ErrTimedOut)
+	check(t, <-alone, outcome{core.StatusRetry, policyDelay, core.ErrTimedOut.Error()})
+}
+
+func TestWorkerThatOutlastsTheEndOfItsInputIsLogged(t *testing.T) {
+	t.Parallel()
+	p := startPool(t, builtin.WorkerConfig{}, multiplexed("")+"; sleep 600")
+	p.detach()
+	if p.log.count("level=WARN", "worker.terminated") != 1 {
+		t.Error("want a warning")
+	}
+}
+
 func TestCrashAmongSeveralJobsRepeatsALastAttemptAlone(t *testing.T) {
 	t.Parallel()
 	p := startPool(t, builtin.WorkerConfig{Concurrency: 3}, multiplexed(`*crash*) exit 3;; *finish*) for r in $run $held; do reply $r SUCCESS; done;;`))

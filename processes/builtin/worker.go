@@ -205,8 +205,15 @@ func (w *worker) stop() {
 			return
 		}
 		_ = w.input().write.Close()
-		time.AfterFunc(KillAfter, w.terminate)
+		time.AfterFunc(KillAfter, w.terminateIfRunning)
 	})
+}
+
+func (w *worker) terminateIfRunning() {
+	if w.isMultiplexed() && !isClosed(w.exited) {
+		w.logger.Warn("worker.terminated", "pid", w.pid.Load(), "fix", "make the worker exit within 2 s of the end of its input")
+	}
+	w.terminate()
 }
 
 // withdraw makes the pool send no more jobs, and replace the worker.

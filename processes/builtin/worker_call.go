@@ -32,7 +32,7 @@ const (
 	endReplied     endKind = iota
 	endUnread              // the task has not run, so another worker can take it
 	endInterrupted         // by a cancellation or a crash
-	endSharedCrash         // the worker exited with several calls, any of which may be the cause
+	endSharedCrash         // the worker exited or hung with several calls, any of which may be the cause
 )
 
 // run sends a task and waits for the reply or the worker's exit.
@@ -118,7 +118,7 @@ func (w *worker) killIfRunning(c *call) {
 		return
 	}
 	w.logger.Warn("worker.killed", "pid", w.pid.Load(), "jobId", c.jobs[0].ID, "otherCalls", len(w.calls)-1,
-		"fix", "make the handler return when its job is cancelled or times out")
+		"fix", "make the handler return when its job is cancelled or times out; if it does, another job has blocked the worker's event loop")
 	w.killed = true
 	w.withdraw()
 	killGroup(w.process)
@@ -129,9 +129,6 @@ func (w *worker) endAfterExit(c *call) callEnd {
 	if c.wasUnread() {
 		return callEnd{kind: endUnread}
 	}
-	if c.ctx.Err() != nil {
-		return callEnd{kind: endInterrupted, result: core.Retry(context.Cause(c.ctx))}
-	}
 	w.mu.Lock()
 	killed, running := w.killed, 0
 	for _, other := range w.calls {
@@ -140,6 +137,13 @@ func (w *worker) endAfterExit(c *call) callEnd {
 		}
 	}
 	w.mu.Unlock()
+	if c.ctx.Err() != nil {
+		end := callEnd{kind: endInterrupted, result: core.Retry(context.Cause(c.ctx))}
+		if running > 1 && cancelReason(c.ctx) == "timeout" { // another job may have blocked the event loop
+			end.kind = endSharedCrash
+		}
+		return end
+	}
 	if killed {
 		return callEnd{kind: endInterrupted, result: core.Postpone(0, errors.New("the worker was killed to stop another job"))}
 	}
