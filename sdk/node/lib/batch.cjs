@@ -1,13 +1,14 @@
 // Runs the jobs of a bulk handler. Each job passes its middleware and then waits here. When all
 // have arrived or ended, the handler is called.
 "use strict";
+const { AsyncResource } = require("node:async_hooks");
 const { context } = require("./context.cjs");
 const { Split } = require("./outcome.cjs");
 const { isError } = require("./reply.cjs");
 
 /** @import { Call } from "./call.cjs" */
 /** @import { Job } from "./job.cjs" */
-/** @typedef {{job: Job, resolve: (result: unknown) => void, reject: (error: unknown) => void}} Entry */
+/** @typedef {{job: Job, scope: AsyncResource, resolve: (result: unknown) => void, reject: (error: unknown) => void}} Entry */
 
 // A middleware may be waiting for a job that has arrived, for example at a semaphore.
 const middlewareWaitMs = 100;
@@ -21,6 +22,7 @@ class Batch {
   #arrived = [];
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
+  #outside = new AsyncResource("goconsumer.call"); // the async context before any middleware
   #calls = Promise.resolve(); // one at a time
 
   /**
@@ -44,7 +46,7 @@ class Batch {
    */
   join(job) {
     return new Promise((resolve, reject) => {
-      this.#arrived.push({ job, resolve, reject });
+      this.#arrived.push({ job, scope: new AsyncResource("goconsumer.job"), resolve, reject });
       this.stopExpecting(job);
     });
   }
@@ -72,7 +74,9 @@ class Batch {
     try {
       this.#call.signal.throwIfAborted();
       const source = { call: this.#call, job: jobs.length === 1 ? jobs[0] : undefined };
-      settle(entries, await context.run(source, this.#handler, jobs));
+      // What one job's middleware has stored, such as a tenant, must not apply to the other jobs.
+      const scope = jobs.length === 1 ? entries[0].scope : this.#outside;
+      settle(entries, await scope.runInAsyncScope(() => context.run(source, this.#handler, jobs)));
     } catch (error) {
       if (error instanceof Split && entries.length > 1) {
         const half = Math.floor(entries.length / 2);

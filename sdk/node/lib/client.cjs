@@ -51,6 +51,17 @@ const finishedStates = ["complete", "dead", "discarded"];
  * @typedef {{publish(job: NewJob): Promise<JobRef>, publishBatch(jobs: Iterable<NewJob>): Promise<JobRef[]>}} Publisher
  */
 
+/**
+ * Lets the result of getSchedule be changed and saved. Any other object keeps its members, so that the host names a misspelt one.
+ * @param {Schedule} schedule
+ * @returns {Schedule}
+ */
+function withoutStatus(schedule) {
+  if (!("source" in schedule && "paused" in schedule)) return schedule;
+  const { name, type, cron, timezone, every, missed, process, payload, meta } = schedule;
+  return { name, type, cron: cron || undefined, timezone: (cron && timezone) || undefined, every: every || undefined, missed, process, payload, meta };
+}
+
 /** Publishes and controls jobs, workflows and schedules. */
 class Client {
   #url;
@@ -219,7 +230,7 @@ class Client {
    * @returns {Promise<ScheduleStatus>}
    */
   async saveSchedule(schedule) {
-    const { name, ...definition } = schedule;
+    const { name, ...definition } = withoutStatus(schedule);
     return await this.#request("PUT", schedulePath(name), definition);
   }
 

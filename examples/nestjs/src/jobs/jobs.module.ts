@@ -1,12 +1,24 @@
 // Connects the methods that have @JobHandler to a Worker. Copy this file into your application.
 import { Injectable, Module, type OnModuleInit, type Type } from "@nestjs/common";
-import { ContextIdFactory, DiscoveryModule, DiscoveryService, MetadataScanner, ModuleRef, Reflector } from "@nestjs/core";
+import { ContextIdFactory, DiscoveryModule, DiscoveryService, MetadataScanner, ModuleRef } from "@nestjs/core";
 import { type Job, Worker } from "goconsumer";
 
-/** Marks a provider's method as the handler for a job type, or a pattern with *. */
-export const JobHandler = Reflector.createDecorator<string>();
+type Route = { pattern: string; bulk?: boolean };
+type Handlers = Record<string, (argument: Job | Job[]) => unknown>;
 
-type Handlers = Record<string, (job: Job) => unknown>;
+const ROUTES = Symbol("job routes");
+
+/** Marks a method as the handler for a job type, or a pattern with *. With bulk, it takes an array of jobs. */
+export function JobHandler(pattern: string, options: { bulk?: boolean } = {}): MethodDecorator {
+  return (_target, _name, { value }) => {
+    const method = value as object;
+    Reflect.defineMetadata(ROUTES, [...routesOf(method), { pattern, ...options }], method);
+  };
+}
+
+function routesOf(method: object): Route[] {
+  return Reflect.getMetadata(ROUTES, method) ?? [];
+}
 
 @Injectable()
 class JobsExplorer implements OnModuleInit {
@@ -14,28 +26,30 @@ class JobsExplorer implements OnModuleInit {
     private readonly worker: Worker,
     private readonly discovery: DiscoveryService,
     private readonly scanner: MetadataScanner,
-    private readonly reflector: Reflector,
     private readonly modules: ModuleRef,
   ) {}
 
   onModuleInit(): void {
-    for (const provider of this.discovery.getProviders()) {
+    for (const provider of [...this.discovery.getProviders(), ...this.discovery.getControllers()]) {
       const prototype = provider.metatype?.prototype ?? null;
       for (const method of this.scanner.getAllMethodNames(prototype)) {
-        const pattern = this.reflector.get(JobHandler, prototype[method]);
-        if (!pattern) continue;
-        this.worker.handle(pattern, async (job) => {
-          const instance: Handlers = provider.isDependencyTreeStatic() ? provider.instance : await this.resolve(provider.token as Type, job);
-          return await instance[method](job);
-        });
+        const handler = async (argument: Job | Job[]) => {
+          const isSingleton = provider.isDependencyTreeStatic() && !provider.isTransient;
+          const instance: Handlers = isSingleton ? provider.instance : await this.resolve(provider.token as Type, argument);
+          return await instance[method](argument);
+        };
+        for (const { pattern, bulk } of routesOf(prototype[method])) {
+          if (bulk) this.worker.handleBulk(pattern, handler);
+          else this.worker.handle(pattern, handler);
+        }
       }
     }
   }
 
-  /** Creates a request-scoped provider for one job, which is its REQUEST. */
-  private resolve(token: Type, job: Job): Promise<Handlers> {
+  /** Creates a provider for one call, whose argument is its REQUEST. */
+  private resolve(token: Type, argument: Job | Job[]): Promise<Handlers> {
     const context = ContextIdFactory.create();
-    this.modules.registerRequestByContextId(job, context);
+    this.modules.registerRequestByContextId(argument, context);
     return this.modules.resolve(token, context, { strict: false });
   }
 }

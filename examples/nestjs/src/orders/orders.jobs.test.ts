@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { Inject, Injectable, type Provider, Scope } from "@nestjs/common";
+import { Controller, Inject, Injectable, type Provider, Scope } from "@nestjs/common";
 import { REQUEST } from "@nestjs/core";
 import { Test } from "@nestjs/testing";
 import { Job, Worker } from "goconsumer";
@@ -34,4 +34,30 @@ test("a request-scoped provider is created for each job", async () => {
   }
   const worker = await workerWith(TenantJobs);
   for (const tenant of ["a", "b"]) equal((await worker.runJob({ type: "tenant", meta: { tenant } })).result, tenant);
+});
+
+test("transient providers, controllers, repeated decorators and bulk handlers work", async () => {
+  @Injectable({ scope: Scope.TRANSIENT })
+  class TransientJobs {
+    constructor(private readonly ledger: Ledger) {}
+
+    @JobHandler("first")
+    @JobHandler("second")
+    run(): unknown {
+      return this.ledger;
+    }
+  }
+  @Controller()
+  class Visits {
+    @JobHandler("visit", { bulk: true })
+    record(jobs: Job[]): number[] {
+      return jobs.map(() => jobs.length);
+    }
+  }
+  const providers = [TransientJobs, { provide: Ledger, useValue: "injected" }];
+  const app = await Test.createTestingModule({ imports: [JobsModule], controllers: [Visits], providers }).compile();
+  await app.init();
+  const outcomes = await app.get(Worker).runBulk(["first", "second", "visit", "visit"].map((type) => ({ type })));
+  const results = outcomes.map(({ result }) => result);
+  deepEqual(results, ["injected", "injected", 2, 2]);
 });

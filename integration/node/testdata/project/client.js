@@ -13,6 +13,7 @@ async function schedules(client) {
   assert.equal((await client.saveSchedule({ ...nightly, cron: "0 4 * * *" })).paused, true);
   assert.equal((await client.resumeSchedule("nightly")).paused, false);
   assert.equal((await client.getSchedule("nightly")).cron, "0 4 * * *");
+  assert.equal((await client.saveSchedule({ ...(await client.getSchedule("nightly")), cron: "0 5 * * *" })).timezone, "Asia/Tokyo");
   await client.deleteSchedule("nightly");
   await assert.rejects(client.getSchedule("nightly"), { status: 404 });
 

@@ -80,39 +80,6 @@ export type Publisher = {
     publish(job: NewJob): Promise<JobRef>;
     publishBatch(jobs: Iterable<NewJob>): Promise<JobRef[]>;
 };
-/**
- * @typedef {object} NewJob
- * @property {string} type
- * @property {object} [payload]
- * @property {string} [process] optional if exactly one process takes the type
- * @property {string} [id]
- * @property {Record<string, unknown>} [meta]
- * @property {string | number} [priority]
- * @property {number} [delayMs]
- * @property {number} [maxAttempts]
- */
-/** @typedef {{id: string, process?: string}} JobRef */
-/** @typedef {{id: string, process: string, state: string, [field: string]: any}} JobRecord */
-/** @typedef {{id: string, state: string, error?: string, counts: Record<string, number>, [field: string]: any}} WorkflowStatus */
-/** @typedef {{name: string, state: string, result?: any, error?: string, [field: string]: any}} StepStatus */
-/**
- * @typedef {object} Schedule
- * @property {string} name
- * @property {string} type
- * @property {string} [cron] set this or every
- * @property {string} [timezone] of cron; the default is UTC
- * @property {string} [every] such as 90s, 10m or 1d
- * @property {"latest" | "all" | "skip"} [missed]
- * @property {string} [process] optional if exactly one process takes the type
- * @property {object} [payload]
- * @property {Record<string, unknown>} [meta]
- */
-/** @typedef {Schedule & {paused: boolean, source: string, next_run?: string, last_run?: string | null, [field: string]: any}} ScheduleStatus */
-/** @typedef {{at: Date} | {delayMs: number}} NewTime */
-/**
- * The methods that Client, FakeClient, Outbox and RedisQueue share.
- * @typedef {{publish(job: NewJob): Promise<JobRef>, publishBatch(jobs: Iterable<NewJob>): Promise<JobRef[]>}} Publisher
- */
 /** Publishes and controls jobs, workflows and schedules. */
 declare class Client {
     #private;

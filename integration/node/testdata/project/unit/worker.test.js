@@ -1,3 +1,4 @@
+const { AsyncLocalStorage } = require("node:async_hooks");
 const { describe, expect, test } = require("@jest/globals");
 const { currentJob, Defer, Discard, Fail, Split, Worker } = require("goconsumer");
 
@@ -104,6 +105,19 @@ describe("a bulk handler", () => {
     const { calls, statuses } = bulkWorker((ids) => (ids.includes("c") ? Promise.reject(new Split(new Fail())) : undefined));
     expect(await statuses()).toBe("SUCCESS,SUCCESS,FAIL,SUCCESS");
     expect(calls).toEqual(["abcd", "ab", "cd", "c", "d"]);
+  });
+
+  test("has the middleware's async context only in a call of one job", async () => {
+    const tenants = new AsyncLocalStorage();
+    /** @type {string[]} */
+    const seen = [];
+    const { worker, statuses } = bulkWorker((ids) => {
+      seen.push(`${ids.join("")}:${tenants.getStore()}`);
+      if (ids.includes("c")) throw new Split(new Fail());
+    });
+    worker.use((job, next) => tenants.run(job.id, next));
+    await statuses();
+    expect(seen).toEqual(["abcd:undefined", "ab:undefined", "cd:undefined", "c:c", "d:d"]);
   });
 
   test("may return errors and promises", async () => {
