@@ -53,10 +53,25 @@ func TestDjangoAcceptance(t *testing.T) {
 	})
 }
 
+func TestDjangoPoolOutlivesADatabaseRestart(t *testing.T) {
+	eachDjango(t, func(t *testing.T, d django) {
+		run := scenario{Site: d.site(t, "count: 1")}
+		run.Lab.Edit("max_attempts: 3", "max_attempts: 1")
+		run.StartWeb()
+		run.Env = append(run.Env, "POOL=1")
+		run.StartHost()
+		run.order(2)
+		run.awaitOrders()
+		run.RestartPostgres()
+		run.order(2)
+		run.awaitOrders()
+	})
+}
+
 func TestDjangoBackend(t *testing.T) {
 	eachDjango(t, func(t *testing.T, d django) {
 		site := d.site(t, "count: 1, max_failures: 0")
-		site.Lab.Edit("queue: app,", "queue: app, priority: levels,")
+		site.Lab.Edit("queue: app,", "queue: app, priority: levels, max_size: 100000,")
 		t.Log(site.Run(d.python, "behaviour.py", "--verbose", "WithoutHostTest"))
 		site.StartHost()
 		t.Log(site.Run(d.python, "behaviour.py", "--verbose", "BackendTest"))

@@ -2,6 +2,7 @@
 
 import re
 import sys
+from typing import Any
 
 _DRIVER_ERRORS = {"OperationalError", "InterfaceError"}  # of PEP 249
 # How the PostgreSQL and MySQL drivers report a connection that was open. PyMySQL
@@ -16,15 +17,29 @@ _MAX_CAUSES = 20
 
 def check_django_connections() -> None:
     """Have Django test this thread's open connections before their next query."""
-    database = sys.modules.get("django.db")
-    if not database or not sys.modules["django.conf"].settings.configured:
-        return
-    if sys.modules["django"].VERSION < (4, 1):  # it has no health checks
-        return
-    for connection in database.connections.all(initialized_only=True):
+    connections = _django_connections()
+    for connection in connections.all(initialized_only=True) if connections else ():
         if connection.connection and connection.autocommit:  # no transaction is open
             connection.health_check_enabled = True
             connection.health_check_done = False
+
+
+def check_django_pools() -> None:
+    """Have Django's pools test each connection that they hand out."""
+    connections = _django_connections()
+    for alias, settings in connections.settings.items() if connections else ():
+        if settings["OPTIONS"].get("pool") and not settings["CONN_HEALTH_CHECKS"]:
+            settings["CONN_HEALTH_CHECKS"] = True
+            connections[alias].close()
+            connections[alias].close_pool()  # a pool reads the setting only once
+
+
+def _django_connections() -> Any:  # noqa: ANN401 (Django is optional)
+    """Return django.db.connections, or None without a Django that has health checks."""
+    database = sys.modules.get("django.db")
+    if not database or not sys.modules["django.conf"].settings.configured:
+        return None
+    return database.connections if sys.modules["django"].VERSION >= (4, 1) else None
 
 
 def lost_connection(error: BaseException) -> bool:

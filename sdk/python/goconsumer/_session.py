@@ -14,6 +14,7 @@ from . import _output
 from ._call import Call
 from ._chain import Bridge
 from ._channel import Channel
+from ._connections import check_django_pools
 from ._execution import Execution, finish
 from ._interrupt import ThreadTarget
 from ._json import encode
@@ -77,6 +78,7 @@ class Session:
         if self._channel.protocol == 3:
             ThreadTarget.use_signal()
             _skip_breakpoints()
+        check_django_pools()
         self._channel.greet()
         if self._channel.protocol == 3:
             _output.capture(self._channel)

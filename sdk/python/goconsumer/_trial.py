@@ -1,6 +1,5 @@
 """Runs jobs without a host, for unit tests."""
 
-import asyncio
 import json
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -33,12 +32,10 @@ class JobResult:
 class Trial:
     """Runs one call, and records what a host would be told."""
 
-    def __init__(
-        self, registry: Registry, loop: asyncio.AbstractEventLoop, jobs: list[Job]
-    ) -> None:
+    def __init__(self, registry: Registry, bridge: Bridge, jobs: list[Job]) -> None:
         self._messages: list[dict[str, Any]] = []
         self._retire_reason: str | None = None
-        self._bridge = Bridge(loop, 1 + len(registry.middleware))
+        self._bridge = bridge
         call = Call(self)
         sent = [_as_sent(job, call, index) for index, job in enumerate(jobs)]
         self._execution = Execution(registry, self._bridge, call, sent)

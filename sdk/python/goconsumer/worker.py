@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from contextlib import closing
 from typing import Any, TypeVar
 
-from ._chain import Layer
+from ._chain import Bridge, Layer
 from ._channel import Channel
 from ._execution import finish
 from ._registry import Registry, Route
@@ -29,6 +29,8 @@ class Worker:
 
     Handlers, middleware and hooks may be plain functions or coroutine functions.
     """
+
+    _trial_bridge = Bridge
 
     def __init__(self) -> None:
         self._registry = Registry()
@@ -107,7 +109,7 @@ class Worker:
     def run_jobs(self, jobs: Iterable[Job]) -> list[JobResult]:
         """Like run_job, for the jobs of one bulk call."""
         with closing(asyncio.new_event_loop()) as loop:
-            return finish(Trial(self._registry, loop, list(jobs)).run(on_loop=False))
+            return finish(self._trial(loop, jobs).run(on_loop=False))
 
     async def run_job_async(self, job: Job) -> JobResult:
         """Like run_job, on the running event loop."""
@@ -115,8 +117,11 @@ class Worker:
 
     async def run_jobs_async(self, jobs: Iterable[Job]) -> list[JobResult]:
         """Like run_jobs, on the running event loop."""
-        trial = Trial(self._registry, asyncio.get_running_loop(), list(jobs))
-        return await trial.run(on_loop=True)
+        return await self._trial(asyncio.get_running_loop(), jobs).run(on_loop=True)
+
+    def _trial(self, loop: asyncio.AbstractEventLoop, jobs: Iterable[Job]) -> Trial:
+        bridge = self._trial_bridge(loop, 1 + len(self._registry.middleware))
+        return Trial(self._registry, bridge, list(jobs))
 
     async def _serve_async(self, channel: Channel) -> None:
         await Session(self._registry, channel, asyncio.get_running_loop()).serve_async()

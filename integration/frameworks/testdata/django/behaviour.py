@@ -5,6 +5,7 @@ import time
 import unittest
 from collections.abc import Callable
 from datetime import timedelta
+from itertools import product
 from typing import Any
 
 import django
@@ -23,10 +24,11 @@ from goconsumer import (  # noqa: E402
     JobFailed,
     JobRef,
     NewJob,
+    Next,
     ResultNotStored,
 )
 from goconsumer.django.backend import ConsumerBackend  # noqa: E402
-from goconsumer.django.worker import worker  # noqa: E402
+from goconsumer.django.worker import TaskWorker, worker  # noqa: E402
 from shop import tasks  # noqa: E402 (needs the settings)
 from shop.framework import exceptions  # noqa: E402
 from shop.models import Done  # noqa: E402
@@ -61,11 +63,21 @@ class WithoutHostTest(unittest.TestCase):
         self.assertEqual((result.args, result.kwargs), (["世"], {"times": 2}))
 
     def test_a_task_runs_in_a_unit_test_inside_its_transaction(self) -> None:
-        with transaction.atomic():
-            end = worker.run_job(Job({"args": [-2]}, type="shop.tasks.close_order"))
-            self.assertEqual((end.status, end.retire_reason), ("SUCCESS", None))
-            self.assertTrue(Done.objects.filter(id=-2).exists())
-            transaction.set_rollback(True)
+        async def awaiting(_: Job, next: Next) -> object:
+            return await next()
+
+        layered = TaskWorker()
+        layered.use(lambda _, next: next())
+        layered.use(awaiting)
+        names = ("shop.tasks.close_order", "shop.tasks.close_order_async")
+        for name, each, awaits in product(names, (worker, layered), (False, True)):
+            run = async_to_sync(each.run_job_async) if awaits else each.run_job
+            with self.subTest(name, awaits=awaits), transaction.atomic():
+                end = run(Job({"args": [-2]}, type=name))
+                self.assertEqual((end.status, end.retire_reason), ("SUCCESS", None))
+                self.assertTrue(Done.objects.filter(id=-2).exists())
+                transaction.set_rollback(True)
+            self.assertFalse(Done.objects.filter(id=-2).exists())
 
     def test_wrong_options_name_the_cause(self) -> None:
         for options, cause in [
@@ -142,6 +154,21 @@ class BackendTest(unittest.TestCase):
         client.cancel(JobRef(result.id))
         self.assertEqual(finished(result).status, "FAILED")
         self.assertIn("cancel", result.errors[0].traceback)
+
+    def test_a_language_and_time_zone_end_with_their_task(self) -> None:
+        for _ in range(2):
+            seen = finished(tasks.switch_locale.enqueue()).return_value
+            self.assertEqual(seen, ["en-us", False])
+
+    def test_a_task_that_the_relay_rejects_has_failed(self) -> None:
+        result = finished(tasks.echo.enqueue("x" * 200_000))
+        self.assertEqual(result.status, "FAILED")
+        self.assertIn("max_size", result.errors[0].traceback)
+
+    def test_a_timeout_has_a_class_of_its_own(self) -> None:
+        job = NewJob("shop.tasks.slow_query", max_attempts=1, meta={"timeoutMs": 500})
+        result = finished(tasks.slow_query.get_result(client.publish(job).id))
+        self.assertEqual([e.exception_class for e in result.errors], [TimeoutError])
 
     def test_an_unknown_id_does_not_exist(self) -> None:
         for id in ("missing", "%", "'", "", "\0", ".."):

@@ -84,6 +84,12 @@ def tracked_result(task: AnyTask, record: dict[str, Any]) -> Result:
     return result
 
 
+def reject(result: Result, cause: str) -> Result:
+    """Fail the result of a job that the outbox's relay could not publish."""
+    update(result, status=TaskResultStatus("FAILED"), errors=[_error("dead", cause)])
+    return result
+
+
 def class_path(error: BaseException) -> str:
     return f"{type(error).__module__}.{type(error).__qualname__}"
 
@@ -105,4 +111,6 @@ def _error(outcome: str, text: str) -> TaskError:
     line = _CLASS_LINE.match(text)
     if line:
         return TaskError(exception_class_path=line[1], traceback=text[line.end() :])
+    if text.startswith("timed out after "):
+        return TaskError(exception_class_path="builtins.TimeoutError", traceback=text)
     return TaskError(exception_class_path=_CLASSES[outcome], traceback=text)

@@ -15,7 +15,7 @@ from ..outbox import Outbox
 from ..publisher import JobRef, NewJob, Publisher
 from ..redis_queue import RedisQueue
 from ._job import find_task, job_of
-from ._result import ready_result, tracked_result
+from ._result import Result, ready_result, reject, tracked_result
 from ._tasks import (
     AnyResult,
     AnyTask,
@@ -71,16 +71,18 @@ class ConsumerBackend(BaseTaskBackend):
         if not is_addressable(result_id):
             raise TaskResultDoesNotExist(result_id)
         # A relay records a job before it deletes the row, so this order misses none.
-        waiting = self._in_outbox(result_id)
+        waiting = self._find("job FROM consumer_outbox", result_id)
         if waiting:
-            task = _task(result_id, waiting["jobType"])
-            return ready_result(task, result_id, waiting["payload"], waiting["meta"])
+            return _result_of(result_id, waiting[0])
         try:
             record = self.client.get(JobRef(result_id))
         except ApiError as error:
-            if error.status == 404:
+            if error.status != 404:
+                raise
+            rejected = self._find("job, error FROM consumer_outbox_rejected", result_id)
+            if not rejected:
                 raise TaskResultDoesNotExist(result_id) from error
-            raise
+            return reject(_result_of(result_id, rejected[0]), rejected[1])
         return tracked_result(_task(result_id, record["type"]), record)
 
     def _publisher(self, job: NewJob) -> Publisher:
@@ -95,18 +97,24 @@ class ConsumerBackend(BaseTaskBackend):
             redis = redis()
         return RedisQueue(redis, job.process or "", priorities=self.supports_priority)
 
-    def _in_outbox(self, result_id: str) -> dict[str, Any] | None:
-        """Return the envelope of a job that no host has relayed yet."""
+    def _find(self, selection: str, result_id: str) -> tuple[str, ...] | None:
+        """Return a job's row in one of the outbox's tables."""
         if self._settings["PUBLISH"] != "outbox":
             return None
         start = prefix(result_id)
         with connections[self._settings["DATABASE"]].cursor() as cursor:
             cursor.execute(
-                "SELECT job FROM consumer_outbox WHERE substr(job, 1, %s) = %s LIMIT 1",
+                f"SELECT {selection} WHERE substr(job, 1, %s) = %s LIMIT 1",
                 [len(start), start],
             )
             row = cursor.fetchone()
-        return dict(json.loads(row[0])) if row else None
+        return tuple(row) if row else None
+
+
+def _result_of(result_id: str, envelope: str) -> Result:
+    job = json.loads(envelope)
+    task = _task(result_id, job["jobType"])
+    return ready_result(task, result_id, job["payload"], job["meta"])
 
 
 def _task(result_id: str, path: str) -> AnyTask:

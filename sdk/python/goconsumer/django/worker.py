@@ -7,16 +7,18 @@ import inspect
 import os
 import socket
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from functools import partial
+from typing import Any
 
-from asgiref.sync import ThreadSensitiveContext, sync_to_async
+from asgiref.sync import ThreadSensitiveContext, async_to_sync, sync_to_async
 from django.db import connections, reset_queries
-from django.utils import timezone
+from django.utils import timezone, translation
 
-from .._chain import Layer
+from .._chain import Bridge, Layer, awaited
 from .._registry import Registry, Route
+from .._trial import Trial
 from ..job import Job
 from ..outcome import Cancelled, Defer, Fail
 from ..worker import Worker
@@ -92,7 +94,7 @@ def _return_value(value: object) -> object:
 
 
 def _run(task: AnyTask, job: Job) -> object:
-    with _like_a_request(job):
+    with _like_a_request(job), _keeping_locale():
         attempt = _Attempt(task, job)
         attempt.start()
         try:
@@ -105,20 +107,37 @@ def _run(task: AnyTask, job: Job) -> object:
 
 
 async def _run_async(task: AnyTask, job: Job) -> object:
+    if job._call and isinstance(job._call.sink, Trial):  # on the test's connections
+        return await _attempt_async(task, job)
     # As in an ASGI request, the ORM gets a thread of its own, whose connections end.
     async with ThreadSensitiveContext():
         try:
-            attempt = _Attempt(task, job)
-            await sync_to_async(attempt.start)()
-            try:
-                value = _return_value(await attempt.call())
-            except BaseException as error:
-                await sync_to_async(attempt.fail)(error)
-                raise
-            await sync_to_async(attempt.succeed)(value)
-            return value
+            return await _attempt_async(task, job)
         finally:
             await sync_to_async(connections.close_all)()
+
+
+async def _attempt_async(task: AnyTask, job: Job) -> object:
+    with _keeping_locale():
+        attempt = _Attempt(task, job)
+        await sync_to_async(attempt.start)()
+        try:
+            value = _return_value(await attempt.call())
+        except BaseException as error:
+            await sync_to_async(attempt.fail)(error)
+            raise
+        await sync_to_async(attempt.succeed)(value)
+        return value
+
+
+@contextmanager
+def _keeping_locale() -> Iterator[None]:
+    """Keep the language and time zone that a task activates from later jobs."""
+    zone = timezone.override(None)  # get_current_timezone() would need zone data
+    with translation.override(translation.get_language()), zone:
+        if zone.old_timezone:  # of middleware
+            timezone.activate(zone.old_timezone)
+        yield
 
 
 @contextmanager
@@ -167,8 +186,20 @@ def _raise(error: Exception, _: Job) -> None:
     raise error
 
 
+class _TestBridge(Bridge):
+    """Keeps plain code on the thread of a test case, which has its transaction."""
+
+    def block(self, coroutine: Coroutine[Any, Any, object]) -> object:
+        return async_to_sync(awaited)(coroutine)
+
+    async def in_thread(self, function: Callable[[], object]) -> object:
+        return await sync_to_async(function)()
+
+
 class TaskWorker(Worker):
     """Runs Django's tasks, and the handlers that are registered with it."""
+
+    _trial_bridge = _TestBridge
 
     def __init__(self) -> None:
         super().__init__()

@@ -16,13 +16,15 @@ if django.VERSION < (6, 0):
     INSTALLED_APPS.append("django_tasks")
 
 # The server is in the PG variables. Connections are kept, without health checks.
-DATABASES = {
+DATABASES: dict[str, dict[str, object]] = {
     "default": {
         "ENGINE": "django.db.backends.postgresql",
         "NAME": "postgres",
         "CONN_MAX_AGE": None,
     }
 }
+if "POOL" in os.environ:
+    DATABASES["default"] |= {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 1}}}
 
 TASKS = {
     alias: {

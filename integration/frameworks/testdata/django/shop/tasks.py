@@ -6,6 +6,7 @@ from typing import Any
 
 from django.db import connection, transaction
 from django.dispatch import receiver
+from django.utils import timezone, translation
 from goconsumer import Fail, Job
 from goconsumer.django.worker import worker
 
@@ -74,3 +75,11 @@ def slow_query() -> None:
     with transaction.atomic(), connection.cursor() as cursor:
         Done.objects.create(id=-1, release="rolled back")
         cursor.execute("SELECT pg_sleep(600)")
+
+
+@task(queue_name="app")
+def switch_locale() -> list[object]:
+    before = [translation.get_language(), hasattr(vars(timezone)["_active"], "value")]
+    translation.activate("de")
+    timezone.activate(timezone.get_fixed_timezone(540))
+    return list(before)
