@@ -103,6 +103,17 @@ func (l laravel) awaitIdle() {
 	})
 }
 
+func (l laravel) awaitDead(queue string, match func(e2e.DeadLetter) bool) (found e2e.DeadLetter) {
+	l.t.Helper()
+	e2e.Eventually(l.t, Patience, "the job is a dead letter", func() bool {
+		return slices.ContainsFunc(l.Lab.Broker.DeadLetters(l.t, queue), func(d e2e.DeadLetter) bool {
+			found = d
+			return match(d)
+		})
+	})
+	return found
+}
+
 // expectGap checks the least time between the nth note and the next one, counting from 0.
 func (l laravel) expectGap(subject string, n int, least time.Duration) {
 	l.t.Helper()
@@ -174,10 +185,10 @@ func TestLaravelJobsRunUnchanged(t *testing.T) {
 			site := site.on(t)
 			site.dispatch("oneID", "throw", `"tries":6,"queue":"spare"`)
 			site.expect("oneID", "1 throw", "2 throw", "3 throw", "4 throw", "5 throw", "6 throw", outOfStock)
-			e2e.Eventually(t, Patience, "the dead letter has the job's uuid", func() bool {
-				uuids := site.DB.Column("SELECT uuid FROM failed_jobs WHERE payload LIKE '%oneID%'")
-				return slices.ContainsFunc(site.Lab.Broker.DeadLetters(t, "spare"), func(d e2e.DeadLetter) bool { return slices.Contains(uuids, d.ID) })
-			})
+			dead := site.awaitDead("spare", func(d e2e.DeadLetter) bool { return strings.Contains(d.Body, "oneID") })
+			if !strings.Contains(dead.Body, `"uuid":"`+dead.ID+`"`) {
+				t.Errorf("the id is not the job's uuid: %+v", dead)
+			}
 		})
 		t.Run("OnlyTheOutboxJoinsTheTransaction", func(t *testing.T) {
 			site := site.on(t)
@@ -204,14 +215,15 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			}
 
 			site.Lab.Start(e2e.Stock, site.Env, "debug", "--process=default", "--dead-letter="+dead.ID).Wait(Patience)
-			site.expect("failing", slices.Repeat(once, 2)...)
+			debugged := append(slices.Clone(once), "1 throw")
+			site.expect("failing", debugged...)
 			site.Lab.Run(e2e.Stock, "dlq", "replay", "--process=default", "--id="+dead.ID)
-			site.expect("failing", slices.Repeat(once, 3)...)
+			site.expect("failing", slices.Concat(debugged, once)...)
 			// queue:retry publishes first and then deletes by uuid, which would remove the row of a quick failure.
 			host.Stop(Patience)
 			site.Run("php", "artisan", "queue:retry", dead.ID)
 			parent.StartHost()
-			site.expect("failing", slices.Repeat(once, 4)...)
+			site.expect("failing", slices.Concat(debugged, once, once)...)
 			// The first run, the replay and the retry have each written a row and removed the previous one.
 			rows := site.DB.Column("SELECT concat_ws(' ', id, uuid, connection, queue) FROM failed_jobs")
 			if !slices.Equal(rows, []string{"3 " + dead.ID + " " + connection + " default"}) {
@@ -243,18 +255,52 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			site.Run("php", "artisan", "up")
 			site.expect("held", "up", "1 succeed")
 		})
-		t.Run("ClassOfANewerReleaseIsUnregistered", func(t *testing.T) {
-			id := site.on(t).Post("/newer")
-			e2e.Eventually(t, Patience, "the job is dead as unregistered", func() bool {
-				return slices.ContainsFunc(site.Lab.Broker.DeadLetters(t, "default"), func(d e2e.DeadLetter) bool {
-					return d.ID == id && d.Reason == "unregistered"
+		t.Run("ClassThatIsMissingOrDoesNotLoadIsUnregistered", func(t *testing.T) {
+			site := site.on(t)
+			site.must(os.WriteFile(filepath.Join(site.Dir, "app/Jobs/Broken.php"), []byte("<?php oops("), 0o600))
+			for class, cause := range map[string]string{"Newer": "has no class", "Broken": "ParseError"} {
+				id := site.Post("/class/" + class)
+				site.awaitDead("default", func(d e2e.DeadLetter) bool {
+					return d.ID == id && d.Reason == "unregistered" && strings.Contains(d.Err, cause)
 				})
-			})
+			}
 		})
+		t.Run("DebugLeavesABatchAlone", func(t *testing.T) {
+			site := site.on(t)
+			batch := site.Post("/gated/member")
+			dead := site.awaitDead("spare", func(d e2e.DeadLetter) bool { return strings.Contains(d.Body, batch) })
+			for _, want := range []int{1, 0} {
+				code := site.Lab.Start(e2e.Stock, site.Env, "debug", "--process=spare", "--dead-letter="+dead.ID).Wait(Patience)
+				counts := site.DB.Column("SELECT concat_ws(' ', pending_jobs, failed_jobs) FROM job_batches WHERE id = '" + batch + "'")
+				if code != want || counts[0] != "1 1" {
+					t.Errorf("exit code %d, want %d; pending and failed jobs: %s", code, want, counts)
+				}
+				site.DB.Exec("INSERT INTO notes (subject, note) VALUES ('gate', 'open')")
+			}
+		})
+		t.Run("TimeoutInATransactionIsRecorded", func(t *testing.T) {
+			site := site.on(t)
+			site.dispatch("blocked", "block", `"timeout":3`)
+			site.expect("blocked", "1 block", "failed: over the limit")
+			if len(site.DB.Column("SELECT uuid FROM failed_jobs WHERE payload LIKE '%blocked%'")) != 1 {
+				t.Error("failed_jobs has no row")
+			}
+		})
+		if connection == "consumer-outbox" {
+			t.Run("JobWaitsUntilTheOutboxTakesItsNextTry", func(t *testing.T) {
+				site := site.on(t)
+				site.DB.Exec("ALTER TABLE consumer_outbox ADD CONSTRAINT outage CHECK (job NOT LIKE '%laravelAttempts%')")
+				site.dispatch("outage", "throw,throw,throw,succeed", `"tries":4`)
+				e2e.Eventually(t, Patience, "the third try is repeated", func() bool { return len(site.notes("outage")) >= 4 })
+				site.DB.Exec("ALTER TABLE consumer_outbox DROP CONSTRAINT outage")
+				e2e.Eventually(t, Patience, "the job succeeds", func() bool { return slices.Contains(site.notes("outage"), "4 succeed") })
+			})
+		}
 		t.Run("CrashUsesATry", func(t *testing.T) {
 			site := site.on(t)
 			site.dispatch("crash", "exit", `"queue":"app"`)
 			site.expect("crash", "1 exit", "failed: over the limit")
+			site.awaitDead("app", func(d e2e.DeadLetter) bool { return strings.Contains(d.Err, "ended with: worker exited") })
 		})
 		t.Run("InvalidOptionIsNamed", func(t *testing.T) {
 			output, err := site.command("php", "artisan", "consumer:work", "--tries=many").CombinedOutput()

@@ -12,6 +12,7 @@ use GoConsumer\Outcome;
 use GoConsumer\Retry;
 use Illuminate\Contracts\Cache\Repository;
 use Illuminate\Queue\Events\JobExceptionOccurred;
+use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Queue\WorkerOptions;
 
@@ -65,7 +66,7 @@ final class QueueWorker extends Worker
         $this->running = $job;
         if ($timed) {
             pcntl_async_signals(true);
-            $this->registerTimeoutHandler($job, $this->workerOptions);
+            $this->startTimeout($job);
         }
         try {
             $this->runJob($job, $job->getConnectionName(), $this->workerOptions);
@@ -89,12 +90,22 @@ final class QueueWorker extends Worker
         $job = $this->running;
         try {
             if ($job !== null) {
-                $this->rollBackTransactions($job);
                 $job->consumerJob->abandon($this->outcome($job, timedOut: true), 'a job timed out');
             }
         } finally {
             parent::kill($status, $options, $reason);
         }
+    }
+
+    /** Laravel 8 would write a timeout to failed_jobs and to the batch inside the job's open transaction. */
+    private function startTimeout(QueuedJob $job): void
+    {
+        $this->registerTimeoutHandler($job, $this->workerOptions);
+        $stock = pcntl_signal_get_handler(SIGALRM);
+        pcntl_signal(SIGALRM, function (mixed ...$arguments) use ($job, $stock): void {
+            $this->rollBackTransactions($job);
+            $stock(...$arguments);
+        });
     }
 
     /**
@@ -173,6 +184,10 @@ final class QueueWorker extends Worker
             $error = "timed out after {$this->timeoutForJob($job, $this->workerOptions)} s";
             $job->releaseDelayMs = $this->calculateBackoff($job, $this->workerOptions) * 1000;
         }
+        $previous = $job->consumerJob->meta['lastError'] ?? null;
+        if (!$timedOut && $job->error instanceof MaxAttemptsExceededException && is_string($previous)) {
+            $error = "the previous attempt ended with: $previous\n$error"; // a fatal error, for example
+        }
         if ($job->hasFailed()) {
             return new Fail($error ?? 'the job called fail()');
         }
@@ -192,7 +207,12 @@ final class QueueWorker extends Worker
             return new Retry($error, max($job->releaseDelayMs, 1)); // 0 would select the retry policy's delay
         }
         $options = ['delay' => intdiv($job->releaseDelayMs, 1000), 'attempts' => $job->attempts()];
-        $id = $queue->pushRaw($job->getRawBody(), $job->getQueue(), $options);
+        try {
+            $id = $queue->pushRaw($job->getRawBody(), $job->getQueue(), $options);
+        } catch (\Throwable $cause) { // the outbox's database is down, for example
+            $this->exceptions->report($cause);
+            return new Defer($error, max($job->releaseDelayMs, 1000));
+        }
         return new Discard("continues as job $id, because retry.max_attempts is $current->maxAttempts: $error");
     }
 }

@@ -19,8 +19,11 @@ final class QueuedJob extends \Illuminate\Queue\Jobs\Job implements JobContract
     private readonly string $rawBody;
 
     /** @param Job $consumerJob has progress() and log() */
-    public function __construct(Container $container, public readonly Job $consumerJob)
-    {
+    public function __construct(
+        Container $container,
+        public readonly Job $consumerJob,
+        private readonly bool $foreground = false,
+    ) {
         $this->container = $container;
         $this->connectionName = $consumerJob->meta['laravelConnection']
             ?? $container->make('config')->get('queue.default');
@@ -59,6 +62,10 @@ final class QueuedJob extends \Illuminate\Queue\Jobs\Job implements JobContract
     public function fail($e = null): void
     {
         $this->error ??= $e;
+        if ($this->foreground) { // its failure has been handled before
+            $this->markAsFailed();
+            return;
+        }
         parent::fail($e);
     }
 }

@@ -4,10 +4,12 @@ declare(strict_types=1);
 
 namespace GoConsumer\Laravel;
 
+use GoConsumer\Errors;
 use GoConsumer\Job;
 use GoConsumer\Unregistered;
 use GoConsumer\Worker;
 use Illuminate\Console\Command;
+use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\Events\JobFailed;
 use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
@@ -42,13 +44,15 @@ final class WorkCommand extends Command
             $this->workerOptions(),
             $foreground,
         );
-        if (!$foreground) {
+        if ($foreground) {
+            $this->laravel->bind(CallQueuedHandler::class, ForegroundHandler::class);
+        } else {
             $this->laravel->make('events')->listen(JobFailed::class, $this->recordFailure(...));
             $this->laravel->make('events')->listen(JobProcessing::class, $this->forgetFailure(...));
         }
-        $worker->handle('*', function (Job $job) use ($queueWorker): void {
+        $worker->handle('*', function (Job $job) use ($queueWorker, $foreground): void {
             self::requireClass($job);
-            $queueWorker->attempt(new QueuedJob($this->laravel, $job));
+            $queueWorker->attempt(new QueuedJob($this->laravel, $job, $foreground));
         });
         $worker->run();
         return $queueWorker->stop(0, $this->workerOptions());
@@ -80,14 +84,21 @@ final class WorkCommand extends Command
         return $options;
     }
 
-    /** Leaves a job of a newer release, or of another producer, to the process's `unregistered` setting. */
+    /** Leaves a job of a newer or broken release, or of another producer, to the process's `unregistered` setting. */
     private static function requireClass(Job $job): void
     {
         if (!is_string($job->payload['job'] ?? null)) {
-            throw new Unregistered("the worker has no handler for job type $job->type");
+            throw new Unregistered(
+                "the worker has no handler for job type $job->type, and the payload is not from Laravel's dispatch()",
+            );
         }
         $class = $job->payload['data']['commandName'] ?? null;
-        if (is_string($class) && !class_exists($class)) {
+        try {
+            $missing = is_string($class) && !class_exists($class);
+        } catch (\CompileError $error) { // a retry would use one of the job's tries
+            throw new Unregistered("the class $class does not load: " . Errors::describe($error));
+        }
+        if ($missing) {
             throw new Unregistered("the application has no class $class");
         }
     }

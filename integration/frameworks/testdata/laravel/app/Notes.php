@@ -13,4 +13,9 @@ final class Notes
     {
         return DB::table('notes')->insert(['subject' => $subject, 'note' => $note]);
     }
+
+    public static function has(string $subject): bool
+    {
+        return DB::table('notes')->where('subject', $subject)->exists();
+    }
 }

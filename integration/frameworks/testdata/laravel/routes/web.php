@@ -41,6 +41,10 @@ Route::post('/batch/{subject}', static function (string $subject): void {
         ->dispatch();
 });
 
+Route::post('/gated/{subject}', static function (string $subject): string {
+    return Bus::batch([new Scripted($subject, ['gated'])])->allowFailures()->onQueue('spare')->dispatch()->id;
+});
+
 Route::post('/unique/{subject}', static function (string $subject): void {
     // Both are dispatched before the first can run.
     DB::transaction(static function () use ($subject): void {
@@ -63,8 +67,8 @@ Route::post('/closure/{subject}', static function (string $subject): void {
     });
 });
 
-Route::post('/newer', static function (): string {
-    $payload = ['job' => 'Illuminate\Queue\CallQueuedHandler@call', 'data' => ['commandName' => 'App\Jobs\Newer']];
+Route::post('/class/{name}', static function (string $name): string {
+    $payload = ['job' => 'Illuminate\Queue\CallQueuedHandler@call', 'data' => ['commandName' => "App\\Jobs\\$name"]];
     return Queue::pushRaw(json_encode($payload));
 });
 

@@ -49,6 +49,8 @@ class Scripted implements ShouldQueue
             'wait' => $this->release(2),
             'fail' => $this->fail(new \DomainException('no such order')),
             'hang' => sleep(600),
+            'block' => DB::transaction(static fn () => sleep(600)),
+            'gated' => Notes::has('gate') ?: throw new \RuntimeException('out of stock'),
             'leak' => $this->releaseInOpenTransaction(),
             'exit' => exit(1),
             'pid' => Notes::add("$this->subject pid", (string) getmypid()),
