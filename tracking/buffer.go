@@ -23,6 +23,11 @@ const (
 )
 
 // buffer holds the updates that are not stored yet.
+//
+// A running job keeps amending one update, so that its start, reports and outcome usually become
+// one write. That must stop once a write has read the update: take marks it as taken under the
+// tracker's lock, and the run then opens a new one. A failed batch stays at the front of updates,
+// so the updates of one tracker reach the store in order.
 type buffer struct {
 	// An update is queued by its job's completion, by Flush, or after writeDelay in ageing.
 	open    []*update // added since writeLoop last woke

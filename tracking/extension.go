@@ -148,7 +148,8 @@ func (t *Tracker) listen(ev *core.Event) {
 	defer t.mu.Unlock()
 	if r := t.runs[ev.Job]; r != nil && r.ctx == nil {
 		r.started, r.pending = t.uniqueNow(), nil
-		if u := r.updateLocked(); u != nil {
+		u := r.updateLocked()
+		if u != nil {
 			u.attempt.Outcome, u.waiting, u.reason = core.OutcomeReleased, true, ev.Reason
 			t.buffer.queue(u) // or the outcome would be written first
 		}

@@ -105,7 +105,8 @@ func (t *Tracker) uniqueNow() time.Time {
 	now := time.Now().UnixMicro()
 	for {
 		last := t.clock.Load()
-		if next := max(now, last+1); t.clock.CompareAndSwap(last, next) {
+		next := max(now, last+1)
+		if t.clock.CompareAndSwap(last, next) {
 			return time.UnixMicro(next)
 		}
 	}

@@ -29,28 +29,39 @@ type publish struct {
 
 	uniqueKey, uniqueIn string // the key that it owns, and the process that it took it in
 
-	// These tell a foreign job from a later one with the same content.
-	step   int   // attempts plus deferrals that its next delivery has at least
-	holder int64 // the run that has it; at the broker, minus the run that returned it, or 0
+	// The remaining fields tell a foreign job from a later one with the same content.
 
-	seenAt time.Time // latest start or end of a foreign job's runs; an earlier run is not a later job
+	// step is the least number of attempts plus deferrals that its next delivery can have.
+	step int
+	// holder says where the job is. It is the positive id of a run while a worker has the job, and
+	// the negated id after that run has returned it to the broker. It is 0 before the first run.
+	// Keeping the id lets a repeated update of that run be recognised.
+	holder int64
+	// seenAt is the latest start or end of its runs. A run that began earlier cannot be a later job.
+	seenAt time.Time
 }
 
 func (p publish) live() bool { return !p.finished && !p.cancelled }
 
-// covers reports whether a cancelled publish is the one that s was delivered from.
+// covers reports whether p is cancelled and is the publish that s was delivered from. A foreign job
+// has no identity of its own, so a delivery with the same content counts only if the cancelled job
+// could be there: it must not have been dropped yet, and its step cannot have gone down.
 func (p *publish) covers(s *subject) bool {
 	switch {
 	case !p.cancelled || !p.matches(&s.identity):
 		return false
-	case !p.foreign || p.holder == s.holder || p.holder == -s.holder:
+	case !p.foreign:
 		return true
-	case p.finished || s.spared:
+	case p.holder == s.holder || p.holder == -s.holder: // the run that has the job, or had it last
+		return true
+	case p.finished || s.spared: // the cancellation has been used up by another message
 		return false
 	case s.step < p.step: // its worker may have crashed after recording a retry that it never stored
 		return s.redelivered && s.step == p.step-1
 	}
-	return p.holder <= 0 || s.step > p.step || s.redelivered
+	// While a worker holds the job, the same step arrives again only if the broker has taken it back.
+	atBroker := p.holder <= 0
+	return atBroker || s.step > p.step || s.redelivered
 }
 
 // find returns the publish that an update is about, with its record.
@@ -132,12 +143,13 @@ func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 	if p.foreign && !p.finished {
 		p.seenAt = later(p.seenAt, later(u.at, u.attempt.FinishedAt))
 	}
-	repeated := p.holder < 0 && p.holder == -u.holder
+	repeated := p.holder < 0 && p.holder == -u.holder // this run has already returned the job
 	if p.foreign && !p.finished && u.step >= p.step && !repeated {
 		p.step, p.holder = u.step, u.holder
-		if returns := u.attempt.Outcome != "" && !u.waiting && !state.Finished(); returns && !p.cancelled {
+		returnsToBroker := u.attempt.Outcome != "" && !u.waiting && !state.Finished()
+		if returnsToBroker && !p.cancelled {
 			p.holder = -u.holder
-			if !u.runAt.IsZero() && u.reason != core.ReasonPostponed {
+			if !u.runAt.IsZero() && u.reason != core.ReasonPostponed { // a retry or a deferral
 				p.step++
 			}
 		}

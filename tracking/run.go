@@ -73,7 +73,7 @@ func (r *run) finish(cancel bool) *update {
 	case skippedAsDone(r.job, end):
 		end.Decision = core.Decision{Outcome: core.OutcomeSuccess, Reason: reasonDuplicate}
 	}
-	r.finished = false
+	r.finished = false // complete calls finish again if the first write finds the job cancelled
 	if r.ctx == nil {
 		if end.Lost || end.Outcome == core.OutcomeReleased && r.version == 0 {
 			return nil // it is still waiting
@@ -164,7 +164,8 @@ func (r *run) ResultError(cause string) {
 func (r *run) amend(change func(*update)) {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	if u := r.updateLocked(); u != nil {
+	u := r.updateLocked()
+	if u != nil {
 		change(u)
 	}
 }

@@ -10,10 +10,8 @@ import (
 	"github.com/goconsumer/consumer/internal/storehealth"
 )
 
-const (
-	// outageWait is how long into an outage jobs wait under OutageRun.
-	outageWait = 10 * time.Second
-)
+// outageWait is how long into an outage jobs wait under OutageRun.
+const outageWait = 10 * time.Second
 
 // deliveryOf is subjectOf for a job that a worker holds.
 func (h *hooks) deliveryOf(ticket *core.Ticket) subject {

@@ -52,7 +52,9 @@ type update struct {
 
 func (u *update) isPublish() bool { return !u.ran && u.attempt.Outcome == "" }
 
-// apply merges an update into an entry.
+// apply merges an update into an entry. Updates arrive late, twice and out of order, so it first
+// finds the publish that the update is about, or adds it. Only an update of the publish that the
+// record shows can change the state. Any other adds at most an attempt and its log lines.
 func (o *Options) apply(n *entry, u *update, now time.Time) {
 	e, p := n.find(u)
 	if p == nil {
@@ -185,7 +187,9 @@ func (e *edit) recordAttempt(a Attempt) bool {
 	return true
 }
 
-// accepts reports whether u may move the record to state.
+// accepts reports whether u may move the record to state. Final states are ordered by their rank.
+// Other updates are ordered by their step and then by the start of their run, so a late report of
+// an earlier attempt cannot undo a later one.
 func (e *edit) accepts(u *update, state State) bool {
 	switch {
 	case state.Finished() || e.State.Finished():

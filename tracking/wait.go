@@ -70,7 +70,8 @@ func (t *Tracker) awaited(ctx context.Context, id string, key *string) (*record,
 	}
 	*key = e.key()
 	if e.visible() && e.State.Finished() {
-		if loaded, err := t.loadKey(ctx, *key); !errors.Is(err, ErrNotFound) {
+		loaded, err := t.loadKey(ctx, *key)
+		if !errors.Is(err, ErrNotFound) {
 			return loaded, err
 		}
 	}

@@ -137,7 +137,9 @@ func (s *Store) renew() {
 	l.mu.Unlock()
 	_ = s.extend(ctx, LeaseTime, owned...)
 	_, _ = s.Acquire(ctx, LeaseTime, claims...)
-	l.mu.Lock() // a lease that was freed meanwhile may just have been taken again
+	// A job can finish and free its key between the copy above and Acquire, which then takes the
+	// key again for an owner that is gone. Such keys are queued to be freed once more.
+	l.mu.Lock()
 	l.delayed = append(l.delayed, slices.DeleteFunc(claims, func(c Claim) bool { return l.held[c.Owner].Key != "" })...)
 	l.mu.Unlock()
 	_ = s.flushOutcomes(ctx)

@@ -104,6 +104,11 @@ func (h *holder) forgetIfIdleLocked(k *key) {
 }
 
 // sync sends the requests, which must be for different keys, and all changed keys to the store.
+//
+// A holder makes one call at a time, and each call carries absolute counts. If two calls overlapped,
+// the second would report a count without the places that the first is granting, and the store would
+// hand those places out again. After a failed call the key stays dirty, so the next call corrects
+// whatever the store has applied.
 func (h *holder) sync(ctx context.Context, requests []*request) error {
 	select {
 	case h.calling <- struct{}{}:
@@ -171,6 +176,8 @@ func (h *holder) beginCall(requests []*request, now time.Time) (keys []*key, upd
 }
 
 // answerLocked hands out the granted places. That must precede the next call, which reports them.
+// A refusal pauses further requests for the key, unless a job has freed a place during the call:
+// the store did not know of that place, and waiting for the next poll would leave it empty.
 func (h *holder) answerLocked(r *request, a answer, freedMeanwhile bool) {
 	k, now := r.key, h.syncedAt
 	r.answer = a

@@ -75,7 +75,8 @@ func (h *holder) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if len(tickets) == 0 {
 		return h.store.Check(ctx)
 	}
-	if asks := h.enqueue(tickets); len(asks) > 0 {
+	asks := h.enqueue(tickets)
+	if len(asks) > 0 {
 		if err := h.sync(ctx, asks); err != nil {
 			return err
 		}

@@ -21,7 +21,9 @@ const (
 // admit discards the superseded jobs and leases the keys of the others. A ticket's value is the
 // *state.Claim that it holds. It returns no error, which would also stop the jobs without a key.
 func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
-	if store, err := k.open(); err != nil || !store.Up(ctx) || k.check(ctx, store, tickets) != nil {
+	store, err := k.open()
+	checked := err == nil && store.Up(ctx) && k.check(ctx, store, tickets) == nil
+	if !checked {
 		for _, ticket := range tickets {
 			ticket.Wait(core.Wait{Reason: "store unavailable", Key: "store", Retry: outageDelay})
 		}

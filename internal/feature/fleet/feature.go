@@ -29,7 +29,8 @@ func diagnose(ctx context.Context, s *host.Service, c *host.Checkup) {
 	if err != nil || !shared {
 		return
 	}
-	switch err := store.CheckCollections(ctx); {
+	err = store.CheckCollections(ctx)
+	switch {
 	case err == nil:
 		c.Add("fleet", transport.SeverityOK, "the state store permits the commands for fleet data", "", "")
 	case store.Responsive() == nil && store.Check(ctx) == nil: // otherwise the check of the state store fails too

@@ -117,7 +117,8 @@ func parseInstructions(pairs []string) instructions {
 		var s setting
 		var changedAt int64
 		s.name, s.process, _ = strings.Cut(pair[0], ":")
-		if _, err := fmt.Sscanf(pair[1], "%d %d", &changedAt, &s.value); err == nil {
+		_, err := fmt.Sscanf(pair[1], "%d %d", &changedAt, &s.value)
+		if err == nil {
 			s.changedAt = time.UnixMicro(changedAt).UTC()
 			settings = append(settings, s)
 		}

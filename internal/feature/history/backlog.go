@@ -80,7 +80,8 @@ type sampler struct {
 func (s *sampler) sample(ctx context.Context, store store, processes []string) {
 	var names []string
 	for _, name := range processes {
-		if _, failed := s.failed.LoadAndDelete(name); !failed {
+		_, failed := s.failed.LoadAndDelete(name)
+		if !failed {
 			names = append(names, name)
 		}
 	}

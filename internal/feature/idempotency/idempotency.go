@@ -73,7 +73,8 @@ func takeClaim(ticket *core.Ticket) (claim *state.Claim, held bool) {
 func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
 	var claims []state.Claim
 	for _, ticket := range tickets {
-		if claim, held := takeClaim(ticket); held {
+		claim, held := takeClaim(ticket)
+		if held {
 			claims = append(claims, *claim)
 		}
 	}

@@ -88,7 +88,8 @@ func (r *Relay) Run(ctx context.Context) {
 		}
 		failures = 0
 		for _, name := range r.toDrain(names, unknown) {
-			if _, running := r.draining.LoadOrStore(name, true); !running {
+			_, running := r.draining.LoadOrStore(name, true)
+			if !running {
 				group.Go(func() { r.drainProcess(ctx, name) })
 			}
 		}

@@ -75,7 +75,8 @@ func checkQuery(q schedule.Query) (index int, number int64, err error) {
 	case q.Cursor == "":
 		return 0, -1, nil
 	}
-	switch n, err := strconv.ParseUint(q.Cursor[1:], 10, 53); {
+	n, err := strconv.ParseUint(q.Cursor[1:], 10, 53)
+	switch {
 	case err == nil && q.Cursor[0] == 'c':
 		return int(min(n, 1<<30)), -1, nil
 	case err == nil && q.Cursor[0] == 'r':

@@ -41,7 +41,8 @@ func (p *poller) run(ctx context.Context) {
 	defer p.running.Wait()
 	for ctx.Err() == nil {
 		var timer <-chan time.Time
-		if sleep := p.poll(ctx); sleep > 0 {
+		sleep := p.poll(ctx)
+		if sleep > 0 {
 			timer = time.After(sleep)
 		}
 		select {

@@ -38,7 +38,8 @@ func (s *Store) Search(ctx context.Context, filter deadletter.Filter, visit func
 			return sqldb.Wrap("read dead letters", err)
 		}
 		after, limit = p.ids[p.entries[len(p.entries)-1]], min(2*len(p.entries), maxPageRows)
-		if err := visit(p); errors.Is(err, deadletter.ErrEnough) {
+		err = visit(p)
+		if errors.Is(err, deadletter.ErrEnough) {
 			return nil
 		} else if err != nil {
 			return err

@@ -84,7 +84,8 @@ func (w *Workflows) Parse(document []byte) (Definition, error) {
 	if err := decoder.Decode(&d); err != nil {
 		return Definition{}, invalid("read the workflow: %w", explainJSON(err))
 	}
-	switch _, err := decoder.Token(); {
+	_, err := decoder.Token()
+	switch {
 	case !errors.Is(err, io.EOF):
 		return Definition{}, invalid("read the workflow: text follows its closing brace")
 	case !utf8.Valid(document):

@@ -128,7 +128,8 @@ func (s stage) release(ctx context.Context, tickets []*core.Ticket) {
 	s.unregister(tickets)
 	var events []event
 	for _, ticket := range tickets {
-		if r := s.runOf(ticket); r.mayOwn {
+		r := s.runOf(ticket)
+		if r.mayOwn {
 			r.mayOwn = false
 			events = append(events, event{jobRef: r.jobRef, owner: r.owner, kind: eventReturned, queued: &queuedJob{attempt: r.job.Attempt}})
 		}
