@@ -141,9 +141,7 @@ func (t *Tracker) AreCancelled(ctx context.Context, process string, jobs []*core
 	}
 	markers, err := t.store.markers(ctx, ids)
 	for i, job := range jobs {
-		if m := markers[job.ID]; m != nil {
-			cancelled[i], _ = m.cancels(new(t.undelivered(process, job)))
-		}
+		cancelled[i], _ = markers[job.ID].cancels(new(t.undelivered(process, job)))
 	}
 	return cancelled, storeError(err)
 }

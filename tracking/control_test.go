@@ -232,3 +232,9 @@ func TestReportsByID(t *testing.T) {
 		equal(t, "reports", []any{job.Progress.Percent, string(job.Result), r.logTexts("j")}, []any{25, "7", []string{"line"}})
 	})
 }
+
+func TestJobWithoutAMarkerIsNotCancelled(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.wantDropped([]*core.Job{r.enqueue("p", r.newPublish("j"))}, false)
+	})
+}

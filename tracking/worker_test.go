@@ -256,3 +256,19 @@ func TestAcknowledgementsStopWaitingForAStoreThatHangs(t *testing.T) {
 		s.latency.Store(0)
 	})
 }
+
+func TestJobRunsUnrecordedWhileTheBufferIsFull(t *testing.T) {
+	withSystem(t, Options{MaxValueSize: bufferMax}, answer, func(t *testing.T, s *system) {
+		s.down.Store(true)
+		s.host.publishLarge()
+		for dropped := s.host.Dropped(); s.host.Dropped() == dropped; {
+			s.host.Published(s.ctx, "p", core.Outgoing{Job: foreignJob("f")})
+		}
+		s.broker.Push("q", foreignJob("j").Append(nil))
+		time.Sleep(2 * outageWait)
+		equal(t, "handler calls", s.calls.Load(), 1)
+		s.down.Store(false)
+		must(t, s.host.Flush(s.ctx))
+		s.wantGone("j")
+	})
+}

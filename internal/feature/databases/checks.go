@@ -27,7 +27,7 @@ func checkURLs(ctx context.Context, s *host.Service) error {
 		if err != nil {
 			continue
 		}
-		err := db.Pool.PingContext(ctx)
+		err = db.Pool.PingContext(ctx)
 		if sqldb.IsBadParameter(err) {
 			return core.Setupf("database %s: remove or correct a parameter of its URL: %s", entry.Name, host.Masked(err))
 		}
