@@ -247,3 +247,50 @@ func TestLongListsOfNamesAreCut(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestAnswerSaysWhetherItCoversAllHosts(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.equal("scope with a store", s.describe().Scope, ScopeAllHosts)
+		s.Config = strings.Replace(siteConfig, "state: {store: memory}", "", 1)
+		idle := s.OpenForTest(sim.Program{Role: host.RoleHost})
+		s.push()
+		overview, err := Describe(s.ctx, idle)
+		s.must(err)
+		s.equal("warning", overview.Warnings[0].Message, "process p has 1 job and no live worker on this host")
+	})
+}
+
+func TestOverridesFailAtOnceAfterATimeout(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.State.Hangs.Store(true)
+		IsPaused(s.ctx, s.operator, "p")
+		began := time.Now()
+		_, err := Overrides(s.ctx, s.operator)
+		s.equal("unavailable and wait", []any{errors.Is(err, core.ErrUnavailable), time.Since(began)}, []any{true, time.Duration(0)})
+	})
+}
+
+func TestHostWhoseBrokerIsDownIsDegraded(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.broker.Down()
+		s.start()
+		s.wantHealth(HealthDegraded)
+	})
+}
+
+func TestHostsMayDifferInTheirOwnSectionsOnly(t *testing.T) {
+	t.Parallel()
+	cfg := &config.Config{}
+	for key, want := range map[string]string{"admin.listen": "", "tracking.retention": "tracking"} {
+		if got := partOf(cfg, key); got != want {
+			t.Errorf("%s is in the part %q, want %q", key, got, want)
+		}
+	}
+}
+
+func TestUnreadableHeartbeatIsIgnored(t *testing.T) {
+	t.Parallel()
+	if beat, ok := parseHeartbeat("1000 {", time.UnixMilli(1000)); ok {
+		t.Errorf("got %+v", beat)
+	}
+}

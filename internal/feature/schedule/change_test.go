@@ -124,3 +124,74 @@ func TestNothingIsStalledWithoutSchedules(t *testing.T) {
 		}
 	})
 }
+
+func TestNameOfTheConfigCannotBeSaved(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		wantError(t, errorOf(Save(t.Context(), s.open(withSchedule(everyMinute)), everyMinute)), schedule.ErrInConfig, "defined in the config")
+	})
+}
+
+func TestPagesHaveAtMostTheirLimit(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		named := func(name string) schedule.Schedule {
+			entry := everyMinute
+			entry.Name = name
+			return entry
+		}
+		s.save(named("c"))
+		s.save(named("d"))
+		service := s.open(withSchedule(named("a")), withSchedule(named("b")))
+		q := schedule.Query{Limit: 1}
+		for _, want := range []string{"a", "b", "c", "d"} {
+			page, err := List(t.Context(), service, q)
+			if err != nil || len(page.Schedules) != 1 || page.Schedules[0].Name != want {
+				t.Fatalf("got %+v and %v, want %s", page, err, want)
+			}
+			q.Cursor = page.Next
+		}
+	})
+}
+
+func TestNextRunOfAnOverdueScheduleIsInThePast(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		due := time.Now().Add(time.Minute)
+		s.save(everyMinute)
+		time.Sleep(time.Hour)
+		status, err := Get(t.Context(), s.open(), "s")
+		if err != nil || !status.NextRun.Equal(due) {
+			t.Errorf("got %+v, %v", status, err)
+		}
+	})
+}
+
+func TestScheduleIsLookedAtAgainByHowItsAttemptEnded(t *testing.T) {
+	t.Parallel()
+	table, err := everyMinute.Timetable()
+	must(t, err)
+	now := time.Unix(3600, 0)
+	behind := record{progress: progress{position: now.Add(-10 * time.Minute).UnixMilli()}}
+	for want, a := range map[time.Duration]attempt{
+		0:             {record: behind, table: table},
+		maxBackoff:    {record: behind, table: table, err: core.ErrUnavailable},
+		rejectedDelay: {record: behind, table: table, err: core.ErrTooLarge},
+	} {
+		if got := a.outcome(now).due.Sub(now); got != want {
+			t.Errorf("after the error %v: in %s, want %s", a.err, got, want)
+		}
+	}
+}
+
+func TestDamagedScheduleFailsAlone(t *testing.T) {
+	t.Parallel()
+	now := time.Unix(3600, 0)
+	healthy, err := newRecord(everyMinute)
+	must(t, err)
+	healthy.position = now.Add(-time.Second).UnixMilli()
+	damaged := healthy
+	damaged.damage = errors.New("damaged")
+	d := dispatcher{shadowed: func(string) bool { return false }}
+	batch := d.plan([]record{damaged, healthy}, now)
+	if !errors.Is(batch[0].err, damaged.damage) || len(batch[0].jobs) != 0 || len(batch[1].jobs) != 1 {
+		t.Errorf("planned %+v and %+v", batch[0], batch[1])
+	}
+}

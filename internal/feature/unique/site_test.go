@@ -139,3 +139,36 @@ func TestKeysHaveNoEffectWithoutAStateStore(t *testing.T) {
 		}
 	})
 }
+
+func TestOutageFailsOnlyUniqueJobsAndThoseOrderedBehindThem(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		first, behind, other := jobWith("first", "uniqueKey", "k"), jobWith("behind", "partitionKey", "a"), jobWith("other", "partitionKey", "b")
+		s.want(first.Meta.Set("partitionKey", "a"), nil)
+		s.State.Down.Store(true)
+		errs := s.client.Publish(t.Context(), "p", []core.Outgoing{{Job: first}, {Job: behind}, {Job: other}})
+		s.want(errs[0], core.ErrUnavailable)
+		s.want(errs[1], core.ErrUnavailable)
+		s.want(errs[2], nil)
+		s.State.Down.Store(false)
+	})
+}
+
+func TestWaitForAnotherPublishEndsWithItsContext(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, Stall: 5 * time.Second})
+		go s.client.Publish(t.Context(), "p", unique("first", "k"))
+		sim.Advance(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		s.want(errors.Join(s.client.Publish(ctx, "p", unique("second", "k"))...), context.DeadlineExceeded)
+	})
+}
+
+func TestWorkerFreesTheKeyOfAFinishedJob(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.work()
+		s.publish("k", "finished", nil)
+		sim.Advance(time.Second)
+		s.publish("k", "finished", nil)
+	})
+}
