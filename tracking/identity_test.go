@@ -250,28 +250,6 @@ func TestDuplicateInheritsTheResultInEitherOrder(t *testing.T) {
 	})
 }
 
-func TestProcessesKeepTheirOwnRecordsOfOneID(t *testing.T) {
-	withRig(t, Options{Retention: time.Hour}, func(t *testing.T, r *rig) {
-		r.ran("a", r.newPublish("j"), core.OutcomeSuccess)
-		waiting := r.enqueue("b", r.newPublish("j"))
-		equal(t, "newest", r.get("j").Process, "b")
-		_, err := r.Resolve(r.ctx, "j")
-		wantError(t, err, ErrAmbiguous)
-
-		r.sweepAfter(2 * time.Hour)
-		job, err := r.Resolve(r.ctx, "j")
-		must(t, err)
-		equal(t, "process after the first record has expired", job.Process, "b")
-		n, err := r.store.read(r.ctx, "j")
-		must(t, err)
-		equal(t, "state of the first record", n.records[0].State, "")
-
-		r.ran("b", waiting, core.OutcomeSuccess)
-		r.sweepAfter(4 * time.Hour)
-		r.wantGone("j")
-	})
-}
-
 func TestCancelCoversAForeignJobThatHasReturnedToTheBroker(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		job := foreignJob("j")
@@ -301,5 +279,13 @@ func TestRepeatWithoutAKeyLeavesThePublishItsKey(t *testing.T) {
 		r.enqueue("p", foreignJob("j", publishIDKey, "row-1"))
 		must(t, r.Cancel(r.ctx, "j"))
 		equal(t, "freed", freed.keys, []string{"p/k"})
+	})
+}
+
+func TestIDOfSeveralProcessesReadsAsTheNewestJob(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		r.enqueue("a", r.newPublish("j"))
+		r.enqueue("b", r.newPublish("j"))
+		equal(t, "process", r.get("j").Process, "b")
 	})
 }

@@ -21,6 +21,7 @@ const commitBatch = 128
 func testStore(t *testing.T, open func(*testing.T) Store) {
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"ShuffledAndRepeatedUpdates": testShuffledUpdates,
+		"RecordsOfOneID":             testRecordsOfOneID,
 		"RangesAndCounts":            testRangesAndCounts,
 		"Search":                     testSearch,
 		"EventsResume":               testEventsResume,
@@ -136,6 +137,30 @@ func testShuffledUpdates(t *testing.T, f *fixture) {
 	worked, err := f.WorkTime(f.ctx)
 	must(t, err)
 	equal(t, "work time", worked, jobs*2*time.Second)
+}
+
+func testRecordsOfOneID(t *testing.T, f *fixture) {
+	f.ran("a", f.newPublish("j"), core.OutcomeSuccess)
+	waiting := f.enqueue("b", newJob("j", "other", `["b"]`))
+	must(t, f.In("b").AddLog(f.ctx, "j", "line"))
+	equal(t, "payloads", []string{string(f.in("a").get("j").Payload), string(f.in("b").get("j").Payload)}, []string{"{}", `["b"]`})
+	equal(t, "logs", [][]string{f.in("a").logTexts("j"), f.in("b").logTexts("j")}, [][]string{nil, {"line"}})
+	wantError(t, errorOf(f.Resolve(f.ctx, "j")), ErrAmbiguous)
+
+	f.sweepAfter(2 * day)
+	page, err := f.List(f.ctx, Query{})
+	must(t, err)
+	equal(t, "jobs after the first has expired", []any{len(page.Jobs), page.Jobs[0].Process}, []any{1, "b"})
+	types, err := f.Types(f.ctx)
+	must(t, err)
+	equal(t, "types", types, []string{"other"})
+	n, err := f.store.read(f.ctx, "j")
+	must(t, err)
+	equal(t, "state of the first record", n.records[0].State, "")
+
+	f.ran("b", waiting, core.OutcomeSuccess)
+	f.sweepAfter(4 * day)
+	f.wantGone("j")
 }
 
 func testRangesAndCounts(t *testing.T, f *fixture) {
