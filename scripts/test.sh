@@ -25,7 +25,7 @@ fault_points() { go_test -tags faults -run ^TestFault ./core; }
 
 # full_only matches the packages whose tests are all of the full tier. The default part would
 # compile and link them, and testcontainers, only to skip every test.
-full_only='/integration(/(frameworks|monitoring|node|outage|upgrade))?$'
+full_only='/integration(/(monitoring|node|outage|upgrade))?$'
 
 # compile_ahead PACKAGE... compiles tests at the lowest priority until the part ends. go test
 # compiles nothing while its three slots hold tests that wait.
