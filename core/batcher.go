@@ -1,10 +1,13 @@
 package core
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 const (
@@ -19,210 +22,250 @@ const (
 // and fills while it waits for the slot and then while it holds it. So it starts on time however
 // busy the other slots are, and the window grows only for batches that have a slot.
 //
-// Its mu is taken before the locks of the sequencer and the task queue.
+// It has no goroutine. Its lock is taken before those of the sequencer and the slot queue.
 type batcher struct {
-	e        *Engine
-	types    map[string]*bulkType
-	onlyBulk bool // fetching for a batch cannot bring jobs that need other slots
+	batcherLinks
+	settings *settings
+	stages   *stageSet
+	draining <-chan struct{}
+	types    map[string]*bulkType // by pattern
 
-	extra, prefetch atomic.Int64 // see resizeLocked
+	load atomic.Pointer[batchLoad]
 
 	mu      sync.Mutex
 	batches []*batch // oldest first, until their call ends
 }
 
+type batcherLinks struct {
+	// These are called under the batcher's lock.
+	queue   func(slotWork)
+	unqueue func(*batch)
+	mayJoin func(t *task, open *batch) bool
+	joined  func(t *task, hasRoom bool) (next *task)
+
+	firstQueued      func() slotWork
+	grown            func() // load has grown
+	requeueUnstarted func()
+}
+
 // bulkType is one bulk handler.
 type bulkType struct {
 	BulkOptions
-	open *batch // takes the next job; guarded by the batcher's mu
+	open *batch // takes the next job; guarded by the batcher's lock
 }
 
-// batch is the jobs of one bulk call. The batcher's mu guards it until it has started.
+// batch is the jobs of one bulk call. The batcher's lock guards it.
 type batch struct {
-	task    task // has no delivery; stands for the call in the task queue and the slot
 	kind    *bulkType
 	members []*task
 	due     time.Time
 	changed chan struct{} // capacity 1
 
-	hasSlot, started bool
-	call             bulkCall
+	hasSlot bool
+	started bool // its worker holds the members
 }
 
-func newBatcher(e *Engine) *batcher {
-	view, types := e.cfg.Handlers, map[string]*bulkType{}
+// bulkTypes returns the bulk handlers, by pattern.
+func bulkTypes(view *RegistryView) map[string]*bulkType {
+	types := map[string]*bulkType{}
 	for _, pattern := range view.types {
 		if options, ok := view.bulk[pattern]; ok {
 			types[pattern] = &bulkType{BulkOptions: options}
 		}
 	}
-	if len(types) == 0 {
-		return nil
-	}
-	return &batcher{e: e, types: types, onlyBulk: len(types) == len(view.types)}
+	return types
 }
 
-// prepare marks a decoded task that is to run in a batch.
-func (g *batcher) prepare(t *task) {
+// assign marks a decoded task that is to run in a batch. inPlace is Capabilities.InPlace.
+func (g *batcher) assign(t *task, inPlace bool) {
 	kind := g.types[t.pattern]
-	if kind == nil || t.job.Attempt > 1 && t.job.Attempt >= g.e.policy.retryFor(t.job.Type).Attempts(t.job) {
+	if kind == nil || t.suspect {
 		return
 	}
-	if t.bulk, t.due = kind, time.Now(); !g.e.caps.InPlace { // or its successor is fetched only after it
-		t.due = t.due.Add(kind.Wait)
+	isLastRetry := t.job.Attempt > 1 && t.job.Attempt >= g.settings.attemptLimit(t.job)
+	if isLastRetry { // the error of another job must not make it a dead letter
+		return
+	}
+	t.bulk = kind
+	t.bulkStart = time.Now()
+	if !inPlace { // otherwise its successor is fetched only after it
+		t.bulkStart = t.bulkStart.Add(kind.Wait)
 	}
 }
 
 // latestStart is the due time of a batch that t joins now.
 func (t *task) latestStart(now time.Time) time.Time {
 	wait := t.bulk.Wait
-	if t.d.Found.N > 0 {
+	if t.delivery.Found.N > 0 {
 		wait = min(wait, briefWait)
 	} else if t.ordered {
-		wait = min(wait, max(t.due.Sub(now), briefWait))
+		wait = min(wait, max(t.bulkStart.Sub(now), briefWait))
 	}
 	return now.Add(wait)
 }
 
-// enqueue passes on tasks that may start.
-func (e *Engine) enqueue(tasks []*task) {
-	if e.batcher == nil {
-		e.queue.push(tasks...)
-		return
-	}
-	for len(tasks) > 0 {
-		next, late := e.batcher.add(tasks)
-		tasks = e.sendToAdmission(next)
-		for _, t := range late {
-			if t.staged {
-				e.admitter.vacate(t)
-				e.admitter.add(&e.admitter.returned, t)
-			} else if !e.holdBack(t) {
-				tasks = append(tasks, t)
-			}
-		}
-	}
-}
-
-// add puts tasks into batches or the task queue. It returns the ordered jobs that may follow
-// them, and the tasks that came too late for the batch of their predecessors.
+// add puts the tasks of bulk handlers into batches, and queues the others between those in their
+// order. It returns the ordered jobs that may follow them, and the tasks that came too late for the
+// batch of their predecessors.
 func (g *batcher) add(tasks []*task) (next, late []*task) {
 	now := time.Now()
-	defer g.update()()
+	g.mu.Lock()
+	defer g.unlock()
 	for _, t := range tasks {
-		if t.bulk == nil {
-			g.e.queue.push(t)
-			continue
-		}
-		if t.sequence != nil && !g.e.sequencer.mayJoin(t, t.bulk.open) {
+		switch {
+		case t.bulk == nil:
+			g.queue(slotWork{task: t})
+		case !t.ordered:
+			g.joinLocked(t, now)
+		case !g.mayJoin(t, t.bulk.open):
 			late = append(late, t)
-			continue
-		}
-		b := g.joinLocked(t, t.latestStart(now))
-		if t.sequence == nil {
-			continue
-		}
-		if successor := g.e.sequencer.joined(t, b); successor != nil {
-			next = append(next, successor)
+		default:
+			g.joinLocked(t, now)
+			successor := g.joined(t, t.bulk.open == t.batch)
+			if successor != nil {
+				next = append(next, successor)
+			}
 		}
 	}
 	return next, late
 }
 
-func (g *batcher) joinLocked(t *task, due time.Time) *batch {
+func (g *batcher) joinLocked(t *task, now time.Time) {
+	due := t.latestStart(now)
 	b := t.bulk.open
 	if b == nil {
 		b = &batch{kind: t.bulk, due: due, changed: make(chan struct{}, 1)}
-		b.task.batch, t.bulk.open, g.batches = b, b, append(g.batches, b)
-		g.e.queue.push(&b.task)
+		t.bulk.open = b
+		g.batches = append(g.batches, b)
+		g.queue(slotWork{batch: b})
 	}
-	t.batch, b.members = b, append(b.members, t)
+	t.moveTo(phaseBatched)
+	t.batch = b
+	b.members = append(b.members, t)
 	if len(b.members) == b.kind.Size {
 		b.closeLocked()
 	} else if due.Before(b.due) {
 		b.due = due
-		b.wake()
-	}
-	return b
-}
-
-// update locks the batcher. The returned function unlocks it and adjusts fetching.
-func (g *batcher) update() (done func()) {
-	g.mu.Lock()
-	return func() {
-		grown := g.resizeLocked()
-		g.mu.Unlock()
-		if grown {
-			g.e.prefetch.reserveBulk(g.prefetchNeeded())
-			g.e.onWindowChange()
-		}
+		notify.Wake(b.changed)
 	}
 }
 
-// resizeLocked counts the jobs beyond one per slot that may be in flight, and that a push broker
-// must send. Beside other handlers, an open batch may only double with each fetch.
-func (g *batcher) resizeLocked() (grown bool) {
-	extra, prefetch := 0, 0
+// closeLocked makes later jobs join another batch.
+func (b *batch) closeLocked() {
+	if b.kind.open == b {
+		b.kind.open = nil
+	}
+	notify.Wake(b.changed)
+}
+
+// unlock ends a change of the batches. It publishes their load and releases the lock.
+func (g *batcher) unlock() {
+	var load batchLoad
 	for _, b := range g.batches {
-		switch n := len(b.members); {
+		switch {
 		case !b.hasSlot:
-		case b.kind.open != b:
-			extra, prefetch = extra+n-1, prefetch+n-1
-		case g.onlyBulk:
-			extra, prefetch = extra+b.kind.Size-1, prefetch+b.kind.Size-1
+		case b.kind.open == b:
+			load.full += b.kind.Size - 1
+			load.doubled += min(2*len(b.members), b.kind.Size) - 1
 		default:
-			extra, prefetch = extra+min(2*n, b.kind.Size)-1, prefetch+b.kind.Size-1
+			load.closed += len(b.members) - 1
 		}
 	}
-	g.prefetch.Store(int64(prefetch))
-	return g.extra.Swap(int64(extra)) < int64(extra)
+	before := *g.load.Swap(&load)
+	g.mu.Unlock()
+	if load.closed+load.full > before.closed+before.full || load.closed+load.doubled > before.closed+before.doubled {
+		g.grown()
+	}
 }
 
-func (g *batcher) extraJobs() int {
-	if g == nil {
+// collect is called by the worker that has taken b. It waits until b is ready to start, and returns
+// its tasks, which the worker then holds. Until then they can be withdrawn.
+func (g *batcher) collect(ctx context.Context, b *batch) []*task {
+	g.fill(b)
+	for g.stages.recheck(ctx, g.staleMembers(b)) != nil {
+		select {
+		case <-time.After(stageRetryDelay):
+		case <-g.draining:
+			g.requeueUnstarted()
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	b.started = true
+	moveAll(b.members, phaseRunning)
+	return slices.Clone(b.members)
+}
+
+// fill waits until b is full or due, or another job needs the slot.
+func (g *batcher) fill(b *batch) {
+	timer := time.NewTimer(yieldAfter)
+	defer timer.Stop()
+	var blocked slotWork // waited for a slot at checkedAt
+	checkedAt := time.Now()
+	mustStart := false
+	for {
+		if time.Since(checkedAt) >= yieldAfter {
+			first := g.firstQueued()
+			mustStart = mustStart || first != slotWork{} && first == blocked
+			blocked = first
+			checkedAt = time.Now()
+		}
+		left := g.occupy(b, mustStart)
+		if left <= 0 {
+			return
+		}
+		timer.Reset(min(left, yieldAfter))
+		select {
+		case <-timer.C:
+		case <-b.changed:
+		case <-g.draining: // the job was added after the others had been requeued
+			mustStart = true
+		}
+	}
+}
+
+// occupy records that b has a slot, and returns how long it may still fill. It closes b if that is
+// not positive.
+func (g *batcher) occupy(b *batch, mustStart bool) (left time.Duration) {
+	g.mu.Lock()
+	defer g.unlock()
+	b.hasSlot = true
+	left = time.Until(b.due)
+	if mustStart || left <= 0 || b.kind.open != b {
+		b.closeLocked()
 		return 0
 	}
-	return int(g.extra.Load())
+	return left
 }
 
-func (g *batcher) prefetchNeeded() int {
-	if g == nil {
-		return 0
-	}
-	return int(g.prefetch.Load())
-}
-
-// drain implements Engine.drainQueue.
-func (g *batcher) drain(keep func(*task) bool) (out []*task) {
-	defer g.update()()
-	leaves := func(t *task) bool { return keep == nil || !keep(t) }
-	g.batches = slices.DeleteFunc(g.batches, func(b *batch) bool {
-		if b.started {
-			return false
-		}
-		b.members = slices.DeleteFunc(b.members, func(t *task) bool {
-			if !leaves(t) {
-				return false
-			}
-			out = append(out, t)
-			return true
-		})
-		if len(b.members) == 0 {
-			b.closeLocked()
-		}
-		return len(b.members) == 0
-	})
-	for _, t := range g.e.queue.drain(func(t *task) bool { return t.d == nil && len(t.batch.members) > 0 || t.d != nil && !leaves(t) }) {
-		if t.d != nil {
-			out = append(out, t)
-		}
-	}
-	slices.SortFunc(out, byArrival)
-	return out
+func (g *batcher) staleMembers(b *batch) []*task {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(b.members), func(t *task) bool { return !t.isAdmissionStale() })
 }
 
 // forget removes a batch whose call has ended or was abandoned.
 func (g *batcher) forget(b *batch) {
-	defer g.update()()
+	g.mu.Lock()
+	defer g.unlock()
 	g.batches = slices.DeleteFunc(g.batches, func(other *batch) bool { return other == b })
+}
+
+// withdraw implements holder.
+func (g *batcher) withdraw(match func(*task) bool) (tasks []*task) {
+	g.mu.Lock()
+	defer g.unlock()
+	g.batches = slices.DeleteFunc(g.batches, func(b *batch) bool {
+		if b.started {
+			return false
+		}
+		tasks = append(tasks, extract(&b.members, match)...)
+		if len(b.members) > 0 {
+			return false
+		}
+		b.closeLocked()
+		g.unqueue(b)
+		return true
+	})
+	return tasks
 }

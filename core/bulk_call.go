@@ -18,6 +18,7 @@ const middlewareWait = 100 * time.Millisecond
 // bulkCall runs a batch. Each job passes its middleware in a goroutine of its own and then waits
 // at the innermost handler. When all have arrived or returned, the bulk handler is called.
 type bulkCall struct {
+	run      *run
 	arrivals chan *bulkEntry
 	returns  chan bulkReturn // has room for every job
 	ended    chan struct{}
@@ -42,121 +43,127 @@ type bulkReturn struct {
 	err  error
 }
 
+func newBulkCall(r *run) *bulkCall {
+	return &bulkCall{
+		run:        r,
+		arrivals:   make(chan *bulkEntry),
+		returns:    make(chan bulkReturn, len(r.tasks)),
+		ended:      make(chan struct{}),
+		successors: map[*task]*task{},
+	}
+}
+
 // joinCall returns the result of a job. Outside a batch of its handler, the job runs alone.
 func joinCall(entry *bulkEntry) error {
-	if t, ok := entry.ctx.Value(runKey{}).(*task); ok && t.d != nil && t.batch != nil && t.pattern == entry.pattern {
-		entry.task, entry.result = t, make(chan error, 1)
+	t := taskFrom(entry.ctx)
+	if t != nil && t.batch != nil && t.pattern == entry.pattern {
+		entry.task = t
+		entry.result = make(chan error, 1)
+		call := t.ctx.run.bulk
 		select {
-		case t.batch.call.arrivals <- entry:
+		case call.arrivals <- entry:
 			return <-entry.result
-		case <-t.batch.call.ended:
+		case <-call.ended:
 		}
 	}
 	return resultsOf(entry.call(entry.ctx, []*bulkEntry{entry}), 1)[0]
 }
 
-// run returns when every job of b has.
-func (c *bulkCall) run(w *worker, b *batch) {
-	running := len(b.members)
-	c.arrivals, c.returns, c.ended = make(chan *bulkEntry), make(chan bulkReturn, running), make(chan struct{})
+// execute runs in the worker's goroutine, and returns when every job has.
+func (c *bulkCall) execute() {
 	defer close(c.ended)
-	for _, t := range c.link(b.members) {
-		go c.runJob(w, t)
+	for _, t := range c.linkSuccessors() {
+		go c.runJob(t)
 	}
 	timer := time.NewTimer(middlewareWait)
 	defer timer.Stop()
+	running := len(c.run.tasks)
 	var arrived []*bulkEntry
-	for progress := false; running > 0 || len(arrived) > 0; {
+	progressed := false // since the timer last fired
+	for running > 0 {
 		overdue := false
-		if len(arrived) < running {
-			select {
-			case entry := <-c.arrivals:
-				arrived, progress = append(arrived, entry), true
-				c.startSuccessor(w, entry.task)
-			case r := <-c.returns:
-				running, progress = running-1, true
-				c.startSuccessor(w, r.task)
-				w.endMember(r.task, r.err)
-			case <-timer.C:
-				overdue, progress = !progress, false
-				timer.Reset(middlewareWait)
-			}
+		select {
+		case entry := <-c.arrivals:
+			arrived = append(arrived, entry)
+			progressed = true
+			c.startSuccessor(entry.task)
+		case r := <-c.returns:
+			running--
+			progressed = true
+			c.startSuccessor(r.task)
+			c.run.worker.endMember(c.run, r.task, r.err)
+		case <-timer.C:
+			overdue = !progressed
+			progressed = false
+			timer.Reset(middlewareWait)
 		}
 		if len(arrived) > 0 && (overdue || len(arrived) >= running) {
 			slices.SortStableFunc(arrived, func(x, y *bulkEntry) int { return byArrival(x.task, y.task) })
-			w.callBulk(b, arrived)
+			c.callHandler(arrived)
 			arrived = nil
 		}
 	}
 }
 
-// link fills in successors and returns the jobs that have no predecessor.
-func (c *bulkCall) link(members []*task) (first []*task) {
-	c.successors = map[*task]*task{}
+// linkSuccessors fills in successors and returns the jobs that have no predecessor.
+func (c *bulkCall) linkSuccessors() (first []*task) {
 	last := map[*sequence]*task{}
-	for _, t := range members {
-		if before := last[t.sequence]; before != nil {
+	for _, t := range c.run.tasks {
+		if before, ok := last[t.sequence]; ok {
 			c.successors[before] = t
 		} else {
 			first = append(first, t)
 		}
-		if t.sequence != nil {
+		if t.ordered {
 			last[t.sequence] = t
 		}
 	}
 	return first
 }
 
-func (c *bulkCall) startSuccessor(w *worker, t *task) {
-	if next := c.successors[t]; next != nil {
+func (c *bulkCall) startSuccessor(t *task) {
+	if next, ok := c.successors[t]; ok {
 		delete(c.successors, t)
-		go c.runJob(w, next)
+		go c.runJob(next)
 	}
 }
 
-func (c *bulkCall) runJob(w *worker, t *task) {
+func (c *bulkCall) runJob(t *task) {
 	err := errGoexit
-	defer func() { c.returns <- bulkReturn{t, err} }()
-	if t.state.Load() == taskRunning { // or it was abandoned behind its predecessor
-		err = w.call(t)
+	defer func() { c.returns <- bulkReturn{task: t, err: err} }()
+	if !c.run.isAbandoned() { // a successor can start late
+		err = c.run.worker.call(t)
 	}
 }
 
-// endMember is end for a job of a batch.
-func (w *worker) endMember(t *task, err error) {
-	w.timing.Lock()
-	limit, returned := t.batch.task.limit, t.state.CompareAndSwap(taskRunning, taskReturned)
-	w.timing.Unlock()
-	if !returned {
-		w.e.stuckReturned(t, err)
-		return
-	}
-	t.cost = time.Since(t.started)
-	w.e.decideResult(t, err, limit)
-}
-
-// callBulk calls the handler and hands each entry its result. It halves entries after a panic or Split.
-func (w *worker) callBulk(b *batch, entries []*bulkEntry) {
-	var results []error
-	switch end := w.invoke(b, entries); {
-	case end.stack == nil:
-		results = resultsOf(end.err, len(entries))
-	case len(entries) > 1:
-		if len(entries) == len(b.members) { // it may not happen again
-			w.e.cfg.Logger.Warn("bulk.panic", "process", w.e.cfg.Binding.Process, "jobs", len(entries), "stack", string(end.stack))
-		}
-	case end.panicked == nil:
-		results = []error{errGoexit}
-	default:
-		results = []error{w.e.reportPanic(entries[0].task, end.panicked, end.stack)}
-	}
+// callHandler calls the handler and hands each entry its result. It halves entries after a panic or
+// Split.
+func (c *bulkCall) callHandler(entries []*bulkEntry) {
+	results := c.resultsOf(c.invoke(entries), entries)
 	if results == nil {
-		w.callBulk(b, entries[:len(entries)/2])
-		w.callBulk(b, entries[len(entries)/2:])
+		c.callHandler(entries[:len(entries)/2])
+		c.callHandler(entries[len(entries)/2:])
 	}
 	for i, err := range results {
 		entries[i].result <- err
 	}
+}
+
+// resultsOf returns the result of each entry, or nil if they must be split.
+func (c *bulkCall) resultsOf(end callEnd, entries []*bulkEntry) []error {
+	w := c.run.worker
+	switch {
+	case end.stack == nil:
+		return resultsOf(end.err, len(entries))
+	case len(entries) == 1 && end.panicked == nil:
+		return []error{errGoexit}
+	case len(entries) == 1:
+		return []error{w.reportPanic(entries[0].task, end.panicked, end.stack)}
+	case len(entries) == len(c.run.tasks): // it may not happen again in the halves
+		s := w.runner.settings
+		s.Logger.Warn("bulk.panic", "process", s.Binding.Process, "jobs", len(entries), "stack", string(end.stack))
+	}
+	return nil
 }
 
 // callEnd is how a bulk handler ended. stack is set after a panic or runtime.Goexit.
@@ -166,33 +173,38 @@ type callEnd struct {
 	stack    []byte
 }
 
-// invoke calls the handler once. Its context ends with the batch's, or with the last of its jobs'.
-func (w *worker) invoke(b *batch, entries []*bulkEntry) (end callEnd) {
-	if cause := b.task.ctx.cause(); cause != nil { // the retries may be running already
+// invoke calls the handler once. Its context ends with the run's, or with the last of its jobs'.
+func (c *bulkCall) invoke(entries []*bulkEntry) (end callEnd) {
+	cause := c.run.ctx.cause()
+	if cause != nil { // the retries may be running already
 		return callEnd{err: errors.Join(context.Canceled, cause)}
 	}
-	ctx, cancel := context.WithCancelCause(&b.task.ctx)
+	ctx, cancel := context.WithCancelCause(c.run.ctx)
 	defer cancel(nil)
 	var ended atomic.Int64
 	for _, entry := range entries {
-		defer context.AfterFunc(entry.ctx, func() {
+		stop := context.AfterFunc(entry.ctx, func() {
 			if int(ended.Add(1)) == len(entries) {
 				cancel(context.Cause(entry.ctx))
 			}
-		})()
+		})
+		defer stop()
 	}
+	w := c.run.worker
 	defer w.goid.Store(w.goid.Load())
 	done := make(chan struct{})
 	go func() {
+		defer close(done)
 		w.goid.Store(goroutine.ID())
 		returned := false
 		defer func() {
 			if !returned {
-				end.panicked, end.stack = recover(), debug.Stack()
+				end.panicked = recover()
+				end.stack = debug.Stack()
 			}
-			close(done)
 		}()
-		end.err, returned = entries[0].call(ctx, entries), true
+		end.err = entries[0].call(ctx, entries)
+		returned = true
 	}()
 	<-done
 	return end

@@ -15,8 +15,8 @@ const ReasonCancelled = "cancelled"
 // returns an error, the job is discarded; if it returns nil, the job has succeeded.
 // Outside a handler Cancel does nothing.
 func Cancel(ctx context.Context) {
-	if t, ok := ctx.Value(runKey{}).(*task); ok {
-		t.ctx.cancel(ErrCancelled)
+	if c, ok := runContextFrom(ctx); ok {
+		c.cancel(ErrCancelled)
 	}
 }
 

@@ -3,7 +3,6 @@ package core
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 )
 
@@ -18,95 +17,41 @@ var (
 	ErrStopping = errors.New("process is stopping")
 )
 
-// runKey is the context key of the running *task.
-type runKey struct{}
-
-// publisherKey is the context key of the process's *Publisher.
-type publisherKey struct{}
-
-// runContext is a handler's context. Unlike a standard context, its deadline can move; see Extend.
-// The underlying cancellable context is allocated lazily, because most very fast handlers never
-// use it.
-type runContext struct {
-	task *task
-
-	mu    sync.Mutex
-	ctx   context.Context         // the parent, until inner derives the handler's context
-	stop  context.CancelCauseFunc // nil until then
-	ended bool                    // the handler returned while stop was nil
-}
-
-// inner returns the cancellable context, creating it on first use.
-func (c *runContext) inner() context.Context {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.innerLocked()
-}
-
-func (c *runContext) innerLocked() context.Context {
-	if c.stop == nil {
-		c.ctx, c.stop = context.WithCancelCause(c.ctx)
-		if c.ended {
-			c.stop(nil)
-		}
-	}
-	return c.ctx
-}
-
-// cancel cancels the context. A nil cause means that the handler has returned.
-func (c *runContext) cancel(cause error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stop == nil && cause == nil {
-		c.ended = true
-		return
-	}
-	c.innerLocked()
-	c.stop(cause)
-}
-
-// cause is context.Cause without allocating the inner context.
-func (c *runContext) cause() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return context.Cause(c.ctx)
-}
-
-func (c *runContext) Done() <-chan struct{} { return c.inner().Done() }
-
-func (c *runContext) Err() error { return c.inner().Err() }
-
-// Deadline returns the current deadline, which Extend can change.
-func (c *runContext) Deadline() (time.Time, bool) {
-	if d := c.task.timed().deadline.Load(); d != 0 {
-		return time.Unix(0, d), true
-	}
-	return time.Time{}, false
-}
-
-func (c *runContext) Value(key any) any {
-	switch key.(type) {
-	case runKey:
-		return c.task
-	case publisherKey:
-		return c.task.publisher
-	}
-	return c.inner().Value(key)
-}
-
 // JobFrom returns the running job, or nil outside a handler and for a whole bulk call.
 func JobFrom(ctx context.Context) *Job {
-	if t, ok := ctx.Value(runKey{}).(*task); ok && t.d != nil {
-		return &t.handlerJob
+	t := taskFrom(ctx)
+	if t == nil {
+		return nil
 	}
-	return nil
+	return &t.handlerJob
+}
+
+// DeliveredJob returns the engine's own copy of the job that ctx's handler runs, or nil
+// outside a handler. Batch checks and events carry the same pointer, so it identifies one
+// delivery. It must not be modified.
+func DeliveredJob(ctx context.Context) *Job {
+	t := taskFrom(ctx)
+	if t == nil {
+		return nil
+	}
+	return t.job
+}
+
+// HeadersFrom returns the headers that the producer set on the message of ctx's job. It returns nil
+// outside a handler or middleware, and for a whole bulk call. The caller must not modify them.
+func HeadersFrom(ctx context.Context) []Header {
+	t := taskFrom(ctx)
+	if t == nil {
+		return nil
+	}
+	return t.delivery.Headers
 }
 
 // AttemptLimit returns the number of attempts that the running job gets: the lower of its own limit
 // and that of the retry policy. Outside a handler it is job.MaxAttempts.
 func AttemptLimit(ctx context.Context, job *Job) int {
-	if t, ok := ctx.Value(runKey{}).(*task); ok && t.worker != nil {
-		return t.worker.e.policy.retryFor(job.Type).Attempts(job)
+	if c, ok := runContextFrom(ctx); ok {
+		return c.run.worker.runner.settings.attemptLimit(job)
 	}
 	return job.MaxAttempts
 }
@@ -114,13 +59,44 @@ func AttemptLimit(ctx context.Context, job *Job) int {
 // PublisherFrom returns a publisher for the queue of the handler's process, or nil outside a
 // handler.
 func PublisherFrom(ctx context.Context) *Publisher {
-	p, _ := ctx.Value(publisherKey{}).(*Publisher)
-	return p
+	if c, ok := runContextFrom(ctx); ok {
+		return c.run.worker.runner.settings.Publisher
+	}
+	return nil
+}
+
+// Stopping returns a channel that is closed when the engine that runs ctx's handler begins
+// its graceful shutdown. From then on the handler may return an error that wraps
+// [ErrStopping] to requeue its job without using an attempt. The channel is nil outside a handler.
+func Stopping(ctx context.Context) <-chan struct{} {
+	if c, ok := runContextFrom(ctx); ok {
+		return c.run.worker.runner.draining
+	}
+	return nil
 }
 
 // Extend moves the running handler's deadline to d from now. It returns false outside a handler,
 // if there is no time limit, or if the handler has already timed out.
 func Extend(ctx context.Context, d time.Duration) bool {
-	t, ok := ctx.Value(runKey{}).(*task)
-	return ok && t.timed().extend(d)
+	c, ok := runContextFrom(ctx)
+	return ok && c.run.extend(d)
+}
+
+// RestartTimeout is Extend by the handler's current time limit.
+func RestartTimeout(ctx context.Context) bool {
+	c, ok := runContextFrom(ctx)
+	return ok && c.run.extend(c.run.timeLimit())
+}
+
+// SuspendTimeout stops the time limit of the running job, for middleware that waits before
+// it calls the handler. resume starts the whole limit again. One job of a bulk call cannot stop
+// the limit that it shares with the others.
+func SuspendTimeout(ctx context.Context) (resume func()) {
+	c, ok := runContextFrom(ctx)
+	if !ok || c != c.run.ctx {
+		return func() {}
+	}
+	limit := c.run.timeLimit()
+	c.run.extend(365 * 24 * time.Hour)
+	return func() { c.run.extend(limit) }
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // DeadSink stores dead letters outside the transport. The engine acknowledges the original message
@@ -13,44 +14,50 @@ type DeadSink interface {
 	Store(ctx context.Context, records []*DeadRecord) []error
 }
 
-// sinkLoop writes dead letters to the DeadSink, then queues their originals for acknowledgement.
-func (s *settler) sinkLoop() {
-	for {
-		select {
-		case <-s.sink:
-		case <-s.e.quit:
-			return
-		}
-		for batch := s.take(&s.dead); len(batch) > 0; batch = s.take(&s.dead) {
-			s.storeDead(batch)
+// runSink writes dead letters to the DeadSink until ctx ends. It runs beside run, so that a slow sink
+// delays no other settlement. The end of abort cancels a call in progress.
+func (s *settler) runSink(ctx, abort context.Context) {
+	for notify.Wait(ctx, s.deadAdded) {
+		for {
+			batch := s.take(&s.dead)
+			if len(batch) == 0 {
+				break
+			}
+			s.storeDead(abort, s.dropDisowned(batch))
 		}
 	}
 }
 
-func (s *settler) storeDead(batch []*task) {
+// storeDead stores dead letters and queues their originals for acknowledgement.
+func (s *settler) storeDead(abort context.Context, batch []*task) {
+	if len(batch) == 0 {
+		return
+	}
 	records := make([]*DeadRecord, len(batch))
 	for i, t := range batch {
-		records[i] = s.e.deadRecord(t)
+		records[i] = t.deadRecord()
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	stop := context.AfterFunc(s.e.handlerCtx, cancel)
-	errs := s.e.cfg.DeadSink.Store(ctx, records)
-	stop()
-	cancel()
+	defer cancel()
+	defer context.AfterFunc(abort, cancel)()
+	errs := s.settings.DeadSink.Store(ctx, records)
+
 	var failed error
 	for i, t := range batch {
-		if errs != nil && errs[i] != nil {
-			failed = errs[i]
-			s.retryLater(t, errs[i])
-			continue
+		var err error
+		if errs != nil {
+			err = errs[i]
 		}
-		if err := fault.At(fault.EngineDeadStored); err != nil {
+		if err == nil {
+			err = fault.At(fault.EngineDeadStored)
+		}
+		if err != nil {
 			failed = err
 			s.retryLater(t, err)
 			continue
 		}
-		t.deadStored = true
-		s.add(t)
+		t.inDeadSink = true
+		s.enqueue(t)
 	}
-	s.e.setSettling(failed, failed == nil)
+	s.report(failed)
 }

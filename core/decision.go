@@ -54,7 +54,7 @@ func (p *Policy) Before(job *Job, now time.Time) (d Decision, ok bool) {
 		return dead(ReasonCrashed, fmt.Sprintf("worker crashed %d times while the job ran in isolation", job.Meta.Crashes())), true
 	}
 	if deadline, set := job.Meta.Deadline(); set && now.After(deadline) {
-		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: "expired", Error: "deadline passed"}, true
+		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: reasonExpired, Error: "deadline passed"}, true
 	}
 	return Decision{}, false
 }
@@ -120,6 +120,9 @@ func delayOf(r Result, retry RetryPolicy, n int, job *Job) time.Duration {
 	}
 	return retry.Delay(n, job.Meta.Backoff(), rand.Float64())
 }
+
+// reasonExpired is the Decision.Reason of a job whose deadline has passed.
+const reasonExpired = "expired"
 
 // maxErrorBytes limits the error text in a dead letter.
 const maxErrorBytes = 4096

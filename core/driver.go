@@ -306,6 +306,33 @@ type Extender interface {
 	LeaseDuration() time.Duration
 }
 
+// Prefetcher is implemented by sources whose broker pushes deliveries ahead of
+// Receive. The engine sizes their prefetch by the observed job duration.
+type Prefetcher interface {
+	// SetPrefetch limits the source to n unsettled deliveries, running ones included.
+	// When n is lower than before, the source also requeues the deliveries that
+	// Receive has not returned, with no crash counted. It must not block. Calls are
+	// infrequent and never concurrent; the first one has n = Binding.Concurrency.
+	//
+	// It returns false if configuration fixes the prefetch. The engine then neither
+	// calls it again nor requeues jobs that wait for a slot.
+	SetPrefetch(n int) bool
+}
+
+// SlotResizer is implemented by Prefetchers that cap their prefetch by Binding.Concurrency.
+type SlotResizer interface {
+	// SetSlots replaces Binding.Concurrency with the number of jobs that can run at once,
+	// which bulk handlers and Engine.SetConcurrency change. SetPrefetch follows it.
+	SetSlots(n int)
+}
+
+// SlotLimiter is implemented by sources that may deliver fewer jobs at once than there are slots.
+type SlotLimiter interface {
+	// MaxSlots returns the limit on unsettled deliveries if it does not follow the concurrency,
+	// and otherwise 0. It must not block, and may be called at any time.
+	MaxSlots() int
+}
+
 // Yielder is implemented by sources whose broker pushes messages before Receive asks for them.
 type Yielder interface {
 	// Yield requeues the prefetched messages that Receive has not returned and suspends

@@ -1,86 +1,64 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // Engine fetches, runs and settles jobs for one replica of a process. Run may be called only once.
-//
-// Run starts these goroutines:
-//   - the fetcher, which calls Receive, decodes, orders and isolates suspected poison jobs
-//   - the admitter, which decides when jobs start, if there are stages or reserving pools
-//   - one worker per slot, which runs handlers, and during a bulk call one goroutine per job
-//   - the completer, which passes decisions to the stages before they are settled
-//   - the settler, which calls Settle
-//   - as needed, one each for prefetch control, lease renewal, a DeadSink, a RetryHolder
-//     and every reserving pool
-//
-// mu guards the fields below it and is never held during a call to a driver, listener or handler.
-// It is acquired before the locks of the task queue and the gate.
 type Engine struct {
-	cfg    EngineConfig
-	policy Policy
-	gate   *Gate
+	// The engine has no state of its jobs and no lock. It builds its parts (engine_wiring.go), passes
+	// jobs from one to the next (engine_routes.go), and starts and stops them.
 
-	source    Source
-	caps      Capabilities
-	sequencer sequencer
-	revoked   revokedLanes
-	queue     *taskQueue
-	settle    settler
-	loss      lossGroups
+	// These never change, and every part may use them.
+	settings *settings
+	decoder  *decoder
+	events   *emitter
+	stages   *stageSet
 
-	prefetch prefetchControl
+	// These hold jobs, in the order of a job's path.
+	fetcher   *fetcher
+	sequencer *sequencer
+	admitter  *admitter
+	isolator  *isolator
+	batcher   *batcher
+	runner    *runner
+	completer *completer
+	settler   *settler
 
-	stages    []*Stage
-	admitter  *admitter // nil if no job can have to wait
-	batcher   *batcher  // nil without bulk handlers
-	completer completer
+	// These count and watch jobs.
+	ledger   *ledger
+	lanes    *laneControl
+	losses   *lossGroups
+	prefetch *prefetchControl
+	health   *health
 
-	concurrency atomic.Int64  // see SetConcurrency
-	resized     chan struct{} // capacity 1; signalled when concurrency changes
+	subscription atomic.Pointer[subscription] // empty until the source is open
+	signals      signals
+	resized      chan struct{} // capacity 1; signalled when the concurrency changes
+	background   sync.WaitGroup
+}
 
-	handlerCtx     context.Context // parent of the handlers' contexts; cancelled by a forced shutdown
-	cancelHandlers context.CancelCauseFunc
-	aborting       chan struct{} // closed by Abort
-	abortOnce      sync.Once
-	winding        chan struct{} // closed by WindDown
-	draining       chan struct{} // closed when the shutdown has stopped fetching
-	windOnce       sync.Once
-	failing        chan struct{} // closed by fail
-	quit           chan struct{} // closed after draining, to stop the background goroutines
-	wake           chan struct{} // capacity 1; wakes the fetcher
-	workers        sync.WaitGroup
-	background     sync.WaitGroup
+// subscription is an open source and what follows from its capabilities.
+type subscription struct {
+	source Source
+	caps   Capabilities
+	limits fetchLimits
+}
 
-	undecided atomic.Int64  // deliveries without a decision
-	idle      chan struct{} // capacity 1; signalled when undecided reaches 0
-
-	running  atomic.Int64
-	stuck    atomic.Int64
-	finished atomic.Int64
-	avgCost  atomic.Int64 // moving average of handler run time, in nanoseconds
-	bodySize int          // estimated bytes per delivery; written by the fetcher under mu
-	arrivals int64        // deliveries so far; owned by the fetcher
-
-	mu            sync.Mutex
-	inFlight      int // unsettled deliveries, plus one during a Receive
-	gated         int // the part of inFlight that the gate counts; see exemptFromGate
-	tasks         taskSet
-	flows         flows
-	slots         map[*worker]struct{}
-	empty         []chan struct{} // closed when inFlight reaches 0
-	stopping      bool            // fetching has stopped permanently
-	windingDown   bool            // another engine is replacing this one; see WindDown
-	paused        bool
-	cancelReceive context.CancelFunc // cancels the Receive in progress
-	failure       error
-	health        health
+// NewEngine validates cfg, applies its defaults and returns an engine that is ready to Run.
+func NewEngine(cfg EngineConfig) (*Engine, error) {
+	s, err := newSettings(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return buildEngine(s), nil
 }
 
 // Run opens the source and processes jobs until ctx is done or Abort or WindDown is called. When
@@ -94,114 +72,207 @@ type Engine struct {
 //   - ErrTooManyStuck when MaxStuck is reached
 //   - any other error if the source could not be opened
 func (e *Engine) Run(ctx context.Context) error {
-	source, err := e.open(ctx)
+	sub, err := e.open(ctx)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil // shut down while opening
 	case err != nil:
 		return err
 	}
-	defer e.attachPools()()
-	e.mu.Lock()
-	e.source = source
-	e.flows.init(source, e.caps)
-	e.mu.Unlock()
-	e.refreshStatus()
-	e.gate.join(e)
-	defer e.gate.leave(e)
+	e.subscription.Store(sub)
+	detachPools := e.settings.Handlers.attachPools(e.health.addPool)
+	defer detachPools()
+	leaveGate := e.settings.Gate.join(e.fetcher.interrupt)
+	defer leaveGate()
+	e.health.setOpened()
 
-	fetchCtx, stopFetch := context.WithCancel(ctx)
-	defer stopFetch()
-	e.resizeWorkers()
-	e.background.Go(e.settle.loop)
-	if e.cfg.DeadSink != nil {
-		e.background.Go(e.settle.sinkLoop)
+	fetching, endFetching := context.WithCancel(ctx)
+	e.start(fetching, sub)
+	windDown := e.serve(ctx)
+	e.health.setStopping(windDown)
+	endFetching()
+	e.stopFetching(sub.source)
+	if windDown {
+		e.waitForHandlers(ctx)
+		e.health.setStopping(false)
 	}
-	if x, ok := source.(Extender); ok {
-		e.background.Go(func() { e.extendLoop(x) })
-	}
-	e.prefetch.start(fetchCtx, e)
-	if e.admitter != nil {
-		e.admitter.start(fetchCtx)
-		e.background.Go(e.completeLoop)
-	}
-	e.background.Go(func() { e.fetchLoop(fetchCtx) })
-
-	for {
-		select {
-		case <-e.resized:
-			e.applyConcurrency()
-			continue
-		case <-ctx.Done():
-		case <-e.aborting:
-		case <-e.failing:
-		case <-e.winding:
-			e.windDown(ctx, stopFetch)
-		}
-		return e.shutdown(stopFetch)
-	}
+	e.drain()
+	return e.closeSource(sub.source)
 }
 
 // open subscribes and verifies that the source has the capabilities that the process needs.
-func (e *Engine) open(ctx context.Context) (Source, error) {
-	binding := e.cfg.Binding
+func (e *Engine) open(ctx context.Context) (*subscription, error) {
+	s := e.settings
+	binding := s.Binding
 	binding.Concurrency = e.Concurrency()
-	source, err := e.cfg.Driver.OpenSource(ctx, binding, notices{e})
+	source, err := s.Driver.OpenSource(ctx, binding, notices{state: e.health.setSource, event: e.events.emit, revoking: e.revoke})
 	if err != nil {
 		return nil, err
 	}
-	e.caps = source.Capabilities()
-	err = CheckCapabilities(e.cfg.Binding, e.caps, e.cfg.Transport)
-	if err == nil && e.cfg.DeadSink == nil {
-		err = checkDeadLetterCap(e.cfg.Binding, e.caps, e.cfg.Transport)
+	caps := source.Capabilities()
+	err = CheckCapabilities(binding, caps, s.Transport)
+	if err == nil && s.DeadSink == nil {
+		err = checkDeadLetterCap(binding, caps, s.Transport)
 	}
 	if err != nil {
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 		defer cancel()
 		return nil, errors.Join(err, source.Close(closing))
 	}
-	return source, nil
+	return &subscription{source: source, caps: caps, limits: e.attachFlowControl(source, caps)}, nil
 }
+
+// attachFlowControl connects the source's optional means of flow control and returns the limits of
+// the fetch budget.
+func (e *Engine) attachFlowControl(source Source, caps Capabilities) fetchLimits {
+	s := e.settings
+	limits := fetchLimits{
+		prefetch:   max(s.Prefetch, 0),
+		bulkSize:   s.Binding.BulkSize,
+		onlyBulk:   len(s.Handlers.types) == len(e.batcher.types),
+		noPrefetch: caps.NoPrefetch,
+	}
+	if pauser, ok := source.(LanePauser); ok && caps.Lanes {
+		e.lanes.attach(pauser)
+		limits.pausesLanes = true
+	}
+	// Requeueing prefetched jobs would break their order, or be useless because no other consumer
+	// can read the lane.
+	if caps.Lanes || s.Binding.Ordering != OrderingNone {
+		return limits
+	}
+	if pusher, ok := source.(Prefetcher); ok {
+		limits.fixedPrefetch = !e.prefetch.attach(pusher, e.Concurrency())
+	}
+	switch {
+	case limits.fixedPrefetch:
+	case s.Binding.Priority == PriorityLevels:
+		limits.tick = priorityTick
+	default:
+		limits.tick = prefetchTick
+	}
+	return limits
+}
+
+// start starts the goroutines of the parts. Those that start jobs end with fetching, and the
+// others when the engine has drained.
+func (e *Engine) start(fetching context.Context, sub *subscription) {
+	quit := e.signals.quit
+	start := e.background.Go
+
+	e.runner.resize()
+	start(func() { e.settler.run(quit, sub.source, sub.caps) })
+	if e.settings.DeadSink != nil {
+		start(func() { e.settler.runSink(quit, e.signals.handlerCtx) })
+	}
+	if extender, ok := sub.source.(Extender); ok {
+		start(func() { renewLeases(quit, e.settings, extender, e.ledger.deliveries) })
+	}
+	if sub.limits.pausesLanes {
+		start(func() { e.lanes.run(quit) })
+	}
+	if sub.limits.tick > 0 {
+		start(func() { e.prefetch.run(fetching, sub.limits.tick) })
+	}
+	if e.admitter.isNeeded() {
+		start(func() { e.admitter.run(fetching) })
+		start(func() { e.completer.run(quit) })
+	}
+	for _, pool := range e.admitter.pools {
+		start(func() { e.admitter.reserveWorkers(fetching, pool) })
+	}
+	if retries, ok := sub.source.(RetryHolder); ok && e.stages.reportsCancellations() {
+		start(func() { expediteCancelled(fetching, retries, e.decoder, e.stages) })
+	}
+	start(func() { e.isolator.run(fetching, quit.Done(), sub.source) })
+	start(func() { e.fetcher.run(fetching, sub.source) })
+}
+
+// serve applies changes of the concurrency until the engine is to stop. It reports whether WindDown
+// is the reason.
+func (e *Engine) serve(ctx context.Context) (windDown bool) {
+	for {
+		select {
+		case <-e.resized:
+			e.runner.resize()
+			e.onWindowChange()
+		case <-e.signals.windDown.Done():
+			return true
+		case <-ctx.Done():
+			return false
+		case <-e.signals.abort.Done():
+			return false
+		case <-e.health.failed:
+			return false
+		}
+	}
+}
+
+// Status returns the engine's health. It is ready when the source is subscribed and fetching or
+// paused, and jobs can be started and settled.
+func (e *Engine) Status() Status { return e.health.status() }
 
 // Pause stops fetching and requeues prefetched jobs. Running jobs finish. A paused engine stays
 // ready.
-func (e *Engine) Pause() { e.setPaused(true) }
+func (e *Engine) Pause() { e.health.setPaused(true) }
 
 // Resume undoes Pause.
-func (e *Engine) Resume() { e.setPaused(false) }
+func (e *Engine) Resume() { e.health.setPaused(false) }
 
-func (e *Engine) setPaused(paused bool) {
-	e.mu.Lock()
-	e.paused = paused
-	e.mu.Unlock()
-	e.interrupt()
-	e.refreshStatus()
+// Concurrency returns the current number of slots.
+func (e *Engine) Concurrency() int { return e.runner.slots() }
+
+// SetConcurrency changes the number of slots, before or during Run; 0 restores the configured
+// number. Running handlers are not interrupted. As at startup, pools limit it to their size.
+func (e *Engine) SetConcurrency(n int) {
+	n = cmp.Or(max(n, 0), e.settings.Binding.Concurrency)
+	e.runner.setSlots(e.settings.Handlers.limitConcurrency(n))
+	notify.Wake(e.resized)
 }
 
-// interrupt cancels any Receive in progress and wakes the fetcher.
-func (e *Engine) interrupt() {
-	e.mu.Lock()
-	if e.cancelReceive != nil {
-		e.cancelReceive()
+// Slots returns the number of jobs that can run at once: Concurrency, unless the ordering or the
+// source allows fewer.
+func (e *Engine) Slots() int {
+	if e.settings.Binding.Ordering == OrderingQueue {
+		return 1
 	}
-	e.mu.Unlock()
-	e.wakeFetcher()
+	if limiter, ok := e.subscription.Load().source.(SlotLimiter); ok && limiter.MaxSlots() > 0 {
+		return min(e.Concurrency(), limiter.MaxSlots())
+	}
+	return e.Concurrency()
 }
-
-func (e *Engine) wakeFetcher() { notify.Wake(e.wake) }
 
 // Running returns the number of running handlers.
-func (e *Engine) Running() int { return int(e.running.Load()) }
+func (e *Engine) Running() int { return int(e.runner.running.Load()) }
 
 // Held returns the number of deliveries that are not settled: running, waiting or prefetched.
-func (e *Engine) Held() int {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return len(e.tasks)
-}
+func (e *Engine) Held() int { return int(e.ledger.size.Load()) }
 
 // Stuck returns the number of abandoned handlers that have not returned.
-func (e *Engine) Stuck() int { return int(e.stuck.Load()) }
+func (e *Engine) Stuck() int { return int(e.runner.stuck.Load()) }
 
 // Finished returns the number of deliveries that have left the engine.
-func (e *Engine) Finished() int64 { return e.finished.Load() }
+func (e *Engine) Finished() int64 { return e.ledger.finished.Load() }
+
+// RunningJob describes a busy slot. A bulk call is represented by its first job.
+type RunningJob struct {
+	ID, Type string
+	Started  time.Time
+}
+
+// LongestRunning returns up to n running jobs, the oldest first.
+func (e *Engine) LongestRunning(n int) []RunningJob { return e.runner.longestRunning(n) }
+
+// notices implements Notices.
+type notices struct {
+	state    func(Status)
+	event    func(*Event)
+	revoking func([]Lane) <-chan struct{}
+}
+
+func (n notices) State(s Status) { n.state(s) }
+
+func (n notices) Event(ev *Event) { n.event(ev) }
+
+// Revoking ignores the deadline, which the driver enforces by closing Delivery.Lost.
+func (n notices) Revoking(lanes []Lane, _ time.Time) <-chan struct{} { return n.revoking(lanes) }

@@ -72,56 +72,7 @@ func benchmarkEngine(b *testing.B, source *memorySource, concurrency int) *Engin
 	if err != nil {
 		b.Fatal(err)
 	}
-	e.source = source
 	return e
-}
-
-// BenchmarkRunDecide runs one job in a slot, with a time limit, up to its decision.
-func BenchmarkRunDecide(b *testing.B) {
-	e := benchmarkEngine(b, newMemorySource(0), 1)
-	job, err := Decode([]byte(canonical))
-	if err != nil {
-		b.Fatal(err)
-	}
-	handler, pattern := e.cfg.Handlers.Lookup(job.Type)
-	w := &worker{e: e}
-	w.initTimer()
-	defer w.deadline.timer.Stop()
-	d := &Delivery{Body: []byte(canonical)}
-	b.ReportAllocs()
-	for b.Loop() {
-		t := &task{d: d, job: job, handler: handler, pattern: pattern}
-		t.state.Store(taskRunning)
-		if !w.run(t) {
-			b.Fatal("the slot ended")
-		}
-		e.settle.pending = e.settle.pending[:0]
-	}
-}
-
-// BenchmarkSettle settles decisions in batches; the time is that of one decision.
-func BenchmarkSettle(b *testing.B) {
-	for _, size := range []int{1, 64} {
-		b.Run(fmt.Sprintf("batch=%d", size), func(b *testing.B) {
-			e := benchmarkEngine(b, newMemorySource(0), 1)
-			e.gate.add(1) // as if a fetch were under way
-			batch := make([]*task, size)
-			for i := range batch {
-				batch[i] = &task{d: &Delivery{Body: []byte(canonical)}, decision: Decision{Verdict: VerdictDone, Outcome: OutcomeSuccess}}
-			}
-			b.ReportAllocs()
-			for n := 0; n < b.N; n += size {
-				for _, t := range batch { // one goroutine: no lock is needed
-					e.tasks.add(t)
-				}
-				e.addInFlightLocked(size)
-				e.gate.add(size)
-				e.settle.flush(batch, false)
-				<-e.settle.resultsReady
-				e.settle.finish(e.settle.takeResults())
-			}
-		})
-	}
 }
 
 // BenchmarkEngine takes jobs through a whole engine: received, decoded, run in

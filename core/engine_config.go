@@ -1,10 +1,11 @@
 package core
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
 	"time"
 )
 
@@ -45,34 +46,51 @@ type RetryRule struct {
 	Policy  RetryPolicy
 }
 
-// NewEngine validates cfg, applies its defaults and returns an engine that is ready to Run.
-func NewEngine(cfg EngineConfig) (*Engine, error) {
-	switch {
-	case cfg.Driver == nil:
-		return nil, errors.New("engine needs a driver")
-	case cfg.Handlers == nil:
-		return nil, errors.New("engine needs handlers: Registry.View")
-	case cfg.Binding.Queue == "":
-		return nil, errors.New("engine needs a queue")
-	case cfg.Format.check() != nil:
-		return nil, cfg.Format.check()
-	case cfg.Format == FormatDelayQueue && cfg.DefaultJobType != "":
-		return nil, errors.New("a default job type cannot be used with format delayqueue")
+// settings is a valid config with its defaults. It never changes, so all parts of an engine share it.
+type settings struct {
+	EngineConfig
+	policy Policy
+}
+
+func newSettings(cfg EngineConfig) (*settings, error) {
+	if err := cfg.validate(); err != nil {
+		return nil, err
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.Binding.Logger == nil {
-		cfg.Binding.Logger = cfg.Logger
-	}
-	cfg.Retry = cfg.Retry.WithDefaults()
+	cfg.applyDefaults()
+	cfg.applyExtensions()
 	if err := cfg.Retry.Validate(); err != nil {
 		return nil, fmt.Errorf("retry policy: %w", err)
 	}
-	if cfg.Gate == nil {
-		cfg.Gate = NewGate()
+	policy := Policy{Retry: cfg.Retry, MaxCrashes: cfg.MaxCrashes, MaxDefers: cfg.MaxDefers, RetryUnregistered: cfg.RetryUnregistered}
+	for _, rule := range cfg.RetryTypes {
+		retry := rule.Policy.WithDefaults()
+		err := errors.Join(retry.Validate(), policy.RetryFor(rule.Pattern, retry))
+		if err != nil {
+			return nil, fmt.Errorf("retry policy of %q: %w", rule.Pattern, err)
+		}
 	}
-	cfg.applyExtensions()
+	return &settings{EngineConfig: cfg, policy: policy}, nil
+}
+
+func (cfg *EngineConfig) validate() error {
+	switch {
+	case cfg.Driver == nil:
+		return errors.New("engine needs a driver")
+	case cfg.Handlers == nil:
+		return errors.New("engine needs handlers: Registry.View")
+	case cfg.Binding.Queue == "":
+		return errors.New("engine needs a queue")
+	case cfg.Format == FormatDelayQueue && cfg.DefaultJobType != "":
+		return errors.New("a default job type cannot be used with format delayqueue")
+	}
+	return cfg.Format.check()
+}
+
+func (cfg *EngineConfig) applyDefaults() {
+	setDefault(&cfg.Logger, slog.New(slog.DiscardHandler))
+	setDefault(&cfg.Binding.Logger, cfg.Logger)
+	setDefault(&cfg.Gate, NewGate())
+	cfg.Retry = cfg.Retry.WithDefaults()
 	setDefault(&cfg.Binding.Concurrency, 16)
 	cfg.Binding.Concurrency = cfg.Handlers.limitConcurrency(cfg.Binding.Concurrency)
 	cfg.Binding.BulkSize = cfg.Handlers.largestBulk()
@@ -86,41 +104,6 @@ func NewEngine(cfg EngineConfig) (*Engine, error) {
 	setDefault(&cfg.MaxStuck, 16)
 	setDefault(&cfg.MaxSize, 16<<20)
 	setDefault(&cfg.Prefetch, defaultPrefetch(cfg.Binding.Concurrency))
-
-	e := &Engine{
-		cfg: cfg,
-		policy: Policy{
-			Retry: cfg.Retry, MaxCrashes: cfg.MaxCrashes,
-			MaxDefers: cfg.MaxDefers, RetryUnregistered: cfg.RetryUnregistered,
-		},
-		gate:     cfg.Gate,
-		queue:    newTaskQueue(),
-		aborting: make(chan struct{}), winding: make(chan struct{}), draining: make(chan struct{}),
-		failing: make(chan struct{}), quit: make(chan struct{}),
-		wake: make(chan struct{}, 1), idle: make(chan struct{}, 1), resized: make(chan struct{}, 1),
-		sequencer: sequencer{open: map[orderingKey]*sequence{}}, slots: map[*worker]struct{}{},
-	}
-	for _, rule := range cfg.RetryTypes {
-		retry := rule.Policy.WithDefaults()
-		if err := errors.Join(retry.Validate(), e.policy.RetryFor(rule.Pattern, retry)); err != nil {
-			return nil, fmt.Errorf("retry policy of %q: %w", rule.Pattern, err)
-		}
-	}
-	values := context.Background()
-	for _, x := range cfg.Extensions {
-		if x.Context != nil {
-			values = x.Context(values)
-		}
-		if x.Stage != nil {
-			e.stages = append(e.stages, x.Stage)
-		}
-	}
-	e.concurrency.Store(int64(cfg.Binding.Concurrency))
-	e.admitter, e.batcher, e.completer.wake = newAdmitter(e), newBatcher(e), make(chan struct{}, 1)
-	e.settle.init(e)
-	e.handlerCtx, e.cancelHandlers = context.WithCancelCause(values)
-	e.loss.parent = e.handlerCtx
-	return e, nil
 }
 
 // setDefault sets *v to d when it is the zero value.
@@ -129,4 +112,17 @@ func setDefault[T comparable](v *T, d T) {
 	if *v == zero {
 		*v = d
 	}
+}
+
+// attemptLimit is the lower of the job's own limit and that of its retry policy.
+func (s *settings) attemptLimit(job *Job) int { return s.policy.retryFor(job.Type).Attempts(job) }
+
+// timeLimit is 0 for a job without one.
+func (s *settings) timeLimit(job *Job) time.Duration {
+	return cmp.Or(job.Meta.Timeout(), max(s.Timeout, 0))
+}
+
+// logPanic logs a recovered panic of an extension or a listener.
+func (s *settings) logPanic(message string, value any) {
+	s.Logger.Error(message, "process", s.Binding.Process, "panic", fmt.Sprint(value), "stack", string(debug.Stack()))
 }

@@ -2,9 +2,6 @@ package core
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"runtime/debug"
 	"slices"
 )
 
@@ -63,59 +60,4 @@ func (cfg *EngineConfig) applyExtensions() {
 		view.handlers = view.handlers.Map(func(h Handler) Handler { return chain(h, middleware) })
 		cfg.Handlers = &view
 	}
-}
-
-// check runs the batch checks, settles the tasks they reject and returns the rest.
-func (e *Engine) check(ctx context.Context, tasks []*task) []*task {
-	for _, x := range e.cfg.Extensions {
-		if x.Check == nil || len(tasks) == 0 {
-			continue
-		}
-		errs := e.callCheck(ctx, x.Check, tasks)
-		if errs == nil {
-			continue
-		}
-		passed := tasks[:0]
-		for i, t := range tasks {
-			switch {
-			case i >= len(errs) || errs[i] == nil:
-				passed = append(passed, t)
-			case errors.Is(errs[i], ErrCancelled):
-				e.decide(t, cancelled())
-			default:
-				e.decide(t, e.policy.After(t.job, ResultOf(errs[i])))
-			}
-		}
-		tasks = passed
-	}
-	if len(e.cfg.Extensions) > 0 && ctx.Err() != nil { // shutdown may have interrupted a check
-		for _, t := range tasks {
-			e.decide(t, released())
-		}
-		return nil
-	}
-	return tasks
-}
-
-func (e *Engine) callCheck(ctx context.Context, check BatchCheck, tasks []*task) []error {
-	defer func() {
-		if v := recover(); v != nil {
-			e.cfg.Logger.Error("check.panic", "process", e.cfg.Binding.Process, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
-		}
-	}()
-	jobs := make([]*Job, len(tasks))
-	for i, t := range tasks {
-		jobs[i] = t.job
-	}
-	return check(ctx, jobs)
-}
-
-// DeliveredJob returns the engine's own copy of the job that ctx's handler runs, or nil
-// outside a handler. Batch checks and events carry the same pointer, so it identifies one
-// delivery. It must not be modified.
-func DeliveredJob(ctx context.Context) *Job {
-	if t, ok := ctx.Value(runKey{}).(*task); ok && t.d != nil {
-		return t.job
-	}
-	return nil
 }

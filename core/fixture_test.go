@@ -22,6 +22,7 @@ type fixture struct {
 	pub      core.PublishPort
 	mu       sync.Mutex
 	recorded []core.Event
+	logged   []string
 }
 
 const queue = "orders"
@@ -116,6 +117,7 @@ func (s *fixture) start(hs map[string]core.Handler, adjust ...func(*core.EngineC
 		Binding:   core.Binding{Process: "job", Queue: queue, Concurrency: 4, Logger: slog.New(slog.DiscardHandler)},
 		Retry:     core.RetryPolicy{Type: core.RetryFixed, MaxAttempts: 3, BaseDelay: 100 * time.Millisecond},
 		Listeners: []core.Listener{s.listen},
+		Logger:    slog.New(logRecorder{s}),
 	}
 	for _, f := range adjust {
 		f(&cfg)
@@ -161,6 +163,30 @@ func (s *fixture) listen(ev *core.Event) {
 		kept.Job = &job
 	}
 	s.recorded = append(s.recorded, kept)
+}
+
+// logRecorder records the engine's log messages, and fails the test if the engine reports a defect.
+type logRecorder struct{ s *fixture }
+
+func (logRecorder) Enabled(context.Context, slog.Level) bool { return true }
+func (r logRecorder) WithAttrs([]slog.Attr) slog.Handler     { return r }
+func (r logRecorder) WithGroup(string) slog.Handler          { return r }
+
+func (r logRecorder) Handle(_ context.Context, record slog.Record) error {
+	if record.Message == "engine.defect" {
+		r.s.Errorf("the engine logged %v", record)
+	}
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	r.s.logged = append(r.s.logged, record.Message)
+	return nil
+}
+
+// logs counts the log lines with a message.
+func (s *fixture) logs(message string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(slices.DeleteFunc(slices.Clone(s.logged), func(m string) bool { return m != message }))
 }
 
 // events returns the recorded events of one kind.

@@ -1,6 +1,10 @@
 package core
 
-import "sync"
+import (
+	"maps"
+	"slices"
+	"sync"
+)
 
 // Gate lets a suspected poison job run in isolation, so that a crash can be attributed to it. All
 // engines of an OS process share one Gate, which counts their unsettled deliveries and Receive
@@ -10,9 +14,12 @@ type Gate struct {
 	inFlight   int
 	closed     bool
 	alone      chan struct{} // closed when only the isolated job is in flight
-	members    map[*Engine]struct{}
+	members    map[*gateMember]struct{}
 	falseCrash falseCrash
 }
+
+// gateMember is an engine that must learn when the gate closes or opens.
+type gateMember struct{ changed func() }
 
 // falseCrash identifies the last isolated job whose delivery was lost, for example to a dropped
 // connection. The OS process survived, so the crash counted in its redelivery is wrong.
@@ -22,7 +29,7 @@ type falseCrash struct {
 }
 
 // NewGate returns an open gate.
-func NewGate() *Gate { return &Gate{members: map[*Engine]struct{}{}} }
+func NewGate() *Gate { return &Gate{members: map[*gateMember]struct{}{}} }
 
 func (g *Gate) recordFalseCrash(p falseCrash) {
 	g.mu.Lock()
@@ -41,16 +48,17 @@ func (g *Gate) takeFalseCrash(p falseCrash) bool {
 	return true
 }
 
-func (g *Gate) join(e *Engine) {
+// join makes the gate call changed whenever it closes or opens, until leave is called.
+func (g *Gate) join(changed func()) (leave func()) {
+	member := &gateMember{changed: changed}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.members[e] = struct{}{}
-}
-
-func (g *Gate) leave(e *Engine) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.members, e)
+	g.members[member] = struct{}{}
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		delete(g.members, member)
+	}
 }
 
 // enter counts one fetch, unless the gate is closed.
@@ -66,9 +74,6 @@ func (g *Gate) enter() bool {
 
 // add adjusts the in-flight count.
 func (g *Gate) add(n int) {
-	if n == 0 {
-		return
-	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.inFlight += n
@@ -100,29 +105,22 @@ func (g *Gate) close() <-chan struct{} {
 	alone := make(chan struct{})
 	g.alone = alone
 	g.signalLocked()
-	members := g.membersLocked()
-	g.mu.Unlock()
-	for _, e := range members {
-		e.interrupt()
-	}
+	g.unlockAndNotify()
 	return alone
 }
 
 // open lets all engines resume fetching.
 func (g *Gate) open() {
 	g.mu.Lock()
-	g.closed, g.alone = false, nil
-	members := g.membersLocked()
-	g.mu.Unlock()
-	for _, e := range members {
-		e.interrupt()
-	}
+	g.closed = false
+	g.alone = nil
+	g.unlockAndNotify()
 }
 
-func (g *Gate) membersLocked() []*Engine {
-	out := make([]*Engine, 0, len(g.members))
-	for e := range g.members {
-		out = append(out, e)
+func (g *Gate) unlockAndNotify() {
+	members := slices.Collect(maps.Keys(g.members))
+	g.mu.Unlock()
+	for _, member := range members {
+		member.changed()
 	}
-	return out
 }

@@ -1,90 +1,172 @@
 package core
 
-// health holds the inputs of Engine.Status. It is guarded by the engine's mu.
+import (
+	"cmp"
+	"sync"
+)
+
+// operation is a step of a job's path that can fail for a while. The order is that of their
+// precedence in the status.
+type operation int
+
+const (
+	operationSettle operation = iota
+	operationReceive
+	operationAdmit
+	operationCommit
+	operations // their number
+)
+
+// health collects what the engine's parts, its source, its pools and its user report, and derives
+// the status and whether fetching must halt.
 type health struct {
-	source     Status // last reported by the source
-	receiving  error  // the last Receive failed
-	settling   error  // no settlement succeeds
-	admitting  error  // the last admission failed
-	committing error  // a stage cannot store outcomes
-	pool       error  // a Pool cannot run jobs
-	last       Status // last emitted in an EventStatus
+	queue       string
+	events      *emitter
+	haltChanged func()
+
+	failed chan struct{} // closed by fail
+
+	mu          sync.Mutex
+	opened      bool
+	source      Status // last reported by the source
+	errs        [operations]error
+	pools       []error // why each pool cannot run jobs
+	paused      bool    // by Engine.Pause
+	stopping    bool    // fetching has stopped for good
+	windingDown bool    // another engine is replacing this one
+	failure     error   // ends Run
+	last        Status  // last emitted in an EventStatus
 }
 
-// Status returns the engine's health. It is ready when the source is subscribed and fetching or
-// paused, and jobs can be started and settled.
-func (e *Engine) Status() Status {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.statusLocked()
+func (h *health) status() Status {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.statusLocked()
 }
 
-func (e *Engine) statusLocked() Status {
-	h := &e.health
-	notReady := func(reason string) Status { return Status{Reason: reason, Paused: e.pausedLocked()} }
+func (h *health) statusLocked() Status {
+	reason, ready := h.readinessLocked()
+	return Status{Ready: ready, Reason: reason, Paused: h.pausedLocked()}
+}
+
+func (h *health) readinessLocked() (reason string, ready bool) {
 	switch {
-	case e.failure != nil:
-		return notReady(e.failure.Error())
-	case e.source == nil:
-		return notReady("not subscribed yet to " + e.cfg.Binding.Queue)
-	case e.stopping && !e.windingDown:
-		return notReady("stopping")
-	case h.settling != nil:
-		return notReady("cannot settle jobs on " + e.cfg.Binding.Queue + ": " + h.settling.Error())
-	case h.receiving != nil:
-		return notReady("cannot fetch from " + e.cfg.Binding.Queue + ": " + h.receiving.Error())
-	case h.admitting != nil:
-		return notReady("jobs cannot start: " + h.admitting.Error())
-	case h.committing != nil:
-		return notReady("jobs cannot finish: " + h.committing.Error())
-	case h.pool != nil:
-		return notReady(h.pool.Error())
+	case h.failure != nil:
+		return h.failure.Error(), false
+	case !h.opened:
+		return "not subscribed yet to " + h.queue, false
+	case h.stopping && !h.windingDown:
+		return "stopping", false
+	case h.errs[operationSettle] != nil:
+		return "cannot settle jobs on " + h.queue + ": " + h.errs[operationSettle].Error(), false
+	case h.errs[operationReceive] != nil:
+		return "cannot fetch from " + h.queue + ": " + h.errs[operationReceive].Error(), false
+	case h.errs[operationAdmit] != nil:
+		return "jobs cannot start: " + h.errs[operationAdmit].Error(), false
+	case h.errs[operationCommit] != nil:
+		return "jobs cannot finish: " + h.errs[operationCommit].Error(), false
+	case cmp.Or(h.pools...) != nil:
+		return cmp.Or(h.pools...).Error(), false
 	case !h.source.Ready:
-		return notReady(h.source.Reason)
+		return h.source.Reason, false
 	}
-	return Status{Ready: true, Paused: e.pausedLocked()}
+	return "", true
 }
 
 // pausedLocked reports whether the engine is paused, locally or at the broker.
-func (e *Engine) pausedLocked() bool { return e.paused || e.health.source.Paused }
+func (h *health) pausedLocked() bool { return h.paused || h.source.Paused }
 
-// haltedLocked reports whether the engine must not fetch for now.
-func (e *Engine) haltedLocked() bool { return e.pausedLocked() || e.health.pool != nil }
-
-func (e *Engine) setReceiving(err error) { e.setHealth(&e.health.receiving, err) }
-
-func (e *Engine) setAdmitting(err error) { e.setHealth(&e.health.admitting, err) }
-
-// setSettling records whether settlements succeed. One success is enough.
-func (e *Engine) setSettling(err error, someSettled bool) {
-	if someSettled {
-		err = nil
-	}
-	e.setHealth(&e.health.settling, err)
+// isHalted reports whether the engine is paused, or one of its pools cannot run jobs.
+func (h *health) isHalted() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.haltedLocked()
 }
 
-func (e *Engine) setHealth(field *error, err error) {
-	e.mu.Lock()
-	changed := (err == nil) != (*field == nil)
-	*field = err
-	e.mu.Unlock()
-	if changed {
-		e.refreshStatus()
+func (h *health) haltedLocked() bool { return h.pausedLocked() || cmp.Or(h.pools...) != nil }
+
+// update makes a change under the lock, and then announces its effects.
+func (h *health) update(change func()) {
+	h.mu.Lock()
+	wasHalted := h.haltedLocked()
+	change()
+	haltChanged := h.haltedLocked() != wasHalted
+	status := h.statusLocked()
+	announce := h.opened && status != h.last
+	if announce {
+		h.last = status
+	}
+	h.mu.Unlock()
+	if haltChanged {
+		h.haltChanged()
+	}
+	if announce {
+		h.events.emit(&Event{Kind: EventStatus, Status: status})
 	}
 }
 
-// refreshStatus emits EventStatus if the status has changed.
-func (e *Engine) refreshStatus() {
-	e.mu.Lock()
-	if e.source == nil { // Run emits the first status once the source is open
-		e.mu.Unlock()
-		return
+// reporter returns the function with which a part reports each result of an operation. A failure
+// that only changes its text is not announced again.
+func (h *health) reporter(op operation) func(error) {
+	return func(err error) {
+		h.mu.Lock()
+		changed := (err == nil) != (h.errs[op] == nil)
+		h.errs[op] = err
+		h.mu.Unlock()
+		if changed {
+			h.update(func() {})
+		}
 	}
-	now := e.statusLocked()
-	changed := now != e.health.last
-	e.health.last = now
-	e.mu.Unlock()
-	if changed {
-		e.emit(&Event{Kind: EventStatus, Status: now})
-	}
+}
+
+// addPool returns the function with which a pool reports its state.
+func (h *health) addPool() func(error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	i := len(h.pools)
+	h.pools = append(h.pools, nil)
+	return func(err error) { h.update(func() { h.pools[i] = err }) }
+}
+
+func (h *health) setSource(s Status) {
+	h.update(func() {
+		h.source = s
+		if s.Ready { // on an empty queue, Receive may not return to clear the error
+			h.errs[operationReceive] = nil
+		}
+	})
+}
+
+func (h *health) setOpened() { h.update(func() { h.opened = true }) }
+
+func (h *health) setPaused(paused bool) { h.update(func() { h.paused = paused }) }
+
+// setStopping changes the status without an event, because the caller of Run knows of the shutdown.
+func (h *health) setStopping(windingDown bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stopping = true
+	h.windingDown = windingDown
+}
+
+// fail starts a graceful shutdown after which Run returns err. The first error wins.
+func (h *health) fail(err error) {
+	h.update(func() {
+		if h.failure == nil {
+			h.failure = err
+			close(h.failed)
+		}
+	})
+}
+
+func (h *health) failureCause() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.failure
+}
+
+func (h *health) isSourceReady() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.source.Ready
 }

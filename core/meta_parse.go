@@ -16,6 +16,7 @@ type metaKnown struct {
 	backoff                     *Backoff
 	partitionKey                string
 	crashes, deferred, replayed int
+	crashRecoveries             int // see isolateAfterWaits
 }
 
 // Backoff is meta.backoff, a per-job override of the retry policy's delays.
@@ -53,6 +54,8 @@ func (m *Meta) parse() {
 			}
 		case "crashes":
 			k.crashes = readCounter(value)
+		case metaCrashRecoveries:
+			k.crashRecoveries = readCounter(value)
 		case "deferred":
 			k.deferred = readCounter(value)
 		case "replayed":

@@ -10,6 +10,7 @@ import (
 // goroutine per Delivery.Lost channel, however many deliveries share it.
 type lossGroups struct {
 	parent context.Context
+
 	mu     sync.Mutex
 	groups map[<-chan struct{}]*lossGroup
 }
@@ -22,20 +23,30 @@ type lossGroup struct {
 	users  int
 }
 
-func (g *lossGroups) join(lost <-chan struct{}) *lossGroup {
+func newLossGroups(parent context.Context) *lossGroups {
+	return &lossGroups{parent: parent, groups: map[<-chan struct{}]*lossGroup{}}
+}
+
+// join puts each task whose delivery can be lost into its group.
+func (g *lossGroups) join(tasks []*task) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	for _, t := range tasks {
+		if t.delivery.Lost != nil {
+			t.loss = g.groupLocked(t.delivery.Lost)
+			t.loss.users++
+		}
+	}
+}
+
+func (g *lossGroups) groupLocked(lost <-chan struct{}) *lossGroup {
 	group := g.groups[lost]
 	if group == nil {
-		if g.groups == nil {
-			g.groups = map[<-chan struct{}]*lossGroup{}
-		}
 		group = &lossGroup{lost: lost}
 		group.ctx, group.cancel = context.WithCancelCause(g.parent)
 		g.groups[lost] = group
 		go group.watch()
 	}
-	group.users++
 	return group
 }
 
@@ -47,43 +58,44 @@ func (l *lossGroup) watch() {
 	}
 }
 
-// leave takes one delivery out of its group; the last one ends the group.
-func (g *lossGroups) leave(l *lossGroup) {
-	if l == nil {
-		return
-	}
+// leave takes tasks out of their groups. The last task of a group ends it.
+func (g *lossGroups) leave(tasks []*task) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if l.users--; l.users == 0 {
-		delete(g.groups, l.lost)
-		l.cancel(nil)
+	for _, t := range tasks {
+		group := t.loss
+		if group == nil {
+			continue
+		}
+		group.users--
+		if group.users == 0 {
+			delete(g.groups, group.lost)
+			group.cancel(nil)
+		}
 	}
 }
 
-// extendLoop renews the leases of all in-flight deliveries three times per lease duration.
-func (e *Engine) extendLoop(x Extender) {
-	ticker := time.NewTicker(max(x.LeaseDuration()/3, time.Millisecond))
+// renewLeases renews the leases of the deliveries in flight three times per lease duration, until
+// ctx ends.
+func renewLeases(ctx context.Context, s *settings, source Extender, inFlight func() []*Delivery) {
+	interval := max(source.LeaseDuration()/3, time.Millisecond)
+	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-e.quit:
+		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		e.mu.Lock()
-		ds := make([]*Delivery, 0, len(e.tasks))
-		for _, t := range e.tasks {
-			ds = append(ds, t.d)
-		}
-		e.mu.Unlock()
-		if len(ds) == 0 {
+		deliveries := inFlight()
+		if len(deliveries) == 0 {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), x.LeaseDuration()/3)
-		for i, err := range x.ExtendLease(ctx, ds) {
+		call, cancel := context.WithTimeout(context.Background(), interval)
+		for i, err := range source.ExtendLease(call, deliveries) {
 			if err != nil {
 				// Not fatal: the driver closes Lost once the lease is over.
-				e.cfg.Logger.Warn("lease.extend", "process", e.cfg.Binding.Process, "ref", ds[i].Ref, "error", err)
+				s.Logger.Warn("lease.extend", "process", s.Binding.Process, "ref", deliveries[i].Ref, "error", err)
 			}
 		}
 		cancel()

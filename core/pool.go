@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +21,35 @@ type Pool interface {
 	// stopped. In between the pool calls report, from one goroutine at a time, with
 	// nil when it can run jobs and otherwise with the reason why it cannot.
 	Attach(report func(error)) (detach func())
+}
+
+// Reserver is a Pool that sets a worker aside before a job starts. Its jobs wait for a worker
+// in admission, and not inside Handle. Callers of Reserve are served in order, before TryReserve.
+type Reserver interface {
+	// Reserve waits for an idle worker. It returns nil when ctx ends.
+	Reserve(ctx context.Context) Reservation
+	// TryReserve returns an idle worker, or nil.
+	TryReserve() Reservation
+}
+
+// Reservation is a worker that is set aside for one job.
+type Reservation interface {
+	// Release returns an unused worker to its pool.
+	Release()
+}
+
+// TakeReservation hands the worker that was reserved for the running job over to Pool.Handle.
+// It returns nil if there is none, or if it was taken before.
+func TakeReservation(ctx context.Context) Reservation {
+	t := taskFrom(ctx)
+	if t == nil || t.admissionState == nil {
+		return nil
+	}
+	reservation := t.reservation.Swap(nil)
+	if reservation == nil {
+		return nil
+	}
+	return *reservation
 }
 
 // HandlePool is [Registry.Handle] for a [Pool].
@@ -79,29 +107,24 @@ func (v *RegistryView) limitConcurrency(concurrency int) int {
 
 var errPoolStarting = errors.New("starting")
 
-// attachPools attaches the engine to the pools among its handlers.
-func (e *Engine) attachPools() (detach func()) {
-	view := e.cfg.Handlers
-	states := make([]error, len(view.types)) // guarded by e.mu
+// attachPools attaches the pools among the handlers. newReport returns the function that receives
+// the state of one more pool.
+func (v *RegistryView) attachPools(newReport func() func(error)) (detach func()) {
 	var detachers []func()
-	for i, pattern := range view.types {
-		pool := view.pools[pattern]
+	for _, pattern := range v.types {
+		pool := v.pools[pattern]
 		if pool == nil {
 			continue
 		}
-		report := func(err error) {
+		report := newReport()
+		reportWithPattern := func(err error) {
 			if err != nil {
 				err = fmt.Errorf("handler for %s: %w", pattern, err)
 			}
-			e.mu.Lock()
-			states[i] = err
-			e.health.pool = cmp.Or(states...)
-			e.mu.Unlock()
-			e.interrupt()
-			e.refreshStatus()
+			report(err)
 		}
-		report(errPoolStarting)
-		detachers = append(detachers, pool.Attach(report))
+		reportWithPattern(errPoolStarting)
+		detachers = append(detachers, pool.Attach(reportWithPattern))
 	}
 	return func() {
 		for _, detach := range slices.Backward(detachers) {

@@ -54,16 +54,3 @@ func ReportResultError(ctx context.Context, cause string) {
 		r.ResultError(cause)
 	}
 }
-
-// RestartTimeout is Extend by the handler's current time limit.
-func RestartTimeout(ctx context.Context) bool {
-	t, ok := ctx.Value(runKey{}).(*task)
-	if !ok {
-		return false
-	}
-	t = t.timed()
-	t.worker.timing.Lock()
-	limit := t.limit
-	t.worker.timing.Unlock()
-	return t.extend(limit)
-}

@@ -18,27 +18,30 @@ type RetryHolder interface {
 
 const expediteInterval = time.Second
 
-func (e *Engine) expediteLoop(ctx context.Context, holder RetryHolder) {
+// expediteCancelled asks the stages about the held retries at intervals, until ctx ends.
+func expediteCancelled(ctx context.Context, source RetryHolder, decoder *decoder, stages *stageSet) {
 	for wait.Sleep(ctx, expediteInterval) {
-		var held []*task
-		for _, d := range holder.HeldRetries() {
-			if job, err := e.decode(d); err == nil {
-				t := &task{d: d, job: job}
-				e.assignStages(t)
-				held = append(held, t)
+		var held []*task // they only carry the tickets, and never enter the engine
+		for _, d := range source.HeldRetries() {
+			job, err := decoder.decode(d)
+			if err != nil {
+				continue
 			}
+			t := &task{settings: stages.settings, delivery: d, job: job}
+			stages.assign(t)
+			held = append(held, t)
 		}
-		_ = e.callStages(0, len(e.stages), held, func(s *Stage, tickets []*Ticket) error { // a panic is logged
-			if s.Cancelled == nil || len(tickets) == 0 {
+		_ = stages.callRange(0, len(stages.list), held, func(stage *Stage, tickets []*Ticket) error { // a panic is logged
+			if stage.Cancelled == nil || len(tickets) == 0 {
 				return nil
 			}
 			var due []*Delivery
-			for i, cancelled := range s.Cancelled(ctx, tickets) {
+			for i, cancelled := range stage.Cancelled(ctx, tickets) {
 				if cancelled {
 					due = append(due, tickets[i].Delivery())
 				}
 			}
-			holder.Expedite(due)
+			source.Expedite(due)
 			return nil
 		})
 	}

@@ -2,10 +2,6 @@ package core
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"runtime/debug"
-	"sync"
 	"time"
 )
 
@@ -73,7 +69,6 @@ type Ticket struct {
 	// Value belongs to the stage.
 	Value any
 
-	engine   *Engine
 	task     *task
 	applies  bool
 	rejected error
@@ -84,15 +79,15 @@ type Ticket struct {
 func (k *Ticket) Job() *Job { return k.task.job }
 
 // Delivery returns the broker's message, which must not be modified.
-func (k *Ticket) Delivery() *Delivery { return k.task.d }
+func (k *Ticket) Delivery() *Delivery { return k.task.delivery }
 
 // Queue names the queue that the job came from.
 func (k *Ticket) Queue() (transport, queue string) {
-	return k.engine.cfg.Transport, k.engine.cfg.Binding.Queue
+	return k.task.settings.Transport, k.task.settings.Binding.Queue
 }
 
 // MaxAttempts is the lower of the job's own limit and that of its retry policy.
-func (k *Ticket) MaxAttempts() int { return k.engine.policy.retryFor(k.Job().Type).Attempts(k.Job()) }
+func (k *Ticket) MaxAttempts() int { return k.task.settings.attemptLimit(k.Job()) }
 
 // Reject ends the job without a start, as if its handler had returned err. Only Admit may call it.
 func (k *Ticket) Reject(err error) { k.rejected = err }
@@ -119,65 +114,6 @@ func (k *Ticket) Completion() Completion {
 	t := k.task
 	return Completion{
 		Decision: t.decision, Started: !t.started.IsZero(), Cost: t.cost,
-		Abandoned: t.state.Load() == taskAbandoned, Lost: t.isLost(), Rejection: t.rejected,
+		Abandoned: t.abandoned, Lost: t.isLost(), Rejection: t.rejected,
 	}
-}
-
-// issueTickets gives a task its admission state, with one ticket per stage.
-func (e *Engine) issueTickets(t *task) {
-	t.admissionState = &admissionState{tickets: make([]Ticket, len(e.stages))}
-	for i := range t.tickets {
-		t.tickets[i].engine, t.tickets[i].task = e, t
-	}
-}
-
-// assignStages finds the stages that apply to a decoded task.
-func (e *Engine) assignStages(t *task) {
-	for i, s := range e.stages {
-		if s.Applies != nil && !s.Applies(t.job) {
-			continue
-		}
-		if t.admissionState == nil {
-			e.issueTickets(t)
-		}
-		t.staged, t.tickets[i].applies = true, true
-	}
-	if t.staged && !e.completer.used.Load() {
-		e.completer.used.Store(true)
-	}
-}
-
-// callStage calls fn with one stage's tickets, and turns a panic into an error.
-func (e *Engine) callStage(stage int, tasks []*task, fn func(*Stage, []*Ticket) error) (err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			err = fmt.Errorf("panic: %v", v)
-			e.cfg.Logger.Error("stage.panic", "process", e.cfg.Binding.Process, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
-		}
-	}()
-	tickets := make([]*Ticket, 0, len(tasks))
-	for _, t := range tasks {
-		if t.staged && t.tickets[stage].applies {
-			tickets = append(tickets, &t.tickets[stage])
-		}
-	}
-	if len(tickets) == 0 && e.stages[stage].Applies != nil {
-		return nil
-	}
-	return fn(e.stages[stage], tickets)
-}
-
-// callStages is callStage for the stages in [from, to), concurrently.
-func (e *Engine) callStages(from, to int, tasks []*task, fn func(*Stage, []*Ticket) error) error {
-	if from >= to {
-		return nil
-	}
-	errs := make([]error, to)
-	var others sync.WaitGroup
-	for i := from + 1; i < to; i++ {
-		others.Go(func() { errs[i] = e.callStage(i, tasks, fn) })
-	}
-	errs[from] = e.callStage(from, tasks, fn)
-	others.Wait()
-	return errors.Join(errs...)
 }

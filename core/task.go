@@ -1,92 +1,115 @@
 package core
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// task is the engine's state for one delivery.
-//
-// Ownership passes from the fetcher to the admitter, a worker, the completer and the settler. A
-// returning handler can race with the timeout or shutdown that abandons it. The goroutine that
-// moves state away from taskRunning decides the job.
+// task is the engine's state for one delivery. It has one holder at a time, which its phase names.
+// Unless a field says otherwise, only the holder uses it.
 type task struct {
-	d          *Delivery
-	job        *Job
-	handlerJob Job // a copy, so that the handler's writes do not affect job
-	handler    Handler
-	pattern    string // metric label: the pattern that matched
-	sequence   *sequence
-	flow       *flow
-	loss       *lossGroup
-	index      int // position in Engine.tasks
-	queuedAt   int // the queue's ticks at push; under the queue's mu
-	publisher  *Publisher
+	settings     *settings
+	currentPhase atomic.Int32
 
-	isolationDone chan struct{} // non-nil only for an isolated run; closed by endIsolation
-	isolationOnce sync.Once
-	restoreBody   []byte // the body without the crash counted for an isolated run
+	// Set by the fetcher.
+	delivery *Delivery // the isolator may replace it, under the ledger's lock
+	arrival  int64     // position among the engine's deliveries
+	lane     *lane     // nil if the source has no lanes
+	loss     *lossGroup
+	job      *Job // nil until it is decoded, and for a malformed body
+	handler  Handler
+	pattern  string // metric label: the pattern that matched
 
-	arrival     int64 // position among the engine's deliveries
-	ordered     bool  // later jobs must not overtake it
-	blocksFetch bool  // counted in completer.requeuing
+	ledgerEntry // guarded by the ledger's lock
+	crashState
+
+	ordered  bool      // later jobs must not overtake it
+	sequence *sequence // set while the later jobs of its key wait for it, or it waits for earlier ones
 
 	staged          bool // a stage applies to it
-	*admissionState      // nil unless it is staged or the engine has reserving pools
+	*admissionState      // nil unless it is staged or uses a reserving pool
 
-	bulk  *bulkType // nil unless it runs in a batch
-	due   time.Time // if it is ordered: the latest start of its batch
-	batch *batch    // that it has joined; set under the batcher's mu
+	bulk      *bulkType // nil unless it runs in a batch
+	bulkStart time.Time // if it is ordered: the latest start of its batch
+	batch     *batch    // that it has joined
 
-	ctx      runContext
-	state    atomic.Int32
-	worker   *worker       // set when the handler starts
-	deadline atomic.Int64  // unix ns; 0 = no time limit; written under worker.timing
-	limit    time.Duration // under worker.timing
-	timedOut bool          // under worker.timing
+	runState
 
-	started time.Time
-	waited  time.Duration // see Event.Wait
-	cost    time.Duration
-
-	decision   Decision
-	tries      int  // failed settlements
-	gateExempt bool // see exemptFromGate; guarded by the engine's mu
-	deadStored bool // the DeadSink has stored its record
+	decision      Decision
+	quiet         bool // it is requeued as a surplus, which has no EventFinished
+	failedSettles int
+	inDeadSink    bool
 }
 
-// admissionState is the part of a task that the admitter uses.
+// crashState is the part of a task that concerns the detection of poison jobs.
+type crashState struct {
+	recoveries  int    // meta.crashRecoveries of the delivered envelope
+	suspect     bool   // it must run alone
+	restoreBody []byte // the body without the crash that was counted in advance
+	replaced    bool   // Isolate has stored a copy, so the delivery needs no settlement
+	stale       bool   // Isolate or MarkAlone has returned ErrStale
+
+	isolationDone chan struct{} // set when the isolator takes the task; closed by endIsolation
+	isolationOnce sync.Once
+}
+
+// admissionState is the part of a task that the stages and pools need.
 type admissionState struct {
-	tickets     []Ticket // one per stage
-	reservation atomic.Pointer[Reservation]
-	cancelled   atomic.Bool
-	revoked     bool // its lane was revoked during a stage call; guarded by the admitter's mu
-	admitted    bool // counted in admitter.admitted
+	tickets     []Ticket                    // one per stage
+	reservation atomic.Pointer[Reservation] // the handler may take it
+	cancelled   atomic.Bool                 // a stage may set it at any time
+	withdrawn   bool                        // it must be requeued after the stage call; guarded by the admitter's lock
+	admitted    bool                        // counted in admitter.admitted
 	admittedAt  time.Time
-	admission   chan bool // only for a suspected poison job; see awaitAdmission
 	rejected    error
 	committed   bool // the stages have stored its decision
 	completed   bool // they have seen it in Complete
 
-	wait         *Wait // nil unless it waits
+	wait         *Wait // why it cannot start; nil if nothing has refused it
 	waitsFor     waitKey
 	waitingSince time.Time
 	announced    string // the reason in its last EventWaiting
 }
 
-const (
-	taskQueued int32 = iota
-	taskRunning
-	taskReturned  // the handler returned in time, or never started
-	taskAbandoned // the handler's result will be ignored
-	taskRequeued  // waited too long for a slot
-)
+// runState is the part of a task that a worker fills in.
+type runState struct {
+	ctx        runContext
+	handlerJob Job // a copy, so that the handler's writes do not affect the task's job
+	ownRun     run // saves an allocation for a job that runs outside a batch
+
+	started time.Time
+	waited  time.Duration // see Event.Wait
+	cost    time.Duration
+
+	// A returning handler races with the timer or shutdown that abandons it. Both take the
+	// worker's lock, and the first of them sets one of these and decides the job.
+	returned, abandoned bool
+}
+
+func byArrival(a, b *task) int { return cmp.Compare(a.arrival, b.arrival) }
+
+// extract removes the tasks that match from a list and returns them.
+func extract(list *[]*task, match func(*task) bool) (removed []*task) {
+	*list = slices.DeleteFunc(*list, func(t *task) bool {
+		if !match(t) {
+			return false
+		}
+		removed = append(removed, t)
+		return true
+	})
+	return removed
+}
+
+// isIsolated reports whether the gate was closed for this task.
+func (t *task) isIsolated() bool { return t.isolationDone != nil }
 
 // endIsolation lets the gate reopen once an isolated job has left the engine or its settlement has
 // failed.
 func (t *task) endIsolation() {
-	if t.isolationDone != nil {
+	if t.isIsolated() {
 		t.isolationOnce.Do(func() { close(t.isolationDone) })
 	}
 }
@@ -94,11 +117,28 @@ func (t *task) endIsolation() {
 // isLost reports whether the source has lost ownership of the delivery.
 func (t *task) isLost() bool {
 	select {
-	case <-t.d.Lost: // never ready if nil
+	case <-t.delivery.Lost: // never ready if nil
 		return true
 	default:
-		return false
+		return t.stale
 	}
+}
+
+func (t *task) isCancelled() bool { return t.staged && t.cancelled.Load() }
+
+// obstacle returns the decision for a job that was cancelled or lost, or has expired, since it was
+// decoded. ok is false if the job may still start.
+func (t *task) obstacle() (d Decision, ok bool) {
+	_, expires := t.job.Meta.Deadline()
+	switch {
+	case t.isCancelled():
+		return cancelled(), true
+	case t.isLost():
+		return released(), true
+	case expires:
+		return t.settings.policy.Before(t.job, time.Now())
+	}
+	return Decision{}, false
 }
 
 // delayLeft returns the remaining delay, which counts from the end of the run, not from
@@ -115,8 +155,5 @@ func (t *task) id() string {
 	if t.job != nil {
 		return t.job.ID
 	}
-	if t.d.Ref != "" {
-		return t.d.Ref
-	}
-	return "(no id)"
+	return cmp.Or(t.delivery.Ref, "(no id)")
 }

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -9,7 +8,7 @@ import (
 )
 
 // waitList holds the tasks that cannot start yet, in one queue for each thing that they wait
-// for. The admitter's mu guards it.
+// for. It belongs to the admitter, whose lock guards it.
 type waitList struct {
 	queues  map[waitKey]*waitQueue
 	nextDue time.Time // no queue is due earlier
@@ -17,8 +16,8 @@ type waitList struct {
 	// progress has refused.
 	woken map[waitKey]struct{}
 
-	size, keyed, postponable int // tasks in all, with a Wait.Key, and that may be postponed
-	keeping, keepingBytes    int // postponable tasks with a Wait.Keep, and their size
+	load        waitLoad
+	postponable int // tasks that may be postponed
 }
 
 // waitKey identifies a queue: a stage's Wait.Key, or a pool.
@@ -34,82 +33,93 @@ func (k waitKey) postpones() bool { return k.key != "" && !k.stay && k.pool == n
 
 type waitQueue struct {
 	waitKey
-	tasks []*task   // in order of arrival
-	due   time.Time // of the next try; a pool's queue is served by reserveLoop instead
+	tasks []*task   // sorted with byTurn
+	due   time.Time // of the next try; a pool's queue is served by reserveWorkers instead
 	batch int       // tasks in the next try; doubles while they pass
 	keep  int       // the latest Wait.Keep
 }
 
-func byArrival(a, b *task) int { return cmp.Compare(a.arrival, b.arrival) }
-
-func (t *task) postponable() bool { return !t.ordered && t.waitsFor.postpones() }
-
-// endWait makes a task count as runnable again.
-func (t *task) endWait() *task {
-	if t.wait != nil {
-		t.wait = nil
-		t.flow.incRunnable()
-	}
-	return t
+func newWaitList() waitList {
+	return waitList{queues: map[waitKey]*waitQueue{}, woken: map[waitKey]struct{}{}}
 }
 
+// byTurn orders waiting tasks by their arrival. A Charged copy comes first, because the job that it
+// replaces had its turn already.
+func byTurn(a, b *task) int {
+	switch {
+	case a.delivery.Charged && !b.delivery.Charged:
+		return -1
+	case b.delivery.Charged && !a.delivery.Charged:
+		return 1
+	}
+	return byArrival(a, b)
+}
+
+func (t *task) isPostponable() bool { return !t.ordered && t.waitsFor.postpones() }
+
+// count adds a task to the counts, or subtracts it if n is -1.
 func (l *waitList) count(t *task, n int) {
-	l.size += n
-	if t.waitsFor.key != "" {
-		l.keyed += n
+	if t.waitsFor.key == "" {
+		l.load.unkeyed += n
+	} else {
+		l.load.keyed += n
 	}
-	if t.postponable() {
-		l.postponable += n
+	if !t.isPostponable() {
+		return
 	}
-	if t.postponable() && t.wait.Keep > 0 {
-		l.keeping, l.keepingBytes = l.keeping+n, l.keepingBytes+n*len(t.d.Body)
+	l.postponable += n
+	if t.wait.Keep > 0 {
+		l.load.keeping += n
+		l.load.keepingBytes += n * len(t.delivery.Body)
 	}
 }
 
 func (l *waitList) add(t *task, now time.Time) {
-	q := l.queues[t.waitsFor]
-	if q == nil {
-		if l.queues == nil {
-			l.queues = map[waitKey]*waitQueue{}
-		}
-		q = &waitQueue{waitKey: t.waitsFor}
-		l.queues[t.waitsFor] = q
-	}
+	t.moveTo(phaseWaiting)
 	if t.waitingSince.IsZero() {
 		t.waitingSince = now
 	}
-	at, _ := slices.BinarySearchFunc(q.tasks, t, byArrival)
-	q.tasks, q.keep = slices.Insert(q.tasks, at, t), t.wait.Keep
+	q := l.queues[t.waitsFor]
+	if q == nil {
+		q = &waitQueue{waitKey: t.waitsFor}
+		l.queues[t.waitsFor] = q
+	}
+	position, _ := slices.BinarySearchFunc(q.tasks, t, byTurn)
+	q.tasks = slices.Insert(q.tasks, position, t)
+	q.keep = t.wait.Keep
 	l.count(t, 1)
 	if q.pool != nil {
 		notify.Wake(q.pool.wanted)
 		return
 	}
 	// Later arrivals must not keep moving the first task's next try.
-	if due := now.Add(max(t.wait.Retry, time.Millisecond)); at == 0 || due.Before(q.due) {
-		q.due, q.batch = due, max(q.batch/4, keptPerKey)
+	due := now.Add(max(t.wait.Retry, time.Millisecond))
+	if position == 0 || due.Before(q.due) {
+		q.due = due
+		q.batch = max(q.batch/4, keptPerKey)
 	}
+	l.noteDue(q)
+}
+
+func (l *waitList) noteDue(q *waitQueue) {
 	if q.due.Before(l.nextDue) {
 		l.nextDue = q.due
 	}
 }
 
 // wake makes a queue due at the next takeDue.
-func (l *waitList) wake(key waitKey) {
-	if l.woken == nil {
-		l.woken = map[waitKey]struct{}{}
-	}
-	l.woken[key] = struct{}{}
-}
+func (l *waitList) wake(key waitKey) { l.woken[key] = struct{}{} }
 
 // takeDue removes up to limit tasks from the front of the queues that are due.
 func (l *waitList) takeDue(now time.Time, limit int) (due []*task) {
 	for key := range l.woken {
-		if q := l.queues[key]; q != nil {
-			q.due, l.nextDue = now, now
+		if q, ok := l.queues[key]; ok {
+			q.due = now
+			l.noteDue(q)
 		}
 	}
-	if clear(l.woken); now.Before(l.nextDue) {
+	clear(l.woken)
+	if now.Before(l.nextDue) {
 		return nil
 	}
 	l.nextDue = now.Add(time.Hour)
@@ -121,24 +131,30 @@ func (l *waitList) takeDue(now time.Time, limit int) (due []*task) {
 			due = append(due, l.takeFirst(q, min(q.batch, limit-len(due)))...)
 			q.batch = min(2*q.batch, maxAdmitBatch)
 		}
-		if len(q.tasks) > 0 && q.due.Before(l.nextDue) {
-			l.nextDue = q.due
+		if len(q.tasks) > 0 {
+			l.noteDue(q)
 		}
 	}
-	slices.SortFunc(due, byArrival)
+	slices.SortFunc(due, byTurn)
 	return due
 }
 
+// takeFirst removes up to n tasks that are to try again.
 func (l *waitList) takeFirst(q *waitQueue, n int) []*task {
 	first := slices.Clone(q.tasks[:min(n, len(q.tasks))])
 	for _, t := range first {
 		l.count(t, -1)
-		t.endWait()
+		t.wait = nil
 	}
-	if q.tasks = slices.Delete(q.tasks, 0, len(first)); len(q.tasks) == 0 {
+	q.tasks = slices.Delete(q.tasks, 0, len(first))
+	l.dropIfEmpty(q)
+	return first
+}
+
+func (l *waitList) dropIfEmpty(q *waitQueue) {
+	if len(q.tasks) == 0 {
 		delete(l.queues, q.waitKey)
 	}
-	return first
 }
 
 // retryNow makes every queue due.
@@ -151,21 +167,22 @@ func (l *waitList) retryNow() {
 
 // remove removes the tasks that match. It visits each queue from its front.
 func (l *waitList) remove(match func(q *waitQueue, position int, t *task) bool) (removed []*task) {
-	for key, q := range l.queues {
+	for _, q := range l.queues {
 		position := -1
-		q.tasks = slices.DeleteFunc(q.tasks, func(t *task) bool {
-			if position++; !match(q, position, t) {
-				return false
-			}
-			l.count(t, -1)
-			removed = append(removed, t.endWait())
-			return true
-		})
-		if len(q.tasks) == 0 {
-			delete(l.queues, key)
-		}
+		removed = append(removed, extract(&q.tasks, func(t *task) bool {
+			position++
+			return match(q, position, t)
+		})...)
+		l.dropIfEmpty(q)
+	}
+	for _, t := range removed {
+		l.count(t, -1)
 	}
 	return removed
+}
+
+func (l *waitList) removeIf(match func(*task) bool) []*task {
+	return l.remove(func(_ *waitQueue, _ int, t *task) bool { return match(t) })
 }
 
 func (l *waitList) all() (tasks []*task) {

@@ -4,134 +4,152 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core/internal/goroutine"
-	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/fault"
 )
 
-// worker is one concurrency slot: a goroutine that runs handlers sequentially, and a timer for
-// their time limits. If its handler is abandoned, the worker is replaced and exits when that
+var errGoexit = errors.New("handler ended its goroutine (runtime.Goexit)")
+
+// worker is one slot of the runner: a goroutine that runs handlers one after another, and a timer
+// for their time limits. If its handler is abandoned, the worker is replaced and exits when that
 // handler returns.
 type worker struct {
-	e        *Engine
-	current  atomic.Pointer[task]
-	timing   sync.Mutex // guards the timer, and limit, deadline and timedOut of the current task
-	deadline deadlineTimer
-	goid     atomic.Int64 // for the stack of a stuck handler
-	left     sync.Once
+	runner *runner
+	goid   atomic.Int64 // for the stack of a stuck handler
+
+	// mu guards the timer, the time limit of each run, and who decides its jobs. It stays locked
+	// while abandoned jobs are decided, so that the late handler finds them decided.
+	mu      sync.Mutex
+	current atomic.Pointer[run] // nil while the worker is idle; written under mu
+	timer   deadlineTimer
 }
 
-func (e *Engine) startWorker() {
-	w := &worker{e: e}
-	e.mu.Lock()
-	e.slots[w] = struct{}{}
-	e.mu.Unlock()
-	e.workers.Add(1)
-	go func() {
-		defer w.leave() // also after runtime.Goexit
-		w.loop()
-	}()
+// run is one use of a slot: the call of one job's handler, or one bulk call.
+type run struct {
+	worker  *worker
+	tasks   []*task
+	ctx     *runContext // of the job, or of the whole bulk call
+	started time.Time
+	bulk    *bulkCall // nil outside a batch
+
+	deadline atomic.Int64 // Unix nanoseconds; 0 = no time limit; written under the worker's lock
+
+	// Guarded by the worker's lock.
+	limit     time.Duration
+	timedOut  bool
+	abandoned bool
+
+	single [1]*task // the memory of tasks outside a batch
 }
 
-// leave frees the slot when the worker exits or its handler is abandoned.
-func (w *worker) leave() {
-	w.left.Do(func() {
-		w.e.mu.Lock()
-		delete(w.e.slots, w)
-		w.e.mu.Unlock()
-		w.e.workers.Done()
-	})
+func newWorker(r *runner) *worker {
+	w := &worker{runner: r}
+	w.timer = newDeadlineTimer(w.onDeadline)
+	return w
 }
 
 func (w *worker) loop() {
 	w.goid.Store(goroutine.ID())
-	w.initTimer()
-	defer w.deadline.timer.Stop()
-	for {
-		t := w.e.queue.pop()
-		if t == nil || !w.run(t) {
+	defer w.timer.stop()
+	for alive := true; alive; {
+		work, ok := w.runner.queue.pop()
+		switch {
+		case !ok:
 			return
+		case work.batch != nil:
+			alive = w.runBatch(work.batch)
+		default:
+			alive = w.runTask(work.task)
 		}
 	}
 }
 
-// run executes one task. It returns false if the worker has been replaced and must exit.
-func (w *worker) run(t *task) (alive bool) {
-	if t.d == nil {
-		return w.runBatch(t.batch)
-	}
-	if w.e.decideAtStart(t) || t.admissionState != nil && !w.e.admitter.mayStart(t) {
+// runTask runs one job. It returns false if the worker has been replaced and must exit.
+func (w *worker) runTask(t *task) (alive bool) {
+	t.moveTo(phaseRunning)
+	if !w.runner.confirm(t) {
 		return true
 	}
-	w.begin(t)
+	r := &t.ownRun
+	r.single[0] = t
+	r.tasks = r.single[:]
+	r.ctx = &t.ctx
+	w.begin(r)
 	exited := true
 	defer func() {
-		if exited { // runtime.Goexit: the deferred calls run, the goroutine ends
-			alive = false
-			if w.end(t, errGoexit) {
-				w.e.startWorker()
-			}
+		// After runtime.Goexit the deferred calls run and the goroutine ends.
+		if exited && w.endTask(t, errGoexit) {
+			w.runner.startWorker()
 		}
 	}()
 	err := w.call(t)
 	exited = false
-	return w.end(t, err)
+	return w.endTask(t, err)
 }
 
-// decideAtStart decides a job that was lost or has expired while it waited, and reports whether it did.
-func (e *Engine) decideAtStart(t *task) bool {
-	if t.isLost() || fault.At(fault.EngineDispatched) != nil {
-		t.state.Store(taskReturned)
-		e.decide(t, released())
+// runBatch is runTask for a batch.
+func (w *worker) runBatch(b *batch) (alive bool) {
+	defer w.runner.forget(b)
+	tasks := w.runner.collect(w.runner.handlerCtx, b)
+	tasks = slices.DeleteFunc(tasks, func(t *task) bool { return !w.runner.confirm(t) })
+	if len(tasks) == 0 {
 		return true
 	}
-	_, expires := t.job.Meta.Deadline()
-	return expires && e.decideBeforeRun(t)
+	r := &run{tasks: tasks}
+	r.ctx = &runContext{run: r, ctx: w.runner.handlerCtx}
+	r.bulk = newBulkCall(r)
+	w.begin(r)
+	r.bulk.execute()
+	r.ctx.cancel(nil)
+	_, alive = w.end(r)
+	return alive
 }
 
-var errGoexit = errors.New("handler ended its goroutine (runtime.Goexit)")
-
-// begin starts a job.
-func (w *worker) begin(t *task) {
-	w.attach(t, time.Now())
-	w.occupy(t, w.e.timeLimit(t.job))
-	w.e.emitStarted(t)
+// begin occupies the slot and starts the time limit, which is the longest of the run's jobs.
+func (w *worker) begin(r *run) {
+	r.worker = w
+	r.started = time.Now()
+	limit := w.runner.settings.timeLimit(r.tasks[0].job)
+	for _, t := range r.tasks {
+		w.attach(t, r)
+		own := w.runner.settings.timeLimit(t.job)
+		if limit > 0 && (own == 0 || own > limit) {
+			limit = own
+		}
+	}
+	w.runner.running.Add(1)
+	w.mu.Lock()
+	w.current.Store(r)
+	r.limit = limit
+	if limit > 0 {
+		r.setDeadlineLocked(r.started.Add(limit))
+	}
+	w.mu.Unlock()
+	for _, t := range r.tasks {
+		w.runner.events.emitStarted(t)
+	}
 }
 
-// attach initializes the handler's context.
-func (w *worker) attach(t *task, now time.Time) {
-	parent := w.e.handlerCtx
+// attach prepares the context and the copy of the job that the handler gets.
+func (w *worker) attach(t *task, r *run) {
+	t.ctx.task = t
+	t.ctx.run = r
+	t.ctx.ctx = w.runner.handlerCtx
 	if t.loss != nil {
-		parent = t.loss.ctx
+		t.ctx.ctx = t.loss.ctx
 	}
 	t.handlerJob = *t.job
-	t.ctx.task = t
-	t.ctx.ctx = parent
-	t.started = now
-	t.worker = w
-}
-
-// occupy marks the slot as busy and starts the time limit.
-func (w *worker) occupy(t *task, limit time.Duration) {
-	w.e.running.Add(1)
-	w.timing.Lock()
-	defer w.timing.Unlock()
-	w.current.Store(t)
-	if t.limit = limit; limit > 0 {
-		t.setDeadlineLocked(t.started.Add(t.limit))
+	t.started = r.started
+	// A broker that counts runs itself may redeliver the body with its first due time.
+	isFirstRun := t.delivery.Attempt <= 1 && t.delivery.Deferred == 0
+	if due, ok := t.job.DueAt(); ok && isFirstRun {
+		t.waited = max(t.started.Sub(due), 1)
 	}
-}
-
-// timeLimit is 0 for a job without one.
-func (e *Engine) timeLimit(job *Job) time.Duration {
-	if own := job.Meta.Timeout(); own > 0 {
-		return own
-	}
-	return max(e.cfg.Timeout, 0)
 }
 
 // call runs the handler and turns a panic into an error.
@@ -140,85 +158,89 @@ func (w *worker) call(t *task) (err error) {
 		// recover returns nil both for an ordinary return and for Goexit;
 		// panic(nil) arrives as *runtime.PanicNilError.
 		if v := recover(); v != nil {
-			err = w.e.reportPanic(t, v, debug.Stack())
+			err = w.reportPanic(t, v, debug.Stack())
 		}
 	}()
 	return t.handler(&t.ctx, &t.handlerJob)
 }
 
 // reportPanic emits EventPanicked and returns the job's result.
-func (e *Engine) reportPanic(t *task, value any, stack []byte) error {
+func (w *worker) reportPanic(t *task, value any, stack []byte) error {
 	err := fmt.Errorf("panic: %v", value)
 	if cause, ok := value.(error); ok {
 		err = fmt.Errorf("panic: %w", cause)
 	}
-	e.emitTask(EventPanicked, t, func(ev *Event) { ev.Err, ev.Stack = err, stack })
+	w.runner.events.emitTask(EventPanicked, t, func(ev *Event) {
+		ev.Err = err
+		ev.Stack = stack
+	})
 	return Retry(opaque{err}) // a Result inside a panic value is not a decision
 }
 
 // opaque hides an error's chain from errors.Is and errors.As.
 type opaque struct{ error }
 
-// end decides the job from the handler's result, unless the handler was abandoned.
-func (w *worker) end(t *task, err error) (alive bool) {
-	if !w.vacate(t) {
-		w.e.stuckReturned(t, err)
+// end frees the slot after a run. alive is false if the run was abandoned. Otherwise its time limit
+// cannot change any more.
+func (w *worker) end(r *run) (cost time.Duration, alive bool) {
+	w.mu.Lock()
+	w.current.Store(nil)
+	abandoned := r.abandoned
+	w.mu.Unlock()
+	if abandoned {
+		w.runner.stuck.Add(-1)
+		return 0, false
+	}
+	cost = time.Since(r.started)
+	w.runner.running.Add(-1)
+	w.runner.recordReturn(cost)
+	return cost, true
+}
+
+// endTask frees the slot and decides the job from the handler's result, unless it was abandoned.
+func (w *worker) endTask(t *task, err error) (alive bool) {
+	cost, alive := w.end(&t.ownRun)
+	if !alive {
+		w.reportLateReturn(t, err)
 		return false
 	}
-	w.e.decideResult(t, err, t.limit)
+	t.cost = cost
+	w.decideResult(t, err, t.ownRun.limit)
 	return true
 }
 
-// vacate frees the slot after a handler has returned. It reports false if the handler was abandoned.
-func (w *worker) vacate(t *task) (alive bool) {
-	e := w.e
-	w.timing.Lock()
-	w.current.Store(nil)
-	alive = t.state.CompareAndSwap(taskRunning, taskReturned)
-	w.timing.Unlock()
-	if !alive {
-		e.stuck.Add(-1)
-		return false
+// endMember is endTask for a job of a batch, whose slot stays occupied.
+func (w *worker) endMember(r *run, t *task, err error) {
+	w.mu.Lock()
+	t.returned = true
+	abandoned := t.abandoned
+	limit := r.limit
+	w.mu.Unlock()
+	if abandoned {
+		w.reportLateReturn(t, err)
+		return
 	}
 	t.cost = time.Since(t.started)
-	e.running.Add(-1)
-	e.observeCost(t.cost)
-	e.prefetch.onReturn()
-	return true
+	w.decideResult(t, err, limit)
 }
 
-func (e *Engine) decideResult(t *task, err error, limit time.Duration) {
+func (w *worker) decideResult(t *task, err error, limit time.Duration) {
 	cause := t.ctx.cause()
 	t.ctx.cancel(nil)
-	if ferr := fault.At(fault.EngineHandled); ferr != nil {
-		err = ferr
+	injected := fault.At(fault.EngineHandled)
+	if injected != nil {
+		err = injected
 	}
-	e.decide(t, e.decisionFor(t.job, err, cause, limit))
+	w.runner.decide(t, w.runner.decisionFor(t.job, err, cause, limit))
 }
 
-// decisionFor converts a handler's error to a decision. cause is the reason for its cancellation,
-// or nil. After a timeout or shutdown, a retryable error is attributed to the cancellation, while
-// any other result stands.
-func (e *Engine) decisionFor(job *Job, err, cause error, limit time.Duration) Decision {
-	if err != nil && errors.Is(cause, ErrCancelled) {
-		return cancelled()
-	}
-	if errors.Is(err, ErrUnregistered) {
-		d := e.policy.Unregistered(job)
-		d.Error = errtext.Cut(err.Error(), maxErrorBytes)
-		return d
-	}
-	r := ResultOf(err)
-	if r.Status == StatusRetry && e.requeueRequested(err) {
-		return released()
-	}
-	if cause != nil && (r.Status == StatusRetry) {
-		switch {
-		case errors.Is(cause, ErrStopping):
-			return released()
-		case errors.Is(cause, ErrTimedOut):
-			r = Result{Status: StatusRetry, Err: timeoutError(limit)}
+// reportLateReturn records the return of an abandoned handler, whose result is ignored.
+func (w *worker) reportLateReturn(t *task, err error) {
+	t.ctx.cancel(nil)
+	w.runner.events.emitTask(EventStuckReturned, t, func(ev *Event) {
+		if ResultOf(err).Status == StatusSuccess {
+			ev.Outcome = OutcomeSuccess
 		}
-	}
-	return e.policy.After(job, r)
+	})
+	w.runner.stuckReturned(t)
 }

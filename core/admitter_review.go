@@ -1,0 +1,131 @@
+package core
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// Limits for unordered jobs that wait in memory. Ordered jobs wait without limit.
+const (
+	// The first keptPerKey jobs of a key stay, so that they can use its next free turn.
+	keptPerKey = 2
+	// The others are postponed after shortWait, or as soon as the budget is exceeded.
+	shortWait = time.Second
+	// No job stays longer than maxWait, because brokers limit the time until an
+	// acknowledgement. With priority levels, a more urgent job may also have arrived.
+	maxWait         = time.Minute
+	maxPriorityWait = 5 * time.Second
+)
+
+// reviewResult lists the tasks that a review has removed from the wait list.
+type reviewResult struct {
+	obstructed []*task // cancelled, lost or expired; each has its decision
+	recovered  []*task // to be replaced at the broker
+	overdue    []*task // to be requeued
+	surplus    []*task // to be postponed
+	events     []Event
+}
+
+// review ends the waits that must not continue, and reports the remaining ones to the budget.
+func (a *admitter) review(ctx context.Context) {
+	result := a.removeEnded(time.Now())
+	for _, t := range result.obstructed {
+		a.decide(t, t.decision)
+	}
+	for i := range result.events {
+		a.events.emit(&result.events[i])
+	}
+	for _, t := range result.recovered {
+		a.decide(t, t.postponement(0))
+	}
+	a.requeueSurplus(result.overdue)
+	a.postpone(ctx, result.surplus)
+	a.reviewed()
+}
+
+func (a *admitter) removeEnded(now time.Time) (result reviewResult) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.publishLoadLocked()
+	limit := a.budget().waiting
+	if a.waits.postponable <= limit && now.Sub(a.reviewedAt) < reviewInterval {
+		return result
+	}
+	a.reviewedAt = now
+	result.obstructed = a.waits.removeIf(func(t *task) (ended bool) {
+		t.decision, ended = t.obstacle()
+		return ended
+	})
+	if a.settings.Binding.Ordering == OrderingNone { // otherwise later jobs would overtake them
+		result.recovered = a.waits.removeIf(func(t *task) bool { return t.mustNotWait(now) })
+		result.overdue = a.removeOverdueLocked(now)
+	}
+	result.surplus = a.removeSurplusLocked(now, limit)
+	result.events = a.waits.unannounced(now.Add(-reviewInterval))
+	a.publishLoadLocked()
+	return result
+}
+
+func (a *admitter) publishLoadLocked() {
+	if a.waits.load != *a.load.Load() {
+		a.load.Store(new(a.waits.load))
+	}
+}
+
+// removeOverdueLocked removes the tasks to requeue. A queue leaves whole, to keep its order. A job
+// of a lane stays, because no other consumer could take it.
+func (a *admitter) removeOverdueLocked(now time.Time) []*task {
+	limit := maxWait
+	if a.settings.Binding.Priority == PriorityLevels {
+		limit = maxPriorityWait
+	}
+	overdue := false
+	return a.waits.remove(func(q *waitQueue, position int, t *task) bool {
+		if position == 0 {
+			overdue = t.lane == nil && !q.postpones() && now.Sub(t.waitingSince) > limit
+		}
+		return overdue
+	})
+}
+
+// removeSurplusLocked removes the tasks to postpone, so that at most limit such tasks remain.
+func (a *admitter) removeSurplusLocked(now time.Time, limit int) []*task {
+	overLimit := a.waits.postponable > limit
+	share := limit / 2 / max(len(a.waits.queues), 1) // the other half is for new arrivals
+	surplus := a.waits.remove(func(q *waitQueue, position int, t *task) bool {
+		kept := position < max(min(q.keep, share), keptPerKey)
+		waitsLong := now.Sub(t.waitingSince) > shortWait
+		waitsTooLong := q.due.Sub(t.waitingSince) > maxWait
+		return t.isPostponable() && (waitsTooLong || !kept && (overLimit || waitsLong))
+	})
+	if a.waits.postponable <= limit {
+		return surplus
+	}
+	// There are too many keys to keep the first jobs of each, so the latest arrivals leave.
+	candidates := slices.DeleteFunc(a.waits.all(), func(t *task) bool { return !t.isPostponable() })
+	slices.SortFunc(candidates, byArrival)
+	latest := a.waits.removeIf(func(t *task) bool { return t.isPostponable() && t.arrival >= candidates[limit].arrival })
+	return append(surplus, latest...)
+}
+
+// postpone returns tasks to the broker, with the delays that their stages propose.
+func (a *admitter) postpone(ctx context.Context, all []*task) {
+	byStage := map[int][]*task{}
+	for _, t := range all {
+		byStage[t.waitsFor.stage] = append(byStage[t.waitsFor.stage], t)
+	}
+	for stage, tasks := range byStage {
+		delays := a.stages.postpone(ctx, stage, tasks)
+		for i, t := range tasks {
+			delay := max(t.wait.Retry, shortWait)
+			if i < len(delays) {
+				delay = delays[i]
+			}
+			if deadline, ok := t.job.Meta.Deadline(); ok { // it expires when it returns
+				delay = max(min(delay, time.Until(deadline)), 0)
+			}
+			a.decide(t, t.postponement(delay))
+		}
+	}
+}

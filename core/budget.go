@@ -1,0 +1,178 @@
+package core
+
+import "time"
+
+// The window limits the deliveries in flight: one per slot, plus as many as the slots finish
+// within prefetchLead, up to basePrefetch. Slow jobs are therefore not prefetched, and fast ones
+// arrive in batches.
+//
+// Jobs that take microseconds need hundreds in flight for fetching, running and settling to
+// overlap. They may exceed basePrefetch, up to fastLead of work and fastBytes of bodies, so a job
+// still waits only milliseconds.
+const (
+	prefetchLead = 10 * time.Millisecond
+	fastLead     = time.Millisecond
+	fastBytes    = 1 << 20
+)
+
+const (
+	// Wait.Keep lets up to maxKept more jobs, or keptBytes, wait in memory.
+	maxKept   = 256
+	keptBytes = 4 << 20
+	// laneBacklog is a lane's room for jobs that wait for their ordering key or for a batched commit.
+	laneBacklog = 512
+)
+
+// basePrefetch is the prefetch limit for all but very fast jobs.
+func basePrefetch(slots int) int { return max(2*slots, 64) }
+
+// defaultPrefetch is the default prefetch limit for very fast jobs.
+func defaultPrefetch(slots int) int { return max(2*slots, 1024) }
+
+// fetchLimits are the inputs of the budget that do not change once the source is open.
+type fetchLimits struct {
+	prefetch      int  // most deliveries beyond one per slot
+	bulkSize      int  // of the largest bulk handler
+	onlyBulk      bool // fetching for a batch cannot bring jobs that need other slots
+	noPrefetch    bool // see Capabilities.NoPrefetch
+	fixedPrefetch bool // the source's own config sets its prefetch
+	pausesLanes   bool // the source is a LanePauser
+	// tick is the interval at which jobs that wait for a slot are checked. It is 0 if they are
+	// never requeued.
+	tick time.Duration
+}
+
+// engineLoad are the inputs of the budget that change. Each comes from one part of the engine.
+type engineLoad struct {
+	slots       int
+	cost        time.Duration // average handler run time; 0 = unknown
+	bodySize    int           // usual bytes per delivery
+	inFlight    int           // unsettled deliveries
+	requeuing   bool          // ordered jobs are on their way back to the broker
+	uncommitted int           // jobs whose Stage.Commit has failed
+	waits       waitLoad
+	batches     batchLoad
+}
+
+// waitLoad counts the jobs that wait in admission.
+type waitLoad struct {
+	keyed, unkeyed        int // with and without a Wait.Key
+	keeping, keepingBytes int // those with a Wait.Keep that may be postponed, and their size
+}
+
+// batchLoad counts the jobs beyond one per slot of the batches that have a slot.
+type batchLoad struct {
+	closed  int // in batches that take no more jobs
+	full    int // in the open batches, if they were full
+	doubled int // in the open batches, if they had twice their jobs
+}
+
+// fetchBudget says how many jobs an engine may hold.
+type fetchBudget struct {
+	slots   int
+	window  int // most jobs that are queued for a slot or running
+	room    int // size of the next Receive; nothing is fetched unless it is positive
+	waiting int // most jobs that wait in admission although they could be postponed
+
+	// A lane is paused when it reaches either limit.
+	laneRunnable, laneTotal int
+
+	// Deliveries beyond one per slot that a push broker should send.
+	pushAhead, pushAheadLimit int // to keep the slots busy, and the most that memory allows
+	pushBatches               int // to fill batches
+	pushWaiting               int // in place of the jobs that wait
+}
+
+// planFetch computes the budget. It is the only place that decides how much an engine fetches.
+func planFetch(limits fetchLimits, load engineLoad) fetchBudget {
+	b := fetchBudget{slots: load.slots}
+
+	ahead := 0
+	b.pushAheadLimit = min(max(basePrefetch(load.slots), load.fastJobs()), limits.prefetch)
+	if limits.prefetches(load.cost) {
+		fast := min(load.jobsWithin(fastLead), load.fastJobs())
+		usual := min(load.jobsWithin(prefetchLead), basePrefetch(load.slots))
+		ahead = min(max(usual, fast), limits.prefetch)
+		// Half a tick covers the time from an acknowledgement to the next delivery.
+		b.pushAhead = min(load.jobsWithin(limits.tick/2), b.pushAheadLimit)
+	}
+
+	// Beside other handlers a batch may only double with each fetch, because the fetched jobs may
+	// be of another type.
+	b.pushBatches = load.batches.closed + load.batches.full
+	batched := load.batches.closed + load.batches.doubled
+	if limits.onlyBulk {
+		batched = b.pushBatches
+	}
+	b.window = load.slots + ahead + batched
+
+	// A lane resumes when a quarter of each limit is free. Every slot must still have a job at that
+	// point, and a batch must be able to fill.
+	laneExtra := load.slots + batched + min(batched, limits.bulkSize)
+	b.laneRunnable = load.slots + ahead + laneExtra
+	b.laneTotal = load.slots + max(ahead, min(laneBacklog, limits.prefetch)) + laneExtra
+
+	// Other jobs are fetched in place of those that wait for their key or for a commit.
+	usualWaiting, mostWaiting := limits.waitLimits(load)
+	uncommitted := min(load.uncommitted, load.slots+limits.prefetch)
+	replaced := min(load.waits.keyed, mostWaiting) + uncommitted
+	b.waiting = mostWaiting
+	b.pushWaiting = roundUp(replaced, usualWaiting, mostWaiting+uncommitted)
+
+	b.room = limits.room(load, b.window, replaced)
+	return b
+}
+
+// jobsWithin returns how many jobs the slots finish in d.
+func (l engineLoad) jobsWithin(d time.Duration) int { return int(time.Duration(l.slots) * d / l.cost) }
+
+// fastJobs returns how many bodies fit into fastBytes.
+func (l engineLoad) fastJobs() int { return fastBytes / max(l.bodySize, 1) }
+
+// prefetches reports whether jobs of this duration are fetched before a slot is free. They are not
+// if a job that waits behind one of them could be requeued.
+func (l fetchLimits) prefetches(cost time.Duration) bool {
+	tooSlow := l.tick > 0 && cost >= (stallTicks-1)*l.tick
+	return cost > 0 && !tooSlow && !l.noPrefetch
+}
+
+// waitLimits returns how many jobs may wait in admission: as a rule, and with their Wait.Keep.
+func (l fetchLimits) waitLimits(load engineLoad) (usual, most int) {
+	if l.noPrefetch || l.fixedPrefetch { // the broker sends no replacement for a waiting job
+		return load.slots / 2, load.slots / 2
+	}
+	usual = max(load.slots, 16)
+	if load.waits.keeping == 0 {
+		return usual, usual
+	}
+	size := max(load.waits.keepingBytes/load.waits.keeping, 1)
+	return usual, usual + min(maxKept, keptBytes/size)
+}
+
+// room returns the size of the next Receive.
+func (l fetchLimits) room(load engineLoad, window, replaced int) int {
+	if load.requeuing { // later jobs would overtake the requeued ones
+		return 0
+	}
+	if l.pausesLanes { // each lane has its own limits, so a full lane does not block the others
+		return window
+	}
+	if load.waits.unkeyed > 0 { // every job would wait, so the backlog stays at the broker
+		window = load.slots
+	}
+	if !l.noPrefetch {
+		window += replaced
+	}
+	// Fetch half a window at a time, so that fetching overlaps with running and settling.
+	return min(window-load.inFlight, max(load.slots, window/2))
+}
+
+// roundUp returns a size above n that doubles from step up to limit, or 0 for n = 0. Changing a
+// push broker's prefetch is costly, so it changes in few steps.
+func roundUp(n, step, limit int) int {
+	size := min(n, 1) * step
+	for size > 0 && size <= n && size < limit {
+		size = min(2*size, limit)
+	}
+	return size
+}

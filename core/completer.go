@@ -1,0 +1,190 @@
+package core
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+const (
+	// completionTimeout bounds how long the stages may delay one batch of acknowledgements.
+	completionTimeout = 5 * time.Second
+	// completionGrace is the same bound after the handlers were cancelled for a shutdown.
+	completionGrace = 500 * time.Millisecond
+)
+
+// completer shows every decision to the stages before it is settled. Decisions that arrive during
+// one batch form the next, and they keep their order. Only an engine with stages runs its goroutine.
+type completer struct {
+	completerLinks
+	stages     *stageSet
+	handlerCtx context.Context // ends when a shutdown cannot wait any longer
+
+	woken       chan struct{} // capacity 1
+	used        atomic.Bool   // a stage has applied to a decided job
+	uncommitted atomic.Int64  // len(held)
+	held        []*task       // their Commit has failed; owned by run
+
+	mu      sync.Mutex
+	pending []*task
+}
+
+type completerLinks struct {
+	settle      func([]*task)
+	delayed     func(*task) // its outcome cannot be stored for now
+	loadChanged func()      // uncommitted has changed
+	report      func(error) // the result of a commit
+}
+
+// add takes decided tasks. Until a stage has applied to one, it reports false and leaves them to the
+// caller. From then on it takes all, so that none overtakes an earlier one.
+func (c *completer) add(tasks []*task) bool {
+	if !c.used.Load() {
+		if !slices.ContainsFunc(tasks, func(t *task) bool { return t.staged }) {
+			return false
+		}
+		c.used.Store(true)
+	}
+	c.mu.Lock()
+	c.pending = append(c.pending, tasks...)
+	c.mu.Unlock()
+	notify.Wake(c.woken)
+	return true
+}
+
+// run completes tasks until ctx ends.
+func (c *completer) run(ctx context.Context) {
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-c.woken:
+			c.completePending()
+		case <-retry:
+			retry = nil
+			c.completeHeld()
+		case <-ctx.Done():
+			return
+		}
+		held := int64(len(c.held))
+		if c.uncommitted.Swap(held) != held {
+			c.loadChanged()
+		}
+		if retry == nil && held > 0 {
+			retry = time.After(stageRetryDelay)
+		}
+	}
+}
+
+// flush lets the stages release the resources of the tasks that remain after run has returned.
+func (c *completer) flush() {
+	c.completeHeld()
+	c.completePending()
+}
+
+func (c *completer) completePending() {
+	c.mu.Lock()
+	tasks := c.pending
+	c.pending = nil
+	c.mu.Unlock()
+	c.completeAll(tasks)
+}
+
+// completeHeld tries the held tasks again.
+func (c *completer) completeHeld() {
+	tasks := c.held
+	c.held = nil
+	c.completeAll(tasks)
+	if len(c.held) == 0 {
+		c.report(nil)
+	}
+}
+
+func (c *completer) completeAll(tasks []*task) {
+	for batch := range slices.Chunk(tasks, maxSettleBatch) {
+		batch = c.commit(batch)
+		c.complete(batch)
+		batch = c.commit(batch) // a stage can learn of a cancellation while it writes the outcome
+		c.settle(batch)
+	}
+}
+
+// complete calls Stage.Complete for the tasks that it has not seen yet.
+func (c *completer) complete(batch []*task) {
+	applyCancellations(batch)
+	unseen := make([]*task, 0, len(batch))
+	for _, t := range batch {
+		if t.staged && !t.completed {
+			t.completed = true
+			unseen = append(unseen, t)
+		}
+	}
+	ctx, cancel := wait.WithGrace(c.handlerCtx, completionGrace, completionTimeout)
+	defer cancel()
+	c.stages.complete(ctx, unseen)
+}
+
+// commit calls Stage.Commit for the decisions that it has not stored yet. It holds the tasks for
+// which that fails, and returns the others.
+func (c *completer) commit(batch []*task) []*task {
+	applyCancellations(batch)
+	failed := map[*task]error{}
+	for i, stage := range c.stages.list {
+		if stage.Commit != nil {
+			c.commitStage(i, batch, failed)
+		}
+	}
+	return slices.DeleteFunc(batch, func(t *task) bool {
+		err := failed[t]
+		switch {
+		case !t.staged:
+			return false
+		case err == nil, t.isLost():
+		case c.handlerCtx.Err() != nil:
+			t.decision = released()
+		default:
+			c.held = append(c.held, t)
+			c.delayed(t)
+			c.report(err)
+			return true
+		}
+		t.committed = true
+		return false
+	})
+}
+
+// commitStage calls one stage, and adds its tasks to failed after an error.
+func (c *completer) commitStage(index int, batch []*task, failed map[*task]error) {
+	var tasks []*task
+	for _, t := range batch {
+		if t.hasStage(index) && !t.committed {
+			tasks = append(tasks, t)
+		}
+	}
+	if len(tasks) == 0 {
+		return
+	}
+	ctx, cancel := wait.WithGrace(c.handlerCtx, completionGrace, completionTimeout)
+	defer cancel()
+	err := c.stages.call(index, tasks, func(stage *Stage, tickets []*Ticket) error { return stage.Commit(ctx, tickets) })
+	if err != nil {
+		for _, t := range tasks {
+			failed[t] = err
+		}
+	}
+}
+
+// applyCancellations discards the cancelled tasks, unless they have succeeded.
+func applyCancellations(batch []*task) {
+	for _, t := range batch {
+		if t.isCancelled() && t.decision.Outcome != OutcomeSuccess {
+			t.committed = t.committed && t.decision.Reason == ReasonCancelled
+			t.decision = cancelled()
+			t.quiet = false
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package core
+
+import (
+	"sync"
+	"time"
+)
+
+// eventPool reuses Event values, which is why listeners must not retain them.
+var eventPool = sync.Pool{New: func() any { return new(Event) }}
+
+// emitter passes events to the listeners. It has no mutable state.
+type emitter struct {
+	settings *settings
+	decoder  *decoder
+}
+
+// emit sets the event's time and origin and calls every listener.
+func (m *emitter) emit(ev *Event) {
+	if ev.Time.IsZero() {
+		ev.Time = time.Now()
+	}
+	ev.Process = m.settings.Binding.Process
+	ev.Transport = m.settings.Transport
+	ev.Queue = m.settings.Binding.Queue
+	for _, listener := range m.settings.Listeners {
+		m.notify(listener, ev)
+	}
+}
+
+// notify logs a listener's panic so that it cannot affect the job.
+func (m *emitter) notify(listener Listener, ev *Event) {
+	defer func() {
+		if v := recover(); v != nil {
+			m.settings.logPanic("listener.panic", v)
+		}
+	}()
+	listener(ev)
+}
+
+// emitTask emits an event about t. fill, if not nil, sets further fields.
+func (m *emitter) emitTask(kind EventKind, t *task, fill func(*Event)) {
+	ev := eventPool.Get().(*Event)
+	*ev = Event{Kind: kind, Job: t.job, Type: t.pattern}
+	if fill != nil {
+		fill(ev)
+	}
+	m.emit(ev)
+	eventPool.Put(ev)
+}
+
+func (m *emitter) emitStarted(t *task) {
+	m.emitTask(EventStarted, t, func(ev *Event) {
+		ev.Time = t.started
+		ev.Wait = t.waited
+	})
+}
+
+// emitFinished reports a decision that the broker has confirmed.
+func (m *emitter) emitFinished(t *task) {
+	if t.quiet {
+		return
+	}
+	m.emitTask(EventFinished, t, func(ev *Event) {
+		d := &t.decision
+		ev.Outcome, ev.Reason, ev.ErrText = d.Outcome, d.Reason, d.Error
+		ev.Cost, ev.Wait, ev.Delay = t.cost, t.waited, d.Delay
+		if d.Next != nil {
+			ev.Next = d.Next.Attempt
+		}
+		switch {
+		case t.job != nil:
+		case d.Verdict == VerdictDead:
+			ev.IDs = []string{m.decoder.idOf(t.delivery)}
+		case d.Verdict == VerdictRelease: // requeued before it was decoded
+			ev.Job, _ = m.decoder.decode(t.delivery) // a malformed body has no job
+		}
+	})
+}

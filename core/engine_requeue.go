@@ -1,0 +1,87 @@
+package core
+
+import "slices"
+
+// Unstarted jobs return to the broker in one way: withdraw takes them from their holders, and
+// requeue decides them. A pause, a shutdown, a closed gate, a revoked lane and a stall differ only
+// in the jobs that they select.
+
+// holder is a part that holds unstarted tasks.
+type holder interface {
+	// withdraw gives up the tasks that match. If a task is in use, the holder requeues it later
+	// instead. match is called under the holder's lock.
+	withdraw(match func(*task) bool) []*task
+}
+
+// withdraw takes the unstarted tasks that match from all holders. It leaves a job for which the gate
+// is closed, since that is about to start.
+//
+// It misses a task that is on its way between two holders. That task is the first of its key, so it
+// may still start. If it has to wait instead, the admitter or the fetcher withdraws it later: both
+// do so whenever they wake while the engine is halted.
+func (e *Engine) withdraw(match func(*task) bool) (tasks []*task) {
+	selected := func(t *task) bool { return !t.isIsolated() && match(t) }
+	for _, h := range []holder{e.fetcher, e.sequencer, e.admitter, e.batcher, e.runner.queue} {
+		tasks = append(tasks, h.withdraw(selected)...)
+	}
+	return tasks
+}
+
+func everyTask(*task) bool { return true }
+
+// isPrefetched selects the tasks that wait only because no slot is free.
+func isPrefetched(t *task) bool {
+	p := t.phase()
+	return p == phasePending || p == phaseQueued || p == phaseBatched && !t.batch.hasSlot
+}
+
+// requeue returns tasks to the broker unchanged, without using an attempt. They are settled in one
+// batch, so that the driver can keep their order.
+func (e *Engine) requeue(tasks []*task) {
+	if len(tasks) == 0 {
+		return
+	}
+	// The later jobs of a key must not overtake a requeued one, so they follow it. A lost job is
+	// another consumer's now, and the jobs behind it may be newer deliveries.
+	all := slices.Clone(tasks)
+	var unblocked []*sequence
+	for _, t := range tasks {
+		if t.sequence != nil && !t.isLost() {
+			all = append(all, e.sequencer.withdrawBehind(t)...)
+		}
+		unblocked = append(unblocked, t.blockedSequence())
+	}
+	slices.SortFunc(all, byArrival)
+	for _, t := range all {
+		t.decision = released()
+		if e.settings.Binding.Ordering != OrderingNone {
+			e.ledger.markRequeuing(t)
+		}
+	}
+	e.complete(all)
+	for _, q := range unblocked {
+		e.advanceSequence(q, true)
+	}
+}
+
+func (e *Engine) requeueUnstarted() { e.requeue(e.withdraw(everyTask)) }
+
+// requeueSurplus is requeue for jobs that the engine should not have fetched. It reports their
+// number instead of each job.
+func (e *Engine) requeueSurplus(tasks []*task) {
+	if len(tasks) == 0 {
+		return
+	}
+	e.events.emit(&Event{Kind: EventPrefetchRequeued, N: len(tasks)})
+	for _, t := range tasks {
+		t.quiet = true
+	}
+	e.requeue(tasks)
+}
+
+// revoke requeues the unstarted jobs of lanes. The returned channel is closed when the others are
+// settled.
+func (e *Engine) revoke(lanes []Lane) <-chan struct{} {
+	e.requeue(e.withdraw(func(t *task) bool { return slices.Contains(lanes, t.delivery.Lane) }))
+	return e.lanes.whenEmpty(lanes)
+}

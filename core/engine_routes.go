@@ -1,0 +1,213 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/fault"
+)
+
+// The routes pass tasks from one part to the next, in the order of this file. They keep no state and
+// run in the goroutine of the part that gives the task up. Once a route has passed a task on, it
+// must not use the task again.
+
+// register counts the deliveries of one Receive.
+func (e *Engine) register(tasks []*task) {
+	e.losses.join(tasks)
+	e.ledger.endReceive(tasks)
+	if e.subscription.Load().caps.Lanes {
+		e.lanes.add(tasks)
+	}
+	e.prefetch.onFetch()
+}
+
+// order takes decoded tasks.
+func (e *Engine) order(tasks []*task) { e.offer(e.sequencer.enter(tasks)) }
+
+// offer takes tasks that their ordering lets start.
+func (e *Engine) offer(tasks []*task) { e.enqueue(e.sendToAdmitter(tasks)) }
+
+// sendToAdmitter returns the tasks to which no stage applies.
+func (e *Engine) sendToAdmitter(tasks []*task) (others []*task) {
+	staged := extract(&tasks, func(t *task) bool { return t.staged })
+	if len(staged) > 0 {
+		e.admitter.add(staged)
+	}
+	return tasks
+}
+
+// enqueue takes tasks that only need a slot.
+func (e *Engine) enqueue(tasks []*task) {
+	for len(tasks) > 0 {
+		switch {
+		case slices.ContainsFunc(tasks, isSuspect):
+			e.isolate(tasks)
+			return
+		case len(e.batcher.types) == 0:
+			e.runner.queue.pushTasks(tasks)
+			return
+		}
+		tasks = e.addToBatches(tasks)
+	}
+}
+
+func isSuspect(t *task) bool { return t.suspect }
+
+// isolate closes the gate for the first suspect. The other tasks are requeued, because the suspect
+// would have to wait for them.
+func (e *Engine) isolate(tasks []*task) {
+	first := slices.IndexFunc(tasks, isSuspect)
+	if e.isolator.take(tasks[first]) {
+		tasks = slices.Delete(tasks, first, first+1)
+	}
+	e.requeue(tasks)
+}
+
+// addToBatches returns further tasks that only need a slot, because those before them have joined
+// a batch or ended.
+func (e *Engine) addToBatches(tasks []*task) (more []*task) {
+	next, late := e.batcher.add(tasks)
+	more = e.sendToAdmitter(next)
+	for _, t := range late {
+		if t.staged {
+			e.admitter.takeBack(t) // it releases the task's resources, and then calls keepOrder
+		} else if !e.keepOrder(t) {
+			more = append(more, t)
+		}
+	}
+	return more
+}
+
+// keepOrder takes a task that has missed the batch of its predecessors, and makes it wait for them
+// or follow them back to the broker. It reports false for a task that may go on.
+func (e *Engine) keepOrder(t *task) bool {
+	if !t.ordered {
+		return false
+	}
+	kept, requeue := e.sequencer.takeBack(t)
+	if requeue {
+		e.requeue([]*task{t})
+	}
+	return kept || requeue
+}
+
+// decide takes a task with its decision, from any holder.
+func (e *Engine) decide(t *task, d Decision) {
+	if fault.At(fault.EngineDecided) != nil {
+		d = released()
+	}
+	if d.Verdict == VerdictRelease {
+		e.requeue([]*task{t})
+		return
+	}
+	if d.Next != nil {
+		d.Next = d.Next.dueAfter(d.Delay)
+	}
+	if d.Reason == reasonExpired {
+		e.events.emitTask(EventExpired, t, nil)
+	}
+	t.decision = d
+	unblocks := t.blockedSequence()
+	e.complete([]*task{t})
+	e.advanceSequence(unblocks, false)
+}
+
+// blockedSequence returns the sequence that may advance when t is decided, or nil. An abandoned
+// handler blocks its key until it returns.
+func (t *task) blockedSequence() *sequence {
+	if t.abandoned {
+		return nil
+	}
+	return t.sequence
+}
+
+// advanceSequence offers the next job of a sequence, which may be nil.
+func (e *Engine) advanceSequence(q *sequence, requeued bool) {
+	if q == nil {
+		return
+	}
+	next, fetchResumes := e.sequencer.leave(q, requeued)
+	if next != nil {
+		e.offer([]*task{next})
+	}
+	if fetchResumes {
+		e.fetcher.wake()
+	}
+}
+
+// complete passes decided tasks on towards the broker.
+func (e *Engine) complete(tasks []*task) {
+	for _, t := range tasks {
+		t.moveTo(phaseCompleting)
+		e.admitter.vacate(t)
+	}
+	if !e.completer.add(tasks) {
+		e.settle(tasks)
+	}
+}
+
+// settle takes tasks whose decision the stages have seen.
+func (e *Engine) settle(tasks []*task) {
+	e.settler.add(tasks)
+	e.ledger.addUndecided(-len(tasks))
+}
+
+// redecide takes a task back from the settler, and shows its new decision to the stages.
+func (e *Engine) redecide(t *task, d Decision) {
+	t.decision = d
+	if t.staged {
+		t.committed = false
+		t.completed = false
+	}
+	e.ledger.addUndecided(1)
+	e.complete([]*task{t})
+}
+
+// exemptFromGate is called by the holder of a task whose outcome cannot be stored for now.
+func (e *Engine) exemptFromGate(t *task) {
+	e.ledger.exemptFromGate(t)
+	t.endIsolation()
+}
+
+// finish takes tasks that are settled or lost.
+func (e *Engine) finish(tasks []*task) {
+	moveAll(tasks, phaseGone)
+	e.losses.leave(tasks)
+	e.ledger.remove(tasks)
+	if e.subscription.Load().caps.Lanes {
+		e.lanes.remove(tasks)
+	}
+	for _, t := range tasks {
+		t.endIsolation()
+	}
+	e.fetcher.wake()
+}
+
+// budget collects the load of the parts. It takes no lock, so a part may call it under its own.
+func (e *Engine) budget() fetchBudget {
+	return planFetch(e.subscription.Load().limits, engineLoad{
+		slots:       e.runner.slots(),
+		cost:        time.Duration(e.runner.cost.Load()),
+		bodySize:    int(e.fetcher.bodySize.Load()),
+		requeuing:   e.sequencer.requeuing.Load()+e.ledger.requeuing.Load() > 0,
+		inFlight:    int(e.ledger.size.Load()),
+		uncommitted: int(e.completer.uncommitted.Load()),
+		waits:       *e.admitter.load.Load(),
+		batches:     *e.batcher.load.Load(),
+	})
+}
+
+// onLoadChange lets fetching follow the jobs that wait for admission or for a commit.
+func (e *Engine) onLoadChange() {
+	e.prefetch.onBudgetChange()
+	if e.budget().room > 0 {
+		e.fetcher.wake()
+	}
+}
+
+// onWindowChange lets fetching and admission use a window that has changed between two fetches.
+func (e *Engine) onWindowChange() {
+	e.lanes.resize()
+	e.onLoadChange()
+	e.admitter.wake()
+}

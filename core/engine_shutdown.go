@@ -1,0 +1,184 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Time limits of the shutdown steps that follow ShutdownTimeout.
+const (
+	cancelGrace  = time.Second            // for handlers to notice their cancellation; at least EngineConfig.Grace
+	settleWait   = 3 * time.Second        // for the last settlements
+	closeTimeout = 3 * time.Second        // for the source to requeue unsettled deliveries
+	abortWait    = 150 * time.Millisecond // replaces each of these limits after Abort
+	downTimeout  = time.Second            // replaces closeTimeout if the source is not ready
+)
+
+// Abort forces an immediate shutdown: it cancels the handlers and makes one brief attempt to
+// requeue their jobs. It is idempotent and may be called at any time.
+func (e *Engine) Abort() { e.signals.abort.raise() }
+
+// WindDown ends Run so that another engine can replace this one. It stops fetching and lets
+// running handlers finish within their own time limits, ignoring ShutdownTimeout. The engine stays
+// ready meanwhile. Abort or cancelling Run's context still shuts it down as usual. WindDown is
+// idempotent and may be called at any time.
+func (e *Engine) WindDown() { e.signals.windDown.raise() }
+
+// signals are the steps towards the end of Run. Each is raised once, in about this order.
+type signals struct {
+	windDown signal // by Engine.WindDown
+	abort    signal // by Engine.Abort
+	draining signal // a shutdown has stopped fetching
+	quit     signal // no job is in flight, or the shutdown has given up on it
+
+	handlerCtx     context.Context // parent of the handlers' contexts; cancelled by a forced shutdown
+	cancelHandlers context.CancelCauseFunc
+}
+
+// signal is a context that ends when it is raised.
+type signal struct {
+	context.Context
+	raise context.CancelFunc
+}
+
+func newSignals(s *settings) signals {
+	newSignal := func() signal {
+		ctx, cancel := context.WithCancel(context.Background())
+		return signal{Context: ctx, raise: cancel}
+	}
+	values := context.Background()
+	for _, x := range s.Extensions {
+		if x.Context != nil {
+			values = x.Context(values)
+		}
+	}
+	all := signals{windDown: newSignal(), abort: newSignal(), draining: newSignal(), quit: newSignal()}
+	all.handlerCtx, all.cancelHandlers = context.WithCancelCause(values)
+	return all
+}
+
+// stopFetching requeues the unstarted jobs, after the fetcher's context has ended.
+func (e *Engine) stopFetching(source Source) {
+	e.requeueUnstarted()
+	ctx, cancel := e.stopContext()
+	defer cancel()
+	if err := source.Stop(ctx); err != nil {
+		e.settings.Logger.Warn("source.stop", "process", e.settings.Binding.Process, "error", err)
+	}
+}
+
+// waitForHandlers blocks until every job is decided or a shutdown begins.
+func (e *Engine) waitForHandlers(ctx context.Context) {
+	for !e.ledger.allDecided() {
+		select {
+		case <-e.ledger.drained:
+		case <-ctx.Done():
+			return
+		case <-e.signals.abort.Done():
+			return
+		case <-e.health.failed:
+			return
+		}
+	}
+}
+
+// drain waits for the jobs in flight and ends the engine's goroutines. Handlers that outlast
+// ShutdownTimeout are cancelled, and abandoned if they still do not return.
+func (e *Engine) drain() {
+	e.signals.draining.raise()
+	if !e.waitUntil(e.ledger.allDecided, e.settings.ShutdownTimeout, 0) {
+		e.signals.cancelHandlers(ErrStopping)
+		if !e.waitUntil(e.ledger.allDecided, max(cancelGrace, e.settings.Grace), abortWait) {
+			e.runner.abandonAll()
+		}
+	}
+	e.waitUntil(e.ledger.isEmpty, settleWait, abortWait)
+	e.signals.quit.raise()
+	e.signals.cancelHandlers(ErrStopping) // also unblocks an unresponsive DeadSink
+	e.background.Wait()
+	e.runner.stop()
+	e.completer.flush()
+}
+
+// waitUntil reports whether a condition of the ledger came true within limit. After Abort it waits
+// no longer than aborted.
+func (e *Engine) waitUntil(condition func() bool, limit, aborted time.Duration) bool {
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	abort := e.signals.abort.Done()
+	for !condition() {
+		select {
+		case <-e.ledger.drained:
+		case <-timer.C:
+			return condition()
+		case <-abort:
+			abort = nil
+			timer.Reset(min(limit, aborted))
+		}
+	}
+	return true
+}
+
+// stopContext returns the context for Source.Stop and Source.Close.
+func (e *Engine) stopContext() (context.Context, context.CancelFunc) {
+	limit := closeTimeout
+	switch {
+	case e.signals.abort.Err() != nil:
+		limit = abortWait
+	case !e.health.isSourceReady():
+		limit = downTimeout
+	}
+	return context.WithTimeout(context.Background(), limit)
+}
+
+// closeSource closes the source, which requeues unsettled deliveries, and returns Run's result.
+func (e *Engine) closeSource(source Source) error {
+	ctx, cancel := e.stopContext()
+	defer cancel()
+	err := source.Close(ctx)
+	var unsettled []string
+	for _, t := range e.ledger.close() {
+		if err != nil {
+			unsettled = append(unsettled, t.id())
+			continue
+		}
+		e.events.emitTask(EventFinished, t, func(ev *Event) {
+			ev.Outcome = OutcomeReleased
+			ev.IDs = []string{t.id()}
+		})
+	}
+	failure := e.health.failureCause()
+	switch {
+	case failure != nil:
+		return failure
+	case len(unsettled) > 0:
+		return &UnsettledError{Process: e.settings.Binding.Process, IDs: unsettled, Err: err}
+	case err != nil:
+		e.settings.Logger.Warn("source.close", "process", e.settings.Binding.Process, "error", err)
+	}
+	return nil
+}
+
+// UnsettledError lists the jobs that a shutdown could neither settle nor requeue. The broker will
+// redeliver them.
+type UnsettledError struct {
+	Process string
+	IDs     []string
+	Err     error // why they could not be released
+}
+
+func (e *UnsettledError) Error() string {
+	const shown = 20
+	ids := e.IDs
+	more := ""
+	if len(ids) > shown {
+		more = fmt.Sprintf(" and %d more", len(ids)-shown)
+		ids = ids[:shown]
+	}
+	return fmt.Sprintf("process %s stopped with %d unsettled jobs, which stay with the broker and will run again: %s%s (%v)",
+		e.Process, len(e.IDs), strings.Join(ids, ", "), more, e.Err)
+}
+
+func (e *UnsettledError) Unwrap() error { return e.Err }

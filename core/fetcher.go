@@ -1,0 +1,219 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+// fetcher receives deliveries whenever the budget has room, decodes them and passes them on. Its
+// goroutine is the only one that calls Receive. It never waits for a job.
+type fetcher struct {
+	fetcherLinks
+	settings *settings
+	decoder  *decoder
+	events   *emitter
+	stages   *stageSet
+	gate     *Gate
+
+	woken    chan struct{} // capacity 1
+	stalled  atomic.Bool   // the prefetched jobs must be requeued
+	bodySize atomic.Int64  // usual bytes per delivery
+	arrivals int64         // deliveries so far; owned by run
+
+	// handover is held while a batch is passed on, so that withdraw finds all of it or none. It is
+	// taken before the engine's other locks.
+	handover  sync.Mutex
+	holding   bool               // a Receive is in progress, or its batch is not passed on yet
+	withdrawn []func(*task) bool // select the tasks of that batch to requeue
+
+	mu            sync.Mutex
+	cancelReceive context.CancelFunc // of the latest Receive
+}
+
+type fetcherLinks struct {
+	budget   func() fetchBudget
+	isHalted func() bool // the engine is paused, or a pool cannot run jobs
+
+	beginReceive func() bool   // reports false if the gate is closed
+	endReceive   func([]*task) // registers the deliveries
+	assignBulk   func(*task)
+	dispatch     func([]*task)
+	decide       func(*task, Decision)
+
+	requeue           func([]*task)
+	requeueUnstarted  func()
+	requeuePrefetched func()
+
+	report func(error) // the result of a Receive
+	fail   func(error)
+}
+
+// run fetches until ctx ends or the source reports a *SetupError.
+func (f *fetcher) run(ctx context.Context, source Source) {
+	// One attempt per second is a negligible load and notices a recovered broker quickly.
+	retry := backoff.Policy{First: 50 * time.Millisecond, Limit: time.Second}
+	failures := 0
+	for {
+		room := f.waitForRoom(ctx, source)
+		if room == 0 {
+			return
+		}
+		err := f.fetch(ctx, source, room)
+		if ctx.Err() != nil {
+			return
+		}
+		if _, final := errors.AsType[*SetupError](err); final {
+			f.fail(err)
+			return
+		}
+		f.report(err)
+		if err == nil {
+			failures = 0
+			continue
+		}
+		failures++
+		wait.Sleep(ctx, retry.Delay(failures))
+	}
+}
+
+// waitForRoom blocks until the engine may fetch. It counts the coming Receive as in flight and
+// returns its size, or 0 once ctx has ended.
+func (f *fetcher) waitForRoom(ctx context.Context, source Source) int {
+	for ctx.Err() == nil {
+		// This happens between two Receives, because one in progress would take the jobs straight back.
+		if f.stalled.Swap(false) {
+			f.requeuePrefetched()
+		}
+		room := f.budget().room
+		switch {
+		case f.isHalted():
+			f.requeueUnstarted()
+			if yielder, ok := source.(Yielder); ok {
+				yielder.Yield()
+			}
+		case f.gate.isClosed():
+			f.requeueUnstarted()
+		case room > 0 && f.beginReceive():
+			return room
+		}
+		notify.Wait(ctx, f.woken)
+	}
+	return 0
+}
+
+// fetch receives one batch and passes it on.
+func (f *fetcher) fetch(ctx context.Context, source Source, room int) error {
+	f.hold()
+	deliveries, err := f.receive(ctx, source, room)
+	tasks := f.newTasks(deliveries)
+	f.endReceive(tasks)
+	faulted := len(tasks) > 0 && fault.At(fault.EngineReceived) != nil
+	if faulted || f.mustNotFetch(ctx) {
+		f.requeue(tasks)
+		tasks = nil
+	}
+	tasks = slices.DeleteFunc(tasks, f.decideAtOnce)
+	f.handOver(ctx, f.check(ctx, tasks))
+	return err
+}
+
+func (f *fetcher) mustNotFetch(ctx context.Context) bool {
+	return ctx.Err() != nil || f.isHalted() || f.gate.isClosed()
+}
+
+// receive makes one Receive call, which interrupt can cancel.
+func (f *fetcher) receive(ctx context.Context, source Source, room int) ([]*Delivery, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	f.mu.Lock()
+	f.cancelReceive = cancel
+	f.mu.Unlock()
+	// An interrupt since waitForRoom has found nothing to cancel, so its causes are checked again.
+	if f.mustNotFetch(ctx) || f.stalled.Load() {
+		return nil, nil
+	}
+	return source.Receive(ctx, room)
+}
+
+func (f *fetcher) newTasks(deliveries []*Delivery) []*task {
+	if len(deliveries) == 0 {
+		return nil
+	}
+	tasks := make([]*task, len(deliveries))
+	size := 0
+	for i, d := range deliveries {
+		f.arrivals++
+		tasks[i] = &task{settings: f.settings, delivery: d, arrival: f.arrivals, pattern: "other"}
+		size += len(d.Body)
+	}
+	f.bodySize.Store(nextBodySize(f.bodySize.Load(), int64(size/len(deliveries))))
+	return tasks
+}
+
+// nextBodySize updates the estimate of the body size, which rises at once and decays slowly.
+func nextBodySize(estimate, sample int64) int64 { return max(sample, estimate+(sample-estimate)/16) }
+
+func (f *fetcher) hold() {
+	f.handover.Lock()
+	defer f.handover.Unlock()
+	f.holding = true
+}
+
+// handOver passes a batch on, except for the tasks that were withdrawn meanwhile.
+func (f *fetcher) handOver(ctx context.Context, tasks []*task) {
+	f.handover.Lock()
+	defer f.handover.Unlock()
+	if ctx.Err() != nil { // the shutdown may have interrupted a check
+		f.withdrawn = append(f.withdrawn, everyTask)
+	}
+	for _, match := range f.withdrawn {
+		f.requeue(extract(&tasks, match))
+	}
+	f.holding = false
+	f.withdrawn = nil
+	f.dispatch(tasks)
+}
+
+// withdraw implements holder. The fetcher may be receiving or decoding jobs that would overtake the
+// withdrawn ones of their key, so it requeues those itself. It also ends the Receive, which could
+// otherwise return jobs much later, when the reason has passed.
+func (f *fetcher) withdraw(match func(*task) bool) []*task {
+	f.handover.Lock()
+	defer f.handover.Unlock()
+	if f.holding {
+		f.withdrawn = append(f.withdrawn, match)
+		f.endCurrentReceive()
+	}
+	return nil
+}
+
+// onStall makes the fetcher requeue the prefetched jobs.
+func (f *fetcher) onStall() {
+	f.stalled.Store(true)
+	f.interrupt()
+}
+
+// interrupt ends a Receive in progress and makes the fetcher look at the engine's state again.
+func (f *fetcher) interrupt() {
+	f.endCurrentReceive()
+	f.wake()
+}
+
+func (f *fetcher) endCurrentReceive() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.cancelReceive != nil {
+		f.cancelReceive()
+	}
+}
+
+func (f *fetcher) wake() { notify.Wake(f.woken) }

@@ -1,0 +1,170 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/errtext"
+)
+
+// runner owns the slots. Each slot is a worker that takes work from the runner's queue, calls the
+// handler within its time limit and turns the result into a decision.
+type runner struct {
+	runnerLinks
+	settings   *settings
+	events     *emitter
+	handlerCtx context.Context // parent of the handlers' contexts
+	draining   <-chan struct{} // closed when a shutdown has stopped fetching
+	queue      *slotQueue
+
+	concurrency atomic.Int64
+	running     atomic.Int64
+	stuck       atomic.Int64
+	cost        atomic.Int64 // moving average of handler run time, in nanoseconds
+	progressed  atomic.Bool  // a handler has returned since the last call of sample
+
+	exited  sync.WaitGroup
+	mu      sync.Mutex // taken after a worker's
+	workers map[*worker]struct{}
+}
+
+type runnerLinks struct {
+	confirm       func(*task) bool // the last check before a start; if it fails, the task has a new holder
+	collect       func(context.Context, *batch) []*task
+	forget        func(*batch)
+	decide        func(*task, Decision)
+	stuckReturned func(*task) // the abandoned handler of a decided task has returned
+	fail          func(error)
+}
+
+func (r *runner) slots() int { return int(r.concurrency.Load()) }
+
+// setSlots changes the number of slots. resize applies it.
+func (r *runner) setSlots(n int) { r.concurrency.Store(int64(n)) }
+
+// resize starts workers, or lets some exit when they are idle.
+func (r *runner) resize() {
+	for range r.queue.resize(r.slots()) {
+		r.startWorker()
+	}
+}
+
+func (r *runner) startWorker() {
+	w := newWorker(r)
+	r.mu.Lock()
+	r.workers[w] = struct{}{}
+	r.mu.Unlock()
+	r.exited.Add(1)
+	go func() {
+		defer r.removeWorker(w) // also after runtime.Goexit
+		w.loop()
+	}()
+}
+
+// removeWorker frees the slot when a worker exits or its handler is abandoned, whichever is first.
+func (r *runner) removeWorker(w *worker) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, ok := r.workers[w]; ok {
+		delete(r.workers, w)
+		r.exited.Done()
+	}
+}
+
+func (r *runner) listWorkers() []*worker {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Keys(r.workers))
+}
+
+// abandonAll abandons the running handlers and requeues their jobs.
+func (r *runner) abandonAll() {
+	for _, w := range r.listWorkers() {
+		w.abandon(func(*Job) Decision { return released() })
+	}
+}
+
+// stop lets the workers finish the queued work and waits for them, but not for abandoned handlers.
+func (r *runner) stop() {
+	r.queue.close()
+	r.exited.Wait()
+}
+
+func (r *runner) longestRunning(n int) []RunningJob {
+	var jobs []RunningJob
+	for _, w := range r.listWorkers() {
+		current := w.current.Load()
+		if current != nil {
+			first := current.tasks[0].job
+			jobs = append(jobs, RunningJob{ID: first.ID, Type: first.Type, Started: current.started})
+		}
+	}
+	slices.SortFunc(jobs, func(a, b RunningJob) int { return a.Started.Compare(b.Started) })
+	return jobs[:min(n, len(jobs))]
+}
+
+// recordReturn updates the moving average of handler run time. Workers do not synchronize here, so
+// a sample can be lost.
+func (r *runner) recordReturn(cost time.Duration) {
+	average := max(int64(cost), 1)
+	before := r.cost.Load()
+	if before > 0 {
+		average = max(before+(average-before)/16, 1)
+	}
+	r.cost.Store(average)
+	if !r.progressed.Load() { // a load keeps the cache line shared between slots
+		r.progressed.Store(true)
+	}
+}
+
+// raiseCost corrects an average that running jobs have proved too low.
+func (r *runner) raiseCost(least time.Duration) { r.cost.Store(max(r.cost.Load(), int64(least))) }
+
+// sample is called once per tick of the prefetch control.
+func (r *runner) sample() slotSample {
+	return slotSample{
+		busy:        int(r.running.Load()) >= r.slots(),
+		progressed:  r.progressed.Swap(false),
+		queuedTicks: r.queue.tick(),
+	}
+}
+
+// decisionFor converts a handler's error to a decision. cause is the reason for its cancellation,
+// or nil. After a timeout or shutdown, a retryable error is attributed to the cancellation, while
+// any other result stands.
+func (r *runner) decisionFor(job *Job, err, cause error, limit time.Duration) Decision {
+	policy := &r.settings.policy
+	if err != nil && errors.Is(cause, ErrCancelled) {
+		return cancelled()
+	}
+	if errors.Is(err, ErrUnregistered) {
+		d := policy.Unregistered(job)
+		d.Error = errtext.Cut(err.Error(), maxErrorBytes)
+		return d
+	}
+	result := ResultOf(err)
+	switch {
+	case result.Status != StatusRetry:
+	case errors.Is(cause, ErrStopping), r.isRequeueRequest(err):
+		return released()
+	case errors.Is(cause, ErrTimedOut):
+		result = timedOut(limit)
+	}
+	return policy.After(job, result)
+}
+
+// isRequeueRequest reports whether a handler returned ErrStopping during the shutdown. At other
+// times it is an ordinary error, since the requeued job would run in a loop.
+func (r *runner) isRequeueRequest(err error) bool {
+	select {
+	case <-r.draining:
+		return errors.Is(err, ErrStopping)
+	default:
+		return false
+	}
+}

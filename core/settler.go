@@ -1,0 +1,260 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/notify"
+)
+
+// maxSettleBatch bounds one Settle call.
+const maxSettleBatch = 512
+
+// settler sends decisions to the source in batches. It flushes whenever fewer than
+// Capabilities.SettleBatches are in flight, and decisions that arrive meanwhile form the next
+// batch. No timer is needed: a single job settles immediately, and batches grow under load.
+type settler struct {
+	settlerLinks
+	settings *settings
+	events   *emitter
+
+	// Owned by run.
+	source Source
+	caps   Capabilities
+	open   int            // batches in flight
+	taken  []settleResult // the previous results, kept for reuse
+
+	pendingAdded chan struct{} // capacity 1
+	deadAdded    chan struct{} // capacity 1
+	mu           sync.Mutex
+	pending      []*task
+	dead         []*task // for the DeadSink
+
+	resultsAdded chan struct{} // capacity 1
+	resultsMu    sync.Mutex
+	results      []settleResult
+	closed       int // batches completed since takeResults
+}
+
+type settlerLinks struct {
+	finish   func([]*task)         // they have left the engine
+	redecide func(*task, Decision) // the broker has refused its decision for good
+	delayed  func(*task)           // its outcome cannot be stored for now
+	report   func(error)           // whether settlements succeed
+}
+
+// settleResult is the broker's confirmation or error for one settlement.
+type settleResult struct {
+	task *task
+	err  error
+}
+
+// add queues tasks atomically, so that they can share a batch.
+func (s *settler) add(tasks []*task) {
+	moveAll(tasks, phaseSettling)
+	s.enqueue(tasks...)
+}
+
+func (s *settler) enqueue(tasks ...*task) {
+	s.mu.Lock()
+	for _, t := range tasks {
+		if t.decision.Verdict == VerdictDead && s.settings.DeadSink != nil && !t.inDeadSink {
+			s.dead = append(s.dead, t)
+			notify.Wake(s.deadAdded)
+		} else {
+			s.pending = append(s.pending, t)
+		}
+	}
+	s.mu.Unlock()
+	notify.Wake(s.pendingAdded)
+}
+
+// run settles tasks until ctx ends.
+func (s *settler) run(ctx context.Context, source Source, caps Capabilities) {
+	s.source = source
+	s.caps = caps
+	limit := max(caps.SettleBatches, 1)
+	for {
+		added := s.pendingAdded
+		if s.open == limit { // the next results wake it
+			added = nil
+		}
+		select {
+		case <-added:
+		case <-s.resultsAdded:
+			s.apply(s.takeResults())
+		case <-ctx.Done():
+			return
+		}
+		for s.open < limit {
+			batch := s.take(&s.pending)
+			if len(batch) == 0 {
+				break
+			}
+			s.flush(s.dropDisowned(batch), limit > 1)
+		}
+	}
+}
+
+// take removes the next batch from pending or dead.
+func (s *settler) take(queue *[]*task) []*task {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	batch := *queue
+	*queue = nil
+	if len(batch) > maxSettleBatch {
+		*queue = batch[maxSettleBatch:]
+		batch = batch[:maxSettleBatch]
+	}
+	return batch
+}
+
+// dropDisowned finishes the tasks that the source has lost or replaced, and returns the others.
+func (s *settler) dropDisowned(batch []*task) []*task {
+	dropped := extract(&batch, func(t *task) bool { return t.replaced || t.isLost() })
+	if len(dropped) == 0 {
+		return batch
+	}
+	for _, t := range dropped {
+		if !t.replaced {
+			s.events.emitTask(EventStale, t, nil)
+		}
+	}
+	s.finish(dropped)
+	// Such a task may be the reason that the engine is not ready.
+	if slices.ContainsFunc(dropped, func(t *task) bool { return t.failedSettles > 0 }) {
+		s.report(nil)
+	}
+	return batch
+}
+
+// flush sends one batch and wakes run when all results are in. If each is set, it wakes run for
+// every result, so that a slow confirmation does not keep other jobs in flight.
+func (s *settler) flush(batch []*task, each bool) {
+	if len(batch) == 0 {
+		return
+	}
+	items := make([]Settlement, len(batch))
+	for i, t := range batch {
+		items[i] = s.settlement(t)
+	}
+	s.open++
+	left := len(batch)
+	done := func(i int, err error) {
+		if err == nil {
+			err = fault.At(fault.EngineSettled)
+		}
+		s.resultsMu.Lock()
+		s.results = append(s.results, settleResult{task: batch[i], err: err})
+		left--
+		last := left == 0
+		if last {
+			s.closed++
+		}
+		s.resultsMu.Unlock()
+		if last || each {
+			notify.Wake(s.resultsAdded)
+		}
+	}
+	if err := fault.At(fault.EngineSettling); err != nil {
+		for i := range batch {
+			done(i, err)
+		}
+		return
+	}
+	s.source.Settle(items, done)
+}
+
+// takeResults returns the results received so far. The slice is valid until the next call.
+func (s *settler) takeResults() []settleResult {
+	clear(s.taken) // let the tasks be garbage collected
+	s.resultsMu.Lock()
+	defer s.resultsMu.Unlock()
+	s.results, s.taken = s.taken[:0], s.results
+	s.open -= s.closed
+	s.closed = 0
+	return s.taken
+}
+
+func (s *settler) settlement(t *task) Settlement {
+	d := t.decision
+	out := Settlement{D: t.delivery, Verdict: d.Verdict, Delay: t.delayLeft()}
+	switch d.Verdict {
+	case VerdictRetry, VerdictDefer:
+		// A broker that retries in place gets a body only where it must change.
+		if !s.caps.InPlace || d.Verdict == VerdictDefer || t.restoreBody != nil || t.recoveries > 0 {
+			out.Next = d.Next.Append(make([]byte, 0, len(t.delivery.Body)+64))
+		}
+	case VerdictRelease:
+		if !t.delivery.Charged { // a Charged copy keeps the crash counted for its next run
+			out.Next = t.restoreBody
+		}
+	case VerdictDead:
+		if t.inDeadSink {
+			out.Verdict = VerdictDone
+		} else {
+			out.Dead = t.deadRecord()
+		}
+	}
+	return out
+}
+
+// deadRecord builds a task's dead letter.
+func (t *task) deadRecord() *DeadRecord {
+	s := t.settings
+	r := &DeadRecord{
+		Job: t.job, Error: t.decision.Error, Reason: t.decision.Reason, At: time.Now(),
+		Queue: s.Binding.Queue, Process: s.Binding.Process, Transport: s.Transport, Source: t.delivery.Ref,
+	}
+	if t.job == nil {
+		r.Raw = t.delivery.Body
+	}
+	return r
+}
+
+// apply finishes the settled and stale tasks, and schedules a retry of failed settlements. One
+// finished task is enough for the engine to be ready.
+func (s *settler) apply(results []settleResult) {
+	finished := make([]*task, 0, len(results))
+	var failed error
+	for _, result := range results {
+		t, err := result.task, result.err
+		switch {
+		case err == nil:
+			s.events.emitFinished(t)
+			finished = append(finished, t)
+		case errors.Is(err, ErrStale):
+			s.events.emitTask(EventStale, t, nil)
+			finished = append(finished, t)
+		case errors.Is(err, ErrTooLarge) && t.decision.Next != nil: // permanent, so retrying cannot help
+			s.redecide(t, dead(ReasonTooLarge, "the next envelope is larger than the broker allows"))
+		default:
+			failed = err
+			s.retryLater(t, err)
+		}
+	}
+	if len(finished) > 0 {
+		failed = nil
+		s.finish(finished)
+	}
+	if len(results) > 0 {
+		s.report(failed)
+	}
+}
+
+// retryLater repeats a settlement after a backoff, without rerunning the handler.
+func (s *settler) retryLater(t *task, err error) {
+	t.failedSettles++
+	s.delayed(t)
+	s.events.emitTask(EventSettleError, t, func(ev *Event) {
+		ev.Err = err
+		ev.N = t.failedSettles
+	})
+	retry := backoff.Policy{First: 50 * time.Millisecond, Limit: 5 * time.Second}
+	time.AfterFunc(retry.Delay(t.failedSettles), func() { s.enqueue(t) })
+}

@@ -1,0 +1,169 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// stageRetryDelay is the time until a stage is called again after an error.
+const stageRetryDelay = 250 * time.Millisecond
+
+// stageSet calls the stages of an engine with their tickets. It has no mutable state.
+type stageSet struct {
+	settings *settings
+	list     []*Stage
+}
+
+func newStageSet(s *settings) *stageSet {
+	set := &stageSet{settings: s}
+	for _, x := range s.Extensions {
+		if x.Stage != nil {
+			set.list = append(set.list, x.Stage)
+		}
+	}
+	return set
+}
+
+// issueTickets gives a task its admission state, unless it has one.
+func (s *stageSet) issueTickets(t *task) {
+	if t.admissionState != nil {
+		return
+	}
+	t.admissionState = &admissionState{tickets: make([]Ticket, len(s.list))}
+	for i := range t.tickets {
+		t.tickets[i].task = t
+	}
+}
+
+// assign finds the stages that apply to a decoded task.
+func (s *stageSet) assign(t *task) {
+	for i, stage := range s.list {
+		if stage.Applies == nil || stage.Applies(t.job) {
+			s.issueTickets(t)
+			t.staged = true
+			t.tickets[i].applies = true
+		}
+	}
+}
+
+func (t *task) hasStage(stage int) bool { return t.staged && t.tickets[stage].applies }
+
+// attach lets each stage wake its waiting jobs.
+func (s *stageSet) attach(wake func(stage int, key string)) {
+	for i, stage := range s.list {
+		if stage.Attach != nil {
+			stage.Attach(func(key string) { wake(i, key) })
+		}
+	}
+}
+
+// admit runs Admit of the stages in [from, to). After an error or a panic, the stage's jobs wait.
+func (s *stageSet) admit(ctx context.Context, from, to int, tasks []*task) error {
+	return s.callRange(from, to, tasks, func(stage *Stage, tickets []*Ticket) error {
+		if stage.Admit == nil {
+			return nil
+		}
+		for _, ticket := range tickets {
+			ticket.rejected = nil
+			ticket.wait = nil
+		}
+		undecided := tickets
+		defer func() {
+			for _, ticket := range undecided {
+				ticket.Wait(Wait{Reason: "store unavailable", Retry: stageRetryDelay})
+			}
+		}()
+		err := stage.Admit(ctx, tickets)
+		if err == nil {
+			undecided = nil
+		}
+		return err
+	})
+}
+
+// release runs Release of the stages from the given one on.
+func (s *stageSet) release(ctx context.Context, from int, tasks []*task) {
+	if len(tasks) == 0 {
+		return
+	}
+	_ = s.callRange(from, len(s.list), tasks, func(stage *Stage, tickets []*Ticket) error { // a panic is logged
+		if stage.Release != nil {
+			stage.Release(ctx, tickets)
+		}
+		return nil
+	})
+}
+
+// postpone returns the delays that a stage proposes for tasks that it has refused, or nil.
+func (s *stageSet) postpone(ctx context.Context, index int, tasks []*task) (delays []time.Duration) {
+	_ = s.call(index, tasks, func(stage *Stage, tickets []*Ticket) error { // a panic is logged
+		if stage.Postpone != nil {
+			delays = stage.Postpone(ctx, tickets)
+		}
+		return nil
+	})
+	return delays
+}
+
+func (s *stageSet) recheck(ctx context.Context, tasks []*task) error {
+	return s.callRange(0, len(s.list), tasks, func(stage *Stage, tickets []*Ticket) error {
+		if stage.Recheck == nil || len(tickets) == 0 {
+			return nil
+		}
+		return stage.Recheck(ctx, tickets)
+	})
+}
+
+func (s *stageSet) complete(ctx context.Context, tasks []*task) {
+	_ = s.callRange(0, len(s.list), tasks, func(stage *Stage, tickets []*Ticket) error { // a panic is logged
+		if stage.Complete != nil && len(tickets) > 0 {
+			stage.Complete(ctx, tickets)
+		}
+		return nil
+	})
+}
+
+func (s *stageSet) reportsCancellations() bool {
+	return slices.ContainsFunc(s.list, func(stage *Stage) bool { return stage.Cancelled != nil })
+}
+
+// call calls fn with one stage's tickets, and turns a panic into an error. A stage that applies to
+// some jobs only is not called without tickets.
+func (s *stageSet) call(index int, tasks []*task, fn func(*Stage, []*Ticket) error) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("panic: %v", v)
+			s.settings.logPanic("stage.panic", v)
+		}
+	}()
+	tickets := make([]*Ticket, 0, len(tasks))
+	for _, t := range tasks {
+		if t.hasStage(index) {
+			tickets = append(tickets, &t.tickets[index])
+		}
+	}
+	stage := s.list[index]
+	if len(tickets) == 0 && stage.Applies != nil {
+		return nil
+	}
+	return fn(stage, tickets)
+}
+
+// callRange is call for the stages in [from, to), concurrently.
+func (s *stageSet) callRange(from, to int, tasks []*task, fn func(*Stage, []*Ticket) error) error {
+	if from >= to {
+		return nil
+	}
+	errs := make([]error, to)
+	var others sync.WaitGroup
+	for i := from + 1; i < to; i++ {
+		others.Go(func() { errs[i] = s.call(i, tasks, fn) })
+	}
+	errs[from] = s.call(from, tasks, fn)
+	others.Wait()
+	return errors.Join(errs...)
+}

@@ -1,0 +1,143 @@
+package core
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/goconsumer/consumer/core/internal/goroutine"
+)
+
+// onDeadline enforces the time limit: it cancels the handler at the deadline, and abandons it after
+// the grace period. It may fire early, for a run that has since ended or been extended.
+func (w *worker) onDeadline() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer.fired()
+	r := w.current.Load()
+	if r == nil || r.limit == 0 {
+		return
+	}
+	deadline := time.Unix(0, r.deadline.Load())
+	switch {
+	case time.Now().Before(deadline):
+		w.timer.set(deadline)
+	case !r.timedOut:
+		w.timeOutLocked(r)
+	default:
+		w.abandonLocked(func(job *Job) Decision { return w.runner.settings.policy.After(job, timedOut(r.limit)) })
+	}
+}
+
+// timeOutLocked cancels the handlers of a run and starts the grace period.
+func (w *worker) timeOutLocked(r *run) {
+	r.timedOut = true
+	for _, t := range r.tasks {
+		if !t.returned {
+			t.ctx.cancel(ErrTimedOut)
+			w.runner.events.emitTask(EventTimedOut, t, func(ev *Event) { ev.Err = timedOut(r.limit).Err })
+		}
+	}
+	r.ctx.cancel(ErrTimedOut)
+	r.setDeadlineLocked(time.Now().Add(w.runner.settings.Grace))
+}
+
+func timedOut(limit time.Duration) Result {
+	return Result{Status: StatusRetry, Err: fmt.Errorf("timed out after %s", limit)}
+}
+
+// abandon stops waiting for the current handler, decides its jobs and replaces the worker. It does
+// nothing if the worker is idle.
+func (w *worker) abandon(decision func(*Job) Decision) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.abandonLocked(decision)
+}
+
+func (w *worker) abandonLocked(decision func(*Job) Decision) {
+	r := w.current.Swap(nil)
+	if r == nil {
+		return
+	}
+	r.abandoned = true
+	runner := w.runner
+	runner.running.Add(-1)
+	stuck := int(runner.stuck.Add(1))
+	runner.events.emitTask(EventStuck, r.tasks[0], func(ev *Event) {
+		ev.Stack = goroutine.Stack(w.goid.Load())
+		ev.N = stuck
+	})
+	for _, t := range r.tasks {
+		if !t.returned {
+			t.abandoned = true
+			t.cost = time.Since(r.started)
+			runner.decide(t, decision(t.job))
+		}
+	}
+	if r.bulk != nil {
+		runner.forget(r.tasks[0].batch)
+	}
+	if stuck >= runner.settings.MaxStuck {
+		runner.fail(ErrTooManyStuck)
+	} else {
+		runner.startWorker()
+	}
+	runner.removeWorker(w)
+}
+
+// extend makes d the time limit, counted from now. See Extend.
+func (r *run) extend(d time.Duration) bool {
+	w := r.worker
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if r.limit == 0 || r.timedOut || w.current.Load() != r {
+		return false
+	}
+	r.limit = d
+	r.setDeadlineLocked(time.Now().Add(d))
+	return true
+}
+
+func (r *run) timeLimit() time.Duration {
+	r.worker.mu.Lock()
+	defer r.worker.mu.Unlock()
+	return r.limit
+}
+
+func (r *run) isAbandoned() bool {
+	r.worker.mu.Lock()
+	defer r.worker.mu.Unlock()
+	return r.abandoned
+}
+
+func (r *run) setDeadlineLocked(at time.Time) {
+	r.deadline.Store(at.UnixNano())
+	r.worker.timer.set(at)
+}
+
+// deadlineTimer is a timer for a deadline that moves with every job. It is reset only when the
+// deadline moves earlier. Otherwise it fires early, and its callback checks the deadline and sets
+// it again. A worker with fast jobs thus resets it once per time limit instead of twice per job.
+type deadlineTimer struct {
+	timer *time.Timer
+	at    time.Time // when timer fires; zero if it is stopped
+}
+
+// newDeadlineTimer returns a stopped timer.
+func newDeadlineTimer(callback func()) deadlineTimer {
+	timer := time.AfterFunc(time.Hour, callback)
+	timer.Stop()
+	return deadlineTimer{timer: timer}
+}
+
+// set ensures that the timer fires no later than at.
+func (d *deadlineTimer) set(at time.Time) {
+	if d.at.IsZero() || at.Before(d.at) {
+		d.at = at
+		d.timer.Reset(time.Until(at))
+	}
+}
+
+// fired must be called at the start of the timer's callback.
+func (d *deadlineTimer) fired() { d.at = time.Time{} }
+
+func (d *deadlineTimer) stop() { d.timer.Stop() }
