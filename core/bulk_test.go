@@ -255,7 +255,8 @@ func TestStuckBulkCallCountsOnce(t *testing.T) {
 		var calls atomic.Int64
 		r := &bulkRig{handle: func(ctx context.Context, _ rows) error {
 			if calls.Add(1) == 1 {
-				if time.Sleep(time.Minute); !errors.Is(context.Cause(ctx), core.ErrTimedOut) {
+				time.Sleep(time.Minute)
+				if !errors.Is(context.Cause(ctx), core.ErrTimedOut) {
 					s.Errorf("the cause is %v", context.Cause(ctx))
 				}
 			}

@@ -38,7 +38,8 @@ func (l *ledger) extension() core.Extension {
 			return nil
 		},
 		Complete: func(_ context.Context, tickets []*core.Ticket) {
-			if l.note("complete", tickets); l.cancelInComplete {
+			l.note("complete", tickets)
+			if l.cancelInComplete {
 				tickets[0].Cancel()
 			}
 		},
@@ -68,7 +69,8 @@ func TestFailedCommitHoldsOnlyItsOwnJobs(t *testing.T) {
 		s.pass(2 * time.Second)
 		s.wantOutcomes("kept", core.OutcomeSuccess)
 		s.want("starts", len(s.events(core.EventStarted)), 2)
-		if l.want(s, "commit success", "complete success"); !e.Status().Ready {
+		l.want(s, "commit success", "complete success")
+		if !e.Status().Ready {
 			s.Errorf("got %+v", e.Status())
 		}
 	})

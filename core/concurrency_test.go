@@ -51,7 +51,8 @@ func TestStageSeesOnlyTheJobsThatItAppliesTo(t *testing.T) {
 		}))
 		s.pass(time.Minute)
 		e.drain()
-		if s.want("jobs left", s.m.Held(queue).Waiting(), 0); !slices.Equal(admitted, []string{"b"}) || !slices.Equal(completed, admitted) {
+		s.want("jobs left", s.m.Held(queue).Waiting(), 0)
+		if !slices.Equal(admitted, []string{"b"}) || !slices.Equal(completed, admitted) {
 			s.Errorf("admitted %v, completed %v", admitted, completed)
 		}
 	})

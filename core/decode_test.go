@@ -11,7 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-func TestB38_InvalidJobsAreDecidedOnce(t *testing.T) {
+func TestInvalidJobsAreDecidedOnce(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		const noJSON, noType = "kit: no JSON", `{"jobId":"untyped","payload":{}}`
 		s.push(noJSON, noType, strings.Replace(envelope("v99", "good"), `"v":1`, `"v":99`, 1), envelope("ghost", "ghost"), envelope("plain", "good"))
@@ -28,7 +28,8 @@ func TestB38_InvalidJobsAreDecidedOnce(t *testing.T) {
 		}
 		s.want("handler runs", len(versions), 3)
 		got := []int64{<-versions, <-versions, <-versions}
-		if slices.Sort(got); !slices.Equal(got, []int64{1, 1, 99}) {
+		slices.Sort(got)
+		if !slices.Equal(got, []int64{1, 1, 99}) {
 			t.Errorf("handlers saw v %v, want 1, 1, 99", got)
 		}
 		s.want("deliveries that were settled", len(s.events(core.EventFinished)), 6)
@@ -57,7 +58,7 @@ func TestB38_InvalidJobsAreDecidedOnce(t *testing.T) {
 	})
 }
 
-func TestB38_UnregisteredRetryIsABoundedBackoff(t *testing.T) {
+func TestUnregisteredRetryIsABoundedBackoff(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		s.push(envelope("ghost", "ghost"))
 		s.start(map[string]core.Handler{"good": succeed}, func(c *core.EngineConfig) {
@@ -80,7 +81,7 @@ func TestB38_UnregisteredRetryIsABoundedBackoff(t *testing.T) {
 	})
 }
 
-func TestB40_EnvelopeIsPreservedAtEveryHop(t *testing.T) {
+func TestEnvelopeIsPreservedAtEveryHop(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		const extras = `"payload":{"n":9007199254740993,"f":1.0,"o":{},"l":[]}`
 		const unknown = `"createdAt":1720764000,"trace":{"a":[1,{"b":null}]},"x-y":"ü\u00fc"}`

@@ -55,7 +55,7 @@ func (s *memorySource) Settle(batch []Settlement, done func(int, error)) {
 func (s *memorySource) Stop(context.Context) error  { return nil }
 func (s *memorySource) Close(context.Context) error { return nil }
 
-func benchmarkEngine(b *testing.B, source *memorySource, concurrency int) *Engine {
+func benchmarkEngine(b testing.TB, source *memorySource, concurrency int) *Engine {
 	b.Helper()
 	registry := NewRegistry()
 	noop := func(context.Context, *Job) error { return nil }

@@ -253,3 +253,56 @@ func work(d time.Duration) core.Handler {
 }
 
 func succeed(context.Context, *core.Job) error { return nil }
+
+// wrappingDriver replaces the sources of a driver.
+type wrappingDriver struct {
+	core.Driver
+	wrap func(core.Source) core.Source
+}
+
+func (d wrappingDriver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (core.Source, error) {
+	source, err := d.Driver.OpenSource(ctx, b, n)
+	if err != nil {
+		return nil, err
+	}
+	return d.wrap(source), nil
+}
+
+// wrapSource gives an engine's source other optional interfaces.
+func wrapSource(wrap func(core.Source) core.Source) func(*core.EngineConfig) {
+	return func(c *core.EngineConfig) { c.Driver = wrappingDriver{Driver: c.Driver, wrap: wrap} }
+}
+
+// withMeta is the text of a job with the given members in its meta.
+func withMeta(id, jobType, members string) string {
+	return fmt.Sprintf(`{"jobId":%q,"jobType":%q,"payload":{},"meta":{%s}}`, id, jobType, members)
+}
+
+// pushKeyed stores jobs that share an ordering key.
+func (s *fixture) pushKeyed(key, jobType string, ids ...string) {
+	s.Helper()
+	for _, id := range ids {
+		errs := s.pub.Publish(s.Context(), []core.Message{{ID: id, Key: key, Body: []byte(envelope(id, jobType))}})
+		if errs != nil {
+			s.Fatal(errs)
+		}
+	}
+}
+
+// wantStarts checks the ids of the jobs that have started, in their order.
+func (s *fixture) wantStarts(want ...string) {
+	s.Helper()
+	var got []string
+	for _, ev := range s.events(core.EventStarted) {
+		got = append(got, ev.Job.ID)
+	}
+	if !slices.Equal(got, want) {
+		s.Errorf("started %v, want %v", got, want)
+	}
+}
+
+func orderedByKey(c *core.EngineConfig) { c.Binding.Ordering = core.OrderingKey }
+
+func withSlots(n int) func(*core.EngineConfig) {
+	return func(c *core.EngineConfig) { c.Binding.Concurrency = n }
+}

@@ -234,7 +234,8 @@ func TestCompletedIsolatedRunCountsNoCrash(t *testing.T) {
 					if j.Meta.Crashes() != 0 {
 						t.Errorf("the handler sees meta.crashes %d", j.Meta.Crashes())
 					}
-					if runs++; runs == 1 {
+					runs++
+					if runs == 1 {
 						return result
 					}
 					return nil
@@ -298,7 +299,8 @@ func TestDisconnectsDuringIsolationDoNotDeadLetter(t *testing.T) {
 		s.crashTwice("suspect")
 		runs := 0
 		e := s.start(map[string]core.Handler{"suspect": func(ctx context.Context, j *core.Job) error {
-			if runs++; runs > 8 {
+			runs++
+			if runs > 8 {
 				return nil
 			}
 			return work(time.Second)(ctx, j)

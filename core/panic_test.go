@@ -38,7 +38,7 @@ func panicking(next core.Handler) core.Handler {
 	}
 }
 
-func TestB44_PanicUsesOneAttempt(t *testing.T) {
+func TestPanicUsesOneAttempt(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		var most, running atomic.Int32
 		hs := map[string]core.Handler{"normal": func(ctx context.Context, j *core.Job) error {
@@ -86,7 +86,7 @@ func withStack(events []core.Event) (n int) {
 	return n
 }
 
-func TestB44_ListenerPanicChangesNoOutcome(t *testing.T) {
+func TestListenerPanicChangesNoOutcome(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		s.push(envelope("good", "good"), envelope("bad", "bad"))
 		s.start(map[string]core.Handler{

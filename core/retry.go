@@ -116,7 +116,8 @@ func (p RetryPolicy) Delay(n int, own *Backoff, random float64) time.Duration {
 		return 0
 	}
 	delay := float64(base)
-	switch steps := float64(max(n, 1)); strategy {
+	steps := float64(max(n, 1))
+	switch strategy {
 	case RetryFixed:
 	case RetryLinear:
 		delay *= steps

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestB41_DelaysSaturateInsteadOfOverflowing(t *testing.T) {
+func TestDelaysSaturateInsteadOfOverflowing(t *testing.T) {
 	t.Parallel()
 	attempts := []int{-5, 0, 1, 31, 32, 37, 62, 63, 64, 1000, math.MaxInt}
 	for _, shape := range []RetryType{RetryExponential, RetryLinear, RetryFixed} {

@@ -96,7 +96,8 @@ func TestLostReplyCreatesNoDuplicate(t *testing.T) {
 		s.pass(10 * time.Second)
 		for i := range 10 {
 			got := s.outcomes(fmt.Sprintf("job-%d", i)) // a lost reply may come later than the next run
-			if slices.Sort(got); !slices.Equal(got, []core.Outcome{core.OutcomeRequeued, core.OutcomeSuccess}) {
+			slices.Sort(got)
+			if !slices.Equal(got, []core.Outcome{core.OutcomeRequeued, core.OutcomeSuccess}) {
 				t.Errorf("job-%d had outcomes %v, want one retry and one success", i, got)
 			}
 		}

@@ -23,7 +23,7 @@ func ignoreCancel(d time.Duration) core.Handler {
 // once gives every job its only attempt.
 func once(c *core.EngineConfig) { c.Retry.MaxAttempts = 1 }
 
-func TestB43_StuckHandlerLosesItsJobAndSlot(t *testing.T) {
+func TestStuckHandlerLosesItsJobAndSlot(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		s.pushJobs(2, "stuck", "stuck")
 		s.push(envelope("late", "late"))
@@ -73,7 +73,7 @@ func TestB43_StuckHandlerLosesItsJobAndSlot(t *testing.T) {
 	})
 }
 
-func TestB43_TooManyStuckHandlersEndTheEngine(t *testing.T) {
+func TestTooManyStuckHandlersEndTheEngine(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		const jobs, limit = 200, 16
 		s.pushJobs(jobs, "stuck", "stuck")

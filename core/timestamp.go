@@ -19,7 +19,8 @@ func (j *Job) Created() (at time.Time, ok bool) {
 // DueAt returns when the job became ready for its current run: meta.dueAt, or the
 // creation time of a job that has not run before. ok is false when it is unknown.
 func (j *Job) DueAt() (at time.Time, ok bool) {
-	switch k := &j.Meta.known; {
+	k := &j.Meta.known
+	switch {
 	case k.dueAt != 0:
 		return time.UnixMilli(k.dueAt), true
 	case j.Attempt > 1 || k.deferred > 0 || k.replayed > 0:

@@ -5,8 +5,9 @@ func combinationMutants() []mutant {
 	const pkg, test = "./integration/combination", "TestVirtualClock"
 	return []mutant{
 		{
-			bug: "combination: a job waits for its resident worker after admission", file: "core/pool_reserve.go", pkg: pkg, test: test,
-			old: "	t.wait, t.waitsFor = &pool.wait, pool.key()\n	return false\n", new: "	return true\n",
+			bug: "combination: a job waits for its resident worker after admission", file: "core/admitter_pools.go", pkg: pkg, test: test,
+			old: "\t\tt.wait = &pool.wait\n\t\tt.waitsFor = pool.key()\n\t\treturn false\n",
+			new: "\t\treturn true\n",
 		},
 		{
 			bug: "combination: a cancellation covers every older job with its id", file: "tracking/publish.go", pkg: pkg, test: test,

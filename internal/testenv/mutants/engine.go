@@ -5,99 +5,115 @@ func engineMutants() []mutant {
 	const pkg = "./core"
 	return []mutant{
 		{
-			bug: "ack before the handler", file: "core/worker.go", pkg: pkg, test: "TestShutdownTimeoutCancelsAndRequeues",
-			old: "	w.begin(t)\n	exited := true\n",
-			new: "	w.e.source.Settle([]Settlement{{D: t.d, Verdict: VerdictDone}}, func(int, error) {})\n	w.begin(t)\n	exited := true\n",
+			bug: "ack before the handler", file: "core/engine_routes.go", pkg: pkg, test: "TestShutdownTimeoutCancelsAndRequeues",
+			old: "\te.ledger.endReceive(tasks)\n",
+			new: "\te.ledger.endReceive(tasks)\n\tfor _, t := range tasks {\n\t\te.subscription.Load().source.Settle([]Settlement{{D: t.delivery, Verdict: VerdictDone}}, func(int, error) {})\n\t}\n",
 		},
 		{
-			bug: "a batch in hand overtakes the jobs that a rebalance requeued", file: "core/fetch.go", pkg: pkg, test: "TestBatchFetchedDuringARevocationKeepsItsOrder",
-			old: "e.releaseRevokedLocked(tasks)", new: "tasks",
+			bug: "a batch in hand overtakes the jobs that a rebalance requeued", file: "core/fetcher.go", pkg: pkg, test: "TestBatchFetchedDuringARevocationKeepsItsOrder",
+			old: "\tf.holding = true\n",
+			new: "",
 		},
 		{
-			bug: "an ordered job joins a batch while its predecessor runs in another", file: "core/sequencer_bulk.go", pkg: pkg, test: "TestBulkCallsKeepTheOrderOfAKey",
-			old: "(l.active == 1 || l.batch == b)", new: "(l.active > 0 || l.batch == b)",
+			bug: "an ordered job joins a batch while its predecessor runs in another", file: "core/sequencer.go", pkg: pkg, test: "TestBulkCallsKeepTheOrderOfAKey",
+			old: "(q.active == 1 || q.batch == b)",
+			new: "(q.active > 0 || q.batch == b)",
 		},
 		{
 			bug: "a last attempt shares the error of its batch", file: "core/batcher.go", pkg: pkg, test: "TestOneBadJobDoesNotKillItsBatch",
-			old: "kind == nil || t.job.Attempt > 1 &&", new: "kind == nil || t.job.Attempt > 9 &&",
+			old: "t.job.Attempt > 1 &&",
+			new: "t.job.Attempt > 9 &&",
 		},
 		{
 			bug: "an ordered job that waits loses its place", file: "core/waitlist.go", pkg: pkg, test: "TestOrderedJobsWaitInPlace",
 			old: "!t.ordered && t.waitsFor.postpones()", new: "t.waitsFor.postpones()",
 		},
 		{
-			bug: "settle error swallowed", file: "core/settle.go", pkg: pkg, test: "TestFailedSettlementIsRetriedWithoutRerunningTheHandler",
-			old: "			failed = err\n			s.retryLater(t, err)\n		}\n	}\n	s.e.leave(finished)",
-			new: "			finished = append(finished, t)\n		}\n	}\n	s.e.leave(finished)",
+			bug: "settle error swallowed", file: "core/settler.go", pkg: pkg, test: "TestFailedSettlementIsRetriedWithoutRerunningTheHandler",
+			old: "\t\t\tfailed = err\n\t\t\ts.retryLater(t, err)\n",
+			new: "\t\t\tfinished = append(finished, t)\n",
 		},
 		{
-			bug: "a failed settlement runs the handler again", file: "core/settle.go", pkg: pkg, test: "TestFailedSettlementIsRetriedWithoutRerunningTheHandler",
-			old: "			return\n		}\n		s.add(t)\n	})",
-			new: "			return\n		}\n		s.e.undecided.Add(1)\n		s.e.queue.push(t)\n	})",
+			bug: "a failed settlement runs the handler again", file: "core/engine_routes.go", pkg: pkg, test: "TestFailedSettlementIsRetriedWithoutRerunningTheHandler",
+			old: "\te.ledger.exemptFromGate(t)\n",
+			new: "\te.ledger.exemptFromGate(t)\n\t_ = t.handler(&t.ctx, t.job)\n",
 		},
 		{
 			bug: "dead letter written after the ack", file: "core/deadsink.go", pkg: pkg, test: "TestDeadSinkStoresBeforeTheAck",
-			old: "	errs := s.e.cfg.DeadSink.Store(ctx, records)\n",
-			new: "	for _, t := range batch {\n		s.e.source.Settle([]Settlement{{D: t.d, Verdict: VerdictDone}}, func(int, error) {})\n	}\n	errs := s.e.cfg.DeadSink.Store(ctx, records)\n",
+			old: "\terrs := s.settings.DeadSink.Store(ctx, records)\n",
+			new: "\tfor _, t := range batch {\n\t\ts.source.Settle([]Settlement{{D: t.delivery, Verdict: VerdictDone}}, func(int, error) {})\n\t}\n\terrs := s.settings.DeadSink.Store(ctx, records)\n",
 		},
 		{
 			bug: "a dead letter that the sink refused is dropped", file: "core/deadsink.go", pkg: pkg, test: "TestDeadSinkStoresBeforeTheAck",
-			old: "			failed = errs[i]\n			s.retryLater(t, errs[i])\n			continue\n",
-			new: "			failed = errs[i]\n",
+			old: "\t\t\ts.retryLater(t, err)\n\t\t\tcontinue\n",
+			new: "",
 		},
 		{
-			bug: "a requeue uses an attempt", file: "core/settle.go", pkg: pkg, test: "TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest",
-			old: "		if !t.d.Charged { // a Charged",
-			new: "		t.job.Attempt++\n		t.restoreBody = t.job.Append(nil)\n		if !t.d.Charged { // a Charged",
+			bug: "a requeue uses an attempt", file: "core/settler.go", pkg: pkg, test: "TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest",
+			old: "\t\tif !t.delivery.Charged { // a Charged",
+			new: "\t\tt.job.Attempt++\n\t\tt.restoreBody = t.job.Append(nil)\n\t\tif !t.delivery.Charged { // a Charged",
 		},
 		{
-			bug: "a shutdown cancels handlers at once", file: "core/shutdown.go", pkg: pkg, test: "TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest",
-			old: "	if !e.waitDecided(e.cfg.ShutdownTimeout, 0) {\n",
-			new: "	if e.cancelHandlers(ErrStopping); !e.waitDecided(e.cfg.ShutdownTimeout, 0) {\n",
+			bug: "a shutdown cancels handlers at once", file: "core/engine_shutdown.go", pkg: pkg, test: "TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest",
+			old: "\te.signals.draining.raise()\n",
+			new: "\te.signals.draining.raise()\n\te.signals.cancelHandlers(ErrStopping)\n",
 		},
 		{
 			bug: "WindDown cancels long jobs", file: "core/engine.go", pkg: pkg, test: "TestWindDownIgnoresShutdownTimeout",
-			old: "			e.windDown(ctx, stopFetch)\n", new: "",
+			old: "\t\te.waitForHandlers(ctx)\n",
+			new: "",
 		},
 		{
-			bug: "a shutdown does not report unsettled jobs", file: "core/shutdown.go", pkg: pkg, test: "TestShutdownDuringAnOutageListsUnsettledJobs",
-			old: "	case err != nil && len(left) > 0:\n",
-			new: "	case err != nil && len(left) > 1<<30:\n",
+			bug: "a shutdown does not report unsettled jobs", file: "core/engine_shutdown.go", pkg: pkg, test: "TestShutdownDuringAnOutageListsUnsettledJobs",
+			old: "\tcase len(unsettled) > 0:\n",
+			new: "\tcase len(unsettled) > 1<<30:\n",
 		},
 		{
-			bug: "isolation does not wait for other jobs", file: "core/isolation.go", pkg: pkg, test: "TestIsolationCoversTheWholeOSProcess",
-			old: "	if !notify.Wait(ctx, alone) || t.isLost() {\n",
-			new: "	if t.isLost() {\n",
+			bug: "isolation does not wait for other jobs", file: "core/isolator.go", pkg: pkg, test: "TestIsolationCoversTheWholeOSProcess",
+			old: "\tcase <-next.alone:\n",
+			new: "\tdefault:\n",
 		},
 		{
 			bug: "fetching continues during isolation", file: "core/gate.go", pkg: pkg, test: "TestIsolationCoversTheWholeOSProcess",
 			old: "	g.closed = true\n", new: "",
 		},
 		{
-			bug: "recovery counts ignored", file: "core/isolation.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
-			old: "return t.restoreBody != nil || t.d.Found.N >= isolateAfter ||",
-			new: "return t.restoreBody != nil || t.d.Found.N >= 1<<30 ||",
+			bug: "recovery counts ignored", file: "core/suspect.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
+			old: "found >= isolateAfter || found+t.recoveries >= isolateAfterWaits",
+			new: "found >= 1<<30",
 		},
 		{
-			bug: "one recovery causes isolation", file: "core/isolation.go", pkg: pkg, test: "TestJobsRecoveredOnceAreNotIsolated",
-			old: "const isolateAfter = 2", new: "const isolateAfter = 1",
+			bug: "one recovery causes isolation", file: "core/suspect.go", pkg: pkg, test: "TestJobsRecoveredOnceAreNotIsolated",
+			old: "\tisolateAfter = 2",
+			new: "\tisolateAfter = 1",
 		},
 		{
-			bug: "isolation counts no crash", file: "core/isolation.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
+			bug: "a recovered job waits in memory for the next crash", file: "core/suspect.go", pkg: pkg, test: "TestJobsThatOnlyWaitedDuringTwoCrashesAreNoSuspects",
+			old: "t.delivery.Found.N > 0 && waited", new: "t.delivery.Found.N > 9 && waited",
+		},
+		{
+			bug: "postponing hides a poison job", file: "core/suspect.go", pkg: pkg, test: "TestPoisonJobThatWaitsAfterEveryCrashIsDeadLettered",
+			old: "recoveries := t.recoveries + t.delivery.Found.N", new: "recoveries := t.delivery.Found.N",
+		},
+		{
+			bug: "isolation counts no crash", file: "core/isolator.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
 			old: `	counted.Meta.setCount("crashes", t.job.Meta.Crashes()+1)`,
 			new: `	counted.Meta.setCount("crashes", t.job.Meta.Crashes())`,
 		},
 		{
-			bug: "the crash count is not restored after isolation", file: "core/isolation.go", pkg: pkg, test: "TestShutdownDuringIsolationCountsNoCrash",
-			old: "		t.restoreBody = t.d.Body\n", new: "		t.restoreBody = d.Body\n",
+			bug: "the crash count is not restored after isolation", file: "core/isolator.go", pkg: pkg, test: "TestShutdownDuringIsolationCountsNoCrash",
+			old: "\tt.restoreBody = t.delivery.Body\n",
+			new: "\tt.restoreBody = d.Body\n",
 		},
 		{
-			bug: "a Charged copy counts another crash at each delivery", file: "core/decode.go", pkg: pkg, test: "TestCompletedIsolatedRunCountsNoCrash/retry/lanes",
-			old: "	if d.Charged && d.Found.N == 0 ||", new: "	if",
+			bug: "a Charged copy counts another crash at each delivery", file: "core/suspect.go", pkg: pkg, test: "TestCompletedIsolatedRunCountsNoCrash/retry/lanes",
+			old: "t.delivery.Charged && found == 0",
+			new: "false",
 		},
 		{
-			bug: "a disconnect counts as a crash", file: "core/isolation.go", pkg: pkg, test: "TestDisconnectsDuringIsolationDoNotDeadLetter/upper_bound",
-			old: "	if t.restoreBody != nil && t.isLost() {\n", new: "	if false {\n",
+			bug: "a disconnect counts as a crash", file: "core/isolator.go", pkg: pkg, test: "TestDisconnectsDuringIsolationDoNotDeadLetter/upper_bound",
+			old: "t.stale || t.restoreBody != nil && t.isLost()",
+			new: "false",
 		},
 		{
 			bug: "the handler of a lost delivery is not cancelled", file: "core/ownership.go", pkg: pkg, test: "TestResultOfALostDeliveryIsDroppedAndCounted",
@@ -105,24 +121,28 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "every second job of an ordering key is dropped", file: "core/sequencer.go", pkg: "./core/drivertest", test: "TestTheBrokerInMemoryKeepsTheContractInEveryShape/lanes/jobs_of_one_key_run_one_after_the_other_and_in_order",
-			old: "	next = l.waiting[0] // before Delete moves the others down\n	l.waiting = slices.Delete(l.waiting, 0, 1)\n",
-			new: "	l.waiting = slices.Delete(l.waiting, 0, 1)\n	next = l.waiting[:1][0]\n",
+			old: "\tq.waiting = q.waiting[1:]\n",
+			new: "\tq.waiting = q.waiting[min(2, len(q.waiting)):]\n",
 		},
 		{
 			bug: "order within a key ignored", file: "core/sequencer.go", pkg: "./core/drivertest", test: "TestTheBrokerInMemoryKeepsTheContractInEveryShape/lanes/jobs_of_one_key_run_one_after_the_other_and_in_order",
-			old: "	l.waiting = append(l.waiting, t)\n	return false\n", new: "	return true\n",
+			old: "\tt.sequence.waiting = append(t.sequence.waiting, t)\n\treturn true\n",
+			new: "\treturn false\n",
 		},
 		{
-			bug: "a full engine goes on fetching", file: "core/window.go", pkg: "./core", test: "TestSlowJobsAreNotPrefetched",
-			old: "	return min(window-e.inFlight, max(", new: "	return min(window, max(",
+			bug: "a full engine goes on fetching", file: "core/budget.go", pkg: "./core", test: "TestSlowJobsAreNotPrefetched",
+			old: "min(window-load.inFlight, max(",
+			new: "min(window, max(",
 		},
 		{
-			bug: "large quick jobs are fetched far ahead", file: "core/window.go", pkg: pkg, test: "TestWindowAdaptsToJobDurationAndSize",
-			old: "fast := min(within(fastLead), fastBytes/max(e.bodySize, 1))", new: "fast := within(fastLead)",
+			bug: "large quick jobs are fetched far ahead", file: "core/budget.go", pkg: pkg, test: "TestWindowAdaptsToJobDurationAndSize",
+			old: "min(load.jobsWithin(fastLead), load.fastJobs())",
+			new: "load.jobsWithin(fastLead)",
 		},
 		{
-			bug: "paused engines fetch", file: "core/fetch.go", pkg: pkg, test: "TestPausedEngineHoldsNoJobsAndIsReady",
-			old: "		if closed || paused {\n", new: "		if closed {\n",
+			bug: "paused engines fetch", file: "core/health.go", pkg: pkg, test: "TestPausedEngineHoldsNoJobsAndIsReady",
+			old: "return h.pausedLocked() || cmp.Or(h.pools...) != nil",
+			new: "return cmp.Or(h.pools...) != nil",
 		},
 	}
 }
@@ -132,23 +152,27 @@ func runnerMutants() []mutant {
 	const pkg = "./core"
 	return []mutant{
 		{
-			bug: "timeout not enforced", file: "core/worker.go", pkg: pkg, test: "TestB43_StuckHandlerLosesItsJobAndSlot",
-			old: "		t.setDeadlineLocked(t.started.Add(t.limit))\n", new: "",
+			bug: "timeout not enforced", file: "core/worker.go", pkg: pkg, test: "TestStuckHandlerLosesItsJobAndSlot",
+			old: "\t\tr.setDeadlineLocked(r.started.Add(limit))\n",
+			new: "",
 		},
 		{
-			bug: "a stuck handler keeps its slot", file: "core/timeout.go", pkg: pkg, test: "TestB43_StuckHandlerLosesItsJobAndSlot",
-			old: "	} else {\n		e.startWorker()\n	}\n	w.leave()\n", new: "	}\n	w.leave()\n",
+			bug: "a stuck handler keeps its slot", file: "core/worker_timeout.go", pkg: pkg, test: "TestStuckHandlerLosesItsJobAndSlot",
+			old: "\t} else {\n\t\trunner.startWorker()\n\t}\n",
+			new: "\t}\n",
 		},
 		{
-			bug: "max_stuck ignored", file: "core/timeout.go", pkg: pkg, test: "TestB43_TooManyStuckHandlersEndTheEngine/republishing",
-			old: "	if int(stuck) >= e.cfg.MaxStuck {", new: "	if int(stuck) >= 1<<30 {",
+			bug: "max_stuck ignored", file: "core/worker_timeout.go", pkg: pkg, test: "TestTooManyStuckHandlersEndTheEngine/republishing",
+			old: "stuck >= runner.settings.MaxStuck",
+			new: "stuck >= 1<<30",
 		},
 		{
-			bug: "a worker that Goexit ended keeps its slot", file: "core/worker.go", pkg: pkg, test: "TestB44_PanicUsesOneAttempt",
-			old: "		defer w.leave() // also after runtime.Goexit\n		w.loop()\n", new: "		w.loop()\n		w.leave()\n",
+			bug: "a worker that Goexit ended keeps its slot", file: "core/runner.go", pkg: pkg, test: "TestPanicUsesOneAttempt",
+			old: "\t\tdefer r.removeWorker(w) // also after runtime.Goexit\n\t\tw.loop()\n",
+			new: "\t\tw.loop()\n\t\tr.removeWorker(w)\n",
 		},
 		{
-			bug: "a listener's panic reaches the job", file: "core/emit.go", pkg: pkg, test: "TestB44_ListenerPanicChangesNoOutcome",
+			bug: "a listener's panic reaches the job", file: "core/emitter.go", pkg: pkg, test: "TestListenerPanicChangesNoOutcome",
 			old: "		if v := recover(); v != nil {\n", new: "		if v := any(nil); v != nil {\n",
 		},
 		{
@@ -160,7 +184,7 @@ func runnerMutants() []mutant {
 			old: `	next.Meta.setCount("deferred", n)`, new: "	next.Attempt++\n" + `	next.Meta.setCount("deferred", n)`,
 		},
 		{
-			bug: "max_defers ignored", file: "core/decision.go", pkg: pkg, test: "TestB38_UnregisteredRetryIsABoundedBackoff/republishing",
+			bug: "max_defers ignored", file: "core/decision.go", pkg: pkg, test: "TestUnregisteredRetryIsABoundedBackoff/republishing",
 			old: "	if p.RetryUnregistered && job.Meta.Deferred() < p.MaxDefers {", new: "	if p.RetryUnregistered {",
 		},
 		{
@@ -172,11 +196,11 @@ func runnerMutants() []mutant {
 			old: "	if job.Meta.Crashes() > p.MaxCrashes {", new: "	if job.Meta.Crashes() > 1<<20 {",
 		},
 		{
-			bug: "jitter subtracts", file: "core/retry.go", pkg: pkg, test: "TestB41_DelaysSaturateInsteadOfOverflowing|TestDelayFollowsTheBackoffStrategy",
+			bug: "jitter subtracts", file: "core/retry.go", pkg: pkg, test: "TestDelaysSaturateInsteadOfOverflowing|TestDelayFollowsTheBackoffStrategy",
 			old: "		delay += delay * p.Jitter", new: "		delay -= delay * p.Jitter",
 		},
 		{
-			bug: "the delay is not capped", file: "core/retry.go", pkg: pkg, test: "TestB41_DelaysSaturateInsteadOfOverflowing",
+			bug: "the delay is not capped", file: "core/retry.go", pkg: pkg, test: "TestDelaysSaturateInsteadOfOverflowing",
 			old: "	delay = min(delay, float64(p.MaxDelay))\n", new: "",
 		},
 	}

@@ -13,7 +13,7 @@ func envelopeMutants() []mutant {
 			old: "	case payload[0] != '{' && payload[0] != '[':\n", new: "	case payload[0] == 0:\n",
 		},
 		{
-			bug: "unknown fields are lost", file: "core/envelope.go", pkg: pkg, test: "TestB40_EnvelopeIsPreservedAtEveryHop/republishing",
+			bug: "unknown fields are lost", file: "core/envelope.go", pkg: pkg, test: "TestEnvelopeIsPreservedAtEveryHop/republishing",
 			old: "			f.extra = append(f.extra, m)\n", new: "",
 		},
 	}

@@ -5,16 +5,18 @@ func workflowMutants() []mutant {
 	const dir, simulation = "internal/feature/workflow/", "./integration/workflows/simulation"
 	return []mutant{
 		{
-			bug: "workflow: a job is acknowledged although its commit failed", file: "core/commit.go", pkg: "./core", test: "TestFailedCommitHoldsOnlyItsOwnJobs",
+			bug: "workflow: a job is acknowledged although its commit failed", file: "core/completer.go", pkg: "./core", test: "TestFailedCommitHoldsOnlyItsOwnJobs",
 			old: "case err == nil, t.isLost():", new: "case err != nil, err == nil:",
 		},
 		{
-			bug: "workflow: a cancellation during completion is not committed", file: "core/completion.go", pkg: "./core", test: "TestCommitSeesACancellationFromComplete",
-			old: "e.submit(e.commit(batch))", new: "e.submit(batch)",
+			bug: "workflow: a cancellation during completion is not committed", file: "core/completer.go", pkg: "./core", test: "TestCommitSeesACancellationFromComplete",
+			old: "\t\tbatch = c.commit(batch) // a stage can learn",
+			new: "\t\tapplyCancellations(batch) // a stage can learn",
 		},
 		{
-			bug: "workflow: uncommitted jobs fill the fetch window", file: "core/admission_review.go", pkg: "./core", test: "TestHeldJobsDoNotFillTheFetchWindow",
-			old: "min(keyed, budget)+held", new: "min(keyed, budget)",
+			bug: "workflow: uncommitted jobs fill the fetch window", file: "core/budget.go", pkg: "./core", test: "TestHeldJobsDoNotFillTheFetchWindow",
+			old: "min(load.waits.keyed, mostWaiting) + uncommitted",
+			new: "min(load.waits.keyed, mostWaiting)",
 		},
 		{
 			bug: "workflow: cleanup does not wait for a step that was admitted early", file: dir + "lua/sweep.lua", pkg: simulation, test: "TestEarlyAdmission",
