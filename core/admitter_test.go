@@ -51,7 +51,7 @@ func (g *scriptedStage) stage() *core.Stage {
 	}
 }
 
-func (g *scriptedStage) install(c *core.EngineConfig) { extend(core.Extension{Stage: g.stage()})(c) }
+func (g *scriptedStage) install(c *core.EngineConfig) { withStage(g.stage())(c) }
 
 // count counts the calls that start with prefix.
 func (g *scriptedStage) count(prefix string) int {
@@ -180,7 +180,7 @@ func TestJobThatWaitedForASlotIsAdmittedAgain(t *testing.T) {
 	onBroker(t, drivertest.Lanes(), func(s *fixture) {
 		var stage scriptedStage
 		s.pushKeyed("k", "quick", "warm")
-		s.start(map[string]core.Handler{"quick": succeed, "slow": work(time.Second)}, stage.install, withSlots(1))
+		s.start(map[string]core.Handler{"quick": succeed, "slow": work(time.Second)}, stage.install, slots(1))
 		s.pass(100 * time.Millisecond)
 		s.pushKeyed("k", "slow", "slow")
 		s.pass(time.Millisecond)
@@ -206,7 +206,7 @@ func TestNoMoreJobsAreAdmittedThanTheSlotsCanStart(t *testing.T) {
 	onBroker(t, drivertest.Lanes(), func(s *fixture) {
 		var stage scriptedStage
 		s.pushJobs(6, "j", "slow")
-		s.start(map[string]core.Handler{"slow": work(time.Second)}, stage.install, withSlots(1))
+		s.start(map[string]core.Handler{"slow": work(time.Second)}, stage.install, slots(1))
 		s.pass(6*time.Second + 500*time.Millisecond)
 		s.want("finished", len(s.events(core.EventFinished)), 6)
 		s.want("admissions that were undone", stage.count("release"), 0)
@@ -235,7 +235,7 @@ func TestJobThatExpiresBeforeItsAdmissionTakesNoTurn(t *testing.T) {
 	onBroker(t, drivertest.Lanes(), func(s *fixture) {
 		var stage scriptedStage
 		s.pushKeyed("k", "slow", "first")
-		s.start(map[string]core.Handler{"slow": work(time.Second)}, stage.install, withSlots(1))
+		s.start(map[string]core.Handler{"slow": work(time.Second)}, stage.install, slots(1))
 		s.pass(time.Millisecond)
 		deadline := time.Now().Add(500 * time.Millisecond).UnixMilli()
 		for i := range 4 {
@@ -279,7 +279,7 @@ func TestSurplusOfAKeyIsPostponedByTheDelaysOfItsStage(t *testing.T) {
 		stage.Postpone = func(context.Context, []*core.Ticket) []time.Duration { return []time.Duration{time.Minute, time.Hour} }
 		s.pushJobs(3, "j", "t")
 		s.push(withMeta("expires", "t", fmt.Sprintf(`"deadline":%d`, time.Now().Add(30*time.Second).UnixMilli())), envelope("last", "t"))
-		s.start(succeeding, extend(core.Extension{Stage: stage}), withSlots(8))
+		s.start(succeeding, withStage(stage), slots(8))
 		s.pass(2 * time.Second)
 		delays := map[string]time.Duration{}
 		for _, ev := range s.events(core.EventFinished) {
@@ -324,7 +324,7 @@ func TestNewArrivalsDoNotDelayTheNextTryOfAKey(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		stage := &scriptedStage{mark: waitUntil(900*time.Millisecond, core.Wait{Reason: "rate limit", Key: "k", Retry: time.Second})}
 		s.push(envelope("first", "t"))
-		s.start(succeeding, stage.install, withSlots(1))
+		s.start(succeeding, stage.install, slots(1))
 		s.pass(800 * time.Millisecond)
 		s.push(envelope("second", "t"))
 		s.pass(150 * time.Millisecond)
@@ -367,7 +367,7 @@ func TestShutdownDuringAnAdmissionStartsNothingAndKeepsTheStatus(t *testing.T) {
 			return ctx.Err()
 		}
 		s.pushJobs(2, "j", "t")
-		e := s.start(succeeding, extend(core.Extension{Stage: &core.Stage{Admit: admit}}))
+		e := s.start(succeeding, withStage(&core.Stage{Admit: admit}))
 		s.pass(time.Second)
 		if err := e.drain(); err != nil {
 			s.Fatal(err)
@@ -409,7 +409,7 @@ func TestCancelledRetryThatIsHeldInPlaceIsDeliveredEarly(t *testing.T) {
 			}
 			return each
 		}
-		s.start(succeeding, extend(core.Extension{Stage: &core.Stage{}}), extend(core.Extension{Stage: &core.Stage{Cancelled: cancelled}}),
+		s.start(succeeding, withStage(&core.Stage{}), withStage(&core.Stage{Cancelled: cancelled}),
 			wrapSource(func(inner core.Source) core.Source {
 				source.Source = inner
 				return source
@@ -427,7 +427,7 @@ func TestStageWithoutFunctionsChangesNothing(t *testing.T) {
 		waits := &scriptedStage{mark: waitUntil(3*time.Second, core.Wait{Reason: "rate limit", Key: "k", Retry: time.Second})}
 		s.pushJobs(5, "j", "row")
 		rig := &bulkRig{BulkOptions: core.BulkOptions{Size: 10, Wait: time.Second}}
-		rig.start(s, waits.install, extend(core.Extension{Stage: &core.Stage{}}))
+		rig.start(s, waits.install, withStage(&core.Stage{}))
 		s.pass(time.Minute)
 		s.want("started", len(s.events(core.EventStarted)), 5)
 		s.want("panics", s.logs("stage.panic"), 0)

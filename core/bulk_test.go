@@ -408,3 +408,55 @@ func TestInvalidBulkOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestBulkCallHasTheLongestTimeLimitOfItsJobs(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.push(withMeta("short", "row", `"timeoutMs":1000`), withMeta("long", "row", `"timeoutMs":5000`))
+		r := &bulkRig{BulkOptions: core.BulkOptions{Size: 2}, handle: bulkWork(3 * time.Second)}
+		r.start(s)
+		s.pass(time.Minute)
+		s.wantOutcomes("short", core.OutcomeSuccess)
+	})
+}
+
+func TestBulkCallIsCancelledWithTheLastOfItsJobs(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.pushJobs(2, "r", "row")
+		var ended []bool
+		r := &bulkRig{BulkOptions: core.BulkOptions{Size: 2}}
+		r.handle = func(ctx context.Context, batch rows) error {
+			for _, job := range batch {
+				core.Cancel(job.Context())
+				time.Sleep(time.Millisecond)
+				ended = append(ended, ctx.Err() != nil)
+			}
+			s.want("headers of the call", len(core.HeadersFrom(ctx)), 0)
+			return nil
+		}
+		r.start(s)
+		s.pass(time.Second)
+		if !slices.Equal(ended, []bool{false, true}) {
+			s.Errorf("the call had ended after each cancellation: %v", ended)
+		}
+	})
+}
+
+func TestJobsOfAKeyPassTheirMiddlewareInOrder(t *testing.T) {
+	onBroker(t, drivertest.Lanes(), func(s *fixture) {
+		s.pushKeyed("k", "row", "slow", "quick")
+		r := &bulkRig{BulkOptions: core.BulkOptions{Size: 2}}
+		r.middleware = append(r.middleware, func(next core.Handler) core.Handler {
+			return func(ctx context.Context, job *core.Job) error {
+				if job.ID == "slow" {
+					time.Sleep(time.Second) // longer than a call waits for it
+				}
+				return next(ctx, job)
+			}
+		})
+		r.start(s, orderedByKey)
+		s.pass(time.Minute)
+		if fmt.Sprint(r.calls) != "[[slow quick]]" {
+			s.Errorf("calls: %v", r.calls)
+		}
+	})
+}

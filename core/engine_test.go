@@ -114,7 +114,7 @@ func TestFailingReceiveIsRetriedAfterABackoffThatSuccessResets(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		s.m.Inject(drivertest.Fault{Op: drivertest.OpReceive, Times: 8, Err: errBusy})
 		s.pushJobs(1, "first", "t")
-		e := s.start(succeeding, withSlots(1))
+		e := s.start(succeeding, slots(1))
 		s.pass(time.Second)
 		s.wantStarts()
 		if !strings.HasPrefix(e.Status().Reason, "cannot fetch from orders: ") {
@@ -292,7 +292,7 @@ func TestRequeuedJobTakesTheLaterJobsOfItsKeyAlong(t *testing.T) {
 		if errs != nil {
 			s.Fatal(errs)
 		}
-		s.start(succeeding, orderedByKey, withSlots(8))
+		s.start(succeeding, orderedByKey, slots(8))
 		s.pass(time.Minute)
 		var ordered []string
 		for _, ev := range s.events(core.EventStarted) {
@@ -336,7 +336,7 @@ func TestFullLaneIsPausedAndResumed(t *testing.T) {
 		for i := range 30 {
 			s.pushKeyed("k", "t", fmt.Sprint(i))
 		}
-		e := s.start(map[string]core.Handler{"t": work(time.Second)}, withSlots(1))
+		e := s.start(map[string]core.Handler{"t": work(time.Second)}, slots(1))
 		s.pass(time.Millisecond)
 		s.want("jobs in memory", e.Held(), 2)
 		s.pass(time.Minute)
@@ -356,5 +356,21 @@ func TestShutdownDuringABatchCheckStartsNothing(t *testing.T) {
 			s.Fatal(err)
 		}
 		s.wantStarts()
+	})
+}
+
+func TestFinishedEventOfARetryNamesTheNextAttempt(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.pushJobs(1, "j", "t")
+		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { return errBusy }}, extend(core.Extension{}))
+		s.pass(time.Second)
+		var next []int
+		for _, ev := range s.events(core.EventFinished) {
+			next = append(next, ev.Next)
+		}
+		if fmt.Sprint(next) != "[2 3 0]" {
+			s.Errorf("next attempts: %v", next)
+		}
+		s.want("panics of the extension without a check", s.logs("check.panic"), 0)
 	})
 }

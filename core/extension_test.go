@@ -32,6 +32,7 @@ func TestBatchCheckRejectsJobsBeforeTheyStart(t *testing.T) {
 		s.wantOutcomes("j-1", core.OutcomeDead)
 		s.wantOutcomes("j-2", core.OutcomeSuccess)
 		s.want("started", len(s.events(core.EventStarted)), 1)
+		s.want("logged panics", min(s.logs("check.panic"), 1), 1)
 	})
 }
 

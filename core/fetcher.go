@@ -68,7 +68,7 @@ func (f *fetcher) run(ctx context.Context, source Source) {
 			return
 		}
 		err := f.fetch(ctx, source, room)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // the error says nothing about the broker
 			return
 		}
 		if _, final := errors.AsType[*SetupError](err); final {

@@ -302,7 +302,3 @@ func (s *fixture) wantStarts(want ...string) {
 }
 
 func orderedByKey(c *core.EngineConfig) { c.Binding.Ordering = core.OrderingKey }
-
-func withSlots(n int) func(*core.EngineConfig) {
-	return func(c *core.EngineConfig) { c.Binding.Concurrency = n }
-}

@@ -120,27 +120,19 @@ func TestLaneResumesBeforeSlotsGoIdle(t *testing.T) {
 
 func TestRevocationWaitsOnlyForItsOwnLanes(t *testing.T) {
 	t.Parallel()
-	isClosed := func(ch <-chan struct{}) bool {
-		select {
-		case <-ch:
-			return true
-		default:
-			return false
-		}
-	}
 	r := newLaneRig(10, 10)
 	revoked := r.receive("a", 2)
 	r.receive("b", 1)
-	if !isClosed(r.whenEmpty([]Lane{"c"})) {
+	if !isSignalled(r.whenEmpty([]Lane{"c"})) {
 		t.Error("a lane without deliveries is not empty")
 	}
 	empty := r.whenEmpty([]Lane{"a", "c"})
 	r.remove(revoked[:1])
-	if isClosed(empty) {
+	if isSignalled(empty) {
 		t.Error("a lane with a delivery is empty")
 	}
 	r.remove(revoked[1:])
-	if !isClosed(empty) {
+	if !isSignalled(empty) {
 		t.Error("the lane is not empty after its last delivery")
 	}
 }

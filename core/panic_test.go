@@ -99,5 +99,6 @@ func TestListenerPanicChangesNoOutcome(t *testing.T) {
 		s.wantOutcomes("good", core.OutcomeSuccess)
 		s.wantOutcomes("bad", core.OutcomeDead)
 		s.want("messages left", s.m.Held(queue).Waiting(), 0)
+		s.want("logged panics", min(s.logs("listener.panic"), 1), 1)
 	})
 }

@@ -72,7 +72,7 @@ func (p *Publisher) PublishAfter(ctx context.Context, job *Job, delay time.Durat
 // error per job, nil for the confirmed ones. If any job is invalid, nothing is sent and the valid
 // jobs get ErrNotSent.
 func (p *Publisher) PublishBatch(ctx context.Context, jobs []Outgoing) []error {
-	if len(jobs) == 0 {
+	if len(jobs) == 0 { // interceptors rely on at least one job
 		return nil
 	}
 	if errs := checkAll(jobs); errs != nil {

@@ -149,7 +149,7 @@ func TestCountedCopyThatHasToWaitIsReplacedAndStillRunsAlone(t *testing.T) {
 			charged = len(s.m.Held(queue).InFlight) == 1 && len(s.events(core.EventSuspect)) > 2
 			return nil
 		}
-		s.start(map[string]core.Handler{"suspect": handler}, extend(core.Extension{Stage: &core.Stage{Admit: admit}}))
+		s.start(map[string]core.Handler{"suspect": handler}, withStage(&core.Stage{Admit: admit}))
 		s.pass(time.Minute)
 		s.wantLast("suspect", core.OutcomeSuccess)
 		if !charged || len(s.outcomesOf("suspect", core.OutcomeDeferred)) == 0 {
