@@ -48,6 +48,7 @@ type engineLoad struct {
 	cost        time.Duration // average handler run time; 0 = unknown
 	bodySize    int           // usual bytes per delivery
 	inFlight    int           // unsettled deliveries
+	queued      int           // jobs and batches that wait for a slot
 	requeuing   bool          // ordered jobs are on their way back to the broker
 	uncommitted int           // jobs whose Stage.Commit has failed
 	waits       waitLoad
@@ -156,6 +157,10 @@ func (l fetchLimits) room(load engineLoad, window, replaced int) int {
 	}
 	if l.pausesLanes { // each lane has its own limits, so a full lane does not block the others
 		return window
+	}
+	// Every slot has its next job, so a later Receive can be larger at no cost.
+	if load.queued > max(load.slots, window/2) {
+		return 0
 	}
 	if load.waits.unkeyed > 0 { // every job would wait, so the backlog stays at the broker
 		window = load.slots

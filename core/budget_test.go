@@ -48,6 +48,8 @@ func TestRoomForTheNextReceive(t *testing.T) {
 	}{
 		{"half a window at a time", usual, engineLoad{cost: quick}, 37},
 		{"the rest of the window", usual, engineLoad{cost: quick, inFlight: 70}, 4},
+		{"nothing while half a window waits for a slot", usual, engineLoad{cost: quick, inFlight: 48, queued: 38}, 0},
+		{"but a free slot gets its job", usual, engineLoad{inFlight: 9, queued: 9}, 1},
 		{"nothing while ordered jobs are requeued", usual, engineLoad{requeuing: true}, 0},
 		{"lanes have their own limits", fetchLimits{pausesLanes: true}, engineLoad{inFlight: 500}, 10},
 		{"no prefetch while every job would wait", usual, engineLoad{cost: quick, inFlight: 10, waits: waitLoad{unkeyed: 1}}, 0},

@@ -39,6 +39,9 @@ func (m *emitter) notify(listener Listener, ev *Event) {
 
 // emitTask emits an event about t. fill, if not nil, sets further fields.
 func (m *emitter) emitTask(kind EventKind, t *task, fill func(*Event)) {
+	if len(m.settings.Listeners) == 0 {
+		return
+	}
 	ev := eventPool.Get().(*Event)
 	*ev = Event{Kind: kind, Job: t.job, Type: t.pattern}
 	if fill != nil {
@@ -50,7 +53,7 @@ func (m *emitter) emitTask(kind EventKind, t *task, fill func(*Event)) {
 
 func (m *emitter) emitStarted(t *task) {
 	m.emitTask(EventStarted, t, func(ev *Event) {
-		ev.Time = t.started
+		ev.Time = t.ctx.run.started
 		ev.Wait = t.waited
 	})
 }

@@ -191,6 +191,7 @@ func (e *Engine) budget() fetchBudget {
 		bodySize:    int(e.fetcher.bodySize.Load()),
 		requeuing:   e.sequencer.requeuing.Load()+e.ledger.requeuing.Load() > 0,
 		inFlight:    int(e.ledger.size.Load()),
+		queued:      int(e.runner.queue.length.Load()),
 		uncommitted: int(e.completer.uncommitted.Load()),
 		waits:       *e.admitter.load.Load(),
 		batches:     *e.batcher.load.Load(),

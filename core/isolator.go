@@ -56,7 +56,7 @@ func (i *isolator) take(t *task) bool {
 		return false
 	}
 	t.moveTo(phaseIsolating)
-	t.isolationDone = make(chan struct{})
+	t.isolationDone = make(chan struct{}, 1)
 	i.next <- isolation{task: t, alone: alone}
 	return true
 }

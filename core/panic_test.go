@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
 )
 
 // panics are the ways in which code around a handler can end, by job type.
@@ -100,5 +101,17 @@ func TestListenerPanicChangesNoOutcome(t *testing.T) {
 		s.wantOutcomes("bad", core.OutcomeDead)
 		s.want("messages left", s.m.Held(queue).Waiting(), 0)
 		s.want("logged panics", min(s.logs("listener.panic"), 1), 1)
+	})
+}
+
+func TestPanicEventKeepsTheErrorThatWasItsValue(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.pushJobs(1, "j", "t")
+		s.start(map[string]core.Handler{"t": func(context.Context, *core.Job) error { panic(errBusy) }})
+		s.pass(time.Millisecond)
+		panics := s.events(core.EventPanicked)
+		if len(panics) != 1 || !errors.Is(panics[0].Err, errBusy) {
+			s.Errorf("got %+v", panics)
+		}
 	})
 }

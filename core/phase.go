@@ -32,32 +32,19 @@ const (
 	runnable = 1<<phaseReceived | 1<<phasePending | 1<<phaseAdmitting | afterAdmission | 1<<phaseRunning
 )
 
-// canBecome reports whether a task may go from p to next.
-func (p phase) canBecome(next phase) bool {
-	const decided = 1 << phaseCompleting
-	var allowed phaseSet
-	switch p {
-	case phaseReceived, phaseSequenced:
-		allowed = 1<<phaseSequenced | 1<<phasePending | afterAdmission | decided
-	case phasePending:
-		allowed = 1<<phaseAdmitting | decided
-	case phaseAdmitting:
-		allowed = 1<<phaseSequenced | 1<<phasePending | 1<<phaseWaiting | afterAdmission | decided
-	case phaseWaiting:
-		allowed = 1<<phasePending | 1<<phaseAdmitting | decided
-	case phaseIsolating:
-		allowed = 1<<phaseQueued | decided
-	case phaseBatched, phaseQueued:
-		allowed = 1<<phaseRunning | decided
-	case phaseRunning:
-		allowed = 1<<phasePending | decided
-	case phaseCompleting:
-		allowed = 1 << phaseSettling
-	case phaseSettling:
-		allowed = decided | 1<<phaseGone
-	case phaseGone:
-	}
-	return allowed.has(next)
+// nextPhases lists the phases that may follow each one.
+var nextPhases = [phaseGone + 1]phaseSet{
+	phaseReceived:   1<<phaseSequenced | 1<<phasePending | afterAdmission | 1<<phaseCompleting,
+	phaseSequenced:  1<<phaseSequenced | 1<<phasePending | afterAdmission | 1<<phaseCompleting,
+	phasePending:    1<<phaseAdmitting | 1<<phaseCompleting,
+	phaseAdmitting:  1<<phaseSequenced | 1<<phasePending | 1<<phaseWaiting | afterAdmission | 1<<phaseCompleting,
+	phaseWaiting:    1<<phasePending | 1<<phaseAdmitting | 1<<phaseCompleting,
+	phaseIsolating:  1<<phaseQueued | 1<<phaseCompleting,
+	phaseBatched:    1<<phaseRunning | 1<<phaseCompleting,
+	phaseQueued:     1<<phaseRunning | 1<<phaseCompleting,
+	phaseRunning:    1<<phasePending | 1<<phaseCompleting,
+	phaseCompleting: 1 << phaseSettling,
+	phaseSettling:   1<<phaseCompleting | 1<<phaseGone,
 }
 
 func (t *task) phase() phase { return phase(t.currentPhase.Load()) }
@@ -66,7 +53,7 @@ func (t *task) phase() phase { return phase(t.currentPhase.Load()) }
 // jobs, and may be called under any lock.
 func (t *task) moveTo(next phase) {
 	previous := phase(t.currentPhase.Swap(int32(next)))
-	if !previous.canBecome(next) {
+	if !nextPhases[previous].has(next) {
 		t.settings.Logger.Error("engine.defect", "process", t.settings.Binding.Process, "job_id", t.id(), "phase", previous, "next_phase", next)
 	}
 	if t.lane != nil && runnable.has(previous) != runnable.has(next) {

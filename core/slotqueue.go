@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // slotWork is what occupies a slot: one task, or one batch.
@@ -17,6 +18,8 @@ type slotWork struct {
 // wake-ups when two workers can keep up with very fast jobs. If handlers block, the whole chain
 // still wakes within microseconds.
 type slotQueue struct {
+	length atomic.Int64 // of the work that waits; written under mu
+
 	mu       sync.Mutex
 	nonEmpty sync.Cond
 	items    []queuedWork // those before head were taken
@@ -44,7 +47,7 @@ func (q *slotQueue) push(work slotWork) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.appendLocked(work)
-	q.wakeLocked()
+	q.changedLocked()
 }
 
 func (q *slotQueue) pushTasks(tasks []*task) {
@@ -53,7 +56,7 @@ func (q *slotQueue) pushTasks(tasks []*task) {
 	for _, t := range tasks {
 		q.appendLocked(slotWork{task: t})
 	}
-	q.wakeLocked()
+	q.changedLocked()
 }
 
 func (q *slotQueue) appendLocked(work slotWork) {
@@ -74,8 +77,9 @@ func (q *slotQueue) compactLocked() {
 
 func (q *slotQueue) isEmptyLocked() bool { return q.head == len(q.items) }
 
-// wakeLocked wakes one more worker if there is work and a worker for it.
-func (q *slotQueue) wakeLocked() {
+// changedLocked publishes the length, and wakes one more worker if there is work and a worker for it.
+func (q *slotQueue) changedLocked() {
+	q.length.Store(int64(len(q.items) - q.head))
 	if !q.isEmptyLocked() && q.idle > 0 && !q.waking {
 		q.waking = true
 		q.nonEmpty.Signal()
@@ -98,13 +102,13 @@ func (q *slotQueue) pop() (work slotWork, ok bool) {
 	}
 	if q.surplus > 0 {
 		q.surplus--
-		q.wakeLocked()
+		q.changedLocked()
 		return slotWork{}, false
 	}
 	work = q.items[q.head].slotWork
 	q.items[q.head] = queuedWork{}
 	q.head++
-	q.wakeLocked()
+	q.changedLocked()
 	return work, true
 }
 
@@ -163,6 +167,7 @@ func (q *slotQueue) removeIf(match func(queuedWork) bool) {
 	defer q.mu.Unlock()
 	q.compactLocked()
 	q.items = slices.DeleteFunc(q.items, match)
+	q.changedLocked()
 }
 
 func (q *slotQueue) close() {

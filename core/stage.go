@@ -113,7 +113,7 @@ type Completion struct {
 func (k *Ticket) Completion() Completion {
 	t := k.task
 	return Completion{
-		Decision: t.decision, Started: !t.started.IsZero(), Cost: t.cost,
+		Decision: t.decision, Started: t.ctx.run != nil, Cost: t.cost,
 		Abandoned: t.abandoned, Lost: t.isLost(), Rejection: t.rejected,
 	}
 }

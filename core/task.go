@@ -3,9 +3,10 @@ package core
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
 )
 
 // task is the engine's state for one delivery. It has one holder at a time, which its phase names.
@@ -52,8 +53,7 @@ type crashState struct {
 	replaced    bool   // Isolate has stored a copy, so the delivery needs no settlement
 	stale       bool   // Isolate or MarkAlone has returned ErrStale
 
-	isolationDone chan struct{} // set when the isolator takes the task; closed by endIsolation
-	isolationOnce sync.Once
+	isolationDone chan struct{} // capacity 1; set when the isolator takes the task
 }
 
 // admissionState is the part of a task that the stages and pools need.
@@ -80,9 +80,8 @@ type runState struct {
 	handlerJob Job // a copy, so that the handler's writes do not affect the task's job
 	ownRun     run // saves an allocation for a job that runs outside a batch
 
-	started time.Time
-	waited  time.Duration // see Event.Wait
-	cost    time.Duration
+	waited time.Duration // see Event.Wait
+	cost   time.Duration
 
 	// A returning handler races with the timer or shutdown that abandons it. Both take the
 	// worker's lock, and the first of them sets one of these and decides the job.
@@ -109,9 +108,7 @@ func (t *task) isIsolated() bool { return t.isolationDone != nil }
 // endIsolation lets the gate reopen once an isolated job has left the engine or its settlement has
 // failed.
 func (t *task) endIsolation() {
-	if t.isIsolated() {
-		t.isolationOnce.Do(func() { close(t.isolationDone) })
-	}
+	notify.Wake(t.isolationDone) // does nothing if it is nil
 }
 
 // isLost reports whether the source has lost ownership of the delivery.
@@ -147,7 +144,7 @@ func (t *task) delayLeft() time.Duration {
 	if t.decision.Delay == 0 || t.cost == 0 {
 		return t.decision.Delay
 	}
-	return max(t.decision.Delay-time.Since(t.started.Add(t.cost)), 0)
+	return max(t.decision.Delay-time.Since(t.ctx.run.started.Add(t.cost)), 0)
 }
 
 // id identifies the job in messages. An undecoded body is identified by its broker position.

@@ -166,3 +166,20 @@ func TestJobExpiresWhileWaitingForItsOrderingKey(t *testing.T) {
 		s.want("started jobs", len(s.events(core.EventStarted)), 2)
 	})
 }
+
+func TestLateSuccessOfAStuckHandlerIsReported(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.push(withMeta("late", "t", `"timeoutMs":100`))
+		s.start(map[string]core.Handler{"t": func(_ context.Context, job *core.Job) error {
+			if job.Attempt == 1 {
+				time.Sleep(time.Second)
+			}
+			return nil
+		}})
+		s.pass(time.Minute)
+		returned := s.events(core.EventStuckReturned)
+		if len(returned) != 1 || returned[0].Outcome != core.OutcomeSuccess {
+			s.Errorf("got %+v", returned)
+		}
+	})
+}

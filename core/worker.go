@@ -144,11 +144,10 @@ func (w *worker) attach(t *task, r *run) {
 		t.ctx.ctx = t.loss.ctx
 	}
 	t.handlerJob = *t.job
-	t.started = r.started
 	// A broker that counts runs itself may redeliver the body with its first due time.
 	isFirstRun := t.delivery.Attempt <= 1 && t.delivery.Deferred == 0
 	if due, ok := t.job.DueAt(); ok && isFirstRun {
-		t.waited = max(t.started.Sub(due), 1)
+		t.waited = max(r.started.Sub(due), 1)
 	}
 }
 
@@ -220,7 +219,7 @@ func (w *worker) endMember(r *run, t *task, err error) {
 		w.reportLateReturn(t, err)
 		return
 	}
-	t.cost = time.Since(t.started)
+	t.cost = time.Since(r.started)
 	w.decideResult(t, err, limit)
 }
 
