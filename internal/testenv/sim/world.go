@@ -39,7 +39,12 @@ type World struct {
 func New(t testing.TB) *World {
 	w := &World{T: t, State: NewStore(), Records: tracking.NewMemoryStore(), brokers: map[string]*drivertest.Memory{}}
 	w.hostsCtx, w.stopHosts = context.WithCancel(t.Context())
-	t.Cleanup(w.Stop)
+	t.Cleanup(func() {
+		w.Stop()
+		if w.Log.Count("engine.defect") > 0 {
+			t.Errorf("an engine has reported a defect:\n%s", &w.Log)
+		}
+	})
 	return w
 }
 
