@@ -198,6 +198,61 @@ func TestLaravelJobsRunUnchanged(t *testing.T) {
 	})
 }
 
+// cancel cancels an Exclusive job once it runs, and returns its id.
+func (l laravel) cancel(subject string) string {
+	l.t.Helper()
+	e2e.Eventually(l.t, Patience, "the job runs", func() bool { return len(l.notes(subject)) == 1 })
+	id := l.notes(subject + " id")[0]
+	code, _, stderr := l.Lab.Run(e2e.Stock, "jobs", "cancel", id)
+	if code != 0 {
+		l.t.Fatal(stderr)
+	}
+	return id
+}
+
+func TestLaravelCleansUpAfterAStoppedJob(t *testing.T) {
+	const cancelled = `failed: App\Jobs\Exclusive was cancelled.`
+	eachLaravelDriver(t, func(t *testing.T, site laravel, _ string) {
+		host := site.start()
+		for _, script := range []string{"hang", "query"} { // PHP runs no signal handler during a query
+			t.Run("CancelledJobReleasesItsLocks/"+script, func(t *testing.T) {
+				site := site.on(t)
+				site.Post("/exclusive/" + script + "/" + script)
+				id := site.cancel(script)
+				site.expect(script, "1 "+script, cancelled)
+				site.Post("/exclusive/" + script + "/succeed")
+				site.expect(script, "1 "+script, cancelled, "1 succeed")
+				e2e.Eventually(t, Patience, "failed_jobs has the job", func() bool {
+					return slices.Contains(site.DB.Column("SELECT uuid FROM failed_jobs"), id)
+				})
+			})
+		}
+		t.Run("CancelledJobEndsItsBatch", func(t *testing.T) {
+			site := site.on(t)
+			batch := site.Post("/hanging-batch/member")
+			site.cancel("member")
+			site.expect("member", "1 hang", "finally", cancelled)
+			failed := site.DB.Column("SELECT failed_jobs FROM job_batches WHERE finished_at IS NOT NULL AND id = '" + batch + "'")
+			if !slices.Equal(failed, []string{"1"}) {
+				t.Errorf("failed jobs of the finished batch: %q", failed)
+			}
+		})
+		t.Run("JobRunsAgainAfterTheHostsTimeout", func(t *testing.T) {
+			site := site.on(t)
+			site.Post("/exclusive/slow/hang,succeed?properties=" + url.QueryEscape(`{"queue":"spare","tries":0,"backoff":[1]}`))
+			e2e.Eventually(t, Patience, "the job gets its lock again", func() bool { return len(site.notes("slow")) >= 2 })
+			notes := site.notes("slow")
+			if !strings.HasSuffix(notes[1], " succeed") {
+				t.Errorf("got %q", notes)
+			}
+		})
+		unexpected := host.Entries("worker.exited", "worker.boot_failed")
+		if len(unexpected) > 0 {
+			t.Errorf("unexpected %+v", unexpected)
+		}
+	})
+}
+
 func TestLaravelCommandsKeepWorking(t *testing.T) {
 	eachLaravelDriver(t, func(t *testing.T, site laravel, connection string) {
 		host := site.start()

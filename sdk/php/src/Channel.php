@@ -9,6 +9,8 @@ final class Channel
 {
     /** 3 if the host offers it, and otherwise 2. */
     public readonly int $protocol;
+    /** Whether the host sends cancellations to descriptor 3, where it would otherwise terminate the worker. */
+    public readonly bool $cancels;
     /** @var resource has one call per line, and ends when the host stops the worker */
     public readonly mixed $calls;
     /** @var resource */
@@ -16,7 +18,7 @@ final class Channel
     /** Starts a message. On stdout, its newline ends a line that the application left open. */
     private readonly string $prefix;
 
-    public function __construct()
+    public function __construct(bool $wantsCancellations = false)
     {
         $this->protocol = (int) getenv('CONSUMER_PROTOCOL') >= 3 ? 3 : 2;
         foreach (['CONSUMER_PROTOCOL', 'CONSUMER_CONCURRENCY'] as $name) { // not offered to child processes
@@ -27,7 +29,9 @@ final class Channel
         [$this->calls, $this->replies] = $pipes ?? [STDIN, STDOUT];
         $tag = "{\"consumerProtocol\":$this->protocol";
         $this->prefix = $pipes ? "$tag," : "\n$tag,";
-        fwrite($this->replies, $this->protocol === 3 ? "\n$tag,\"concurrency\":1}\n" : "\n$tag}\n");
+        $this->cancels = $wantsCancellations && $pipes && $this->protocol === 3;
+        $abilities = ($this->protocol === 3 ? ',"concurrency":1' : '') . ($this->cancels ? ',"cancel":true' : '');
+        fwrite($this->replies, "\n$tag$abilities}\n");
     }
 
     /**

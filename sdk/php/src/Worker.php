@@ -85,7 +85,13 @@ final class Worker
     /** Runs jobs until the host stops the worker. */
     public function run(): void
     {
-        $this->session->serve(new Channel());
+        $this->serve(new Channel());
+    }
+
+    /** @internal Is run() on a given channel. */
+    public function serve(Channel $channel): void
+    {
+        $this->session->serve($channel);
     }
 
     /** Runs one job without a host, for a unit test. */

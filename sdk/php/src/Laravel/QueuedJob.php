@@ -23,6 +23,7 @@ final class QueuedJob extends \Illuminate\Queue\Jobs\Job implements JobContract
         Container $container,
         public readonly Job $consumerJob,
         private readonly bool $foreground = false,
+        private readonly ?Sentinel $sentinel = null,
     ) {
         $this->container = $container;
         $this->connectionName = $consumerJob->meta['laravelConnection']
@@ -62,6 +63,7 @@ final class QueuedJob extends \Illuminate\Queue\Jobs\Job implements JobContract
     public function fail($e = null): void
     {
         $this->error ??= $e;
+        $this->sentinel?->note(['hasFailed' => true]);
         if ($this->foreground) { // its failure has been handled before
             $this->markAsFailed();
             return;

@@ -4,8 +4,10 @@ declare(strict_types=1);
 
 namespace GoConsumer\Laravel;
 
+use GoConsumer\Channel;
 use GoConsumer\Errors;
 use GoConsumer\Job;
+use GoConsumer\Json;
 use GoConsumer\Unregistered;
 use GoConsumer\Worker;
 use Illuminate\Console\Command;
@@ -30,8 +32,15 @@ final class WorkCommand extends Command
     /** @var string */
     protected $description = 'Run queued jobs as a worker of a consumer host';
 
+    private ?Sentinel $sentinel = null;
+
     public function handle(Worker $worker): int
     {
+        if (getenv(SentinelProcess::VARIABLE) !== false) {
+            $this->laravel->make('events')->listen(JobFailed::class, $this->recordFailure(...));
+            $this->laravel->make(CleanUp::class)->after(Json::decode(stream_get_contents(STDIN)));
+            return 0;
+        }
         $problem = $this->usageProblem();
         if ($problem !== null) {
             $this->error($problem);
@@ -48,14 +57,26 @@ final class WorkCommand extends Command
             $this->laravel->bind(CallQueuedHandler::class, ForegroundHandler::class);
         } else {
             $this->laravel->make('events')->listen(JobFailed::class, $this->recordFailure(...));
-            $this->laravel->make('events')->listen(JobProcessing::class, $this->forgetFailure(...));
+            $this->laravel->make('events')->listen(JobProcessing::class, $this->forgetReplayed(...));
         }
         $worker->handle('*', function (Job $job) use ($queueWorker, $foreground): void {
             self::requireClass($job);
-            $queueWorker->attempt(new QueuedJob($this->laravel, $job, $foreground));
+            $queueWorker->attempt(new QueuedJob($this->laravel, $job, $foreground, $this->sentinel));
         });
-        $worker->run();
+        $channel = new Channel(wantsCancellations: !$foreground && Sentinel::isAvailable());
+        if ($channel->cancels) {
+            $this->startSentinel($worker, $channel);
+        }
+        $worker->serve($channel);
         return $queueWorker->stop(0, $this->workerOptions());
+    }
+
+    private function startSentinel(Worker $worker, Channel $channel): void
+    {
+        $this->sentinel = new Sentinel($channel, [PHP_BINARY, ...$_SERVER['argv']]);
+        $this->laravel->instance(Sentinel::class, $this->sentinel);
+        $this->laravel->bindIf(CallQueuedHandler::class, WatchedHandler::class);
+        $worker->use($this->sentinel->watch(...));
     }
 
     private function usageProblem(): ?string
@@ -103,25 +124,29 @@ final class WorkCommand extends Command
         }
     }
 
+    /** Removes a replayed dead letter from failed_jobs, as queue:retry would. */
+    private function forgetReplayed(JobProcessing $event): void
+    {
+        if ($event->job instanceof QueuedJob && $event->job->isReplayed()) {
+            $this->forgetFailure($event->job);
+        }
+    }
+
     private function recordFailure(JobFailed $event): void
     {
         $job = $event->job;
         if (!$job instanceof QueuedJob) {
             return;
         }
+        $this->forgetFailure($job); // a cancelled job may have been run again, and the table's uuid is unique
         $failer = $this->laravel->make('queue.failer');
         $failer->log($event->connectionName, $job->getQueue(), $job->getRawBody(), $event->exception);
     }
 
-    /** Removes a replayed dead letter from failed_jobs, as queue:retry would. The table's uuid is unique. */
-    private function forgetFailure(JobProcessing $event): void
+    private function forgetFailure(QueuedJob $job): void
     {
-        $job = $event->job;
-        if (!$job instanceof QueuedJob || !$job->isReplayed() || $job->uuid() === null) {
-            return;
-        }
         $failer = $this->laravel->make('queue.failer');
-        if ($failer instanceof DatabaseUuidFailedJobProvider) {
+        if ($failer instanceof DatabaseUuidFailedJobProvider && $job->uuid() !== null) {
             $failer->forget($job->uuid());
         }
     }

@@ -2,7 +2,7 @@
 
 declare(strict_types=1);
 
-use App\Jobs\{CloseOrder, Scripted, UniqueAndEncrypted};
+use App\Jobs\{CloseOrder, Exclusive, Scripted, UniqueAndEncrypted};
 use App\{Notes, Receipt};
 use Illuminate\Support\Facades\{Bus, DB, Mail, Queue, Route};
 
@@ -51,6 +51,18 @@ Route::post('/unique/{subject}', static function (string $subject): void {
         UniqueAndEncrypted::dispatch($subject)->afterCommit();
         UniqueAndEncrypted::dispatch($subject)->afterCommit();
     });
+});
+
+Route::post('/exclusive/{subject}/{script}', static function (string $subject, string $script): void {
+    Exclusive::dispatch($subject, explode(',', $script), json_decode(request('properties', '{}'), true));
+});
+
+Route::post('/hanging-batch/{subject}', static function (string $subject): string {
+    return Bus::batch([new Exclusive($subject, ['hang'])])
+        ->finally(static function () use ($subject): void {
+            Notes::add($subject, 'finally');
+        })
+        ->dispatch()->id;
 });
 
 Route::post('/mail/{subject}', static function (string $subject): void {

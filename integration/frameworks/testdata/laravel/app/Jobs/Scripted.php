@@ -50,6 +50,7 @@ class Scripted implements ShouldQueue
             'fail' => $this->fail(new \DomainException('no such order')),
             'hang' => sleep(600),
             'block' => DB::transaction(static fn () => sleep(600)),
+            'query' => DB::select('SELECT pg_sleep(600)'),
             'gated' => Notes::has('gate') ?: throw new \RuntimeException('out of stock'),
             'leak' => $this->releaseInOpenTransaction(),
             'exit' => exit(1),

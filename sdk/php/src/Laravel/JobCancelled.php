@@ -1,0 +1,10 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer\Laravel;
+
+/** What failed() and the catch callbacks get for a job that was cancelled while it ran. */
+final class JobCancelled extends \RuntimeException
+{
+}
