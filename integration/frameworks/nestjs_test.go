@@ -1,12 +1,17 @@
 package frameworks
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
@@ -28,6 +33,33 @@ func TestNestJS(t *testing.T) {
 		t.Errorf("the line of NestJS's logger lacks its job or level:\n%s", host.Stderr.Tail())
 	}
 	host.Stop(Patience)
+	stopHostAndWorkerTogether(t, site)
+}
+
+// stopHostAndWorkerTogether checks that the shutdown hooks run once, after the running job.
+func stopHostAndWorkerTogether(t *testing.T, site *Site) {
+	entryPoint, err := filepath.Abs("testdata/nestjs/hooks.js")
+	site.must(err)
+	site.Run("cp", entryPoint, "dist/worker.js")
+	host := site.StartHost()
+	site.Post("/orders/1000")
+	notes := func() []string {
+		text, _ := os.ReadFile(filepath.Join(site.Dir, "notes")) // missing until the job runs
+		return strings.Fields(string(text))
+	}
+	e2e.Eventually(t, Patience, "the job runs", func() bool { return len(notes()) > 0 })
+	pid, err := strconv.Atoi(notes()[0])
+	site.must(err)
+	worker, err := os.FindProcess(pid)
+	site.must(err)
+	host.Signal(syscall.SIGTERM)
+	site.must(worker.Signal(syscall.SIGTERM))
+	e2e.Eventually(t, Patience, "the worker has the signal", func() bool { return len(host.Entries("worker.retired")) > 0 })
+	site.Run("touch", "continue")
+	code := host.Wait(Patience)
+	if code != 0 || !slices.Equal(notes()[1:], []string{"recorded", "hook"}) {
+		t.Errorf("exit code %d, notes %q:\n%s", code, notes(), host.Stderr.Tail())
+	}
 }
 
 func installNestJS(s *Site) {

@@ -5,8 +5,10 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
@@ -18,7 +20,7 @@ const (
 )
 
 // eachRuntime runs a test on the worker settings of each way to run the application with 100 jobs at once.
-func eachRuntime(t *testing.T, test func(*testing.T, host)) {
+func eachRuntime(t *testing.T, test func(*testing.T, host), env ...string) {
 	t.Parallel()
 	for name, command := range map[string]string{
 		"Node":        "node application.js",
@@ -28,7 +30,7 @@ func eachRuntime(t *testing.T, test func(*testing.T, host)) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newProject(t)
-			test(t, p.start(fmt.Sprintf(`command: [sh, -c, "exec %s"], concurrency: 100`, strings.Replace(command, "BIN", p.bin, 1))))
+			test(t, p.start(fmt.Sprintf(`command: [sh, -c, "exec %s"], concurrency: 100`, strings.Replace(command, "BIN", p.bin, 1)), env...))
 		})
 	}
 }
@@ -141,6 +143,21 @@ func TestRetiredWorkerIsReplacedAfterItsJobs(t *testing.T) {
 	if h.await(1, "job.done", "other").Attempt != 1 || h.await(2, "worker.output", "other").PID != old {
 		t.Error("the other job did not finish in the old worker")
 	}
+}
+
+func TestApplicationGetsSIGTERMAfterTheRunningJobs(t *testing.T) {
+	eachRuntime(t, func(t *testing.T, h host) {
+		h.publish("running", "hold")
+		worker, err := os.FindProcess(h.await(1, "worker.output", "running").PID)
+		must(t, err)
+		must(t, worker.Signal(syscall.SIGTERM))
+		contains(t, h.await(1, "worker.retired", "").Reason, "SIGTERM")
+		h.touch("running.go")
+		h.await(1, "job.done", "running")
+		contains(t, h.await(2, "worker.output", "").Line, "finally")
+		contains(t, h.await(3, "worker.output", "").Line, "closing")
+		h.expectNo("job.retry", "worker.exited")
+	}, "LISTEN_FOR_SIGTERM=1")
 }
 
 func TestBrokenConnectionMakesNoDeadLetterWithoutAHook(t *testing.T) {

@@ -54,7 +54,7 @@ check_js() {
 project=$(mktemp -d)
 trap 'rm -rf "$project"' EXIT
 check_js --declaration --emitDeclarationOnly --outDir "$project/types" sdk/node/index.js
-rm "$project"/types/lib/{batch,call,channel,context,dispatcher,envelope,json,output,reply,sentry,session,trial}.d.cts # not exported
+rm "$project"/types/lib/{batch,call,channel,context,dispatcher,envelope,json,output,reply,sentry,session,termination,trial}.d.cts # not exported
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node
 diff -ru sdk/node/types "$project/types" || {
 	say "run scripts/lint/workers.sh --write"

@@ -7,6 +7,7 @@ const { parse, stringify } = require("./json.cjs");
 const { Output } = require("./output.cjs");
 const { describe, encodeReply } = require("./reply.cjs");
 const { flushSentry } = require("./sentry.cjs");
+const { holdTermination } = require("./termination.cjs");
 
 /** @import { Dispatcher } from "./dispatcher.cjs" */
 /** @import { Reply } from "./reply.cjs" */
@@ -31,6 +32,8 @@ class Session {
   async run(retirement) {
     const listeners = Object.entries({ unhandledRejection: this.#onRejection, uncaughtException: this.#onException, exit: this.#channel.flush });
     for (const [event, listener] of listeners) process.on(event, listener);
+    // A host of protocol 2 sends the signal to end a job.
+    const releaseTermination = this.#channel.protocol === 3 ? holdTermination(() => this.retire("SIGTERM")) : undefined;
     try {
       const listening = this.#channel.listen((line) => this.#onLine(line));
       if (this.#channel.protocol === 3) this.#output.capture();
@@ -42,6 +45,7 @@ class Session {
       this.#output.release();
       this.#channel.flush();
       for (const [event, listener] of listeners) process.off(event, listener);
+      releaseTermination?.();
     }
   }
 

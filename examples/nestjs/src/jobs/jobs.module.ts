@@ -1,5 +1,5 @@
 // Connects the methods that have @JobHandler to a Worker. Copy this file into your application.
-import { Injectable, Module, type OnModuleInit, type Type } from "@nestjs/common";
+import { HttpException, Injectable, Module, type OnModuleInit, type Type } from "@nestjs/common";
 import { ContextIdFactory, DiscoveryModule, DiscoveryService, MetadataScanner, ModuleRef } from "@nestjs/core";
 import { type Job, Worker } from "goconsumer";
 
@@ -20,6 +20,25 @@ function routesOf(method: object): Route[] {
   return Reflect.getMetadata(ROUTES, method) ?? [];
 }
 
+/** Adds the messages of a validation error, which its stack lacks, to the job's error. */
+function explain(error: unknown): void {
+  if (!(error instanceof HttpException)) return;
+  const { message } = error.getResponse() as { message?: unknown };
+  if (Array.isArray(message)) error.cause ??= message.join("; ");
+}
+
+@Injectable()
+class NestWorker extends Worker {
+  /**
+   * Leaves the shutdown hooks to the app.close() that follows. The listener of enableShutdownHooks() would
+   * run them a second time. With this one, SIGTERM makes the worker finish its jobs and return.
+   */
+  override async run(): Promise<void> {
+    process.removeAllListeners("SIGTERM").on("SIGTERM", () => {});
+    await super.run();
+  }
+}
+
 @Injectable()
 class JobsExplorer implements OnModuleInit {
   constructor(
@@ -36,7 +55,12 @@ class JobsExplorer implements OnModuleInit {
         const handler = async (argument: Job | Job[]) => {
           const isSingleton = provider.isDependencyTreeStatic() && !provider.isTransient;
           const instance: Handlers = isSingleton ? provider.instance : await this.resolve(provider.token as Type, argument);
-          return await instance[method](argument);
+          try {
+            return await instance[method](argument);
+          } catch (error) {
+            explain(error);
+            throw error;
+          }
         };
         for (const { pattern, bulk } of routesOf(prototype[method])) {
           if (bulk) this.worker.handleBulk(pattern, handler);
@@ -54,5 +78,5 @@ class JobsExplorer implements OnModuleInit {
   }
 }
 
-@Module({ imports: [DiscoveryModule], providers: [Worker, JobsExplorer], exports: [Worker] })
+@Module({ imports: [DiscoveryModule], providers: [{ provide: Worker, useClass: NestWorker }, JobsExplorer], exports: [Worker] })
 export class JobsModule {}

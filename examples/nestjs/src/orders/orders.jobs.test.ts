@@ -1,6 +1,6 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
-import { Controller, Inject, Injectable, type Provider, Scope } from "@nestjs/common";
+import { BadRequestException, Controller, Inject, Injectable, type Provider, Scope } from "@nestjs/common";
 import { REQUEST } from "@nestjs/core";
 import { Test } from "@nestjs/testing";
 import { Job, Worker } from "goconsumer";
@@ -34,6 +34,12 @@ test("a request-scoped provider is created for each job", async () => {
   }
   const worker = await workerWith(TenantJobs);
   for (const tenant of ["a", "b"]) equal((await worker.runJob({ type: "tenant", meta: { tenant } })).result, tenant);
+});
+
+test("the error of a job has the messages of a validation", async () => {
+  const record = () => Promise.reject(new BadRequestException(["id is unknown", "id is odd"]));
+  const worker = await workerWith(OrderJobs, { provide: Ledger, useValue: { record } });
+  match((await worker.runJob({ type: "order.close", payload: { id: 7 } })).error ?? "", /id is unknown; id is odd/);
 });
 
 test("transient providers, controllers, repeated decorators and bulk handlers work", async () => {
