@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -49,6 +50,26 @@ func (a *app) testClient(t *testing.T) {
 	contains(t, a.call(t, a.host.AdminAddr(), token, "get", odd), "url must be http")
 	contains(t, a.call(t, "http://"+e2e.FreeAddress(t), token, "wait", `{"id":"a","timeout_ms":1}`), `["ApiError",0,"no response from`)
 	t.Run("BehindAFailingProxy", a.testFailingProxy)
+	t.Run("IDsThatAPathCannotCarry", a.testIDs)
+}
+
+func (a *app) testIDs(t *testing.T) {
+	for _, id := range []string{".", "..", "/"} { // REST does not publish these
+		a.lab.Broker.Push(t, "play", []string{e2e.Envelope(id, "echo", `["is `+id+`"]`)})
+		ref := fmt.Sprintf(`{"id":%q,"process":"play"}`, id)
+		e2e.Eventually(t, patience, id+" is complete", func() bool { return strings.Contains(a.call(t, a.url, token, "get", ref), `"complete"`) })
+		contains(t, a.call(t, a.url, token, "wait", ref), `["is `+id+`"]`)
+	}
+	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"target":"%s %s"}`, r.URL.EscapedPath(), r.FormValue("id"))
+	}))
+	defer echo.Close()
+	for id, want := range map[string]string{
+		"a//b": "- a//b", "a/../b": "- a/../b", "a/": "- a/", "a/logs": "- a/logs",
+		"a/b": "a%2Fb ", "logs": "logs ", "...": "... ", "-": "- ", // as older hosts need them
+	} {
+		contains(t, a.call(t, echo.URL, token, "get", `{"id":"`+id+`"}`), `"/api/v1/jobs/`+want+`"`)
+	}
 }
 
 // testFailingProxy checks that wait outlasts a restart, and that publish is neither

@@ -11,6 +11,8 @@ const requestTimeoutMs = 30_000;
 const workflowChangeTimeoutMs = 300_000; // for up to 200,000 steps
 const pollMs = 15_000;
 const transient = [0, 429, 502, 503, 504];
+// Ids that a path cannot carry. Clients and proxies drop empty and dot segments, and a proxy that decodes %2F can turn the end of an id into a route.
+const needsQuery = /(^|\/)\.{0,2}(\/|$)|\/(cancel|logs|priority|progress|reschedule|result|retry|state|wait)$/;
 const finishedStates = ["complete", "dead", "discarded"];
 
 /**
@@ -358,7 +360,8 @@ function fields({ delayMs, maxAttempts, ...rest }) {
  */
 function path({ id, process }, action, query = {}) {
   if (!id) throw new TypeError("job must be an object with an id");
-  return `/jobs/${encodeURIComponent(id)}${action}?${new URLSearchParams(process ? { ...query, process } : query)}`;
+  const inQuery = needsQuery.test(id); // older hosts know only the path
+  return `/jobs/${inQuery ? "-" : encodeURIComponent(id)}${action}?${queryString({ ...query, process: process || undefined, id: inQuery ? id : undefined })}`;
 }
 
 /**

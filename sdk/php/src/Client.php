@@ -11,6 +11,12 @@ class Client implements ClientInterface
     private const WORKFLOW_CHANGE_TIMEOUT_S = 300; // for up to 200,000 steps
     private const POLL_MS = 15_000;
     private const TRANSIENT = [0, 429, 502, 503, 504];
+    /**
+     * Ids that a path cannot carry. Clients and proxies drop empty and dot segments, and a proxy that decodes %2F
+     * can turn the end of an id into a route.
+     */
+    private const NEEDS_QUERY =
+        '~(^|/)\.{0,2}(/|$)|/(cancel|logs|priority|progress|reschedule|result|retry|state|wait)$~D';
 
     private readonly string $url;
     /** @var list<string> */
@@ -240,7 +246,9 @@ class Client implements ClientInterface
     private static function path(JobRef $job, string $action, array $query = []): string
     {
         $query['process'] = $job->process;
-        return '/jobs/' . rawurlencode($job->id) . "$action?" . http_build_query($query, '', '&');
+        $query['id'] = preg_match(self::NEEDS_QUERY, $job->id) ? $job->id : null; // older hosts know only the path
+        $segment = isset($query['id']) ? '-' : rawurlencode($job->id);
+        return "/jobs/$segment$action?" . http_build_query($query, '', '&');
     }
 
     /** @return array<string, mixed> */

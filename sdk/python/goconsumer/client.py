@@ -1,6 +1,7 @@
 """A client for the host's REST API."""
 
 import json
+import re
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
@@ -37,6 +38,12 @@ _REQUEST_TIMEOUT_S = 30
 _WORKFLOW_CHANGE_TIMEOUT_S = 300  # for up to 200,000 steps
 _POLL_MS = 15_000
 _TRANSIENT = (0, 429, 502, 503, 504)
+# Ids that a path cannot carry. Clients and proxies drop empty and dot segments, and a
+# proxy that decodes %2F can turn the end of an id into a route.
+_NEEDS_QUERY = re.compile(
+    r"(^|/)\.{0,2}(/|\Z)"
+    r"|/(cancel|logs|priority|progress|reschedule|result|retry|state|wait)\Z"
+)
 
 
 class Client:
@@ -291,4 +298,6 @@ def _workflow(id: str, action: str, **query: object) -> str:
 def _path(job: JobRef, action: str, **query: object) -> str:
     if job.process:
         query["process"] = job.process
+    if _NEEDS_QUERY.search(job.id):  # older hosts know only the path
+        return f"/jobs/-{action}?{urlencode(query | {'id': job.id})}"
     return f"/jobs/{quote(job.id, safe='')}{action}?{urlencode(query)}"
