@@ -7,11 +7,12 @@ from collections.abc import Callable
 from datetime import timedelta
 from itertools import product
 from typing import Any
+from urllib.request import Request, urlopen
 
 import django
 from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connection, transaction
+from django.db import ProgrammingError, connection, transaction
 from django.utils import timezone
 
 os.environ["DJANGO_SETTINGS_MODULE"] = "shop.settings"
@@ -79,6 +80,12 @@ class WithoutHostTest(unittest.TestCase):
                 transaction.set_rollback(True)
             self.assertFalse(Done.objects.filter(id=-2).exists())
 
+    def test_a_missing_outbox_names_the_remedy(self) -> None:
+        error = self.assertRaisesRegex(ProgrammingError, "(?s)not exist.*db migrate")
+        with error, transaction.atomic(), connection.cursor() as cursor:
+            cursor.execute("ALTER TABLE consumer_outbox RENAME TO elsewhere")
+            tasks.echo.enqueue()
+
     def test_wrong_options_name_the_cause(self) -> None:
         for options, cause in [
             ({"URI": ""}, "has the key URI"),
@@ -124,6 +131,14 @@ class BackendTest(unittest.TestCase):
         events = client.wait(client.publish(NewJob("shop.events", [result.id])))
         self.assertEqual(events, ["RUNNING", "FAILED", "RUNNING", "SUCCESSFUL"])
         self.assertEqual(EVENTS.read_text().count(result.id), 1)
+
+    def test_attempts_begin_again_after_a_replay(self) -> None:
+        result = finished(tasks.flaky.enqueue(9))
+        self.assertEqual(result.attempts, 3)
+        retry = f"{os.environ['CONSUMER_URL']}/api/v1/jobs/{result.id}/retry"
+        urlopen(Request(retry, b"{}", {"Content-Type": "application/json"})).close()
+        eventually(lambda: len(finished(result).errors) == 6)
+        self.assertEqual(result.attempts, 3)
 
     def test_a_failed_task_names_its_exception_even_with_a_long_message(self) -> None:
         result = finished(tasks.flaky.enqueue(9, size=10_000))

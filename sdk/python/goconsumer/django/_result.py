@@ -78,7 +78,7 @@ def tracked_result(task: AnyTask, record: dict[str, Any]) -> Result:
         last_attempted_at=parse_time(attempts[-1]["started_at"]) if attempts else None,
         finished_at=parse_time(record.get("finished_at")),
         errors=_errors(record, attempts),
-        worker_ids=[attempt["worker"] for attempt in attempts],
+        worker_ids=_workers(attempts),
         _return_value=ResultNotStored(record) if is_lost else record.get("result"),
     )
     return result
@@ -97,6 +97,18 @@ def class_path(error: BaseException) -> str:
 def with_class(text: str, error: BaseException) -> str:
     """Name the class before a stack trace, because the host cuts the middle."""
     return f"Exception class: {class_path(error)}\n{text}"
+
+
+def _workers(attempts: list[dict[str, Any]]) -> list[str]:
+    """Return a worker for each attempt that the host counts, as a task's context does.
+
+    A start that used no attempt repeats its number, and a replay begins at 1 again.
+    """
+    workers: dict[int, str] = {}
+    for attempt in attempts:
+        workers = {n: worker for n, worker in workers.items() if n < attempt["number"]}
+        workers[attempt["number"]] = attempt["worker"]
+    return list(workers.values())
 
 
 def _errors(record: dict[str, Any], attempts: list[dict[str, Any]]) -> list[TaskError]:

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured
-from django.db import DEFAULT_DB_ALIAS, connections, transaction
+from django.db import DEFAULT_DB_ALIAS, ProgrammingError, connections, transaction
 from django.utils.module_loading import import_string
 
 from .._envelope import Envelope, is_addressable, new_id, prefix
@@ -33,6 +33,10 @@ _DEFAULTS: dict[str, Any] = {
     "REDIS": None,
     "PRIORITIES": False,
 }
+_OUTBOX_HINT = (
+    "If the outbox's table is missing, run `consumer db migrate`. "
+    "In tests, use Django's ImmediateBackend or DummyBackend."
+)
 
 
 class ConsumerBackend(BaseTaskBackend):
@@ -62,7 +66,10 @@ class ConsumerBackend(BaseTaskBackend):
             signals.task_enqueued.send(type(self), task_result=result)
 
         if self._settings["PUBLISH"] == "outbox":
-            publish()
+            try:
+                publish()
+            except ProgrammingError as error:
+                raise ProgrammingError(f"{error}\n{_OUTBOX_HINT}") from error
         else:
             transaction.on_commit(publish, using=self._settings["DATABASE"])
         return result
