@@ -105,7 +105,7 @@ func cancelReason(ctx context.Context) string {
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, core.ErrTimedOut), errors.Is(cause, context.DeadlineExceeded):
 		return "timeout"
-	case errors.Is(cause, core.ErrStopping):
+	case errors.Is(cause, core.ErrStopping), errors.Is(cause, core.ErrLost): // the job runs again elsewhere
 		return "shutdown"
 	}
 	return "cancelled"
