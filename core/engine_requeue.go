@@ -16,8 +16,8 @@ type holder interface {
 // withdraw takes the unstarted tasks that match from all holders. It leaves a job for which the gate
 // is closed, since that is about to start.
 //
-// It misses a task that is on its way between two holders. That task is the first of its key, so it
-// may still start. If it has to wait instead, the admitter or the fetcher withdraws it later: both
+// It misses a task that is on its way between two holders. That task may still start, unless an
+// earlier job of its key was requeued. If it has to wait instead, the admitter or the fetcher withdraws it later: both
 // do so whenever they wake while the engine is halted.
 func (e *Engine) withdraw(match func(*task) bool) (tasks []*task) {
 	selected := func(t *task) bool { return !t.isIsolated() && match(t) }
@@ -60,7 +60,7 @@ func (e *Engine) requeue(tasks []*task) {
 	}
 	e.complete(all)
 	for _, q := range unblocked {
-		e.advanceSequence(q, true)
+		e.advanceSequence(q)
 	}
 }
 

@@ -11,6 +11,19 @@ import (
 // run in the goroutine of the part that gives the task up. Once a route has passed a task on, it
 // must not use the task again.
 
+// beginReceive reports whether a Receive may begin, and counts it if so. A job that is requeued after
+// the first statement is remembered, and one that was requeued before is counted or settled.
+func (e *Engine) beginReceive() bool {
+	e.sequencer.forgetRequeuedKeys()
+	return !e.isRequeuing() && e.ledger.beginReceive()
+}
+
+// isRequeuing reports whether ordered jobs are on their way back to the broker. The sequencer counts
+// such a job until the ledger does, so it is asked first.
+func (e *Engine) isRequeuing() bool {
+	return e.sequencer.requeuing.Load() > 0 || e.ledger.requeuing.Load() > 0
+}
+
 // register counts the deliveries of one Receive.
 func (e *Engine) register(tasks []*task) {
 	e.losses.join(tasks)
@@ -22,7 +35,11 @@ func (e *Engine) register(tasks []*task) {
 }
 
 // order takes decoded tasks.
-func (e *Engine) order(tasks []*task) { e.offer(e.sequencer.enter(tasks)) }
+func (e *Engine) order(tasks []*task) {
+	first, overtaking := e.sequencer.enter(tasks)
+	e.requeue(overtaking)
+	e.offer(first)
+}
 
 // offer takes tasks that their ordering lets start.
 func (e *Engine) offer(tasks []*task) { e.enqueue(e.sendToAdmitter(tasks)) }
@@ -109,7 +126,7 @@ func (e *Engine) decide(t *task, d Decision) {
 	t.decision = d
 	unblocks := t.blockedSequence()
 	e.complete([]*task{t})
-	e.advanceSequence(unblocks, false)
+	e.advanceSequence(unblocks)
 }
 
 // blockedSequence returns the sequence that may advance when t is decided, or nil. An abandoned
@@ -122,11 +139,11 @@ func (t *task) blockedSequence() *sequence {
 }
 
 // advanceSequence offers the next job of a sequence, which may be nil.
-func (e *Engine) advanceSequence(q *sequence, requeued bool) {
+func (e *Engine) advanceSequence(q *sequence) {
 	if q == nil {
 		return
 	}
-	next, fetchResumes := e.sequencer.leave(q, requeued)
+	next, fetchResumes := e.sequencer.leave(q)
 	if next != nil {
 		e.offer([]*task{next})
 	}
@@ -189,7 +206,7 @@ func (e *Engine) budget() fetchBudget {
 		slots:       e.runner.slots(),
 		cost:        time.Duration(e.runner.cost.Load()),
 		bodySize:    int(e.fetcher.bodySize.Load()),
-		requeuing:   e.sequencer.requeuing.Load()+e.ledger.requeuing.Load() > 0,
+		requeuing:   e.isRequeuing(),
 		inFlight:    int(e.ledger.size.Load()),
 		queued:      int(e.runner.queue.length.Load()),
 		uncommitted: int(e.completer.uncommitted.Load()),

@@ -57,7 +57,7 @@ func (e *Engine) linkStartingParts() {
 	e.fetcher.fetcherLinks = fetcherLinks{
 		budget:            e.budget,
 		isHalted:          e.health.isHalted,
-		beginReceive:      e.ledger.beginReceive,
+		beginReceive:      e.beginReceive,
 		endReceive:        e.register,
 		assignBulk:        func(t *task) { e.batcher.assign(t, e.subscription.Load().caps.InPlace) },
 		dispatch:          e.order,
@@ -111,7 +111,7 @@ func (e *Engine) linkFinishingParts() {
 		collect:       e.batcher.collect,
 		forget:        e.batcher.forget,
 		decide:        e.decide,
-		stuckReturned: func(t *task) { e.advanceSequence(t.sequence, false) },
+		stuckReturned: func(t *task) { e.advanceSequence(t.sequence) },
 		fail:          e.health.fail,
 	}
 	e.completer.completerLinks = completerLinks{

@@ -43,7 +43,7 @@ type fetcherLinks struct {
 	budget   func() fetchBudget
 	isHalted func() bool // the engine is paused, or a pool cannot run jobs
 
-	beginReceive func() bool   // reports false if the gate is closed
+	beginReceive func() bool   // reports false if the gate is closed, or jobs are being requeued
 	endReceive   func([]*task) // registers the deliveries
 	assignBulk   func(*task)
 	dispatch     func([]*task)
@@ -183,9 +183,9 @@ func (f *fetcher) handOver(ctx context.Context, tasks []*task) {
 	f.dispatch(tasks)
 }
 
-// withdraw implements holder. The fetcher may be receiving or decoding jobs that would overtake the
-// withdrawn ones of their key, so it requeues those itself. It also ends the Receive, which could
-// otherwise return jobs much later, when the reason has passed.
+// withdraw implements holder. The fetcher may be receiving or decoding jobs that match, and requeues
+// those itself. It also ends the Receive, which could otherwise return jobs much later, when the
+// reason has passed.
 func (f *fetcher) withdraw(match func(*task) bool) []*task {
 	f.handover.Lock()
 	defer f.handover.Unlock()

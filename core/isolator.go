@@ -133,9 +133,7 @@ func (i *isolator) countCrash(ctx context.Context, source Source, t *task) error
 	if err := fault.At(fault.EngineIsolating); err != nil {
 		return err
 	}
-	counted := *t.job
-	counted.Meta.setCount("crashes", t.job.Meta.Crashes()+1)
-	d, err := counter.Isolate(ctx, t.delivery, counted.Append(nil))
+	d, err := counter.Isolate(ctx, t.delivery, t.countedBody())
 	if err != nil {
 		return err
 	}

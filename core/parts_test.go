@@ -62,6 +62,7 @@ func (r *partsRig) receive(jobType string, adjust ...func(*Delivery)) *task {
 	for _, f := range adjust {
 		f(d)
 	}
+	r.sequencer.forgetRequeuedKeys()
 	r.ledger.beginReceive()
 	tasks := r.fetcher.newTasks([]*Delivery{d})
 	r.register(tasks)
@@ -218,9 +219,11 @@ func TestRequeuedJobIsFollowedByItsKeyUnlessItIsLost(t *testing.T) {
 
 // missBatch starts a batch of two ordered jobs in place of one that a third job was about to join.
 func (r *partsRig) missBatch() (started []*task, late *task) {
-	r.enqueue(r.sequencer.enter([]*task{r.receive("row")}))
+	first, _ := r.sequencer.enter([]*task{r.receive("row")})
+	r.enqueue(first)
 	late = r.receive("row")
-	if len(r.sequencer.enter([]*task{late})) != 1 {
+	first, _ = r.sequencer.enter([]*task{late})
+	if len(first) != 1 {
 		r.t.Fatal("the second job may not follow the first")
 	}
 	return r.takeBatch(), late
@@ -542,7 +545,8 @@ func TestFullBatchTakesNoFollower(t *testing.T) {
 		r.dispatch("row")
 		r.dispatch("row")
 		third := r.receive("row")
-		if len(r.sequencer.enter([]*task{third})) > 0 {
+		first, _ := r.sequencer.enter([]*task{third})
+		if len(first) > 0 {
 			r.t.Error("a job follows its predecessor to a full batch")
 		}
 	})
@@ -618,6 +622,46 @@ func TestChargedCopyKeepsItsEarlierCrashes(t *testing.T) {
 		})
 		if job.job.Meta.Crashes() != 2 {
 			r.t.Errorf("the job has %d crashes", job.job.Meta.Crashes())
+		}
+	})
+}
+
+func TestJobThatArrivesWhileItsPredecessorIsRequeuedFollowsIt(t *testing.T) {
+	withParts(t, inOneOrder, func(r *partsRig) {
+		first := r.dispatch("plain")
+		second := r.receive("plain")
+		r.requeueUnstarted()
+		r.finish(r.settler.take(&r.settler.pending))
+		r.wantPhase(first, phaseGone)
+		r.order([]*task{second})
+		r.wantRequeued(second)
+		if r.beginReceive() {
+			r.t.Error("a Receive began before the job was back at the broker")
+		}
+	})
+}
+
+func TestJobOfALaneThatIsRevokedDuringItsReceiveIsRequeued(t *testing.T) {
+	withParts(t, EngineConfig{}, func(r *partsRig) {
+		r.beginReceive()
+		err := r.fetcher.fetch(r.t.Context(), scriptedSource{receive: func(context.Context) ([]*Delivery, error) {
+			r.revoke([]Lane{"a"})
+			return []*Delivery{{Lane: "a", Body: []byte(`{"jobType":"plain","payload":{}}`)}}, nil
+		}}, 1)
+		if err != nil || len(r.ledger.tasks) != 1 {
+			r.t.Fatal(err, r.ledger.tasks)
+		}
+		r.wantRequeued(r.ledger.tasks...)
+	})
+}
+
+func TestPostponedJobStillCountsAsRedelivered(t *testing.T) {
+	withParts(t, EngineConfig{Extensions: emptyStage}, func(r *partsRig) {
+		recovered := r.receive("plain", func(d *Delivery) { d.Found.N = 1 })
+		recovered.wait = &Wait{}
+		returned := r.receive("plain", func(d *Delivery) { d.Body = recovered.postponement(0).Next.Append(nil) })
+		if !returned.tickets[0].Redelivered() || r.receive("plain").tickets[0].Redelivered() {
+			r.t.Error("the postponed job is not the only redelivered one")
 		}
 	})
 }

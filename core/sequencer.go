@@ -12,23 +12,26 @@ import (
 type sequencer struct {
 	ordering Ordering
 
-	// requeuing counts the sequences that have requeued one job of a batch and not yet the others.
+	// requeuing counts the sequences that have a requeued job among their active ones.
 	requeuing atomic.Int64
 
 	mu   sync.Mutex
 	open map[orderingKey]*sequence
+	// requeuedKeys has the keys of which a job was requeued since the latest Receive began. That Receive
+	// may return a later job of the key before the broker has the requeued one back.
+	requeuedKeys map[orderingKey]bool
 }
 
 // sequence is the state of one ordering key. The sequencer's lock guards it.
 type sequence struct {
-	key     orderingKey
-	waiting []*task
-	active  int // jobs that have gone on and not ended; more than one only in a bulk call
+	key      orderingKey
+	waiting  []*task
+	active   int  // jobs that have gone on and not ended; more than one only in a bulk call
+	requeued bool // one of them was requeued, so the later ones must be too
 
 	// Consecutive jobs can share a bulk call. Each goes on when the previous one has joined it.
 	batch    *batch    // that the active jobs have joined
 	joinable *bulkType // set while the last of them has joined and the next may follow
-	requeued bool      // one of them was requeued, so the later ones must be too
 }
 
 // orderingKey identifies a sequence: a key within a lane, a whole lane, or the whole queue if
@@ -39,7 +42,7 @@ type orderingKey struct {
 }
 
 func newSequencer(ordering Ordering) *sequencer {
-	return &sequencer{ordering: ordering, open: map[orderingKey]*sequence{}}
+	return &sequencer{ordering: ordering, open: map[orderingKey]*sequence{}, requeuedKeys: map[orderingKey]bool{}}
 }
 
 // keyOf returns the task's ordering key, if it has one.
@@ -59,12 +62,23 @@ func (s *sequencer) keyOf(t *task) (key orderingKey, ordered bool) {
 	return orderingKey{}, false
 }
 
-// enter adds tasks to their sequences and returns those that may go on. The result reuses the
-// memory of tasks.
-func (s *sequencer) enter(tasks []*task) []*task {
+// enter adds tasks to their sequences. It returns those that may go on, in the memory of tasks, and
+// those that must follow a requeued job to the broker.
+func (s *sequencer) enter(tasks []*task) (first, overtaking []*task) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.DeleteFunc(tasks, s.keepLocked)
+	overtaking = extract(&tasks, func(t *task) bool {
+		key, ordered := s.keyOf(t)
+		return ordered && s.requeuedKeys[key]
+	})
+	return slices.DeleteFunc(tasks, s.keepLocked), overtaking
+}
+
+// forgetRequeuedKeys is called before each Receive.
+func (s *sequencer) forgetRequeuedKeys() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.requeuedKeys)
 }
 
 // keepLocked adds a task to its sequence and reports whether it has to wait.
@@ -89,36 +103,26 @@ func (s *sequencer) keepLocked(t *task) bool {
 }
 
 // leave records that an active job has ended. It returns the next job of the sequence, if that may
-// go on. requeued is set if the job returns to the broker. fetchResumes is set if the sequence has
-// ceased to count in requeuing.
-func (s *sequencer) leave(q *sequence, requeued bool) (next *task, fetchResumes bool) {
+// go on. fetchResumes is set if the sequence has ceased to count in requeuing.
+func (s *sequencer) leave(q *sequence) (next *task, fetchResumes bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q.joinable = nil
 	q.active--
-	if q.active > 0 {
-		s.setRequeuedLocked(q, q.requeued || requeued)
+	switch {
+	case q.active > 0:
 		return nil, false
-	}
-	fetchResumes = q.requeued
-	s.setRequeuedLocked(q, false)
-	if len(q.waiting) == 0 {
+	case q.requeued: // no job has entered since, so none waits
+		s.requeuing.Add(-1)
 		delete(s.open, q.key)
-		return nil, fetchResumes
+		return nil, true
+	case len(q.waiting) == 0:
+		delete(s.open, q.key)
+		return nil, false
 	}
 	q.active = 1
 	q.batch = nil
-	return q.takeFirst(), fetchResumes
-}
-
-func (s *sequencer) setRequeuedLocked(q *sequence, requeued bool) {
-	switch {
-	case requeued && !q.requeued:
-		s.requeuing.Add(1)
-	case !requeued && q.requeued:
-		s.requeuing.Add(-1)
-	}
-	q.requeued = requeued
+	return q.takeFirst(), false
 }
 
 func (q *sequence) takeFirst() *task {
@@ -133,20 +137,30 @@ func (s *sequencer) withdraw(match func(*task) bool) (tasks []*task) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, q := range s.open {
-		tasks = append(tasks, q.withdraw(match)...)
+		if slices.ContainsFunc(q.waiting, match) {
+			tasks = append(tasks, s.withdrawWaitingLocked(q)...)
+		}
 	}
 	return tasks
 }
 
-// withdrawBehind removes the jobs that wait for an active job.
+// withdrawBehind is called for an active job that is requeued. It removes the jobs that wait for it,
+// and makes those that are on their way to its batch follow it too.
 func (s *sequencer) withdrawBehind(t *task) []*task {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return t.sequence.withdraw(everyTask)
+	q := t.sequence
+	if !q.requeued {
+		q.requeued = true
+		s.requeuing.Add(1)
+	}
+	return s.withdrawWaitingLocked(q)
 }
 
-func (q *sequence) withdraw(match func(*task) bool) []*task {
-	tasks := extract(&q.waiting, match)
+func (s *sequencer) withdrawWaitingLocked(q *sequence) []*task {
+	s.requeuedKeys[q.key] = true
+	tasks := q.waiting
+	q.waiting = nil
 	for _, t := range tasks {
 		t.sequence = nil // it was not active, so its decision must not advance the sequence
 	}

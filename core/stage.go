@@ -81,6 +81,13 @@ func (k *Ticket) Job() *Job { return k.task.job }
 // Delivery returns the broker's message, which must not be modified.
 func (k *Ticket) Delivery() *Delivery { return k.task.delivery }
 
+// Redelivered reports whether the job was recovered from a worker that crashed or lost it, and has
+// had no outcome since. Unlike Delivery.Found, it stays true while the job is postponed or isolated.
+func (k *Ticket) Redelivered() bool {
+	d := k.task.delivery
+	return d.Found.N > 0 || d.Charged || k.task.recoveries > 0
+}
+
 // Queue names the queue that the job came from.
 func (k *Ticket) Queue() (transport, queue string) {
 	return k.task.settings.Transport, k.task.settings.Binding.Queue

@@ -1,6 +1,10 @@
 package core
 
-import "time"
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/internal/backoff"
+)
 
 // A broker counts a crash against every delivery that the crashed worker held, whether its job ran
 // or only waited. This file decides from those counts which jobs are suspected poison jobs.
@@ -51,10 +55,35 @@ func (t *task) falseCrash(crashes int) falseCrash {
 }
 
 // mustNotWait reports whether a waiting task is to be replaced at the broker: because it was
-// recovered from a crash, or because it is a Charged copy, behind which a source delivers nothing.
+// recovered from a crash, or because it is a Charged copy that keeps jobs of other keys from being
+// delivered.
+//
+// A replaced copy must be isolated again, and its next copy has to wait again. Each copy therefore
+// waits twice as long as the one before, until one gets its turn.
 func (t *task) mustNotWait(now time.Time) bool {
 	waited := now.Sub(t.waitingSince)
-	return t.delivery.Found.N > 0 && waited >= reviewInterval || t.delivery.Charged && waited >= shortWait
+	if t.delivery.Found.N > 0 {
+		return waited >= reviewInterval
+	}
+	copies := t.recoveries - isolateAfterWaits + 1
+	limit := backoff.Policy{First: shortWait, Limit: maxWait}.Step(copies)
+	return t.delivery.Charged && t.waitsFor.key != "" && waited >= limit
+}
+
+// countedBody is the envelope with one more crash, to be stored before an isolated run.
+func (t *task) countedBody() []byte {
+	counted := t.withRecoveries(t.recoveries)
+	counted.Meta.setCount("crashes", t.job.Meta.Crashes()+1)
+	return counted.Append(nil)
+}
+
+// withRecoveries returns a copy of the job with meta.crashRecoveries, unless n is 0.
+func (t *task) withRecoveries(n int) *Job {
+	job := *t.job
+	if n > 0 {
+		job.Meta.setCount(metaCrashRecoveries, n)
+	}
+	return &job
 }
 
 // postponement is the decision that returns a waiting task to the broker. It keeps the evidence that
@@ -62,12 +91,7 @@ func (t *task) mustNotWait(now time.Time) bool {
 func (t *task) postponement(delay time.Duration) Decision {
 	recoveries := t.recoveries + t.delivery.Found.N
 	if t.restoreBody != nil { // its isolated run is still to come
-		recoveries = max(recoveries, isolateAfterWaits)
+		recoveries = max(recoveries, isolateAfterWaits) + 1
 	}
-	job := t.job
-	if recoveries > 0 {
-		job = new(*t.job)
-		job.Meta.setCount(metaCrashRecoveries, recoveries)
-	}
-	return postponed(job, delay, t.wait.Reason)
+	return postponed(t.withRecoveries(recoveries), delay, t.wait.Reason)
 }

@@ -275,3 +275,23 @@ func TestSuspectRunsAloneOnASourceThatCannotCountCrashes(t *testing.T) {
 		s.want("isolated runs", len(s.events(core.EventSuspect)), 1)
 	})
 }
+
+func TestCountedCopyGetsItsTurnUnderASlowLimit(t *testing.T) {
+	for key, want := range map[string]int{"tenant": 4, "": 0} {
+		t.Run("wait key "+key, func(t *testing.T) {
+			onBroker(t, drivertest.Lanes(), func(s *fixture) {
+				s.crashTwice("suspect")
+				stage := &scriptedStage{mark: func(ticket *core.Ticket) {
+					if ticket.Delivery().Charged && ticket.Value == nil { // another job has just taken the turn
+						ticket.Value = true
+						ticket.Wait(core.Wait{Reason: "rate limit", Key: key, Retry: 10 * time.Second})
+					}
+				}}
+				s.start(map[string]core.Handler{"suspect": succeed}, stage.install)
+				s.pass(time.Minute)
+				s.wantLast("suspect", core.OutcomeSuccess)
+				s.want("replaced copies", len(s.outcomesOf("suspect", core.OutcomeDeferred)), want)
+			})
+		})
+	}
+}

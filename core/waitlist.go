@@ -55,7 +55,11 @@ func byTurn(a, b *task) int {
 	return byArrival(a, b)
 }
 
-func (t *task) isPostponable() bool { return !t.ordered && t.waitsFor.postpones() }
+// isPostponable reports whether a task may be postponed as a surplus. For a Charged copy, see
+// mustNotWait.
+func (t *task) isPostponable() bool {
+	return !t.ordered && t.waitsFor.postpones() && !t.delivery.Charged
+}
 
 // count adds a task to the counts, or subtracts it if n is -1.
 func (l *waitList) count(t *task, n int) {

@@ -16,7 +16,7 @@ const outageWait = 10 * time.Second
 // deliveryOf is subjectOf for a job that a worker holds.
 func (h *hooks) deliveryOf(ticket *core.Ticket) subject {
 	s, d := h.subjectOf(h.process, ticket.Job()), ticket.Delivery()
-	s.holder, s.redelivered = rand.Int64()|1, d.Found.N > 0 || d.Charged
+	s.holder, s.redelivered = rand.Int64()|1, ticket.Redelivered()
 	s.repeatable = s.repeatable || d.Lane != "" || d.Ref != "" // a log keeps it for other readers
 	s.maxAttempts = ticket.MaxAttempts()
 	if s.foreign {

@@ -81,7 +81,7 @@ func (s stage) admitPart(ctx context.Context, st store, runs []*Run) error {
 	deliveries := make([]delivery, len(runs))
 	for i, r := range runs {
 		r.refusal, r.mayOwn = "", true
-		redelivered := r.ticket.Delivery().Found.N > 0
+		redelivered := r.ticket.Redelivered()
 		deliveries[i] = delivery{jobRef: r.jobRef, owner: r.owner, replayed: r.job.Meta.Replayed() > 0, redelivered: redelivered}
 	}
 	e, err := st.admit(ctx, s.process, deliveries)

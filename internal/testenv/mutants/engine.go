@@ -10,9 +10,13 @@ func engineMutants() []mutant {
 			new: "\te.ledger.endReceive(tasks)\n\tfor _, t := range tasks {\n\t\te.subscription.Load().source.Settle([]Settlement{{D: t.delivery, Verdict: VerdictDone}}, func(int, error) {})\n\t}\n",
 		},
 		{
-			bug: "a batch in hand overtakes the jobs that a rebalance requeued", file: "core/fetcher.go", pkg: pkg, test: "TestBatchFetchedDuringARevocationKeepsItsOrder",
+			bug: "a batch in hand starts jobs of a revoked lane", file: "core/fetcher.go", pkg: pkg, test: "TestJobOfALaneThatIsRevokedDuringItsReceiveIsRequeued",
 			old: "\tf.holding = true\n",
 			new: "",
+		},
+		{
+			bug: "a Receive in progress overtakes a requeued job", file: "core/sequencer.go", pkg: pkg, test: "TestJobThatArrivesWhileItsPredecessorIsRequeuedFollowsIt",
+			old: "	s.requeuedKeys[q.key] = true\n", new: "",
 		},
 		{
 			bug: "an ordered job joins a batch while its predecessor runs in another", file: "core/sequencer.go", pkg: pkg, test: "TestBulkCallsKeepTheOrderOfAKey",
@@ -89,14 +93,14 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "a recovered job waits in memory for the next crash", file: "core/suspect.go", pkg: pkg, test: "TestJobsThatOnlyWaitedDuringTwoCrashesAreNoSuspects",
-			old: "t.delivery.Found.N > 0 && waited", new: "t.delivery.Found.N > 9 && waited",
+			old: "if t.delivery.Found.N > 0 {", new: "if t.delivery.Found.N > 9 {",
 		},
 		{
 			bug: "postponing hides a poison job", file: "core/suspect.go", pkg: pkg, test: "TestPoisonJobThatWaitsAfterEveryCrashIsDeadLettered",
 			old: "recoveries := t.recoveries + t.delivery.Found.N", new: "recoveries := t.delivery.Found.N",
 		},
 		{
-			bug: "isolation counts no crash", file: "core/isolator.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
+			bug: "isolation counts no crash", file: "core/suspect.go", pkg: pkg, test: "TestPoisonJobIsDeadLettered/replicas_1/republishing",
 			old: `	counted.Meta.setCount("crashes", t.job.Meta.Crashes()+1)`,
 			new: `	counted.Meta.setCount("crashes", t.job.Meta.Crashes())`,
 		},
