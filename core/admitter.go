@@ -55,12 +55,13 @@ type admitter struct {
 }
 
 type admitterLinks struct {
-	budget    func() fetchBudget
-	isHalted  func() bool // no job may start for now
-	reviewed  func()      // load may have changed
-	admit     func([]*task)
-	decide    func(*task, Decision)
-	keepOrder func(*task) bool // takes a job that has missed the batch of its predecessors, or reports false
+	budget     func() fetchBudget
+	isHalted   func() bool // no job may start for now
+	mayReplace func() bool // the broker stores the envelope of a postponed job
+	reviewed   func()      // load may have changed
+	admit      func([]*task)
+	decide     func(*task, Decision)
+	keepOrder  func(*task) bool // takes a job that has missed the batch of its predecessors, or reports false
 
 	requeue          func([]*task)
 	requeueSurplus   func([]*task)

@@ -57,8 +57,10 @@ func (a *admitter) removeEnded(now time.Time) (result reviewResult) {
 		t.decision, ended = t.obstacle()
 		return ended
 	})
+	if a.mayReplace() {
+		result.recovered = a.waits.removeIf(func(t *task) bool { return !t.ordered && t.mustNotWait(now) })
+	}
 	if a.settings.Binding.Ordering == OrderingNone { // otherwise later jobs would overtake them
-		result.recovered = a.waits.removeIf(func(t *task) bool { return t.mustNotWait(now) })
 		result.overdue = a.removeOverdueLocked(now)
 	}
 	result.surplus = a.removeSurplusLocked(now, limit)

@@ -215,6 +215,12 @@ func (e *Engine) budget() fetchBudget {
 	})
 }
 
+// storesPostponedEnvelope is false for a source that keeps retries in place for the sake of an order.
+// It may redeliver the original body.
+func (e *Engine) storesPostponedEnvelope() bool {
+	return e.settings.Binding.Ordering == OrderingNone || !e.subscription.Load().caps.InPlace
+}
+
 // onLoadChange lets fetching follow the jobs that wait for admission or for a commit.
 func (e *Engine) onLoadChange() {
 	e.prefetch.onBudgetChange()

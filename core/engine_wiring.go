@@ -78,6 +78,7 @@ func (e *Engine) linkStartingParts() {
 	e.admitter.admitterLinks = admitterLinks{
 		budget:           e.budget,
 		isHalted:         func() bool { return e.health.isHalted() || e.settings.Gate.isClosed() },
+		mayReplace:       e.storesPostponedEnvelope,
 		reviewed:         e.onLoadChange,
 		admit:            e.enqueue,
 		decide:           e.decide,

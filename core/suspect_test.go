@@ -61,7 +61,12 @@ func TestJobsThatOnlyWaitedDuringTwoCrashesAreNoSuspects(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onEveryBroker(t, func(s *fixture) {
 				handlers := map[string]core.Handler{"slow": work(8 * time.Second)}
-				start := func() *engine { return s.start(handlers, (&tenantLimit{unkeyed: unkeyed}).install) }
+				ordering := func(c *core.EngineConfig) {
+					if s.m.Capabilities().Lanes { // the default on Kafka; these jobs have no key
+						orderedByKey(c)
+					}
+				}
+				start := func() *engine { return s.start(handlers, (&tenantLimit{unkeyed: unkeyed}).install, ordering) }
 				s.pushJobs(12, "a", "slow")
 				for range 2 {
 					e := start()

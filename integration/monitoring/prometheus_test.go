@@ -48,6 +48,16 @@ databases: {main: {url: %q}}
 outbox: {database: main}
 `, testsql.Start(t, testsql.Postgres).Migrated(t).URL))
 	prometheus := startPrometheus(t, lab.Start(e2e.Worker, nil, "run", "--all").AdminAddr())
+	// Hosts report on workflows once the store has one.
+	workflow := filepath.Join(t.TempDir(), "workflow.yaml")
+	const definition = "name: monitored\nsteps:\n  only: {process: play, type: play.job, payload: {do: [SUCCESS]}}\n"
+	if err := os.WriteFile(workflow, []byte(definition), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	code, _, stderr := lab.Run(e2e.Worker, "workflows", "submit", workflow)
+	if code != 0 {
+		t.Fatal(stderr)
+	}
 	published := 0
 	for _, query := range queries(t) {
 		e2e.Eventually(t, time.Minute, "data for "+query, func() bool {
