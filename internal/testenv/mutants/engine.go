@@ -40,7 +40,7 @@ func engineMutants() []mutant {
 		{
 			bug: "a failed settlement runs the handler again", file: "core/engine_routes.go", pkg: pkg, test: "TestFailedSettlementIsRetriedWithoutRerunningTheHandler",
 			old: "\te.ledger.exemptFromGate(t)\n",
-			new: "\te.ledger.exemptFromGate(t)\n\t_ = t.handler(&t.ctx, t.job)\n",
+			new: "\te.ledger.exemptFromGate(t)\n\te.ledger.addUndecided(1)\n\te.runner.queue.push(slotWork{task: t})\n",
 		},
 		{
 			bug: "dead letter written after the ack", file: "core/deadsink.go", pkg: pkg, test: "TestDeadSinkStoresBeforeTheAck",
