@@ -1,0 +1,66 @@
+package core
+
+import (
+	"testing"
+	"time"
+)
+
+func TestBatchDoesNotWaitAgainForAJobThatHasWaited(t *testing.T) {
+	withParts(t, inOneOrder, func(r *partsRig) {
+		wantStart := func(after time.Duration) {
+			began := time.Now()
+			for _, t := range r.takeBatch() {
+				r.decide(t, succeeded())
+			}
+			if time.Since(began) != after {
+				r.t.Errorf("the batch started after %s, want %s", time.Since(began), after)
+			}
+		}
+		r.dispatch("row")
+		wantStart(time.Second)
+
+		r.dispatch("row", func(d *Delivery) { d.Found.N = 1 })
+		wantStart(briefWait)
+
+		job := r.receive("row")
+		time.Sleep(700 * time.Millisecond) // behind its key
+		r.order([]*task{job})
+		wantStart(300 * time.Millisecond)
+	})
+}
+
+func TestRecoveredJobShortensTheWaitOfTheBatchThatItJoins(t *testing.T) {
+	withParts(t, EngineConfig{}, func(r *partsRig) {
+		r.batcher.types["row"].Size = 3
+		r.dispatch("row")
+		r.dispatch("row", func(d *Delivery) { d.Found.N = 1 })
+		began := time.Now()
+		if len(r.takeBatch()) != 2 || time.Since(began) != briefWait {
+			r.t.Errorf("the batch started after %s", time.Since(began))
+		}
+	})
+}
+
+func TestBatchThatIsNotFullYieldsItsSlot(t *testing.T) {
+	withParts(t, EngineConfig{}, func(r *partsRig) {
+		r.dispatch("row")
+		r.dispatch("plain")
+		began := time.Now()
+		r.takeBatch()
+		if time.Since(began) != 2*yieldAfter {
+			r.t.Errorf("the batch started after %s", time.Since(began))
+		}
+	})
+}
+
+func TestRevocationLeavesTheOtherLanesInTheirBatch(t *testing.T) {
+	withParts(t, EngineConfig{}, func(r *partsRig) {
+		revoked := r.dispatch("row", func(d *Delivery) { d.Lane = "a" })
+		kept := r.dispatch("row", func(d *Delivery) { d.Lane = "b" })
+		r.revoke([]Lane{"a"})
+		r.wantRequeued(revoked)
+		if r.runner.queue.first().batch != kept.batch {
+			r.t.Error("the batch has left the queue")
+		}
+	})
+}
