@@ -101,7 +101,7 @@ func TestExecTimeoutKillsTheProcessGroup(t *testing.T) {
 	}{
 		"exits on SIGTERM":     {`trap 'echo term > $DIR/end; exit 0' TERM; sleep 60 & echo $! > $DIR/pid; touch $DIR/up; wait`, 0},
 		"ignores SIGTERM":      {`trap '' TERM; echo $$ > $DIR/pid; touch $DIR/up; while :; do sleep 0.1; done`, builtin.KillAfter},
-		"surviving grandchild": {`(trap '' TERM; while :; do sleep 0.1; done) & echo $! > $DIR/pid; touch $DIR/up; wait`, builtin.KillAfter},
+		"surviving grandchild": {`sh -c "trap '' TERM; echo \$\$ > $DIR/pid; touch $DIR/up; while :; do sleep 0.1; done" & wait`, builtin.KillAfter},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
