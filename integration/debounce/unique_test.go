@@ -1,13 +1,16 @@
 package debounce
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 const untilFinished = `"uniqueKey":"k","uniqueUntil":"finished"`
@@ -150,4 +153,38 @@ func TestUniqueKeyFollowsItsQueue(t *testing.T) {
 		s.after(115*time.Second, "a")
 		s.owner("a")
 	})
+}
+
+func TestUniqueKeyOutlivesNoJobAfterAStoreFault(t *testing.T) {
+	simulate(t, "a publisher could not list it", "", func(_ *testing.T, s *simulation) {
+		s.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
+			if slices.Contains(calls[0].Args, "set") {
+				return sim.ErrInjected
+			}
+			return apply()
+		})
+		s.publish(untilFinished, "a")
+		s.State.Intercept(nil)
+		s.broker.Purge("p", 0)
+		s.work()
+		s.after(2 * time.Minute)
+		s.owner("")
+	})
+	for name, end := range map[string]func(*simulation){"finished": func(*simulation) {}, "purged": func(s *simulation) { s.broker.Purge("p", 0) }} {
+		simulate(t, "a failover undid the freeing for a job that was "+name, "", func(_ *testing.T, s *simulation) {
+			s.publish(untilFinished, "a")
+			restore := s.State.Backup()
+			s.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
+				if slices.Contains(calls[0].Args, "remove") {
+					s.State.Intercept(nil)
+					restore()
+				}
+				return apply()
+			})
+			end(s)
+			s.work()
+			sim.Advance(time.Minute)
+			s.owner("")
+		})
+	}
 }

@@ -67,7 +67,7 @@ func outcomes(tickets []*core.Ticket, p *config.Process, tracked bool) (claims [
 			changes = append(changes, dueChanges(p.Name, origin, claim, end.Delay)...)
 		default:
 			for _, process := range slices.Compact([]string{p.Name, origin}) {
-				changes = append(changes, change{kind: changeRemove, process: process, claim: claim})
+				changes = append(changes, change{kind: changeRemove, process: process, claim: claim, freed: true})
 			}
 		}
 		claims = append(claims, claim)

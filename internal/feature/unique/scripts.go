@@ -33,17 +33,21 @@ var (
 type scripts struct{ *state.Store }
 
 func (s scripts) apply(ctx context.Context, process string, changes []change) error {
+	var freed []state.Claim
 	for part := range slices.Chunk(changes, maxChanges) {
 		args := append(make([]string, 0, 1+3*len(part)), process)
 		for _, c := range part {
 			member := c.claim.Owner + separator + c.claim.Key + separator + c.claim.JobID
 			args = append(args, string(c.kind), member, micros(c.delay))
+			if c.freed {
+				freed = append(freed, c.claim)
+			}
 		}
 		if _, err := s.Run(ctx, watchScript, state.Call{Key: watchKey, Keys: []string{":due:" + process}, Args: args}); err != nil {
 			return err
 		}
 	}
-	return nil
+	return s.Finish(ctx, freed...)
 }
 
 func (s scripts) processes(ctx context.Context) ([]string, error) {

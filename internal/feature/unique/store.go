@@ -25,6 +25,9 @@ type change struct {
 	process string
 	claim   state.Claim
 	delay   time.Duration // until the job is due
+	// freed marks the removal of a key that has been freed. apply frees it once more afterwards: a
+	// failover between the two writes can undo the first, and no host would see the unlisted key.
+	freed bool
 }
 
 type changeKind string

@@ -35,10 +35,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	w := newWatcher(s)
 	a := host.FollowConfig(s, "unique", func(cfg *config.Config) bool { return cfg.State != nil }, w.run)
 	a.Value, a.Jobs = w, host.JobHooks{Removed: w.removed, Moved: w.moved}
-	a.Close = func(ctx context.Context) error {
-		_ = w.apply(ctx) // the store has logged its outage
-		return nil
-	}
+	a.Close = w.close
 	a.Extend = func(p *config.Process) core.Extension {
 		var stage *core.Stage
 		if s.StateConfig().State != nil {

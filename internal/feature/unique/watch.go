@@ -30,9 +30,10 @@ type watcher struct {
 	service *host.Service
 	used    chan struct{} // capacity 1; wakes an idle run
 
-	mu      sync.Mutex
-	store   store    // nil until the first use
-	pending []change // that the store has missed, in order
+	mu          sync.Mutex
+	store       store    // nil until the first use
+	pending     []change // that the store has missed, in order
+	stopRetries func()   // nil until the first failure or close
 }
 
 func newWatcher(s *host.Service) *watcher { return &watcher{service: s, used: make(chan struct{}, 1)} }
@@ -51,8 +52,8 @@ func (w *watcher) open() (store, error) {
 	return w.store, nil
 }
 
-// apply writes changes after those that are pending. What the store misses becomes pending. If
-// that is lost too, a key expires by itself or is freed early.
+// apply writes changes after those that are pending. Changes that the store misses become pending.
+// If they are lost too, a key expires by itself or is freed early.
 func (w *watcher) apply(ctx context.Context, changes ...change) error {
 	w.mu.Lock()
 	changes, w.pending = append(w.pending, changes...), nil
@@ -67,8 +68,31 @@ func (w *watcher) apply(ctx context.Context, changes ...change) error {
 		defer w.mu.Unlock()
 		changes = append(changes, w.pending...)
 		w.pending = changes[max(len(changes)-maxPending, 0):]
+		w.startRetriesLocked()
 	}
 	return err
+}
+
+// startRetriesLocked writes pending changes in the background, because a publisher may make no
+// further call.
+func (w *watcher) startRetriesLocked() {
+	if w.stopRetries == nil {
+		ctx := context.Background()
+		w.stopRetries = wait.Every(ctx, pollInterval, func() { _ = w.apply(ctx) }) // the store logs its outage
+	}
+}
+
+// close makes a last try to write the pending changes.
+func (w *watcher) close(ctx context.Context) error {
+	w.mu.Lock()
+	stop := w.stopRetries
+	w.stopRetries = func() {}
+	w.mu.Unlock()
+	if stop != nil {
+		stop()
+	}
+	_ = w.apply(ctx) // the store has logged its outage
+	return nil
 }
 
 func (w *watcher) write(ctx context.Context, changes []change) error {
@@ -106,7 +130,6 @@ func (w *watcher) run(ctx context.Context, hasState bool) error {
 		notify.Wait(ctx, w.used)
 	}
 	for pause := pollInterval; wait.Sleep(ctx, pause); {
-		_ = w.apply(ctx)
 		processes, _ := quiet.processes(ctx)
 		pause = pollInterval
 		if len(processes) > 0 {
@@ -138,7 +161,7 @@ func (w *watcher) free(ctx context.Context, shared *state.Store, st store, proce
 			}
 		}
 		if err == nil && len(claims) > 0 {
-			err = st.apply(ctx, process, removals(process, claims))
+			err = st.apply(ctx, process, removals(process, claims, isGone))
 		}
 		more = err == nil && len(claims) == freeBatch
 	}
@@ -147,9 +170,9 @@ func (w *watcher) free(ctx context.Context, shared *state.Store, st store, proce
 	}
 }
 
-func removals(process string, claims []state.Claim) (changes []change) {
+func removals(process string, claims []state.Claim, freed bool) (changes []change) {
 	for _, claim := range claims {
-		changes = append(changes, change{kind: changeRemove, process: process, claim: claim})
+		changes = append(changes, change{kind: changeRemove, process: process, claim: claim, freed: freed})
 	}
 	return changes
 }
