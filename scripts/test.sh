@@ -27,6 +27,18 @@ fault_points() { go_test -tags faults -run ^TestFault ./core; }
 # compile and link them, and testcontainers, only to skip every test.
 full_only='/integration(/(monitoring|node|outage|upgrade))?$'
 
+# check_full_only fails if one of those packages has a test that the default part should run.
+check_full_only() {
+	local list
+	list=$(go list ./integration/... | grep -E "$full_only")
+	read -ra packages <<<"${list//$'\n'/ }"
+	go test -json -vet=off "${packages[@]}" >"$events/full_only.json"
+	if grep '"Action":"pass".*"Test":"Test[^/"]*"' "$events/full_only.json"; then
+		say "make test leaves out these tests: call testenv.Full in them, or take their package out of full_only"
+		return 1
+	fi
+}
+
 # compile_ahead PACKAGE... compiles tests at the lowest priority until the part ends. go test
 # compiles nothing while its three slots hold tests that wait.
 compile_ahead() {
@@ -57,7 +69,10 @@ part_packages() {
 
 part_transports() { full_test ./transport/...; }
 
-part_integration() { full_test ./integration/outage ./integration/...; } # the longest starts first
+part_integration() {
+	full_test ./integration/outage ./integration/... # the longest starts first
+	check_full_only
+}
 
 part_upgrade() { CONSUMER_REQUIRE_BROKERS+=,baseline full_test ./integration/upgrade; }
 

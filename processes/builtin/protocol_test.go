@@ -90,7 +90,8 @@ func TestCancellationReachesOneJobAndSparesItsWorker(t *testing.T) {
 	p := startPool(t, builtin.WorkerConfig{Concurrency: 3},
 		multiplexed(`*'"cancel"'*) why=${line#*'cancel":"'}; reply $run DISCARD ${why%'"}'};;`))
 	pid := p.pid("{}")
-	for cause, reason := range map[error]string{core.ErrTimedOut: "timeout", core.ErrCancelled: "cancelled", core.ErrStopping: "shutdown"} {
+	reasons := map[error]string{core.ErrTimedOut: "timeout", core.ErrCancelled: "cancelled", core.ErrStopping: "shutdown", core.ErrLost: "shutdown"}
+	for cause, reason := range reasons {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		done := p.hold(ctx, newJob("a", `["hold"]`))
 		cancel(cause)
