@@ -132,7 +132,7 @@ func (s *Service) openStateBackend() (state.Backend, error) {
 	case cfg.State.Transport == "":
 		return state.NewMemoryBackend(), nil
 	}
-	server, err := s.StoreServer(cfg, cfg.State.Transport)
+	server, err := StoreServer(s, cfg, cfg.State.Transport)
 	if err != nil {
 		return nil, err
 	}

@@ -39,8 +39,8 @@ func SameEndpoint(a, b *config.Config, name string) bool {
 }
 
 // StoreServer returns the driver of a Redis transport of cfg, without waiting for the server.
-// A reload does not close it.
-func (s *Service) StoreServer(cfg *config.Config, name string) (RedisDriver, error) {
+// A reload does not close it. It is not a method; see state.Script.
+func StoreServer(s *Service, cfg *config.Config, name string) (RedisDriver, error) {
 	endpoint, _ := FindEndpoint(cfg, name)
 	s.drivers.pinned.Store(endpoint, true)
 	driver, err := s.driverFor(endpoint)
@@ -67,7 +67,7 @@ type StoreCheck struct {
 func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreCheck) {
 	server, err := RedisDriver(nil), ErrEmbedded
 	if store.Transport != "" {
-		server, err = s.StoreServer(store.Config, store.Transport)
+		server, err = StoreServer(s, store.Config, store.Transport)
 	}
 	if err == nil {
 		err = store.Check(ctx)

@@ -52,12 +52,15 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 	}
 	chunks := slices.Collect(slices.Chunk(calls, size))
 	cmds := make([]*redis.Cmd, len(chunks))
-	for _, eval := range []func(context.Context, redis.Scripter, []string, ...any) *redis.Cmd{script.lua.EvalSha, script.lua.Eval} {
+	for range 2 { // the second round sends the source to servers that lack it
 		pipe := r.client.Pipeline()
 		for i, chunk := range chunks {
-			if cmds[i] == nil || redis.HasErrorPrefix(cmds[i].Err(), "NOSCRIPT") {
+			if cmds[i] == nil {
 				keys, args := r.arguments(script, chunk)
-				cmds[i] = eval(ctx, pipe, keys, args...)
+				cmds[i] = pipe.EvalSha(ctx, script.hash, keys, args...)
+			} else if redis.HasErrorPrefix(cmds[i].Err(), "NOSCRIPT") {
+				keys, args := r.arguments(script, chunk)
+				cmds[i] = pipe.Eval(ctx, script.source, keys, args...)
 			}
 		}
 		_, err := pipe.Exec(ctx)

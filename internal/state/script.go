@@ -19,9 +19,13 @@ var sources embed.FS
 const undeclaredMarker = "\xffundeclared"
 
 // Script is an atomic operation in Lua. Redis and the memory backend run the same source.
+//
+// It holds no type of go-redis, and neither does Store or host.Service. The compiler generates over
+// 700 methods in each package from whose types a redis.Client can be reached, which takes seconds.
 type Script struct {
 	keys     []string // suffixes that every call declares
-	lua      *redis.Script
+	source   string
+	hash     string                             // for EVALSHA
 	compiled func() (*lua.FunctionProto, error) // for the memory backend
 }
 
@@ -57,7 +61,7 @@ func LoadScript(files fs.FS, name string) *Script {
 		}
 		return lua.Compile(chunk, name)
 	}
-	return &Script{keys: keys, lua: redis.NewScript(source), compiled: sync.OnceValues(compile)}
+	return &Script{keys: keys, source: source, hash: redis.NewScript(source).Hash(), compiled: sync.OnceValues(compile)}
 }
 
 const scriptMarker = "-- @script"

@@ -65,7 +65,7 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 	case cfg.Transport == "":
 		return tracking.NewMemoryStore(), keepOpen, nil
 	}
-	server, err := s.StoreServer(s.StartupConfig(), cfg.Transport)
+	server, err := host.StoreServer(s, s.StartupConfig(), cfg.Transport)
 	if err != nil {
 		return nil, nil, err
 	}
