@@ -36,9 +36,15 @@ check_full_only() {
 	local list
 	list=$(go list ./integration/... | grep -E "$full_only")
 	read -ra packages <<<"${list//$'\n'/ }"
-	go test -json -vet=off "${packages[@]}" >"$events/full_only.json"
-	if grep '"Action":"pass".*"Test":"Test[^/"]*"' "$events/full_only.json"; then
-		say "make test leaves out these tests: call testenv.Full in them, or take their package out of full_only"
+	go test -v -vet=off "${packages[@]}" >"$events/full_only.txt"
+	# A test also passes if all its subtests are skipped, so only those without subtests count.
+	list=$(awk '$1 == "---" {
+		if ($2 == "PASS:") passed[$3]
+		parent = $3
+		while (sub("/[^/]*$", "", parent)) delete passed[parent]
+	} END { for (name in passed) print name }' "$events/full_only.txt")
+	if [ -n "$list" ]; then
+		say "make test leaves out ${list//$'\n'/, }: call testenv.Full there, or take the package out of full_only"
 		return 1
 	fi
 }
