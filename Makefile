@@ -10,7 +10,7 @@ BUILD  := .build
 PARTS  ?= packages transports integration modules acceptance containers mutants
 FAMILIES ?= $(basename $(notdir $(wildcard integration/bench/results/*.json)))
 
-# Add no build flag here or in scripts/: make would then compile again what go run has compiled.
+# Add no flag that changes the compiled code, here or in scripts/: make would compile every dependency again.
 ifdef TRANSPORT
 export CONSUMER_TEST_TRANSPORTS := $(TRANSPORT)
 endif
