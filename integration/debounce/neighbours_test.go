@@ -25,9 +25,11 @@ func (s *simulation) reopenWithout(line string) {
 
 func TestDebounceBesideOtherJobsAndFeatures(t *testing.T) {
 	simulate(t, "a plain job in a debounced batch is not delayed", "debounce: {wait: 2s}", func(t *testing.T, s *simulation) {
-		s.work()
 		must(t, s.send(s.job("a", debounced), s.job("plain", "")))
-		s.after(100*time.Millisecond, "plain")
+		ready := s.broker.Held("p").Ready
+		if len(ready) != 1 || strings.Contains(string(ready[0]), "debounce") {
+			t.Errorf("ready: %s", ready)
+		}
 	})
 	simulate(t, "a repeated publish does not supersede itself", "", func(_ *testing.T, s *simulation) {
 		s.reopenWithout("tracking: {store: memory}")
