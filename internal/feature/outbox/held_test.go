@@ -54,3 +54,32 @@ func TestHeldRowsStarveNoRowAndKeepKeyOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestRowBehindAFailedOneIsNotReadAgain(t *testing.T) {
+	var held heldRows
+	held.record([]*row{{id: 1, key: 7, failed: errRefused}})
+	held.withoutBlocked([]*row{{id: 2, key: 7}})
+	held.plan([]int64{1, 2, 3}, time.Time{}) // before the retry is due
+	if !slices.Equal(held.queue, []int64{3}) {
+		t.Errorf("the queue is %v", held.queue)
+	}
+}
+
+func TestSuccessfulRetryEndsTheBackoff(t *testing.T) {
+	failing := func() (held heldRows) {
+		held.record([]*row{{id: 1, failed: errRefused}, {id: 2, failed: errRefused}})
+		return held
+	}
+	held := failing()
+	held.record([]*row{{id: 1, done: true}})
+	if !held.isEmpty() {
+		t.Errorf("rows are held although nothing has failed: %v", held.rows)
+	}
+
+	held = failing()
+	held.record([]*row{{id: 1, done: true}, {id: 2, failed: errRefused}})
+	held.plan([]int64{2}, time.Time{})
+	if !slices.Equal(held.queue, []int64{2}) {
+		t.Errorf("the other row is not retried at once: the queue is %v", held.queue)
+	}
+}
