@@ -269,6 +269,11 @@ func (s *simulation) drain() {
 	if s.faulty { // rate buckets expire, and so do the leases of crashed hosts
 		time.Sleep(state.LeaseTime)
 	}
+	// A host may have published a lost step again meanwhile, and its job rightly has a worker.
+	hasJobs := func(queue string) bool { return s.broker.Held(queue).Waiting() > 0 }
+	for slices.ContainsFunc(s.processes, hasJobs) && time.Now().Before(deadline) {
+		time.Sleep(time.Second)
+	}
 	for _, n := range s.nodes {
 		if busy := n.pool.Busy(); busy > 0 {
 			s.T.Errorf("host %d still reserves %d workers", n.id, busy)
