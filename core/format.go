@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/goconsumer/consumer/core/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // Format is the wire format of a process's jobs. A job remembers the format it was decoded

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goconsumer/consumer/core/internal/rawjson"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // Meta is the envelope's meta object. It keeps the raw JSON, so unmodified members are

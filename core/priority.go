@@ -3,7 +3,7 @@ package core
 import (
 	"strconv"
 
-	"github.com/goconsumer/consumer/core/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // Priority is a level of meta.priority.

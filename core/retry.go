@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/goconsumer/consumer/core/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // RetryType is a backoff strategy.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goconsumer/consumer/core/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // Created returns the job's creation time. ok is false when the envelope has no
