@@ -44,7 +44,24 @@ func HeadersFrom(ctx context.Context) []Header {
 	if t == nil {
 		return nil
 	}
-	return t.delivery.Headers
+	if len(t.delivery.Headers) > 0 || t.job.origin == nil {
+		return t.delivery.Headers
+	}
+	var headers []Header // they were in the body, or the job has left its first broker
+	for _, field := range t.job.origin.Headers {
+		headers = append(headers, Header{Name: field.Name, Value: field.Value})
+	}
+	return headers
+}
+
+// OriginFrom returns the original message of ctx's job; see [Job.Origin]. It returns nil outside a
+// handler or middleware, and for a whole bulk call.
+func OriginFrom(ctx context.Context) *Origin {
+	t := taskFrom(ctx)
+	if t == nil {
+		return nil
+	}
+	return t.job.origin
 }
 
 // AttemptLimit returns the number of attempts that the running job gets: the lower of its own limit

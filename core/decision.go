@@ -27,6 +27,7 @@ type Policy struct {
 	MaxCrashes        int
 	MaxDefers         int
 	RetryUnregistered bool
+	SkipUnregistered  bool
 
 	retryTypes glob.Table[RetryPolicy] // see RetryFor
 }
@@ -62,6 +63,9 @@ func (p *Policy) Before(job *Job, now time.Time) (d Decision, ok bool) {
 // Unregistered decides a job whose type has no handler.
 func (p *Policy) Unregistered(job *Job) Decision {
 	text := "unregistered jobType: " + job.Type
+	if p.SkipUnregistered {
+		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: ReasonUnregistered, Error: text}
+	}
 	if p.RetryUnregistered && job.Meta.Deferred() < p.MaxDefers {
 		return p.deferred(job, Result{Status: StatusDefer}, text)
 	}

@@ -1,47 +1,78 @@
 package core
 
-// decoder turns deliveries into jobs. It has no mutable state.
-type decoder struct{ settings *settings }
+import (
+	"context"
+	"errors"
+)
 
-// decode parses the body, applies defaults and copies in the counts that the driver keeps.
-func (c *decoder) decode(d *Delivery) (*Job, error) {
-	job, err := c.parse(d.Body)
-	if err != nil {
-		return nil, err
-	}
-	if job.ID == "" {
-		job.ID = c.idOf(d)
-	}
-	if job.MaxAttempts == 0 {
-		job.MaxAttempts = c.settings.policy.MaxAttempts(job.Type)
-	}
-	if d.Attempt > 0 {
-		job.Attempt = d.Attempt
-	}
-	if d.Deferred > 0 {
-		job.Meta.setCount("deferred", d.Deferred)
-	}
-	if d.Crashes > 0 {
-		job.Meta.setCount("crashes", d.Crashes)
-	}
-	return job, nil
+// Decoder turns the messages of other programs into jobs. Package format has ready ones. A process
+// with a decoder reads its queue only through it, and keeps its own envelopes apart; see
+// [ContentForeign].
+type Decoder interface {
+	// Decode returns a new job with at least a Type. Its Payload is a JSON object or array, and may
+	// share m's memory. Without an ID, the job gets one that is derived from the message. A meta.dueAt
+	// in the future delays it. Decode may add the headers and properties that a body contains to m, but
+	// must not change m otherwise.
+	//
+	// An error that wraps [ErrDecodeLater] leaves the message at the broker. Any other makes it a dead
+	// letter with the error's text, which must not quote the body.
+	//
+	// Decode is called concurrently, and again for a replayed job. Fetching waits for it, so it must
+	// return soon after ctx ends.
+	Decode(ctx context.Context, m *Origin) (*Job, error)
 }
 
-func (c *decoder) parse(body []byte) (*Job, error) {
-	if c.settings.DefaultJobType == "" {
-		return c.settings.Format.Decode(body)
-	}
-	job, _, err := Wrap(body, c.settings.DefaultJobType)
-	return job, err
+// DecoderFunc is a function that implements [Decoder].
+type DecoderFunc func(ctx context.Context, m *Origin) (*Job, error)
+
+// Decode calls f.
+func (f DecoderFunc) Decode(ctx context.Context, m *Origin) (*Job, error) { return f(ctx, m) }
+
+// QueueSplitter is implemented by decoders whose producers use a list per priority on brokers that have
+// no priorities.
+type QueueSplitter interface {
+	// LowerQueues returns the names of those lists, highest priority first, without queue itself.
+	LowerQueues(queue string) []string
 }
 
-// idOf returns the job ID for a delivery whose body has none.
-func (c *decoder) idOf(d *Delivery) string {
-	if d.ID != "" {
-		return d.ID
+// ErrDecodeLater is wrapped by a [Decoder] that needs a service which is down. The process is not
+// ready, and its messages wait without using an attempt.
+var ErrDecodeLater = errors.New("cannot decode now")
+
+// Content says what a queue holds, and so where a driver may write envelopes.
+type Content uint8
+
+const (
+	// ContentEnvelopes is a queue of envelopes.
+	ContentEnvelopes Content = iota
+	// ContentMixed is a queue of envelopes and of plain messages, which get a default job type. Its
+	// deliveries need Route, Timestamp and Properties.
+	ContentMixed
+	// ContentForeign is a queue that other programs write, and may read, in their own format. Its
+	// deliveries need the same fields. The driver keeps all envelopes in objects that only this process
+	// reads: retries as well as delayed, replayed and newly published jobs.
+	ContentForeign
+)
+
+// TypeUndecoded is the type of a job that only carries a message which is yet to be decoded. Such a job
+// never runs: a process decodes its [Origin] instead.
+const TypeUndecoded = "(undecoded)"
+
+// Undecoded returns a job of type [TypeUndecoded]. id is used if the message turns out to have none.
+func Undecoded(m *Origin, id string) *Job {
+	job := &Job{ID: id, Type: TypeUndecoded, Payload: []byte("{}")}
+	job.adopt(m)
+	job.DecodeAgain()
+	return job
+}
+
+// DecodeAgain makes the next process that has a [Decoder] decode the job's original message again, so
+// that a corrected config applies. The job keeps its ID and its counts. It has no effect on a job
+// without an [Origin], or with an edited payload.
+func (j *Job) DecodeAgain() {
+	if j.origin != nil {
+		origin := *j.origin // other copies of the job share it
+		origin.decodeAgain = true
+		j.origin = &origin
 	}
-	if native, ok := d.Native.(Identifier); ok {
-		return native.JobID()
-	}
-	return DeriveID(c.settings.Binding.Queue, d.Body)
 }

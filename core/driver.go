@@ -72,7 +72,7 @@ type Message struct {
 	Body     []byte
 	ID       string        // the envelope's jobId
 	Type     string        // the envelope's jobType
-	Key      string        // meta.partitionKey; "" = none
+	Key      string        // see Job.OrderingKey; "" = none
 	Priority Priority      // meta.priority, nearest level
 	Delay    time.Duration // 0 = now
 	// Native is transport-specific data from the dead-letter store on a replay, or nil. A
@@ -94,6 +94,8 @@ type Binding struct {
 	Timeout     time.Duration    // handler time limit; 0 = none
 	Options     any              // driver-specific options; nil = the driver's defaults
 	Logger      *slog.Logger     // never nil; has the process attribute
+	Content     Content          // whether other programs use the queue in their own format
+	LowerQueues []string         // with ContentForeign; see QueueSplitter
 }
 
 // Validate returns a *SetupError if the binding names no queue. Drivers call it
@@ -143,12 +145,22 @@ type Lane string
 // Delivery is a message received from the broker. The driver fills it in and the engine only
 // reads it. Body must not be reused until the delivery is settled.
 type Delivery struct {
-	Body    []byte
+	Body    []byte   // nil only for a null value
 	Headers []Header // the producer's headers, without those that the broker adds
 	Key     string   // ordering key; "" = none
 	ID      string   // stable message ID, used if the envelope has no jobId; "" = none
 	Ref     string   // stable, human-readable position, such as orders/3/4711; "" = none
 	Lane    Lane
+
+	// Route, Timestamp and Properties describe the message as it was first published; see Origin. A
+	// driver may leave them out with ContentEnvelopes. They must not change on a redelivery.
+	Route      string
+	Timestamp  time.Time
+	Properties []Header
+	// Foreign means that another program wrote the message, so that a Decoder gets it even if it looks
+	// like an envelope.
+	Foreign bool
+
 	// Found is the number of times the message was recovered from a crashed worker, including
 	// this delivery.
 	Found Count

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"cmp"
+	"context"
 	"sync"
 	"time"
 )
@@ -9,10 +11,7 @@ import (
 var eventPool = sync.Pool{New: func() any { return new(Event) }}
 
 // emitter passes events to the listeners. It has no mutable state.
-type emitter struct {
-	settings *settings
-	decoder  *decoder
-}
+type emitter struct{ settings *settings }
 
 // emit sets the event's time and origin and calls every listener.
 func (m *emitter) emit(ev *Event) {
@@ -73,9 +72,9 @@ func (m *emitter) emitFinished(t *task) {
 		switch {
 		case t.job != nil:
 		case d.Verdict == VerdictDead:
-			ev.IDs = []string{m.decoder.idOf(t.delivery)}
-		case d.Verdict == VerdictRelease: // requeued before it was decoded
-			ev.Job, _ = m.decoder.decode(t.delivery) // a malformed body has no job
+			ev.IDs = []string{cmp.Or(t.delivery.brokerID(), DeriveID(m.settings.Binding.Queue, t.delivery.Body))}
+		case d.Verdict == VerdictRelease && m.settings.Decoder == nil: // requeued before it was decoded
+			ev.Job, _, _ = m.settings.jobOf(context.Background(), t.delivery) // a malformed body has no job
 		}
 	})
 }

@@ -18,7 +18,6 @@ type Engine struct {
 
 	// These never change, and every part may use them.
 	settings *settings
-	decoder  *decoder
 	events   *emitter
 	stages   *stageSet
 
@@ -182,7 +181,7 @@ func (e *Engine) start(fetching context.Context, sub *subscription) {
 		start(func() { e.admitter.reserveWorkers(fetching, pool) })
 	}
 	if retries, ok := sub.source.(RetryHolder); ok && e.stages.reportsCancellations() {
-		start(func() { expediteCancelled(fetching, retries, e.decoder, e.stages) })
+		start(func() { expediteCancelled(fetching, retries, e.stages) })
 	}
 	start(func() { e.isolator.run(fetching, quit.Done(), sub.source) })
 	start(func() { e.fetcher.run(fetching, sub.source) })

@@ -29,8 +29,10 @@ type EngineConfig struct {
 	MaxSize           int           // maximum body size in bytes; default 16 MiB
 	Prefetch          int           // maximum deliveries beyond one per slot; default max(2 × concurrency, 1024), -1 = none
 	Format            Format        // wire format; default FormatJob
-	DefaultJobType    string        // job type for bodies that are not envelopes; "" = treat them as malformed
+	Decoder           Decoder       // reads other programs' messages; nil = the queue holds envelopes
+	DefaultJobType    string        // job type for messages that name none; "" = treat them as malformed
 	RetryUnregistered bool          // defer jobs that have no handler instead of dead-lettering them
+	SkipUnregistered  bool          // discard them instead
 
 	DeadSink  DeadSink   // nil = the transport's dead-letter queue
 	Gate      *Gate      // shared by all engines of the OS process; nil = its own
@@ -50,6 +52,7 @@ type RetryRule struct {
 type settings struct {
 	EngineConfig
 	policy Policy
+	parser Parser
 }
 
 func newSettings(cfg EngineConfig) (*settings, error) {
@@ -61,7 +64,10 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 	if err := cfg.Retry.Validate(); err != nil {
 		return nil, fmt.Errorf("retry policy: %w", err)
 	}
-	policy := Policy{Retry: cfg.Retry, MaxCrashes: cfg.MaxCrashes, MaxDefers: cfg.MaxDefers, RetryUnregistered: cfg.RetryUnregistered}
+	policy := Policy{
+		Retry: cfg.Retry, MaxCrashes: cfg.MaxCrashes, MaxDefers: cfg.MaxDefers,
+		RetryUnregistered: cfg.RetryUnregistered, SkipUnregistered: cfg.SkipUnregistered,
+	}
 	for _, rule := range cfg.RetryTypes {
 		retry := rule.Policy.WithDefaults()
 		err := errors.Join(retry.Validate(), policy.RetryFor(rule.Pattern, retry))
@@ -69,7 +75,9 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 			return nil, fmt.Errorf("retry policy of %q: %w", rule.Pattern, err)
 		}
 	}
-	return &settings{EngineConfig: cfg, policy: policy}, nil
+	parser := Parser{Queue: cfg.Binding.Queue, Format: cfg.Format, Decoder: cfg.Decoder, DefaultJobType: cfg.DefaultJobType, MaxSize: cfg.MaxSize}
+	cfg.Binding = parser.Bind(cfg.Binding)
+	return &settings{EngineConfig: cfg, policy: policy, parser: parser}, nil
 }
 
 func (cfg *EngineConfig) validate() error {
@@ -82,6 +90,10 @@ func (cfg *EngineConfig) validate() error {
 		return errors.New("engine needs a queue")
 	case cfg.Format == FormatDelayQueue && cfg.DefaultJobType != "":
 		return errors.New("a default job type cannot be used with format delayqueue")
+	case cfg.Format == FormatDelayQueue && cfg.Decoder != nil:
+		return errors.New("a decoder cannot be used with format delayqueue")
+	case cfg.RetryUnregistered && cfg.SkipUnregistered:
+		return errors.New("unregistered jobs cannot be both retried and skipped")
 	}
 	return cfg.Format.check()
 }

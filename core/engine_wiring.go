@@ -20,11 +20,10 @@ func (e *Engine) createParts() {
 	s := e.settings
 	handlerCtx := e.signals.handlerCtx
 	draining := e.signals.draining.Done()
-	e.decoder = &decoder{settings: s}
-	e.events = &emitter{settings: s, decoder: e.decoder}
+	e.events = &emitter{settings: s}
 	e.stages = newStageSet(s)
 
-	e.fetcher = &fetcher{settings: s, decoder: e.decoder, events: e.events, stages: e.stages, gate: s.Gate, woken: newWakeChannel()}
+	e.fetcher = &fetcher{settings: s, events: e.events, stages: e.stages, gate: s.Gate, woken: newWakeChannel()}
 	e.sequencer = newSequencer(s.Binding.Ordering)
 	e.admitter = &admitter{
 		settings: s, events: e.events, stages: e.stages,

@@ -138,7 +138,7 @@ func (f *fields) job(body []byte) (*Job, error) {
 	}
 	j.readNumbers(f, body)
 	if len(f.extra) > 0 {
-		j.extra = joinExtra(body, f.extra)
+		j.extra = joinExtra(body, j.takeOrigin(body, f.extra))
 	}
 	return j, nil
 }
@@ -230,5 +230,5 @@ func (j *Job) Append(dst []byte) []byte {
 	dst = append(dst, `,"createdAt":`...)
 	dst = j.appendCreated(dst)
 	dst = append(dst, j.extra...)
-	return append(dst, '}')
+	return append(j.appendOrigin(dst), '}')
 }

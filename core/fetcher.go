@@ -1,9 +1,9 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +19,6 @@ import (
 type fetcher struct {
 	fetcherLinks
 	settings *settings
-	decoder  *decoder
 	events   *emitter
 	stages   *stageSet
 	gate     *Gate
@@ -28,6 +27,8 @@ type fetcher struct {
 	stalled  atomic.Bool   // the prefetched jobs must be requeued
 	bodySize atomic.Int64  // usual bytes per delivery
 	arrivals int64         // deliveries so far; owned by run
+	// undecoded is set while the latest batch ended with ErrDecodeLater; owned by run.
+	undecoded bool
 
 	// handover is held while a batch is passed on, so that withdraw finds all of it or none. It is
 	// taken before the engine's other locks.
@@ -113,7 +114,9 @@ func (f *fetcher) waitForRoom(ctx context.Context, source Source) int {
 // fetch receives one batch and passes it on.
 func (f *fetcher) fetch(ctx context.Context, source Source, room int) error {
 	f.hold()
-	deliveries, err := f.receive(ctx, source, room)
+	interruptible, cancel := f.interruptible(ctx)
+	defer cancel()
+	deliveries, err := f.receive(interruptible, source, room)
 	tasks := f.newTasks(deliveries)
 	f.endReceive(tasks)
 	faulted := len(tasks) > 0 && fault.At(fault.EngineReceived) != nil
@@ -121,22 +124,36 @@ func (f *fetcher) fetch(ctx context.Context, source Source, room int) error {
 		f.requeue(tasks)
 		tasks = nil
 	}
-	tasks = slices.DeleteFunc(tasks, f.decideAtOnce)
+	tasks, undecoded := f.prepareAll(interruptible, tasks)
+	f.undecoded = undecoded != nil
 	f.handOver(ctx, f.check(ctx, tasks))
-	return err
+	return cmp.Or(err, undecoded)
+}
+
+// interruptible returns the context of one batch, which interrupt ends.
+func (f *fetcher) interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cancelReceive = cancel
+	return ctx, cancel
 }
 
 func (f *fetcher) mustNotFetch(ctx context.Context) bool {
 	return ctx.Err() != nil || f.isHalted() || f.gate.isClosed()
 }
 
-// receive makes one Receive call, which interrupt can cancel.
+// undecodedWait limits the Receive after an ErrDecodeLater. If another host has taken those messages,
+// nothing else would clear the error.
+const undecodedWait = 5 * time.Second
+
+// receive makes one Receive call.
 func (f *fetcher) receive(ctx context.Context, source Source, room int) ([]*Delivery, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	f.mu.Lock()
-	f.cancelReceive = cancel
-	f.mu.Unlock()
+	if f.undecoded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, undecodedWait)
+		defer cancel()
+	}
 	// An interrupt since waitForRoom has found nothing to cancel, so its causes are checked again.
 	if f.mustNotFetch(ctx) || f.stalled.Load() {
 		return nil, nil

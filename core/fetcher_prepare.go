@@ -3,52 +3,101 @@ package core
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/fault"
 )
 
-// decideAtOnce prepares a task, and reports whether it was decided without a slot.
-func (f *fetcher) decideAtOnce(t *task) bool {
-	decision, decided := f.prepare(t)
-	if decided {
-		f.decide(t, decision)
+// prepareAll decodes tasks, decides those that need no slot and returns the others. If one cannot be
+// decoded now, it requeues that task and all later ones, which keeps their order, and returns why.
+func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*task, err error) {
+	runnable = tasks[:0]
+	for i, t := range tasks {
+		job, isNew, err := f.settings.jobOf(ctx, t.delivery)
+		if errors.Is(err, ErrDecodeLater) {
+			f.requeueUndecoded(tasks[i:])
+			if ctx.Err() != nil { // an interrupt says nothing about the decoder
+				return runnable, nil
+			}
+			return runnable, err
+		}
+		t.job = job
+		decision, decided := f.prepare(t, isNew, err)
+		if decided {
+			f.decide(t, decision)
+		} else {
+			runnable = append(runnable, t)
+		}
 	}
-	return decided
+	return runnable, nil
 }
 
-// prepare decodes a task and finds its stages and its handler. It returns a decision for a job
-// that is malformed, too large, expired or unregistered, or that has crashed too often.
-func (f *fetcher) prepare(t *task) (d Decision, decided bool) {
-	job, err := f.decoder.decode(t.delivery)
+func (f *fetcher) requeueUndecoded(tasks []*task) {
+	for _, t := range tasks {
+		t.quiet = true // it happens at every try
+	}
+	f.requeue(tasks)
+}
+
+// jobOf parses a delivery, applies defaults and copies in the counts that the driver keeps.
+func (s *settings) jobOf(ctx context.Context, d *Delivery) (job *Job, isNew bool, err error) {
+	job, isNew, err = s.parser.parse(ctx, d)
+	if err != nil {
+		return job, isNew, err
+	}
+	if job.MaxAttempts == 0 {
+		job.MaxAttempts = s.policy.MaxAttempts(job.Type)
+	}
+	if d.Attempt > 0 {
+		job.Attempt = d.Attempt
+	}
+	if d.Deferred > 0 {
+		job.Meta.setCount("deferred", d.Deferred)
+	}
+	if d.Crashes > 0 {
+		job.Meta.setCount("crashes", d.Crashes)
+	}
+	return job, isNew, nil
+}
+
+// prepare finds the stages and the handler of a parsed task. It returns a decision for a job that is
+// malformed, too large, expired, unregistered or not due, or that has crashed too often.
+func (f *fetcher) prepare(t *task, isNew bool, malformed error) (d Decision, decided bool) {
 	if fault.At(fault.EngineDecoded) != nil {
 		return released(), true
 	}
-	if err == nil { // also if it is too large, so that its dead letter can be replayed
-		t.job = job
+	policy := &f.settings.policy
+	if malformed == nil { // also if it is too large, so that its dead letter can be replayed
+		handler, pattern := f.settings.Handlers.Lookup(t.job.Type)
+		if handler == nil && isNew && policy.SkipUnregistered { // no feature has seen it, and none needs to
+			return policy.Unregistered(t.job), true
+		}
+		if handler != nil {
+			t.handler = handler
+			t.pattern = pattern
+		}
 		t.readCrashCounts(f.gate)
 		f.stages.assign(t)
 	}
-	size := len(t.delivery.Body)
+	size := sizeOf(t.job, t.delivery.Body)
 	if size > f.settings.MaxSize {
-		return dead(ReasonTooLarge, fmt.Sprintf("body has %d bytes, max_size is %d", size, f.settings.MaxSize)), true
+		return dead(ReasonTooLarge, tooLargeText(size, f.settings.MaxSize)), true
 	}
-	if err != nil {
-		return dead(ReasonMalformed, err.Error()), true
+	if malformed != nil {
+		return dead(ReasonMalformed, malformed.Error()), true
 	}
 
 	f.reportIgnoredPriority(t)
-	handler, pattern := f.settings.Handlers.Lookup(job.Type)
-	if handler != nil {
-		t.handler = handler
-		t.pattern = pattern
-	}
-	if d, ok := f.settings.policy.Before(t.job, time.Now()); ok {
+	now := time.Now()
+	if d, ok := policy.Before(t.job, now); ok {
 		return d, true
 	}
-	if handler == nil {
-		return f.settings.policy.Unregistered(t.job), true
+	if t.handler == nil {
+		return policy.Unregistered(t.job), true
+	}
+	// An envelope is delayed by its publisher. Another program's message only says when it is due.
+	if isNew && t.job.Meta.known.dueAt > now.UnixMilli() {
+		return postponed(t.job, time.UnixMilli(t.job.Meta.known.dueAt).Sub(now), "not due yet"), true
 	}
 	f.assignBulk(t)
 	return Decision{}, false

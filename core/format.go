@@ -143,7 +143,7 @@ func (j *Job) appendDelayQueue(dst []byte) []byte {
 	if len(meta.raw) > len("{}") {
 		dst = append(append(dst, `,"meta":`...), meta.raw...)
 	}
-	dst = append(dst, j.extra...)
+	dst = j.appendOrigin(append(dst, j.extra...))
 	if lastError != nil {
 		dst = append(append(dst, `,"last_error":`...), lastError...)
 	}

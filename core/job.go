@@ -24,6 +24,7 @@ type Job struct {
 	Format      Format // the format that Append writes; "" = FormatJob
 	extra       []byte // unknown top-level members in arrival order, each as `,"key":value`
 	original    *original
+	origin      *Origin
 }
 
 // NewJob returns a job with a new ID, attempt 1 and the current time. A json.RawMessage or

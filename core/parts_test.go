@@ -66,10 +66,11 @@ func (r *partsRig) receive(jobType string, adjust ...func(*Delivery)) *task {
 	r.ledger.beginReceive()
 	tasks := r.fetcher.newTasks([]*Delivery{d})
 	r.register(tasks)
-	if r.fetcher.decideAtOnce(tasks[0]) {
-		r.t.Fatalf("the job was decided: %+v", tasks[0].decision)
+	received := tasks[0]
+	if runnable, _ := r.fetcher.prepareAll(context.Background(), tasks); len(runnable) == 0 {
+		r.t.Fatalf("the job was decided: %+v", received.decision)
 	}
-	return tasks[0]
+	return received
 }
 
 func (r *partsRig) dispatch(jobType string, adjust ...func(*Delivery)) *task {

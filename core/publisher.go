@@ -144,7 +144,7 @@ func (p *Publisher) message(out Outgoing) Message {
 		Body:     j.Append(nil),
 		ID:       j.ID,
 		Type:     j.Type,
-		Key:      j.Meta.PartitionKey(),
+		Key:      j.OrderingKey(),
 		Priority: priority,
 		Delay:    max(out.Delay, 0),
 	}

@@ -19,11 +19,11 @@ type RetryHolder interface {
 const expediteInterval = time.Second
 
 // expediteCancelled asks the stages about the held retries at intervals, until ctx ends.
-func expediteCancelled(ctx context.Context, source RetryHolder, decoder *decoder, stages *stageSet) {
+func expediteCancelled(ctx context.Context, source RetryHolder, stages *stageSet) {
 	for wait.Sleep(ctx, expediteInterval) {
 		var held []*task // they only carry the tickets, and never enter the engine
 		for _, d := range source.HeldRetries() {
-			job, err := decoder.decode(d)
+			job, _, err := stages.settings.jobOf(ctx, d)
 			if err != nil {
 				continue
 			}

@@ -27,6 +27,9 @@ type Entry struct {
 	ID     string
 	Record core.DeadRecord // the readable fields; Job may be nil
 	Err    error           // why the entry cannot be replayed; nil = it can
+	// Origin is set by a store that keeps the headers of a message which is not a job. A replay passes
+	// it to the target's decoder, instead of only Record.Raw.
+	Origin *core.Origin
 	// Native is the store's handle. A replay passes it on in Message.Native.
 	Native any
 }

@@ -240,10 +240,11 @@ func (r *replay) notify(stored ...core.Message) {
 
 // Revive returns a copy of job for a replay. It resets the attempt to 1, increments meta.replayed
 // and sets an existing dueAt to now. It removes the crash and deferral counts, the last error and
-// an expired deadline.
+// an expired deadline. Another program's message is decoded again; see core.Job.DecodeAgain.
 func Revive(job *core.Job, now time.Time) (*core.Job, error) {
 	fresh := *job
 	fresh.Attempt = 1
+	fresh.DecodeAgain()
 	fresh.Meta.Delete("crashes", "deferred", "lastError")
 	if deadline, set := fresh.Meta.Deadline(); set && !now.Before(deadline) {
 		fresh.Meta.Delete("deadline")
@@ -261,6 +262,6 @@ func message(job *core.Job) core.Message {
 	priority, _ := job.Meta.Priority()
 	return core.Message{
 		Body: job.Append(nil), ID: job.ID, Type: job.Type,
-		Key: job.Meta.PartitionKey(), Priority: priority,
+		Key: job.OrderingKey(), Priority: priority,
 	}
 }

@@ -22,4 +22,20 @@ type StoredJob struct {
 	ID   string    // the broker's identity of the message, as core.Delivery.ID
 	Key  string    // ordering key; may be empty
 	Due  time.Time // zero for a ready job
+
+	// These fields have the values that a worker would get in its core.Delivery.
+	Ref        string
+	Headers    []core.Header
+	Route      string
+	Timestamp  time.Time
+	Properties []core.Header
+	Foreign    bool
+}
+
+// Delivery returns the message as a worker would receive it.
+func (s StoredJob) Delivery() *core.Delivery {
+	return &core.Delivery{
+		Body: s.Body, ID: s.ID, Key: s.Key, Ref: s.Ref, Headers: s.Headers,
+		Route: s.Route, Timestamp: s.Timestamp, Properties: s.Properties, Foreign: s.Foreign,
+	}
 }

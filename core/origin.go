@@ -1,0 +1,168 @@
+package core
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/goconsumer/consumer/internal/rawjson"
+)
+
+// Origin is a message as another program published it. A job that was decoded from one keeps it
+// through retries, dead letters, replays and moves; see [Job.Origin].
+type Origin struct {
+	Body       []byte    // nil for a null value, and otherwise not nil, even if it is empty
+	Route      string    // topic, routing key or list
+	Key        string    // may be binary; "" = none
+	Timestamp  time.Time // zero if the message has none
+	Headers    Fields
+	Properties Fields // fields of the broker's protocol, such as content_type or offset
+
+	payload     []byte // known to be valid JSON; a job with another payload was edited
+	edited      bool   // in an earlier envelope
+	decodeAgain bool   // see Job.DecodeAgain
+}
+
+// Field is a header or a property of an [Origin].
+type Field struct {
+	Name  string
+	Value []byte // nil for a null value
+	JSON  bool   // Value is the JSON of a number, boolean, list or table, instead of text or bytes
+}
+
+// Fields may repeat a name. The last field of a name counts.
+type Fields []Field
+
+// Find returns the field of a name. ok is false if it is missing or null.
+func (fs Fields) Find(name string) (field Field, ok bool) {
+	for i := len(fs) - 1; i >= 0; i-- {
+		if fs[i].Name == name {
+			return fs[i], fs[i].Value != nil
+		}
+	}
+	return Field{}, false
+}
+
+// Text returns the value of a field, or "" if it is missing or null.
+func (fs Fields) Text(name string) string {
+	field, _ := fs.Find(name)
+	return string(field.Value)
+}
+
+// Origin returns the message that the job was decoded from, which must not be modified. It is nil for
+// a job that was published as an envelope.
+func (j *Job) Origin() *Origin { return j.origin }
+
+// OrderingKey returns the key of the job's original message, or else meta.partitionKey.
+func (j *Job) OrderingKey() string {
+	if j.origin != nil && j.origin.Key != "" {
+		return j.origin.Key
+	}
+	return j.Meta.PartitionKey()
+}
+
+// Origin returns the message of a delivery. It shares the delivery's memory.
+func (d *Delivery) Origin() *Origin {
+	return &Origin{
+		Body: d.Body, Route: d.Route, Key: d.Key, Timestamp: d.Timestamp,
+		Headers: fieldsOf(d.Headers), Properties: fieldsOf(d.Properties),
+	}
+}
+
+func fieldsOf(headers []Header) Fields {
+	if len(headers) == 0 {
+		return nil
+	}
+	fields := make(Fields, len(headers))
+	for i, h := range headers {
+		fields[i] = fieldOf(h)
+	}
+	return fields
+}
+
+func fieldOf(h Header) Field {
+	field := Field{Name: h.Name}
+	switch value := h.Value.(type) {
+	case nil:
+	case []byte:
+		field.Value = value
+	case string:
+		field.Value = append([]byte{}, value...)
+	case time.Time:
+		field.Value = value.UTC().AppendFormat(nil, time.RFC3339Nano)
+	default:
+		text, err := rawjson.Marshal(value)
+		if err != nil { // such as NaN
+			text = fmt.Append(nil, value)
+		}
+		field.Value = text
+		field.JSON = err == nil
+	}
+	return field
+}
+
+// Payload returns the body as a job's payload. A JSON object or array is unchanged. Any other body
+// becomes {"base64": BYTES}, with the member "value" if it is also text. Both members are null for
+// a null body.
+func (o *Origin) Payload() json.RawMessage {
+	text := bytes.Trim(bytes.TrimPrefix(o.Body, []byte("\ufeff")), " \t\r\n")
+	switch {
+	case o.Body == nil:
+		o.payload = []byte(`{"value":null,"base64":null}`)
+	case isContainer(text) && rawjson.Valid(text):
+		o.payload = text
+	default:
+		o.payload = []byte{'{'}
+		if isText(o.Body) {
+			o.payload = append(o.payload, `"value":`...)
+			o.payload = rawjson.AppendString(o.payload, string(o.Body))
+			o.payload = append(o.payload, ',')
+		}
+		o.payload = append(o.payload, `"base64":"`...)
+		o.payload = base64.StdEncoding.AppendEncode(o.payload, o.Body)
+		o.payload = append(o.payload, `"}`...)
+	}
+	return o.payload
+}
+
+func isContainer(text []byte) bool { return len(text) > 0 && (text[0] == '{' || text[0] == '[') }
+
+// isText reports whether body is UTF-8 without control characters other than white space.
+func isText(body []byte) bool {
+	isControl := func(c byte) bool { return c < ' ' && c != '\t' && c != '\n' && c != '\r' }
+	return utf8.Valid(body) && !slices.ContainsFunc(body, isControl)
+}
+
+// deriveID returns the ID of a message that has none. It is the same for a redelivery, and differs
+// between messages that differ in any way.
+func (o *Origin) deriveID(queue string) string {
+	isBare := (o.Route == "" || o.Route == queue) && o.Key == "" && o.Timestamp.IsZero()
+	if isBare && len(o.Headers) == 0 && len(o.Properties) == 0 && o.Body != nil {
+		return DeriveID(queue, o.Body)
+	}
+	h := sha256.New()
+	write := func(part []byte) {
+		h.Write(binary.AppendUvarint(nil, uint64(len(part))))
+		h.Write(part)
+	}
+	write(fmt.Appendf(nil, "%q %q %q %d %t", queue, o.Route, o.Key, o.Timestamp.UnixMilli(), o.Body == nil))
+	write(o.Body)
+	for _, fields := range []Fields{o.Headers, o.Properties} {
+		sorted := slices.Clone(fields) // a broker's table has no order
+		slices.SortStableFunc(sorted, func(a, b Field) int { return cmp.Compare(a.Name, b.Name) })
+		for _, field := range sorted {
+			write([]byte(field.Name))
+			write(field.Value)
+		}
+		write(nil)
+	}
+	return "job_" + hex.EncodeToString(h.Sum(nil)[:12])
+}

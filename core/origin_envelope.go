@@ -1,0 +1,224 @@
+package core
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/goconsumer/consumer/internal/rawjson"
+)
+
+// An envelope carries its job's Origin in the top-level member "origin":
+//
+//	{"route":"orders","key":"7","timestamp":1767225600000,"headers":{…},"properties":{…},"body":"eyJ9"}
+//
+// body is base64 or null, and is left out if it equals the payload. A route, key or field value that
+// is not UTF-8 is written as {"base64":"…"}. "edited":true means that the payload is no longer the
+// decoder's, and "decode":true that the message is to be decoded again.
+
+// originStart is how the member's value begins. With any other start, it is a producer's own member.
+const originStart = `{"route":`
+
+// appendOrigin appends the member with its leading comma, if the job has an origin.
+func (j *Job) appendOrigin(dst []byte) []byte {
+	o := j.origin
+	if o == nil {
+		return dst
+	}
+	dst = append(dst, `,"origin":`+originStart...)
+	dst = appendBytes(dst, []byte(o.Route))
+	if o.Key != "" {
+		dst = appendBytes(append(dst, `,"key":`...), []byte(o.Key))
+	}
+	if !o.Timestamp.IsZero() {
+		dst = strconv.AppendInt(append(dst, `,"timestamp":`...), o.Timestamp.UnixMilli(), 10)
+	}
+	dst = o.Headers.AppendJSON(append(dst, `,"headers":`...))
+	dst = o.Properties.AppendJSON(append(dst, `,"properties":`...))
+	switch {
+	case o.Body == nil:
+		dst = append(dst, `,"body":null`...)
+	case !j.payloadIsBody():
+		dst = base64.StdEncoding.AppendEncode(append(dst, `,"body":"`...), o.Body)
+		dst = append(dst, '"')
+	}
+	switch {
+	case j.isEdited():
+		dst = append(dst, `,"edited":true`...)
+	case o.decodeAgain:
+		dst = append(dst, `,"decode":true`...)
+	}
+	return append(dst, '}')
+}
+
+func (j *Job) payloadIsBody() bool {
+	return len(j.Payload) > 0 && bytes.Equal(j.Payload, j.origin.Body)
+}
+
+func (j *Job) isEdited() bool { return j.origin.edited || !bytes.Equal(j.Payload, j.origin.payload) }
+
+// AppendJSON appends the fields as a JSON object.
+func (fs Fields) AppendJSON(dst []byte) []byte {
+	dst = append(dst, '{')
+	for i, field := range fs {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(rawjson.AppendString(dst, field.Name), ':')
+		dst = field.AppendJSON(dst)
+	}
+	return append(dst, '}')
+}
+
+// AppendJSON appends the field's value. Text becomes a string, and other bytes {"base64":"…"}.
+func (f Field) AppendJSON(dst []byte) []byte {
+	switch {
+	case f.Value == nil:
+		return append(dst, "null"...)
+	case f.JSON:
+		return append(dst, f.Value...)
+	}
+	return appendBytes(dst, f.Value)
+}
+
+const binaryStart, binaryEnd = `{"base64":"`, `"}`
+
+func appendBytes(dst, value []byte) []byte {
+	if utf8.Valid(value) {
+		return rawjson.AppendString(dst, string(value))
+	}
+	dst = base64.StdEncoding.AppendEncode(append(dst, binaryStart...), value)
+	return append(dst, binaryEnd...)
+}
+
+// FieldsOf reverses [Fields.AppendJSON]. It returns nil unless object starts with a JSON object.
+func FieldsOf(object []byte) Fields {
+	if len(object) == 0 || object[0] != '{' {
+		return nil
+	}
+	var fields Fields
+	var m rawjson.Member
+	for o := rawjson.OpenObject(object, 0); o.Next(&m); {
+		field := readField(m.Value.Of(object))
+		field.Name = string(m.Name(object))
+		fields = append(fields, field)
+	}
+	return fields
+}
+
+func readField(value []byte) Field {
+	switch value[0] {
+	case 'n':
+		return Field{}
+	case '"':
+		return Field{Value: append([]byte{}, rawjson.Unquote(value)...)}
+	}
+	if encoded, ok := bytes.CutPrefix(value, []byte(binaryStart)); ok {
+		decoded, err := base64.StdEncoding.AppendDecode(nil, bytes.TrimSuffix(encoded, []byte(binaryEnd)))
+		if err == nil && !utf8.Valid(decoded) {
+			return Field{Value: decoded}
+		}
+	}
+	return Field{Value: value, JSON: true}
+}
+
+// takeOrigin reads the job's origin from the unknown members, and returns the others.
+func (j *Job) takeOrigin(body []byte, extra []rawjson.Member) []rawjson.Member {
+	isOrigin := func(m rawjson.Member) bool { return string(m.Name(body)) == "origin" }
+	for _, m := range extra {
+		if isOrigin(m) {
+			j.origin = readOrigin(m.Value.Of(body), j.Payload)
+		}
+	}
+	if j.origin == nil {
+		return extra
+	}
+	return slices.DeleteFunc(extra, isOrigin)
+}
+
+// readOrigin returns nil unless value has the form that appendOrigin writes.
+func readOrigin(value, payload []byte) *Origin {
+	if !bytes.HasPrefix(value, []byte(originStart)) {
+		return nil
+	}
+	o := &Origin{Body: payload, payload: payload}
+	var hasHeaders, hasProperties bool
+	var m rawjson.Member
+	for members := rawjson.OpenObject(value, 0); members.Next(&m); {
+		text := m.Value.Of(value)
+		switch string(m.Name(value)) {
+		case "route":
+			o.Route = string(readField(text).Value)
+		case "key":
+			o.Key = string(readField(text).Value)
+		case "timestamp":
+			ms, _ := rawjson.Int(text)
+			o.Timestamp = time.UnixMilli(ms)
+		case "headers":
+			o.Headers, hasHeaders = FieldsOf(text), true
+		case "properties":
+			o.Properties, hasProperties = FieldsOf(text), true
+		case "body":
+			if !o.readBody(text) {
+				return nil
+			}
+		case "edited":
+			o.edited = text[0] == 't'
+		case "decode":
+			o.decodeAgain = text[0] == 't'
+		}
+	}
+	if !hasHeaders || !hasProperties {
+		return nil
+	}
+	return o
+}
+
+func (o *Origin) readBody(value []byte) (ok bool) {
+	if value[0] != '"' {
+		o.Body = nil
+		return value[0] == 'n'
+	}
+	body, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(rawjson.Unquote(value)))
+	o.Body = body
+	return err == nil
+}
+
+// SplitOriginal returns the body of the job's original message, and an envelope that lacks it. A
+// broker with headers can so store a dead letter as the original. The job must have an [Origin].
+func (j *Job) SplitOriginal() (state, body []byte) {
+	rest, origin := *j, *j.origin
+	rest.origin = &origin
+	origin.edited = j.isEdited()
+	origin.Body = nil
+	if j.payloadIsBody() {
+		rest.Payload = []byte("{}")
+		origin.Body = rest.Payload
+	}
+	origin.payload = rest.Payload
+	return rest.Append(nil), j.origin.Body
+}
+
+// JoinOriginal reverses [Job.SplitOriginal].
+func JoinOriginal(state, body []byte) (*Job, error) {
+	job, err := DecodeAny(state)
+	if err != nil {
+		return nil, err
+	}
+	if job.origin == nil {
+		return nil, errors.New("the envelope has no origin")
+	}
+	if job.origin.Body != nil {
+		if !isContainer(body) || !rawjson.Valid(body) {
+			return nil, errors.New("the body is not the job's payload")
+		}
+		job.Payload = body
+		job.origin.payload = body
+	}
+	job.origin.Body = body
+	return job, nil
+}

@@ -1,0 +1,101 @@
+package rawjson
+
+import (
+	"bytes"
+	"iter"
+	"strconv"
+)
+
+// The functions of this file take valid JSON values without surrounding white space. For other input
+// they return less, but do not fail.
+
+// Elements iterates over the values of an array.
+func Elements(array []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		if len(array) == 0 || array[0] != '[' {
+			return
+		}
+		for i := 0; i < len(array) && array[i] != ']'; { // i is at the bracket or a comma
+			start := SkipSpace(array, i+1)
+			end, ok := ScanValue(array, start)
+			if !ok || !yield(array[start:end:end]) {
+				return
+			}
+			i = SkipSpace(array, end)
+		}
+	}
+}
+
+// At returns the value at a path of member names and array indexes, or nil. Of several members with
+// the same name, the last counts.
+func At(value []byte, path ...string) []byte {
+	for _, step := range path {
+		switch {
+		case len(value) == 0:
+			return nil
+		case value[0] == '{':
+			value = member(value, step)
+		default:
+			value = element(value, step)
+		}
+	}
+	return value
+}
+
+func member(object []byte, name string) (value []byte) {
+	var m Member
+	for o := OpenObject(object, 0); o.Next(&m); {
+		if string(m.Name(object)) == name {
+			value = m.Value.Of(object)
+		}
+	}
+	return value
+}
+
+func element(array []byte, index string) []byte {
+	left, err := strconv.Atoi(index)
+	if err != nil {
+		return nil
+	}
+	for value := range Elements(array) {
+		if left == 0 {
+			return value
+		}
+		left--
+	}
+	return nil
+}
+
+// IsNull reports whether a value is absent or null.
+func IsNull(value []byte) bool { return len(value) == 0 || value[0] == 'n' }
+
+// Text returns the content of a string, or the text of a number or boolean. Other values give "".
+func Text(value []byte) string {
+	switch {
+	case IsNull(value) || value[0] == '{' || value[0] == '[':
+		return ""
+	case value[0] == '"':
+		return Unquote(value)
+	}
+	return string(value)
+}
+
+// DeeperThan reports whether a value has more than limit levels of objects and arrays.
+func DeeperThan(value []byte, limit int) bool {
+	if len(value) <= 2*limit || bytes.Count(value, []byte("{"))+bytes.Count(value, []byte("[")) <= limit {
+		return false
+	}
+	depth := 0
+	for i := 0; i < len(value) && depth <= limit; i++ {
+		switch value[i] {
+		case '{', '[':
+			depth++
+		case '}', ']':
+			depth--
+		case '"':
+			end, _, _ := scanString(value, i)
+			i = end - 1
+		}
+	}
+	return depth > limit
+}
