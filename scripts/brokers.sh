@@ -6,6 +6,7 @@
 #
 # A program in PATH is preferred. Otherwise root gets Debian's package, and users with Docker
 # get the files of a broker's public image. Kafka comes from the jars in kafka/pom.xml.
+# Debezium and the schema registry come from Maven too.
 # redis8, valkey and rabbitmq4 come from an image or from a Debian 13 root that is made once.
 # Oracle MySQL comes from conda-forge, through micromamba. So does Python 3.12, if it is missing.
 #
@@ -17,6 +18,7 @@
 
 default_tier="redis rabbitmq kafka postgres"
 full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer php php-frameworks node sdk-tools python-packages django6 chromium nginx prometheus amqp-clients"
+full_tier+=" schema-registry debezium python-producers sidekiq symfony-messenger"
 
 provide_postgres() { packaged postgresql has_program initdb /usr/lib/postgresql/'*'/bin/initdb; }
 provide_mariadb() { packaged mariadb-server has_program mariadbd /usr/sbin/mariadbd; }
@@ -39,6 +41,13 @@ provide_prometheus() { packaged prometheus has_program prometheus; }
 provide_amqp-clients() {
 	packaged "python3-kombu python3-pika" /usr/bin/python3 -c "import kombu, pika" &&
 		packaged "php-cli php-amqp php-amqplib php-bcmath php-mbstring" test -d /usr/share/php/PhpAmqpLib
+}
+provide_sidekiq() { packaged "ruby-sidekiq ruby-activejob" ruby -r sidekiq -r active_job -e ''; }
+provide_symfony-messenger() {
+	packaged "php-cli php-amqp php-symfony-amqp-messenger php-symfony-serializer php-symfony-property-access" php -r '
+		$files = ["Messenger/Bridge/Amqp", "Serializer", "PropertyAccess"];
+		$missing = array_filter($files, fn ($dir) => !stream_resolve_include_path("Symfony/Component/$dir"));
+		exit($missing || !extension_loaded("amqp") ? 1 : 0);'
 }
 
 # packaged PACKAGES CHECK... installs Debian packages unless the check succeeds.
@@ -196,20 +205,26 @@ is_kafka() {
 	type -P kafka-storage >/dev/null && version=$(kafka-server-start --version 2>/dev/null) && [[ $version =~ ^[4-9]\. ]]
 }
 
-kafka_version() { sed -n 's|^  <version>\(.*\)</version>|\1|p' scripts/kafka/pom.xml; }
+# pom_version NAME prints the version of scripts/NAME/pom.xml.
+pom_version() { sed -n 's|^  <version>\(.*\)</version>|\1|p' "scripts/$1/pom.xml"; }
 
 has_java() { [[ $(java -version 2>&1) =~ version\ \"(1[7-9]|[2-9][0-9]) ]]; }
 
-make_kafka() {
-	type -P mvn >/dev/null || apt_install maven || return 1
-	say "getting Kafka's jars with Maven into $1"
-	mvn -q -B -f scripts/kafka/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$1"
+ensure_java() { has_java || { apt_install default-jre-headless && has_java; }; }
+
+maven() { { type -P mvn >/dev/null || apt_install maven; } && mvn -q -B "$@"; }
+
+# jars_of NAME prints a directory with the dependencies of scripts/NAME/pom.xml.
+jars_of() { once "$cache/$1-$(pom_version "$1")" make_jars "$1"; }
+
+make_jars() {
+	say "getting the jars of $1 with Maven into $2"
+	maven -f "scripts/$1/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$2"
 }
 
 kafka_from_jars() {
 	local jars name
-	has_java || { apt_install default-jre-headless && has_java; } || return 1
-	jars=$(once "$cache/kafka-$(kafka_version)" make_kafka) || return 1
+	ensure_java && jars=$(jars_of kafka) || return 1
 	for name in kafka-server-start=kafka.Kafka kafka-storage=kafka.tools.StorageTool; do
 		program "${name%%=*}" "java \$KAFKA_HEAP_OPTS \$KAFKA_JVM_PERFORMANCE_OPTS \$KAFKA_LOG4J_OPTS -cp '$jars/*' ${name#*=}"
 	done
@@ -218,7 +233,7 @@ kafka_from_jars() {
 
 kafka_from_docker() {
 	local root bin='env JAVA_HOME=/opt/java/openjdk /opt/kafka/bin'
-	root=$(image_root "apache/kafka:$(kafka_version)") &&
+	root=$(image_root "apache/kafka:$(pom_version kafka)") &&
 		rooted "$root" "kafka-server-start=$bin/kafka-server-start.sh" "kafka-storage=$bin/kafka-storage.sh"
 }
 
@@ -227,6 +242,41 @@ provide_kafka() {
 		say "no Kafka 4: install Java 17 and Maven (Debian: apt-get install default-jre-headless maven), or Kafka itself (macOS: brew install kafka), or, on Linux, start docker, then run this again"
 		return 1
 	}
+}
+
+# A test's Java program is small and runs briefly, so start-up time matters more than peak speed.
+small_java='java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData'
+
+registry_version=2.3.1.Final
+
+make_registry() {
+	say "getting Apicurio Registry with Maven into $1"
+	maven dependency:copy -Dartifact="io.apicurio:apicurio-registry-app:$registry_version:tar.gz:all" -DoutputDirectory="$1" &&
+		tar -C "$1" -xzf "$1"/*.tar.gz && rm "$1"/*.tar.gz
+}
+
+# The registry listens on loopback at QUARKUS_HTTP_PORT, keeps its schemas in memory and serves
+# Confluent's API under /apis/ccompat/v6.
+provide_schema-registry() {
+	local directory
+	ensure_java && directory=$(once "$cache/apicurio-$registry_version" make_registry) || {
+		say "no schema registry: install Java 17 and Maven (Debian: apt-get install default-jre-headless maven), then run this again"
+		return 1
+	}
+	program apicurio-registry "$small_java -Dquarkus.http.host=127.0.0.1 -jar '$directory/apicurio-registry-app-$registry_version-runner.jar'"
+	echo "$PWD/.build/bin"
+}
+
+# java-with-debezium runs a program from its source file, which needs a JDK.
+provide_debezium() {
+	local jars
+	packaged default-jdk-headless has_program javac && has_java && jars=$(jars_of debezium) || {
+		say "no Debezium: install JDK 17 and Maven (Debian: apt-get install default-jdk-headless maven), then run this again"
+		return 1
+	}
+	program java-with-debezium "$small_java -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp '$jars/*'"
+	program javac-with-debezium "javac -cp '$jars/*'"
+	echo "$PWD/.build/bin"
 }
 
 is_mysql() { [[ $("$1" --version 2>/dev/null) =~ Ver\ [89]\. ]]; }
@@ -263,6 +313,10 @@ provide_python-packages() {
 	packaged python3-pip python3 -m pip --version && python_with python-with-packages python3 packages.txt
 }
 
+provide_python-producers() {
+	packaged python3-pip python3 -m pip --version && python_with python-with-producers python3 producers.txt
+}
+
 make_python() {
 	type -P micromamba >/dev/null || return 1
 	say "installing Python from conda-forge into $1"
@@ -281,9 +335,9 @@ provide_django6() {
 # wanted NAME fails for the servers of a transport that is not selected.
 wanted() {
 	case $1 in
-	redis* | valkey) selected redis ;;
-	rabbitmq*) selected amqp ;;
-	kafka) selected kafka ;;
+	redis* | valkey | sidekiq) selected redis ;;
+	rabbitmq* | symfony-messenger) selected amqp ;;
+	kafka | schema-registry | debezium) selected kafka ;;
 	esac
 }
 

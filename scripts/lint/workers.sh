@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Lints and type-checks the PHP, Python and JavaScript libraries and workers.
+# Lints and type-checks the PHP, Python and JavaScript libraries and workers, and the test
+# producers, which add Ruby and Java.
 # With --write, it regenerates sdk/node/types from the JSDoc comments.
 . "$(dirname "$0")/../common.sh"
 
@@ -12,6 +13,7 @@ need() {
 need phpcs php-codesniffer
 need pip3 python3-pip
 need npm npm
+need rubocop rubocop
 
 python_tools=(ruff==0.17.5 mypy==2.4.1)
 node_tools=(@biomejs/biome@2.6.9 typescript@7.0.2 @types/node@26.6.6)
@@ -45,6 +47,17 @@ for dir in sdk/python examples/workers internal/scaffold/files/python integratio
 	ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "$dir"
 	MYPYPATH=sdk/python mypy --strict --python-version 3.10 --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy" "$dir"
 done
+
+# The producers of other systems are single-file programs. Some of their libraries ship no types.
+producers=integration/producers/testdata
+php -l "$producers/symfony_send.php" >/dev/null
+phpcs --standard=PSR12 --extensions=php --exclude=PSR1.Files.SideEffects,PSR1.Classes.ClassDeclaration "$producers"
+ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "$producers"
+python=$(scripts/brokers.sh python-producers)/python-with-producers
+mypy --strict --ignore-missing-imports --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy-producers" "$producers"
+rubocop --force-default-config --disable-pending-cops --cache false --format quiet "$producers"/*.rb
+javac=$(scripts/brokers.sh debezium)/javac-with-debezium
+"$javac" -Xlint:all,-path -Werror -proc:none -d .build/classes "$producers"/*.java
 
 check_js() {
 	tsc --strict --allowJs --checkJs --skipLibCheck --module nodenext --typeRoots "$tools/node_modules/@types" --types node "$@"
