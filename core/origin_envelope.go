@@ -59,6 +59,9 @@ func (j *Job) payloadIsBody() bool {
 	return len(j.Payload) > 0 && bytes.Equal(j.Payload, j.origin.Body)
 }
 
+// Edited reports whether the job has an [Origin], and a payload other than the one decoded from it.
+func (j *Job) Edited() bool { return j.origin != nil && j.isEdited() }
+
 func (j *Job) isEdited() bool { return j.origin.edited || !bytes.Equal(j.Payload, j.origin.payload) }
 
 // AppendJSON appends the fields as a JSON object.
