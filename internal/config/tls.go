@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/tls"
 	"path/filepath"
 	"strings"
 	"time"
@@ -50,4 +51,15 @@ func loadTLS(s section) (t processes.TLS, errs Errors) {
 		errs = Errors{s.loader.errorAt(s.position(), "%s.%s", s.path, err)}
 	}
 	return t, errs
+}
+
+// TLS loads a plug-in's tls section. It returns nil if the section is empty or invalid. An error affects
+// only this process.
+func (s settings) TLS(key string) *tls.Config {
+	loaded, errs := loadTLS(s.section.at(key))
+	for _, err := range errs {
+		s.section.loader.addProblem(s.Name(), err)
+	}
+	config, _ := loaded.Config(time.Now()) // loadTLS has reported the error
+	return config
 }
