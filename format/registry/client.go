@@ -1,0 +1,210 @@
+package registry
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+const (
+	requestTimeout = 10 * time.Second
+	maxRetryAfter  = 30 * time.Second
+)
+
+var (
+	errNotFound = errors.New("not in the registry")
+	errTooLarge = fmt.Errorf("it is larger than %d MiB", maxSourceBytes>>20)
+)
+
+// client reads the registry's REST API.
+type client struct {
+	address       string // the base URL, without credentials
+	authorization string
+	http          *http.Client
+}
+
+// optionProblem is an invalid option. text continues a sentence that starts with the option's YAML key,
+// and never quotes the value.
+type optionProblem struct{ key, text string }
+
+func newClient(options Options) (*client, *optionProblem) {
+	base, err := url.Parse(options.URL)
+	switch {
+	case options.URL == "":
+		return nil, &optionProblem{"url", "is required"}
+	case err != nil || base.Scheme != "http" && base.Scheme != "https" || base.Hostname() == "":
+		return nil, &optionProblem{"url", "must be an http:// or https:// URL with a host"}
+	case strings.ContainsAny(options.URL, "?#") || strings.Contains(base.Path, "@"): // may be the rest of a password
+		return nil, &optionProblem{"url", "must have no query or fragment; percent-encode special characters in a password"}
+	case options.TLS != nil && base.Scheme == "http":
+		return nil, &optionProblem{"tls", "needs an https:// URL"}
+	}
+	authorization, problem := authorizationOf(options, base.User)
+	if problem != nil {
+		return nil, problem
+	}
+	base.User = nil
+	return &client{
+		address:       strings.TrimRight(base.String(), "/"),
+		authorization: authorization,
+		http: &http.Client{
+			// Requests are rare, and an idle connection would outlive a process that a reload replaces.
+			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: options.TLS.Clone(), DisableKeepAlives: true},
+			// Credentials go only to the configured address.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}, nil
+}
+
+func authorizationOf(options Options, inURL *url.Userinfo) (string, *optionProblem) {
+	urlPassword, _ := inURL.Password()
+	username, password := cmp.Or(options.Username, inURL.Username()), cmp.Or(options.Password, urlPassword)
+	token := strings.TrimSpace(options.Token)
+	switch {
+	case token != "" && username+password != "":
+		return "", &optionProblem{"token", "excludes a username and password"}
+	case strings.ContainsFunc(token, unicode.IsControl):
+		return "", &optionProblem{"token", "must be one line of text"}
+	case token != "":
+		return "Bearer " + token, nil
+	case username != "":
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(username+":"+password)), nil
+	case password != "":
+		return "", &optionProblem{"password", "needs a username"}
+	}
+	return "", nil
+}
+
+// document is the registry's reply: a schema or an error.
+type document struct {
+	Text       string      `json:"schema"`
+	Type       string      `json:"schemaType"` // "" = AVRO
+	References []reference `json:"references"`
+	ErrorCode  int         `json:"error_code"`
+}
+
+type reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int    `json:"version"`
+}
+
+// get fetches one schema. Its error is errNotFound, errTooLarge or an [*outage]. It never holds text of
+// the reply, which might repeat the credentials.
+func (c *client) get(ctx context.Context, path string) (document, error) {
+	response, body, err := c.read(ctx, path)
+	if err != nil {
+		return document{}, c.unreachable(err)
+	}
+	isOK := response.StatusCode == http.StatusOK
+	if isOK && len(body) > maxSourceBytes && bytes.HasPrefix(body, []byte("{")) {
+		return document{}, errTooLarge
+	}
+	var reply document
+	err = json.Unmarshal(body, &reply)
+	switch {
+	case err != nil:
+	case isOK && reply.Text != "":
+		return reply, nil
+	case response.StatusCode/100 == 4 && meansNotFound(reply.ErrorCode):
+		return document{}, errNotFound
+	}
+	return document{}, c.refused(response)
+}
+
+// meansNotFound recognizes the codes for an unknown subject, version and schema, and an invalid version.
+func meansNotFound(code int) bool { return 40401 <= code && code <= 40403 || code == 42202 }
+
+func (c *client) read(ctx context.Context, path string) (*http.Response, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.address+path, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	request.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
+	if c.authorization != "" {
+		request.Header.Set("Authorization", c.authorization)
+	}
+	response, err := c.http.Do(request)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxSourceBytes+1))
+	return response, body, err
+}
+
+// outage says why the registry is unavailable. It wraps [core.ErrDecodeLater].
+type outage struct {
+	address       string
+	reason        string // continues "the registry …"
+	retryAfter    time.Duration
+	isUnknownPath bool
+}
+
+func (o *outage) Error() string {
+	return fmt.Sprintf("%v: the schema registry at %s %s", core.ErrDecodeLater, o.address, o.reason)
+}
+
+func (o *outage) Unwrap() error { return core.ErrDecodeLater }
+
+func isOutage(err error) bool { return errors.Is(err, core.ErrDecodeLater) }
+
+func (c *client) silent() *outage {
+	return &outage{address: c.address, reason: "does not answer in time: check the registry and the network"}
+}
+
+func (c *client) unreachable(err error) *outage {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return c.silent()
+	}
+	if request, ok := errors.AsType[*url.Error](err); ok {
+		err = request.Err
+	}
+	advice := "check the url and that the registry runs"
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		advice = "check tls.ca and tls.server_name"
+	}
+	return &outage{address: c.address, reason: fmt.Sprintf("cannot be reached (%v): %s", err, advice)}
+}
+
+func (c *client) refused(response *http.Response) *outage {
+	status := response.StatusCode
+	var advice string
+	switch {
+	case status == http.StatusUnauthorized:
+		advice = "check the username and password, or the token"
+	case status == http.StatusForbidden:
+		advice = "allow these credentials to read schemas and subjects"
+	case status == http.StatusTooManyRequests:
+		advice = "wait, or raise its rate limit"
+	case status >= 500:
+		advice = "check its log"
+	case status/100 == 3:
+		advice = "set the url to the target of the redirect"
+	default:
+		advice = "the reply is not that of a Confluent-compatible API; check the url and its path"
+	}
+	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16)
+	return &outage{
+		address:       c.address,
+		reason:        fmt.Sprintf("answers with status %d: %s", status, advice),
+		retryAfter:    min(time.Duration(seconds)*time.Second, maxRetryAfter),
+		isUnknownPath: status == http.StatusNotFound,
+	}
+}

@@ -1,0 +1,213 @@
+// Package avrojson converts Avro's binary encoding to plain JSON.
+//
+// The library github.com/twmb/avro parses and checks schemas. The data is converted here in one pass,
+// because a detour through Go values would lose the order of map entries and cost more than a job.
+package avrojson
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/avro"
+
+	"github.com/goconsumer/consumer/internal/rawjson"
+)
+
+// Schema is a compiled schema. It is safe for concurrent use.
+type Schema struct {
+	root     *node
+	keyBytes int // of all field names, to size the output
+}
+
+type kind uint8
+
+const (
+	kindNull kind = iota
+	kindBoolean
+	kindInt
+	kindLong
+	kindFloat
+	kindDouble
+	kindString
+	kindBytes
+	kindEnum
+	kindRecord
+	kindArray
+	kindMap
+	kindUnion
+	kindDecimal
+	kindBigDecimal
+	kindVariableDecimal
+	kindUUID
+	kindDuration
+	kindTime
+)
+
+var primitives = map[string]kind{
+	"null": kindNull, "boolean": kindBoolean, "int": kindInt, "long": kindLong,
+	"float": kindFloat, "double": kindDouble, "string": kindString, "bytes": kindBytes,
+}
+
+// node is one type of a schema. The nodes of a recursive schema form a cycle.
+type node struct {
+	kind     kind
+	name     string   // of a named type, with its namespace
+	children []*node  // field types, union branches, or the one type of items
+	labels   []string // JSON: `"name":` per field, or `"SYMBOL"` per symbol
+	isFixed  bool     // size bytes instead of a length and bytes
+	size     int
+	scale    int
+	time     timeFormat
+}
+
+// Compile parses a schema. references are the schemas whose named types it uses, each after its own
+// references.
+func Compile(text string, references []string) (*Schema, error) {
+	c := compiler{named: map[string]*node{}}
+	for _, reference := range references {
+		if _, err := c.parse(reference); err != nil {
+			return nil, fmt.Errorf("in a reference: %w", err)
+		}
+	}
+	root, err := c.parse(text)
+	if err != nil {
+		return nil, err
+	}
+	return &Schema{root: root, keyBytes: min(c.keyBytes, 4096)}, nil
+}
+
+type compiler struct {
+	cache    avro.SchemaCache
+	named    map[string]*node
+	keyBytes int
+	err      error
+}
+
+func (c *compiler) parse(text string) (*node, error) {
+	text, err := withoutDefaults(text)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := c.cache.Parse(text, avro.WithLaxNames(nil))
+	if err != nil {
+		return nil, err
+	}
+	root := c.compile(parsed.Root(), "")
+	return root, c.err
+}
+
+// withoutDefaults removes all default values. Reading with the writer's schema needs none, and
+// registries hold schemas with invalid ones, which the parser would reject.
+func withoutDefaults(text string) (string, error) {
+	var tree any
+	if err := json.Unmarshal([]byte(text), &tree); err != nil {
+		return "", err
+	}
+	deleteDefaults(tree)
+	stripped, err := json.Marshal(tree)
+	return string(stripped), err
+}
+
+func deleteDefaults(tree any) {
+	switch tree := tree.(type) {
+	case map[string]any:
+		delete(tree, "default")
+		for _, member := range tree {
+			deleteDefaults(member)
+		}
+	case []any:
+		for _, element := range tree {
+			deleteDefaults(element)
+		}
+	}
+}
+
+// compile converts a type that is written inside namespace.
+func (c *compiler) compile(s *avro.SchemaNode, namespace string) *node {
+	if primitive, ok := primitives[s.Type]; ok {
+		return withLogicalType(&node{kind: primitive}, s)
+	}
+	switch {
+	case s.Type == "array" && s.Items != nil:
+		return &node{kind: kindArray, children: []*node{c.compile(s.Items, namespace)}}
+	case s.Type == "map" && s.Values != nil:
+		return &node{kind: kindMap, children: []*node{c.compile(s.Values, namespace)}}
+	case s.Type == "union" && s.Branches != nil:
+		n := &node{kind: kindUnion}
+		for i := range s.Branches {
+			n.children = append(n.children, c.compile(&s.Branches[i], namespace))
+		}
+		return n
+	case s.Name != "" && (s.Type == "record" || s.Type == "error" || s.Type == "enum" || s.Type == "fixed"):
+		return c.define(s)
+	}
+	n := cmp.Or(c.named[fullName(namespace, s.Type)], c.named[strings.TrimPrefix(s.Type, ".")])
+	if n == nil {
+		c.err = fmt.Errorf("type %q is not defined", s.Type)
+		return &node{}
+	}
+	return n
+}
+
+func (c *compiler) define(s *avro.SchemaNode) *node {
+	n := &node{name: fullName(s.Namespace, s.Name)}
+	c.named[n.name] = n
+	switch s.Type {
+	case "fixed":
+		n.kind, n.isFixed, n.size = kindBytes, true, s.Size
+		return withLogicalType(n, s)
+	case "enum":
+		n.kind = kindEnum
+		for _, symbol := range s.Symbols {
+			n.labels = append(n.labels, string(rawjson.AppendString(nil, symbol)))
+		}
+		return n
+	}
+	n.kind = kindRecord
+	namespace := n.name[:max(strings.LastIndexByte(n.name, '.'), 0)]
+	for i := range s.Fields {
+		label := string(rawjson.AppendString(nil, s.Fields[i].Name)) + ":"
+		c.keyBytes += len(label)
+		n.labels = append(n.labels, label)
+		n.children = append(n.children, c.compile(&s.Fields[i].Type, namespace))
+	}
+	if isVariableDecimal(n) {
+		n.kind = kindVariableDecimal
+	}
+	return n
+}
+
+func fullName(namespace, name string) string {
+	if namespace == "" || strings.Contains(name, ".") {
+		return strings.TrimPrefix(name, ".")
+	}
+	return namespace + "." + name
+}
+
+// isVariableDecimal recognizes Debezium's record for a NUMERIC column without a scale.
+func isVariableDecimal(n *node) bool {
+	return n.name == "io.debezium.data.VariableScaleDecimal" && len(n.children) == 2 &&
+		n.children[0].kind == kindInt && n.children[1].kind == kindBytes && !n.children[1].isFixed
+}
+
+// withLogicalType applies the logical type of s to n. As the specification demands, it ignores one that
+// is unknown or does not fit the type.
+func withLogicalType(n *node, s *avro.SchemaNode) *node {
+	format, isTime := timeFormats[s.LogicalType]
+	switch {
+	case isTime && n.kind == format.base:
+		n.kind, n.time = kindTime, format
+	case n.kind != kindBytes:
+	case s.LogicalType == "decimal" && s.OkLogicalType():
+		n.kind, n.scale = kindDecimal, s.Scale
+	case s.LogicalType == "big-decimal" && !n.isFixed:
+		n.kind = kindBigDecimal
+	case s.LogicalType == "uuid" && n.size == 16:
+		n.kind = kindUUID
+	case s.LogicalType == "duration" && n.size == 12:
+		n.kind = kindDuration
+	}
+	return n
+}

@@ -1,0 +1,126 @@
+package registry
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format/registry/internal/avrojson"
+	"github.com/goconsumer/consumer/format/registry/internal/plain"
+	"github.com/goconsumer/consumer/format/registry/internal/protofile"
+	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/rawjson"
+)
+
+// schema is a compiled schema. With neither avro nor proto, it is a JSON Schema.
+type schema struct {
+	idJSON string
+	size   int // of its text and references
+	avro   *avrojson.Schema
+	proto  *protofile.File
+	title  string // of a JSON Schema
+}
+
+// value is a converted body or key.
+type value struct {
+	json         []byte
+	schema       *schema
+	name         string // of its type
+	protobufSize int    // of the message without its prefix
+}
+
+func compile(ctx context.Context, id schemaID, source *source) (s *schema, err error) {
+	defer func() {
+		if v := recover(); v != nil { // this goroutine is not the engine's, which would recover
+			err = fmt.Errorf("its parser panicked: %v", v)
+		}
+		if err != nil {
+			s, err = nil, unusable(id, errtext.Cut(err.Error(), 400))
+		}
+	}()
+	s = &schema{idJSON: id.String(), size: source.size}
+	if id.isGUID {
+		s.idJSON = strconv.Quote(s.idJSON)
+	}
+	switch source.Type {
+	case "", "AVRO":
+		var references []string
+		for _, imported := range source.imports {
+			references = append(references, imported.text)
+		}
+		s.avro, err = avrojson.Compile(source.Text, references)
+	case "PROTOBUF":
+		imports := map[string]string{}
+		for _, imported := range source.imports {
+			for _, name := range imported.names {
+				imports[name] = imported.text
+			}
+		}
+		s.proto, err = protofile.Compile(ctx, source.Text, imports)
+	case "JSON":
+		s.title = titleOf(bytes.TrimSpace([]byte(source.Text)))
+	default:
+		err = fmt.Errorf("its type is %q instead of AVRO, PROTOBUF or JSON", source.Type)
+	}
+	return s, err
+}
+
+func unusable(id schemaID, cause string) error {
+	return fmt.Errorf("schema %s is unusable: %s", id, cause)
+}
+
+func titleOf(jsonSchema []byte) string {
+	if !rawjson.Valid(jsonSchema) {
+		return ""
+	}
+	return rawjson.Text(rawjson.At(jsonSchema, "title"))
+}
+
+func (s *schema) convert(f frame) (v value, err error) {
+	switch {
+	case s.avro != nil:
+		v.json, v.name, err = s.avro.Convert(f.data)
+	case s.proto != nil:
+		v, err = s.convertProtobuf(f)
+	default:
+		v.name = s.title
+		v.json, err = checkJSON(f.data)
+	}
+	if err != nil {
+		return value{}, fmt.Errorf("decode with schema %s: %w", f.id, err)
+	}
+	v.schema = s
+	return v, nil
+}
+
+func (s *schema) convertProtobuf(f frame) (value, error) {
+	indexes := f.data
+	if f.inHeader {
+		indexes = f.indexes
+	}
+	message, data, err := s.proto.Find(indexes)
+	if err != nil {
+		return value{}, err
+	}
+	if f.inHeader {
+		data = f.data
+	}
+	text, err := s.proto.Convert(message, data)
+	return value{json: text, name: string(message.FullName()), protobufSize: len(data)}, err
+}
+
+// checkJSON does not validate against the schema: JSON can be read without one, and rejecting a message
+// is up to the producer's serializer or the handler.
+func checkJSON(data []byte) ([]byte, error) {
+	data = bytes.Trim(data, " \t\r\n")
+	switch {
+	case !rawjson.Valid(data):
+		return nil, errors.New("the data is not JSON")
+	case rawjson.DeeperThan(data, core.MaxNesting):
+		return nil, plain.ErrTooDeep
+	}
+	return data, nil
+}
