@@ -142,6 +142,9 @@ func (i *isolator) countCrash(ctx context.Context, source Source, t *task) error
 		return nil
 	}
 	t.restoreBody = t.delivery.Body
+	if t.delivery.Foreign { // its body may be null, and a driver takes Settlement.Next for an envelope
+		t.restoreBody = t.job.Append(nil)
+	}
 	i.replaceDelivery(t, d)
 	return nil
 }

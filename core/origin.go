@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -96,6 +97,10 @@ func fieldOf(h Header) Field {
 		field.Value = value
 	case string:
 		field.Value = append([]byte{}, value...)
+	case int32: // faster than Marshal, for the position that every Kafka record has
+		return Field{Name: h.Name, Value: strconv.AppendInt(nil, int64(value), 10), JSON: true}
+	case int64:
+		return Field{Name: h.Name, Value: strconv.AppendInt(nil, value, 10), JSON: true}
 	case time.Time:
 		field.Value = value.UTC().AppendFormat(nil, time.RFC3339Nano)
 	default:
