@@ -16,6 +16,7 @@ var (
 	_ core.Inspector      = (*Driver)(nil)
 	_ transport.Diagnoser = (*Driver)(nil)
 	_ transport.Drainer   = (*Driver)(nil)
+	_ transport.Peeker    = (*Driver)(nil)
 )
 
 // Inspect implements core.Inspector from the group's offsets. Running jobs count as ready, unless
@@ -49,6 +50,16 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 		return core.Setupf("jobs cannot be moved out of process %s: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
 	}
 	return group.Drain(ctx, cfg, limit, store)
+}
+
+// Peek implements transport.Peeker. It reads from the group's offsets without joining the group, so
+// running jobs are included. In share mode, so are jobs that finished before an earlier one.
+func (d *Driver) Peek(ctx context.Context, b core.Binding, limit int) ([]transport.StoredJob, error) {
+	cfg, err := d.configOf(b)
+	if err != nil {
+		return nil, err
+	}
+	return group.Peek(ctx, cfg, limit)
 }
 
 // withAdmin calls f with the settings of b, a temporary admin client and a context with a timeout.

@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -23,12 +24,16 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 	cfg := &queue.Config{
 		Set: topics.Set{
 			Topic: b.Queue, Group: cmp.Or(o.Group, b.Process), Ladder: ladder, Accept: b.Accept,
+			Topics: o.Topics, Foreign: b.Content == core.ContentForeign,
 			Declare: string(o.Declare), Partitions: o.Partitions, Replication: o.Replication,
 		},
 		Cluster: d.clusterOf(o), Binding: b,
 		Share: o.Mode == ModeShare, NextProtocol: o.Protocol == ProtocolNext,
 		StartLatest: o.Start == StartLatest, StrictOrder: o.RetryOrder == RetryStrict,
 		Window: o.Window, SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RiskInterval: d.riskInterval,
+	}
+	if o.TopicPattern != "" {
+		cfg.Pattern, _ = topics.CompilePattern(o.TopicPattern) // validated by optionsOf
 	}
 	if o.StaticID != "" {
 		cfg.InstanceID = fmt.Sprintf("%s-%d", o.StaticID, b.Replica)
@@ -42,6 +47,8 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 		err = core.Setupf("process %s: its name is not a valid group id (letters, digits, _ and -, without a dot): set kafka.group", b.Process)
 	case length > maxNameLength:
 		err = core.Setupf("process %s: topic %s and group %s have %d characters together: shorten them to %d", b.Process, cfg.Topic, cfg.Group, length, maxNameLength)
+	case slices.ContainsFunc(o.Topics, func(name string) bool { return isOwnTopic(name, cfg.Topic, cfg.Group) }):
+		err = core.Setupf("process %s: kafka.topics %s", b.Process, ownTopicProblem)
 	}
 	return cfg, err
 }

@@ -114,7 +114,7 @@ func (h *harness) Held(t testing.TB, b core.Binding) drivertest.Held {
 	set := new(kafka.Driver).ConfigOf(t, b)
 	// Commits are read first, so a job that changes topic meanwhile is not missed.
 	commits := h.server.Committed(t, set.ConsumerGroup())
-	ends, err := h.admin.ListEndOffsets(t.Context(), set.All()...)
+	ends, err := h.admin.ListEndOffsets(t.Context(), set.Owned()...)
 	if err != nil {
 		t.Fatal(err)
 	}

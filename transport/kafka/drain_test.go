@@ -48,11 +48,11 @@ func TestDrainMovesExactlyTheUnfinishedJobs(t *testing.T) {
 				t.Fatalf("with a failing target: %v", err)
 			}
 			if got := drainJobs(q, 1); len(got) != 1 || string(got[0].Body) != testqueue.Job("a") || got[0].Key != "a" || !got[0].Due.IsZero() {
-				t.Fatalf("with limit 1: %s", got)
+				t.Fatalf("with limit 1: %+v", got)
 			}
 			got := drainJobs(q, 0)
 			if len(got) != 1 || got[0].Key != "c" || !strings.Contains(string(got[0].Body), `"attempt":2`) || got[0].Due.Before(due) {
-				t.Fatalf("the retry: %s", got)
+				t.Fatalf("the retry: %+v", got)
 			}
 			q.Push(0, testqueue.Jobs(2500)...)
 			if n := len(drainJobs(q, 0)); n != 2500 {

@@ -30,7 +30,7 @@ const (
 // Start selects where a group without committed offsets starts.
 type Start string
 
-// Start positions in the job topic. Retry topics are always read from their earliest offset.
+// Start positions in a job topic. Retry topics are always read from their earliest offset.
 const (
 	StartEarliest Start = "earliest"
 	StartLatest   Start = "latest"
@@ -69,12 +69,18 @@ const (
 
 // Options of a process on Kafka. Zero fields take the stated defaults.
 type Options struct {
-	Group       string     // default: the process name; must not contain a dot
-	Start       Start      // default earliest
-	Declare     Declare    // default auto
-	Partitions  int        // of topics that are created; default: the broker's
-	Replication int        // of topics that are created; default: 3, or the number of brokers if lower
-	RetryOrder  RetryOrder // default relaxed
+	Group string // default: the process name; must not contain a dot
+	// Topics are read instead of the queue's topic. The queue then only names the group's retry and
+	// dead-letter topics, which also receive published jobs. The driver never creates or writes Topics.
+	Topics []string
+	// TopicPattern is like Topics, for the topics whose whole name matches this regular expression,
+	// including later ones. It never matches retry or dead-letter topics, or names that start with _.
+	TopicPattern string
+	Start        Start      // default earliest
+	Declare      Declare    // default auto
+	Partitions   int        // of topics that are created; default: the broker's
+	Replication  int        // of topics that are created; default: 3, or the number of brokers if lower
+	RetryOrder   RetryOrder // default relaxed
 	// Window is the number of unfinished records buffered per partition; default 2000. Finished
 	// records above the committed offset do not count.
 	Window   int
@@ -169,6 +175,9 @@ func (o Options) validate() error {
 		return core.Setupf("%v: write delay_tiers as a list like [10s, 1m, 10m]", err)
 	} else if smallest := ladder.Steps()[0]; smallest > maxSmallestTier {
 		return core.Setupf("the smallest of delay_tiers is %s: shorter delays wait in memory; add a tier of at most %s", tier.Name(smallest), tier.Name(maxSmallestTier))
+	}
+	if key, problem, ok := o.topicsProblem(); ok {
+		return core.Setupf("%s %s", key, problem)
 	}
 	return o.validateShare()
 }

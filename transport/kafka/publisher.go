@@ -58,10 +58,11 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 	return &publisher{driver: d, cfg: cfg, client: client, sender: producer.NewSender(cfg.Cluster, b, client, producer.PublishTimeout)}, nil
 }
 
-// Publish implements core.PublishPort.
+// Publish implements core.PublishPort. Jobs go to the due topic if the process only reads its job
+// topics.
 func (p *publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 	return p.publish(ctx, msgs, func(r *kgo.Record, delay time.Duration) {
-		r.Topic = p.cfg.Topic
+		r.Topic = p.cfg.Inbox()
 		if delay > 0 {
 			p.routeDelayed(r, delay)
 		}

@@ -61,7 +61,8 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 		return b, nil, err
 	}
 	o.Group, o.Declare, o.Start, o.StaticID = strings.ReplaceAll(name, ".", "-"), DeclareAuto, StartEarliest, ""
-	b.Queue, b.Options = name, o
+	o.Topics, o.TopicPattern = nil, ""
+	b.Queue, b.Options, b.Content = name, o, core.ContentEnvelopes
 	if _, err := d.configOf(b); err != nil {
 		return b, nil, err
 	}
@@ -69,7 +70,7 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 }
 
 func deleteQueue(ctx context.Context, cfg *queue.Config, adm *kadm.Client) error {
-	deleted, err := adm.DeleteTopics(ctx, cfg.All()...)
+	deleted, err := adm.DeleteTopics(ctx, cfg.Owned()...)
 	for _, topic := range deleted {
 		if !errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
 			err = cmp.Or(err, topic.Err)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ func Transport() transport.Transport {
 		Name:       "kafka",
 		Title:      "Kafka",
 		Schemes:    []string{"kafka", "kafka+tls", "kafka+ssl"},
-		QueueName:  schema.Pattern(`^[A-Za-z0-9._-]+$`, "must be a Kafka topic name, made of the characters A-Z a-z 0-9 . _ -"),
+		QueueName:  topicNameType(),
 		TLSSchemes: map[string]string{"kafka": "kafka+tls"},
 		CheckURL:   CheckURL,
 		Keys:       []schema.Key{transport.DelayTiersKey(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
@@ -26,10 +27,16 @@ func Transport() transport.Transport {
 	}
 }
 
+func topicNameType() *schema.Type {
+	return schema.Pattern(`^[A-Za-z0-9._-]+$`, "must be a Kafka topic name, made of the characters A-Z a-z 0-9 . _ -")
+}
+
 func configKeys() []schema.Key {
 	d := Options{}.withDefaults()
 	return []schema.Key{
 		{Name: "group", Type: schema.Name(), Doc: "Consumer group, without a dot. The default is the process name."},
+		{Name: "topics", List: topicNameType(), Doc: "Topics to read. queue then only names the retry and dead-letter topics."},
+		{Name: "topic_pattern", Type: schema.NonEmpty(), Doc: "Like topics, for all topics whose whole name matches this regular expression."},
 		{Name: "start", Type: schema.Enum("earliest", "latest"), Default: string(d.Start), Doc: "Where a group without committed offsets starts."},
 		{Name: "declare", Type: schema.Enum("auto", "passive", "none"), Default: string(d.Declare),
 			Doc: "auto creates missing topics, passive checks that they exist, none does neither."},
@@ -57,6 +64,8 @@ func configure(p transport.Process) any {
 	p.SetDefault("kafka.group", p.Name())
 	o := Options{
 		Group:            transport.Get[string](p, "kafka.group"),
+		Topics:           transport.List[string](p, "kafka.topics"),
+		TopicPattern:     transport.Get[string](p, "kafka.topic_pattern"),
 		Start:            Start(transport.Get[string](p, "kafka.start")),
 		Declare:          Declare(transport.Get[string](p, "kafka.declare")),
 		Partitions:       transport.Get[int](p, "kafka.partitions"),
@@ -81,6 +90,7 @@ func configure(p transport.Process) any {
 		p.SetDefault("ordering", string(core.OrderingKey))
 	}
 	validateNames(p, o)
+	validateTopics(p, o)
 	validateOrdering(p, o)
 	return o
 }
@@ -113,6 +123,15 @@ func validateNames(p transport.Process, o Options) {
 		p.Errorf("kafka.group", "has a dot: choose a name without one, since topics are named after it")
 	case len(queue)+len(o.Group) > maxNameLength:
 		p.Errorf("queue", "and kafka.group %s have %d characters together: shorten them to %d, since topics are named after both", o.Group, len(queue)+len(o.Group), maxNameLength)
+	}
+}
+
+func validateTopics(p transport.Process, o Options) {
+	isOwn := func(name string) bool { return isOwnTopic(name, transport.Get[string](p, "queue"), o.Group) }
+	if key, problem, ok := o.topicsProblem(); ok {
+		p.Errorf(key, "%s", problem)
+	} else if slices.ContainsFunc(o.Topics, isOwn) {
+		p.Errorf("kafka.topics", ownTopicProblem)
 	}
 }
 

@@ -149,8 +149,7 @@ func (s *Reader) Read(ctx context.Context) ([]*kgo.Record, error) {
 			records = append(records, r)
 		}
 		if s.Next[r.Partition] = r.Offset + 1; r.Offset+1 >= end {
-			delete(s.Next, r.Partition)
-			s.Pause(r.Partition)
+			s.Drop(r.Partition)
 		}
 	})
 	return records, nil
@@ -168,8 +167,7 @@ func (s *Reader) Heads(ctx context.Context) (map[int32]*kgo.Record, error) {
 			if heads[r.Partition] == nil {
 				// Only the position and time are kept: a record retains its whole batch.
 				heads[r.Partition] = &kgo.Record{Offset: r.Offset, Timestamp: r.Timestamp}
-				delete(s.Next, r.Partition)
-				s.Pause(r.Partition)
+				s.Drop(r.Partition)
 			}
 		}
 	}
@@ -190,6 +188,12 @@ func (s *Reader) pollError(ctx context.Context, fetches kgo.Fetches) error {
 			s.topic, slices.Sorted(maps.Keys(s.Next)), AdminTimeout, errs[0].Err)
 	}
 	return Wrap(fmt.Sprintf("read topic %s, partition %d", errs[0].Topic, errs[0].Partition), errs[0].Err)
+}
+
+// Drop ends the reading of a partition.
+func (s *Reader) Drop(number int32) {
+	delete(s.Next, number)
+	s.Pause(number)
 }
 
 // Pause stops fetching a partition.

@@ -13,7 +13,8 @@ import (
 // entryOf decodes a dead letter from its value and headers.
 func entryOf(letter *Letter) *deadletter.Entry {
 	r := recordOf(letter.Record)
-	if r.Reason != core.ReasonMalformed {
+	r.Job = message.DecodedJob(letter.Record)
+	if r.Job == nil && r.Reason != core.ReasonMalformed {
 		r.Job = jobOf(letter.Record)
 	}
 	if r.Job == nil {
@@ -22,9 +23,19 @@ func entryOf(letter *Letter) *deadletter.Entry {
 	e := deadletter.Read(deadletter.Append(nil, &r))
 	if r.Job == nil {
 		e.ID = message.ID(message.Origin(letter.Record))
+		e.Origin = originOf(letter.Record)
 	}
 	e.Native = letter
 	return e
+}
+
+// originOf returns the message of a dead letter that has no job.
+func originOf(m *kgo.Record) *core.Origin {
+	d := message.Delivery(m, core.ContentEnvelopes)
+	if _, ok := message.Header(m, message.HeaderOrigin); ok { // the dead-letter topic itself is not the route
+		message.Describe(d, m)
+	}
+	return d.Origin()
 }
 
 // recordOf reads the headers of a dead letter. Records from other programs may have none.

@@ -29,7 +29,7 @@ func TestUserHeadersCannotForgeOrDisplaceDeadLetterHeaders(t *testing.T) {
 		created := time.UnixMilli(1720764000000)
 		r := &kgo.Record{Topic: "orders", Partition: 1, Offset: 7, Timestamp: created, Headers: slices.Clone(c.headers),
 			Value: fmt.Appendf(nil, `{"jobType":%q,"payload":{}}`, c.jobType)}
-		message.StripReserved(r)
+		message.Admit(r, core.ContentEnvelopes)
 		if next := message.NextAttempt(r, r.Value); len(c.keeps) > 0 && !slices.EqualFunc(next.Headers[:len(c.headers)], c.headers, func(a, b kgo.RecordHeader) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }) {
 			t.Errorf("%s: a retry has the headers %v", name, next.Headers)
 		}

@@ -186,6 +186,9 @@ func (m *member) commit(ctx context.Context, snaps snapshots) (err error) {
 	s := m.source
 	requestErr := m.sendCommit(ctx, snaps)
 	for _, snap := range snaps {
+		if snap.part.isDeleted(snap.err) {
+			snap.err = nil
+		}
 		snap.err = cmp.Or(requestErr, snap.err)
 		err = cmp.Or(snap.err, err)
 		m.applyCommit(snap)
@@ -230,6 +233,12 @@ func (m *member) applyCommit(snap *snapshot) {
 	for _, done := range snap.callbacks {
 		done(err)
 	}
+}
+
+// isDeleted reports whether a commit failed because the owner of a job topic has deleted it. Nothing
+// is left to commit then, and an error would slow down the commits of the other topics.
+func (p *partition) isDeleted(err error) bool {
+	return p.kind == jobTopic && !p.source.cfg.OwnsJobTopic() && cluster.IsAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID)
 }
 
 // isRebalanceError reports whether a commit failed because of a rebalance, after which its

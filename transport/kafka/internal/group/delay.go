@@ -40,6 +40,8 @@ func (s *Source) onDue(entries []*entry) {
 		switch p := e.part; {
 		case !p.active():
 		case p.kind == dueTopic:
+			p.lastDueRank++
+			e.dueRank = p.lastDueRank
 			p.ready = append(p.ready, e)
 			if due := message.Due(e.record); !due.IsZero() {
 				lateness = append(lateness, now.Sub(due))

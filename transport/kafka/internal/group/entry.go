@@ -1,8 +1,8 @@
 package group
 
 import (
-	"bytes"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -17,6 +17,8 @@ type entry struct {
 	record   *kgo.Record
 	crashes  int            // worker crashes during which it may have been in flight
 	isolated bool           // a copy made by Isolate, which must run alone
+	foreign  bool           // the value is another program's message
+	dueRank  int64          // ascends as the records of a due partition become ready; otherwise 0
 	key      *keyQueue      // nil unless it is in strict order
 	retry    *offsets.Retry // nil unless it is retried in place
 
@@ -42,21 +44,34 @@ func (e *entry) detach() {
 		return
 	}
 	r := e.record
-	body := append(append(make([]byte, 0, len(r.Key)+len(r.Value)), r.Key...), r.Value...)
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Value)
+	}
+	buffer := make([]byte, 0, size)
+	clone := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		buffer = append(buffer, b...)
+		return slices.Clip(buffer[len(buffer)-len(b):])
+	}
 	e.record = &kgo.Record{
-		Headers: slices.Clone(r.Headers), Timestamp: r.Timestamp,
+		Key: clone(r.Key), Value: clone(r.Value), Headers: slices.Clone(r.Headers), Timestamp: r.Timestamp,
 		Topic: e.part.topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch,
 	}
-	if r.Key != nil {
-		e.record.Key = body[:len(r.Key):len(r.Key)]
-	}
-	if r.Value != nil {
-		e.record.Value = body[len(r.Key):]
-	}
 	for i := range e.record.Headers {
-		e.record.Headers[i].Value = bytes.Clone(e.record.Headers[i].Value)
+		e.record.Headers[i].Value = clone(e.record.Headers[i].Value)
 	}
 	e.detached = true
+}
+
+// due returns when the job may run, or the zero time if it has no delay.
+func (e *entry) due() time.Time {
+	if e.retry != nil {
+		return time.UnixMilli(e.retry.Due)
+	}
+	return message.Due(e.record)
 }
 
 // JobID implements core.Identifier. A copy in the due topic has the id of its original.
@@ -65,7 +80,8 @@ func (e *entry) JobID() string { return message.ID(message.Origin(e.record)) }
 // delivery converts e for the engine. Found is its crash count, and Charged means that a crash
 // of this run is already counted.
 func (e *entry) delivery() *core.Delivery {
-	d := message.Delivery(e.record)
+	d := message.Delivery(e.record, e.part.source.cfg.Binding.Content)
+	d.Foreign = e.foreign
 	d.Lane, d.Found, d.Charged, d.Lost, d.Native = e.part.lane, core.Count{N: e.crashes}, e.isolated, e.part.lost, e
 	if r := e.retry; r != nil {
 		d.Attempt, d.Deferred, d.Crashes = r.Attempt, r.Deferred, r.Crashes

@@ -38,6 +38,7 @@ func (s *Source) isolateInPlace(d *core.Delivery, e *entry, body []byte) (*core.
 		return nil, err
 	}
 	next := *d
+	next.Foreign = false
 	next.Body, next.Attempt, next.Deferred, next.Crashes = body, retry.Attempt, retry.Deferred, retry.Crashes
 	return &next, nil
 }

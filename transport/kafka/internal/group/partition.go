@@ -70,6 +70,7 @@ type partition struct {
 	toForward           []*entry
 	forwarding          sync.WaitGroup // unconfirmed forwards; none start once revoking is set
 	uncommittedForwards int
+	lastDueRank         int64
 }
 
 type topicPartition struct {
@@ -148,10 +149,11 @@ func (p *partition) load(r *kgo.Record) *entry {
 		return nil
 	}
 	p.unfinished++
-	if p.kind == jobTopic {
-		message.StripReserved(r)
-	}
 	e := &entry{part: p, record: r, retry: p.retries.Of(r.Offset), crashes: p.crashes.RecordCount(r.Offset)}
+	if p.kind == jobTopic {
+		message.Admit(r, p.source.cfg.Binding.Content)
+		e.foreign = p.source.cfg.Foreign
+	}
 	if p.kind != jobTopic || p.strict { // it may wait for a long time
 		e.detach()
 	}
@@ -159,6 +161,7 @@ func (p *partition) load(r *kgo.Record) *entry {
 	case p.kind == dueTopic:
 		e.crashes += message.Redeliveries(r)
 		_, e.isolated = message.Header(r, message.HeaderIsolated)
+		_, e.foreign = message.Header(r, message.HeaderUndecoded)
 	case e.retry == nil: // a retry has completed an attempt since the range was counted
 		e.crashes = max(e.crashes, p.crashes.RangeCount(r.Offset))
 	}
@@ -171,11 +174,10 @@ func (p *partition) finish(from, to int64) {
 	p.dirty = true
 }
 
-// insertReady inserts e by offset in the job topic, and at the front in the due topic.
+// insertReady inserts e by offset in a job topic, and in the order of becoming due in the due topic.
 func (p *partition) insertReady(e *entry) {
-	at := 0
-	if p.kind == jobTopic {
-		at, _ = slices.BinarySearchFunc(p.ready, e.record.Offset, func(r *entry, offset int64) int { return cmp.Compare(r.record.Offset, offset) })
-	}
+	at, _ := slices.BinarySearchFunc(p.ready, e, func(a, b *entry) int {
+		return cmp.Or(cmp.Compare(a.dueRank, b.dueRank), cmp.Compare(a.record.Offset, b.record.Offset))
+	})
 	p.ready = slices.Insert(p.ready, at, e)
 }

@@ -60,26 +60,19 @@ func (m *member) adjustFetchOffsets(ctx context.Context, assigned map[string]map
 	s.mu.Lock()
 	committed := m.committed
 	s.mu.Unlock()
-	numbers := map[string][]int32{}
-	for topic, parts := range assigned {
-		numbers[topic] = slices.Collect(maps.Keys(parts))
-	}
-	logs, err := m.describeLogs(ctx, numbers, committed)
+	logs, err := m.describeAssigned(ctx, assigned, committed)
 	for err != nil { // a leader election may be in progress
 		if !wait.Sleep(ctx, cluster.MetadataMinAge) {
 			return nil, err
 		}
-		logs, err = m.describeLogs(ctx, numbers, committed)
+		logs, err = m.describeAssigned(ctx, assigned, committed)
 	}
 	for tp, log := range logs {
 		p := newPartition(m, tp, log.topicID)
-		switch commit, ok := committed[tp]; {
-		case ok:
+		if commit, ok := committed[tp]; ok {
 			p.restore(commit, log)
-		case p.kind == jobTopic && s.startAtEnd:
-			p.progress.Base, p.dirty = log.end, true
-		default:
-			p.progress.Base, p.dirty = log.start, true
+		} else {
+			p.progress.Base, p.dirty = s.starts.of(tp, log), true
 		}
 		assigned[tp.topic][tp.number] = kgo.NewOffset().At(p.progress.Base)
 		s.mu.Lock()
@@ -89,6 +82,21 @@ func (m *member) adjustFetchOffsets(ctx context.Context, assigned map[string]map
 	notify.Wake(m.wakeCommit)
 	notify.Wake(m.wakePoll)
 	return assigned, nil
+}
+
+// describeAssigned is describeLogs for an assignment. It first removes the topics that the member
+// does not subscribe to, such as a deleted one, which would hold up the others.
+func (m *member) describeAssigned(ctx context.Context, assigned map[string]map[int32]kgo.Offset, committed committedOffsets) (map[topicPartition]logState, error) {
+	subscribed := m.client.GetConsumeTopics()
+	maps.DeleteFunc(assigned, func(topic string, _ map[int32]kgo.Offset) bool { return !slices.Contains(subscribed, topic) })
+	if len(assigned) == 0 {
+		return nil, nil
+	}
+	numbers := map[string][]int32{}
+	for topic, parts := range assigned {
+		numbers[topic] = slices.Collect(maps.Keys(parts))
+	}
+	return m.describeLogs(ctx, numbers, committed)
 }
 
 // onRevoked gives running jobs half of the rebalance timeout and then commits. Other records

@@ -117,9 +117,9 @@ func TestOffsetFetchErrorIsNotANewGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	exist, err := hasCommits(t.Context(), kadm.NewClient(client), &queue.Config{Set: topics.Set{Topic: "orders", Group: "g"}})
+	skipped, err := topicsToSkip(t.Context(), kadm.NewClient(client), &queue.Config{Set: topics.Set{Topic: "orders", Group: "g"}, StartLatest: true}, []string{"orders"})
 	if !errors.Is(err, kerr.UnstableOffsetCommit) {
-		t.Errorf("got %v, %v, want UNSTABLE_OFFSET_COMMIT", exist, err)
+		t.Errorf("got %v, %v, want UNSTABLE_OFFSET_COMMIT", skipped, err)
 	}
 }
 

@@ -2,12 +2,14 @@ package group
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/fault"
 	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
 // Settle implements core.Source. A record is finished once the broker has acknowledged its retry
@@ -65,13 +67,21 @@ func (s *Source) replace(e *entry, r *kgo.Record, done func(error)) {
 	})
 }
 
-// Produce produces a retry or dead letter and calls done with the broker's response.
+// Produce produces a retry or dead letter and calls done with the broker's response. A dead letter
+// that is too large is tried again without its decoded payload.
 func (s *Source) Produce(r *kgo.Record, done func(error)) {
 	if err := fault.At(fault.KafkaProduceAsked); err != nil {
 		done(err)
 		return
 	}
 	s.sender.Send(context.Background(), r, func(err error) {
+		if errors.Is(err, core.ErrTooLarge) {
+			smaller := message.WithoutPayload(r)
+			if smaller != nil {
+				s.Produce(smaller, done)
+				return
+			}
+		}
 		if err == nil {
 			err = fault.At(fault.KafkaProduced)
 		}

@@ -30,9 +30,9 @@ type Source struct {
 	health      *health.Monitor
 	id          [8]byte              // identifies this source in commit metadata
 	delayed     *tier.Window[*entry] // records that are not due yet
-	startAtEnd  bool                 // applies to job partitions without a committed offset
+	starts      startOffsets         // immutable
 	jobMember   *member              // nil in share mode
-	jobClient   *kgo.Client          // fetches the job topic in either mode
+	jobClient   *kgo.Client          // fetches the job topics in either mode
 	retryMember *member
 	sender      *producer.Sender // produces retries and dead letters
 	unregister  func()           // see Registry
@@ -62,12 +62,12 @@ var (
 
 // Open returns a source once both members have joined the group.
 func Open(ctx context.Context, cfg *queue.Config, n core.Notices, info topics.Info, registry *Registry) (core.Source, error) {
-	startAtEnd, err := commitStartOffsets(ctx, cfg)
+	starts, err := commitStartOffsets(ctx, cfg, info.Jobs)
 	if err != nil {
 		return nil, err
 	}
 	s := newSource(ctx, cfg, n)
-	s.startAtEnd = startAtEnd
+	s.starts = starts
 	if err := s.join(ctx, info); err != nil {
 		err = explainJoinError(ctx, cfg, err)
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
@@ -80,7 +80,7 @@ func Open(ctx context.Context, cfg *queue.Config, n core.Notices, info topics.In
 
 func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
 	s := &Source{
-		cfg: cfg, log: cfg.Binding.Logger, notices: n, health: health.NewMonitor(n, cfg.Topic),
+		cfg: cfg, log: cfg.Binding.Logger, notices: n, health: health.NewMonitor(n, cfg.Subject()),
 		unregister: func() {}, wakeReceive: make(chan struct{}, 1),
 	}
 	_, _ = rand.Read(s.id[:]) // never fails
@@ -90,14 +90,16 @@ func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
 }
 
 func (s *Source) join(ctx context.Context, info topics.Info) (err error) {
-	if s.jobMember, err = s.openMember(health.Jobs, info, s.cfg.Topic); err != nil {
+	if s.jobMember, err = s.openMember(health.Jobs, info, info.Jobs...); err != nil {
 		return err
 	}
 	if err := s.start(info, s.jobMember.client); err != nil {
 		return err
 	}
-	if err := s.jobMember.awaitJoin(ctx); err != nil {
-		return err
+	if len(info.Jobs) > 0 { // otherwise the job member joins once a topic exists
+		if err := s.jobMember.awaitJoin(ctx); err != nil {
+			return err
+		}
 	}
 	return s.retryMember.awaitJoin(ctx)
 }
@@ -105,12 +107,12 @@ func (s *Source) join(ctx context.Context, info topics.Info) (err error) {
 // start opens the retry member and starts the source's goroutines.
 func (s *Source) start(info topics.Info, jobClient *kgo.Client) (err error) {
 	s.jobClient = jobClient
-	if s.retryMember, err = s.openMember(health.Retries, info, info.Consumed[1:]...); err != nil {
+	if s.retryMember, err = s.openMember(health.Retries, info, info.Retries...); err != nil {
 		return err
 	}
 	s.sender = producer.NewSender(s.cfg.Cluster, s.cfg.Binding, s.members()[0].client, producer.SettleTimeout)
 	s.tasks.Go(func() { s.delayed.Run(s.ctx) })
-	s.tasks.Go(func() { s.watchMetadata(info.Consumed, info.Partitions) })
+	s.tasks.Go(func() { s.watchTopics(info) })
 	for _, m := range s.members() {
 		s.tasks.Go(m.pollLoop)
 		s.tasks.Go(m.commitLoop)

@@ -35,15 +35,16 @@ func (p *partition) enqueue(e *entry) {
 	p.schedule(e)
 }
 
-// strictKey returns the ordering key of r, derived as in the engine.
+// strictKey returns the ordering key of r, derived as in the engine. Only the engine can decode
+// another program's message, so that has none but its record key.
 func (p *partition) strictKey(r *kgo.Record) (key string, ordered bool) {
 	switch {
 	case !p.strict:
 		return "", false
 	case p.source.cfg.Binding.Ordering == core.OrderingPartition:
 		return "", true
-	case len(r.Key) > 0:
-		return string(r.Key), true
+	case len(r.Key) > 0 || p.source.cfg.Foreign:
+		return string(r.Key), len(r.Key) > 0
 	}
 	if job, err := core.DecodeAny(r.Value); err == nil {
 		key = job.Meta.PartitionKey()

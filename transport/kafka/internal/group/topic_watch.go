@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -14,39 +15,81 @@ import (
 
 const (
 	metadataInterval = 3 * time.Second
-	listAllEvery     = 10 // intervals between requests for all topics, which find new tiers
+	// A request for all topics is costly on a large cluster. These are the intervals between two.
+	findTiersEvery   = 10
+	findMatchesEvery = 3 // with a pattern that already has a match
 )
 
-// watchMetadata polls topic metadata for changes that the client does not report or act on: a
-// missing or leaderless job topic, added partitions, recreated topics, and tier topics that
+// topicWatch polls topic metadata for changes that the client does not report or act on: job topics
+// that appear, disappear or have no leader, added partitions, recreated topics, and tier topics that
 // another process has created.
-func (s *Source) watchMetadata(subscribed []string, partitions int) {
+type topicWatch struct {
+	*Source
+	partitions map[string]int // of the subscribed job topics; 0 if this source has just created one
+	retries    []string       // the subscribed retry topics
+	ids        map[string]kadm.TopicID
+}
+
+// watchTopics runs a topicWatch until the source closes.
+func (s *Source) watchTopics(info topics.Info) {
+	w := &topicWatch{Source: s, partitions: maps.Clone(info.Partitions), retries: slices.Clone(info.Retries), ids: map[string]kadm.TopicID{}}
 	adm := kadm.NewClient(s.retryMember.client)
-	ids := map[string]kadm.TopicID{}
 	for round := 1; round == 1 || wait.Sleep(s.ctx, metadataInterval); round++ {
-		names := subscribed
-		if round%listAllEvery == 0 {
-			names = nil
-		}
 		ctx, cancel := cluster.WithTimeout(s.ctx)
-		existing, err := adm.ListTopics(ctx, names...)
+		existing, err := adm.ListTopics(ctx, w.toDescribe(round)...)
 		cancel()
 		if err != nil {
 			continue // health.Member reports unreachable brokers
 		}
-		s.health.Report(health.Topic, topics.CheckAvailable(existing, s.cfg.Topic))
-		s.resubscribeRecreated(ids, existing)
-		if n := len(existing[s.cfg.Topic].Partitions); n > partitions {
-			if partitions > 0 { // zero if this source has just created the topic
-				s.forceRebalance()
-			}
-			partitions = n
+		s.health.Report(health.Topic, s.cfg.CheckJobTopics(existing))
+		w.resubscribeRecreated(existing)
+		w.followJobTopics(existing)
+		w.followTiers(existing)
+	}
+}
+
+// toDescribe returns the topics to ask for in a round, or nil for all.
+func (w *topicWatch) toDescribe(round int) []string {
+	findsMatches := w.cfg.Pattern != nil && (len(w.partitions) == 0 || round%findMatchesEvery == 0)
+	if findsMatches || round%findTiersEvery == 0 {
+		return nil
+	}
+	names := slices.Concat(w.cfg.Named(), slices.Collect(maps.Keys(w.partitions)), w.retries)
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// followJobTopics subscribes to the job topics that exist, and to no others.
+func (w *topicWatch) followJobTopics(existing kadm.TopicDetails) {
+	names := w.cfg.JobTopics(existing)
+	for name := range w.partitions {
+		if !slices.Contains(names, name) {
+			w.log.Warn("kafka.topic", "topic", name, "warning", "the topic is gone: it is read again if it returns")
+			delete(w.partitions, name)
+			delete(w.ids, name)
+			w.jobClient.PurgeTopicsFromConsuming(name)
 		}
-		for _, name := range s.cfg.Consumed(existing) {
-			if !slices.Contains(subscribed, name) {
-				subscribed = append(subscribed, name)
-				s.retryMember.client.AddConsumeTopics(name)
-			}
+	}
+	grown := false
+	for _, name := range names {
+		known, subscribed := w.partitions[name]
+		w.partitions[name] = max(known, len(existing[name].Partitions))
+		grown = grown || known > 0 && w.partitions[name] > known
+		if !subscribed {
+			w.log.Info("kafka.topic_added", "topic", name)
+			w.jobClient.AddConsumeTopics(name)
+		}
+	}
+	if grown {
+		w.forceRebalance()
+	}
+}
+
+func (w *topicWatch) followTiers(existing kadm.TopicDetails) {
+	for _, name := range w.cfg.RetriesIn(existing) {
+		if !slices.Contains(w.retries, name) {
+			w.retries = append(w.retries, name)
+			w.retryMember.client.AddConsumeTopics(name)
 		}
 	}
 }
@@ -61,20 +104,21 @@ func (s *Source) forceRebalance() {
 	}
 }
 
-// resubscribeRecreated subscribes again to topics whose id has changed, and updates ids.
-func (s *Source) resubscribeRecreated(ids map[string]kadm.TopicID, existing kadm.TopicDetails) {
+// resubscribeRecreated subscribes again to topics whose id has changed.
+func (w *topicWatch) resubscribeRecreated(existing kadm.TopicDetails) {
 	for name, detail := range existing {
-		if detail.Err != nil || !s.cfg.Consumes(name) {
+		if detail.Err != nil || !w.cfg.Consumes(name) {
 			continue
 		}
-		old, seen := ids[name]
-		if ids[name] = detail.ID; !seen || old == detail.ID {
+		old, seen := w.ids[name]
+		w.ids[name] = detail.ID
+		if !seen || old == detail.ID {
 			continue
 		}
-		s.log.Error("kafka.offset", "topic", name, "error", "the topic was deleted and recreated: consuming from its start")
-		client := s.retryMember.client
-		if name == s.cfg.Topic {
-			client = s.jobClient
+		w.log.Error("kafka.offset", "topic", name, "error", "the topic was deleted and recreated: consuming from its start")
+		client := w.retryMember.client
+		if w.cfg.IsJobTopic(name) {
+			client = w.jobClient
 		}
 		client.PurgeTopicsFromConsuming(name)
 		client.AddConsumeTopics(name)

@@ -19,7 +19,7 @@ func (l *lastStatus) State(s core.Status) { l.status = s }
 
 func TestAFailedHandshakeDoesNotHideALaterOutage(t *testing.T) {
 	notices := &lastStatus{}
-	monitor := NewMonitor(notices, "jobs")
+	monitor := NewMonitor(notices, "topic jobs")
 	monitor.SetJoined(Jobs, true)
 	monitor.SetJoined(Retries, true)
 	member, broker := monitor.NewMember(Jobs, "group", nil), kgo.BrokerMetadata{}

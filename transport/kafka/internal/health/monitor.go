@@ -19,7 +19,7 @@ const (
 	Retries                  // fetching the retry topics
 	Produce                  // producing retries and dead letters
 	Commit                   // committing offsets
-	Topic                    // the job topic exists and its partitions have leaders
+	Topic                    // a job topic exists, and all partitions have leaders
 
 	// Membership and connection have one component each for Jobs and Retries.
 	membership = Topic + 1
@@ -30,7 +30,7 @@ const (
 // Monitor reports changes of readiness to the engine, in order. It is safe for concurrent use.
 type Monitor struct {
 	notices core.Notices
-	topic   string
+	subject string
 
 	mu     sync.Mutex
 	joined [2]bool // by Jobs and Retries
@@ -38,8 +38,10 @@ type Monitor struct {
 	last   core.Status // the zero value differs from every reported status
 }
 
-// NewMonitor returns the monitor of a source on the given job topic.
-func NewMonitor(n core.Notices, topic string) *Monitor { return &Monitor{notices: n, topic: topic} }
+// NewMonitor returns the monitor of a source. subject starts its reasons, such as "topic orders".
+func NewMonitor(n core.Notices, subject string) *Monitor {
+	return &Monitor{notices: n, subject: subject}
+}
 
 // Report sets a component's error. nil clears it.
 func (m *Monitor) Report(c Component, err error) {
@@ -69,9 +71,9 @@ func (m *Monitor) SetJoined(role Component, joined bool) {
 func (m *Monitor) publishLocked() {
 	status := core.Status{Ready: true}
 	if err := cmp.Or(m.errs[:]...); err != nil {
-		status = core.Status{Reason: "topic " + m.topic + ": " + err.Error()}
+		status = core.Status{Reason: m.subject + ": " + err.Error()}
 	} else if !m.joined[Jobs] || !m.joined[Retries] {
-		status = core.Status{Reason: "topic " + m.topic + ": waiting to join the group"}
+		status = core.Status{Reason: m.subject + ": waiting to join the group"}
 	}
 	if status != m.last {
 		m.last = status

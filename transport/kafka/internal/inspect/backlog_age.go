@@ -11,7 +11,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
 
-// backlogAge describes the first unfinished records of the job topic's partitions. The
+// backlogAge describes the first unfinished records of a job topic's partitions. The
 // times are zero if there is no such record.
 type backlogAge struct {
 	produced time.Time // earliest record timestamp, from which retention counts
@@ -25,20 +25,41 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// oldestUnfinished reads the first unfinished record of each partition of the job topic.
-func oldestUnfinished(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (age backlogAge, err error) {
-	bounds, err := cluster.BoundsOf(ctx, adm, cfg.Topic)
+// backlogAges returns the age of each of the given job topics that has unfinished records.
+func backlogAges(ctx context.Context, cfg *queue.Config, adm *kadm.Client, names []string) (map[string]backlogAge, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	positions, err := cfg.Positions(ctx, adm)
+	if err != nil {
+		return nil, cluster.Wrap("read the offsets of group "+cfg.Group, err)
+	}
+	ages := map[string]backlogAge{}
+	for _, name := range names {
+		if cfg.StartsAtEnd(name, positions) {
+			continue
+		}
+		age, err := oldestUnfinished(ctx, cfg, adm, name, positions[name])
+		if err != nil {
+			return nil, err
+		}
+		if !age.produced.IsZero() {
+			ages[name] = age
+		}
+	}
+	return ages, nil
+}
+
+// oldestUnfinished reads the first unfinished record of each partition of a job topic.
+func oldestUnfinished(ctx context.Context, cfg *queue.Config, adm *kadm.Client, topic string, commits map[int32]kadm.Offset) (age backlogAge, err error) {
+	bounds, err := cluster.BoundsOf(ctx, adm, topic)
 	if err != nil {
 		return age, err
-	}
-	commits, err := positions(ctx, cfg, adm)
-	if err != nil || len(commits) == 0 && cfg.StartLatest {
-		return age, cluster.Wrap("read the offsets of group "+cfg.Group, err)
 	}
 	for number, commit := range commits {
 		bounds.Start[number] = max(bounds.Start[number], commit.At)
 	}
-	reader, err := cfg.Cluster.OpenReader(cfg.Binding, cfg.Topic, bounds.Start, bounds.End)
+	reader, err := cfg.Cluster.OpenReader(cfg.Binding, topic, bounds.Start, bounds.End)
 	if err != nil {
 		return age, err
 	}
@@ -59,30 +80,20 @@ func oldestUnfinished(ctx context.Context, cfg *queue.Config, adm *kadm.Client) 
 	return age, err
 }
 
-// positions returns the group's offsets in the job topic, by partition.
-func positions(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (map[int32]kadm.Offset, error) {
-	if !cfg.Share {
-		commits, err := cluster.Commits(ctx, adm, cfg.Group)
-		return commits.Offsets()[cfg.Topic], err
-	}
-	shared, err := cluster.ShareOffsets(ctx, adm, cfg.Group)
-	positions := map[int32]kadm.Offset{}
-	for number, offset := range shared[cfg.Topic] {
-		positions[number] = kadm.Offset{At: offset.StartOffset}
-	}
-	return positions, err
-}
-
 // oldestSeconds returns how long the oldest unfinished job has been due, or nil if that
 // is unknown, for example without READ permission. It uses half of ctx's remaining time
 // at most, so that the counts are still returned.
-func oldestSeconds(ctx context.Context, cfg *queue.Config, adm *kadm.Client) *float64 {
+func oldestSeconds(ctx context.Context, cfg *queue.Config, adm *kadm.Client, names []string) *float64 {
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
-	age, err := oldestUnfinished(ctx, cfg, adm)
-	if err != nil || age.due.IsZero() {
+	ages, err := backlogAges(ctx, cfg, adm, names)
+	if err != nil || len(ages) == 0 {
 		return nil
 	}
-	return new(max(time.Since(age.due).Seconds(), 0))
+	var due time.Time
+	for _, age := range ages {
+		due = earliest(due, age.due)
+	}
+	return new(max(time.Since(due).Seconds(), 0))
 }

@@ -70,7 +70,7 @@ func diagnosePermissions(ctx context.Context, cfg *queue.Config, adm *kadm.Clien
 		}
 	}
 	require("group "+cfg.ConsumerGroup(), described.AuthorizedOperations, kadm.OpRead)
-	for _, name := range append(cfg.Retries(), cfg.Topic) {
+	for _, name := range cfg.Consumed(details) {
 		require("topic "+name, details[name].AuthorizedOperations, kadm.OpRead)
 	}
 	for _, name := range append(cfg.Retries(), cfg.Dead()) {
@@ -85,7 +85,7 @@ func diagnosePermissions(ctx context.Context, cfg *queue.Config, adm *kadm.Clien
 func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (findings []transport.Finding) {
 	state, err := cfg.Describe(ctx, adm)
 	if state.Details != nil {
-		findings = append(findings, diagnoseExistence(cfg, state.Details))
+		findings = append(findings, diagnoseExistence(cfg, state.Details)...)
 	}
 	var problems []topics.Problem
 	if err == nil {
@@ -98,15 +98,8 @@ func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (f
 		return append(findings, transport.Finding{Check: "topics", Severity: transport.SeverityWarning, Message: err.Error(),
 			Consequence: "retention and replication were not fully checked", Fix: permissionsFix})
 	}
-	if retention := state.Retention(cfg.Topic); retention > 0 {
-		findings = append(findings, transport.Finding{Check: topics.CheckRetention, Severity: transport.SeverityInfo,
-			Message:     fmt.Sprintf("topic %s keeps records for %s", cfg.Topic, retention),
-			Consequence: "jobs that wait longer are deleted", Fix: "keep retention.ms above the longest backlog or outage"})
-	}
-	if state.Details[cfg.Topic].Partitions.NumReplicas() == 1 {
-		findings = append(findings, transport.Finding{Check: topics.CheckReplication, Severity: transport.SeverityWarning,
-			Message:     "topic " + cfg.Topic + " has one replica",
-			Consequence: "its jobs are lost if that broker's disk or host fails", Fix: "use three brokers and three replicas in production"})
+	for _, name := range cfg.JobTopics(state.Details) {
+		findings = append(findings, diagnoseJobTopic(cfg, state, name)...)
 	}
 	for _, check := range auditChecks() {
 		if !slices.ContainsFunc(findings, func(f transport.Finding) bool { return f.Check == check }) {
@@ -116,12 +109,51 @@ func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (f
 	return findings
 }
 
-func diagnoseExistence(cfg *queue.Config, details kadm.TopicDetails) transport.Finding {
-	const check = "topics"
-	if err := topics.CheckAvailable(details, cfg.Topic); err != nil && details.Has(cfg.Topic) {
-		return cannotRun(check, "topic "+cfg.Topic+": "+err.Error(), "start these brokers")
+func diagnoseJobTopic(cfg *queue.Config, state topics.State, name string) (findings []transport.Finding) {
+	retention := state.Retention(name)
+	if retention > 0 {
+		findings = append(findings, transport.Finding{Check: topics.CheckRetention, Severity: transport.SeverityInfo,
+			Message:     fmt.Sprintf("topic %s keeps records for %s", name, retention),
+			Consequence: "jobs that wait longer are deleted", Fix: "keep retention.ms above the longest backlog or outage"})
 	}
-	switch missing := slices.DeleteFunc(cfg.All(), details.Has); {
+	if !cfg.OwnsJobTopic() && len(state.Configs[name]) == 0 {
+		findings = append(findings, transport.Finding{Check: topics.CheckRetention, Severity: transport.SeverityInfo,
+			Message:     "the configs of topic " + name + " cannot be read",
+			Consequence: "nothing warns before its retention deletes waiting jobs", Fix: "grant DESCRIBE_CONFIGS on the topic"})
+	}
+	if !cfg.Foreign && state.Details[name].Partitions.NumReplicas() == 1 {
+		findings = append(findings, transport.Finding{Check: topics.CheckReplication, Severity: transport.SeverityWarning,
+			Message:     "topic " + name + " has one replica",
+			Consequence: "its jobs are lost if that broker's disk or host fails", Fix: "use three brokers and three replicas in production"})
+	}
+	return findings
+}
+
+func diagnoseExistence(cfg *queue.Config, details kadm.TopicDetails) []transport.Finding {
+	const check = "topics"
+	jobTopics := cfg.JobTopics(details)
+	for _, name := range jobTopics {
+		err := topics.CheckAvailable(details, name)
+		if err != nil && details.Has(name) {
+			return []transport.Finding{cannotRun(check, "topic "+name+": "+err.Error(), "start these brokers")}
+		}
+	}
+	var findings []transport.Finding
+	for _, warning := range cfg.MissingWarnings(details) {
+		findings = append(findings, transport.Finding{Check: check, Severity: transport.SeverityWarning, Message: warning,
+			Consequence: "workers wait, and are not ready while they have no topic at all", Fix: "check the name, or start the topic's producer"})
+	}
+	if cfg.Pattern != nil && len(jobTopics) > 0 {
+		findings = append(findings, passed(check, "kafka.topic_pattern matches "+strings.Join(jobTopics, ", ")))
+	}
+	return append(findings, diagnoseOwned(cfg, details))
+}
+
+func diagnoseOwned(cfg *queue.Config, details kadm.TopicDetails) transport.Finding {
+	const check = "topics"
+	switch missing := slices.DeleteFunc(cfg.Owned(), details.Has); {
+	case len(missing) == 0 && !cfg.OwnsJobTopic():
+		return passed(check, "all retry and dead-letter topics exist")
 	case len(missing) == 0:
 		return passed(check, "all topics exist")
 	case cfg.Declare == topics.DeclareAuto:

@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -51,22 +52,27 @@ func reportRisks(ctx context.Context, cfg *queue.Config, adm *kadm.Client, n cor
 	return nil
 }
 
-// audit checks the topic configs, and whether the backlog has used half of the job
+// audit checks the topic configs, and whether the backlog has used half of a job
 // topic's retention time. It returns the config problems even with an error.
 func audit(ctx context.Context, cfg *queue.Config, adm *kadm.Client, state topics.State) ([]topics.Problem, error) {
-	problems, retention := cfg.Audit(state), state.Retention(cfg.Topic)
-	if retention == 0 {
-		return problems, nil
+	problems := cfg.Audit(state)
+	expiring := slices.DeleteFunc(cfg.JobTopics(state.Details), func(name string) bool { return state.Retention(name) == 0 })
+	ages, err := backlogAges(ctx, cfg, adm, expiring)
+	for _, name := range expiring {
+		oldest, waits := ages[name]
+		age, retention := time.Since(oldest.produced), state.Retention(name)
+		if !waits || age < retention/2 {
+			continue
+		}
+		fix := "add workers, or run " + topics.AlterCommand(name, topics.ConfigRetentionTime, "-1")
+		if cfg.Foreign {
+			fix = "add workers, or ask the topic's owner to raise retention.ms"
+		}
+		problems = append(problems, topics.Problem{Topic: name, Finding: transport.Finding{
+			Check: topics.CheckRetention, Severity: transport.SeverityDataLoss,
+			Message:     fmt.Sprintf("the oldest unfinished job in topic %s is %s old, and retention.ms is %s", name, age.Round(time.Second), retention),
+			Consequence: "Kafka deletes older jobs, finished or not", Fix: fix,
+		}})
 	}
-	oldest, err := oldestUnfinished(ctx, cfg, adm)
-	if err != nil || oldest.produced.IsZero() || time.Since(oldest.produced) < retention/2 {
-		return problems, err
-	}
-	return append(problems, topics.Problem{Topic: cfg.Topic, Finding: transport.Finding{
-		Check: topics.CheckRetention, Severity: transport.SeverityDataLoss,
-		Message: fmt.Sprintf("the oldest unfinished job in topic %s is %s old, and retention.ms is %s",
-			cfg.Topic, time.Since(oldest.produced).Round(time.Second), retention),
-		Consequence: "Kafka deletes older jobs, finished or not",
-		Fix:         "add workers, or run " + topics.AlterCommand(cfg.Topic, topics.ConfigRetentionTime, "-1"),
-	}}), nil
+	return problems, err
 }

@@ -4,6 +4,7 @@ package inspect
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -44,16 +45,17 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 		stats.Ready, stats.Lag = &ready, &lag.jobs
 	}
 	if ready > 0 {
-		stats.OldestSeconds = oldestSeconds(ctx, cfg, adm)
+		stats.OldestSeconds = oldestSeconds(ctx, cfg, adm, lag.behind)
 	}
 	return stats, nil
 }
 
 // groupLag counts unfinished records.
 type groupLag struct {
-	jobs, retries int64 // in the job topic and the retry topics
-	inPlace       int64 // the part of jobs that waits for an in-place retry
-	jobsUnknown   bool  // the broker or the user's ACLs do not reveal the share group's offsets
+	jobs, retries int64    // in the job topics and the retry topics
+	behind        []string // the job topics that have any
+	inPlace       int64    // the part of jobs that waits for an in-place retry
+	jobsUnknown   bool     // the broker or the user's ACLs do not reveal the share group's offsets
 }
 
 func readLag(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (lag groupLag, err error) {
@@ -95,8 +97,9 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (lag grou
 				lag.inPlace += int64(meta.Retries.Waiting(time.Now()))
 			}
 		}
+		before := lag.jobs
 		switch o, ok := shared[start.Topic][start.Partition]; {
-		case start.Topic != cfg.Topic:
+		case cfg.IsRetry(start.Topic):
 			lag.retries += n
 		case !ok || o.Err != nil || o.StartOffset < 0: // a consumer group, or a new share group
 			lag.jobs += n
@@ -104,6 +107,9 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (lag grou
 			lag.jobs += o.Lag
 		default:
 			lag.jobs += max(end.Offset-o.StartOffset, 0)
+		}
+		if lag.jobs > before && !slices.Contains(lag.behind, start.Topic) {
+			lag.behind = append(lag.behind, start.Topic)
 		}
 	})
 	return lag, nil

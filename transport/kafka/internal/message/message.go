@@ -4,15 +4,12 @@ package message
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/errtext"
 )
 
 // Reserved headers. Other headers that start with HeaderPrefix belong to the producer.
@@ -22,6 +19,7 @@ const (
 	HeaderAttempt      = "x-job-attempt"   // informational; the envelope decides
 	HeaderIsolated     = "x-job-charged"   // the body already counts a crash for the next attempt
 	HeaderRedeliveries = "x-job-found"     // failed share group deliveries
+	HeaderUndecoded    = "x-job-undecoded" // the value is still another program's message
 	HeaderOrigin       = "x-job-source"    // topic/partition/offset of the original record
 	HeaderTimestamp    = "x-job-timestamp" // unix ms of that record
 	HeaderError        = "x-job-error"
@@ -30,20 +28,14 @@ const (
 	HeaderQueue        = "x-job-queue"
 	HeaderProcess      = "x-job-process"
 	HeaderTransport    = "x-job-transport"
-	HeaderType         = "x-job-type" // the body has no type under default_job_type
-)
-
-// MaxDeadHeaderBytes limits the total size of a dead letter's HeaderPrefix values, of
-// which minErrorBytes are reserved for the error.
-const (
-	MaxDeadHeaderBytes = 4 << 10
-	minErrorBytes      = 256
+	HeaderType         = "x-job-type"  // the body has no type under default_job_type
+	HeaderState        = "x-job-state" // the job of another program's message, without that message's body
 )
 
 func isReserved(h kgo.RecordHeader) bool {
 	switch h.Key {
-	case HeaderDue, HeaderAttempt, HeaderIsolated, HeaderRedeliveries, HeaderOrigin, HeaderTimestamp,
-		HeaderError, HeaderAt, HeaderReason, HeaderQueue, HeaderProcess, HeaderTransport, HeaderType:
+	case HeaderDue, HeaderAttempt, HeaderIsolated, HeaderRedeliveries, HeaderUndecoded, HeaderOrigin, HeaderTimestamp,
+		HeaderError, HeaderAt, HeaderReason, HeaderQueue, HeaderProcess, HeaderTransport, HeaderType, HeaderState:
 		return true
 	}
 	return false
@@ -58,14 +50,6 @@ func UserHeaders(headers []kgo.RecordHeader) []kgo.RecordHeader {
 		}
 	}
 	return out
-}
-
-// StripReserved removes the driver's headers from a producer's record. They are trusted
-// only in the group's own topics.
-func StripReserved(r *kgo.Record) {
-	if slices.ContainsFunc(r.Headers, isReserved) {
-		r.Headers = UserHeaders(r.Headers)
-	}
 }
 
 // Header returns the value of a record's header.
@@ -181,69 +165,4 @@ func AddAttempt(r *kgo.Record) {
 	if job, err := core.DecodeAny(r.Value); err == nil {
 		AddHeader(r, HeaderAttempt, strconv.Itoa(job.Attempt))
 	}
-}
-
-// DeadLetter returns the original record with the failure details in its headers. The body
-// is re-encoded only if its crash or attempt count is out of date.
-func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Record {
-	body := r.Value
-	if (d.Charged || d.Attempt > 0) && dead.Job != nil {
-		body = dead.Job.Append(nil)
-	}
-	c := &kgo.Record{Key: r.Key, Value: body}
-	room := MaxDeadHeaderBytes
-	var details []kgo.RecordHeader
-	add := func(name, value string) {
-		value = errtext.Cut(strings.ToValidUTF8(value, "\uFFFD"), room)
-		room -= len(value)
-		if value != "" || name == HeaderError {
-			details = append(details, kgo.RecordHeader{Key: name, Value: []byte(value)})
-		}
-	}
-	add(HeaderAt, strconv.FormatInt(dead.At.Unix(), 10))
-	add(HeaderTimestamp, strconv.FormatInt(timestampOf(r), 10))
-	add(HeaderOrigin, Origin(r))
-	add(HeaderReason, dead.Reason)
-	add(HeaderQueue, dead.Queue)
-	add(HeaderProcess, dead.Process)
-	add(HeaderTransport, dead.Transport)
-	if dead.Job != nil && len(dead.Job.Type) <= room-minErrorBytes { // a truncated type would be wrong
-		add(HeaderType, dead.Job.Type)
-	}
-	for _, h := range UserHeaders(r.Headers) {
-		if strings.HasPrefix(h.Key, HeaderPrefix) {
-			if len(h.Value) > room-minErrorBytes {
-				continue
-			}
-			room -= len(h.Value)
-		}
-		c.Headers = append(c.Headers, h)
-	}
-	add(HeaderError, dead.Error)
-	c.Headers = append(c.Headers, details...)
-	return c
-}
-
-// ImportedDeadLetter returns the record of a dead letter that has no original record.
-func ImportedDeadLetter(dead *core.DeadRecord) *kgo.Record {
-	r := &kgo.Record{Value: dead.Raw, Timestamp: dead.At}
-	if dead.Job != nil {
-		r.Value = dead.Job.Append(nil)
-		if key := dead.Job.Meta.PartitionKey(); key != "" {
-			r.Key = []byte(key)
-		}
-	}
-	AddHeader(r, HeaderOrigin, dead.Source)
-	return DeadLetter(&core.Delivery{}, r, dead)
-}
-
-// Delivery returns a delivery with the record's value, key, position and user headers.
-func Delivery(r *kgo.Record) *core.Delivery {
-	d := &core.Delivery{Body: r.Value, Key: string(r.Key), Ref: Ref(r)}
-	for _, h := range r.Headers {
-		if !isReserved(h) {
-			d.Headers = append(d.Headers, core.Header{Name: h.Key, Value: h.Value})
-		}
-	}
-	return d
 }

@@ -1,8 +1,7 @@
-// Package queue holds the validated settings of one process on one job topic.
+// Package queue holds the validated settings of one process.
 package queue
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -58,20 +57,4 @@ func (c *Config) WithAdmin(ctx context.Context, f func(context.Context, *kadm.Cl
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
 	return f(ctx, kadm.NewClient(client))
-}
-
-// WarnSkipped logs the number of records that the group skips by starting at ends. Kafka does
-// not distinguish a new group from one whose offsets have expired.
-func (c *Config) WarnSkipped(ctx context.Context, adm *kadm.Client, ends kadm.Offsets) error {
-	starts, err := adm.ListStartOffsets(ctx, c.Topic)
-	if err = cmp.Or(err, starts.Error()); err != nil {
-		return err
-	}
-	var skipped int64
-	ends.Each(func(end kadm.Offset) { skipped += max(end.At-starts[c.Topic][end.Partition].Offset, 0) })
-	if skipped > 0 {
-		c.Binding.Logger.Warn("kafka.skipped", "topic", c.Topic, "group", c.Group, "skipped", skipped,
-			"hint", "the group is new or its offsets have expired, and kafka.start is latest; to run these records, stop the group and reset its offsets")
-	}
-	return nil
 }

@@ -60,7 +60,8 @@ func (s *Source) takeLocked(limit int) ([]*core.Delivery, error) {
 		s.ready = s.ready[1:]
 		a.inFlight = true
 		s.retries.BeginFlightLocked()
-		d := message.Delivery(a.record)
+		d := message.Delivery(a.record, s.cfg.Binding.Content)
+		d.Foreign = s.cfg.Foreign
 		d.ID, d.Found, d.Lost, d.Native = message.ID(d.Ref), core.Count{N: a.redeliveries}, a.lost, a
 		ds = append(ds, d)
 	}

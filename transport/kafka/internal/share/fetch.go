@@ -63,7 +63,7 @@ func (s *Source) acquire(fetches kgo.Fetches) {
 	s.mu.Lock()
 	fetches.EachRecord(func(r *kgo.Record) {
 		r.Context = r.Context.(hiddenContext).original
-		message.StripReserved(r)
+		message.Admit(r, s.cfg.Binding.Content)
 		a := &acquired{record: r, lost: make(chan struct{}), redeliveries: int(r.DeliveryCount()) - 1, lockDuration: r.AcquisitionDeadline().Sub(now), lockedAt: now}
 		s.acquired[a] = struct{}{}
 		if a.redeliveries > 0 {

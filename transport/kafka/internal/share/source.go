@@ -19,7 +19,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-// Source is a share group member for the job topic, combined with a source for the retry topics.
+// Source is a share group member for the job topics, combined with a source for the retry topics.
 type Source struct {
 	cfg     *queue.Config
 	retries group.RetrySource
@@ -88,7 +88,7 @@ func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
 }
 
 func (s *Source) join(ctx context.Context, info topics.Info) error {
-	if err := s.openClient(); err != nil {
+	if err := s.openClient(info.Jobs); err != nil {
 		return err
 	}
 	if err := s.retries.Start(info, s.client); err != nil {
@@ -97,18 +97,19 @@ func (s *Source) join(ctx context.Context, info topics.Info) error {
 	s.fetcher.Go(s.fetchLoop)
 	s.tasks.Go(s.ackLoop)
 	s.tasks.Go(s.expireLoop)
-	if err := s.retries.AwaitJoin(ctx); err != nil {
+	err := s.retries.AwaitJoin(ctx)
+	if err != nil || len(info.Jobs) == 0 { // the share member joins once a topic exists
 		return err
 	}
 	return s.health.AwaitJoin(ctx, s.joined, joinTimeout, func(error) {}) // a slow join is normal here
 }
 
-func (s *Source) openClient() error {
+func (s *Source) openClient(jobTopics []string) error {
 	ctx, abort := context.WithCancel(context.Background())
 	client, err := s.cfg.Client("jobs",
 		kgo.WithContext(ctx),
 		kgo.ShareGroup(s.cfg.Group),
-		kgo.ConsumeTopics(s.cfg.Topic),
+		kgo.ConsumeTopics(jobTopics...),
 		// A crash counts against every acquired record, started or not. So the client does not
 		// prefetch, and the fetch for one free slot acquires few records, or a part of a batch.
 		kgo.ShareMaxRecords(int32(max(s.cfg.Binding.Concurrency/4, s.cfg.Binding.BulkSize/16, 1))), kgo.ShareMaxRecordsStrict(), kgo.MaxConcurrentFetches(0),

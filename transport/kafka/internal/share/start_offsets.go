@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,12 +47,12 @@ func (s startOffsets) initEarliest(ctx context.Context) error {
 	if err != nil || len(missing) == 0 {
 		return err
 	}
-	listed, err := s.adm.ListStartOffsets(ctx, s.Topic)
+	listed, err := s.adm.ListStartOffsets(ctx, missing.Topics()...)
 	if err != nil {
 		return err
 	}
 	starts := listed.Offsets()
-	starts.KeepFunc(func(o kadm.Offset) bool { return o.At >= 0 && slices.Contains(missing, o.Partition) })
+	starts.KeepFunc(func(o kadm.Offset) bool { return o.At >= 0 && missing.Lookup(o.Topic, o.Partition) })
 	return s.store(ctx, starts)
 }
 
@@ -69,8 +68,9 @@ func (s startOffsets) initLatest(ctx context.Context, reset string) (string, err
 	case passive && initialized:
 		return reset, nil
 	case passive:
+		first := missing.Sorted()[0]
 		return "", core.Setupf("share group %s has no offset for partitions %v of topic %s, so every start with kafka.start: latest could skip jobs: "+
-			"run kafka-share-groups.sh --group %[1]s --topic %[3]s --reset-offsets --to-latest --execute while the group has no members, or set kafka.declare: auto", s.Group, missing, s.Topic)
+			"run kafka-share-groups.sh --group %[1]s --topic %[3]s --reset-offsets --to-latest --execute while the group has no members, or set kafka.declare: auto", s.Group, first.Partitions, first.Topic)
 	case initialized:
 		return resetEarliest, nil
 	}
@@ -81,44 +81,51 @@ func (s startOffsets) initLatest(ctx context.Context, reset string) (string, err
 	if err != nil || len(missing) == 0 { // another worker stored them first
 		return resetEarliest, err
 	}
-	s.Binding.Logger.Warn("kafka.share", "group", s.Group, "partitions", missing,
+	s.Binding.Logger.Warn("kafka.share", "group", s.Group, "partitions", missing.Sorted(),
 		"hint", "the group has members of another program and no offset for these partitions: until each has a finished job, a restart of all members skips to the end again; stop them all once, so that the offsets can be stored")
 	return resetLatest, nil
 }
 
 // uninitialized returns the partitions without a start offset, and whether the group exists.
-func (s startOffsets) uninitialized(ctx context.Context) (missing []int32, exists bool, err error) {
+func (s startOffsets) uninitialized(ctx context.Context) (missing kadm.TopicsSet, exists bool, err error) {
 	op := "describe the offsets of share group " + s.Group
-	details, err := s.adm.ListTopics(ctx, s.Topic)
-	if err = cmp.Or(err, details[s.Topic].Err); err != nil {
+	details, err := s.adm.ListTopics(ctx, s.Named()...)
+	names := s.JobTopics(details)
+	for _, name := range names {
+		err = cmp.Or(err, details[name].Err)
+	}
+	if err != nil {
 		return nil, false, cluster.Wrap(op, err)
 	}
 	stored, err := cluster.ShareOffsets(ctx, s.adm, s.Group)
 	if err != nil {
 		return nil, false, cluster.Wrap(op, err)
 	}
-	for number := range details[s.Topic].Partitions {
-		if o, ok := stored[s.Topic][number]; !ok || o.Err != nil || o.StartOffset < 0 {
-			missing = append(missing, number)
+	for _, name := range names {
+		for number := range details[name].Partitions {
+			if o, ok := stored[name][number]; !ok || o.Err != nil || o.StartOffset < 0 {
+				missing.Add(name, number)
+			}
 		}
 	}
-	slices.Sort(missing)
 	return missing, stored != nil, nil
 }
 
 // storeEnds stores the last stable offsets of the given partitions.
-func (s startOffsets) storeEnds(ctx context.Context, partitions []int32) error {
-	listed, err := s.adm.ListCommittedOffsets(ctx, s.Topic)
+func (s startOffsets) storeEnds(ctx context.Context, partitions kadm.TopicsSet) error {
+	listed, err := s.adm.ListCommittedOffsets(ctx, partitions.Topics()...)
 	if err != nil {
 		return err
 	}
 	ends := kadm.Offsets{}
-	for _, number := range partitions {
-		end, ok := listed.Lookup(s.Topic, number)
-		if !ok || end.Err != nil { // a partition that has just been added may not be listed
-			return cmp.Or[error](end.Err, kerr.UnknownTopicOrPartition)
+	for topic, numbers := range partitions {
+		for number := range numbers {
+			end, ok := listed.Lookup(topic, number)
+			if !ok || end.Err != nil { // a partition that has just been added may not be listed
+				return cmp.Or[error](end.Err, kerr.UnknownTopicOrPartition)
+			}
+			ends.AddOffset(topic, number, end.Offset, -1)
 		}
-		ends.AddOffset(s.Topic, number, end.Offset, -1)
 	}
 	if err := s.WarnSkipped(ctx, s.adm, ends); err != nil {
 		return err

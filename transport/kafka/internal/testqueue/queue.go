@@ -28,7 +28,8 @@ type Queue struct {
 	Topic      string
 	Options    kafka.Options
 	Ordering   core.Ordering
-	Client     *kgo.Client // produces to the partition set in each record
+	Decoder    core.Decoder // makes the queue foreign
+	Client     *kgo.Client  // produces to the partition set in each record
 	Admin      *kadm.Client
 	Logs       *Log
 	LastDriver *kafka.Driver // of the source that was opened last
@@ -67,7 +68,8 @@ func (q *Queue) Topics() topics.Set {
 
 // Binding returns a binding with 8 slots that logs to q.Logs.
 func (q *Queue) Binding() core.Binding {
-	return core.Binding{Process: "job", Queue: q.Topic, Concurrency: 8, Ordering: q.Ordering, Logger: slog.New(slog.NewTextHandler(q.Logs, nil))}
+	b := core.Binding{Process: "job", Queue: q.Topic, Concurrency: 8, Ordering: q.Ordering, Logger: slog.New(slog.NewTextHandler(q.Logs, nil))}
+	return core.Parser{Decoder: q.Decoder}.Bind(b)
 }
 
 // NewDriver returns a new driver with q.Options.

@@ -50,7 +50,7 @@ func (q *Queue) StartWorker(h core.Handler, adjust ...func(*core.EngineConfig)) 
 		q.Fatal(err)
 	}
 	config := core.EngineConfig{
-		Transport: "kafka", Driver: d, Binding: q.Binding(), Handlers: view, ShutdownTimeout: time.Second,
+		Transport: "kafka", Driver: d, Binding: q.Binding(), Decoder: q.Decoder, Handlers: view, ShutdownTimeout: time.Second,
 		Retry:  core.RetryPolicy{Type: core.RetryFixed, MaxAttempts: 5, BaseDelay: 20 * time.Millisecond},
 		Logger: slog.New(slog.NewTextHandler(q.Logs, nil)),
 	}

@@ -46,7 +46,7 @@ type State struct {
 // cannot be read, it returns the details together with the error.
 func (t Set) Describe(ctx context.Context, adm *kadm.Client) (state State, err error) {
 	if state.Details, err = t.Existing(ctx, adm, true); err == nil {
-		state.Configs, err = describeConfigs(ctx, adm, append(t.Consumed(state.Details), t.Dead(), t.DeadState())...)
+		state.Configs, err = t.describeConfigs(ctx, adm, append(t.Consumed(state.Details), t.Dead(), t.DeadState())...)
 	}
 	return state, err
 }
@@ -65,7 +65,7 @@ func AlterCommand(topic, config, value string) string {
 	return fmt.Sprintf("kafka-configs.sh --bootstrap-server HOST:PORT --alter --topic %s --add-config %s=%s", topic, config, value)
 }
 
-// Audit returns the problems in the configs of the existing topics. The job topic's
+// Audit returns the problems in the configs of the existing topics. A job topic's
 // retention time is not among them: it matters only together with the backlog's age.
 func (t Set) Audit(state State) []Problem {
 	var problems []Problem
@@ -88,10 +88,17 @@ type audit struct {
 	problems []Problem
 }
 
+func (a *audit) isForeign() bool { return a.Foreign && a.IsJobTopic(a.name) }
+
 func (a *audit) add(check string, severity transport.Severity, config, want, consequence string) {
+	fix := AlterCommand(a.name, config, want)
+	if a.isForeign() { // its owner has chosen the setting, and a worker would report it forever
+		severity = transport.SeverityInfo
+		fix = "if that matters, ask the topic's owner to set " + config + "=" + want
+	}
 	a.problems = append(a.problems, Problem{a.name, transport.Finding{
 		Check: check, Severity: severity, Message: fmt.Sprintf("topic %s has %s=%s", a.name, config, a.configs[config]),
-		Consequence: consequence, Fix: AlterCommand(a.name, config, want),
+		Consequence: consequence, Fix: fix,
 	}})
 }
 
@@ -104,6 +111,12 @@ func (a *audit) cleanup() {
 		if !compacts {
 			a.add(CheckCompaction, severity, ConfigCleanup, "compact", consequence)
 		}
+	} else if compacts && a.isForeign() {
+		a.problems = append(a.problems, Problem{a.name, transport.Finding{
+			Check: CheckCompaction, Severity: transport.SeverityInfo, Message: "topic " + a.name + " is compacted",
+			Consequence: "a worker that falls behind gets the latest record of each key, but can miss earlier records and deletions",
+			Fix:         "if every change matters, ask the topic's owner to keep min.compaction.lag.ms above the longest backlog",
+		}})
 	} else if compacts {
 		a.add(CheckCompaction, severity, ConfigCleanup, "delete", "Kafka deletes a job when a later one has the same key")
 	}
@@ -114,7 +127,7 @@ func (a *audit) cleanup() {
 		severity = transport.SeverityInfo
 	}
 	for _, config := range []string{ConfigRetentionTime, ConfigRetentionBytes} {
-		if value := a.configs[config]; value != "" && value != "-1" && (a.name != a.Topic || config != ConfigRetentionTime) {
+		if value := a.configs[config]; value != "" && value != "-1" && (!a.IsJobTopic(a.name) || config != ConfigRetentionTime) {
 			a.add(CheckRetention, severity, config, "-1", consequence)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,37 +23,41 @@ import (
 // command reads: only closed segments are compacted.
 const stateSegmentBytes = "2097152"
 
-// Create creates the missing topics. Retry topics get as many partitions as the job topic.
-// The dead-letter topic gets one, to keep its order.
+// envelopeGrowth is how much larger than another program's message its envelope can be. That holds
+// the message in base64 and the decoded payload.
+const envelopeGrowth = 3
+
+// Create creates the missing topics that the process owns. The dead-letter topic gets one partition,
+// to keep its order.
 func (t Set) Create(ctx context.Context, adm *kadm.Client, existing kadm.TopicDetails) error {
-	if !slices.ContainsFunc(t.All(), func(name string) bool { return !existing.Has(name) }) {
+	if !slices.ContainsFunc(t.Owned(), func(name string) bool { return !existing.Has(name) }) {
 		return nil
 	}
 	replication, settings, err := t.replication(ctx, adm)
 	if err != nil {
 		return err
 	}
-	partitions := int32(-1)
-	if t.Partitions > 0 {
-		partitions = int32(t.Partitions)
+	partitions := t.partitions(existing)
+	if t.OwnsJobTopic() {
+		partitions, err = t.createEach(ctx, adm, existing, partitions, replication, settings, t.Topic)
+		if err != nil {
+			return err
+		}
 	}
-	partitions, err = t.createEach(ctx, adm, existing, partitions, replication, settings, t.Topic)
+	source, err := t.jobTopicMaxBytes(ctx, adm, t.JobTopics(existing))
 	if err != nil {
 		return err
 	}
-	if existing.Has(t.Topic) {
-		partitions = int32(len(existing[t.Topic].Partitions))
-	}
-	source, err := t.jobTopicMaxBytes(ctx, adm)
-	if err != nil {
-		return err
+	raised := int64(source) + HeaderAllowance
+	if t.Foreign {
+		raised *= envelopeGrowth
 	}
 	settings[ConfigMaxBytes] = new(strconv.Itoa(int(source)))
 	settings[ConfigCleanup] = new("delete")
 	settings[ConfigRetentionTime] = new("-1")
 	settings[ConfigRetentionBytes] = new("-1")
 	// Hosted services restrict these settings, and the driver works without them.
-	optional := map[string]*string{ConfigMaxBytes: new(strconv.Itoa(int(source) + HeaderAllowance))}
+	optional := map[string]*string{ConfigMaxBytes: new(strconv.FormatInt(min(raised, math.MaxInt32), 10))}
 	create := func(partitions int32, names ...string) error {
 		tuned := maps.Clone(settings)
 		maps.Copy(tuned, optional)
@@ -77,6 +82,20 @@ func (t Set) Create(ctx context.Context, adm *kadm.Client, existing kadm.TopicDe
 	return t.awaitLeaders(ctx, adm)
 }
 
+// partitions returns the partition count of new job and retry topics, or -1 for the broker's default.
+// Retry topics get as many as the largest job topic. Partitions overrides that if it cannot mean the
+// job topic.
+func (t Set) partitions(existing kadm.TopicDetails) int32 {
+	largest := 0
+	for _, name := range t.JobTopics(existing) {
+		largest = max(largest, len(existing[name].Partitions))
+	}
+	if t.OwnsJobTopic() {
+		return int32(cmp.Or(largest, t.Partitions, -1))
+	}
+	return int32(cmp.Or(t.Partitions, largest, -1))
+}
+
 func isRejectedConfig(err error) bool {
 	return errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig)
 }
@@ -85,7 +104,7 @@ func isRejectedConfig(err error) bool {
 // accepts records for it.
 func (t Set) awaitLeaders(ctx context.Context, adm *kadm.Client) error {
 	for {
-		ends, err := adm.ListEndOffsets(ctx, t.All()...)
+		ends, err := adm.ListEndOffsets(ctx, t.Owned()...)
 		ends.Each(func(end kadm.ListedOffset) { err = cmp.Or(err, end.Err) })
 		err = cluster.Wrap("wait for the topics that were created", err)
 		if err == nil || core.IsSetup(err) || !wait.Sleep(ctx, cluster.MetadataMinAge/4) {
@@ -124,11 +143,15 @@ func (t Set) createEach(ctx context.Context, adm *kadm.Client, existing kadm.Top
 	return partitions, nil
 }
 
-// jobTopicMaxBytes returns the batch size limit of the job topic.
-func (t Set) jobTopicMaxBytes(ctx context.Context, adm *kadm.Client) (int32, error) {
-	settings, err := describeConfigs(ctx, adm, t.Topic)
-	if err != nil {
-		return 0, err
+// jobTopicMaxBytes returns the largest batch size limit of the job topics.
+func (t Set) jobTopicMaxBytes(ctx context.Context, adm *kadm.Client, names []string) (int32, error) {
+	if len(names) == 0 {
+		return defaultMaxBytes, nil
 	}
-	return max(parseInt32(settings[t.Topic][ConfigMaxBytes], defaultMaxBytes), 1), nil
+	settings, err := t.describeConfigs(ctx, adm, names...)
+	largest := int32(1)
+	for _, name := range names {
+		largest = max(largest, parseInt32(settings[name][ConfigMaxBytes], defaultMaxBytes))
+	}
+	return largest, err
 }

@@ -17,10 +17,11 @@ import (
 
 // Info describes the topics of a process as Ensure found them.
 type Info struct {
-	Consumed   []string         // the job topic, then every retry topic
-	Partitions int              // of the job topic
+	Jobs       []string         // see Set.JobTopics
+	Retries    []string         // see Set.RetriesIn
+	Partitions map[string]int   // by job topic; 0 if it was just created
 	MaxBytes   map[string]int32 // batch size limit by topic
-	Warnings   []string         // about replication
+	Warnings   []string         // about replication and missing job topics
 	Problems   []Problem
 }
 
@@ -49,7 +50,7 @@ const (
 func (t Set) Ensure(ctx context.Context, adm *kadm.Client, consumer bool) (Info, error) {
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
-	info := Info{MaxBytes: map[string]int32{}}
+	info := Info{Partitions: map[string]int{}, MaxBytes: map[string]int32{}}
 	existing, err := t.Existing(ctx, adm, consumer)
 	if err != nil {
 		return info, err
@@ -61,17 +62,25 @@ func (t Set) Ensure(ctx context.Context, adm *kadm.Client, consumer bool) (Info,
 	} else if err := t.requireTopics(existing, consumer); err != nil {
 		return info, err
 	}
-	info.Consumed, info.Partitions = t.Consumed(existing), len(existing[t.Topic].Partitions)
+	info.Jobs = t.JobTopics(existing)
+	info.Retries = t.RetriesIn(existing)
+	for _, name := range info.Jobs {
+		info.Partitions[name] = len(existing[name].Partitions)
+	}
 	settings, err := t.checkConfigs(ctx, adm, info)
-	info.Warnings = t.replicationWarnings(existing, settings)
+	info.Warnings = append(t.replicationWarnings(existing, settings), t.MissingWarnings(existing)...)
 	info.Problems = t.Audit(State{existing, settings})
 	return info, err
 }
 
-// Existing describes the topics of the set, and with listAll all other topics too. It asks by
-// name, so that a missing permission is an error and does not look like a missing topic.
+// Existing describes the topics of the set, and with listAll or a pattern all other topics too. It
+// asks by name, so that a missing permission is an error and does not look like a missing topic.
 func (t Set) Existing(ctx context.Context, adm *kadm.Client, listAll bool) (kadm.TopicDetails, error) {
-	existing, err := adm.ListTopics(ctx, t.All()...)
+	names := t.Owned()
+	if !t.OwnsJobTopic() {
+		names = append(names, t.Named()...)
+	}
+	existing, err := adm.ListTopics(ctx, names...)
 	if err != nil {
 		return nil, cluster.Wrap("describe the topics of "+t.Topic, err)
 	}
@@ -80,7 +89,7 @@ func (t Set) Existing(ctx context.Context, adm *kadm.Client, listAll bool) (kadm
 			return nil, cluster.Wrap("describe topic "+name, detail.Err)
 		}
 	}
-	if !listAll {
+	if !listAll && t.Pattern == nil {
 		return existing, nil
 	}
 	all, err := adm.ListTopics(ctx)
@@ -92,12 +101,12 @@ func (t Set) Existing(ctx context.Context, adm *kadm.Client, listAll bool) (kadm
 }
 
 // requireTopics returns an error if a required topic does not exist. With declare: none only the
-// job topic and, for a consumer, the due topic are required: a member without a topic
-// cannot join. The due topic receives delayed jobs from the retry tiers.
+// topic that receives published jobs and, for a consumer, the due topic are required: a member
+// without a topic cannot join. The due topic receives delayed jobs from the retry tiers.
 func (t Set) requireTopics(existing kadm.TopicDetails, consumer bool) error {
-	needed := t.All()
+	needed := t.Owned()
 	if t.Declare == DeclareNone {
-		needed = []string{t.Topic}
+		needed = []string{t.Inbox()}
 		if consumer {
 			needed = append(needed, t.Due())
 		}
@@ -113,8 +122,8 @@ func (t Set) requireTopics(existing kadm.TopicDetails, consumer bool) error {
 // checkConfigs reads the size limits, rejects topics that would lose jobs, and returns the
 // configs by topic.
 func (t Set) checkConfigs(ctx context.Context, adm *kadm.Client, info Info) (map[string]map[string]string, error) {
-	names := append(slices.Clone(info.Consumed), t.Dead(), t.DeadState())
-	settings, err := describeConfigs(ctx, adm, names...)
+	names := slices.Concat(info.Jobs, info.Retries, []string{t.Dead(), t.DeadState()})
+	settings, err := t.describeConfigs(ctx, adm, names...)
 	if err != nil {
 		if t.Declare == DeclareNone { // neither created nor checked
 			return nil, nil
@@ -124,7 +133,7 @@ func (t Set) checkConfigs(ctx context.Context, adm *kadm.Client, info Info) (map
 	for _, name := range names {
 		configs := settings[name]
 		info.MaxBytes[name] = parseInt32(configs[ConfigMaxBytes], defaultMaxBytes)
-		if t.Declare == DeclareNone || name == t.Topic || len(configs) == 0 {
+		if t.Declare == DeclareNone || t.IsJobTopic(name) || len(configs) == 0 {
 			continue
 		}
 		compacts := strings.Contains(configs[ConfigCleanup], "compact")
@@ -145,15 +154,17 @@ func (t Set) checkConfigs(ctx context.Context, adm *kadm.Client, info Info) (map
 	return settings, nil
 }
 
-// describeConfigs returns the configs of topics. A missing topic has none.
-func describeConfigs(ctx context.Context, adm *kadm.Client, names ...string) (map[string]map[string]string, error) {
+// describeConfigs returns the configs of topics. A missing topic has none. Nor has a job topic that
+// the process only reads, if the user may not see them.
+func (t Set) describeConfigs(ctx context.Context, adm *kadm.Client, names ...string) (map[string]map[string]string, error) {
 	described, err := adm.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
 		return nil, cluster.Wrap("describe the configs of topics "+strings.Join(names, ", "), err)
 	}
 	all := map[string]map[string]string{}
 	for _, topic := range described {
-		if topic.Err != nil && !errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
+		hidden := t.onlyReads(topic.Name) && errors.Is(topic.Err, kerr.TopicAuthorizationFailed)
+		if topic.Err != nil && !hidden && !errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
 			return nil, cluster.Wrap("describe the configs of topic "+topic.Name, topic.Err)
 		}
 		all[topic.Name] = map[string]string{}

@@ -2,6 +2,7 @@ package topics
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,7 +11,10 @@ import (
 )
 
 // Objects describes the topics with the settings that they are created with.
-func (t Set) Objects() []transport.Object {
+func (t Set) Objects() []transport.Object { return t.objects(t.Named()) }
+
+// objects is Objects for the given job topics. A pattern stands for itself if there are none.
+func (t Set) objects(jobTopics []string) []transport.Object {
 	var objects []transport.Object
 	add := func(name, purpose string, partitions int, settings map[string]string) {
 		if partitions > 0 {
@@ -24,8 +28,14 @@ func (t Set) Objects() []transport.Object {
 	unlimited := func() map[string]string {
 		return map[string]string{ConfigCleanup: "delete", ConfigRetentionTime: "-1", ConfigRetentionBytes: "-1"}
 	}
-	add(t.Topic, "jobs, read by group "+t.Group, t.Partitions, map[string]string{})
-	add(t.Due(), "delayed jobs and retries that are due soon", t.Partitions, unlimited())
+	due := "delayed jobs and retries that are due soon"
+	if t.OwnsJobTopic() {
+		add(t.Topic, "jobs, read by group "+t.Group, t.Partitions, map[string]string{})
+	} else {
+		due = "published jobs, and " + due
+		objects = t.readOnlyObjects(jobTopics)
+	}
+	add(t.Due(), due, t.Partitions, unlimited())
 	for _, step := range t.Ladder.Steps() {
 		add(t.Tier(step), "delayed jobs and retries that wait "+tier.Name(step), t.Partitions, unlimited())
 	}
@@ -34,7 +44,18 @@ func (t Set) Objects() []transport.Object {
 	return objects
 }
 
-// Diff returns Objects with their states.
+func (t Set) readOnlyObjects(jobTopics []string) (objects []transport.Object) {
+	purpose := "read by group " + t.Group + ", never created or written"
+	if len(jobTopics) == 0 {
+		return []transport.Object{{Kind: "topic pattern", Name: t.Pattern.String(), Purpose: purpose}}
+	}
+	for _, name := range jobTopics {
+		objects = append(objects, transport.Object{Kind: "topic", Name: name, Purpose: purpose})
+	}
+	return objects
+}
+
+// Diff returns Objects with their states. A pattern is replaced by its matches.
 func (t Set) Diff(state State) []transport.Object {
 	differences := map[string][]string{}
 	for _, p := range t.Audit(state) {
@@ -43,21 +64,28 @@ func (t Set) Diff(state State) []transport.Object {
 		}
 	}
 	objects := t.Objects()
+	if t.Pattern != nil {
+		objects = t.objects(t.JobTopics(state.Details))
+	}
 	for i := range objects {
 		o := &objects[i]
 		partitions, details := state.Details[o.Name].Partitions, differences[o.Name]
-		if o.Name == t.Topic && t.Partitions > 0 && len(partitions) != t.Partitions {
+		owned := slices.Contains(t.Owned(), o.Name)
+		if owned && o.Name == t.Topic && t.Partitions > 0 && len(partitions) != t.Partitions {
 			details = append(details, fmt.Sprintf("has %d partitions, not %d", len(partitions), t.Partitions))
 		}
-		if n := partitions.NumReplicas(); n < t.Replication {
+		n := partitions.NumReplicas()
+		if owned && n < t.Replication {
 			details = append(details, fmt.Sprintf("has %d replicas, not %d", n, t.Replication))
 		}
 		switch {
+		case !state.Details.Has(o.Name) && !owned:
+			o.State, o.Detail = transport.ObjectMissing, "workers wait for its producer to create it"
 		case !state.Details.Has(o.Name):
 			o.State = transport.ObjectMissing
 		case len(details) > 0:
 			o.State, o.Detail = transport.ObjectDifferent, strings.Join(details, "; ")
-		case len(state.Configs[o.Name]) == 0:
+		case owned && len(state.Configs[o.Name]) == 0:
 			o.State, o.Detail = transport.ObjectUnknown, "exists, but its configs cannot be read"
 		default:
 			o.State = transport.ObjectOK

@@ -61,6 +61,9 @@ func (t Set) IsolatedCopy(r *kgo.Record, body []byte) *kgo.Record {
 // as one crash, because each delivery after the first was meant to be requeued and not run.
 func (t Set) RequeuedCopy(r *kgo.Record, redeliveries int) *kgo.Record {
 	c, due := message.Copy(r, r.Value), time.Now()
+	if t.Foreign {
+		message.AddHeader(c, message.HeaderUndecoded, "1")
+	}
 	if redeliveries > 0 {
 		message.AddHeader(c, message.HeaderRedeliveries, "1")
 		due = due.Add(PoisonDelay)

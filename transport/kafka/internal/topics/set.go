@@ -2,6 +2,7 @@
 package topics
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,14 +19,17 @@ const (
 	DeclareNone    = "none"
 )
 
-// Set is the topics of one consumer group on one job topic.
+// Set is the topics of one process: its job topics, and the group's own retry and dead-letter topics.
 type Set struct {
-	Topic       string // the job topic
+	Topic       string         // the queue: it names the group's own topics, and is the default job topic
+	Topics      []string       // the job topics, instead of Topic
+	Pattern     *regexp.Regexp // matches the job topics, instead of Topic; see CompilePattern
+	Foreign     bool           // the job topics hold other programs' messages
 	Group       string
 	Ladder      tier.Ladder
 	Accept      []string // the process's accept list
 	Declare     string   // auto, passive or none
-	Partitions  int      // of a new job topic; 0 selects the broker's default
+	Partitions  int      // of new job and retry topics; 0 selects the broker's default
 	Replication int      // of new topics; 0 selects up to 3
 }
 
@@ -61,25 +65,36 @@ func (t Set) TierDelay(topic string) (step time.Duration, ok bool) {
 	return step, err == nil && step > 0 && tier.Name(step) == name
 }
 
-// Consumes reports whether the group consumes a topic.
-func (t Set) Consumes(topic string) bool {
+// IsRetry reports whether a topic is the due topic or a tier topic, configured or not.
+func (t Set) IsRetry(topic string) bool {
 	_, isTier := t.TierDelay(topic)
-	return topic == t.Topic || topic == t.Due() || isTier
+	return isTier || topic == t.Due()
 }
 
-// All returns every topic of the set.
-func (t Set) All() []string {
-	return append([]string{t.Topic, t.Dead(), t.DeadState()}, t.Retries()...)
+// Consumes reports whether the group consumes a topic.
+func (t Set) Consumes(topic string) bool { return t.IsJobTopic(topic) || t.IsRetry(topic) }
+
+// Owned returns the topics that the process creates.
+func (t Set) Owned() []string {
+	names := append([]string{t.Dead(), t.DeadState()}, t.Retries()...)
+	if t.OwnsJobTopic() {
+		return append([]string{t.Topic}, names...)
+	}
+	return names
 }
 
-// Consumed returns the job topic and then the retry topics, including existing tiers that
-// are no longer configured.
-func (t Set) Consumed(existing kadm.TopicDetails) []string {
-	names := append([]string{t.Topic}, t.Retries()...)
+// RetriesIn returns Retries and the existing tiers that are not configured.
+func (t Set) RetriesIn(existing kadm.TopicDetails) []string {
+	names := t.Retries()
 	for name := range existing {
-		if t.Consumes(name) && !slices.Contains(names, name) {
+		if t.IsRetry(name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// Consumed returns the job topics and then the retry topics.
+func (t Set) Consumed(existing kadm.TopicDetails) []string {
+	return append(t.JobTopics(existing), t.RetriesIn(existing)...)
 }

@@ -1,0 +1,100 @@
+package group
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+)
+
+// offline finds the unfinished records of a group through a member that never joins. It runs on a
+// single goroutine and needs no lock.
+type offline struct {
+	*member
+	adm       *kadm.Client
+	positions kadm.Offsets
+	existing  kadm.TopicDetails
+}
+
+// openOffline returns a value that needs describe. The caller closes its client.
+func openOffline(cfg *queue.Config, purpose string) (*offline, error) {
+	client, err := cfg.Client(purpose)
+	if err != nil {
+		return nil, err
+	}
+	m := &member{source: &Source{cfg: cfg, log: cfg.Binding.Logger}, client: client, committed: committedOffsets{}, trimOffsets: map[*partition]int64{}}
+	return &offline{member: m, adm: kadm.NewClient(client)}, nil
+}
+
+// describe reads the group's offsets and lists the topics.
+func (o *offline) describe(ctx context.Context) (err error) {
+	ctx, cancel := cluster.WithTimeout(ctx)
+	defer cancel()
+	cfg := o.source.cfg
+	if o.positions, err = cfg.Positions(ctx, o.adm); err != nil {
+		return cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
+	}
+	o.positions.Each(func(c kadm.Offset) { o.committed[topicPartition{c.Topic, c.Partition}] = c })
+	o.existing, err = cfg.Existing(ctx, o.adm, true)
+	return err
+}
+
+// backlog is the unfinished part of a topic.
+type backlog struct {
+	topic          string
+	parts          map[int32]*partition
+	cluster.Bounds // Start is where each partition's unfinished records begin
+}
+
+// backlogOf restores the state of a topic's partitions from their commits. An empty topic has none.
+func (o *offline) backlogOf(ctx context.Context, topic string) (*backlog, error) {
+	bounds, err := cluster.BoundsOf(ctx, o.adm, topic)
+	b := &backlog{topic: topic, parts: map[int32]*partition{}, Bounds: bounds}
+	if err != nil || maps.Equal(bounds.Start, bounds.End) {
+		return b, err
+	}
+	ctx, cancel := cluster.WithTimeout(ctx)
+	defer cancel()
+	logs, err := o.describeLogs(ctx, map[string][]int32{topic: slices.Collect(maps.Keys(bounds.End))}, o.committed)
+	for tp, log := range logs {
+		p := newPartition(o.member, tp, log.topicID)
+		p.progress.Base = log.start
+		if commit, ok := o.committed[tp]; ok {
+			p.restore(commit, log)
+		}
+		p.next = p.progress.Base
+		b.Start[tp.number] = p.next
+		b.parts[tp.number] = p
+	}
+	return b, err
+}
+
+func (o *offline) openReader(b *backlog) (*cluster.Reader, error) {
+	cfg := o.source.cfg
+	return cfg.Cluster.OpenReader(cfg.Binding, b.topic, b.Start, b.End)
+}
+
+// stored returns the entry's job. An in-place retry gets its due time from the commit metadata, and
+// its attempt too if the record is an envelope.
+func (e *entry) stored() transport.StoredJob {
+	d := e.delivery()
+	message.Describe(d, e.record)
+	stored := transport.StoredJob{
+		Body: d.Body, ID: e.JobID(), Key: d.Key, Due: e.due(), Ref: d.Ref, Headers: d.Headers,
+		Route: d.Route, Timestamp: d.Timestamp, Properties: d.Properties, Foreign: d.Foreign,
+	}
+	if e.retry != nil && !e.foreign {
+		if job, err := core.DecodeAny(stored.Body); err == nil {
+			job.Attempt = e.retry.Attempt
+			stored.Body = job.Append(nil)
+		}
+	}
+	return stored
+}

@@ -1,0 +1,115 @@
+package topics
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// This file selects the job topics: the queue's own topic, a list, or the matches of a pattern.
+
+// ownTopic matches the retry and dead-letter topics of any process.
+var ownTopic = regexp.MustCompile(`^.+\.[\w-]+\.(dead|dead\.state|retry\.due|retry\.[0-9][0-9.hms]*[hms])$`)
+
+// CompilePattern compiles an expression so that it matches whole names.
+func CompilePattern(expression string) (*regexp.Regexp, error) {
+	if _, err := regexp.Compile(expression); err != nil { // the added group could balance a stray parenthesis
+		return nil, err
+	}
+	return regexp.Compile(`^(?:` + expression + `)$`)
+}
+
+// OwnsJobTopic reports whether the process may create its job topic and publish to it. Otherwise it
+// only reads its job topics, and they may come and go.
+func (t Set) OwnsJobTopic() bool { return !t.Foreign && !t.HasSeveral() }
+
+func (t Set) onlyReads(name string) bool { return !t.OwnsJobTopic() && t.IsJobTopic(name) }
+
+// Inbox is the topic that receives published jobs without a delay.
+func (t Set) Inbox() string {
+	if t.OwnsJobTopic() {
+		return t.Topic
+	}
+	return t.Due()
+}
+
+// HasSeveral reports whether a list or a pattern selects the job topics.
+func (t Set) HasSeveral() bool { return len(t.Topics) > 0 || t.Pattern != nil }
+
+// Named returns the job topics whose names are configured.
+func (t Set) Named() []string {
+	if t.HasSeveral() {
+		return slices.Clone(t.Topics)
+	}
+	return []string{t.Topic}
+}
+
+// IsJobTopic reports whether a topic is one of the job topics. A pattern never matches a name that
+// starts with an underscore, as those of Kafka and its tools do.
+func (t Set) IsJobTopic(name string) bool {
+	switch {
+	case t.Pattern != nil:
+		return t.Pattern.MatchString(name) && !strings.HasPrefix(name, "_") && !ownTopic.MatchString(name)
+	case len(t.Topics) > 0:
+		return slices.Contains(t.Topics, name)
+	}
+	return name == t.Topic
+}
+
+// JobTopics returns the job topics to read, sorted. The process's own counts even if it is missing.
+func (t Set) JobTopics(existing kadm.TopicDetails) []string {
+	if t.OwnsJobTopic() {
+		return []string{t.Topic}
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(existing)), func(name string) bool { return !existing.Has(name) || !t.IsJobTopic(name) })
+}
+
+// MissingWarnings describes the job topics that the process has to wait for.
+func (t Set) MissingWarnings(existing kadm.TopicDetails) (warnings []string) {
+	if t.Pattern != nil && len(t.JobTopics(existing)) == 0 {
+		return []string{"no topic matches kafka.topic_pattern yet"}
+	}
+	for _, name := range t.Named() {
+		if t.onlyReads(name) && !existing.Has(name) {
+			warnings = append(warnings, "topic "+name+" does not exist yet: it is read once its producer has created it")
+		}
+	}
+	return warnings
+}
+
+// CheckJobTopics returns an error if there is no job topic, or one has partitions without a leader.
+func (t Set) CheckJobTopics(existing kadm.TopicDetails) error {
+	names := t.JobTopics(existing)
+	switch {
+	case len(names) > 0:
+	case t.Pattern != nil:
+		return errors.New("no topic matches kafka.topic_pattern: waiting for one")
+	case t.HasSeveral():
+		return errors.New("none of kafka.topics exists: waiting for their producers to create them")
+	default:
+		return errors.New("the topic does not exist: waiting for its producer to create it")
+	}
+	for _, name := range names {
+		err := CheckAvailable(existing, name)
+		if err != nil && t.HasSeveral() {
+			return fmt.Errorf("topic %s: %w", name, err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Subject names the queue at the start of a message.
+func (t Set) Subject() string {
+	if t.HasSeveral() {
+		return "queue " + t.Topic
+	}
+	return "topic " + t.Topic
+}

@@ -1,0 +1,43 @@
+package kafka
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
+)
+
+// This file checks Options.Topics and Options.TopicPattern, for Go programs and for the config file.
+
+var topicName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
+
+// topicsProblem returns a config key and what is wrong with it, as the rest of a sentence.
+func (o Options) topicsProblem() (key, problem string, found bool) {
+	for i, name := range o.Topics {
+		if !topicName.MatchString(name) || name == "." || name == ".." {
+			return "kafka.topics", fmt.Sprintf("has %q, which is not a Kafka topic name: use up to 249 letters, digits, dots, _ and -, or set kafka.topic_pattern", name), true
+		}
+		if slices.Contains(o.Topics[:i], name) {
+			return "kafka.topics", "has " + name + " twice: remove one", true
+		}
+	}
+	switch _, err := topics.CompilePattern(o.TopicPattern); {
+	case o.TopicPattern == "":
+		return "", "", false
+	case err != nil:
+		problem = fmt.Sprintf(`is not a regular expression (%v): write it like shop\..*`, err)
+	case len(o.Topics) > 0:
+		problem = "cannot be combined with kafka.topics: remove one, or add the names to the pattern with |"
+	case o.Mode == ModeShare:
+		problem = "cannot be used with kafka.mode: share: list the topics in kafka.topics, or use mode: group"
+	}
+	return "kafka.topic_pattern", problem, problem != ""
+}
+
+const ownTopicProblem = "has a retry or dead-letter topic of this process: remove it"
+
+func isOwnTopic(name, queue, group string) bool {
+	set := topics.Set{Topic: queue, Group: group}
+	return set.IsRetry(name) || name == set.Dead() || name == set.DeadState()
+}
