@@ -38,6 +38,7 @@ var sameSettings = map[string]QueueConfig{
 	"default_job_type: a":    {DefaultJobType: "a"},
 	"format: delayqueue":     {Format: FormatDelayQueue},
 	"unregistered: retry":    {RetryUnregistered: true},
+	"unregistered: skip":     {SkipUnregistered: true},
 	"log_success: true":      {LogSuccess: true},
 	"accept: [order]":        {Accept: []string{"order"}},
 	"retry: {type: fixed}":   {Retry: RetryPolicy{Type: RetryFixed}},
@@ -78,6 +79,8 @@ var otherKeys = map[string]any{
 	"processes.isolation":            "only the command line can start itself as a child",
 	"processes.memory_limit":         "needs isolation",
 	"processes.recycle.memory":       "needs isolation",
+	"processes.mapping":              QueueConfig{}.Mapping,
+	"processes.schema_registry":      QueueConfig{}.Decoder,
 	"handlers":                       Handle[any],
 	"processes.enabled":              Consume,
 	"processes.transport":            NewWorker,
@@ -163,7 +166,7 @@ func inSameSettings(path string) bool {
 }
 
 func TestEveryQueueConfigFieldHasAConfigKey(t *testing.T) {
-	covered := map[string]bool{".DriverOptions": true} // see sectionStructs
+	covered := map[string]bool{".DriverOptions": true, ".Decoder": true, ".Mapping": true} // see sectionStructs and otherKeys
 	var visit func(path string, value reflect.Value)
 	visit = func(path string, value reflect.Value) {
 		covered[path] = covered[path] || !value.IsZero()

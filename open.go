@@ -62,11 +62,11 @@ func (s *settings) openFile(path string, transports []transport.Transport, role 
 	}
 	// A worker that runs every process must not skip one silently.
 	partial := role == host.RoleClient || len(s.consume) > 0
-	cfg, err := config.Load(path, config.Options{Transports: transports, Partial: partial, Databases: s.databases.Drivers})
+	cfg, err := config.Load(path, config.Options{Transports: transports, Formats: s.formats, Partial: partial, Databases: s.databases.Drivers})
 	if err != nil {
 		return nil, err
 	}
-	return s.open(cfg, host.Options{Role: role, Transports: transports})
+	return s.open(cfg, host.Options{Role: role, Transports: transports, Formats: s.formats})
 }
 
 func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service, error) {

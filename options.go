@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
@@ -26,6 +27,7 @@ type settings struct {
 	hooks    processes.Hooks
 	queues   map[string]QueueConfig
 	consume  []string
+	formats  []format.Format
 	// features are attached outside those that every program has.
 	features []host.Feature
 	// configure adjusts the config before the features read it.
@@ -71,6 +73,12 @@ func WithHooks(hooks processes.Hooks) Option {
 // and its workers. With a config file, the file holds these settings instead.
 func WithQueue(name string, queue QueueConfig) Option {
 	return func(s *settings) { s.queues[name] = queue }
+}
+
+// WithFormats adds formats for the processes of a config file, such as celery.Format(), or all.Formats()
+// of package format/all. format: raw needs none.
+func WithFormats(formats ...format.Format) Option {
+	return func(s *settings) { s.formats = append(s.formats, formats...) }
 }
 
 // Consume adds queues to a Worker. For [LoadWorker] it selects processes of the file.

@@ -2,10 +2,12 @@ package consumer
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes"
@@ -24,6 +26,19 @@ const (
 	FormatJob        = core.FormatJob
 	FormatDelayQueue = core.FormatDelayQueue
 )
+
+// Decoder turns the messages of other programs into jobs. Package format has ready ones.
+type Decoder = core.Decoder
+
+// Mapping takes the fields of a job from the parts of a message.
+type Mapping = format.Mapping
+
+// Origin is the message that a job was decoded from.
+type Origin = core.Origin
+
+// OriginFrom returns the original message of the running job. It returns nil for a job that was published
+// as an envelope, and outside a handler.
+func OriginFrom(ctx context.Context) *Origin { return core.OriginFrom(ctx) }
 
 // Restart is the backoff for restarting a crashed replica.
 type Restart = processes.Restart
@@ -78,10 +93,17 @@ type QueueConfig struct {
 	MaxStuck int
 	// DeadLetter defaults to keeping every dead letter at the queue's broker.
 	DeadLetter DeadLetterConfig
-	// DefaultJobType is the type of messages that are not envelopes. By default they are dead-lettered.
+	// DefaultJobType is the type of messages that name none. By default they are dead-lettered.
 	DefaultJobType string
-	// Format is the wire format. The default is [FormatJob].
+	// Format is the wire format of envelopes. The default is [FormatJob].
 	Format core.Format
+	// Decoder reads the messages of other programs, for example cloudevents.Decoder(). With a Mapping,
+	// the default is format.Raw().
+	Decoder Decoder
+	// Mapping takes the type, id and meta of such a message from its headers, key, route or body.
+	Mapping *Mapping
+	// SkipUnregistered discards and counts the jobs that have no handler.
+	SkipUnregistered bool
 	// LogSuccess logs successful jobs at info level instead of debug.
 	LogSuccess bool
 	// UniqueWindow applies to jobs with a meta.uniqueKey but no window. The default is 1 h.
@@ -130,6 +152,8 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.Restart.Limit = cmp.Or(q.Restart.Limit, spec.Restart.Limit)
 	spec.Recycle = processes.Recycle{Jobs: q.Recycle.Jobs, After: q.Recycle.After}
 	spec.Types, spec.DefaultJobType, spec.RetryUnregistered = q.Types, q.DefaultJobType, q.RetryUnregistered
+	spec.SkipUnregistered = q.SkipUnregistered
+	spec.Decoder, _ = q.decoder() // validate has checked it
 	spec.Accept, spec.Options, spec.LogSuccess = q.Accept, q.DriverOptions, q.LogSuccess
 	spec.Retry, spec.RetryTypes = q.retryPolicy(), q.retryRules()
 	spec.DeadLetter = q.DeadLetter.spec(name)
@@ -137,6 +161,14 @@ func (q QueueConfig) spec(name string) processes.Spec {
 		spec.Priority = core.PriorityLevels
 	}
 	return spec
+}
+
+// decoder returns nil for a queue of envelopes.
+func (q QueueConfig) decoder() (Decoder, error) {
+	if q.Decoder == nil && q.Mapping == nil {
+		return nil, nil
+	}
+	return cmp.Or(q.Mapping, &Mapping{}).Decoder(q.Decoder, q.DefaultJobType)
 }
 
 func (q QueueConfig) rateLimit() config.RateLimit {

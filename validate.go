@@ -12,7 +12,16 @@ import (
 )
 
 func (q QueueConfig) validate() error {
+	decoder, err := q.decoder()
 	switch {
+	case err != nil:
+		return err
+	case q.Format != "" && q.Format != FormatJob && q.Format != FormatDelayQueue:
+		return fmt.Errorf("Format is %s: it must be job or delayqueue; other formats are set in Decoder", q.Format) //nolint:staticcheck // a field name
+	case decoder != nil && q.Format == FormatDelayQueue:
+		return errors.New("a Decoder or Mapping cannot be combined with FormatDelayQueue")
+	case q.RetryUnregistered && q.SkipUnregistered:
+		return errors.New("RetryUnregistered cannot be combined with SkipUnregistered")
 	case q.Concurrency < 0 || q.MaxSize < 0 || q.ShutdownTimeout < 0:
 		return errors.New("the fields Concurrency, MaxSize and ShutdownTimeout must not be negative")
 	case q.DefaultJobType != "" && q.Format == FormatDelayQueue:
@@ -27,7 +36,6 @@ func (q QueueConfig) validate() error {
 		q.DeadLetter.validate(),
 		checkValue("Replicas", "defaults.replicas", q.Replicas),
 		checkValue("Ordering", "defaults.ordering", q.Ordering),
-		checkValue("Format", "defaults.format", q.Format),
 		checkValue("MaxCrashes", "defaults.max_crashes", q.MaxCrashes),
 		checkValue("MaxDefers", "defaults.max_defers", q.MaxDefers),
 		checkValue("MaxStuck", "defaults.max_stuck", q.MaxStuck),

@@ -63,7 +63,7 @@ func (p *Policy) Before(job *Job, now time.Time) (d Decision, ok bool) {
 // Unregistered decides a job whose type has no handler.
 func (p *Policy) Unregistered(job *Job) Decision {
 	text := "unregistered jobType: " + job.Type
-	if p.SkipUnregistered {
+	if p.skips(job) {
 		return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: ReasonUnregistered, Error: text}
 	}
 	if p.RetryUnregistered && job.Meta.Deferred() < p.MaxDefers {
@@ -71,6 +71,9 @@ func (p *Policy) Unregistered(job *Job) Decision {
 	}
 	return dead(ReasonUnregistered, text)
 }
+
+// skips reports whether a job is discarded if it has no handler.
+func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optional }
 
 // After decides a job from its handler's result.
 func (p *Policy) After(job *Job, r Result) Decision {

@@ -69,7 +69,7 @@ func (f *fetcher) prepare(t *task, isNew bool, malformed error) (d Decision, dec
 	policy := &f.settings.policy
 	if malformed == nil { // also if it is too large, so that its dead letter can be replayed
 		handler, pattern := f.settings.Handlers.Lookup(t.job.Type)
-		if handler == nil && isNew && policy.SkipUnregistered { // no feature has seen it, and none needs to
+		if handler == nil && isNew && policy.skips(t.job) { // no feature has seen it, and none needs to
 			return policy.Unregistered(t.job), true
 		}
 		if handler != nil {

@@ -22,6 +22,7 @@ type Job struct {
 	MaxAttempts int    // 0 = use the process's retry policy
 	CreatedAt   int64  // Unix seconds; 0 is valid; Created also reads other units
 	Format      Format // the format that Append writes; "" = FormatJob
+	Optional    bool   // set by a Decoder: without a handler, the job is skipped instead of dead-lettered
 	extra       []byte // unknown top-level members in arrival order, each as `,"key":value`
 	original    *original
 	origin      *Origin

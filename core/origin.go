@@ -30,6 +30,7 @@ type Origin struct {
 	payload     []byte // known to be valid JSON; a job with another payload was edited
 	edited      bool   // in an earlier envelope
 	decodeAgain bool   // see Job.DecodeAgain
+	optional    bool   // in the envelope that was read
 }
 
 // Field is a header or a property of an [Origin].

@@ -18,7 +18,7 @@ import (
 //
 // body is base64 or null, and is left out if it equals the payload. A route, key or field value that
 // is not UTF-8 is written as {"base64":"…"}. "edited":true means that the payload is no longer the
-// decoder's, and "decode":true that the message is to be decoded again.
+// decoder's, and "decode":true that the message is to be decoded again. "optional" is Job.Optional.
 
 // originStart is how the member's value begins. With any other start, it is a producer's own member.
 const originStart = `{"route":`
@@ -45,6 +45,9 @@ func (j *Job) appendOrigin(dst []byte) []byte {
 	case !j.payloadIsBody():
 		dst = base64.StdEncoding.AppendEncode(append(dst, `,"body":"`...), o.Body)
 		dst = append(dst, '"')
+	}
+	if j.Optional {
+		dst = append(dst, `,"optional":true`...)
 	}
 	switch {
 	case j.isEdited():
@@ -135,6 +138,7 @@ func (j *Job) takeOrigin(body []byte, extra []rawjson.Member) []rawjson.Member {
 	for _, m := range extra {
 		if isOrigin(m) {
 			j.origin = readOrigin(m.Value.Of(body), j.Payload)
+			j.Optional = j.origin != nil && j.origin.optional
 		}
 	}
 	if j.origin == nil {
@@ -169,6 +173,8 @@ func readOrigin(value, payload []byte) *Origin {
 			if !o.readBody(text) {
 				return nil
 			}
+		case "optional":
+			o.optional = text[0] == 't'
 		case "edited":
 			o.edited = text[0] == 't'
 		case "decode":

@@ -51,7 +51,7 @@ func (s *sequencer) keyOf(t *task) (key orderingKey, ordered bool) {
 	case OrderingKey:
 		key = orderingKey{lane: t.delivery.Lane, key: t.delivery.Key}
 		if key.key == "" {
-			key.key = t.job.Meta.PartitionKey()
+			key.key = t.job.OrderingKey()
 		}
 		return key, key.key != ""
 	case OrderingPartition:

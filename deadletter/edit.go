@@ -72,13 +72,16 @@ func (r *replay) edit(e *Entry, payload []byte) error {
 	if e.Err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreadable, e.Err)
 	}
+	if e.Record.Job.Type == core.TypeUndecoded {
+		return fmt.Errorf("%w: its message was not decoded, so it has no type and no payload", ErrUnreadable)
+	}
 	edited := *e.Record.Job
 	edited.Payload = payload
 	revived, err := Revive(&edited, time.Now())
 	if err != nil {
 		return err
 	}
-	if size, limit := len(revived.As(r.options.Format).Append(nil)), r.options.MaxSize; limit > 0 && size > limit {
+	if size, limit := core.Size(revived.As(r.options.Format).Append(nil)), r.options.MaxSize; limit > 0 && size > limit {
 		return tooLargeError{size, limit}
 	}
 	e.Record.Job = &edited

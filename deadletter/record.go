@@ -34,6 +34,35 @@ type Entry struct {
 	Native any
 }
 
+// AsUndecoded gives the entry of a message that was not a job a job of type core.TypeUndecoded. Other
+// entries, and the stored record, do not change.
+func (e *Entry) AsUndecoded() {
+	origin := e.Origin
+	if origin == nil && e.Record.Raw != nil {
+		origin = &core.Origin{Body: e.Record.Raw, Route: e.Record.Queue}
+	}
+	if e.Record.Job == nil && origin != nil {
+		e.Record.Job = core.Undecoded(origin, e.ID)
+		e.Err = nil
+	}
+}
+
+// Original returns the body that the producer sent, which is nil for a null value. For a job that was
+// published as an envelope, it is the envelope of the last attempt.
+func (e *Entry) Original() []byte {
+	switch job := e.Record.Job; {
+	case job != nil && job.Origin() != nil:
+		return job.Origin().Body
+	case job != nil:
+		return job.Append(nil)
+	case e.Origin != nil:
+		return e.Origin.Body
+	case e.Record.Raw != nil:
+		return e.Record.Raw
+	}
+	return e.Stored
+}
+
 // Append appends r's JSON encoding to dst. The members job, error and at match the PHP tool's, in
 // the same order.
 func Append(dst []byte, r *core.DeadRecord) []byte {

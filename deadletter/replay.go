@@ -29,6 +29,9 @@ type ReplayOptions struct {
 	Progress func(Report)    // called after each step; may be nil
 	Replayed func(*core.Job) // called with each job that is known to be at the target; may be nil
 	MaxSize  int             // larger jobs are skipped, since the target would reject them; 0 = no limit
+	// Undecoded also replays the messages that were not jobs, for a target that has a decoder or a
+	// default job type.
+	Undecoded bool
 }
 
 // Default sizes of a batch.
@@ -121,6 +124,9 @@ func (r *replay) room(page Page) int { return r.filter.room(r.batch(page), r.rep
 // isReadable reports whether e can be replayed, and counts it if not. Skipped entries do not count
 // towards the limit, or a few of them would block every limited replay.
 func (r *replay) isReadable(e *Entry) bool {
+	if r.options.Undecoded {
+		e.AsUndecoded()
+	}
 	if e.Err != nil {
 		r.report.Unreadable++
 		return false
@@ -138,7 +144,7 @@ func (r *replay) tooLarge(e *Entry) bool {
 		return false
 	}
 	job, err := Revive(e.Record.Job, time.Now())
-	return err == nil && len(job.As(r.options.Format).Append(nil)) > r.options.MaxSize
+	return err == nil && core.Size(job.As(r.options.Format).Append(nil)) > r.options.MaxSize
 }
 
 func (r *replay) progress(visited int) {

@@ -94,7 +94,9 @@ func (p *process) engineConfig(r *replica, driver core.Driver, publisher *core.P
 		MaxSize:           p.spec.MaxSize,
 		DefaultJobType:    p.spec.DefaultJobType,
 		Format:            p.spec.Format,
+		Decoder:           p.spec.Decoder,
 		RetryUnregistered: p.spec.RetryUnregistered,
+		SkipUnregistered:  p.spec.SkipUnregistered,
 
 		DeadSink:  sink,
 		Gate:      p.host.gate,
@@ -104,7 +106,7 @@ func (p *process) engineConfig(r *replica, driver core.Driver, publisher *core.P
 }
 
 func (p *process) binding(i int) core.Binding {
-	return core.Binding{
+	return p.spec.Parser().Bind(core.Binding{
 		Process:     p.spec.Name,
 		Replica:     i,
 		Queue:       p.spec.Queue,
@@ -115,5 +117,5 @@ func (p *process) binding(i int) core.Binding {
 		Accept:      p.spec.Accept,
 		Options:     p.spec.Options,
 		Logger:      p.host.opts.Logger.With("process", p.spec.Name, "transport", p.spec.Transport, "replica", i),
-	}
+	})
 }

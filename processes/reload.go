@@ -122,5 +122,9 @@ func (m *Manager) usedEndpoints() map[Endpoint]bool {
 
 // equal reports whether next has the same spec and endpoints.
 func (p *process) equal(next *process) bool {
-	return reflect.DeepEqual(p.spec, next.spec) && p.endpoint == next.endpoint && p.deadEndpoint == next.deadEndpoint
+	a, b := p.spec, next.spec
+	if a.Decoder != nil && b.Decoder != nil { // they have state, such as a cache
+		a.Decoder, b.Decoder = nil, nil
+	}
+	return reflect.DeepEqual(a, b) && p.endpoint == next.endpoint && p.deadEndpoint == next.deadEndpoint
 }

@@ -36,6 +36,11 @@ type Spec struct {
 	LogSuccess        bool     // log job.done at info level instead of debug
 	Accept            []string // guarantees that may be weakened: delay, priority, order, retention
 
+	// Decoder reads other programs' messages; nil = the queue holds envelopes. Reload does not compare
+	// decoders, so a new one needs a new Revision.
+	Decoder          core.Decoder `json:"-"`
+	SkipUnregistered bool         `json:",omitempty"` // discard jobs that have no handler
+
 	DeadLetter DeadLetter
 	Restart    Restart
 	Options    any // driver-specific options; nil = the driver's defaults
@@ -48,6 +53,14 @@ type Spec struct {
 	// process whose Revision changed.
 	Revision string
 }
+
+// Parser returns what turns the process's messages into jobs.
+func (s Spec) Parser() core.Parser {
+	return core.Parser{Queue: s.Queue, Format: s.Format, Decoder: s.Decoder, DefaultJobType: s.DefaultJobType, MaxSize: s.MaxSize}
+}
+
+// ReadsPlainMessages reports whether the process runs messages that are not envelopes.
+func (s Spec) ReadsPlainMessages() bool { return s.Decoder != nil || s.DefaultJobType != "" }
 
 // Isolation selects where a process's replicas run.
 type Isolation string

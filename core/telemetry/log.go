@@ -26,6 +26,7 @@ type logListener struct {
 	logger     *slog.Logger
 	logSuccess func(process string) bool
 	risks      riskLog
+	skips      skipLog
 }
 
 func (l *logListener) log(e *core.Event) {
@@ -81,6 +82,9 @@ func (l *logListener) finished(e *core.Event) {
 		level, message = slog.LevelError, "job.dead"
 	case core.OutcomeDiscarded:
 		level, message = slog.LevelInfo, "job.discarded"
+		if isSkipped(e) {
+			level, message = l.skips.level(e), "job.skipped"
+		}
 	case core.OutcomeDeferred:
 		level, message = slog.LevelInfo, "job.deferred"
 		if e.Reason == core.ReasonPostponed {

@@ -33,6 +33,7 @@ type Metrics struct {
 	priorityIgnored    *prometheus.CounterVec
 	published          *prometheus.CounterVec
 	prefetchRequeued   *prometheus.CounterVec
+	skipped            *prometheus.CounterVec
 	risks              *prometheus.GaugeVec
 
 	mu     sync.RWMutex
@@ -65,6 +66,7 @@ func NewMetrics() *Metrics {
 	m.priorityIgnored = m.counter("priority_ignored_total", "Jobs with a priority on a process that ignores it.")
 	m.published = m.counter("published_total", "Jobs stored by this host's publishers.")
 	m.prefetchRequeued = m.counter("prefetch_requeued_total", "Prefetched jobs requeued because no slot became free.")
+	m.skipped = m.counter("jobs_skipped_total", "Jobs discarded because they have no handler.")
 	m.risks = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "broker_risks", Help: "Broker settings that can lose or strand jobs; the broker.risk log lines name them.",
 	}, []string{"process", "check"})
@@ -90,7 +92,9 @@ func (m *Metrics) histogram(name, help string, buckets []float64, labels ...stri
 // startAtZero creates a process's series in advance, so that rate() sees their first
 // increment.
 func (m *Metrics) startAtZero(process string) {
-	for _, counter := range []*prometheus.CounterVec{m.settleErrors, m.staleSettlements, m.deadLetterOverflow, m.priorityIgnored, m.published, m.prefetchRequeued} {
+	for _, counter := range []*prometheus.CounterVec{
+		m.settleErrors, m.staleSettlements, m.deadLetterOverflow, m.priorityIgnored, m.published, m.prefetchRequeued, m.skipped,
+	} {
 		counter.WithLabelValues(process)
 	}
 	for _, histogram := range []*prometheus.HistogramVec{m.wait, m.delayError} {
@@ -129,6 +133,9 @@ func (m *Metrics) count(e *core.Event) {
 	case core.EventFinished:
 		s := m.seriesOf(seriesKey{e.Process, e.Type, e.Outcome})
 		s.jobs.Inc()
+		if isSkipped(e) {
+			m.skipped.WithLabelValues(e.Process).Inc()
+		}
 		if e.Cost > 0 && e.Reason != core.ReasonPostponed { // otherwise no handler ran
 			s.duration.Observe(e.Cost.Seconds())
 		}

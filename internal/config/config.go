@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/schedule"
 	"github.com/goconsumer/consumer/transport"
@@ -39,6 +40,7 @@ type Config struct {
 // Options describe the program that loads the file.
 type Options struct {
 	Transports transport.Set
+	Formats    []format.Format
 	LookupEnv  func(string) (string, bool) // default os.LookupEnv
 	// Embedded configures every process for an embedded broker. Config.Transports keeps
 	// the URLs of the file; see transport.Set.EmbeddedURL.

@@ -3,6 +3,7 @@ package config
 import (
 	"math"
 
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -11,8 +12,8 @@ type jsonObject = map[string]any
 
 // JSONSchema describes the config file for editors, ready for encoding as JSON. It covers
 // keys, types and ranges. Only the loader checks rules that span several keys.
-func JSONSchema(transports transport.Set) any {
-	root := keySchema(schema.Key{Keys: Keys(transports)})
+func JSONSchema(transports transport.Set, formats ...format.Format) any {
+	root := keySchema(schema.Key{Keys: Keys(transports, formats...)})
 	root["$schema"] = "http://json-schema.org/draft-07/schema#"
 	root["title"] = "consumer.yaml"
 	root["patternProperties"] = jsonObject{ignoredKey.String(): true}

@@ -1,17 +1,20 @@
 package config
 
 import (
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
 //go:generate go run ./reference ../../docs/configuration-reference.md
 
-// Keys returns the top-level keys of the file for a program with the given transports.
-func Keys(transports transport.Set) []schema.Key { return fileKeys(Options{Transports: transports}) }
+// Keys returns the top-level keys of the file for a program with the given transports and formats.
+func Keys(transports transport.Set, formats ...format.Format) []schema.Key {
+	return fileKeys(Options{Transports: transports, Formats: formats})
+}
 
 func fileKeys(opts Options) []schema.Key {
-	process := append(processKeys(), transportKeys(opts.Transports)...)
+	process := append(processKeys(opts), transportKeys(opts.Transports)...)
 	return []schema.Key{
 		endpointsKey(opts),
 		{Name: "defaults", Keys: process, Doc: "Values for every process that does not set them."},

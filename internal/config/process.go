@@ -18,6 +18,9 @@ type Process struct {
 	Family  string           // Name of its transport.Transport
 	Traits  transport.Traits `json:"-"` // left out of the fingerprint that hosts of different releases compare
 
+	DecoderName     string `json:",omitempty"` // the format of a process with a Decoder
+	DecoderRevision string `json:",omitempty"` // changes with the Decoder's settings
+
 	IdempotencyTTL      time.Duration // 0 = off
 	UniqueWindow        time.Duration
 	UniqueUntilFinished bool
@@ -50,6 +53,7 @@ func (l *loader) loadProcess(s section) *Process {
 	p := &Process{Spec: processes.Spec{Name: s.name}, Enabled: get[bool](s, "enabled"), section: s}
 	t, configured := l.configureTransport(p) // first, because it may change defaults
 	p.loadSpec(s)
+	l.loadFormat(p)
 	p.loadRetry(s)
 	if configured {
 		l.loadDeadLetter(p, t)
@@ -82,8 +86,8 @@ func (p *Process) loadSpec(s section) {
 	p.MaxStuck = get[int](s, "max_stuck")
 	p.MaxSize = get[int](s, "max_size")
 	p.DefaultJobType = get[string](s, "default_job_type")
-	p.Format = core.Format(get[string](s, "format"))
 	p.RetryUnregistered = get[string](s, "unregistered") == "retry"
+	p.SkipUnregistered = get[string](s, "unregistered") == "skip"
 	p.LogSuccess = get[bool](s, "log_success")
 	p.Accept = getStrings(s, "accept")
 	p.Isolation = processes.Isolation(get[string](s, "isolation"))

@@ -2,6 +2,7 @@ package config
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/processes"
@@ -14,7 +15,11 @@ const minMemory = 32 << 20
 func positive() *schema.Type { return schema.Int(1, math.MaxInt32) }
 
 // processKeys are the keys that a process has on every transport.
-func processKeys() []schema.Key {
+func processKeys(opts Options) []schema.Key {
+	return slices.Concat(queueKeys(), formatKeys(opts), policyKeys())
+}
+
+func queueKeys() []schema.Key {
 	d := processes.DefaultSpec()
 	return []schema.Key{
 		{Name: "enabled", Type: schema.Bool(), Default: true, Doc: "Whether run --all includes the process."},
@@ -35,9 +40,15 @@ func processKeys() []schema.Key {
 		{Name: "max_defers", Type: positive(), Default: d.MaxDefers, Doc: "Deferrals of one job before a deferral counts as a retry."},
 		{Name: "max_stuck", Type: positive(), Default: d.MaxStuck, Doc: "Handlers that may ignore their timeout before the process stops, and /livez and /readyz fail."},
 		{Name: "max_size", Type: schema.Size(1), Default: d.MaxSize, Doc: "Largest message. Larger ones are dead-lettered."},
-		{Name: "default_job_type", Type: schema.NonEmpty(), Doc: "Job type for messages that are not envelopes."},
-		{Name: "format", Type: schema.Enum("job", "delayqueue"), Default: string(d.Format), Doc: "Wire format of the messages."},
-		{Name: "unregistered", Type: schema.Enum("dead", "retry"), Default: "dead", Doc: "retry defers jobs without a handler, for rolling deploys."},
+		{Name: "default_job_type", Type: schema.NonEmpty(), Doc: "Job type for messages that name none."},
+	}
+}
+
+func policyKeys() []schema.Key {
+	d := processes.DefaultSpec()
+	return []schema.Key{
+		{Name: "unregistered", Type: schema.Enum("dead", "retry", "skip"), Default: "dead",
+			Doc: "What happens to a job without a handler. retry defers it, for rolling deploys. skip discards and counts it."},
 		{Name: "log_success", Type: schema.Bool(), Default: d.LogSuccess, Doc: "Log successful jobs at info level instead of debug."},
 		{Name: "accept", List: schema.Enum("delay", "priority", "order", "retention"), Doc: "Guarantees that the transport may weaken."},
 		retryKey(),

@@ -20,9 +20,7 @@ func transportKeys(transports transport.Set) []schema.Key {
 	return keys
 }
 
-func defines(t transport.Transport, name string) bool {
-	return slices.ContainsFunc(t.Keys, func(key schema.Key) bool { return key.Name == name })
-}
+func defines(t transport.Transport, name string) bool { return hasKey(t.Keys, name) }
 
 // isForeignKey reports whether a process key belongs only to other transports than p's.
 func (l *loader) isForeignKey(p *Process, name string) bool {

@@ -35,7 +35,7 @@ func CheckPriority(process *config.Process, job *core.Job) error {
 // CheckSize returns an error that wraps core.ErrTooLarge if the process would dead-letter
 // job for its size.
 func CheckSize(process *config.Process, job *core.Job) error {
-	return maxsize.Check(process.Name, len(job.As(process.Format).Append(nil)), process.MaxSize)
+	return maxsize.CheckEnvelope(process.Name, job.As(process.Format).Append(nil), process.MaxSize)
 }
 
 // CheckOptions returns ErrInvalid if a job's options for debounce and uniqueness are malformed or

@@ -135,11 +135,12 @@ func (h *Host) restartForWorkers(setup processes.Setup, pools workerPools) map[s
 
 // sameQueue reports whether a process and its endpoint are equal in two configs.
 func sameQueue(a, b *config.Config, name string) bool {
-	process := a.Process(name)
-	if process == nil || !reflect.DeepEqual(process, b.Process(name)) {
+	if a.Process(name) == nil || b.Process(name) == nil {
 		return false
 	}
-	return SameEndpoint(a, b, process.Transport)
+	before, after := *a.Process(name), *b.Process(name)
+	before.Decoder, after.Decoder = nil, nil // they have state; DecoderRevision stands for them
+	return reflect.DeepEqual(before, after) && SameEndpoint(a, b, before.Transport)
 }
 
 // setup translates a config for the process manager. It adds the resident workers to pools.

@@ -93,7 +93,7 @@ func openChild(link *processes.Link, opts Options) (s *Service, setup replicaSet
 	}
 	restore := func(snapshot *config.Snapshot) (cfg *config.Config) {
 		if snapshot != nil && err == nil {
-			cfg, err = config.Restore(*snapshot, config.Options{Transports: opts.Transports})
+			cfg, err = config.Restore(*snapshot, config.Options{Transports: opts.Transports, Formats: opts.Formats})
 		}
 		return cfg
 	}

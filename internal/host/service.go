@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/transport"
@@ -35,9 +36,10 @@ const (
 type Options struct {
 	Role       Role
 	Transports transport.Set
-	Features   []Feature      // the hooks of the first are outermost
-	Registry   *core.Registry // the program's Go handlers; nil = none
-	Embedded   bool           // replace every transport with an embedded broker
+	Formats    []format.Format // for the config of a child process
+	Features   []Feature       // the hooks of the first are outermost
+	Registry   *core.Registry  // the program's Go handlers; nil = none
+	Embedded   bool            // replace every transport with an embedded broker
 
 	// Drivers are ready-made drivers by transport name. The caller closes them.
 	Drivers map[string]core.Driver
@@ -106,7 +108,7 @@ func (s *Service) Host() *Host { return s.host.Load() }
 
 // Binding describes a process's queue to its driver.
 func (s *Service) Binding(process *config.Process) core.Binding {
-	return core.Binding{
+	return process.Parser().Bind(core.Binding{
 		Process:     process.Name,
 		Queue:       process.Queue,
 		Concurrency: process.Concurrency,
@@ -117,7 +119,7 @@ func (s *Service) Binding(process *config.Process) core.Binding {
 		Timeout:     max(process.HandlerTimeout, 0),
 		Options:     process.Options,
 		Logger:      s.Logger().With("process", process.Name),
-	}
+	})
 }
 
 // Time limits for closing.

@@ -9,6 +9,14 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
+// CheckEnvelope is Check for the size that core.Size measures.
+func CheckEnvelope(process string, envelope []byte, limit int) error {
+	if len(envelope) <= limit { // the usual case, which needs no decoding
+		return nil
+	}
+	return Check(process, core.Size(envelope), limit)
+}
+
 // Check returns an error that wraps core.ErrTooLarge if size exceeds a positive limit.
 func Check(process string, size, limit int) error {
 	if limit <= 0 || size <= limit {
@@ -37,7 +45,7 @@ type port struct {
 func (p port) Publish(ctx context.Context, msgs []core.Message) []error {
 	var errs []error
 	for i := range msgs {
-		if err := Check(p.process, len(msgs[i].Body), p.limit); err != nil {
+		if err := CheckEnvelope(p.process, msgs[i].Body, p.limit); err != nil {
 			if errs == nil {
 				errs = slices.Repeat([]error{core.ErrNotSent}, len(msgs))
 			}

@@ -115,6 +115,7 @@ func (d *DeadLetters) openTarget(ctx context.Context, to string, opts *deadlette
 	}
 	trackReplay(ctx, d.service, target.Name, opts)
 	opts.Format = cmp.Or(opts.Format, target.Format)
+	opts.Undecoded = target.ReadsPlainMessages()
 	opts.MaxSize = cmp.Or(opts.MaxSize, target.MaxSize)
 	return d.service.Port(ctx, target.Name)
 }

@@ -112,9 +112,9 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 	var jobs, live []*core.Job
 	malformed := 0
 	for _, stored := range batch {
-		job := e.decode(stored)
+		job, err := e.process.Parser().Parse(ctx, stored.Delivery())
 		switch {
-		case job == nil:
+		case err != nil:
 			malformed++
 		case !e.steps.Holds(job):
 			jobs = append(jobs, job)
@@ -151,21 +151,6 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 		e.opts.Progress(e.report)
 	}
 	return nil
-}
-
-// decode returns the job with the id that a worker would give it, or nil for a malformed message.
-func (e *emptying) decode(stored transport.StoredJob) *core.Job {
-	job, err := e.process.Format.Decode(stored.Body)
-	if e.process.DefaultJobType != "" {
-		job, _, err = core.Wrap(stored.Body, e.process.DefaultJobType)
-	}
-	if err != nil {
-		return nil
-	}
-	if job.ID == "" {
-		job.ID = cmp.Or(stored.ID, core.DeriveID(e.process.Queue, stored.Body))
-	}
-	return job
 }
 
 // cancelUnreachable cancels the tracked delayed jobs that a drain cannot read, such as those that a

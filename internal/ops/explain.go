@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -107,7 +108,14 @@ func outcomes(p *config.Process) []Outcome {
 	if p.RetryUnregistered {
 		unknown = fmt.Sprintf("deferred %d times, then %s", p.MaxDefers, unknown)
 	}
-	if p.DefaultJobType != "" {
+	if p.SkipUnregistered {
+		unknown = "skipped: removed without a dead letter"
+	}
+	unreadable := "not an envelope"
+	switch {
+	case p.Decoder != nil:
+		unreadable = "cannot be decoded as " + cmp.Or(p.DecoderName, "a job")
+	case p.DefaultJobType != "":
 		malformed = "runs as type " + p.DefaultJobType
 	}
 	return []Outcome{
@@ -118,7 +126,7 @@ func outcomes(p *config.Process) []Outcome {
 		{"DEFER", fmt.Sprintf("runs later without using an attempt, up to %d times", p.MaxDefers)},
 		{"timeout", timeout},
 		{"no handler for the type", unknown},
-		{"not an envelope", malformed},
+		{unreadable, malformed},
 		{fmt.Sprintf("above %d bytes", p.MaxSize), dead(core.ReasonTooLarge)},
 		{"worker crashes", fmt.Sprintf("redelivered; %s after causing more than %d crashes", dead(core.ReasonCrashed), p.MaxCrashes)},
 		{"shutdown", "gets " + units.FormatDuration(p.ShutdownTimeout) + " to finish, then requeued without using an attempt"},

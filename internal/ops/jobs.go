@@ -172,7 +172,9 @@ func trackReplay(ctx context.Context, s *host.Service, to string, opts *deadlett
 	}
 	replayed, progress := opts.Replayed, opts.Progress
 	opts.Replayed = func(job *core.Job) {
-		tracker.Published(ctx, to, core.Outgoing{Job: job})
+		if job.Type != core.TypeUndecoded { // it gets its id when it is decoded
+			tracker.Published(ctx, to, core.Outgoing{Job: job})
+		}
 		if replayed != nil {
 			replayed(job)
 		}

@@ -3,6 +3,7 @@ package rawjson
 import (
 	"bytes"
 	"iter"
+	"slices"
 	"strconv"
 )
 
@@ -98,4 +99,43 @@ func DeeperThan(value []byte, limit int) bool {
 		}
 	}
 	return depth > limit
+}
+
+// Container returns an object or array unchanged, and any other value as {"value": VALUE}.
+func Container(value []byte) []byte {
+	if value[0] == '{' || value[0] == '[' {
+		return value
+	}
+	return slices.Concat([]byte(`{"value":`), value, []byte("}"))
+}
+
+// Trimmed returns a JSON text without its byte order mark and surrounding white space. ok is false
+// unless it is one valid value.
+func Trimmed(text []byte) (value []byte, ok bool) {
+	value = bytes.Trim(bytes.TrimPrefix(text, []byte("\ufeff")), " \t\r\n")
+	return value, Valid(value)
+}
+
+// AppendMember appends a member to the unterminated object in dst.
+func AppendMember(dst []byte, name string, value []byte) []byte {
+	if dst[len(dst)-1] != '{' {
+		dst = append(dst, ',')
+	}
+	dst = append(AppendString(dst, name), ':')
+	return append(dst, value...)
+}
+
+// Members iterates over the names and values of an object.
+func Members(object []byte) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		if len(object) == 0 || object[0] != '{' {
+			return
+		}
+		var m Member
+		for o := OpenObject(object, 0); o.Next(&m); {
+			if !yield(string(m.Name(object)), m.Value.Of(object)) {
+				return
+			}
+		}
+	}
 }

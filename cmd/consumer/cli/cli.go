@@ -22,6 +22,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -39,6 +40,9 @@ type Options struct {
 	// Transports are added to Redis, RabbitMQ and Kafka, and replace a built-in
 	// transport that has the same URL scheme.
 	Transports []transport.Transport
+	// Formats are added to CloudEvents, Debezium, Celery and the schema registry, and replace a
+	// built-in format of the same name.
+	Formats []format.Format
 	// Databases open the databases of the config: postgres.Driver(), mysql.Driver() or
 	// both. The default is none, so that no SQL driver is linked.
 	Databases []database.Driver

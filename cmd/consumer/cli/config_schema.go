@@ -15,7 +15,7 @@ func (p *program) configSchemaCommand() *cobra.Command {
 		Example: "  consumer config schema > consumer.schema.json",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return writeJSON(cmd.OutOrStdout(), config.JSONSchema(p.transports()))
+			return writeJSON(cmd.OutOrStdout(), config.JSONSchema(p.transports(), p.formats()...))
 		},
 	}
 	addOutputFlag(cmd)

@@ -121,7 +121,7 @@ func debugJob(cmd *cobra.Command, service *host.Service, process *config.Process
 	return flags.job.job()
 }
 
-// readDeadLetter returns the job that a replay would publish.
+// readDeadLetter returns the job that a replay would run.
 func readDeadLetter(ctx context.Context, service *host.Service, process *config.Process, id string) (*core.Job, error) {
 	letters, err := ops.OpenDeadLetters(ctx, service, process.Name)
 	if err != nil {
@@ -130,6 +130,9 @@ func readDeadLetter(ctx context.Context, service *host.Service, process *config.
 	var found *deadletter.Entry
 	err = letters.Select(ctx, deadletter.Filter{ID: id, Limit: 1}, func(e *deadletter.Entry) error {
 		found = e
+		if process.ReadsPlainMessages() {
+			e.AsUndecoded()
+		}
 		return nil
 	})
 	switch {
@@ -140,7 +143,15 @@ func readDeadLetter(ctx context.Context, service *host.Service, process *config.
 	case found.Record.Job == nil:
 		return nil, fmt.Errorf("dead letter %q is not a job: %w", id, found.Err)
 	}
-	return deadletter.Revive(found.Record.Job, time.Now())
+	revived, err := deadletter.Revive(found.Record.Job, time.Now())
+	if err != nil || revived.Origin() == nil {
+		return revived, err
+	}
+	job, err := process.Parser().Parse(ctx, &core.Delivery{Body: revived.As(process.Format).Append(nil)})
+	if err != nil {
+		return nil, fmt.Errorf("decode dead letter %q: %w", id, err)
+	}
+	return job, nil
 }
 
 // debugReport prints a job's reports as they arrive.

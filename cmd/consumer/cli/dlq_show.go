@@ -30,6 +30,7 @@ func (p *program) dlqShowCommand() *cobra.Command {
 	}
 	flags.register(cmd)
 	output := addOutputFlag(cmd)
+	original := cmd.Flags().Bool("original", false, "print only the bytes that the producer sent")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		d, err := p.openDLQ(cmd.Context(), &flags)
 		if err != nil {
@@ -37,8 +38,10 @@ func (p *program) dlqShowCommand() *cobra.Command {
 		}
 		defer d.close()
 		var found []ops.DeadDetail
+		var body []byte
 		err = d.Select(cmd.Context(), d.filter, func(e *deadletter.Entry) error {
 			found = append(found, ops.NewDeadDetail(e))
+			body = e.Original()
 			return nil
 		})
 		switch {
@@ -46,6 +49,8 @@ func (p *program) dlqShowCommand() *cobra.Command {
 			return brokerError(err)
 		case len(found) == 0:
 			return d.unknownID(flags.id)
+		case *original:
+			return p.printBytes(cmd, body)
 		case *output == outputTable:
 			return printDeadDetails(cmd, found)
 		case len(found) == 1:
@@ -54,6 +59,15 @@ func (p *program) dlqShowCommand() *cobra.Command {
 		return writeJSON(cmd.OutOrStdout(), found) // the job was dead-lettered more than once
 	}
 	return cmd
+}
+
+// printBytes writes body unchanged, except to a terminal.
+func (p *program) printBytes(cmd *cobra.Command, body []byte) error {
+	if isTerminal(p.process.Stdout) {
+		body = fmt.Appendf(nil, "%q\n", body)
+	}
+	_, err := cmd.OutOrStdout().Write(body)
+	return err
 }
 
 func printDeadDetails(cmd *cobra.Command, found []ops.DeadDetail) error {

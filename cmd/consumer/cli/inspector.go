@@ -16,7 +16,7 @@ import (
 // the file as the commands do. Close the Inspector after use.
 func OpenInspector(path string) (*processes.Inspector, error) {
 	p := &program{process: Process{Env: os.Environ()}, logger: slog.New(slog.DiscardHandler)}
-	cfg, err := config.Load(config.FindPath(path, nil), config.Options{Transports: p.transports()})
+	cfg, err := config.Load(config.FindPath(path, nil), config.Options{Transports: p.transports(), Formats: p.formats()})
 	if err != nil {
 		return nil, publicErrors(err)
 	}

@@ -104,6 +104,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.hostsCommand(),
 		p.historyCommand(),
 		p.failuresCommand(),
+		p.peekCommand(),
 		p.emptyCommand(),
 		p.limitsCommand(),
 		p.dbCommand(),

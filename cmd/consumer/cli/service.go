@@ -37,6 +37,7 @@ func (p *program) loadHosted(embedded bool) (*config.Config, error) {
 
 func (p *program) loadConfigWith(options config.Options) (*config.Config, error) {
 	options.LookupEnv, options.Transports, options.Databases = p.lookupEnv, p.transports(), p.opts.Databases
+	options.Formats = p.formats()
 	cfg, err := config.Load(config.FindPath(p.configPath, p.lookupEnv), options)
 	if err != nil {
 		return nil, &exitError{ExitConfig, err}
@@ -77,7 +78,7 @@ func isConfigError(err error) bool {
 // serviceOptions describes this program to the operations layer.
 func (p *program) serviceOptions(role host.Role) host.Options {
 	return host.Options{
-		Role: role, Transports: p.transports(), Features: p.features(),
+		Role: role, Transports: p.transports(), Formats: p.formats(), Features: p.features(),
 		Registry: p.opts.Registry, Logger: p.logger,
 	}
 }

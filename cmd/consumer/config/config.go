@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	formats "github.com/goconsumer/consumer/format/all"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -117,7 +118,7 @@ func Load(path string, opts Options) (*Config, error) {
 		}
 	}
 	loaded, err := config.Load(path, config.Options{
-		Transports: transports, LookupEnv: opts.LookupEnv, Embedded: opts.Embedded, Registry: opts.Registry,
+		Transports: transports, Formats: formats.Formats(), LookupEnv: opts.LookupEnv, Embedded: opts.Embedded, Registry: opts.Registry,
 	})
 	if err != nil {
 		errs, _ := errors.AsType[config.Errors](err)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	formats "github.com/goconsumer/consumer/format/all"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/all"
@@ -34,7 +35,7 @@ func main() {
 func page(transports transport.Set) string {
 	var out strings.Builder
 	out.WriteString(header)
-	for _, section := range config.Keys(nil) {
+	for _, section := range config.Keys(nil, formats.Formats()...) {
 		fmt.Fprintf(&out, "\n## %s\n\n%s", section.Name, section.Doc)
 		switch {
 		case section.Name == "defaults":

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"time"
-	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
@@ -109,10 +108,13 @@ func (m *move) publish(ctx context.Context, port core.PublishPort, batch []trans
 	messages, ids := make([]core.Message, len(batch)), make([]string, len(batch))
 	var jobs []core.Outgoing
 	for i, stored := range batch {
-		var job *core.Job
-		messages[i], job = m.message(stored)
+		job, err := m.decode(ctx, stored)
+		if err != nil {
+			return err
+		}
+		messages[i] = m.message(stored, job)
 		ids[i] = messages[i].ID
-		if job != nil {
+		if job != nil && job.Type != core.TypeUndecoded {
 			jobs = append(jobs, core.Outgoing{Job: job, Delay: messages[i].Delay})
 		}
 	}
@@ -161,35 +163,6 @@ func (m *move) tellFeatures(ctx context.Context, jobs []core.Outgoing) {
 		m.storeFailed = true
 		m.service.Logger().Warn("state.move_not_recorded", "error", host.Masked(err))
 	}
-}
-
-// message prepares a job for the target. The body changes only if the job would otherwise
-// lose its type, id or key. A malformed body is moved as it is, and its job is nil.
-func (m *move) message(stored transport.StoredJob) (core.Message, *core.Job) {
-	message := core.Message{Body: stored.Body, ID: stored.ID, Key: stored.Key}
-	if wait := time.Until(stored.Due); wait > 0 {
-		message.Delay = wait + time.Millisecond // brokers round to milliseconds
-	}
-	job, err := m.from.Format.Decode(stored.Body)
-	changed := false
-	if m.from.DefaultJobType != "" {
-		job, changed, err = core.Wrap(stored.Body, m.from.DefaultJobType)
-	}
-	if err != nil {
-		return message, nil
-	}
-	if job.ID == "" {
-		job.ID, changed = cmp.Or(stored.ID, core.DeriveID(m.from.Queue, stored.Body)), true
-	}
-	if stored.Key != "" && job.Meta.PartitionKey() == "" && utf8.ValidString(stored.Key) {
-		changed = job.Meta.Set("partitionKey", stored.Key) == nil || changed
-	}
-	if changed || m.from.Format != m.to.Format {
-		message.Body = job.As(m.to.Format).Append(nil)
-	}
-	message.ID, message.Type, message.Key = job.ID, job.Type, cmp.Or(stored.Key, job.Meta.PartitionKey())
-	message.Priority, _ = job.Meta.Priority()
-	return message, job
 }
 
 func (m *move) count(ctx context.Context) error {

@@ -25,7 +25,9 @@ func TestMoveRewritesABodyOnlyToKeepItsMeaning(t *testing.T) {
 		{from: processes.Spec{Format: core.FormatDelayQueue}, body: `{"id":"a","topic":"x"}`, want: `"jobId":"a","jobType":"x"`},
 	} {
 		m := &move{from: &config.Process{Spec: c.from}, to: &config.Process{}}
-		if got, _ := m.message(transport.StoredJob{Body: []byte(c.body), ID: "from-broker", Key: c.key}); !strings.Contains(string(got.Body), c.want) || got.Delay != 0 {
+		stored := transport.StoredJob{Body: []byte(c.body), ID: "from-broker", Key: c.key}
+		job, err := m.decode(t.Context(), stored)
+		if got := m.message(stored, job); err != nil || !strings.Contains(string(got.Body), c.want) || got.Delay != 0 {
 			t.Errorf("%s became %s with delay %s, want %s", c.body, got.Body, got.Delay, c.want)
 		}
 	}

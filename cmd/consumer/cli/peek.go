@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+func (p *program) peekCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "peek --process=NAME",
+		Short: "Show waiting messages and how they decode",
+		Long: `Show the next messages of a process, the jobs that they become and what a worker would do with them.
+The messages stay at the broker, so a format and a mapping can be tried before a worker runs.`,
+		Example: "  consumer peek --process=events\n  consumer peek --process=events --limit=100 --output=json",
+		Args:    noArgs,
+	}
+	name := cmd.Flags().String("process", "", "the process whose queue to read")
+	limit := cmd.Flags().Int("limit", 5, "the most messages to show")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		switch {
+		case *name == "":
+			return usageErrorf("peek needs --process=NAME")
+		case *limit < 1 || *limit > ops.MaxPeek:
+			return usageErrorf("--limit=%d must be from 1 to %d", *limit, ops.MaxPeek)
+		}
+		service, process, err := p.openProcess(*name)
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		messages, err := ops.Peek(cmd.Context(), service, process.Name, *limit)
+		if err != nil {
+			return brokerError(err)
+		}
+		return render(cmd, *output, messages, printPeeked)
+	}
+	return cmd
+}
+
+// peekWidth is where a value is cut. The JSON output is complete.
+const peekWidth = 2000
+
+func printPeeked(w io.Writer, messages []ops.PeekedMessage) {
+	if len(messages) == 0 {
+		fmt.Fprintln(w, "no message is waiting")
+	}
+	row := func(name, value string) {
+		if value != "" && value != "{}" {
+			fmt.Fprintf(w, "  %-10s  %s\n", name, oneLine(value, peekWidth))
+		}
+	}
+	for i, m := range messages {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		fmt.Fprintf(w, "message %d\n", i+1)
+		row("position", m.Position)
+		row("route", m.Route)
+		row("key", string(m.Key))
+		if m.Timestamp != 0 {
+			row("timestamp", time.UnixMilli(m.Timestamp).UTC().Format(time.RFC3339Nano))
+		}
+		row("headers", string(m.Headers))
+		row("properties", string(m.Properties))
+		if m.Job == nil || string(m.Job.Payload) != string(m.Body) {
+			row("body", describeBody(m.Body))
+		}
+		if m.Job != nil {
+			fmt.Fprintln(w, "job")
+			row("type", m.Job.Type)
+			row("id", m.Job.ID)
+			row("payload", string(m.Job.Payload))
+			row("meta", string(m.Job.Meta))
+		}
+		fmt.Fprintf(w, "%-12s  %s (%s)\n", "action", m.Action, oneLine(m.Detail, peekWidth))
+	}
+}
+
+func describeBody(body []byte) string {
+	switch {
+	case body == nil:
+		return "(null)"
+	case len(body) == 0:
+		return "(empty)"
+	case !utf8.Valid(body) || body[0] < '\t':
+		return strconv.Quote(string(body[:min(len(body), peekWidth)]))
+	}
+	return string(body)
+}

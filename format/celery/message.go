@@ -1,0 +1,68 @@
+package celery
+
+import (
+	"bytes"
+	"compress/bzip2"
+	"compress/zlib"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/rawjson"
+)
+
+// unpack returns the body of a message. On a broker without headers, Celery wraps body, headers and
+// properties in one JSON object; unpack then copies those to m.
+func unpack(m *core.Origin) ([]byte, error) {
+	object, ok := rawjson.Trimmed(m.Body)
+	if !ok || object[0] != '{' {
+		return m.Body, nil
+	}
+	members := core.Members(object)
+	if !startsWith(members["body"], '"') || !startsWith(members["properties"], '{') {
+		return m.Body, nil
+	}
+	m.Headers = core.FieldsOf(members["headers"])
+	m.Properties = append(core.FieldsOf(members["properties"]),
+		core.Field{Name: "content_type", Value: []byte(rawjson.Text(members["content-type"]))})
+	body := []byte(rawjson.Unquote(members["body"]))
+	if m.Properties.Text("body_encoding") != "base64" {
+		return body, nil
+	}
+	body, err := base64.StdEncoding.AppendDecode(nil, body)
+	if err != nil {
+		return nil, errors.New("the Celery message's body is not base64")
+	}
+	return body, nil
+}
+
+// maxDecompressed limits a compressed body, so that a small message cannot fill the memory.
+const maxDecompressed = 16 << 20
+
+// decompress undoes Celery's compression. Its errors continue a sentence about the task.
+func decompress(body []byte, method string) ([]byte, error) {
+	var reader io.Reader
+	var err error
+	switch method {
+	case "":
+		return body, nil
+	case "application/x-gzip": // Celery's name for zlib
+		reader, err = zlib.NewReader(bytes.NewReader(body))
+	case "application/x-bz2":
+		reader = bzip2.NewReader(bytes.NewReader(body))
+	default:
+		return nil, fmt.Errorf("is compressed with %.100q: set task_compression to 'gzip' or 'bzip2' in its producer", method)
+	}
+	if err == nil {
+		body, err = io.ReadAll(io.LimitReader(reader, maxDecompressed+1))
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("has a body that cannot be decompressed: %w", err)
+	case len(body) > maxDecompressed:
+		return nil, fmt.Errorf("has a body of more than %d MiB once it is decompressed", maxDecompressed>>20)
+	}
+	return body, nil
+}

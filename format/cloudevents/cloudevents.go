@@ -1,0 +1,158 @@
+// Package cloudevents reads CloudEvents in binary mode and in structured mode with the JSON format.
+//
+// A job has the event's type and id, and its data as the payload. All attributes are in
+// meta.cloudevents. Both modes give the same job.
+package cloudevents
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// Format returns format: cloudevents for config files.
+func Format() format.Format {
+	return format.Format{Name: "cloudevents", Configure: func(transport.Process) core.Decoder { return Decoder() }}
+}
+
+// Decoder returns the decoder of CloudEvents.
+func Decoder() core.Decoder { return core.DecoderFunc(decode) }
+
+// event is a CloudEvent in either mode.
+type event struct {
+	attributes core.Fields
+	payload    []byte // nil without data
+}
+
+func decode(_ context.Context, m *core.Origin) (*core.Job, error) {
+	e, err := read(m)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range [...]string{"specversion", "type", "source", "id"} {
+		if e.attributes.Text(name) == "" {
+			return nil, fmt.Errorf("not a CloudEvent: it has no attribute %s", name)
+		}
+	}
+	job := &core.Job{Type: e.attributes.Text("type"), ID: e.attributes.Text("id"), Payload: e.payload}
+	if at, ok := rawjson.ISOTime(e.attributes.Text("time")); ok && m.Timestamp.IsZero() {
+		job.CreatedAt = at.Unix()
+	}
+	errs := []error{
+		job.Meta.Set("cloudevents", e.attributes.AppendJSON(nil)),
+		// An id is only unique within its source, which cannot contain a space.
+		job.Meta.Set("idempotencyKey", rawjson.AppendString(nil, e.attributes.Text("source")+" "+job.ID)),
+	}
+	for _, extension := range [...]struct{ attribute, member string }{
+		{"partitionkey", "partitionKey"}, {"traceparent", "traceparent"}, {"tracestate", "tracestate"},
+	} {
+		if value := e.attributes.Text(extension.attribute); value != "" {
+			errs = append(errs, job.Meta.Set(extension.member, rawjson.AppendString(nil, value)))
+		}
+	}
+	return job, errors.Join(errs...)
+}
+
+// read tells the modes apart. Not every producer gives a structured event its content type.
+func read(m *core.Origin) (event, error) {
+	contentType := contentTypeOf(m)
+	media := strings.ToLower(contentType)
+	attributes := headerAttributes(m.Headers)
+	switch {
+	case strings.HasPrefix(media, "application/cloudevents-batch"):
+		return event{}, errors.New("a batch of CloudEvents cannot be one job: publish each event as a message")
+	case strings.HasPrefix(media, "application/cloudevents") || attributes.Text("specversion") == "":
+		return readStructured(m.Body)
+	}
+	if contentType != "" {
+		attributes = append(attributes, core.Field{Name: "datacontenttype", Value: []byte(contentType)})
+	}
+	return event{attributes: attributes, payload: payloadOf(m, contentType)}, nil
+}
+
+func contentTypeOf(m *core.Origin) string {
+	i := slices.IndexFunc(m.Headers, func(h core.Field) bool { return strings.EqualFold(h.Name, "content-type") })
+	if i >= 0 {
+		return string(m.Headers[i].Value)
+	}
+	return m.Properties.Text("content_type")
+}
+
+// headerAttributes returns the attributes of binary mode. The prefixes are those of the Kafka, RabbitMQ
+// and AMQP 1.0 bindings.
+func headerAttributes(headers core.Fields) core.Fields {
+	var attributes core.Fields
+	for _, h := range headers {
+		for _, prefix := range [...]string{"ce_", "ce-", "cloudevents_", "cloudevents:"} {
+			if len(h.Name) > len(prefix) && strings.EqualFold(h.Name[:len(prefix)], prefix) {
+				h.Name = strings.ToLower(h.Name[len(prefix):])
+				attributes = append(attributes, h)
+				break
+			}
+		}
+	}
+	return attributes
+}
+
+// payloadOf returns the data of binary mode as a payload.
+func payloadOf(data *core.Origin, contentType string) []byte {
+	if len(data.Body) == 0 {
+		return nil
+	}
+	if isJSON(contentType) && !bytes.HasPrefix(data.Body, []byte("{")) { // Payload checks an object
+		if value, ok := rawjson.Trimmed(data.Body); ok {
+			return rawjson.Container(value)
+		}
+	}
+	return data.Payload()
+}
+
+// isJSON reports whether a content type means JSON, which is the default.
+func isJSON(contentType string) bool {
+	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
+	return media == "" || strings.HasSuffix(strings.TrimSpace(media), "json")
+}
+
+func readStructured(body []byte) (event, error) {
+	object, ok := rawjson.Trimmed(body)
+	if !ok || object[0] != '{' {
+		return event{}, errors.New("not a CloudEvent: it has no header ce_specversion, and its body is not a JSON object")
+	}
+	var data, encoded []byte
+	attributes := []byte{'{'}
+	for name, value := range rawjson.Members(object) {
+		switch name {
+		case "data":
+			data = value
+		case "data_base64":
+			encoded = value
+		default:
+			attributes = rawjson.AppendMember(attributes, name, value)
+		}
+	}
+	e := event{attributes: core.FieldsOf(append(attributes, '}'))}
+	contentType := e.attributes.Text("datacontenttype")
+	switch {
+	case !rawjson.IsNull(encoded):
+		decoded, err := base64.StdEncoding.DecodeString(rawjson.Text(encoded))
+		if err != nil || encoded[0] != '"' {
+			return event{}, errors.New("the CloudEvent's data_base64 is not base64")
+		}
+		e.payload = payloadOf(&core.Origin{Body: decoded}, contentType)
+	case rawjson.IsNull(data):
+	case data[0] == '"' && !isJSON(contentType):
+		e.payload = payloadOf(&core.Origin{Body: []byte(rawjson.Unquote(data))}, contentType)
+	default:
+		e.payload = rawjson.Container(data)
+	}
+	return e, nil
+}

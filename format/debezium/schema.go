@@ -1,0 +1,175 @@
+package debezium
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math/big"
+	"strconv"
+	"strings"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/rawjson"
+)
+
+// Kafka Connect's names of the types whose JSON is base64 of an unscaled integer.
+const (
+	fixedDecimal    = "org.apache.kafka.connect.data.Decimal"
+	variableDecimal = "io.debezium.data.VariableScaleDecimal"
+)
+
+// Bounds of a decimal, from PostgreSQL's numeric type.
+const (
+	maxScale        = 16383
+	maxDecimalBytes = 64 << 10
+)
+
+// withoutSchema returns the payload of {"schema": …, "payload": …}, with its decimals as strings such
+// as "19.99". It returns any other value unchanged.
+func withoutSchema(value []byte) ([]byte, error) {
+	var schema, payload []byte
+	for name, member := range rawjson.Members(value) {
+		switch name {
+		case "schema":
+			schema = member
+		case "payload":
+			payload = member
+		default:
+			return value, nil
+		}
+	}
+	switch {
+	case schema == nil || payload == nil:
+		return value, nil
+	case !hasDecimals(schema):
+		return payload, nil
+	case rawjson.DeeperThan(value, core.MaxNesting):
+		return nil, fmt.Errorf("it is nested more than %d levels deep", core.MaxNesting)
+	}
+	w := writer{limit: 4*len(value) + 1<<20}
+	err := w.write(typeOf(schema), payload)
+	return w.out, err
+}
+
+func hasDecimals(schema []byte) bool { return bytes.Contains(schema, []byte(`Decimal"`)) }
+
+// valueType is the part of a schema that leads to decimals. It is nil for a value without any.
+type valueType struct {
+	name   string                // of a decimal type
+	scale  string                // of a fixedDecimal
+	fields map[string]*valueType // of a struct
+	items  *valueType            // of an array, or the values of a map
+}
+
+func typeOf(schema []byte) *valueType {
+	if !hasDecimals(schema) {
+		return nil
+	}
+	t := &valueType{}
+	for name, value := range rawjson.Members(schema) {
+		switch name {
+		case "name":
+			t.name = rawjson.Text(value)
+		case "parameters":
+			t.scale = rawjson.Text(rawjson.At(value, "scale"))
+		case "items", "values":
+			t.items = typeOf(value)
+		case "fields":
+			t.fields = map[string]*valueType{}
+			for field := range rawjson.Elements(value) {
+				if fieldType := typeOf(field); fieldType != nil {
+					t.fields[rawjson.Text(rawjson.At(field, "field"))] = fieldType
+				}
+			}
+		}
+	}
+	return t
+}
+
+// writer copies a value and converts its decimals.
+type writer struct {
+	out   []byte
+	limit int // a large scale makes a long text out of a few bytes
+}
+
+func (w *writer) write(t *valueType, value []byte) error {
+	switch {
+	case len(w.out) > w.limit:
+		return errors.New("its decimals are too long")
+	case t == nil:
+	case t.name == fixedDecimal && value[0] == '"': // with decimal.format=NUMERIC it is a number
+		return w.writeDecimal(value, t.scale)
+	case t.name == variableDecimal && value[0] == '{':
+		return w.writeDecimal(rawjson.At(value, "value"), rawjson.Text(rawjson.At(value, "scale")))
+	case value[0] == '{':
+		return w.writeObject(t, value)
+	case value[0] == '[':
+		return w.writeArray(t, value)
+	}
+	w.out = append(w.out, value...)
+	return nil
+}
+
+func (w *writer) writeObject(t *valueType, object []byte) error {
+	w.out = append(w.out, '{')
+	for name, value := range rawjson.Members(object) {
+		w.out = rawjson.AppendMember(w.out, name, nil)
+		if err := w.write(cmp.Or(t.fields[name], t.items), value); err != nil {
+			return err
+		}
+	}
+	w.out = append(w.out, '}')
+	return nil
+}
+
+func (w *writer) writeArray(t *valueType, array []byte) error {
+	w.out = append(w.out, '[')
+	separator := ""
+	for value := range rawjson.Elements(array) {
+		w.out = append(w.out, separator...)
+		separator = ","
+		if err := w.write(t.items, value); err != nil {
+			return err
+		}
+	}
+	w.out = append(w.out, ']')
+	return nil
+}
+
+// writeDecimal converts a big-endian two's complement integer in base64.
+func (w *writer) writeDecimal(encoded []byte, scaleText string) error {
+	scale, err := strconv.Atoi(scaleText)
+	if err != nil || scale < -maxScale || scale > maxScale {
+		return fmt.Errorf("a decimal has no scale from %d to %d", -maxScale, maxScale)
+	}
+	if !rawjson.IsNull(encoded) && encoded[0] != '"' { // a number, as above
+		w.out = append(w.out, encoded...)
+		return nil
+	}
+	unscaled, err := base64.StdEncoding.DecodeString(rawjson.Text(encoded))
+	if err != nil || len(unscaled) == 0 || len(unscaled) > maxDecimalBytes {
+		return fmt.Errorf("a decimal is not base64 of 1 to %d bytes", maxDecimalBytes)
+	}
+	w.out = rawjson.AppendString(w.out, decimalText(unscaled, scale))
+	return nil
+}
+
+func decimalText(unscaled []byte, scale int) string {
+	n := new(big.Int).SetBytes(unscaled)
+	sign := ""
+	if unscaled[0] >= 0x80 {
+		n.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))), n)
+		sign = "-"
+	}
+	digits := n.String()
+	switch {
+	case scale <= 0 && n.Sign() == 0:
+		return digits
+	case scale <= 0:
+		return sign + digits + strings.Repeat("0", -scale)
+	}
+	digits = strings.Repeat("0", max(scale+1-len(digits), 0)) + digits
+	return sign + digits[:len(digits)-scale] + "." + digits[len(digits)-scale:]
+}

@@ -1,0 +1,154 @@
+package format
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/rawjson"
+)
+
+// Mapping takes the fields of a job from the parts of a message. Each field is a source:
+//
+//	header.NAME    a header
+//	property.NAME  a property, such as type, message_id or offset
+//	key, key.PATH  the message key, or a part of a key in JSON
+//	route          the topic, routing key or list; also written topic or routing_key
+//	timestamp      the message's time in Unix milliseconds
+//	body.PATH      a part of the payload that the format has decoded
+//	meta.PATH      a part of the meta that the format has decoded
+//
+// A path has names and array indexes between dots, as in items.0.sku; \. is a dot within a name. Of
+// several sources between bars, as in "header.type | route", the first with a value counts.
+type Mapping struct {
+	// Type is the source of the job's type. If it has no value, the format's own type or the default
+	// job type applies. A raw message has its route as its type if neither Type nor that default is set.
+	Type string
+	// ID is the source of the job's ID. If it has no value, the format's own ID or a derived one applies.
+	ID string
+	// Payload replaces the payload. A value other than an object or array becomes {"value": …}.
+	Payload string
+	// Meta has the source of each meta member. A member whose source has no value is left out.
+	Meta map[string]string
+}
+
+// Decoder returns a decoder that applies m to the jobs of inner, which is [Raw] if it is nil.
+// defaultType may be empty. The error names an invalid field of m.
+func (m Mapping) Decoder(inner core.Decoder, defaultType string) (core.Decoder, error) {
+	d := &mapper{inner: inner, typeText: m.Type, defaultType: defaultType}
+	if inner == nil {
+		d.inner = Raw()
+	}
+	var errs []error
+	parse := func(field, text string) source {
+		read, err := parseSource(text)
+		if err != nil && text != "" {
+			errs = append(errs, fmt.Errorf("mapping %s %w", field, err))
+		}
+		return read
+	}
+	d.typ = parse("Type", m.Type)
+	d.id = parse("ID", m.ID)
+	d.payload = parse("Payload", m.Payload)
+	for _, name := range slices.Sorted(maps.Keys(m.Meta)) {
+		field := fmt.Sprintf("Meta[%q]", name)
+		if err := CheckMetaName(name); err != nil {
+			errs = append(errs, fmt.Errorf("the name of mapping %s %w", field, err))
+		}
+		d.meta = append(d.meta, metaSource{name: name, read: parse(field, cmp.Or(m.Meta[name], " "))})
+	}
+	if errs != nil {
+		return nil, errors.Join(errs...)
+	}
+	return d, nil
+}
+
+// CheckMetaName returns an error unless a [Mapping] may set the meta member. The error continues a
+// sentence that starts with the name.
+func CheckMetaName(name string) error {
+	switch name {
+	case "":
+		return errors.New("must not be empty")
+	case "crashes", "crashRecoveries", "deferred", "replayed", "lastError", "publishId", "trackingRev",
+		"debounceSeq", "uniqueOwner", "schedule", "scheduledAt":
+		return fmt.Errorf("must not be %s, which consumer writes itself", name)
+	case "uniqueKey", "uniqueForMs", "uniqueUntil", "debounceKey", "debounceMs", "debounceMaxMs":
+		return fmt.Errorf("must not be %s, which only works when consumer publishes a job; use idempotencyKey to drop duplicates", name)
+	}
+	if strings.HasPrefix(name, "workflow") {
+		return errors.New("must not start with workflow, because consumer writes those members itself")
+	}
+	return nil
+}
+
+// mapper is the decoder of a Mapping. A source that is not mapped is nil.
+type mapper struct {
+	inner            core.Decoder
+	typ, id, payload source
+	meta             []metaSource
+	typeText         string
+	defaultType      string
+}
+
+type metaSource struct {
+	name string
+	read source
+}
+
+var _ core.QueueSplitter = (*mapper)(nil)
+
+// Decode implements core.Decoder. Every source reads the job as the format has returned it.
+func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
+	job, err := d.inner.Decode(ctx, m)
+	if err != nil || job == nil {
+		return nil, err
+	}
+	jobType := cmp.Or(d.text(d.typ, m, job), job.Type, d.defaultType)
+	if d.typ == nil {
+		jobType = cmp.Or(jobType, m.Route)
+	}
+	if jobType == "" {
+		return nil, fmt.Errorf("the message has no %s, which mapping.type names", d.typeText)
+	}
+	meta := job.Meta
+	id := d.text(d.id, m, job)
+	if id != "" {
+		meta.Delete("idempotencyKey") // it stood for the format's own ID
+	}
+	for _, member := range d.meta {
+		value := member.read(m, job)
+		if value.Value == nil {
+			continue
+		}
+		if err := meta.Set(member.name, value.AppendJSON(nil)); err != nil {
+			return nil, err
+		}
+	}
+	if d.payload != nil {
+		job.Payload = payloadOf(d.payload(m, job))
+	}
+	job.Type, job.ID, job.Meta = jobType, cmp.Or(id, job.ID), meta
+	return job, nil
+}
+
+func (*mapper) text(read source, m *core.Origin, job *core.Job) string {
+	if read == nil {
+		return ""
+	}
+	return textOf(read(m, job))
+}
+
+func payloadOf(value core.Field) []byte { return rawjson.Container(value.AppendJSON(nil)) }
+
+// LowerQueues implements core.QueueSplitter.
+func (d *mapper) LowerQueues(queue string) []string {
+	if splitter, ok := d.inner.(core.QueueSplitter); ok {
+		return splitter.LowerQueues(queue)
+	}
+	return nil
+}

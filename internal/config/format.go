@@ -1,0 +1,154 @@
+package config
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// formatRaw is the format of any message, which every program has.
+const formatRaw = "raw"
+
+// registryKey is the key of package format/registry.
+const registryKey = "schema_registry"
+
+const linkHint = "is not linked into this program; pass consumer.WithFormats(all.Formats()...) with package format/all"
+
+// formatKeys are the process keys that select and configure a format. A program that lacks one of
+// this module's formats still accepts its name, so that only the processes which use it fail.
+func formatKeys(opts Options) []schema.Key {
+	names := []string{string(core.FormatJob), string(core.FormatDelayQueue), formatRaw, "cloudevents", "debezium", "celery"}
+	var keys []schema.Key
+	for _, f := range opts.Formats {
+		if f.Configure != nil && !slices.Contains(names, f.Name) {
+			names = append(names, f.Name)
+		}
+		keys = slices.DeleteFunc(keys, func(key schema.Key) bool { return hasKey(f.Keys, key.Name) })
+		keys = append(keys, f.Keys...)
+	}
+	if !hasKey(keys, registryKey) {
+		keys = append(keys, schema.Key{Name: registryKey, Type: schema.JSON(), Secret: true, Doc: "Needs package format/registry."})
+	}
+	name := schema.Enum(names...)
+	if opts.Partial {
+		name = enumOrName(name)
+	}
+	source := schema.Checked(format.CheckSource)
+	return append([]schema.Key{
+		{Name: "format", Type: name, Default: string(core.FormatJob), Doc: "Format of the messages. All but job and delayqueue read other programs' messages."},
+		{Name: "mapping", Optional: true, Doc: "Takes a job's fields from a message: header.NAME, property.NAME, key, route, timestamp, body.PATH or meta.PATH. " +
+			"Of sources between bars, the first with a value counts.", Keys: []schema.Key{
+			{Name: "type", Type: source, Doc: "Source of the job type. The default is the format's own, default_job_type or the route."},
+			{Name: "id", Type: source, Doc: "Source of the job id. The default is the format's own, or derived from the message."},
+			{Name: "payload", Type: source, Doc: "Source of the payload. The default is the whole body."},
+			{Name: "meta", Each: &schema.Key{Name: "meta member", Type: source, NameType: schema.Checked(format.CheckMetaName)}, Doc: "Source of each meta member."},
+		}},
+	}, keys...)
+}
+
+func hasKey(keys []schema.Key, name string) bool {
+	return slices.ContainsFunc(keys, func(key schema.Key) bool { return key.Name == name })
+}
+
+// enumOrName also accepts the names of formats that another program links.
+func enumOrName(enum *schema.Type) *schema.Type {
+	return &schema.Type{Kind: schema.KindString, Parse: func(text string) (any, error) {
+		if word, err := enum.Parse(text); err == nil {
+			return word, nil
+		}
+		return schema.Name().Parse(text)
+	}}
+}
+
+// loadFormat sets the process's envelope format or its decoder.
+func (l *loader) loadFormat(p *Process) {
+	s := p.section
+	name := get[string](s, "format")
+	if name == string(core.FormatJob) || name == string(core.FormatDelayQueue) {
+		p.Format = core.Format(name)
+		l.rejectDecoderKeys(s)
+		return
+	}
+	p.Format, p.DecoderName = core.FormatJob, name
+	view := settings{section: s}
+	decoder := format.Raw()
+	used := []string{"format", "mapping"}
+	if f, linked := l.findFormat(name); linked {
+		decoder = f.Configure(view)
+		used = append(used, keyNames(f.Keys)...)
+	} else if name != formatRaw {
+		l.ignoreUnknownKeys(s.own, s.defaults)
+		view.Unsupportedf("format", "%s %s", name, linkHint)
+	}
+	for _, f := range l.opts.Formats {
+		if f.Wrap != nil && s.at(f.Name).exists() {
+			decoder = f.Wrap(view, decoder)
+			used = append(used, keyNames(f.Keys)...)
+		}
+	}
+	if s.at(registryKey).exists() && !slices.Contains(used, registryKey) {
+		view.Unsupportedf(registryKey, "%s", linkHint)
+	}
+	p.Decoder, _ = mappingOf(s.at("mapping")).Decoder(decoder, p.DefaultJobType) // the reader has checked its fields
+	p.DecoderRevision = revisionOf(s, used)
+}
+
+// findFormat returns the last format of a name.
+func (l *loader) findFormat(name string) (f format.Format, linked bool) {
+	for _, f := range slices.Backward(l.opts.Formats) {
+		if f.Name == name && f.Configure != nil {
+			return f, true
+		}
+	}
+	return format.Format{}, false
+}
+
+// rejectDecoderKeys reports the keys that a process for envelopes sets in vain. It may inherit them from
+// the defaults.
+func (l *loader) rejectDecoderKeys(s section) {
+	names := []string{"mapping", registryKey}
+	for _, f := range l.opts.Formats {
+		names = append(names, keyNames(f.Keys)...)
+	}
+	for _, name := range names {
+		if s.at(name).own != nil && !s.isInvalid("format") {
+			s.errorf(name, "has no effect on envelopes; add format: raw")
+		}
+	}
+}
+
+func keyNames(keys []schema.Key) []string {
+	var names []string
+	for _, key := range keys {
+		names = append(names, key.Name)
+	}
+	return names
+}
+
+func mappingOf(s section) format.Mapping {
+	m := format.Mapping{Type: get[string](s, "type"), ID: get[string](s, "id"), Payload: get[string](s, "payload"), Meta: map[string]string{}}
+	for _, member := range s.at("meta").children() {
+		m.Meta[member.name] = get[string](member, "")
+	}
+	return m
+}
+
+// revisionOf is a hash of the values of some keys, which may be secret.
+func revisionOf(s section, keys []string) string {
+	hash := sha256.New()
+	var write func(section)
+	write = func(s section) {
+		_, _ = fmt.Fprintf(hash, "%q=%q\n", s.name, Format(s.value())) // a hash never fails
+		for _, key := range s.key.Keys {
+			write(s.child(key.Name))
+		}
+	}
+	for _, key := range keys {
+		write(s.at(key))
+	}
+	return fmt.Sprintf("%x", hash.Sum(nil))
+}

@@ -1,0 +1,132 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// MaxPeek is the most messages that one Peek returns.
+const MaxPeek = 1000
+
+// PeekAction is what a worker would do with a message.
+type PeekAction string
+
+// The actions of a PeekedMessage.
+const (
+	PeekRun     PeekAction = "run"
+	PeekDelay   PeekAction = "delay"   // it is not due, or its handler may come with a deploy
+	PeekSkip    PeekAction = "skip"    // it has no handler
+	PeekDiscard PeekAction = "discard" // it has expired
+	PeekDead    PeekAction = "dead"
+	PeekWait    PeekAction = "wait" // it cannot be decoded now
+)
+
+// PeekedMessage is a waiting message and its job.
+type PeekedMessage struct {
+	Position   string          `json:"position,omitempty"`
+	Route      string          `json:"route"`
+	Key        json.RawMessage `json:"key,omitempty"`
+	Timestamp  int64           `json:"timestamp,omitempty"` // Unix milliseconds
+	Headers    json.RawMessage `json:"headers"`
+	Properties json.RawMessage `json:"properties"`
+	Body       []byte          `json:"body"` // null for a null value
+
+	Job    *PeekedJob `json:"job"` // null if the message cannot be decoded
+	Action PeekAction `json:"action"`
+	Detail string     `json:"detail"` // the handler's pattern, or the reason for another action
+}
+
+// PeekedJob is the part of a job that a mapping decides.
+type PeekedJob struct {
+	ID      string          `json:"id"`
+	Type    string          `json:"type"`
+	Payload json.RawMessage `json:"payload"`
+	Meta    json.RawMessage `json:"meta"`
+}
+
+// Peek decodes up to limit of the messages that wait for a process, and leaves them at the broker.
+func Peek(ctx context.Context, s *host.Service, name string, limit int) ([]PeekedMessage, error) {
+	if limit < 1 || limit > MaxPeek {
+		return nil, host.Errorf(host.ErrInvalid, "the limit is %d: it must be from 1 to %d", limit, MaxPeek)
+	}
+	process, peeker, err := host.DriverAs[transport.Peeker](s, name, "peek")
+	if err != nil {
+		return nil, err
+	}
+	registry, err := s.Patterns()
+	if err != nil {
+		return nil, err
+	}
+	handlers, err := registry.View(process.Types)
+	if err != nil { // another program has the process's handlers
+		handlers, _ = core.NewRegistry().View(nil)
+	}
+	stored, err := peeker.Peek(ctx, s.Binding(process), limit)
+	if err != nil {
+		return nil, err
+	}
+	messages := make([]PeekedMessage, len(stored))
+	for i, message := range stored {
+		messages[i] = peek(ctx, process, handlers, message.Delivery())
+	}
+	return messages, ctx.Err()
+}
+
+func peek(ctx context.Context, process *config.Process, handlers *core.RegistryView, d *core.Delivery) PeekedMessage {
+	job, err := process.Parser().Parse(ctx, d)
+	origin := d.Origin()
+	if job != nil {
+		origin = cmp.Or(job.Origin(), origin)
+	}
+	m := PeekedMessage{
+		Position: d.Ref, Route: cmp.Or(origin.Route, process.Queue), Body: origin.Body,
+		Headers: origin.Headers.AppendJSON(nil), Properties: origin.Properties.AppendJSON(nil),
+	}
+	if origin.Key != "" {
+		m.Key = core.Field{Value: []byte(origin.Key)}.AppendJSON(nil)
+	}
+	if !origin.Timestamp.IsZero() {
+		m.Timestamp = origin.Timestamp.UnixMilli()
+	}
+	switch size := core.Size(d.Body); {
+	case size > process.MaxSize:
+		m.Action, m.Detail = PeekDead, fmt.Sprintf("%s: it has %d bytes, max_size is %d", core.ReasonTooLarge, size, process.MaxSize)
+	case errors.Is(err, core.ErrDecodeLater):
+		m.Action, m.Detail = PeekWait, host.Masked(err)
+	case err != nil:
+		m.Action, m.Detail = PeekDead, core.ReasonMalformed+": "+err.Error()
+	default:
+		m.Job = &PeekedJob{ID: job.ID, Type: job.Type, Payload: job.Payload, Meta: job.Meta.JSON()}
+		m.Action, m.Detail = predict(process, handlers, job)
+	}
+	return m
+}
+
+// predict says what the engine does with a decoded job.
+func predict(process *config.Process, handlers *core.RegistryView, job *core.Job) (action PeekAction, detail string) {
+	handler, pattern := handlers.Lookup(job.Type)
+	deadline, expires := job.Meta.Deadline()
+	due, _ := job.DueAt()
+	switch {
+	case expires && time.Now().After(deadline):
+		return PeekDiscard, "its deadline has passed"
+	case handler == nil && (process.SkipUnregistered || job.Optional):
+		return PeekSkip, "no handler"
+	case handler == nil && process.RetryUnregistered:
+		return PeekDelay, "no handler"
+	case handler == nil:
+		return PeekDead, core.ReasonUnregistered + ": no handler"
+	case job.Origin() != nil && job.Meta.Get("dueAt") != nil && time.Until(due) > 0:
+		return PeekDelay, "until " + due.UTC().Format(time.RFC3339)
+	}
+	return PeekRun, "handler " + pattern
+}
