@@ -54,6 +54,15 @@ func newCache(client *client) *cache {
 // cached returns nil for a schema that load would have to fetch.
 func (c *cache) cached(id schemaID) *schema { return (*c.schemas.Load())[id] }
 
+// convert converts a body or key with the schema that it names.
+func (c *cache) convert(ctx context.Context, f frame) (value, error) {
+	s, err := c.load(ctx, f.id)
+	if err != nil {
+		return value{}, err
+	}
+	return s.convert(f)
+}
+
 func (c *cache) load(ctx context.Context, id schemaID) (*schema, error) {
 	s := c.cached(id)
 	if s != nil {

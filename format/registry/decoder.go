@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
@@ -16,26 +18,15 @@ type decoder struct {
 }
 
 func (d *decoder) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
-	converted := *m
-	var body value
-	if m.Body != nil {
-		var err error
-		body, err = d.decodeBody(ctx, m)
-		if err != nil {
-			return nil, err
-		}
-		converted.Body = asContainer(body.json)
+	body, err := d.decodeBody(ctx, m)
+	if err != nil {
+		return nil, err
 	}
 	key, err := d.keys.decode(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	if key != nil {
-		converted.Key = string(key)
-	}
-
-	job, err := d.inner.Decode(ctx, &converted)
-	m.Headers, m.Properties = converted.Headers, converted.Properties // inner may add some
+	job, err := d.callInner(ctx, m, body.json, key)
 	if err != nil || job == nil {
 		return nil, err
 	}
@@ -48,34 +39,66 @@ func (d *decoder) Decode(ctx context.Context, m *core.Origin) (*core.Job, error)
 	return job, err
 }
 
+// decodeBody returns a JSON object or array, or the zero value for a null body.
 func (d *decoder) decodeBody(ctx context.Context, m *core.Origin) (value, error) {
+	if m.Body == nil {
+		return value{}, nil
+	}
 	f, err := readFrame(m.Body, m.Headers, valueHeader)
 	if err != nil {
 		return value{}, err
 	}
-	s, err := d.schemas.load(ctx, f.id)
+	body, err := d.schemas.convert(ctx, f)
 	if err != nil {
 		return value{}, err
 	}
-	return s.convert(f)
+	if body.json[0] != '{' && body.json[0] != '[' {
+		body.json = slices.Concat([]byte(`{"value":`), body.json, []byte("}"))
+	}
+	return body, nil
 }
 
-func asContainer(text []byte) []byte {
-	if text[0] == '{' || text[0] == '[' {
-		return text
+// callInner decodes a copy of m with another body and, unless it is nil, another key.
+func (d *decoder) callInner(ctx context.Context, m *core.Origin, body, key []byte) (*core.Job, error) {
+	if body != nil && d.inner == format.Raw() { // saves the copy and a scan of the body
+		return &core.Job{Payload: body}, nil
 	}
-	return slices.Concat([]byte(`{"value":`), text, []byte("}"))
+	converted := *m
+	converted.Body = body
+	if key != nil {
+		converted.Key = string(key)
+	}
+	job, err := d.inner.Decode(ctx, &converted)
+	m.Headers, m.Properties = converted.Headers, converted.Properties // inner may add some
+	return job, err
 }
 
 func setSchema(meta *core.Meta, body value, bodySize int) error {
-	text := make([]byte, 0, len(body.schema.idJSON)+len(body.name)+len(`{"id":,"name":""}`))
-	text = append(text, `{"id":`...)
-	text = append(text, body.schema.idJSON...)
-	text = append(text, `,"name":`...)
-	text = append(rawjson.AppendString(text, body.name), '}')
-	err := meta.Set("schema", json.RawMessage(text))
+	described, err := body.schema.metaOf(body.name)
+	switch {
+	case err != nil:
+	case string(meta.JSON()) == "{}":
+		*meta = *described
+	default:
+		err = meta.Set("schema", json.RawMessage(described.Get("schema")))
+	}
 	if err != nil || body.schema.proto == nil {
 		return err
 	}
 	return meta.Set("protobufOffset", bodySize-body.protobufSize) // for package protobuf
+}
+
+// metaOf returns a meta with only the member schema, for one of the schema's types. It is kept, because
+// building it costs more than converting a small record.
+func (s *schema) metaOf(name string) (*core.Meta, error) {
+	if meta, ok := s.metas.Load(name); ok {
+		return meta.(*core.Meta), nil
+	}
+	meta := new(core.Meta)
+	text := fmt.Appendf(nil, `{"id":%s,"name":%s}`, s.idJSON, rawjson.AppendString(nil, name))
+	if err := meta.Set("schema", json.RawMessage(text)); err != nil {
+		return nil, err
+	}
+	s.metas.Store(name, meta)
+	return meta, nil
 }

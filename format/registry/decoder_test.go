@@ -136,7 +136,8 @@ func TestInnerDecoderGetsAConvertedCopy(t *testing.T) {
 	_, d := start(t, core.DecoderFunc(func(_ context.Context, m *core.Origin) (*core.Job, error) {
 		seen = *m
 		m.Headers = append(m.Headers, header("added", "yes")...)
-		return &core.Job{Type: "inner"}, nil
+		job := &core.Job{Type: "inner"}
+		return job, job.Meta.Set("own", 1)
 	}))
 	body, key := framed(orderID, orderData), string(framed(keyID, "\x0e"))
 	m := &core.Origin{Body: body, Key: key, Route: "orders"}
@@ -144,11 +145,18 @@ func TestInnerDecoderGetsAConvertedCopy(t *testing.T) {
 	if err != nil || job.Type != "inner" {
 		t.Fatalf("got %+v, %v", job, err)
 	}
+	if string(job.Meta.JSON()) != `{"own":1,"schema":{"id":1,"name":"shop.Order"},"key":{"id":7}}` {
+		t.Errorf("got meta %s", job.Meta.JSON())
+	}
 	if string(seen.Body) != orderJSON || seen.Key != `{"id":7}` || seen.Route != "orders" {
 		t.Errorf("inner saw %+v", seen)
 	}
 	if string(m.Body) != string(framed(orderID, orderData)) || m.Key != key || m.Headers.Text("added") != "yes" {
 		t.Errorf("the original became %+v", m)
+	}
+	mustDecode(t, d, core.Origin{Key: "text"})
+	if seen.Body != nil || seen.Key != "text" {
+		t.Errorf("for a tombstone with a plain key, inner saw %+v", seen)
 	}
 }
 

@@ -55,11 +55,7 @@ func (k *keyDecoder) decode(ctx context.Context, m *core.Origin) ([]byte, error)
 	if !hasHeader {
 		return k.guess(ctx, m, f)
 	}
-	s, err := k.schemas.load(ctx, f.id)
-	if err != nil {
-		return nil, fmt.Errorf("key: %w", err)
-	}
-	key, err := s.convert(f)
+	key, err := k.schemas.convert(ctx, f)
 	if err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}

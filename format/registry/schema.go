@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/registry/internal/avrojson"
@@ -21,7 +22,8 @@ type schema struct {
 	size   int // of its text and references
 	avro   *avrojson.Schema
 	proto  *protofile.File
-	title  string // of a JSON Schema
+	title  string   // of a JSON Schema
+	metas  sync.Map // of type name to *core.Meta
 }
 
 // value is a converted body or key.

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -75,9 +76,9 @@ func unmarshal(job *consumer.Job, message proto.Message) error {
 
 // encodedByRegistry returns the original body without its schema id, if its schema is a Protobuf one.
 func encodedByRegistry(job *consumer.Job) (data []byte, ok bool) {
-	offset, ok := rawjson.Int(job.Meta.Get("protobufOffset"))
+	offset, err := strconv.ParseUint(string(job.Meta.Get("protobufOffset")), 10, 64)
 	origin := job.Origin()
-	if !ok || origin == nil || offset < 0 || offset > int64(len(origin.Body)) {
+	if err != nil || origin == nil || offset > uint64(len(origin.Body)) {
 		return nil, false
 	}
 	return origin.Body[offset:], true

@@ -191,19 +191,32 @@ func parseKeyAs[T any](text string) (protoreflect.MapKey, error) {
 
 func readMessage(value []byte, m, before protoreflect.Message) error {
 	switch m.Descriptor().ParentFile().Path() {
-	case "google/protobuf/wrappers.proto", "google/protobuf/struct.proto":
+	case "google/protobuf/wrappers.proto", "google/protobuf/struct.proto", "google/protobuf/field_mask.proto":
 		return parseStandard(value, m)
 	case "google/protobuf/any.proto":
 		return readAny(value, m)
-	case "google/protobuf/timestamp.proto", "google/protobuf/duration.proto", "google/protobuf/field_mask.proto":
-		if !isObject(value) {
-			return parseStandard(value, m)
-		}
+	case "google/protobuf/timestamp.proto", "google/protobuf/duration.proto":
+		return readTime(value, m)
 	}
 	if plain.IsDecimal(m.Descriptor()) && !isObject(value) {
 		return readDecimal(rawjson.Text(value), m)
 	}
 	return readObject(value, m, before)
+}
+
+// readTime reads the standard form of a Timestamp or Duration, or the fields of one that is out of range.
+func readTime(value []byte, m protoreflect.Message) error {
+	var parts struct {
+		Seconds int64
+		Nanos   int32
+	}
+	if json.Unmarshal(value, &parts) != nil {
+		return parseStandard(value, m)
+	}
+	fields := m.Descriptor().Fields()
+	m.Set(fields.ByName("seconds"), protoreflect.ValueOfInt64(parts.Seconds))
+	m.Set(fields.ByName("nanos"), protoreflect.ValueOfInt32(parts.Nanos))
+	return nil
 }
 
 // readAny reads the standard form, or else the one with the content in base64.

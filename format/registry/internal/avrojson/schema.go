@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/avro"
@@ -86,7 +87,7 @@ type compiler struct {
 }
 
 func (c *compiler) parse(text string) (*node, error) {
-	text, err := withoutDefaults(text)
+	text, err := relax(text)
 	if err != nil {
 		return nil, err
 	}
@@ -98,28 +99,35 @@ func (c *compiler) parse(text string) (*node, error) {
 	return root, c.err
 }
 
-// withoutDefaults removes all default values. Reading with the writer's schema needs none, and
-// registries hold schemas with invalid ones, which the parser would reject.
-func withoutDefaults(text string) (string, error) {
+// relax rewrites the parts of a schema in which the parser finds faults that registries accept, and that
+// do not matter for reading.
+func relax(text string) (string, error) {
 	var tree any
 	if err := json.Unmarshal([]byte(text), &tree); err != nil {
 		return "", err
 	}
-	deleteDefaults(tree)
-	stripped, err := json.Marshal(tree)
-	return string(stripped), err
+	relaxTree(tree)
+	relaxed, err := json.Marshal(tree)
+	return string(relaxed), err
 }
 
-func deleteDefaults(tree any) {
+// decimalPrefix and a scale form a logical type that the parser does not know, and so does not check.
+const decimalPrefix = "decimal with scale "
+
+func relaxTree(tree any) {
 	switch tree := tree.(type) {
 	case map[string]any:
-		delete(tree, "default")
+		delete(tree, "default") // only a reader with another schema needs it
+		scale, isNumber := tree["scale"].(float64)
+		if tree["logicalType"] == "decimal" && (isNumber || tree["scale"] == nil) { // the scale may be negative or exceed the precision
+			tree["logicalType"] = decimalPrefix + strconv.FormatFloat(scale, 'f', -1, 64)
+		}
 		for _, member := range tree {
-			deleteDefaults(member)
+			relaxTree(member)
 		}
 	case []any:
 		for _, element := range tree {
-			deleteDefaults(element)
+			relaxTree(element)
 		}
 	}
 }
@@ -196,12 +204,14 @@ func isVariableDecimal(n *node) bool {
 // is unknown or does not fit the type.
 func withLogicalType(n *node, s *avro.SchemaNode) *node {
 	format, isTime := timeFormats[s.LogicalType]
+	digits, isDecimal := strings.CutPrefix(s.LogicalType, decimalPrefix)
+	scale, err := strconv.Atoi(digits)
 	switch {
 	case isTime && n.kind == format.base:
 		n.kind, n.time = kindTime, format
 	case n.kind != kindBytes:
-	case s.LogicalType == "decimal" && s.OkLogicalType():
-		n.kind, n.scale = kindDecimal, s.Scale
+	case isDecimal && err == nil:
+		n.kind, n.scale = kindDecimal, scale
 	case s.LogicalType == "big-decimal" && !n.isFixed:
 		n.kind = kindBigDecimal
 	case s.LogicalType == "uuid" && n.size == 16:

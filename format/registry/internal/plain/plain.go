@@ -27,7 +27,7 @@ var (
 
 // Limit returns the most JSON that size bytes of data may become. Field names and default values take
 // no room in the data, so the ratio is generous.
-func Limit(size int) int { return 4<<20 + 32*size }
+func Limit(size int) int { return min(4<<20+32*size, 64<<20+4*size) }
 
 // AppendBytes appends data as a base64 string.
 func AppendBytes(dst, data []byte) []byte {

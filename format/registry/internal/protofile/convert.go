@@ -35,20 +35,26 @@ func (f *File) Convert(message protoreflect.MessageDescriptor, data []byte) ([]b
 // converter holds one conversion. It writes no further values after the first error. Its methods take
 // the number of objects and arrays around their value.
 type converter struct {
-	files *protoregistry.Files
-	out   []byte
-	limit int
-	err   error
+	files  *protoregistry.Files
+	out    []byte
+	limit  int // of out
+	memory int // that the unmarshalled messages take
+	err    error
 }
 
 func (c *converter) fail(err error) { c.err = cmp.Or(c.err, err) }
 
 func (c *converter) unmarshal(message protoreflect.MessageDescriptor, data []byte) protoreflect.Message {
 	m := dynamicpb.NewMessage(message)
+	c.memory += memoryFor(message, data, 0)
+	if c.memory > maxMemory {
+		c.fail(errTooManyValues)
+		return m
+	}
 	options := proto.UnmarshalOptions{
 		Merge: true, AllowPartial: true, DiscardUnknown: true,
 		Resolver:       (*protoregistry.Types)(nil), // the program's own extensions do not apply
-		RecursionLimit: 3 * core.MaxNesting,         // a level of a Struct takes three messages
+		RecursionLimit: maxMessageDepth,
 	}
 	err := options.Unmarshal(data, m)
 	switch {
@@ -241,8 +247,6 @@ func (c *converter) packed(m protoreflect.Message, depth int) {
 	c.out = rawjson.AppendString(c.out, url)
 	found, _ := c.files.FindDescriptorByName(protoreflect.FullName(url[strings.LastIndexByte(url, '/')+1:]))
 	message, isKnown := found.(protoreflect.MessageDescriptor)
-	c.limit -= len(data) // each level of Any copies the levels inside it
-	c.checkSize()
 	switch {
 	case !isKnown:
 		c.key("value")
