@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
+
+	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
@@ -53,7 +56,10 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 	for left := cmp.Or(limit, math.MaxInt); left > 0 && ctx.Err() == nil; {
 		n, err := run.ready(left)
 		if err == nil && n == 0 {
-			n, err = run.delayed(ctx, left)
+			n, err = run.delayed(ctx, q.Keys.Delay, left)
+		}
+		if err == nil && n == 0 && q.Keys.SharedDelay != "" {
+			n, err = run.delayed(ctx, q.Keys.SharedDelay, left)
 		}
 		if err != nil || n == 0 {
 			return err
@@ -68,6 +74,8 @@ type drain struct {
 	*source
 	store func([]transport.StoredJob) error
 	page  int // delayed jobs to read next
+	// others counts the first members of the shared delay set, which are jobs of other queues.
+	others int
 }
 
 // requeueAbandoned requeues the batch of an earlier drain without waiting for its lease,
@@ -97,6 +105,7 @@ func (d *drain) ready(limit int) (int, error) {
 	jobs, batch := make([]transport.StoredJob, len(claimed)), make([]core.Settlement, len(claimed))
 	for i, job := range claimed {
 		jobs[i].Body = d.queue.Keys.WithListPriority(job.Body, job.Native.(*lease.Delivery).List)
+		jobs[i].Foreign = job.Foreign
 		batch[i] = core.Settlement{D: job, Verdict: core.VerdictDone}
 	}
 	if err := d.store(jobs); err != nil {
@@ -120,17 +129,19 @@ func (d *drain) explain(err error) error {
 
 // delayed moves one batch of delayed jobs and returns its size. The jobs stay in the set
 // until they are stored, so a running worker may also run one that falls due meanwhile.
-func (d *drain) delayed(ctx context.Context, limit int) (int, error) {
-	entries, err := d.queue.Client().ZRangeWithScores(ctx, d.queue.Keys.Delay, 0, int64(min(d.page, limit)-1)).Result()
+func (d *drain) delayed(ctx context.Context, set string, limit int) (int, error) {
+	entries, err := d.readDelayed(ctx, set, min(d.page, limit))
 	if err != nil || len(entries) == 0 {
-		return 0, d.queue.WrapSetup("read "+d.queue.Keys.Delay, err)
+		return 0, d.queue.WrapSetup("read "+set, err)
 	}
+	k := d.queue.Keys
 	serverNow, now, size := d.leases.Clock.Millis(), time.Now(), 0
 	jobs, members := make([]transport.StoredJob, len(entries)), make([]any, len(entries))
 	for i, entry := range entries {
-		nanos := (entry.Score*float64(d.queue.Keys.ScoreUnit) - float64(serverNow)*1e3) * 1e3
+		nanos := (k.DueMicros(entry.Score) - float64(serverNow)*1e3) * 1e3
 		delay := time.Duration(min(max(nanos, 0), float64(maxDrainDelay)))
 		jobs[i] = transport.StoredJob{Body: []byte(entry.Member.(string)), Due: now.Add(delay)}
+		jobs[i].Foreign = set == k.SharedDelay && k.IsForeign(k.ReadyNumber())
 		members[i] = entry.Member
 		size += len(jobs[i].Body)
 	}
@@ -138,8 +149,25 @@ func (d *drain) delayed(ctx context.Context, limit int) (int, error) {
 	if err := d.store(jobs); err != nil {
 		return 0, err
 	}
-	err = d.queue.Client().ZRem(context.WithoutCancel(ctx), d.queue.Keys.Delay, members...).Err()
-	return len(jobs), d.queue.WrapSetup("remove moved jobs from "+d.queue.Keys.Delay, err)
+	err = d.queue.Client().ZRem(context.WithoutCancel(ctx), set, members...).Err()
+	return len(jobs), d.queue.WrapSetup("remove moved jobs from "+set, err)
+}
+
+// readDelayed returns up to n of the queue's jobs in a delay set.
+func (d *drain) readDelayed(ctx context.Context, set string, n int) ([]goredis.Z, error) {
+	k, client := d.queue.Keys, d.queue.Client()
+	if set == k.Delay {
+		return client.ZRangeWithScores(ctx, set, 0, int64(n-1)).Result()
+	}
+	for {
+		page, err := client.ZRangeWithScores(ctx, set, int64(d.others), int64(d.others+n-1)).Result()
+		read := len(page)
+		page = slices.DeleteFunc(page, func(entry goredis.Z) bool { return !k.OwnsShared([]byte(entry.Member.(string))) })
+		d.others += read - len(page)
+		if err != nil || len(page) > 0 || read == 0 {
+			return page, err
+		}
+	}
 }
 
 // noNotices discards the notices of a source that has no engine.

@@ -31,7 +31,7 @@ func TestDrainKeepsOrderPriorityAndDueTimes(t *testing.T) {
 	w.pushTo(w.keys.Ready+":high", job("urgent"))
 	w.raw.ZAdd(t.Context(), w.keys.Delay, z(float64(due.UnixMilli()), job("later")), z(math.Inf(1), job("never")))
 	if got := w.drainJobs(1); len(got) != 1 || !contains(string(got[0].Body), "urgent", `"priority":"high"`) {
-		t.Fatalf("with limit 1: %s", got)
+		t.Fatalf("with limit 1: %v", got)
 	}
 	got := w.drainJobs(0)
 	if len(got) != len(ready)+2 {
@@ -39,7 +39,7 @@ func TestDrainKeepsOrderPriorityAndDueTimes(t *testing.T) {
 	}
 	for i, want := range ready {
 		if string(got[i].Body) != want || !got[i].Due.IsZero() {
-			t.Fatalf("job %d is %s", i, got[i])
+			t.Fatalf("job %d is %v", i, got[i])
 		}
 	}
 	if later, never := got[len(ready)].Due, got[len(ready)+1].Due; later.Before(due) || later.Sub(due) > waitTimeout || never.Before(later) {
@@ -56,7 +56,7 @@ func TestDrainKeepsJobsThatTheTargetRejects(t *testing.T) {
 	for _, id := range []string{"ready", "delayed"} {
 		err := w.driver(Options{}).Drain(t.Context(), binding(), 0, func([]transport.StoredJob) error { return core.ErrTooLarge })
 		if got := w.drainJobs(1); !errors.Is(err, core.ErrTooLarge) || len(got) != 1 || string(got[0].Body) != job(id) {
-			t.Errorf("%s: %v, then %s", id, err, got)
+			t.Errorf("%s: %v, then %v", id, err, got)
 		}
 	}
 }

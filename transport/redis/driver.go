@@ -3,6 +3,7 @@ package redis
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -126,6 +127,12 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 // resolve validates a binding and returns its queue and options.
 func (d *Driver) resolve(b core.Binding) (*broker.Queue, Options, error) {
 	o, err := d.optionsOf(b)
+	if err == nil && b.Content == core.ContentForeign && o.KeyStyle == KeyStyleSwoolefy {
+		err = core.Setupf("redis.key_style is swoolefy, whose workers read only envelopes: leave it out, and name the list in redis.keys.ready")
+	}
+	if d.pool.Endpoint.Mode == broker.Cluster { // a script cannot reach the other slots
+		b.LowerQueues = slices.DeleteFunc(slices.Clone(b.LowerQueues), func(list string) bool { return !SameSlot(list, "{"+b.Queue+"}") })
+	}
 	k := newKeys(b, o)
 	if err := cmp.Or(err, b.Validate(), d.checkKeys(b.Queue, o.KeyStyle, k)); err != nil {
 		return nil, o, err

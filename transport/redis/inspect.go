@@ -24,14 +24,17 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 	}
 	k, pipe := q.Keys, q.Client().Pipeline()
 	lists := slices.AppendSeq(slices.Clone(k.Lists), maps.Keys(unread))
-	var ready, dead, inFlight []*goredis.IntCmd
+	var ready, delayed, dead, inFlight []*goredis.IntCmd
 	for _, list := range lists {
 		ready = append(ready, pipe.LLen(ctx, list))
 	}
 	for _, list := range k.DeadLists() {
 		dead = append(dead, pipe.LLen(ctx, list))
 	}
-	delayed, members, paused := pipe.ZCard(ctx, k.Delay), pipe.SMembers(ctx, k.Members), pipe.Exists(ctx, k.Paused)
+	for _, set := range k.DelaySets() {
+		delayed = append(delayed, pipe.ZCard(ctx, set))
+	}
+	members, paused := pipe.SMembers(ctx, k.Members), pipe.Exists(ctx, k.Paused)
 	// LINDEX goes last: Exec returns only the first error, and an empty list yields Nil.
 	var next []*goredis.StringCmd
 	for _, list := range lists {
@@ -50,7 +53,7 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		return core.QueueStats{}, q.WrapSetup("count the jobs of "+b.Queue, err)
 	}
 	return core.QueueStats{
-		Ready: new(total(ready)), Delayed: new(delayed.Val()), Dead: new(total(dead)), InFlight: new(total(inFlight)),
+		Ready: new(total(ready)), Delayed: new(total(delayed)), Dead: new(total(dead)), InFlight: new(total(inFlight)),
 		OldestSeconds: oldest(next), Paused: new(paused.Val() > 0),
 	}, nil
 }

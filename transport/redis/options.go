@@ -79,6 +79,7 @@ func newKeys(b core.Binding, o Options) *keyspace.Keys {
 		Queue: b.Queue, Prefix: o.Prefix, DeadPrefix: o.DeadPrefix, Levels: b.Priority == core.PriorityLevels,
 		Plain: o.KeyStyle == KeyStylePlain, Swoolefy: o.KeyStyle == KeyStyleSwoolefy,
 		Ready: o.Keys.Ready, Priority: o.Keys.Priority, Delay: o.Keys.Delay, Dead: o.Keys.Dead,
+		Content: b.Content, Lower: b.LowerQueues,
 	})
 }
 

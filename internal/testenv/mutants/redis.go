@@ -45,11 +45,19 @@ func redisMutants() []mutant {
 		},
 		{
 			bug: "Redis: delayed jobs are promoted early", file: "transport/redis/internal/script/promote.lua", pkg: pkg, test: "TestDelayedJobsRunInTheOrderOfTheirDueTimesAndNeverEarly",
-			old: "redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now_score, 'LIMIT', 0, want)", new: "redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now_score + 200, 'LIMIT', 0, want)",
+			old: "string.format('%.3f', now / unit)", new: "string.format('%.3f', now / unit + 200)",
+		},
+		{
+			bug: "Redis: a score in seconds is taken for milliseconds", file: "transport/redis/internal/script/promote.lua", pkg: pkg, test: "TestScoresInSecondsAreNeverPromotedEarly",
+			old: "string.format('%.6f', now / 1000000)", new: "below_max_seconds",
+		},
+		{
+			bug: "Redis: recovery puts an envelope into another program's list", file: "transport/redis/internal/lease/recover.go", pkg: pkg, test: "TestNoEnvelopeEntersTheKeysOfOtherPrograms",
+			old: "k.ScriptRoutes()", new: "k.Routes",
 		},
 		{
 			bug: "Redis: promotion leaves the job in the delay set", file: "transport/redis/internal/script/promote.lua", pkg: pkg, test: "TestTwoPromotersMoveEachDueJobOnce",
-			old: "redis.call('ZREMRANGEBYRANK', KEYS[1], 0, #due - 1)\n", new: "redis.call('ZREMRANGEBYRANK', KEYS[1], 1, #due - 1)\n",
+			old: "redis.call('ZREMRANGEBYRANK', KEYS[1], rank, rank + #due - 1)\n", new: "redis.call('ZREMRANGEBYRANK', KEYS[1], rank + 1, rank + #due - 1)\n",
 		},
 		{
 			bug: "Redis: the dead-letter cap is ignored", file: "transport/redis/internal/script/lib.lua", pkg: pkg, test: "TestFullDeadListFollowsItsOnFullPolicy",
@@ -62,7 +70,7 @@ func redisMutants() []mutant {
 		},
 		{
 			bug: "Redis: a due or recovered job forgets its priority", file: "transport/redis/internal/script/lib.lua", pkg: pkg, test: "TestPromotionKeepsPriorities|TestRecoveryKeepsPriorities",
-			old: "		local level = level_of(body)\n", new: "		local level = 4\n",
+			old: "		local level = #by_level > 1 and level_of(body) or 1\n", new: "		local level = #by_level > 1 and 4 or 1\n",
 		},
 		{
 			bug: "Redis: a released job goes to the normal list", file: "transport/redis/internal/script/settle.lua", pkg: pkg, test: "TestRequeueKeepsPriorities",

@@ -91,5 +91,5 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 	if c.IsLost() {
 		return nil, nil // a sweep requeues the job
 	}
-	return r.deliver([]any{move.Val()}, []int{k.ListFor(core.PriorityNormal)}, mayExist(crashes))
+	return r.deliver([]any{move.Val()}, []int{k.ReadyNumber()}, mayExist(crashes))
 }

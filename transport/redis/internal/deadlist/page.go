@@ -90,7 +90,7 @@ func (p *page) Move(ctx context.Context, to deadletter.Target, entries []*deadle
 	k := target.Queue.Keys
 	groups, bodies := make([][]*deadletter.Entry, len(k.Lists)), make([][][]byte, len(k.Lists))
 	for i, m := range msgs {
-		list := k.ListFor(m.Priority) - 1
+		list := k.ListForMessage(m) - 1
 		groups[list] = append(groups[list], entries[i])
 		bodies[list] = append(bodies[list], k.WithPHPFields(m.Body, 0))
 	}

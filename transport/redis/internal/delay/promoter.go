@@ -36,6 +36,8 @@ type Promoter struct {
 	Poll    time.Duration
 	Block   time.Duration // the source's BLMOVE timeout
 	Unblock bool          // the server allows CLIENT UNBLOCK
+
+	sharedRank int64 // where promoteShared continues
 }
 
 // Run promotes jobs until ctx ends.
@@ -56,6 +58,9 @@ func (p *Promoter) Run(ctx context.Context) {
 			woken = true
 		}
 		sleep, err := p.promoteDue(ctx, dueSoon || woken)
+		if err == nil {
+			err = p.promoteShared(ctx)
+		}
 		if ctx.Err() != nil {
 			return
 		}
@@ -100,7 +105,7 @@ func (p *Promoter) Promote(ctx context.Context) (moved int, next time.Duration, 
 	}
 	k := p.Queue.Keys
 	keys := append([]string{k.Delay, k.Wakeup}, k.Lists...)
-	reply, err := script.Promote.Run(ctx, p.Queue.Client(), keys, script.MaxBatch, k.ScoreUnit, k.Routes).Int64Slice()
+	reply, err := script.Promote.Run(ctx, p.Queue.Client(), keys, script.MaxBatch, k.ScoreUnit, k.ScriptRoutes()).Int64Slice()
 	if err == nil {
 		err = fault.At(fault.RedisPromoted)
 	}

@@ -109,6 +109,9 @@ func workerCommands(k *keyspace.Keys) (commands []command) {
 	on(k.Paused, "DEL", "EXISTS", "SET 0")
 	on(k.Wakeup, "DEL", "LPUSH 0", "PEXPIRE 0")
 	on(k.Delay, "ZADD 0 job", "ZCARD", "ZCOUNT 0 0", "ZRANGE 0 0", "ZRANGEBYSCORE 0 0", "ZRANK job", "ZREMRANGEBYRANK 0 0")
+	if k.SharedDelay != "" {
+		on(k.SharedDelay, "ZCARD", "ZCOUNT 0 0", "ZRANGE 0 0", "ZREMRANGEBYRANK 0 0")
+	}
 	for _, list := range k.Lists {
 		on(list, "EXISTS", "LINDEX 0", "LLEN", "LPUSH job", "LRANGE 0 0", "LTRIM 0 0", "RPUSH job")
 	}

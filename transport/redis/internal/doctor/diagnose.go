@@ -183,7 +183,7 @@ func (c *diagnosis) keyTypes(objects []transport.Object) {
 }
 
 func (c *diagnosis) expiry(ctx context.Context) {
-	for _, key := range slices.Concat(c.q.Keys.Lists, c.q.Keys.DeadLists(), []string{c.q.Keys.Delay}) {
+	for _, key := range slices.Concat(c.q.Keys.Lists, c.q.Keys.DeadLists(), c.q.Keys.DelaySets()) {
 		if ttl := c.q.Client().TTL(ctx, key).Val(); ttl > 0 {
 			c.add("expiry", transport.SeverityDataLoss, fmt.Sprintf("%s expires in %s", key, ttl), "Redis then deletes all jobs in it", fmt.Sprintf("PERSIST %q", key))
 		}

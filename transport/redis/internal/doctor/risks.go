@@ -45,7 +45,7 @@ func ReportRisks(ctx context.Context, q *broker.Queue, notices core.Notices, log
 }
 
 func unreadFix(k *keyspace.Keys) string {
-	if len(k.Lists) > 1 {
+	if len(k.Lists) > 1 && k.SharedRoutes == "" {
 		return "remove redis.keys.priority and set priority: levels on the process"
 	}
 	return "set priority: levels on the process"

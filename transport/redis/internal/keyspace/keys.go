@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -18,12 +19,14 @@ type Naming struct {
 	Plain, Swoolefy              bool   // the key style; neither means hashtag
 	Levels                       bool   // priority: levels
 	Ready, Priority, Delay, Dead string // optional overrides
+	Content                      core.Content
+	Lower                        []string // see core.Binding.LowerQueues
 }
 
 // Keys holds the key names of one queue. [Keys.Objects] describes their contents.
 type Keys struct {
 	Lists []string // the ready lists, highest priority first
-	Ready string   // the list for normal priority, one of Lists
+	Ready string   // the list of Lists in which other programs put jobs of normal priority
 	// Routes has a digit for each priority from critical to low: the 1-based number of its
 	// list. It is a single digit if priorities are ignored.
 	Routes string
@@ -32,6 +35,12 @@ type Keys struct {
 	ScoreUnit int64 // microseconds per unit of a score in Delay
 	Dead      string
 	DeadRaw   string // dead letters that are not jobs; equals Dead in the hashtag style
+
+	// SharedDelay is the delay set of other programs that read Ready, or "". SharedRoutes is Routes for
+	// its jobs.
+	SharedDelay, SharedRoutes string
+	firstForeign              int // number of the first list with only other programs' messages, or 0
+	originList                int // number of the list for envelopes with an origin, or 0 if they use Routes
 
 	Members, Leases, Recovered, Crashes, Wakeup, Paused string
 	Processing, Sequence                                string // prefixes of a consumer id
@@ -76,11 +85,24 @@ func New(n Naming) *Keys {
 	}
 	k.Lists, k.Routes = readyLists(k.Ready, n.Priority, n.Levels)
 	if k.Ready != name("ready") {
-		sum := sha1.Sum([]byte(k.Ready))
-		k.IDSuffix = "~" + hex.EncodeToString(sum[:4])
+		k.IDSuffix = suffixOf(k.Ready)
+	}
+	switch {
+	case n.Content == core.ContentForeign:
+		k.shareForeign(n, name("ready"))
+	case n.Content == core.ContentMixed && k.IDSuffix != "" && !n.Swoolefy: // Swoolefy reads envelopes
+		k.shareMixed(name("retry"))
+	}
+	if k.SharedRoutes != "" && (n.Delay != "" || n.Content == core.ContentForeign) {
+		k.SharedDelay, k.Delay = n.Delay, name("delay")+k.IDSuffix
 	}
 	k.Slot = Slot(k.Leases)
 	return k
+}
+
+func suffixOf(list string) string {
+	sum := sha1.Sum([]byte(list))
+	return "~" + hex.EncodeToString(sum[:4])
 }
 
 // Objects describes the keys. Kind is the Redis type.
@@ -89,8 +111,15 @@ func (k *Keys) Objects() []transport.Object {
 	add := func(kind, name, purpose string) {
 		objects = append(objects, transport.Object{Kind: kind, Name: name, Purpose: purpose})
 	}
-	for _, list := range k.Lists {
-		add("list", list, "ready jobs")
+	for i, list := range k.Lists {
+		if k.IsForeign(i + 1) {
+			add("list", list, "messages of other programs")
+		} else {
+			add("list", list, "ready jobs")
+		}
+	}
+	if k.SharedDelay != "" {
+		add("zset", k.SharedDelay, "delayed messages of other programs")
 	}
 	add("zset", k.Delay, "delayed jobs and retries, by due time")
 	add("list", k.Processing+"<worker>", "jobs that a worker has claimed")
@@ -110,7 +139,7 @@ func (k *Keys) Objects() []transport.Object {
 
 // All returns every key and per-consumer prefix.
 func (k *Keys) All() []string {
-	return slices.Concat([]string{k.Delay, k.Members, k.Leases, k.Recovered, k.Crashes, k.Wakeup, k.Paused, k.Processing, k.Sequence}, k.DeadLists(), k.Lists)
+	return slices.Concat(k.DelaySets(), []string{k.Members, k.Leases, k.Recovered, k.Crashes, k.Wakeup, k.Paused, k.Processing, k.Sequence}, k.DeadLists(), k.Lists)
 }
 
 // DeadLists returns the dead-letter lists.

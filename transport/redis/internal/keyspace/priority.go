@@ -39,6 +39,9 @@ func (k *Keys) ListFor(p core.Priority) int {
 
 // ListForJob returns the 1-based number of a job's ready list.
 func (k *Keys) ListForJob(body []byte) int {
+	if k.usesOriginList(body) {
+		return k.originList
+	}
 	if k.prioritized() {
 		if job, err := core.Decode(body); err == nil {
 			p, _ := job.Meta.Priority()
@@ -49,12 +52,13 @@ func (k *Keys) ListForJob(body []byte) int {
 }
 
 // listPriority returns the priority that a list implies, the lowest if it has several.
-// ok is false for the normal list and for 0, the unknown list.
+// ok is false for the normal list, for a list outside Routes and for 0, the unknown list.
 func (k *Keys) listPriority(list int) (p core.Priority, ok bool) {
-	if !k.prioritized() || list == 0 || list == k.ListFor(core.PriorityNormal) {
+	level := strings.LastIndexByte(k.Routes, byte('0'+list))
+	if !k.prioritized() || level < 0 || list == k.ListFor(core.PriorityNormal) {
 		return 0, false
 	}
-	return core.Priorities()[strings.LastIndexByte(k.Routes, byte('0'+list))], true
+	return core.Priorities()[level], true
 }
 
 // Unread returns the priority lists that a publisher with priority: levels writes and
@@ -63,7 +67,7 @@ func (k *Keys) Unread() []string {
 	if k.IDSuffix != "" {
 		return nil
 	}
-	lists, _ := readyLists(k.Ready, "", true)
+	lists, _ := readyLists(k.Lists[k.ListFor(core.PriorityNormal)-1], "", true)
 	own := k.All()
 	return slices.DeleteFunc(lists, func(list string) bool { return slices.Contains(own, list) })
 }

@@ -22,6 +22,7 @@ type Consumer struct {
 	ID                   string
 	Processing, Sequence string // its keys
 
+	keys     *keyspace.Keys
 	alive    context.Context // ends when the lease is lost or released
 	markLost context.CancelFunc
 
@@ -54,7 +55,7 @@ func newConsumer(b core.Binding, k *keyspace.Keys) *Consumer {
 	var random [4]byte
 	_, _ = rand.Read(random[:]) // never fails
 	id := fmt.Sprintf("%s-%d@%s-%d-%x%s", b.Process, b.Replica, sanitizeHost(host), os.Getpid(), random, k.IDSuffix)
-	c := &Consumer{ID: id, Processing: k.Processing + id, Sequence: k.Sequence + id, tracked: map[string]int{}}
+	c := &Consumer{ID: id, Processing: k.Processing + id, Sequence: k.Sequence + id, keys: k, tracked: map[string]int{}}
 	c.alive, c.markLost = context.WithCancel(context.Background())
 	return c
 }
@@ -84,6 +85,7 @@ func (c *Consumer) Deliver(body any, crashes, list int) *core.Delivery {
 	c.mu.Unlock()
 	d.Body = []byte(body.(string)) // a copy, because a handler may modify its payload
 	d.Found, d.Lost, d.Native = core.Count{N: crashes}, c.Lost(), d
+	d.Foreign = c.keys.IsForeign(list)
 	return &d.Delivery
 }
 

@@ -164,7 +164,7 @@ func (m *Manager) Requeue(ctx context.Context, id string, mode Mode) (moved, lef
 	k := m.q.Keys
 	keys := append([]string{k.Leases, k.Members, k.Recovered, k.Crashes, k.Processing + id, k.Sequence + id}, k.Lists...)
 	reply, err := script.Recover.Run(ctx, m.q.Client(), keys,
-		id, requeueBatch, m.moveWindow.Milliseconds(), crashCountTTL.Milliseconds(), int(mode), k.Routes).Int64Slice()
+		id, requeueBatch, m.moveWindow.Milliseconds(), crashCountTTL.Milliseconds(), int(mode), k.ScriptRoutes()).Int64Slice()
 	if err != nil {
 		return 0, 0, err
 	}

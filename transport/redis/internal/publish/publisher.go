@@ -41,7 +41,7 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 		case m.Delay > 0:
 			delayed = append(delayed, i)
 		default:
-			list := k.ListFor(m.Priority) - 1
+			list := k.ListForMessage(m) - 1
 			if ready[list] == nil {
 				ready[list] = make([]int, 0, len(msgs)-i)
 			}

@@ -6,6 +6,9 @@ local function micros()
 	return t[1] * 1000000 + t[2]
 end
 
+-- A delay score below max_seconds is in seconds; see Keys.DueMicros.
+local max_seconds, below_max_seconds = 100000000000, '(100000000000'
+
 local function millis()
 	return math.floor(micros() / 1000)
 end
@@ -136,15 +139,19 @@ local function level_of(body)
 end
 
 -- push_by_priority groups bodies by ready list, in order, and calls push once per group.
--- The lists start at KEYS[first]. routes is keyspace.Keys.Routes.
+-- The lists start at KEYS[first]. routes is keyspace.Keys.ScriptRoutes.
 local function push_by_priority(bodies, first, routes, push)
 	if #routes == 1 then
 		return push(KEYS[first + routes - 1], bodies)
 	end
+	local by_level, with_origin = string.match(routes, '^(%d+):?(%d*)$')
 	local parts = {}
 	for _, body in ipairs(bodies) do
-		local level = level_of(body)
-		local list = tonumber(string.sub(routes, level, level))
+		local level = #by_level > 1 and level_of(body) or 1
+		local list = tonumber(string.sub(by_level, level, level))
+		if with_origin ~= '' and string.find(body, ',"origin":{"route":', 1, true) then
+			list = tonumber(with_origin)
+		end
 		parts[list] = parts[list] or {}
 		table.insert(parts[list], body)
 	end

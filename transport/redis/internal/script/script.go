@@ -30,6 +30,8 @@ var (
 	ReadDead  = goredis.NewScript(source("read_dead"))
 	CheckACL  = goredis.NewScript(source("check_acl"))
 
+	PromoteShared = goredis.NewScript(source("promote_shared"))
+
 	RenewLock   = goredis.NewScript(source("renew_lock"))
 	ReleaseLock = goredis.NewScript(source("release_lock"))
 
