@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/delay"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
@@ -39,10 +38,7 @@ func capabilities(t topology.Topology, major, minor int) core.Capabilities {
 
 // nackKeepsPosition reports whether a nacked message is redelivered before fresh ones. Before
 // RabbitMQ 4, a quorum queue keeps the position only if the channel closes.
-func (s *source) nackKeepsPosition(c *broker.Conn) bool {
-	major, _ := c.Version()
-	return s.options.QueueType == QueueClassic || major >= 4
-}
+func nackKeepsPosition(quorum bool, major int) bool { return !quorum || major >= 4 }
 
 // since43 reports whether quorum queues have strict priorities and ignore nacks in the
 // delivery count.

@@ -14,6 +14,9 @@ const consumerTimeout = 30 * time.Minute
 // fixed prefetch, that includes the handlers of the jobs fetched before it.
 func mayTimeOut(b core.Binding, o Options, timeout time.Duration) bool {
 	rounds := time.Duration(1 + o.Prefetch/max(b.Concurrency, 1))
+	if b.Content == core.ContentForeign { // each of its two queues has the prefetch
+		rounds *= 2
+	}
 	return b.Timeout <= 0 || b.Timeout >= timeout/rounds
 }
 

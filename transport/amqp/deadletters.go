@@ -130,10 +130,7 @@ const lockTimeout = 10 * time.Second
 func (l *DeadLetters) lock(ctx context.Context, c *broker.Conn) (q amqp091.Queue, err error) {
 	lock, dead := l.topology.Dead+".reader", l.topology.Dead
 	for until := time.Now().Add(lockTimeout); ; {
-		err = broker.OnChannel(c, func(ch *amqp091.Channel) error {
-			_, err := ch.QueueDeclare(lock, false, false, true, false, amqp091.Table{"x-queue-type": string(QueueClassic)})
-			return err
-		})
+		err = broker.OnChannel(c, broker.LockQueue(lock))
 		switch {
 		case broker.Code(err) == amqp091.ResourceLocked:
 			err = fmt.Errorf("another reader has locked the dead letters of queue %q: try again when its dlq command has finished", dead)

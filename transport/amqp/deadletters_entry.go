@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
@@ -15,44 +16,88 @@ import (
 
 // entry converts a message of the dead-letter queue. Its body is the original message. A worker
 // records the failure in x-job-* headers, and the broker in x-death.
-func (l *DeadLetters) entry(m *browse.Message) *deadletter.Entry {
-	r := l.recordOf(&m.Delivery.Delivery)
-	if r.Reason == core.ReasonMalformed {
-		r.Raw = m.Body
-	} else if r.Job = jobOf(&m.Delivery.Delivery, r.Queue); r.Job == nil {
+func (l *DeadLetters) entry(held *browse.Message) *deadletter.Entry {
+	m := &held.Delivery.Delivery
+	r := deathOf(m)
+	// If the broker dead-lettered it from a ready queue, any record in the headers is the producer's.
+	hasRecord := m.Headers[message.HeaderAt] != nil || message.Text(m.Headers[message.HeaderReason]) != ""
+	if hasRecord && !slices.Contains(l.topology.ReadyQueues(), r.Queue) {
+		r = recordOf(m)
+		r.Job = recordedJob(m, r)
+	} else {
+		l.restoreArrival(m, r.Queue)
+		if !l.topology.Foreign || !message.HasRoute(m) {
+			r.Job = jobOf(m, r.Queue)
+		}
+	}
+	if r.Job == nil {
 		r.Raw = m.Body
 	}
 	e := deadletter.Read(deadletter.Append(nil, &r))
-	if r.Job == nil && m.MessageId != "" {
-		e.ID = m.MessageId
+	if r.Job == nil {
+		d := message.Read(m, l.topology.Queue, core.ContentMixed)
+		e.Origin = d.Origin()
+		e.ID = cmp.Or(m.MessageId, e.ID)
 	}
-	e.Native = m
+	e.Native = held
 	return e
 }
 
-// recordOf reads the failure from the headers. x-death wins if the broker dead-lettered the
-// message from the job queue, because any x-job-* headers then came from the producer.
-func (l *DeadLetters) recordOf(m *amqp091.Delivery) core.DeadRecord {
-	header := func(name string) string { return message.Text(m.Headers[name]) }
-	died := deathOf(m)
-	r := core.DeadRecord{At: time.Unix(0, 0), Reason: header(message.HeaderReason)}
-	if m.Headers[message.HeaderAt] == nil && r.Reason == "" || died.Queue == l.topology.Queue {
-		return died
+// restoreArrival makes a message that the broker dead-lettered from queue look as a worker would have
+// received it there.
+func (l *DeadLetters) restoreArrival(m *amqp091.Delivery, queue string) {
+	death := latestDeath(m)
+	keys, _ := death["routing-keys"].([]any)
+	if len(keys) == 0 {
+		return
 	}
-	r.Error, r.Queue, r.Process = header(message.HeaderError), header(message.HeaderQueue), header(message.HeaderProcess)
-	r.Transport, r.Source = header(message.HeaderTransport), header(message.HeaderSource)
-	r.At = time.Unix(int64(message.Number(m.Headers[message.HeaderAt])), 0)
-	return r
+	m.Exchange = message.Text(death["exchange"])
+	m.RoutingKey = message.Text(keys[0]) // the others come from CC
+	b := l.binding
+	b.Content = cmp.Or(b.Content, core.ContentMixed) // the process may get a format later
+	noteArrival(b, queue, m, false)
+}
+
+// recordOf reads the failure that a worker has recorded.
+func recordOf(m *amqp091.Delivery) core.DeadRecord {
+	header := func(name string) string { return message.Text(m.Headers[name]) }
+	return core.DeadRecord{
+		At:     time.Unix(int64(message.Number(m.Headers[message.HeaderAt])), 0),
+		Reason: header(message.HeaderReason), Error: header(message.HeaderError),
+		Queue: header(message.HeaderQueue), Process: header(message.HeaderProcess),
+		Transport: header(message.HeaderTransport), Source: header(message.HeaderSource),
+	}
+}
+
+// recordedJob returns the job of a worker's dead letter, or nil.
+func recordedJob(m *amqp091.Delivery, r core.DeadRecord) *core.Job {
+	if state, ok := m.Headers[message.HeaderState]; ok {
+		job, _ := core.JoinOriginal([]byte(message.Text(state)), append([]byte{}, m.Body...)) // nil if it is damaged
+		return job
+	}
+	if r.Reason == core.ReasonMalformed && message.Text(m.Headers[message.HeaderType]) != core.TypeUndecoded {
+		return nil
+	}
+	return jobOf(m, r.Queue)
+}
+
+// latestDeath returns the latest x-death entry, or nil.
+func latestDeath(m *amqp091.Delivery) amqp091.Table {
+	deaths, _ := m.Headers["x-death"].([]any)
+	if len(deaths) == 0 {
+		return nil
+	}
+	latest, _ := deaths[0].(amqp091.Table)
+	return latest
 }
 
 // deathOf reads the latest x-death entry, if there is one.
 func deathOf(m *amqp091.Delivery) core.DeadRecord {
 	r := core.DeadRecord{At: time.Unix(0, 0)}
-	deaths, _ := m.Headers["x-death"].([]any)
-	if len(deaths) == 0 {
+	last := latestDeath(m)
+	if last == nil {
 		return r
 	}
-	last, _ := deaths[0].(amqp091.Table)
 	r.Reason, r.Queue = message.Text(last["reason"]), message.Text(last["queue"])
 	if at, ok := last["time"].(time.Time); ok {
 		r.At = at

@@ -52,7 +52,7 @@ func (l *DeadLetters) publish(ctx context.Context, records []*core.DeadRecord, e
 		if r.Job != nil {
 			body = r.Job.Append(nil)
 		}
-		msg := message.DeadLetter(&core.Delivery{}, &amqp091.Delivery{Body: body}, r)
+		msg := message.DeadLetter(&core.Delivery{}, &amqp091.Delivery{Body: body}, r, c.AMQP.Config.FrameSize)
 		publisher.Send(&confirm.Request{Key: l.topology.Dead, Msg: msg, Done: func(err error) {
 			errs[i] = err
 			confirms.Done()

@@ -115,7 +115,7 @@ func (d *doctor) checkTopology(ctx context.Context) error {
 		switch {
 		case states[i].State == transport.ObjectDifferent:
 			d.add("topology", transport.SeverityError, name+": "+states[i].Detail, "the process does not start", "set amqp.declare: missing, or change amqp.queue_type and amqp.arguments to match")
-		case t.Creates(o) && (missing || t.Mode == topology.Auto && !o.External):
+		case t.Creates(o) && (missing || t.Mode == topology.Auto && !o.MayDiffer()):
 			d.declared = append(d.declared, o)
 		case missing && o.Kind == topology.KindQueue && o.External:
 			d.add("topology", transport.SeverityError, name+" does not exist", "the process does not start", "create it, or set amqp.delay: tiers")
@@ -154,7 +154,7 @@ func (d *doctor) checkConsumerTimeout(ctx context.Context, settings retention.Se
 	if err != nil {
 		return err
 	}
-	if o.QueueType == QueueClassic && since43(d.conn.Version()) {
+	if d.topology.QueueType == topology.Classic && since43(d.conn.Version()) {
 		d.add("consumer_timeout", transport.SeverityInfo, "from RabbitMQ 4.3 on, classic queues have no consumer timeout",
 			"a worker that hangs keeps its jobs for as long as its connection is open", "set handler_timeout, or use amqp.queue_type: quorum")
 		return nil

@@ -18,8 +18,11 @@ type permission struct{ kind, name, key string }
 // permissions lists the write permissions last, because checking them blocks in an alarm.
 func (d *doctor) permissions() []permission {
 	t := d.topology
-	needs := []permission{{kind: "read", name: t.Queue}, {kind: "write"},
-		{"write", t.Route.Exchange, t.Route.Key}, {"write", t.DeadRoute.Exchange, t.DeadRoute.Key}}
+	needs := []permission{{kind: "read", name: t.Queue}, {kind: "read", name: t.Jobs()}, {kind: "write"},
+		{"write", t.Entry().Exchange, t.Entry().Key}, {"write", t.DeadRoute.Exchange, t.DeadRoute.Key}}
+	if t.Foreign && t.SingleActive {
+		needs = append(needs, permission{kind: "configure", name: t.LockQueue()})
+	}
 	if t.Delay != topology.DelayTTL {
 		needs = append(needs, permission{kind: "read", name: t.DelayQueue()})
 	}

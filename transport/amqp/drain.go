@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
@@ -28,13 +30,13 @@ const (
 func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
 	return d.connected(ctx, b, "move", func(c *broker.Conn, t topology.Topology) error {
 		warnOfUnreachableJobs(c, t, b.Logger)
-		queues := []string{t.Queue}
+		queues := t.ReadyQueues()
 		for _, o := range slices.Backward(t.DelayQueues()) { // the direction in which jobs expire
 			if !o.External {
 				queues = append(queues, o.Name)
 			}
 		}
-		m := drainer{conn: c, name: nameOf(b, "move"), left: cmp.Or(limit, math.MaxInt), store: store}
+		m := drainer{conn: c, binding: b, name: nameOf(b, "move"), left: cmp.Or(limit, math.MaxInt), store: store}
 		for before := 0; m.left != before; { // until a pass finds nothing
 			before = m.left
 			for _, queue := range queues {
@@ -58,10 +60,11 @@ func warnOfUnreachableJobs(c *broker.Conn, t topology.Topology, log *slog.Logger
 
 // drainer is the state of one Drain.
 type drainer struct {
-	conn  *broker.Conn
-	name  string
-	left  int // jobs until the limit
-	store func([]transport.StoredJob) error
+	conn    *broker.Conn
+	binding core.Binding
+	name    string
+	left    int // jobs until the limit
+	store   func([]transport.StoredJob) error
 }
 
 // drain empties one queue.
@@ -99,7 +102,7 @@ func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
 		}
 		jobs := make([]transport.StoredJob, len(page))
 		for i, held := range page {
-			jobs[i] = transport.StoredJob{Body: held.Body, ID: held.MessageId, Due: message.Due(&held.Delivery.Delivery)}
+			jobs[i] = storedJob(m.binding, r.Queue, &held.Delivery.Delivery)
 		}
 		if err := m.store(jobs); err != nil {
 			return err
@@ -109,4 +112,14 @@ func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
 		}
 	}
 	return nil
+}
+
+// storedJob returns a message of one of b's queues as a worker would receive it.
+func storedJob(b core.Binding, queue string, m *amqp091.Delivery) transport.StoredJob {
+	noteArrival(b, queue, m, true)
+	d := message.Read(m, b.Queue, b.Content)
+	return transport.StoredJob{
+		Body: d.Body, ID: d.ID, Due: message.Due(m), Headers: d.Headers,
+		Route: d.Route, Timestamp: d.Timestamp, Properties: d.Properties, Foreign: d.Foreign,
+	}
 }

@@ -74,6 +74,9 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 		return o, err
 	}
 	o = o.withDefaults()
+	if b.Content == core.ContentForeign && o.Delay == DelayTTL {
+		return o, core.Setupf("process %s: amqp.delay: ttl would return retries to queue %q, which holds other programs' messages: use amqp.delay: tiers", b.Process, b.Queue)
+	}
 	return o, o.check()
 }
 

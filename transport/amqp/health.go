@@ -13,8 +13,8 @@ type part uint8
 
 const (
 	partLink    part = iota // the consuming connection
-	partConsume             // one part per channel
-	partPublish = iota + maxChannels - 1
+	partConsume             // one part per queue and channel
+	partPublish = iota + 2*maxChannels - 1
 	partDelay   // the consumer of the delay queue
 	partMove    // moving due jobs to the job queue
 	partCount

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/goconsumer/consumer/core"
@@ -13,7 +14,7 @@ import (
 // unknown. An error may come with partial results.
 func (d *Driver) Inspect(ctx context.Context, b core.Binding) (stats core.QueueStats, err error) {
 	err = d.connected(ctx, b, "inspector", func(c *broker.Conn, t topology.Topology) (err error) {
-		if stats.Ready, err = countReady(c, t, t.Queue); err != nil {
+		if stats.Ready, err = countReady(c, t, t.ReadyQueues()...); err != nil {
 			return err
 		}
 		if stats.Dead, err = countReady(c, t, t.Dead); err != nil {
@@ -62,33 +63,41 @@ func (d *Driver) countPending(ctx context.Context, c *broker.Conn, t topology.To
 	return nil
 }
 
-// countReady returns the number of ready messages, or nil if the queue does not exist.
-func countReady(c *broker.Conn, t topology.Topology, queue string) (*int64, error) {
-	q, err := broker.QueueState(c, queue)
-	if err != nil {
-		return nil, t.Explain(topology.KindQueue, queue, err)
+// countReady returns the number of ready messages, or nil if none of the queues exists.
+func countReady(c *broker.Conn, t topology.Topology, queues ...string) (*int64, error) {
+	var total *int64
+	for _, queue := range queues {
+		q, err := broker.QueueState(c, queue)
+		if err != nil {
+			return nil, t.Explain(topology.KindQueue, queue, err)
+		}
+		if q.Name != "" {
+			total = cmp.Or(total, new(int64))
+			*total += int64(q.Messages)
+		}
 	}
-	if q.Name == "" {
-		return nil, nil
-	}
-	return new(int64(q.Messages)), nil
+	return total, nil
 }
 
 // hiddenCounts are the counts that only the management API reports.
 type hiddenCounts struct {
-	inFlight int64 // unacknowledged in the job queue
+	inFlight int64 // unacknowledged in the ready queues
 	held     int64 // unacknowledged in the delay queues
 	exchange int64 // in the plugin's exchange
 }
 
 func (d *Driver) countHidden(ctx context.Context, t topology.Topology) (hiddenCounts, error) {
-	q, err := d.management.Queue(ctx, t.Queue)
-	counts := hiddenCounts{inFlight: q.Unacknowledged}
-	if err != nil {
-		return counts, err
+	var counts hiddenCounts
+	for _, queue := range t.ReadyQueues() {
+		q, err := d.management.Queue(ctx, queue)
+		if err != nil {
+			return counts, err
+		}
+		counts.inFlight += q.Unacknowledged
 	}
 	for _, o := range t.DelayQueues() {
-		if q, err = d.management.Queue(ctx, o.Name); err != nil {
+		q, err := d.management.Queue(ctx, o.Name)
+		if err != nil {
 			return counts, err
 		}
 		counts.held += q.Unacknowledged

@@ -37,6 +37,6 @@ func (s *source) Isolate(_ context.Context, d *core.Delivery, isolated []byte) (
 	msg := message.Copy(&h.Delivery, isolated)
 	s.markIsolated(&msg)
 	result := make(chan error, 1)
-	s.move(h, s.toJobQueue, "", s.topology.Queue, msg, func(err error) { result <- err })
+	s.move(h, s.toJobQueue, "", s.topology.Jobs(), msg, func(err error) { result <- err })
 	return nil, <-result // bounded by the confirm timeout
 }

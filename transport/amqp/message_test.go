@@ -41,7 +41,7 @@ func TestDeadLetterHeadersAreAtMost4KiB(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"e", "é", "日", "\U0001f600"} {
 		r := &core.DeadRecord{Error: strings.Repeat(text, 5000), Reason: "failed", At: unix(1720764000), Queue: queue, Process: "job", Transport: "rabbit"}
-		p := message.DeadLetter(&core.Delivery{}, &amqp091.Delivery{Body: []byte("x")}, r)
+		p := message.DeadLetter(&core.Delivery{}, &amqp091.Delivery{Body: []byte("x")}, r, 0)
 		size := 0
 		for name, value := range p.Headers {
 			switch v := value.(type) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"slices"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
@@ -48,7 +49,7 @@ const (
 // Options configures a process on RabbitMQ. Zero fields take the stated defaults.
 type Options struct {
 	QueueType      QueueType       // default quorum
-	Declare        Declare         // default auto
+	Declare        Declare         // default auto, but a queue of other programs' messages is used as it is
 	Exchange       string          // jobs are published to it; default: the default exchange
 	RoutingKey     string          // of published jobs; default: the queue's name
 	Arguments      map[string]any  // override the job queue's arguments; numbers, strings or booleans
@@ -77,9 +78,8 @@ type Options struct {
 	Config *amqp091.Config `json:"-"`
 }
 
+// withDefaults leaves QueueType and Declare to newTopology, for which it matters whether they are set.
 func (o Options) withDefaults() Options {
-	o.QueueType = cmp.Or(o.QueueType, QueueQuorum)
-	o.Declare = cmp.Or(o.Declare, DeclareAuto)
 	o.Delay = cmp.Or(o.Delay, DelayTiers)
 	o.ConfirmTimeout = cmp.Or(o.ConfirmTimeout, 5*time.Second)
 	return o
@@ -91,9 +91,9 @@ const maxHeld = 10 * time.Minute
 
 func (o Options) check() error {
 	switch {
-	case o.QueueType != QueueQuorum && o.QueueType != QueueClassic:
+	case !slices.Contains([]QueueType{"", QueueQuorum, QueueClassic}, o.QueueType):
 		return core.Setupf("amqp.queue_type %q is unknown: use quorum or classic", o.QueueType)
-	case o.Declare != DeclareAuto && o.Declare != DeclareMissing && o.Declare != DeclarePassive && o.Declare != DeclareNone:
+	case !slices.Contains([]Declare{"", DeclareAuto, DeclareMissing, DeclarePassive, DeclareNone}, o.Declare):
 		return core.Setupf("amqp.declare %q is unknown: use auto, missing, passive or none", o.Declare)
 	case o.Delay != DelayTiers && o.Delay != DelayPlugin && o.Delay != DelayTTL:
 		return core.Setupf("amqp.delay %q is unknown: use tiers, plugin or ttl", o.Delay)

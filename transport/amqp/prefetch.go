@@ -2,14 +2,11 @@ package amqp
 
 import (
 	"cmp"
-	"context"
-	"math"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
-	"github.com/goconsumer/consumer/transport/amqp/internal/retention"
 )
 
 var (
@@ -17,62 +14,28 @@ var (
 	_ core.SlotResizer = (*source)(nil)
 )
 
-// For each out-of-order ack the broker scans the channel's unacknowledged messages, so a
-// source with many slots consumes on several channels.
-const (
-	slotsPerChannel = 128
-	maxChannels     = 32
-)
-
 // maxAhead caps the prefetch beyond the slots of a small process, because some hosted plans
 // close a connection that has 1,000 unacknowledged messages.
 const maxAhead = 512
 
-// subscribe starts consuming the job queue, which has the given settings.
-func (s *source) subscribe(ctx context.Context, c *broker.Conn, queue retention.Settings) error {
-	// Resizing cancels the consumer, which would delete an auto-delete queue or activate
-	// another single active consumer.
-	plain := queue.Unknown == nil && !s.topology.SingleActive &&
-		queue.Arguments["auto_delete"] != true && queue.Arguments["x-single-active-consumer"] != true
-	s.adaptive = plain && s.options.Prefetch == 0
-	limit := s.options.prefetch(s.binding)
-	if s.adaptive {
-		limit = max(s.binding.Concurrency, 1)
-	}
-	s.limit.Store(int64(limit))
-	channels := 1
-	if plain {
-		allowed := int(c.AMQP.Config.ChannelMax) / 4 // the rest is for delays and declarations
-		channels = max(min(min(limit, s.binding.Concurrency)/slotsPerChannel, maxChannels, allowed), 1)
-	}
-	for i := range channels {
-		share := func() int { return min(max((s.prefetch()+i)/channels, 1), math.MaxUint16) }
-		work := &consume.Subscription{
-			Link: s.consuming, Queue: s.binding.Queue, Name: nameOf(s.binding, "consumer"),
-			InOrder: s.topology.SingleActive, Quorum: s.options.QueueType == QueueQuorum,
-			Prefetch: share, Prepare: s.declare, Deliver: s.deliver,
-			IsIsolated: isIsolated, IsolationLock: s.driver.isolationLock, Requeue: s.releaseEach,
-			OnSessionEnd: s.onSessionEnd, OnPaused: s.requeueBuffered, OnShrunk: s.requeueSurplus, OnState: s.onState(partConsume + part(i)),
-		}
-		if err := work.Start(ctx); err != nil {
-			return err
-		}
-		s.consumers = append(s.consumers, work)
-	}
-	s.subscribed.Store(true)
-	return nil
-}
-
-// declare restores the topology for a new session. open has declared it for the first ones.
-func (s *source) declare(c *broker.Conn) error {
-	if !s.subscribed.Load() {
-		return nil
-	}
-	return s.topology.Declare(c)
-}
-
 // prefetch returns the current limit on unsettled jobs.
 func (s *source) prefetch() int { return int(s.limit.Load()) }
+
+// roomLocked returns how many of limit deliveries the engine may take. With two queues the broker
+// applies the prefetch to each, so the source applies it to their sum.
+func (s *source) roomLocked(limit int) int {
+	if !s.topology.Foreign {
+		return limit
+	}
+	return min(limit, s.prefetch()-len(s.inFlight))
+}
+
+// onRoom wakes a Receive that roomLocked may have held back.
+func (s *source) onRoom() {
+	if s.topology.Foreign {
+		notify.Wake(s.arrived)
+	}
+}
 
 // SetSlots implements core.SlotResizer.
 func (s *source) SetSlots(n int) { s.slots = n }
@@ -85,6 +48,7 @@ func (s *source) SetPrefetch(n int) bool {
 	slots := cmp.Or(s.slots, s.binding.Concurrency)
 	n = min(n, slots+max(slots, maxAhead))
 	before := int(s.limit.Swap(int64(n)))
+	s.onRoom()
 	for _, work := range s.consumers {
 		if n < before {
 			work.Shrink()

@@ -68,13 +68,14 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 // Publish implements core.PublishPort. For up to the confirm timeout, it waits for a connection
 // and retries nacked messages.
 func (p *jobPublisher) Publish(ctx context.Context, msgs []core.Message) []error {
-	return p.publish(ctx, p.topology.Route.Exchange, p.topology.Route.Key, msgs)
+	route := p.topology.Entry()
+	return p.publish(ctx, route.Exchange, route.Key, msgs)
 }
 
 // PublishRevived implements deadletter.Reviver. It bypasses amqp.exchange, which may also route
 // to queues where the job did not fail.
 func (p *jobPublisher) PublishRevived(ctx context.Context, msgs []core.Message) []error {
-	return p.publish(ctx, "", p.topology.Queue, msgs)
+	return p.publish(ctx, "", p.topology.Jobs(), msgs)
 }
 
 func (p *jobPublisher) publish(ctx context.Context, exchange, key string, msgs []core.Message) []error {

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
 // deliver adds a delivery from the broker to the prefetch buffer, which Receive reads.
@@ -46,7 +47,7 @@ func byArrival(a, b *consume.Delivery) int { return cmp.Compare(a.Sequence, b.Se
 
 func (s *source) byPriority(a, b *consume.Delivery) int {
 	var unset uint8
-	if s.options.QueueType == QueueQuorum {
+	if s.topology.QueueType == topology.Quorum {
 		unset = quorumNormal
 	}
 	return cmp.Or(cmp.Compare(cmp.Or(b.Priority, unset), cmp.Or(a.Priority, unset)), byArrival(a, b))
@@ -158,6 +159,7 @@ func (s *source) setYielded(yielded bool) {
 func (s *source) next(limit int) []*consume.Delivery {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	limit = s.roomLocked(limit)
 	var out []*consume.Delivery
 	for len(s.buffer) > 0 && len(out) < limit && !s.stopped {
 		h := s.buffer[0]
@@ -181,15 +183,13 @@ func (s *source) next(limit int) []*consume.Delivery {
 }
 
 func (s *source) delivery(h *consume.Delivery) *core.Delivery {
-	return &core.Delivery{
-		Body:    bytes.Clone(h.Body), // a handler may modify its payload, and the original may be republished
-		Headers: message.ForeignHeaders(h.Headers),
-		ID:      h.MessageId,
-		Found:   s.reportedCrashes(h),
-		Charged: isIsolated(h),
-		Lost:    h.Session.Lost,
-		Native:  h,
-	}
+	d := message.Read(&h.Delivery, s.binding.Queue, s.binding.Content)
+	d.Body = bytes.Clone(d.Body) // a handler may modify its payload, and the original may be republished
+	d.Found = s.reportedCrashes(h)
+	d.Charged = isIsolated(h)
+	d.Lost = h.Session.Lost
+	d.Native = h
+	return &d
 }
 
 // reportedCrashes returns the crash count for the engine. After a node restart, a classic queue

@@ -37,14 +37,14 @@ func (d *Driver) risksOf(report retention.Report, t topology.Topology, b core.Bi
 }
 
 // checkRetention reports the settings that can delete jobs. Only a limit on the age or
-// length of the dead-letter queue prevents the start.
-func (s *source) checkRetention(ctx context.Context, c *broker.Conn) (jobQueue retention.Settings, err error) {
+// length of the dead-letter queue prevents the start. It returns the settings of the ready queues.
+func (s *source) checkRetention(ctx context.Context, c *broker.Conn) (ready []retention.Settings, err error) {
 	t := s.topology
 	reader := s.driver.settingsReader(c, t)
 	reader.Wait = retention.StatisticsLag
 	report, err := reader.Read(ctx, t.Queues()...)
 	if err != nil {
-		return jobQueue, err
+		return nil, err
 	}
 	s.logUnchecked(report)
 	s.reportRisks(report)
@@ -54,10 +54,13 @@ func (s *source) checkRetention(ctx context.Context, c *broker.Conn) (jobQueue r
 		case acceptsLoss(s.binding):
 			s.log.Warn("the broker may delete dead letters", "queue", t.Dead, "why", loss.Problem)
 		case loss.Retention:
-			return jobQueue, core.Setupf("process %s: queue %q loses dead letters, since %s: agree to it with accept: [retention], or %s", t.Process, t.Dead, loss.Problem, loss.Fix)
+			return nil, core.Setupf("process %s: queue %q loses dead letters, since %s: agree to it with accept: [retention], or %s", t.Process, t.Dead, loss.Problem, loss.Fix)
 		}
 	}
-	return report.Of(t.Queue), nil
+	for _, queue := range t.ReadyQueues() {
+		ready = append(ready, report.Of(queue))
+	}
+	return ready, nil
 }
 
 func (s *source) logUnchecked(report retention.Report) {
@@ -69,7 +72,7 @@ func (s *source) logUnchecked(report retention.Report) {
 		logPoliciesUnknown(s.binding, err)
 	}
 	for _, q := range report.Queues {
-		if q.Unknown != nil && (q.Queue == s.topology.Queue || q.Queue == s.topology.Dead) {
+		if q.Unknown != nil && (slices.Contains(s.topology.ReadyQueues(), q.Queue) || q.Queue == s.topology.Dead) {
 			s.log.Warn("cannot check whether the queue drops messages", "queue", q.Queue, "error", q.Unknown)
 		}
 	}

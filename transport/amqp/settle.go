@@ -26,7 +26,8 @@ func (s *source) Settle(batch []core.Settlement, done func(i int, err error)) {
 			s.retry(h, item, report)
 		case core.VerdictDead:
 			route := s.topology.DeadRoute
-			s.move(h, s.toDeadQueue, route.Exchange, route.Key, message.DeadLetter(item.D, &h.Delivery, item.Dead), report)
+			msg := message.DeadLetter(item.D, &h.Delivery, item.Dead, h.Session.Conn.AMQP.Config.FrameSize)
+			s.move(h, s.toDeadQueue, route.Exchange, route.Key, msg, report)
 		case core.VerdictRelease:
 			s.release(h, item.Next, report)
 		default:
@@ -66,6 +67,7 @@ func (s *source) untrack(h *consume.Delivery, err error) {
 		s.isolated = nil
 	}
 	s.mu.Unlock()
+	s.onRoom()
 	if !first { // Close released it during its settlement
 		return
 	}
@@ -106,7 +108,7 @@ func (s *source) ackOnConfirm(h *consume.Delivery, report func(error)) func(erro
 func (s *source) retry(h *consume.Delivery, item core.Settlement, report func(error)) {
 	msg := message.Copy(&h.Delivery, item.Next)
 	if item.Delay <= 0 {
-		s.move(h, s.toJobQueue, "", s.topology.Queue, msg, report)
+		s.move(h, s.toJobQueue, "", s.topology.Jobs(), msg, report)
 		return
 	}
 	report = s.begin(h, report)
@@ -144,24 +146,24 @@ func (s *source) nack(h *consume.Delivery, report func(error)) {
 		s.mu.Lock()
 		delete(s.inFlight, h)
 		s.mu.Unlock()
+		s.onRoom()
 		report(err)
 	})
 }
 
-// republish moves a message to the tail of its queue with its crash count unchanged.
+// republish moves a message to the tail of the driver's own job queue with its crash count unchanged.
 func (s *source) republish(h *consume.Delivery, next []byte, report func(error)) {
-	body := h.Body
+	msg := message.Unchanged(&h.Delivery)
 	if next != nil {
-		body = next
+		msg = message.Copy(&h.Delivery, next)
 	}
-	msg := message.Copy(&h.Delivery, body)
 	found := s.crashCount(h).N
 	if isIsolated(h) && next == nil && found == 0 { // it has not run, so it stays isolated
 		s.markIsolated(&msg)
 	} else if found > 0 {
 		msg.Headers[message.HeaderRedeliveries] = int64(found)
 	}
-	s.move(h, s.toJobQueue, "", s.topology.Queue, msg, report)
+	s.move(h, s.toJobQueue, "", s.topology.Jobs(), msg, report)
 }
 
 // mayRequeue reports whether h can be requeued although that raises its delivery count.

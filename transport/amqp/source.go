@@ -16,7 +16,7 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
-// source consumes one job queue. It publishes on a second connection, so that acks still pass
+// source consumes the ready queues of one process. It publishes on a second connection, so that acks still pass
 // while a resource alarm blocks publishers.
 type source struct {
 	driver      *Driver
@@ -100,7 +100,7 @@ func (s *source) open(ctx context.Context) (err error) {
 		return err
 	}
 	major, minor := c.Version()
-	s.caps, s.nackInPlace = capabilities(s.topology, major, minor), s.nackKeepsPosition(c)
+	s.caps = capabilities(s.topology, major, minor)
 	s.noMarkers.Store(s.options.Declare == DeclareNone)
 	s.toJobQueue = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
 	s.toDeadQueue = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
@@ -113,13 +113,17 @@ func (s *source) open(ctx context.Context) (err error) {
 	if err := s.topology.Declare(c); err != nil {
 		return err
 	}
-	queue, err := s.checkRetention(ctx, c)
+	queues, err := s.checkRetention(ctx, c)
 	if err != nil {
 		return err
 	}
-	s.nackCounts = queue.Type() != topology.Quorum || !since43(major, minor)
+	s.nackInPlace = true
+	for _, queue := range queues {
+		s.nackInPlace = s.nackInPlace && nackKeepsPosition(mayBeQuorum(s.topology, queue), major)
+		s.nackCounts = s.nackCounts || queue.Type() != topology.Quorum || !since43(major, minor)
+	}
 	warnConsumerTimeout(s.binding, s.options)
-	if err := s.subscribe(ctx, c, queue); err != nil {
+	if err := s.subscribe(ctx, c, queues); err != nil {
 		return err
 	}
 	s.startMonitors()

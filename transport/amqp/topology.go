@@ -27,11 +27,16 @@ var (
 func newTopology(b core.Binding, o Options) topology.Topology {
 	dead := cmp.Or(o.DeadQueue, b.Queue+".dead")
 	t := topology.Topology{
-		Process: b.Process, Mode: string(o.Declare), QueueType: string(o.QueueType),
+		Process: b.Process, Mode: string(cmp.Or(o.Declare, DeclareAuto)), QueueType: string(cmp.Or(o.QueueType, QueueQuorum)),
 		Queue: b.Queue, Route: topology.Route{Exchange: o.Exchange, Key: cmp.Or(o.RoutingKey, b.Queue)}, Arguments: amqp091.Table{},
 		Priorities: b.Priority == core.PriorityLevels, SingleActive: b.Ordering == core.OrderingQueue,
 		Dead: dead, DeadRoute: topology.Route{Exchange: o.DeadExchange, Key: cmp.Or(o.DeadRoutingKey, dead)},
 		Delay: string(o.Delay), TTLQueue: o.DelayQueue,
+	}
+	t.Foreign = b.Content == core.ContentForeign
+	t.AsIs = t.Foreign && o.Declare != DeclareAuto
+	if t.AsIs && o.QueueType == QueueQuorum {
+		t.Arguments["x-queue-type"] = topology.Quorum
 	}
 	t.Ladder, _ = o.ladder()
 	for name, value := range o.Arguments {
@@ -141,7 +146,8 @@ func (d differ) state(ctx context.Context, o topology.Object) (state transport.O
 	if err != nil || len(differences) == 0 {
 		return transport.ObjectOK, "", err
 	}
-	if detail = strings.Join(differences, "; "); d.topology.Mode != topology.Auto {
+	detail = strings.Join(differences, "; ")
+	if d.topology.Mode != topology.Auto || o.AsIs {
 		return transport.ObjectOK, "used as it is: " + detail, nil
 	}
 	return transport.ObjectDifferent, detail, nil

@@ -50,9 +50,10 @@ func queueName(limit int) *schema.Type {
 
 func configKeys() []schema.Key {
 	return []schema.Key{
-		{Name: "queue_type", Type: schema.Enum("quorum", "classic"), Default: "quorum", Doc: "Type of the declared queues."},
-		{Name: "declare", Type: schema.Enum("auto", "missing", "passive", "none"), Default: "auto",
-			Doc: "auto declares queues and exchanges, missing creates only those that do not exist, passive checks that they exist, none does nothing."},
+		{Name: "queue_type", Type: schema.Enum("quorum", "classic"), Doc: "Type of the declared queues. The default is quorum."},
+		{Name: "declare", Type: schema.Enum("auto", "missing", "passive", "none"),
+			Doc: "auto declares queues and exchanges, missing creates only those that do not exist, passive checks that they exist, none does nothing. " +
+				"The default is auto, except that a queue of other programs' messages is used as it is."},
 		{Name: "delay", Type: schema.Enum("tiers", "plugin", "ttl"), Default: "tiers", Doc: "Where delayed jobs wait."},
 		{Name: "delay_queue", Type: queueName(message.MaxShortString), Doc: "Existing TTL queue for delay: ttl."},
 		{Name: "prefetch", Type: schema.Int(0, math.MaxUint16), Default: 0, Doc: "Unacknowledged messages per replica. 0 follows the observed job duration."},
@@ -67,6 +68,10 @@ func configKeys() []schema.Key {
 }
 
 func configure(p transport.Process) any {
+	if !hasForeignFormat(p) { // otherwise the queue's type is detected, and its arguments are its owner's
+		p.SetDefault("amqp.queue_type", string(QueueQuorum))
+		p.SetDefault("amqp.declare", string(DeclareAuto))
+	}
 	o := Options{
 		QueueType:      QueueType(transport.Get[string](p, "amqp.queue_type")),
 		Declare:        Declare(transport.Get[string](p, "amqp.declare")),
@@ -85,13 +90,17 @@ func configure(p transport.Process) any {
 	validateDelay(p, o)
 	validateArguments(p, o)
 	levels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
-	if levels && o.QueueType == QueueQuorum && !slices.Contains(transport.List[string](p, "accept"), "priority") {
+	if levels && o.QueueType != QueueClassic && !slices.Contains(transport.List[string](p, "accept"), "priority") {
 		p.Warnf("priority", "needs RabbitMQ 4.3 on a quorum queue; for older servers set amqp.queue_type: classic, or agree to the two weighted levels of 4.0 with accept: [priority]")
 	}
 	if ordering := core.Ordering(transport.Get[string](p, "ordering")); ordering == core.OrderingKey || ordering == core.OrderingPartition {
 		p.Errorf("ordering", "cannot be %s on RabbitMQ: use queue (one job of the whole queue at a time) or none", ordering)
 	}
 	return o
+}
+
+func hasForeignFormat(p transport.Process) bool {
+	return !slices.Contains([]string{"", "job", "delayqueue"}, transport.Get[string](p, "format"))
 }
 
 func validateRouting(p transport.Process, o Options) {
@@ -114,6 +123,8 @@ func validateDelay(p transport.Process, o Options) {
 	switch {
 	case o.Delay != DelayTTL:
 		p.Warnf("amqp.delay_queue", "has no effect without amqp.delay: ttl")
+	case hasForeignFormat(p):
+		p.Errorf("amqp.delay", "is ttl, which would return retries to the queue of other programs' messages: use tiers")
 	case o.DelayQueue == "":
 		p.Errorf("amqp.delay", "is ttl, which needs amqp.delay_queue: the existing queue with TTL and DLX that holds retries")
 	case !slices.Contains(transport.List[string](p, "accept"), "delay"):

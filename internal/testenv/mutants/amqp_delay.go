@@ -16,7 +16,7 @@ func amqpDelayMutants() []mutant {
 		{
 			bug: "RabbitMQ: jobs are moved when they come from a tier", file: "transport/amqp/internal/delay/mover.go", pkg: pkg, test: "TestDelayedJobPassesItsTiersWithoutBrokerHeaders/amqp4-classic",
 			old: "	m.postpone(h, due, left)\n}\n\n// postpone sends",
-			new: "	p := m.request(h, func() {})\n	p.Key = m.config.Store.topology.Queue\n	m.config.Publisher.Send(p)\n}\n\n// postpone sends",
+			new: "	p := m.request(h, func() {})\n	p.Key = m.config.Store.topology.Jobs()\n	m.config.Publisher.Send(p)\n}\n\n// postpone sends",
 		},
 		{
 			bug: "RabbitMQ: a tier that is longer than the delay", file: "transport/amqp/internal/delay/store.go", pkg: pkg, test: "TestMixedDelaysHaveNoHeadOfLineBlocking/amqp4-classic",

@@ -43,7 +43,7 @@ func deadLetterMutants() []mutant {
 		},
 		{
 			bug: "RabbitMQ dead letters: a producer's header overrides x-death", file: "transport/amqp/deadletters_entry.go", pkg: pkg, test: "TestBrokerDeadLettersShowTheirXDeathReason",
-			old: "r.Reason == \"\" || died.Queue == l.topology.Queue {\n", new: "r.Reason == \"\" {\n",
+			old: "hasRecord && !slices.Contains(l.topology.ReadyQueues(), r.Queue)", new: "hasRecord && !slices.Contains(l.topology.ReadyQueues(), \"\")",
 		},
 		{
 			bug: "RabbitMQ dead letters: a lossy dead queue is accepted", file: "transport/amqp/retention.go", pkg: pkg, test: "TestLossyDeadQueueIsRefusedAtStart",

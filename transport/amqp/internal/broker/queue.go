@@ -59,3 +59,12 @@ func DeclareQueue(name string, args amqp091.Table) func(*amqp091.Channel) error 
 		return err
 	}
 }
+
+// LockQueue returns a call for OnChannel that declares an exclusive queue. It fails with
+// RESOURCE_LOCKED until the connection that declared it first has ended.
+func LockQueue(name string) func(*amqp091.Channel) error {
+	return func(ch *amqp091.Channel) error {
+		_, err := ch.QueueDeclare(name, false, false, true, false, amqp091.Table{"x-queue-type": "classic"})
+		return err
+	}
+}

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Group is several subscriptions to one queue. Its methods apply to all of them.
+// Group is the subscriptions of one source. Its methods apply to all of them.
 type Group []*Subscription
 
 // Failure returns the first permanent failure, or nil.

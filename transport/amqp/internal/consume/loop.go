@@ -2,6 +2,7 @@ package consume
 
 import (
 	"fmt"
+	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
@@ -12,6 +13,12 @@ import (
 // session ends or Stop is called. A consumer's prefetch is fixed, so the loop replaces the consumer
 // to pause, to resize the prefetch, and to run a suspected poison job in isolation.
 func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Delivery) {
+	if s.Acquire != nil {
+		deliveries = s.resumeWhenAcquired(session)
+		if deliveries == nil {
+			return
+		}
+	}
 	afterIsolated := false // prefetch is 1, because the last delivery was isolated
 	var w window
 	for ok := true; ok; {
@@ -62,6 +69,31 @@ func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Deliv
 				s.drain(session, deliveries, s.Deliver)
 			}
 			return
+		}
+	}
+}
+
+// acquireInterval is how often a standby calls Acquire.
+const acquireInterval = 500 * time.Millisecond
+
+// resumeWhenAcquired starts the first consumer once Acquire allows it. It returns nil if the session
+// must not consume.
+func (s *Subscription) resumeWhenAcquired(session *Session) <-chan amqp091.Delivery {
+	for {
+		acquired, err := s.Acquire(session.Conn)
+		if err != nil {
+			session.end(err)
+			return nil
+		}
+		if acquired {
+			return s.resume(session, s.Prefetch())
+		}
+		select {
+		case <-time.After(acquireInterval):
+		case <-session.Lost:
+			return nil
+		case <-s.consuming.Done():
+			return nil
 		}
 	}
 }

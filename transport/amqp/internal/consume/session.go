@@ -24,6 +24,7 @@ type Session struct {
 	ch   *amqp091.Channel
 	Lost chan struct{} // closed when the session ends
 	ackTracker
+	onArrival func(*amqp091.Delivery) // may be nil
 
 	rpc       sync.Mutex // serialises calls: the library does not match replies to requests
 	prefetch  int        // as last set on the channel; guarded by rpc
@@ -124,7 +125,11 @@ func (s *Session) Track(d amqp091.Delivery) *Delivery {
 	if !s.track(d.DeliveryTag) {
 		s.end(errSkipped)
 	}
-	return &Delivery{Delivery: d, Session: s}
+	h := &Delivery{Delivery: d, Session: s}
+	if s.onArrival != nil {
+		s.onArrival(&h.Delivery)
+	}
+	return h
 }
 
 // Stale reports whether the session has ended.

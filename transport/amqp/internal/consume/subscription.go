@@ -29,6 +29,11 @@ type Subscription struct {
 	Prefetch func() int
 	// Prepare declares the topology before each session.
 	Prepare func(*broker.Conn) error
+	// Acquire, if set, is polled at the start of each session, which consumes only once it reports
+	// true.
+	Acquire func(*broker.Conn) (bool, error)
+	// OnArrival, if set, may change each message before anything else sees it.
+	OnArrival func(*amqp091.Delivery)
 	// Deliver receives each delivery. It must not block.
 	Deliver func(*Delivery)
 	// IsIsolated, if set, reports whether a delivery must be isolated. Later deliveries then go
@@ -89,7 +94,7 @@ func (s *Subscription) SetPaused(paused bool) {
 	notify.Wake(s.pauseChanged)
 }
 
-// open starts a session. While paused it starts no consumer.
+// open starts a session. While paused, or with Acquire, it starts no consumer.
 func (s *Subscription) open(c *broker.Conn) (*Session, <-chan amqp091.Delivery, error) {
 	if err := s.Prepare(c); err != nil {
 		return nil, nil, err
@@ -98,8 +103,9 @@ func (s *Subscription) open(c *broker.Conn) (*Session, <-chan amqp091.Delivery, 
 	if err != nil {
 		return nil, nil, err
 	}
+	session.onArrival = s.OnArrival
 	var deliveries <-chan amqp091.Delivery
-	if !s.paused.Load() {
+	if !s.paused.Load() && s.Acquire == nil {
 		if deliveries, err = session.Consume(s.Queue, s.Name, s.Prefetch()); err != nil {
 			session.Close()
 			return nil, nil, Error(s.Queue, err)

@@ -116,7 +116,7 @@ func (m *mover) move(batch []*consume.Delivery) {
 			continue
 		}
 		p := m.request(h, func() { m.reportLateness(due) })
-		p.Key = m.config.Store.topology.Queue
+		p.Key = m.config.Store.topology.Jobs()
 		requests = append(requests, p)
 	}
 	m.config.Publisher.Send(requests...)
@@ -131,7 +131,7 @@ func (m *mover) reportLateness(due time.Time) {
 // request copies a held job without its due time and the broker's headers.
 func (m *mover) request(h *consume.Delivery, stored func()) *confirm.Request {
 	m.busy.Add(1)
-	return &confirm.Request{Msg: message.Copy(&h.Delivery, h.Body), Cancel: h.Session.Lost, Done: m.moved(h, stored)}
+	return &confirm.Request{Msg: message.Unchanged(&h.Delivery), Cancel: h.Session.Lost, Done: m.moved(h, stored)}
 }
 
 // moved returns the callback for a move's confirm.

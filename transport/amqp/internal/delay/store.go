@@ -52,7 +52,7 @@ func (s *Store) send(r *confirm.Request, due time.Time, left time.Duration) {
 func (s *Store) route(r *confirm.Request, left time.Duration) {
 	switch t := &s.topology; t.Delay {
 	case topology.DelayPlugin:
-		r.Exchange, r.Key, r.NotMandatory = t.PluginExchange(), t.Queue, true
+		r.Exchange, r.Key, r.NotMandatory = t.PluginExchange(), t.Jobs(), true
 		if left > maxPluginDelay {
 			r.Key, left = t.DelayQueue(), maxPluginDelay
 		}

@@ -23,10 +23,7 @@ const MinErrorBytes = 256
 // connection. It truncates the dead-letter error, then drops the producer's largest
 // headers.
 func FitFrame(p *amqp091.Publishing, frame int) {
-	limit := cmp.Or(frame, defaultFrame) - frameReserve
-	for _, text := range []string{p.ContentType, p.ContentEncoding, p.CorrelationId, p.ReplyTo, p.MessageId, p.Type, p.AppId, p.Expiration} {
-		limit -= 1 + len(text)
-	}
+	limit := headerRoom(p, frame)
 	shorten := func(least int) {
 		if text, ok := p.Headers[HeaderError].(string); ok {
 			p.Headers[HeaderError] = errtext.Cut(text, min(len(text), max(least, len(text)-tableSize(p.Headers)+limit)))
@@ -37,6 +34,15 @@ func FitFrame(p *amqp091.Publishing, frame int) {
 		dropLargest(p.Headers, excess)
 	}
 	shorten(0)
+}
+
+// headerRoom returns the bytes of a frame that p's properties leave for its headers.
+func headerRoom(p *amqp091.Publishing, frame int) int {
+	room := cmp.Or(frame, defaultFrame) - frameReserve
+	for _, text := range []string{p.ContentType, p.ContentEncoding, p.CorrelationId, p.ReplyTo, p.MessageId, p.Type, p.AppId, p.Expiration} {
+		room -= 1 + len(text)
+	}
+	return room
 }
 
 // tableSize is an upper bound of a table's length on the wire.

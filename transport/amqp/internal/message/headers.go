@@ -24,7 +24,11 @@ const (
 	HeaderProcess      = "x-job-process"
 	HeaderTransport    = "x-job-transport"
 	HeaderSource       = "x-job-source"
-	HeaderType         = "x-job-type" // job type, which the body lacks with default_job_type
+	HeaderType         = "x-job-type"  // job type, which the body lacks with default_job_type
+	HeaderState        = "x-job-state" // of a dead letter whose body is the original; see core.Job.SplitOriginal
+	HeaderRoute        = "x-job-route" // routing key of the first publish; see KeepRoute
+	HeaderExchange     = "x-job-exchange"
+	HeaderUser         = "x-job-user"
 )
 
 // BrokerOwned reports whether the broker sets or interprets a header. For example, a
@@ -39,7 +43,7 @@ func BrokerOwned(name string) bool {
 
 func isOwn(name string) bool {
 	switch name {
-	case HeaderDue, HeaderIsolated, HeaderRedeliveries, HeaderPriority,
+	case HeaderDue, HeaderIsolated, HeaderRedeliveries, HeaderPriority, HeaderState, HeaderRoute, HeaderExchange, HeaderUser,
 		HeaderError, HeaderAt, HeaderReason, HeaderQueue, HeaderProcess, HeaderTransport, HeaderSource, HeaderType:
 		return true
 	}

@@ -71,7 +71,7 @@ func (t *Tracker) key(queue, id string, headers amqp091.Table, body []byte) uint
 }
 
 func (t *Tracker) keyOf(queue string, m *amqp091.Delivery) uint64 {
-	return t.key(queue, m.MessageId, m.Headers, m.Body)
+	return t.key(queue, m.MessageId+message.Fingerprint(m), m.Headers, m.Body)
 }
 
 // Requeued records that this process requeued m.

@@ -52,7 +52,7 @@ func (r Reader) Read(ctx context.Context, queues ...topology.Object) (Report, er
 	major, _ := r.Conn.Version()
 	for _, o := range queues {
 		args, err := topology.Arguments(o.Arguments), error(nil)
-		if !r.Declared || o.External {
+		if !r.Declared || o.MayDiffer() {
 			args, err = topology.Probe(r.Conn, o)
 		}
 		if err != nil && !errors.Is(err, topology.ErrArgumentsUnknown) {
@@ -76,7 +76,7 @@ func (r Reader) ReadManagement(ctx context.Context, queues []topology.Object) (R
 	deadline := time.Now().Add(r.Wait)
 	for _, o := range queues {
 		args := topology.Arguments(o.Arguments)
-		if applied, certain := policies.Match(o.Name, args.Type()); certain && r.Declared && !o.External {
+		if applied, certain := policies.Match(o.Name, args.Type()); certain && r.Declared && !o.MayDiffer() {
 			report.Queues = append(report.Queues, Resolve(o.Name, major, args, applied...))
 			continue
 		}

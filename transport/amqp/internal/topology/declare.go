@@ -18,7 +18,7 @@ func (t Topology) Declare(c *broker.Conn) error {
 	if t.Mode != Passive {
 		return t.declareAll(c, t.jobObjects())
 	}
-	for _, queue := range []string{t.Queue, t.Dead} {
+	for _, queue := range append(t.ReadyQueues(), t.Dead) {
 		if err := broker.OnChannel(c, broker.CheckQueue(queue)); err != nil {
 			return t.Explain(KindQueue, queue, err)
 		}
@@ -73,9 +73,9 @@ func (t Topology) declareAll(c *broker.Conn, objects []Object) error {
 		return nil
 	}
 	type key struct{ kind, name string }
-	existed := map[key]bool{{KindQueue, t.Queue}: t.Mode != Auto}
+	existed := map[key]bool{{KindQueue, t.Queue}: t.Mode != Auto, {KindQueue, t.Jobs()}: t.Mode != Auto}
 	for _, o := range objects {
-		if o.Kind != KindBinding && (o.External || t.Mode != Auto) {
+		if o.Kind != KindBinding && (o.MayDiffer() || t.Mode != Auto) {
 			found, err := t.Exists(c, o)
 			if err != nil {
 				return err

@@ -49,10 +49,14 @@ type Topology struct {
 	QueueType string
 
 	Queue        string        // the job queue
-	Route        Route         // of new jobs
+	Route        Route         // to Queue
 	Arguments    amqp091.Table // override the job queue's defaults
 	Priorities   bool
 	SingleActive bool
+
+	// Foreign means that Queue holds other programs' messages. The driver only reads it; see Jobs.
+	Foreign bool
+	AsIs    bool // Queue is used as it is, even with Auto
 
 	Dead      string // the dead-letter queue
 	DeadRoute Route
@@ -83,7 +87,33 @@ type Object struct {
 	// External objects belong to the user. An existing exchange keeps its type, and a
 	// queue is never created.
 	External bool
+	AsIs     bool // a queue that is created if missing, but may have any arguments
 }
+
+// MayDiffer reports whether an existing o is used as it is in every mode.
+func (o Object) MayDiffer() bool { return o.External || o.AsIs }
+
+// Jobs is the queue to which the driver writes ready jobs.
+func (t Topology) Jobs() string {
+	if t.Foreign {
+		return t.Queue + ".retry"
+	}
+	return t.Queue
+}
+
+// Entry is the route of the jobs that the driver publishes.
+func (t Topology) Entry() Route {
+	if t.Foreign {
+		return Route{Key: t.Jobs()}
+	}
+	return t.Route
+}
+
+// ReadyQueues names the queues that workers take jobs from.
+func (t Topology) ReadyQueues() []string { return slices.Compact([]string{t.Queue, t.Jobs()}) }
+
+// LockQueue is held by the one active worker with Foreign and SingleActive.
+func (t Topology) LockQueue() string { return t.Queue + ".lock" }
 
 // DelayQueue is the queue of the jobs that are due soon.
 func (t Topology) DelayQueue() string { return t.Queue + ".delay" }
@@ -114,13 +144,31 @@ func (t Topology) DeadQueue() Object {
 
 func (t Topology) jobObjects() []Object {
 	const purpose = "routes the broker's own dead letters"
-	dlx := t.Queue + ".dlx"
+	dlx := t.deadExchange()
 	return slices.Concat([]Object{
 		{Kind: KindExchange, Name: dlx, Purpose: purpose, Type: amqp091.ExchangeFanout},
 		t.DeadQueue(),
 		{Kind: KindBinding, Name: t.Dead, Purpose: purpose, Route: Route{Exchange: dlx}},
-		{Kind: KindQueue, Name: t.Queue, Purpose: "ready jobs", Arguments: t.jobArguments(dlx)},
-	}, t.Route.objects(t.Queue, "routes new jobs"), t.DeadRoute.objects(t.Dead, "routes dead letters"))
+	}, t.ReadyObjects(), t.Route.objects(t.Queue, "routes new jobs"), t.DeadRoute.objects(t.Dead, "routes dead letters"))
+}
+
+func (t Topology) deadExchange() string { return t.Queue + ".dlx" }
+
+// ReadyObjects describes ReadyQueues.
+func (t Topology) ReadyObjects() []Object {
+	queue := Object{Kind: KindQueue, Name: t.Queue, Purpose: "ready jobs", Arguments: t.jobArguments(), AsIs: t.AsIs}
+	if t.SingleActive {
+		queue.Arguments["x-single-active-consumer"] = true
+	}
+	if t.AsIs { // its producers may declare it too, which fails if it has an argument that they lack
+		clear(queue.Arguments)
+	}
+	maps.Copy(queue.Arguments, t.Arguments)
+	if !t.Foreign {
+		return []Object{queue}
+	}
+	queue.Purpose = "other programs' messages"
+	return []Object{queue, {Kind: KindQueue, Name: t.Jobs(), Purpose: "retries and other jobs of this process", Arguments: t.jobArguments()}}
 }
 
 func (r Route) objects(queue, purpose string) []Object {
@@ -142,7 +190,7 @@ func (t Topology) delayObjects() []Object {
 		exchange := t.PluginExchange()
 		return append(objects,
 			Object{Kind: KindExchange, Name: exchange, Purpose: "delayed jobs", Type: PluginExchangeType, Arguments: amqp091.Table{"x-delayed-type": amqp091.ExchangeDirect}},
-			Object{Kind: KindBinding, Name: t.Queue, Purpose: "routes due jobs", Route: Route{exchange, t.Queue}},
+			Object{Kind: KindBinding, Name: t.Jobs(), Purpose: "routes due jobs", Route: Route{exchange, t.Jobs()}},
 			Object{Kind: KindBinding, Name: t.DelayQueue(), Purpose: "routes delays above 49 days", Route: Route{exchange, t.DelayQueue()}})
 	}
 	for _, step := range t.Ladder.Steps() {
@@ -159,16 +207,12 @@ func (t Topology) baseArguments() amqp091.Table {
 	return args
 }
 
-func (t Topology) jobArguments(dlx string) amqp091.Table {
+func (t Topology) jobArguments() amqp091.Table {
 	args := t.baseArguments()
-	args["x-dead-letter-exchange"] = dlx
+	args["x-dead-letter-exchange"] = t.deadExchange()
 	if t.Priorities && t.QueueType == Classic {
 		args["x-max-priority"] = int64(maxPriority)
 	}
-	if t.SingleActive {
-		args["x-single-active-consumer"] = true
-	}
-	maps.Copy(args, t.Arguments)
 	return args
 }
 
