@@ -1,5 +1,6 @@
 // Package kafka is the transport for Apache Kafka. A queue is a topic, and a process is
-// a consumer group with its own retry and dead-letter topics.
+// a consumer group with its own retry and dead-letter topics. It can read several topics
+// instead; see [Options].
 //
 // Create a driver with [New] or [NewFromOptions], or add [Transport] to a program that
 // reads a config file. Delivery is at least once, optionally ordered by key or partition.

@@ -30,10 +30,14 @@ func decodeEvent(_ context.Context, m *core.Origin) (*core.Job, error) {
 // newForeignQueue returns a queue whose workers use decodeEvent.
 func newForeignQueue(t *testing.T, partitions int32, o kafka.Options) *testqueue.Queue {
 	t.Helper()
-	q := testqueue.New(t, partitions, o)
+	return asForeign(testqueue.New(t, partitions, o))
+}
+
+func asForeign(q *testqueue.Queue) *testqueue.Queue {
+	q.Helper()
 	q.Decoder = core.DecoderFunc(decodeEvent)
-	if o.Mode == kafka.ModeShare {
-		testqueue.RequireShareGroups(t, q.Client)
+	if q.Options.Mode == kafka.ModeShare {
+		testqueue.RequireShareGroups(q.T, q.Client)
 	} else {
 		q.Ordering = core.OrderingKey
 	}
@@ -164,7 +168,7 @@ func replayAll(q *testqueue.Queue, n int) []*deadletter.Entry {
 
 func TestForeignMessageSurvivesARetryADeadLetterAndAReplay(t *testing.T) {
 	inEveryMode(t, func(t *testing.T, o kafka.Options) {
-		q := newForeignQueue(t, 1, o)
+		q := asForeign(testqueue.NewInAnyTier(t, 1, o))
 		far := fmt.Sprint(time.Now().Add(time.Hour).UnixMilli())
 		sent := map[string]*kgo.Record{}
 		for _, r := range []*kgo.Record{

@@ -33,8 +33,14 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 		"kafka.retry_order cannot be strict with mode: share": {Mode: kafka.ModeShare, RetryOrder: kafka.RetryStrict},
 		"kafka.protocol applies only to consumer groups":      {Mode: kafka.ModeShare, Protocol: kafka.ProtocolNext},
 		"kafka.static_id applies only to consumer groups":     {Mode: kafka.ModeShare, StaticID: "a"},
-		"delay_tiers": {DelayTiers: []time.Duration{time.Hour}},
-		"delay tier":  {DelayTiers: []time.Duration{time.Nanosecond}},
+		`kafka.topics has "a*"`:                               {Topics: []string{"a*"}},
+		`kafka.topics has ".."`:                               {Topics: []string{".."}},
+		"kafka.topics has a twice":                            {Topics: []string{"a", "b", "a"}},
+		"kafka.topic_pattern is not a regular expression":     {TopicPattern: "*.orders"},
+		"kafka.topic_pattern cannot be combined":              {TopicPattern: "a", Topics: []string{"b"}},
+		"list the topics in kafka.topics":                     {TopicPattern: "a", Mode: kafka.ModeShare},
+		"delay_tiers":                                         {DelayTiers: []time.Duration{time.Hour}},
+		"delay tier":                                          {DelayTiers: []time.Duration{time.Nanosecond}},
 	} {
 		if _, err := kafka.New("kafka://a", o); !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want a *core.SetupError that names %s", o, err, want)
@@ -47,6 +53,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 	for want, b := range map[string]core.Binding{
 		"cannot be key with kafka.mode: share": {Process: "p", Queue: "orders", Ordering: core.OrderingKey, Options: kafka.Options{Mode: kafka.ModeShare}},
 		"set kafka.group":                      {Process: "a.b", Queue: "orders"},
+		"has a retry or dead-letter topic":     {Process: "p", Queue: "orders", Options: kafka.Options{Topics: []string{"orders.p.dead"}}},
 		"shorten them":                         {Process: strings.Repeat("p", 100), Queue: strings.Repeat("q", 131)},
 	} {
 		if _, err := d.Topology(b); !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
@@ -73,13 +80,41 @@ func TestGroupRecognizesItsTopics(t *testing.T) {
 	}
 }
 
+// parseProcess parses a config file with one process, p, and the given kafka section.
+func parseProcess(queue, section string) (*config.Config, error) {
+	const file = "transports: {k: {url: 'kafka+ssl://a:1,kafka+ssl://b:2'}}\nprocesses: {p: {transport: k, queue: '%s', kafka: {%s}}}"
+	return config.Parse("consumer.yaml", fmt.Appendf(nil, file, queue, section), config.Options{Transports: transport.Set{kafka.Transport()}})
+}
+
+func TestSeveralTopicsFromYAML(t *testing.T) {
+	t.Parallel()
+	for section, want := range map[string]string{`topics: [db.public.a, b]`: "db.public.a b q.p.retry.due", `topic_pattern: 'db\.(a|b)$'`: `db\.(a|b)$ q.p.retry.due`} {
+		cfg, err := parseProcess("q", section)
+		if err != nil {
+			t.Fatal(err)
+		}
+		objects, err := driverAt(t, "kafka://a", kafka.Options{}).Topology(core.Binding{Process: "p", Queue: "q", Options: cfg.Processes[0].Spec.Options})
+		var names []string
+		for _, o := range objects {
+			names = append(names, o.Name)
+		}
+		if err != nil || !strings.HasPrefix(strings.Join(names, " "), want) {
+			t.Errorf("%s: the topology is %v, %v", section, names, err)
+		}
+	}
+	for section, want := range map[string]string{
+		"topics: [q.p.retry.10s]": "has a retry or dead-letter topic", "topics: ['a b']": "must be a Kafka topic name",
+		"topic_pattern: a, mode: share": "list the topics in kafka.topics",
+	} {
+		if _, err := parseProcess("q", section); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", section, err)
+		}
+	}
+}
+
 func TestHostedSettingsFromYAML(t *testing.T) {
 	t.Parallel()
-	parse := func(queue, section string) (*config.Config, error) {
-		const file = "transports: {k: {url: 'kafka+ssl://a:1,kafka+ssl://b:2'}}\nprocesses: {p: {transport: k, queue: '%s', kafka: {%s}}}"
-		return config.Parse("consumer.yaml", fmt.Appendf(nil, file, queue, section), config.Options{Transports: transport.Set{kafka.Transport()}})
-	}
-	cfg, err := parse(strings.Repeat("t", 200), "compression: gzip, oauth: {token_command: [print, x], extensions: [pool=a=b]}")
+	cfg, err := parseProcess(strings.Repeat("t", 200), "compression: gzip, oauth: {token_command: [print, x], extensions: [pool=a=b]}")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +127,7 @@ func TestHostedSettingsFromYAML(t *testing.T) {
 		{"q", "oauth: {token_file: f, token_command: [c]}", "cannot be combined"},
 		{"q", "oauth: {extensions: [a=b]}", "needs token_file or token_command"},
 	} {
-		if _, err := parse(c.queue, c.section); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := parseProcess(c.queue, c.section); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

@@ -137,6 +137,7 @@ func TestAuthenticationAndACLs(t *testing.T) {
 	t.Run("OAUTHBEARER", func(t *testing.T) { oauthLogin(t, s) })
 	t.Run("refused", func(t *testing.T) { setupErrors(t, s) })
 	t.Run("ACLs", func(t *testing.T) { minimalACLs(t, s) })
+	t.Run("a foreign topic", func(t *testing.T) { readOnlyTopic(t, s) })
 }
 
 // oauthLogin logs in with an unsigned token, which the broker's default validator accepts.
@@ -282,6 +283,32 @@ func roles(super *kafka.Driver) map[string]func(ctx context.Context, d *kafka.Dr
 			_, err = deadletter.Purge(ctx, store, deadletter.Filter{}, deadletter.PurgeOptions{})
 			return err
 		},
+	}
+}
+
+// readOnlyTopic checks that a worker needs no permission but READ on another program's topic.
+func readOnlyTopic(t *testing.T, s *testkafka.Secured) {
+	const topic, user = "their-orders", "reader"
+	s.AddTopic(t, topic, 1)
+	s.Produce(t, testqueue.Record(topic, []byte("{}")))
+	s.AddUser(t, user, "secret")
+	s.Allow(t, user,
+		testkafka.ACL{Operations: []kadm.ACLOperation{kadm.OpRead}, Topics: []string{topic}, Groups: []string{user}},
+		testkafka.ACL{Operations: []kadm.ACLOperation{kadm.OpAll}, Topics: []string{topic + "." + user + ".*"}})
+	b := bindingOf(topic, user)
+	b.Content = core.ContentForeign
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	d := openDriver(t, testkafka.URL("kafka", s.SASL, user, "secret", "sasl=scram-sha-256"), nil)
+	if jobs, err := d.Peek(ctx, b, 1); err != nil || len(jobs) != 1 {
+		t.Errorf("peek: %d jobs, %v", len(jobs), err)
+	}
+	if err := errors.Join(consume(ctx, d, b), publish(ctx, d, b, 0)); err != nil {
+		t.Error(err)
+	}
+	findings, err := d.Diagnose(ctx, b)
+	if err != nil || !strings.Contains(fmt.Sprint(findings), "the configs of topic "+topic+" cannot be read") {
+		t.Errorf("doctor says %v, %v", findings, err)
 	}
 }
 

@@ -149,6 +149,18 @@ func kafkaMutants() []mutant {
 			old: "ids[p.topic] != p.topicID", new: "ids == nil",
 		},
 		{
+			bug: "Kafka: a published job goes to another program's topic", file: "transport/kafka/publisher.go", pkg: "./transport/kafka", test: "TestPublishedJobsStayOutOfAForeignTopicAndKeepTheirOrder",
+			old: "p.cfg.Inbox()", new: "p.cfg.Topic",
+		},
+		{
+			bug: "Kafka: an envelope in another program's topic is trusted", file: dir + "group/entry.go", pkg: "./transport/kafka", test: "TestForeignMessageSurvivesARetryADeadLetterAndAReplay/relaxed",
+			old: "	d.Foreign = e.foreign\n", new: "",
+		},
+		{
+			bug: "Kafka: a static member keeps the assignment of its old topics", file: dir + "group/source.go", pkg: "./transport/kafka", test: "TestChangedListAppliesWhileOtherWorkersRun/classic",
+			old: "if s.hasOutdatedAssignment(ctx, info) {", new: "if false {",
+		},
+		{
 			bug: "Kafka: a final commit confirms the assignment", file: dir + "group/session.go", pkg: pkg, test: "TestFinalCommitDoesNotConfirmTheAssignment",
 			old: "s.confirmAssigned(p, f) //", new: "f(nil) //",
 		},

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // A JoinGroup request completes only after all existing members have rejoined, and they learn
@@ -115,6 +116,28 @@ func (m *member) rejoin() {
 		<-m.clientSet
 		m.client.ForceRebalance()
 	}
+}
+
+// hasOutdatedAssignment reports whether the group's assignment does not suit this source's job topics.
+// With the classic protocol, a static member that returns gets its old partitions without a rebalance,
+// even if its topics have changed.
+func (s *Source) hasOutdatedAssignment(ctx context.Context, info topics.Info) bool {
+	if s.cfg.InstanceID == "" || s.cfg.NextProtocol || s.cfg.OwnsJobTopic() {
+		return false
+	}
+	ctx, cancel := cluster.WithTimeout(ctx)
+	defer cancel()
+	described, err := cluster.DescribeGroup(ctx, kadm.NewClient(s.retryMember.client), s.cfg.Group)
+	if err != nil {
+		return true // a needless rebalance moves no partition
+	}
+	all := described.AssignedPartitions()
+	described.Members = slices.DeleteFunc(described.Members, func(m kadm.DescribedGroupMember) bool {
+		return m.InstanceID == nil || *m.InstanceID != s.jobMember.instanceID
+	})
+	isUnassigned := func(topic string) bool { return len(all[topic]) < info.Partitions[topic] }
+	isUnwanted := func(topic string) bool { return !slices.Contains(info.Jobs, topic) }
+	return slices.ContainsFunc(info.Jobs, isUnassigned) || slices.ContainsFunc(described.AssignedPartitions().Topics(), isUnwanted)
 }
 
 // explainJoinError replaces err if a share group has the group id. The broker's error does

@@ -101,7 +101,13 @@ func (s *Source) join(ctx context.Context, info topics.Info) (err error) {
 			return err
 		}
 	}
-	return s.retryMember.awaitJoin(ctx)
+	if err := s.retryMember.awaitJoin(ctx); err != nil {
+		return err
+	}
+	if s.hasOutdatedAssignment(ctx, info) {
+		s.forceRebalance()
+	}
+	return nil
 }
 
 // start opens the retry member and starts the source's goroutines.

@@ -39,6 +39,12 @@ type Queue struct {
 func New(t *testing.T, partitions int32, o kafka.Options) *Queue {
 	t.Helper()
 	testenv.Full(t)
+	return NewInAnyTier(t, partitions, o)
+}
+
+// NewInAnyTier is New for the few tests that the default tier runs too.
+func NewInAnyTier(t *testing.T, partitions int32, o kafka.Options) *Queue {
+	t.Helper()
 	server := Server(t)
 	q := &Queue{T: t, Server: server, Topic: server.Topic(t, partitions), Options: o, Logs: &Log{}}
 	if o.SessionTimeout == 0 {

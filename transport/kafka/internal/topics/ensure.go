@@ -158,19 +158,34 @@ func (t Set) checkConfigs(ctx context.Context, adm *kadm.Client, info Info) (map
 // the process only reads, if the user may not see them.
 func (t Set) describeConfigs(ctx context.Context, adm *kadm.Client, names ...string) (map[string]map[string]string, error) {
 	described, err := adm.DescribeTopicConfigs(ctx, names...)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) && slices.ContainsFunc(names, t.onlyReads) {
+		described, err = t.describeEach(ctx, adm, names)
+	}
 	if err != nil {
 		return nil, cluster.Wrap("describe the configs of topics "+strings.Join(names, ", "), err)
 	}
 	all := map[string]map[string]string{}
 	for _, topic := range described {
-		hidden := t.onlyReads(topic.Name) && errors.Is(topic.Err, kerr.TopicAuthorizationFailed)
-		if topic.Err != nil && !hidden && !errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
+		if topic.Err != nil && !errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
 			return nil, cluster.Wrap("describe the configs of topic "+topic.Name, topic.Err)
 		}
 		all[topic.Name] = map[string]string{}
 		for _, setting := range topic.Configs {
 			all[topic.Name][setting.Key] = setting.MaybeValue()
 		}
+	}
+	return all, nil
+}
+
+// describeEach asks for one topic at a time, because one that the user may not see fails the call.
+func (t Set) describeEach(ctx context.Context, adm *kadm.Client, names []string) (all kadm.ResourceConfigs, err error) {
+	for _, name := range names {
+		described, err := adm.DescribeTopicConfigs(ctx, name)
+		isHidden := t.onlyReads(name) && errors.Is(err, kerr.TopicAuthorizationFailed)
+		if err != nil && !isHidden {
+			return nil, err
+		}
+		all = append(all, described...)
 	}
 	return all, nil
 }

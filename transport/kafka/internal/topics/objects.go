@@ -47,7 +47,7 @@ func (t Set) objects(jobTopics []string) []transport.Object {
 func (t Set) readOnlyObjects(jobTopics []string) (objects []transport.Object) {
 	purpose := "read by group " + t.Group + ", never created or written"
 	if len(jobTopics) == 0 {
-		return []transport.Object{{Kind: "topic pattern", Name: t.Pattern.String(), Purpose: purpose}}
+		return []transport.Object{{Kind: "topic pattern", Name: t.expression(), Purpose: purpose}}
 	}
 	for _, name := range jobTopics {
 		objects = append(objects, transport.Object{Kind: "topic", Name: name, Purpose: purpose})

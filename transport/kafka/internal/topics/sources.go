@@ -21,7 +21,14 @@ func CompilePattern(expression string) (*regexp.Regexp, error) {
 	if _, err := regexp.Compile(expression); err != nil { // the added group could balance a stray parenthesis
 		return nil, err
 	}
-	return regexp.Compile(`^(?:` + expression + `)$`)
+	return regexp.Compile(patternStart + expression + patternEnd)
+}
+
+const patternStart, patternEnd = `^(?:`, `)$`
+
+// expression returns the argument of CompilePattern.
+func (t Set) expression() string {
+	return strings.TrimSuffix(strings.TrimPrefix(t.Pattern.String(), patternStart), patternEnd)
 }
 
 // OwnsJobTopic reports whether the process may create its job topic and publish to it. Otherwise it
