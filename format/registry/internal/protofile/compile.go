@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"text/scanner"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/parser"
@@ -90,7 +92,8 @@ func parse(path, source string) (*descriptorpb.FileDescriptorProto, error) {
 		return parseText(path, source)
 	}
 	file := new(descriptorpb.FileDescriptorProto)
-	if proto.Unmarshal(serialized, file) != nil {
+	options := proto.UnmarshalOptions{RecursionLimit: maxSchemaDepth}
+	if options.Unmarshal(serialized, file) != nil {
 		return nil, errors.New(path + " is neither Protobuf source nor a file descriptor")
 	}
 	file.Name = &path
@@ -110,6 +113,9 @@ func setJSONNames(messages []*descriptorpb.DescriptorProto) {
 }
 
 func parseText(path, source string) (*descriptorpb.FileDescriptorProto, error) {
+	if err := checkSource(path, source); err != nil {
+		return nil, err
+	}
 	handler := reporter.NewHandler(nil)
 	tree, err := parser.Parse(path, strings.NewReader(source), handler)
 	if err != nil {
@@ -125,6 +131,34 @@ func parseText(path, source string) (*descriptorpb.FileDescriptorProto, error) {
 		normalize(message)
 	}
 	return file, nil
+}
+
+// The parser needs up to a kilobyte per token, and more for nested ones.
+const (
+	maxTokens      = 250_000
+	maxSchemaDepth = 64
+)
+
+func checkSource(path, source string) error {
+	var s scanner.Scanner
+	s.Init(strings.NewReader(source))
+	s.Mode = scanner.GoTokens &^ scanner.ScanRawStrings
+	s.Error = func(*scanner.Scanner, string) {} // the parser reports bad syntax
+	depth := 0
+	for range maxTokens {
+		switch s.Scan() {
+		case scanner.EOF:
+			return nil
+		case '{', '<', '[':
+			depth++
+		case '}', '>', ']':
+			depth = max(depth-1, 0)
+		}
+		if depth > maxSchemaDepth {
+			return fmt.Errorf("%s is nested more than %d levels deep", path, maxSchemaDepth)
+		}
+	}
+	return fmt.Errorf("%s has more than %d tokens", path, maxTokens)
 }
 
 type option = descriptorpb.UninterpretedOption

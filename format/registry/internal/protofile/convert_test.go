@@ -289,11 +289,13 @@ func TestUnusableSchemasAreRefused(t *testing.T) {
 		`syntax = "proto3"; import "absent.proto"; message M { Absent a = 1; }`: "unknown type Absent",
 		`syntax = "proto3"; message M { int32 a = 1; int32 b = 1; }`:            "conflicting fields",
 		`import "loop.proto";`: "cycle",
-		"////":                 "neither Protobuf source nor a file descriptor",
+		strings.Repeat("message M { /* } */ option a = '} }';", 65): "nested more than 64 levels",
+		strings.Repeat(";", maxTokens):                              "more than 250000 tokens",
+		"////":                                                      "neither Protobuf source nor a file descriptor",
 	} {
 		_, err := Compile(t.Context(), text, imports)
 		if !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%s: got %v, want %q", text, err, want)
+			t.Errorf("%.100s: got %v, want %q", text, err, want)
 		}
 	}
 }
