@@ -51,22 +51,33 @@ func (c *converter) unmarshal(message protoreflect.MessageDescriptor, data []byt
 		c.fail(errTooManyValues)
 		return m
 	}
+	c.fail(unmarshalInto(m, data))
+	return m
+}
+
+var errMalformed = errors.New("the data is truncated or malformed")
+
+func unmarshalInto(m proto.Message, data []byte) (err error) {
+	defer func() {
+		if recover() != nil { // package proto panics if a map entry repeats its key with another wire type
+			err = errMalformed
+		}
+	}()
 	options := proto.UnmarshalOptions{
 		Merge: true, AllowPartial: true, DiscardUnknown: true,
 		Resolver:       (*protoregistry.Types)(nil), // the program's own extensions do not apply
 		RecursionLimit: maxMessageDepth,
 	}
-	err := options.Unmarshal(data, m)
+	err = options.Unmarshal(data, m)
 	switch {
 	case err == nil:
+		return nil
 	case strings.Contains(err.Error(), "recursion depth"):
-		c.fail(plain.ErrTooDeep)
+		return plain.ErrTooDeep
 	case strings.Contains(err.Error(), "UTF-8"):
-		c.fail(errors.New("a string is not UTF-8"))
-	default:
-		c.fail(errors.New("the data is truncated or malformed"))
+		return errors.New("a string is not UTF-8")
 	}
-	return m
+	return errMalformed
 }
 
 // open starts an object or array. It reports false if the conversion must end.

@@ -204,6 +204,7 @@ func TestBadDataIsRefused(t *testing.T) {
 		want string
 	}{
 		{[]byte("\x32\xff\xff\xff\xff\x07"), "truncated or malformed"},
+		{nest([]byte("\x08\x01\x0a\x00"), 9, 1), "truncated or malformed"},
 		{[]byte("\x62\x01\xff"), "not UTF-8"},
 		{nest(nil, 14, core.MaxNesting-2), "<nil>"},
 		{nest(nil, 14, core.MaxNesting-1), plain.ErrTooDeep.Error()}, // its empty map is one more level
