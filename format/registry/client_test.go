@@ -45,7 +45,7 @@ func TestOutagesSayWhatToFix(t *testing.T) {
 		"another web server":   {reply(404, "<html>"), "check the url and its path"},
 		"a login page":         {reply(200, "<html>"+strings.Repeat(" ", maxSourceBytes)), "200: the reply is not that of"},
 		"another JSON service": {reply(200, `{"ok":true}`), "200: the reply is not that of"},
-		"a redirect":           {http.RedirectHandler("/elsewhere", 302).ServeHTTP, "302: set the url"},
+		"a redirect":           {http.RedirectHandler("/elsewhere", http.StatusFound).ServeHTTP, "302: set the url"},
 		"a cut connection":     {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "cannot be reached"},
 	} {
 		t.Run(name, func(t *testing.T) {

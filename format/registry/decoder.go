@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
@@ -52,9 +51,7 @@ func (d *decoder) decodeBody(ctx context.Context, m *core.Origin) (value, error)
 	if err != nil {
 		return value{}, err
 	}
-	if body.json[0] != '{' && body.json[0] != '[' {
-		body.json = slices.Concat([]byte(`{"value":`), body.json, []byte("}"))
-	}
+	body.json = rawjson.Container(body.json)
 	return body, nil
 }
 

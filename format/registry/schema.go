@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -63,7 +62,7 @@ func compile(ctx context.Context, id schemaID, source *source) (s *schema, err e
 		}
 		s.proto, err = protofile.Compile(ctx, source.Text, imports)
 	case "JSON":
-		s.title = titleOf(bytes.TrimSpace([]byte(source.Text)))
+		s.title = titleOf(source.Text)
 	default:
 		err = fmt.Errorf("its type is %q instead of AVRO, PROTOBUF or JSON", source.Type)
 	}
@@ -74,11 +73,12 @@ func unusable(id schemaID, cause string) error {
 	return fmt.Errorf("schema %s is unusable: %s", id, cause)
 }
 
-func titleOf(jsonSchema []byte) string {
-	if !rawjson.Valid(jsonSchema) {
+func titleOf(jsonSchema string) string {
+	root, ok := rawjson.Trimmed([]byte(jsonSchema))
+	if !ok {
 		return ""
 	}
-	return rawjson.Text(rawjson.At(jsonSchema, "title"))
+	return rawjson.Text(rawjson.At(root, "title"))
 }
 
 func (s *schema) convert(f frame) (v value, err error) {
@@ -117,9 +117,9 @@ func (s *schema) convertProtobuf(f frame) (value, error) {
 // checkJSON does not validate against the schema: JSON can be read without one, and rejecting a message
 // is up to the producer's serializer or the handler.
 func checkJSON(data []byte) ([]byte, error) {
-	data = bytes.Trim(data, " \t\r\n")
+	data, ok := rawjson.Trimmed(data)
 	switch {
-	case !rawjson.Valid(data):
+	case !ok:
 		return nil, errors.New("the data is not JSON")
 	case rawjson.DeeperThan(data, core.MaxNesting):
 		return nil, plain.ErrTooDeep

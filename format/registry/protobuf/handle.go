@@ -89,7 +89,7 @@ func rawBody(job *consumer.Job) (base64 []byte, ok bool) {
 	if job.Origin() == nil || job.Meta.Get("schema") != nil {
 		return nil, false
 	}
-	for name, value := range members(job.Payload) {
+	for name, value := range rawjson.Members(job.Payload) {
 		switch name {
 		case "base64":
 			base64 = value

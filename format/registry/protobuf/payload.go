@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"math/big"
 	"slices"
 	"strings"
@@ -24,20 +23,6 @@ import (
 // errType replaces the errors of protojson, which quote the payload.
 var errType = errors.New("its value has the wrong type")
 
-func members(object []byte) iter.Seq2[string, []byte] {
-	return func(yield func(string, []byte) bool) {
-		if !isObject(object) {
-			return
-		}
-		var m rawjson.Member
-		for o := rawjson.OpenObject(object, 0); o.Next(&m); {
-			if !yield(string(m.Name(object)), m.Value.Of(object)) {
-				return
-			}
-		}
-	}
-}
-
 func isObject(value []byte) bool { return len(value) > 0 && value[0] == '{' }
 
 func readObject(object []byte, m, before protoreflect.Message) error {
@@ -47,7 +32,7 @@ func readObject(object []byte, m, before protoreflect.Message) error {
 	fields := m.Descriptor().Fields()
 	named := map[protoreflect.FieldNumber]bool{}
 	var unknown [][]byte
-	for name, value := range members(object) {
+	for name, value := range rawjson.Members(object) {
 		field := fields.ByName(protoreflect.Name(name))
 		if field == nil {
 			field = fields.ByJSONName(name)
@@ -150,7 +135,7 @@ func readMap(object []byte, keyKind protoreflect.Kind, entries, before protorefl
 	if !isObject(object) {
 		return errType
 	}
-	for name, value := range members(object) {
+	for name, value := range rawjson.Members(object) {
 		key, err := parseKey(name, keyKind)
 		if err != nil {
 			return errors.New("a key has the wrong type")
