@@ -32,6 +32,18 @@ func (e *entry) has(key string) bool {
 	return e != nil && (e.children[key] != nil || e.invalid[key])
 }
 
+// plain returns the value of e, with a section as a map[string]any.
+func (e *entry) plain() any {
+	if e.data != nil {
+		return e.data
+	}
+	values := map[string]any{}
+	for name, child := range e.children {
+		values[name] = child.plain()
+	}
+	return values
+}
+
 func (e *entry) set(key string, child *entry) {
 	if e.children == nil {
 		e.children = map[string]*entry{}

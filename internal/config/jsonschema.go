@@ -29,6 +29,17 @@ func keySchema(key schema.Key) jsonObject {
 		s = typeSchema(key.Type)
 	case key.List != nil:
 		s = jsonObject{"type": "array", "items": typeSchema(key.List)}
+	case key.Repeated:
+		item := keySchema(schema.Key{Keys: key.Keys})
+		required := []string{}
+		for _, child := range key.Keys {
+			if child.Required {
+				required = append(required, child.Name)
+			}
+		}
+		item["type"] = "object"
+		item["required"] = required
+		s = jsonObject{"type": "array", "items": item}
 	case key.Each != nil:
 		s = jsonObject{"type": section, "additionalProperties": keySchema(*key.Each)}
 	default:

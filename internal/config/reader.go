@@ -61,6 +61,8 @@ func (r *reader) value(key schema.Key, pair *ast.MappingValueNode, path string) 
 	switch {
 	case key.List != nil:
 		return r.list(key.List, n, keyAt, path)
+	case key.Repeated:
+		return r.sections(key, n, keyAt, path)
 	case key.Type == nil:
 		return r.section(key, n, keyAt, path)
 	case key.Type.Kind == schema.KindJSON:
@@ -214,6 +216,39 @@ func (r *reader) list(t *schema.Type, n ast.Node, keyAt position, path string) *
 	}
 	e := r.newEntry(positionOf(n))
 	e.data, e.written = items, formatList(written)
+	return e
+}
+
+// sections reads a Repeated key. Like list, it returns nil if any item is invalid.
+func (r *reader) sections(key schema.Key, n ast.Node, keyAt position, path string) *entry {
+	sequence, ok := n.(*ast.SequenceNode)
+	if !ok {
+		r.errorf(keyAt, "%s must be a list of sections, for example [{%s: …}]", path, key.Keys[0].Name)
+		return nil
+	}
+	errorsBefore := len(r.errs)
+	items := []any{}
+	for i, node := range sequence.Values {
+		if !r.spend(keyAt, 0) {
+			return nil
+		}
+		at, itemPath := positionOf(node), fmt.Sprintf("%s[%d]", path, i)
+		item := r.section(key, r.resolve(node), at, itemPath)
+		if item == nil {
+			continue
+		}
+		for _, child := range key.Keys {
+			if child.Required && !item.has(child.Name) {
+				r.errorf(at, "%s has no %s", itemPath, child.Name)
+			}
+		}
+		items = append(items, item.plain())
+	}
+	if len(r.errs) > errorsBefore {
+		return nil
+	}
+	e := r.newEntry(keyAt)
+	e.data = items
 	return e
 }
 

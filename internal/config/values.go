@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,7 +48,7 @@ func (l *loader) collect(s section) {
 			l.collect(child)
 		}
 	case s.key.Optional && !s.exists():
-	case len(s.key.Keys) > 0:
+	case len(s.key.Keys) > 0 && !s.key.Repeated:
 		for _, key := range s.key.Keys {
 			l.collect(s.child(key.Name))
 		}
@@ -93,6 +95,12 @@ func Format(value any) string {
 			items[i] = Format(item)
 		}
 		return formatList(items)
+	case map[string]any:
+		var pairs []string
+		for _, name := range slices.Sorted(maps.Keys(v)) {
+			pairs = append(pairs, name+": "+Format(v[name]))
+		}
+		return "{" + strings.Join(pairs, ", ") + "}"
 	}
 	return fmt.Sprint(value)
 }

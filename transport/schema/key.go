@@ -16,6 +16,10 @@ type Key struct {
 	NameType *Type // the default is Name
 	// Optional marks a section that is off unless written, so its defaults do not apply.
 	Optional bool
+	// Repeated makes a list of sections with Keys. Its value is a []any of map[string]any, which have only
+	// the keys that were written.
+	Repeated bool
+	Required bool // in each section of a Repeated key
 
 	Default any    // of the Go type that Type produces; nil means none
 	Env     string // environment variable that overrides the defaults section

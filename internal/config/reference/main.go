@@ -67,6 +67,9 @@ func rows(prefix string, keys []schema.Key) string {
 			byDefault = "`" + config.Format(key.Default) + "`"
 		}
 		fmt.Fprintf(&out, "| `%s%s` | %s | %s | %s |\n", prefix, key.Name, describe(key), byDefault, doc)
+		if key.Repeated {
+			key.Name += "[]"
+		}
 		out.WriteString(rows(prefix+key.Name+".", key.Keys))
 	}
 	return out.String()
@@ -77,6 +80,8 @@ func describe(key schema.Key) string {
 	switch {
 	case key.List != nil:
 		return "list of " + describe(schema.Key{Type: key.List})
+	case key.Repeated:
+		return "list of sections"
 	case key.Each != nil:
 		return "map by " + key.Each.Name
 	case t == nil:
