@@ -31,6 +31,7 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 		doc.checkVersion()
 		doc.checkManagement(ctx)
 		doc.run(ctx, "topology", doc.checkTopology)
+		doc.run(ctx, "bindings", doc.checkBindings)
 		doc.run(ctx, "policies", doc.checkPolicies)
 		doc.checkDelays()
 		doc.run(ctx, "permissions", doc.checkPermissions) // last: an alarm blocks the connection
@@ -117,6 +118,11 @@ func (d *doctor) checkTopology(ctx context.Context) error {
 			d.add("topology", transport.SeverityError, name+": "+states[i].Detail, "the process does not start", "set amqp.declare: missing, or change amqp.queue_type and amqp.arguments to match")
 		case t.Creates(o) && (missing || t.Mode == topology.Auto && !o.MayDiffer()):
 			d.declared = append(d.declared, o)
+		case missing && o.Awaited():
+			d.add("topology", transport.SeverityError, name+" does not exist", "the process gets no messages from it, and waits for it if it declares bindings",
+				"start the exchange's owner, correct the name, or give the binding a type")
+		case missing && o.Kind == topology.KindBinding && len(t.Bindings) > 0:
+			d.add("topology", transport.SeverityError, name+" does not exist", "its messages do not reach the queue", "run consumer topology apply, or set amqp.declare: missing")
 		case missing && o.Kind == topology.KindQueue && o.External:
 			d.add("topology", transport.SeverityError, name+" does not exist", "the process does not start", "create it, or set amqp.delay: tiers")
 		case missing && (o.Kind == topology.KindQueue || o.Kind == topology.KindExchange && o.External):

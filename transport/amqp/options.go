@@ -53,6 +53,7 @@ type Options struct {
 	Exchange       string          // jobs are published to it; default: the default exchange
 	RoutingKey     string          // of published jobs; default: the queue's name
 	Arguments      map[string]any  // override the job queue's arguments; numbers, strings or booleans
+	Bindings       []Binding       // route messages from exchanges to the queue
 	DeadExchange   string          // dead letters are published to it; default: straight to DeadQueue
 	DeadRoutingKey string          // of dead letters in DeadExchange; default: DeadQueue
 	DeadQueue      string          // default: the queue's name and ".dead"
@@ -112,6 +113,9 @@ func (o Options) check() error {
 		return core.Setupf("%v: write delay_tiers as a list like [10s, 1m, 10m]", err)
 	} else if smallest := ladder.Steps()[0]; smallest > maxHeld {
 		return core.Setupf("the smallest of delay_tiers is %s: jobs with a shorter delay stay unacknowledged, and consumer_timeout defaults to 30m; add a tier of at most %s", tier.Name(smallest), tier.Name(maxHeld))
+	}
+	if i, err := checkBindings(o.Bindings); err != nil {
+		return core.Setupf("amqp.bindings[%d] %v", i, err)
 	}
 	for name, value := range o.Arguments {
 		if _, err := argument(value); err != nil {

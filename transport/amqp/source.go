@@ -113,6 +113,9 @@ func (s *source) open(ctx context.Context) (err error) {
 	if err := s.topology.Declare(c); err != nil {
 		return err
 	}
+	if err := s.topology.DeclareBindings(c); err != nil {
+		return err
+	}
 	queues, err := s.checkRetention(ctx, c)
 	if err != nil {
 		return err

@@ -105,5 +105,8 @@ func (s *source) declare(c *broker.Conn) error {
 	if !s.subscribed.Load() {
 		return nil
 	}
-	return s.topology.Declare(c)
+	if err := s.topology.Declare(c); err != nil {
+		return err
+	}
+	return s.topology.DeclareBindings(c)
 }

@@ -28,7 +28,8 @@ func newTopology(b core.Binding, o Options) topology.Topology {
 	dead := cmp.Or(o.DeadQueue, b.Queue+".dead")
 	t := topology.Topology{
 		Process: b.Process, Mode: string(cmp.Or(o.Declare, DeclareAuto)), QueueType: string(cmp.Or(o.QueueType, QueueQuorum)),
-		Queue: b.Queue, Route: topology.Route{Exchange: o.Exchange, Key: cmp.Or(o.RoutingKey, b.Queue)}, Arguments: amqp091.Table{},
+		Queue: b.Queue, Route: topology.Route{Exchange: o.Exchange, Key: cmp.Or(o.RoutingKey, b.Queue)},
+		Arguments: tableOf(o.Arguments), Bindings: topologyBindings(o.Bindings),
 		Priorities: b.Priority == core.PriorityLevels, SingleActive: b.Ordering == core.OrderingQueue,
 		Dead: dead, DeadRoute: topology.Route{Exchange: o.DeadExchange, Key: cmp.Or(o.DeadRoutingKey, dead)},
 		Delay: string(o.Delay), TTLQueue: o.DelayQueue,
@@ -39,9 +40,6 @@ func newTopology(b core.Binding, o Options) topology.Topology {
 		t.Arguments["x-queue-type"] = topology.Quorum
 	}
 	t.Ladder, _ = o.ladder()
-	for name, value := range o.Arguments {
-		t.Arguments[name], _ = argument(value)
-	}
 	return t
 }
 
@@ -181,7 +179,8 @@ func (d differ) bindingState(ctx context.Context, o topology.Object) (state tran
 	if d.management == nil {
 		return transport.ObjectUnknown, "set the transport's management URL to check bindings", nil
 	}
-	if bound, err := d.management.Bound(ctx, o.Route.Exchange, o.Route.Key, o.Name); !bound {
+	existing, err := d.management.Bindings(ctx, o.Name)
+	if !slices.ContainsFunc(existing, func(b management.Binding) bool { return isBinding(o, b) }) {
 		return transport.ObjectMissing, "", err
 	}
 	return transport.ObjectOK, "", nil

@@ -82,5 +82,17 @@ func amqpMutants() []mutant {
 			bug: "AMQP: surplus jobs count as redelivered", file: "transport/amqp/prefetch.go", pkg: pkg, test: "TestLoweredPrefetchCountsRunningJobsAndNoCrash" + one,
 			old: "s.nackCounts || isIsolated(h)", new: "isIsolated(h)",
 		},
+		{
+			bug: "AMQP: envelopes are published to a shared queue", file: "transport/amqp/internal/topology/topology.go", pkg: pkg, test: "TestNoEnvelopeReachesTheSharedQueue",
+			old: "		return Route{Key: t.Jobs()}\n", new: "		return t.Route\n",
+		},
+		{
+			bug: "AMQP: a producer's headers pass for the driver's", file: "transport/amqp/subscribe.go", pkg: pkg, test: "TestProducerCannotPassForTheDriver/^amqp$",
+			old: "message.Distrust(m, counts)", new: "message.KeepRoute(m)",
+		},
+		{
+			bug: "AMQP: every host consumes an ordered shared queue", file: "transport/amqp/subscribe.go", pkg: pkg, test: "TestOrderedSharedQueueRunsOneJobAcrossHosts/^amqp$",
+			old: "			work.Acquire = acquire\n", new: "",
+		},
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -70,7 +71,7 @@ type Queue struct {
 	} `json:"consumer_details"`
 }
 
-// Values are arguments or a policy definition, with numbers as int64.
+// Values are arguments or a policy definition, with whole numbers as int64.
 type Values map[string]any
 
 // UnmarshalJSON also accepts [], which some versions send for an empty object.
@@ -81,11 +82,22 @@ func (v *Values) UnmarshalJSON(data []byte) error {
 	}
 	err := json.Unmarshal(data, (*map[string]any)(v))
 	for name, value := range *v {
-		if n, ok := value.(float64); ok {
+		if n, ok := value.(float64); ok && n == math.Trunc(n) {
 			(*v)[name] = int64(n)
 		}
 	}
 	return err
+}
+
+// String returns v as JSON, sorted by name.
+func (v Values) String() string {
+	text, _ := json.Marshal(v) // its values came from JSON or a config
+	return string(text)
+}
+
+// Equal reports whether v and other have the same names and values.
+func (v Values) Equal(other map[string]any) bool {
+	return len(v)+len(other) == 0 || v.String() == Values(other).String()
 }
 
 // Queue returns the state of a queue.
@@ -106,14 +118,18 @@ func (c *Client) Exchange(ctx context.Context, name string) (e Exchange, err err
 	return e, err
 }
 
-// Bound reports whether a binding exists.
-func (c *Client) Bound(ctx context.Context, exchange, key, queue string) (bool, error) {
-	type binding struct {
-		Key string `json:"routing_key"`
-	}
-	var bindings []binding
-	_, err := c.get(ctx, &bindings, "bindings", c.vhost, "e", exchange, "q", queue)
-	return slices.Contains(bindings, binding{key}), err
+// Binding routes messages from an exchange to a queue.
+type Binding struct {
+	Exchange  string `json:"source"`
+	Queue     string `json:"destination"`
+	Key       string `json:"routing_key"`
+	Arguments Values `json:"arguments"`
+}
+
+// Bindings returns the bindings to a queue, without that of the default exchange.
+func (c *Client) Bindings(ctx context.Context, queue string) (bindings []Binding, err error) {
+	_, err = c.get(ctx, &bindings, "queues", c.vhost, queue, "bindings")
+	return slices.DeleteFunc(bindings, func(b Binding) bool { return b.Exchange == "" }), err
 }
 
 // Overview describes the server.

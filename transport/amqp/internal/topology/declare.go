@@ -39,7 +39,7 @@ func (t Topology) DeclareDelays(c *broker.Conn) error {
 
 // Creates reports whether a starting process creates o if it is missing.
 func (t Topology) Creates(o Object) bool {
-	if t.Mode == None || o.External && o.Kind == KindQueue {
+	if t.Mode == None || o.External && o.Kind == KindQueue || o.Awaited() {
 		return false
 	}
 	return t.Mode != Passive || slices.ContainsFunc(t.delayObjects(), func(d Object) bool {
@@ -87,6 +87,9 @@ func (t Topology) declareAll(c *broker.Conn, objects []Object) error {
 		if o.External && o.Kind == KindQueue {
 			return core.Setupf("process %s: amqp.delay_queue %q does not exist: create it with x-dead-letter-exchange and x-dead-letter-routing-key that lead to queue %q, or use amqp.delay: tiers", t.Process, o.Name, t.Queue)
 		}
+		if o.Awaited() {
+			return errAwaited(o.Name)
+		}
 		err := broker.OnChannel(c, o.declare)
 		// AMQP cannot check for a binding. If both ends existed and this user may not bind
 		// them, the binding is their owner's responsibility.
@@ -121,7 +124,7 @@ func (o Object) declare(ch *amqp091.Channel) error {
 	case KindExchange:
 		return ch.ExchangeDeclare(o.Name, o.Type, true, false, false, false, o.Arguments)
 	}
-	return ch.QueueBind(o.Name, o.Route.Key, o.Route.Exchange, false, nil)
+	return ch.QueueBind(o.Name, o.Route.Key, o.Route.Exchange, false, o.Arguments)
 }
 
 func (o Object) delete(ch *amqp091.Channel) error {

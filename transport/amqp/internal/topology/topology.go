@@ -2,6 +2,7 @@
 package topology
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -51,6 +52,7 @@ type Topology struct {
 	Queue        string        // the job queue
 	Route        Route         // to Queue
 	Arguments    amqp091.Table // override the job queue's defaults
+	Bindings     []Binding
 	Priorities   bool
 	SingleActive bool
 
@@ -125,7 +127,9 @@ func (t Topology) TierQueue(step time.Duration) string { return t.DelayQueue() +
 func (t Topology) PluginExchange() string { return t.Queue + ".delayed" }
 
 // Objects lists all objects in declaration order.
-func (t Topology) Objects() []Object { return append(t.jobObjects(), t.delayObjects()...) }
+func (t Topology) Objects() []Object {
+	return slices.Concat(t.jobObjects(), t.delayObjects(), t.BindingObjects())
+}
 
 // Queues lists the queues among Objects.
 func (t Topology) Queues() []Object { return queuesOf(t.Objects()) }
@@ -149,7 +153,7 @@ func (t Topology) jobObjects() []Object {
 		{Kind: KindExchange, Name: dlx, Purpose: purpose, Type: amqp091.ExchangeFanout},
 		t.DeadQueue(),
 		{Kind: KindBinding, Name: t.Dead, Purpose: purpose, Route: Route{Exchange: dlx}},
-	}, t.ReadyObjects(), t.Route.objects(t.Queue, "routes new jobs"), t.DeadRoute.objects(t.Dead, "routes dead letters"))
+	}, t.ReadyObjects(), t.routeObjects(t.Route, t.Queue, "routes new jobs"), t.routeObjects(t.DeadRoute, t.Dead, "routes dead letters"))
 }
 
 func (t Topology) deadExchange() string { return t.Queue + ".dlx" }
@@ -160,7 +164,9 @@ func (t Topology) ReadyObjects() []Object {
 	if t.SingleActive {
 		queue.Arguments["x-single-active-consumer"] = true
 	}
-	if t.AsIs { // its producers may declare it too, which fails if it has an argument that they lack
+	// Producers that address the queue itself may declare it too, which fails if it has an argument that
+	// they lack.
+	if t.AsIs && len(t.Bindings) == 0 {
 		clear(queue.Arguments)
 	}
 	maps.Copy(queue.Arguments, t.Arguments)
@@ -171,12 +177,12 @@ func (t Topology) ReadyObjects() []Object {
 	return []Object{queue, {Kind: KindQueue, Name: t.Jobs(), Purpose: "retries and other jobs of this process", Arguments: t.jobArguments()}}
 }
 
-func (r Route) objects(queue, purpose string) []Object {
+func (t Topology) routeObjects(r Route, queue, purpose string) []Object {
 	if r.Exchange == "" {
 		return nil
 	}
 	return []Object{
-		{Kind: KindExchange, Name: r.Exchange, Purpose: purpose, Type: amqp091.ExchangeDirect, External: true},
+		{Kind: KindExchange, Name: r.Exchange, Purpose: purpose, Type: cmp.Or(t.exchangeType(r.Exchange), amqp091.ExchangeDirect), External: true},
 		{Kind: KindBinding, Name: queue, Purpose: purpose, Route: r, External: true},
 	}
 }

@@ -1,0 +1,59 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+)
+
+// Binding routes messages from an exchange of the user's to Topology.Queue.
+type Binding struct {
+	Route
+	Arguments    amqp091.Table
+	ExchangeType string // "" = the exchange is never created
+}
+
+// BindingObjects lists the Bindings and their exchanges in declaration order.
+func (t Topology) BindingObjects() []Object {
+	const purpose = "source of messages"
+	var objects []Object
+	for i, b := range t.Bindings {
+		isListed := slices.ContainsFunc(t.Bindings[:i], func(earlier Binding) bool { return earlier.Exchange == b.Exchange })
+		if !isListed {
+			objects = append(objects, Object{Kind: KindExchange, Name: b.Exchange, Purpose: purpose, Type: t.exchangeType(b.Exchange), External: true})
+		}
+		objects = append(objects, Object{Kind: KindBinding, Name: t.Queue, Purpose: purpose, Route: b.Route, Arguments: b.Arguments, External: true})
+	}
+	return objects
+}
+
+// exchangeType returns the type that any of the Bindings gives an exchange, or "".
+func (t Topology) exchangeType(exchange string) (name string) {
+	for _, b := range t.Bindings {
+		if b.Exchange == exchange {
+			name = cmp.Or(name, b.ExchangeType)
+		}
+	}
+	return name
+}
+
+// DeclareBindings is Declare for BindingObjects. Only consumers need them, so that a missing exchange
+// holds up no publish.
+func (t Topology) DeclareBindings(c *broker.Conn) error {
+	if t.Mode == Passive {
+		return nil
+	}
+	return t.declareAll(c, t.BindingObjects())
+}
+
+// Awaited reports whether o is an exchange that another program has to create.
+func (o Object) Awaited() bool { return o.Kind == KindExchange && o.Type == "" }
+
+// errAwaited is not a *core.SetupError, because the exchange's owner may start later.
+func errAwaited(exchange string) error {
+	return fmt.Errorf("exchange %q of amqp.bindings does not exist yet: start its owner, correct the name, or give the binding a type to create it", exchange)
+}
