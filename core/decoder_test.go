@@ -1,127 +1,299 @@
-package core
+package core_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/deadletter"
 )
 
-type lazyID string
+// words decodes a body "TYPE ID [MEMBER JSON]".
+func words(_ context.Context, m *core.Origin) (*core.Job, error) {
+	parts := strings.Fields(string(m.Body))
+	if len(parts) < 2 {
+		return nil, errors.New("too few words")
+	}
+	job := &core.Job{Type: parts[0], ID: parts[1], Optional: parts[0] == "optional"}
+	if len(parts) == 4 {
+		return job, job.Meta.Set(parts[2], []byte(parts[3]))
+	}
+	return job, nil
+}
 
-func (id lazyID) JobID() string { return string(id) }
+func decoding(decode core.DecoderFunc) func(*core.EngineConfig) {
+	return func(c *core.EngineConfig) { c.Decoder = decode }
+}
 
-func TestJobWithoutAnIDOrAnAttemptLimitGetsThem(t *testing.T) {
-	rules := []RetryRule{{Pattern: "row", Policy: RetryPolicy{MaxAttempts: 9}}}
-	withParts(t, EngineConfig{Retry: RetryPolicy{MaxAttempts: 2}, RetryTypes: rules}, func(r *partsRig) {
-		for want, adjust := range map[string]func(*Delivery){
-			"message": func(d *Delivery) { d.ID, d.Native = "message", lazyID("lazy") },
-			"lazy":    func(d *Delivery) { d.Native = lazyID("lazy") },
-			DeriveID("q", []byte(`{"jobType":"plain","payload":{}}`)): func(*Delivery) {},
-		} {
-			got := r.receive("plain", adjust).job.ID
-			if got != want {
-				r.t.Errorf("id %q, want %q", got, want)
-			}
+// replay publishes a dead letter's job as a replay does.
+func (s *fixture) replay(job *core.Job) {
+	s.Helper()
+	revived, err := deadletter.Revive(job, time.Now())
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.push(string(revived.Append(nil)))
+}
+
+func TestTheOriginReachesEveryAttemptAndTheDeadLetter(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		s.m.Push(queue, []byte("t a"), core.Header{Name: "crashes", Value: 9})
+		var seen []string
+		s.start(map[string]core.Handler{"t": func(ctx context.Context, job *core.Job) error {
+			seen = append(seen, describeOrigin(core.OriginFrom(ctx))+fmt.Sprint(job.Meta.Crashes(), len(core.HeadersFrom(ctx))))
+			return errors.New("again")
+		}}, decoding(words))
+		s.pass(time.Second)
+		s.replay(s.dead("a").Job)
+		s.pass(time.Second)
+
+		want := describeOrigin(s.dead("a").Job.Origin())
+		if !strings.HasPrefix(want, `"t a" null=false "orders" "" `) || !strings.Contains(want, `{"crashes":9}`) {
+			s.Errorf("the dead letter has %s", want)
 		}
-		for jobType, want := range map[string]int{"plain": 2, "row": 9} {
-			got := r.receive(jobType).job.MaxAttempts
-			if got != want {
-				r.t.Errorf("a %s job has %d attempts, want %d", jobType, got, want)
+		s.want("runs", len(seen), 6)
+		for i, got := range seen {
+			if got != want+"0 1" {
+				s.Errorf("run %d saw %s", i, got)
 			}
 		}
 	})
 }
 
-func TestPayloadAsBytesIsACopyOfItsText(t *testing.T) {
-	t.Parallel()
-	raw := []byte(`{"a":1}`)
-	var payload []byte
-	if err := unmarshalPayload(raw, &payload); err != nil {
-		t.Fatal(err)
-	}
-	raw[0] = 'x'
-	if string(payload) != `{"a":1}` {
-		t.Errorf("got %s", payload)
-	}
+func TestAnUndecodableMessageReplaysOnceTheDecoderIsRight(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		s.push("single", "t "+strings.Repeat("x", 100))
+		first := s.start(map[string]core.Handler{"t": succeed}, decoding(words), func(c *core.EngineConfig) { c.MaxSize = 50 })
+		s.pass(time.Second)
+		dead := s.m.Held(queue).Dead
+		s.want("dead letters", len(dead), 2)
+		reasons := map[string]string{}
+		for _, record := range dead {
+			reasons[record.Reason] = record.Job.Type + ": " + record.Error
+			s.replay(record.Job)
+		}
+		if reasons["malformed"] != "(undecoded): too few words" || reasons["too_large"] != "(undecoded): body has 102 bytes, max_size is 50" {
+			s.Errorf("got %q", reasons)
+		}
+		s.pass(time.Second)
+		s.want("dead letters after a replay with the same config", len(s.m.Held(queue).Dead), 4)
+		_ = first.drain()
+
+		for _, record := range s.m.Held(queue).Dead[2:] {
+			s.replay(record.Job)
+		}
+		s.start(map[string]core.Handler{"raw": succeed}, decoding(asRaw))
+		s.pass(time.Second)
+		for _, record := range dead {
+			s.wantOutcomes(record.Job.ID, core.OutcomeDead, core.OutcomeDead, core.OutcomeSuccess)
+		}
+	})
 }
 
-func TestEmptyPayloadFitsASliceButOtherObjectsDoNot(t *testing.T) {
+func TestAReplayDecodesAgainUnlessThePayloadWasEdited(t *testing.T) {
 	t.Parallel()
-	var payload []int
-	if err := unmarshalPayload([]byte(`{}`), &payload); err != nil {
-		t.Error(err)
+	past := time.Now().Add(-time.Hour).UnixMilli()
+	corrected := func(_ context.Context, m *core.Origin) (*core.Job, error) {
+		job := &core.Job{Type: "right", ID: "other", Payload: []byte(`["new"]`)}
+		return job, errors.Join(job.Meta.Set("tenant", "new"), job.Meta.Set("deadline", past), job.Meta.Set("dueAt", past))
 	}
-	err := unmarshalPayload([]byte(`{"a":1}`), &payload)
-	if err == nil || err.Error() != "payload is of JSON type object, which does not fit []int" {
-		t.Errorf("got %v", err)
-	}
-}
-
-func TestBackoffOfAnotherTypeOrFormula(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]RetryType{
-		`{"type":"exponential","delay":10,"formula":"kue"}`: retryKue,
-		`{"type":"exponential","delay":10}`:                 RetryExponential,
-		`["type","fixed","delay",10]`:                       "",
-		`true`:                                              "",
+	failing := func(context.Context, *core.Origin) (*core.Job, error) { return nil, errors.New("another format") }
+	for name, c := range map[string]struct {
+		decode core.DecoderFunc
+		edit   string
+		want   string
+	}{
+		"corrected":      {decode: corrected, want: `right a ["new"] "new" 1 false`},
+		"edited":         {decode: corrected, edit: `["edit"]`, want: `wrong a ["edit"] "old" 1 false`},
+		"another format": {decode: failing, want: `wrong a {} "old" 1 false`},
+		"no decoder":     {want: `wrong a {} "old" 1 false`},
 	} {
-		var got RetryType
-		backoff := readBackoff([]byte(text))
-		if backoff != nil {
-			got = backoff.Type
+		stored := mustParse(t, core.Parser{Decoder: core.DecoderFunc(words)}, &core.Delivery{Body: []byte(`wrong a tenant "old"`)})
+		stored.CreatedAt = 1720764000
+		_ = stored.Meta.Set("dueAt", 1720764000000)
+		if c.edit != "" {
+			stored.Payload = []byte(c.edit)
+			stored, _ = core.Decode(stored.Append(nil)) // it stays edited in a later dead letter
 		}
-		if got != want {
-			t.Errorf("%s: type %q, want %q", text, got, want)
+		revived, _ := deadletter.Revive(stored, time.Now())
+		var parser core.Parser
+		if c.decode != nil {
+			parser.Decoder = c.decode
 		}
-	}
-}
-
-func TestDelayQueueJobHasNoDueTimeAndAlwaysAPayload(t *testing.T) {
-	t.Parallel()
-	job := &Job{Type: "t", Format: FormatDelayQueue}
-	text := string(job.dueAfter(time.Minute).Append(nil))
-	if strings.Contains(text, "dueAt") || !strings.Contains(text, `"payload":{}`) {
-		t.Errorf("got %s", text)
-	}
-}
-
-func TestJobInItsOwnFormatIsNotConverted(t *testing.T) {
-	t.Parallel()
-	for format, job := range map[Format]*Job{FormatJob: {}, FormatDelayQueue: {Format: FormatDelayQueue}} {
-		if job.As(format) != job {
-			t.Errorf("a job of format %s was copied", format)
+		job := mustParse(t, parser, &core.Delivery{Body: revived.Append(nil)})
+		_, expires := job.Meta.Deadline()
+		due, _ := job.DueAt()
+		got := fmt.Sprint(job.Type, " ", job.ID, " ", string(job.Payload), " ", string(job.Meta.Get("tenant")), " ", job.Meta.Replayed(), expires)
+		if got != c.want || job.CreatedAt != 1720764000 || due.UnixMilli() <= past || strings.Contains(string(job.Append(nil)), `"decode"`) {
+			t.Errorf("%s: got %s", name, job.Append(nil))
 		}
 	}
 }
 
-func TestDecodeAnyPrefersTheJobFormat(t *testing.T) {
+func TestAnUndecodedMessageRunsOnAProcessWithoutADecoder(t *testing.T) {
 	t.Parallel()
-	job, err := DecodeAny([]byte(`{"jobType":"job","topic":"topic","payload":{}}`))
-	if err != nil || job.Type != "job" {
-		t.Errorf("got %+v, %v", job, err)
+	carried := func(body string) *core.Delivery {
+		return &core.Delivery{Body: core.Undecoded(&core.Origin{Body: []byte(body), Route: "r"}, "fallback").Append(nil)}
+	}
+	wrapped := mustParse(t, core.Parser{DefaultJobType: "plain"}, carried("text"))
+	own := mustParse(t, core.Parser{}, carried(envelope("own", "t")))
+	again, err := core.Parser{}.Parse(t.Context(), carried("text"))
+	if wrapped.ID != "fallback" || string(wrapped.Payload) != `{"value":"text"}` || wrapped.Origin().Route != "r" || own.ID != "own" {
+		t.Errorf("got %s and %s", wrapped.Append(nil), own.Append(nil))
+	}
+	if err == nil || again.Type != core.TypeUndecoded {
+		t.Errorf("got %s, %v", again.Append(nil), err)
 	}
 }
 
-func TestEmptyPublishReachesNoInterceptor(t *testing.T) {
+func TestOnlyAForeignDeliveryPassesAnEnvelopeToTheDecoder(t *testing.T) {
 	t.Parallel()
-	p := &Publisher{publish: func(context.Context, []Outgoing) []error { return []error{ErrNotSent} }}
-	if p.PublishBatch(t.Context(), nil) != nil {
-		t.Error("the interceptor was called")
+	body := []byte(`{"v":1,"jobId":"a","jobType":"t","meta":{"crashes":9,"workflowId":"w"}}`)
+	parser := core.Parser{Decoder: asRaw}
+	foreign := mustParse(t, parser, &core.Delivery{Body: body, Foreign: true})
+	own := mustParse(t, parser, &core.Delivery{Body: body})
+	if foreign.Type != "raw" || string(foreign.Meta.JSON()) != "{}" || own.Type != "t" || own.Origin() != nil {
+		t.Errorf("got %s and %s", foreign.Append(nil), own.Append(nil))
 	}
 }
 
-func TestSplitOfNilIsNilAndAJobOfATestHasAContext(t *testing.T) {
-	t.Parallel()
-	if Split(nil) != nil || (BulkJob[int]{}).Context() != context.Background() {
-		t.Error("got an error, or another context")
+func TestMessagesWaitInOrderWhileTheDecoderIsUnavailable(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		var up atomic.Bool
+		var calls atomic.Int64
+		s.push("t 1", "t new", "t 3")
+		e := s.start(map[string]core.Handler{"t": succeed}, decoding(func(ctx context.Context, m *core.Origin) (*core.Job, error) {
+			calls.Add(1)
+			if string(m.Body) == "t new" && !up.Load() {
+				return nil, fmt.Errorf("%w: the registry is down", core.ErrDecodeLater)
+			}
+			return words(ctx, m)
+		}), func(c *core.EngineConfig) { c.Binding.Concurrency = 1 })
+		s.pass(time.Minute)
+		if status := e.Status(); status.Ready || !strings.Contains(status.Reason, "the registry is down") || calls.Load() > 200 {
+			s.Errorf("status %+v after %d calls", status, calls.Load())
+		}
+		s.wantOutcomes("new")
+
+		up.Store(true)
+		s.pass(2 * time.Second)
+		for _, ev := range s.events(core.EventStarted) {
+			if ev.Job.Attempt != 1 || ev.Job.Meta.Crashes() != 0 {
+				s.Errorf("started %s", ev.Job.Append(nil))
+			}
+		}
+		s.want("finished jobs", len(s.events(core.EventFinished)), 3)
+		if !s.m.Capabilities().Lanes {
+			s.wantStarts("1", "new", "3")
+		}
+		if !e.Status().Ready {
+			s.Errorf("status %+v", e.Status())
+		}
+	})
+}
+
+func TestAnEngineIsReadyAgainWhenAnotherHasTakenItsUndecodedMessages(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.push("t a")
+		e := s.start(map[string]core.Handler{"t": succeed}, decoding(func(context.Context, *core.Origin) (*core.Job, error) {
+			return nil, core.ErrDecodeLater
+		}))
+		s.pass(10 * time.Second)
+		s.start(map[string]core.Handler{"t": succeed}, decoding(words))
+		s.pass(10 * time.Second)
+		s.wantOutcomes("a", core.OutcomeSuccess)
+		if !e.Status().Ready {
+			s.Errorf("status %+v", e.Status())
+		}
+	})
+}
+
+func TestAShutdownInterruptsASlowDecoder(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		s.push("t a")
+		e := s.start(map[string]core.Handler{"t": succeed}, decoding(func(ctx context.Context, _ *core.Origin) (*core.Job, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}))
+		s.pass(time.Second)
+		start := time.Now()
+		err := e.drain()
+		held := s.m.Held(queue)
+		if err != nil || time.Since(start) > time.Second || held.Waiting() != 1 || len(held.Dead) != 0 {
+			s.Errorf("%v after %s, with %+v", err, time.Since(start), held)
+		}
+	})
+}
+
+func TestADecodedDueTimeDelaysAndADeadlineDiscards(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		due := time.Now().Add(time.Hour)
+		s.push(fmt.Sprint("t later dueAt ", due.UnixMilli()), fmt.Sprint("t late deadline ", time.Now().UnixMilli()-1))
+		s.start(map[string]core.Handler{"t": succeed}, decoding(words))
+		s.pass(2 * time.Hour)
+		s.wantOutcomes("late", core.OutcomeDiscarded)
+		s.wantOutcomes("later", core.OutcomeDeferred, core.OutcomeSuccess)
+		started := s.events(core.EventStarted)[0]
+		if !started.Time.Equal(due) || started.Job.Attempt != 1 || started.Job.Meta.Deferred() != 0 {
+			s.Errorf("started %s at %s", started.Job.Append(nil), started.Time)
+		}
+	})
+}
+
+func TestSkippedMessagesReachNoStage(t *testing.T) {
+	for _, skip := range []bool{true, false} {
+		t.Run(fmt.Sprint("skip=", skip), func(t *testing.T) {
+			onBroker(t, drivertest.Republishing(), func(s *fixture) {
+				s.push("t handled", "other unknown", "optional hint", envelope("published", "other"))
+				var completed atomic.Int64
+				s.start(map[string]core.Handler{"t": succeed}, decoding(words), func(c *core.EngineConfig) {
+					c.SkipUnregistered = skip
+					c.Extensions = []core.Extension{{Stage: &core.Stage{Complete: func(_ context.Context, tickets []*core.Ticket) {
+						completed.Add(int64(len(tickets)))
+					}}}}
+				})
+				s.pass(time.Second)
+				outcome, seen := core.OutcomeDead, 3
+				if skip {
+					outcome, seen = core.OutcomeDiscarded, 2 // a published job may have a record
+				}
+				s.wantOutcomes("handled", core.OutcomeSuccess)
+				s.wantOutcomes("hint", core.OutcomeDiscarded)
+				s.wantOutcomes("unknown", outcome)
+				s.wantOutcomes("published", outcome)
+				s.want("completed tickets", int(completed.Load()), seen)
+			})
+		})
 	}
 }
 
-func TestUnsettledErrorShortensALongList(t *testing.T) {
+func TestAnOptionalJobStaysOptionalInItsEnvelope(t *testing.T) {
 	t.Parallel()
-	err := &UnsettledError{IDs: strings.Split(strings.Repeat("id ", 24)+"last", " ")}
-	if !strings.Contains(err.Error(), "id and 5 more") || strings.Contains(err.Error(), "last") {
-		t.Errorf("got %v", err)
+	job := mustParse(t, core.Parser{Decoder: core.DecoderFunc(words)}, &core.Delivery{Body: []byte("optional a")})
+	if stored, err := core.Decode(job.Append(nil)); err != nil || !stored.Optional {
+		t.Errorf("got %s, %v", job.Append(nil), err)
 	}
+}
+
+func TestAPoisonMessageBecomesADeadLetterWithItsOriginal(t *testing.T) {
+	onEveryBroker(t, func(s *fixture) {
+		if s.m.Capabilities().CrashCount == core.SupportNone {
+			s.Skip("the broker reports no crashes")
+		}
+		s.push("t poison")
+		for range 12 {
+			e := s.start(map[string]core.Handler{"t": work(time.Hour)}, decoding(words), func(c *core.EngineConfig) { c.MaxCrashes, c.Timeout = 2, -1 })
+			s.pass(time.Minute)
+			e.crash()
+		}
+		if dead := s.dead("poison"); dead.Reason != core.ReasonCrashed || string(dead.Job.Origin().Body) != "t poison" {
+			s.Errorf("got %s, %s", dead.Reason, dead.Job.Append(nil))
+		}
+	})
 }

@@ -174,7 +174,7 @@ func (j *Job) adopt(m *Origin) {
 		j.CreatedAt = m.Timestamp.Unix()
 	}
 	if j.CreatedAt == 0 {
-		j.CreatedAt = time.Now().Unix()
+		j.readCreated(nil) // like an envelope without createdAt
 	}
 }
 
@@ -237,6 +237,9 @@ func (j *Job) inherit(stored *Job) {
 		}
 	}
 	j.Attempt = stored.Attempt
+	if stored.Type != TypeUndecoded {
+		j.CreatedAt, j.original = stored.CreatedAt, stored.original
+	}
 }
 
 // Size returns the size of an encoded job as max_size measures it. For a job with an [Origin], that is

@@ -39,7 +39,8 @@ type buffer struct {
 
 // openLocked buffers an update, or counts it as dropped and reports false.
 func (t *Tracker) openLocked(u *update) bool {
-	if !t.reserveLocked(u, updateOverhead+len(u.job.ID)+len(u.job.Type)+len(u.job.Payload)+len(u.job.Meta.JSON())) {
+	size := updateOverhead + len(u.job.ID) + len(u.job.Type) + len(u.job.Payload) + len(u.job.Meta.JSON()) + originSize(u.job)
+	if !t.reserveLocked(u, size) {
 		return false
 	}
 	t.buffer.open = append(t.buffer.open, u)

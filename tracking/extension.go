@@ -38,7 +38,7 @@ func (t *Tracker) subjectOf(process string, job *core.Job) subject {
 	s := subject{job: job, process: process, step: job.Attempt + job.Meta.Deferred()}
 	s.identity, s.repeatable = identityOf(job)
 	metaFits := len(job.Meta.JSON()) <= t.options.MaxValueSize
-	s.hasPayload = metaFits && !t.options.OmitPayloads && len(job.Payload) <= t.options.MaxValueSize
+	s.hasPayload = metaFits && !t.options.OmitPayloads && max(len(job.Payload), originSize(job)) <= t.options.MaxValueSize
 	if s.hasPayload {
 		return s
 	}
@@ -48,6 +48,19 @@ func (t *Tracker) subjectOf(process string, job *core.Job) subject {
 		setRevision(s.job, s.revision) // makes a copy; the original keeps the whole body in memory
 	}
 	return s
+}
+
+// originSize returns the bytes of the original message that is stored with a job's payload.
+func originSize(job *core.Job) int {
+	origin := job.Origin()
+	if origin == nil {
+		return 0
+	}
+	size := len(origin.Body) + len(origin.Key)
+	for _, header := range origin.Headers {
+		size += len(header.Name) + len(header.Value)
+	}
+	return size
 }
 
 // publish gives jobs their identity, and records the confirmed ones before it returns.

@@ -21,8 +21,8 @@ type DeadEntry struct {
 	Unreadable string `json:"unreadable,omitempty"` // why it cannot be replayed
 }
 
-// NewDeadEntry summarises e.
-func NewDeadEntry(e *deadletter.Entry) DeadEntry {
+// Entry summarises e.
+func (d *DeadLetters) Entry(e *deadletter.Entry) DeadEntry {
 	r := &e.Record
 	entry := DeadEntry{
 		ID: e.ID, Reason: r.Reason, Error: r.Error, At: max(r.At.Unix(), 0),
@@ -31,7 +31,8 @@ func NewDeadEntry(e *deadletter.Entry) DeadEntry {
 	if r.Job != nil {
 		entry.Type, entry.Attempt, entry.Replayed = r.Job.Type, r.Job.Attempt, r.Job.Meta.Replayed()
 	}
-	if e.Err != nil {
+	mayDecode := d.Process.ReadsPlainMessages() && (e.Origin != nil || r.Raw != nil)
+	if e.Err != nil && !mayDecode {
 		entry.Unreadable = e.Err.Error()
 	}
 	return entry
@@ -44,9 +45,9 @@ type DeadDetail struct {
 	Raw []byte          `json:"raw,omitempty"` // the message, if it is not a job
 }
 
-// NewDeadDetail describes e in full.
-func NewDeadDetail(e *deadletter.Entry) DeadDetail {
-	detail := DeadDetail{DeadEntry: NewDeadEntry(e)}
+// Detail describes e in full.
+func (d *DeadLetters) Detail(e *deadletter.Entry) DeadDetail {
+	detail := DeadDetail{DeadEntry: d.Entry(e)}
 	switch {
 	case e.Record.Job != nil:
 		detail.Job = e.Record.Job.Append(nil)

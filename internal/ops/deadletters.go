@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
@@ -113,11 +114,19 @@ func (d *DeadLetters) openTarget(ctx context.Context, to string, opts *deadlette
 	if err != nil {
 		return nil, err
 	}
-	trackReplay(ctx, d.service, target.Name, opts)
+	trackReplay(ctx, d.service, target, opts)
 	opts.Format = cmp.Or(opts.Format, target.Format)
 	opts.Undecoded = target.ReadsPlainMessages()
 	opts.MaxSize = cmp.Or(opts.MaxSize, target.MaxSize)
 	return d.service.Port(ctx, target.Name)
+}
+
+// AsDelivered returns a replayed job as a process will run it. That decodes another program's message again.
+func AsDelivered(ctx context.Context, process *config.Process, job *core.Job) (*core.Job, error) {
+	if job.Origin() == nil {
+		return job, nil
+	}
+	return process.Parser().Parse(ctx, &core.Delivery{Body: job.As(process.Format).Append(nil)})
 }
 
 // Own excludes the entries of other processes that share the store.

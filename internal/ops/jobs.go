@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
@@ -165,15 +166,15 @@ func (s samePublish) Match(e *deadletter.Entry) bool {
 
 // trackReplay makes a replay update the jobs' records after each batch. If the store fails, the
 // workers record the jobs when they are delivered.
-func trackReplay(ctx context.Context, s *host.Service, to string, opts *deadletter.ReplayOptions) {
+func trackReplay(ctx context.Context, s *host.Service, to *config.Process, opts *deadletter.ReplayOptions) {
 	tracker, ok := host.Lookup[*tracking.Tracker](s)
 	if !ok {
 		return
 	}
 	replayed, progress := opts.Replayed, opts.Progress
 	opts.Replayed = func(job *core.Job) {
-		if job.Type != core.TypeUndecoded { // it gets its id when it is decoded
-			tracker.Published(ctx, to, core.Outgoing{Job: job})
+		if recorded, err := AsDelivered(ctx, to, job); err == nil {
+			tracker.Published(ctx, to.Name, core.Outgoing{Job: recorded})
 		}
 		if replayed != nil {
 			replayed(job)

@@ -144,10 +144,10 @@ func readDeadLetter(ctx context.Context, service *host.Service, process *config.
 		return nil, fmt.Errorf("dead letter %q is not a job: %w", id, found.Err)
 	}
 	revived, err := deadletter.Revive(found.Record.Job, time.Now())
-	if err != nil || revived.Origin() == nil {
-		return revived, err
+	if err != nil {
+		return nil, err
 	}
-	job, err := process.Parser().Parse(ctx, &core.Delivery{Body: revived.As(process.Format).Append(nil)})
+	job, err := ops.AsDelivered(ctx, process, revived)
 	if err != nil {
 		return nil, fmt.Errorf("decode dead letter %q: %w", id, err)
 	}

@@ -35,7 +35,8 @@ func (p *program) dlqListCommand() *cobra.Command {
 		}
 		defer d.close()
 		printer := newDeadPrinter(cmd.OutOrStdout(), *output)
-		if err := d.Select(cmd.Context(), d.filter, printer.add); err != nil {
+		err = d.Select(cmd.Context(), d.filter, func(e *deadletter.Entry) error { return printer.add(d.Entry(e)) })
+		if err != nil {
 			return brokerError(err)
 		}
 		return printer.end()
@@ -62,8 +63,7 @@ func newDeadPrinter(out io.Writer, output outputFlag) *deadPrinter {
 	return &deadPrinter{out: bufio.NewWriterSize(out, exportBuffer), json: output == outputJSON, widths: make([]int, len(deadColumns))}
 }
 
-func (d *deadPrinter) add(e *deadletter.Entry) error {
-	entry := ops.NewDeadEntry(e)
+func (d *deadPrinter) add(entry ops.DeadEntry) error {
 	d.count++
 	if !d.json {
 		d.rows = append(d.rows, table.Row{

@@ -40,7 +40,7 @@ func (p *program) dlqShowCommand() *cobra.Command {
 		var found []ops.DeadDetail
 		var body []byte
 		err = d.Select(cmd.Context(), d.filter, func(e *deadletter.Entry) error {
-			found = append(found, ops.NewDeadDetail(e))
+			found = append(found, d.Detail(e))
 			body = e.Original()
 			return nil
 		})

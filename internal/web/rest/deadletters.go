@@ -141,7 +141,7 @@ func (a *API) listDead(ctx context.Context, in *listDeadInput, out *listWriter) 
 		if seen > end {
 			out.nextCursor = strconv.Itoa(end)
 		} else if seen > int(skip) {
-			return out.add(ops.NewDeadEntry(e))
+			return out.add(dead.Entry(e))
 		}
 		return nil
 	})
@@ -153,7 +153,7 @@ func (a *API) getDead(ctx context.Context, in *getDeadInput) (detail ops.DeadDet
 		return detail, err
 	}
 	err = dead.Select(ctx, filter, func(e *deadletter.Entry) error {
-		detail = ops.NewDeadDetail(e)
+		detail = dead.Detail(e)
 		return deadletter.ErrEnough
 	})
 	if err == nil && detail.ID == "" {

@@ -7,6 +7,7 @@ const { stepsDocument } = require("./workflow.cjs");
 /** @import { Client } from "./client.cjs" */
 /** @import { Part } from "./workflow.cjs" */
 /** @typedef {{state: string, result?: any, error?: string}} NeededStep */
+/** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
 
 /**
  * One attempt at a job. `new Job({payload})` makes one for a unit test.
@@ -17,11 +18,11 @@ class Job {
   #cancellation;
 
   /**
-   * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number}} envelope
+   * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin}} envelope
    * @param {(message: object) => void} [send]
    * @param {{readonly signal: AbortSignal}} [cancellation]
    */
-  constructor({ payload, jobId = "", jobType = "", meta = {}, attempt = 1, maxAttempts = 0 }, send = () => {}, cancellation = new AbortController()) {
+  constructor({ payload, jobId = "", jobType = "", meta = {}, attempt = 1, maxAttempts = 0, origin }, send = () => {}, cancellation = new AbortController()) {
     this.payload = payload;
     this.id = jobId;
     this.type = jobType;
@@ -29,6 +30,8 @@ class Job {
     this.attempt = attempt;
     /** The limit of attempts, or 0 if it is unknown. */
     this.maxAttempts = maxAttempts;
+    /** The message of another program that the job was decoded from, if any. */
+    this.origin = origin;
     /** The id of the job's workflow, or "" if the job is not a step. */
     this.workflowId = String(meta?.workflowId ?? "");
     /** The job's name in its workflow, or "" if the job is not a step. */

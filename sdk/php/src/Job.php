@@ -19,6 +19,7 @@ final class Job
      * @param array<string, mixed> $meta
      * @param int $maxAttempts the limit in the job's envelope, or 0 if it has none
      * @param array<string, string|int> $address names the job in messages to the host
+     * @param ?array<string, mixed> $origin the message of another program that the job was decoded from
      */
     public function __construct(
         public readonly array $payload,
@@ -29,6 +30,7 @@ final class Job
         private readonly ?Channel $channel = null,
         public readonly int $maxAttempts = 0,
         private readonly array $address = [],
+        public readonly ?array $origin = null,
     ) {
     }
 

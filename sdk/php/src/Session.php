@@ -38,6 +38,7 @@ final class Session
                 $channel,
                 $in['maxAttempts'] ?? 0,
                 $address,
+                \is_array($in['origin'] ?? null) ? $in['origin'] : null,
             );
             $reply = $this->runner->run($job);
             $sent = ($this->retireReason ?? $job->retireReason) === null && $channel->sendExact($reply + $address);
@@ -126,6 +127,7 @@ final class Session
             $channel,
             $in['maxAttempts'] ?? 0,
             $address,
+            \is_array($in['origin'] ?? null) ? $in['origin'] : null,
         );
     }
 

@@ -225,4 +225,6 @@ def _job(envelope: dict[str, Any], call: Call, index: int | None) -> Job:
         _index=index,
         added_steps={},
     )
+    if isinstance(origin := envelope.get("origin"), dict):
+        job.__dict__["origin"] = origin
     return job

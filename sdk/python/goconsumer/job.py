@@ -22,6 +22,8 @@ class Job:
     attempt: int = 1
     _call: Call | None = field(default=None, repr=False)
     _index: int | None = field(default=None, repr=False)  # in a bulk call
+    # The message of another program that the job was decoded from.
+    origin: dict[str, Any] | None = field(default=None, kw_only=True)
     added_steps: dict[str, Any] = field(default_factory=dict, init=False, repr=False)
 
     @property

@@ -7,9 +7,20 @@ export type NeededStep = {
     result?: any;
     error?: string;
 };
+export type Origin = {
+    route: string;
+    key?: string | {
+        base64: string;
+    };
+    timestamp?: number;
+    headers: Record<string, any>;
+    properties: Record<string, any>;
+    body?: string | null;
+};
 /** @import { Client } from "./client.cjs" */
 /** @import { Part } from "./workflow.cjs" */
 /** @typedef {{state: string, result?: any, error?: string}} NeededStep */
+/** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
 /**
  * One attempt at a job. `new Job({payload})` makes one for a unit test.
  * @template [Payload=any]
@@ -23,6 +34,8 @@ declare class Job<Payload = any> {
     attempt: number;
     /** The limit of attempts, or 0 if it is unknown. */
     maxAttempts: number;
+    /** The message of another program that the job was decoded from, if any. */
+    origin: Origin | undefined;
     /** The id of the job's workflow, or "" if the job is not a step. */
     workflowId: string;
     /** The job's name in its workflow, or "" if the job is not a step. */
@@ -30,17 +43,18 @@ declare class Job<Payload = any> {
     /** @type {Map<string, object>} */
     addedSteps: Map<string, object>;
     /**
-     * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number}} envelope
+     * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin}} envelope
      * @param {(message: object) => void} [send]
      * @param {{readonly signal: AbortSignal}} [cancellation]
      */
-    constructor({ payload, jobId, jobType, meta, attempt, maxAttempts }: {
+    constructor({ payload, jobId, jobType, meta, attempt, maxAttempts, origin }: {
         payload: Payload;
         jobId?: string;
         jobType?: string;
         meta?: Record<string, unknown>;
         attempt?: number;
         maxAttempts?: number;
+        origin?: Origin;
     }, send?: (message: object) => void, cancellation?: {
         readonly signal: AbortSignal;
     });

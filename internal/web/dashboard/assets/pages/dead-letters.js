@@ -60,7 +60,7 @@ function Inspector({ info, process, id, onClose }) {
     <pre class="error" tabindex="0">${e.error}</pre>
     <h3>${e.job ? "Job" : "Raw message"}</h3>
     ${e.job ? html`<${Json} value=${e.job} />` : html`<pre tabindex="0">${decodeBase64(e.raw ?? "")}</pre>`}
-    ${!info.read_only && e.job && !e.unreadable && html`
+    ${!info.read_only && e.job && !e.unreadable && e.type !== "(undecoded)" && html`
       <form method="dialog" class="row end" onSubmit=${() => setTimeout(() => editPayload(process, e))}><button>Edit payload</button></form>`}`)}
   <//>`;
 }
