@@ -211,7 +211,8 @@ func TestForeignMessageSurvivesARetryADeadLetterAndAReplay(t *testing.T) {
 				t.Errorf("the dead letter of %s has the headers %q", r.Key, letter.Headers)
 			}
 		}
-		if n := len(q.Server.Records(t, q.Topic)); n != len(sent) {
+		n := len(q.Server.Records(t, q.Topic))
+		if n != len(sent) {
 			t.Errorf("other groups see %d records, want %d", n, len(sent))
 		}
 	})
@@ -224,7 +225,8 @@ func TestPublishedJobsStayOutOfAForeignTopicAndKeepTheirOrder(t *testing.T) {
 	for _, body := range testqueue.Jobs(50) {
 		msgs = append(msgs, core.Message{Body: []byte(body), Key: "k"})
 	}
-	if errs := q.Publisher().Publish(t.Context(), msgs); errs != nil {
+	errs := q.Publisher().Publish(t.Context(), msgs)
+	if errs != nil {
 		t.Fatal(errs)
 	}
 	s, _, _ := q.Open()
@@ -237,7 +239,8 @@ func TestPublishedJobsStayOutOfAForeignTopicAndKeepTheirOrder(t *testing.T) {
 	}
 	q.MustSettle(s, releases...)
 	q.Expect(s, numbered(0, 50)...)
-	if n := len(q.Server.Records(t, q.Topic)); n != 0 {
+	n := len(q.Server.Records(t, q.Topic))
+	if n != 0 {
 		t.Errorf("the foreign topic has %d records", n)
 	}
 }
@@ -260,7 +263,8 @@ func TestForeignMessageIsUnchangedAfterACrashAndAShutdown(t *testing.T) {
 			next, _ := q.OpenSource(&testqueue.Notices{})
 			again := q.Receive(next, 1)[0]
 			for _, d := range []*core.Delivery{first, again} {
-				if got := describeOrigin(d.Origin()); got != describeRecord(r) || !d.Foreign || d.Found.N > 1 {
+				got := describeOrigin(d.Origin())
+				if got != describeRecord(r) || !d.Foreign || d.Found.N > 1 {
 					t.Errorf("%s: %s is foreign: %t, with %d crashes: %s", end, d.Ref, d.Foreign, d.Found.N, got)
 				}
 			}
@@ -302,7 +306,8 @@ func TestStrictRetryOfAForeignMessageKeepsItsAttemptAndOrderAcrossOwners(t *test
 	}
 	parse(isolated)
 	q.Done(s, isolated)
-	if d := q.Receive(s, 1)[0]; d.Ref != message.Ref(second) {
+	d = q.Receive(s, 1)[0]
+	if d.Ref != message.Ref(second) {
 		t.Errorf("then came %s", d.Ref)
 	}
 }
@@ -344,7 +349,8 @@ func TestUndecodedDeadLetterReplaysOnceTheDecoderIsRight(t *testing.T) {
 	q.Produce(r)
 	wrong := q.StartWorker(testqueue.Succeed)
 	_, entries := awaitDeadLetters(q, q.NewDriver(), 1)
-	if dead := entries[0].Record; dead.Reason != core.ReasonMalformed || dead.Job == nil || dead.Job.Type != core.TypeUndecoded {
+	dead := entries[0].Record
+	if dead.Reason != core.ReasonMalformed || dead.Job == nil || dead.Job.Type != core.TypeUndecoded {
 		t.Fatalf("the dead letter is %s", entries[0].Stored)
 	}
 	if err := wrong.Stop(); err != nil {
@@ -354,7 +360,8 @@ func TestUndecodedDeadLetterReplaysOnceTheDecoderIsRight(t *testing.T) {
 	replayAll(q, 1)
 	var runs journal
 	q.StartWorker(runs.handler(testqueue.Succeed))
-	if job := runs.await(t, 1)[0]; job.Type != "created" || describeOrigin(job.Origin()) != describeRecord(r) {
+	job := runs.await(t, 1)[0]
+	if job.Type != "created" || describeOrigin(job.Origin()) != describeRecord(r) {
 		t.Errorf("ran %s", job.Append(nil))
 	}
 }
@@ -392,7 +399,8 @@ func TestDeadLetterDropsADecodedPayloadThatDoesNotFit(t *testing.T) {
 	if dead.Job.ID != "large" || dead.Job.Type != core.TypeUndecoded || dead.Job.Attempt != 2 || dead.Error != "busy" {
 		t.Errorf("the dead letter is %s of type %s, attempt %d: %s", dead.Job.ID, dead.Job.Type, dead.Job.Attempt, dead.Error)
 	}
-	if job := runs.await(t, 3)[2]; job.Type != "created" || describeOrigin(job.Origin()) != describeRecord(r) {
+	job := runs.await(t, 3)[2]
+	if job.Type != "created" || describeOrigin(job.Origin()) != describeRecord(r) {
 		t.Errorf("the replay has the type %s, or another origin", job.Type)
 	}
 }
@@ -407,7 +415,8 @@ func TestMissingForeignTopicIsAwaitedAndReadFromItsStart(t *testing.T) {
 		testqueue.Eventually(t, "the source says what it waits for", func() bool {
 			return strings.Contains(notices.Status().Reason, q.Topic+": the topic does not exist: waiting")
 		})
-		if errs := q.Publisher().Publish(t.Context(), []core.Message{{Body: []byte(testqueue.Job("own"))}}); errs != nil {
+		errs := q.Publisher().Publish(t.Context(), []core.Message{{Body: []byte(testqueue.Job("own"))}})
+		if errs != nil {
 			t.Fatal(errs)
 		}
 		q.Done(s, q.Receive(s, 1)...)
@@ -415,7 +424,8 @@ func TestMissingForeignTopicIsAwaitedAndReadFromItsStart(t *testing.T) {
 		r := event(q.Topic, "k", nil)
 		r.Partition = 2
 		q.ProduceFresh(r)
-		if d := q.Receive(s, 1)[0]; d.Ref != q.Topic+"/2/0" {
+		d := q.Receive(s, 1)[0]
+		if d.Ref != q.Topic+"/2/0" {
 			t.Errorf("received %s", d.Ref)
 		}
 		testqueue.Eventually(t, "the source is ready", func() bool { return notices.Status().Ready })
@@ -457,7 +467,8 @@ func TestDrainDescribesMessagesAsAWorkerGetsThem(t *testing.T) {
 	d := q.Receive(s, 1)[0]
 	q.MustSettle(s, testqueue.Retry(t, d, 2, time.Hour))
 	q.Close(s)
-	if errs := q.Publisher().Publish(t.Context(), []core.Message{{Body: []byte(testqueue.Job("own"))}}); errs != nil {
+	errs := q.Publisher().Publish(t.Context(), []core.Message{{Body: []byte(testqueue.Job("own"))}})
+	if errs != nil {
 		t.Fatal(errs)
 	}
 	got := drainJobs(q, 0)

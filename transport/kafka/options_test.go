@@ -106,7 +106,8 @@ func TestSeveralTopicsFromYAML(t *testing.T) {
 		"topics: [q.p.retry.10s]": "has a retry or dead-letter topic", "topics: ['a b']": "must be a Kafka topic name",
 		"topic_pattern: a, mode: share": "list the topics in kafka.topics",
 	} {
-		if _, err := parseProcess("q", section); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := parseProcess("q", section)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", section, err)
 		}
 	}
@@ -127,7 +128,8 @@ func TestHostedSettingsFromYAML(t *testing.T) {
 		{"q", "oauth: {token_file: f, token_command: [c]}", "cannot be combined"},
 		{"q", "oauth: {extensions: [a=b]}", "needs token_file or token_command"},
 	} {
-		if _, err := parseProcess(c.queue, c.section); err == nil || !strings.Contains(err.Error(), c.want) {
+		_, err := parseProcess(c.queue, c.section)
+		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

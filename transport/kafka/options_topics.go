@@ -22,7 +22,8 @@ func (o Options) topicsProblem() (key, problem string, found bool) {
 			return "kafka.topics", "has " + name + " twice: remove one", true
 		}
 	}
-	switch _, err := topics.CompilePattern(o.TopicPattern); {
+	_, err := topics.CompilePattern(o.TopicPattern)
+	switch {
 	case o.TopicPattern == "":
 		return "", "", false
 	case err != nil:

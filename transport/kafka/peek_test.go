@@ -37,7 +37,8 @@ func peekedIDs(q *testqueue.Queue, limit int) []string {
 
 func expectPeek(q *testqueue.Queue, limit int, want string) {
 	q.Helper()
-	if got := strings.Join(peekedIDs(q, limit), " "); got != want {
+	got := strings.Join(peekedIDs(q, limit), " ")
+	if got != want {
 		q.Errorf("with limit %d, peek shows %q, want %q", limit, got, want)
 	}
 }
@@ -78,7 +79,8 @@ func TestPeekShowsOnlyUnfinishedJobsThatAreDue(t *testing.T) {
 			ds := q.Expect(s, "running", "done", "waiting", "now")
 			q.MustSettle(s, testqueue.AllDone(ds[1])[0], testqueue.Retry(t, ds[2], 2, 5*time.Minute), testqueue.Retry(t, ds[3], 2, 0))
 			q.Expect(s, "now")
-			if got := slices.Sorted(slices.Values(peekedIDs(q, 2))); !slices.Equal(got, []string{"now", "running"}) {
+			got := slices.Sorted(slices.Values(peekedIDs(q, 2)))
+			if !slices.Equal(got, []string{"now", "running"}) {
 				t.Errorf("peek shows %v", got)
 			}
 		})

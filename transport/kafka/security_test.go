@@ -300,7 +300,8 @@ func readOnlyTopic(t *testing.T, s *testkafka.Secured) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	d := openDriver(t, testkafka.URL("kafka", s.SASL, user, "secret", "sasl=scram-sha-256"), nil)
-	if jobs, err := d.Peek(ctx, b, 1); err != nil || len(jobs) != 1 {
+	jobs, err := d.Peek(ctx, b, 1)
+	if err != nil || len(jobs) != 1 {
 		t.Errorf("peek: %d jobs, %v", len(jobs), err)
 	}
 	if err := errors.Join(consume(ctx, d, b), publish(ctx, d, b, 0)); err != nil {

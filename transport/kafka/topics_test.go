@@ -228,7 +228,8 @@ func TestOverlappingPatternsDoNotReadEachOthersRetries(t *testing.T) {
 	q.MustSettle(s, testqueue.Retry(t, expectJobs(q, s, "job")["job"], 2, 0))
 	dead := &core.DeadRecord{Reason: "failed", At: time.Now()}
 	q.MustSettle(s, core.Settlement{D: expectJobs(q, s, "job")["job"], Verdict: core.VerdictDead, Dead: dead})
-	if got := peekedIDs(&other, 10); !slices.Equal(got, []string{"job"}) {
+	got := peekedIDs(&other, 10)
+	if !slices.Equal(got, []string{"job"}) {
 		t.Errorf("the other process has the jobs %v", got)
 	}
 	o, _, _ := other.Open()
@@ -253,7 +254,8 @@ func TestCommandsCoverEveryMatchingTopic(t *testing.T) {
 	a, b := addTable(q, "a", 1), addTable(q, "b", 2, "retention.ms=7200000")
 	pushJob(q, a, 0, "a")
 	q.Produce(&kgo.Record{Topic: b, Partition: 1, Value: []byte(testqueue.Job("b")), Timestamp: time.Now().Add(-90 * time.Minute)})
-	if errs := q.Publisher().Publish(t.Context(), []core.Message{{Body: []byte(testqueue.Job("published"))}}); errs != nil {
+	errs := q.Publisher().Publish(t.Context(), []core.Message{{Body: []byte(testqueue.Job("published"))}})
+	if errs != nil {
 		t.Fatal(errs)
 	}
 	stats, err := q.Inspect()
@@ -271,7 +273,8 @@ func TestCommandsCoverEveryMatchingTopic(t *testing.T) {
 	if err != nil || objects[0].Name != a || objects[1].Name != b || slices.ContainsFunc(objects, isWrong) {
 		t.Errorf("the topology is %+v, %v", objects, err)
 	}
-	if got := storedIDs(q, drainJobs(q, 0)); !slices.Equal(got, []string{"a", "b", "published"}) {
+	got := storedIDs(q, drainJobs(q, 0))
+	if !slices.Equal(got, []string{"a", "b", "published"}) {
 		t.Errorf("drained %v", got)
 	}
 	stats, err = q.Inspect()

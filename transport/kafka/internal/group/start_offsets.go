@@ -44,7 +44,8 @@ func commitStartOffsets(ctx context.Context, cfg *queue.Config, jobTopics []stri
 		if err != nil {
 			return err
 		}
-		if err := adm.CommitAllOffsets(ctx, cfg.Group, ends); !errors.Is(err, kerr.UnknownMemberID) {
+		err = adm.CommitAllOffsets(ctx, cfg.Group, ends)
+		if !errors.Is(err, kerr.UnknownMemberID) {
 			return err
 		}
 		details, err := adm.ListTopics(ctx, names...)

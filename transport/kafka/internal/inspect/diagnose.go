@@ -151,7 +151,8 @@ func diagnoseExistence(cfg *queue.Config, details kadm.TopicDetails) []transport
 
 func diagnoseOwned(cfg *queue.Config, details kadm.TopicDetails) transport.Finding {
 	const check = "topics"
-	switch missing := slices.DeleteFunc(cfg.Owned(), details.Has); {
+	missing := slices.DeleteFunc(cfg.Owned(), details.Has)
+	switch {
 	case len(missing) == 0 && !cfg.OwnsJobTopic():
 		return passed(check, "all retry and dead-letter topics exist")
 	case len(missing) == 0:

@@ -26,7 +26,8 @@ func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Rec
 	c := &kgo.Record{Key: r.Key, Value: r.Value}
 	headers := UserHeaders(r.Headers)
 	var details []kgo.RecordHeader
-	switch job := dead.Job; {
+	job := dead.Job
+	switch {
 	case job == nil:
 	case job.Origin() != nil:
 		var state []byte
@@ -73,9 +74,11 @@ func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Rec
 // ImportedDeadLetter returns the record of a dead letter that has no original record.
 func ImportedDeadLetter(dead *core.DeadRecord) *kgo.Record {
 	r := &kgo.Record{Value: dead.Raw, Timestamp: dead.At}
-	if job := dead.Job; job != nil {
+	job := dead.Job
+	if job != nil {
 		r.Value = job.Append(nil)
-		if key := job.OrderingKey(); key != "" {
+		key := job.OrderingKey()
+		if key != "" {
 			r.Key = []byte(key)
 		}
 		if job.Origin() != nil {

@@ -48,7 +48,8 @@ func TestCopiesDescribeTheOriginalAndKeepItsReservedHeaders(t *testing.T) {
 	c.Topic, c.Timestamp = "due", time.Now()
 	const want = `shop.orders {"partition":3,"offset":4711} 1720764000123 {"x-job-due":"9","x-job-source":"a/1/2","x-job-original-a":"b"}`
 	for _, record := range []*kgo.Record{r, c} {
-		if got := describe(Delivery(record, core.ContentForeign)); got != want {
+		got := describe(Delivery(record, core.ContentForeign))
+		if got != want {
 			t.Errorf("in topic %s: %s, want %s", record.Topic, got, want)
 		}
 	}
@@ -63,7 +64,8 @@ func TestOnlyForeignQueuesKeepReservedHeaders(t *testing.T) {
 		r := &kgo.Record{Topic: "orders", Timestamp: time.UnixMilli(-1), Headers: []kgo.RecordHeader{header(HeaderState, "{}"), header(escapePrefix+"a", "b")}}
 		Admit(r, content)
 		d := Delivery(r, content)
-		if got := describe(d); got != want || len(r.Headers) != 1 || !d.Timestamp.IsZero() {
+		got := describe(d)
+		if got != want || len(r.Headers) != 1 || !d.Timestamp.IsZero() {
 			t.Errorf("content %d: %s at %v with %d headers, want %s", content, got, d.Timestamp, len(r.Headers), want)
 		}
 	}
@@ -94,7 +96,8 @@ func TestDeadLetterIsTheOriginalWhereverItsJobHasBeen(t *testing.T) {
 			if !reflect.DeepEqual(letter.Value, value) || string(letter.Key) != "k" || !reflect.DeepEqual(UserHeaders(letter.Headers), r.Headers) || reason != "failed" {
 				t.Errorf("%s %q: the dead letter has key %q, value %#v and headers %q", way, value, letter.Key, letter.Value, letter.Headers)
 			}
-			if got := DecodedJob(letter).Append(nil); string(got) != string(job.Append(nil)) {
+			got := DecodedJob(letter).Append(nil)
+			if string(got) != string(job.Append(nil)) {
 				t.Errorf("%s %q: its job is %s", way, value, got)
 			}
 		}
@@ -105,7 +108,8 @@ func TestDeadLetterDoesNotGainHeadersFromTheBody(t *testing.T) {
 	t.Parallel()
 	r, job := foreignRecord(t, []byte("{}"))
 	job.Origin().Headers = core.Fields{{Name: "task", Value: []byte("add")}} // as a decoder may
-	if headers := UserHeaders(DeadLetter(&core.Delivery{}, r, &core.DeadRecord{Job: job}).Headers); len(headers) > 0 {
+	headers := UserHeaders(DeadLetter(&core.Delivery{}, r, &core.DeadRecord{Job: job}).Headers)
+	if len(headers) > 0 {
 		t.Errorf("the dead letter has the headers %q", headers)
 	}
 }
@@ -117,7 +121,8 @@ func TestPayloadIsDroppedOnlyIfThatMakesADeadLetterSmaller(t *testing.T) {
 		return DeadLetter(&core.Delivery{}, r, &core.DeadRecord{Job: job})
 	}
 	smaller := WithoutPayload(letterOf("text"))
-	if job := DecodedJob(smaller); job.Type != core.TypeUndecoded || string(job.Origin().Body) != "text" {
+	job := DecodedJob(smaller)
+	if job.Type != core.TypeUndecoded || string(job.Origin().Body) != "text" {
 		t.Errorf("the job is %s", job.Append(nil))
 	}
 	for name, letter := range map[string]*kgo.Record{

@@ -127,7 +127,8 @@ func (a *audit) cleanup() {
 		severity = transport.SeverityInfo
 	}
 	for _, config := range []string{ConfigRetentionTime, ConfigRetentionBytes} {
-		if value := a.configs[config]; value != "" && value != "-1" && (!a.IsJobTopic(a.name) || config != ConfigRetentionTime) {
+		value := a.configs[config]
+		if value != "" && value != "-1" && (!a.IsJobTopic(a.name) || config != ConfigRetentionTime) {
 			a.add(CheckRetention, severity, config, "-1", consequence)
 		}
 	}

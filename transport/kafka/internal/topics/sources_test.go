@@ -40,7 +40,8 @@ func TestPatternMatchesWholeNamesButNoInternalOrRetryTopics(t *testing.T) {
 		},
 	} {
 		for name, want := range names {
-			if got := withPattern(t, expression).IsJobTopic(name); got != want {
+			got := withPattern(t, expression).IsJobTopic(name)
+			if got != want {
 				t.Errorf("%s matches %s: %t", expression, name, got)
 			}
 		}
@@ -96,7 +97,8 @@ func TestOnlyTheGroupsOwnTopicsAreRisksOfAForeignProcess(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 	}
-	if warnings := set.replicationWarnings(state.Details, state.Configs); len(problems) != 6 || len(warnings) != 1 {
+	warnings := set.replicationWarnings(state.Details, state.Configs)
+	if len(problems) != 6 || len(warnings) != 1 {
 		t.Errorf("%d problems, want 6; warnings %q, want one", len(problems), warnings)
 	}
 }
