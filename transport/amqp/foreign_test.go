@@ -408,3 +408,22 @@ func TestDrainGivesWhatAWorkerWouldGet(t *testing.T) {
 		})
 	}
 }
+
+func TestDocumentedPermissionsSufficeForASharedQueue(t *testing.T) {
+	t.Parallel()
+	const own, write = `^orders(\..+)?$`, `^(amq\.default|orders(\..+)?)$`
+	w := newFixture(t, testrabbit.V4, Options{Bindings: []Binding{{Exchange: "amq.topic", Key: "#"}}})
+	ordered := func(b *core.Binding) { b.Ordering = core.OrderingQueue }
+	s, _ := w.openOn(w.as(own, write, `^(amq\.topic|orders(\..+)?)$`), foreign, ordered)
+	w.emit("order.paid", event())
+	w.done(s, w.receive(s, 1)...)
+	w.close(s)
+
+	w.options.Declare = DeclareNone
+	limited := w.as(`^$`, write, `^orders(\.delay)?$`)
+	findings, err := limited.Diagnose(t.Context(), binding(foreign, ordered))
+	w.must(err)
+	w.contains(fmt.Sprint(findings), "lacks configure on orders.lock, read on orders.retry")
+	_, err = limited.OpenSource(t.Context(), binding(foreign, ordered), &recorder{})
+	w.contains(fmt.Sprint(err), `queue "orders.lock"`, "lacks a permission")
+}
