@@ -168,6 +168,9 @@ func (c *client) publish(ctx context.Context, e *event) error {
 		if err != nil {
 			return err
 		}
+		if c.mapped {
+			return c.sendPlain(port, job, spec.delay)
+		}
 		return core.NewPublisher(port).PublishAfter(ctx, job, spec.delay)
 	default:
 		return errors.Join(c.service.Publish(ctx, spec.process, []core.Outgoing{out})...)
@@ -244,8 +247,9 @@ func (p observedPort) PublishRevived(ctx context.Context, msgs []core.Message) [
 }
 
 func (p observedPort) observe(msgs []core.Message, errs []error) []error {
+	parser := p.client.service.Config().Processes[0].Parser()
 	for i, msg := range msgs {
-		job, err := core.Decode(msg.Body)
+		job, err := parser.Parse(p.client.t.Context(), &core.Delivery{Body: msg.Body})
 		must(p.client.t, err)
 		p.client.sent(job, errs == nil || errs[i] == nil)
 	}

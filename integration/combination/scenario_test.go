@@ -44,6 +44,7 @@ type settings struct {
 	debounce, untilFinished bool
 	hasWorkflows            bool
 	fleet                   bool // simulated hosts report, and are paused through the store
+	mapped                  bool // foreign publishes are plain messages, which the processes map
 
 	limit         int // of jobs that run at once; 0 = none
 	limitByTenant bool
@@ -153,6 +154,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	s.limit, s.limitByTenant = pick(r, 0, 0, 1, 2), pick(r, true, false)
 	workflows := rand.New(rand.NewPCG(uint64(seed), 2))
 	s.hasWorkflows = workflows.IntN(3) == 0
+	s.mapped = rand.New(rand.NewPCG(uint64(seed), 3)).IntN(3) == 0
 	adapt(r, &s.settings)
 
 	operations := []action{actReplay}
@@ -221,6 +223,9 @@ func (s settings) config(extra ...string) string {
 	lines := append(slices.Clip(extra), "max_crashes: 20", "shutdown_timeout: 1s",
 		fmt.Sprint("concurrency: ", s.concurrency), fmt.Sprint("ordering: ", s.ordering),
 		fmt.Sprintf("retry: {type: fixed, max_attempts: %d, base_delay: 700ms, jitter: 0}", maxAttempts))
+	if s.mapped {
+		lines = append(lines, "format: raw", "mapping: "+plainMapping)
+	}
 	if s.idempotency {
 		lines = append(lines, "idempotency: {ttl: 24h}")
 	}
