@@ -16,15 +16,20 @@ import (
 func TestMalformedDeadLetterHasItsOrigin(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, testrabbit.V4, Options{})
-	w.port()
+	w.publisher(inOrder)
 	w.subscribe(queue)
 	w.emit("order.paid", event())
-	w.work(w.driver(), binding(), func(context.Context, *core.Job) error { return nil })
-	e := w.entries(1, foreign)[0] // the process has a format by now
-	if e.Record.Job != nil || e.Record.Reason != core.ReasonMalformed {
-		t.Errorf("the dead letter is %s", e.Stored)
+	otherFormat := amqp091.Publishing{Body: []byte(`{"id":"a","topic":"t","payload":{},"attempt":0,"max_retry":3,"born_at":1720764000}`)}
+	w.push(otherFormat)
+	w.work(w.driver(), binding(inOrder), func(context.Context, *core.Job) error { return nil })
+	entries := w.entries(2, foreign) // the process has a format by now
+	for i, sent := range []amqp091.Publishing{event(), otherFormat} {
+		r := entries[i].Record
+		if r.Job != nil || r.Reason != core.ReasonMalformed || string(r.Raw) != string(sent.Body) {
+			t.Errorf("dead letter %d is %s", i, entries[i].Stored)
+		}
 	}
-	w.isEvent("the dead letter", e.Origin)
+	w.isEvent("the dead letter", entries[0].Origin)
 }
 
 func TestBrokerDeadLetterHasItsOrigin(t *testing.T) {

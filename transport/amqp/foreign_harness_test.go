@@ -19,6 +19,8 @@ func foreign(b *core.Binding) { b.Content = core.ContentForeign }
 
 func mixed(b *core.Binding) { b.Content = core.ContentMixed }
 
+func inOrder(b *core.Binding) { b.Ordering = core.OrderingQueue }
+
 // byRoute is a decoder that takes the job's type from the routing key.
 var byRoute = core.DecoderFunc(func(_ context.Context, m *core.Origin) (*core.Job, error) {
 	if string(m.Body) == "undecodable" {

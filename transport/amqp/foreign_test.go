@@ -298,12 +298,11 @@ func TestOrderedSharedQueueRunsOneJobAcrossHosts(t *testing.T) {
 	t.Parallel()
 	onReleases(t, func(t *testing.T, release testrabbit.Release) {
 		w := newFixture(t, release, Options{})
-		ordered := func(b *core.Binding) { b.Ordering = core.OrderingQueue }
-		active, _ := w.open(foreign, ordered)
+		active, _ := w.open(foreign, inOrder)
 		w.declare(queue, nil)
 		w.push(raws(3)...)
 		running := w.receive(active, 1)[0]
-		standby, notices := w.open(foreign, ordered)
+		standby, notices := w.open(foreign, inOrder)
 		w.pushTo(retryQueue, named("retry"))
 		w.receivesNothing(active, "a job is running")
 		w.must(active.Stop(t.Context()))
@@ -324,6 +323,12 @@ func TestOrderedSharedQueueRunsOneJobAcrossHosts(t *testing.T) {
 		if !slices.Equal(shared, []string{job("j00001"), job("j00002")}) {
 			t.Errorf("the standby got %v", shared)
 		}
+
+		_, err := w.channel().QueueDelete(queue, false, false, false) // ends one of the two sessions
+		w.must(err)
+		w.declare(queue, nil)
+		w.push(named("later"))
+		w.done(standby, w.receive(standby, 1)...)
 	})
 }
 
@@ -413,17 +418,16 @@ func TestDocumentedPermissionsSufficeForASharedQueue(t *testing.T) {
 	t.Parallel()
 	const own, write = `^orders(\..+)?$`, `^(amq\.default|orders(\..+)?)$`
 	w := newFixture(t, testrabbit.V4, Options{Bindings: []Binding{{Exchange: "amq.topic", Key: "#"}}})
-	ordered := func(b *core.Binding) { b.Ordering = core.OrderingQueue }
-	s, _ := w.openOn(w.as(own, write, `^(amq\.topic|orders(\..+)?)$`), foreign, ordered)
+	s, _ := w.openOn(w.as(own, write, `^(amq\.topic|orders(\..+)?)$`), foreign, inOrder)
 	w.emit("order.paid", event())
 	w.done(s, w.receive(s, 1)...)
 	w.close(s)
 
 	w.options.Declare = DeclareNone
 	limited := w.as(`^$`, write, `^orders(\.delay)?$`)
-	findings, err := limited.Diagnose(t.Context(), binding(foreign, ordered))
+	findings, err := limited.Diagnose(t.Context(), binding(foreign, inOrder))
 	w.must(err)
 	w.contains(fmt.Sprint(findings), "lacks configure on orders.lock, read on orders.retry")
-	_, err = limited.OpenSource(t.Context(), binding(foreign, ordered), &recorder{})
+	_, err = limited.OpenSource(t.Context(), binding(foreign, inOrder), &recorder{})
 	w.contains(fmt.Sprint(err), `queue "orders.lock"`, "lacks a permission")
 }

@@ -109,7 +109,7 @@ func TestPeekRefusesAQueueThatItCouldHarm(t *testing.T) {
 			w.must(err)
 			w.push(event())
 			w.contains(w.peekError(foreign), want)
-			w.contains(w.peekError(func(b *core.Binding) { b.Ordering = core.OrderingQueue }), "ordering: queue")
+			w.contains(w.peekError(inOrder), "ordering: queue")
 			if left := w.drain(queue); len(left) != 1 || left[0].Redelivered {
 				t.Errorf("the queue changed: %+v", left)
 			}
