@@ -29,7 +29,7 @@ fault_points() { go_test -tags faults -run ^TestFault ./core; }
 
 # full_only matches the packages whose tests are all of the full tier. The default part would
 # compile and link them, and testcontainers, only to skip every test.
-full_only='/integration(/(monitoring|node|outage|upgrade))?$'
+full_only='/integration(/(monitoring|node|outage|producers|upgrade))?$'
 
 # check_full_only fails if one of those packages has a test that the default part should run.
 check_full_only() {

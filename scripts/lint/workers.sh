@@ -54,7 +54,7 @@ php -l "$producers/symfony_send.php" >/dev/null
 phpcs --standard=PSR12 --extensions=php --exclude=PSR1.Files.SideEffects,PSR1.Classes.ClassDeclaration "$producers"
 ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "$producers"
 python=$(scripts/brokers.sh python-producers)/python-with-producers
-mypy --strict --ignore-missing-imports --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy-producers" "$producers"
+MYPYPATH=sdk/python mypy --strict --ignore-missing-imports --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy-producers" "$producers"
 rubocop --force-default-config --disable-pending-cops --cache false --format quiet "$producers"/*.rb
 javac=$(scripts/brokers.sh debezium)/javac-with-debezium
 "$javac" -Xlint:all,-path -Werror -proc:none -d .build/classes "$producers"/*.java
@@ -62,6 +62,9 @@ javac=$(scripts/brokers.sh debezium)/javac-with-debezium
 check_js() {
 	tsc --strict --allowJs --checkJs --skipLibCheck --module nodenext --typeRoots "$tools/node_modules/@types" --types node "$@"
 }
+
+check_js --noEmit "$producers"/handlers/*.mjs
+biome lint --error-on-warnings "$producers"/handlers/*.mjs
 
 # The templates and test programs import the library from where a project has it.
 project=$(mktemp -d)

@@ -2,7 +2,6 @@ import io.debezium.embedded.Connect;
 import io.debezium.engine.DebeziumEngine;
 import io.debezium.engine.RecordChangeEvent;
 import io.debezium.engine.format.ChangeEventFormat;
-import java.io.OutputStream;
 import java.net.URI;
 import java.sql.DriverManager;
 import java.sql.SQLException;
@@ -23,7 +22,7 @@ import org.apache.kafka.connect.source.SourceRecord;
 import org.apache.kafka.connect.storage.SimpleHeaderConverter;
 
 /**
- * Forwards the changes of a PostgreSQL database to Kafka until stdin closes.
+ * Forwards the changes of a PostgreSQL database to Kafka until it is killed.
  *
  * <pre>Debezium.java POSTGRES_URL HOST:PORT TOPIC_PREFIX [SETTING=VALUE...]</pre>
  *
@@ -65,7 +64,7 @@ public final class Debezium {
             thread.start();
             awaitStreaming(database, settings);
             System.out.println("streaming");
-            System.in.transferTo(OutputStream.nullOutputStream());
+            thread.join();
         }
         System.exit(0);
     }
