@@ -98,7 +98,7 @@ func fieldOf(h Header) Field {
 		field.Value = value
 	case string:
 		field.Value = append([]byte{}, value...)
-	case int32: // faster than Marshal, for the position that every Kafka record has
+	case int32: // faster than Marshal, for a position that every message has
 		return Field{Name: h.Name, Value: strconv.AppendInt(nil, int64(value), 10), JSON: true}
 	case int64:
 		return Field{Name: h.Name, Value: strconv.AppendInt(nil, value, 10), JSON: true}

@@ -75,7 +75,7 @@ func CheckMetaName(name string) error {
 	case "":
 		return errors.New("must not be empty")
 	case "crashes", "crashRecoveries", "deferred", "replayed", "lastError", "publishId", "trackingRev",
-		"debounceSeq", "uniqueOwner", "schedule", "scheduledAt":
+		"debounceSeq", "uniqueOwner", "schedule", "scheduledAt", "protobufOffset":
 		return fmt.Errorf("must not be %s, which consumer writes itself", name)
 	case "uniqueKey", "uniqueForMs", "uniqueUntil", "debounceKey", "debounceMs", "debounceMaxMs":
 		return fmt.Errorf("must not be %s, which only works when consumer publishes a job; use idempotencyKey to drop duplicates", name)

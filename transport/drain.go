@@ -30,12 +30,13 @@ type StoredJob struct {
 	Timestamp  time.Time
 	Properties []core.Header
 	Foreign    bool
+	Attempt    int
 }
 
 // Delivery returns the message as a worker would receive it.
 func (s StoredJob) Delivery() *core.Delivery {
 	return &core.Delivery{
 		Body: s.Body, ID: s.ID, Key: s.Key, Ref: s.Ref, Headers: s.Headers,
-		Route: s.Route, Timestamp: s.Timestamp, Properties: s.Properties, Foreign: s.Foreign,
+		Route: s.Route, Timestamp: s.Timestamp, Properties: s.Properties, Foreign: s.Foreign, Attempt: s.Attempt,
 	}
 }

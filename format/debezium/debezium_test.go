@@ -1,10 +1,7 @@
 package debezium_test
 
 import (
-	"encoding/base64"
 	"fmt"
-	"math/big"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -92,17 +89,6 @@ func TestDecimalsBecomeExactText(t *testing.T) {
 	formattest.Want(t, debezium.Decoder(), record(key, ""), `by_topic.tombstone derived {"key":{"x":"19.99"},"before":null,"after":null} {}`)
 }
 
-func TestRandomDecimalsEqualTheirFractions(t *testing.T) {
-	t.Parallel()
-	random := rand.New(rand.NewPCG(36, 2))
-	for range 500 {
-		n, scale := int64(random.Uint64())>>random.IntN(64), random.IntN(30)
-		unscaled := new(big.Int).SetUint64(uint64(n)).FillBytes(make([]byte, 8))
-		want := new(big.Rat).SetFrac(big.NewInt(n), new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)).FloatString(scale)
-		formattest.Want(t, debezium.Decoder(), row(fixed(scale), `"`+base64.StdEncoding.EncodeToString(unscaled)+`"`), inserted(`"`+want+`"`))
-	}
-}
-
 func TestOtherMessagesAreErrors(t *testing.T) {
 	t.Parallel()
 	many := "[" + strings.Repeat(`"AQ==",`, 1000) + "null]"
@@ -112,10 +98,9 @@ func TestOtherMessagesAreErrors(t *testing.T) {
 		"format: raw":            record("", `{"id":7,"op":"c"}`),
 		"no op and source":       record("", `{"ts_ms":1,"id":7}`),
 		"has no op":              record("", `{"schema":"public","payload":{"op":"c","source":{}},"id":7}`),
-		"no scale from":          row(fixed(16384), `"AQ=="`),
-		"has no scale":           row(fixed(-16384), `"AQ=="`),
+		"too many digits":        row(fixed(1<<20), `"AQ=="`),
+		"has no scale":           row(fixed("x"), `"AQ=="`),
 		"decimal is not base64":  row(variable, `{"scale":1}`),
-		"1 to 65536 bytes":       row(fixed(1), `"`+strings.Repeat("AQAA", 22000)+`"`),
 		"decimals are too long":  row(`{"items":`+fixed(16383)+`,"field":"x"}`, many),
 		"it is nested more than": row(fixed(1), strings.Repeat("[", 300)+strings.Repeat("]", 300)),
 		"event's key":            record(`{"schema":{"fields":[`+fixed("x")+`]},"payload":{"x":"AQ=="}}`, ""),

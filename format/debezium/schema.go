@@ -6,11 +6,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"math/big"
 	"strconv"
-	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
@@ -18,12 +17,6 @@ import (
 const (
 	fixedDecimal    = "org.apache.kafka.connect.data.Decimal"
 	variableDecimal = "io.debezium.data.VariableScaleDecimal"
-)
-
-// Bounds of a decimal, from PostgreSQL's numeric type.
-const (
-	maxScale        = 16383
-	maxDecimalBytes = 64 << 10
 )
 
 // withoutSchema returns the payload of {"schema": …, "payload": …}, with its decimals as strings such
@@ -140,36 +133,18 @@ func (w *writer) writeArray(t *valueType, array []byte) error {
 
 // writeDecimal converts a big-endian two's complement integer in base64.
 func (w *writer) writeDecimal(encoded []byte, scaleText string) error {
-	scale, err := strconv.Atoi(scaleText)
-	if err != nil || scale < -maxScale || scale > maxScale {
-		return fmt.Errorf("a decimal has no scale from %d to %d", -maxScale, maxScale)
+	scale, err := strconv.ParseInt(scaleText, 10, 64)
+	if err != nil {
+		return errors.New("a decimal has no scale")
 	}
 	if !rawjson.IsNull(encoded) && encoded[0] != '"' { // a number, as above
 		w.out = append(w.out, encoded...)
 		return nil
 	}
 	unscaled, err := base64.StdEncoding.DecodeString(rawjson.Text(encoded))
-	if err != nil || len(unscaled) == 0 || len(unscaled) > maxDecimalBytes {
-		return fmt.Errorf("a decimal is not base64 of 1 to %d bytes", maxDecimalBytes)
+	if err != nil || len(unscaled) == 0 {
+		return errors.New("a decimal is not base64")
 	}
-	w.out = rawjson.AppendString(w.out, decimalText(unscaled, scale))
-	return nil
-}
-
-func decimalText(unscaled []byte, scale int) string {
-	n := new(big.Int).SetBytes(unscaled)
-	sign := ""
-	if unscaled[0] >= 0x80 {
-		n.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))), n)
-		sign = "-"
-	}
-	digits := n.String()
-	switch {
-	case scale <= 0 && n.Sign() == 0:
-		return digits
-	case scale <= 0:
-		return sign + digits + strings.Repeat("0", -scale)
-	}
-	digits = strings.Repeat("0", max(scale+1-len(digits), 0)) + digits
-	return sign + digits[:len(digits)-scale] + "." + digits[len(digits)-scale:]
+	w.out, err = decimal.Append(w.out, unscaled, scale)
+	return err
 }

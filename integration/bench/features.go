@@ -81,6 +81,9 @@ func (f featureSet) contender(name, about string) contender {
 	if f.steps {
 		c.feeder = f.feeder
 	}
+	if f.queue.Mapping != nil {
+		c.feeder, c.held = publishEvents, heldInSharedList
+	}
 	return c
 }
 

@@ -10,13 +10,13 @@ import (
 func featuresFamily() family {
 	const (
 		idempotent, limited, all, throttled = "idempotency", "rate limit", "all three", "throttled"
-		stateless, debounced, steps         = "no state store", "debounce", "workflow"
+		stateless, debounced, steps, mapped = "no state store", "debounce", "workflow", "mapping"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
-	drained := []string{stateless, plainWorker, trackedWorker, debounced, steps, idempotent, limited, all}
+	drained := []string{stateless, plainWorker, mapped, trackedWorker, debounced, steps, idempotent, limited, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
 	}
@@ -25,6 +25,7 @@ func featuresFamily() family {
 		contenders: []contender{
 			featureSet{stateless: true}.contender(stateless, "the plain worker without a state store"),
 			featureSet{}.contender(plainWorker, "consumer.Worker with metrics, logs and a state store that no job uses"),
+			featureSet{queue: consumer.QueueConfig{Mapping: eventMapping("body.type")}}.contender(mapped, "on another program's messages"),
 			featureSet{debounced: true}.contender(debounced, "with a debounce key for each job"),
 			featureSet{steps: true}.contender(steps, "with each job a step of a workflow"),
 			featureSet{tracked: true}.contender(trackedWorker, "with tracking"),

@@ -78,16 +78,24 @@ func consumeRawKafka(ctx context.Context, addr string, w worker) (func() error, 
 }
 
 // publishRawKafka waits for all of a batch together.
-func publishRawKafka(_ context.Context, addr string) (publish, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(urlOf(addr)), kgo.DefaultProduceTopic(queueOf(addr)), kgo.ProducerLinger(0))
-	if err != nil {
-		return nil, err
-	}
-	return func(batch []orderPaid) error {
-		records := make([]*kgo.Record, len(batch))
-		for i, p := range batch {
-			records[i] = &kgo.Record{Key: strconv.AppendInt(nil, int64(p.OrderID), 10), Value: encodeJob(p)}
+func publishRawKafka(ctx context.Context, addr string) (publish, error) {
+	return publishRecords(envelopeRecord)(ctx, addr)
+}
+
+// publishRecords gives each record its order's id as the key.
+func publishRecords(record func(orderPaid) *kgo.Record) connectPublisher {
+	return func(_ context.Context, addr string) (publish, error) {
+		client, err := kgo.NewClient(kgo.SeedBrokers(urlOf(addr)), kgo.DefaultProduceTopic(queueOf(addr)), kgo.ProducerLinger(0))
+		if err != nil {
+			return nil, err
 		}
-		return client.ProduceSync(context.Background(), records...).FirstErr()
-	}, nil
+		return func(batch []orderPaid) error {
+			records := make([]*kgo.Record, len(batch))
+			for i, p := range batch {
+				records[i] = record(p)
+				records[i].Key = strconv.AppendInt(nil, int64(p.OrderID), 10)
+			}
+			return client.ProduceSync(context.Background(), records...).FirstErr()
+		}, nil
+	}
 }

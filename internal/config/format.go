@@ -2,7 +2,9 @@ package config
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
+	"hash"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
@@ -75,6 +77,8 @@ func (l *loader) loadFormat(p *Process) {
 	}
 	p.Format, p.DecoderName = core.FormatJob, name
 	view := settings{section: s}
+	revision := sha256.New()
+	defer l.copyFilesTo(revision)() // such as a certificate, whose path may stay the same
 	decoder := format.Raw()
 	used := []string{"format", "mapping"}
 	if f, linked := l.findFormat(name); linked {
@@ -94,7 +98,21 @@ func (l *loader) loadFormat(p *Process) {
 		view.Unsupportedf(registryKey, "%s", linkHint)
 	}
 	p.Decoder, _ = mappingOf(s.at("mapping")).Decoder(decoder, p.DefaultJobType) // the reader has checked its fields
-	p.DecoderRevision = revisionOf(s, used)
+	for _, key := range used {
+		writeValues(revision, s.at(key))
+	}
+	p.DecoderRevision = hex.EncodeToString(revision.Sum(nil))
+}
+
+// copyFilesTo passes the content of each file that the loader reads to a hash, until stop is called.
+func (l *loader) copyFilesTo(h hash.Hash) (stop func()) {
+	read := l.readFile
+	l.readFile = func(path string) ([]byte, error) {
+		body, err := read(path)
+		h.Write(body)
+		return body, err
+	}
+	return func() { l.readFile = read }
 }
 
 // findFormat returns the last format of a name.
@@ -137,18 +155,10 @@ func mappingOf(s section) format.Mapping {
 	return m
 }
 
-// revisionOf is a hash of the values of some keys, which may be secret.
-func revisionOf(s section, keys []string) string {
-	hash := sha256.New()
-	var write func(section)
-	write = func(s section) {
-		_, _ = fmt.Fprintf(hash, "%q=%q\n", s.name, Format(s.value())) // a hash never fails
-		for _, key := range s.key.Keys {
-			write(s.child(key.Name))
-		}
+// writeValues passes the values of a key or section to a hash.
+func writeValues(h hash.Hash, s section) {
+	h.Write(fmt.Appendf(nil, "%q=%q\n", s.name, Format(s.value())))
+	for _, key := range s.key.Keys {
+		writeValues(h, s.child(key.Name))
 	}
-	for _, key := range keys {
-		write(s.at(key))
-	}
-	return fmt.Sprintf("%x", hash.Sum(nil))
 }

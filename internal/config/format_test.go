@@ -3,11 +3,14 @@ package config_test
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/format/registry"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis"
@@ -102,5 +105,25 @@ func TestAFormatThatIsNotLinkedStopsOnlyItsProcess(t *testing.T) {
 		if !strings.Contains(own.Error(), "consumer.WithFormats") || other != nil || strings.Contains(fmt.Sprint(cfg.Values()), "hunter2") {
 			t.Errorf("%s: got %v and %v", keys, own, other)
 		}
+	}
+}
+
+func TestARenewedCertificateChangesTheDecodersRevision(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "ca.pem")
+	revisions := map[string]bool{}
+	for _, content := range []string{"old", "old", "renewed"} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		keys := fmt.Sprintf("format: raw, schema_registry: {url: 'https://registry.test', tls: {ca: %q}}", path)
+		cfg, err := parseFormat(keys, "", config.Options{Formats: []format.Format{registry.Format()}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		revisions[cfg.Process("p").DecoderRevision] = true
+	}
+	if len(revisions) != 2 {
+		t.Errorf("two files give %d revisions", len(revisions))
 	}
 }

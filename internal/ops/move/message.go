@@ -24,6 +24,8 @@ func (m *move) decode(ctx context.Context, stored transport.StoredJob) (*core.Jo
 		origin := delivery.Origin()
 		origin.Route = cmp.Or(origin.Route, m.from.Queue)
 		return core.Undecoded(origin, stored.ID), nil
+	case job != nil && stored.Attempt > 0:
+		job.Attempt = stored.Attempt
 	}
 	return job, nil
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
@@ -168,7 +169,7 @@ func (c *converter) scalar(n *node) {
 func (c *converter) text() { c.out = rawjson.AppendString(c.out, string(c.bytes())) }
 
 func (c *converter) decimal(unscaled []byte, scale int64) {
-	out, err := plain.AppendDecimal(c.out, unscaled, scale)
+	out, err := decimal.Append(c.out, unscaled, scale)
 	c.out = out
 	if err != nil {
 		c.fail(err)

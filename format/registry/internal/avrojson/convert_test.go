@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
@@ -131,7 +132,7 @@ func TestBadDataIsRefused(t *testing.T) {
 		{`{"type":"record","name":"R","fields":[{"name":"r","type":"R"}]}`, "", plain.ErrTooDeep},
 		{linkedList, strings.Repeat(long(1), core.MaxNesting) + long(0), plain.ErrTooDeep},
 		{linkedList, strings.Repeat(long(1), core.MaxNesting-1) + long(0), nil},
-		{variableDecimal, long(math.MaxInt32) + sized("\x01"), plain.ErrDecimal},
+		{variableDecimal, long(math.MaxInt32) + sized("\x01"), decimal.ErrTooLong},
 	} {
 		_, _, err := mustCompile(t, c.schema).Convert([]byte(c.data))
 		if !errors.Is(err, c.want) {

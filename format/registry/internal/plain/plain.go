@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/big"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -21,8 +19,6 @@ var (
 	ErrTooDeep = fmt.Errorf("the data is nested more than %d levels deep", core.MaxNesting)
 	// ErrTooLarge reports JSON of more than [Limit] bytes.
 	ErrTooLarge = errors.New("the data expands to too much JSON")
-	// ErrDecimal reports a decimal that [AppendDecimal] refuses.
-	ErrDecimal = errors.New("a decimal has too many digits")
 )
 
 // Limit returns the most JSON that size bytes of data may become. Field names and default values take
@@ -56,62 +52,6 @@ func AppendFloat(dst []byte, f float64, bits int) []byte {
 		return strconv.AppendFloat(dst, f, 'e', -1, bits)
 	}
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)
-}
-
-// The limits of a decimal admit every NUMERIC value of PostgreSQL.
-const (
-	maxDecimalBytes = 64 << 10
-	maxScale        = 1 << 17
-)
-
-// AppendDecimal appends unscaled × 10^-scale as a string without an exponent. unscaled is a big-endian
-// integer in two's complement.
-func AppendDecimal(dst, unscaled []byte, scale int64) ([]byte, error) {
-	if len(unscaled) > maxDecimalBytes || scale > maxScale || scale < -maxScale {
-		return dst, ErrDecimal
-	}
-	digits := appendInteger(make([]byte, 0, 24), unscaled)
-	dst = append(dst, '"')
-	if digits[0] == '-' {
-		dst = append(dst, '-')
-		digits = digits[1:]
-	}
-	whole := len(digits) - int(scale)
-	switch {
-	case scale <= 0 && digits[0] == '0':
-		dst = append(dst, '0')
-	case scale <= 0:
-		dst = append(dst, digits...)
-		dst = append(dst, strings.Repeat("0", int(-scale))...)
-	case whole <= 0:
-		dst = append(dst, "0."...)
-		dst = append(dst, strings.Repeat("0", -whole)...)
-		dst = append(dst, digits...)
-	default:
-		dst = append(dst, digits[:whole]...)
-		dst = append(dst, '.')
-		dst = append(dst, digits[whole:]...)
-	}
-	return append(dst, '"'), nil
-}
-
-func appendInteger(dst, twosComplement []byte) []byte {
-	isNegative := len(twosComplement) > 0 && twosComplement[0] >= 0x80
-	if len(twosComplement) > 8 {
-		n := new(big.Int).SetBytes(twosComplement)
-		if isNegative {
-			n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(twosComplement))))
-		}
-		return n.Append(dst, 10)
-	}
-	var n int64
-	if isNegative {
-		n = -1
-	}
-	for _, b := range twosComplement {
-		n = n<<8 | int64(b)
-	}
-	return strconv.AppendInt(dst, n, 10)
 }
 
 // IsDecimal recognizes Confluent's Protobuf type for decimals. Field 1 is the unscaled value, and field 3

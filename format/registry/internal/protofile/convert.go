@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
@@ -272,7 +273,7 @@ func (c *converter) packed(m protoreflect.Message, depth int) {
 }
 
 func (c *converter) decimal(unscaled []byte, scale int64) {
-	out, err := plain.AppendDecimal(c.out, unscaled, scale)
+	out, err := decimal.Append(c.out, unscaled, scale)
 	c.out = out
 	c.fail(err)
 }

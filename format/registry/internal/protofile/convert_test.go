@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format/internal/decimal"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
@@ -214,7 +215,7 @@ func TestBadDataIsRefused(t *testing.T) {
 		{nest(slices.Repeat(nest(nil, 22, 1), 1<<20), 14, 1), errTooManyValues.Error()},
 		{nest(make([]byte, 5<<20), 8, 1), errTooManyValues.Error()},
 		{nest(make([]byte, 5<<20), 6, 1), "<nil>"},
-		{encode(t, f, `price: {value: "\x01" scale: 2147483647}`), plain.ErrDecimal.Error()},
+		{encode(t, f, `price: {value: "\x01" scale: 2147483647}`), decimal.ErrTooLong.Error()},
 	} {
 		_, err := convertFirst(f, c.data)
 		if !strings.Contains(fmt.Sprint(err), c.want) {

@@ -88,7 +88,7 @@ func (e *entry) stored() transport.StoredJob {
 	message.Describe(d, e.record)
 	stored := transport.StoredJob{
 		Body: d.Body, ID: e.JobID(), Key: d.Key, Due: e.due(), Ref: d.Ref, Headers: d.Headers,
-		Route: d.Route, Timestamp: d.Timestamp, Properties: d.Properties, Foreign: d.Foreign,
+		Route: d.Route, Timestamp: d.Timestamp, Properties: d.Properties, Foreign: d.Foreign, Attempt: d.Attempt,
 	}
 	if e.retry != nil && !e.foreign {
 		if job, err := core.DecodeAny(stored.Body); err == nil {
