@@ -61,14 +61,14 @@ const TypeUndecoded = "(undecoded)"
 // Undecoded returns a job of type [TypeUndecoded]. id is used if the message turns out to have none.
 func Undecoded(m *Origin, id string) *Job {
 	job := &Job{ID: id, Type: TypeUndecoded, Payload: []byte("{}")}
-	job.adopt(m)
-	job.DecodeAgain()
+	origin := *m
+	job.adopt(&origin)
 	return job
 }
 
 // DecodeAgain makes the next process that has a [Decoder] decode the job's original message again, so
 // that a corrected config applies. The job keeps its ID and its counts. It has no effect on a job
-// without an [Origin], or with an edited payload.
+// without an [Origin], or on one that is [Job.Edited].
 func (j *Job) DecodeAgain() {
 	if j.origin != nil {
 		origin := *j.origin // other copies of the job share it

@@ -107,10 +107,13 @@ func TestAReplayDecodesAgainUnlessThePayloadWasEdited(t *testing.T) {
 	for name, c := range map[string]struct {
 		decode core.DecoderFunc
 		edit   string
+		retype bool
 		want   string
 	}{
 		"corrected":      {decode: corrected, want: `right a ["new"] "new" 1 false`},
 		"edited":         {decode: corrected, edit: `["edit"]`, want: `wrong a ["edit"] "old" 1 false`},
+		"another type":   {decode: corrected, retype: true, want: `next a {} "old" 1 false`},
+		"unmapped":       {decode: asRaw, want: `raw a {"value":"wrong a tenant \"old\"","base64":"d3JvbmcgYSB0ZW5hbnQgIm9sZCI="}  1 false`},
 		"another format": {decode: failing, want: `wrong a {} "old" 1 false`},
 		"no decoder":     {want: `wrong a {} "old" 1 false`},
 	} {
@@ -121,6 +124,9 @@ func TestAReplayDecodesAgainUnlessThePayloadWasEdited(t *testing.T) {
 			stored.Payload = []byte(c.edit)
 			stored, _ = core.Decode(stored.Append(nil)) // it stays edited in a later dead letter
 		}
+		if c.retype { // as a handler does that publishes its job again
+			stored.Type = "next"
+		}
 		revived, _ := deadletter.Revive(stored, time.Now())
 		var parser core.Parser
 		if c.decode != nil {
@@ -130,7 +136,7 @@ func TestAReplayDecodesAgainUnlessThePayloadWasEdited(t *testing.T) {
 		_, expires := job.Meta.Deadline()
 		due, _ := job.DueAt()
 		got := fmt.Sprint(job.Type, " ", job.ID, " ", string(job.Payload), " ", string(job.Meta.Get("tenant")), " ", job.Meta.Replayed(), expires)
-		if got != c.want || job.CreatedAt != 1720764000 || due.UnixMilli() <= past || strings.Contains(string(job.Append(nil)), `"decode"`) {
+		if got != c.want || job.CreatedAt != 1720764000 || due.UnixMilli() <= past {
 			t.Errorf("%s: got %s", name, job.Append(nil))
 		}
 	}
@@ -219,7 +225,7 @@ func TestAShutdownInterruptsASlowDecoder(t *testing.T) {
 		s.push("t a")
 		e := s.start(map[string]core.Handler{"t": succeed}, decoding(func(ctx context.Context, _ *core.Origin) (*core.Job, error) {
 			<-ctx.Done()
-			return nil, ctx.Err()
+			return nil, errors.New("rpc error: cancelled")
 		}))
 		s.pass(time.Second)
 		start := time.Now()
@@ -242,6 +248,48 @@ func TestADecodedDueTimeDelaysAndADeadlineDiscards(t *testing.T) {
 		started := s.events(core.EventStarted)[0]
 		if !started.Time.Equal(due) || started.Job.Attempt != 1 || started.Job.Meta.Deferred() != 0 {
 			s.Errorf("started %s at %s", started.Job.Append(nil), started.Time)
+		}
+	})
+}
+
+func TestAMessageWaitsUntilItIsDueBeforeItNeedsAHandler(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		s.push(fmt.Sprint("t later dueAt ", time.Now().Add(time.Hour).UnixMilli()))
+		old := s.start(map[string]core.Handler{"other": succeed}, decoding(words), func(c *core.EngineConfig) { c.RetryUnregistered = true })
+		s.pass(time.Minute)
+		_ = old.drain()
+		s.start(map[string]core.Handler{"t": succeed}, decoding(words))
+		s.pass(58 * time.Minute)
+		s.wantStarts()
+		s.pass(2 * time.Minute)
+		s.wantStarts("later")
+	})
+}
+
+func TestSmallMessagesWithLargePayloadsAreNotAllDecodedAtOnce(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		large := []byte(`["` + strings.Repeat("x", 600<<10) + `"]`)
+		var held, most atomic.Int64
+		s.start(map[string]core.Handler{"small": work(time.Microsecond), "large": func(context.Context, *core.Job) error {
+			held.Add(-1)
+			return nil
+		}}, func(c *core.EngineConfig) { c.MaxSize = 1 << 20 }, decoding(func(ctx context.Context, m *core.Origin) (*core.Job, error) {
+			job, err := words(ctx, m)
+			if job.Type == "large" {
+				job.Payload = large
+				most.Store(max(most.Load(), held.Add(1)))
+			}
+			return job, err
+		}))
+		for _, jobType := range []string{"small", "large"} {
+			for i := range 1000 {
+				s.push(fmt.Sprint(jobType, " ", i))
+			}
+		}
+		s.pass(time.Minute)
+		s.want("finished jobs", len(s.events(core.EventFinished)), 2000)
+		if most.Load() > 4+64 { // the slots and the least prefetch
+			s.Errorf("%d large payloads were in memory", most.Load())
 		}
 	})
 }

@@ -12,7 +12,12 @@ import (
 // decoded now, it requeues that task and all later ones, which keeps their order, and returns why.
 func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*task, err error) {
 	runnable = tasks[:0]
+	growth := 0 // of the batch by decoding, which the budget could not foresee
 	for i, t := range tasks {
+		if growth > f.settings.MaxSize {
+			f.requeueUndecoded(tasks[i:])
+			break
+		}
 		job, isNew, err := f.settings.jobOf(ctx, t.delivery)
 		if errors.Is(err, ErrDecodeLater) {
 			f.requeueUndecoded(tasks[i:])
@@ -22,6 +27,10 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 			return runnable, err
 		}
 		t.job = job
+		if size := t.size(); size > len(t.delivery.Body) {
+			growth += size - len(t.delivery.Body)
+			f.bodySize.Store(max(f.bodySize.Load(), int64(size)))
+		}
 		decision, decided := f.prepare(t, isNew, err)
 		if decided {
 			f.decide(t, decision)
@@ -92,12 +101,12 @@ func (f *fetcher) prepare(t *task, isNew bool, malformed error) (d Decision, dec
 	if d, ok := policy.Before(t.job, now); ok {
 		return d, true
 	}
+	// An envelope is delayed by its publisher. Another program's message only says when it is due.
+	if t.job.isFreshlyDecoded() && t.job.Meta.known.dueAt > now.UnixMilli() {
+		return postponed(t.job, time.UnixMilli(t.job.Meta.known.dueAt).Sub(now), "not due yet"), true
+	}
 	if t.handler == nil {
 		return policy.Unregistered(t.job), true
-	}
-	// An envelope is delayed by its publisher. Another program's message only says when it is due.
-	if isNew && t.job.Meta.known.dueAt > now.UnixMilli() {
-		return postponed(t.job, time.UnixMilli(t.job.Meta.known.dueAt).Sub(now), "not due yet"), true
 	}
 	f.assignBulk(t)
 	return Decision{}, false

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
@@ -27,10 +26,15 @@ type Origin struct {
 	Headers    Fields
 	Properties Fields // fields of the broker's protocol, such as content_type or offset
 
-	payload     []byte // known to be valid JSON; a job with another payload was edited
-	edited      bool   // in an earlier envelope
-	decodeAgain bool   // see Job.DecodeAgain
-	optional    bool   // in the envelope that was read
+	decoding bool   // a Decoder has it, so no other goroutine does
+	scanned  []byte // what Payload has returned to the Decoder, which is valid JSON
+
+	// What it was decoded to: type and payload, or their checksum if it was read from an envelope.
+	jobType     string
+	payload     []byte
+	sum         uint32
+	isStored    bool
+	decodeAgain bool // see Job.DecodeAgain
 }
 
 // Field is a header or a property of an [Origin].
@@ -62,6 +66,9 @@ func (fs Fields) Text(name string) string {
 // Origin returns the message that the job was decoded from, which must not be modified. It is nil for
 // a job that was published as an envelope.
 func (j *Job) Origin() *Origin { return j.origin }
+
+// isFreshlyDecoded reports whether the job has not been in an envelope since it was decoded.
+func (j *Job) isFreshlyDecoded() bool { return j.origin != nil && !j.origin.isStored }
 
 // OrderingKey returns the key of the job's original message, or else meta.partitionKey.
 func (j *Job) OrderingKey() string {
@@ -119,24 +126,29 @@ func fieldOf(h Header) Field {
 // becomes {"base64": BYTES}, with the member "value" if it is also text. Both members are null for
 // a null body.
 func (o *Origin) Payload() json.RawMessage {
-	text := bytes.Trim(bytes.TrimPrefix(o.Body, []byte("\ufeff")), " \t\r\n")
-	switch {
-	case o.Body == nil:
-		o.payload = []byte(`{"value":null,"base64":null}`)
-	case isContainer(text) && rawjson.Valid(text):
-		o.payload = text
-	default:
-		o.payload = []byte{'{'}
-		if isText(o.Body) {
-			o.payload = append(o.payload, `"value":`...)
-			o.payload = rawjson.AppendString(o.payload, string(o.Body))
-			o.payload = append(o.payload, ',')
-		}
-		o.payload = append(o.payload, `"base64":"`...)
-		o.payload = base64.StdEncoding.AppendEncode(o.payload, o.Body)
-		o.payload = append(o.payload, `"}`...)
+	payload := payloadOf(o.Body)
+	if o.decoding {
+		o.scanned = payload
 	}
-	return o.payload
+	return payload
+}
+
+func payloadOf(body []byte) []byte {
+	if body == nil {
+		return []byte(`{"value":null,"base64":null}`)
+	}
+	if text, ok := rawjson.Trimmed(body); ok && isContainer(text) {
+		return text
+	}
+	payload := []byte{'{'}
+	if isText(body) {
+		payload = append(payload, `"value":`...)
+		payload = rawjson.AppendString(payload, string(body))
+		payload = append(payload, ',')
+	}
+	payload = append(payload, `"base64":"`...)
+	payload = base64.StdEncoding.AppendEncode(payload, body)
+	return append(payload, `"}`...)
 }
 
 func isContainer(text []byte) bool { return len(text) > 0 && (text[0] == '{' || text[0] == '[') }

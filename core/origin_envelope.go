@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"errors"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"time"
@@ -14,14 +15,12 @@ import (
 
 // An envelope carries its job's Origin in the top-level member "origin":
 //
-//	{"route":"orders","key":"7","timestamp":1767225600000,"headers":{…},"properties":{…},"body":"eyJ9"}
+//	{"route":"orders","key":"7","timestamp":1767225600000,"headers":{…},"properties":{…},"body":"eyJ9","sum":1}
 //
 // body is base64 or null, and is left out if it equals the payload. A route, key or field value that
-// is not UTF-8 is written as {"base64":"…"}. "edited":true means that the payload is no longer the
-// decoder's, and "decode":true that the message is to be decoded again. "optional" is Job.Optional.
-
-// originStart is how the member's value begins. With any other start, it is a producer's own member.
-const originStart = `{"route":`
+// is not UTF-8 is written as {"base64":"…"}. sum is the checksum of the type and payload that the
+// message was decoded to; it shows whether a handler or an operator has changed them since.
+// "decode":true means that the message is to be decoded again, and "optional" is Job.Optional.
 
 // appendOrigin appends the member with its leading comma, if the job has an origin.
 func (j *Job) appendOrigin(dst []byte) []byte {
@@ -29,7 +28,7 @@ func (j *Job) appendOrigin(dst []byte) []byte {
 	if o == nil {
 		return dst
 	}
-	dst = append(dst, `,"origin":`+originStart...)
+	dst = append(dst, `,"origin":{"route":`...)
 	dst = appendBytes(dst, []byte(o.Route))
 	if o.Key != "" {
 		dst = appendBytes(append(dst, `,"key":`...), []byte(o.Key))
@@ -42,17 +41,15 @@ func (j *Job) appendOrigin(dst []byte) []byte {
 	switch {
 	case o.Body == nil:
 		dst = append(dst, `,"body":null`...)
-	case !j.payloadIsBody():
+	case !j.payloadIsBody() || bytes.ContainsAny(o.Body, "\r\n"): // a line of a file or pipe loses those
 		dst = base64.StdEncoding.AppendEncode(append(dst, `,"body":"`...), o.Body)
 		dst = append(dst, '"')
 	}
+	dst = strconv.AppendUint(append(dst, `,"sum":`...), uint64(o.checksum()), 10)
 	if j.Optional {
 		dst = append(dst, `,"optional":true`...)
 	}
-	switch {
-	case j.isEdited():
-		dst = append(dst, `,"edited":true`...)
-	case o.decodeAgain:
+	if o.decodeAgain {
 		dst = append(dst, `,"decode":true`...)
 	}
 	return append(dst, '}')
@@ -62,10 +59,28 @@ func (j *Job) payloadIsBody() bool {
 	return len(j.Payload) > 0 && bytes.Equal(j.Payload, j.origin.Body)
 }
 
-// Edited reports whether the job has an [Origin], and a payload other than the one decoded from it.
-func (j *Job) Edited() bool { return j.origin != nil && j.isEdited() }
+// Edited reports whether the job has an [Origin], and a type or payload other than the one decoded from it.
+func (j *Job) Edited() bool {
+	switch o := j.origin; {
+	case o == nil:
+		return false
+	case o.isStored:
+		return checksumOf(j.Type, j.Payload) != o.sum
+	default:
+		return j.Type != o.jobType || !bytes.Equal(j.Payload, o.payload)
+	}
+}
 
-func (j *Job) isEdited() bool { return j.origin.edited || !bytes.Equal(j.Payload, j.origin.payload) }
+func (o *Origin) checksum() uint32 {
+	if o.isStored {
+		return o.sum
+	}
+	return checksumOf(o.jobType, o.payload)
+}
+
+func checksumOf(jobType string, payload []byte) uint32 {
+	return crc32.Update(crc32.ChecksumIEEE([]byte(jobType)), crc32.IEEETable, payload)
+}
 
 // AppendJSON appends the fields as a JSON object.
 func (fs Fields) AppendJSON(dst []byte) []byte {
@@ -91,14 +106,12 @@ func (f Field) AppendJSON(dst []byte) []byte {
 	return appendBytes(dst, f.Value)
 }
 
-const binaryStart, binaryEnd = `{"base64":"`, `"}`
-
 func appendBytes(dst, value []byte) []byte {
 	if utf8.Valid(value) {
 		return rawjson.AppendString(dst, string(value))
 	}
-	dst = base64.StdEncoding.AppendEncode(append(dst, binaryStart...), value)
-	return append(dst, binaryEnd...)
+	dst = base64.StdEncoding.AppendEncode(append(dst, `{"base64":"`...), value)
+	return append(dst, `"}`...)
 }
 
 // FieldsOf reverses [Fields.AppendJSON]. It returns nil unless object starts with a JSON object.
@@ -123,8 +136,8 @@ func readField(value []byte) Field {
 	case '"':
 		return Field{Value: append([]byte{}, rawjson.Unquote(value)...)}
 	}
-	if encoded, ok := bytes.CutPrefix(value, []byte(binaryStart)); ok {
-		decoded, err := base64.StdEncoding.AppendDecode(nil, bytes.TrimSuffix(encoded, []byte(binaryEnd)))
+	if members := Members(value); len(members) == 1 {
+		decoded, err := base64.StdEncoding.DecodeString(rawjson.Text(members["base64"]))
 		if err == nil && !utf8.Valid(decoded) {
 			return Field{Value: decoded}
 		}
@@ -137,8 +150,7 @@ func (j *Job) takeOrigin(body []byte, extra []rawjson.Member) []rawjson.Member {
 	isOrigin := func(m rawjson.Member) bool { return string(m.Name(body)) == "origin" }
 	for _, m := range extra {
 		if isOrigin(m) {
-			j.origin = readOrigin(m.Value.Of(body), j.Payload)
-			j.Optional = j.origin != nil && j.origin.optional
+			j.origin, j.Optional = readOrigin(m.Value.Of(body), j.Payload)
 		}
 	}
 	if j.origin == nil {
@@ -147,44 +159,45 @@ func (j *Job) takeOrigin(body []byte, extra []rawjson.Member) []rawjson.Member {
 	return slices.DeleteFunc(extra, isOrigin)
 }
 
-// readOrigin returns nil unless value has the form that appendOrigin writes.
-func readOrigin(value, payload []byte) *Origin {
-	if !bytes.HasPrefix(value, []byte(originStart)) {
-		return nil
-	}
-	o := &Origin{Body: payload, payload: payload}
-	var hasHeaders, hasProperties bool
-	var m rawjson.Member
-	for members := rawjson.OpenObject(value, 0); members.Next(&m); {
-		text := m.Value.Of(value)
-		switch string(m.Name(value)) {
+// readOrigin returns nil unless value has the members that appendOrigin always writes. Any other value is a
+// producer's own.
+func readOrigin(value, payload []byte) (o *Origin, optional bool) {
+	o = &Origin{Body: payload, isStored: true}
+	missing := 4
+	for name, text := range rawjson.Members(value) {
+		switch name {
 		case "route":
 			o.Route = string(readField(text).Value)
+			missing--
+		case "headers":
+			o.Headers = FieldsOf(text)
+			missing--
+		case "properties":
+			o.Properties = FieldsOf(text)
+			missing--
+		case "sum":
+			sum, _ := rawjson.Int(text)
+			o.sum = uint32(sum)
+			missing--
 		case "key":
 			o.Key = string(readField(text).Value)
 		case "timestamp":
 			ms, _ := rawjson.Int(text)
 			o.Timestamp = time.UnixMilli(ms)
-		case "headers":
-			o.Headers, hasHeaders = FieldsOf(text), true
-		case "properties":
-			o.Properties, hasProperties = FieldsOf(text), true
 		case "body":
 			if !o.readBody(text) {
-				return nil
+				return nil, false
 			}
 		case "optional":
-			o.optional = text[0] == 't'
-		case "edited":
-			o.edited = text[0] == 't'
+			optional = text[0] == 't'
 		case "decode":
 			o.decodeAgain = text[0] == 't'
 		}
 	}
-	if !hasHeaders || !hasProperties {
-		return nil
+	if missing != 0 {
+		return nil, false
 	}
-	return o
+	return o, optional
 }
 
 func (o *Origin) readBody(value []byte) (ok bool) {
@@ -202,13 +215,11 @@ func (o *Origin) readBody(value []byte) (ok bool) {
 func (j *Job) SplitOriginal() (state, body []byte) {
 	rest, origin := *j, *j.origin
 	rest.origin = &origin
-	origin.edited = j.isEdited()
 	origin.Body = nil
 	if j.payloadIsBody() {
 		rest.Payload = []byte("{}")
 		origin.Body = rest.Payload
 	}
-	origin.payload = rest.Payload
 	return rest.Append(nil), j.origin.Body
 }
 
@@ -226,7 +237,6 @@ func JoinOriginal(state, body []byte) (*Job, error) {
 			return nil, errors.New("the body is not the job's payload")
 		}
 		job.Payload = body
-		job.origin.payload = body
 	}
 	job.origin.Body = body
 	return job, nil

@@ -120,7 +120,7 @@ func TestTheOriginSurvivesEveryEncoding(t *testing.T) {
 
 func FuzzOrigin(f *testing.F) {
 	f.Add([]byte(`{"a":1}`), "key", []byte("value"))
-	f.Add([]byte(`{"v":1,"jobType":"t","origin":{"route":"r","headers":{},"properties":{},"body":"AA==","decode":true}}`), "", []byte{0xff})
+	f.Add([]byte(`{"v":1,"jobType":"t","origin":{"route":"r","headers":{},"properties":{},"body":"AA==","sum":1,"decode":true}}`), "", []byte{0xff})
 	f.Fuzz(func(t *testing.T, body []byte, key string, header []byte) {
 		checkOriginSurvives(t, &core.Delivery{Foreign: true, Body: body, Key: key, Headers: []core.Header{{Name: "h", Value: header}}})
 		if job, err := (core.Parser{Decoder: asRaw}).Parse(t.Context(), &core.Delivery{Body: body}); err == nil {
@@ -138,7 +138,7 @@ func TestTheEnvelopeHasTheBodyOnlyOnce(t *testing.T) {
 		Headers: []core.Header{{Name: "h", Value: 1}}, Properties: []core.Header{{Name: "type", Value: "t"}},
 	})
 	const want = `{"v":1,"jobId":"a","jobType":"raw","payload":{"n":7},"meta":{},"attempt":1,"createdAt":1720764000,` +
-		`"origin":{"route":"order.paid","key":"k","timestamp":1720764000123,"headers":{"h":1},"properties":{"type":"t"}}}`
+		`"origin":{"route":"order.paid","key":"k","timestamp":1720764000123,"headers":{"h":1},"properties":{"type":"t"},"sum":3821433659}}`
 	if got := job.Append(nil); string(got) != want {
 		t.Errorf("got %s", got)
 	}
@@ -147,11 +147,28 @@ func TestTheEnvelopeHasTheBodyOnlyOnce(t *testing.T) {
 	}
 }
 
+func TestTheOriginSurvivesAReformattedEnvelope(t *testing.T) {
+	t.Parallel()
+	job := mustParse(t, core.Parser{Decoder: asRaw}, &core.Delivery{Body: []byte("{\n\t\"n\": 7\n}"), Key: "\xff"})
+	var indented bytes.Buffer
+	if err := json.Indent(&indented, job.Append(nil), "", " "); err != nil {
+		t.Fatal(err)
+	}
+	got, err := core.Decode(indented.Bytes())
+	if err != nil || describeOrigin(got.Origin()) != describeOrigin(job.Origin()) {
+		t.Errorf("got %s, %v", describeOrigin(got.Origin()), err)
+	}
+	lost := &core.Delivery{Body: []byte(envelope("a", core.TypeUndecoded))}
+	if job, err := (core.Parser{}).Parse(t.Context(), lost); err == nil {
+		t.Errorf("a handler for * would run %s", job.Append(nil))
+	}
+}
+
 func TestAProducersOwnOriginMemberIsNotAnOrigin(t *testing.T) {
 	t.Parallel()
 	for _, member := range []string{
-		`"web"`, `{"route":"/checkout"}`, `{"route":"a","headers":{}}`, `{"headers":{},"properties":{},"route":"a"}`,
-		`{"route":"a","headers":{},"properties":{},"body":"not base64"}`, `{"route":"a","headers":{},"properties":{},"body":{}}`,
+		`"web"`, `{"route":"/checkout"}`, `{"route":"a","headers":{}}`, `{"route":"a","headers":{},"properties":{}}`,
+		`{"route":"a","headers":{},"properties":{},"sum":1,"body":"not base64"}`, `{"route":"a","headers":{},"properties":{},"sum":1,"body":{}}`,
 	} {
 		job, err := core.Decode([]byte(`{"jobType":"t","origin":` + member + `}`))
 		if err != nil || job.Origin() != nil || !strings.HasSuffix(string(job.Append(nil)), `"origin":`+member+`}`) {

@@ -76,7 +76,11 @@ func (p *Parser) parse(ctx context.Context, d *Delivery) (job *Job, isNew bool, 
 	if job.ID == "" {
 		job.ID = p.idOf(d)
 	}
-	if !isNew && job.origin != nil && job.origin.decodeAgain {
+	switch {
+	case isNew:
+	case job.Type == TypeUndecoded && job.origin == nil:
+		return nil, false, &MalformedError{"an undecoded job has lost its origin"}
+	case job.Type == TypeUndecoded, job.origin != nil && job.origin.decodeAgain && !job.Edited():
 		isNew = job.Type == TypeUndecoded
 		job, err = p.decodeAgain(ctx, job)
 	}
@@ -116,14 +120,16 @@ func (p *Parser) decode(ctx context.Context, m *Origin) (job *Job, err error) {
 	if p.MaxSize > 0 && len(m.Body) > p.MaxSize {
 		return nil, errors.New(tooLargeText(len(m.Body), p.MaxSize))
 	}
+	m.decoding = true
 	defer func() {
+		m.decoding = false
 		if v := recover(); v != nil {
 			job, err = nil, fmt.Errorf("the decoder panicked: %v", v)
 		}
 	}()
 	job, err = p.Decoder.Decode(ctx, m)
 	switch {
-	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
+	case err != nil && ctx.Err() != nil: // not every client wraps the context's error
 		return nil, fmt.Errorf("%w: %w", ErrDecodeLater, err)
 	case err != nil:
 		return nil, err
@@ -154,7 +160,7 @@ func (p *Parser) checkDecoded(job *Job, m *Origin) error {
 	case p.MaxSize > 0 && len(job.Payload)/maxExpansion > p.MaxSize:
 		return fmt.Errorf("the decoded payload has %d bytes, more than %d times max_size", len(job.Payload), maxExpansion)
 	}
-	isScanned := bytes.Equal(job.Payload, m.payload)
+	isScanned := bytes.Equal(job.Payload, m.scanned)
 	if err := job.validate(!isScanned); err != nil {
 		return err
 	}
@@ -166,7 +172,7 @@ func (p *Parser) checkDecoded(job *Job, m *Origin) error {
 
 // adopt makes m the origin of a new job, and fills the job's unset fields.
 func (j *Job) adopt(m *Origin) {
-	m.payload = j.Payload
+	m.jobType, m.payload, m.isStored = j.Type, j.Payload, false
 	j.origin = m
 	j.V = cmp.Or(j.V, 1)
 	j.Attempt = max(j.Attempt, 1)
@@ -230,10 +236,10 @@ func (j *Job) inherit(stored *Job) {
 	if stored.Meta.known.dueAt > j.Meta.known.dueAt {
 		j.Meta.Delete("dueAt")
 	}
-	for _, member := range stored.Meta.members() {
-		name := string(member.Name(stored.Meta.raw))
-		if j.Meta.Get(name) == nil {
-			j.Meta.set(name, member.Value.Of(stored.Meta.raw))
+	// The other members came from the earlier decoding.
+	for _, name := range [...]string{"replayed", "dueAt", "priority", "trackingRev", "publishId"} {
+		if value := stored.Meta.Get(name); value != nil && j.Meta.Get(name) == nil {
+			j.Meta.set(name, value)
 		}
 	}
 	j.Attempt = stored.Attempt
@@ -256,7 +262,7 @@ func sizeOf(job *Job, body []byte) int {
 	}
 	const headerRoom = 256 << 10
 	size := max(len(job.origin.Body), (len(body)-headerRoom)/(2*maxExpansion))
-	if job.isEdited() {
+	if job.Edited() {
 		return max(size, len(job.Payload))
 	}
 	return size

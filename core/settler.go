@@ -213,6 +213,9 @@ func (t *task) deadRecord() *DeadRecord {
 	}
 	if t.job == nil {
 		r.Raw = t.delivery.Body
+		if t.delivery.Key != "" || len(t.delivery.Headers) > 0 {
+			r.Origin = t.delivery.Origin()
+		}
 	}
 	return r
 }

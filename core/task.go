@@ -147,6 +147,14 @@ func (t *task) delayLeft() time.Duration {
 	return max(t.decision.Delay-time.Since(t.ctx.run.started.Add(t.cost)), 0)
 }
 
+// size is that of the body, or of the payload if decoding has made that larger.
+func (t *task) size() int {
+	if t.job == nil {
+		return len(t.delivery.Body)
+	}
+	return max(len(t.delivery.Body), len(t.job.Payload))
+}
+
 // id identifies the job in messages. An undecoded body is identified by its broker position.
 func (t *task) id() string {
 	if t.job != nil {

@@ -74,7 +74,7 @@ func (l *waitList) count(t *task, n int) {
 	l.postponable += n
 	if t.wait.Keep > 0 {
 		l.load.keeping += n
-		l.load.keepingBytes += n * len(t.delivery.Body)
+		l.load.keepingBytes += n * t.size()
 	}
 }
 

@@ -27,40 +27,8 @@ type Entry struct {
 	ID     string
 	Record core.DeadRecord // the readable fields; Job may be nil
 	Err    error           // why the entry cannot be replayed; nil = it can
-	// Origin is set by a store that keeps the headers of a message which is not a job. A replay passes
-	// it to the target's decoder, instead of only Record.Raw.
-	Origin *core.Origin
 	// Native is the store's handle. A replay passes it on in Message.Native.
 	Native any
-}
-
-// AsUndecoded gives the entry of a message that was not a job a job of type core.TypeUndecoded. Other
-// entries, and the stored record, do not change.
-func (e *Entry) AsUndecoded() {
-	origin := e.Origin
-	if origin == nil && e.Record.Raw != nil {
-		origin = &core.Origin{Body: e.Record.Raw, Route: e.Record.Queue}
-	}
-	if e.Record.Job == nil && origin != nil {
-		e.Record.Job = core.Undecoded(origin, e.ID)
-		e.Err = nil
-	}
-}
-
-// Original returns the body that the producer sent, which is nil for a null value. For a job that was
-// published as an envelope, it is the envelope of the last attempt.
-func (e *Entry) Original() []byte {
-	switch job := e.Record.Job; {
-	case job != nil && job.Origin() != nil:
-		return job.Origin().Body
-	case job != nil:
-		return job.Append(nil)
-	case e.Origin != nil:
-		return e.Origin.Body
-	case e.Record.Raw != nil:
-		return e.Record.Raw
-	}
-	return e.Stored
 }
 
 // Append appends r's JSON encoding to dst. The members job, error and at match the PHP tool's, in
@@ -82,6 +50,9 @@ func Append(dst []byte, r *core.DeadRecord) []byte {
 	dst = appendString(append(dst, `,"transport":`...), r.Transport)
 	if r.Source != "" {
 		dst = appendString(append(dst, `,"source":`...), r.Source)
+	}
+	if r.Job == nil && r.Origin != nil {
+		dst = appendOrigin(dst, r.Origin)
 	}
 	return append(dst, '}')
 }
@@ -117,6 +88,9 @@ func Read(stored []byte) *Entry {
 	}
 	if members["job"] != nil || !e.readBareJob() {
 		e.readJob(members["job"], members["raw"])
+	}
+	if r.Job == nil && members["origin"] != nil {
+		r.Origin = readOrigin(members["origin"], r.Raw)
 	}
 	return e
 }

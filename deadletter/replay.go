@@ -29,9 +29,9 @@ type ReplayOptions struct {
 	Progress func(Report)    // called after each step; may be nil
 	Replayed func(*core.Job) // called with each job that is known to be at the target; may be nil
 	MaxSize  int             // larger jobs are skipped, since the target would reject them; 0 = no limit
-	// Undecoded also replays the messages that were not jobs, for a target that has a decoder or a
-	// default job type.
-	Undecoded bool
+	// Target is the parser of the target's process. With a decoder or a default job type, it also gets the
+	// messages that were not jobs.
+	Target core.Parser
 }
 
 // Default sizes of a batch.
@@ -124,9 +124,7 @@ func (r *replay) room(page Page) int { return r.filter.room(r.batch(page), r.rep
 // isReadable reports whether e can be replayed, and counts it if not. Skipped entries do not count
 // towards the limit, or a few of them would block every limited replay.
 func (r *replay) isReadable(e *Entry) bool {
-	if r.options.Undecoded {
-		e.AsUndecoded()
-	}
+	*e = *e.For(r.options.Target) // the page knows its entries by their addresses
 	if e.Err != nil {
 		r.report.Unreadable++
 		return false

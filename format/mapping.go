@@ -100,6 +100,23 @@ type metaSource struct {
 	read source
 }
 
+// encode returns a value as JSON. The engine ignores some members if they have another type.
+func (s metaSource) encode(value core.Field) []byte {
+	switch s.name {
+	case "partitionKey":
+		return rawjson.AppendString(nil, textOf(value))
+	case "timeoutMs", "deadline":
+		text := []byte(textOf(value))
+		if end, isNumber := rawjson.ScanNumber(text, 0); isNumber && end == len(text) {
+			return text
+		}
+	}
+	if value.JSON {
+		return value.Value
+	}
+	return value.AppendJSON(nil)
+}
+
 var _ core.QueueSplitter = (*mapper)(nil)
 
 // Decode implements core.Decoder. Every source reads the job as the format has returned it.
@@ -125,7 +142,7 @@ func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) 
 		if value.Value == nil {
 			continue
 		}
-		if err := meta.Set(member.name, value.AppendJSON(nil)); err != nil {
+		if err := meta.Set(member.name, member.encode(value)); err != nil {
 			return nil, err
 		}
 	}

@@ -59,6 +59,15 @@ func TestEverySourceGivesAnIDAndAMetaMember(t *testing.T) {
 	}
 }
 
+func TestTheEnginesMembersGetTheirTypes(t *testing.T) {
+	t.Parallel()
+	decoder := decoderOf(t, format.Mapping{Meta: map[string]string{"partitionKey": "body.0", "timeoutMs": "header.t", "deadline": "header.d"}}, nil, "t")
+	for deadline, want := range map[string]string{"1720764000": "1720764000", "2024-07-12T06:00:00Z": `"2024-07-12T06:00:00Z"`} {
+		d := core.Delivery{Body: []byte("[7]"), Headers: formattest.Headers("t", []byte("500"), "d", deadline)}
+		formattest.Want(t, decoder, d, `t derived [7] {"deadline":`+want+`,"partitionKey":"7","timeoutMs":500}`)
+	}
+}
+
 func TestASourceWithoutAValueChangesNothing(t *testing.T) {
 	t.Parallel()
 	for _, source := range []string{"header.x", "header.null", "property.x", "key", "key.id", "timestamp", "body.none", "body.x.y", "meta.x", "body.x | key"} {

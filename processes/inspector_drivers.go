@@ -74,7 +74,7 @@ func (d driverOperations) Replay(ctx context.Context, from, to string, f deadlet
 	}
 	defer func() { _ = port.Close(context.WithoutCancel(ctx)) }() // no publish is in flight
 	o.Format = cmp.Or(o.Format, p.spec.Format)
-	o.Undecoded = o.Undecoded || p.spec.ReadsPlainMessages()
+	o.Target = p.spec.Parser()
 	if source, err := d.m.find(from); err == nil && f.Without == "" {
 		f.Without = StrangersTo(source.spec, d.m.Inspector().Processes())
 	}

@@ -59,9 +59,6 @@ func (s Spec) Parser() core.Parser {
 	return core.Parser{Queue: s.Queue, Format: s.Format, Decoder: s.Decoder, DefaultJobType: s.DefaultJobType, MaxSize: s.MaxSize}
 }
 
-// ReadsPlainMessages reports whether the process runs messages that are not envelopes.
-func (s Spec) ReadsPlainMessages() bool { return s.Decoder != nil || s.DefaultJobType != "" }
-
 // Isolation selects where a process's replicas run.
 type Isolation string
 

@@ -76,6 +76,7 @@ func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 		for i, out := range jobs {
 			switch {
 			case errs != nil && errs[i] != nil:
+			case out.Job.Type == core.TypeUndecoded: // its worker gives it an id, and records it
 			case h.space.full.Load() && !h.required: // its worker records it
 				h.dropped.Add(1)
 			default:

@@ -43,8 +43,6 @@ func identityOf(job *core.Job) (id identity, repeatable bool) {
 	switch {
 	case bytes.Contains(job.Meta.JSON(), []byte(publishIDKey)) && state.MetaText(job, publishIDKey) != "":
 		hash, repeatable = xxhash.Sum64String(state.MetaText(job, publishIDKey)), true
-	case revision == nil && job.Origin() != nil: // a replay may decode it to another type and payload
-		hash, id.foreign = xxhash.Sum64(job.Origin().Body)^xxhash.Sum64String(job.Origin().Route), true
 	case revision == nil:
 		hash, id.foreign = xxhash.Sum64(job.Payload)^xxhash.Sum64String(job.Type), true
 	case job.Meta.Replayed() == 0:

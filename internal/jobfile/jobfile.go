@@ -80,7 +80,7 @@ func decode(text []byte, process *config.Process) (out core.Outgoing, err error)
 		}
 		return out, nil
 	case members["job"] != nil:
-		entry := deadletter.Read(text)
+		entry := deadletter.Read(text).For(process.Parser())
 		if entry.Err != nil {
 			return out, entry.Err
 		}

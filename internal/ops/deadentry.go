@@ -31,9 +31,8 @@ func (d *DeadLetters) Entry(e *deadletter.Entry) DeadEntry {
 	if r.Job != nil {
 		entry.Type, entry.Attempt, entry.Replayed = r.Job.Type, r.Job.Attempt, r.Job.Meta.Replayed()
 	}
-	mayDecode := d.Process.ReadsPlainMessages() && (e.Origin != nil || r.Raw != nil)
-	if e.Err != nil && !mayDecode {
-		entry.Unreadable = e.Err.Error()
+	if err := e.For(d.Process.Parser()).Err; err != nil {
+		entry.Unreadable = err.Error()
 	}
 	return entry
 }

@@ -116,7 +116,7 @@ func (d *DeadLetters) openTarget(ctx context.Context, to string, opts *deadlette
 	}
 	trackReplay(ctx, d.service, target, opts)
 	opts.Format = cmp.Or(opts.Format, target.Format)
-	opts.Undecoded = target.ReadsPlainMessages()
+	opts.Target = target.Parser()
 	opts.MaxSize = cmp.Or(opts.MaxSize, target.MaxSize)
 	return d.service.Port(ctx, target.Name)
 }

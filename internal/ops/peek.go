@@ -121,12 +121,12 @@ func predict(process *config.Process, handlers *core.RegistryView, job *core.Job
 		return PeekDiscard, "its deadline has passed"
 	case handler == nil && (process.SkipUnregistered || job.Optional):
 		return PeekSkip, "no handler"
+	case job.Origin() != nil && job.Meta.Get("dueAt") != nil && time.Until(due) > 0:
+		return PeekDelay, "until " + due.UTC().Format(time.RFC3339)
 	case handler == nil && process.RetryUnregistered:
 		return PeekDelay, "no handler"
 	case handler == nil:
 		return PeekDead, core.ReasonUnregistered + ": no handler"
-	case job.Origin() != nil && job.Meta.Get("dueAt") != nil && time.Until(due) > 0:
-		return PeekDelay, "until " + due.UTC().Format(time.RFC3339)
 	}
 	return PeekRun, "handler " + pattern
 }

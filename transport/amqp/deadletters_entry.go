@@ -31,12 +31,11 @@ func (l *DeadLetters) entry(held *browse.Message) *deadletter.Entry {
 		}
 	}
 	if r.Job == nil {
-		r.Raw = m.Body
+		d := message.Read(m, l.topology.Queue, core.ContentForeign)
+		r.Raw, r.Origin = m.Body, d.Origin()
 	}
 	e := deadletter.Read(deadletter.Append(nil, &r))
 	if r.Job == nil {
-		d := message.Read(m, l.topology.Queue, core.ContentMixed)
-		e.Origin = d.Origin()
 		e.ID = cmp.Or(m.MessageId, e.ID)
 	}
 	e.Native = held

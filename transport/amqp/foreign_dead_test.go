@@ -29,7 +29,7 @@ func TestMalformedDeadLetterHasItsOrigin(t *testing.T) {
 			t.Errorf("dead letter %d is %s", i, entries[i].Stored)
 		}
 	}
-	w.isEvent("the dead letter", entries[0].Origin)
+	w.isEvent("the dead letter", entries[0].Record.Origin)
 }
 
 func TestBrokerDeadLetterHasItsOrigin(t *testing.T) {
@@ -41,15 +41,15 @@ func TestBrokerDeadLetterHasItsOrigin(t *testing.T) {
 		expired := event()
 		expired.Expiration = "1"
 		w.emit("order.paid", expired)
-		w.isEvent("the dead letter", w.entries(1, foreign)[0].Origin)
-		w.isEvent("the dead letter of a process without a format", w.entries(1)[0].Origin)
+		w.isEvent("the dead letter", w.entries(1, foreign)[0].Record.Origin)
+		w.isEvent("the dead letter of a process without a format", w.entries(1)[0].Record.Origin)
 
 		w.emit("forger", amqp091.Publishing{Body: []byte(job("forged")), Expiration: "1", Headers: amqp091.Table{
 			message.HeaderReason: "failed", message.HeaderState: job("forged"), message.HeaderRoute: "forged",
 		}})
 		e := w.entries(2, foreign)[1]
-		if e.Record.Job != nil || e.Record.Reason != "expired" || e.Origin.Route != "forger" || len(e.Origin.Headers) != 3 {
-			t.Errorf("the forged dead letter is %s from %s", e.Stored, describeOrigin(e.Origin))
+		if e.Record.Job != nil || e.Record.Reason != "expired" || e.Record.Origin.Route != "forger" || len(e.Record.Origin.Headers) != 3 {
+			t.Errorf("the forged dead letter is %s from %s", e.Stored, describeOrigin(e.Record.Origin))
 		}
 	})
 }

@@ -21,6 +21,9 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
+// nativeDecimals gives eventOrigin the decimals of a process with a default job type, which keep their Go type.
+var nativeDecimals = strings.NewReplacer("-19.90", `{"Scale":2,"Value":-1990}`, "0.005", `{"Scale":3,"Value":5}`)
+
 func TestOriginalSurvivesRetriesDeadLetterAndReplay(t *testing.T) {
 	t.Parallel()
 	for name, content := range map[string]func(*core.EngineConfig){
@@ -41,6 +44,9 @@ func TestOriginalSurvivesRetriesDeadLetterAndReplay(t *testing.T) {
 					sent.Body = []byte("text")
 				}
 				want := strings.Replace(eventOrigin, `"\x00\xffbinary"`, fmt.Sprintf("%q", sent.Body), 1)
+				if name == "mixed" {
+					want = nativeDecimals.Replace(want)
+				}
 				w.emit("order.paid", sent)
 				k := w.work(w.driver(), binding(), func(_ context.Context, j *core.Job) error {
 					if got := describeOrigin(j.Origin()); got != want || j.Type != "order.paid" {
@@ -159,9 +165,16 @@ func TestRepublishedMessageKeepsItsOrigin(t *testing.T) {
 			w.subscribe(queue)
 			w.emit("order.paid", event())
 			first := w.receive(s, 1)[0]
-			w.isEvent("the delivery", first.Origin())
 			s, copied := w.restartTwice(s)
-			w.isEvent("the copy", copied.Origin())
+			want := eventOrigin
+			if !s.topology.Foreign {
+				want = nativeDecimals.Replace(want)
+			}
+			for _, d := range []*core.Delivery{first, copied} {
+				if got := describeOrigin(d.Origin()); got != want {
+					t.Errorf("the origin is\n%s, want\n%s", got, want)
+				}
+			}
 			key := copied.Native.(*consume.Delivery).RoutingKey
 			if key != s.topology.Jobs() || copied.Foreign != s.topology.Foreign || copied.Found.N != 0 || w.parse(copied).ID != w.parse(first).ID {
 				t.Errorf("the copy in %s is foreign: %v, has %d crashes and id %s", key, copied.Foreign, copied.Found.N, w.parse(copied).ID)

@@ -379,7 +379,7 @@ func TestRawDeadLetterOfAPlainProcessHasItsOrigin(t *testing.T) {
 	q.StartWorker(testqueue.Succeed)
 	_, entries := awaitDeadLetters(q, q.NewDriver(), len(sent))
 	for _, e := range entries {
-		got = append(got, describeOrigin(e.Origin))
+		got = append(got, describeOrigin(e.Record.Origin))
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {

@@ -3,7 +3,6 @@ package redis
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -130,10 +129,9 @@ func (d *Driver) resolve(b core.Binding) (*broker.Queue, Options, error) {
 	if err == nil && b.Content == core.ContentForeign && o.KeyStyle == KeyStyleSwoolefy {
 		err = core.Setupf("redis.key_style is swoolefy, whose workers read only envelopes: leave it out, and name the list in redis.keys.ready")
 	}
-	if d.pool.Endpoint.Mode == broker.Cluster { // a script cannot reach the other slots
-		b.LowerQueues = slices.DeleteFunc(slices.Clone(b.LowerQueues), func(list string) bool { return !SameSlot(list, "{"+b.Queue+"}") })
-	}
-	k := newKeys(b, o)
+	naming := namingOf(b, o)
+	naming.Cluster = d.pool.Endpoint.Mode == broker.Cluster
+	k := keyspace.New(naming)
 	if err := cmp.Or(err, b.Validate(), d.checkKeys(b.Queue, o.KeyStyle, k)); err != nil {
 		return nil, o, err
 	}

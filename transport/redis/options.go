@@ -74,13 +74,15 @@ func (o Options) check() error {
 	return nil
 }
 
-func newKeys(b core.Binding, o Options) *keyspace.Keys {
-	return keyspace.New(keyspace.Naming{
+func newKeys(b core.Binding, o Options) *keyspace.Keys { return keyspace.New(namingOf(b, o)) }
+
+func namingOf(b core.Binding, o Options) keyspace.Naming {
+	return keyspace.Naming{
 		Queue: b.Queue, Prefix: o.Prefix, DeadPrefix: o.DeadPrefix, Levels: b.Priority == core.PriorityLevels,
 		Plain: o.KeyStyle == KeyStylePlain, Swoolefy: o.KeyStyle == KeyStyleSwoolefy,
 		Ready: o.Keys.Ready, Priority: o.Keys.Priority, Delay: o.Keys.Delay, Dead: o.Keys.Dead,
 		Content: b.Content, Lower: b.LowerQueues,
-	})
+	}
 }
 
 // Clash returns a key that has two uses in b's queue, or "". For example, a list that held

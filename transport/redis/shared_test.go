@@ -40,8 +40,8 @@ func TestNoEnvelopeEntersTheKeysOfOtherPrograms(t *testing.T) {
 			o.Keys = Keys{Ready: mode.ready, Delay: "schedule"}
 			w.keys = newKeys(binding(mode.content), o.withDefaults())
 			s, _ := w.open(o, mode.content)
-			w.push("retried", "delayed", "released", "held")
-			ds := w.receive(s, 4)
+			w.push("retried", "delayed", "released", "held", "unsettled")
+			ds := w.receive(s, 5)
 			if ds[0].Foreign != (mode.ready == "") {
 				t.Errorf("Foreign is %t", ds[0].Foreign)
 			}
@@ -65,11 +65,11 @@ func TestNoEnvelopeEntersTheKeysOfOtherPrograms(t *testing.T) {
 			w.eventually("the retry is due", func() bool { return w.delayed() == 0 })
 			w.close(s)
 
-			if got := w.list(queue); !slices.Equal(got, []string{"released"}) {
+			if got := w.list(queue); !slices.Equal(got, []string{"unsettled", "released"}) {
 				t.Errorf("the shared list has %q", got)
 			}
 			next, _ := w.open(o, mode.content)
-			got := w.receive(next, 5)
+			got := w.receive(next, 6)
 			want := []string{decodedJob("delayed"), decodedJob("held"), decodedJob("replayed"), decodedJob("retried")}
 			if own := slices.Sorted(slices.Values(bodies(got[:4]))); !slices.Equal(own, want) || got[0].Foreign {
 				t.Errorf("the own list had %q, Foreign %t", own, got[0].Foreign)
@@ -90,6 +90,17 @@ func TestADefaultJobTypeLeavesPublishedEnvelopesInTheConfiguredList(t *testing.T
 		t.Fatal(errs)
 	}
 	w.wantKeys("php", "php:high")
+}
+
+func TestAddingAFormatKeepsTheOwnKeys(t *testing.T) {
+	t.Parallel()
+	for _, keys := range []Keys{{Ready: "celery"}, {Ready: queue}, {Ready: "celery", Delay: "later"}} {
+		o := Options{Keys: keys}.withDefaults()
+		before, after := newKeys(binding(mixed), o), newKeys(binding(foreign), o)
+		if !slices.Equal(after.Lists, append(before.Lists, keys.Ready+"\x06\x163")) || before.Delay != after.Delay || before.IDSuffix != after.IDSuffix {
+			t.Errorf("%+v: the keys %q become %q", keys, before.All(), after.All())
+		}
+	}
 }
 
 func TestAnIdleWorkerSeesTheLowerListsAndItsOwn(t *testing.T) {
@@ -154,12 +165,12 @@ func TestASharedDelaySetKeepsTheJobsOfOtherQueues(t *testing.T) {
 	const others = 250 // more than a page
 	now := float64(w.serverNow().Unix())
 	for i := range others {
-		w.raw.ZAdd(t.Context(), "schedule", z(now-1000+float64(i), fmt.Sprintf(`{"queue":"back_orders","args":[{"queue":"orders"},%d]}`, i)))
+		w.raw.ZAdd(t.Context(), "schedule", z(now-1000+float64(i), fmt.Sprintf(`{"jid":"j","queue":"default","args":[{"queue":"orders"},%d]}`, i)))
 	}
-	due, later := `{"queue":"orders","args":[{"queue":"mail"}]}`, `{"queue":"orders","args":[]}`
+	due, later := `{"jid":"j","queue":"mail:default","args":[{"queue":"other"}]}`, `{"queue":"not Sidekiq's","args":[]}`
 	w.raw.ZAdd(t.Context(), "schedule", z(now-1, due), z(now+3600, later))
 	o := quick
-	o.Keys = Keys{Ready: "queue:orders", Delay: "schedule"}
+	o.Keys = Keys{Ready: "app:queue:mail:default", Delay: "schedule"}
 	s, _ := w.open(o, foreign)
 	d := w.receive(s, 1)[0]
 	if string(d.Body) != due || !d.Foreign {

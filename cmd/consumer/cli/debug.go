@@ -129,10 +129,7 @@ func readDeadLetter(ctx context.Context, service *host.Service, process *config.
 	}
 	var found *deadletter.Entry
 	err = letters.Select(ctx, deadletter.Filter{ID: id, Limit: 1}, func(e *deadletter.Entry) error {
-		found = e
-		if process.ReadsPlainMessages() {
-			e.AsUndecoded()
-		}
+		found = e.For(process.Parser())
 		return nil
 	})
 	switch {
@@ -140,7 +137,7 @@ func readDeadLetter(ctx context.Context, service *host.Service, process *config.
 		return nil, brokerError(err)
 	case found == nil:
 		return nil, unknownDeadLetter(process.Name, id)
-	case found.Record.Job == nil:
+	case found.Err != nil:
 		return nil, fmt.Errorf("dead letter %q is not a job: %w", id, found.Err)
 	}
 	revived, err := deadletter.Revive(found.Record.Job, time.Now())

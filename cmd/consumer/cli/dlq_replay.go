@@ -119,9 +119,7 @@ func (d *dlq) print(cmd *cobra.Command) error {
 	all := d.filter
 	all.Limit = 0 // applied below to readable entries only, as in a replay
 	err := d.Select(cmd.Context(), all, func(e *deadletter.Entry) error {
-		if d.Process.ReadsPlainMessages() {
-			e.AsUndecoded()
-		}
+		e = e.For(d.Process.Parser())
 		if e.Err != nil {
 			report.Unreadable++
 			return nil

@@ -70,10 +70,10 @@ func (m *deadMove) page(ctx context.Context, page deadletter.Page) error {
 
 // record readdresses a dead letter to the target and keeps its time, reason and error.
 func (m *deadMove) record(entry *deadletter.Entry) *core.DeadRecord {
-	if m.to.Decoder != nil { // the target's store may keep no headers
-		entry.AsUndecoded()
-	}
 	record := entry.Record
+	if m.to.Decoder != nil { // only a job takes the message's headers to every store
+		record = entry.For(m.to.Parser()).Record
+	}
 	record.Process, record.Queue, record.Transport = m.to.Name, m.to.Queue, m.to.Transport
 	record.Source = "" // a position at the old broker, which the target might mistake for its own
 	if record.At.IsZero() {

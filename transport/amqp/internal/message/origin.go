@@ -87,7 +87,10 @@ func Read(m *amqp091.Delivery, queue string, content core.Content) core.Delivery
 		if name, renamed := strings.CutPrefix(h.Name, sentPrefix); renamed && isOwn(name) {
 			h.Name = name
 		}
-		d.Headers[i] = core.Header{Name: h.Name, Value: plainValue(h.Value)}
+		if content == core.ContentForeign { // with a default job type, core.HeadersFrom promises the native types
+			h.Value = plainValue(h.Value)
+		}
+		d.Headers[i] = h
 	}
 	slices.SortFunc(d.Headers, func(a, b core.Header) int { return cmp.Compare(a.Name, b.Name) })
 	d.Route = queue

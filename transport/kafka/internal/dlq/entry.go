@@ -18,12 +18,11 @@ func entryOf(letter *Letter) *deadletter.Entry {
 		r.Job = jobOf(letter.Record)
 	}
 	if r.Job == nil {
-		r.Raw = letter.Record.Value
+		r.Raw, r.Origin = letter.Record.Value, originOf(letter.Record)
 	}
 	e := deadletter.Read(deadletter.Append(nil, &r))
 	if r.Job == nil {
 		e.ID = message.ID(message.Origin(letter.Record))
-		e.Origin = originOf(letter.Record)
 	}
 	e.Native = letter
 	return e

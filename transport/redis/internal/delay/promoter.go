@@ -36,8 +36,6 @@ type Promoter struct {
 	Poll    time.Duration
 	Block   time.Duration // the source's BLMOVE timeout
 	Unblock bool          // the server allows CLIENT UNBLOCK
-
-	sharedRank int64 // where promoteShared continues
 }
 
 // Run promotes jobs until ctx ends.
@@ -46,6 +44,9 @@ func (p *Promoter) Run(ctx context.Context) {
 	var listener sync.WaitGroup
 	defer listener.Wait()
 	listener.Go(func() { p.listen(ctx, wakeups) })
+	if p.Queue.Keys.SharedDelay != "" {
+		listener.Go(func() { p.runShared(ctx) })
+	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for dueSoon := false; ; {
@@ -58,9 +59,6 @@ func (p *Promoter) Run(ctx context.Context) {
 			woken = true
 		}
 		sleep, err := p.promoteDue(ctx, dueSoon || woken)
-		if err == nil {
-			err = p.promoteShared(ctx)
-		}
 		if ctx.Err() != nil {
 			return
 		}

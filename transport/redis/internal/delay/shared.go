@@ -3,32 +3,43 @@ package delay
 import (
 	"context"
 
+	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/transport/redis/internal/health"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
 // One poll examines up to sharedPages pages of another program's delay set. Jobs of other queues may
 // pile up in it, so the next poll continues where this one has stopped.
 const (
-	sharedPage  = 100
+	sharedPage  = 50
 	sharedPages = 100
 )
 
-// promoteShared promotes the due jobs of Keys.SharedDelay, if there is one.
-func (p *Promoter) promoteShared(ctx context.Context) error {
-	k := p.Queue.Keys
-	if k.SharedDelay == "" {
-		return nil
+// runShared polls Keys.SharedDelay until ctx ends.
+func (p *Promoter) runShared(ctx context.Context) {
+	var rank int64
+	for {
+		var err error
+		rank, err = p.promoteShared(ctx, rank)
+		if ctx.Err() != nil {
+			return
+		}
+		p.Health.Report(health.PromoteShared, err)
+		if !wait.Sleep(ctx, p.Poll) {
+			return
+		}
 	}
+}
+
+// promoteShared promotes due jobs from a rank on, and returns the rank for the next call.
+func (p *Promoter) promoteShared(ctx context.Context, rank int64) (next int64, err error) {
+	k := p.Queue.Keys
 	keys := append([]string{k.SharedDelay}, k.Lists...)
 	for range sharedPages {
-		next, err := script.PromoteShared.Run(ctx, p.Queue.Client(), keys, p.sharedRank, sharedPage, k.SharedRoutes, k.Ready).Int64()
-		if err != nil {
-			return p.Queue.Wrap("promote from "+k.SharedDelay, err)
-		}
-		p.sharedRank = max(next, 0)
-		if next < 0 {
-			break
+		rank, err = script.PromoteShared.Run(ctx, p.Queue.Client(), keys, rank, sharedPage, k.SharedRoutes, k.Ready).Int64()
+		if err != nil || rank < 0 {
+			return 0, p.Queue.Wrap("promote from "+k.SharedDelay, err)
 		}
 	}
-	return nil
+	return rank, nil
 }

@@ -17,6 +17,7 @@ const (
 	Fetch Component = iota
 	Lease
 	Promote
+	PromoteShared
 	components
 )
 

@@ -21,6 +21,7 @@ type Naming struct {
 	Ready, Priority, Delay, Dead string // optional overrides
 	Content                      core.Content
 	Lower                        []string // see core.Binding.LowerQueues
+	Cluster                      bool
 }
 
 // Keys holds the key names of one queue. [Keys.Objects] describes their contents.
@@ -87,16 +88,20 @@ func New(n Naming) *Keys {
 	if k.Ready != name("ready") {
 		k.IDSuffix = suffixOf(k.Ready)
 	}
+	k.Slot = Slot(k.Leases)
+	own := name("ready")
+	if k.IDSuffix != "" { // processes may have one queue name and different lists
+		own = name("retry") + k.IDSuffix
+	}
 	switch {
 	case n.Content == core.ContentForeign:
-		k.shareForeign(n, name("ready"))
+		k.shareForeign(n, own)
 	case n.Content == core.ContentMixed && k.IDSuffix != "" && !n.Swoolefy: // Swoolefy reads envelopes
-		k.shareMixed(name("retry"))
+		k.shareMixed(own)
 	}
-	if k.SharedRoutes != "" && (n.Delay != "" || n.Content == core.ContentForeign) {
+	if k.SharedRoutes != "" && n.Delay != "" {
 		k.SharedDelay, k.Delay = n.Delay, name("delay")+k.IDSuffix
 	}
-	k.Slot = Slot(k.Leases)
 	return k
 }
 

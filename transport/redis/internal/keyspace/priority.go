@@ -42,6 +42,9 @@ func (k *Keys) ListForJob(body []byte) int {
 	if k.usesOriginList(body) {
 		return k.originList
 	}
+	if k.isForeignMessage(body) {
+		return k.ReadyNumber()
+	}
 	if k.prioritized() {
 		if job, err := core.Decode(body); err == nil {
 			p, _ := job.Meta.Priority()

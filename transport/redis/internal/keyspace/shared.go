@@ -13,29 +13,30 @@ import (
 // Workers of other programs may read the lists that their producers write, and cannot read an envelope.
 // So a queue of their messages keeps its envelopes in lists and a delay set of its own.
 
-// shareForeign makes the keys of the config the other programs' keys. All envelopes stay in the
-// default keys.
-func (k *Keys) shareForeign(n Naming, ownReady string) {
-	shared := cmp.Or(n.Ready, n.Queue)
-	k.IDSuffix = ""
-	if shared != n.Queue { // processes may have one queue name and different lists
-		k.IDSuffix = suffixOf(shared)
-	}
-	k.Lists, k.Routes = readyLists(ownReady+k.IDSuffix, "", n.Levels)
+// shareForeign makes the keys of the config the other programs' keys. Envelopes go to the lists named own.
+func (k *Keys) shareForeign(n Naming, own string) {
+	k.Lists, k.Routes = readyLists(own, "", n.Levels)
 	k.firstForeign = len(k.Lists) + 1
 	if n.Priority != "" {
 		k.Lists = append(k.Lists, n.Priority)
 	}
-	k.Ready = shared
-	k.Lists = append(k.Lists, shared)
+	k.Ready = cmp.Or(n.Ready, n.Queue)
+	k.Lists = append(k.Lists, k.Ready)
 	k.SharedRoutes = digit(len(k.Lists))
-	k.Lists = append(k.Lists, n.Lower...)
+	for _, lower := range n.Lower {
+		if rest, ok := strings.CutPrefix(lower, n.Queue); ok {
+			lower = k.Ready + rest
+		}
+		if !n.Cluster || Slot(lower) == k.Slot { // a script cannot reach the other slots
+			k.Lists = append(k.Lists, lower)
+		}
+	}
 }
 
-// shareMixed adds a list for the envelopes that were made from plain messages. Other envelopes stay
+// shareMixed adds the list own for the envelopes that were made from plain messages. Other envelopes stay
 // where their producers put them.
-func (k *Keys) shareMixed(retries string) {
-	k.Lists = slices.Insert(k.Lists, 0, retries+k.IDSuffix)
+func (k *Keys) shareMixed(own string) {
+	k.Lists = slices.Insert(k.Lists, 0, own)
 	k.Routes = strings.Map(func(r rune) rune { return r + 1 }, k.Routes)
 	k.SharedRoutes = k.Routes
 	k.originList = 1
@@ -43,8 +44,16 @@ func (k *Keys) shareMixed(retries string) {
 
 func digit(n int) string { return string(rune('0' + n)) }
 
-// originMark is in every envelope that has a core.Origin. lib.lua looks for it too.
-const originMark = `,"origin":{"route":`
+// These marks are in every envelope, and in those that have a core.Origin. lib.lua looks for them too.
+const (
+	envelopeMark = `"jobType"`
+	originMark   = `,"origin":{"route":`
+)
+
+// isForeignMessage reports whether a body of unknown source is to return to the other programs' list.
+func (k *Keys) isForeignMessage(body []byte) bool {
+	return k.firstForeign != 0 && !bytes.Contains(body, []byte(envelopeMark))
+}
 
 func (k *Keys) usesOriginList(body []byte) bool {
 	return k.originList != 0 && bytes.Contains(body, []byte(originMark))
@@ -52,8 +61,11 @@ func (k *Keys) usesOriginList(body []byte) bool {
 
 // ScriptRoutes is the argument of push_by_priority in lib.lua.
 func (k *Keys) ScriptRoutes() string {
-	if k.originList != 0 {
+	switch {
+	case k.originList != 0:
 		return k.Routes + ":" + digit(k.originList)
+	case k.firstForeign != 0:
+		return k.Routes + "/" + k.SharedRoutes
 	}
 	return k.Routes
 }
@@ -83,11 +95,12 @@ func (k *Keys) DelaySets() []string {
 // OwnsShared reports whether a member of SharedDelay is for this queue. Sidekiq keeps the delayed jobs
 // of all queues in one set, and names the queue in each. promote_shared.lua has the same rule.
 func (k *Keys) OwnsShared(body []byte) bool {
+	members := core.Members(body)
 	var queue string
-	if json.Unmarshal(core.Members(body)["queue"], &queue) != nil || queue == "" {
+	if members["jid"] == nil || json.Unmarshal(members["queue"], &queue) != nil {
 		return true
 	}
-	return k.Ready == queue || strings.HasSuffix(k.Ready, ":"+queue)
+	return strings.HasSuffix(":"+k.Ready, ":queue:"+queue) // a namespace may precede it
 }
 
 // maxSeconds is the lowest score that is not in seconds. As milliseconds it is in 1973.

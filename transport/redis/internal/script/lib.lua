@@ -144,13 +144,15 @@ local function push_by_priority(bodies, first, routes, push)
 	if #routes == 1 then
 		return push(KEYS[first + routes - 1], bodies)
 	end
-	local by_level, with_origin = string.match(routes, '^(%d+):?(%d*)$')
+	local by_level, rule, other = string.match(routes, '^(%d+)([:/]?)(%d*)$')
 	local parts = {}
 	for _, body in ipairs(bodies) do
 		local level = #by_level > 1 and level_of(body) or 1
 		local list = tonumber(string.sub(by_level, level, level))
-		if with_origin ~= '' and string.find(body, ',"origin":{"route":', 1, true) then
-			list = tonumber(with_origin)
+		if rule == ':' and string.find(body, ',"origin":{"route":', 1, true) then
+			list = tonumber(other)
+		elseif rule == '/' and not string.find(body, '"jobType"', 1, true) then
+			list = tonumber(other)
 		end
 		parts[list] = parts[list] or {}
 		table.insert(parts[list], body)

@@ -6,29 +6,32 @@ local rank, n, ready_name = tonumber(ARGV[1]), tonumber(ARGV[2]), ARGV[4]
 local now = millis()
 
 local function is_ours(body)
-	if not string.find(body, '"queue"', 1, true) then
+	if not string.find(body, '"jid"', 1, true) then
 		return true
 	end
 	local ok, job = pcall(cjson.decode, body)
-	local queue = ok and type(job) == 'table' and job.queue
-	if type(queue) ~= 'string' or queue == '' then
+	if not ok or type(job) ~= 'table' or job.jid == nil or type(job.queue) ~= 'string' then
 		return true
 	end
-	return ready_name == queue or string.sub(ready_name, -#queue - 1) == ':' .. queue
+	local ending = ':queue:' .. job.queue
+	return string.sub(':' .. ready_name, -#ending) == ending
 end
 
-local page = redis.call('ZRANGE', KEYS[1], rank, rank + n - 1, 'WITHSCORES')
-for i = 1, #page, 2 do
-	local body, score = page[i], tonumber(page[i + 1])
-	if score < max_seconds and score * 1000 > now then
-		return redis.call('ZCOUNT', KEYS[1], '-inf', below_max_seconds)
-	elseif score > now then
-		return -1
-	elseif is_ours(body) then
+-- The due members are the first of those in seconds, and the first of those in milliseconds.
+local stop = redis.call('ZCOUNT', KEYS[1], '-inf', string.format('%.3f', now / 1000))
+if rank >= stop then
+	local skipped = redis.call('ZCOUNT', KEYS[1], '-inf', below_max_seconds)
+	rank, stop = math.max(rank, skipped), skipped + redis.call('ZCOUNT', KEYS[1], max_seconds, now)
+end
+if rank >= stop then
+	return -1
+end
+for _, body in ipairs(redis.call('ZRANGE', KEYS[1], rank, math.min(rank + n, stop) - 1)) do
+	if is_ours(body) then
 		push_by_priority({body}, 2, ARGV[3], function(ready) redis.call('LPUSH', ready, body) end)
 		redis.call('ZREMRANGEBYRANK', KEYS[1], rank, rank)
 	else
 		rank = rank + 1
 	end
 end
-return #page < 2 * n and -1 or rank
+return rank
