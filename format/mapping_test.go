@@ -10,16 +10,16 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/format/celery"
-	"github.com/goconsumer/consumer/format/internal/formattest"
+	"github.com/goconsumer/consumer/internal/testenv/testformat"
 )
 
 const body = `{"eventId":9007199254740993,"tenant":{"id":"é"},"items":[{"sku":"a"}],"a.b":true,"none":null,"empty":""}`
 
 var message = core.Delivery{
 	Body: []byte(body), Route: "shop.orders", Key: `{"id":7}`, Timestamp: time.UnixMilli(1720764000123),
-	Headers: formattest.Headers("event-type", "order.paid", "a.b[0]", 5, "uuid", []byte{0xff, 0x01}, "zero", []byte{0, 1}, "null", nil,
+	Headers: testformat.Headers("event-type", "order.paid", "a.b[0]", 5, "uuid", []byte{0xff, 0x01}, "zero", []byte{0, 1}, "null", nil,
 		"table", map[string]any{"a": 1}, "crashes", 9, "workflowId", "w"),
-	Properties: formattest.Headers("type", "Paid"),
+	Properties: testformat.Headers("type", "Paid"),
 }
 
 func decoderOf(t testing.TB, m format.Mapping, inner core.Decoder, defaultType string) core.Decoder {
@@ -55,7 +55,7 @@ func TestEverySourceGivesAnIDAndAMetaMember(t *testing.T) {
 		"header.null | body.none | body.empty | body.tenant.id | route": {"é", `"é"`},
 	} {
 		decoder := decoderOf(t, format.Mapping{ID: source, Meta: map[string]string{"m": source}}, nil, "t")
-		formattest.Want(t, decoder, message, "t "+want[0]+" "+body+` {"m":`+want[1]+"}")
+		testformat.Want(t, decoder, message, "t "+want[0]+" "+body+` {"m":`+want[1]+"}")
 	}
 }
 
@@ -63,8 +63,8 @@ func TestTheEnginesMembersGetTheirTypes(t *testing.T) {
 	t.Parallel()
 	decoder := decoderOf(t, format.Mapping{Meta: map[string]string{"partitionKey": "body.0", "timeoutMs": "header.t", "deadline": "header.d"}}, nil, "t")
 	for deadline, want := range map[string]string{"1720764000": "1720764000", "2024-07-12T06:00:00Z": `"2024-07-12T06:00:00Z"`} {
-		d := core.Delivery{Body: []byte("[7]"), Headers: formattest.Headers("t", []byte("500"), "d", deadline)}
-		formattest.Want(t, decoder, d, `t derived [7] {"deadline":`+want+`,"partitionKey":"7","timeoutMs":500}`)
+		d := core.Delivery{Body: []byte("[7]"), Headers: testformat.Headers("t", []byte("500"), "d", deadline)}
+		testformat.Want(t, decoder, d, `t derived [7] {"deadline":`+want+`,"partitionKey":"7","timeoutMs":500}`)
 	}
 }
 
@@ -72,16 +72,16 @@ func TestASourceWithoutAValueChangesNothing(t *testing.T) {
 	t.Parallel()
 	for _, source := range []string{"header.x", "header.null", "property.x", "key", "key.id", "timestamp", "body.none", "body.x.y", "meta.x", "body.x | key"} {
 		decoder := decoderOf(t, format.Mapping{Type: source, ID: source, Meta: map[string]string{"m": source}}, nil, "default")
-		formattest.Want(t, decoder, core.Delivery{Body: message.Body, Headers: message.Headers}, "default derived "+body+" {}")
+		testformat.Want(t, decoder, core.Delivery{Body: message.Body, Headers: message.Headers}, "default derived "+body+" {}")
 	}
 	keyPath := decoderOf(t, format.Mapping{ID: "key.id"}, nil, "t")
-	formattest.Want(t, keyPath, core.Delivery{Body: []byte("{}"), Key: `{"id":7,`}, "t derived {} {}")
+	testformat.Want(t, keyPath, core.Delivery{Body: []byte("{}"), Key: `{"id":7,`}, "t derived {} {}")
 }
 
 func TestTheTypeFallsBackInOrder(t *testing.T) {
 	t.Parallel()
 	typed := core.DecoderFunc(func(context.Context, *core.Origin) (*core.Job, error) { return &core.Job{Type: "own"}, nil })
-	d := core.Delivery{Body: []byte("{}"), Route: "route", Headers: formattest.Headers("t", "mapped")}
+	d := core.Delivery{Body: []byte("{}"), Route: "route", Headers: testformat.Headers("t", "mapped")}
 	for want, decoder := range map[string]core.Decoder{
 		"mapped derived {} {}":  decoderOf(t, format.Mapping{Type: "header.t"}, typed, "default"),
 		"own derived {} {}":     decoderOf(t, format.Mapping{Type: "header.x"}, typed, "default"),
@@ -90,7 +90,7 @@ func TestTheTypeFallsBackInOrder(t *testing.T) {
 
 		"error: the message has no header.x, which mapping.type names": decoderOf(t, format.Mapping{Type: "header.x"}, nil, ""),
 	} {
-		formattest.Want(t, decoder, d, want)
+		testformat.Want(t, decoder, d, want)
 	}
 }
 
@@ -103,9 +103,9 @@ func TestSourcesReadTheJobAsItsFormatDecodedIt(t *testing.T) {
 	})
 	d := core.Delivery{Body: []byte("binary"), Key: "binary"}
 	all := format.Mapping{ID: "key.id", Payload: "body.args", Meta: map[string]string{"key": "body.n", "old": "meta.key.id"}}
-	formattest.Want(t, decoderOf(t, all, inner, ""), d, `t 3 [1] {"key":2,"old":3}`)
+	testformat.Want(t, decoderOf(t, all, inner, ""), d, `t 3 [1] {"key":2,"old":3}`)
 	for source, payload := range map[string]string{"body.n": `{"value":2}`, "body.x": `{"value":null}`, "route": `{"value":"queue"}`} {
-		formattest.Want(t, decoderOf(t, format.Mapping{Payload: source}, inner, ""), d, "t own "+payload+` {"idempotencyKey":"own","key":{"id":3}}`)
+		testformat.Want(t, decoderOf(t, format.Mapping{Payload: source}, inner, ""), d, "t own "+payload+` {"idempotencyKey":"own","key":{"id":3}}`)
 	}
 }
 
@@ -148,7 +148,7 @@ func FuzzMapping(f *testing.F) {
 			t.Fatalf("CheckSource disagrees with %v", err)
 		}
 		if err == nil {
-			formattest.CheckAny(t, decoder, core.Delivery{Body: body, Key: text, Headers: formattest.Headers("h", text, text, body)})
+			testformat.CheckAny(t, decoder, core.Delivery{Body: body, Key: text, Headers: testformat.Headers("h", text, text, body)})
 		}
 	})
 }
@@ -156,7 +156,7 @@ func FuzzMapping(f *testing.F) {
 func BenchmarkMapping(b *testing.B) {
 	mapping := format.Mapping{Type: "header.event-type", ID: "body.eventId", Meta: map[string]string{"tenantId": "body.tenant.id"}}
 	parser := core.Parser{Decoder: decoderOf(b, mapping, nil, "")}
-	d := &core.Delivery{Foreign: true, Body: message.Body, Route: "orders", Timestamp: message.Timestamp, Headers: formattest.Headers("event-type", []byte("a"))}
+	d := &core.Delivery{Foreign: true, Body: message.Body, Route: "orders", Timestamp: message.Timestamp, Headers: testformat.Headers("event-type", []byte("a"))}
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := parser.Parse(b.Context(), d); err != nil {

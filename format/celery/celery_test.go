@@ -10,7 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/celery"
-	"github.com/goconsumer/consumer/format/internal/formattest"
+	"github.com/goconsumer/consumer/internal/testenv/testformat"
 )
 
 const (
@@ -21,8 +21,8 @@ const (
 // want checks a task as Celery sends it to RabbitMQ and to Redis.
 func want(t *testing.T, contentType, body, result string, pairs ...any) {
 	t.Helper()
-	headers := formattest.Headers(append([]any{"task", "shop.add", "id", "7", "eta", nil, "timelimit", []any{nil, nil}}, pairs...)...)
-	onAMQP := core.Delivery{Body: []byte(body), Headers: headers, Properties: formattest.Headers("content_type", contentType)}
+	headers := testformat.Headers(append([]any{"task", "shop.add", "id", "7", "eta", nil, "timelimit", []any{nil, nil}}, pairs...)...)
+	onAMQP := core.Delivery{Body: []byte(body), Headers: headers, Properties: testformat.Headers("content_type", contentType)}
 	wrapped, err := json.Marshal(map[string]any{
 		"body": []byte(body), "content-type": contentType, "headers": json.RawMessage(onAMQP.Origin().Headers.AppendJSON(nil)),
 		"properties": map[string]any{"body_encoding": "base64"},
@@ -31,8 +31,8 @@ func want(t *testing.T, contentType, body, result string, pairs ...any) {
 		t.Fatal(err)
 	}
 	for _, d := range []core.Delivery{onAMQP, {Body: wrapped}} {
-		formattest.Want(t, celery.Decoder(), d, result)
-		got, _ := formattest.Parse(t, celery.Decoder(), d)
+		testformat.Want(t, celery.Decoder(), d, result)
+		got, _ := testformat.Parse(t, celery.Decoder(), d)
 		if origin := got.Origin(); !bytes.Equal(origin.Body, d.Body) || origin.Headers.Text("id") != "7" {
 			t.Errorf("the origin is %+v", origin)
 		}
@@ -88,13 +88,13 @@ func TestATaskThatCannotRunWholeIsAnError(t *testing.T) {
 	want(t, plain, body, `error: is compressed with "application/zstd"`, "compression", "application/zstd")
 	want(t, plain, body, "error: cannot be decompressed", "compression", "application/x-gzip")
 	want(t, plain, compressed(strings.Repeat(" ", 16<<20)+body), "error: more than 16 MiB", "compression", "application/x-gzip")
-	formattest.Want(t, celery.Decoder(), core.Delivery{Body: []byte(`{"body":"!","properties":{"body_encoding":"base64"}}`)}, "error: not base64")
+	testformat.Want(t, celery.Decoder(), core.Delivery{Body: []byte(`{"body":"!","properties":{"body_encoding":"base64"}}`)}, "error: not base64")
 }
 
 func TestAWrappedBodyNeedNotBeBase64(t *testing.T) {
 	t.Parallel()
 	d := core.Delivery{Body: []byte(`{"body":"[[1], {}]","headers":{"task":"t"},"properties":{}}`)}
-	formattest.Want(t, celery.Decoder(), d, `t derived {"args":[1],"kwargs":{}} {}`)
+	testformat.Want(t, celery.Decoder(), d, `t derived {"args":[1],"kwargs":{}} {}`)
 }
 
 func FuzzDecode(f *testing.F) {
@@ -102,6 +102,6 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(compressed(body)), "compression", "application/x-gzip")
 	f.Add([]byte(`{"body":"W1tdLHt9XQ==","headers":{"task":"t","timelimit":[1,"x"]},"properties":{"body_encoding":"base64"}}`), "", "")
 	f.Fuzz(func(t *testing.T, body []byte, name, value string) {
-		formattest.CheckAny(t, celery.Decoder(), core.Delivery{Body: body, Headers: formattest.Headers("task", "t", name, value)})
+		testformat.CheckAny(t, celery.Decoder(), core.Delivery{Body: body, Headers: testformat.Headers("task", "t", name, value)})
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/debezium"
-	"github.com/goconsumer/consumer/format/internal/formattest"
+	"github.com/goconsumer/consumer/internal/testenv/testformat"
 )
 
 func record(key, value string) core.Delivery {
@@ -29,8 +29,8 @@ func TestTheTypeComesFromTableAndOperation(t *testing.T) {
 		`"source":{},"tableChanges":[]`:          "debezium.schema_change",
 	} {
 		for _, d := range []core.Delivery{record(`{"id":7}`, "{"+event+"}"), record(`{"schema":{},"payload":{"id":7}}`, `{"schema":{},"payload":{`+event+"}}")} {
-			formattest.Want(t, debezium.Decoder(), d, want+` derived {"key":{"id":7},`+event+"} {}")
-			if job, _ := formattest.Parse(t, debezium.Decoder(), d); job.Optional != strings.HasPrefix(want, "debezium.") {
+			testformat.Want(t, debezium.Decoder(), d, want+` derived {"key":{"id":7},`+event+"} {}")
+			if job, _ := testformat.Parse(t, debezium.Decoder(), d); job.Optional != strings.HasPrefix(want, "debezium.") {
 				t.Errorf("%s is optional: %t", want, job.Optional)
 			}
 		}
@@ -43,8 +43,8 @@ func TestATombstoneIsAnOptionalJobWithItsKey(t *testing.T) {
 		for _, body := range [][]byte{nil, {}, []byte(`{"schema":null,"payload":null}`)} {
 			d := record(key, "")
 			d.Body = body
-			formattest.Want(t, debezium.Decoder(), d, `by_topic.tombstone derived {"key":`+want+`,"before":null,"after":null} {}`)
-			if job, _ := formattest.Parse(t, debezium.Decoder(), d); !job.Optional {
+			testformat.Want(t, debezium.Decoder(), d, `by_topic.tombstone derived {"key":`+want+`,"before":null,"after":null} {}`)
+			if job, _ := testformat.Parse(t, debezium.Decoder(), d); !job.Optional {
 				t.Error("a tombstone without a handler would be a dead letter")
 			}
 		}
@@ -83,10 +83,10 @@ func TestDecimalsBecomeExactText(t *testing.T) {
 		{`{"type":"array","items":` + fixed(1) + `,"field":"x"}`, `["AQ==",null]`, `["0.1",null]`},
 		{`{"type":"map","values":` + fixed(1) + `,"field":"x"}`, `{"a":"AQ=="}`, `{"a":"0.1"}`},
 	} {
-		formattest.Want(t, debezium.Decoder(), row(c[0], c[1]), inserted(c[2]))
+		testformat.Want(t, debezium.Decoder(), row(c[0], c[1]), inserted(c[2]))
 	}
 	key := `{"schema":{"fields":[` + fixed(2) + `]},"payload":{"x":"B88="}}`
-	formattest.Want(t, debezium.Decoder(), record(key, ""), `by_topic.tombstone derived {"key":{"x":"19.99"},"before":null,"after":null} {}`)
+	testformat.Want(t, debezium.Decoder(), record(key, ""), `by_topic.tombstone derived {"key":{"x":"19.99"},"before":null,"after":null} {}`)
 }
 
 func TestOtherMessagesAreErrors(t *testing.T) {
@@ -105,7 +105,7 @@ func TestOtherMessagesAreErrors(t *testing.T) {
 		"it is nested more than": row(fixed(1), strings.Repeat("[", 300)+strings.Repeat("]", 300)),
 		"event's key":            record(`{"schema":{"fields":[`+fixed("x")+`]},"payload":{"x":"AQ=="}}`, ""),
 	} {
-		formattest.Want(t, debezium.Decoder(), d, "error: "+want)
+		testformat.Want(t, debezium.Decoder(), d, "error: "+want)
 	}
 }
 
@@ -113,6 +113,6 @@ func FuzzDecode(f *testing.F) {
 	f.Add(row(fixed(2), `"B88="`).Body, `{"id":7}`)
 	f.Add(row(variable, `{"scale":1,"value":"B88="}`).Body, "")
 	f.Fuzz(func(t *testing.T, body []byte, key string) {
-		formattest.CheckAny(t, debezium.Decoder(), record(key, string(body)))
+		testformat.CheckAny(t, debezium.Decoder(), record(key, string(body)))
 	})
 }

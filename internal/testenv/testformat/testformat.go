@@ -1,5 +1,5 @@
-// Package formattest runs decoders in tests as an engine does.
-package formattest
+// Package testformat runs decoders in tests as an engine does.
+package testformat
 
 import (
 	"fmt"
