@@ -17,7 +17,7 @@ func (q QueueConfig) validate() error {
 	case err != nil:
 		return err
 	case q.Format != "" && q.Format != FormatJob && q.Format != FormatDelayQueue:
-		return fmt.Errorf("Format is %s: it must be job or delayqueue; other formats are set in Decoder", q.Format) //nolint:staticcheck // a field name
+		return fmt.Errorf("%s is %s: it must be job or delayqueue; other formats are set in Decoder", "Format", q.Format)
 	case decoder != nil && q.Format == FormatDelayQueue:
 		return errors.New("a Decoder or Mapping cannot be combined with FormatDelayQueue")
 	case q.RetryUnregistered && q.SkipUnregistered:

@@ -88,6 +88,7 @@ func TestTheTypeFallsBackInOrder(t *testing.T) {
 		"default derived {} {}": decoderOf(t, format.Mapping{}, nil, "default"),
 		"route derived {} {}":   decoderOf(t, format.Mapping{}, nil, ""),
 
+		"error: not a Celery task":                                     decoderOf(t, format.Mapping{Type: "header.t"}, celery.Decoder(), ""),
 		"error: the message has no header.x, which mapping.type names": decoderOf(t, format.Mapping{Type: "header.x"}, nil, ""),
 	} {
 		testformat.Want(t, decoder, d, want)
@@ -107,6 +108,12 @@ func TestSourcesReadTheJobAsItsFormatDecodedIt(t *testing.T) {
 	for source, payload := range map[string]string{"body.n": `{"value":2}`, "body.x": `{"value":null}`, "route": `{"value":"queue"}`} {
 		testformat.Want(t, decoderOf(t, format.Mapping{Payload: source}, inner, ""), d, "t own "+payload+` {"idempotencyKey":"own","key":{"id":3}}`)
 	}
+}
+
+func TestAnEmptyValueCountsOnlyWithoutAlternatives(t *testing.T) {
+	t.Parallel()
+	decoder := decoderOf(t, format.Mapping{Meta: map[string]string{"a": "body.empty", "b": "body.empty | body.none"}}, nil, "t")
+	testformat.Want(t, decoder, message, "t derived "+body+` {"a":""}`)
 }
 
 func TestAnInvalidMappingNamesItsField(t *testing.T) {

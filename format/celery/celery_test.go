@@ -42,7 +42,7 @@ func want(t *testing.T, contentType, body, result string, pairs ...any) {
 func TestTimesBecomeDelayDeadlineAndTimeout(t *testing.T) {
 	t.Parallel()
 	for meta, pairs := range map[string][]any{
-		`{}`:                         {"crashes", 9, "retries", 3},
+		`{}`:                         {"crashes", 9, "retries", 3, "timelimit", []any{}},
 		`{"dueAt":1893553445679}`:    {"eta", "2030-01-02T05:04:05.678001+02:00"},
 		`{"dueAt":1893553445000}`:    {"eta", "2030-01-02T03:04:05"},
 		`{"dueAt":1893553446000}`:    {"eta", "2030-01-02 03:04:06+00:00"},
@@ -89,6 +89,12 @@ func TestATaskThatCannotRunWholeIsAnError(t *testing.T) {
 	want(t, plain, body, "error: cannot be decompressed", "compression", "application/x-gzip")
 	want(t, plain, compressed(strings.Repeat(" ", 16<<20)+body), "error: more than 16 MiB", "compression", "application/x-gzip")
 	testformat.Want(t, celery.Decoder(), core.Delivery{Body: []byte(`{"body":"!","properties":{"body_encoding":"base64"}}`)}, "error: not base64")
+}
+
+func TestAWrapperThatIsNotUTF8IsNotUnpacked(t *testing.T) {
+	t.Parallel()
+	d := core.Delivery{Body: []byte(`{"body":"[[], {}]","properties":{},"headers":{"task":"t","list":["` + "\xff" + `"]}}`)}
+	testformat.Want(t, celery.Decoder(), d, "error: not a Celery task")
 }
 
 func TestAWrappedBodyNeedNotBeBase64(t *testing.T) {
