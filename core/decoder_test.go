@@ -269,11 +269,12 @@ func TestAMessageWaitsUntilItIsDueBeforeItNeedsAHandler(t *testing.T) {
 func TestSmallMessagesWithLargePayloadsAreNotAllDecodedAtOnce(t *testing.T) {
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		large := []byte(`["` + strings.Repeat("x", 600<<10) + `"]`)
+		const slots = 4
 		var held, most atomic.Int64
 		s.start(map[string]core.Handler{"small": work(time.Microsecond), "large": func(context.Context, *core.Job) error {
 			held.Add(-1)
 			return nil
-		}}, func(c *core.EngineConfig) { c.MaxSize = 1 << 20 }, decoding(func(ctx context.Context, m *core.Origin) (*core.Job, error) {
+		}}, func(c *core.EngineConfig) { c.MaxSize, c.Binding.Concurrency = 1<<20, slots }, decoding(func(ctx context.Context, m *core.Origin) (*core.Job, error) {
 			job, err := words(ctx, m)
 			if job.Type == "large" {
 				job.Payload = large
@@ -281,14 +282,16 @@ func TestSmallMessagesWithLargePayloadsAreNotAllDecodedAtOnce(t *testing.T) {
 			}
 			return job, err
 		}))
-		for _, jobType := range []string{"small", "large"} {
+		for _, jobType := range []string{"small", "large"} { // fast jobs enlarge the next batch
+			s.m.Pause(queue)
 			for i := range 1000 {
 				s.push(fmt.Sprint(jobType, " ", i))
 			}
+			s.m.Resume(queue)
+			s.pass(time.Minute)
 		}
-		s.pass(time.Minute)
 		s.want("finished jobs", len(s.events(core.EventFinished)), 2000)
-		if most.Load() > 4+64 { // the slots and the least prefetch
+		if most.Load() > slots+64 { // the slots and the least prefetch
 			s.Errorf("%d large payloads were in memory", most.Load())
 		}
 	})

@@ -63,6 +63,9 @@ func TestHeadersOfEveryTypeKeepTheirValue(t *testing.T) {
 	if got := headers.AppendJSON(nil); string(got) != want || !reflect.DeepEqual(core.FieldsOf(got), headers) {
 		t.Errorf("got %s, which reads as %v", got, core.FieldsOf(got))
 	}
+	if fields := core.FieldsOf([]byte(`["a":1}`)); fields != nil {
+		t.Errorf("a list has the fields %v", fields)
+	}
 	_, hasEmpty := headers.Find("empty")
 	_, hasNull := headers.Find("null")
 	if headers.Text("text") != "<é>" || !hasEmpty || hasNull {
@@ -209,6 +212,34 @@ func TestMessagesThatDifferInAnyWayGetDifferentIDs(t *testing.T) {
 		if seen[reordered] != 8 || bare != core.DeriveID(queue, body) {
 			t.Errorf("the order of headers changes the id, or a bare message has a new one: %s", bare)
 		}
+	}
+}
+
+func TestADefaultJobTypeAlsoKeepsTheOriginal(t *testing.T) {
+	t.Parallel()
+	job := mustParse(t, core.Parser{DefaultJobType: "t"}, &core.Delivery{Body: []byte("text"), Key: "k"})
+	_ = job.Meta.Set("partitionKey", "other")
+	if origin := job.Origin(); origin == nil || string(origin.Body) != "text" || job.OrderingKey() != "k" {
+		t.Errorf("got %s", job.Append(nil))
+	}
+}
+
+func TestAMessageWithoutATimestampHasNoKnownAge(t *testing.T) {
+	t.Parallel()
+	job := mustParse(t, core.Parser{Decoder: asRaw}, &core.Delivery{Body: []byte("{}")})
+	if _, known := job.Created(); known || job.CreatedAt == 0 {
+		t.Errorf("got %s, known: %t", job.Append(nil), known)
+	}
+}
+
+func TestAJobStaysUneditedThroughSeveralEnvelopes(t *testing.T) {
+	t.Parallel()
+	job := mustParse(t, core.Parser{Decoder: asRaw}, &core.Delivery{Body: []byte("text")})
+	for range 2 {
+		job, _ = core.Decode(job.Append(nil))
+	}
+	if job.Edited() {
+		t.Errorf("got %s", job.Append(nil))
 	}
 }
 

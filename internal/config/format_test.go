@@ -95,12 +95,15 @@ func TestFormatErrorsNameTheKey(t *testing.T) {
 
 func TestAFormatThatIsNotLinkedStopsOnlyItsProcess(t *testing.T) {
 	t.Parallel()
-	for _, keys := range []string{"format: celery", "format: acme, acme_type: a", "format: raw, schema_registry: {url: 'http://u:hunter2@r'}"} {
+	for _, keys := range []string{"format: celery", "format: RAW, schema_registry: {}", "format: acme, acme_type: a", "format: raw, schema_registry: {url: 'http://u:hunter2@r'}"} {
 		cfg, err := parseFormat(keys, "", config.Options{Partial: true})
 		if err != nil {
 			t.Fatalf("%s: %v", keys, err)
 		}
 		own, _ := cfg.Select([]string{"p"})
+		if len(own) != 1 {
+			t.Errorf("%s: got %v", keys, own)
+		}
 		other, _ := cfg.Select([]string{"plain"})
 		if !strings.Contains(own.Error(), "consumer.WithFormats") || other != nil || strings.Contains(fmt.Sprint(cfg.Values()), "hunter2") {
 			t.Errorf("%s: got %v and %v", keys, own, other)

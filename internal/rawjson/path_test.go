@@ -23,6 +23,26 @@ func TestAtFollowsNamesAndIndexes(t *testing.T) {
 	}
 }
 
+func TestObjectsAreTakenApartAndPutTogether(t *testing.T) {
+	t.Parallel()
+	object := []byte("{")
+	for name, value := range rawjson.Members([]byte(`{"a": 1, "b\n": [2], "stop": 3, "c": 4}`)) {
+		if name == "stop" {
+			break
+		}
+		object = rawjson.AppendMember(object, name, rawjson.Container(value))
+	}
+	if want := `{"a":{"value":1},"b\n":[2]`; string(object) != want {
+		t.Errorf("got %s, want %s", object, want)
+	}
+	for name := range rawjson.Members([]byte(`["a":1}`)) {
+		t.Errorf("a list has the member %s", name)
+	}
+	for value := range rawjson.Elements([]byte(`"1"`)) {
+		t.Errorf("a string has the element %s", value)
+	}
+}
+
 func TestDeeperThanIgnoresStringsAndSiblings(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
