@@ -31,16 +31,17 @@ type Mapping struct {
 	Type string
 	// ID is the source of the job's ID. If it has no value, the format's own ID or a derived one applies.
 	ID string
-	// Payload replaces the payload. A value other than an object or array becomes {"value": …}.
+	// Payload replaces the payload. A value other than an object or array becomes {"value": …}. A message
+	// that has a body but lacks this source cannot be decoded.
 	Payload string
 	// Meta has the source of each meta member. A member whose source has no value is left out.
 	Meta map[string]string
 }
 
 // Decoder returns a decoder that applies m to the jobs of inner, which is [Raw] if it is nil.
-// defaultType may be empty. The error names an invalid field of m.
+// It also decompresses a body whose content encoding is gzip or deflate. defaultType may be empty. The error names an invalid field of m.
 func (m Mapping) Decoder(inner core.Decoder, defaultType string) (core.Decoder, error) {
-	d := &mapper{inner: inner, typeText: m.Type, defaultType: defaultType}
+	d := &mapper{inner: inner, mapping: m, defaultType: defaultType}
 	if inner == nil {
 		d.inner = Raw()
 	}
@@ -60,7 +61,7 @@ func (m Mapping) Decoder(inner core.Decoder, defaultType string) (core.Decoder, 
 		if err := CheckMetaName(name); err != nil {
 			errs = append(errs, fmt.Errorf("the name of mapping %s %w", field, err))
 		}
-		d.meta = append(d.meta, metaSource{name: name, read: parse(field, cmp.Or(m.Meta[name], " "))})
+		d.meta = append(d.meta, metaSource{name: name, field: "meta." + name, read: parse(field, cmp.Or(m.Meta[name], " "))})
 	}
 	if errs != nil {
 		return nil, errors.Join(errs...)
@@ -91,13 +92,13 @@ type mapper struct {
 	inner            core.Decoder
 	typ, id, payload source
 	meta             []metaSource
-	typeText         string
+	mapping          Mapping // for messages
 	defaultType      string
 }
 
 type metaSource struct {
-	name string
-	read source
+	name, field string
+	read        source
 }
 
 // encode returns a value as JSON. The engine ignores some members if they have another type.
@@ -121,7 +122,7 @@ var _ core.QueueSplitter = (*mapper)(nil)
 
 // Decode implements core.Decoder. Every source reads the job as the format has returned it.
 func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
-	job, err := d.inner.Decode(ctx, m)
+	job, err := decodeInflated(ctx, d.inner, m)
 	if err != nil || job == nil {
 		return nil, err
 	}
@@ -130,16 +131,19 @@ func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) 
 		jobType = cmp.Or(jobType, m.Route)
 	}
 	if jobType == "" {
-		return nil, fmt.Errorf("the message has no %s, which mapping.type names", d.typeText)
+		return nil, fmt.Errorf("the message has no %s, which mapping.type names", d.mapping.Type)
 	}
 	meta := job.Meta
 	id := d.text(d.id, m, job)
 	if id != "" {
 		meta.Delete("idempotencyKey") // it stood for the format's own ID
+	} else if d.id != nil {
+		reportMissing(ctx, "id", d.mapping.ID)
 	}
 	for _, member := range d.meta {
 		value := member.read(m, job)
 		if value.Value == nil {
+			reportMissing(ctx, member.field, d.mapping.Meta[member.name])
 			continue
 		}
 		if err := meta.Set(member.name, member.encode(value)); err != nil {
@@ -147,7 +151,11 @@ func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) 
 		}
 	}
 	if d.payload != nil {
-		job.Payload = payloadOf(d.payload(m, job))
+		value := d.payload(m, job)
+		if value.Value == nil && !value.JSON && m.Body != nil {
+			return nil, fmt.Errorf("the message has no %s, which mapping.payload names", d.mapping.Payload)
+		}
+		job.Payload = rawjson.Container(value.AppendJSON(nil))
 	}
 	job.Type, job.ID, job.Meta = jobType, cmp.Or(id, job.ID), meta
 	return job, nil
@@ -160,7 +168,27 @@ func (*mapper) text(read source, m *core.Origin, job *core.Job) string {
 	return textOf(read(m, job))
 }
 
-func payloadOf(value core.Field) []byte { return rawjson.Container(value.AppendJSON(nil)) }
+type missingKey struct{}
+
+// OnMissing returns a context with which a [Mapping] calls report for each id or meta member whose source has
+// no value in the message.
+func OnMissing(ctx context.Context, report func(field, source string)) context.Context {
+	return context.WithValue(ctx, missingKey{}, report)
+}
+
+func reportMissing(ctx context.Context, field, source string) {
+	if report, ok := ctx.Value(missingKey{}).(func(field, source string)); ok {
+		report(field, source)
+	}
+}
+
+// Check implements [Checker].
+func (d *mapper) Check(ctx context.Context) (service string, err error) {
+	if checker, ok := d.inner.(Checker); ok {
+		return checker.Check(ctx)
+	}
+	return "", nil
+}
 
 // LowerQueues implements core.QueueSplitter.
 func (d *mapper) LowerQueues(queue string) []string {

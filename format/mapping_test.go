@@ -1,7 +1,11 @@
 package format_test
 
 import (
+	"bytes"
+	"compress/gzip"
+	"compress/zlib"
 	"context"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -98,16 +102,50 @@ func TestTheTypeFallsBackInOrder(t *testing.T) {
 func TestSourcesReadTheJobAsItsFormatDecodedIt(t *testing.T) {
 	t.Parallel()
 	inner := core.DecoderFunc(func(context.Context, *core.Origin) (*core.Job, error) {
-		job := &core.Job{Type: "t", ID: "own", Payload: []byte(`{"args":[1],"n":2}`)}
+		job := &core.Job{Type: "t", ID: "own", Payload: []byte(`{"args":[1],"n":2,"none":null}`)}
 		_ = job.Meta.Set("idempotencyKey", "own")
 		return job, job.Meta.Set("key", []byte(`{"id":3}`))
 	})
 	d := core.Delivery{Body: []byte("binary"), Key: "binary"}
 	all := format.Mapping{ID: "key.id", Payload: "body.args", Meta: map[string]string{"key": "body.n", "old": "meta.key.id"}}
 	testformat.Want(t, decoderOf(t, all, inner, ""), d, `t 3 [1] {"key":2,"old":3}`)
-	for source, payload := range map[string]string{"body.n": `{"value":2}`, "body.x": `{"value":null}`, "route": `{"value":"queue"}`} {
+	for source, payload := range map[string]string{"body.n": `{"value":2}`, "body.none": `{"value":null}`, "route": `{"value":"queue"}`} {
 		testformat.Want(t, decoderOf(t, format.Mapping{Payload: source}, inner, ""), d, "t own "+payload+` {"idempotencyKey":"own","key":{"id":3}}`)
 	}
+}
+
+func TestAMissingPayloadIsAnErrorUnlessTheBodyIsNull(t *testing.T) {
+	t.Parallel()
+	decoder := decoderOf(t, format.Mapping{Payload: "body.data"}, nil, "t")
+	testformat.Want(t, decoder, message, "error: the message has no body.data, which mapping.payload names")
+	testformat.Want(t, decoder, core.Delivery{}, `t derived {"value":null} {}`)
+}
+
+func TestACompressedBodyIsDecompressedBeforeItsFormat(t *testing.T) {
+	t.Parallel()
+	compress := func(open func(io.Writer) io.WriteCloser) []byte {
+		var out bytes.Buffer
+		w := open(&out)
+		_, _ = w.Write([]byte(`{"id":7}`))
+		_ = w.Close()
+		return out.Bytes()
+	}
+	gzipped := compress(func(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) })
+	deflated := compress(func(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) })
+	decoder := decoderOf(t, format.Mapping{ID: "body.id"}, nil, "t")
+	for _, d := range []core.Delivery{
+		{Body: gzipped, Properties: testformat.Headers("content_encoding", "gzip, UTF-8")},
+		{Body: deflated, Headers: testformat.Headers("Content-Encoding", "Deflate")},
+		{Body: []byte(`{"id":7}`), Properties: testformat.Headers("content_encoding", "utf-8")},
+	} {
+		testformat.Want(t, decoder, d, `t 7 {"id":7} {}`)
+		if job, _ := testformat.Parse(t, decoder, d); !bytes.Equal(job.Origin().Body, d.Body) {
+			t.Errorf("the original is %q", job.Origin().Body)
+		}
+	}
+	labelled := testformat.Headers("content-encoding", "gzip")
+	testformat.Want(t, decoder, core.Delivery{Body: deflated, Headers: labelled}, "error: the message has a body that cannot be decompressed")
+	testformat.Want(t, decoder, core.Delivery{Headers: labelled}, `t derived {"value":null,"base64":null} {}`)
 }
 
 func TestAnEmptyValueCountsOnlyWithoutAlternatives(t *testing.T) {

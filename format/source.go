@@ -16,7 +16,7 @@ import (
 )
 
 // source reads one value of a message, or of the job that its format has decoded. A missing or null
-// value has a nil Value.
+// value has a nil Value, and a null in JSON also has JSON set.
 type source func(m *core.Origin, job *core.Job) core.Field
 
 // CheckSource returns an error unless text is a source of a [Mapping]. The error continues a sentence
@@ -114,7 +114,7 @@ func pathSource(whole source, text string, hasPath bool) (source, error) {
 		}
 		value := rawjson.At(document, path...)
 		if rawjson.IsNull(value) {
-			return core.Field{}
+			return core.Field{JSON: value != nil}
 		}
 		return core.Field{Value: value, JSON: true}
 	}, nil

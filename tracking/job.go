@@ -66,6 +66,7 @@ type Job struct {
 	// Payload is nil if payloads are not stored or this one is too large.
 	Payload  json.RawMessage `json:"payload,omitempty"`
 	Meta     json.RawMessage `json:"meta,omitempty"`
+	Origin   json.RawMessage `json:"origin,omitempty"` // of another program's message, if the payload is stored
 	Result   json.RawMessage `json:"result,omitempty"`
 	Progress JobProgress     `json:"progress"`
 

@@ -72,6 +72,9 @@ func (r *record) job() Job {
 		if r.hasPayload {
 			job.Payload = encodable(envelope.Payload)
 		}
+		if envelope.Origin() != nil {
+			job.Origin = encodable(core.Members(r.envelope)["origin"])
+		}
 	}
 	if job.Attempts == nil {
 		job.Attempts = []Attempt{}

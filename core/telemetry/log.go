@@ -92,11 +92,17 @@ func (l *logListener) finished(e *core.Event) {
 		}
 	case core.OutcomeReleased:
 		level, message = slog.LevelInfo, "job.released"
+		if e.Cost == 0 { // a pause or an isolated run requeues hundreds of jobs that have not started
+			level = slog.LevelDebug
+		}
 	}
 	if !l.logger.Enabled(context.Background(), level) {
 		return
 	}
 	more := []slog.Attr{slog.String("outcome", string(e.Outcome)), slog.Float64("cost_ms", milliseconds(e.Cost))}
+	if e.Reason == core.ReasonMalformed && e.Job == nil {
+		more = append(more, slog.String("hint", "if another program writes this queue, set the process's format and replay"))
+	}
 	if e.Next > 0 {
 		more = append(more, slog.Int("next_attempt", e.Next))
 	}

@@ -1,15 +1,12 @@
 package celery
 
 import (
-	"bytes"
-	"compress/bzip2"
-	"compress/zlib"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format/internal/inflate"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
@@ -38,31 +35,15 @@ func unpack(m *core.Origin) ([]byte, error) {
 	return body, nil
 }
 
-// maxDecompressed limits a compressed body, so that a small message cannot fill the memory.
-const maxDecompressed = 16 << 20
-
 // decompress undoes Celery's compression. Its errors continue a sentence about the task.
 func decompress(body []byte, method string) ([]byte, error) {
-	var reader io.Reader
-	var err error
 	switch method {
 	case "":
 		return body, nil
 	case "application/x-gzip": // Celery's name for zlib
-		reader, err = zlib.NewReader(bytes.NewReader(body))
+		return inflate.Body(body, inflate.Zlib)
 	case "application/x-bz2":
-		reader = bzip2.NewReader(bytes.NewReader(body))
-	default:
-		return nil, fmt.Errorf("is compressed with %.100q: set task_compression to 'gzip' or 'bzip2' in its producer", method)
+		return inflate.Body(body, inflate.Bzip2)
 	}
-	if err == nil {
-		body, err = io.ReadAll(io.LimitReader(reader, maxDecompressed+1))
-	}
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("has a body that cannot be decompressed: %w", err)
-	case len(body) > maxDecompressed:
-		return nil, fmt.Errorf("has a body of more than %d MiB once it is decompressed", maxDecompressed>>20)
-	}
-	return body, nil
+	return nil, fmt.Errorf("is compressed with %.100q: set task_compression to 'gzip' or 'bzip2' in its producer", method)
 }

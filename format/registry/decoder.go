@@ -39,6 +39,16 @@ func (d *decoder) Decode(ctx context.Context, m *core.Origin) (*core.Job, error)
 }
 
 // decodeBody returns a JSON object or array, or the zero value for a null body.
+// Check implements format.Checker. It asks for an id that is unlikely to exist, which needs no more
+// permission than decoding does.
+func (d *decoder) Check(ctx context.Context) (service string, err error) {
+	probe := &core.Origin{Body: []byte{0, 0x7f, 0xff, 0xff, 0xff}}
+	if _, err = d.decodeBody(ctx, probe); !errors.Is(err, core.ErrDecodeLater) {
+		err = ctx.Err()
+	}
+	return "the schema registry", err
+}
+
 func (d *decoder) decodeBody(ctx context.Context, m *core.Origin) (value, error) {
 	if m.Body == nil {
 		return value{}, nil

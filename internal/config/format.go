@@ -3,12 +3,16 @@ package config
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/nearest"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -39,6 +43,7 @@ func formatKeys(opts Options) []schema.Key {
 	if opts.Partial {
 		name = enumOrName(name)
 	}
+	name = withRegistryHint(name)
 	source := schema.Checked(format.CheckSource)
 	return append([]schema.Key{
 		{Name: "format", Type: name, Default: string(core.FormatJob), Doc: "Format of the messages. All but job and delayqueue read other programs' messages."},
@@ -64,6 +69,29 @@ func enumOrName(enum *schema.Type) *schema.Type {
 		}
 		return schema.Name().Parse(text)
 	}}
+}
+
+// withRegistryHint explains the encodings that users take for formats.
+func withRegistryHint(t *schema.Type) *schema.Type {
+	hinted := *t
+	hinted.Parse = func(text string) (any, error) {
+		name, err := t.Parse(text)
+		if err != nil && (strings.EqualFold(text, "avro") || strings.EqualFold(text, "protobuf")) {
+			err = errors.New("must be raw, with a schema_registry section")
+		}
+		return name, err
+	}
+	return &hinted
+}
+
+// checkLimitKey warns of a limit whose meta member differs slightly from a mapped one. All jobs would
+// share one limit.
+func checkLimitKey(s section, key string) {
+	member, isMeta := strings.CutPrefix(get[string](s, key), "meta.")
+	mapped := slices.Collect(maps.Keys(mappingOf(s.at("mapping")).Meta))
+	if best, near := nearest.Of(member, mapped); isMeta && near && !slices.Contains(mapped, member) {
+		s.warnf(key, "names meta.%s, which mapping.meta does not set; did you mean meta.%s?", member, best)
+	}
 }
 
 // loadFormat sets the process's envelope format or its decoder.
@@ -98,6 +126,8 @@ func (l *loader) loadFormat(p *Process) {
 		view.Unsupportedf(registryKey, "%s", linkHint)
 	}
 	p.Decoder, _ = mappingOf(s.at("mapping")).Decoder(decoder, p.DefaultJobType) // the reader has checked its fields
+	checkLimitKey(s, "rate_limit.by")
+	checkLimitKey(s, "concurrency_limit.by")
 	for _, key := range used {
 		writeValues(revision, s.at(key))
 	}

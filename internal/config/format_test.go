@@ -81,6 +81,7 @@ func TestFormatErrorsNameTheKey(t *testing.T) {
 	for keys, want := range map[string]string{
 		"format: cloudevent":                           `did you mean "cloudevents"?`,
 		"format: cloudevent, mapping: {}":              `did you mean "cloudevents"?`,
+		"format: Avro":                                 "must be raw, with a schema_registry section",
 		"mapping: {type: route}":                       "f:5: processes.p.mapping has no effect on envelopes; add format: raw",
 		"format: delayqueue, suffix: {}":               "processes.p.suffix has no effect on envelopes",
 		"format: raw, mapping: {type: heder.x}":        `processes.p.mapping.type must be header.NAME`,
@@ -128,5 +129,18 @@ func TestARenewedCertificateChangesTheDecodersRevision(t *testing.T) {
 	}
 	if len(revisions) != 2 {
 		t.Errorf("two files give %d revisions", len(revisions))
+	}
+}
+
+func TestALimitThatAlmostNamesAMappedMemberIsAWarning(t *testing.T) {
+	t.Parallel()
+	for by, warns := range map[string]bool{"meta.tenantID": true, "meta.tenantId": false, "meta.customer": false, "type": false} {
+		cfg, err := parseFeatures(", format: raw, mapping: {meta: {tenantId: key, typ: key}}, rate_limit: {limit: 1, by: "+by+"}", "state: {store: memory}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, warnings := cfg.Select(nil); strings.Contains(warnings.Error(), "did you mean") != warns {
+			t.Errorf("%s: got %v", by, warnings)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -21,6 +22,7 @@ type Explanation struct {
 	ProcessInfo
 	Ordering core.Ordering      `json:"ordering"`
 	Priority core.PriorityMode  `json:"priority"`
+	Decoding []string           `json:"decoding,omitempty"` // the settings of a format for other programs' messages
 	Topology []transport.Object `json:"topology"`
 	Retries  []RetrySchedule    `json:"retries"`
 	Outcomes []Outcome          `json:"outcomes"`
@@ -66,12 +68,22 @@ func Explain(s *host.Service, process *config.Process) (Explanation, error) {
 	e := Explanation{
 		ProcessInfo: DescribeProcess(s, process, registry), Ordering: process.Ordering, Priority: process.Priority,
 		Topology: append([]transport.Object{}, objects...), Outcomes: outcomes(process),
-		Retries: []RetrySchedule{retrySchedule("*", process.Retry)},
+		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(s.Config(), process),
 	}
 	for _, rule := range process.RetryTypes {
 		e.Retries = append(e.Retries, retrySchedule(rule.Pattern, rule.Policy))
 	}
 	return e, nil
+}
+
+func decoding(cfg *config.Config, process *config.Process) (settings []string) {
+	for _, value := range cfg.Values() {
+		key, own := strings.CutPrefix(value.Key, "processes."+process.Name+".")
+		if own && process.Decoder != nil && (key == "format" || key == "schema_registry.url" || strings.HasPrefix(key, "mapping.")) {
+			settings = append(settings, key+"="+value.Text)
+		}
+	}
+	return settings
 }
 
 func retrySchedule(types string, policy core.RetryPolicy) RetrySchedule {

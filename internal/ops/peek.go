@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
@@ -43,6 +44,8 @@ type PeekedMessage struct {
 	Job    *PeekedJob `json:"job"` // null if the message cannot be decoded
 	Action PeekAction `json:"action"`
 	Detail string     `json:"detail"` // the handler's pattern, or the reason for another action
+	// Warnings name the mapped sources that have no value, or a format to try.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // PeekedJob is the part of a job that a mapping decides.
@@ -82,13 +85,20 @@ func Peek(ctx context.Context, s *host.Service, name string, limit int) ([]Peeke
 }
 
 func peek(ctx context.Context, process *config.Process, handlers *core.RegistryView, d *core.Delivery) PeekedMessage {
+	var warnings []string
+	ctx = format.OnMissing(ctx, func(field, source string) {
+		warnings = append(warnings, fmt.Sprintf("the message has no %s, which mapping.%s names", source, field))
+	})
 	job, err := process.Parser().Parse(ctx, d)
 	origin := d.Origin()
+	if job == nil {
+		warnings = append(warnings, "if another program writes this queue, try "+suggestFormat(origin))
+	}
 	if job != nil {
 		origin = cmp.Or(job.Origin(), origin)
 	}
 	m := PeekedMessage{
-		Position: d.Ref, Route: cmp.Or(origin.Route, process.Queue), Body: origin.Body,
+		Position: d.Ref, Route: cmp.Or(origin.Route, process.Queue), Body: origin.Body, Warnings: warnings,
 		Headers: origin.Headers.AppendJSON(nil), Properties: origin.Properties.AppendJSON(nil),
 	}
 	if origin.Key != "" {

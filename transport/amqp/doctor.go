@@ -115,7 +115,8 @@ func (d *doctor) checkTopology(ctx context.Context) error {
 		name, missing := o.Kind+" "+states[i].Name, states[i].State == transport.ObjectMissing
 		switch {
 		case states[i].State == transport.ObjectDifferent:
-			d.add("topology", transport.SeverityError, name+": "+states[i].Detail, "the process does not start", "set amqp.declare: missing, or change amqp.queue_type and amqp.arguments to match")
+			d.add("topology", transport.SeverityError, name+": "+states[i].Detail, "the process does not start",
+				"set the process's format if another program's messages are in the queue; otherwise set amqp.declare: missing, or change amqp.queue_type and amqp.arguments to match")
 		case t.Creates(o) && (missing || t.Mode == topology.Auto && !o.MayDiffer()):
 			d.declared = append(d.declared, o)
 		case missing && o.Awaited():

@@ -351,7 +351,7 @@ func TestForeignPoisonJobRunsAloneAndKeepsItsOrigin(t *testing.T) {
 	w.publisher(foreign)
 	w.subscribe(queue)
 	w.emit("order.paid", event())
-	for range 3 { // once in the shared queue, then twice alone
+	for range 4 { // once in the shared queue, once in the own one, then twice alone
 		host := w.onAnotherHost()
 		started := make(chan struct{}, 1)
 		k := host.work(host.driver(), binding(), func(ctx context.Context, _ *core.Job) error {

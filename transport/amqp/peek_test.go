@@ -81,6 +81,26 @@ func TestPeeksCountNoCrash(t *testing.T) {
 	})
 }
 
+func TestRedeliveriesOfASharedQueueMakeNoSuspects(t *testing.T) {
+	t.Parallel()
+	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
+		w := newFixture(t, release, Options{QueueType: kind, Bindings: []Binding{{Exchange: "amq.topic", Key: "#"}}})
+		w.must(w.driver().ApplyTopology(t.Context(), binding(foreign)))
+		for i := range 20 {
+			w.emit(fmt.Sprint("order.", i), event())
+		}
+		for range 3 {
+			_, err := w.driver().Peek(t.Context(), binding(foreign), 20)
+			w.must(err)
+		}
+		k := w.work(w.driver(), binding(), func(context.Context, *core.Job) error { return nil }, decodeWith(byRoute))
+		eventually(t, "all jobs", func() bool { return k.succeeded() == 20 })
+		if suspects, jobs := k.saw(core.EventSuspect), len(k.runs()); suspects > 0 || jobs != 20 {
+			t.Errorf("%d of %d jobs ran alone", suspects, jobs)
+		}
+	})
+}
+
 func TestPeekNeedsOnlyTheSharedQueue(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, testrabbit.V4, Options{})

@@ -25,6 +25,23 @@ func (s *source) deliver(h *consume.Delivery) {
 	notify.Wake(s.arrived)
 }
 
+// deliverShared is deliver for another program's queue. Its workers and peek redeliver messages too, and
+// each would then run alone. So such a message moves to the driver's own queue with one redelivery, and only
+// a further one makes it a suspect.
+func (s *source) deliverShared(h *consume.Delivery) {
+	if s.crashCount(h).N <= 1 {
+		s.deliver(h)
+		return
+	}
+	msg := message.Unchanged(&h.Delivery)
+	msg.Headers[message.HeaderRedeliveries] = int64(1)
+	s.move(h, s.toJobQueue, "", s.topology.Jobs(), msg, func(err error) {
+		if err != nil {
+			s.retain(h)
+		}
+	})
+}
+
 // bufferLocked inserts a delivery in arrival order, or by priority if priorities are enabled.
 func (s *source) bufferLocked(h *consume.Delivery) {
 	if h.Sequence == 0 {

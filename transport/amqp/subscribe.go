@@ -52,6 +52,9 @@ func (s *source) subscribe(ctx context.Context, c *broker.Conn, queues []retenti
 			work := s.newSubscription(queue)
 			work.Prefetch = func() int { return min(max((s.prefetch()+i)/channels, 1), math.MaxUint16) }
 			work.Acquire = acquire
+			if s.topology.Foreign && queue.Queue == s.topology.Queue && plain {
+				work.Deliver = s.deliverShared
+			}
 			if err := work.Start(ctx); err != nil {
 				return err
 			}

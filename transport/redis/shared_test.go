@@ -211,6 +211,18 @@ func TestPeekShowsTheNextMessagesAndLeavesThem(t *testing.T) {
 	w.wantKeys("dq:ready:{orders}", "orders", "orders\x06\x163")
 }
 
+func TestDoctorFindsAListThatNeedsAFormat(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.raw.LPush(t.Context(), queue, "task")
+	for warns, b := range map[bool]core.Binding{true: binding(), false: binding(foreign)} {
+		findings, err := w.driver(Options{}).Diagnose(t.Context(), b)
+		if err != nil || slices.ContainsFunc(findings, func(f transport.Finding) bool { return f.Check == "format" }) != warns {
+			t.Errorf("got %v, %v", findings, err)
+		}
+	}
+}
+
 func TestADecoderCannotUseSwoolefysKeys(t *testing.T) {
 	t.Parallel()
 	_, err := newFixture(t).driver(Options{KeyStyle: KeyStyleSwoolefy}).OpenPublisher(t.Context(), binding(foreign))

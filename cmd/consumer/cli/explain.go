@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,6 +41,9 @@ func (p *program) explainCommand() *cobra.Command {
 func printExplanation(w io.Writer, e ops.Explanation) {
 	fmt.Fprintln(w, linesOf(fmt.Sprintf("Process %s consumes queue %s on %s.", e.Process, e.Queue, e.URL)))
 	fmt.Fprintf(w, "Replicas: %d, concurrency: %d, ordering: %s, priority: %s\n", e.Replicas, e.Concurrency, e.Ordering, e.Priority)
+	if len(e.Decoding) > 0 {
+		fmt.Fprintf(w, "Decoding: %s\n", linesOf(strings.Join(e.Decoding, ", ")))
+	}
 	fmt.Fprintf(w, "Handlers: %s\n", linesOf(cmp.Or(handlerList(e.Handlers), "none")))
 	if e.Capabilities != nil {
 		fmt.Fprintf(w, "Capabilities: %s\n", capabilityList(e.Capabilities))

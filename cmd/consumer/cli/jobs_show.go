@@ -44,7 +44,8 @@ func printJob(w io.Writer, job tracking.Job) error {
 		{"reason", job.Reason}, {"error", job.Error}, {"priority", job.Priority.String()}, {"attempt", attemptOf(job)},
 		{"progress", strings.TrimSpace(fmt.Sprintf("%d%% %s", job.Progress.Percent, job.Progress.Data))},
 		{"created", jobTime(job.CreatedAt)}, {"due", jobTime(job.RunAt)}, {"finished", jobTime(job.FinishedAt)},
-		{"payload", cmp.Or(string(job.Payload), "(not stored)")}, {"meta", string(job.Meta)}, {"result", string(job.Result)},
+		{"payload", cmp.Or(string(job.Payload), "(not stored)")}, {"meta", string(job.Meta)},
+		{"origin", string(job.Origin)}, {"result", string(job.Result)},
 	} {
 		if field[1] != "" {
 			fmt.Fprintf(&text, "%-9s %s\n", field[0], oneLine(field[1], math.MaxInt))

@@ -50,7 +50,7 @@ const peekWidth = 2000
 
 func printPeeked(w io.Writer, messages []ops.PeekedMessage) {
 	if len(messages) == 0 {
-		fmt.Fprintln(w, "no message is waiting")
+		fmt.Fprintln(w, "no message is waiting; if you expect one, run consumer doctor")
 	}
 	row := func(name, value string) {
 		if value != "" && value != "{}" {
@@ -81,6 +81,9 @@ func printPeeked(w io.Writer, messages []ops.PeekedMessage) {
 			row("meta", string(m.Job.Meta))
 		}
 		fmt.Fprintf(w, "%-12s  %s (%s)\n", "action", m.Action, oneLine(m.Detail, peekWidth))
+		for _, warning := range m.Warnings {
+			fmt.Fprintf(w, "%-12s  %s\n", "warning", oneLine(warning, peekWidth))
+		}
 	}
 }
 

@@ -3,6 +3,8 @@ package cli_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -53,7 +55,9 @@ func TestPeekSaysWhatAWorkerWouldDo(t *testing.T) {
 
 	config := eventsConfig(server, mapped)
 	shown := execute(t, config, "peek", "--process=events")
-	shown.expect(t, 0, "type        order.paid", "run (handler order.*)", "the message has no body.type", `"\x00\x1b[2J"`, "until 2100-01-01T00:00:00Z", "message 5")
+	shown.expect(t, 0, "type        order.paid", "run (handler order.*)", "the message has no body.type", `"\x00\x1b[2J"`, "until 2100-01-01T00:00:00Z", "message 5",
+		"no body.id, which mapping.id names", "no body.at, which mapping.meta.dueAt names")
+	execute(t, config, "explain", "--process=events").expect(t, 0, "Decoding: format=raw, mapping.type=body.type, mapping.id")
 	if strings.Contains(shown.stdout, "\x1b") || strings.Contains(shown.stdout, "message 6") {
 		t.Errorf("got %q", shown.stdout)
 	}
@@ -63,6 +67,36 @@ func TestPeekSaysWhatAWorkerWouldDo(t *testing.T) {
 	execute(t, config, "peek", "--process=plain").expect(t, 0, "no message is waiting")
 	execute(t, config, "peek", "--process=events", "--limit=0").expect(t, 2, "from 1 to 1000")
 	execute(t, config, "peek").expect(t, 2, "--process")
+}
+
+func TestPeekSuggestsAFormat(t *testing.T) {
+	t.Parallel()
+	for body, format := range map[string]string{
+		`{"headers":{"task":"t"}}`: "celery", `{"specversion":"1.0"}`: "cloudevents", `{"payload":{"source":{"connector":"mysql"}}}`: "debezium",
+		"\x00\x00\x00\x00\x01\x02": "raw and a schema_registry", "text": "raw\n",
+	} {
+		server := miniredis.RunT(t)
+		push(t, server, "dq:ready:{plain}", body)
+		execute(t, eventsConfig(server, mapped), "peek", "--process=plain").expect(t, 0, "try format: "+format)
+	}
+}
+
+func TestDoctorChecksTheRegistry(t *testing.T) {
+	t.Parallel()
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close")
+		w.WriteHeader(http.StatusNotFound)
+		if strings.HasPrefix(r.URL.Path, "/api/") {
+			fmt.Fprint(w, `{"error_code":40403,"message":"no such schema"}`)
+		}
+	}))
+	defer registry.Close()
+	for path, want := range map[string]string{"/api": "the schema registry answers", "": "messages wait at the broker"} {
+		config := eventsConfig(miniredis.RunT(t), fmt.Sprintf("format: raw, schema_registry: {url: %q}", registry.URL+path))
+		if got := execute(t, config, "doctor", "--process=events", "-o", "json"); !strings.Contains(got.stdout, want) {
+			t.Errorf("with the path %q: %s", path, got.stdout)
+		}
+	}
 }
 
 func TestAMoveKeepsTheOriginalAndItsDueTime(t *testing.T) {
@@ -100,5 +134,5 @@ func TestAMessageThatWasNoJobReplaysOnceItsProcessHasAFormat(t *testing.T) {
 	execute(t, after, "dlq", "replay", "--process=events", "--stdout").expect(t, 0, `"decode":true`)
 	execute(t, after, "dlq", "replay", "--process=events").expect(t, 0, "1 job replayed")
 	execute(t, after, "peek", "--process=events").expect(t, 0, "id          seven", `"replayed":1`)
-	execute(t, after, "jobs", "show", "seven").expect(t, 0, "order.paid")
+	execute(t, after, "jobs", "show", "seven").expect(t, 0, "order.paid", `origin    {"route":"events"`)
 }

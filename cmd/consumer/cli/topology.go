@@ -80,5 +80,5 @@ func topologyExit(rows []processObject) error {
 	if missing+different == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d missing, %d different: topology apply creates missing objects and leaves existing ones unchanged", missing, different)
+	return fmt.Errorf("%d missing, %d different: topology apply creates missing objects, except other programs' topics, and leaves existing ones unchanged", missing, different)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -35,6 +36,7 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 		wg.Go(func() {
 			c := &checkup{service: s, Checkup: host.Checkup{Process: process}}
 			c.broker(bounded)
+			c.decoder(bounded)
 			c.deadLetterStore(bounded)
 			c.deadLetterPolicy()
 			s.DiagnoseFeatures(bounded, &c.Checkup)
@@ -86,6 +88,21 @@ func (c *checkup) broker(ctx context.Context) {
 	}
 	if err != nil {
 		c.Failed("connection", err, "no job can be published or run")
+	}
+}
+
+// decoder checks the service that the process's format needs, if any.
+func (c *checkup) decoder(ctx context.Context) {
+	checker, ok := c.Process.Decoder.(format.Checker)
+	if !ok {
+		return
+	}
+	service, err := checker.Check(ctx)
+	switch {
+	case err != nil:
+		c.Add("format", transport.SeverityError, err.Error(), "messages wait at the broker", "start "+service+", or correct its settings in the config")
+	case service != "":
+		c.Add("format", transport.SeverityOK, service+" answers", "", "")
 	}
 }
 

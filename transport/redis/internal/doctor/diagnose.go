@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
 // maxClockOffset is the largest difference from the server's clock that passes.
@@ -39,6 +40,7 @@ func Diagnose(ctx context.Context, q *broker.Queue, objects []transport.Object) 
 	c.clock(ctx)
 	c.keyTypes(objects)
 	c.expiry(ctx)
+	c.listOfTheQueuesName(ctx)
 	err = c.priorityLists(ctx)
 	return c.findings, err
 }
@@ -187,6 +189,23 @@ func (c *diagnosis) expiry(ctx context.Context) {
 		if ttl := c.q.Client().TTL(ctx, key).Val(); ttl > 0 {
 			c.add("expiry", transport.SeverityDataLoss, fmt.Sprintf("%s expires in %s", key, ttl), "Redis then deletes all jobs in it", fmt.Sprintf("PERSIST %q", key))
 		}
+	}
+}
+
+// mayRead reports whether the ACL admits a list. It asks without a denial, which the server would count.
+func (c *diagnosis) mayRead(ctx context.Context, list string) bool {
+	return script.CheckACL.Run(ctx, c.q.Client(), []string{c.q.Keys.Leases}, 2, "LLEN", list).Val() == "y"
+}
+
+// listOfTheQueuesName finds another program's list in front of a process that lacks a format.
+func (c *diagnosis) listOfTheQueuesName(ctx context.Context) {
+	name := c.q.Binding.Queue
+	if c.q.Keys.IDSuffix != "" || slices.Contains(c.q.Keys.Lists, name) || !c.mayRead(ctx, name) {
+		return
+	}
+	if n := c.q.Client().LLen(ctx, name).Val(); n > 0 {
+		c.add("format", transport.SeverityWarning, fmt.Sprintf("the list %s has %d messages, but the process reads %s", name, n, c.q.Keys.Ready),
+			"they do not run here", "if they should, set the process's format, such as raw or celery")
 	}
 }
 

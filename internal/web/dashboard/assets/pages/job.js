@@ -145,6 +145,7 @@ function JobDetails({ job, fleet, readOnly }) {
         <${ValueCard} title="Result" value=${job.result} />
         <${ValueCard} title="Progress data" value=${job.progress.data} />
         <${ValueCard} title="Meta" value=${Object.keys(job.meta ?? {}).length ? job.meta : undefined} />
+        <${ValueCard} title="Origin" value=${job.origin} />
       </div>
     </div>`;
 }
