@@ -105,7 +105,8 @@ func (m *Meta) set(key string, value []byte) {
 	out := make([]byte, 0, len(m.raw)+len(key)+len(value)+len(`{,"":}`))
 	out = append(out, '{')
 	placed := false
-	for _, e := range m.members() {
+	var e rawjson.Member
+	for o := rawjson.OpenObject(m.raw, 0); len(m.raw) > 0 && o.Next(&e); {
 		if string(e.Name(m.raw)) != key {
 			out = appendMember(out, e.Key.Of(m.raw), e.Value.Of(m.raw))
 			continue
@@ -116,10 +117,10 @@ func (m *Meta) set(key string, value []byte) {
 		placed = true
 	}
 	if !placed {
-		out = appendMember(out, rawjson.AppendString(nil, key), value)
+		out = rawjson.AppendMember(out, key, value)
 	}
 	m.raw = append(out, '}')
-	m.parse()
+	m.known.read(key, value)
 }
 
 // Delete removes the given members and ignores absent ones.

@@ -28,39 +28,42 @@ type Backoff struct {
 // parse fills known from raw. The last duplicate key wins.
 func (m *Meta) parse() {
 	m.known = metaKnown{}
-	k := &m.known
 	o := rawjson.OpenObject(m.raw, 0)
 	var e rawjson.Member
 	for o.Next(&e) {
-		value := e.Value.Of(m.raw)
-		switch string(e.Name(m.raw)) {
-		case "priority":
-			k.priority, k.hasPriority = readPriority(value)
-		case "timeoutMs":
-			k.timeout = max(readMilliseconds(value), 0)
-		case "deadline":
-			k.deadline = readDeadline(value)
-		case "dueAt":
-			k.dueAt = 0
-			if at, ok := rawjson.Time(value); ok {
-				k.dueAt = at.UnixMilli()
-			}
-		case "backoff":
-			k.backoff = readBackoff(value)
-		case "partitionKey":
-			k.partitionKey = ""
-			if value[0] == '"' {
-				k.partitionKey = rawjson.Unquote(value)
-			}
-		case "crashes":
-			k.crashes = readCounter(value)
-		case metaCrashRecoveries:
-			k.crashRecoveries = readCounter(value)
-		case "deferred":
-			k.deferred = readCounter(value)
-		case "replayed":
-			k.replayed = readCounter(value)
+		m.known.read(string(e.Name(m.raw)), e.Value.Of(m.raw))
+	}
+}
+
+// read replaces the field of one member.
+func (k *metaKnown) read(name string, value []byte) {
+	switch name {
+	case "priority":
+		k.priority, k.hasPriority = readPriority(value)
+	case "timeoutMs":
+		k.timeout = max(readMilliseconds(value), 0)
+	case "deadline":
+		k.deadline = readDeadline(value)
+	case "dueAt":
+		k.dueAt = 0
+		if at, ok := rawjson.Time(value); ok {
+			k.dueAt = at.UnixMilli()
 		}
+	case "backoff":
+		k.backoff = readBackoff(value)
+	case "partitionKey":
+		k.partitionKey = ""
+		if value[0] == '"' {
+			k.partitionKey = rawjson.Unquote(value)
+		}
+	case "crashes":
+		k.crashes = readCounter(value)
+	case metaCrashRecoveries:
+		k.crashRecoveries = readCounter(value)
+	case "deferred":
+		k.deferred = readCounter(value)
+	case "replayed":
+		k.replayed = readCounter(value)
 	}
 }
 

@@ -80,21 +80,16 @@ func (j *Job) OrderingKey() string {
 
 // Origin returns the message of a delivery. It shares the delivery's memory.
 func (d *Delivery) Origin() *Origin {
-	return &Origin{
-		Body: d.Body, Route: d.Route, Key: d.Key, Timestamp: d.Timestamp,
-		Headers: fieldsOf(d.Headers), Properties: fieldsOf(d.Properties),
+	m := &Origin{Body: d.Body, Route: d.Route, Key: d.Key, Timestamp: d.Timestamp}
+	fields := make(Fields, 0, len(d.Headers)+len(d.Properties))
+	for _, h := range d.Headers {
+		fields = append(fields, fieldOf(h))
 	}
-}
-
-func fieldsOf(headers []Header) Fields {
-	if len(headers) == 0 {
-		return nil
+	for _, h := range d.Properties {
+		fields = append(fields, fieldOf(h))
 	}
-	fields := make(Fields, len(headers))
-	for i, h := range headers {
-		fields[i] = fieldOf(h)
-	}
-	return fields
+	m.Headers, m.Properties = slices.Clip(fields[:len(d.Headers)]), fields[len(d.Headers):]
+	return m
 }
 
 func fieldOf(h Header) Field {

@@ -39,18 +39,20 @@ func decode(_ context.Context, m *core.Origin) (*core.Job, error) {
 		return nil, err
 	}
 	for _, name := range [...]string{"specversion", "type", "source", "id"} {
-		if e.attributes.Text(name) == "" {
+		if field, _ := e.attributes.Find(name); len(field.Value) == 0 {
 			return nil, fmt.Errorf("not a CloudEvent: it has no attribute %s", name)
 		}
 	}
 	job := &core.Job{Type: e.attributes.Text("type"), ID: e.attributes.Text("id"), Payload: e.payload}
-	if at, ok := rawjson.ISOTime(e.attributes.Text("time")); ok && m.Timestamp.IsZero() {
-		job.CreatedAt = at.Unix()
+	if m.Timestamp.IsZero() {
+		if at, ok := rawjson.ISOTime(e.attributes.Text("time")); ok {
+			job.CreatedAt = at.Unix()
+		}
 	}
 	errs := []error{
-		job.Meta.Set("cloudevents", e.attributes.AppendJSON(nil)),
+		job.Meta.Set("cloudevents", e.attributes.AppendJSON(make([]byte, 0, 256))),
 		// An id is only unique within its source, which cannot contain a space.
-		job.Meta.Set("idempotencyKey", rawjson.AppendString(nil, e.attributes.Text("source")+" "+job.ID)),
+		job.Meta.Set("idempotencyKey", rawjson.AppendString(make([]byte, 0, 128), e.attributes.Text("source")+" "+job.ID)),
 	}
 	for _, extension := range [...]struct{ attribute, member string }{
 		{"partitionkey", "partitionKey"}, {"traceparent", "traceparent"}, {"tracestate", "tracestate"},
@@ -90,7 +92,7 @@ func contentTypeOf(m *core.Origin) string {
 // headerAttributes returns the attributes of binary mode. The prefixes are those of the Kafka, RabbitMQ
 // and AMQP 1.0 bindings.
 func headerAttributes(headers core.Fields) core.Fields {
-	var attributes core.Fields
+	attributes := make(core.Fields, 0, len(headers)+1)
 	for _, h := range headers {
 		for _, prefix := range [...]string{"ce_", "ce-", "cloudevents_", "cloudevents:"} {
 			if len(h.Name) > len(prefix) && strings.EqualFold(h.Name[:len(prefix)], prefix) {

@@ -351,20 +351,26 @@ func TestForeignPoisonJobRunsAloneAndKeepsItsOrigin(t *testing.T) {
 	w.publisher(foreign)
 	w.subscribe(queue)
 	w.emit("order.paid", event())
-	for range 4 { // once in the shared queue, once in the own one, then twice alone
+	// It runs once from the shared queue, once from the own one and then twice alone. A crash before the move
+	// between them is acknowledged duplicates it, which takes further crashes.
+	for crashes, dead := 0, false; !dead; crashes++ {
+		if crashes > 10 {
+			t.Fatal("the job keeps crashing its hosts")
+		}
 		host := w.onAnotherHost()
-		started := make(chan struct{}, 1)
+		var started atomic.Bool
 		k := host.work(host.driver(), binding(), func(ctx context.Context, _ *core.Job) error {
-			started <- struct{}{}
+			started.Store(true)
 			<-ctx.Done()
 			return ctx.Err()
-		}, decodeWith(byRoute))
-		soonFrom(t, started)
+		}, decodeWith(byRoute), func(c *core.EngineConfig) { c.MaxCrashes = 1 })
+		eventually(t, "a start or the dead letter", func() bool {
+			dead = k.finished(core.OutcomeDead) > 0
+			return dead || started.Load()
+		})
 		crash(host.proxy)
 		k.engine.Abort()
 	}
-	w.work(w.driver(), binding(), func(context.Context, *core.Job) error { return nil }, decodeWith(byRoute),
-		func(c *core.EngineConfig) { c.MaxCrashes = 1 })
 	e := w.entries(1, foreign)[0]
 	if e.Record.Reason != core.ReasonCrashed {
 		t.Fatalf("the dead letter is %s", e.Stored)
