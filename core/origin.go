@@ -26,14 +26,13 @@ type Origin struct {
 	Headers    Fields
 	Properties Fields // fields of the broker's protocol, such as content_type or offset
 
-	decoding bool   // a Decoder has it, so no other goroutine does
-	scanned  []byte // what Payload has returned to the Decoder, which is valid JSON
-
-	// What it was decoded to: type and payload, or their checksum if it was read from an envelope.
+	// What it was decoded to: type and payload, or their checksum if it was read from an envelope. While it is
+	// being decoded, payload is the result of Payload, which is known to be valid JSON.
 	jobType     string
 	payload     []byte
 	sum         uint32
 	isStored    bool
+	decoding    bool // a Decoder has it, so no other goroutine does
 	decodeAgain bool // see Job.DecodeAgain
 }
 
@@ -80,16 +79,34 @@ func (j *Job) OrderingKey() string {
 
 // Origin returns the message of a delivery. It shares the delivery's memory.
 func (d *Delivery) Origin() *Origin {
-	m := &Origin{Body: d.Body, Route: d.Route, Key: d.Key, Timestamp: d.Timestamp}
-	fields := make(Fields, 0, len(d.Headers)+len(d.Properties))
-	for _, h := range d.Headers {
-		fields = append(fields, fieldOf(h))
+	var block struct { // saves allocations for a position that every message has
+		Origin
+		digits [16]byte
 	}
-	for _, h := range d.Properties {
-		fields = append(fields, fieldOf(h))
+	fields, digits := make(Fields, 0, len(d.Headers)+len(d.Properties)), block.digits[:0]
+	for _, headers := range [...][]Header{d.Headers, d.Properties} {
+		for _, h := range headers {
+			n, isInteger := integerOf(h.Value)
+			if !isInteger {
+				fields = append(fields, fieldOf(h))
+				continue
+			}
+			digits = strconv.AppendInt(digits[len(digits):], n, 10)
+			fields = append(fields, Field{Name: h.Name, Value: slices.Clip(digits), JSON: true})
+		}
 	}
-	m.Headers, m.Properties = slices.Clip(fields[:len(d.Headers)]), fields[len(d.Headers):]
+	m := &block.Origin
+	m.Body, m.Route, m.Key, m.Timestamp = d.Body, d.Route, d.Key, d.Timestamp
+	m.Headers, m.Properties = slices.Clip(fields[:len(d.Headers)]), slices.Clip(fields[len(d.Headers):])
 	return m
+}
+
+func integerOf(value any) (n int64, ok bool) {
+	if small, ok := value.(int32); ok {
+		return int64(small), true
+	}
+	n, ok = value.(int64)
+	return n, ok
 }
 
 func fieldOf(h Header) Field {
@@ -100,10 +117,6 @@ func fieldOf(h Header) Field {
 		field.Value = value
 	case string:
 		field.Value = append([]byte{}, value...)
-	case int32: // faster than Marshal, for a position that every message has
-		return Field{Name: h.Name, Value: strconv.AppendInt(nil, int64(value), 10), JSON: true}
-	case int64:
-		return Field{Name: h.Name, Value: strconv.AppendInt(nil, value, 10), JSON: true}
 	case time.Time:
 		field.Value = value.UTC().AppendFormat(nil, time.RFC3339Nano)
 	default:
@@ -123,7 +136,7 @@ func fieldOf(h Header) Field {
 func (o *Origin) Payload() json.RawMessage {
 	payload := payloadOf(o.Body)
 	if o.decoding {
-		o.scanned = payload
+		o.payload = payload
 	}
 	return payload
 }

@@ -120,7 +120,7 @@ func (p *Parser) decode(ctx context.Context, m *Origin) (job *Job, err error) {
 	if p.MaxSize > 0 && len(m.Body) > p.MaxSize {
 		return nil, errors.New(tooLargeText(len(m.Body), p.MaxSize))
 	}
-	m.decoding = true
+	m.decoding, m.payload = true, nil
 	defer func() {
 		m.decoding = false
 		if v := recover(); v != nil {
@@ -160,7 +160,7 @@ func (p *Parser) checkDecoded(job *Job, m *Origin) error {
 	case p.MaxSize > 0 && len(job.Payload)/maxExpansion > p.MaxSize:
 		return fmt.Errorf("the decoded payload has %d bytes, more than %d times max_size", len(job.Payload), maxExpansion)
 	}
-	isScanned := bytes.Equal(job.Payload, m.scanned)
+	isScanned := bytes.Equal(job.Payload, m.payload)
 	if err := job.validate(!isScanned); err != nil {
 		return err
 	}

@@ -115,7 +115,7 @@ func (s metaSource) encode(value core.Field) []byte {
 	if value.JSON {
 		return value.Value
 	}
-	return value.AppendJSON(nil)
+	return value.AppendJSON(make([]byte, 0, len(value.Value)+len(`""`)))
 }
 
 var _ core.QueueSplitter = (*mapper)(nil)
@@ -135,9 +135,10 @@ func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) 
 	}
 	meta := job.Meta
 	id := d.text(d.id, m, job)
-	if id != "" {
+	switch {
+	case id != "" && meta.Get("idempotencyKey") != nil:
 		meta.Delete("idempotencyKey") // it stood for the format's own ID
-	} else if d.id != nil {
+	case id == "" && d.id != nil:
 		reportMissing(ctx, "id", d.mapping.ID)
 	}
 	for _, member := range d.meta {

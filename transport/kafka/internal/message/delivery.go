@@ -42,6 +42,10 @@ func escape(headers []kgo.RecordHeader) {
 // queue holds only envelopes, it also describes the original record. The caller sets Foreign.
 func Delivery(r *kgo.Record, content core.Content) *core.Delivery {
 	d := &core.Delivery{Body: r.Value, Key: string(r.Key), Ref: Ref(r)}
+	if content != core.ContentEnvelopes { // one allocation for properties and headers
+		both := make([]core.Header, 0, properties+len(r.Headers))
+		d.Properties, d.Headers = both[:0:properties], both[properties:properties]
+	}
 	for _, h := range r.Headers {
 		if isReserved(h) {
 			continue
@@ -60,6 +64,9 @@ func Delivery(r *kgo.Record, content core.Content) *core.Delivery {
 	return d
 }
 
+// properties is the number of properties that Describe sets.
+const properties = 2
+
 // Describe sets the route, timestamp and properties of d to those of r's original record.
 func Describe(d *core.Delivery, r *kgo.Record) {
 	at, ms := position{r.Topic, r.Partition, r.Offset}, r.Timestamp.UnixMilli()
@@ -71,7 +78,7 @@ func Describe(d *core.Delivery, r *kgo.Record) {
 	}
 	if at.topic != "" {
 		d.Route = at.topic
-		d.Properties = []core.Header{{Name: "partition", Value: at.partition}, {Name: "offset", Value: at.offset}}
+		d.Properties = append(d.Properties[:0], core.Header{Name: "partition", Value: at.partition}, core.Header{Name: "offset", Value: at.offset})
 	}
 }
 

@@ -75,7 +75,7 @@ func TestReferenceOfAnotherBrokerGivesNoRoute(t *testing.T) {
 	t.Parallel()
 	for _, ref := range []string{"", "orders", "orders/7", "orders/x/7", "orders/1/2/3"} {
 		d := Delivery(&kgo.Record{Topic: "due", Headers: []kgo.RecordHeader{header(HeaderOrigin, ref)}}, core.ContentMixed)
-		if d.Route != "" || d.Properties != nil {
+		if d.Route != "" || len(d.Properties) != 0 {
 			t.Errorf("%q: %s", ref, describe(d))
 		}
 	}
