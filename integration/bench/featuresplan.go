@@ -25,7 +25,7 @@ func featuresFamily() family {
 		contenders: []contender{
 			featureSet{stateless: true}.contender(stateless, "the plain worker without a state store"),
 			featureSet{}.contender(plainWorker, "consumer.Worker with metrics, logs and a state store that no job uses"),
-			featureSet{queue: consumer.QueueConfig{Mapping: eventMapping("body.type")}}.contender(mapped, "on another program's messages"),
+			featureSet{queue: consumer.QueueConfig{Mapping: eventMapping()}}.contender(mapped, "on another program's messages"),
 			featureSet{debounced: true}.contender(debounced, "with a debounce key for each job"),
 			featureSet{steps: true}.contender(steps, "with each job a step of a workflow"),
 			featureSet{tracked: true}.contender(trackedWorker, "with tracking"),

@@ -24,7 +24,7 @@ import (
 func formatsFamily() family {
 	const (
 		envelopes, mapped, events, avro = "envelopes", "header mapping", "CloudEvents", "Avro"
-		noop, rate                      = "drain noop c64", "jobs_per_s"
+		fromBody, noop, rate            = "body mapping", "drain noop c64", "jobs_per_s"
 	)
 	cost := func(who string, least float64) target {
 		return target{what: who + " / envelopes", row: noop, who: who, value: rate, over: &divisor{noop, envelopes}, least: least, goal: least}
@@ -33,11 +33,12 @@ func formatsFamily() family {
 		name: "kafka-formats", start: startKafka, probe: probeKafka, limit: envelopes,
 		contenders: []contender{
 			formatWorker(envelopes, "consumer.Worker on envelopes", envelopeRecord, withoutDecoder),
-			formatWorker(mapped, "with the type from a header, and the id and a meta member from the body", eventRecord, withMapping),
+			formatWorker(mapped, "with the type, the id and a meta member from headers", headerRecord, withMapping(headerMapping())),
+			formatWorker(fromBody, "with the same from the body, all of which the handler decodes", eventRecord, withMapping(eventMapping())),
 			formatWorker(events, "on CloudEvents in binary mode", cloudEventRecord, withCloudEvents),
 			formatWorker(avro, "on Avro records of four fields, with the schema from a registry", avroRecord, withRegistry),
 		},
-		rows: []row{{trial{Row: noop, Kind: "drain", Partitions: 8, Jobs: 400_000, Concurrency: 64}, []string{envelopes, mapped, events, avro}}},
+		rows: []row{{trial{Row: noop, Kind: "drain", Partitions: 8, Jobs: 400_000, Concurrency: 64}, []string{envelopes, mapped, fromBody, events, avro}}},
 		summary: []headline{
 			{label: "no-op jobs, relative rate", row: noop, value: rate, relative: true},
 			{label: "own CPU per job, µs", row: noop, value: "own_cpu_us_per_job"},
@@ -77,8 +78,8 @@ func withoutDecoder() (consumer.QueueConfig, func(), error) {
 func envelopeRecord(p orderPaid) *kgo.Record { return &kgo.Record{Value: encodeJob(p)} }
 
 // eventMapping reads the body of encodeEvent.
-func eventMapping(typeSource string) *consumer.Mapping {
-	return &consumer.Mapping{Type: typeSource, ID: "body.eventId", Meta: map[string]string{"tenantId": "body.tenant.id"}}
+func eventMapping() *consumer.Mapping {
+	return &consumer.Mapping{Type: "body.type", ID: "body.eventId", Meta: map[string]string{"tenantId": "body.tenant.id"}}
 }
 
 // encodeEvent makes another program's message with the type, id, tenant and payload of encodeJob.
@@ -87,12 +88,25 @@ func encodeEvent(p orderPaid) []byte {
 		p.OrderID, jobType, p.OrderID, p.Amount, p.Currency)
 }
 
-func withMapping() (consumer.QueueConfig, func(), error) {
-	return consumer.QueueConfig{Mapping: eventMapping("header.event-type")}, func() {}, nil
+func withMapping(mapping *consumer.Mapping) queueSetup {
+	return func() (consumer.QueueConfig, func(), error) {
+		return consumer.QueueConfig{Mapping: mapping}, func() {}, nil
+	}
 }
 
-func eventRecord(p orderPaid) *kgo.Record {
-	return &kgo.Record{Value: encodeEvent(p), Headers: []kgo.RecordHeader{{Key: "event-type", Value: []byte(jobType)}}}
+func eventRecord(p orderPaid) *kgo.Record { return &kgo.Record{Value: encodeEvent(p)} }
+
+func headerMapping() *consumer.Mapping {
+	return &consumer.Mapping{Type: "header.event-type", ID: "header.event-id", Meta: map[string]string{"tenantId": "header.tenant"}}
+}
+
+func headerRecord(p orderPaid) *kgo.Record {
+	data, _ := json.Marshal(p) // the type has nothing that JSON lacks
+	return &kgo.Record{Value: data, Headers: []kgo.RecordHeader{
+		{Key: "event-type", Value: []byte(jobType)},
+		{Key: "event-id", Value: fmt.Appendf(nil, "evt_20260712153000_%012x", p.OrderID)},
+		{Key: "tenant", Value: []byte("t1")},
+	}}
 }
 
 func withCloudEvents() (consumer.QueueConfig, func(), error) {
