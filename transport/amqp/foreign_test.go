@@ -191,7 +191,11 @@ func TestPlainMessageKeepsItsRouteThroughADelay(t *testing.T) {
 	m := event()
 	m.Headers[message.HeaderDue] = time.Now().Add(time.Second).UnixMilli()
 	w.emit("order.paid", m)
-	w.isEvent("the delivery", w.receive(s, 1)[0].Origin())
+	got := describeOrigin(w.receive(s, 1)[0].Origin())
+	want := nativeDecimals.Replace(eventOrigin)
+	if got != want {
+		t.Errorf("the origin is\n%s, want\n%s", got, want)
+	}
 }
 
 func TestProducerCannotPassForTheDriver(t *testing.T) {
