@@ -27,12 +27,15 @@ archives:
       - docs
       - examples
       - sdk
+      - core/decoder.go
       - core/driver.go
       - core/stage.go
       - core/tier
+      - format/format.go
       - integration/README.md
       - integration/bench/results
       - integration/example
+      - integration/producers/README.md
       - internal/web/dashboard/assets/third_party/LICENSE.*
 
 checksum:
