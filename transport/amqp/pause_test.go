@@ -30,6 +30,7 @@ func TestPauseRequeuesPrefetchedJobs(t *testing.T) {
 		for range slots {
 			<-begun
 		}
+		eventually(t, "the worker has prefetched the isolated job", func() bool { return w.declared(queue).Messages == 0 })
 		paused.engine.Pause()
 		other := w.work(w.driver(), few, func(context.Context, *core.Job) error { return nil })
 		eventually(t, "another worker runs all that had not begun", func() bool { return other.succeeded() == n-slots })
