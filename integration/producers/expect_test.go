@@ -82,10 +82,11 @@ func (s *site) wantedOrigin(want job) string {
 	return encode(s.T, origin)
 }
 
-// originOf returns a run's origin, with the body that an envelope leaves out if it is the payload.
+// originOf returns a run's origin without its checksum, and with the body that an envelope leaves out if it is the payload.
 func (s *site) originOf(r run, want job) string {
 	s.T.Helper()
 	origin := parseObject(s.T, r.Origin)
+	delete(origin, "sum")
 	_, hasBody := origin["body"]
 	if origin != nil && !hasBody && json.Valid(want.from.body) && s.sameJSON(string(r.Payload), string(want.from.body)) {
 		origin["body"] = want.from.body

@@ -114,7 +114,7 @@ func confluentFeed(t *testing.T, b e2e.Broker, r *registry, records ...serialize
 	for _, record := range records {
 		requests = append(requests, record.request)
 	}
-	confluent.send(t, requests, b.Addr(), in.name, r.url())
+	r.produce(t, requests, b.Addr(), in.name)
 	id := r.schemaID(t, in.name+"-value")
 	var jobs []job
 	for _, record := range records {

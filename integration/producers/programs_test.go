@@ -98,11 +98,21 @@ const registryPath = "/apis/ccompat/v6"
 type registry struct {
 	*testserver.Process
 	addr string
+
+	producing sync.Mutex
 }
 
 func registryURL(addr string) string { return "http://" + addr + registryPath }
 
 func (r *registry) url() string { return registryURL(r.addr) }
+
+// produce runs one producer at a time, because the registry answers 409 if two create the same subject at once.
+func (r *registry) produce(t *testing.T, requests []string, brokers, topic string) {
+	t.Helper()
+	r.producing.Lock()
+	defer r.producing.Unlock()
+	confluent.send(t, requests, brokers, topic, r.url())
+}
 
 func runRegistry() (*registry, error) {
 	addr, err := testserver.FreeAddress()
@@ -120,7 +130,7 @@ func runRegistry() (*registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &registry{process, addr}, programs.Await(process, "the schema registry", func(context.Context) error {
+	return &registry{Process: process, addr: addr}, programs.Await(process, "the schema registry", func(context.Context) error {
 		status, body := e2e.Get(addr, registryPath+"/subjects")
 		if status != http.StatusOK {
 			return fmt.Errorf("status %d: %s", status, body)
