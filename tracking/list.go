@@ -1,18 +1,16 @@
 package tracking
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/jobmatch"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -33,8 +31,9 @@ type Query struct {
 	// Priority, Text and Cause are not indexed. One call examines at most 10,000 jobs, so a page
 	// can be short or empty and still have a Next cursor.
 	Priority *core.Priority
-	// Text must occur in the id, type, meta, payload or error, in any case. The job with
-	// exactly this id comes first, however old it is.
+	// Text must occur in the id, type or error, or in a value of the payload or meta, in any case.
+	// Internal members of meta are not searched, and a generated id matches only by its first or
+	// last 8 or more characters. The job with exactly this id comes first, however old it is.
 	Text string
 	// Cause is the id of a failure cause. It matches the job's type and latest error.
 	Cause string
@@ -115,18 +114,8 @@ func (q *Query) matches(job *Job) bool {
 	if q.Text == "" {
 		return true
 	}
-	text := strings.Join([]string{job.ID, job.Type, job.Error, searchable(job.Meta), searchable(job.Payload)}, "\n")
-	return strings.Contains(strings.ToLower(text), strings.ToLower(q.Text))
-}
-
-// searchable returns JSON text followed by its unescaped values, because PHP and Python
-// write non-ASCII characters as \u escapes.
-func searchable(raw json.RawMessage) string {
-	var value any
-	if bytes.IndexByte(raw, '\\') < 0 || json.Unmarshal(raw, &value) != nil {
-		return string(raw)
-	}
-	return fmt.Sprintln(string(raw), value)
+	search := jobmatch.NewSearch(q.Text)
+	return search.InID(job.ID) || search.InText(job.Type) || search.InText(job.Error) || search.InMeta(job.Meta) || search.InJSON(job.Payload)
 }
 
 // List returns a page of jobs, ordered by Seq.

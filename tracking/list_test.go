@@ -109,8 +109,22 @@ func TestReadsReportEachFailedStoreCall(t *testing.T) {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-func TestFiltersCopyNoPayloadAndASearchDecodesOnlyEscapedText(t *testing.T) {
+func TestFiltersCopyNoPayload(t *testing.T) {
 	job := &Job{ID: "j", Payload: []byte(`{"a":[1,2,3]}`)}
 	equal(t, "allocations of a filter", testing.AllocsPerRun(100, func() { new(Query).matches(job) }), 0)
-	equal(t, "text", searchable(job.Payload), string(job.Payload))
+}
+
+func TestSearchSelectsNoJobByItsBookkeeping(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		now := time.Now()
+		for range 10 {
+			r.enqueue("p", r.newPublish(core.NewID(), "dueAt", now.UnixMilli(), "tenantId", "acme"))
+		}
+		for _, text := range []string{strconv.FormatInt(now.Unix(), 10)[:4], now.UTC().Format("20060102"), "job", "Rev", "tenant", "{", `":`} {
+			refs, _ := r.selected(Selection{Text: text})
+			equal(t, "jobs selected by "+text, len(refs), 0)
+		}
+		refs, _ := r.selected(Selection{Text: "acme"})
+		equal(t, "jobs selected by a value", len(refs), 10)
+	})
 }

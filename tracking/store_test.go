@@ -220,7 +220,7 @@ func testSearch(t *testing.T, f *fixture) {
 	must(t, urgent.Meta.Set("tenantId", "acme"))
 	f.record("o-1", 0)
 	f.Published(f.ctx, "p", core.Outgoing{Job: urgent})
-	for _, q := range []Query{{Text: "ZOË"}, {Text: "mail."}, {Text: "tenantId"}, {Priority: new(core.PriorityHigh)}} {
+	for _, q := range []Query{{Text: "ZOË"}, {Text: "mail."}, {Text: "acme"}, {Priority: new(core.PriorityHigh)}} {
 		ids, _ := f.ids(q)
 		equal(t, "search for "+q.Text, ids, []string{"o-10"})
 	}

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // The functions of this file take valid JSON values without surrounding white space. For other input
@@ -136,6 +137,26 @@ func Members(object []byte) iter.Seq2[string, []byte] {
 			if !yield(string(m.Name(object)), m.Value.Of(object)) {
 				return
 			}
+		}
+	}
+}
+
+// Scalars iterates over the strings, numbers, booleans and nulls at any depth of a value. It leaves out
+// the names of members.
+func Scalars(value []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for i := 0; i < len(value); {
+			if strings.IndexByte("{}[],: \t\r\n", value[i]) >= 0 {
+				i++
+				continue
+			}
+			end, ok := scanScalar(value, i)
+			next := SkipSpace(value, end)
+			isName := next < len(value) && value[next] == ':'
+			if !ok || !isName && !yield(value[i:end:end]) {
+				return
+			}
+			i = next
 		}
 	}
 }
