@@ -33,10 +33,10 @@ func TestAReplayReportsProgressAndStopsWithItsClient(t *testing.T) {
 		if line != `{"done":1,"skipped":0,"failed":0}`+"\n" || response.Header.Get("Content-Type") != ndjson {
 			t.Errorf("the stream starts with %s and has the headers %v", line, response.Header)
 		}
-		e2e.Eventually(t, patience, "the replay has stopped", func() bool { return strings.Contains(s.log.String(), "bulk_action.stopped") })
+		e2e.Eventually(t, patience, "the replay has stopped", func() bool { return strings.Contains(s.log.String(), `"outcome":"interrupted"`) })
 		purged, err := s.PurgeDeadLetters(t.Context(), "play", deadletter.Filter{}, consumer.PurgeOptions{All: true})
 		must(t, err)
-		if want := fmt.Sprintf(`"done":%d,`, n-purged); purged == 0 || !strings.Contains(s.log.String(), want) {
+		if want := fmt.Sprintf(`"count":%d,`, n-purged); purged == 0 || !strings.Contains(s.log.String(), want) {
 			t.Errorf("%d dead letters were left, but the log says:\n%s", purged, s.log)
 		}
 	})

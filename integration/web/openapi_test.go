@@ -17,6 +17,8 @@ const openAPIRoute = "GET /api/v1/openapi.json"
 type operation struct {
 	method, path string
 	OperationID  string
+	Security     []map[string][]string
+	NeedsAll     bool `json:"x-needs-all-processes"`
 	Responses    map[string]struct{ Content object }
 }
 
@@ -89,6 +91,7 @@ var walk = []struct{ operation, id, body, want string }{
 	{"cancel-workflow", "w", `{"force":true}`, `{"state":"cancelled"}`},
 	{"delete-workflow", "w", "", `{"state":"cancelled"}`},
 	{"get-history", "", "", `{"range":"1h"}`},
+	{"list-audit-entries", "", "", `{"shared":true}`},
 	{"get-info", "", "", `{"tracking":true,"read_only":false}`},
 	{"get-stats", "", "", `{"processes":[{"dead":0}]}`},
 	{"stream-stats", "", "", `{"processes":[{"dead":0}]}`},

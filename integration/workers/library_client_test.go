@@ -49,8 +49,27 @@ func (a *app) testClient(t *testing.T) {
 	contains(t, a.call(t, a.url, "a\r\nb", "get", odd), "control characters")
 	contains(t, a.call(t, a.host.AdminAddr(), token, "get", odd), "url must be http")
 	contains(t, a.call(t, "http://"+e2e.FreeAddress(t), token, "wait", `{"id":"a","timeout_ms":1}`), `["ApiError",0,"no response from`)
+	t.Run("ATokenThatLacksARight", a.testForbidden)
 	t.Run("BehindAFailingProxy", a.testFailingProxy)
 	t.Run("IDsThatAPathCannotCarry", a.testIDs)
+}
+
+func (a *app) testForbidden(t *testing.T) {
+	const detail = "token shop may not do this: it needs the scope operate"
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = fmt.Fprintf(w, `{"status":403,"detail":%q}`, detail)
+	}))
+	defer server.Close()
+	for method, argument := range map[string]string{"publish": `{"type":"t"}`, "batch": `[{"type":"t"}]`, "wait": `{"id":"a"}`, "cancel": `{"id":"a"}`} {
+		contains(t, a.call(t, server.URL, token, method, argument), `["ApiError",403,`, detail)
+		sent := requests.Swap(0)
+		if sent != 1 {
+			t.Errorf("%s sent %d requests", method, sent)
+		}
+	}
 }
 
 func (a *app) testIDs(t *testing.T) {

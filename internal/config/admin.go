@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -15,13 +16,22 @@ const DefaultAdminListen = "127.0.0.1:9090"
 type Admin struct {
 	Listen   string
 	Token    string // secret
+	Tokens   []access.Token
 	ReadOnly bool
 }
+
+// HasToken reports whether the server requires a token.
+func (a *Admin) HasToken() bool { return a.Token != "" || len(a.Tokens) > 0 }
 
 func adminKey() schema.Key {
 	return schema.Key{Name: "admin", Doc: "HTTP server for health checks, metrics, the REST API and the dashboard.", Keys: []schema.Key{
 		{Name: "listen", Type: schema.Checked(checkHostPort), Default: DefaultAdminListen, Doc: "Address as host:port."},
-		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token. Required unless the address is loopback."},
+		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token with full access. Unless the address is loopback, it or tokens is required."},
+		{Name: "tokens", Doc: "Named tokens with limited rights.", Each: &schema.Key{Name: "name", Keys: []schema.Key{
+			{Name: "token", Type: schema.String(), Secret: true, Doc: "The bearer token."},
+			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate)), Doc: "What it may do. operate includes read."},
+			{Name: "processes", List: schema.Name(), Doc: "The processes that it may see and change. The default is all."},
+		}}},
 		{Name: "read_only", Type: schema.Bool(), Default: false, Doc: "Reject every request that changes something."},
 	}}
 }
@@ -32,11 +42,36 @@ func (l *loader) loadAdmin() {
 		return
 	}
 	admin := &Admin{Listen: get[string](s, "listen"), Token: get[string](s, "token"), ReadOnly: get[bool](s, "read_only")}
+	admin.Tokens = loadTokens(s.at("tokens"), admin.Token)
 	host, _, _ := net.SplitHostPort(admin.Listen)
-	if admin.Token == "" && !s.isInvalid("token") && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+	if admin.Token == "" && !s.isInvalid("token") && !s.isInvalid("tokens") && len(admin.Tokens) == 0 && host != "localhost" && !net.ParseIP(host).IsLoopback() {
 		s.errorf("listen", "is not a loopback address, so admin.token must be set; set it or listen on 127.0.0.1")
 	}
 	l.config.Admin = admin
+}
+
+func loadTokens(s section, main string) (tokens []access.Token) {
+	for _, child := range s.children() {
+		token := access.Token{Grant: access.Grant{Name: child.name}, Secret: get[string](child, "token")}
+		for _, scope := range getStrings(child, "scopes") {
+			token.Scopes = append(token.Scopes, access.Scope(scope))
+		}
+		if child.has("processes") {
+			token.Processes = append([]string{}, getStrings(child, "processes")...)
+		}
+		tokens = append(tokens, token)
+	}
+	var processes []string
+	for _, process := range s.loader.root.at("processes").children() {
+		processes = append(processes, process.name)
+	}
+	for _, fault := range access.Check(tokens, main, processes) {
+		token := s.child(fault.Token)
+		if !token.isInvalid(fault.Key) {
+			token.errorf(fault.Key, "%s", fault.Text)
+		}
+	}
+	return tokens
 }
 
 func checkHostPort(text string) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
@@ -70,7 +71,7 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 	if opts.DryRun {
 		err = b.count(ctx, s, q)
 	} else {
-		finished := logAction(j.service, string(action), opts.Limit, selectionAttr(s))
+		finished := logAction(ctx, j.service, string(action), opts.Limit, selectionAttr(s))
 		err = b.run(ctx, s)
 		finished(b.report, err)
 	}
@@ -214,8 +215,14 @@ func (b *bulk) progress() {
 	}
 }
 
-// logAction logs the start of a bulk action, and returns the function that logs its end.
-func logAction(s *host.Service, action string, limit int, selection slog.Attr) func(tracking.ActionReport, error) {
+// logAction reports the start of a bulk action, and returns the function that reports its end. They
+// go to the audit trail, or to the log for a call from Go, which has no caller to record.
+func logAction(ctx context.Context, s *host.Service, action string, limit int, selection slog.Attr) func(tracking.ActionReport, error) {
+	change := audit.From(ctx)
+	if change != nil {
+		change.Start()
+		return func(r tracking.ActionReport, err error) { change.Report(r.Done, r.Skipped, r.Failed, err) }
+	}
 	log, begin := s.Logger().With("action", action, selection, "limit", limit), time.Now()
 	log.Info("bulk_action.started")
 	return func(r tracking.ActionReport, err error) {

@@ -49,7 +49,7 @@ func (d *DeadLetters) Select(ctx context.Context, filter deadletter.Filter, visi
 // Purge deletes the dead letters that match filter and returns their number.
 func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts deadletter.PurgeOptions) (int, error) {
 	trackPurge(ctx, d.service, &opts)
-	finished := d.logAction("purge_dead_letters", "", filter, opts.DryRun)
+	finished := d.logAction(ctx, "purge_dead_letters", "", filter, opts.DryRun)
 	purged, err := deadletter.Purge(ctx, d.Store, d.Own(filter), opts)
 	finished(purged, 0, err)
 	return purged, err
@@ -62,7 +62,7 @@ func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.F
 	if err != nil {
 		return deadletter.Report{}, err
 	}
-	finished := d.logAction("replay_dead_letters", to, filter, opts.DryRun)
+	finished := d.logAction(ctx, "replay_dead_letters", to, filter, opts.DryRun)
 	report, err := deadletter.Replay(ctx, d.Store, port, d.Own(filter), opts)
 	finished(report.Replayed, report.Unreadable+report.TooLarge, err)
 	return report, err
@@ -94,7 +94,7 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 	if err != nil {
 		return err
 	}
-	finished := d.logAction("edit_dead_letter", edit.To, filter, false)
+	finished := d.logAction(ctx, "edit_dead_letter", edit.To, filter, false)
 	report, err := deadletter.ReplayEdited(ctx, d.Store, port, d.Own(filter), edit.Payload, opts)
 	finished(report.Replayed, 0, err)
 	switch {

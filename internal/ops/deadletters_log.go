@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"time"
@@ -13,7 +14,7 @@ import (
 const maxLoggedFilterBytes = 1 << 10 // of each condition
 
 // logAction logs the start of a replay or purge, and returns a function that logs its end.
-func (d *DeadLetters) logAction(action, to string, filter deadletter.Filter, dryRun bool) (finished func(done, skipped int, err error)) {
+func (d *DeadLetters) logAction(ctx context.Context, action, to string, filter deadletter.Filter, dryRun bool) (finished func(done, skipped int, err error)) {
 	if !d.Log || dryRun {
 		return func(int, int, error) {}
 	}
@@ -21,7 +22,7 @@ func (d *DeadLetters) logAction(action, to string, filter deadletter.Filter, dry
 	if to != "" && to != d.Process.Name {
 		selection = append(selection, slog.String("to", to))
 	}
-	end := logAction(d.service, action, filter.Limit, slog.GroupAttrs("filter", selection...))
+	end := logAction(ctx, d.service, action, filter.Limit, slog.GroupAttrs("filter", selection...))
 	return func(done, skipped int, err error) { end(tracking.ActionReport{Done: done, Skipped: skipped}, err) }
 }
 

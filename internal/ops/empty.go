@@ -52,7 +52,7 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 	if err != nil || opts.DryRun {
 		return tracking.ActionReport{Done: min(waiting, e.room()), Incomplete: err == nil && !complete}, err
 	}
-	finished := logAction(s, "empty", opts.Limit, slog.Group("filter", "process", name))
+	finished := logAction(ctx, s, "empty", opts.Limit, slog.Group("filter", "process", name))
 	err = e.drain(ctx, drainer, stale)
 	if err == nil && !exclusive {
 		err = e.cancelUnreachable(ctx)

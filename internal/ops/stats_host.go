@@ -21,6 +21,7 @@ import (
 type hostScraper struct {
 	local  prometheus.Gatherer // set if the host is this program
 	url    string
+	token  string // needed if some token is limited to processes
 	client *http.Client
 }
 
@@ -34,6 +35,7 @@ func newHostScraper(admin *config.Admin) *hostScraper {
 	}
 	return &hostScraper{
 		url:    fmt.Sprintf("http://%s/metrics", AdminAddress(admin.Listen)),
+		token:  admin.Token,
 		client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: statsTimeout}, // ignores HTTP_PROXY
 	}
 }
@@ -103,6 +105,7 @@ func (h *hostScraper) gather(ctx context.Context) []*dto.MetricFamily {
 	if err != nil {
 		return nil
 	}
+	req.Header.Set("Authorization", "Bearer "+h.token)
 	resp, err := h.client.Do(req)
 	if err != nil {
 		return nil

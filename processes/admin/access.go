@@ -2,44 +2,57 @@ package admin
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"crypto/subtle"
+	"context"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
+	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/web/rest"
 )
 
-const (
-	// tokenHeader leaves Authorization free for a proxy's own login.
-	tokenHeader = "X-Consumer-Token"
-	// originHeader holds the origin of the dashboard. A page of another origin cannot set
-	// it, because that needs a CORS preflight, which this server never grants.
-	originHeader = "X-Consumer-Origin"
-)
+// tokenHeader leaves Authorization free for a proxy's own login.
+const tokenHeader = "X-Consumer-Token"
 
-// access decides which requests are served. A reload may change token and readOnly.
-type access struct {
-	token    atomic.Pointer[string] // "" = none is required
+// gate decides which requests are served. A reload may change the tokens and readOnly.
+type gate struct {
+	keys     atomic.Pointer[keyring]
 	readOnly atomic.Bool
 	external bool // the surrounding server authenticates requests
+
+	mu sync.Mutex // serializes setTokens
 }
 
-func newAccess(token string, readOnly bool) *access {
-	a := &access{}
-	a.token.Store(&token)
-	a.readOnly.Store(readOnly)
-	return a
+func newGate(token string, named *Tokens, readOnly bool) *gate {
+	g := &gate{}
+	g.keys.Store(newKeyring(token, named.list(), nil))
+	g.readOnly.Store(readOnly)
+	return g
 }
 
-func (a *access) authenticates() bool { return *a.token.Load() != "" || a.external }
+// setTokens replaces the tokens, and cancels the requests of those that are gone or have changed.
+func (g *gate) setTokens(token string, named []access.Token) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	previous := g.keys.Load().keys
+	next := newKeyring(token, named, previous)
+	g.keys.Store(next)
+	for _, k := range previous {
+		if !slices.Contains(next.keys, k) {
+			k.revoke()
+		}
+	}
+}
+
+func (g *gate) authenticates() bool { return !g.keys.Load().open || g.external }
 
 // requireLoopback serves only this machine when nothing authenticates requests. The Host
 // header is checked too, because any web page can make its own name resolve to 127.0.0.1.
-func (a *access) requireLoopback(next http.Handler) http.Handler {
+func (g *gate) requireLoopback(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		open := !a.authenticates()
+		open := !g.authenticates()
 		switch {
 		case open && !Loopback(r.RemoteAddr):
 			rest.WriteProblem(w, http.StatusForbidden, "without a token this host answers to loopback clients only")
@@ -51,23 +64,48 @@ func (a *access) requireLoopback(next http.Handler) http.Handler {
 	})
 }
 
-// requireToken checks the token, if one is set.
-func (a *access) requireToken(next http.Handler) http.Handler {
+// requireToken gives a request the rights of its token, for as long as the token is in force.
+func (g *gate) requireToken(api *rest.API, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text := *a.token.Load()
-		// Comparing hashes hides the token's length.
-		got, want := sha256.Sum256([]byte(tokenOf(r))), sha256.Sum256([]byte(text))
-		if text == "" || subtle.ConstantTimeCompare(got[:], want[:]) == 1 {
-			next.ServeHTTP(w, r)
+		k := g.identify(api, r)
+		if k == nil {
+			askForToken(w, r)
 			return
 		}
-		status := http.StatusUnauthorized
-		if r.Header.Get(originHeader) != "" { // after a 401, a browser forgets the password for a proxy
-			status = http.StatusForbidden
-		}
-		w.Header().Set("WWW-Authenticate", `Bearer realm="consumer"`)
-		rest.WriteProblem(w, status, "send the admin token as Authorization: Bearer … or in "+tokenHeader)
+		ctx, cancel := context.WithCancel(rest.WithGrant(r.Context(), k.grant))
+		defer cancel()
+		stop := context.AfterFunc(k.valid, cancel)
+		defer stop()
+		next.ServeHTTP(w, r.WithContext(ctx))
 	})
+}
+
+// identify returns the key of a request, or nil. It records a wrong token, and a change without one.
+// A read without a token is how the dashboard finds out that it must ask for one.
+func (g *gate) identify(api *rest.API, r *http.Request) *key {
+	secret := tokenOf(r)
+	k := g.keys.Load().find(secret)
+	switch {
+	case k != nil:
+	case secret != "":
+		api.Refused(r, "the token is not known")
+	case !onlyReads(r):
+		api.Refused(r, "there is no token")
+	}
+	return k
+}
+
+func onlyReads(r *http.Request) bool {
+	return r.Method == http.MethodGet || r.Method == http.MethodHead
+}
+
+func askForToken(w http.ResponseWriter, r *http.Request) {
+	status := http.StatusUnauthorized
+	if r.Header.Get(rest.OriginHeader) != "" { // after a 401, a browser forgets the password for a proxy
+		status = http.StatusForbidden
+	}
+	w.Header().Set("WWW-Authenticate", `Bearer realm="consumer"`)
+	rest.WriteProblem(w, status, "send the admin token as Authorization: Bearer … or in "+tokenHeader)
 }
 
 func tokenOf(r *http.Request) string {
@@ -80,18 +118,18 @@ func tokenOf(r *http.Request) string {
 
 // protectChanges rejects changes in read-only mode, and changes that a page of another
 // origin sends through the user's browser.
-func (a *access) protectChanges(next http.Handler) http.Handler {
+func (g *gate) protectChanges(next http.Handler) http.Handler {
 	protected := http.NewCrossOriginProtection()
 	protected.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		rest.WriteProblem(w, http.StatusForbidden, "a page of another origin may not do this")
 	}))
 	inner := protected.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if a.readOnly.Load() && r.Method != http.MethodGet && r.Method != http.MethodHead {
+		if g.readOnly.Load() && !onlyReads(r) {
 			rest.WriteProblem(w, http.StatusForbidden, "this server is read-only (admin.read_only)")
 			return
 		}
-		if a.authenticates() && fromOwnPage(r) {
+		if g.authenticates() && fromOwnPage(r) {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -103,5 +141,5 @@ func (a *access) protectChanges(next http.Handler) http.Handler {
 // and comparing Origin with Host fails behind a proxy that rewrites Host.
 func fromOwnPage(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
-	return r.Header.Get("Sec-Fetch-Site") == "" && origin != "" && origin == r.Header.Get(originHeader)
+	return r.Header.Get("Sec-Fetch-Site") == "" && origin != "" && origin == r.Header.Get(rest.OriginHeader)
 }

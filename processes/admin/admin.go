@@ -8,7 +8,8 @@
 //	/kue/…        routes for Kue clients
 //
 // [Listen] serves all of them on an address of their own. [NewHandler] returns the last
-// three for mounting in another server. If a token is set, /api/v1 and /kue require it.
+// three for mounting in another server. If there are tokens, /api/v1 and /kue require one.
+// Changes and refused tokens are recorded in an audit trail.
 package admin
 
 import (
@@ -32,7 +33,7 @@ const closeTimeout = 5 * time.Second
 // Config configures the admin server.
 type Config struct {
 	Listen  string       // host:port
-	Token   string       // bearer token for everything but health and metrics; may be empty on loopback only
+	Token   string       // bearer token with full access; unless Listen is loopback, it or Tokens is required
 	Metrics http.Handler // for /metrics; nil = 404
 	Logger  *slog.Logger // default slog.Default()
 
@@ -41,6 +42,9 @@ type Config struct {
 	Client Client
 	// ReadOnly rejects every request that changes something.
 	ReadOnly bool
+	// Tokens are further tokens with limited rights. If one is for some processes only, /metrics
+	// needs a token too.
+	Tokens *Tokens
 }
 
 // Host is the process manager that the server monitors and controls, such as *processes.Manager.
@@ -59,8 +63,7 @@ var _ Host = (*processes.Manager)(nil)
 type Server struct {
 	listener net.Listener
 	http     *http.Server
-	access   *access
-	api      *rest.API
+	gate     *gate
 }
 
 // Listen validates cfg and binds its address. It returns a *core.SetupError if the address cannot
@@ -70,7 +73,7 @@ func Listen(cfg Config, hosted Host) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	if cfg.Token == "" && !Loopback(cfg.Listen) {
+	if cfg.Token == "" && len(cfg.Tokens.list()) == 0 && !Loopback(cfg.Listen) {
 		return nil, &core.SetupError{Sentence: "admin address " + cfg.Listen + " can be reached from other machines and has no token; " +
 			"set admin.token or listen on 127.0.0.1"}
 	}
@@ -81,18 +84,20 @@ func Listen(cfg Config, hosted Host) (*Server, error) {
 			return nil, err
 		}
 	}
+	if err := cfg.Tokens.check(cfg.Token, service); err != nil {
+		return nil, err
+	}
 	listener, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
 		return nil, &core.SetupError{Sentence: fmt.Sprintf("admin address %s can't be used (%v); set admin.listen to another one", cfg.Listen, bindReason(err)), Err: err}
 	}
-	access := newAccess(cfg.Token, cfg.ReadOnly)
-	api := rest.New(rest.Options{Service: service, Host: hosted, ReadOnly: access.readOnly.Load})
-	mux := newMux(access, api, service != nil)
-	addHealth(mux, api, cfg.Metrics)
+	gate := newGate(cfg.Token, cfg.Tokens, cfg.ReadOnly)
+	api := rest.New(rest.Options{Service: service, Host: hosted, ReadOnly: gate.readOnly.Load, Logger: cfg.Logger})
+	mux := newMux(gate, api, service != nil)
+	addHealth(mux, gate, api, cfg.Metrics)
 	return &Server{
 		listener: listener,
-		access:   access,
-		api:      api,
+		gate:     gate,
 		http: &http.Server{
 			Handler:           guard(cfg.Logger, mux),
 			ReadHeaderTimeout: 5 * time.Second,
@@ -121,16 +126,26 @@ func Loopback(listen string) bool {
 // Addr returns the bound address.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// SetToken replaces the token, which must be valid as in Config.Token. Event streams that were
-// opened with the old token end.
-func (s *Server) SetToken(text string) {
-	if old := s.access.token.Swap(&text); *old != text {
-		s.api.CloseStreams()
+// SetToken replaces the token, which must be valid as in Config.Token. Event streams and other
+// requests that were opened with the old token end.
+func (s *Server) SetToken(text string) { s.gate.setTokens(text, s.gate.keys.Load().named) }
+
+// SetTokens replaces Config.Token and Config.Tokens in one step. The requests of a token that is gone
+// or has changed end. After an error nothing has changed. It accepts any process name, because the
+// processes may be about to change too.
+func (s *Server) SetTokens(token string, named *Tokens) error {
+	if token == "" && len(named.list()) == 0 && !Loopback(s.Addr()) {
+		return &core.SetupError{Sentence: "admin address " + s.Addr() + " can be reached from other machines, so it needs a token"}
 	}
+	if err := named.check(token, nil); err != nil {
+		return err
+	}
+	s.gate.setTokens(token, named.list())
+	return nil
 }
 
 // SetReadOnly changes Config.ReadOnly.
-func (s *Server) SetReadOnly(readOnly bool) { s.access.readOnly.Store(readOnly) }
+func (s *Server) SetReadOnly(readOnly bool) { s.gate.readOnly.Store(readOnly) }
 
 // Serve serves requests until ctx ends, then waits up to 5 s for those in flight. It may be called
 // once.

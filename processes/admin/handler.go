@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -31,7 +32,14 @@ type HandlerOptions struct {
 	ExternalAuth bool
 	// ReadOnly rejects every request that changes something, as does admin.read_only.
 	ReadOnly bool
+	// Tokens are further tokens with limited rights. They default to admin.tokens of the client's
+	// config file, unless ExternalAuth is set.
+	Tokens *Tokens
 }
+
+// WithUser returns a context that names the user of a request in the audit trail. It is for the
+// middleware that HandlerOptions.ExternalAuth declares.
+func WithUser(ctx context.Context, name string) context.Context { return rest.WithUser(ctx, name) }
 
 // NewHandler returns the dashboard, the REST API and the Kue routes for mounting in an
 // HTTP server. It works until client is closed. Its event streams end when the server
@@ -49,12 +57,16 @@ func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
 		opts.ReadOnly = opts.ReadOnly || file.ReadOnly
 		if !opts.ExternalAuth {
 			opts.Token = cmp.Or(opts.Token, file.Token)
+			opts.Tokens = cmp.Or(opts.Tokens, &Tokens{all: file.Tokens})
 		}
 	}
-	access := newAccess(opts.Token, opts.ReadOnly)
-	access.external = opts.ExternalAuth
-	api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: access.readOnly.Load})
-	routes := http.StripPrefix(prefix, guard(service.Logger(), newMux(access, api, true)))
+	if err := opts.Tokens.check(opts.Token, service); err != nil {
+		return nil, err
+	}
+	gate := newGate(opts.Token, opts.Tokens, opts.ReadOnly)
+	gate.external = opts.ExternalAuth
+	api := rest.New(rest.Options{Service: service, Prefix: prefix, ReadOnly: gate.readOnly.Load, Logger: service.Logger()})
+	routes := http.StripPrefix(prefix, guard(service.Logger(), newMux(gate, api, true)))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == prefix { // the page's relative URLs need the trailing slash
 			http.Redirect(w, r, prefix+"/", http.StatusTemporaryRedirect)
@@ -66,14 +78,14 @@ func NewHandler(client Client, opts HandlerOptions) (http.Handler, error) {
 
 // newMux puts the API and the dashboard behind the access rules. The dashboard's files
 // need no token: they hold no data, and they include the login form.
-func newMux(access *access, api http.Handler, withDashboard bool) *http.ServeMux {
+func newMux(gate *gate, api *rest.API, withDashboard bool) *http.ServeMux {
 	site := http.NewServeMux()
-	site.Handle("/", access.requireToken(access.protectChanges(api)))
+	site.Handle("/", gate.requireToken(api, gate.protectChanges(api)))
 	if withDashboard {
 		dashboard.Register(site)
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", access.requireLoopback(site))
+	mux.Handle("/", gate.requireLoopback(site))
 	return mux
 }
 

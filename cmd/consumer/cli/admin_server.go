@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"reflect"
 	"sync"
@@ -29,8 +30,10 @@ func (a *adminServer) configure(to *config.Admin) error {
 	switch {
 	case reflect.DeepEqual(before, to):
 		return nil
-	case before != nil && to != nil && before.Listen == to.Listen && (to.Token != "" || admin.Loopback(to.Listen)):
-		a.server.SetToken(to.Token)
+	case before != nil && to != nil && before.Listen == to.Listen && (to.HasToken() || admin.Loopback(to.Listen)):
+		if err := a.server.SetTokens(to.Token, namedTokens(to)); err != nil {
+			return err
+		}
 		a.server.SetReadOnly(to.ReadOnly)
 		a.config = to
 		return nil
@@ -64,17 +67,34 @@ func (a *adminServer) open(cfg *config.Admin) error {
 // listenAdmin binds the admin server of a service and of its host, if it has one.
 func listenAdmin(service *host.Service, cfg config.Admin) (*admin.Server, error) {
 	settings := admin.Config{
-		Listen: cfg.Listen, Token: cfg.Token, ReadOnly: cfg.ReadOnly, Logger: service.Logger(),
+		Listen: cfg.Listen, ReadOnly: cfg.ReadOnly, Logger: service.Logger(),
 		Client: host.NewHandle(func() (*host.Service, error) { return service, nil }),
 	}
 	if host := service.Host(); host != nil {
 		settings.Metrics = host.Metrics().Handler()
 	}
-	server, err := admin.Listen(settings, nil)
-	if err == nil {
-		service.Logger().Info("admin.listening", "addr", server.Addr(), "dashboard", "http://"+ops.AdminAddress(server.Addr())+"/")
+	// The tokens may name processes that a reload is about to add, which Listen would reject.
+	if cfg.HasToken() {
+		settings.Token = rand.Text()
 	}
-	return server, err
+	server, err := admin.Listen(settings, nil)
+	if err != nil {
+		return nil, err
+	}
+	service.Logger().Info("admin.listening", "addr", server.Addr(), "dashboard", "http://"+ops.AdminAddress(server.Addr())+"/")
+	return server, server.SetTokens(cfg.Token, namedTokens(&cfg))
+}
+
+func namedTokens(cfg *config.Admin) *admin.Tokens {
+	var all []admin.Token
+	for _, token := range cfg.Tokens {
+		named := admin.Token{Name: token.Name, Secret: token.Secret, Processes: token.Processes}
+		for _, scope := range token.Scopes {
+			named.Scopes = append(named.Scopes, admin.Scope(scope))
+		}
+		all = append(all, named)
+	}
+	return admin.NewTokens(all...)
 }
 
 // close stops the server and waits for requests in flight.

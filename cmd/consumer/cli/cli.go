@@ -75,6 +75,9 @@ func Main(opts Options) {
 // haltGrace is the time that a command has to requeue jobs after a second signal.
 const haltGrace = 500 * time.Millisecond
 
+// auditGrace is the last part of haltGrace, in which an unfinished change is recorded.
+const auditGrace = 50 * time.Millisecond
+
 // Execute runs one command line and returns its exit code. The first signal, or cancelling
 // ctx, stops the command gracefully. After a second signal, Execute returns ExitInterrupted or
 // ExitTerminated within half a second, even if the command is still running.
@@ -116,7 +119,10 @@ func Execute(ctx context.Context, opts Options, p Process) int {
 				forceStop()
 				select {
 				case <-done:
-				case <-time.After(haltGrace):
+				case <-time.After(haltGrace - auditGrace):
+					limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditGrace)
+					prog.endAudit(limited, &signalError{sig}, true)
+					cancel()
 				}
 				return exitCode(&signalError{sig})
 			}

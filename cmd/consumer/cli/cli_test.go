@@ -153,7 +153,8 @@ func TestCommandLines(t *testing.T) {
 					t.Errorf("stderr lacks %q:\n%s", part, got.stderr)
 				}
 			}
-			if lines := strings.Count(got.stderr, "\n"); c.code != 0 && lines != 1 {
+			lines := strings.Count(got.stderr, "\n") - strings.Count(got.stderr, `"msg":"audit.change"`)
+			if c.code != 0 && lines != 1 {
 				t.Errorf("the error is %d lines, want one sentence:\n%s", lines, got.stderr)
 			}
 			if strings.Contains(got.stdout+got.stderr, "secret") {

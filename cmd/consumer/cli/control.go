@@ -86,6 +86,7 @@ func (p *program) controlCommand(action, short, scope string, do controlFunc) *c
 				continue
 			}
 			done = append(done, result)
+			p.change().Count(len(done))
 		}
 		if *output == outputJSON {
 			return errors.Join(writeJSON(cmd.OutOrStdout(), done), failed)

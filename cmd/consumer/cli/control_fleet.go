@@ -95,6 +95,7 @@ func (p *program) changeOverrides(cmd *cobra.Command, change fleet.ChangeFunc) e
 	}
 	changes.Wait()
 	results = slices.DeleteFunc(results, func(o fleet.Override) bool { return o.Process == "" })
+	p.change().Count(len(results))
 	output := outputFlag(cmd.Flags().Lookup("output").Value.String())
 	return errors.Join(brokerError(errors.Join(errs...)), render(cmd, output, results, printOverrides))
 }

@@ -19,6 +19,9 @@ func (p *program) askHost(ctx context.Context, cfg *config.Config, method, route
 	if cfg.Admin == nil {
 		return &exitError{ExitConfig, fmt.Errorf("%s has no admin address, which this command needs to reach the host; add admin: {listen: \"127.0.0.1:9090\"} and restart it", cfg.Path)}
 	}
+	if cfg.Admin.Token == "" && cfg.Admin.HasToken() {
+		return &exitError{ExitConfig, fmt.Errorf("%s has no admin.token, which this command needs to reach the host; add one and reload the host", cfg.Path)}
+	}
 	address := ops.AdminAddress(cfg.Admin.Listen)
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+"/api/v1"+route, http.NoBody)
 	if err != nil {
@@ -33,7 +36,7 @@ func (p *program) askHost(ctx context.Context, cfg *config.Config, method, route
 		return fmt.Errorf("cannot reach a host at %s (%w); start one with %s run", address, unwrapURLError(err), p.opts.Name)
 	}
 	defer func() { _ = response.Body.Close() }()
-	body := json.NewDecoder(io.LimitReader(response.Body, 1<<20))
+	body := json.NewDecoder(io.LimitReader(response.Body, 16<<20))
 	if response.StatusCode != http.StatusOK {
 		var problem struct {
 			Detail string `json:"detail"`

@@ -54,6 +54,7 @@ func (p *program) openDLQ(ctx context.Context, flags *dlqFilter) (*dlq, error) {
 		service.Close()
 		return nil, brokerError(err)
 	}
+	letters.Log = true
 	d := &dlq{DeadLetters: letters, program: p, service: service, filter: filter, close: service.Close}
 	d.trapSIGPIPE()
 	return d, nil

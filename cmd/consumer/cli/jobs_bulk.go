@@ -51,6 +51,7 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 		})
 	}
 	if expected.Done == 0 && !expected.Incomplete {
+		p.change().Report(0, expected.Skipped, 0, nil)
 		return action.report(cmd, flags, expected, nil)
 	}
 	if err := p.confirmAction(cmd, flags.yes, action.label+" "+action.describe(expected)); err != nil {

@@ -67,9 +67,12 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 // changeEach applies a change to each id. A job that refuses it does not stop the others.
 func (p *program) changeEach(cmd *cobra.Command, process string, ids []string, c jobsChange) error {
 	return p.withJobs(func(_ *host.Service, jobs *ops.Jobs) (failures error) {
+		done := 0
 		for _, id := range ids {
 			err := c.one(jobs.In(process), cmd.Context(), id)
 			if err == nil {
+				done++
+				p.change().Count(done)
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), c.done, oneLine(id, math.MaxInt))
 			}
 			if errors.Is(err, tracking.ErrAmbiguous) {

@@ -64,7 +64,9 @@ func (p *program) move(cmd *cobra.Command, flags moveFlags, output outputFlag) e
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: to move later workflow steps and run-time schedules too, run: %s reassign --from=%s --to=%s\n", p.opts.Name, flags.from, flags.to)
 	}
 	flags.Progress = func(r move.Report) { bar.at(r.Total(), r.Total()) }
+	p.change().Start()
 	report, err := move.Run(cmd.Context(), service, flags.from, flags.to, flags.Options)
+	p.change().Count(report.Total())
 	bar.end()
 	if err != nil && (report.Total() == 0 || flags.DryRun || errors.Is(err, host.ErrInvalid)) {
 		return brokerError(err)

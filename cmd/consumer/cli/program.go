@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -25,6 +26,8 @@ type program struct {
 
 	handlers *handlers.Set // nil without Options.Handlers
 
+	auditing atomic.Pointer[auditedCommand] // set while a command that changes something runs
+
 	configPath string
 	logFormat  string
 	logLevel   string
@@ -40,6 +43,7 @@ func (p *program) run(ctx context.Context) int {
 	err := p.registerHandlers()
 	if err == nil {
 		err = interrupted(ctx, root.ExecuteContext(ctx))
+		p.endAudit(context.WithoutCancel(ctx), err, ctx.Err() != nil)
 	}
 	if err == nil {
 		err = results.err
@@ -76,8 +80,14 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 			}
 			return usageErrorf("unknown command %q%s; see %s --help", args[0], p.suggest(cmd, args[0]), p.opts.Name)
 		},
-		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-		PersistentPreRunE: func(*cobra.Command, []string) error { return p.openLog() },
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			if err := p.openLog(); err != nil {
+				return err
+			}
+			p.beginAudit(cmd, args)
+			return nil
+		},
 	}
 	root.SetIn(p.process.Stdin)
 	root.SetOut(results)
@@ -102,6 +112,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.schedulesCommand(),
 		p.workflowsCommand(),
 		p.hostsCommand(),
+		p.auditCommand(),
 		p.historyCommand(),
 		p.failuresCommand(),
 		p.peekCommand(),

@@ -6,6 +6,8 @@ import (
 
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
+
+	"github.com/goconsumer/consumer/internal/feature/audit"
 )
 
 // progress is a progress bar on stderr. The zero value shows nothing.
@@ -13,12 +15,14 @@ type progress struct {
 	bars *mpb.Progress
 	bar  *mpb.Bar
 	done atomic.Int64
+
+	change *audit.Change // gets the count, in case the command is stopped by force
 }
 
 // startProgress shows a bar if stderr is a terminal. label describes a finished item, for
 // example "replayed". If count fails there is no bar; the command reports the error itself.
 func (p *program) startProgress(label string, count func() (int64, error)) *progress {
-	b := &progress{}
+	b := &progress{change: p.change()}
 	if !isTerminal(p.process.Stderr) {
 		return b
 	}
@@ -37,6 +41,7 @@ func (p *program) startProgress(label string, count func() (int64, error)) *prog
 
 // at sets how many items were visited, and how many of them were acted on.
 func (b *progress) at(visited, done int) {
+	b.change.Count(done)
 	if b.bar != nil {
 		b.done.Store(int64(done))
 		b.bar.SetCurrent(int64(visited))

@@ -47,6 +47,7 @@ Queued steps are published again. A step still runs once, and the command is saf
 			if err == nil {
 				report.Schedules, err = schedule.Reassign(cmd.Context(), service, report.From, report.To)
 			}
+			p.change().Count(report.Workflows + report.Schedules)
 			if err != nil && report.Workflows+report.Schedules == 0 {
 				return err
 			}

@@ -92,6 +92,7 @@ func (p *program) openServiceAs(role host.Role) (*host.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.auditIn(cfg)
 	return host.Open(cfg, p.serviceOptions(role))
 }
 

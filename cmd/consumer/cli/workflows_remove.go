@@ -46,6 +46,7 @@ func (p *program) workflowsRemoveCommand() *cobra.Command {
 			} else {
 				report.Removed, err = p.removeAllWorkflows(cmd, workflows, flags)
 			}
+			p.change().Count(report.Removed)
 			if err != nil && report.Removed == 0 {
 				return err
 			}
@@ -90,6 +91,7 @@ func (p *program) removeAllWorkflows(cmd *cobra.Command, workflows *workflow.Wor
 	if err := p.confirmAction(cmd, flags.yes, question); err != nil {
 		return 0, err
 	}
+	p.change().Start()
 	return workflows.RemoveAll(cmd.Context(), flags.state, flags.olderThan, false)
 }
 

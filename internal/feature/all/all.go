@@ -2,6 +2,7 @@
 package all
 
 import (
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/debounce"
@@ -23,6 +24,7 @@ import (
 // Tracing is not among them, because its exporters are a heavy dependency. A program puts it first.
 func Features(sql databases.Options) []host.Feature {
 	return []host.Feature{
+		audit.Feature,
 		tracking.Feature,
 		unique.Feature,
 		debounce.Feature,

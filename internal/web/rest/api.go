@@ -1,12 +1,14 @@
 // Package rest implements /api/v1 and the Kue routes as a thin layer over package ops.
-// The OpenAPI document is generated from the handlers' types. Access control is left to
-// package admin.
+// The OpenAPI document is generated from the handlers' types. Package admin authenticates a request,
+// and the rule of its route in rules.go decides what its token may do.
 package rest
 
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"net/http"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -29,6 +32,7 @@ type Options struct {
 	Host     Host          // nil: the Service's host, if it has one
 	Prefix   string        // where the API is mounted, for the OpenAPI document
 	ReadOnly func() bool   // reported to clients, not enforced here
+	Logger   *slog.Logger  // for the audit trail if there is no Service
 }
 
 // API is the HTTP handler. It does no work between requests.
@@ -40,6 +44,9 @@ type API struct {
 	streams streams
 	waits   streams // long polls
 	sampler sampler
+	trail   *audit.Trail
+	routes  []string          // as in rules
+	actions map[string]string // operation ids by route
 
 	jobLists, deadLists, largeBodies slots
 	hugeBodies                       slots
@@ -48,11 +55,13 @@ type API struct {
 
 // New creates the API.
 func New(opts Options) *API {
-	a := &API{opts: opts, service: opts.Service, mux: router{http.NewServeMux()}}
+	a := &API{opts: opts, service: opts.Service, trail: audit.Of(opts.Service, opts.Logger), actions: map[string]string{}}
+	a.mux = router{http.NewServeMux(), a}
 	a.jobLists, a.deadLists, a.largeBodies = make(slots, maxJobLists), make(slots, maxDeadLists), make(slots, maxLargeBodies)
 	a.hugeBodies = make(slots, maxHugeBodies)
 	a.huma = humago.New(a.mux, humaConfig(opts.Prefix))
-	a.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+	a.huma.OpenAPI().OnAddOperation = append(a.huma.OpenAPI().OnAddOperation, a.documentRule)
+	a.mux.ServeMux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		WriteProblem(w, http.StatusNotFound, "there is no route "+r.Method+" "+r.URL.Path)
 	})
 	a.addProcesses()
@@ -72,6 +81,7 @@ func New(opts Options) *API {
 		a.addBulk()
 		a.addLimits()
 		a.addWorkflows()
+		a.addAudit()
 		a.addKue()
 	}
 	return a
@@ -95,10 +105,19 @@ func humaConfig(prefix string) huma.Config {
 	cfg.Formats = map[string]huma.Format{"application/json": format, "json": format}
 	cfg.Transformers = []huma.Transformer{explainProblem}
 	cfg.Servers = []*huma.Server{{URL: cmp.Or(prefix, "/")}}
-	cfg.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
+	cfg.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", qualifiedSchemaName)
 	cfg.Components.SecuritySchemes = map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer"}}
 	cfg.Security = []map[string][]string{{"token": {}}}
 	return cfg
+}
+
+// qualifiedSchemaName adds the types of package audit to those that schemaName qualifies.
+func qualifiedSchemaName(t reflect.Type, hint string) string {
+	name := schemaName(t, hint)
+	if t.PkgPath() == reflect.TypeFor[audit.Entry]().PkgPath() {
+		return "Audit" + name
+	}
+	return name
 }
 
 // operation describes a route such as "GET /jobs/{id}".
@@ -128,13 +147,34 @@ func untimed(op huma.Operation) huma.Operation {
 // none is the input of an operation without parameters.
 type none struct{}
 
+// register adds an operation. Before fn runs, it describes the input to the audit trail and checks
+// it against the token.
+func register[In, Out any](a *API, op huma.Operation, fn func(context.Context, *In) (*Out, error)) {
+	described := op.Method != http.MethodGet && !rules[op.Method+" "+op.Path].summed
+	huma.Register(a.huma, op, func(ctx context.Context, in *In) (*Out, error) {
+		err := a.confineInput(ctx, in)
+		if described {
+			describeInput(audit.From(ctx), in)
+		}
+		if err != nil {
+			return nil, problemOf(err)
+		}
+		out, err := fn(ctx, in)
+		if err != nil {
+			return nil, narrowError(ctx, err)
+		}
+		return out, nil
+	})
+}
+
 // handle registers an operation that answers with JSON.
 func handle[In, Out any](a *API, op huma.Operation, fn func(context.Context, *In) (Out, error)) {
-	huma.Register(a.huma, op, func(ctx context.Context, in *In) (*struct{ Body Out }, error) {
+	register(a, op, func(ctx context.Context, in *In) (*struct{ Body Out }, error) {
 		out, err := fn(ctx, in)
 		if err != nil {
 			return nil, problemOf(err)
 		}
+		a.narrowOutput(ctx, &out)
 		return &struct{ Body Out }{out}, nil
 	})
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/feature/audit"
 )
 
 const (
@@ -81,5 +84,13 @@ func (a *API) createBatch(ctx context.Context, in *struct{ Body newBatch }) (bat
 		})
 	}
 	publishing.Wait()
+	failed := 0
+	for _, item := range items {
+		if item.Error != nil {
+			failed++
+		}
+	}
+	audit.From(ctx).Describe("process", slices.Sorted(maps.Keys(batches))...)
+	audit.From(ctx).Report(len(items)-failed, 0, failed, nil)
 	return batchResult{items}, nil
 }

@@ -35,7 +35,7 @@ func handleAction[In any](a *API, op huma.Operation, s slots, fn func(context.Co
 		Description: "The counts. With Accept: " + actionStreamType + ", up to five lines of them per second.",
 		Content:     map[string]*huma.MediaType{"application/json": line, actionStreamType: line},
 	}}
-	huma.Register(a.huma, s.limit(untimed(op)), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
+	register(a, s.limit(untimed(op)), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
 		return &huma.StreamResponse{Body: func(call huma.Context) {
 			r, w := humago.Unwrap(call)
 			ctx, cancel := context.WithCancel(r.Context())

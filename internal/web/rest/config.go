@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
@@ -20,6 +21,14 @@ type info struct {
 	Fleet       string `json:"fleet" enum:"all_hosts,host,off" doc:"What the fleet routes cover: all hosts that share the state store, only this host, or nothing."`
 	FleetReason string `json:"fleet_reason,omitempty" doc:"Why fleet is off."`
 	FleetDown   bool   `json:"fleet_down" doc:"Whether this server's latest call for fleet data failed."`
+
+	Access rights `json:"access" doc:"What the token of this request may do."`
+}
+
+type rights struct {
+	Token     string         `json:"token,omitempty" doc:"Its name. Absent if the server requires none."`
+	Scopes    []access.Scope `json:"scopes" nullable:"false" enum:"publish,read,operate"`
+	Processes []string       `json:"processes,omitempty" doc:"Absent if it is for all processes."`
 }
 
 type handler struct {
@@ -38,9 +47,11 @@ func (a *API) addConfig() {
 	handle(a, operation("GET /transports", "list-transports", "List transports"), a.transports)
 }
 
-func (a *API) info(context.Context, *none) (info, error) {
+func (a *API) info(ctx context.Context, _ *none) (info, error) {
 	jobs, err := ops.JobsOf(a.service)
 	body := info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}
+	grant := grantOf(ctx)
+	body.Access = rights{Token: grant.Name, Scopes: grant.Scopes, Processes: grant.Processes}
 	if store, shared, err := a.service.FleetStore(); err != nil {
 		body.Fleet, body.FleetReason = "off", host.Masked(err)
 	} else {

@@ -23,7 +23,7 @@ func handleDeadAction[In any](a *API, op huma.Operation, fn func(context.Context
 			actionStreamType:   {Schema: schemas.Schema(reflect.TypeFor[actionLine](), true, "")},
 		},
 	}}
-	huma.Register(a.huma, untimed(op), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
+	register(a, untimed(op), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
 		return &huma.StreamResponse{Body: func(call huma.Context) {
 			r, w := humago.Unwrap(call)
 			ctx, cancel := context.WithCancel(r.Context())

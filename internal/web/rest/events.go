@@ -36,6 +36,9 @@ func (a *API) streamEvents(ctx context.Context, in *eventsInput, out *eventWrite
 	for connected := out.comment(); connected; {
 		select {
 		case event, open := <-events:
+			if open && event.Name != tracking.EventGap && !grantOf(ctx).Covers(event.Process) {
+				continue
+			}
 			name := string(event.Name)
 			if in.Job == "" && event.Name != tracking.EventGap {
 				name = "job_" + name

@@ -40,9 +40,5 @@ func (a *API) changeOverride(ctx context.Context, name string, change fleet.Chan
 	if _, err := a.configured(name); err != nil && !fleet.Knows(ctx, a.service, name) {
 		return fleet.Override{}, err
 	}
-	override, err := change(ctx, a.service, name)
-	if err == nil {
-		a.service.Logger().Info("fleet.override_changed", "process", name, "paused", override.Paused, "concurrency", override.Concurrency)
-	}
-	return override, err
+	return change(ctx, a.service, name)
 }

@@ -132,7 +132,7 @@ func streamJobs[Reply, In any](a *API, op huma.Operation, fn func(context.Contex
 
 // changeJob registers an operation that needs tracking and answers 204.
 func changeJob[In any](a *API, op huma.Operation, fn func(context.Context, *ops.Jobs, *In) error) {
-	huma.Register(a.huma, op, func(ctx context.Context, in *In) (*none, error) {
+	register(a, op, func(ctx context.Context, in *In) (*none, error) {
 		jobs, err := ops.JobsOf(a.service)
 		if err == nil {
 			err = fn(ctx, scoped(jobs, in), in)

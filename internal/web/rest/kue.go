@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/access"
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -67,24 +69,36 @@ func (a *API) kueRoute(pattern string, status int, fn func(*http.Request) (any, 
 	})
 }
 
-// withJob looks up the job in the path by its numeric id, or else by its jobId.
+// withJob looks up the job in the path.
 func withJob(fn func(*http.Request, *ops.Jobs, tracking.Job) (any, error)) kueHandler {
 	return func(r *http.Request, jobs *ops.Jobs) (any, error) {
-		id := r.PathValue("id")
-		job, err := tracking.Job{}, tracking.ErrNotFound
-		if seq, invalid := strconv.ParseUint(id, 10, 53); invalid == nil {
-			job, err = jobs.GetBySeq(r.Context(), int64(seq))
-		}
-		if errors.Is(err, tracking.ErrNotFound) {
-			job, err = jobs.Get(r.Context(), id)
-		} else {
-			jobs = jobs.In(job.Process)
-		}
+		job, jobs, err := findKueJob(r.Context(), jobs, r.PathValue("id"))
 		if err != nil {
 			return nil, err
 		}
+		audit.From(r.Context()).Describe("id", job.ID)
+		audit.From(r.Context()).Describe("process", job.Process)
 		return fn(r, jobs, job)
 	}
+}
+
+// findKueJob takes id as a numeric id, or else as a jobId, and returns the operations that reach the
+// job. Numeric ids need the scope read, because counting through them lists all jobs.
+func findKueJob(ctx context.Context, jobs *ops.Jobs, id string) (tracking.Job, *ops.Jobs, error) {
+	grant := grantOf(ctx)
+	seq, invalid := strconv.ParseUint(id, 10, 53)
+	if invalid == nil && grant.Has(access.Read) {
+		job, err := jobs.GetBySeq(ctx, int64(seq))
+		if !errors.Is(err, tracking.ErrNotFound) && (err != nil || grant.Covers(job.Process)) {
+			return job, jobs.In(job.Process), err
+		}
+	}
+	if grant.Limited() {
+		job, err := findJob(ctx, jobs, id, grant.Processes)
+		return job, jobs.In(job.Process), err
+	}
+	job, err := jobs.Get(ctx, id)
+	return job, jobs, err
 }
 
 func kueStats(r *http.Request, jobs *ops.Jobs) (any, error) {

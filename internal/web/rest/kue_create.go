@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/ops"
 )
 
@@ -53,7 +54,11 @@ func (a *API) kueCreate(r *http.Request) (any, error) {
 	}
 	batch := make([]publication, len(requests))
 	for i, request := range requests {
-		if batch[i], err = a.prepare(request.newJob(r.URL.Query().Get("process"))); err != nil {
+		process, err := a.ownDestination(grantOf(r.Context()), r.URL.Query().Get("process"), request.Type)
+		if err == nil {
+			batch[i], err = a.prepare(request.newJob(process))
+		}
+		if err != nil {
 			return nil, fmt.Errorf("job %d: %w", i+1, err)
 		}
 	}
@@ -61,6 +66,7 @@ func (a *API) kueCreate(r *http.Request) (any, error) {
 		if err := a.publish(r.Context(), p); err != nil {
 			return nil, fmt.Errorf("stopped after %d of %d jobs: %w", i, len(batch), err)
 		}
+		audit.From(r.Context()).Count(i + 1)
 	}
 	created := a.kueIDs(r.Context(), batch)
 	if isArray {

@@ -32,7 +32,7 @@ func handleList[Reply, In any](a *API, op huma.Operation, s slots, fn func(conte
 	reply := reflect.TypeFor[Reply]()
 	schema := a.huma.OpenAPI().Components.Schemas.Schema(reply, true, "")
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{"application/json": {Schema: schema}}}}
-	huma.Register(a.huma, s.limit(untimed(op)), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
+	register(a, s.limit(untimed(op)), func(_ context.Context, in *In) (*huma.StreamResponse, error) {
 		return &huma.StreamResponse{Body: func(call huma.Context) {
 			r, w := humago.Unwrap(call)
 			writeList(w, r, reply.Kind() == reflect.Struct, func(ctx context.Context, out *listWriter) error { return fn(ctx, in, out) })

@@ -14,14 +14,20 @@ var idRoute = regexp.MustCompile(`^(/api/v1/jobs/|/api/v1/workflows/|/api/v1/pro
 // maxSuffixSegments is the longest part of a route after its id, as in /state/{state}.
 const maxSuffixSegments = 2
 
-// router is a ServeMux whose routes take their {id} from restoreID, if that has found one.
-type router struct{ *http.ServeMux }
+// router is a ServeMux whose routes take their {id} from restoreID, if that has found one, and
+// pass through the guard.
+type router struct {
+	*http.ServeMux
+	api *API
+}
 
 // queryID is the context key of an id that came in the query. It cannot be put back into the
 // path, because no wildcard matches the id "/".
 type queryID struct{}
 
 func (m router) HandleFunc(pattern string, handler func(http.ResponseWriter, *http.Request)) {
+	m.api.routes = append(m.api.routes, pattern)
+	handler = m.api.guard(pattern, rules[pattern], handler)
 	m.ServeMux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		if id, ok := r.Context().Value(queryID{}).(string); ok {
 			r.SetPathValue("id", id)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/jobrequest"
 	"github.com/goconsumer/consumer/processes"
@@ -68,6 +69,8 @@ func (a *API) createJob(ctx context.Context, in *struct{ Body newJob }) (created
 	if err != nil {
 		return createdJob{}, err
 	}
+	audit.From(ctx).Describe("process", p.process)
+	audit.From(ctx).Describe("id", p.Job.ID)
 	return createdJob{p.Job.ID, p.process, p.attemptLimit}, a.publish(ctx, p)
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops"
 )
@@ -34,7 +32,7 @@ func (a *API) addReports() {
 		func(ctx context.Context, jobs *ops.Jobs, in *jobInput[logReport]) error {
 			return jobs.AddLog(ctx, in.ID, in.Body.Text)
 		})
-	huma.Register(a.huma, operation("PUT /jobs/{id}/result", "set-job-result", "Store an unfinished job's result"),
+	register(a, operation("PUT /jobs/{id}/result", "set-job-result", "Store an unfinished job's result"),
 		func(ctx context.Context, in *jobInput[resultReport]) (*none, error) {
 			if err := a.setResult(ctx, in); err != nil {
 				return nil, problemOf(err)

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/goconsumer/consumer/core"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
@@ -76,15 +74,15 @@ func (a *API) addSchedules() {
 		func(ctx context.Context, in *saveScheduleInput) (scheduleStatus, error) {
 			return a.defineSchedule(ctx, in.Name, in.Body, scheduling.Save)
 		})
-	huma.Register(a.huma, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
+	register(a, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
 		func(ctx context.Context, in *NamePath) (*none, error) {
-			if err := a.scheduleChanged("schedule.deleted", in.Name, scheduling.Delete(ctx, a.service, in.Name)); err != nil {
+			if err := scheduleProblem(scheduling.Delete(ctx, a.service, in.Name)); err != nil {
 				return nil, problemOf(err)
 			}
 			return &none{}, nil
 		})
-	handle(a, operation("POST /schedules/{name}/pause", "pause-schedule", "Pause a schedule on all hosts"), a.pauseSchedule("schedule.paused", true))
-	handle(a, operation("POST /schedules/{name}/resume", "resume-schedule", "Resume a schedule with its next tick"), a.pauseSchedule("schedule.resumed", false))
+	handle(a, operation("POST /schedules/{name}/pause", "pause-schedule", "Pause a schedule on all hosts"), a.pauseSchedule(true))
+	handle(a, operation("POST /schedules/{name}/resume", "resume-schedule", "Resume a schedule with its next tick"), a.pauseSchedule(false))
 	handle(a, operation("POST /schedules/{name}/run", "run-schedule", "Publish a schedule's job now"),
 		func(ctx context.Context, in *NamePath) (scheduleRun, error) {
 			id, err := scheduling.Run(ctx, a.service, in.Name)
@@ -134,22 +132,14 @@ func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinit
 		entry.Meta[key] = value
 	}
 	status, err := store(ctx, a.service, entry)
-	return scheduleStatus{status}, a.scheduleChanged("schedule.saved", name, err)
+	return scheduleStatus{status}, scheduleProblem(err)
 }
 
-func (a *API) pauseSchedule(event string, paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {
+func (a *API) pauseSchedule(paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {
 	return func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
 		status, err := scheduling.SetPaused(ctx, a.service, in.Name, paused)
-		return scheduleStatus{status}, a.scheduleChanged(event, in.Name, err)
+		return scheduleStatus{status}, scheduleProblem(err)
 	}
-}
-
-// scheduleChanged logs a change that has succeeded.
-func (a *API) scheduleChanged(event, name string, err error) error {
-	if err == nil {
-		a.service.Logger().Info(event, "schedule", name)
-	}
-	return scheduleProblem(err)
 }
 
 func scheduleProblem(err error) error {

@@ -71,12 +71,6 @@ func (s *streams) close() {
 	}
 }
 
-// CloseStreams ends the open event streams and long polls. Clients may reconnect.
-func (a *API) CloseStreams() {
-	a.streams.close()
-	a.waits.close()
-}
-
 // handleStream registers a Server-Sent Events operation whose events carry a Data. fn may
 // return an error only before it writes. huma's sse package is not used because its event
 // ids are integers and its event names are tied to Go types.
@@ -86,7 +80,7 @@ func handleStream[Data, In any](a *API, op huma.Operation, fn func(context.Conte
 		Description: "Server-Sent Events. The schema describes the data of one event.",
 		Content:     map[string]*huma.MediaType{"text/event-stream": {Schema: schema}},
 	}}
-	huma.Register(a.huma, untimed(op), func(ctx context.Context, in *In) (*huma.StreamResponse, error) {
+	register(a, untimed(op), func(ctx context.Context, in *In) (*huma.StreamResponse, error) {
 		return &huma.StreamResponse{Body: func(call huma.Context) {
 			r, w := humago.Unwrap(call)
 			if !canFlush(w) {

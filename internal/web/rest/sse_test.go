@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/access"
 )
 
 func streamAPI(fn func(context.Context, *eventWriter)) (api *API, get func(http.ResponseWriter)) {
@@ -17,7 +19,9 @@ func streamAPI(fn func(context.Context, *eventWriter)) (api *API, get func(http.
 		fn(ctx, out)
 		return nil
 	})
-	return api, func(w http.ResponseWriter) { api.ServeHTTP(w, httptest.NewRequest("GET", basePath+"/stream", nil)) }
+	return api, func(w http.ResponseWriter) {
+		api.ServeHTTP(w, httptest.NewRequestWithContext(WithGrant(context.Background(), access.Full("")), "GET", basePath+"/stream", nil))
+	}
 }
 
 func TestStreamsAreLimitedAndFreed(t *testing.T) {
@@ -36,7 +40,7 @@ func TestStreamsAreLimitedAndFreed(t *testing.T) {
 			if n := len(statuses); n != 1 || <-statuses != http.StatusTooManyRequests {
 				t.Errorf("%d requests ended, want one with status 429", n)
 			}
-			api.CloseStreams()
+			api.streams.close()
 			synctest.Wait()
 		}
 	})

@@ -49,6 +49,7 @@ func (a *API) addStats() {
 func (a *API) streamStats(ctx context.Context, _ *none, out *eventWriter) error {
 	for out.comment() {
 		sample := a.sample(ctx)
+		a.narrowOutput(ctx, &sample)
 		if !out.send("", "stats", sample) {
 			break
 		}

@@ -30,7 +30,7 @@ func (a *API) addWait() {
 	readJobs(a, op, waitForJob)
 }
 
-// trackWait limits the open long polls, and cancels them at shutdown or when the token changes.
+// trackWait limits the open long polls, and cancels them at shutdown.
 func (a *API) trackWait(call huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(call)
 	ctx, cancel := context.WithCancel(call.Context())

@@ -62,7 +62,13 @@ func (a *API) addWorkflows() {
 		})
 	wait := operation("GET /workflows/{id}/wait", "wait-for-workflow", "Get a workflow once it has ended or the timeout has passed")
 	wait.Middlewares = append(wait.Middlewares, a.trackWait)
-	onWorkflows(a, wait, waitForWorkflow)
+	onWorkflows(a, wait, func(ctx context.Context, w *workflow.Workflows, in *waitWorkflowInput) (workflow.Status, error) {
+		status, err := waitForWorkflow(ctx, w, in)
+		if err != nil {
+			return status, err
+		}
+		return status, a.checkWorkflow(ctx, in.ID) // steps may have been added meanwhile
+	})
 	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/steps", "list-workflow-steps", "List a workflow's steps")), listSteps)
 	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/graph", "get-workflow-graph", "Get a workflow's graph, with like steps folded")),
 		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Graph, error) {

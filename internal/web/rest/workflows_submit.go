@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 )
 
@@ -47,7 +48,7 @@ type addedSteps struct {
 func (a *API) addWorkflowDefinitions() {
 	submit := definitionOperation("POST /workflows", "submit-workflow", "Submit a workflow")
 	submit.DefaultStatus = http.StatusCreated
-	huma.Register(a.huma, submit, a.submitWorkflow)
+	register(a, submit, a.submitWorkflow)
 	documented := a.documentDefinition(submit, reflect.TypeFor[workflow.Document]())
 	documented.Responses["200"] = &huma.Response{Description: "The id was stored before", Content: documented.Responses["201"].Content}
 
@@ -94,10 +95,14 @@ func (a *API) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutpu
 		return nil, problemOf(err)
 	}
 	definition, err := workflows.Parse(in.RawBody)
+	if err == nil {
+		err = checkSteps(ctx, definition.Steps)
+	}
 	if err != nil {
 		return nil, problemOf(err)
 	}
 	id, created, err := workflows.Submit(ctx, definition)
+	audit.From(ctx).Describe("id", id)
 	switch {
 	case err != nil && statusOf(err) == http.StatusBadGateway && id != "":
 		p := problem(http.StatusBadGateway, "workflow %q may be stored, so submit it again with this id: %s", id, err)
@@ -108,6 +113,10 @@ func (a *API) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutpu
 	case created:
 		return &submitOutput{http.StatusCreated, submittedWorkflow{id, true}}, nil
 	}
+	audit.From(ctx).Count(0)
+	if err := a.checkWorkflow(ctx, id); err != nil && statusOf(err) == http.StatusNotFound {
+		return nil, problem(http.StatusConflict, "the workflow id %q is taken: choose another", id)
+	}
 	return &submitOutput{http.StatusOK, submittedWorkflow{id, false}}, nil
 }
 
@@ -117,6 +126,9 @@ func addSteps(ctx context.Context, w *workflow.Workflows, in *addStepsInput) (wo
 		return workflow.Status{}, err
 	}
 	steps, err := w.ParseSteps(body.Steps)
+	if err == nil {
+		err = checkSteps(ctx, steps)
+	}
 	if err == nil {
 		err = w.Add(ctx, in.ID, body.Parent, steps)
 	}

@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/feature/audit"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+func (p *program) auditCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "audit",
+		Short: "List recent changes and refused tokens",
+		Long: "List recent changes and refused tokens, newest first.\n\n" +
+			"They are kept in the state store. Without one, this covers the host at the config's admin address.",
+		Example: "  consumer audit\n  consumer audit --kind=refused\n  consumer audit --kind=all --search=order-4711 -o json",
+		Args:    noArgs,
+	}
+	var query audit.Query
+	kind := cmd.Flags().String("kind", string(audit.KindChange), "change (by operators), traffic (by applications), refused or all")
+	cmd.Flags().StringVar(&query.Text, "search", "", "only entries with this text in the caller, action, target or outcome")
+	cmd.Flags().IntVar(&query.Limit, "limit", 50, "at most this many, up to 1000")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *kind != "all" {
+			query.Kind = audit.Kind(*kind)
+		}
+		service, err := p.openService()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		page, err := p.listAudit(cmd.Context(), service, query)
+		if err != nil {
+			return err
+		}
+		if page.Error != "" {
+			return &exitError{ExitUnreachable, errors.New(page.Error)}
+		}
+		return render(cmd, *output, page.Items, printAudit)
+	}
+	return cmd
+}
+
+// listAudit asks the host at the admin address if the entries are in its memory.
+func (p *program) listAudit(ctx context.Context, service *host.Service, q audit.Query) (audit.Page, error) {
+	page, err := audit.Of(service, p.logger).List(ctx, q)
+	if err != nil || page.Shared || page.Error != "" {
+		return page, err
+	}
+	cfg := service.Config()
+	if cfg.Admin == nil {
+		return page, &exitError{ExitConfig, errors.New("the audit trail is only in the logs: add state: {transport: NAME} with a Redis transport to the config")}
+	}
+	query := url.Values{"q": {q.Text}, "kind": {string(q.Kind)}}
+	if q.Limit > 0 {
+		query.Set("limit", strconv.Itoa(q.Limit))
+	}
+	ctx, cancel := context.WithTimeout(ctx, controlMargin)
+	defer cancel()
+	err = p.askHost(ctx, cfg, http.MethodGet, "/audit?"+query.Encode(), &page)
+	return page, err
+}
+
+func printAudit(w io.Writer, entries []audit.Entry) {
+	if len(entries) == 0 {
+		fmt.Fprintln(w, "no entries")
+		return
+	}
+	t := newTable(w, "time", "caller", "action", "target", "count", "outcome")
+	for _, e := range entries {
+		var target []string
+		for _, name := range slices.Sorted(maps.Keys(e.Target)) {
+			target = append(target, name+"="+e.Target[name])
+		}
+		outcome := string(e.Outcome)
+		if e.Requests > 1 {
+			outcome += fmt.Sprintf(" (%d requests)", e.Requests)
+		}
+		if e.Error != "" {
+			outcome += ": " + oneLine(e.Error, 80)
+		}
+		caller := fmt.Sprintf("%s@%s (%s)", cmp.Or(e.Caller.User, e.Caller.Token, "-"), cmp.Or(e.Caller.Address, "several"), e.Caller.Via)
+		t.AppendRow(table.Row{e.At.UTC().Format(time.RFC3339), caller, e.Action, cmp.Or(oneLine(strings.Join(target, " "), 100), "-"), e.Count, outcome})
+	}
+	t.Render()
+}

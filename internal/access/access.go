@@ -1,0 +1,109 @@
+// Package access describes the tokens of the admin server and their rights.
+package access
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Scope is a group of routes that a token may use.
+type Scope string
+
+// The scopes. Operate includes Read.
+const (
+	Publish Scope = "publish"
+	Read    Scope = "read"
+	Operate Scope = "operate"
+)
+
+// Scopes returns all scopes.
+func Scopes() []Scope { return []Scope{Publish, Read, Operate} }
+
+// MainName is the name of the token that has full access.
+const MainName = "admin.token"
+
+// Grant holds the rights of a caller. The zero value has none.
+type Grant struct {
+	Name      string // of the token; empty if the server requires none
+	Scopes    []Scope
+	Processes []string // nil = all
+}
+
+// Full returns a grant with every right.
+func Full(name string) Grant { return Grant{Name: name, Scopes: Scopes()} }
+
+// Has reports whether the grant has one of the scopes.
+func (g Grant) Has(scopes ...Scope) bool {
+	return slices.ContainsFunc(g.Scopes, func(own Scope) bool {
+		return slices.Contains(scopes, own) || own == Operate && slices.Contains(scopes, Read)
+	})
+}
+
+// Limited reports whether the grant is for some processes only.
+func (g Grant) Limited() bool { return g.Processes != nil }
+
+// Covers reports whether the grant applies to a process.
+func (g Grant) Covers(process string) bool {
+	return !g.Limited() || slices.Contains(g.Processes, process)
+}
+
+// IsFull reports whether the grant has every right.
+func (g Grant) IsFull() bool { return g.Has(Publish) && g.Has(Operate) && !g.Limited() }
+
+// Token is a named secret with its rights.
+type Token struct {
+	Grant
+	Secret string
+}
+
+// Fault is a mistake in a token. It never holds a secret.
+type Fault struct {
+	Token string // its name
+	Key   string // token, scopes, processes, or empty for the whole token
+	Text  string // continues a sentence that starts with the key
+}
+
+// Check finds the mistakes in named tokens. main is the secret with full access, if there is one.
+// processes are the names that exist; nil allows any.
+func Check(tokens []Token, main string, processes []string) (faults []Fault) {
+	names, owners := map[string]bool{MainName: true}, map[string]string{strings.TrimSpace(main): MainName}
+	for _, token := range tokens {
+		add := func(key, format string, args ...any) {
+			faults = append(faults, Fault{token.Name, key, fmt.Sprintf(format, args...)})
+		}
+		if token.Name == "" || names[token.Name] {
+			add("", "needs a name of its own")
+		}
+		names[token.Name] = true
+
+		secret := strings.TrimSpace(token.Secret)
+		switch {
+		case secret == "":
+			add("token", "is empty; set it to a long random text")
+		case owners[secret] != "":
+			add("token", "is the same as that of %s; give each token its own", owners[secret])
+		default:
+			owners[secret] = token.Name
+		}
+
+		if len(token.Scopes) == 0 {
+			add("scopes", "is empty; list some of publish, read and operate")
+		}
+		for _, scope := range token.Scopes {
+			if !slices.Contains(Scopes(), scope) {
+				add("scopes", "has the unknown scope %q; the scopes are publish, read and operate", scope)
+			}
+		}
+
+		if token.Limited() && len(token.Processes) == 0 {
+			add("processes", "is empty; list some, or leave it out for all processes")
+		}
+		for _, process := range token.Processes {
+			if process == "" || processes != nil && !slices.Contains(processes, process) {
+				add("processes", "names an unknown process %q; the processes are %s", process, strings.Join(processes, ", "))
+			}
+		}
+	}
+	return faults
+}

@@ -1,0 +1,78 @@
+// Package audit records who has changed what, and which tokens were refused.
+//
+// An entry is logged at once and stored in the background, so the state store can neither delay an
+// action nor make it fail. Frequent requests are summed up, and each kind of entry has its own
+// bounded list, so neither traffic nor a flood of wrong tokens pushes out an operator's change.
+package audit
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// closeTimeout limits how long a slow store delays the exit of a program.
+const closeTimeout = 2 * time.Second
+
+// Trail logs and stores entries. It is safe for concurrent use.
+type Trail struct {
+	log    *slog.Logger
+	writer *writer
+	sums   sums
+}
+
+// Feature gives a service its trail. It is always on, and does no work until there is an entry.
+func Feature(s *host.Service) (host.Attachment, error) {
+	t := New(s.Logger(), func() *host.Service { return s })
+	return host.Attachment{Name: "audit", Value: t, Close: func(ctx context.Context) error {
+		t.Close(ctx)
+		return nil
+	}}, nil
+}
+
+// Of returns the trail of a service. Without a service that has the feature, it returns a new trail
+// in memory that logs to log.
+func Of(s *host.Service, log *slog.Logger) *Trail {
+	if s != nil {
+		if t, ok := host.Lookup[*Trail](s); ok {
+			return t
+		}
+	}
+	return New(log, func() *host.Service { return nil })
+}
+
+// New returns a trail in the state store of a service. service is called for each use of the store.
+// If it returns nil, or there is no state store, the entries stay in memory.
+func New(log *slog.Logger, service func() *host.Service) *Trail {
+	return newTrail(log, storeOf(service))
+}
+
+func newTrail(log *slog.Logger, open opener) *Trail {
+	return &Trail{log: log, writer: newWriter(log, open)}
+}
+
+func newID() string { return rand.Text() }
+
+// record logs an entry and queues it for the store, where it replaces one with the same id.
+func (t *Trail) record(e Entry) {
+	e = e.cleaned()
+	e.ID, e.At = cmp.Or(e.ID, newID()), e.At.UTC()
+	level := slog.LevelWarn
+	if e.Outcome == OK || e.Outcome == Started {
+		level = slog.LevelInfo
+	}
+	t.log.LogAttrs(context.Background(), level, "audit."+string(e.Kind), e.attrs()...)
+	t.writer.add(e)
+}
+
+// Close records the open sums, and waits briefly for the store.
+func (t *Trail) Close(ctx context.Context) {
+	t.recordSums()
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	t.writer.close(ctx)
+}

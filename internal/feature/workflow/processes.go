@@ -1,0 +1,27 @@
+package workflow
+
+import "context"
+
+// RunsOnlyIn reports whether allowed accepts the process of every step. It reads all steps.
+func (w *Workflows) RunsOnlyIn(ctx context.Context, id string, allowed func(process string) bool) (bool, error) {
+	h, err := w.header(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	only := true
+	err = w.scan(ctx, h.run, allIndexes(h), stepParts{}, func(s storedStep) bool {
+		only = only && allowed(s.Process)
+		return only
+	})
+	return only && err == nil, err
+}
+
+// ProcessOfStep returns the process of the step that has a job id, or "" for another job.
+func (w *Workflows) ProcessOfStep(ctx context.Context, jobID string) (string, error) {
+	r, ok := refOf(jobID)
+	if !ok {
+		return "", nil
+	}
+	step, err := w.step(ctx, r, stepParts{})
+	return step.Process, err
+}

@@ -1,0 +1,95 @@
+package rest
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/goconsumer/consumer/internal/access"
+	"github.com/goconsumer/consumer/internal/feature/audit"
+)
+
+// OriginHeader holds the origin of the dashboard. A page of another origin cannot set it, because
+// that needs a CORS preflight, which the server never grants.
+const OriginHeader = "X-Consumer-Origin"
+
+type (
+	grantKey struct{}
+	userKey  struct{}
+)
+
+// WithGrant gives a request the rights of its token. The API refuses a request without any.
+func WithGrant(ctx context.Context, grant access.Grant) context.Context {
+	return context.WithValue(ctx, grantKey{}, grant)
+}
+
+func grantOf(ctx context.Context) access.Grant {
+	grant, _ := ctx.Value(grantKey{}).(access.Grant)
+	return grant
+}
+
+// WithUser names the user of a request for the audit trail.
+func WithUser(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, userKey{}, name)
+}
+
+func callerOf(r *http.Request) audit.Caller {
+	caller := audit.Caller{Via: audit.ViaREST, Token: grantOf(r.Context()).Name, Address: r.RemoteAddr, ForwardedFor: r.Header.Get("X-Forwarded-For")}
+	caller.User, _ = r.Context().Value(userKey{}).(string)
+	if address, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
+		caller.Address = address
+	}
+	if r.Header.Get(OriginHeader) != "" {
+		caller.Via = audit.ViaDashboard
+	}
+	return caller
+}
+
+// guard applies the rule of a route, and audits its changes and refusals. Every route passes through it.
+func (a *API) guard(route string, rule rule, next http.HandlerFunc) http.HandlerFunc {
+	changes := !strings.HasPrefix(route, http.MethodGet+" ")
+	checked := func(w http.ResponseWriter, r *http.Request) {
+		if err := a.authorize(r, rule); err != nil {
+			WriteProblem(w, statusOf(err), problemOf(err).Detail)
+			return
+		}
+		next(w, r)
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !changes && grantOf(r.Context()).IsFull() {
+			next(w, r)
+			return
+		}
+		a.audited(w, r, route, changes, checked)
+	}
+}
+
+// ForAllProcesses guards a GET route outside the API that shows data of all processes.
+func (a *API) ForAllProcesses(route string, next http.Handler) http.Handler {
+	return a.guard(route, rule{scopes: read}, next.ServeHTTP)
+}
+
+// authorize checks a request against its token. It may add a process to the query.
+func (a *API) authorize(r *http.Request, rule rule) error {
+	grant := grantOf(r.Context())
+	switch {
+	case grant.IsFull():
+		return nil
+	case rule.scopes == nil:
+		return forbidden("this route needs a token with full access")
+	case !grant.Has(rule.scopes...):
+		return lacksScope(grant, rule.scopes)
+	case grant.Limited():
+		return a.confine(r, rule.limit)
+	}
+	return nil
+}
+
+func forbidden(format string, args ...any) error {
+	return problem(http.StatusForbidden, format, args...)
+}
+
+func lacksScope(grant access.Grant, needed []access.Scope) error {
+	return forbidden("token %s may not do this: it needs the scope %s", grant.Name, scopeNames(needed))
+}

@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/access"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// Scope is a group of routes that a named token may use.
+type Scope string
+
+// The scopes.
+const (
+	// ScopePublish publishes jobs and workflows, and follows or cancels one by its id. It lists nothing.
+	ScopePublish Scope = "publish"
+	// ScopeRead reads everything and changes nothing.
+	ScopeRead Scope = "read"
+	// ScopeOperate includes ScopeRead, and makes every change other than publishing.
+	ScopeOperate Scope = "operate"
+)
+
+// Token is a bearer token with limited rights.
+type Token struct {
+	Name      string // identifies its holder in the audit trail
+	Secret    string
+	Scopes    []Scope
+	Processes []string // nil = all
+}
+
+// Tokens is a fixed set of named tokens. A nil set is empty.
+type Tokens struct{ all []access.Token }
+
+// NewTokens returns a set of copies of tokens. The function that gets the set checks it.
+func NewTokens(tokens ...Token) *Tokens {
+	set := &Tokens{}
+	for _, token := range tokens {
+		grant := access.Grant{Name: token.Name, Processes: slices.Clone(token.Processes)}
+		for _, scope := range token.Scopes {
+			grant.Scopes = append(grant.Scopes, access.Scope(scope))
+		}
+		set.all = append(set.all, access.Token{Grant: grant, Secret: token.Secret})
+	}
+	return set
+}
+
+func (t *Tokens) list() []access.Token {
+	if t == nil {
+		return nil
+	}
+	return t.all
+}
+
+// check returns a *core.SetupError for each mistake. Without a service, any process is accepted.
+func (t *Tokens) check(main string, service *host.Service) error {
+	var processes []string
+	if service != nil {
+		for _, process := range service.Config().Processes {
+			processes = append(processes, process.Name)
+		}
+	}
+	var errs []error
+	for _, fault := range access.Check(t.list(), main, processes) {
+		field := map[string]string{"token": "Secret", "scopes": "Scopes", "processes": "Processes"}[fault.Key]
+		errs = append(errs, &core.SetupError{Sentence: fmt.Sprintf("admin token %q: %s", fault.Token, strings.TrimSpace(field+" "+fault.Text))})
+	}
+	return errors.Join(errs...)
+}
