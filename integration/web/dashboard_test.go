@@ -24,6 +24,8 @@ func TestDashboard(t *testing.T) {
 	t.Run("ListsShowTheCauseOfALongError", b.testLongError)
 	t.Run("PollsWhenStreamsCannotFlush", b.testPollsWhenStreamsCannotFlush)
 	t.Run("LoginThroughMiddleware", b.testLoginThroughMiddleware)
+	t.Run("NamedTokens", b.testNamedTokens)
+	t.Run("AuditTrail", b.testAuditTrail)
 	t.Run("BehindNginx", b.testBehindNginx)
 	t.Run("Outages", b.testOutages)
 	t.Run("Fleet", b.testFleet)

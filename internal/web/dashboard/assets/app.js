@@ -4,12 +4,13 @@ import { BulkProgress } from "./components/bulk.js";
 import { Alert, loaded, PageHeader } from "./components/display.js";
 import { FormDialog } from "./components/form.js";
 import { Icon } from "./components/icon.js";
-import { hasToken, signedOut, signOut } from "./lib/api.js";
+import { canRead, hasToken, rights, signedOut, signOut } from "./lib/api.js";
 import { compact, sum } from "./lib/format.js";
 import { connection, every, useProcesses, useResource, useStatsStream } from "./lib/live.js";
 import { link, route } from "./lib/router.js";
 import { toggleTheme } from "./lib/theme.js";
 import { html, render, useLayoutEffect } from "./lib/view.js";
+import { AuditPage } from "./pages/audit.js";
 import { DeadLettersPage } from "./pages/dead-letters.js";
 import { FailuresPage } from "./pages/failures.js";
 import { HistoryPage } from "./pages/history.js";
@@ -24,34 +25,51 @@ import { WorkflowPage } from "./pages/workflow.js";
 import { WorkflowsPage } from "./pages/workflows.js";
 
 /** @import { Resource } from "./lib/live.js" */
-/** @import { Fleet, Info } from "./lib/types.js" */
+/** @import { Access, Fleet, Info } from "./lib/types.js" */
 
 const fleetReloadMs = 2000;
 
+// A token for some processes cannot use the pages that need allProcesses, and sees one process at a time on those with oneProcess.
 const pages = [
   { name: "", label: "Overview", icon: "overview", view: OverviewPage },
-  { name: "jobs", label: "Jobs", icon: "jobs", view: JobsPage },
+  { name: "jobs", label: "Jobs", icon: "jobs", view: JobsPage, oneProcess: true },
   { name: "job", parent: "jobs", view: JobPage },
-  { name: "workflows", label: "Workflows", icon: "workflows", view: WorkflowsPage },
+  { name: "workflows", label: "Workflows", icon: "workflows", view: WorkflowsPage, allProcesses: true },
   { name: "workflow", parent: "workflows", view: WorkflowPage },
-  { name: "failures", label: "Failures", icon: "failures", view: FailuresPage },
+  { name: "failures", label: "Failures", icon: "failures", view: FailuresPage, oneProcess: true },
   { name: "dead-letters", label: "Dead letters", icon: "dead", view: DeadLettersPage },
-  { name: "history", label: "History", icon: "history", view: HistoryPage },
+  { name: "history", label: "History", icon: "history", view: HistoryPage, oneProcess: true },
   { name: "hosts", label: "Hosts", icon: "hosts", view: HostsPage },
   { name: "processes", label: "Processes", icon: "processes", view: ProcessesPage },
-  { name: "schedules", label: "Schedules", icon: "schedules", view: SchedulesPage },
+  { name: "schedules", label: "Schedules", icon: "schedules", view: SchedulesPage, oneProcess: true },
+  { name: "audit", label: "Audit trail", icon: "audit", view: AuditPage, allProcesses: true },
 ];
 
 const NotFoundPage = () => html`<${PageHeader} title="Page not found" subtitle="Choose a page from the menu." />`;
 
-/** @param {{current?: string, readOnly?: boolean, lostHosts: number}} props */
-function Sidebar({ current, readOnly, lostHosts }) {
+const NotAllowedPage = () => html`<${PageHeader} title="Not for this token" subtitle="This page covers all processes, and your token only some." />`;
+
+/** @type {(page: (typeof pages)[number], access?: Access) => boolean} */
+const isAllowed = (page, access) => !(page.allProcesses && access?.processes);
+
+/**
+ * Pages take read_only to mean that they must not offer an operator's controls.
+ * @type {(info: Info) => Info}
+ */
+const forToken = (info) => ({
+  ...info,
+  read_only: info.read_only || !info.access.scopes.includes("operate"),
+  can_publish: !info.read_only && info.access.scopes.includes("publish"),
+});
+
+/** @param {{current?: string, info?: Info, lostHosts: number}} props */
+function Sidebar({ current, info, lostHosts }) {
   const dead = sum(useProcesses()?.map((p) => p.dead) ?? []) ?? 0;
   const status = connection.use();
   return html`<header class="sidebar">
     <a class="brand" href=${link("")}><img src="assets/logo.svg" alt="" />consumer</a>
     <nav aria-label="Main">
-      ${pages.filter((p) => p.label).map((p) => html`
+      ${pages.filter((p) => p.label && isAllowed(p, info?.access)).map((p) => html`
         <a href=${link(p.name)} aria-current=${p.name === current && "page"}>
           <${Icon} name=${p.icon} />${p.label}
           ${p.view === DeadLettersPage && dead > 0 && html`<span class="count" data-tone="dead">${compact(dead)}</span>`}
@@ -59,9 +77,9 @@ function Sidebar({ current, readOnly, lostHosts }) {
         </a>`)}
     </nav>
     <div class="row tools">
-      <span class="dot" data-tone=${status}>${status}${readOnly && ", read-only"}</span>
+      <span class="dot" data-tone=${status}>${status}${info?.read_only && ", read-only"}</span>
       <button aria-label="Switch theme" title="Switch theme" onClick=${toggleTheme}><${Icon} name="theme" /></button>
-      ${hasToken() && html`<button aria-label="Sign out" title="Sign out" onClick=${signOut}><${Icon} name="signOut" /></button>`}
+      ${hasToken() && html`<button aria-label="Sign out" title=${`Sign out ${info?.access.token ?? ""}`} onClick=${signOut}><${Icon} name="signOut" /></button>`}
     </div>
   </header>`;
 }
@@ -80,15 +98,25 @@ function Frame() {
     scrollTo(0, 0);
     document.querySelector("main")?.focus({ preventScroll: true });
   }, [name, query.cursor]);
+  useLayoutEffect(() => {
+    rights.set(data?.access);
+    if (data && !canRead(data.access)) signOut(); // a reload has taken the scope away
+  }, [data]);
+  const own = data?.access.processes;
+  const lacksProcess = own && page?.oneProcess && !query.process;
+  useLayoutEffect(() => {
+    if (lacksProcess) location.replace(link(name, { ...query, process: own[0] }));
+  });
+  const view = page && !isAllowed(page, data?.access) ? NotAllowedPage : (page?.view ?? NotFoundPage);
   return html`<div class="frame">
-    <${Sidebar} current=${page?.parent ?? page?.name} readOnly=${data?.read_only} lostHosts=${lostHosts} />
+    <${Sidebar} current=${page?.parent ?? page?.name} info=${data && forToken(data)} lostHosts=${lostHosts} />
     <main tabindex="-1">
       ${offline && html`<${Alert} title="Connection lost.">Showing the last known data while reconnecting.<//>`}
       ${data?.tracking_down && html`<${Alert} title="The tracking store is not answering.">Jobs still run, but their records may be out of date.<//>`}
       ${!offline && Boolean(fleet.error?.status) && html`<${Alert} title="The state store is not answering.">
         Hosts keep their last instructions. Their states, rates and history are unknown. <small>${fleet.error?.message}</small>
       <//>`}
-      ${loaded(data ? { data } : { error }, (info) => html`<${page?.view ?? NotFoundPage} info=${info} query=${query} fleet=${fleet} />`)}
+      ${loaded(data ? { data } : { error }, (info) => !lacksProcess && html`<${view} info=${forToken(info)} query=${query} fleet=${fleet} />`)}
       <${FormDialog} />
       <${Confirmation} />
       <${BulkProgress} />

@@ -1,4 +1,5 @@
 // Filter controls. Their state is the URL, so a filtered view can be shared.
+import { rights } from "../lib/api.js";
 import { compact } from "../lib/format.js";
 import { refresh } from "../lib/live.js";
 import { link, navigate, route } from "../lib/router.js";
@@ -33,8 +34,9 @@ export function Search({ name, label }) {
 export function Choice({ name, label, options = [], format = String }) {
   const field = useField(name);
   const values = [...new Set([...options, field.value])].filter(Boolean);
+  const required = rights.use()?.processes && name === "process";
   return html`<select aria-label=${label} ...${field}>
-    <option value="">Any ${label.toLowerCase()}</option>
+    ${!(required && field.value) && html`<option value="">Any ${label.toLowerCase()}</option>`}
     ${values.map((value) => html`<option key=${value} value=${value}>${format(value)}</option>`)}
   </select>`;
 }

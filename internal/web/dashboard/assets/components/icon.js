@@ -11,6 +11,7 @@ const outlines = {
   failures: `${circle}M9 9l6 6M15 9l-6 6`,
   history: "M3 4v16h18M7 15l4-5l3 3l6-7",
   hosts: "M3 4h18v12H3zM8 20h8M12 16v4",
+  audit: "M5 3h14v18H5zM9 8h6M9 12h6M9 16h3",
   info: `${circle}M12 11v5M12 8v.1`,
   theme: `${circle}v18M12 8h5M12 12h7M12 16h5`,
   signOut: "M10 4H4v16h6M10 12h11M17 8l4 4l-4 4",

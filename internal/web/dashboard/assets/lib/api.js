@@ -1,6 +1,8 @@
 // The REST client. The token travels in a header, so other sites have no cookie to abuse.
 import { Store } from "./store.js";
 
+/** @import { Access, Info } from "./types.js" */
+
 const tokenKey = `consumer.token:${location.pathname}`;
 // Set when a program's own middleware asks for the token. Otherwise Authorization stays free for a proxy's login.
 const bearerKey = `consumer.bearer:${location.pathname}`;
@@ -9,12 +11,23 @@ const reconnectMs = 2000;
 /** Whether the server has asked for a token. */
 export const signedOut = new Store(false);
 
+/** What the token may do, once that is known. */
+export const rights = new Store(/** @type {Access | undefined} */ (undefined));
+
 export const hasToken = () => sessionStorage.getItem(tokenKey) != null;
+
+/** @param {Access} access */
+export const canRead = ({ scopes }) => scopes.includes("read") || scopes.includes("operate");
 
 /** @param {string} token */
 export async function signIn(token) {
   sessionStorage.setItem(tokenKey, token);
-  await request("GET", "info");
+  /** @type {Info} */
+  const { access } = await request("GET", "info");
+  if (!canRead(access)) {
+    signOut();
+    throw new ApiError(403, `The token ${access.token} lacks the scope read, which the dashboard needs.`);
+  }
   signedOut.set(false);
 }
 

@@ -3,7 +3,8 @@
 /** @import { Figure } from "./format.js" */
 
 /**
- * @typedef {{read_only: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string}} Info
+ * @typedef {{read_only: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string, access: Access, can_publish?: boolean}} Info
+ * @typedef {{token?: string, scopes: string[], processes?: string[]}} Access
  * @typedef {{info: Info, query: import("./router.js").Query, fleet: import("./live.js").Resource<Fleet>}} PageProps
  * @typedef {{at: string, scope?: string, processes: ProcessStats[]}} Stats
  * @typedef {{type: string, kind: string, processes: string[]}} Handler

@@ -95,12 +95,12 @@ const chooseQueue = (processes, selected) => openForm({
   submit: async ({ process }) => void perform(() => emptyQueue(process)),
 });
 
-/** @param {{query: Query, processes?: string[], readOnly: boolean}} props */
-function TrackedJobs({ query, processes, readOnly }) {
+/** @param {{query: Query, processes?: string[], readOnly: boolean, allProcesses: boolean}} props */
+function TrackedJobs({ query, processes, readOnly, allProcesses }) {
   /** @type {Resource<Record<string, number>>} */
   const { data: counts = {} } = useResource(withQuery("job-counts", { process: query.process, type: query.type }));
   /** @type {Resource<string[]>} */
-  const types = useResource("job-types");
+  const types = useResource(allProcesses ? "job-types" : "");
   const tabs = [
     { value: "", label: "All", count: sum(Object.values(counts)) },
     ...Object.keys(states).map((state) => ({ value: state, label: stateLabel(state), count: counts[state] })),
@@ -123,11 +123,10 @@ export function JobsPage({ info, query }) {
   const meaning = states[query.state ?? ""]?.meaning;
   return html`
     <${PageHeader} title="Jobs" subtitle=${meaning ?? "Jobs of all hosts."}>
-      ${!info.read_only && processes && html`
-        <button onClick=${() => chooseQueue(processes, query.process)}>Empty a queue</button>
-        <${NewJob} processes=${processes} tracking=${info.tracking} />`}
+      ${!info.read_only && processes && html`<button onClick=${() => chooseQueue(processes, query.process)}>Empty a queue</button>`}
+      ${info.can_publish && processes && html`<${NewJob} processes=${processes} tracking=${info.tracking} />`}
     <//>
-    ${info.tracking ? html`<${TrackedJobs} query=${query} processes=${processes} readOnly=${info.read_only} />` : html`
+    ${info.tracking ? html`<${TrackedJobs} query=${query} processes=${processes} readOnly=${info.read_only} allProcesses=${!info.access.processes} />` : html`
       <section class="card"><${Empty} icon="jobs" title="Job tracking is off">
         Add <code>tracking: {transport: redis}</code> or <code>tracking: {store: memory}</code> to the configuration and restart.
       <//></section>`}`;

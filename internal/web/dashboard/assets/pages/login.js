@@ -11,7 +11,7 @@ export function LoginPage() {
   return html`<main class="login">
     <form class="card form" onSubmit=${submit}>
       <h1 class="brand"><img src="assets/logo.svg" alt="" />Sign in to consumer</h1>
-      <p class="muted">Enter the <code>admin.token</code> from the configuration. It is kept until you close this tab.</p>
+      <p class="muted">Enter the <code>admin.token</code>, or one of the <code>admin.tokens</code>, from the configuration. It is kept until you close this tab.</p>
       <label>Token<input name="token" type="password" autocomplete="current-password" required autofocus /></label>
       ${error && html`<${Alert} title=${error} />`}
       <button class="primary">Sign in</button>

@@ -1,0 +1,86 @@
+//go:build browser
+
+package web
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+)
+
+func (p page) signIn(name string) {
+	p.t.Helper()
+	p.fill("[name=token]", "")
+	p.keys("[name=token]", "", name+"-secret\r")
+}
+
+func (b browser) testNamedTokens(t *testing.T) {
+	s := tenantsSite(t)
+	s.fill("zebra", "zebra")
+	s.fill("play", "own")
+	p := b.open(s, "jobs")
+	p.signIn("publish")
+	p.see(".alert", "lacks the scope read")
+	p.audit("publish")
+	pages := [][2]string{
+		{"", "play"}, {"jobs?process=play", "own-late"}, {"job?id=own-late", "own.b"}, {"workflow?id=own-flow", "own.c"}, {"failures?process=play", "own.a"},
+		{"dead-letters?process=play", "own-dead"}, {"history", "History"}, {"hosts", "play"}, {"processes", "redis"}, {"schedules?process=play", "own-yearly"},
+	}
+
+	p.signIn("read")
+	p.see(".sidebar", "read-only")
+	for _, page := range pages {
+		p.visit(page[0])
+		p.see("main", page[1])
+		offered := p.eval(`[...document.querySelectorAll("main button")].map((e) => e.textContent)
+			.filter((text) => /pause|stop|retry|cancel|remove|replay|purge|new|empty|edit|delete|run /i.test(text)).join()`)
+		if offered != "" {
+			t.Errorf("page %q offers %s", page[0], offered)
+		}
+	}
+	p.press(`[aria-label="Sign out"]`, "")
+
+	p.signIn("two")
+	for _, page := range pages {
+		p.visit(page[0])
+		p.see("main", page[1])
+		p.seeCount(".loading", 0)
+		text := p.eval("document.body.innerText")
+		if strings.Contains(text, "zebra") || strings.Contains(text, "Could not") || strings.Contains(text, "Audit trail") {
+			t.Errorf("page %q shows:\n%s", page[0], text)
+		}
+	}
+	p.visit("jobs")
+	p.until(`location.hash.endsWith("process=second")`)
+	p.see("button", "Empty a queue")
+	p.audit("limited")
+	s.expect("GET /api/v1/audit?kind=refused&q=two", "", `{"items":[]}`)
+	p.visit("audit")
+	p.see("h1", "Not for this token")
+}
+
+func (b browser) testAuditTrail(t *testing.T) {
+	const markup = "<img src=x onerror=alert(1)>"
+	s := tenantsSite(t)
+	s.fill("play", "own")
+	s.as("operate").call("POST /api/v1/job-actions/cancel", encode(object{"ids": []string{"own-late", markup, strings.Repeat("long", 40)}}), 200, "X-Forwarded-For", "192.0.2.7")
+	s.as("one").call("DELETE /api/v1/workflows/own-flow", "", 409)
+	e2e.CLI{Lab: s.lab, Binary: e2e.Stock}.Command("dlq", "purge", "--process=play", "--yes")
+	s.as("wrong").call("GET /api/v1/jobs", "", 401)
+	s.as("read").call("POST /api/v1/processes/play/stop", "", 403)
+	p := b.open(s, "audit")
+	p.signIn("read")
+	p.see("td", markup)
+	p.see("td", "Command line")
+	p.audit("changes")
+	p.do(chromedp.EmulateViewport(390, 1400))
+	p.audit("changes-phone")
+	p.press(".tabs a", "Refused")
+	p.see("td", "it needs the scope operate")
+	p.audit("refused-phone")
+	p.keys("[name=q]", "", "authenticate\r")
+	p.see("tbody tr:only-child", "the token is not known")
+}
