@@ -48,7 +48,7 @@ func TestAGroupIsCountedAndReplayedInOneStep(t *testing.T) {
 		s.command("dlq replay --process=play --cause="+g.ID, "", 0, "1 job replayed")
 		s.command("dlq purge --process=play --ids=404,sms,unknown", "", 0, "2 dead letters of play purged")
 		s.expectDead(deadletter.Filter{}, "503")
-		if want := `"action":"replay_dead_letters","filter":{"process":"play","cause":"` + g.ID + `"},"limit":3,"done":3`; !strings.Contains(s.log.String(), want) {
+		if want := `"action":"replay-dead-letters","target":{"cause":"` + g.ID + `","limit":"3","process":"play"},"outcome":"ok","count":3`; !strings.Contains(s.log.String(), want) {
 			t.Errorf("the log lacks %s:\n%s", want, s.log)
 		}
 	})

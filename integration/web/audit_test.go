@@ -136,6 +136,21 @@ func TestAStoppedCommandIsAudited(t *testing.T) {
 	}
 }
 
+func TestACommandThatIsStoppedByForceIsLogged(t *testing.T) {
+	t.Parallel()
+	lab := redisLab(t, "")
+	lab.Server.Pause()
+	defer lab.Server.Resume()
+	program := lab.Start(e2e.Stock, nil, "dlq", "purge", "--process=play", "--yes")
+	e2e.Eventually(t, patience, "the purge has started", func() bool { return strings.Contains(program.Stderr.String(), `"outcome":"started"`) })
+	program.Signal(syscall.SIGINT)
+	program.Signal(syscall.SIGTERM)
+	program.Wait(patience)
+	if strings.Count(program.Stderr.String(), "audit.change") != 2 {
+		t.Errorf("the log lacks the end of the purge:\n%s", program.Stderr.String())
+	}
+}
+
 func TestActionsGoOnWithoutTheStateStore(t *testing.T) {
 	t.Parallel()
 	store := testredis.Start(t)
@@ -157,6 +172,10 @@ func TestActionsGoOnWithoutTheStateStore(t *testing.T) {
 		_, stdout, _ := lab.Run(e2e.Stock, "audit", "--search=empty-queue", "-o", "json")
 		return strings.Contains(stdout, `"outcome": "ok"`)
 	})
+
+	must(t, store.Client().ConfigSet(t.Context(), "maxmemory", "1").Err())
+	e2e.CLI{Lab: lab, Binary: e2e.Stock}.Command("pause", "--process=play")
+	s.awaitNewest("change", `{"action":"pause","outcome":"ok"}`)
 }
 
 func TestAReloadRemovesOneToken(t *testing.T) {

@@ -239,6 +239,7 @@ func TestATokenForSomeProcessesChangesNoOther(t *testing.T) {
 		for _, request := range [][2]string{
 			{"POST /api/v1/jobs", `{"type":"a","process":"zebra"}`},
 			{"POST /api/v1/jobs/batch", `{"jobs":[{"type":"a","process":"play"},{"type":"a","process":"zebra"}]}`},
+			{"POST /api/v1/jobs", encode(object{"type": "a", "process": "play", "id": stepID})},
 			{"POST /api/v1/jobs/shared/cancel?process=zebra", ""},
 			{"POST /api/v1/job-actions/cancel", `{"process":"zebra"}`},
 			{"POST /api/v1/job-actions/retry", `{"process":"zebra"}`},
@@ -273,6 +274,18 @@ func TestATokenForSomeProcessesChangesNoOther(t *testing.T) {
 	if after != before {
 		t.Errorf("before: %s\nafter: %s", before, after)
 	}
+}
+
+func TestCancellingAJobLetsItsNamesakeInAnotherProcessRun(t *testing.T) {
+	t.Parallel()
+	s := tenantsSite(t)
+	for _, process := range []string{"zebra", "play"} {
+		s.call("POST /api/v1/processes/"+process+"/stop", "", 200)
+		s.call("POST /api/v1/jobs", `{"id":"shared","type":"mail","process":"`+process+`"}`, 201)
+	}
+	s.as("two").call("DELETE /api/v1/jobs/shared", "", 204)
+	s.call("POST /api/v1/processes/zebra/start", "", 200)
+	s.await("/api/v1/jobs/shared", `{"process":"zebra","state":"complete"}`)
 }
 
 func TestAJobThatHasMovedAwayIsOutOfReach(t *testing.T) {

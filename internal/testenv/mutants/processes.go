@@ -33,6 +33,10 @@ func processMutants() []mutant {
 			old: "	inner := protected.Handler(next)\n", new: "	inner := next\n",
 		},
 		{
+			bug: "a removed token keeps its open requests", file: "processes/admin/access.go", pkg: "./processes/admin", test: "TestReplacingTokensEndsOnlyTheRequestsOfThoseThatChanged",
+			old: "			k.revoke()\n", new: "",
+		},
+		{
 			bug: "Redis: a consumer that starts does not see a pause", file: "transport/redis/source.go", pkg: "./transport/redis", test: "TestPauseAppliesToCurrentAndLaterWorkers",
 			old: "	s.health.RefreshPaused(background) // before the first claim\n", new: "",
 		},

@@ -72,11 +72,10 @@ func (a *API) confineInput(ctx context.Context, input any) (err error) {
 	}
 	switch in := input.(type) {
 	case *struct{ Body newJob }:
-		in.Body.Process, err = a.ownDestination(grant, in.Body.Process, in.Body.Type)
+		err = a.confineJob(grant, &in.Body)
 	case *struct{ Body newBatch }:
 		for i := range in.Body.Jobs {
-			job := &in.Body.Jobs[i]
-			if job.Process, err = a.ownDestination(grant, job.Process, job.Type); err != nil {
+			if err := a.confineJob(grant, &in.Body.Jobs[i]); err != nil {
 				return fmt.Errorf("body.jobs[%d]: %w", i, err)
 			}
 		}
@@ -95,6 +94,16 @@ func (a *API) confineInput(ctx context.Context, input any) (err error) {
 			err = checkProcesses(grant, in.Body.Process, in.Body.OldProcess)
 		}
 	}
+	return err
+}
+
+// confineJob refuses the id of a step. The id of one step reveals those of the others, and the outcome
+// of a job with such an id would count for a step of any process.
+func (a *API) confineJob(grant access.Grant, job *newJob) (err error) {
+	if workflow.IsStepID(job.ID) {
+		return forbidden("%s, and may not publish a job with the id of a workflow step", describeLimit(grant))
+	}
+	job.Process, err = a.ownDestination(grant, job.Process, job.Type)
 	return err
 }
 
