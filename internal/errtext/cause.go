@@ -3,6 +3,7 @@ package errtext
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -18,14 +19,20 @@ const (
 	causeIDBytes  = 6
 )
 
+// mysqlTuple is how Python's MySQL drivers print an error. Its code and message are no values.
+var mysqlTuple = regexp.MustCompile(`\((\d{4}), ["'](.*)["']\)$`)
+
 // Cause returns what the errors of one kind have in common, as one line of at most 300 characters.
-// Stack frames are dropped. Numbers, ids, addresses, paths, times and quoted values become
+// Stack frames and SQL statements are dropped. Numbers, ids, addresses, paths, times and quoted values become
 // [Placeholder]. Status codes, SQL states and the names of fields and tables stay.
 func Cause(text string) string {
 	text = Cut(text, maxCauseInput)
-	if strings.Contains(text, "\n") {
+	if strings.Contains(text, "\n") || strings.Contains(text, "SQL: ") {
 		text, _, _ = strings.Cut(text, "\ngoroutine ")
 		text = Summary(text, maxCauseInput)
+	}
+	if strings.HasSuffix(text, ")") {
+		text = mysqlTuple.ReplaceAllString(text, "error $1: $2")
 	}
 	n := normalizer{out: make([]byte, 0, len(text))}
 	n.text(text)

@@ -54,6 +54,17 @@ func TestCauseReplacesValuesAndKeepsCodes(t *testing.T) {
 	}
 }
 
+func TestCauseOfADatabaseErrorIsItsMessage(t *testing.T) {
+	for text, want := range map[string]string{
+		"(pymysql.err.IntegrityError) (1048, \"Column 'email' cannot be null\")\n[SQL: INSERT]":   "(pymysql.err.IntegrityError) error 1048: Column 'email' cannot be null",
+		"SQLSTATE[HY000]: no such table: a (Connection: sqlite, SQL: insert into a values (Ann))": "SQLSTATE[HY000]: no such table: a",
+	} {
+		if got := Cause(text); got != want {
+			t.Errorf("Cause(%q)\n got %s\nwant %s", text, got, want)
+		}
+	}
+}
+
 func TestCauseIDDependsOnTypeAndCause(t *testing.T) {
 	id := CauseID("mail", "user 1: HTTP 503")
 	if id != CauseID("mail", "user 22: HTTP 503") || id == CauseID("sms", "user 1: HTTP 503") || id == CauseID("mail", "user 1: HTTP 404") {

@@ -14,6 +14,13 @@ const Ellipsis = "…"
 // Cut shortens text to at most maxBytes of valid UTF-8. Invalid bytes become question marks.
 func Cut(text string, maxBytes int) string {
 	text = strings.ToValidUTF8(text, "?")
+	if len(text) > maxBytes && maxBytes >= minTracebackBytes && strings.Contains(text, "Traceback (most recent call last):\n") {
+		return cutTraceback(text, maxBytes)
+	}
+	return cutMiddle(text, maxBytes)
+}
+
+func cutMiddle(text string, maxBytes int) string {
 	if len(text) <= maxBytes {
 		return text
 	}
@@ -35,14 +42,18 @@ func CutRunes(text string, maxRunes int) string {
 	return string(runes[:(maxRunes-1)/2]) + Ellipsis + string(runes[len(runes)-maxRunes/2:])
 }
 
-// The dashboard's errorSummary has the same expressions.
+// The dashboard's errorSummary takes the same steps as Summary.
 var (
-	pythonFrames = regexp.MustCompile(`(?s:^.*)\n  File ".*(?:\n .*)*\n`)             // up to the last frame
-	otherFrames  = regexp.MustCompile(`\n(?:\s+at |#\d+ |Stack trace:|[ #\dat]*…).*`) // Cut may have split a frame
+	otherFrames = regexp.MustCompile(`\n(?:\s+at |#\d+ |Stack trace:|[ #\dat]*…).*`) // Cut may have split a frame
+	// statement is the query and the row that PostgreSQL, SQLAlchemy and Laravel append to a message.
+	statement = regexp.MustCompile(`(?s)\s*(?:\n\[SQL: |\nLINE \d+: |\nDETAIL: +Failing row |\n\(Background on this error| \((?:Connection: [^()]*, )?SQL: ).*`)
 )
 
-// Summary returns an error without its stack frames, in at most maxRunes characters.
+// Summary returns an error without its stack frames and its SQL statement, in at most maxRunes
+// characters. A Python ExceptionGroup stands for its first exception.
 func Summary(text string, maxRunes int) string {
-	text = pythonFrames.ReplaceAllString(strings.TrimSpace(text), "")
+	text = firstOfGroup(strings.TrimPrefix(strings.TrimSpace(text), Ellipsis+"\n"))
+	text = pythonFrames.ReplaceAllString(text, "")
+	text = statement.ReplaceAllString(text, "")
 	return CutRunes(otherFrames.ReplaceAllString(text, ""), maxRunes)
 }

@@ -63,13 +63,24 @@ export function sum(figures) {
 }
 
 /**
- * An error without its stack frames, with the middle left out if it is long. It mirrors errtext.Summary.
+ * The traceback of the first exception in a Python ExceptionGroup, or else the text itself.
+ * @param {string} text
+ */
+function firstOfGroup(text) {
+  const start = text.lastIndexOf("\n  +-+---------------- 1 ----------------\n");
+  if (start < 0 || !text.endsWith("+------------------------------------")) return text;
+  const first = text.slice(start).split(/\n *\+--/)[0].split(/\n *\+-\+.*/).at(-1) ?? "";
+  return first.replace(/^ *\| ?/gm, "").trim();
+}
+
+/**
+ * An error without its stack frames and its SQL statement, with the middle left out if it is long. It mirrors errtext.Summary.
  * @param {string} [error]
  */
 export function errorSummary(error = "") {
-  const cause = error
-    .trim()
+  const cause = firstOfGroup(error.trim().replace(/^…\n/, ""))
     .replace(/^[\s\S]*\n {2}File ".*(?:\n .*)*\n/, "")
+    .replace(/\s*(?:\n\[SQL: |\nLINE \d+: |\nDETAIL: +Failing row |\n\(Background on this error| \((?:Connection: [^()]*, )?SQL: )[\s\S]*/, "")
     .replace(/\n(?:\s+at |#\d+ |Stack trace:|[ #\dat]*…).*/g, "");
   const characters = [...cause];
   return characters.length > 100 ? [...characters.slice(0, 49), "…", ...characters.slice(-50)].join("") : cause;
