@@ -24,6 +24,9 @@ func WithTracking(store tracking.Store, options tracking.Options) Option {
 			if p := options.OnOutage; p != "" && p != tracking.OutageRun && p != tracking.OutageWait {
 				return core.Setupf("WithTracking: OnOutage must be run or wait, not %q", p)
 			}
+			if err := options.CheckIndex(); err != nil {
+				return core.Setupf("WithTracking: Index: %s", err)
+			}
 			cfg.Tracking = &config.Tracking{Options: options, Store: store}
 			return nil
 		})

@@ -1,12 +1,14 @@
 package deadletter
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/jobmatch"
 )
 
 // Filter selects the entries that match all of its non-zero fields.
@@ -26,6 +28,10 @@ type Filter struct {
 
 	// Cause is the id of a group of failures; see [Entry.CauseID].
 	Cause string
+	// Fields has conditions on the job's payload and meta that must all hold, separated by spaces:
+	// `payload.orderId=4711 meta.tenant="Acme Inc"`. They compare whole values. 4711 matches the number
+	// and the string, and a JSON string matches only that string. An entry without a job matches none.
+	Fields string
 	// IgnoreCase makes Type and Error match in any case.
 	IgnoreCase bool
 }
@@ -62,7 +68,29 @@ func (f Filter) Match(e *Entry) bool {
 		f.Type != "" && (r.Job == nil || !core.MatchType(f.fold(f.Type), f.fold(r.Job.Type))):
 		return false
 	}
-	return f.Cause == "" || f.Cause == e.CauseID() // last, because it costs most
+	return f.hasFields(r.Job) && (f.Cause == "" || f.Cause == e.CauseID()) // last, because they cost most
+}
+
+// Check returns the syntax error in f.Fields, or nil. A filter with such an error matches nothing.
+func (f Filter) Check() error {
+	if f.Fields == "" {
+		return nil
+	}
+	if _, err := jobmatch.ParseWhere(f.Fields); err != nil {
+		return fmt.Errorf("where: %w", err)
+	}
+	return nil
+}
+
+func (f Filter) hasFields(job *core.Job) bool {
+	if f.Fields == "" {
+		return true
+	}
+	conditions, err := jobmatch.ParseWhere(f.Fields)
+	if err != nil || job == nil {
+		return false
+	}
+	return !slices.ContainsFunc(conditions, func(c jobmatch.Condition) bool { return !c.Holds(job.Payload, job.Meta.JSON()) })
 }
 
 func (f Filter) fold(text string) string {

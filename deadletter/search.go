@@ -11,6 +11,9 @@ type Searcher interface {
 
 // search visits at least the entries that f matches.
 func search(ctx context.Context, s Store, f Filter, visit func(Page) error) error {
+	if err := f.Check(); err != nil {
+		return err
+	}
 	if searcher, ok := s.(Searcher); ok {
 		return searcher.Search(ctx, f, visit)
 	}

@@ -3,7 +3,6 @@ package format
 import (
 	"bytes"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -102,7 +101,7 @@ func pathSource(whole source, text string, hasPath bool) (source, error) {
 	if !hasPath {
 		return whole, nil
 	}
-	path, err := splitPath(text)
+	path, err := rawjson.SplitPath(text)
 	if err != nil {
 		return nil, err
 	}
@@ -118,19 +117,6 @@ func pathSource(whole source, text string, hasPath bool) (source, error) {
 		}
 		return core.Field{Value: value, JSON: true}
 	}, nil
-}
-
-// splitPath splits at the dots that no backslash precedes.
-func splitPath(text string) ([]string, error) {
-	const dot = "\x00"
-	path := strings.Split(strings.ReplaceAll(text, `\.`, dot), ".")
-	for i, step := range path {
-		if step == "" {
-			return nil, errors.New("has an empty name in its path")
-		}
-		path[i] = strings.ReplaceAll(step, dot, ".")
-	}
-	return path, nil
 }
 
 func readRoute(m *core.Origin, _ *core.Job) core.Field { return textField(m.Route) }

@@ -126,7 +126,7 @@ func (s *editSlot) describe(change *storage.Change) {
 			change.Rows = append(change.Rows, storage.Row{
 				Key: e.key(), Seq: e.Seq, From: e.listedIn, To: e.index(),
 				Finished: e.State.Finished(), Removed: e.removed, Deleted: !e.stored(), HasLogs: e.hasLogs,
-				Envelope: e.envelope, Logs: e.logs, Events: e.events, Worked: e.worked,
+				Envelope: e.envelope, Omitted: e.omitted(), Logs: e.logs, Events: e.events, Worked: e.worked,
 			})
 		}
 	}

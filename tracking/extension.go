@@ -43,6 +43,7 @@ func (t *Tracker) subjectOf(process string, job *core.Job) subject {
 		return s
 	}
 	s.job = &core.Job{V: job.V, ID: job.ID, Type: job.Type, Attempt: job.Attempt, MaxAttempts: job.MaxAttempts, CreatedAt: job.CreatedAt}
+	s.metaOmitted = !metaFits
 	if metaFits {
 		s.job.Meta = job.Meta
 		setRevision(s.job, s.revision) // makes a copy; the original keeps the whole body in memory

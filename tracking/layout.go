@@ -81,7 +81,7 @@ func recordLayout(c *codec.Codec, r *record) {
 	codec.Texts(c, &r.Result, &r.Progress.Data, &r.earlierResult)
 	codec.Times(c, &r.CreatedAt, &r.UpdatedAt, &r.RunAt, &r.StartedAt, &r.FailedAt, &r.FinishedAt)
 	codec.Times(c, &r.stepAt, &r.due, &r.markerUntil, &r.lockedUntil)
-	codec.Flags(c, &r.Cancelled, &r.removed, &r.removeOnComplete, &r.hasPayload, &r.hasLogs)
+	codec.Flags(c, &r.Cancelled, &r.removed, &r.removeOnComplete, &r.hasPayload, &r.hasLogs, &r.metaOmitted)
 	codec.Ints(c, &r.cancelBelow, &r.reports)
 	codec.Items(c, &r.outstanding, func(c *codec.Codec, revision *int64) { codec.Ints(c, revision) })
 	codec.Items(c, &r.Attempts, func(c *codec.Codec, a *Attempt) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
@@ -19,7 +18,7 @@ const MaxPageSize = 1000
 
 const (
 	searchLimit = 10_000 // jobs that one List call examines
-	lastSeq     = 1 << 53
+	lastSeq     = storage.MaxSeq
 )
 
 // Query selects jobs. The zero value selects the newest 50.
@@ -28,8 +27,8 @@ type Query struct {
 	Type    string
 	State   State
 
-	// Priority, Text and Cause are not indexed. One call examines at most 10,000 jobs, so a page
-	// can be short or empty and still have a Next cursor.
+	// One call compares at most 10,000 jobs with the next four fields, so a page can be short or
+	// empty and still have a Next cursor.
 	Priority *core.Priority
 	// Text must occur in the id, type or error, or in a value of the payload or meta, in any case.
 	// Internal members of meta are not searched, and a generated id matches only by its first or
@@ -37,11 +36,15 @@ type Query struct {
 	Text string
 	// Cause is the id of a failure cause. It matches the job's type and latest error.
 	Cause string
+	// Where has conditions that must all hold, separated by spaces: `payload.orderId=4711
+	// meta.tenant="Acme Inc"`. They compare whole values. 4711 matches the number and the string,
+	// and a JSON string matches only that string. See Options.Index and Page.Unchecked.
+	Where string
 
 	Ascending bool   // oldest first
 	Limit     int    // default 50
 	Cursor    string // Page.Next of the previous page
-	Offset    int    // jobs to skip; not with Priority, Text or Cause
+	Offset    int    // jobs to skip; not with Priority, Text, Cause or Where
 	// MaxBytes ends a page early, with a Next cursor, once its jobs hold about this many bytes. 0 = no limit.
 	MaxBytes int
 }
@@ -50,9 +53,14 @@ type Query struct {
 type Page struct {
 	Jobs []Job  `json:"jobs"`
 	Next string `json:"next,omitempty"` // empty on the last page
+	// Unchecked counts the jobs of this page's range that may meet Query.Where, but whose payload or
+	// meta is not stored. They are not in Jobs.
+	Unchecked int `json:"unchecked,omitempty"`
 }
 
-func (q *Query) searches() bool { return q.Text != "" || q.Priority != nil || q.Cause != "" }
+func (q *Query) searches() bool {
+	return q.Text != "" || q.Priority != nil || q.Cause != "" || q.Where != ""
+}
 
 // normalize validates q, fills its defaults and returns the sequence number to start after.
 func (q *Query) normalize() (from int64, err error) {
@@ -70,7 +78,7 @@ func (q *Query) normalize() (from int64, err error) {
 	case q.Offset < 0:
 		return 0, fmt.Errorf("%w: offset %d is negative", ErrInvalid, q.Offset)
 	case q.Offset > 0 && q.searches():
-		return 0, fmt.Errorf("%w: a search by text, priority or cause takes a cursor, not an offset", ErrInvalid)
+		return 0, fmt.Errorf("%w: a search by text, priority, cause or field takes a cursor, not an offset", ErrInvalid)
 	case q.Cursor != "":
 		from, err = strconv.ParseInt(q.Cursor, 10, 64)
 		if err != nil || from < 0 || from > lastSeq {
@@ -124,44 +132,80 @@ func (t *Tracker) List(ctx context.Context, q Query) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
-	t.flushForRead(ctx)
-	jobs, err := t.exactMatch(ctx, q)
+	where, err := parseWhere(q.Where)
 	if err != nil {
 		return Page{}, err
 	}
-	batch, exact, size := q, slices.Clone(jobs), 0
+	t.flushForRead(ctx)
+	exact, err := t.exactMatch(ctx, q)
+	if err != nil {
+		return Page{}, err
+	}
+	page := pageBuilder{Page: Page{Jobs: []Job{}}, query: &q, where: where, exact: exact}
+	if q.Cursor == "" {
+		page.Jobs = append(page.Jobs, exact...)
+	}
+	batch, source := q, t.readerFor(ctx, where)
 	batch.Limit = t.options.loadBatch()
 	if !q.searches() { // one extra job shows whether there is a next page
 		batch.Limit = min(batch.Limit, q.Limit+1)
 	}
-	if q.Cursor != "" {
-		jobs = jobs[:0]
-	}
 	for examined := 0; examined < searchLimit; examined += batch.Limit {
-		entries, records, err := t.loadRange(ctx, batch, from)
+		entries, records, err := source.next(ctx, batch, from)
 		if err != nil {
 			return Page{}, storeError(err)
 		}
 		for _, r := range records {
-			if len(jobs) == q.Limit || q.MaxBytes > 0 && size >= q.MaxBytes {
-				return Page{Jobs: jobs, Next: strconv.FormatInt(from, 10)}, nil
+			if page.full() {
+				return page.endingAt(from), nil
 			}
-			if job := r.job(); r.visible() && (len(exact) == 0 || exact[0].Seq != job.Seq) && q.matches(&job) {
-				jobs, size = append(jobs, job), size+r.size()
-			}
+			page.consider(r)
 			from = r.Seq
 		}
 		if len(entries) < batch.Limit {
-			return Page{Jobs: jobs}, nil
+			return page.Page, nil
 		}
 		from, batch.Offset = entries[len(entries)-1].Seq, 0
 	}
-	return Page{Jobs: jobs, Next: strconv.FormatInt(from, 10)}, nil
+	return page.endingAt(from), nil
+}
+
+// pageBuilder collects the matches of one call of List.
+type pageBuilder struct {
+	Page
+	query *Query
+	where conditions
+	exact []Job // see exactMatch
+	size  int
+}
+
+func (p *pageBuilder) full() bool {
+	return len(p.Jobs) == p.query.Limit || p.query.MaxBytes > 0 && p.size >= p.query.MaxBytes
+}
+
+func (p *pageBuilder) consider(r *record) {
+	job := r.job()
+	if !r.visible() || len(p.exact) > 0 && p.exact[0].Seq == job.Seq || !p.query.matches(&job) {
+		return
+	}
+	switch p.where.judge(r, &job) {
+	case meets:
+		p.Jobs = append(p.Jobs, job)
+		p.size += r.size()
+	case unchecked:
+		p.Unchecked++
+	case differs:
+	}
+}
+
+func (p *pageBuilder) endingAt(seq int64) Page {
+	p.Next = strconv.FormatInt(seq, 10)
+	return p.Page
 }
 
 // exactMatch returns the job whose id is the search text, which starts the first page.
 func (t *Tracker) exactMatch(ctx context.Context, q Query) ([]Job, error) {
-	if q.Text == "" {
+	if q.Text == "" || q.Where != "" {
 		return []Job{}, nil
 	}
 	job, err := t.In(q.Process).Get(ctx, q.Text)

@@ -19,6 +19,9 @@ type Options struct {
 	// MaxValueSize limits each stored payload, meta object, result and progress data,
 	// in bytes. Default 64 KiB.
 	MaxValueSize int
+	// Index names up to 8 fields, such as "payload.orderId", on which Query.Where needs no scan.
+	// Give all publishers and workers the same. New logs and ignores a list that CheckIndex refuses.
+	Index []string
 	// OnOutage says what workers do while they cannot check for cancellation. The default is
 	// OutageWait if the store is on the process's own broker, and otherwise OutageRun.
 	OnOutage OutagePolicy

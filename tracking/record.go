@@ -31,6 +31,7 @@ type record struct {
 	removeOnComplete bool
 	hasPayload       bool
 	hasLogs          bool
+	metaOmitted      bool // it was too large
 
 	// Publishes that are missing from the list are cancelled by revision.
 	forgottenBelow int64     // lower revisions may be missing

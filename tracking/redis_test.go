@@ -15,7 +15,7 @@ import (
 	redisdriver "github.com/goconsumer/consumer/transport/redis"
 )
 
-func connect(t *testing.T, url string) redis.UniversalClient {
+func connect(t testing.TB, url string) redis.UniversalClient {
 	driver, err := redisdriver.New(url, redisdriver.Options{})
 	must(t, err)
 	client := driver.NewClient()

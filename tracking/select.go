@@ -2,6 +2,7 @@ package tracking
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -16,7 +17,8 @@ const (
 
 // Select passes the selected jobs that are in one of states to visit, in bounded batches. Listed
 // ids come in their order, and each that is not selected is passed to skip with the reason. Other
-// jobs come oldest first. No job comes twice, and none that was recorded after the call began.
+// jobs come oldest first, and skip gets those that cannot be compared with s.Where. No job comes
+// twice, and none that was recorded after the call began. skip may be nil.
 func (t *Tracker) Select(ctx context.Context, s Selection, states []State, visit func([]Ref) error, skip func(error)) error {
 	q, err := s.Query()
 	if err == nil {
@@ -25,11 +27,15 @@ func (t *Tracker) Select(ctx context.Context, s Selection, states []State, visit
 	if err != nil {
 		return err
 	}
-	w := &selector{Tracker: t, query: q, states: states, visit: visit}
+	if skip == nil {
+		skip = func(error) {}
+	}
+	where, _ := parseWhere(q.Where) // s.Query has checked it
+	w := &selector{Tracker: t, query: q, where: where, states: states, visit: visit}
 	if s.IDs != nil {
 		err = w.byID(ctx, s.IDs, skip)
 	} else {
-		err = w.byIndex(ctx)
+		err = w.byIndex(ctx, skip)
 	}
 	if err != nil {
 		return err
@@ -41,6 +47,7 @@ func (t *Tracker) Select(ctx context.Context, s Selection, states []State, visit
 type selector struct {
 	*Tracker
 	query  Query
+	where  conditions
 	states []State
 	visit  func([]Ref) error
 	batch  []Ref
@@ -48,23 +55,28 @@ type selector struct {
 }
 
 // byIndex follows the sequence numbers, which a job keeps when it moves to another index.
-func (w *selector) byIndex(ctx context.Context) error {
+func (w *selector) byIndex(ctx context.Context, skip func(error)) error {
 	newest, err := w.store.scan(ctx, Query{Limit: 1}, lastSeq)
 	if err != nil || len(newest) == 0 {
 		return storeError(err)
 	}
-	q := w.query
+	q, source := w.query, w.readerFor(ctx, w.where)
 	q.Ascending, q.Limit = true, w.options.loadBatch()
 	for from := int64(0); from < newest[0].Seq && ctx.Err() == nil; {
-		entries, records, err := w.loadRange(ctx, q, from)
+		entries, records, err := source.next(ctx, q, from)
 		if err != nil || len(entries) == 0 {
 			return storeError(err)
 		}
 		for _, r := range records {
-			if r.Seq > newest[0].Seq || w.check(r) != nil {
-				continue
+			reason := w.check(r)
+			switch {
+			case r.Seq > newest[0].Seq:
+			case reason == nil:
+				err = w.add(r)
+			case errors.Is(reason, errUnchecked):
+				skip(reason)
 			}
-			if err := w.add(r); err != nil {
+			if err != nil {
 				return err
 			}
 		}
@@ -131,22 +143,27 @@ func (t *Tracker) loadKeys(ctx context.Context, keys []string) (map[string]*reco
 	return byKey, storeError(err)
 }
 
+var errUnchecked = errors.New("cannot be compared with the filter, because its payload or meta is not stored")
+
 // check returns why a record is not selected, or nil.
 func (w *selector) check(r *record) error {
 	job := r.Job
-	if w.query.Text != "" {
+	if w.query.Text != "" || w.where != nil {
 		job = r.job()
 	}
 	if r.belongsTo(w.query.Process) && w.query.Process != "" {
 		job.Process = w.query.Process
 	}
+	compared := w.where.judge(r, &job)
 	switch {
 	case !r.visible():
 		return notFound(r.ID)
-	case !w.query.matches(&job):
+	case compared == differs || !w.query.matches(&job):
 		return fmt.Errorf("job %q does not match the filter", r.ID)
 	case !slices.Contains(w.states, r.State):
 		return wrongState(r)
+	case compared == unchecked:
+		return fmt.Errorf("job %q %w", r.ID, errUnchecked)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ type Selection struct {
 	Priority *core.Priority
 	Text     string
 	Cause    string
+	Where    string
 	// All must be set to select jobs without any id or filter.
 	All bool
 }
@@ -40,7 +41,7 @@ type ActionOptions struct {
 // ActionReport counts the jobs of a bulk action. It is also valid after an error.
 type ActionReport struct {
 	Done    int `json:"done" doc:"Jobs changed so far. In a dry run, the jobs that would be."`
-	Skipped int `json:"skipped" doc:"Jobs that are unknown, or whose state does not allow the action."`
+	Skipped int `json:"skipped" doc:"Jobs that are unknown, whose state does not allow the action, or that cannot be compared with where."`
 	Failed  int `json:"failed" doc:"Jobs on which the action failed."`
 
 	Detail     string        `json:"detail,omitempty" doc:"Why the first job failed or, if none did, why the first was skipped."`
@@ -51,7 +52,7 @@ type ActionReport struct {
 
 // Query validates s and returns its filters.
 func (s Selection) Query() (Query, error) {
-	q := Query{Process: s.Process, Type: s.Type, State: s.State, Priority: s.Priority, Text: s.Text, Cause: s.Cause}
+	q := Query{Process: s.Process, Type: s.Type, State: s.State, Priority: s.Priority, Text: s.Text, Cause: s.Cause, Where: s.Where}
 	switch {
 	case s.IDs != nil && len(s.IDs) == 0: // a caller's empty list must not widen to the filter
 		return q, fmt.Errorf("%w: the list of ids is empty", ErrInvalid)
@@ -61,6 +62,9 @@ func (s Selection) Query() (Query, error) {
 		return q, fmt.Errorf("%w: %d ids are more than %d", ErrInvalid, len(s.IDs), MaxSelectedIDs)
 	case slices.Contains(s.IDs, ""):
 		return q, fmt.Errorf("%w: a job id is empty", ErrInvalid)
+	}
+	if _, err := parseWhere(q.Where); err != nil {
+		return q, err
 	}
 	_, err := q.normalize()
 	return q, err

@@ -27,6 +27,7 @@ type shared struct {
 	store      entryStore
 	options    Options
 	worker     string
+	indexer    *indexer // nil if no field is indexed
 	freeUnique func(ctx context.Context, process, key, jobID string) error
 	onCancel   func(ctx context.Context, jobIDs []string)
 
@@ -61,6 +62,7 @@ func New(store Store, options Options) *Tracker {
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}
 	t.running, t.stop = context.WithCancel(context.Background())
+	t.startIndexer()
 	t.loops.Go(t.writeLoop)
 	t.every(watchInterval, t.watch)
 	t.every(sweepInterval, t.sweep)

@@ -13,10 +13,11 @@ import (
 
 // subject is the job that an update is about.
 type subject struct {
-	job        *core.Job // read only, and cut to the size limits
-	hasPayload bool
-	process    string
-	step       int // attempts plus deferrals
+	job         *core.Job // read only, and cut to the size limits
+	hasPayload  bool
+	metaOmitted bool
+	process     string
+	step        int // attempts plus deferrals
 	identity
 	repeatable bool // it can be delivered again long after it has finished
 
@@ -151,7 +152,7 @@ func (e *edit) show(p *publish, u *update) {
 	}
 	e.Priority, _ = u.job.Meta.Priority()
 	e.revision, e.step, e.stepAt, e.removed = u.revision, 0, time.Time{}, false
-	e.envelope, e.hasPayload = u.storedEnvelope(), u.hasPayload
+	e.envelope, e.hasPayload, e.metaOmitted = u.storedEnvelope(), u.hasPayload, u.metaOmitted
 	e.removeOnComplete = strings.Trim(string(u.job.Meta.Get("removeOnComplete")), `"`) == "true" // publish --meta writes a string
 	if u.attempt.Outcome == "" && u.runAt.After(u.at) {
 		e.State, e.RunAt = StateDelayed, u.runAt

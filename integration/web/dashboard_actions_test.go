@@ -205,3 +205,27 @@ func (b browser) testWaitReasonAndReschedule(t *testing.T) {
 	s.steps <- struct{}{}
 	s.awaitState("j", "complete")
 }
+
+func (b browser) testExactFilters(t *testing.T) {
+	s := newSite(t)
+	for id, cause := range map[string]string{"a": "acme", "b": "acme-eu", "c": "acme"} {
+		s.run(id, "mail", script{Fail: cause}, "dead")
+	}
+	p := b.open(s, "jobs")
+	p.fill("[name=where]", "payload.fail=acme")
+	p.press("button", "Filter")
+	p.see(".card", "2 shown")
+	p.audit("jobs-where")
+	p.press("button", "Retry all matching")
+	p.see("dialog", "Retry 2 jobs?")
+	p.press("dialog button", "Retry")
+	p.see(".toast", "Retried 2 jobs")
+
+	p.visit("dead-letters?where=payload.fail%3Dacme-eu")
+	p.see(".card", "1 shown")
+	p.audit("dead-letters-where")
+	p.press("button", "Purge all matching")
+	p.see("dialog", "Purge 1 dead letter")
+	p.press("dialog button", "Purge")
+	p.see(".empty", "No matching dead letters")
+}

@@ -32,6 +32,7 @@ func TestDashboard(t *testing.T) {
 	t.Run("OneHost", b.testOneHost)
 	t.Run("EmptyPages", b.testEmptyPages)
 	t.Run("BulkActions", b.testBulkActions)
+	t.Run("ExactFilters", b.testExactFilters)
 	t.Run("StopABulkAction", b.testStopBulkAction)
 	t.Run("FailureGroups", b.testFailureGroups)
 	t.Run("EditAndReplay", b.testEditAndReplay)

@@ -164,6 +164,12 @@ func (b browser) testStalledWorkflow(t *testing.T) {
 	})
 
 	p := b.open(s, "workflows")
+	p.fill("[name=q]", "other")
+	p.press("button", "Filter")
+	p.see(".empty", "No matching workflows")
+	p.visit("workflows?q=W")
+	p.see("td a", "w")
+	p.audit("search")
 	p.press(".tabs a", "Stalled 1")
 	p.see("tbody tr:only-child", "no live host runs process old")
 	p.press("td a", "w")

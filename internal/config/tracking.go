@@ -32,6 +32,7 @@ func trackingKey() schema.Key {
 		}},
 		{Name: "on_outage", Type: schema.Enum("run", "wait"), Doc: "While cancellation cannot be checked, jobs run after 10 s or wait without limit. The default is wait if the store is the process's broker, and otherwise run."},
 		{Name: "payloads", Type: schema.Bool(), Default: true, Doc: "Store job payloads."},
+		{Name: "index", List: schema.NonEmpty(), Doc: "Up to 8 fields, such as `payload.orderId` or `meta.tenantId`, by which `--where` finds jobs without a scan."},
 		{Name: "max_value_size", Type: schema.Size(1 << 10), Default: 64 << 10, Doc: "Largest payload, meta, result or progress data that is stored, up to 1MiB."},
 	}}
 }
@@ -44,10 +45,13 @@ func (l *loader) loadTracking() {
 	t := &Tracking{Prefix: get[string](s, "prefix"), Options: tracking.Options{
 		Retention: get[time.Duration](s, "retention"), StateRetention: map[tracking.State]time.Duration{},
 		OmitPayloads: !get[bool](s, "payloads"), MaxValueSize: get[int](s, "max_value_size"),
-		OnOutage: tracking.OutagePolicy(get[string](s, "on_outage")),
+		OnOutage: tracking.OutagePolicy(get[string](s, "on_outage")), Index: getStrings(s, "index"),
 	}}
 	for _, state := range []tracking.State{tracking.StateComplete, tracking.StateDead, tracking.StateDiscarded, tracking.StateInactive} {
 		t.StateRetention[state] = get[time.Duration](s, "state_retention."+string(state))
+	}
+	if err := t.CheckIndex(); err != nil {
+		s.errorf("index", "is invalid: %s", err)
 	}
 	if t.MaxValueSize > 1<<20 {
 		s.errorf("max_value_size", "must be at most 1MiB")

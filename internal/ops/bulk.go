@@ -91,7 +91,8 @@ func checkActionLimit(limit int) error {
 // count reads the indexes' sizes if they answer the question, and otherwise the jobs.
 func (b *bulk) count(ctx context.Context, s tracking.Selection, q tracking.Query) error {
 	b.report.States = map[tracking.State]int{}
-	if s.IDs != nil || q.Text != "" || q.Priority != nil || q.Cause != "" || b.opts.Limit > 0 {
+	counted := tracking.Query{Process: q.Process, Type: q.Type, State: q.State, Limit: q.Limit}
+	if s.IDs != nil || q != counted || b.opts.Limit > 0 {
 		return b.each(ctx, s, func(refs []tracking.Ref) error {
 			for _, ref := range refs {
 				b.report.States[ref.State]++
@@ -245,6 +246,7 @@ func selectionAttr(s tracking.Selection) slog.Attr {
 	attrs := []any{slog.Bool("all", s.All)}
 	for _, field := range [][2]string{
 		{"process", s.Process}, {"type", s.Type}, {"state", string(s.State)}, {"priority", priority}, {"text", s.Text}, {"cause", s.Cause},
+		{"where", s.Where},
 	} {
 		if field[1] != "" {
 			attrs = append(attrs, field[0], errtext.Cut(field[1], textBytes))

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/nearest"
 	"github.com/goconsumer/consumer/internal/units"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // ParseTime reads a bound of a time filter: an age such as 1h or 7d, a date, a date with a
@@ -41,7 +42,13 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 
 // CheckDeadFilter rejects a filter that is most likely a mistake.
 func CheckDeadFilter(f deadletter.Filter) error {
+	if err := f.Check(); err != nil {
+		return host.Errorf(host.ErrInvalid, "%w", err)
+	}
+	ids, _ := f.Where.(deadletter.IDs)
 	switch {
+	case len(ids) > tracking.MaxSelectedIDs:
+		return host.Errorf(host.ErrInvalid, "%d ids are more than %d", len(ids), tracking.MaxSelectedIDs)
 	case f.Cause != "" && !errtext.IsCauseID(f.Cause):
 		return host.Errorf(host.ErrInvalid, "cause %q is not the id of a group of failures, which has 12 hexadecimal digits", f.Cause)
 	case f.Limit < 0:

@@ -2,6 +2,7 @@ package rawjson
 
 import (
 	"bytes"
+	"errors"
 	"iter"
 	"slices"
 	"strconv"
@@ -42,6 +43,19 @@ func At(value []byte, path ...string) []byte {
 		}
 	}
 	return value
+}
+
+// SplitPath splits a path for At at the dots that no backslash precedes.
+func SplitPath(text string) ([]string, error) {
+	const dot = "\x00"
+	path := strings.Split(strings.ReplaceAll(text, `\.`, dot), ".")
+	for i, step := range path {
+		if step == "" {
+			return nil, errors.New("has an empty name in its path")
+		}
+		path[i] = strings.ReplaceAll(step, dot, ".")
+	}
+	return path, nil
 }
 
 func member(object []byte, name string) (value []byte) {

@@ -20,6 +20,7 @@ type dlqFilter struct {
 	id      string
 	ids     []string
 	cause   string
+	where   []string
 	limit   int
 
 	ignoreCase bool
@@ -37,6 +38,7 @@ func (f *dlqFilter) register(cmd *cobra.Command) {
 	flags.StringVar(&f.id, "id", "", "only the job with this id")
 	flags.StringSliceVar(&f.ids, "ids", nil, "only the jobs with these comma-separated ids")
 	flags.StringVar(&f.cause, "cause", "", "only this group of failures, by its id in the failures command")
+	addWhereFlag(cmd, &f.where)
 	flags.BoolVar(&f.ignoreCase, "ignore-case", false, "match --type and --error in any case")
 	flags.IntVar(&f.limit, "limit", 0, "at most this many (0 = all)")
 	f.changed = flags.Changed
@@ -59,9 +61,13 @@ func (f *dlqFilter) filter() (deadletter.Filter, error) {
 	if f.limit < 0 {
 		return deadletter.Filter{}, usageErrorf("--limit=%d is negative", f.limit)
 	}
+	where, err := joinWhere(f.where)
+	if err != nil {
+		return deadletter.Filter{}, err
+	}
 	filter := deadletter.Filter{
 		Type: f.jobType, Reason: f.reason, Error: f.err, Since: since, Until: until, ID: f.id, Limit: f.limit,
-		Cause: f.cause, IgnoreCase: f.ignoreCase,
+		Cause: f.cause, Fields: where, IgnoreCase: f.ignoreCase,
 	}
 	switch { // a variable that is not set must not select everything
 	case len(f.ids) > 0:

@@ -54,6 +54,9 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 		p.change().Report(0, expected.Skipped, 0, nil)
 		return action.report(cmd, flags, expected, nil)
 	}
+	if expected.Skipped > 0 {
+		cmd.PrintErrf("%s will be skipped; first cause: %s\n", counted(expected.Skipped, "job", "jobs"), oneLine(expected.Detail, math.MaxInt))
+	}
 	if err := p.confirmAction(cmd, flags.yes, action.label+" "+action.describe(expected)); err != nil {
 		return err
 	}
@@ -64,6 +67,9 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 	bar := p.startProgress(action.done, func() (int64, error) { return int64(expected.Done + expected.Skipped), nil })
 	report, err := action.run(tracking.ActionOptions{Limit: limit, Progress: func(r tracking.ActionReport) { bar.at(r.Done+r.Skipped+r.Failed, r.Done) }})
 	bar.end()
+	if report.Skipped < expected.Skipped && report.Done == expected.Done { // the limit has ended the action before it reached them
+		report.Skipped, report.Detail = expected.Skipped, cmp.Or(report.Detail, expected.Detail)
+	}
 	return action.report(cmd, flags, report, err)
 }
 

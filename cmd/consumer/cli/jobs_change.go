@@ -40,7 +40,7 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		filters := []string{"type", "state", "search", "priority", "cause"}
+		filters := []string{"type", "state", "search", "priority", "cause", "where"}
 		if len(ids) > 0 && !slices.ContainsFunc(append(filters, "all", "dry-run", "limit", "output"), cmd.Flags().Changed) {
 			return p.changeEach(cmd, q.Process, ids, c)
 		}
@@ -49,7 +49,7 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 				return usageErrorf("--%s is empty", name)
 			}
 		}
-		s := tracking.Selection{Process: q.Process, Type: q.Type, State: q.State, Priority: q.Priority, Text: q.Text, Cause: q.Cause, All: *all}
+		s := tracking.Selection{Process: q.Process, Type: q.Type, State: q.State, Priority: q.Priority, Text: q.Text, Cause: q.Cause, Where: q.Where, All: *all}
 		if len(ids) > 0 {
 			s.IDs = ids
 		} else if q == (tracking.Query{}) && !*all {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/jobmatch"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -20,6 +21,7 @@ import (
 type jobFilter struct {
 	tracking.Query
 	priority string
+	where    []string
 }
 
 func (j *jobFilter) register(cmd *cobra.Command) {
@@ -27,7 +29,8 @@ func (j *jobFilter) register(cmd *cobra.Command) {
 	f.StringVar(&j.Process, "process", "", "only jobs of this process")
 	f.StringVar(&j.Type, "type", "", "only jobs of exactly this type")
 	f.StringVar((*string)(&j.State), "state", "", "inactive (ready), delayed, active (running), failed (retrying), complete, dead or discarded")
-	f.StringVar(&j.Text, "search", "", "text in the id, type, meta, payload or error, in any case")
+	f.StringVar(&j.Text, "search", "", "text in the id, type or error, or in a value of the payload or meta, in any case")
+	addWhereFlag(cmd, &j.where)
 	f.StringVar(&j.priority, "priority", "", "critical, high, medium, normal or low")
 	f.StringVar(&j.Cause, "cause", "", "only jobs whose latest error has the failure cause with this id")
 }
@@ -39,13 +42,27 @@ func (j *jobFilter) query() (tracking.Query, error) {
 	} else if j.priority != "" {
 		return q, usageErrorf("--priority=%s is not critical, high, medium, normal or low", j.priority)
 	}
-	return q, nil
+	var err error
+	q.Where, err = joinWhere(j.where)
+	return q, err
+}
+
+func addWhereFlag(cmd *cobra.Command, conditions *[]string) {
+	cmd.Flags().StringArrayVar(conditions, "where", nil, "only jobs with exactly this `FIELD=VALUE`, such as payload.orderId=4711 or meta.tenantId=acme; repeatable")
+}
+
+func joinWhere(conditions []string) (string, error) {
+	where, err := jobmatch.JoinWhere(conditions)
+	if err != nil {
+		return "", usageErrorf("--where: %w", err)
+	}
+	return where, nil
 }
 
 func (p *program) jobsListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List tracked jobs, newest first", Args: noArgs,
-		Example: "  consumer jobs ls --process=orders --state=active\n  consumer jobs ls --search=A-1007 -o json",
+		Example: "  consumer jobs ls --process=orders --state=active\n  consumer jobs ls --where payload.orderId=4711 -o json\n  consumer jobs ls --search=timeout",
 	}
 	var filter jobFilter
 	filter.register(cmd)
@@ -68,13 +85,16 @@ func (p *program) jobsListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if page.Unchecked > 0 {
+				cmd.PrintErrf("%s could not be compared with --where, because the payload or meta is not stored.\n", counted(page.Unchecked, "job", "jobs"))
+			}
+			if page.Next != "" {
+				defer cmd.PrintErrf("Showing the first %d jobs; raise --limit to see more.\n", *limit)
+			}
 			if *output == outputJSON {
 				return writeJSON(cmd.OutOrStdout(), page.Jobs)
 			}
 			printJobs(cmd.OutOrStdout(), page.Jobs)
-			if page.Next != "" {
-				cmd.PrintErrf("Showing the first %d jobs; raise --limit to see more.\n", *limit)
-			}
 			return nil
 		})
 	}
@@ -83,13 +103,14 @@ func (p *program) jobsListCommand() *cobra.Command {
 
 // collectJobs follows cursors until it has limit jobs or the listing ends.
 func collectJobs(ctx context.Context, jobs *ops.Jobs, q tracking.Query, limit int) (tracking.Page, error) {
-	all := []tracking.Job{}
+	all, unchecked := []tracking.Job{}, 0
 	for {
 		q.Limit = min(limit-len(all), tracking.MaxPageSize)
 		page, err := jobs.List(ctx, q)
 		all, q.Cursor = append(all, page.Jobs...), page.Next
+		unchecked += page.Unchecked
 		if err != nil || page.Next == "" || len(all) >= limit {
-			return tracking.Page{Jobs: all, Next: page.Next}, err
+			return tracking.Page{Jobs: all, Next: page.Next, Unchecked: unchecked}, err
 		}
 	}
 }

@@ -19,10 +19,11 @@ const workflowPageSize = 1000
 func (p *program) workflowsListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List workflows, newest first", Args: noArgs,
-		Example: "  consumer workflows ls --state=failed -o json",
+		Example: "  consumer workflows ls --state=failed -o json\n  consumer workflows ls --search=import-42",
 	}
 	var q workflow.Query
 	cmd.Flags().StringVar((*string)(&q.State), "state", "", "running, stalled, succeeded, failed or cancelled")
+	cmd.Flags().StringVar(&q.Text, "search", "", "text in the id or name, in any case")
 	limit := cmd.Flags().Int("limit", 50, "maximum number of workflows; 0 lists all")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -92,7 +92,9 @@ func (p *program) submitWorkflow(cmd *cobra.Command, workflows *workflow.Workflo
 	if err != nil || !wait {
 		return err
 	}
-	status, err := awaitWorkflow(ctx, workflows, id, flags.waitTimeout)
+	status, err := awaitWorkflow(ctx, workflows, id, flags.waitTimeout, func(cause string) {
+		cmd.PrintErrf("%s: workflow %s is stalled: %s\n", p.opts.Name, quoteUnsafe(id), oneLine(cause, math.MaxInt))
+	})
 	if asJSON && status.ID != "" {
 		err = cmp.Or(err, writeJSON(out, status))
 	}
@@ -100,10 +102,16 @@ func (p *program) submitWorkflow(cmd *cobra.Command, workflows *workflow.Workflo
 }
 
 // awaitWorkflow returns the last known status, and an error unless the workflow succeeded.
-func awaitWorkflow(ctx context.Context, workflows *workflow.Workflows, id string, timeout time.Duration) (workflow.Status, error) {
+func awaitWorkflow(ctx context.Context, workflows *workflow.Workflows, id string, timeout time.Duration, stalled func(cause string)) (workflow.Status, error) {
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(timeout, math.MaxInt64))
 	defer cancel()
-	status, err := workflows.Wait(limited, id)
+	var reported string
+	status, err := workflows.Watch(limited, id, func(s workflow.Status) {
+		if s.Stalled != "" && reported == "" {
+			stalled(s.Stalled)
+		}
+		reported = s.Stalled
+	})
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		status, err = workflows.Get(ctx, id)
 	}

@@ -10,11 +10,17 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/jobmatch"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 )
 
-const maxPage = 1000
+const (
+	maxPage = 1000
+
+	searchPageSize = 250
+	searchPages    = 40
+)
 
 func notFound(id string) error {
 	return host.Errorf(tracking.ErrNotFound, "no workflow has the id %s", quote(id))
@@ -59,7 +65,12 @@ func (w *Workflows) Get(ctx context.Context, id string) (Status, error) {
 
 // Wait returns when a workflow has ended, and waits through outages. If ctx ends first, it returns
 // the last status with the context's error.
-func (w *Workflows) Wait(ctx context.Context, id string) (last Status, err error) {
+func (w *Workflows) Wait(ctx context.Context, id string) (Status, error) {
+	return w.Watch(ctx, id, func(Status) {})
+}
+
+// Watch is Wait that passes each status of the running workflow to seen.
+func (w *Workflows) Watch(ctx context.Context, id string, seen func(Status)) (last Status, err error) {
 	for began := time.Now(); ; {
 		status, err := w.Get(ctx, id)
 		switch {
@@ -67,6 +78,7 @@ func (w *Workflows) Wait(ctx context.Context, id string) (last Status, err error
 			return status, nil
 		case err == nil:
 			last = status
+			seen(status)
 		case !errors.Is(err, core.ErrUnavailable):
 			return last, err
 		}
@@ -96,7 +108,37 @@ func (w *Workflows) List(ctx context.Context, q Query) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
+	if q.Text != "" {
+		return w.search(ctx, st, selected, jobmatch.NewSearch(q.Text))
+	}
 	return w.list(ctx, st, selected)
+}
+
+// search filters the pages of a listing until it has enough matches, or has read searchPages.
+func (w *Workflows) search(ctx context.Context, st store, q listing, text jobmatch.Search) (Page, error) {
+	found, limit := []Status{}, q.limit
+	q.limit = searchPageSize
+	for read := 1; ; read++ {
+		page, err := w.list(ctx, st, q)
+		if err != nil {
+			return Page{}, err
+		}
+		for _, status := range page.Workflows {
+			if text.InID(status.ID) || text.InText(status.Name) {
+				found = append(found, status)
+			}
+		}
+		if len(found) > limit {
+			found = found[:limit]
+			page.Next = strconv.FormatInt(found[limit-1].CreatedAt.UnixMicro(), 10)
+		}
+		if len(found) == limit || page.Next == "" || read == searchPages {
+			page.Workflows = found
+			return page, nil
+		}
+		cursor, _ := strconv.ParseInt(page.Next, 10, 64) // list has written it
+		q.before = time.UnixMicro(cursor)
+	}
 }
 
 func (w *Workflows) list(ctx context.Context, st store, q listing) (Page, error) {

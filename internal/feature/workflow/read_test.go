@@ -190,3 +190,26 @@ func TestOnlyStalledWorkflowsTakeUpAPageOfThem(t *testing.T) {
 		equal(t, "cursor", page.Next, "")
 	})
 }
+
+func TestWorkflowsAreSearchedByIDAndName(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.submit("Import-1", newStep("a"))
+		r.submit("import-2", newStep("a"))
+		for i := range searchPageSize {
+			r.submit(fmt.Sprint("other-", i), newStep("a"))
+		}
+		_, _, err := r.w.Submit(r.ctx, Definition{ID: "named", Name: "Nightly import", Steps: []Step{newStep("a")}})
+		must(t, err)
+		var pages []string
+		for q := (Query{Text: "IMPORT", Limit: 2}); len(pages) == 0 || q.Cursor != ""; {
+			page, err := r.w.List(r.ctx, q)
+			must(t, err)
+			var ids []string
+			for _, status := range page.Workflows {
+				ids = append(ids, status.ID)
+			}
+			pages, q.Cursor = append(pages, strings.Join(ids, " ")), page.Next
+		}
+		equal(t, "pages", pages, []string{"named import-2", "Import-1"})
+	})
+}

@@ -115,6 +115,7 @@ type Query struct {
 	Limit   int    // default 50, at most 1,000
 	Cursor  string // Page.Next
 	Stalled bool   // only the running workflows that no host can continue
+	Text    string // in the id or name, in any case; a call reads 10,000 workflows, so a short page can have a Next
 }
 
 // Page is one page of workflows.

@@ -4,17 +4,28 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // These limits bound the memory of validation, which may create an error for each value.
 const (
 	maxBodyValues = 50_000
-	maxElements   = 2000 // of one array or object; above the limit of any route
+	maxElements   = 2000 // of one array or object; above the limit of any route, except for ids
 )
+
+// marshalBody writes a response, which curl may print to a terminal.
+func marshalBody(w io.Writer, body any) error {
+	return huma.DefaultJSONFormat.Marshal(rawjson.TerminalWriter(w), body)
+}
 
 // unmarshalBody is json.Unmarshal for requests. It accepts 100.0 for 100 and [] for an empty
 // meta, as Python and PHP write them. Users' data keeps its bytes.
@@ -67,7 +78,10 @@ func (n *normalizer) value(name string) error {
 func (n *normalizer) container(name string, opening json.Delim) error {
 	start, empty := n.offset()-1, !n.decoder.More()
 	for i := 0; n.decoder.More(); i++ {
-		if i == maxElements {
+		if name == "ids" && i == tracking.MaxSelectedIDs {
+			return fmt.Errorf("there are more than %d ids", tracking.MaxSelectedIDs)
+		}
+		if name != "ids" && i == maxElements {
 			return fmt.Errorf("an array or object outside the payloads has more than %d elements", maxElements)
 		}
 		var key string

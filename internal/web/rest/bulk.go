@@ -11,6 +11,9 @@ import (
 // maxBulkActions bounds the memory of the bulk actions that run at once.
 const maxBulkActions = 4
 
+// maxSelectionBytes has room for the most ids of the greatest length.
+const maxSelectionBytes = 3 << 20
+
 // ActionBounds are the members that all bulk actions take.
 type ActionBounds struct {
 	Limit  int  `json:"limit,omitempty" minimum:"1" doc:"Act on at most this many jobs, oldest first. Pass the count that the user has confirmed."`
@@ -24,8 +27,9 @@ type jobSelection struct {
 	Type     string   `json:"type,omitempty"`
 	State    string   `json:"state,omitempty" enum:"inactive,delayed,active,failed,complete,dead,discarded"`
 	Priority priority `json:"priority,omitempty"`
-	Text     string   `json:"q,omitempty" doc:"Text in the id, type, meta, payload or error, in any case."`
+	Text     string   `json:"q,omitempty" doc:"Text in the id, type or error, or in a value of the payload or meta, in any case."`
 	Cause    string   `json:"cause,omitempty" doc:"The id of a failure cause."`
+	Where    []string `json:"where,omitempty" minItems:"1" nullable:"false" doc:"Exact conditions such as payload.orderId=4711 or meta.tenantId=acme. All must hold."`
 	All      bool     `json:"all,omitempty" doc:"Required if there are no ids and no filter."`
 	ActionBounds
 }
@@ -46,6 +50,7 @@ func (a *API) addBulk() {
 		ops.ActionRemove: "Cancel the selected jobs and delete their records and dead letters",
 	} {
 		op := operation(fmt.Sprint("POST /job-actions/", action), fmt.Sprint(action, "-jobs"), summary)
+		op.MaxBodyBytes = maxSelectionBytes
 		handleAction(a, op, running, func(ctx context.Context, in *bulkInput, progress func(tracking.ActionReport)) (report tracking.ActionReport, err error) {
 			selection, err := in.Body.parse()
 			if err != nil {
@@ -72,8 +77,12 @@ func (b ActionBounds) options(progress func(tracking.ActionReport)) tracking.Act
 }
 
 func (s jobSelection) parse() (tracking.Selection, error) {
+	where, err := joinWhere(s.Where)
+	if err != nil {
+		return tracking.Selection{}, err
+	}
 	selection := tracking.Selection{
-		IDs: s.IDs, Process: s.Process, Type: s.Type, State: tracking.State(s.State), Text: s.Text, Cause: s.Cause, All: s.All,
+		IDs: s.IDs, Process: s.Process, Type: s.Type, State: tracking.State(s.State), Text: s.Text, Cause: s.Cause, Where: where, All: s.All,
 	}
 	if s.Priority == "" {
 		return selection, nil

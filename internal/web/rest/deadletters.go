@@ -24,13 +24,14 @@ type DeadFilter struct {
 	ID     string `query:"id" json:"id,omitempty"`
 	Cause  string `query:"cause" json:"cause,omitempty" doc:"The id of a group from GET /failures."`
 
-	IgnoreCase bool `query:"ignore_case" json:"ignore_case,omitempty" doc:"Match type and error in any case."`
+	Where      []string `query:"where,explode" json:"where,omitempty" minItems:"1" nullable:"false" doc:"Exact conditions such as payload.orderId=4711 or meta.tenantId=acme. All must hold."`
+	IgnoreCase bool     `query:"ignore_case" json:"ignore_case,omitempty" doc:"Match type and error in any case."`
 }
 
 // DeadSelection chooses the dead letters to replay or purge. All its conditions must match.
 type DeadSelection struct {
 	DeadFilter
-	IDs    []string `json:"ids,omitempty" minItems:"1" maxItems:"1000"`
+	IDs    []string `json:"ids,omitempty" minItems:"1" maxItems:"10000"`
 	All    bool     `json:"all,omitempty" doc:"Required if there is no filter."`
 	Limit  int      `json:"limit,omitempty" minimum:"1" doc:"Only this many of the oldest matches."`
 	Rate   float64  `json:"rate,omitempty" minimum:"0" doc:"At most this many per second."`
@@ -85,6 +86,10 @@ func (a *API) addDeadLetters() {
 
 func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
 	filter = deadletter.Filter{Type: f.Type, Reason: f.Reason, Error: f.Error, ID: f.ID, Cause: f.Cause, IgnoreCase: f.IgnoreCase}
+	filter.Fields, err = joinWhere(f.Where)
+	if err != nil {
+		return filter, err
+	}
 	now := time.Now()
 	if filter.Since, err = ops.ParseTime(f.Since, now); err != nil {
 		return filter, badRequest("since: %s", err)

@@ -15,6 +15,7 @@ import (
 // handleDeadAction registers a replay or purge. It streams progress as handleAction does, but its
 // single response is a deadReport.
 func handleDeadAction[In any](a *API, op huma.Operation, fn func(context.Context, *In, func(deadReport)) (deadReport, error)) {
+	op.MaxBodyBytes = maxSelectionBytes
 	schemas := a.huma.OpenAPI().Components.Schemas
 	op.Responses = map[string]*huma.Response{"200": {
 		Description: "The counts. With Accept: " + actionStreamType + ", up to five lines of progress per second.",

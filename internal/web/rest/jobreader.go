@@ -19,6 +19,9 @@ type jobReader struct {
 	query tracking.Query // for the jobs after chunk
 	chunk []tracking.Job
 	done  bool
+
+	toTheEnd  bool // it goes on after a search has examined as many jobs as one page may
+	unchecked int
 }
 
 // fill leaves the chunk empty only at the end of the result.
@@ -32,10 +35,11 @@ func (r *jobReader) fill(ctx context.Context) error {
 		}
 		r.chunk, r.query.Cursor, r.query.Offset = found.Jobs, found.Next, 0
 		r.query.Limit -= len(found.Jobs)
+		r.unchecked += found.Unchecked
 		// A chunk below both limits means that a search has examined as many jobs as it may.
-		searches := query.Text != "" || query.Priority != nil || query.Cause != ""
+		searches := query.Text != "" || query.Priority != nil || query.Cause != "" || query.Where != ""
 		exhausted := searches && len(found.Jobs) < query.Limit && valueBytes(found.Jobs) < chunkBytes/2
-		r.done = found.Next == "" || r.query.Limit == 0 || exhausted
+		r.done = found.Next == "" || r.query.Limit == 0 || exhausted && !r.toTheEnd
 	}
 	return nil
 }
@@ -47,14 +51,14 @@ func valueBytes(jobs []tracking.Job) (n int) {
 	return n
 }
 
-// eachJob visits the result of a query and returns the cursor of the next page.
-func eachJob(ctx context.Context, jobs *ops.Jobs, query tracking.Query, visit func(tracking.Job) error) (next string, err error) {
-	for r := (jobReader{jobs: jobs, query: query}); ; r.chunk = r.chunk[1:] {
+// each visits the result. Afterwards r.query has the cursor of the next page.
+func (r *jobReader) each(ctx context.Context, visit func(tracking.Job) error) error {
+	for ; ; r.chunk = r.chunk[1:] {
 		if err := r.fill(ctx); err != nil || len(r.chunk) == 0 {
-			return r.query.Cursor, err
+			return err
 		}
 		if err := visit(r.chunk[0]); err != nil {
-			return "", err
+			return err
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/goconsumer/consumer/internal/jobmatch"
 	"github.com/goconsumer/consumer/internal/jobrequest"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
@@ -43,11 +44,19 @@ type JobScope struct {
 type listJobsInput struct {
 	JobScope
 	Paging
-	State    string `query:"state" enum:"inactive,delayed,active,failed,complete,dead,discarded"`
-	Priority string `query:"priority" doc:"A name or a number."`
-	Text     string `query:"q" doc:"Text in the id, type, meta, payload or error, in any case."`
-	Cause    string `query:"cause" doc:"The id of a failure cause."`
-	Order    string `query:"order" enum:"asc,desc" default:"desc"`
+	State    string   `query:"state" enum:"inactive,delayed,active,failed,complete,dead,discarded"`
+	Priority string   `query:"priority" doc:"A name or a number."`
+	Text     string   `query:"q" doc:"Text in the id, type or error, or in a value of the payload or meta, in any case."`
+	Cause    string   `query:"cause" doc:"The id of a failure cause."`
+	Where    []string `query:"where,explode" doc:"Exact conditions such as payload.orderId=4711 or meta.tenantId=acme. All must hold."`
+	Order    string   `query:"order" enum:"asc,desc" default:"desc"`
+}
+
+// pageJob is a page of jobs. Its name is that of its schema in the OpenAPI document.
+type pageJob struct {
+	Items      []tracking.Job `json:"items" nullable:"false"`
+	NextCursor string         `json:"next_cursor,omitempty" doc:"Absent on the last page."`
+	Unchecked  int            `json:"unchecked,omitempty" doc:"Jobs that are left out because where is about a payload or meta that is not stored."`
 }
 
 type priorityChange struct {
@@ -68,7 +77,7 @@ func (a *API) addJobs() {
 	create.DefaultStatus = http.StatusCreated
 	handle(a, create, a.createJob)
 
-	streamJobs[page[tracking.Job]](a, operation("GET /jobs", "list-jobs", "List and search jobs"), listJobs)
+	streamJobs[pageJob](a, operation("GET /jobs", "list-jobs", "List and search jobs"), listJobs)
 	readJobs(a, operation("GET /job-counts", "count-jobs", "Count jobs by state"),
 		func(ctx context.Context, jobs *ops.Jobs, in *JobScope) (map[tracking.State]int64, error) {
 			return jobs.Counts(ctx, in.Process, in.Type)
@@ -156,8 +165,22 @@ func listJobs(ctx context.Context, jobs *ops.Jobs, in *listJobsInput, out *listW
 		}
 		query.Priority = &level
 	}
-	out.nextCursor, err = eachJob(ctx, jobs, query, func(job tracking.Job) error { return out.add(job) })
+	query.Where, err = joinWhere(in.Where)
+	if err != nil {
+		return err
+	}
+	reader := jobReader{jobs: jobs, query: query}
+	err = reader.each(ctx, func(job tracking.Job) error { return out.add(job) })
+	out.nextCursor, out.unchecked = reader.query.Cursor, reader.unchecked
 	return err
+}
+
+func joinWhere(conditions []string) (string, error) {
+	where, err := jobmatch.JoinWhere(conditions)
+	if err != nil {
+		return "", badRequest("where: %s", err)
+	}
+	return where, nil
 }
 
 func reschedule(ctx context.Context, jobs *ops.Jobs, in *jobInput[timeChange]) error {

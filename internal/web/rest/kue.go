@@ -134,8 +134,8 @@ func kueSearch(r *http.Request, jobs *ops.Jobs) (any, error) {
 		return nil, badRequest("the query parameter q is required")
 	}
 	return func(ctx context.Context, out *listWriter) error {
-		_, err := eachJob(ctx, jobs, tracking.Query{Text: text, Limit: tracking.MaxPageSize}, func(job tracking.Job) error { return out.add(job.Seq) })
-		return err
+		reader := jobReader{jobs: jobs, query: tracking.Query{Text: text, Limit: tracking.MaxPageSize}, toTheEnd: true} // the reply has no cursor
+		return reader.each(ctx, func(job tracking.Job) error { return out.add(job.Seq) })
 	}, nil
 }
 

@@ -91,8 +91,8 @@ func (r kueRange) each(ctx context.Context, jobs *ops.Jobs, visit func(tracking.
 	case len(r.states) == 1:
 		query.State = r.states[0]
 	}
-	_, err = eachJob(ctx, jobs, query, visit)
-	return err
+	reader := jobReader{jobs: jobs, query: query}
+	return reader.each(ctx, visit)
 }
 
 // merge lists several states as one.

@@ -6,10 +6,13 @@ import (
 	"encoding/json"
 	"net/http"
 	"reflect"
+	"strconv"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 const (
@@ -20,6 +23,7 @@ const (
 // listWriter streams a JSON array or a page, so that memory does not grow with the reply.
 type listWriter struct {
 	nextCursor string // set by the handler of a page
+	unchecked  int    // set by the handler of a page of jobs
 
 	w       http.ResponseWriter
 	buffer  bytes.Buffer
@@ -74,7 +78,7 @@ func (l *listWriter) add(item any) error {
 }
 
 func (l *listWriter) encode(value any) error {
-	encoder := json.NewEncoder(&l.buffer)
+	encoder := json.NewEncoder(rawjson.TerminalWriter(&l.buffer))
 	encoder.SetEscapeHTML(false)
 	err := encoder.Encode(value)
 	if err == nil {
@@ -89,6 +93,9 @@ func (l *listWriter) finish(paged bool) {
 		if l.nextCursor != "" {
 			l.buffer.WriteString(`,"next_cursor":`)
 			_ = l.encode(l.nextCursor) // a string always encodes
+		}
+		if l.unchecked > 0 {
+			l.buffer.WriteString(`,"unchecked":` + strconv.Itoa(l.unchecked))
 		}
 		l.buffer.WriteByte('}')
 	}

@@ -19,6 +19,7 @@ type WorkflowPath struct {
 type listWorkflowsInput struct {
 	State   workflow.State `query:"state" enum:"running,succeeded,failed,cancelled"`
 	Stalled bool           `query:"stalled" doc:"Only the running workflows that no host can continue."`
+	Text    string         `query:"q" doc:"Text in the id or name, in any case. A page can be empty and still have a next."`
 	Limit   int            `query:"limit" default:"50" minimum:"1" maximum:"1000"`
 	Cursor  string         `query:"cursor" doc:"next of the previous page."`
 }
@@ -99,7 +100,7 @@ func onWorkflows[In, Out any](a *API, op huma.Operation, fn func(context.Context
 }
 
 func listWorkflows(ctx context.Context, w *workflow.Workflows, in *listWorkflowsInput) (workflow.Page, error) {
-	found, err := w.List(ctx, workflow.Query{State: in.State, Stalled: in.Stalled, Limit: in.Limit, Cursor: in.Cursor})
+	found, err := w.List(ctx, workflow.Query{State: in.State, Stalled: in.Stalled, Text: in.Text, Limit: in.Limit, Cursor: in.Cursor})
 	found.Workflows = list(found.Workflows)
 	return found, err
 }

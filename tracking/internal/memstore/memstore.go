@@ -26,6 +26,7 @@ type Store struct {
 	entries   map[string]entry // by id
 	rows      map[string]*row  // by record key
 	order     []*row           // by sequence number; includes blank rows until the next compaction
+	fields    map[string]*fieldIndex
 	sizes     map[storage.Index]int64
 	stale     map[string]map[string]int64 // by process and name: due time in Unix milliseconds
 	bytes     int
@@ -58,6 +59,7 @@ func New(maxBytes int, deleteRecord func(key string) storage.Editor) *Store {
 	return &Store{
 		maxBytes: maxBytes, deleteRecord: deleteRecord,
 		entries: map[string]entry{}, rows: map[string]*row{}, sizes: map[storage.Index]int64{}, stale: map[string]map[string]int64{},
+		fields:    map[string]*fieldIndex{},
 		lastEvent: time.Now().UnixMicro(), // ids from before a restart then count as trimmed
 	}
 }
@@ -96,7 +98,9 @@ func (s *Store) apply(change *storage.Change) {
 	s.updateStale(change)
 	for i := range change.Rows {
 		changed := &change.Rows[i]
+		before := s.rows[changed.Key]
 		s.put(changed)
+		s.updateFields(change.Fields, changed, before, s.rows[changed.Key])
 		s.publish(changed.Events)
 		s.worked += changed.Worked
 	}

@@ -52,6 +52,7 @@ func newCommit(prefix string, changes []storage.Change, stamps []string) (keys [
 	c.addStale(changes)
 	c.addIndexes(rows)
 	c.addContents(rows)
+	c.addFields(changes[0].Fields, rows)
 	c.addEvents(rows)
 	c.args[0], c.args[1], c.args[2], c.args[3] = len(changes), expected, len(c.args)+1, stamp
 	return c.keys, append(c.args, c.commands...)

@@ -1,7 +1,6 @@
 package redisstore
 
 import (
-	"cmp"
 	"context"
 	"net/url"
 	"slices"
@@ -90,11 +89,7 @@ func (s *store) Scan(ctx context.Context, q storage.Range) ([]storage.Listed, er
 			entries = append(entries, storage.Listed{Key: id, Seq: int64(z.Score)})
 		}
 	}
-	slices.SortFunc(entries, func(a, b storage.Listed) int { return cmp.Compare(a.Seq, b.Seq) })
-	if !q.Ascending {
-		slices.Reverse(entries)
-	}
-	return entries[:min(len(entries), q.Limit)], err
+	return q.First(entries), err
 }
 
 func exclusive(seq int64) string { return "(" + strconv.FormatInt(seq, 10) }

@@ -34,6 +34,7 @@ const (
 	keyCounters  = "counters"  // hash: seq, work (microseconds)
 	keyLog       = "log:"      // + record key; list of log lines
 	keyIndex     = "index:"    // + index name; sorted set: record key by seq
+	keyField     = "field:1:"  // + field; sorted set: see field_marks.lua
 	keyStale     = "stale:"    // + process; sorted set: stale message by due time in Unix milliseconds
 	keyByState   = "by-state"  // set: names of the indexes per state and process
 	keyByType    = "by-type"   // set: names of the indexes per state, process and type

@@ -2,6 +2,7 @@ package redisstore
 
 import (
 	"embed"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -11,6 +12,7 @@ var scriptFiles embed.FS
 
 var (
 	commitScript = loadScript("commit")
+	fieldScript  = loadScript("field")
 	claimDue     = loadScript("claim_due")
 	takeNumbers  = loadScript("take_numbers")
 	trimStale    = loadScript("trim_stale")
@@ -18,9 +20,14 @@ var (
 )
 
 func loadScript(name string) *redis.Script {
+	const include = "-- @include field_marks\n"
+	return redis.NewScript(strings.Replace(readScript(name), include, readScript("field_marks"), 1))
+}
+
+func readScript(name string) string {
 	source, err := scriptFiles.ReadFile("lua/" + name + ".lua")
 	if err != nil {
 		panic(err)
 	}
-	return redis.NewScript(string(source))
+	return string(source)
 }

@@ -14,6 +14,8 @@ import (
 // Backend is a store. Its methods may block and may be called concurrently. They do not retry
 // after an error.
 type Backend interface {
+	FieldIndexes
+
 	// Modify passes the entries of distinct ids to edit, and applies each Change atomically. If
 	// another writer has changed an entry meanwhile, Modify edits the newer entry. The calls of edit
 	// do not overlap. After an error any of the changes may have been applied, and the store may

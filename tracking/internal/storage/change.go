@@ -31,6 +31,8 @@ type Change struct {
 	Due  time.Time // from when Backend.Due returns the id; zero = never
 	Rows []Row     // the records that have changed
 
+	Fields []string // whose indexes the writer updates; the same in all its changes
+
 	StaleRemoved, StaleAdded []StaleMessage // removals apply first
 }
 
@@ -46,10 +48,15 @@ type Row struct {
 	HasLogs  bool // now or earlier
 
 	Envelope []byte // replaces the stored one, unless it is nil
+	Omitted  Omitted
+	Terms    []Term // in Envelope, for each of Change.Fields
 	Logs     []LogLine
 	Events   []Event
 	Worked   time.Duration
 }
+
+// Omitted names the parts of a job that its stored envelope lacks.
+type Omitted struct{ Payload, Meta bool }
 
 // StaleMessage is a message at the broker that no worker will run.
 type StaleMessage struct {
@@ -74,3 +81,6 @@ type Event struct {
 
 // EventGap is the name of the event that a store returns in place of those that it has trimmed.
 const EventGap = "gap"
+
+// EventEnqueue is the name of an event that accompanies every new envelope, in all releases.
+const EventEnqueue = "enqueue"

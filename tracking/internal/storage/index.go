@@ -1,6 +1,9 @@
 package storage
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Index names the records that share a process, type and state.
 type Index struct{ Process, Type, State string }
@@ -23,6 +26,15 @@ type Range struct {
 	Ascending     bool
 	From          int64
 	Offset, Limit int
+}
+
+// First sorts records in the order of the range, and returns as many as its limit allows.
+func (r Range) First(records []Listed) []Listed {
+	slices.SortFunc(records, func(a, b Listed) int { return cmp.Compare(a.Seq, b.Seq) })
+	if !r.Ascending {
+		slices.Reverse(records)
+	}
+	return records[:min(len(records), r.Limit)]
 }
 
 // Listed is a record in an index.

@@ -44,7 +44,9 @@ export async function runBulk(bulk) {
   if (!steps.length) return `Nothing to ${verb.toLowerCase()}.${detailOf(counts)}`;
   const count = total(counts, doneOf);
   const title = `${verb} ${counts.some((c) => c.incomplete) ? "at least " : ""}${plural(count, noun)}${bulk.process ? ` of ${bulk.process}` : ""}`;
-  if (await confirmed(`${title}?`, byState(counts) + bulk.effect, verb)) return execute({ ...bulk, steps }, title, count);
+  const skipped = total(counts, (c) => c.skipped);
+  const leftOut = skipped ? ` ${number(skipped)} will be skipped.${detailOf(counts)}` : "";
+  if (await confirmed(`${title}?`, byState(counts) + bulk.effect + leftOut, verb)) return execute({ ...bulk, steps }, title, count);
 }
 
 /** @param {ActionReport[]} counts */

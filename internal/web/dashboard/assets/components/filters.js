@@ -30,6 +30,17 @@ export function Search({ name, label }) {
   return html`<input type="search" aria-label=${label} placeholder=${label} ...${useField(name)} />`;
 }
 
+export function Where() {
+  return html`<input type="search" aria-label="Exact fields" placeholder="Exact: payload.orderId=4711" autocapitalize="off" spellcheck=${false}
+    title="Conditions on payload or meta, separated by spaces. All must hold." ...${useField("where")} />`;
+}
+
+/**
+ * The filters of a listing as the body of a bulk action, which takes a list of conditions.
+ * @param {{where?: string}} filter
+ */
+export const asBody = (filter) => ({ ...filter, where: filter.where ? [filter.where] : undefined });
+
 /** @param {{name: string, label: string, options?: string[], format?: (option: string) => string}} props */
 export function Choice({ name, label, options = [], format = String }) {
   const field = useField(name);

@@ -1,7 +1,7 @@
 import { Action, Dialog } from "../components/actions.js";
 import { runBulk } from "../components/bulk.js";
 import { Alert, Badge, Empty, Facts, Json, loaded, Loading, PageHeader, Time } from "../components/display.js";
-import { CauseFilter, Choice, Filters, Search, Tabs } from "../components/filters.js";
+import { asBody, CauseFilter, Choice, Filters, Search, Tabs, Where } from "../components/filters.js";
 import { JsonField, openForm, parseField } from "../components/form.js";
 import { checkboxes, Pager, table } from "../components/table.js";
 import { path, request } from "../lib/api.js";
@@ -102,8 +102,8 @@ function Entries({ info, process, entries, filter, filtered }) {
 
 /** @param {PageProps & {process: string}} props */
 function List({ info, query, process }) {
-  const search = { type: query.type, reason: query.reason, error: query.error, since: query.since, cause: query.cause };
-  const filter = { ...search, ignore_case: true };
+  const search = { type: query.type, reason: query.reason, error: query.error, since: query.since, cause: query.cause, where: query.where };
+  const filter = { ...asBody(search), ignore_case: true };
   const filtered = Object.values(search).some(Boolean);
   // Listing scans the store, so it does not repeat with every sample.
   /** @type {Resource<Page<DeadLetter>>} */
@@ -135,6 +135,7 @@ export function DeadLettersPage({ info, query }) {
     <${Filters}>
       <${Search} name="error" label="Search errors" />
       <${Search} name="type" label="Type, such as order.*" />
+      <${Where} />
       <${Choice} name="reason" label="Reason" options=${reasons} />
       <${Choice} name="since" label="Time" options=${["15m", "1h", "24h"]} format=${(/** @type {string} */ age) => `Last ${age}`} />
     <//>

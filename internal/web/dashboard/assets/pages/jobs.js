@@ -1,11 +1,11 @@
 import { Action, perform } from "../components/actions.js";
 import { emptyQueue, runBulk } from "../components/bulk.js";
-import { Empty, JobState, loaded, PageHeader, Time } from "../components/display.js";
-import { CauseFilter, Choice, Filters, Search, Tabs } from "../components/filters.js";
+import { Empty, JobState, loaded, Note, PageHeader, Time } from "../components/display.js";
+import { asBody, CauseFilter, Choice, Filters, Search, Tabs, Where } from "../components/filters.js";
 import { openForm, SelectField } from "../components/form.js";
 import { NewJob } from "../components/new-job.js";
 import { checkboxes, Pager, rowsInUse, table } from "../components/table.js";
-import { errorSummary, sum } from "../lib/format.js";
+import { errorSummary, plural, sum } from "../lib/format.js";
 import { attemptCount, isScheduled, isWaiting, priorities, stateLabel, states } from "../lib/job.js";
 import { useProcesses, useResource } from "../lib/live.js";
 import { link, withQuery } from "../lib/router.js";
@@ -15,6 +15,8 @@ import { html, useState } from "../lib/view.js";
 /** @import { Resource } from "../lib/live.js" */
 /** @import { Query } from "../lib/router.js" */
 /** @import { Job, Page, PageProps } from "../lib/types.js" */
+
+const pageSize = 25;
 
 /** @param {Job} job */
 function details(job) {
@@ -50,8 +52,8 @@ function Rows({ jobs, filter, readOnly }) {
   if (readOnly) return table(jobs, keyOf, columns);
   const selected = jobs.filter((job) => checked.includes(keyOf(job)));
   // Two processes can have jobs with the same id.
-  const bodies = !selected.length ? [{ ...filter, all: true }] : [...new Set(selected.map((job) => job.process))]
-    .map((process) => ({ ...filter, process, ids: selected.filter((job) => job.process === process).map((job) => job.id) }));
+  const bodies = !selected.length ? [{ ...asBody(filter), all: true }] : [...new Set(selected.map((job) => job.process))]
+    .map((process) => ({ ...asBody(filter), process, ids: selected.filter((job) => job.process === process).map((job) => job.id) }));
   const scope = selected.length ? "selected" : Object.values(filter).some(Boolean) ? "all matching" : "all";
   /** @param {typeof actions[number]} action */
   async function run(action) {
@@ -70,12 +72,16 @@ function Rows({ jobs, filter, readOnly }) {
 }
 
 /** @param {{query: Query, readOnly: boolean}} props */
-function JobList({ query: { state, process, type, priority, q, cause, cursor }, readOnly }) {
-  const filter = { state, process, type, priority, q, cause };
-  const scans = Boolean(q || priority || cause); // too expensive to repeat every second
-  /** @type {Resource<Page<Job>>} */
-  const page = useResource(withQuery("jobs", { ...filter, cursor, limit: "25" }), () => !scans && !rowsInUse());
-  return html`<section class="card">
+function JobList({ query: { state, process, type, priority, q, where, cause, cursor }, readOnly }) {
+  const filter = { state, process, type, priority, q, where, cause };
+  const scans = Boolean(q || where || priority || cause); // too expensive to repeat every second
+  /** @type {Resource<Page<Job> & {unchecked?: number}>} */
+  const page = useResource(withQuery("jobs", { ...filter, cursor, limit: String(pageSize) }), () => !scans && !rowsInUse());
+  const { items: shown = [], next_cursor: next, unchecked = 0 } = page.data ?? {};
+  return html`
+  ${unchecked > 0 && html`<${Note} title=${`${plural(unchecked, "job")} could not be compared.`}>The payload or meta is not stored.<//>`}
+  ${next && shown.length > 0 && shown.length < pageSize && html`<${Note} title="There may be more matches.">The next page searches older jobs.<//>`}
+  <section class="card">
     ${loaded(page, ({ items, next_cursor }) => {
       if (items.length) return html`<${Rows} jobs=${items} filter=${filter} readOnly=${readOnly} />`;
       if (next_cursor) return html`<${Empty} icon="jobs" title="No match so far">The next page searches older jobs.<//>`;
@@ -109,6 +115,7 @@ function TrackedJobs({ query, processes, readOnly, allProcesses }) {
     <${Tabs} name="state" current=${query.state ?? ""} tabs=${tabs} />
     <${Filters}>
       <${Search} name="q" label="Search id, payload, meta or error" />
+      <${Where} />
       <${Choice} name="process" label="Process" options=${processes} />
       <${Choice} name="type" label="Type" options=${types.data} />
       <${Choice} name="priority" label="Priority" options=${[...priorities.values()]} />

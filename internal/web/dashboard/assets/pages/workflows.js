@@ -1,5 +1,5 @@
 import { Empty, loaded, PageHeader, Time } from "../components/display.js";
-import { Tabs } from "../components/filters.js";
+import { Filters, Search, Tabs } from "../components/filters.js";
 import { Pager, rowsInUse, table } from "../components/table.js";
 import { StepProgress, WorkflowState } from "../components/workflow-state.js";
 import { capitalize, errorSummary, sum } from "../lib/format.js";
@@ -28,7 +28,7 @@ const columns = [
 ];
 
 /** @param {{page: Resource<WorkflowList>, query: Query}} props */
-function List({ page, query: { state = "", cursor } }) {
+function List({ page, query: { state = "", q, cursor } }) {
   const totals = page.data?.totals;
   const tabs = [
     { value: "", label: "All", count: sum(Object.values(totals ?? {})) },
@@ -38,9 +38,12 @@ function List({ page, query: { state = "", cursor } }) {
   if (stalled || state === "stalled") tabs.push({ value: "stalled", label: "Stalled", count: stalled });
   return html`
     <${Tabs} name="state" current=${state} tabs=${tabs} />
+    <${Filters}><${Search} name="q" label="Search id or name" /><//>
     <section class="card workflows">
-      ${loaded(page, ({ workflows }) => {
+      ${loaded(page, ({ workflows, next }) => {
         if (workflows.length) return table(workflows, (w) => w.id, columns);
+        if (q && next) return html`<${Empty} icon="workflows" title="No match so far">The next page searches older workflows.<//>`;
+        if (q) return html`<${Empty} icon="workflows" title="No matching workflows">Try a wider filter.<//>`;
         if (cursor) return html`<${Empty} icon="workflows" title="No more workflows">Go to the first page.<//>`;
         if (state) return html`<${Empty} icon="workflows" title="No ${state} workflows">This list updates by itself.<//>`;
         return html`<${Empty} icon="workflows" title="No workflows yet">Submit one with <code>consumer workflows submit FILE</code>, a library or the REST API.<//>`;
@@ -53,7 +56,7 @@ function List({ page, query: { state = "", cursor } }) {
 export function WorkflowsPage({ query }) {
   const filter = query.state === "stalled" ? { stalled: "true" } : { state: query.state };
   /** @type {Resource<WorkflowList>} */
-  const page = useResource(withQuery("workflows", { ...filter, cursor: query.cursor, limit: "25" }), () => !rowsInUse());
+  const page = useResource(withQuery("workflows", { ...filter, q: query.q, cursor: query.cursor, limit: "25" }), () => !query.q && !rowsInUse());
   return html`
     <${PageHeader} title="Workflows" subtitle="Graphs of jobs, newest first." />
     ${page.error?.status === 422 && !query.state ? html`

@@ -1,0 +1,153 @@
+package tracking
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+// maxIndexedFields bounds the cost of a write.
+const maxIndexedFields = 8
+
+// CheckIndex returns what is wrong with o.Index, or nil.
+func (o Options) CheckIndex() error {
+	_, err := o.indexedFields()
+	return err
+}
+
+func (o Options) indexedFields() (fields []jobmatch.Field, err error) {
+	if len(o.Index) > maxIndexedFields {
+		return nil, fmt.Errorf("%d fields are more than %d", len(o.Index), maxIndexedFields)
+	}
+	for _, name := range distinct(o.Index) {
+		field, err := jobmatch.ParseField(name)
+		switch {
+		case err != nil:
+			return nil, err
+		case name == "meta."+revisionKey: // storedEnvelope leaves it out
+			return nil, errors.New(name + " cannot be indexed")
+		case o.OmitPayloads && !field.IsMeta:
+			return nil, fmt.Errorf("%q cannot be indexed, because payloads are not stored", name)
+		}
+		fields = append(fields, field)
+	}
+	return fields, nil
+}
+
+// termOf must not change between releases, because terms are stored. A collision only costs a read.
+func termOf(key string) storage.Term {
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(key)) // never fails
+	return storage.FirstHash + storage.Term(hash.Sum64()&(1<<52-1))
+}
+
+// termsIn returns the term of each field in a stored envelope.
+func termsIn(fields []jobmatch.Field, envelope []byte, omitted storage.Omitted) []storage.Term {
+	terms := make([]storage.Term, len(fields))
+	job, err := core.Decode(envelope)
+	for i, field := range fields {
+		if err != nil || field.IsMeta && omitted.Meta || !field.IsMeta && omitted.Payload {
+			terms[i] = storage.TermUnknown
+		} else if key, ok := field.KeyIn(job.Payload, job.Meta.JSON()); ok {
+			terms[i] = termOf(key)
+		}
+	}
+	return terms
+}
+
+func (r *record) omitted() storage.Omitted {
+	return storage.Omitted{Payload: !r.hasPayload, Meta: r.metaOmitted}
+}
+
+// indexingBackend adds the terms of the indexed fields to each change.
+type indexingBackend struct {
+	storage.Backend
+	fields []jobmatch.Field
+	names  []string
+}
+
+func newIndexingBackend(backend storage.Backend, fields []jobmatch.Field) *indexingBackend {
+	b := &indexingBackend{Backend: backend, fields: fields}
+	for _, field := range fields {
+		b.names = append(b.names, field.Name)
+	}
+	return b
+}
+
+func (b *indexingBackend) Modify(ctx context.Context, ids []string, edit storage.Editor) error {
+	return b.Backend.Modify(ctx, ids, func(ids, entries []string, reserve storage.Reserve) ([]storage.Change, error) {
+		changes, err := edit(ids, entries, reserve)
+		for i := range changes {
+			changes[i].Fields = b.names
+			for j := range changes[i].Rows {
+				if row := &changes[i].Rows[j]; row.Envelope != nil {
+					row.Terms = termsIn(b.fields, row.Envelope, row.Omitted)
+				}
+			}
+		}
+		return changes, err
+	})
+}
+
+// reader loads the records that a query must examine, in the order of their sequence numbers. It
+// uses the index of a field while that is known to be complete, and otherwise scans.
+type reader struct {
+	*Tracker
+	indexed *jobmatch.Condition // nil for a scan
+}
+
+// readerFor chooses the indexed condition with the fewest records.
+func (t *Tracker) readerFor(ctx context.Context, where conditions) *reader {
+	const enough = 1000
+	chosen, fewest := &reader{Tracker: t}, enough+1
+	for _, c := range where {
+		if !slices.Contains(t.options.Index, c.Name) || t.indexer == nil {
+			continue
+		}
+		_, err := t.indexer.catchUp(ctx, c.Field)
+		if err != nil {
+			continue // a scan needs fewer permissions and no free memory, and reports an outage
+		}
+		found, err := t.store.Find(ctx, c.Name, termOf(c.Key()), storage.Range{Ascending: true, Limit: enough})
+		if err == nil && len(found) < fewest {
+			chosen.indexed, fewest = &c, len(found)
+		}
+	}
+	return chosen
+}
+
+// next returns up to q.Limit entries after the sequence number from, and their records.
+func (r *reader) next(ctx context.Context, q Query, from int64) ([]storage.Listed, []*record, error) {
+	if r.indexed == nil {
+		return r.loadRange(ctx, q, from)
+	}
+	entries, err := r.store.Find(ctx, r.indexed.Name, termOf(r.indexed.Key()), storage.Range{Ascending: q.Ascending, From: from, Limit: q.Limit})
+	if errors.Is(err, storage.ErrNotCovered) { // a new build has begun
+		r.indexed = nil
+		return r.loadRange(ctx, q, from)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	records, err := r.loadListed(ctx, entries)
+	filter := q.filter()
+	return entries, slices.DeleteFunc(records, func(r *record) bool { return !filter.Covers(r.index()) }), err
+}
+
+// loadListed returns the visible records of a field's entries, without its orphans. The key of an
+// orphan may belong to a later record.
+func (t *Tracker) loadListed(ctx context.Context, entries []storage.Listed) (records []*record, err error) {
+	byKey, err := t.loadKeys(ctx, keysOf(entries))
+	for _, entry := range entries {
+		if r := byKey[entry.Key]; r != nil && r.Seq == entry.Seq {
+			records = append(records, r)
+		}
+	}
+	return records, err
+}

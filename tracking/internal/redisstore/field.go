@@ -1,0 +1,157 @@
+package redisstore
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha1" //nolint:gosec // the only hash that Redis offers to scripts; it detects a change
+	"encoding/hex"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/tracking/internal/codec"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+const (
+	// fieldLifetime is how long an index stays after the last tracker that names its field.
+	fieldLifetime = 24 * time.Hour
+	seqDigits     = 14
+	missedPage    = 128
+)
+
+// fieldMember sorts the records of one term by their sequence numbers.
+func fieldMember(r storage.Listed) string { return fmt.Sprintf("%0*x%s", seqDigits, r.Seq, r.Key) }
+
+func parseFieldMembers(reply *redis.Cmd) ([]storage.Listed, error) {
+	members, err := reply.StringSlice()
+	records := make([]storage.Listed, len(members))
+	for i, member := range members {
+		seq, err := strconv.ParseInt(member[:min(len(member), seqDigits)], 16, 64)
+		if err != nil || len(member) < seqDigits {
+			return nil, fmt.Errorf("read the index of a field: %w", codec.ErrUnreadable)
+		}
+		records[i] = storage.Listed{Key: member[seqDigits:], Seq: seq}
+	}
+	return records, err
+}
+
+func buildMark(name string, below int64) string { return name + " " + strconv.FormatInt(below, 10) }
+
+// onField runs an operation of fieldScript.
+func (s *store) onField(ctx context.Context, field string, args ...any) *redis.Cmd {
+	keys := []string{s.prefix + keyField + field, s.prefix + keyEvents, s.prefix + keyEnvelopes}
+	return fieldScript.Run(ctx, s.client, keys, args...)
+}
+
+func (s *store) Coverage(ctx context.Context, field string) (storage.Coverage, error) {
+	marks, err := s.onField(ctx, field, "coverage", fieldLifetime.Milliseconds()).StringSlice()
+	if len(marks) == 0 {
+		return storage.Coverage{}, err
+	}
+	name, progress, _ := strings.Cut(marks[0], " ")
+	below, _ := strconv.ParseInt(progress, 10, 64) // written by buildMark
+	return storage.Coverage{Build: name, Below: below, Missed: marks[1]}, nil
+}
+
+func (s *store) StartBuild(ctx context.Context, field string) error {
+	noEvents := codec.Encode(nil, new([]storage.Event), eventsLayout)
+	return s.onField(ctx, field, "start", fieldLifetime.Milliseconds(), buildMark(rand.Text(), storage.MaxSeq), streamField, noEvents).Err()
+}
+
+func (s *store) AdvanceBuild(ctx context.Context, field string, c storage.Coverage, below int64) (bool, error) {
+	return s.onField(ctx, field, "advance", buildMark(c.Build, c.Below), buildMark(c.Build, below)).Bool()
+}
+
+func (s *store) Missed(ctx context.Context, c storage.Coverage) (ids []string, err error) {
+	from, to, _ := strings.Cut(c.Missed, " ")
+	for from != to {
+		entries, err := s.client.XRangeN(ctx, s.prefix+keyEvents, from, to, missedPage).Result()
+		if err != nil {
+			return nil, err
+		}
+		if len(entries) < 2 || entries[0].ID != from { // trimmed
+			return nil, storage.ErrNotCovered
+		}
+		for _, entry := range entries[1:] {
+			var events []storage.Event
+			data, _ := entry.Values[streamField].(string)
+			if err := codec.Decode(data, &events, eventsLayout); err != nil {
+				return nil, storage.ErrNotCovered
+			}
+			for _, event := range events {
+				if event.Name == storage.EventEnqueue {
+					ids = append(ids, event.JobID)
+				}
+			}
+			from = entry.ID
+		}
+	}
+	return ids, nil
+}
+
+func (s *store) ClearMissed(ctx context.Context, field string, c storage.Coverage) error {
+	from, to, _ := strings.Cut(c.Missed, " ")
+	return s.onField(ctx, field, "clear", from, to).Err()
+}
+
+func (s *store) SetTerms(ctx context.Context, field string, postings []storage.Posting) error {
+	for part := range slices.Chunk(postings, state.MaxArguments/4) {
+		args := []any{"set"}
+		for _, p := range part {
+			hash := sha1.Sum(p.Envelope) //nolint:gosec // see the import
+			args = append(args, fieldMember(p.Listed), int64(p.Term), hex.EncodeToString(hash[:]))
+		}
+		if err := s.onField(ctx, field, args...).Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *store) Find(ctx context.Context, field string, term storage.Term, r storage.Range) ([]storage.Listed, error) {
+	found, err := parseFieldMembers(s.onField(ctx, field, "find", r.From, r.Ascending, r.Limit, int64(term), int64(storage.TermUnknown)))
+	if errors.Is(err, redis.Nil) {
+		return nil, storage.ErrNotCovered
+	}
+	return r.First(found), err
+}
+
+func (s *store) Sample(ctx context.Context, field string, limit int) ([]storage.Listed, error) {
+	return parseFieldMembers(s.onField(ctx, field, "sample", mathrand.Float64(), limit-1))
+}
+
+func (s *store) Unlist(ctx context.Context, field string, orphans []storage.Listed) error {
+	members := make([]any, len(orphans))
+	for i, orphan := range orphans {
+		members[i] = fieldMember(orphan)
+	}
+	return s.client.ZRem(ctx, s.prefix+keyField+field, members...).Err()
+}
+
+// addFields updates the indexes of the writer's fields.
+func (c *commit) addFields(fields []string, rows []row) {
+	for i, field := range fields {
+		var leaving, joining []any
+		for _, r := range rows {
+			if !r.Removed && r.Envelope == nil {
+				continue
+			}
+			member := fieldMember(storage.Listed{Key: r.Key, Seq: r.Seq})
+			if r.Removed || r.Terms[i] == storage.TermAbsent {
+				leaving = append(leaving, member)
+			} else {
+				joining = append(joining, int64(r.Terms[i]), member)
+			}
+		}
+		c.run("FIELD", keyField+field, c.list(joining))
+		c.add("ZREM", keyField+field, leaving...)
+	}
+}

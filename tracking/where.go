@@ -1,0 +1,44 @@
+package tracking
+
+import (
+	"fmt"
+
+	"github.com/goconsumer/consumer/internal/jobmatch"
+)
+
+// conditions are the parsed form of Query.Where.
+type conditions []jobmatch.Condition
+
+func parseWhere(text string) (conditions, error) {
+	if text == "" {
+		return nil, nil
+	}
+	parsed, err := jobmatch.ParseWhere(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w: where: %w", ErrInvalid, err)
+	}
+	return parsed, nil
+}
+
+// verdict is the result of comparing a record with conditions.
+type verdict int
+
+const (
+	differs verdict = iota
+	meets
+	unchecked // no condition is false, but one is about a part of the job that is not stored
+)
+
+// judge compares a record, whose public view is job.
+func (all conditions) judge(r *record, job *Job) verdict {
+	result := meets
+	for _, c := range all {
+		switch {
+		case c.IsMeta && r.metaOmitted || !c.IsMeta && !r.hasPayload:
+			result = unchecked
+		case !c.Holds(job.Payload, job.Meta):
+			return differs
+		}
+	}
+	return result
+}
