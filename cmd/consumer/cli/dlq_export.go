@@ -15,9 +15,10 @@ const exportBuffer = 64 << 10
 func (p *program) dlqExportCommand() *cobra.Command {
 	var flags dlqFilter
 	cmd := &cobra.Command{
-		Use:     "export --process=NAME",
-		Short:   "Print dead letters as JSON lines",
-		Long:    `Print dead letters as they are stored, oldest first. publish --file reads this format.`,
+		Use:   "export --process=NAME",
+		Short: "Print dead letters as JSON lines",
+		Long: `Print dead letters as they are stored, oldest first, with control characters as JSON escapes.
+publish --file reads this format.`,
 		Example: `  consumer dlq export --process=orders > dead.ndjson`,
 		Args:    noArgs,
 	}
@@ -31,8 +32,7 @@ func (p *program) dlqExportCommand() *cobra.Command {
 		defer d.close()
 		records := &recordPrinter{out: bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer), array: *output == outputJSON}
 		bar := &progress{}
-		records.terminal = isTerminal(p.process.Stdout)
-		if !records.terminal { // on a terminal, the records would overwrite the bar
+		if !isTerminal(p.process.Stdout) { // on a terminal, the records would overwrite the bar
 			bar = d.progress(cmd, "exported")
 		}
 		d.Store = progressStore{d.Store, func(n int) { bar.at(n, records.count) }}
@@ -49,11 +49,10 @@ func (p *program) dlqExportCommand() *cobra.Command {
 
 // recordPrinter streams records as NDJSON, or as a JSON array with one element per line.
 type recordPrinter struct {
-	out      *bufio.Writer
-	array    bool
-	terminal bool
-	count    int
-	line     []byte
+	out   *bufio.Writer
+	array bool
+	count int
+	line  []byte
 }
 
 func (r *recordPrinter) add(e *deadletter.Entry) error {
@@ -69,11 +68,8 @@ func (r *recordPrinter) add(e *deadletter.Entry) error {
 	if !r.array {
 		r.line = append(r.line, '\n')
 	}
-	if r.terminal {
-		r.line = safeJSON(r.line)
-	}
 	r.count++
-	_, err := r.out.Write(r.line)
+	_, err := r.out.Write(safeJSON(r.line))
 	return err
 }
 

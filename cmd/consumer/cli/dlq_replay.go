@@ -115,7 +115,7 @@ func skippedError(report deadletter.Report, process string) error {
 func (d *dlq) print(cmd *cobra.Command) error {
 	out := bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer)
 	var report deadletter.Report
-	now, terminal := time.Now(), isTerminal(d.program.process.Stdout)
+	now := time.Now()
 	all := d.filter
 	all.Limit = 0 // applied below to readable entries only, as in a replay
 	err := d.Select(cmd.Context(), all, func(e *deadletter.Entry) error {
@@ -129,10 +129,7 @@ func (d *dlq) print(cmd *cobra.Command) error {
 			return err
 		}
 		line := deadletter.OneLine(job.As(d.Process.Format).Append(nil))
-		if terminal {
-			line = safeJSON(line)
-		}
-		if _, err = fmt.Fprintf(out, "%s\n", line); err != nil {
+		if _, err = fmt.Fprintf(out, "%s\n", safeJSON(line)); err != nil {
 			return err
 		}
 		report.Replayed++

@@ -1,23 +1,17 @@
 package cli
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // Text from jobs and brokers must not control the terminal or reorder its output.
-
-// isUnsafe reports whether a terminal would act on r instead of printing it.
-func isUnsafe(r rune) bool {
-	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
-}
 
 // oneLine cuts text to width characters for a table cell. Control characters become spaces,
 // and bidirectional controls become visible escapes.
@@ -31,7 +25,7 @@ func oneLine(text string, width int) string {
 		switch {
 		case unicode.IsControl(r):
 			line.WriteByte(' ')
-		case isUnsafe(r):
+		case rawjson.ControlsTerminal(r):
 			fmt.Fprintf(&line, `\u%04x`, r)
 		default:
 			line.WriteRune(r)
@@ -54,22 +48,11 @@ func linesOf(value any) string {
 
 // quoteUnsafe returns an id as it is, or quoted if it has control characters.
 func quoteUnsafe(id string) string {
-	if strings.ContainsFunc(id, isUnsafe) {
+	if strings.ContainsFunc(id, rawjson.ControlsTerminal) {
 		return strconv.Quote(id)
 	}
 	return id
 }
 
-// safeJSON escapes the unsafe characters that JSON allows inside strings. The value that
-// the text stands for does not change.
-func safeJSON(text []byte) []byte {
-	var out []byte
-	for {
-		i := bytes.IndexFunc(text, func(r rune) bool { return r > '~' && isUnsafe(r) })
-		if i < 0 {
-			return append(out, text...)
-		}
-		r, size := utf8.DecodeRune(text[i:])
-		out, text = fmt.Appendf(append(out, text[:i]...), `\u%04x`, r), text[i+size:]
-	}
-}
+// safeJSON is for all JSON that a command prints. A pipe or a file often ends in a terminal too.
+func safeJSON(text []byte) []byte { return rawjson.ForTerminal(text) }

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"golang.org/x/term"
+
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // openLog creates the logger from --log-format and --log-level. It writes to stderr unless
@@ -36,9 +38,9 @@ func (p *program) openLog() error {
 	}
 	switch format {
 	case "json":
-		p.logger = slog.New(slog.NewJSONHandler(p.logWriter, options))
+		p.logger = slog.New(slog.NewJSONHandler(rawjson.TerminalWriter(p.logWriter), options))
 	case "text":
-		p.logger = slog.New(slog.NewTextHandler(p.logWriter, options))
+		p.logger = slog.New(slog.NewTextHandler(rawjson.TerminalWriter(p.logWriter), options))
 	default:
 		return usageErrorf("--log-format=%s must be one of auto, json, text", p.logFormat)
 	}

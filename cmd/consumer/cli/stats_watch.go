@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // minInterval limits the sampling rate, because each sample sends several commands to every
@@ -66,7 +67,7 @@ func (p *program) printSamples(ctx context.Context, cmd *cobra.Command, output o
 		}
 		var err error
 		if output == outputJSON {
-			err = json.NewEncoder(cmd.OutOrStdout()).Encode(all)
+			err = json.NewEncoder(rawjson.TerminalWriter(cmd.OutOrStdout())).Encode(all)
 		} else {
 			err = printLines(cmd.OutOrStdout(), time.Now(), all)
 		}

@@ -101,7 +101,7 @@ func humaConfig(prefix string) huma.Config {
 	cfg.OpenAPIPath = basePath + "/openapi"
 	cfg.DocsPath = ""                          // huma's viewer loads scripts from a CDN
 	cfg.SchemasPath, cfg.CreateHooks = "", nil // no $schema member in responses
-	format := huma.Format{Marshal: huma.DefaultJSONFormat.Marshal, Unmarshal: unmarshalBody}
+	format := huma.Format{Marshal: marshalBody, Unmarshal: unmarshalBody}
 	cfg.Formats = map[string]huma.Format{"application/json": format, "json": format}
 	cfg.Transformers = []huma.Transformer{explainProblem}
 	cfg.Servers = []*huma.Server{{URL: cmp.Or(prefix, "/")}}

@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/goconsumer/consumer/internal/rawjson"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -85,7 +86,7 @@ func (o *actionWriter) send(line actionLine) {
 	// A user's middleware may support neither deadlines nor flushing.
 	control := http.NewResponseController(o.w)
 	_ = control.SetWriteDeadline(time.Now().Add(streamWriteTimeout))
-	if json.NewEncoder(o.w).Encode(line) != nil {
+	if json.NewEncoder(rawjson.TerminalWriter(o.w)).Encode(line) != nil {
 		o.stop()
 	}
 	_ = control.Flush()

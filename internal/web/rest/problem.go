@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/rawjson"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -92,7 +93,7 @@ func WriteJSON(w http.ResponseWriter, status int, body any) {
 func write(w http.ResponseWriter, status int, contentType string, body any) {
 	w.Header().Set("Content-Type", contentType)
 	w.WriteHeader(status)
-	encoder := json.NewEncoder(w)
+	encoder := json.NewEncoder(rawjson.TerminalWriter(w))
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(body) // a client that went away needs no answer
 }

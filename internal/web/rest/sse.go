@@ -12,6 +12,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 const (
@@ -137,7 +139,7 @@ func (e *eventWriter) send(id, name string, data any) bool {
 		id = "id: " + id + "\n"
 	}
 	line, err := json.Marshal(data)
-	return err == nil && e.printf("%sevent: %s\ndata: %s\n\n", id, name, line)
+	return err == nil && e.printf("%sevent: %s\ndata: %s\n\n", id, name, rawjson.ForTerminal(line))
 }
 
 func (e *eventWriter) printf(format string, args ...any) bool {
