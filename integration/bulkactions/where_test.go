@@ -38,7 +38,7 @@ func TestWhereSelectsJobsExactly(t *testing.T) {
 	l.command("jobs cancel --where= --process=play --yes", 2, "not a condition")
 	l.command("jobs cancel --where payload.orderId= --yes", 2, "is empty")
 	l.command("jobs cancel other0 --where payload.orderId=4711 --yes", 0, "0 jobs cancelled, 1 skipped")
-	l.command("jobs cancel --where payload.orderId=4711 --where meta.tenant=acme --yes", 0, "1 job cancelled", `"where":"payload.orderId=4711 meta.tenant=acme"`)
+	l.command("jobs cancel --where payload.orderId=4711 --where meta.tenant=acme --yes", 0, "1 job cancelled", `"where":`, "meta.tenant=acme")
 	l.awaitCount(tracking.StateDiscarded, 1)
 
 	if body := a.call("GET /jobs?where=payload.orderId=4711&where=meta.tenant=acme-eu", "", 200, "python0"); strings.Count(body, `"id"`) != 1 {

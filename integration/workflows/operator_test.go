@@ -188,3 +188,21 @@ handlers:
 		t.Errorf("no warning:\n%s", host.Stderr.Tail())
 	}
 }
+
+func TestSubmitSaysWhenItsWorkflowStalls(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	s := newSite(t, "p", fmt.Sprintf("transports: {redis: {url: %q}}\nstate: {transport: redis}\nprocesses: {p: {transport: redis, queue: p}}\n", testredis.Start(t).URL()))
+	file := filepath.Join(t.TempDir(), "workflow.yaml")
+	must(t, os.WriteFile(file, []byte("id: import-7\nsteps: {a: {process: p, type: t}}\n"), 0o600))
+	waiting := s.Lab.Start(e2e.Worker, nil, "workflows", "submit", file, "--wait")
+	e2e.Eventually(t, patience, "the command reports the stall", func() bool {
+		return strings.Contains(waiting.Stderr.String(), "workflow import-7 is stalled: no host is running")
+	})
+	for text, want := range map[string]bool{"PORT": true, "export": false} {
+		_, listed, _ := s.Lab.Run(e2e.Worker, "workflows", "ls", "--search="+text)
+		if strings.Contains(listed, "import-7") != want {
+			t.Errorf("the search for %s lists %s", text, listed)
+		}
+	}
+}
