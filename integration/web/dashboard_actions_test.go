@@ -212,8 +212,7 @@ func (b browser) testExactFilters(t *testing.T) {
 		s.run(id, "mail", script{Fail: cause}, "dead")
 	}
 	p := b.open(s, "jobs")
-	p.fill("[name=where]", "payload.fail=acme")
-	p.press("button", "Filter")
+	p.keys("[name=where]", "", "payload.fail=acme\r")
 	p.see(".card", "2 shown")
 	p.audit("jobs-where")
 	p.press("button", "Retry all matching")

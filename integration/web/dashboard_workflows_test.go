@@ -164,8 +164,7 @@ func (b browser) testStalledWorkflow(t *testing.T) {
 	})
 
 	p := b.open(s, "workflows")
-	p.fill("[name=q]", "other")
-	p.press("button", "Filter")
+	p.keys("[name=q]", "", "other\r")
 	p.see(".empty", "No matching workflows")
 	p.visit("workflows?q=W")
 	p.see("td a", "w")
