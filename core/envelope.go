@@ -34,6 +34,8 @@ type fields struct {
 	value rawjson.Span // the whole value, without surrounding whitespace
 	extra []rawjson.Member
 
+	createdUs int64
+
 	delayQueue bool // use the keys of FormatDelayQueue
 }
 
@@ -91,6 +93,9 @@ func (f *fields) scanMembers(body []byte, start int) (end int, ok bool) {
 		case "createdAt":
 			f.createdAt = m.Value
 		default:
+			if f.takeCreatedUs(body, &m) {
+				continue
+			}
 			if f.extra == nil {
 				f.extra = make([]rawjson.Member, 0, 4)
 			}
@@ -160,6 +165,7 @@ func (j *Job) readNumbers(f *fields, body []byte) {
 		}
 	}
 	j.readCreated(f.createdAt.Of(body))
+	j.createdUs = f.createdUs
 }
 
 // joinExtra concatenates unknown members in the form of Job.extra.
@@ -204,7 +210,7 @@ func (j *Job) Append(dst []byte) []byte {
 	if j.Format == FormatDelayQueue {
 		return j.appendDelayQueue(dst)
 	}
-	const frame = len(`{"v":,"jobId":"","jobType":"","payload":{},"meta":{},"attempt":,"maxAttempts":,"createdAt":}`) + 32 // digits
+	const frame = len(`{"v":,"jobId":"","jobType":"","payload":{},"meta":{},"attempt":,"maxAttempts":,"createdAt":,"createdAtUs":}`) + 48 // digits
 	dst = slices.Grow(dst, frame+len(j.ID)+len(j.Type)+len(j.Payload)+len(j.Meta.raw)+len(j.extra))
 	dst = append(dst, `{"v":`...)
 	dst = strconv.AppendInt(dst, j.V, 10)
@@ -229,6 +235,10 @@ func (j *Job) Append(dst []byte) []byte {
 	}
 	dst = append(dst, `,"createdAt":`...)
 	dst = j.appendCreated(dst)
+	if refinesSecond(j.createdUs, j.CreatedAt) {
+		dst = append(dst, `,"createdAtUs":`...)
+		dst = strconv.AppendInt(dst, j.createdUs, 10)
+	}
 	dst = append(dst, j.extra...)
 	return append(j.appendOrigin(dst), '}')
 }

@@ -23,6 +23,7 @@ type Job struct {
 	CreatedAt   int64  // Unix seconds; 0 is valid; Created also reads other units
 	Format      Format // the format that Append writes; "" = FormatJob
 	Optional    bool   // set by a Decoder: without a handler, the job is skipped instead of dead-lettered
+	createdUs   int64  // CreatedAt in microseconds; see SetCreated
 	extra       []byte // unknown top-level members in arrival order, each as `,"key":value`
 	original    *original
 	origin      *Origin
@@ -39,7 +40,8 @@ func NewJob(jobType string, payload any) (*Job, error) {
 	if len(raw) == 0 || string(raw) == "null" {
 		raw = []byte("{}")
 	}
-	j := &Job{V: 1, ID: NewID(), Type: jobType, Payload: raw, Attempt: 1, CreatedAt: time.Now().Unix()}
+	j := &Job{V: 1, ID: NewID(), Type: jobType, Payload: raw, Attempt: 1}
+	j.SetCreated(time.Now())
 	if err := j.validate(rawjson.IsRaw(payload)); err != nil {
 		return nil, err
 	}

@@ -130,7 +130,7 @@ func (j *Job) fill() {
 		j.V = 1
 	}
 	if j.CreatedAt == 0 {
-		j.CreatedAt = time.Now().Unix()
+		j.SetCreated(time.Now())
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestTimestampsFromOtherLanguages(t *testing.T) {
@@ -59,5 +60,32 @@ func TestTextFromOtherLanguages(t *testing.T) {
 	want := `{"v":1,"jobId":"a\udc80","jobType":"订单/paid","payload":["\ud83d"],"meta":{},"attempt":1,"createdAt":1}`
 	if got := string(job.Append(nil)); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestWaitCountsFromTheMicrosecondOfCreation(t *testing.T) {
+	t.Parallel()
+	const head = `{"v":1,"jobType":"t","payload":{},"meta":{},"attempt":1,"createdAt":1720764000`
+	for tail, want := range map[string]int64{
+		`,"createdAtUs":1720764000489123}`:         1720764000489123,
+		`,"createdAtUs":1720764000489123,"x":1}`:   1720764000489123,
+		`,"createdAtUs":1720763999489123}`:         1720764000000000, // another program has changed createdAt
+		`,"createdAtUs":"1720764000489123","x":1}`: 1720764000000000,
+	} {
+		job := decode(t, head+tail)
+		due, _ := job.DueAt()
+		created, _ := job.Created() // tracking compares it between releases
+		if got := string(job.Append(nil)); due.UnixMicro() != want || created.Nanosecond() != 0 || got != head+tail {
+			t.Errorf("%s is due at %d, created at %s, and written as %s", tail, due.UnixMicro(), created, got)
+		}
+	}
+	before := time.Now().Truncate(time.Microsecond)
+	job, _ := NewJob("t", nil)
+	if due, _ := decode(t, string(job.Append(nil))).DueAt(); due.Before(before) || due.After(time.Now()) {
+		t.Errorf("a job from %s is due at %s", before, due)
+	}
+	job.CreatedAt = 1720764000
+	if body := string(job.Append(nil)); !strings.HasSuffix(body, `"createdAt":1720764000}`) {
+		t.Errorf("after a change of CreatedAt the envelope is %s", body)
 	}
 }

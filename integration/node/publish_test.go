@@ -31,6 +31,7 @@ func checkEnvelope(t *testing.T, body string) {
 	t.Helper()
 	job, err := core.Decode([]byte(body))
 	must(t, err)
+	contains(t, body, fmt.Sprintf(`"createdAtUs":%d`, job.CreatedAt))
 	priority, _ := job.Meta.Priority()
 	got := fmt.Sprintln(job.ID, job.Type, string(job.Payload), job.Attempt, job.MaxAttempts, priority)
 	want := fmt.Sprintln("full", "echo", `{"text":"世界 😀 ' \\ ? $1","n":9007199254740993}`, 1, 1, core.PriorityHigh)

@@ -105,7 +105,7 @@ func TestPHPRedisQueueWritesWhatTheGoClientWrites(t *testing.T) {
 	}
 }
 
-var unixTimes = regexp.MustCompile(`\d{10,13}`)
+var unixTimes = regexp.MustCompile(`\d{10,16}`)
 
 // redisJobs describes every key and its jobs, with times as their number of digits and due times in minutes.
 func redisJobs(t *testing.T, client *redis.Client) (lines []string) {

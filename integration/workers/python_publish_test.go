@@ -82,6 +82,7 @@ func checkDirectJobs(t *testing.T, bodies []string) {
 		if encoded := job.Append(nil); string(encoded) != body {
 			t.Errorf("Python wrote %s\nGo writes    %s", body, encoded)
 		}
+		contains(t, body, fmt.Sprintf(`"createdAtUs":%d`, job.CreatedAt))
 		got = append(got, fmt.Sprintf("%s %s %d %s %s", job.ID, job.Payload, job.MaxAttempts, job.Meta.Get("priority"), job.Meta.Get("tenant")))
 	}
 	want := []string{"plain " + oddText + " 0  ", `urgent {} 2 "high" 7`, "late {} 0  "}

@@ -104,7 +104,7 @@ func (r released) outgoing() (core.Outgoing, error) {
 		return core.Outgoing{}, err
 	}
 	now := time.Now()
-	job.CreatedAt = now.Unix()
+	job.SetCreated(now)
 	r.identify(job)
 	if deadline, set := job.Meta.Deadline(); set && r.revision != 1 && !now.Before(deadline) { // as for a replay
 		job.Meta.Delete("deadline")

@@ -35,7 +35,9 @@ class Envelope {
 
   encode() {
     const head = JSON.stringify({ v: 1, jobId: this.id, jobType: this.type });
-    const tail = stringify({ meta: this.meta, attempt: 1, maxAttempts: this.maxAttempts || undefined, createdAt: Math.floor(Date.now() / 1000) });
+    const now = Date.now();
+    const created = { createdAt: Math.floor(now / 1000), createdAtUs: now * 1000 };
+    const tail = stringify({ meta: this.meta, attempt: 1, maxAttempts: this.maxAttempts || undefined, ...created });
     return `${head.slice(0, -1)},"payload":${this.payload},${tail.slice(1)}`;
   }
 }

@@ -48,7 +48,9 @@ final class Envelope
         if ($job->maxAttempts) {
             $members['maxAttempts'] = $job->maxAttempts;
         }
-        $this->json = json_encode($members + ['createdAt' => time()], Json::FLAGS);
+        $now = gettimeofday();
+        $members += ['createdAt' => $now['sec'], 'createdAtUs' => $now['sec'] * 1_000_000 + $now['usec']];
+        $this->json = json_encode($members, Json::FLAGS);
     }
 
     private static function checkFields(NewJob $job): void

@@ -62,7 +62,9 @@ class Envelope:
         members |= {"payload": self.payload, "meta": self.meta, "attempt": 1}
         if self.max_attempts:
             members["maxAttempts"] = self.max_attempts
-        return encode(members | {"createdAt": int(time.time())})
+        now_us = time.time_ns() // 1000
+        members |= {"createdAt": now_us // 1_000_000, "createdAtUs": now_us}
+        return encode(members)
 
 
 def prefix(job_id: str) -> str:
