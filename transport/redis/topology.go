@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/doctor"
 )
 
 var (
@@ -33,9 +34,15 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.
 	objects := q.Keys.Objects()
 	for i := range objects {
 		o := &objects[i]
-		switch kind, err := q.Client().Type(ctx, o.Name).Result(); {
+		const notAllowed = "the server does not allow TYPE"
+		if doctor.Permits(ctx, q, "GET", o.Name) && !doctor.Permits(ctx, q, "TYPE", o.Name) { // a key that is denied is an error
+			o.State, o.Detail = transport.ObjectUnknown, notAllowed
+			continue
+		}
+		kind, err := q.Client().Type(ctx, o.Name).Result()
+		switch {
 		case broker.IsUnavailableCommand(err):
-			o.State, o.Detail = transport.ObjectUnknown, "the server does not allow TYPE"
+			o.State, o.Detail = transport.ObjectUnknown, notAllowed
 		case err != nil:
 			return nil, q.WrapSetup("read the type of "+o.Name, err)
 		case kind == o.Kind || kind == "none":

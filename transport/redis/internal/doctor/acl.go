@@ -125,3 +125,10 @@ func workerCommands(k *keyspace.Keys) (commands []command) {
 		command{[]string{"TIME"}, nil},
 	)
 }
+
+// Permits reports whether the user may run an optional command. It asks without a denial, which the
+// server would count. If the server cannot tell, the caller has to try.
+func Permits(ctx context.Context, q *broker.Queue, words ...any) bool {
+	// No key is declared, because the user of a store may not use those of a queue.
+	return script.CheckACL.Run(ctx, q.Client(), nil, append([]any{len(words)}, words...)...).Val() != "n"
+}

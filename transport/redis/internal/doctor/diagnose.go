@@ -21,7 +21,7 @@ const maxClockOffset = time.Second
 
 // Diagnose runs every check for a queue. objects is the result of DiffTopology.
 func Diagnose(ctx context.Context, q *broker.Queue, objects []transport.Object) ([]transport.Finding, error) {
-	info, err := q.Info(ctx)
+	info, err := readInfo(ctx, q)
 	if err != nil {
 		return nil, q.WrapSetup("read INFO", err)
 	}
@@ -47,14 +47,23 @@ func Diagnose(ctx context.Context, q *broker.Queue, objects []transport.Object) 
 
 // DiagnoseServer checks only whether q's server keeps its keys and has room. It finds nothing without INFO.
 func DiagnoseServer(ctx context.Context, q *broker.Queue) []transport.Finding {
-	c := &diagnosis{q: q}
-	if c.info, _ = q.Info(ctx); c.info["redis_version"] != "" {
+	info, _ := readInfo(ctx, q)
+	c := &diagnosis{q: q, info: info}
+	if c.info["redis_version"] != "" {
 		c.eviction()
 		c.persistence(ctx)
 		c.memory()
 		c.denials()
 	}
 	return c.findings
+}
+
+// readInfo returns nothing if the user may not run INFO.
+func readInfo(ctx context.Context, q *broker.Queue) (map[string]string, error) {
+	if !Permits(ctx, q, "INFO") {
+		return nil, nil
+	}
+	return q.Info(ctx)
 }
 
 // diagnosis collects the findings for one queue.
@@ -108,7 +117,11 @@ func (c *diagnosis) memory() {
 
 func (c *diagnosis) persistence(ctx context.Context) {
 	const check, fix = "persistence", "run CONFIG SET appendonly yes, and add it to redis.conf"
-	save, known := c.q.Client().ConfigGet(ctx, "save").Val()["save"]
+	var settings map[string]string
+	if Permits(ctx, c.q, "CONFIG", "GET", "save") {
+		settings = c.q.Client().ConfigGet(ctx, "save").Val()
+	}
+	save, known := settings["save"]
 	switch {
 	case c.info["aof_last_write_status"] == "err" || c.info["rdb_last_bgsave_status"] == "err":
 		c.add(check, transport.SeverityDataLoss, "the last write to disk failed",
@@ -142,7 +155,7 @@ func (c *diagnosis) permissions(ctx context.Context, denied error) {
 	switch {
 	case denied != nil:
 		c.add(check, transport.SeverityError, denied.Error(), "workers do not start", "allow the commands and keys listed in docs/transports/redis.md")
-	case !c.q.CanUnblock(ctx):
+	case !Permits(ctx, c.q, "CLIENT", "ID") || !Permits(ctx, c.q, "CLIENT", "UNBLOCK", "0") || !c.q.CanUnblock(ctx):
 		c.add(check, transport.SeverityInfo, "CLIENT UNBLOCK is not available",
 			fmt.Sprintf("an idle worker takes up to %s to stop or to see a job in a priority list", broker.ShortBlock), "grant +client|id +client|unblock if the provider allows it")
 	default:
@@ -186,7 +199,11 @@ func (c *diagnosis) keyTypes(objects []transport.Object) {
 
 func (c *diagnosis) expiry(ctx context.Context) {
 	for _, key := range slices.Concat(c.q.Keys.Lists, c.q.Keys.DeadLists(), c.q.Keys.DelaySets()) {
-		if ttl := c.q.Client().TTL(ctx, key).Val(); ttl > 0 {
+		if !Permits(ctx, c.q, "TTL", key) {
+			continue
+		}
+		ttl := c.q.Client().TTL(ctx, key).Val()
+		if ttl > 0 {
 			c.add("expiry", transport.SeverityDataLoss, fmt.Sprintf("%s expires in %s", key, ttl), "Redis then deletes all jobs in it", fmt.Sprintf("PERSIST %q", key))
 		}
 	}

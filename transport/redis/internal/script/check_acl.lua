@@ -1,6 +1,6 @@
 -- Checks commands against the ACL without running them. Each must have all its arguments,
 -- because Redis 8 checks their number first.
--- KEYS one key, unused: some hosted services reject a script without keys
+-- KEYS one key or none, unused: some hosted services reject a script without keys
 -- ARGV n word… for each command
 -- Returns a letter for each command: y allowed, n denied by the ACL, u unknown to the server
 local function check(...)
