@@ -59,8 +59,25 @@ func (d *Driver) countPending(ctx context.Context, c *broker.Conn, t topology.To
 			delayed += *n
 		}
 	}
+	if delayed == 0 && d.management == nil && known {
+		due, err := broker.QueueState(c, t.DelayQueue())
+		if err != nil || due.Consumers > d.localDelayConsumers(t.Queue) { // another host may hold some
+			return err
+		}
+	}
 	stats.Delayed = &delayed
 	return nil
+}
+
+// localDelayConsumers counts this driver's subscriptions to the delay queue of a queue.
+func (d *Driver) localDelayConsumers(queue string) (n int) {
+	for key := range d.sources.Range {
+		s := key.(*source)
+		if s.binding.Queue == queue {
+			n += s.delays.Channels()
+		}
+	}
+	return n
 }
 
 // countReady returns the number of ready messages, or nil if none of the queues exists.

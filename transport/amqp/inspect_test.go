@@ -77,3 +77,23 @@ func TestBusyQueueIsNotReportedAsEmpty(t *testing.T) {
 		})
 	}
 }
+
+func TestHostDoesNotReportZeroForDelayedJobsThatAnotherMayHold(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, testrabbit.V3, Options{QueueType: QueueClassic, DelayTiers: []time.Duration{time.Hour}})
+	d := w.driver()
+	delayed := func() *int64 {
+		stats, err := d.Inspect(t.Context(), binding())
+		w.must(err)
+		return stats.Delayed
+	}
+	other, _ := w.open()
+	w.delayed(w.port(), 10*time.Minute)
+	eventually(t, "the other host holds the job", func() bool { return other.delays.Len() == 1 })
+	w.openOn(d)
+	if n := delayed(); n != nil {
+		t.Errorf("%d jobs are delayed, but the other host holds 1", *n)
+	}
+	w.close(other)
+	eventually(t, "the only host counts the job", func() bool { return delayed() != nil && *delayed() == 1 })
+}
