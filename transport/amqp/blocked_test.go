@@ -37,12 +37,21 @@ func TestMemoryAlarmKeepsConnectionsAndDuplicatesARetryAtMostOnce(t *testing.T) 
 	direct, err := New(vhost.URL, w.options)
 	w.must(err)
 	w.contains(w.diagnose(direct), "error alarms: the broker blocks publishers: low on memory") // takes broker.CallTimeout
-	<-time.After(3 * time.Second)                                                               // a call timeout would have closed a connection by now
+	managed, err := New(vhost.URL, Options{Management: server.Management()})
+	w.must(err)
+	cause, err := managed.Full(t.Context(), nil)
+	w.must(err)
+	w.contains(cause, "an alarm for memory on ")
+	<-time.After(3 * time.Second) // a call timeout would have closed a connection by now
 	if n := w.proxy.Connections() - connections; n > 0 {
 		t.Errorf("%d connections were broken while the broker was short of memory", n)
 	}
 	server.MemoryAlarm(t, false)
 	eventually(t, "every job succeeds", func() bool { return k.succeeded() == 8 && w.ready(queue) == 0 })
+	cause, err = managed.Full(t.Context(), nil)
+	if cause != "" || err != nil {
+		t.Errorf("after the alarm: %q, %v", cause, err)
+	}
 	eventually(t, "it is ready again", func() bool { return k.engine.Status().Ready })
 	for id, runs := range k.runs() {
 		if n := len(slices.DeleteFunc(slices.Clone(runs), func(a int) bool { return a == 1 })); n > 2 {

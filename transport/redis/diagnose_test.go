@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -101,4 +102,38 @@ func TestTemporaryQueueLeavesOtherKeysAlone(t *testing.T) {
 		t.Errorf("%v; the original list holds %q", err, w.list("mine"))
 	}
 	w.wantKeys("mine")
+}
+
+func TestDiagnoseCausesNoDenials(t *testing.T) {
+	t.Parallel()
+	for _, extra := range []string{"+info", "-info"} {
+		server := testredis.Start(t)
+		raw := server.Client()
+		grant(t, raw, "consumer", append(documentedACL(t, "consumer"), extra)...)
+		d, err := New(as("consumer", server), Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.Close(t.Context())
+		findings, err := d.Diagnose(t.Context(), binding())
+		findings = append(findings, d.DiagnoseServer(t.Context())...)
+		denied := raw.ACLLog(t.Context(), 100).Val()
+		if err != nil || len(findings) == 0 || len(denied) > 0 {
+			t.Errorf("with %s: %v, %d denials, %+v", extra, err, len(denied), findings)
+		}
+	}
+}
+
+func TestFullNoticesTheMemoryLimitAndStoresNothing(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	d := w.driver(Options{})
+	for limit, want := range map[string]string{"0": "", "1": "Redis has reached maxmemory"} {
+		w.raw.ConfigSet(t.Context(), "maxmemory", limit)
+		cause, err := d.Full(t.Context(), []core.Binding{binding()})
+		if cause != want || err != nil {
+			t.Errorf("with maxmemory %s: %q, %v", limit, cause, err)
+		}
+	}
+	w.wantKeys()
 }

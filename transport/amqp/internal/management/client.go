@@ -154,6 +154,27 @@ func (c *Client) Overview(ctx context.Context) (Overview, error) {
 	return o, err
 }
 
+// Alarms returns the resource alarms of the cluster, such as "disk on rabbit@a".
+func (c *Client) Alarms(ctx context.Context) (alarms []string, err error) {
+	var check struct {
+		Status string `json:"status"`
+		Alarms []struct {
+			Node     string `json:"node"`
+			Resource string `json:"resource"`
+		} `json:"alarms"`
+	}
+	if _, err := c.get(ctx, &check, "health", "checks", "alarms"); err != nil {
+		return nil, err
+	}
+	for _, alarm := range check.Alarms {
+		alarms = append(alarms, alarm.Resource+" on "+alarm.Node)
+	}
+	if check.Status != "ok" && len(alarms) == 0 {
+		return nil, fmt.Errorf("rabbitmq's management at %s does not report alarms", c.base)
+	}
+	return alarms, nil
+}
+
 // get decodes one resource. A 404 leaves into unchanged.
 func (c *Client) get(ctx context.Context, into any, path ...string) (http.Header, error) {
 	for i := range path {
@@ -172,7 +193,11 @@ func (c *Client) get(ctx context.Context, into any, path ...string) (http.Header
 		return nil, fmt.Errorf("rabbitmq's management at %s cannot be reached: %w", c.base, err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	switch response.StatusCode {
+	status := response.StatusCode
+	if status == http.StatusServiceUnavailable && path[0] == "health" { // the body says why the check has failed
+		status = http.StatusOK
+	}
+	switch status {
 	case http.StatusOK:
 		if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(into); err != nil {
 			return nil, fmt.Errorf("read the reply of rabbitmq's management at %s: %w", c.base, err)
