@@ -25,6 +25,19 @@ const (
 	SourceRuntime Source = "runtime" // the state store
 )
 
+// State says whether a schedule does its work.
+type State string
+
+// The states of schedules.
+const (
+	StateActive   State = "active"
+	StatePaused   State = "paused"
+	StateOverdue  State = "overdue"  // a tick is more than a minute late
+	StateFailing  State = "failing"  // see Status.Error and Status.LastJobError
+	StateShadowed State = "shadowed" // see Status.Shadowed
+	StateUnknown  State = "unknown"  // the state store is down, or in the memory of another program
+)
+
 // Status describes a schedule for listings.
 type Status struct {
 	Name      string          `json:"name"`
@@ -34,7 +47,7 @@ type Status struct {
 	Process   string          `json:"process"`
 	Type      string          `json:"type"`
 	Payload   json.RawMessage `json:"payload"`
-	NextRun   time.Time       `json:"next_run" doc:"In the past if a run-time schedule is overdue. While paused, the tick that would follow a resume."`
+	NextRun   time.Time       `json:"next_run" doc:"In the past if the schedule is overdue. While paused, the tick that would follow a resume."`
 	LastRun   *time.Time      `json:"last_run"` // the last published tick; nil if none is known
 	LastJobID string          `json:"last_job_id,omitempty"`
 
@@ -44,8 +57,11 @@ type Status struct {
 	Paused bool                       `json:"paused"`
 	// Shadowed marks a run-time schedule that does not run, because the config has one of the same name.
 	Shadowed bool `json:"shadowed,omitempty" doc:"The config has a schedule of the same name, which runs instead. This one can only be deleted."`
-	// Error says why the latest attempt to publish a tick of a run-time schedule failed.
-	Error string `json:"error,omitempty" doc:"Why the latest attempt to publish a tick of a runtime schedule failed."`
+	// Error says why the next tick cannot be published.
+	Error string `json:"error,omitempty" doc:"Why the next tick cannot be published."`
+	// LastJobError is the error of the schedule's latest dead job, unless one has succeeded since.
+	LastJobError string `json:"last_job_error,omitempty" doc:"The error of the latest dead job, unless a job has succeeded since."`
+	State        State  `json:"state" enum:"active,paused,overdue,failing,shadowed,unknown" doc:"overdue: a tick is more than a minute late. failing: see error and last_job_error."`
 }
 
 // MaxPageSize is the largest Query.Limit.

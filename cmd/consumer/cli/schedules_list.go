@@ -80,7 +80,7 @@ func printSchedules(w io.Writer, statuses []schedule.Status) {
 	t := newTable(w, "name", "when", "process", "type", "last run", "next run", "source", "state")
 	for _, s := range statuses {
 		when, last, next := scheduleTimes(s)
-		t.AppendRow(table.Row{s.Name, when, oneLine(s.Process, math.MaxInt), oneLine(s.Type, math.MaxInt), last, next, string(s.Source), scheduleState(s)})
+		t.AppendRow(table.Row{s.Name, when, oneLine(s.Process, math.MaxInt), oneLine(s.Type, math.MaxInt), last, next, string(s.Source), string(s.State)})
 	}
 	t.Render()
 }
@@ -93,7 +93,8 @@ func printSchedule(w io.Writer, s schedule.Status) {
 	}
 	when, last, next := scheduleTimes(s)
 	for _, field := range [][2]string{
-		{"name", s.Name}, {"source", string(s.Source)}, {"state", scheduleState(s)}, {"error", s.Error}, {"when", when}, {"missed", string(s.Missed)},
+		{"name", s.Name}, {"source", string(s.Source)}, {"state", string(s.State)}, {"error", s.Error}, {"job error", s.LastJobError},
+		{"when", when}, {"missed", string(s.Missed)},
 		{"last run", last}, {"next run", next}, {"process", s.Process}, {"type", s.Type}, {"payload", string(s.Payload)},
 	} {
 		line(field[0], field[1])
@@ -115,18 +116,4 @@ func scheduleTimes(s schedule.Status) (when, last, next string) {
 		next = s.NextRun.Format(time.RFC3339)
 	}
 	return when, last, next
-}
-
-func scheduleState(s schedule.Status) string {
-	switch {
-	case s.Shadowed:
-		return "shadowed"
-	case s.Paused:
-		return "paused"
-	case s.Error != "":
-		return "failing"
-	case time.Since(s.NextRun) > time.Minute:
-		return "overdue"
-	}
-	return "active"
 }

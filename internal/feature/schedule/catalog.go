@@ -24,6 +24,7 @@ const (
 type catalog struct {
 	store     catalogStore
 	positions positionStore
+	failures  failureStore
 	changed   chan struct{} // see feature
 }
 

@@ -74,6 +74,7 @@ func define(ctx context.Context, s *host.Service, name string, build func(old *r
 	if err != nil {
 		return schedule.Status{}, err
 	}
+	status, _ = withFailures(ctx, s, status) // the change is stored
 	return status, nil
 }
 
@@ -131,6 +132,7 @@ func SetPaused(ctx context.Context, s *host.Service, name string, paused bool) (
 	if err != nil {
 		return schedule.Status{}, err
 	}
+	status, _ = withFailures(ctx, s, status) // the change is stored
 	return status, nil
 }
 
@@ -151,7 +153,15 @@ func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedu
 
 // Delete removes a run-time schedule, also one that the config shadows. Published jobs stay.
 func Delete(ctx context.Context, s *host.Service, name string) error {
-	err := withStored(ctx, s, name, func(c catalog, old *record, _ time.Time) error { return c.delete(ctx, old) })
+	err := withStored(ctx, s, name, func(c catalog, old *record, _ time.Time) error {
+		if err := c.delete(ctx, old); err != nil {
+			return err
+		}
+		if _, shadowed := configured(s, name); !shadowed {
+			_ = c.failures.noteFailures(ctx, deadJobs, []failure{{name: name}}) // otherwise it expires
+		}
+		return nil
+	})
 	if _, ok := configured(s, name); ok && errors.Is(err, schedule.ErrUnknown) {
 		return inConfig(name)
 	}

@@ -29,6 +29,7 @@ type dispatcher struct {
 	publish  core.PublishFunc
 	shadowed func(name string) bool
 	log      *slog.Logger
+	failures *failureWriter
 	logged   map[string]time.Time // by event
 }
 
@@ -73,7 +74,11 @@ func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 	d.send(ctx, batch)
 	var outcomes []outcome
 	for _, a := range batch {
-		outcomes = append(outcomes, a.outcome(now))
+		o := a.outcome(now)
+		outcomes = append(outcomes, o)
+		if o.failure != "" {
+			d.failures.note(o.name, o.failure)
+		}
 	}
 	// Giving up would repeat the ticks.
 	err = storehealth.Retry(ctx, func() error { return d.catalog.store.finish(ctx, held, outcomes) }, nil)

@@ -11,6 +11,8 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
@@ -20,7 +22,8 @@ import (
 
 // feature is the part of a Service that its operations and its poller share.
 type feature struct {
-	changed chan struct{} // wakes the poller after a change through this Service
+	changed     chan struct{} // wakes the poller after a change through this Service
+	failedTicks *failureWriter
 
 	mu    sync.Mutex
 	store *state.Store // nil until the first use
@@ -37,9 +40,31 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	attachment := host.FollowConfig(s, "schedules",
 		func(cfg *config.Config) settings { return settings{cfg.Schedules, cfg.State != nil} },
 		func(ctx context.Context, current settings) error { return runAll(ctx, s, current.schedules) })
-	attachment.Value = &feature{changed: make(chan struct{}, 1)}
+	ticks, jobs := newFailureWriter(s, failedTicks), newFailureWriter(s, deadJobs)
+	attachment.Value = &feature{changed: make(chan struct{}, 1), failedTicks: ticks}
+	attachment.Extend = func(*config.Process) core.Extension {
+		if cfg := s.StateConfig().State; cfg == nil || cfg.NoFleet {
+			return core.Extension{}
+		}
+		return core.Extension{Listener: jobs.listen}
+	}
+	attachment.Close = func(context.Context) error {
+		jobs.close()
+		ticks.close()
+		return nil
+	}
+	gauges := &metrics{service: s}
+	attachment.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(gauges.collect))}
 	attachment.Stalls = func(ctx context.Context) []host.Stall { return stalls(ctx, s) }
 	return attachment, nil
+}
+
+// failedTicksOf returns nil if the Service lacks the feature.
+func failedTicksOf(s *host.Service) *failureWriter {
+	if f, ok := host.Lookup[*feature](s); ok {
+		return f.failedTicks
+	}
+	return nil
 }
 
 func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule) error {
@@ -51,7 +76,7 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 			return err
 		}
 		r := &runner{
-			timeline: timeline{entry, table}, store: scripts{store}, log: s.Logger().With("schedule", entry.Name),
+			timeline: timeline{entry, table}, store: scripts{store}, log: s.Logger().With("schedule", entry.Name), failures: failedTicksOf(s),
 			publish: func(ctx context.Context, jobs []core.Outgoing) []error { return s.Publish(ctx, entry.Process, jobs) },
 		}
 		loops = append(loops, r.run)
@@ -84,7 +109,7 @@ func openCatalog(s *host.Service) (catalog, error) {
 	if f.store == nil {
 		f.store = store.Separate("schedules")
 	}
-	return catalog{store: scripts{f.store}, positions: scripts{f.store}, changed: f.changed}, nil
+	return catalog{store: scripts{f.store}, positions: scripts{f.store}, failures: scripts{store.Quiet()}, changed: f.changed}, nil
 }
 
 // noCatalog reports whether an error of openCatalog means that this program has no run-time schedules.

@@ -7,15 +7,18 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-const heartbeatInterval = 10 * time.Second
+const (
+	heartbeatInterval = 10 * time.Second
+	heartbeatSuffix   = ":heartbeat"
+)
 
 // heartbeatKeys hold the last time that a host ran the schedule with this timing, and with
 // any timing. Together they tell a rollback from downtime.
 func (r *runner) heartbeatKeys() (thisTiming, anyTiming string) {
-	return positionKey(r.schedule) + ":heartbeat", anyTimingKey(r.schedule.Name)
+	return positionKey(r.schedule) + heartbeatSuffix, anyTimingKey(r.schedule.Name)
 }
 
-func anyTimingKey(name string) string { return state.Key("schedule", name, "") + ":heartbeat" }
+func anyTimingKey(name string) string { return state.Key("schedule", name, "") + heartbeatSuffix }
 
 // heartbeat writes this timing's key first, so that only another timing can put the shared
 // key ahead of it.

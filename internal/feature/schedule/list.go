@@ -19,21 +19,35 @@ const defaultPageSize = 100 // beyond the schedules of the config
 // Get describes one schedule. The config's comes first if there are two of that name.
 func Get(ctx context.Context, s *host.Service, name string) (status schedule.Status, err error) {
 	if entry, ok := configured(s, name); ok {
-		if status, err = describe(entry); err != nil {
-			return status, err
+		var line timeline
+		status, line, err = describe(entry)
+		if err == nil {
+			err = addProgress(ctx, s, line, &status)
 		}
-		return status, addState(ctx, s, entry, &status)
+	} else {
+		err = withStored(ctx, s, name, func(_ catalog, r *record, now time.Time) error {
+			status = r.status(s, now)
+			return nil
+		})
 	}
-	err = withStored(ctx, s, name, func(_ catalog, r *record, now time.Time) error {
-		status = r.status(s, now)
-		return nil
-	})
-	return status, err
+	if err != nil {
+		return status, err
+	}
+	return withFailures(ctx, s, status)
 }
 
 // List returns a page of schedules. If the state store fails, it returns the error together with
-// the schedules of the config, which then lack their last runs and pauses.
+// the schedules of the config, whose state is then unknown.
 func List(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page, error) {
+	page, err := list(ctx, s, q)
+	if err != nil {
+		return page, err
+	}
+	return page, addFailures(ctx, s, page.Schedules)
+}
+
+// list is List without addFailures.
+func list(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page, error) {
 	page, entries := schedule.Page{Schedules: []schedule.Status{}}, s.Config().Schedules
 	index, number, err := checkQuery(q)
 	if err != nil {
@@ -42,12 +56,12 @@ func List(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page
 	q.Limit, q.Text = cmp.Or(q.Limit, len(entries)+defaultPageSize), strings.ToLower(q.Text)
 	for ; index < len(entries) && number < 0 && q.Source != schedule.SourceRuntime; index++ {
 		entry := entries[index]
-		status, invalid := describe(entry)
+		status, line, invalid := describe(entry)
 		if invalid != nil {
 			return page, invalid
 		}
 		if err == nil {
-			err = addState(ctx, s, entry, &status)
+			err = addProgress(ctx, s, line, &status)
 		}
 		if !matches(q, entry.Name, summary{Process: entry.Process, Type: entry.Type, Paused: status.Paused}) {
 			continue
@@ -118,17 +132,25 @@ func addStored(ctx context.Context, s *host.Service, q schedule.Query, after int
 			after = l.number
 		}
 	}
+	page.Schedules, err = c.appendStatuses(ctx, s, page.Schedules, names)
+	if err == nil {
+		page.Next = next
+	}
+	return err
+}
+
+// appendStatuses appends the named run-time schedules that exist.
+func (c catalog) appendStatuses(ctx context.Context, s *host.Service, statuses []schedule.Status, names []string) ([]schedule.Status, error) {
 	for chunk := range slices.Chunk(names, chunkSize) {
 		records, now, err := c.store.load(ctx, chunk...)
 		if err != nil {
-			return err
+			return statuses, err
 		}
 		for i := range records {
-			page.Schedules = append(page.Schedules, records[i].status(s, now))
+			statuses = append(statuses, records[i].status(s, now))
 		}
 	}
-	page.Next = next
-	return nil
+	return statuses, nil
 }
 
 // definition returns the fields of a status that do not depend on the time.
@@ -149,6 +171,7 @@ func (r *record) status(s *host.Service, now time.Time) schedule.Status {
 	table, err := r.timetable()
 	if err != nil {
 		status.Error = err.Error()
+		status.State = stateAt(status, now)
 		return status
 	}
 	status.NextRun = table.Next(now)
@@ -158,38 +181,20 @@ func (r *record) status(s *host.Service, now time.Time) schedule.Status {
 	if r.lastRun > 0 {
 		setLastRun(&status, r.lastRun)
 	}
+	status.State = stateAt(status, now)
 	return status
 }
 
-func describe(entry schedule.Schedule) (schedule.Status, error) {
+// describe returns what the config tells about a schedule.
+func describe(entry schedule.Schedule) (schedule.Status, timeline, error) {
 	table, tableErr := entry.Timetable()
 	r, err := newRecord(entry)
 	if err = errors.Join(tableErr, err); err != nil {
-		return schedule.Status{}, fmt.Errorf("schedule %s: %w", entry.Name, err)
+		return schedule.Status{}, timeline{}, fmt.Errorf("schedule %s: %w", entry.Name, err)
 	}
 	status := r.definition(schedule.SourceConfig)
-	status.NextRun = table.Next(time.Now())
-	return status, nil
-}
-
-// addState adds the last run and the pause to a schedule of the config.
-func addState(ctx context.Context, s *host.Service, entry schedule.Schedule, status *schedule.Status) error {
-	store, err := s.State()
-	if errors.Is(err, host.ErrEmbedded) { // only its host knows, as with the memory store
-		return nil
-	} else if err != nil {
-		return err
-	}
-	var positions positionStore = scripts{store}
-	position, err := positions.advance(ctx, positionKey(entry), 0)
-	if err != nil {
-		return err
-	}
-	if position.value > 0 && position.value%1000 == 0 { // otherwise it is the starting position
-		setLastRun(status, position.value)
-	}
-	status.Paused, _, err = positions.pause(ctx, entry.Name, readPause)
-	return err
+	status.NextRun, status.State = table.Next(time.Now()), schedule.StateUnknown
+	return status, timeline{entry, table}, nil
 }
 
 func setLastRun(status *schedule.Status, millis int64) {

@@ -21,6 +21,7 @@ const (
 type poller struct {
 	service  *host.Service
 	catalog  catalog
+	failures *failureWriter
 	inMemory bool
 
 	// Only the goroutine of run uses these.
@@ -32,7 +33,7 @@ type poller struct {
 
 func newPoller(s *host.Service, c catalog) *poller {
 	return &poller{
-		service: s, catalog: c, inMemory: s.StateConfig().State.Transport == "",
+		service: s, catalog: c, failures: failedTicksOf(s), inMemory: s.StateConfig().State.Transport == "",
 		dispatchers: map[string]*dispatcher{}, finished: make(chan *dispatcher),
 	}
 }
@@ -105,7 +106,7 @@ func (p *poller) start(ctx context.Context, lane, process string) {
 		return
 	}
 	if !known {
-		d = &dispatcher{catalog: p.catalog, lane: lane, shadowed: func(name string) bool {
+		d = &dispatcher{catalog: p.catalog, lane: lane, failures: p.failures, shadowed: func(name string) bool {
 			_, ok := configured(p.service, name)
 			return ok
 		}}

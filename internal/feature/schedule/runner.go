@@ -31,14 +31,19 @@ var errBusy = errors.New("another host is publishing")
 // runner publishes the ticks of one schedule of the config.
 type runner struct {
 	timeline
-	store   positionStore
-	clock   clock
-	publish core.PublishFunc
-	log     *slog.Logger
+	store    positionStore
+	clock    clock
+	publish  core.PublishFunc
+	log      *slog.Logger
+	failures *failureWriter
 
 	position      time.Time // no tick up to this time is left to publish
 	lastHeartbeat time.Time // zero until the first one is stored
 }
+
+// skippedSuffix ends the key of the time up to which missed ticks were dropped. The position cannot
+// hold that time, because it is also the last run.
+const skippedSuffix = ":skipped"
 
 // positionKey includes the timing, so that a new timing has no missed ticks.
 func positionKey(s schedule.Schedule) string {
@@ -58,6 +63,7 @@ func (r *runner) run(ctx context.Context) {
 			wait.Sleep(ctx, busyDelay)
 		case err != nil && ctx.Err() == nil:
 			r.log.Error("schedule.error", "error", mask.URL(err.Error()))
+			r.failures.note(r.schedule.Name, err.Error())
 			failures++
 			wait.Sleep(ctx, backoff.Policy{First: busyDelay, Limit: maxBackoff}.Step(failures))
 		default:
@@ -114,10 +120,15 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 	}
 	position := time.UnixMilli(max(stored, resumed))
 	r.position = r.skipMissed(position, now)
-	if r.hasTick(position, r.position) {
-		r.log.Warn("schedule.missed", "from", r.table.Next(position), "resumes", r.table.Next(r.position))
+	if !r.hasTick(position, r.position) {
+		return r.publishDue(ctx, now)
 	}
-	return r.publishDue(ctx, now)
+	r.log.Warn("schedule.missed", "from", r.table.Next(position), "resumes", r.table.Next(r.position))
+	if err := r.publishDue(ctx, now); err != nil {
+		return err // the schedule stays overdue
+	}
+	_, err = r.advance(ctx, positionKey(r.schedule)+skippedSuffix, r.position.UnixMilli())
+	return err
 }
 
 // storedPosition returns the position in the store. The runner's own replaces it if the schedule is

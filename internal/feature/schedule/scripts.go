@@ -26,18 +26,23 @@ var (
 	advanceScript = state.LoadScript(sources, "advance")
 	pauseScript   = state.LoadScript(sources, "pause")
 
-	loadScript   = state.LoadScript(sources, "load")
-	scanScript   = state.LoadScript(sources, "scan")
-	saveScript   = state.LoadScript(sources, "save")
-	deleteScript = state.LoadScript(sources, "delete")
-	pollScript   = state.LoadScript(sources, "poll")
-	leaseScript  = state.LoadScript(sources, "lease")
-	renewScript  = state.LoadScript(sources, "renew")
-	finishScript = state.LoadScript(sources, "finish")
-	rewindScript = state.LoadScript(sources, "rewind")
+	loadScript    = state.LoadScript(sources, "load")
+	scanScript    = state.LoadScript(sources, "scan")
+	saveScript    = state.LoadScript(sources, "save")
+	deleteScript  = state.LoadScript(sources, "delete")
+	pollScript    = state.LoadScript(sources, "poll")
+	leaseScript   = state.LoadScript(sources, "lease")
+	renewScript   = state.LoadScript(sources, "renew")
+	finishScript  = state.LoadScript(sources, "finish")
+	rewindScript  = state.LoadScript(sources, "rewind")
+	overdueScript = state.LoadScript(sources, "overdue")
+
+	noteFailuresScript   = state.LoadScript(sources, "note_failures")
+	readFailuresScript   = state.LoadScript(sources, "read_failures")
+	latestFailuresScript = state.LoadScript(sources, "latest_failures")
 )
 
-// scripts is the positionStore and the catalogStore on Redis or in memory.
+// scripts is the positionStore, catalogStore and failureStore on Redis or in memory.
 type scripts struct{ *state.Store }
 
 func (s scripts) advance(ctx context.Context, key string, to int64) (reading, error) {
@@ -45,7 +50,23 @@ func (s scripts) advance(ctx context.Context, key string, to int64) (reading, er
 	if err != nil {
 		return reading{}, err
 	}
-	return reading{value: parseNumber(replies[0]), now: time.UnixMilli(parseNumber(replies[1])), wasAhead: replies[2] != ""}, nil
+	return parseReading(replies), nil
+}
+
+func (s scripts) read(ctx context.Context, keys ...string) (all []reading, err error) {
+	calls := make([]state.Call, len(keys))
+	for i, key := range keys {
+		calls[i] = state.Call{Key: key, Args: []string{"0", itoa(clockTolerance.Milliseconds())}}
+	}
+	replies, err := s.Run(ctx, advanceScript, calls...)
+	for fields := range slices.Chunk(replies, 3) {
+		all = append(all, parseReading(fields))
+	}
+	return all, err
+}
+
+func parseReading(fields []string) reading {
+	return reading{value: parseNumber(fields[0]), now: time.UnixMilli(parseNumber(fields[1])), wasAhead: fields[2] != ""}
 }
 
 func (s scripts) pause(ctx context.Context, name string, action pauseAction) (paused bool, resumed int64, err error) {
@@ -136,6 +157,10 @@ func (s scripts) poll(ctx context.Context, within time.Duration) (*agenda, error
 	return a, nil
 }
 
+func (s scripts) overdue(ctx context.Context, lane string, late time.Duration, limit int) ([]string, error) {
+	return s.call(ctx, overdueScript, []string{lane}, lane, itoa(late.Milliseconds()), strconv.Itoa(limit))
+}
+
 func (s scripts) lease(ctx context.Context, l lease, limit int) ([]record, time.Time, error) {
 	return decodeRecords(s.call(ctx, leaseScript, []string{l.lane}, l.lane, l.owner, itoa(l.duration.Milliseconds()), strconv.Itoa(limit)))
 }
@@ -162,6 +187,31 @@ func (s scripts) rewind(ctx context.Context, lane string, names []string) error 
 }
 
 func (s scripts) endRewind(ctx context.Context) error { return s.rewind(ctx, "", nil) }
+
+func (s scripts) callOnList(ctx context.Context, script *state.Script, list failureList, args ...string) ([]string, error) {
+	return s.Run(ctx, script, state.Call{Key: list.key, Args: append([]string{itoa(list.retention.Milliseconds())}, args...)})
+}
+
+func (s scripts) noteFailures(ctx context.Context, list failureList, failures []failure) error {
+	args := []string{strconv.Itoa(maxSchedules)}
+	for _, f := range failures {
+		args = append(args, f.name, f.cause)
+	}
+	_, err := s.callOnList(ctx, noteFailuresScript, list, args...)
+	return err
+}
+
+func (s scripts) readFailures(ctx context.Context, list failureList, names []string) (found []failure, err error) {
+	replies, err := s.callOnList(ctx, readFailuresScript, list, names...)
+	for fields := range slices.Chunk(replies, 3) {
+		found = append(found, failure{name: fields[0], at: time.UnixMilli(parseNumber(fields[1])), cause: fields[2]})
+	}
+	return found, err
+}
+
+func (s scripts) latestFailures(ctx context.Context, list failureList, limit int) ([]string, error) {
+	return s.callOnList(ctx, latestFailuresScript, list, strconv.Itoa(limit))
+}
 
 // parseNumber reads a number that a script wrote, or 0. Redis may print a score with an exponent.
 func parseNumber(text string) int64 {

@@ -15,6 +15,8 @@ const clockTolerance = time.Minute
 type positionStore interface {
 	// advance raises a stored time, which starts at 0, to at least the given one.
 	advance(ctx context.Context, key string, to int64) (reading, error)
+	// read returns stored times, in one round trip.
+	read(ctx context.Context, keys ...string) ([]reading, error)
 	// pause applies an action to a schedule, whatever its timing. No tick up to resumed is to be published.
 	pause(ctx context.Context, name string, action pauseAction) (paused bool, resumed int64, err error)
 
@@ -51,6 +53,8 @@ type catalogStore interface {
 
 	// poll returns the lanes that are due within a time. It is nil without any schedule.
 	poll(ctx context.Context, within time.Duration) (*agenda, error)
+	// overdue returns the first schedules of a lane that have been due for longer than a time.
+	overdue(ctx context.Context, lane string, late time.Duration, limit int) ([]string, error)
 	// lease takes the first due schedules of a lane, and returns them with the store's time.
 	lease(ctx context.Context, l lease, limit int) ([]record, time.Time, error)
 	renew(ctx context.Context, l lease, names []string) error
@@ -61,6 +65,21 @@ type catalogStore interface {
 	rewind(ctx context.Context, lane string, names []string) error
 	// endRewind resets agenda.clockBack.
 	endRewind(ctx context.Context) error
+}
+
+// failureStore keeps the failure lists. Each method is safe to repeat.
+type failureStore interface {
+	// noteFailures dates the failures on the store's clock. An empty cause removes a failure.
+	noteFailures(ctx context.Context, list failureList, failures []failure) error
+	// readFailures returns the failures of those names that have one.
+	readFailures(ctx context.Context, list failureList, names []string) ([]failure, error)
+	// latestFailures returns names, newest first.
+	latestFailures(ctx context.Context, list failureList, limit int) ([]string, error)
+}
+
+type failure struct {
+	name, cause string
+	at          time.Time
 }
 
 var (

@@ -1,0 +1,173 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// maxUnhealthy bounds the run-time schedules that Unhealthy reads.
+const maxUnhealthy = 1000
+
+// stateAt derives the state of a schedule from its other fields.
+func stateAt(status schedule.Status, now time.Time) schedule.State {
+	switch {
+	case status.Shadowed:
+		return schedule.StateShadowed
+	case status.Paused:
+		return schedule.StatePaused
+	case status.Error != "":
+		return schedule.StateFailing
+	case !status.NextRun.IsZero() && now.Sub(status.NextRun) > missedAfter:
+		return schedule.StateOverdue
+	}
+	return schedule.StateActive
+}
+
+// addProgress adds the last run, the pause and the next tick that is left to publish to a schedule of the config.
+func addProgress(ctx context.Context, s *host.Service, line timeline, status *schedule.Status) error {
+	store, err := s.HostsState("schedules")
+	if noCatalog(err) { // only its host knows
+		return nil
+	} else if err != nil {
+		return err
+	}
+	var positions positionStore = scripts{store}
+	key := positionKey(line.schedule)
+	stored, err := positions.read(ctx, key, key+skippedSuffix, key+heartbeatSuffix)
+	if err != nil {
+		return err
+	}
+	position, skipped, heartbeat, now := stored[0].value, stored[1].value, stored[2].value, stored[0].now
+	if position > 0 && position%1000 == 0 { // otherwise it is the starting position
+		setLastRun(status, position)
+	}
+	paused, resumed, err := positions.pause(ctx, line.schedule.Name, readPause)
+	if err != nil {
+		return err
+	}
+	if position == 0 { // the store has lost it, or no host has started
+		position = heartbeat
+	}
+	status.Paused = paused
+	switch {
+	case paused:
+	case position == 0:
+		status.Error = "no host has started with this schedule"
+	default:
+		status.NextRun = line.table.Next(time.UnixMilli(max(position, skipped, resumed)))
+	}
+	status.State = stateAt(*status, now)
+	return nil
+}
+
+// addFailures marks the schedules whose latest job has died, and those of the config whose next
+// tick a host has failed to publish. A run-time schedule has the latter in its record.
+func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Status) error {
+	c, err := openCatalog(s)
+	if noCatalog(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for chunk := range slices.Chunk(statuses, chunkSize) {
+		var names []string
+		running := map[string]*schedule.Status{}
+		for i := range chunk {
+			if status := &chunk[i]; !status.Paused && !status.Shadowed {
+				names, running[status.Name] = append(names, status.Name), status
+			}
+		}
+		ticks, ticksErr := c.failures.readFailures(ctx, failedTicks, names)
+		if ticksErr != nil {
+			return ticksErr
+		}
+		jobs, jobsErr := c.failures.readFailures(ctx, deadJobs, names)
+		if jobsErr != nil {
+			return jobsErr
+		}
+		for _, f := range ticks {
+			if status := running[f.name]; status.Source == schedule.SourceConfig && !f.at.Before(status.NextRun) {
+				status.Error, status.State = f.cause, schedule.StateFailing
+			}
+		}
+		for _, f := range jobs {
+			status := running[f.name]
+			status.LastJobError = f.cause
+			if status.State == schedule.StateActive {
+				status.State = schedule.StateFailing
+			}
+		}
+	}
+	return nil
+}
+
+// withFailures is addFailures for one schedule.
+func withFailures(ctx context.Context, s *host.Service, status schedule.Status) (schedule.Status, error) {
+	statuses := []schedule.Status{status}
+	err := addFailures(ctx, s, statuses)
+	return statuses[0], err
+}
+
+// Unhealthy returns the schedules that are overdue or failing. It does not read the healthy
+// run-time schedules. truncated means that there may be more.
+func Unhealthy(ctx context.Context, s *host.Service) (found []schedule.Status, truncated bool, err error) {
+	if s.StateConfig().State == nil {
+		return nil, false, nil
+	}
+	if _, err := s.HostsState("schedules"); err != nil {
+		return nil, false, err
+	}
+	page, err := list(ctx, s, schedule.Query{Source: schedule.SourceConfig})
+	if err != nil {
+		return nil, false, err
+	}
+	found = page.Schedules
+	c, err := openCatalog(s)
+	if err == nil {
+		var names []string
+		names, truncated, err = c.suspects(ctx)
+		if err == nil {
+			found, err = c.appendStatuses(ctx, s, found, names)
+		}
+	}
+	if err == nil {
+		err = addFailures(ctx, s, found)
+	}
+	if errors.Is(err, errors.ErrUnsupported) { // run-time schedules are turned off
+		err = nil
+	}
+	return slices.DeleteFunc(found, func(status schedule.Status) bool {
+		return status.State != schedule.StateOverdue && status.State != schedule.StateFailing
+	}), truncated, err
+}
+
+// suspects returns the names of the schedules that are late or have failed recently, sorted.
+func (c catalog) suspects(ctx context.Context) (names []string, truncated bool, err error) {
+	room := func() int { return maxUnhealthy - len(names) }
+	late, err := c.store.poll(ctx, -missedAfter)
+	if err != nil {
+		return nil, false, err
+	}
+	for i := 0; late != nil && i < len(late.lanes) && room() > 0; i++ {
+		overdue, err := c.store.overdue(ctx, late.lanes[i].name, missedAfter, room())
+		if err != nil {
+			return nil, false, err
+		}
+		names = append(names, overdue...)
+	}
+	for _, list := range []failureList{deadJobs, failedTicks} {
+		failed, err := c.failures.latestFailures(ctx, list, room())
+		if err != nil {
+			return nil, false, err
+		}
+		names = append(names, failed...)
+	}
+	truncated = room() == 0
+	slices.Sort(names)
+	return slices.Compact(names), truncated, nil
+}
