@@ -19,7 +19,7 @@ type ProcessStats struct {
 	Ready         *int64   `json:"ready"`
 	Delayed       *int64   `json:"delayed" doc:"Includes retrying."`
 	Retrying      *int64   `json:"retrying" doc:"Delayed jobs that wait after a failed attempt. Null without tracking."`
-	Running       *int64   `json:"running" doc:"Jobs whose handler runs, as in the job list. Null without tracking."`
+	Running       *int64   `json:"running" doc:"Handlers that run on live hosts. Null if no host tells."`
 	InFlight      *int64   `json:"in_flight" doc:"Held by a worker: running, prefetched or waiting for a limit."`
 	Dead          *int64   `json:"dead"`
 	OldestSeconds *float64 `json:"oldest_seconds"`

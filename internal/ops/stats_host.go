@@ -45,6 +45,7 @@ type hostMetrics struct {
 	settled  float64 // jobs that succeeded, were discarded or were dead-lettered since the host started
 	inFlight *int64  // prefetched or running; nil = not reported
 	delayed  *int64
+	running  *int64 // handlers
 	activity activityTotals
 }
 
@@ -78,6 +79,8 @@ func (h *hostScraper) read(ctx context.Context) map[string]*hostMetrics {
 				}
 			case "consumer_queue_in_flight":
 				view.inFlight = new(int64(metric.GetGauge().GetValue()))
+			case "consumer_inflight":
+				view.running = new(int64(metric.GetGauge().GetValue()))
 			case "consumer_queue_delayed":
 				view.delayed = new(int64(metric.GetGauge().GetValue()))
 			}

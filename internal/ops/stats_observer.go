@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
@@ -89,10 +90,8 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			}
 			if err == nil {
 				s.Retrying = o.service.Recount(ctx, process.Name, &stats)
-				if s.Retrying != nil {
-					s.Running = countRunning(ctx, o.service, process.Name)
-				}
 			}
+			o.addLoad(ctx, &s, process, reports(), &stats)
 			s.Ready, s.Delayed, s.InFlight, s.Dead = stats.Ready, stats.Delayed, stats.InFlight, stats.Dead
 			s.OldestSeconds, s.Lag, s.Paused = stats.OldestSeconds, stats.Lag, stats.Paused
 			all[i] = s
@@ -118,6 +117,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 type hostReports struct {
 	fleet    map[string]history.Figures
 	fleetErr error
+	load     *fleet.Load             // nil if unknown
 	metrics  map[string]*hostMetrics // of one host
 	at       time.Time               // of the metrics
 }
@@ -129,6 +129,9 @@ func (o *Observer) readReports(ctx context.Context) (r hostReports) {
 		names[i] = process.Name
 	}
 	r.fleet, r.fleetErr = history.Live(ctx, o.service, names)
+	if r.fleetErr == nil {
+		r.load = fleet.ReadLoad(ctx, o.service)
+	}
 	if slices.ContainsFunc(o.picked, func(p *config.Process) bool {
 		_, reported := r.fleet[p.Name]
 		return !reported || p.Traits.LateCounts || p.Traits.ReadyIncludesInFlight

@@ -55,8 +55,12 @@ func printJob(w io.Writer, job tracking.Job) error {
 		text.WriteString("\n")
 		t := newTable(&text, "attempt", "started", "duration", "outcome", "worker", "error")
 		for _, a := range job.Attempts {
+			ran := "-" // it runs, or was lost at an unknown time
+			if !a.FinishedAt.IsZero() {
+				ran = a.Duration().Round(time.Millisecond).String()
+			}
 			t.AppendRow([]any{
-				a.Number, jobTime(a.StartedAt), a.Duration().Round(time.Millisecond),
+				a.Number, jobTime(a.StartedAt), ran,
 				cmp.Or(a.Outcome, "running"), oneLine(a.Worker, 60), errorLine(a.Error, 80),
 			})
 		}

@@ -20,7 +20,9 @@ func (p *program) statsCommand() *cobra.Command {
 		Use:   "stats",
 		Short: "Count ready, delayed, running and dead jobs",
 		Long: `Count the jobs of each process. A dash means that the number is unknown. Delayed jobs include
-retrying ones. Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
+retrying ones. Running counts the handlers that run on live hosts. In flight are all jobs that workers
+have taken: running, prefetched, waiting for a limit, or left by a lost host.
+Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
 		Example: `  consumer stats
   consumer stats --process=orders --watch`,
 		Args: noArgs,
@@ -56,12 +58,12 @@ retrying ones. Rates and times cover the last seconds, on all hosts if the scope
 
 func printStats(w io.Writer, all []ops.ProcessStats) {
 	t := newTable(w, "process", "transport", "queue", "ready", "delayed", "running", "dead", "oldest_seconds", "lag", "rate", "paused",
-		"retrying", "failure_rate", "wait", "run", "scope")
+		"retrying", "failure_rate", "wait", "run", "scope", "in_flight")
 	for _, s := range all {
 		t.AppendRow([]any{
-			s.Process, s.Transport, s.Queue, dash(s.Ready), dash(s.Delayed), dash(s.InFlight), dash(s.Dead),
+			s.Process, s.Transport, s.Queue, dash(s.Ready), dash(s.Delayed), dash(s.Running), dash(s.Dead),
 			tenths(s.OldestSeconds), dash(s.Lag), tenths(s.Rate), dash(s.Paused),
-			dash(s.Retrying), tenths(s.FailureRate), shortTime(s.WaitSeconds), shortTime(s.RunSeconds), cmp.Or(s.Scope, "-"),
+			dash(s.Retrying), tenths(s.FailureRate), shortTime(s.WaitSeconds), shortTime(s.RunSeconds), cmp.Or(s.Scope, "-"), dash(s.InFlight),
 		})
 	}
 	t.Render()

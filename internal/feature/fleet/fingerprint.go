@@ -17,7 +17,10 @@ import (
 var sharedSections = []string{"transports", "processes", "handlers", "schedules", "tracking", "databases", "outbox"}
 
 // perHostKeys are the keys of a process that may differ between hosts.
-var perHostKeys = []string{"enabled", "kafka.static_id"}
+var perHostKeys = []string{"enabled", "kafka.static_id", "backlog_warning"}
+
+// maxProcessParts is how many processes have a fingerprint of their own. All releases must agree on it.
+const maxProcessParts = 256
 
 // configParts returns a fingerprint of each section and process, so that a warning can name those
 // that differ. It reads the values that config show prints, in which secrets are masked.
@@ -62,7 +65,7 @@ func partOf(cfg *config.Config, key string) string {
 	switch {
 	case slices.Contains(perHostKeys, strings.TrimPrefix(rest, name+".")):
 		return ""
-	case position >= maxProcesses:
+	case position >= maxProcessParts:
 		return section
 	}
 	return "processes." + name
@@ -72,7 +75,7 @@ func partOf(cfg *config.Config, key string) string {
 // a secret.
 func queueParts(cfg *config.Config, hosted []processes.ProcessStatus) map[string]string {
 	parts := map[string]string{}
-	for _, s := range hosted[:min(len(hosted), maxProcesses)] {
+	for _, s := range hosted[:min(len(hosted), maxProcessParts)] {
 		if p := cfg.Process(s.Name); p != nil {
 			settings := *p
 			settings.Options, settings.DeadDatabase = nil, config.Database{}

@@ -35,9 +35,18 @@ func readSnapshot(ctx context.Context, s *host.Service) (snapshot, error) {
 	return current, err
 }
 
-// Describe lists the hosts, overrides and warnings. If an outage of the store can explain why
-// hosts are silent, it gives them a few seconds to report again.
+// Describe is Read with the warnings that need the brokers and other features.
 func Describe(ctx context.Context, s *host.Service) (Overview, error) {
+	overview, err := Read(ctx, s)
+	if err == nil {
+		overview.Warnings = append(workWarnings(ctx, s, overview), overview.Warnings...)
+	}
+	return overview, err
+}
+
+// Read lists the hosts, the overrides and the warnings about hosts. If an outage of the store can
+// explain why hosts are silent, it gives them a few seconds to report again.
+func Read(ctx context.Context, s *host.Service) (Overview, error) {
 	deadline := time.Now().Add(reconnectTime)
 	current, err := readSnapshot(ctx, s)
 	for err == nil && current.shared && current.reconnecting() && time.Now().Before(deadline) {
@@ -50,7 +59,7 @@ func Describe(ctx context.Context, s *host.Service) (Overview, error) {
 		return Overview{}, err
 	}
 	overview := Overview{
-		Scope: ScopeOf(current.shared), At: current.at, Hosts: []HostStatus{}, Warnings: warnings(ctx, s, current),
+		Scope: ScopeOf(current.shared), At: current.at, Hosts: []HostStatus{}, Warnings: hostWarnings(current),
 		Overrides: current.compliance(slices.Sorted(maps.Keys(current.overrides))...),
 	}
 	for _, h := range current.hosts {

@@ -14,7 +14,7 @@ import (
 
 // These limits bound the size of a heartbeat.
 const (
-	maxProcesses = 256
+	maxProcesses = 1000
 	maxLongest   = 5
 	maxTextBytes = 256
 )

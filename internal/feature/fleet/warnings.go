@@ -17,11 +17,17 @@ const (
 	maxNamed       = 5 // hosts or config parts in one message
 )
 
-func warnings(ctx context.Context, s *host.Service, current snapshot) []Warning {
-	all := append([]Warning{}, workerWarnings(ctx, s, current)...)
+// workWarnings reports the jobs and stored work that no live host takes.
+func workWarnings(ctx context.Context, s *host.Service, overview Overview) []Warning {
+	all := append([]Warning{}, workerWarnings(ctx, s, overview)...)
 	for _, stall := range s.Stalls(ctx) {
 		all = append(all, Warning{Kind: WarningStalled, Process: stall.Process, Message: stall.Message + "; " + stall.Fix()})
 	}
+	return all
+}
+
+func hostWarnings(current snapshot) []Warning {
+	all := []Warning{}
 	live := slices.DeleteFunc(slices.Clone(current.hosts), func(h heartbeat) bool { return h.Health == HealthLost })
 	if warning, differs := configWarning(live); differs {
 		all = append(all, warning)
@@ -33,10 +39,13 @@ func warnings(ctx context.Context, s *host.Service, current snapshot) []Warning 
 }
 
 // workerWarnings asks the brokers only about queues without a worker.
-func workerWarnings(ctx context.Context, s *host.Service, current snapshot) []Warning {
+func workerWarnings(ctx context.Context, s *host.Service, overview Overview) []Warning {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	names := withoutWorker(s, current)
+	names, certain := WithoutWorker(s, overview)
+	if !certain {
+		return nil
+	}
 	jobs := make([]int64, len(names))
 	var group sync.WaitGroup
 	for i, name := range names {
@@ -52,7 +61,7 @@ func workerWarnings(ctx context.Context, s *host.Service, current snapshot) []Wa
 		if jobs[i] == 1 {
 			message = fmt.Sprintf("process %s has 1 job and no live worker", name)
 		}
-		if !current.shared {
+		if overview.Scope == ScopeHost {
 			message += " on this host"
 		}
 		all = append(all, Warning{Kind: WarningNoWorker, Process: name, Message: message})
@@ -60,8 +69,9 @@ func workerWarnings(ctx context.Context, s *host.Service, current snapshot) []Wa
 	return all
 }
 
-// withoutWorker returns the enabled processes, and those of listed hosts, that no live host runs.
-func withoutWorker(s *host.Service, current snapshot) []string {
+// WithoutWorker returns the enabled processes, and those of listed hosts, that no live host runs.
+// certain is false if a live host has more processes than its heartbeat lists.
+func WithoutWorker(s *host.Service, overview Overview) (names []string, certain bool) {
 	type queue struct{ transport, name string }
 	cfg, working, served := s.Config(), map[string]bool{}, map[queue]bool{}
 	for _, p := range cfg.Processes {
@@ -69,7 +79,9 @@ func withoutWorker(s *host.Service, current snapshot) []string {
 			working[p.Name] = false
 		}
 	}
-	for _, h := range current.hosts {
+	certain = true
+	for _, h := range overview.Hosts {
+		certain = certain && (h.Health == HealthLost || h.listsAllProcesses())
 		for _, p := range h.Processes {
 			works := h.Health != HealthLost && p.works()
 			working[p.Process] = working[p.Process] || works
@@ -81,7 +93,7 @@ func withoutWorker(s *host.Service, current snapshot) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(working)), func(name string) bool {
 		p := cfg.Process(name)
 		return working[name] || p != nil && !p.Traits.BacklogPerProcess && served[queue{p.Transport, p.Queue}]
-	})
+	}), certain
 }
 
 // countJobs returns 0 if the broker does not tell. Statistics report its errors.

@@ -38,14 +38,16 @@ func ReadWorkers(ctx context.Context, s *host.Service) (workers []Worker, seesAl
 		return workers, false
 	}
 	r, err := store.quiet().readRoster(ctx)
+	seesAll = err == nil && !r.reconnecting() && len(r.hosts) < maxHosts
 	for _, h := range r.hosts {
+		seesAll = seesAll && (h.ID == own || h.Health == HealthLost || h.listsAllProcesses())
 		for _, p := range h.Processes {
 			if h.ID != own && h.Health != HealthLost {
 				workers = appendWorker(workers, p)
 			}
 		}
 	}
-	return workers, err == nil && !r.reconnecting() && len(r.hosts) < maxHosts
+	return workers, seesAll
 }
 
 func appendWorker(workers []Worker, p HostProcess) []Worker {
@@ -63,4 +65,13 @@ func appendWorker(workers []Worker, p HostProcess) []Worker {
 
 func (p HostProcess) works() bool {
 	return p.State != string(processes.StateStopped) && p.State != string(processes.StateFailed)
+}
+
+// listsAllProcesses reports whether the heartbeat has room for every process that can run a job.
+func (h HostStatus) listsAllProcesses() bool {
+	listed := 0
+	for _, p := range h.Processes {
+		listed += p.Slots
+	}
+	return listed >= h.Slots
 }
