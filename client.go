@@ -90,7 +90,7 @@ func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, erro
 //	Ready         *int64
 //	Delayed       *int64 // Includes retrying.
 //	Retrying      *int64 // Delayed jobs that wait after a failed attempt. Null without tracking.
-//	Running       *int64 // Jobs whose handler runs, as in the job list. Null without tracking.
+//	Running       *int64 // Handlers that run on live hosts. Null if no host tells.
 //	InFlight      *int64 // Held by a worker: running, prefetched or waiting for a limit.
 //	Dead          *int64
 //	OldestSeconds *float64

@@ -31,6 +31,7 @@ var sameSettings = map[string]QueueConfig{
 	"ordering: queue":        {Ordering: OrderingQueue},
 	"handler_timeout: 0s":    {HandlerTimeout: -1},
 	"shutdown_timeout: 1h":   {ShutdownTimeout: time.Hour},
+	"backlog_warning: 0s":    {BacklogWarning: -1},
 	"max_crashes: 2":         {MaxCrashes: 2},
 	"max_defers: 2":          {MaxDefers: 2},
 	"max_stuck: 2":           {MaxStuck: 2},

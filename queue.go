@@ -60,6 +60,9 @@ type QueueConfig struct {
 	// ShutdownTimeout is how long running jobs may take to finish once the context of
 	// [Worker.Run] has ended. The default is 25 s.
 	ShutdownTimeout time.Duration
+	// BacklogWarning is how long a job may wait to start before [Client.Status] reports it. The
+	// default is 5 min; negative means never.
+	BacklogWarning time.Duration
 	// Priorities enables the [Priority] option.
 	Priorities bool
 	// Ordering defaults to [OrderingKey] if the driver supports it, and otherwise to none.
@@ -132,6 +135,7 @@ func (q QueueConfig) process(name string, driver core.Driver, logger *slog.Logge
 		Spec: spec, Enabled: true, IdempotencyTTL: q.IdempotencyTTL, RateLimit: q.rateLimit(),
 		UniqueWindow: cmp.Or(q.UniqueWindow, config.DefaultUniqueWindow), UniqueUntilFinished: q.UniqueUntilFinished,
 		Debounce: q.debounce(), ConcurrencyLimit: config.ConcurrencyLimit(q.ConcurrencyLimit),
+		BacklogWarning: max(cmp.Or(q.BacklogWarning, config.DefaultBacklogWarning), 0),
 	}
 }
 

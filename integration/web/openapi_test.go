@@ -93,6 +93,7 @@ var walk = []struct{ operation, id, body, want string }{
 	{"get-history", "", "", `{"range":"1h"}`},
 	{"list-audit-entries", "", "", `{"shared":true}`},
 	{"get-info", "", "", `{"tracking":true,"read_only":false}`},
+	{"get-status", "", "", `{"unchecked":[]}`},
 	{"get-stats", "", "", `{"processes":[{"dead":0}]}`},
 	{"stream-stats", "", "", `{"processes":[{"dead":0}]}`},
 	{"stream-events", "", "", `{"process":"play"}`},

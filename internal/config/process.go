@@ -29,8 +29,13 @@ type Process struct {
 	ConcurrencyLimit    ConcurrencyLimit
 	DeadDatabase        Database // for DeadSQL
 
+	BacklogWarning time.Duration `json:"-"` // 0 = never; left out of the fingerprint, as Traits is
+
 	section section
 }
+
+// DefaultBacklogWarning is the default of Process.BacklogWarning.
+const DefaultBacklogWarning = 5 * time.Minute
 
 // manySlots is the number of handler goroutines above which a host is likely to starve
 // its own broker connections.
@@ -89,6 +94,7 @@ func (p *Process) loadSpec(s section) {
 	p.RetryUnregistered = get[string](s, "unregistered") == "retry"
 	p.SkipUnregistered = get[string](s, "unregistered") == "skip"
 	p.LogSuccess = get[bool](s, "log_success")
+	p.BacklogWarning = get[time.Duration](s, "backlog_warning")
 	p.Accept = getStrings(s, "accept")
 	p.Isolation = processes.Isolation(get[string](s, "isolation"))
 	p.MemoryLimit = int64(get[int](s, "memory_limit"))

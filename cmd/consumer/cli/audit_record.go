@@ -24,7 +24,7 @@ import (
 var unaudited = []string{
 	"audit", "completion", "config", "debug", "demo", "dlq export", "dlq ls", "dlq show", "doctor", "explain",
 	"failures", "help", "history", "hosts", "init", "jobs logs", "jobs ls", "jobs show", "limits", "list", "peek",
-	"run", "schedules ls", "schedules show", "serve", "stats", "topology diff", "version", "workflows ls", "workflows show",
+	"run", "schedules ls", "schedules show", "serve", "stats", "status", "topology diff", "version", "workflows ls", "workflows show",
 	"bench", "publish", "workflows submit",
 }
 

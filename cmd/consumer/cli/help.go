@@ -12,7 +12,7 @@ import (
 func organizeHelp(root *cobra.Command) {
 	for _, group := range []struct{ title, commands string }{
 		{"Get started:", "demo init"},
-		{"Run workers:", "run serve hosts audit pause resume concurrency restart start stop"},
+		{"Run workers:", "run serve status hosts audit pause resume concurrency restart start stop"},
 		{"Work with jobs:", "publish debug stats history jobs failures dlq limits schedules workflows move reassign empty"},
 		{"Set up and diagnose:", "config list explain doctor topology db bench"},
 	} {

@@ -105,6 +105,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.serveCommand(),
 		p.publishCommand(),
 		p.debugCommand(),
+		p.statusCommand(),
 		p.statsCommand(),
 		p.listCommand(),
 		p.jobsCommand(),

@@ -36,13 +36,18 @@ func (w *Workflows) explainStalls(ctx context.Context, headers ...*header) {
 	}
 }
 
-// stalls reports the processes that workflows are stalled on.
-func (w *Workflows) stalls(ctx context.Context) (all []host.Stall) {
+func (w *Workflows) stalls(ctx context.Context) []host.Stall {
+	all, _ := w.Stalls(ctx) // the checks of the store report an error
+	return all
+}
+
+// Stalls reports the processes that workflows are stalled on.
+func (w *Workflows) Stalls(ctx context.Context) (all []host.Stall, err error) {
 	st, err := w.open()
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	page, _ := w.list(ctx, st.quiet(), listing{stalled: true, limit: maxPage}) // the checks of the store report an error
+	page, err := w.list(ctx, st.quiet(), listing{stalled: true, limit: maxPage})
 	byProcess := map[string]int{}
 	for _, status := range page.Workflows {
 		byProcess[status.StalledProcess]++
@@ -60,5 +65,5 @@ func (w *Workflows) stalls(ctx context.Context) (all []host.Stall) {
 		}
 		all = append(all, host.Stall{Process: process, Message: subject + " stalled, because " + cause})
 	}
-	return all
+	return all, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/ops/status"
 )
 
 // narrowOutput removes the processes that a token lacks from a response. output is a pointer. What
@@ -23,6 +24,8 @@ func (a *API) narrowOutput(ctx context.Context, output any) {
 		*out = covered(grant, *out, func(p Process) string { return p.Process })
 	case *stats:
 		out.Processes = covered(grant, out.Processes, func(s queueStats) string { return s.Process })
+	case *status.Summary:
+		*out = status.Narrow(*out, grant.Covers)
 	case *limitList:
 		out.Items = covered(grant, out.Items, func(u concurrency.Usage) string { return u.Process })
 	case *fleet.Overview:

@@ -38,9 +38,11 @@ type sampler struct {
 	observer *ops.Observer
 	hosted   bool // whether the observer was made after the host
 	last     stats
+	status   statusCache
 }
 
 func (a *API) addStats() {
+	a.addStatus()
 	handle(a, operation("GET /stats", "get-stats", "Get queue depths and rates"),
 		func(ctx context.Context, _ *none) (stats, error) { return a.sample(ctx), nil })
 	handleStream[stats](a, operation("GET /stats/stream", "stream-stats", "Receive statistics every second"), a.streamStats)

@@ -94,6 +94,7 @@ function Frame() {
   const fleet = useResource(data && data.fleet !== "off" ? "hosts" : "", every(fleetReloadMs));
   const lostHosts = fleet.data?.hosts.filter((h) => h.health === "lost").length ?? 0;
   const offline = connection.use() === "Offline";
+  const listsProblems = page?.view === OverviewPage;
   useLayoutEffect(() => {
     scrollTo(0, 0);
     document.querySelector("main")?.focus({ preventScroll: true });
@@ -112,8 +113,8 @@ function Frame() {
     <${Sidebar} current=${page?.parent ?? page?.name} info=${data && forToken(data)} lostHosts=${lostHosts} />
     <main tabindex="-1">
       ${offline && html`<${Alert} title="Connection lost.">Showing the last known data while reconnecting.<//>`}
-      ${data?.tracking_down && html`<${Alert} title="The tracking store is not answering.">Jobs still run, but their records may be out of date.<//>`}
-      ${!offline && Boolean(fleet.error?.status) && html`<${Alert} title="The state store is not answering.">
+      ${!listsProblems && data?.tracking_down && html`<${Alert} title="The tracking store is not answering.">Jobs still run, but their records may be out of date.<//>`}
+      ${!listsProblems && !offline && Boolean(fleet.error?.status) && html`<${Alert} title="The state store is not answering.">
         Hosts keep their last instructions. Their states, rates and history are unknown. <small>${fleet.error?.message}</small>
       <//>`}
       ${loaded(data ? { data } : { error }, (info) => !lacksProcess && html`<${view} info=${forToken(info)} query=${query} fleet=${fleet} />`)}

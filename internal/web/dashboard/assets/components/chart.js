@@ -83,10 +83,12 @@ const tickLabel = (seconds, step) => {
 };
 
 /**
- * The legend shows the point under the pointer, or else `summary`, or else the last point.
- * @param {{title: string, points: Point[], series: Series[], summary?: object, format?: (n: Figure) => string, minTop?: number}} props
+ * The legend shows the point under the pointer, or else `summary`, or else the last point, and says which.
+ * @param {{
+ *   title: string, points: Point[], series: Series[], summary?: object, summaryLabel?: string, format?: (n: Figure) => string, minTop?: number,
+ * }} props
  */
-export function Chart({ title, points, series, summary, format, minTop = 4 }) {
+export function Chart({ title, points, series, summary, summaryLabel = "Now", format, minTop = 4 }) {
   const [hovered, setHovered] = useState(-1);
   const target = usePlot(points, series, minTop, () => {
     const axis = { stroke: color("muted"), font: "11px Inter, system-ui, sans-serif", ticks: { show: false } };
@@ -101,11 +103,11 @@ export function Chart({ title, points, series, summary, format, minTop = 4 }) {
   });
   const shown = points[hovered] ?? summary ?? points.at(-1);
   const legend = html`<div class="row legend">
+    <span class="muted">${points[hovered] ? moment(points[hovered].at) : summaryLabel}:</span>
     ${series.map((s) => html`<span class="dot" data-tone=${s.color}>${s.label} <b>${(format ?? number)(shown && s.value(shown))}</b></span>`)}
   </div>`;
   return html`<${Card} title=${title} aside=${legend}>
-    <div class="chart" ref=${target} role="img" aria-label="${title} over time" data-points=${points.length}
-      data-time=${points[hovered] && moment(points[hovered].at)} />
+    <div class="chart" ref=${target} role="img" aria-label="${title} over time" data-points=${points.length} />
   <//>`;
 }
 

@@ -2,7 +2,7 @@
 import { allHosts, onLiveHosts } from "../lib/fleet.js";
 import { capitalize, plural } from "../lib/format.js";
 import { html } from "../lib/view.js";
-import { Alert, Badge, Note } from "./display.js";
+import { Badge, Note } from "./display.js";
 
 /** @import { Resource } from "../lib/live.js" */
 /** @import { Fleet, Info, ProcessStats } from "../lib/types.js" */
@@ -26,21 +26,6 @@ export function ProcessState({ process, fleet }) {
   if (process.error) return line("unreachable", "");
   if (process.paused || all?.overrides.some((o) => o.process === process.process && o.paused)) return line("paused", "all hosts");
   return line(all ? "no worker" : "unknown", "");
-}
-
-/** @param {{processes: ProcessStats[]}} props */
-export function BrokerAlerts({ processes }) {
-  const errors = new Map(processes.filter((p) => p.error).map((p) => [p.transport, p.error]));
-  return [...errors].map(([name, error]) => html`<${Alert} key=${name} title="Cannot read statistics on transport ${name}.">${error}<//>`);
-}
-
-/** @type {Record<string, string | undefined>} */
-const warningTitles = { no_worker: "No live worker.", config_differs: "Configurations differ.", too_many_hosts: "The host list is full.", stalled: "Work is stalled." };
-
-/** @param {{fleet: Resource<Fleet>}} props */
-export function FleetWarnings({ fleet }) {
-  return !fleet.error && fleet.data?.warnings.map((w) => html`
-    <${Alert} key=${w.kind + w.process} tone="amber" title=${warningTitles[w.kind] ?? "Warning."}>${capitalize(w.message)}.<//>`);
 }
 
 /**

@@ -1,5 +1,4 @@
 // Combines the brokers' statistics with the hosts' heartbeats.
-import { sum } from "./format.js";
 
 /** @import { Resource } from "./live.js" */
 /** @import { Fleet, HostProcess, ProcessStats } from "./types.js" */
@@ -19,16 +18,15 @@ export const onLiveHosts = (fleet, name) =>
 
 /**
  * Counts a process's jobs by the states of the Jobs page. To a broker, a prefetched job is in flight
- * and a retry is delayed. Without tracking, the heartbeats tell how many jobs run.
+ * and a retry is delayed.
  * @param {ProcessStats} p
- * @param {Fleet} [fleet] of all hosts
  */
-export function jobCounts(p, fleet) {
-  const busy = p.running ?? sum(onLiveHosts(fleet, p.process).map((h) => h.busy));
+export function jobCounts(p) {
+  const busy = p.running;
   const least = p.lag == null ? p.ready : 0; // a lag includes the jobs that other hosts run
   return {
     ready: p.ready == null || busy == null ? p.ready : Math.max(p.ready + (p.in_flight ?? 0) - busy, least ?? 0),
-    running: busy ?? p.in_flight,
+    running: busy,
     delayed: p.delayed == null ? null : p.delayed - (p.retrying ?? 0),
     retrying: p.retrying,
     dead: p.dead,

@@ -21,7 +21,7 @@
 /**
  * @typedef {{
  *   process: string, transport: string, queue: string, state?: string, error?: string, paused: boolean | null,
- *   ready: Figure, delayed: Figure, retrying: Figure, running?: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
+ *   ready: Figure, delayed: Figure, retrying: Figure, running: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
  *   rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure,
  * }} ProcessStats
  */
@@ -56,7 +56,13 @@
  *   name: string, cron?: string, every?: string, timezone?: string, process: string, type: string,
  *   next_run: string, last_run?: string, last_job_id?: string, payload: unknown, meta?: object,
  *   missed: string, source: "config" | "runtime", paused: boolean, shadowed?: boolean, error?: string,
+ *   state: "active" | "paused" | "overdue" | "failing" | "shadowed" | "unknown", last_job_error?: string,
  * }} Schedule
+ */
+
+/**
+ * @typedef {{kind: string, severity: string, subject?: string, message: string, remedy: string, page: string, command: string}} Problem
+ * @typedef {{status: string, problems: Problem[], unchecked: {kinds: string[], reason: string}[]}} StatusSummary
  */
 
 /**

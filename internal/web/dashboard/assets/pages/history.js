@@ -18,12 +18,18 @@ const reloadMs = 10_000;
 const otherType = "(other)";
 const ranges = [{ value: "1h", label: "Hour" }, { value: "1d", label: "Day" }, { value: "1w", label: "Week" }];
 
+/** @type {(f: Figures, count: number) => number} */
+const perMinute = (f, count) => count && (f.rate * 60 * count) / (f.completed + f.discarded + f.dead);
+
 /** @type {Series[]} */
-const throughput = [{ label: "Finished", color: "green", value: (/** @type {Figures} */ f) => f.rate * 60 }];
+const throughput = [
+  { label: "Completed", color: "green", value: (/** @type {Figures} */ f) => perMinute(f, f.completed) },
+  { label: "Discarded", color: "muted", value: (/** @type {Figures} */ f) => perMinute(f, f.discarded) },
+];
 /** @type {Series[]} */
 const failures = [
   { label: "Failed attempts", color: "amber", value: (/** @type {Figures} */ f) => f.failure_rate * 60 },
-  { label: "Dead", color: "red", value: (/** @type {Figures} */ f) => f.failed && (f.failure_rate * 60 * f.dead) / f.failed },
+  { label: "Dead", color: "red", value: (/** @type {Figures} */ f) => perMinute(f, f.dead) },
 ];
 const backlog = backlogSeries((point) => [point]);
 
@@ -59,12 +65,12 @@ function Report({ timeline: { total, points, processes, types = [] }, query }) {
       { label: "Dead", tone: "dead", value: number(total.dead), hint: "failed permanently" },
     ]} />
     <div class="columns">
-      <${Chart} title="Jobs per minute" points=${points} summary=${total} series=${throughput} minTop=${0.1} />
-      <${Chart} title="Failures per minute" points=${points} summary=${total} series=${failures} minTop=${0.1} />
-      <${Chart} title="Wait time" points=${points} summary=${total} series=${percentiles("wait")} format=${duration} minTop=${0.01} />
-      <${Chart} title="Run time" points=${points} summary=${total} series=${percentiles("run")} format=${duration} minTop=${0.01} />
+      <${Chart} title="Jobs per minute" points=${points} summary=${total} summaryLabel="Mean" series=${throughput} minTop=${0.1} />
+      <${Chart} title="Failures per minute" points=${points} summary=${total} summaryLabel="Mean" series=${failures} minTop=${0.1} />
+      <${Chart} title="Wait time" points=${points} summary=${total} summaryLabel="Whole period" series=${percentiles("wait")} format=${duration} minTop=${0.01} />
+      <${Chart} title="Run time" points=${points} summary=${total} summaryLabel="Whole period" series=${percentiles("run")} format=${duration} minTop=${0.01} />
     </div>
-    ${!query.type && html`<${Chart} title="Peak backlog" points=${points} summary=${points.findLast((p) => p.ready != null)} series=${backlog} />`}
+    ${!query.type && html`<${Chart} title="Peak backlog" points=${points} summary=${points.findLast((p) => p.ready != null)} summaryLabel="Latest" series=${backlog} />`}
     <${Card} title="By process">${table(processes, (p) => p.process, [
       { name: "Process", kind: "title", cell: ({ process }) => html`<a href=${link("history", { ...query, process })}>${process}</a>` },
       ...figureColumns,

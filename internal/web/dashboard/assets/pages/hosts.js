@@ -1,6 +1,7 @@
 import { Badge, Card, Empty, Loading, Meter, PageHeader, Tiles } from "../components/display.js";
 import { Filters, Search } from "../components/filters.js";
-import { FleetWarnings, ScopeNote } from "../components/process.js";
+import { Problems } from "../components/problems.js";
+import { ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
 import { bytes, capitalize, duration, number, sum, unknown } from "../lib/format.js";
 import { link } from "../lib/router.js";
@@ -93,6 +94,6 @@ export function HostsPage({ info, query, fleet }) {
   return html`
     <${PageHeader} title="Hosts" subtitle=${stale ? "The last known heartbeats. They may be out of date." : "Programs that run jobs, as of their latest heartbeat."} />
     ${info.fleet === "host" && html`<${ScopeNote} info=${info} subject="This page covers" />`}
-    <${FleetWarnings} fleet=${fleet} />
+    <${Problems} kinds=${["no_worker", "workflows_stalled", "config_differs"]} />
     ${fleet.data ? html`<${Hosts} info=${info} query=${query} fleet=${fleet.data} />` : placeholder}`;
 }

@@ -3,6 +3,7 @@ import { Alert, Badge, Card, Facts, JobState, Json, loaded, PageHeader, Time } f
 import { openForm } from "../components/form.js";
 import { WaitReason } from "../components/wait-reason.js";
 import { path, request } from "../lib/api.js";
+import { allHosts } from "../lib/fleet.js";
 import { clock, duration, number, unknown } from "../lib/format.js";
 import { attemptCount, isFinished, isScheduled, isWaiting, priorities, stateLabel } from "../lib/job.js";
 import { refresh, useResource, useStream } from "../lib/live.js";
@@ -100,13 +101,27 @@ function Summary({ job }) {
   </section>`;
 }
 
-/** @param {Attempt} attempt */
-function attemptItem(attempt) {
-  const outcome = attempt.outcome === "requeued" ? "failed" : (attempt.outcome ?? "active");
+/**
+ * Reports whether the host of an attempt has stopped sending heartbeats.
+ * @type {(attempt: Attempt, fleet: PageProps["fleet"]) => boolean}
+ */
+const isHostLost = (attempt, fleet) => {
+  const hosts = allHosts(fleet)?.hosts.filter((h) => `${h.name}:${h.pid}` === attempt.worker) ?? [];
+  return hosts.length > 0 && hosts.every((h) => h.health === "lost");
+};
+
+/**
+ * @param {Attempt} attempt
+ * @param {PageProps["fleet"]} fleet
+ */
+function attemptItem(attempt, fleet) {
+  const open = isHostLost(attempt, fleet) ? "lost" : "active";
+  const outcome = attempt.outcome === "requeued" ? "failed" : (attempt.outcome ?? open);
   const end = attempt.finished_at ? Date.parse(attempt.finished_at) : Date.now();
+  const ran = attempt.finished_at || outcome === "active" ? duration(Math.max(end - Date.parse(attempt.started_at), 0) / 1000) : "duration unknown";
   return html`<li data-tone=${outcome}>
-    <div class="row"><b>Attempt ${attempt.number}</b><${Badge} state=${attempt.outcome ? outcome : "running"} tone=${outcome} /></div>
-    <small>${clock(attempt.started_at)} · ${duration(Math.max(end - Date.parse(attempt.started_at), 0) / 1000)} · ${attempt.worker}</small>
+    <div class="row"><b>Attempt ${attempt.number}</b><${Badge} state=${outcome === "active" ? "running" : outcome} tone=${outcome} /></div>
+    <small>${clock(attempt.started_at)} · ${ran} · ${attempt.worker}</small>
     ${attempt.error && html`<pre class="error" tabindex="0">${attempt.error}</pre>`}
   </li>`;
 }
@@ -136,7 +151,7 @@ function JobDetails({ job, fleet, readOnly }) {
     <div class="columns">
       <div class="stack">
         <${Card} title="Attempts">
-          ${job.attempts?.length ? html`<ol class="timeline">${job.attempts.map(attemptItem)}</ol>` : html`<p class="muted">The job has not run.</p>`}
+          ${job.attempts?.length ? html`<ol class="timeline">${job.attempts.map((a) => attemptItem(a, fleet))}</ol>` : html`<p class="muted">The job has not run.</p>`}
         <//>
         <${Card} title="Log"><${Log} job=${job} /><//>
       </div>

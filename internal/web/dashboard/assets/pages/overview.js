@@ -1,8 +1,9 @@
 import { backlogSeries, Chart, Sparkline } from "../components/chart.js";
 import { Card, Loading, PageHeader, Tiles } from "../components/display.js";
-import { BrokerAlerts, FleetWarnings, ProcessState, ScopeNote } from "../components/process.js";
+import { Problems } from "../components/problems.js";
+import { ProcessState, ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
-import { allHosts, jobCounts } from "../lib/fleet.js";
+import { jobCounts } from "../lib/fleet.js";
 import { age, duration, number, sum } from "../lib/format.js";
 import { useRecentSamples } from "../lib/live.js";
 import { link } from "../lib/router.js";
@@ -18,7 +19,7 @@ const total = (field) => (sample) => sum(sample.processes.map((p) => p[field]));
 
 const backlog = backlogSeries((/** @type {Stats} */ sample) => sample.processes);
 const throughput = [
-  { label: "Finished", color: "green", value: total("rate") },
+  { label: "Finished or dead", color: "green", value: total("rate") },
   { label: "Failed attempts", color: "red", value: total("failure_rate") },
 ];
 
@@ -27,7 +28,7 @@ const throughput = [
 /** @type {Count[]} */
 const trackedCounts = [
   { field: "ready", state: "inactive", label: "Ready", hint: "waiting for a worker" },
-  { field: "running", state: "active", label: "Running", hint: "in a worker now" },
+  { field: "running", state: "active", label: "Running", hint: "in a handler now" },
   { field: "delayed", state: "delayed", label: "Delayed", hint: "not due yet" },
   { field: "retrying", state: "failed", label: "Retrying", hint: "after a failed attempt" },
   { field: "dead", state: "dead", label: "Dead", hint: "kept for replay" },
@@ -44,7 +45,7 @@ function ProcessTable({ info, fleet, samples, counts }) {
   const latest = (p, field) => samples.map((s) => own(s, p)?.[field]).findLast((value) => value != null);
   /** @type {(count: Count) => Column<ProcessStats>} */
   const countColumn = ({ field, label }) => ({ name: label, kind: "number", cell(p) {
-    const n = jobCounts(p, allHosts(fleet))[field];
+    const n = jobCounts(p)[field];
     return n && field === "dead" ? html`<a class="error" href=${link("dead-letters", { process: p.process })}>${number(n)}</a>` : number(n);
   } });
   return table(samples.at(-1)?.processes ?? [], (p) => p.process, [
@@ -54,8 +55,8 @@ function ProcessTable({ info, fleet, samples, counts }) {
     { name: "State", cell: (p) => html`<${ProcessState} process=${p} fleet=${fleet} />` },
     ...counts.map(countColumn),
     { name: "Oldest", kind: "number", cell: (p) => age(p.oldest_seconds || null) },
-    { name: "Wait", kind: "number", cell: (p) => age(latest(p, "wait_seconds")) },
-    { name: "Run time", kind: "number", cell: (p) => duration(latest(p, "run_seconds")) },
+    { name: "Mean wait", kind: "number", cell: (p) => duration(latest(p, "wait_seconds")) },
+    { name: "Mean run", kind: "number", cell: (p) => duration(latest(p, "run_seconds")) },
     { name: "Jobs/s", kind: "number", cell: (p) => html`<div class="rate">
       <${Sparkline} points=${samples.slice(-sparklinePoints)} series=${{ label: "Rate", color: "green", value: (/** @type {Stats} */ s) => own(s, p)?.rate }} />
       <span>${number(p.rate)}</span>
@@ -70,16 +71,15 @@ export function OverviewPage({ info, fleet }) {
   const processes = sample?.processes ?? [];
   const counts = info.tracking ? trackedCounts : brokerCounts;
   const hasRates = samples.some((s) => s.processes.some((p) => p.state || p.rate != null)); // only a worker measures them
-  const byProcess = processes.map((p) => jobCounts(p, allHosts(fleet)));
+  const byProcess = processes.map(jobCounts);
   const tiles = counts.map(({ field, state, label, hint }) => ({
     label, hint, tone: state, value: number(sum(byProcess.map((c) => c[field]))),
     href: field === "dead" ? link("failures") : info.tracking ? link("jobs", { state }) : undefined,
   }));
   return html`
     <${PageHeader} title="Overview" subtitle=${sample?.scope === "host" ? "Jobs of all hosts. Rates and timings of one host." : "Jobs, rates and timings of all hosts."} />
+    <${Problems} />
     <${ScopeNote} info=${info} subject="Rates, timings and states cover" />
-    <${BrokerAlerts} processes=${processes} />
-    <${FleetWarnings} fleet=${fleet} />
     <${Tiles} tiles=${tiles} />
     ${sample && html`<div class=${hasRates ? "columns" : "stack"}>
       ${hasRates && html`<${Chart} key="rates" title="Jobs per second" points=${samples} series=${throughput} />`}

@@ -1,7 +1,8 @@
 import { Alert, Card, Facts, loaded, Loading, PageHeader } from "../components/display.js";
 import { LimitCards } from "../components/limits.js";
 import { OverrideNote, ProcessControls } from "../components/process-controls.js";
-import { BrokerAlerts, ProcessState, ScopeNote } from "../components/process.js";
+import { Problems } from "../components/problems.js";
+import { ProcessState, ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
 import { allHosts, onLiveHosts } from "../lib/fleet.js";
 import { number, sum } from "../lib/format.js";
@@ -46,7 +47,7 @@ export function ProcessesPage({ info, fleet }) {
   return html`
     <${PageHeader} title="Processes" subtitle="Health and controls. A paused process finishes its running jobs and fetches no more." />
     <${ScopeNote} info=${info} subject="States and health cover" />
-    <${BrokerAlerts} processes=${processes ?? []} />
+    <${Problems} kinds=${["broker_down", "broker_full"]} />
     <div class="columns">
       ${processes?.map((p) => html`
         <${ProcessCard} key=${p.process} process=${p} health=${hosted.data?.find((h) => h.process === p.process)} ...${{ info, fleet }} />

@@ -13,6 +13,8 @@ import { html } from "../lib/view.js";
 /** @import { Resource } from "../lib/live.js" */
 /** @import { Page, PageProps, Schedule } from "../lib/types.js" */
 
+const stateTones = { active: "green", paused: "amber", shadowed: "amber", overdue: "red", failing: "red", unknown: "muted" };
+
 /**
  * Shortens a duration such as 1h0m0s to 1h.
  * @param {Schedule} s
@@ -78,7 +80,8 @@ function Controls({ schedule: s, processes }) {
 
 /** @param {Schedule} s */
 function title(s) {
-  const problem = s.shadowed ? "The configuration has a schedule of this name, which runs instead." : s.error;
+  const lastJob = s.last_job_error && `The latest job has died: ${s.last_job_error}`;
+  const problem = s.shadowed ? "The configuration has a schedule of this name, which runs instead." : s.error ?? lastJob;
   return html`${s.name}<small>${s.type} · ${s.process}</small>${problem && html`<small class="error clamp">${problem}</small>`}`;
 }
 
@@ -96,7 +99,7 @@ export function SchedulesPage({ info, query: { q, process, source, state, cursor
   const columns = [
     { name: "Schedule", kind: "title", cell: title },
     { name: "State", cell: (s) => html`
-      <${Badge} state=${s.shadowed ? "shadowed" : s.paused ? "paused" : "active"} tone=${s.shadowed || s.paused ? "amber" : "green"} />
+      <${Badge} state=${s.state} tone=${stateTones[s.state]} />
       <small>${s.source === "config" ? "from the config" : "set at run time"}</small>` },
     { name: "When", cell: (s) => (s.cron ? html`<code>${s.cron}</code><small>${s.timezone}</small>` : `every ${interval(s)}`) },
     { name: "Last run", cell: lastRun },
@@ -107,7 +110,7 @@ export function SchedulesPage({ info, query: { q, process, source, state, cursor
     <${PageHeader} title="Schedules" subtitle="Jobs that are published periodically. Schedules from the config can only be paused.">
       ${!info.read_only && processes && html`<button class="primary" onClick=${() => edit(processes)}>New schedule</button>`}
     <//>
-    ${schedules.data?.error && html`<${Alert} title="Last runs, pauses and run-time schedules are unknown.">${schedules.data.error}<//>`}
+    ${schedules.data?.error && html`<${Alert} title="States, last runs and run-time schedules are unknown.">${schedules.data.error}<//>`}
     <${Filters}>
       <${Search} name="q" label="Search names" />
       <${Choice} name="process" label="Process" options=${processes} />

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/status"
+)
+
+// ExitUnchecked is the exit code of status if it found no problem, but could not check everything.
+const ExitUnchecked = 3
+
+// hostStatusTimeout is a little longer than a host's own check may take.
+const hostStatusTimeout = 10 * time.Second
+
+func (p *program) statusCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "List the problems that need an operator, with an exit code for monitors",
+		Long: `List the problems of stores, brokers, hosts, queues, workflows and schedules, each with its remedy.
+Without a shared state store, this asks the host at the config's admin address.
+
+The exit code is 0 if all is well, 1 if there is a problem, and 3 if none was found but something
+could not be checked.`,
+		Example: "  consumer status\n  consumer status --ignore=paused,config_differs -o json",
+		Args:    noArgs,
+	}
+	ignored := cmd.Flags().StringSlice("ignore", nil, "kinds of problems to leave out, whether found or unchecked")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		for _, kind := range *ignored {
+			if !slices.Contains(status.Kinds(), kind) {
+				return usageErrorf("--ignore: there is no kind %q%s; the kinds are %s", kind, didYouMean("", kind, status.Kinds()), strings.Join(status.Kinds(), ", "))
+			}
+		}
+		service, err := p.openService()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		summary := status.Without(p.checkStatus(cmd.Context(), service), *ignored)
+		if err := cmd.Context().Err(); err != nil {
+			return err
+		}
+		for i, problem := range summary.Problems {
+			summary.Problems[i].Command = p.opts.Name + strings.TrimPrefix(problem.Command, "consumer")
+		}
+		if err := render(cmd, *output, summary, printStatus); err != nil {
+			return err
+		}
+		switch summary.Status {
+		case status.OK:
+			return nil
+		case status.Unknown:
+			return &exitError{ExitUnchecked, errReported}
+		}
+		return errReported
+	}
+	return cmd
+}
+
+// checkStatus prefers the answer of the host at the admin address if that host knows more than this program.
+func (p *program) checkStatus(ctx context.Context, service *host.Service) status.Summary {
+	cfg := service.Config()
+	if _, _, err := service.FleetStore(); err == nil || cfg.Admin == nil {
+		return status.Check(ctx, service, nil)
+	}
+	own := make(chan status.Summary, 1)
+	ctx, cancel := context.WithTimeout(ctx, hostStatusTimeout)
+	defer cancel()
+	go func() { own <- status.Check(ctx, service, nil) }() // at once, so that a host that hangs does not double the time
+	var summary status.Summary
+	err := p.askHost(ctx, cfg, http.MethodGet, "/status", &summary)
+	if err == nil {
+		cancel()
+		<-own
+		return summary
+	}
+	summary = <-own
+	if !host.IsUnreachable(err) { // for example a wrong token, or a host of an older release
+		summary.Unchecked = append(summary.Unchecked, status.Unchecked{Kinds: []string{"process_failing"}, Reason: host.Masked(err)})
+		return summary
+	}
+	summary.Problems = slices.Insert(summary.Problems, 0, status.Problem{
+		Kind: "host_lost", Severity: status.Critical, Subject: cfg.Admin.Listen, Message: host.Masked(err),
+		Remedy: "start the host, or correct the admin section", Page: "#/hosts", Command: "consumer run --all",
+	})
+	return summary
+}
+
+func printStatus(w io.Writer, summary status.Summary) {
+	switch summary.Status {
+	case status.OK:
+		fmt.Fprintln(w, "No problems.")
+	case status.Unknown:
+		fmt.Fprintln(w, "No problem was found, but not everything could be checked.")
+	default:
+		t := newTable(w, "severity", "kind", "problem")
+		for _, problem := range summary.Problems {
+			lines := []string{oneLine(problem.Message, math.MaxInt), "  fix: " + oneLine(problem.Remedy, math.MaxInt), "  run: " + oneLine(problem.Command, math.MaxInt)}
+			t.AppendRow(table.Row{problem.Severity, problem.Kind, strings.Join(lines, "\n")})
+		}
+		t.Render()
+	}
+	if len(summary.Unchecked) > 0 {
+		fmt.Fprintln(w, "\nNot checked:")
+	}
+	for _, unchecked := range summary.Unchecked {
+		fmt.Fprintln(w, oneLine(strings.Join(unchecked.Kinds, ", ")+": "+unchecked.Reason, math.MaxInt))
+	}
+}

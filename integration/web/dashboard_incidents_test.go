@@ -1,0 +1,72 @@
+//go:build browser
+
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv/testredis"
+)
+
+// testIncidents follows the list of problems through a pause, dying jobs, the loss of the only host and an outage of the store.
+func (b browser) testIncidents(t *testing.T) {
+	store := testredis.Start(t)
+	lab := e2e.NewRedisAdmin(t)
+	lab.Edit("transports:\n", fmt.Sprintf("state: {transport: state}\ntracking: {transport: redis}\ntransports:\n  state: {url: %q}\n", store.URL()),
+		"lease: 2s", "lease: 5m", "handler_timeout: 2s", "handler_timeout: 1h")
+	cli, address := e2e.CLI{Lab: lab, Binary: e2e.Worker}, e2e.FreeAddress(t)
+	lab.Start(e2e.Worker, nil, "serve", "--listen="+address)
+	host := cli.Work()
+	e2e.AwaitReadiness(t, address, http.StatusOK, patience)
+	api := client{t: t, base: "http://" + address}
+	p := b.open(&site{client: api}, "")
+	auditBoth := func(name string) {
+		p.do(chromedp.EmulateViewport(1280, 800))
+		p.audit(name)
+		p.do(chromedp.EmulateViewport(390, 844))
+		p.audit(name + "-phone")
+	}
+	const green = ".problems [data-tone=green]"
+	p.seeTile("Running", 0)
+	p.see(green, "No problems")
+	auditBoth("healthy")
+
+	api.call("POST /api/v1/jobs", `{"id":"long","type":"play.job","payload":{"ms":3600000}}`, http.StatusCreated)
+	api.call("POST /api/v1/jobs", `{"type":"play.job"}`, http.StatusCreated)
+	api.call("POST /api/v1/schedules", `{"name":"nightly","cron":"0 0 29 2 *","type":"play.job","payload":{"do":["FAIL"]}}`, http.StatusCreated)
+	api.call("POST /api/v1/schedules/nightly/run", "", http.StatusOK)
+	p.see(".problems .alert", "The latest job of schedule nightly has died: the script says FAIL")
+	p.seeTile("Running", 1)
+	p.seeCount(green, 0)
+	p.press(".problems a", "Show schedules")
+	p.see("td .badge[data-tone=red]", "failing")
+	auditBoth("schedule")
+	p.visit("history")
+	p.seeTile("Dead", 1)
+	p.see(".legend", "Mean:Completed")
+	auditBoth("history")
+
+	api.call("POST /api/v1/fleet/processes/play/pause", "", http.StatusOK)
+	host.Kill()
+	p.visit("")
+	p.see(".problems .alert", "Process play has 1 job and no live worker")
+	p.see(".problems code", "consumer resume --all-hosts --process=play")
+	p.seeTile("Running", 0)
+	auditBoth("lost")
+	p.until(element(".sidebar .count", "1 lost") + "?.offsetWidth > 0")
+	p.visit("job?id=long")
+	p.see(".timeline", "duration unknown")
+	auditBoth("attempt")
+
+	p.visit("")
+	store.Kill()
+	p.see(".problems .alert", "The state store is down")
+	p.see(".problems .note", "Not checked: lost hosts")
+	p.seeCount(".alert", 1)
+	auditBoth("outage")
+}

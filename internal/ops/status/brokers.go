@@ -1,0 +1,113 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// broker is a transport with the queues on it.
+type broker struct {
+	name   string
+	queues []queue
+}
+
+func (f *facts) brokers() (all []broker) {
+	for _, q := range f.queues() {
+		i := slices.IndexFunc(all, func(b broker) bool { return b.name == q.Transport })
+		if i < 0 {
+			i, all = len(all), append(all, broker{name: q.Transport})
+		}
+		all[i].queues = append(all[i].queues, q)
+	}
+	return all
+}
+
+// isDown reports whether the broker has answered for none of its queues.
+func (b broker) isDown() bool {
+	return !slices.ContainsFunc(b.queues, func(q queue) bool { return q.Err == nil || q.Ready != nil })
+}
+
+func brokersDown(_ context.Context, f *facts) (problems []Problem, unknown error) {
+	for _, b := range f.brokers() {
+		failed := slices.DeleteFunc(slices.Clone(b.queues), func(q queue) bool { return q.Err == nil })
+		if len(failed) == 0 {
+			continue
+		}
+		first := failed[0]
+		problem := Problem{
+			Severity: Critical, Subject: b.name, Processes: namesOf(failed),
+			Message: fmt.Sprintf("the broker of transport %s is down: %s", b.name, describe(first.Err)),
+			Remedy:  "start the server, or correct its address or permissions",
+			Page:    page("processes"), Command: command("doctor", "--process="+first.Process),
+		}
+		if !b.isDown() { // for example one node of a cluster, or the store of the dead letters
+			problem.Severity = Warning
+			problem.Message = fmt.Sprintf("transport %s answers, but counting the jobs of %s fails: %s", b.name, processNames(failed), describe(first.Err))
+		}
+		problems = append(problems, problem)
+	}
+	silent := slices.DeleteFunc(slices.Clone(f.queues()), func(q queue) bool { return q.Err != nil || q.isCounted() })
+	if len(silent) > 0 {
+		unknown = notCounted(silent)
+	}
+	return problems, unknown
+}
+
+func brokersFull(ctx context.Context, f *facts) (problems []Problem, unknown error) {
+	// It does not wait for the sample, in which a broker that hangs would use up the time of the others.
+	bindings, names := map[string][]core.Binding{}, map[string][]string{}
+	for _, process := range f.config.Processes {
+		if process.Enabled {
+			bindings[process.Transport] = append(bindings[process.Transport], f.service.Binding(process))
+			names[process.Transport] = append(names[process.Transport], process.Name)
+		}
+	}
+	endpoints := f.config.Transports
+	causes, errs := make([]string, len(endpoints)), make([]error, len(endpoints))
+	var group sync.WaitGroup
+	for i, endpoint := range endpoints {
+		if own := bindings[endpoint.Name]; len(own) > 0 {
+			group.Go(func() { causes[i], errs[i] = whyFull(ctx, f.service, own) })
+		}
+	}
+	group.Wait()
+	for i, endpoint := range endpoints {
+		if errs[i] != nil && !f.isBrokerDown(endpoint.Name) {
+			unknown = cmp.Or(unknown, fmt.Errorf("transport %s: %w", endpoint.Name, errs[i]))
+		}
+		if causes[i] != "" {
+			problems = append(problems, Problem{
+				Severity: Critical, Subject: endpoint.Name, Processes: names[endpoint.Name],
+				Message: fmt.Sprintf("the broker of transport %s is full and refuses new jobs: %s", endpoint.Name, causes[i]),
+				Remedy:  "give it more memory or disk space, or purge dead letters",
+				Page:    page("dead-letters"), Command: command("doctor", "--process="+names[endpoint.Name][0]),
+			})
+		}
+	}
+	return problems, unknown
+}
+
+// whyFull asks the broker that the bindings share.
+func whyFull(ctx context.Context, s *host.Service, bindings []core.Binding) (cause string, err error) {
+	_, checker, err := host.DriverAs[transport.CapacityChecker](s, bindings[0].Process, "status")
+	if errors.Is(err, errors.ErrUnsupported) { // such a broker goes down instead
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return checker.Full(ctx, bindings)
+}
+
+func (f *facts) isBrokerDown(name string) bool {
+	return slices.ContainsFunc(f.brokers(), func(b broker) bool { return b.name == name && b.isDown() })
+}

@@ -1,0 +1,122 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/processes"
+)
+
+var errOneHost = errors.New("hosts share no state store, so only this host is known")
+
+// allHosts is facts.hosts with an error if the list may lack hosts.
+func (f *facts) allHosts() (fleet.Overview, error) {
+	overview, err := f.hosts()
+	if err != nil {
+		return overview, err
+	}
+	if overview.Scope == fleet.ScopeHost {
+		return overview, errOneHost
+	}
+	for _, warning := range overview.Warnings {
+		if warning.Kind == fleet.WarningTooManyHosts {
+			return overview, errors.New(warning.Message)
+		}
+	}
+	return overview, nil
+}
+
+// hostedBy returns the processes of hosts, sorted.
+func hostedBy(hosts ...fleet.HostStatus) (names []string) {
+	for _, h := range hosts {
+		for _, p := range h.Processes {
+			names = append(names, p.Process)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func lostHosts(_ context.Context, f *facts) (problems []Problem, _ error) {
+	overview, err := f.allHosts()
+	for _, h := range overview.Hosts {
+		if h.Health == fleet.HealthLost {
+			problems = append(problems, Problem{
+				Severity: Warning, Subject: h.Name, Processes: hostedBy(h),
+				Message: fmt.Sprintf("host %s (pid %d) has been silent for %s", h.Name, h.PID, span(overview.At.Sub(h.SeenAt))),
+				Remedy:  "restart it, or restore its connection to the state store", Page: page("hosts", "q", fleet.HealthLost), Command: command("hosts"),
+			})
+		}
+	}
+	return problems, err
+}
+
+// troubleOf says why a process of a live host does not do all its work, or returns "".
+func troubleOf(p fleet.HostProcess) string {
+	switch {
+	case p.State == string(processes.StateRetrying), p.State == string(processes.StateFailed):
+		return shorten(p.Reason)
+	case p.Stuck > 0:
+		return count(int64(p.Stuck), "handler is", "handlers are") + " stuck"
+	}
+	return ""
+}
+
+func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error) {
+	type tally struct {
+		hosts, failing, fetching int
+		transport, example       string
+	}
+	overview, err := f.allHosts()
+	tallies := map[string]tally{}
+	for _, h := range overview.Hosts {
+		if h.Health == fleet.HealthLost {
+			continue
+		}
+		for _, p := range h.Processes {
+			t := tallies[p.Process]
+			t.hosts++
+			if p.Ready {
+				t.fetching++
+			}
+			if trouble := troubleOf(p); trouble != "" {
+				t.failing++
+				t.transport, t.example = p.Transport, trouble
+			}
+			tallies[p.Process] = t
+		}
+	}
+	down := map[string]bool{}
+	for _, b := range f.brokers() {
+		down[b.name] = b.isDown()
+	}
+	for _, name := range slices.Sorted(maps.Keys(tallies)) {
+		t := tallies[name]
+		if t.failing == 0 || down[t.transport] { // one problem stands for all processes of that broker
+			continue
+		}
+		problems = append(problems, Problem{
+			Severity: criticalIf(t.fetching == 0), Subject: name, Processes: []string{name},
+			Message: fmt.Sprintf("process %s is failing on %d of %s: %s", name, t.failing, count(int64(t.hosts), "host", "hosts"), t.example),
+			Remedy:  "remove the cause, and restart the process if it has stopped", Page: page("hosts", "q", name), Command: command("hosts"),
+		})
+	}
+	return problems, err
+}
+
+func differingConfigs(_ context.Context, f *facts) (problems []Problem, _ error) {
+	overview, err := f.allHosts()
+	for _, warning := range overview.Warnings {
+		if warning.Kind == fleet.WarningConfigDiffers {
+			problems = append(problems, Problem{
+				Severity: Warning, Processes: hostedBy(overview.Hosts...), Message: warning.Message,
+				Remedy: "finish the deploy, or compare the config on those hosts", Page: page("hosts"), Command: command("config", "show"),
+			})
+		}
+	}
+	return problems, err
+}

@@ -1,0 +1,192 @@
+// Package status finds the problems that need an operator, for the dashboard, the REST API and
+// consumer status.
+//
+// To add a kind of problem, write a function that finds it and add a row to checks.
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// timeout bounds Check. It leaves time for a sample whose broker does not answer.
+const timeout = 8 * time.Second
+
+// Values of Summary.Status. The last two are also those of Problem.Severity.
+const (
+	OK       = "ok"
+	Unknown  = "unknown"
+	Warning  = "warning"
+	Critical = "critical"
+)
+
+// Summary lists what is wrong, and what could not be checked.
+type Summary struct {
+	Status    string      `json:"status" enum:"ok,unknown,warning,critical" doc:"The highest severity. unknown: no problem was found, but something could not be checked."`
+	At        time.Time   `json:"at"`
+	Problems  []Problem   `json:"problems" nullable:"false" doc:"Critical ones first, and causes before their effects."`
+	Unchecked []Unchecked `json:"unchecked" nullable:"false"`
+}
+
+// Problem is one thing that is wrong, with its remedy.
+type Problem struct {
+	Kind      string   `json:"kind" doc:"Such as no_worker. The manual lists the kinds."`
+	Severity  string   `json:"severity" enum:"warning,critical" doc:"critical: work has stopped."`
+	Subject   string   `json:"subject,omitempty" doc:"The name of the process, schedule, host, transport or store."`
+	Processes []string `json:"processes,omitempty" doc:"Those that it concerns. Absent if it concerns all."`
+	Message   string   `json:"message"`
+	Remedy    string   `json:"remedy"`
+	Page      string   `json:"page" doc:"The dashboard's page for it, such as #/hosts."`
+	Command   string   `json:"command" doc:"A shell command that fixes it or shows its details."`
+}
+
+// Unchecked names kinds of problems that may exist without being listed.
+type Unchecked struct {
+	Kinds  []string `json:"kinds" nullable:"false"`
+	Reason string   `json:"reason"`
+}
+
+// check finds the problems of one kind. find returns those that it has found even with an error,
+// which says what it could not check.
+type check struct {
+	kind string
+	find func(context.Context, *facts) ([]Problem, error)
+}
+
+// checks lists causes before their effects.
+var checks = []check{
+	{"store_down", storesDown},
+	{"store_full", storesFull},
+	{"broker_down", brokersDown},
+	{"broker_full", brokersFull},
+	{"host_lost", lostHosts},
+	{"process_failing", failingProcesses},
+	{"no_worker", queuesWithoutWorker},
+	{"paused", pausedProcesses},
+	{"old_backlog", oldBacklogs},
+	{"workflows_stalled", stalledWorkflows},
+	{"schedule_overdue", overdueSchedules},
+	{"schedule_failing", failingSchedules},
+	{"config_differs", differingConfigs},
+}
+
+// Kinds lists the values of Problem.Kind.
+func Kinds() (kinds []string) {
+	for _, c := range checks {
+		kinds = append(kinds, c.kind)
+	}
+	return kinds
+}
+
+// Sampler returns the statistics of the enabled processes and of those that this program runs.
+type Sampler func(context.Context) []ops.ProcessStats
+
+// Check runs all checks at once, and returns within eight seconds whatever the servers do. It
+// changes nothing. sample may be nil; a caller that samples anyway passes its own.
+func Check(ctx context.Context, s *host.Service, sample Sampler) Summary {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("there was no answer within %s", timeout))
+	defer cancel()
+	type result struct {
+		problems []Problem
+		err      error
+	}
+	known := newFacts(ctx, s, sample)
+	results := make([]chan result, len(checks))
+	for i, c := range checks {
+		results[i] = make(chan result, 1)
+		go func() {
+			problems, err := c.find(ctx, known)
+			results[i] <- result{problems, err}
+		}()
+	}
+	summary := Summary{Problems: []Problem{}, Unchecked: []Unchecked{}}
+	for i, c := range checks {
+		var r result
+		select {
+		case r = <-results[i]:
+		case <-ctx.Done():
+			r.err = context.Cause(ctx)
+			if len(results[i]) > 0 { // it was in time, but an earlier check was not
+				r = <-results[i]
+			}
+		}
+		for _, problem := range r.problems {
+			problem.Kind = c.kind
+			summary.Problems = append(summary.Problems, problem)
+		}
+		if r.err != nil {
+			summary.addUnchecked(c.kind, host.Masked(r.err))
+		}
+	}
+	slices.SortStableFunc(summary.Problems, func(a, b Problem) int { return cmp.Compare(a.Severity, b.Severity) }) // critical < warning
+	summary.At, summary.Status = time.Now(), summary.highestSeverity()
+	return summary
+}
+
+func (s *Summary) addUnchecked(kind, reason string) {
+	i := slices.IndexFunc(s.Unchecked, func(u Unchecked) bool { return u.Reason == reason })
+	if i < 0 {
+		i, s.Unchecked = len(s.Unchecked), append(s.Unchecked, Unchecked{Reason: reason})
+	}
+	s.Unchecked[i].Kinds = append(s.Unchecked[i].Kinds, kind)
+}
+
+func (s *Summary) highestSeverity() string {
+	switch {
+	case len(s.Problems) > 0:
+		return s.Problems[0].Severity
+	case len(s.Unchecked) > 0:
+		return Unknown
+	}
+	return OK
+}
+
+// Narrow returns the summary for a reader who may know only some processes. It replaces the texts
+// that can name others.
+func Narrow(s Summary, covers func(process string) bool) Summary {
+	own := Summary{At: s.At, Problems: []Problem{}, Unchecked: []Unchecked{}}
+	for _, problem := range s.Problems {
+		known := slices.DeleteFunc(slices.Clone(problem.Processes), func(name string) bool { return !covers(name) })
+		if len(known) < len(problem.Processes) {
+			if len(known) == 0 {
+				continue
+			}
+			problem.Processes, problem.Command = known, command("status")
+			problem.Message = strings.TrimSpace(problem.Subject+" "+problem.Kind) + ": the details need a token for more processes"
+		}
+		own.Problems = append(own.Problems, problem)
+	}
+	for _, unchecked := range s.Unchecked {
+		for _, kind := range unchecked.Kinds {
+			own.addUnchecked(kind, "the reason needs a token for all processes")
+		}
+	}
+	own.Status = own.highestSeverity()
+	return own
+}
+
+// Without returns the summary without some kinds of problems, whether found or unchecked.
+func Without(s Summary, kinds []string) Summary {
+	rest := Summary{At: s.At, Problems: []Problem{}, Unchecked: []Unchecked{}}
+	for _, problem := range s.Problems {
+		if !slices.Contains(kinds, problem.Kind) {
+			rest.Problems = append(rest.Problems, problem)
+		}
+	}
+	for _, unchecked := range s.Unchecked {
+		for _, kind := range unchecked.Kinds {
+			if !slices.Contains(kinds, kind) {
+				rest.addUnchecked(kind, unchecked.Reason)
+			}
+		}
+	}
+	rest.Status = rest.highestSeverity()
+	return rest
+}

@@ -1,0 +1,135 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/databases"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// probeTimeout is how long a server may take before it counts as down.
+const probeTimeout = 3 * time.Second
+
+// storeHealth is the result of probing one store. The zero value is a healthy store, or none.
+type storeHealth struct {
+	subject string // as in the config
+	title   string
+	effect  string // of an outage
+
+	down    error
+	full    bool
+	unknown error // why it could not be probed
+}
+
+// judge classifies the error of a probe.
+func (h storeHealth) judge(err error) storeHealth {
+	switch {
+	case err == nil:
+	case errors.Is(err, host.ErrEmbedded):
+		h.unknown = fmt.Errorf("%s is inside a host: use that host's dashboard or REST API", h.title)
+	case strings.Contains(err.Error(), "OOM "):
+		h.full = true
+	default:
+		h.down = err
+	}
+	return h
+}
+
+func probeState(ctx context.Context, s *host.Service) storeHealth {
+	if s.StateConfig().State == nil {
+		return storeHealth{}
+	}
+	health := storeHealth{subject: "state", title: "the state store", effect: "schedules, workflows and jobs with a limit or key wait"}
+	store, err := s.HostsState("checks")
+	if err != nil {
+		return health.judge(err)
+	}
+	store = store.Quiet() // a probe must not make jobs wait
+	if err := store.Check(ctx); err != nil {
+		return health.judge(err)
+	}
+	// Scripts go beyond the limit of a server that also holds queues, so Check does not notice it.
+	_, health.full, _ = store.Headroom(ctx, "{check}") // an ACL for strings only refuses this probe
+	return health
+}
+
+func probeTracking(ctx context.Context, s *host.Service) storeHealth {
+	if s.StartupConfig().Tracking == nil {
+		return storeHealth{}
+	}
+	health := storeHealth{subject: "tracking", title: "the tracking store", effect: "job records are missing or out of date"}
+	tracker, ok := host.Lookup[*tracking.Tracker](s)
+	if !ok {
+		return health.judge(host.ErrEmbedded)
+	}
+	err := tracker.Check(ctx)
+	if err == nil {
+		health.full, err = tracker.StoreFull(ctx)
+	}
+	return health.judge(err)
+}
+
+func probeDatabase(ctx context.Context, s *host.Service, entry config.Database) storeHealth {
+	health := storeHealth{subject: entry.Name, title: "database " + entry.Name, effect: "its outbox and dead letters wait"}
+	db, err := databases.Open(s, entry)
+	if err != nil {
+		health.unknown = err
+		return health
+	}
+	return health.judge(db.Pool.PingContext(ctx))
+}
+
+func probeStores(ctx context.Context, f *facts) []storeHealth {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	probes := []func() storeHealth{f.stateStore, func() storeHealth { return probeTracking(ctx, f.service) }}
+	for _, entry := range f.config.Databases {
+		holdsDead := slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool { return p.DeadDatabase == entry })
+		if holdsDead || f.config.Outbox.Database == entry {
+			probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.service, entry) })
+		}
+	}
+	all := make([]storeHealth, len(probes))
+	var group sync.WaitGroup
+	for i, probe := range probes {
+		group.Go(func() { all[i] = probe() })
+	}
+	group.Wait()
+	return all
+}
+
+func storesDown(_ context.Context, f *facts) (problems []Problem, unknown error) {
+	for _, store := range f.stores() {
+		unknown = cmp.Or(unknown, store.unknown)
+		if store.down != nil {
+			problems = append(problems, Problem{
+				Severity: Critical, Subject: store.subject,
+				Message: fmt.Sprintf("%s is down, so %s: %s", store.title, store.effect, describe(store.down)),
+				Remedy:  "start the server, or correct its address or permissions", Page: page("processes"), Command: command("doctor"),
+			})
+		}
+	}
+	return problems, unknown
+}
+
+func storesFull(_ context.Context, f *facts) (problems []Problem, unknown error) {
+	for _, store := range f.stores() {
+		unknown = cmp.Or(unknown, store.unknown)
+		if store.full {
+			problems = append(problems, Problem{
+				Severity: Critical, Subject: store.subject, Message: store.title + " is full",
+				Remedy: "raise maxmemory, or free memory", Page: page("processes"), Command: command("doctor"),
+			})
+		}
+	}
+	return problems, unknown
+}

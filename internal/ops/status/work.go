@@ -1,0 +1,119 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/processes/schedule"
+)
+
+// needState returns why the state store cannot be read, or nil.
+func (f *facts) needState() error {
+	if f.stateStore().down != nil {
+		return errStateDown
+	}
+	return f.stateStore().unknown
+}
+
+func stalledWorkflows(ctx context.Context, f *facts) (problems []Problem, _ error) {
+	if err := f.needState(); err != nil {
+		return nil, err
+	}
+	workflows, err := workflow.Of(f.service)
+	if errors.Is(err, errors.ErrUnsupported) { // there are none without a state store
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	stalls, err := workflows.Stalls(ctx)
+	for _, stall := range stalls {
+		var concerned []string
+		if stall.Process != "" {
+			concerned = []string{stall.Process}
+		}
+		problems = append(problems, Problem{
+			Severity: Critical, Subject: stall.Process, Processes: concerned, Message: stall.Message, Remedy: stall.Fix(),
+			Page: page("workflows", "state", "stalled"), Command: command("workflows", "ls", "--state=stalled"),
+		})
+	}
+	return problems, err
+}
+
+type unhealthySchedules struct {
+	all       []schedule.Status
+	truncated bool
+}
+
+func readSchedules(ctx context.Context, f *facts) (found unhealthySchedules, err error) {
+	if err := f.needState(); err != nil {
+		return found, err
+	}
+	found.all, found.truncated, err = scheduling.Unhealthy(ctx, f.service)
+	return found, err
+}
+
+// scheduleProblems returns one problem for each process with schedules in a state. explain
+// describes the first of them.
+func scheduleProblems(f *facts, state schedule.State, explain func(schedule.Status) Problem) (problems []Problem, _ error) {
+	unhealthy, err := f.schedules()
+	var order []string
+	byProcess := map[string][]schedule.Status{}
+	for _, status := range unhealthy.all {
+		if status.State != state {
+			continue
+		}
+		if !slices.Contains(order, status.Process) {
+			order = append(order, status.Process)
+		}
+		byProcess[status.Process] = append(byProcess[status.Process], status)
+	}
+	for _, process := range order {
+		first, others := byProcess[process][0], int64(len(byProcess[process])-1)
+		problem := explain(first)
+		problem.Subject, problem.Page = first.Name, page("schedules", "q", first.Name)
+		problem.Processes = []string{process}
+		if others > 0 {
+			problem.Message = fmt.Sprintf("%d schedules of process %s are %s; for example, %s", others+1, process, state, problem.Message)
+			problem.Subject, problem.Page = process, page("schedules", "process", process)
+			problem.Command = command("schedules", "ls", "--process="+process)
+		}
+		problems = append(problems, problem)
+	}
+	if err == nil && unhealthy.truncated {
+		err = errors.New("too many schedules are overdue or failing to read them all")
+	}
+	return problems, err
+}
+
+func overdueSchedules(_ context.Context, f *facts) ([]Problem, error) {
+	return scheduleProblems(f, schedule.StateOverdue, func(status schedule.Status) Problem {
+		problem := Problem{
+			Severity: Critical, Message: fmt.Sprintf("schedule %s is overdue by %s", status.Name, span(time.Since(status.NextRun))),
+			Remedy: "start a host that has it in its config", Command: command("schedules", "show", status.Name),
+		}
+		if status.Source == schedule.SourceRuntime {
+			problem.Remedy = "start a host with process " + status.Process + ", or after a rename run: " + command("reassign", "--from="+status.Process, "--to=NEW_NAME")
+		}
+		return problem
+	})
+}
+
+func failingSchedules(_ context.Context, f *facts) ([]Problem, error) {
+	return scheduleProblems(f, schedule.StateFailing, func(status schedule.Status) Problem {
+		if status.Error != "" {
+			return Problem{
+				Severity: Critical, Message: fmt.Sprintf("schedule %s cannot publish its jobs: %s", status.Name, shorten(status.Error)),
+				Remedy: "remove the cause; a host then publishes the due ticks", Command: command("schedules", "show", status.Name),
+			}
+		}
+		return Problem{
+			Severity: Warning, Message: fmt.Sprintf("the latest job of schedule %s has died: %s", status.Name, shorten(status.LastJobError)),
+			Remedy: "remove the cause, then run the schedule or replay its job", Command: command("schedules", "run", status.Name),
+		}
+	})
+}

@@ -1,0 +1,61 @@
+// The list of problems that need an operator.
+import { capitalize } from "../lib/format.js";
+import { connection, every, useResource } from "../lib/live.js";
+import { html, useState } from "../lib/view.js";
+import { Alert, Note } from "./display.js";
+
+/** @import { Resource } from "../lib/live.js" */
+/** @import { Problem, StatusSummary } from "../lib/types.js" */
+
+const reloadMs = 3000;
+const shownAtFirst = 5;
+
+/** @type {Record<string, string | undefined>} */
+const kindNames = {
+  store_down: "stores", store_full: "the stores' memory", broker_down: "brokers", broker_full: "the brokers' space", host_lost: "lost hosts",
+  process_failing: "failing processes", no_worker: "workers", paused: "pauses", old_backlog: "backlogs", workflows_stalled: "workflows",
+  schedule_overdue: "schedules", schedule_failing: "schedules", config_differs: "the hosts' configs",
+};
+
+/** @param {{problem: Problem}} props */
+function Item({ problem: { severity, message, remedy, page, command } }) {
+  const pageName = page.slice("#/".length).split("?")[0].replaceAll("-", " ");
+  return html`<${Alert} tone=${severity === "critical" ? "red" : "amber"} title="${capitalize(severity)}:">
+    ${capitalize(message)}.
+    <span class="remedy"><span>${capitalize(remedy)}.</span><a href=${page}>Show ${pageName}</a><code>${command}</code></span>
+  <//>`;
+}
+
+/** @param {{unchecked: StatusSummary["unchecked"][number]}} props */
+function Gap({ unchecked: { kinds, reason } }) {
+  const names = new Set(kinds.map((kind) => kindNames[kind] ?? kind.replaceAll("_", " ")));
+  return html`<${Note} tone="muted" title="Not checked: ${[...names].join(", ")}.">${capitalize(reason)}.<//>`;
+}
+
+/**
+ * Says what the list cannot: that all is well, or what is unknown. Only a current answer is green.
+ * @param {{status: Resource<StatusSummary>}} props
+ */
+function Coverage({ status: { data, error } }) {
+  const offline = connection.use() === "Offline";
+  if (error || offline) return html`<${Note} tone="muted" title="The current problems are unknown.">${error?.message}<//>`;
+  if (!data) return html`<${Note} tone="muted" title="Checking for problems…" />`;
+  if (data.status === "ok") return html`<${Note} tone="green" title="No problems.">Stores, brokers, hosts, queues, workflows and schedules were checked.<//>`;
+  return data.unchecked.map((unchecked) => html`<${Gap} key=${unchecked.reason} unchecked=${unchecked} />`);
+}
+
+/** @param {{kinds?: string[]}} props With kinds, it shows only those problems, and nothing if there are none. */
+export function Problems({ kinds }) {
+  /** @type {Resource<StatusSummary>} */
+  const status = useResource("status", every(reloadMs));
+  const [expanded, setExpanded] = useState(false);
+  const problems = status.data?.problems.filter((p) => !kinds || kinds.includes(p.kind)) ?? [];
+  if (kinds && !problems.length) return null;
+  const shown = expanded ? problems : problems.slice(0, shownAtFirst);
+  return html`<section class="problems" aria-label="Problems">
+    ${shown.map((problem, i) => html`<${Item} key="${i} ${problem.kind}" problem=${problem} />`)}
+    ${problems.length > shownAtFirst && html`
+      <button aria-expanded=${expanded} onClick=${() => setExpanded(!expanded)}>${expanded ? "Show fewer" : `Show all ${problems.length} problems`}</button>`}
+    ${!kinds && html`<${Coverage} status=${status} />`}
+  </section>`;
+}

@@ -1,0 +1,52 @@
+package consumer
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/ops/status"
+)
+
+// Types that describe what needs an operator.
+type (
+	// StatusSummary is the result of [Client.Status].
+	//
+	// Its fields are:
+	//
+	//	Status    string // One of ok, unknown, warning, critical. The highest severity. unknown: no problem was found, but something could not be checked.
+	//	At        time.Time
+	//	Problems  []Problem // Critical ones first, and causes before their effects.
+	//	Unchecked []Unchecked
+	StatusSummary = status.Summary
+	// Problem is one thing that is wrong, with its remedy.
+	//
+	// Its fields are:
+	//
+	//	Kind      string   // Such as no_worker. The manual lists the kinds.
+	//	Severity  string   // One of warning, critical. critical: work has stopped.
+	//	Subject   string   // The name of the process, schedule, host, transport or store.
+	//	Processes []string // Those that it concerns. Absent if it concerns all.
+	//	Message   string
+	//	Remedy    string
+	//	Page      string // The dashboard's page for it, such as #/hosts.
+	//	Command   string // A shell command that fixes it or shows its details.
+	Problem = status.Problem
+	// Unchecked names kinds of problems that may exist without being listed.
+	//
+	// Its fields are:
+	//
+	//	Kinds  []string
+	//	Reason string
+	Unchecked = status.Unchecked
+)
+
+// Status lists the problems of the declared queues, hosts, schedules, workflows and stores, as
+// consumer status does. It returns within eight seconds. A server that is down is a problem in the
+// result, not an error.
+func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
+	service, err := c.service()
+	if err != nil {
+		return StatusSummary{}, err
+	}
+	summary := status.Check(ctx, service, nil)
+	return summary, ctx.Err()
+}
