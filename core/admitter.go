@@ -45,6 +45,7 @@ type admitter struct {
 	contended             bool // in the last batch, a stage other than the last refused a job
 	slowBatches           int  // consecutive admissions that took longer than admissionTTL
 	checkedAt, reviewedAt time.Time
+	listedAt              time.Time // of the last EventWaiters
 
 	mu       sync.Mutex
 	pending  []*task // to be presented to the stages
@@ -221,7 +222,7 @@ func (a *admitter) confirm(t *task) bool {
 	if t.batch != nil || t.isIsolated() {
 		return true
 	}
-	if !t.isAdmissionStale() && a.reserveWorker(t) {
+	if !a.stages.reassign(t) && !t.isAdmissionStale() && a.reserveWorker(t) {
 		return true
 	}
 	a.takeBack(t)

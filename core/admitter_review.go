@@ -64,9 +64,24 @@ func (a *admitter) removeEnded(now time.Time) (result reviewResult) {
 		result.overdue = a.removeOverdueLocked(now)
 	}
 	result.surplus = a.removeSurplusLocked(now, limit)
-	result.events = a.waits.unannounced(now.Add(-reviewInterval))
+	result.events = a.announceLocked(now)
 	a.publishLoadLocked()
 	return result
+}
+
+// announceLocked returns the events about the tasks that have waited for a review interval.
+func (a *admitter) announceLocked(now time.Time) []Event {
+	since := now.Add(-reviewInterval)
+	events := a.waits.unannounced(since)
+	if a.listedAt.After(since) {
+		return events
+	}
+	waiters := a.waits.waiters(since)
+	if len(waiters) > 0 {
+		a.listedAt = now
+		events = append(events, Event{Kind: EventWaiters, Waiters: waiters})
+	}
+	return events
 }
 
 func (a *admitter) publishLoadLocked() {

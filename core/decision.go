@@ -18,7 +18,12 @@ type Decision struct {
 	Error   string // error text for the dead letter and the log
 	Next    *Job   // the next envelope of a retry or a deferral
 	Delay   time.Duration
+	Wait    *Wait // why the engine has postponed a job that is due; the job keeps its due time
+	Hold    bool  // the handler asks that similar jobs wait for Delay too; see Hold
 }
+
+// Failed reports whether the run has used an attempt: the job is retried, or has no attempt left.
+func (d *Decision) Failed() bool { return d.Verdict == VerdictRetry || d.Reason == ReasonExhausted }
 
 // Policy converts handler results to decisions. It does no I/O, reads no clock and starts no
 // goroutines.
@@ -77,6 +82,12 @@ func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optiona
 
 // After decides a job from its handler's result.
 func (p *Policy) After(job *Job, r Result) Decision {
+	d := p.after(job, r)
+	d.Hold = r.hold && d.Next != nil
+	return d
+}
+
+func (p *Policy) after(job *Job, r Result) Decision {
 	text := errtext.Cut(r.Error(), maxErrorBytes)
 	switch r.Status {
 	case StatusSuccess:
@@ -141,6 +152,16 @@ func dead(reason, text string) Decision {
 // released requeues a job unchanged.
 func released() Decision {
 	return Decision{Verdict: VerdictRelease, Outcome: OutcomeReleased}
+}
+
+// waiting postpones a job that is due. It keeps its due time, or gets one if it has none.
+func waiting(job *Job, wait *Wait, delay time.Duration) Decision {
+	if _, known := job.DueAt(); !known {
+		job = job.dueAfter(0)
+	}
+	d := postponed(job, delay, wait.Reason)
+	d.Wait = wait
+	return d
 }
 
 // postponed defers a job without counting the deferral.

@@ -382,4 +382,7 @@ type QueueStats struct {
 	Paused        *bool // see QueuePauser
 	// InFlightIsLocal means that the jobs which other OS processes hold are in none of the counts.
 	InFlightIsLocal bool
+	// Waiting describes those of the ready and in-flight jobs that a limit or circuit breaker holds
+	// back. Drivers leave it nil.
+	Waiting *Waiting
 }

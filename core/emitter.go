@@ -69,6 +69,10 @@ func (m *emitter) emitFinished(t *task) {
 		if d.Next != nil {
 			ev.Next = d.Next.Attempt
 		}
+		if d.Wait != nil {
+			due, _ := d.Next.DueAt()
+			ev.Waiters = []Waiter{{Reason: d.Wait.Reason, Label: d.Wait.Label, Due: cmp.Or(due, time.Now())}}
+		}
 		switch {
 		case t.job != nil:
 		case d.Verdict == VerdictDead:

@@ -108,6 +108,21 @@ func (e *Engine) keepOrder(t *task) bool {
 	return kept || requeue
 }
 
+// endRun takes a task whose handler has returned or was abandoned.
+func (e *Engine) endRun(t *task, d Decision) {
+	t.decision = d
+	wait := e.admitter.stages.ended(t)
+	switch {
+	case wait == nil || !d.Failed():
+	case t.ordered: // later jobs would overtake a postponed one
+		d = released()
+	default:
+		d = waiting(t.job, wait, wait.Retry)
+		d.Error = t.decision.Error
+	}
+	e.decide(t, d)
+}
+
 // decide takes a task with its decision, from any holder.
 func (e *Engine) decide(t *task, d Decision) {
 	if fault.At(fault.EngineDecided) != nil {
@@ -117,7 +132,7 @@ func (e *Engine) decide(t *task, d Decision) {
 		e.requeue([]*task{t})
 		return
 	}
-	if d.Next != nil {
+	if d.Next != nil && d.Wait == nil {
 		d.Next = d.Next.dueAfter(d.Delay)
 	}
 	if d.Reason == reasonExpired {

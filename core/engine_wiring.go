@@ -110,7 +110,7 @@ func (e *Engine) linkFinishingParts() {
 		confirm:       e.admitter.confirm,
 		collect:       e.batcher.collect,
 		forget:        e.batcher.forget,
-		decide:        e.decide,
+		endRun:        e.endRun,
 		stuckReturned: func(t *task) { e.advanceSequence(t.sequence) },
 		fail:          e.health.fail,
 	}

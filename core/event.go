@@ -26,6 +26,7 @@ const (
 	EventRisks                                 // the current findings of one broker check: Cause names the check, Risks, N
 	EventPrefetchRequeued                      // N jobs waited too long for a slot and are requeued, with no EventFinished
 	EventWaiting                               // a job waits in admission: Job, Reason
+	EventWaiters                               // all jobs that wait in admission, up to ten times a second while there are any: Waiters
 )
 
 // Event describes a step in an engine, driver or publisher. Logs and metrics are derived from
@@ -52,6 +53,13 @@ type Event struct {
 	Stack     []byte
 	Status    Status
 	Risks     []Risk
+	Waiters   []Waiter // EventFinished has one if the job was postponed for a Wait
+}
+
+// Waiter is a job that is due and cannot start yet.
+type Waiter struct {
+	Reason, Label string    // see Wait
+	Due           time.Time // see Job.DueAt
 }
 
 // Listener receives events and must not be nil. Listeners are called in order for each event, and

@@ -31,7 +31,7 @@ type Result struct {
 	HasDelay bool  // false: the policy's delay
 	Err      error // the cause; may be nil
 
-	postponed bool
+	postponed, hold bool
 }
 
 // Error returns the cause's text, or the status in lower case without one.
@@ -58,8 +58,8 @@ func Fail(cause error) error { return &Result{Status: StatusFail, Err: cause} }
 // Discard drops the job without a dead letter.
 func Discard(cause error) error { return &Result{Status: StatusDiscard, Err: cause} }
 
-// Defer reschedules the job after the policy's delay without using an attempt, for example while a
-// circuit breaker is open.
+// Defer reschedules the job after the policy's delay without using an attempt, for example until
+// a record that it needs exists.
 func Defer(cause error) error { return &Result{Status: StatusDefer, Err: cause} }
 
 // DeferAfter is Defer with an explicit delay. A negative d means 0.
@@ -67,7 +67,13 @@ func DeferAfter(d time.Duration, cause error) error {
 	return &Result{Status: StatusDefer, Delay: max(d, 0), HasDelay: true, Err: cause}
 }
 
-// ReasonPostponed is the Event.Reason of a job deferred by [Postpone].
+// Hold is DeferAfter for a service that has asked for a pause, as with Retry-After. If the process has
+// a circuit breaker, all jobs of the same breaker key wait for d.
+func Hold(d time.Duration, cause error) error {
+	return &Result{Status: StatusDefer, Delay: max(d, 0), HasDelay: true, Err: cause, hold: true}
+}
+
+// ReasonPostponed is the Event.Reason of a job deferred by [Postpone], or by the engine for a [Wait].
 const ReasonPostponed = "postponed"
 
 // Postpone is DeferAfter that does not count towards max_defers, so the job may

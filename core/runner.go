@@ -37,7 +37,7 @@ type runnerLinks struct {
 	confirm       func(*task) bool // the last check before a start; if it fails, the task has a new holder
 	collect       func(context.Context, *batch) []*task
 	forget        func(*batch)
-	decide        func(*task, Decision)
+	endRun        func(*task, Decision)
 	stuckReturned func(*task) // the abandoned handler of a decided task has returned
 	fail          func(error)
 }

@@ -14,6 +14,9 @@ type Stage struct {
 	// Applies limits the stage to some jobs, and must be fast. A job to which no stage applies
 	// skips admission. Such a stage gets no health checks.
 	Applies func(*Job) bool
+	// Volatile means that the answer of Applies changes over time. A job to which the stage did not
+	// apply is then asked about again just before its start.
+	Volatile bool
 	// Attach is called before the first Admit. Its argument makes the jobs that wait for a
 	// Wait.Key try again now. It does not block, and may be called from any goroutine.
 	Attach func(wake func(key string))
@@ -29,6 +32,10 @@ type Stage struct {
 	// Postpone returns a delay for each job that this stage made wait and that returns to
 	// the broker. With a nil result, the delay is the job's Wait.Retry.
 	Postpone func(context.Context, []*Ticket) []time.Duration
+	// Ended sees the end of every handler run at once, whether or not the stage applies to the job.
+	// It is called concurrently and must not block. If it returns a Wait for a run that has failed,
+	// the job keeps its attempt. It is postponed for Wait.Retry, or requeued if it is ordered.
+	Ended func(Run) *Wait
 	// Commit stores outcomes that must not be lost, before Complete sees them. After an error
 	// its jobs stay unsettled, the process is not ready, and Commit is repeated. Other jobs go
 	// on. A shutdown that has timed out requeues such jobs. Commit sees a ticket again if its
@@ -54,6 +61,8 @@ type Wait struct {
 	// postpones the others unless they are ordered, and continues with other keys. An empty
 	// key means that every job would wait, so the backlog stays at the broker.
 	Key string
+	// Label is shown to operators in place of Key, for example a tenant.
+	Label string
 	// Retry is the time until the next try.
 	Retry time.Duration
 	// Keep is how many jobs of the key will start soon, if that is more than two. The engine
@@ -62,6 +71,15 @@ type Wait struct {
 	// Stay keeps the jobs of the key from being postponed. Once the engine has no room for more of
 	// them, the backlog stays at the broker. Set it if nothing tells when the wait will end.
 	Stay bool
+}
+
+// Run is the end of one handler run; see Stage.Ended.
+type Run struct {
+	Job         *Job // the pointer of Ticket.Job; it must not be modified
+	Started     time.Time
+	Bulk        int64     // equal for the jobs of one bulk call; 0 for any other job
+	MaxAttempts int       // see Ticket.MaxAttempts; 0 after a success
+	Decision    *Decision // it must not be modified or kept
 }
 
 // Ticket is one delivery as one Stage sees it.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,14 +17,23 @@ const stageRetryDelay = 250 * time.Millisecond
 type stageSet struct {
 	settings *settings
 	list     []*Stage
+	volatile []int    // positions in list
+	watchers []*Stage // those with Ended
 }
 
 func newStageSet(s *settings) *stageSet {
 	set := &stageSet{settings: s}
 	for _, x := range s.Extensions {
-		if x.Stage != nil {
-			set.list = append(set.list, x.Stage)
+		if x.Stage == nil {
+			continue
 		}
+		if x.Stage.Volatile && x.Stage.Applies != nil {
+			set.volatile = append(set.volatile, len(set.list))
+		}
+		if x.Stage.Ended != nil {
+			set.watchers = append(set.watchers, x.Stage)
+		}
+		set.list = append(set.list, x.Stage)
 	}
 	return set
 }
@@ -43,11 +53,49 @@ func (s *stageSet) issueTickets(t *task) {
 func (s *stageSet) assign(t *task) {
 	for i, stage := range s.list {
 		if stage.Applies == nil || stage.Applies(t.job) {
-			s.issueTickets(t)
-			t.staged = true
-			t.tickets[i].applies = true
+			s.include(t, i)
 		}
 	}
+}
+
+// reassign adds the volatile stages that have come to apply to a task, and reports whether there is one.
+func (s *stageSet) reassign(t *task) (added bool) {
+	for _, i := range s.volatile {
+		if !t.hasStage(i) && s.list[i].Applies(t.job) {
+			s.include(t, i)
+			added = true
+		}
+	}
+	return added
+}
+
+func (s *stageSet) include(t *task, stage int) {
+	s.issueTickets(t)
+	t.staged = true
+	t.tickets[stage].applies = true
+}
+
+// ended shows the decision of a task that has run to the stages, and returns the first Wait, or nil.
+func (s *stageSet) ended(t *task) (first *Wait) {
+	if len(s.watchers) == 0 {
+		return nil
+	}
+	defer func() {
+		if v := recover(); v != nil {
+			s.settings.logPanic("stage.panic", v)
+		}
+	}()
+	run := Run{Job: t.job, Started: t.ctx.run.started, Decision: &t.decision}
+	if t.ctx.run.bulk != nil {
+		run.Bulk = t.ctx.run.tasks[0].arrival + 1
+	}
+	if t.decision.Outcome != OutcomeSuccess {
+		run.MaxAttempts = s.settings.attemptLimit(t.job)
+	}
+	for _, stage := range s.watchers {
+		first = cmp.Or(first, stage.Ended(run))
+	}
+	return first
 }
 
 func (t *task) hasStage(stage int) bool { return t.staged && t.tickets[stage].applies }

@@ -93,5 +93,5 @@ func (t *task) postponement(delay time.Duration) Decision {
 	if t.restoreBody != nil { // its isolated run is still to come
 		recoveries = max(recoveries, isolateAfterWaits) + 1
 	}
-	return postponed(t.withRecoveries(recoveries), delay, t.wait.Reason)
+	return waiting(t.withRecoveries(recoveries), t.wait, delay)
 }

@@ -196,6 +196,22 @@ func (l *waitList) all() (tasks []*task) {
 	return tasks
 }
 
+// waiters describes the tasks that have waited since the given time. Those that wait for a pool's
+// worker are left out, like those that wait for a slot.
+func (l *waitList) waiters(since time.Time) (all []Waiter) {
+	for _, t := range l.all() {
+		if t.waitsFor.pool != nil || t.waitingSince.After(since) {
+			continue
+		}
+		due, known := t.job.DueAt()
+		if !known {
+			due = t.waitingSince
+		}
+		all = append(all, Waiter{Reason: t.wait.Reason, Label: t.wait.Label, Due: due})
+	}
+	return all
+}
+
 // unannounced returns an EventWaiting for each task that has waited since the given time,
 // once per reason.
 func (l *waitList) unannounced(since time.Time) (events []Event) {

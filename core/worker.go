@@ -230,7 +230,7 @@ func (w *worker) decideResult(t *task, err error, limit time.Duration) {
 	if injected != nil {
 		err = injected
 	}
-	w.runner.decide(t, w.runner.decisionFor(t.job, err, cause, limit))
+	w.runner.endRun(t, w.runner.decisionFor(t.job, err, cause, limit))
 }
 
 // reportLateReturn records the return of an abandoned handler, whose result is ignored.

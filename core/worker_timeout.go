@@ -70,7 +70,7 @@ func (w *worker) abandonLocked(decision func(*Job) Decision) {
 		if !t.returned {
 			t.abandoned = true
 			t.cost = time.Since(r.started)
-			runner.decide(t, decision(t.job))
+			runner.endRun(t, decision(t.job))
 		}
 	}
 	if r.bulk != nil {

@@ -59,6 +59,8 @@ func (l *Link) forward(e *core.Event) {
 	switch e.Kind {
 	case core.EventStarted:
 		l.reportBusy()
+	case core.EventWaiters: // the child stores them itself
+		return
 	case core.EventStatus: // sent as report.Status
 		return
 	}

@@ -89,6 +89,9 @@ func (r *run) finish(cancel bool) *update {
 	}
 	a := &u.attempt
 	a.Outcome, a.Error, a.FinishedAt, u.reason = end.Outcome, errtext.Cut(end.Error, maxTextBytes), r.started.Add(end.Cost), end.Reason
+	if end.Wait != nil {
+		u.heldBy = end.Wait.Reason
+	}
 	if end.Next != nil {
 		u.runAt = a.FinishedAt.Add(end.Delay)
 	}

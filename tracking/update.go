@@ -43,6 +43,7 @@ type update struct {
 	waiting bool      // its worker holds it in admission
 	attempt Attempt   // zero for a publish
 	reason  string
+	heldBy  string    // why the job was postponed although it is due
 	runAt   time.Time // end of the delay that follows
 
 	size           int // bytes counted against the buffer
@@ -229,6 +230,10 @@ func (e *edit) advance(u *update, now time.Time) {
 	case u.waiting:
 		e.promote(u.at)
 		e.State, e.Reason = StateInactive, u.reason
+	case u.heldBy != "" && u.ran:
+		e.conclude(core.OutcomeReleased, u.heldBy, u.attempt.Error, u.attempt.FinishedAt)
+	case u.heldBy != "":
+		e.conclude(core.OutcomeReleased, u.heldBy, e.Error, u.attempt.FinishedAt)
 	case !u.ran && u.reason == core.ReasonPostponed: // its text says why it waits
 		e.conclude(u.attempt.Outcome, u.attempt.Error, e.Error, u.attempt.FinishedAt)
 	default:

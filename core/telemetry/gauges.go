@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -58,6 +59,7 @@ func (m *Metrics) UnwatchQueue(process string) {
 type gauges struct {
 	up, restarts, inflight, stuck             *prometheus.Desc
 	ready, delayed, dead, oldest, lag, queued *prometheus.Desc
+	waiting, waitingOldest                    *prometheus.Desc
 
 	mu        sync.Mutex
 	processes func() []ProcessSample
@@ -68,7 +70,13 @@ func newGauges() *gauges {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc(prometheus.BuildFQName(namespace, "", name), help, []string{"process"}, nil)
 	}
+	byReason := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc(prometheus.BuildFQName(namespace, "", name), help, []string{"process", "reason"}, nil)
+	}
 	return &gauges{
+		waiting:       byReason("queue_waiting", "Due jobs that a limit or circuit breaker holds back."),
+		waitingOldest: byReason("queue_waiting_oldest_seconds", "Time since the oldest of those jobs became due."),
+
 		up:       desc("process_up", "1 when the process is subscribed and fetching, or paused."),
 		restarts: desc("process_restarts_total", "Restarts after crashes."),
 		inflight: desc("inflight", "Running handlers."),
@@ -135,6 +143,10 @@ func (g *gauges) collectQueues(queues []*queue, out chan<- prometheus.Metric) {
 		}
 		if stats.OldestSeconds != nil {
 			out <- prometheus.MustNewConstMetric(g.oldest, prometheus.GaugeValue, *stats.OldestSeconds, q.process)
+		}
+		for _, r := range cmp.Or(stats.Waiting, &core.Waiting{}).Reasons {
+			out <- prometheus.MustNewConstMetric(g.waiting, prometheus.GaugeValue, float64(r.Jobs), q.process, r.Reason)
+			out <- prometheus.MustNewConstMetric(g.waitingOldest, prometheus.GaugeValue, r.OldestSeconds, q.process, r.Reason)
 		}
 	}
 }
