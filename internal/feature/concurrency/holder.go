@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const (
@@ -27,7 +28,7 @@ type holder struct {
 	config.ConcurrencyLimit
 	store       store
 	process, id string
-	loops       *loops
+	loops       *wait.Loops
 	wake        func(key string) // the engine's waiting jobs
 	created     time.Time
 	calling     chan struct{} // capacity 1; full during a call. Taken before mu.
@@ -68,7 +69,7 @@ type request struct {
 	answer   answer
 }
 
-func newHolder(store store, process string, limit config.ConcurrencyLimit, loops *loops) *holder {
+func newHolder(store store, process string, limit config.ConcurrencyLimit, loops *wait.Loops) *holder {
 	return &holder{
 		ConcurrencyLimit: limit, store: store, process: process, id: state.NewOwner(), loops: loops, created: time.Now(), cost: firstGuess,
 		calling: make(chan struct{}, 1), changed: make(chan struct{}, 1), keys: map[string]*key{},
@@ -85,7 +86,7 @@ func (h *holder) keyLocked(value string) *key {
 		h.keys[value] = k
 		if !h.looping {
 			h.looping = true
-			h.loops.start(h.loop)
+			h.loops.Start(h.loop)
 		}
 	}
 	return k
@@ -197,8 +198,8 @@ func (h *holder) answerLocked(r *request, a answer, freedMeanwhile bool) {
 }
 
 // loop frees and renews places while the holder has keys.
-func (h *holder) loop() {
-	ctx, timer, ticker := h.loops.ctx, time.NewTimer(flushDelay), time.NewTicker(tick)
+func (h *holder) loop(ctx context.Context, closing <-chan struct{}) {
+	timer, ticker := time.NewTimer(flushDelay), time.NewTicker(tick)
 	defer ticker.Stop()
 	for failed := false; ; {
 		changed := h.changed
@@ -206,7 +207,7 @@ func (h *holder) loop() {
 			changed = nil
 		}
 		select {
-		case <-h.loops.closing:
+		case <-closing:
 			_ = h.sync(ctx, nil) // the store logs errors, and the leases expire
 			return
 		case <-changed:

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // callsDuring returns the calls of a host in the next d, without its checks of the store's health.
@@ -131,8 +132,8 @@ func TestHostIsNotReadyUntilTheStoreIsBack(t *testing.T) {
 func withHolder(t *testing.T, test func(t *testing.T, h *holder, k *key, store *sim.Store)) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T, w *sim.World) {
-		loops := newLoops()
-		defer loops.close(t.Context())
+		loops := wait.NewLoops()
+		defer loops.Close(t.Context())
 		h := newHolder(scripts{state.New(w.State, slog.New(slog.DiscardHandler))}, "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, loops)
 		h.wake = func(string) {}
 		h.mu.Lock()
