@@ -169,7 +169,7 @@ func responseResult(response *http.Response, reply *line, mode ResultMode) error
 	}
 	if code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable {
 		if delay, ok := retryAfter(response.Header.Get("Retry-After"), time.Now()); ok {
-			return result(core.StatusDefer, errors.New(description), min(delay, maxRetryAfter))
+			return hold(errors.New(description), min(delay, maxRetryAfter))
 		}
 	}
 	return result(status, errors.New(description), 0)

@@ -40,6 +40,7 @@ type line struct {
 	unregistered bool // the status is UNREGISTERED, and status is FAIL
 	errorText    string
 	delay        time.Duration // retryAfterMs; 0 = the policy's
+	holds        bool          // a DEFER applies to all jobs of the breaker's key
 	result       json.RawMessage
 	badResult    bool            // too large or not JSON
 	steps        json.RawMessage // to add to the job's workflow
@@ -66,6 +67,8 @@ func (l *line) set(key, value []byte, truncated bool) {
 		l.errorText = errtext.Cut(stringOf(value, truncated), maxError)
 	case `"retryafterms"`:
 		l.delay = delayOf(numberOf(value), time.Now())
+	case `"hold"`:
+		l.holds = string(value) == "true"
 	case `"result"`:
 		if l.badResult = truncated || !json.Valid(value) || !utf8.Valid(value); !l.badResult {
 			l.result = bytes.Clone(value)
@@ -174,7 +177,11 @@ func (l *line) outcome(source string) error {
 	case l.unregistered:
 		return core.Fail(fmt.Errorf("%w: %s", core.ErrUnregistered, cmp.Or(l.errorText, "replied UNREGISTERED ("+source+")")))
 	}
-	return result(l.status, errors.New(cmp.Or(l.errorText, fmt.Sprintf("replied %s (%s)", l.status, source))), l.delay)
+	cause := errors.New(cmp.Or(l.errorText, fmt.Sprintf("replied %s (%s)", l.status, source)))
+	if l.holds && l.status == core.StatusDefer {
+		return hold(cause, l.delay)
+	}
+	return result(l.status, cause, l.delay)
 }
 
 // stringOf returns a JSON string's text, or "" for any other value.
@@ -229,6 +236,14 @@ func delayOf(ms float64, now time.Time) time.Duration {
 		ms -= float64(now.UnixMilli())
 	}
 	return time.Duration(min(max(ms, 0)*float64(time.Millisecond), math.MaxInt64/2))
+}
+
+// hold is a deferral that a circuit breaker applies to all jobs of the key.
+func hold(cause error, delay time.Duration) error {
+	if delay <= 0 {
+		return core.Defer(cause)
+	}
+	return core.Hold(delay, cause)
 }
 
 // result converts a status to a handler's return value. A zero delay selects the retry

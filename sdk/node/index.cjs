@@ -4,7 +4,7 @@ const { ApiError, BatchError, JobFailed, ResultNotStored, WaitTimeout, WorkflowF
 const { FakeClient } = require("./lib/fake-client.cjs");
 const { currentJob, Job } = require("./lib/job.cjs");
 const { Outbox } = require("./lib/outbox.cjs");
-const { Defer, Discard, Fail, Outcome, Retry, Split } = require("./lib/outcome.cjs");
+const { Defer, Discard, Fail, Hold, Outcome, Retry, Split } = require("./lib/outcome.cjs");
 const { RedisQueue } = require("./lib/redis-queue.cjs");
 const { Worker } = require("./lib/worker.cjs");
 const { batch, chain, Steps } = require("./lib/workflow.cjs");
@@ -35,6 +35,7 @@ exports.currentJob = currentJob;
 exports.Defer = Defer;
 exports.Discard = Discard;
 exports.Fail = Fail;
+exports.Hold = Hold;
 exports.FakeClient = FakeClient;
 exports.Job = Job;
 exports.JobFailed = JobFailed;

@@ -23,6 +23,9 @@ class Defer extends Outcome {
   status = "DEFER";
 }
 
+/** Defer for a service that has asked for a pause. A circuit breaker holds all jobs of the key for the delay. */
+class Hold extends Defer {}
+
 /** Makes the job a dead letter. */
 class Fail extends Outcome {
   status = "FAIL";
@@ -46,6 +49,7 @@ class Split extends Error {
 exports.Defer = Defer;
 exports.Discard = Discard;
 exports.Fail = Fail;
+exports.Hold = Hold;
 exports.Outcome = Outcome;
 exports.Retry = Retry;
 exports.Split = Split;

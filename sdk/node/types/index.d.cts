@@ -7,6 +7,7 @@ export { currentJob };
 export { Defer };
 export { Discard };
 export { Fail };
+export { Hold };
 export { FakeClient };
 export { Job };
 export { JobFailed };
@@ -25,7 +26,7 @@ import { ApiError, BatchError, JobFailed, ResultNotStored, WaitTimeout, Workflow
 import { FakeClient } from "./lib/fake-client.cjs";
 import { currentJob, Job } from "./lib/job.cjs";
 import { Outbox } from "./lib/outbox.cjs";
-import { Defer, Discard, Fail, Outcome, Retry, Split } from "./lib/outcome.cjs";
+import { Defer, Discard, Fail, Hold, Outcome, Retry, Split } from "./lib/outcome.cjs";
 import { RedisQueue } from "./lib/redis-queue.cjs";
 import { Worker } from "./lib/worker.cjs";
 import { batch, chain, Steps } from "./lib/workflow.cjs";

@@ -38,10 +38,11 @@ final class Errors
         return ['status' => $status ?? Retry::STATUS, 'error' => self::describe($error)];
     }
 
-    /** @return array<string, string|int> */
+    /** @return array<string, string|int|bool> */
     public static function outcomeReply(Outcome $outcome): array
     {
-        return ['status' => $outcome::STATUS, 'error' => $outcome->getMessage(), 'retryAfterMs' => $outcome->delayMs];
+        $reply = ['status' => $outcome::STATUS, 'error' => $outcome->getMessage(), 'retryAfterMs' => $outcome->delayMs];
+        return $outcome instanceof Hold ? $reply + ['hold' => true] : $reply;
     }
 
     /** Returns the stack of an exception and its causes, without arguments, which may be secrets. */

@@ -13,7 +13,7 @@ from .errors import (
 )
 from .job import Job
 from .outbox import Outbox
-from .outcome import Cancelled, Defer, Discard, Fail, Outcome, Retry, Split
+from .outcome import Cancelled, Defer, Discard, Fail, Hold, Outcome, Retry, Split
 from .publisher import JobRef, NewJob, Publisher
 from .redis_queue import RedisQueue
 from .schedule import Schedule
@@ -30,6 +30,7 @@ __all__ = [
     "Discard",
     "Fail",
     "FakeClient",
+    "Hold",
     "Job",
     "JobFailed",
     "JobRef",

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from ._json import encode
 from .job import Job
-from .outcome import Outcome
+from .outcome import Hold, Outcome
 
 _LIBRARY = str(Path(__file__).with_name("_"))  # the start of the private modules' paths
 _MAX_RESULTS_BYTES = 16 << 20  # the host's limit for the replies of a bulk call
@@ -50,6 +50,7 @@ class Reply:
             optional = {
                 "error": self.error,
                 "retryAfterMs": self.delay_ms,
+                "hold": isinstance(self.exception, Hold),
                 "steps": self.steps,
                 "log": self.log,
             }

@@ -26,6 +26,13 @@ class Defer(Outcome):
     status = "DEFER"
 
 
+class Hold(Defer):
+    """Defer for a service that has asked for a pause.
+
+    A circuit breaker holds all jobs of the key for the delay.
+    """
+
+
 class Fail(Outcome):
     """Make the job a dead letter."""
 

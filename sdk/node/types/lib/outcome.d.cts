@@ -1,6 +1,7 @@
 export { Defer };
 export { Discard };
 export { Fail };
+export { Hold };
 export { Outcome };
 export { Retry };
 export { Split };
@@ -22,6 +23,9 @@ declare class Retry extends Outcome {
 /** Runs the job again without using an attempt. */
 declare class Defer extends Outcome {
     status: string;
+}
+/** Defer for a service that has asked for a pause. A circuit breaker holds all jobs of the key for the delay. */
+declare class Hold extends Defer {
 }
 /** Makes the job a dead letter. */
 declare class Fail extends Outcome {
