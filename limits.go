@@ -8,14 +8,14 @@ import (
 )
 
 // KeyUsage is the load on one key of a [ConcurrencyLimit], across all workers: the jobs that are
-// Running, those Waiting in a worker, and an estimate of those Postponed at the broker.
+// Running, those Waiting in a worker, and those Postponed at the broker.
 //
 // Its fields are:
 //
 //	Key       string // The job type or meta value, cut to 100 bytes. Empty without by, and for jobs that lack the value.
 //	Running   int    // Jobs that have a place.
 //	Waiting   int    // Jobs that wait for a place in a worker.
-//	Postponed int    // Estimate of the jobs that were postponed at the broker. It is too low for a long backlog, and excludes jobs that no worker has seen.
+//	Postponed int    // Jobs that were postponed at the broker. Jobs that no worker has seen are not counted.
 type KeyUsage = concurrency.KeyUsage
 
 // BusiestKeys returns up to 50 keys of a queue's [ConcurrencyLimit] that have jobs, busiest first.

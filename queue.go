@@ -76,6 +76,8 @@ type QueueConfig struct {
 	RateLimit RateLimit
 	// ConcurrencyLimit is off by default.
 	ConcurrencyLimit ConcurrencyLimit
+	// CircuitBreaker is off by default.
+	CircuitBreaker *CircuitBreaker
 	// Accept names guarantees that the broker may weaken: delay, priority, order, retention.
 	Accept []string
 	// DriverOptions replace the driver's options for this queue, for example kafka.Options.
@@ -134,7 +136,7 @@ func (q QueueConfig) process(name string, driver core.Driver, logger *slog.Logge
 	return &config.Process{
 		Spec: spec, Enabled: true, IdempotencyTTL: q.IdempotencyTTL, RateLimit: q.rateLimit(),
 		UniqueWindow: cmp.Or(q.UniqueWindow, config.DefaultUniqueWindow), UniqueUntilFinished: q.UniqueUntilFinished,
-		Debounce: q.debounce(), ConcurrencyLimit: config.ConcurrencyLimit(q.ConcurrencyLimit),
+		Debounce: q.debounce(), ConcurrencyLimit: config.ConcurrencyLimit(q.ConcurrencyLimit), CircuitBreaker: q.CircuitBreaker.settings(),
 		BacklogWarning: max(cmp.Or(q.BacklogWarning, config.DefaultBacklogWarning), 0),
 	}
 }

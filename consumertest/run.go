@@ -102,6 +102,7 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 	d.config = service.Config()
 	for _, process := range d.config.Processes { // no engine has started yet
 		process.RateLimit, process.ConcurrencyLimit = config.RateLimit{}, config.ConcurrencyLimit{}
+		process.CircuitBreaker = config.CircuitBreaker{}
 	}
 	return worker, d.recorder
 }

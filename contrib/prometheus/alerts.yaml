@@ -10,6 +10,20 @@ groups:
         annotations:
           summary: "{{ $labels.process }} has {{ $value }} ready jobs. Add workers or raise concurrency."
 
+      - alert: ConsumerJobsHeldBack
+        expr: max by (process, reason) (consumer_queue_waiting_oldest_seconds) > 600
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Jobs of {{ $labels.process }} have waited over 10 minutes for a {{ $labels.reason }}. consumer stats names the keys."
+
+      - alert: ConsumerBreakerOpen
+        expr: max by (process) (consumer_breakers_open{cause!="operator"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A service that {{ $labels.process }} calls is failing. Run: consumer breakers ls"
+
       - alert: ConsumerDelayedSurge
         # The floor of 10 keeps a nearly empty queue quiet.
         expr: >-

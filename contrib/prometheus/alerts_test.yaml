@@ -8,6 +8,10 @@ tests:
       - {series: 'consumer_queue_ready{process="bad"}', values: 0x29 1001x20}
       - {series: 'consumer_queue_ready{process="good",instance="a"}', values: 1000x50}
       - {series: 'consumer_queue_ready{process="good",instance="b"}', values: 1000x50}
+      - {series: 'consumer_queue_waiting_oldest_seconds{process="bad",reason="rate limit"}', values: 0x29 601x20}
+      - {series: 'consumer_queue_waiting_oldest_seconds{process="good",reason="rate limit"}', values: 600x50}
+      - {series: 'consumer_breakers_open{process="bad",cause="failures"}', values: 0x29 1x20}
+      - {series: 'consumer_breakers_open{process="good",cause="operator"}', values: 1x50}
       - {series: 'consumer_queue_delayed{process="bad"}', values: 50x29 500x20}
       - {series: 'consumer_queue_delayed{process="good"}', values: 0x29 99x20}
       - {series: 'consumer_jobs_total{process="bad",outcome="dead"}', values: 0x29 1x20}
@@ -30,6 +34,8 @@ tests:
       - eval_time: 36m
         expr: *firing
         exp_samples:
+          - {value: 1, labels: '{alertname="ConsumerBreakerOpen",process="bad"}'}
+          - {value: 1, labels: '{alertname="ConsumerJobsHeldBack",process="bad"}'}
           - {value: 1, labels: '{alertname="ConsumerBacklog",process="bad"}'}
           - {value: 1, labels: '{alertname="ConsumerDelayedSurge",process="bad"}'}
           - {value: 1, labels: '{alertname="ConsumerNotReady",process="bad"}'}

@@ -11,12 +11,13 @@ func featuresFamily() family {
 	const (
 		idempotent, limited, all, throttled = "idempotency", "rate limit", "all three", "throttled"
 		stateless, debounced, steps, mapped = "no state store", "debounce", "workflow", "mapping"
+		guarded                             = "breaker"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
-	drained := []string{stateless, plainWorker, mapped, trackedWorker, debounced, steps, idempotent, limited, all}
+	drained := []string{stateless, plainWorker, guarded, mapped, trackedWorker, debounced, steps, idempotent, limited, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
 	}
@@ -26,6 +27,7 @@ func featuresFamily() family {
 			featureSet{stateless: true}.contender(stateless, "the plain worker without a state store"),
 			featureSet{}.contender(plainWorker, "consumer.Worker with metrics, logs and a state store that no job uses"),
 			featureSet{queue: consumer.QueueConfig{Mapping: eventMapping()}}.contender(mapped, "on another program's messages"),
+			featureSet{queue: consumer.QueueConfig{CircuitBreaker: &consumer.CircuitBreaker{By: "meta.tenantId"}}}.contender(guarded, "with a closed breaker for each tenant"),
 			featureSet{debounced: true}.contender(debounced, "with a debounce key for each job"),
 			featureSet{steps: true}.contender(steps, "with each job a step of a workflow"),
 			featureSet{tracked: true}.contender(trackedWorker, "with tracking"),
@@ -52,7 +54,7 @@ func featuresFamily() family {
 			{label: "publish 100 at a time, jobs/s", row: batched, value: rate},
 		},
 		targets: []target{
-			cost(trackedWorker, 0.4), cost(idempotent, 0.5), cost(limited, 0.7), cost(all, 0.3),
+			cost(trackedWorker, 0.4), cost(idempotent, 0.5), cost(limited, 0.7), cost(all, 0.3), cost(guarded, 0.9),
 			{what: "unused state store / none", row: noop, who: plainWorker, value: rate, over: &divisor{noop, stateless}, least: 0.95, goal: 0.95},
 			{what: "bytes per record", row: noop, who: trackedWorker, value: "store_bytes_per_job", atMost: true, least: 900, goal: 900},
 			{what: "peak RSS with all three, MiB", row: noop, who: all, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},

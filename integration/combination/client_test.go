@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/debounce"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
@@ -18,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -42,7 +44,8 @@ type environment interface {
 // features are in the order of the consumer command.
 func features(deadLetters host.Feature) []host.Feature {
 	return []host.Feature{
-		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, concurrency.Feature, ratelimit.Feature,
+		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
+		waiting.Feature,
 		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature,
 	}
 }

@@ -189,7 +189,8 @@ func (m model) attemptsAreCounted() {
 			if r.Attempt > min(next, maxAttempts) {
 				m.errorf("%s ran attempt %d, want at most %d", p, r.Attempt, next)
 			}
-			if i > 0 && !m.redelivers() && (r.Attempt < next || p.runs[i-1].state() != "") {
+			spared := m.breaker != "" && r.Attempt == next-1 // an open breaker gives a failed attempt back
+			if i > 0 && !m.redelivers() && !spared && (r.Attempt < next || p.runs[i-1].state() != "") {
 				m.errorf("%s repeated attempt %d", p, r.Attempt)
 			}
 			if r.Result == "RETRY" {

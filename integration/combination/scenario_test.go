@@ -49,6 +49,8 @@ type settings struct {
 	limit         int // of jobs that run at once; 0 = none
 	limitByTenant bool
 
+	breaker string // the keys of a circuit breaker; "" = none
+
 	variant variant
 }
 
@@ -155,6 +157,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	workflows := rand.New(rand.NewPCG(uint64(seed), 2))
 	s.hasWorkflows = workflows.IntN(3) == 0
 	s.mapped = rand.New(rand.NewPCG(uint64(seed), 3)).IntN(3) == 0
+	s.breaker = pick(rand.New(rand.NewPCG(uint64(seed), 4)), "", "", "failures: 2", "failures: 1, by: meta.tenantId")
 	adapt(r, &s.settings)
 
 	operations := []action{actReplay}
@@ -240,6 +243,9 @@ func (s settings) config(extra ...string) string {
 			by = ", by: meta.tenantId"
 		}
 		lines = append(lines, fmt.Sprintf("concurrency_limit: {limit: %d%s}", s.limit, by))
+	}
+	if s.breaker != "" {
+		lines = append(lines, "circuit_breaker: {probe_interval: 200ms, grace: 1s, "+s.breaker+"}")
 	}
 	text := []byte("processes:\n")
 	for _, name := range s.processes {

@@ -17,14 +17,15 @@ type figure struct {
 	applies func(s *site, process string) bool
 }
 
-// unlimited leaves out the process whose jobs a limit moves between the broker's states.
-func unlimited(_ *site, process string) bool { return process != "limited" }
+// heldBack selects the process with a limit, while hosts apply it.
+func heldBack(s *site, process string) bool { return process == "limited" && len(s.hosts) > 0 }
 
 var figures = []figure{
 	{kind: "stats", sum: "running", want: func(f *facts) float64 { return f.running }},
 	{kind: "stats", sum: "dead", want: func(f *facts) float64 { return f.dead }},
 	{kind: "stats", sum: "ready+delayed+in_flight?", want: func(f *facts) float64 { return f.unfinished }},
-	{kind: "stats", sum: "delayed", want: func(f *facts) float64 { return f.notDue }, applies: unlimited},
+	{kind: "stats", sum: "delayed", want: func(f *facts) float64 { return f.notDue }},
+	{kind: "stats", sum: "waiting?+waiting.jobs?", want: func(f *facts) float64 { return f.unfinished - f.running }, applies: heldBack},
 	{kind: "stats", sum: "retrying", want: func(*facts) float64 { return 0 }},
 
 	{kind: "history", sum: "completed", want: func(f *facts) float64 { return f.completed }},
@@ -35,7 +36,8 @@ var figures = []figure{
 	{kind: "metrics", sum: "inflight", want: func(f *facts) float64 { return f.running }},
 	{kind: "metrics", sum: "queue_dead", want: func(f *facts) float64 { return f.dead }},
 	{kind: "metrics", sum: "queue_ready+queue_delayed+queue_in_flight?", want: func(f *facts) float64 { return f.unfinished }},
-	{kind: "metrics", sum: "queue_delayed", want: func(f *facts) float64 { return f.notDue }, applies: unlimited},
+	{kind: "metrics", sum: "queue_delayed", want: func(f *facts) float64 { return f.notDue }},
+	{kind: "metrics", sum: "queue_waiting", want: func(f *facts) float64 { return f.unfinished - f.running }, applies: heldBack},
 	{kind: "metrics", sum: "jobs_total.success", want: func(f *facts) float64 { return f.runsOfLiveHosts["SUCCESS"] }},
 	{kind: "metrics", sum: "jobs_total.requeued", want: func(f *facts) float64 { return f.runsOfLiveHosts["RETRY"] }},
 	{kind: "metrics", sum: "jobs_total.dead", want: func(f *facts) float64 { return f.runsOfLiveHosts["FAIL"] }},

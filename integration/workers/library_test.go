@@ -91,7 +91,7 @@ type app struct {
 }
 
 func startApp(t *testing.T, language scaffold.Language, dir, worker string) *app {
-	lab := e2e.NewRedisLab(t, config("priority: levels, retry: {max_attempts: 2, base_delay: 1ms}",
+	lab := e2e.NewRedisLab(t, config("priority: levels, circuit_breaker: {by: meta.service, failures: 1000}, retry: {max_attempts: 2, base_delay: 1ms}",
 		fmt.Sprintf(`{worker: {command: [sh, -c, "exec %s"], count: 1}}`, worker))+"tracking: {transport: redis}\nstate: {transport: redis}\n")
 	lab.Edit("admin: {", "admin: {token: "+token+", ")
 	lab.Dir = dir

@@ -16,6 +16,7 @@ import (
 
 func (a *app) testWorker(t *testing.T) {
 	t.Run("Results", a.testResults)
+	t.Run("HoldOpensTheBreaker", a.testHold)
 	t.Run("Reports", a.testReports)
 	t.Run("RecordSaysWhyAResultWasNotStored", a.testUnstoredResults)
 	t.Run("LogLineIsNotAReply", a.testNoise)
@@ -70,6 +71,16 @@ func (a *app) testResults(t *testing.T) {
 		}
 		contains(t, string(job.Result)+job.Attempts[c.runs-1].Error, c.text)
 	}
+}
+
+func (a *app) testHold(t *testing.T) {
+	var created struct{ ID string }
+	a.rest(t, "POST", "/jobs", `{"type":"throw","payload":["Hold"],"meta":{"service":"busy"}}`, &created)
+	e2e.Eventually(t, patience, "the breaker is open", func() bool {
+		var open struct{ Items []struct{ Key, Cause string } }
+		a.rest(t, "GET", "/breakers", "", &open)
+		return len(open.Items) == 1 && open.Items[0].Key == "busy" && open.Items[0].Cause == "retry_after"
+	})
 }
 
 func (a *app) testReports(t *testing.T) {

@@ -128,6 +128,7 @@ func (l *loader) loadFormat(p *Process) {
 	p.Decoder, _ = mappingOf(s.at("mapping")).Decoder(decoder, p.DefaultJobType) // the reader has checked its fields
 	checkLimitKey(s, "rate_limit.by")
 	checkLimitKey(s, "concurrency_limit.by")
+	checkLimitKey(s, "circuit_breaker.by")
 	for _, key := range used {
 		writeValues(revision, s.at(key))
 	}

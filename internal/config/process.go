@@ -26,6 +26,7 @@ type Process struct {
 	UniqueUntilFinished bool
 	Debounce            Debounce
 	RateLimit           RateLimit
+	CircuitBreaker      CircuitBreaker
 	ConcurrencyLimit    ConcurrencyLimit
 	DeadDatabase        Database // for DeadSQL
 

@@ -60,6 +60,7 @@ func policyKeys() []schema.Key {
 		debounceKey(),
 		rateLimitKey(),
 		concurrencyLimitKey(),
+		circuitBreakerKey(),
 		{Name: "restart", Doc: "Backoff for restarting a crashed replica.", Keys: []schema.Key{
 			{Name: "initial", Type: schema.Duration(time.Millisecond), Default: d.Restart.Initial, Doc: "First delay before a restart."},
 			{Name: "max", Type: schema.Duration(time.Millisecond), Default: d.Restart.Max, Doc: "Longest delay before a restart."},

@@ -129,6 +129,7 @@ func (l *loader) loadState() {
 	}
 	for _, p := range l.config.Processes {
 		l.loadStateFeatures(p)
+		loadCircuitBreaker(p)
 	}
 }
 

@@ -154,7 +154,11 @@ func (s *Service) emit(event *core.Event) {
 
 func (h *Host) watchQueue(name string) {
 	h.metrics.WatchQueue(name, func(ctx context.Context) (core.QueueStats, error) {
-		return h.service.BrokerStats(ctx, name)
+		stats, err := h.service.BrokerStats(ctx, name)
+		if err == nil {
+			h.service.countWaiting(ctx, name, &stats, DelayedCounts{})
+		}
+		return stats, err
 	})
 }
 

@@ -16,6 +16,14 @@ type JobHooks struct {
 	Moved func(ctx context.Context, from, to string, jobs []core.Outgoing) error
 	// Recount removes the jobs that the feature has cancelled from the broker's counts of a process.
 	Recount func(ctx context.Context, process string, stats *core.QueueStats)
+	// Waiting adds the jobs that a limit or breaker holds back to the counts, after any Recount.
+	Waiting func(ctx context.Context, process string, stats *core.QueueStats, counts DelayedCounts)
+}
+
+// DelayedCounts tells what is known about the jobs that a broker reports as delayed.
+type DelayedCounts struct {
+	Recounted int64 // no longer counted as delayed, because they are cancelled or due
+	Retrying  int64
 }
 
 // JobsRemoved calls JobHooks.Removed of all features.

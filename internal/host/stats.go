@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -75,10 +76,28 @@ type reconciler interface {
 	Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error)
 }
 
-// Recount removes from a broker's counts the messages that features know will not run. It returns
-// how many of the delayed jobs wait for a retry, or nil if that is unknown. After a store error
-// the broker's counts stand.
+// Recount removes from a broker's counts the messages that features know will not run, and counts
+// the jobs that a limit or breaker has postponed as ready. It returns how many of the delayed jobs wait
+// for a retry, or nil if that is unknown. After a store error the broker's counts stand.
 func (s *Service) Recount(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64) {
+	valueOf := func(n *int64) int64 { return *cmp.Or(n, new(int64)) }
+	delayed := valueOf(stats.Delayed)
+	retrying = s.removeCancelled(ctx, process, stats)
+	s.countWaiting(ctx, process, stats, DelayedCounts{Recounted: delayed - valueOf(stats.Delayed), Retrying: valueOf(retrying)})
+	return retrying
+}
+
+func (s *Service) countWaiting(ctx context.Context, process string, stats *core.QueueStats, counts DelayedCounts) {
+	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
+	defer cancel()
+	for _, a := range s.attachments {
+		if a.Jobs.Waiting != nil {
+			a.Jobs.Waiting(ctx, process, stats, counts)
+		}
+	}
+}
+
+func (s *Service) removeCancelled(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64) {
 	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
 	defer cancel()
 	for _, a := range s.attachments {

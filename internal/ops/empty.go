@@ -77,7 +77,7 @@ func (e *emptying) count(ctx context.Context) (waiting, stale int, complete bool
 	sum := func() int { return int(*cmp.Or(stats.Ready, new(int64)) + *cmp.Or(stats.Delayed, new(int64))) }
 	messages := sum()
 	e.service.Recount(ctx, e.process.Name, &stats)
-	return sum(), messages - sum(), stats.Ready != nil && stats.Delayed != nil, nil
+	return sum(), max(messages-sum(), 0), stats.Ready != nil && stats.Delayed != nil, nil
 }
 
 // room is how many more jobs the limit allows.
@@ -154,9 +154,13 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 }
 
 // cancelUnreachable cancels the tracked delayed jobs that a drain cannot read, such as those that a
-// RabbitMQ worker or the delay plugin holds.
+// RabbitMQ worker or the delay plugin holds, and the jobs that wait for a limit or breaker.
 func (e *emptying) cancelUnreachable(ctx context.Context) (err error) {
-	for _, state := range []tracking.State{tracking.StateDelayed, tracking.StateFailed} {
+	states := []tracking.State{tracking.StateDelayed, tracking.StateFailed}
+	if e.process.HoldsJobs() {
+		states = append(states, tracking.StateInactive)
+	}
+	for _, state := range states {
 		if e.tracker == nil || e.room() == 0 || err != nil {
 			break
 		}

@@ -94,6 +94,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			o.addLoad(ctx, &s, process, reports(), &stats)
 			s.Ready, s.Delayed, s.InFlight, s.Dead = stats.Ready, stats.Delayed, stats.InFlight, stats.Dead
 			s.OldestSeconds, s.Lag, s.Paused = stats.OldestSeconds, stats.Lag, stats.Paused
+			s.Waiting = stats.Waiting
 			all[i] = s
 		})
 	}

@@ -13,7 +13,7 @@ func organizeHelp(root *cobra.Command) {
 	for _, group := range []struct{ title, commands string }{
 		{"Get started:", "demo init"},
 		{"Run workers:", "run serve status hosts audit pause resume concurrency restart start stop"},
-		{"Work with jobs:", "publish debug stats history jobs failures dlq limits schedules workflows move reassign empty"},
+		{"Work with jobs:", "publish debug stats history jobs failures dlq limits breakers schedules workflows move reassign empty"},
 		{"Set up and diagnose:", "config list explain doctor topology db bench"},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})

@@ -119,6 +119,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.peekCommand(),
 		p.emptyCommand(),
 		p.limitsCommand(),
+		p.breakersCommand(),
 		p.dbCommand(),
 		p.configCommand(),
 		p.doctorCommand(),

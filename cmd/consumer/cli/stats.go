@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 )
@@ -22,6 +23,7 @@ func (p *program) statsCommand() *cobra.Command {
 		Long: `Count the jobs of each process. A dash means that the number is unknown. Delayed jobs include
 retrying ones. Running counts the handlers that run on live hosts. In flight are all jobs that workers
 have taken: running, prefetched, waiting for a limit, or left by a lost host.
+Waiting are those of the ready and in-flight jobs that a limit or circuit breaker holds back.
 Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
 		Example: `  consumer stats
   consumer stats --process=orders --watch`,
@@ -48,7 +50,11 @@ Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
 			return p.watchStats(cmd, o, *output, interval)
 		}
 		all := o.SampleWithRate(cmd.Context())
-		if err := render(cmd, *output, all, printStats); err != nil {
+		printAll := func(w io.Writer, all []ops.ProcessStats) {
+			printStats(w, all)
+			printWaiting(cmd.ErrOrStderr(), all) // stdout has only the table
+		}
+		if err := render(cmd, *output, all, printAll); err != nil {
 			return err
 		}
 		return p.reportStatsErrors(cmd.ErrOrStderr(), all)
@@ -58,15 +64,30 @@ Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
 
 func printStats(w io.Writer, all []ops.ProcessStats) {
 	t := newTable(w, "process", "transport", "queue", "ready", "delayed", "running", "dead", "oldest_seconds", "lag", "rate", "paused",
-		"retrying", "failure_rate", "wait", "run", "scope", "in_flight")
+		"retrying", "failure_rate", "wait", "run", "scope", "in_flight", "waiting")
 	for _, s := range all {
 		t.AppendRow([]any{
 			s.Process, s.Transport, s.Queue, dash(s.Ready), dash(s.Delayed), dash(s.Running), dash(s.Dead),
 			tenths(s.OldestSeconds), dash(s.Lag), tenths(s.Rate), dash(s.Paused),
-			dash(s.Retrying), tenths(s.FailureRate), shortTime(s.WaitSeconds), shortTime(s.RunSeconds), cmp.Or(s.Scope, "-"), dash(s.InFlight),
+			dash(s.Retrying), tenths(s.FailureRate), shortTime(s.WaitSeconds), shortTime(s.RunSeconds), cmp.Or(s.Scope, "-"), dash(s.InFlight), waitingJobs(s),
 		})
 	}
 	t.Render()
+}
+
+func printWaiting(w io.Writer, all []ops.ProcessStats) {
+	for _, s := range all {
+		for _, r := range cmp.Or(s.Waiting, &core.Waiting{}).Reasons {
+			fmt.Fprintf(w, "%s: %s; the oldest for %s\n", s.Process, ops.DescribeWaiting(r, quoteUnsafe), shortAge(&r.OldestSeconds))
+		}
+	}
+}
+
+func waitingJobs(s ops.ProcessStats) any {
+	if s.Waiting == nil {
+		return "-"
+	}
+	return s.Waiting.Jobs
 }
 
 // reportStatsErrors prints missing queues and broker errors. Only the latter fail the command.

@@ -136,6 +136,7 @@ var boardColumns = []struct {
 	{"retrying", 3, func(s ops.ProcessStats) any { return dash(s.Retrying) }},
 	{"running", 1, func(s ops.ProcessStats) any { return dash(s.Running) }},
 	{"in flight", 2, func(s ops.ProcessStats) any { return dash(s.InFlight) }},
+	{"waiting", 3, waitingJobs},
 	{"dead", 0, func(s ops.ProcessStats) any { return dash(s.Dead) }},
 	{"oldest", 2, func(s ops.ProcessStats) any { return shortAge(s.OldestSeconds) }},
 	{"lag", 5, func(s ops.ProcessStats) any { return dash(s.Lag) }},

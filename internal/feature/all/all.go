@@ -3,6 +3,7 @@ package all
 
 import (
 	"github.com/goconsumer/consumer/internal/feature/audit"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/debounce"
@@ -14,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -29,6 +31,7 @@ func Features(sql databases.Options) []host.Feature {
 		unique.Feature,
 		debounce.Feature,
 		idempotency.Feature,
+		breaker.Feature,
 		concurrency.Feature,
 		ratelimit.Feature,
 		workflow.Feature,
@@ -37,5 +40,6 @@ func Features(sql databases.Options) []host.Feature {
 		schedule.Feature,
 		fleet.Feature,
 		history.Feature,
+		waiting.Feature,
 	}
 }

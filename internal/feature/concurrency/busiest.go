@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -35,7 +36,7 @@ type KeyUsage struct {
 	Key       string `json:"key" doc:"The job type or meta value, cut to 100 bytes. Empty without by, and for jobs that lack the value."`
 	Running   int    `json:"running" doc:"Jobs that have a place."`
 	Waiting   int    `json:"waiting" doc:"Jobs that wait for a place in a worker."`
-	Postponed int    `json:"postponed" doc:"Estimate of the jobs that were postponed at the broker. It is too low for a long backlog, and excludes jobs that no worker has seen."`
+	Postponed int    `json:"postponed" doc:"Jobs that were postponed at the broker. Jobs that no worker has seen are not counted."`
 }
 
 // report offers the holder's busiest keys to the list, at most once per reportInterval.
@@ -89,6 +90,9 @@ func List(ctx context.Context, s *host.Service, name string) ([]Usage, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the concurrency limit of %s: %w", p.Name, err)
 		}
+		if held, err := waiting.Read(ctx, s, p.Name); err == nil { // otherwise the estimate stands
+			keys = withPostponed(keys, held, p.ConcurrencyLimit.By)
+		}
 		all = append(all, Usage{p.Name, p.ConcurrencyLimit.Limit, p.ConcurrencyLimit.By, keys})
 	}
 	return all, nil
@@ -109,9 +113,30 @@ func readKeys(ctx context.Context, store store, process, by string) (keys []KeyU
 		}
 	}
 	keys, err = store.usage(ctx, listed)
+	return busiestFirst(keys), err
+}
+
+// withPostponed replaces the estimates of postponed jobs, which only cover the next few minutes.
+func withPostponed(keys []KeyUsage, held *core.Waiting, by string) []KeyUsage {
+	i := slices.IndexFunc(held.Reasons, func(r core.WaitingReason) bool { return r.Reason == Reason })
+	if i < 0 || by == "" {
+		return keys
+	}
+	for _, counted := range held.Reasons[i].Keys {
+		k := slices.IndexFunc(keys, func(k KeyUsage) bool { return k.Key == counted.Key })
+		if k < 0 {
+			k = len(keys)
+			keys = append(keys, KeyUsage{Key: counted.Key, Waiting: int(counted.Jobs - counted.Postponed)})
+		}
+		keys[k].Postponed = int(counted.Postponed)
+	}
+	return busiestFirst(keys)
+}
+
+func busiestFirst(keys []KeyUsage) []KeyUsage {
 	keys = slices.DeleteFunc(keys, func(k KeyUsage) bool { return k.Running+k.Waiting+k.Postponed == 0 })
 	slices.SortFunc(keys, func(a, b KeyUsage) int {
 		return cmp.Or(cmp.Compare(b.Running+b.Waiting+b.Postponed, a.Running+a.Waiting+a.Postponed), cmp.Compare(a.Key, b.Key))
 	})
-	return keys, err
+	return keys[:min(len(keys), maxListed)]
 }

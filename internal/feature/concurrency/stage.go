@@ -20,6 +20,9 @@ const (
 	longWait, shortDelay = 50 * time.Second, time.Second
 )
 
+// Reason is the core.Wait.Reason of a job without a place.
+const Reason = "concurrency limit"
+
 var errLapsed = errors.New("the lease on a place has expired")
 
 // place is the value of a ticket whose job has a place or waits for one.
@@ -87,7 +90,9 @@ func (h *holder) admit(ctx context.Context, tickets []*core.Ticket) error {
 		if p := ticket.Value.(*place); !p.held {
 			cost := max(p.key.last.cost, time.Microsecond)
 			keep := min(float64(h.Limit)*float64(min(cost, maxLead)+brokerLag)/float64(cost), 1e6)
-			ticket.Wait(core.Wait{Reason: "concurrency limit", Key: h.waitKey(p.key), Retry: time.Until(p.key.retryAt), Keep: int(keep) + 1})
+			ticket.Wait(core.Wait{
+				Reason: Reason, Key: h.waitKey(p.key), Label: p.key.value, Retry: time.Until(p.key.retryAt), Keep: int(keep) + 1,
+			})
 		}
 	}
 	return nil

@@ -96,6 +96,7 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 				tickets[i].Value = grant{r}
 			} else {
 				tickets[i].Value = refusal{r}
+				wait.Label = state.GroupOf(tickets[i].Job(), l.by)
 				tickets[i].Wait(wait)
 			}
 		}

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -30,7 +33,23 @@ func (q queue) backlog() string {
 	if orZero(q.Ready) > 0 && q.OldestSeconds != nil {
 		text += ", the oldest due for " + span(seconds(*q.OldestSeconds))
 	}
+	if q.isHeldBack() {
+		text += "; " + ops.DescribeWaiting(q.Waiting.Reasons[0], strconv.Quote)
+	}
 	return text
+}
+
+func (q queue) isHeldBack() bool { return q.Waiting != nil && q.Waiting.Jobs > 0 }
+
+// backlogRemedy fits the cause: more hosts do not help jobs that a limit holds back.
+func (q queue) backlogRemedy() string {
+	switch {
+	case !q.isHeldBack():
+		return "add hosts or raise its concurrency"
+	case q.Waiting.Reasons[0].Reason == breaker.Reason:
+		return "see why the breaker is open"
+	}
+	return "raise the limit, or publish fewer jobs for those keys"
 }
 
 func notCounted(queues []queue) error {
@@ -148,7 +167,7 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	var ageless []queue
 	for _, q := range queues {
 		limit := q.config.BacklogWarning
-		if orZero(q.Ready) == 0 || limit == 0 || unserved[q.Process] || resume[q.Process] != "" {
+		if orZero(q.Ready) == 0 && !q.isHeldBack() || limit == 0 || unserved[q.Process] || resume[q.Process] != "" {
 			continue
 		}
 		message := fmt.Sprintf("process %s has %s", q.Process, q.backlog())
@@ -163,7 +182,7 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		case age > limit:
 			problems = append(problems, Problem{
 				Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Message: message,
-				Remedy: "add hosts or raise its concurrency; if such waits are normal, raise backlog_warning",
+				Remedy: q.backlogRemedy() + "; if such waits are normal, raise backlog_warning",
 				Page:   page("processes"), Command: command("stats", "--watch", "--process="+q.Process),
 			})
 		}

@@ -70,6 +70,7 @@ var checks = []check{
 	{"process_failing", failingProcesses},
 	{"no_worker", queuesWithoutWorker},
 	{"paused", pausedProcesses},
+	{"breaker_open", openBreakers},
 	{"old_backlog", oldBacklogs},
 	{"workflows_stalled", stalledWorkflows},
 	{"schedule_overdue", overdueSchedules},

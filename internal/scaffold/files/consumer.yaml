@@ -21,6 +21,8 @@ defaults:
   concurrency: 16
   handler_timeout: 2m
   retry: {max_attempts: 5, base_delay: 1s}
+  # If jobs of one type keep failing, they wait instead of becoming dead letters.
+  circuit_breaker: {by: type}
   log_success: true
 
 # Named consumers. To switch broker, change a process's transport.

@@ -14,6 +14,8 @@ processes:
     queue: jobs
     handler_timeout: 2m
     retry: {max_attempts: 5, base_delay: 1s}
+    # If jobs of one type keep failing, they wait instead of becoming dead letters.
+    circuit_breaker: {by: type}
     log_success: true
 
 # Each worker runs one job at a time. SIGHUP restarts them with new code.

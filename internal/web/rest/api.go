@@ -80,6 +80,7 @@ func New(opts Options) *API {
 		a.addFailures()
 		a.addBulk()
 		a.addLimits()
+		a.addBreakers()
 		a.addWorkflows()
 		a.addAudit()
 		a.addKue()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/ops/status"
@@ -28,6 +29,9 @@ func (a *API) narrowOutput(ctx context.Context, output any) {
 		*out = status.Narrow(*out, grant.Covers)
 	case *limitList:
 		out.Items = covered(grant, out.Items, func(u concurrency.Usage) string { return u.Process })
+	case *breakerList:
+		out.Items = covered(grant, out.Items, func(s breaker.Status) string { return s.Process })
+		out.Processes = covered(grant, out.Processes, func(s breakerSetting) string { return s.Process })
 	case *fleet.Overview:
 		*out = narrowFleet(grant, *out)
 	case *[]handler:

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Defer, Discard, Fail, Retry, Worker } from "goconsumer";
+import { Defer, Discard, Fail, Hold, Retry, Worker } from "goconsumer";
 
 const worker = new Worker();
 worker.mapError(TypeError, Discard);
@@ -22,7 +22,7 @@ worker.handle("async", async (job) => {
   return "awaited";
 });
 worker.handle("throw", (job) => {
-  const [outcome] = [Retry, Defer, Fail, Discard].filter(({ name }) => name === job.payload[0]);
+  const [outcome] = [Retry, Defer, Hold, Fail, Discard].filter(({ name }) => name === job.payload[0]);
   throw new outcome("chosen", { delayMs: 3_600_000 });
 });
 worker.handle("report", (job) => {

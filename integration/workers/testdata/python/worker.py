@@ -7,7 +7,7 @@ import subprocess
 import sys
 from datetime import datetime, timezone
 
-from goconsumer import Defer, Discard, Fail, Job, Retry, Worker
+from goconsumer import Defer, Discard, Fail, Hold, Job, Retry, Worker
 
 worker = Worker()
 worker.map_error(LookupError, Discard)
@@ -39,7 +39,7 @@ async def later(job: Job) -> str:
 
 @worker.handle("throw")
 def throw(job: Job) -> None:
-    outcomes = {o.__name__: o for o in (Retry, Defer, Fail, Discard)}
+    outcomes = {o.__name__: o for o in (Retry, Defer, Hold, Fail, Discard)}
     raise outcomes[job.payload[0]]("chosen", delay_ms=3_600_000)
 
 

@@ -51,5 +51,6 @@ export function WaitReason({ job, fleet }) {
     ${job.state === "delayed" && html`It is due ${due}.`}
     ${job.state === "inactive" && !reason && (blocked ?? "No worker has started it yet.")}
     ${reason?.includes("concurrency limit") && html`<${LimitUsage} job=${job} />`}
+    ${reason === "circuit breaker" && html`<a href=${link("processes")}>See why it is open</a>`}
   <//>`;
 }

@@ -22,6 +22,7 @@
  * @typedef {{
  *   process: string, transport: string, queue: string, state?: string, error?: string, paused: boolean | null,
  *   ready: Figure, delayed: Figure, retrying: Figure, running: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
+ *   waiting?: {jobs: number, oldest_seconds: number, reasons: WaitingReason[]},
  *   rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure,
  * }} ProcessStats
  */
@@ -103,6 +104,13 @@
  */
 
 /**
+ * @typedef {{reason: string, jobs: number, oldest_seconds: number, keys: {key: string, jobs: number}[]}} WaitingReason
+ * @typedef {{process: string, by?: string}} BreakerSetting
+ * @typedef {BreakerSetting & {
+ *   key: string, state: "open" | "recovering" | "closed", cause?: "failures" | "retry_after" | "operator", detail?: string,
+ *   since?: string, probe_at?: string, probing?: boolean, until?: string,
+ * }} Breaker
+ * @typedef {{items: Breaker[], processes: BreakerSetting[]}} BreakerList
  * @typedef {{process: string, limit: number, by?: string, keys: {key: string, running: number, waiting: number, postponed: number}[]}} Limit
  * @typedef {{
  *   done?: number, count?: number, skipped?: number, failed?: number, left?: number,

@@ -3,6 +3,7 @@ import { Card, Loading, PageHeader, Tiles } from "../components/display.js";
 import { Problems } from "../components/problems.js";
 import { ProcessState, ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
+import { WaitingCard } from "../components/waiting.js";
 import { jobCounts } from "../lib/fleet.js";
 import { age, duration, number, sum } from "../lib/format.js";
 import { useRecentSamples } from "../lib/live.js";
@@ -27,7 +28,7 @@ const throughput = [
 
 /** @type {Count[]} */
 const trackedCounts = [
-  { field: "ready", state: "inactive", label: "Ready", hint: "waiting for a worker" },
+  { field: "ready", state: "inactive", label: "Ready", hint: "due and not started" },
   { field: "running", state: "active", label: "Running", hint: "in a handler now" },
   { field: "delayed", state: "delayed", label: "Delayed", hint: "not due yet" },
   { field: "retrying", state: "failed", label: "Retrying", hint: "after a failed attempt" },
@@ -81,6 +82,7 @@ export function OverviewPage({ info, fleet }) {
     <${Problems} />
     <${ScopeNote} info=${info} subject="Rates, timings and states cover" />
     <${Tiles} tiles=${tiles} />
+    <${WaitingCard} processes=${processes} />
     ${sample && html`<div class=${hasRates ? "columns" : "stack"}>
       ${hasRates && html`<${Chart} key="rates" title="Jobs per second" points=${samples} series=${throughput} />`}
       <${Chart} key="backlog" title="Backlog" points=${samples} series=${backlog} />

@@ -1,9 +1,11 @@
+import { BreakerCards } from "../components/breakers.js";
 import { Alert, Card, Facts, loaded, Loading, PageHeader } from "../components/display.js";
 import { LimitCards } from "../components/limits.js";
 import { OverrideNote, ProcessControls } from "../components/process-controls.js";
 import { Problems } from "../components/problems.js";
 import { ProcessState, ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
+import { WaitingCard } from "../components/waiting.js";
 import { allHosts, onLiveHosts } from "../lib/fleet.js";
 import { number, sum } from "../lib/format.js";
 import { useProcesses, useResource } from "../lib/live.js";
@@ -48,6 +50,8 @@ export function ProcessesPage({ info, fleet }) {
     <${PageHeader} title="Processes" subtitle="Health and controls. A paused process finishes its running jobs and fetches no more." />
     <${ScopeNote} info=${info} subject="States and health cover" />
     <${Problems} kinds=${["broker_down", "broker_full"]} />
+    <${BreakerCards} readOnly=${info.read_only} />
+    <${WaitingCard} processes=${processes ?? []} />
     <div class="columns">
       ${processes?.map((p) => html`
         <${ProcessCard} key=${p.process} process=${p} health=${hosted.data?.find((h) => h.process === p.process)} ...${{ info, fleet }} />
@@ -57,6 +61,7 @@ export function ProcessesPage({ info, fleet }) {
       <//>`)}
     </div>
     <${LimitCards} />
+    <${BreakerCards} readOnly=${info.read_only} closed />
     <div class="columns">
       <${Card} title="Handlers">${loaded(handlers, (rows) => table(rows, (h) => h.type, [
         { name: "Job type", kind: "title", cell: (h) => h.type },

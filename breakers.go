@@ -1,0 +1,91 @@
+package consumer
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
+)
+
+// CircuitBreaker holds back a queue's jobs while the service that they call is failing. Workers
+// that share a state store share their breakers.
+type CircuitBreaker struct {
+	// By gives each job type ("type") or each value of a meta key ("meta.tenantId") its own breaker.
+	By string
+	// Failures is the number of jobs that fail in a row before the breaker opens. The default is 5.
+	Failures int
+	// ProbeInterval is the time between two probes. The default is 5 s.
+	ProbeInterval time.Duration
+	// Grace is how long after the breaker opens a failed probe uses no attempt. The default is 5 min.
+	Grace time.Duration
+}
+
+func (c *CircuitBreaker) settings() config.CircuitBreaker {
+	if c == nil {
+		return config.CircuitBreaker{}
+	}
+	d := config.DefaultCircuitBreaker
+	return config.CircuitBreaker{
+		By: c.By, Failures: cmp.Or(c.Failures, d.Failures), ProbeInterval: cmp.Or(c.ProbeInterval, d.ProbeInterval), Grace: cmp.Or(c.Grace, d.Grace),
+	}
+}
+
+// Hold is [DeferAfter] for a service that has asked for a pause, as with Retry-After. If the queue
+// has a [CircuitBreaker], all jobs of the same key wait for delay.
+func Hold(delay time.Duration, cause error) error { return core.Hold(delay, cause) }
+
+// BreakerStatus describes one circuit breaker.
+//
+// Its fields are:
+//
+//	Process string
+//	By      string // type or a meta key. Absent if the whole process has one breaker.
+//	Key     string // The job type or meta value. Empty without by, and for jobs that lack the value.
+//	State   State  // One of open, recovering, closed.
+//	Cause   Cause  // One of failures, retry_after, operator.
+//	Detail  string // The latest error, or the operator's note.
+//	Since   time.Time
+//	ProbeAt time.Time // When the next probe may start.
+//	Probing bool      // A probe is running.
+//	Until   time.Time // End of a recovery, or of the time that an operator has set.
+type BreakerStatus = breaker.Status
+
+// BreakerOptions are the optional parts of [Client.OpenBreaker] and [Client.CloseBreaker].
+type BreakerOptions struct {
+	// For keeps the breaker open or closed for this time.
+	For time.Duration
+	// Note is shown to other operators.
+	Note string
+}
+
+// Breakers returns those breakers of a queue that are open, recovering or held closed. An empty name
+// selects all queues. The client needs the [CircuitBreaker] in its own configuration.
+func (c *Client) Breakers(ctx context.Context, queue string) ([]BreakerStatus, error) {
+	service, err := c.service()
+	if err != nil {
+		return nil, err
+	}
+	return breaker.Of(service).List(ctx, queue)
+}
+
+// OpenBreaker pauses the jobs of one key on all workers, until [Client.CloseBreaker] or for the given
+// time. The key is empty for a breaker without By.
+func (c *Client) OpenBreaker(ctx context.Context, queue, key string, options BreakerOptions) (BreakerStatus, error) {
+	service, err := c.service()
+	if err != nil {
+		return BreakerStatus{}, err
+	}
+	return breaker.Of(service).Open(ctx, breaker.Change{Process: queue, Key: &key, For: options.For, Note: options.Note})
+}
+
+// CloseBreaker lets the jobs of one key start again. With a time, failures do not open the breaker until then.
+func (c *Client) CloseBreaker(ctx context.Context, queue, key string, options BreakerOptions) (BreakerStatus, error) {
+	service, err := c.service()
+	if err != nil {
+		return BreakerStatus{}, err
+	}
+	return breaker.Of(service).Close(ctx, breaker.Change{Process: queue, Key: &key, For: options.For, Note: options.Note})
+}

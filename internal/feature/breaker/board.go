@@ -1,0 +1,145 @@
+package breaker
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+// maxEntries bounds the keys that a board remembers. Half of them may merely count failures.
+const maxEntries = 100_000
+
+// board has the breakers of one process in one OS process. Jobs use only this copy of the records.
+// A change applies to it at once, and the loop in sync.go exchanges changes with the store.
+type board struct {
+	store store
+	loops *wait.Loops
+	log   *slog.Logger
+	by    string
+	id    string        // names this board in leases
+	kick  chan struct{} // capacity 1; asks for a sync now
+
+	// These let a job pass without the lock.
+	current     atomic.Bool // the loop runs and has tried the store
+	used        atomic.Bool // a job has passed since the loop last looked
+	restricting atomic.Int64
+	counting    atomic.Int64
+	probing     atomic.Int64 // len(probes)
+
+	mu       sync.RWMutex
+	settings config.CircuitBreaker
+	entries  map[string]*entry
+	probes   map[*core.Job]*probe
+	running  bool          // the loop
+	loaded   chan struct{} // closed once current is set
+	offset   time.Duration // of the store's clock
+	cursor   int64
+}
+
+// entry is one key on a board.
+type entry struct {
+	base     record   // as stored, or as decided here while the store was of no use
+	revision int64    // of the stored record; 0 if there is none
+	changes  []change // not stored yet
+	unsaved  bool     // base is newer than the stored record
+	view     record   // base with the changes
+
+	probe   *probe    // that runs here
+	wantAt  time.Time // when a job last asked to be the probe
+	started int       // jobs in the current recovery
+	bulk    int64     // the latest bulk call that was counted as a failure
+}
+
+// change is a step of the state machine. It is applied again if another host was faster.
+type change func(record) record
+
+// probe is a job that has passed an open breaker.
+type probe struct {
+	key    string
+	opened instant
+	began  time.Time
+}
+
+func newBoard(s store, loops *wait.Loops, log *slog.Logger, id string, settings config.CircuitBreaker) *board {
+	return &board{
+		store: s, loops: loops, log: log, by: settings.By, id: id, kick: make(chan struct{}, 1), settings: settings,
+		entries: map[string]*entry{}, probes: map[*core.Job]*probe{},
+	}
+}
+
+func (b *board) configure(settings config.CircuitBreaker) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.settings = settings
+}
+
+func (b *board) instantOf(t time.Time) instant { return instant(t.Add(b.offset).UnixMilli()) }
+
+func (b *board) nowLocked() instant { return b.instantOf(time.Now()) }
+
+// viewLocked returns the record of a key as it is now.
+func (b *board) viewLocked(key string) record {
+	e := b.entries[key]
+	if e == nil {
+		return record{}
+	}
+	return e.view.at(b.nowLocked())
+}
+
+// applyLocked makes a change here, and queues it for the store unless it has no effect.
+func (b *board) applyLocked(key string, step func(r record, now instant) record) {
+	now := b.nowLocked()
+	c := func(r record) record { return step(r.at(now), now) }
+	before := b.viewLocked(key)
+	after := c(before)
+	if sameRecord(before, after) {
+		return
+	}
+	e := b.entries[key]
+	if e == nil {
+		if len(b.entries) >= maxEntries || !after.restricts() && b.counting.Load() >= maxEntries/2 {
+			return
+		}
+		e = &entry{}
+		b.entries[key] = e
+	}
+	e.changes = append(e.changes, c)
+	b.showLocked(key, e, after)
+	b.startLocked()
+	if after.State == Open || before.State == Open {
+		notify.Wake(b.kick)
+	}
+}
+
+// showLocked sets the view of an entry, and logs a change of its state.
+func (b *board) showLocked(key string, e *entry, view record) {
+	old := e.view
+	e.view = view
+	b.restricting.Add(difference(view.restricts(), old.restricts()))
+	b.counting.Add(difference(view.counts(), old.counts()))
+	if view.Since != old.Since {
+		e.started = 0
+	}
+	switch {
+	case view.State == Open && old.State != Open:
+		b.log.Warn("breaker.opened", "key", key, "cause", string(view.Cause), "detail", view.Detail)
+	case view.State != Open && old.State == Open:
+		b.log.Info("breaker.closed", "key", key)
+	}
+}
+
+func difference(a, b bool) int64 {
+	switch {
+	case a && !b:
+		return 1
+	case b && !a:
+		return -1
+	}
+	return 0
+}

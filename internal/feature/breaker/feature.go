@@ -1,0 +1,97 @@
+// Package breaker holds back the jobs of a key while the service that they call is failing.
+//
+//	           failures, Retry-After        a probe succeeds            ten steps
+//	closed ──────────────────────► open ───────────────────► recovering ─────────► closed
+//	                                ▲                             │
+//	                                └─────────── failures ────────┘
+//
+// record.go is the state machine. Each OS process applies it to its own copy of the records, the
+// board, so no job waits for the store and a breaker works without one. Only the lease for a probe
+// needs the store's answer.
+package breaker
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/processes"
+)
+
+// Feature implements the circuit_breaker section of a process. List it before the limits, so that a
+// job that it holds back takes no place and no turn.
+func Feature(s *host.Service) (host.Attachment, error) {
+	b := &Breakers{service: s, loops: wait.NewLoops(), boards: map[boardID]*board{}}
+	return host.Attachment{Name: "circuit_breaker", Value: b, Extend: b.extend, Collectors: b.collectors(), Close: b.loops.Close}, nil
+}
+
+// Breakers has the breakers of a Service.
+type Breakers struct {
+	service *host.Service
+	loops   *wait.Loops
+
+	mu     sync.Mutex
+	boards map[boardID]*board // the replicas of a process share one, and it outlives their restarts
+	shared *state.Store
+	local  *state.Store
+}
+
+type boardID struct {
+	process, by string
+	store       *state.Store
+}
+
+func (b *Breakers) extend(p *config.Process) core.Extension {
+	if !p.CircuitBreaker.Enabled() {
+		return core.Extension{}
+	}
+	store := b.openStore()
+	id := boardID{p.Name, p.CircuitBreaker.By, store}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.boards[id] == nil {
+		log := b.service.Logger().With("process", p.Name)
+		b.boards[id] = newBoard(newScripts(store, p.Name, id.by), b.loops, log, state.NewOwner(), p.CircuitBreaker)
+	}
+	b.boards[id].configure(p.CircuitBreaker)
+	return core.Extension{Stage: b.boards[id].stage()}
+}
+
+// openStore returns the state store with its own health, or else one in memory.
+func (b *Breakers) openStore() *state.Store {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.shared == nil && b.service.StateConfig().State != nil {
+		if store, err := b.service.State(); err == nil {
+			b.shared = store.Separate("breaker")
+		}
+	}
+	if b.shared == nil && b.local == nil {
+		b.local = state.NewMemory()
+	}
+	return cmp.Or(b.shared, b.local)
+}
+
+// storeOf returns the store that the engines of a process use, if this program can reach it.
+func (b *Breakers) storeOf(p *config.Process) (store, error) {
+	if !p.CircuitBreaker.Enabled() {
+		return nil, host.Errorf(errors.ErrUnsupported, "process %s has no circuit breaker: add circuit_breaker to its settings", p.Name)
+	}
+	cfg := b.service.StateConfig().State
+	switch {
+	case cfg != nil && cfg.Transport != "":
+		if _, err := b.service.State(); err != nil {
+			return nil, err
+		}
+	case p.Isolation == processes.IsolationOS:
+		return nil, host.Errorf(errors.ErrUnsupported, "the breakers of %s are in the memory of its child processes: set state.transport", p.Name)
+	case b.service.Role() != host.RoleHost:
+		return nil, host.Errorf(errors.ErrUnsupported, "the breakers of %s are in the memory of each host: use its REST API, or set state.transport", p.Name)
+	}
+	return newScripts(b.openStore(), p.Name, p.CircuitBreaker.By), nil
+}

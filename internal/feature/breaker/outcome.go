@@ -1,0 +1,78 @@
+package breaker
+
+import (
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/errtext"
+)
+
+const maxDetailBytes = 300
+
+// ended counts the outcome of a run. It returns a Wait if a failure is not the job's fault.
+func (b *board) ended(run core.Run) *core.Wait {
+	if b.isIrrelevant(run) {
+		return nil
+	}
+	key, d := b.keyOf(run.Job), run.Decision
+	text := errtext.Cut(d.Error, maxDetailBytes)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := b.endProbeLocked(run.Job)
+	switch {
+	case p != nil:
+		b.probeEndedLocked(p, run, text)
+	case d.Outcome == core.OutcomeSuccess:
+		b.applyLocked(key, record.succeeded)
+	case d.Failed():
+		b.failedLocked(key, run, text)
+	}
+	if d.Hold {
+		delay := min(d.Delay, maxFor)
+		b.applyLocked(key, func(r record, now instant) record { return r.held(now.add(delay), text, now) })
+	}
+
+	// A job with one attempt must not run twice.
+	view := b.viewLocked(key)
+	if !d.Failed() || run.MaxAttempts == 1 || !view.spares(b.nowLocked(), b.settings) {
+		return nil
+	}
+	return new(b.waitFor(key, b.delayLocked(view)))
+}
+
+// isIrrelevant keeps the usual success from taking the lock.
+func (b *board) isIrrelevant(run core.Run) bool {
+	switch {
+	case run.Decision.Outcome != core.OutcomeSuccess:
+		return false
+	case b.probing.Load() == 0 && b.counting.Load() == 0:
+		return true
+	}
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	e := b.entries[b.keyOf(run.Job)]
+	return b.probes[run.Job] == nil && (e == nil || !e.view.counts())
+}
+
+func (b *board) failedLocked(key string, run core.Run, text string) {
+	f := failure{started: b.instantOf(run.Started), attempt: run.Job.Attempt, last: run.Decision.Next == nil, text: text}
+	if e := b.entries[key]; e != nil && run.Bulk != 0 && e.bulk == run.Bulk {
+		return
+	}
+	settings := b.settings
+	b.applyLocked(key, func(r record, now instant) record { return r.failed(f, now, settings) })
+	if e := b.entries[key]; e != nil && f.attempt == 1 {
+		e.bulk = run.Bulk
+	}
+}
+
+// probeEndedLocked takes only a success as the end of an outage.
+func (b *board) probeEndedLocked(p *probe, run core.Run, text string) {
+	d, job, settings := run.Decision, digest(run.Job.ID), b.settings
+	switch {
+	case d.Outcome == core.OutcomeSuccess:
+		b.applyLocked(p.key, func(r record, now instant) record { return r.probeSucceeded(b.id, p.opened, now, settings) })
+	case d.Outcome == core.OutcomeReleased, d.Reason == core.ReasonCancelled, d.Hold: // it has found out nothing, or names its own time
+		b.applyLocked(p.key, func(r record, _ instant) record { return r.unleased(b.id) })
+	default:
+		b.applyLocked(p.key, func(r record, now instant) record { return r.probeFailed(b.id, p.opened, job, text, now, settings) })
+	}
+}

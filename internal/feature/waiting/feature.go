@@ -1,0 +1,38 @@
+// Package waiting counts the due jobs that a limit or circuit breaker holds back.
+//
+// A broker cannot tell a postponed job from a delayed one. So each engine keeps a tally of the jobs
+// that it has postponed, by their return time, and stores it as a report together with the jobs that
+// wait in its memory. A job leaves the tally at its return time. Nothing has to be counted down,
+// and the last report of a host that has died stays right.
+package waiting
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+// Feature reports the waiting jobs of the processes that have a limit, idempotency or a breaker.
+func Feature(s *host.Service) (host.Attachment, error) {
+	loops := wait.NewLoops()
+	extend := func(p *config.Process) core.Extension {
+		if !p.HoldsJobs() {
+			return core.Extension{}
+		}
+		r := &reporter{loops: loops, process: p.Name, owner: state.NewOwner(), open: func() (store, error) { return openStore(s) }}
+		return core.Extension{Listener: r.listen}
+	}
+	hooks := host.JobHooks{Waiting: func(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) {
+		recount(ctx, s, process, stats, counts)
+	}}
+	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Close: loops.Close}, nil
+}
+
+func openStore(s *host.Service) (store, error) {
+	shared, _, err := s.FleetStore()
+	return scripts{shared}, err
+}

@@ -1,0 +1,146 @@
+package waiting
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// Read returns the waiting jobs of a process. Jobs that were deleted at the broker count until their
+// return time; Service.Stats leaves them out.
+func Read(ctx context.Context, s *host.Service, process string) (*core.Waiting, error) {
+	reports, err := readReports(ctx, s, process)
+	if err != nil {
+		return nil, err
+	}
+	return merge(reports, 1), nil
+}
+
+func readReports(ctx context.Context, s *host.Service, process string) ([]report, error) {
+	store, err := openStore(s)
+	if err != nil {
+		return nil, err
+	}
+	return store.read(ctx, process)
+}
+
+// recount implements JobHooks.Waiting. After a store error, stats.Waiting stays unknown.
+func recount(ctx context.Context, s *host.Service, name string, stats *core.QueueStats, counts host.DelayedCounts) {
+	process, err := s.Process(name)
+	unknownSettings := s.Config().Path == "" && s.Role() == host.RoleClient
+	if err != nil || !process.HoldsJobs() && !unknownSettings {
+		return
+	}
+	if shared, _, err := s.FleetStore(); err != nil || !shared.Up(ctx) {
+		return
+	}
+	reports, err := readReports(ctx, s, name)
+	if err != nil || len(reports) == 0 && !process.HoldsJobs() {
+		return
+	}
+	addTo(stats, reports, counts)
+}
+
+// addTo sets stats.Waiting, and counts the postponed jobs as ready instead of delayed.
+func addTo(stats *core.QueueStats, reports []report, counts host.DelayedCounts) {
+	reported := postponedJobs(merge(reports, 1))
+	postponed, moved := reported, reported
+	if stats.Delayed != nil {
+		postponed = min(reported, counts.Recounted+*stats.Delayed-counts.Retrying) // the others were deleted
+		moved = max(postponed-counts.Recounted, 0)
+		stats.Delayed = new(*stats.Delayed - moved)
+	}
+	if stats.Ready != nil {
+		stats.Ready = new(*stats.Ready + moved)
+		postponed = min(postponed, *stats.Ready) // the others were cancelled
+	}
+	stats.Waiting = merge(reports, float64(max(postponed, 0))/float64(max(reported, 1)))
+	if stats.Waiting.Jobs > 0 {
+		stats.OldestSeconds = new(max(*cmp.Or(stats.OldestSeconds, new(0.0)), stats.Waiting.OldestSeconds))
+	}
+}
+
+func postponedJobs(w *core.Waiting) (n int64) {
+	for _, r := range w.Reasons {
+		n += r.Postponed
+	}
+	return n
+}
+
+// sum adds up cohorts, of which only a share may be left.
+type sum struct {
+	inWorker, postponed, oldestSeconds float64
+}
+
+func (s *sum) add(g group, age time.Duration, share float64) {
+	count := func(total *float64, c cohort, left float64) {
+		if c.Jobs > 0 && left > 0 {
+			*total += float64(c.Jobs) * left
+			s.oldestSeconds = max(s.oldestSeconds, float64(c.Waited+age.Milliseconds())/1000)
+		}
+	}
+	// A fresh report stands as it is: the jobs that have returned since then make up for those that
+	// were postponed since then.
+	if age <= freshFor {
+		count(&s.inWorker, g.InWorker, 1)
+	}
+	for _, c := range g.Postponed {
+		left := 1.0
+		if age > freshFor {
+			left = min(float64(c.To-age.Milliseconds())/float64(c.To-c.From), 1)
+		}
+		count(&s.postponed, c, left*share)
+	}
+}
+
+func (s *sum) counts() (all, postponed int64) {
+	postponed = int64(math.Round(s.postponed))
+	return int64(s.inWorker) + postponed, postponed
+}
+
+// merge adds up reports. share is the part of their postponed jobs that the broker still has.
+func merge(reports []report, share float64) *core.Waiting {
+	reasons, keys := map[string]*sum{}, map[groupID]*sum{}
+	for _, r := range reports {
+		for _, g := range r.Groups {
+			id := groupID{g.Reason, g.Key}
+			reasons[g.Reason] = cmp.Or(reasons[g.Reason], &sum{})
+			reasons[g.Reason].add(g, r.age, share)
+			keys[id] = cmp.Or(keys[id], &sum{})
+			keys[id].add(g, r.age, share)
+		}
+	}
+	w := &core.Waiting{Reasons: []core.WaitingReason{}}
+	for reason, s := range reasons {
+		all, postponed := s.counts()
+		if all == 0 {
+			continue
+		}
+		w.Jobs += all
+		w.OldestSeconds = max(w.OldestSeconds, s.oldestSeconds)
+		w.Reasons = append(w.Reasons, core.WaitingReason{
+			Reason: reason, Jobs: all, OldestSeconds: s.oldestSeconds, Postponed: postponed, Keys: busiest(keys, reason),
+		})
+	}
+	slices.SortFunc(w.Reasons, func(a, b core.WaitingReason) int {
+		return cmp.Or(cmp.Compare(b.Jobs, a.Jobs), cmp.Compare(a.Reason, b.Reason))
+	})
+	return w
+}
+
+func busiest(sums map[groupID]*sum, reason string) []core.WaitingKey {
+	keys := []core.WaitingKey{}
+	for id, s := range sums {
+		all, postponed := s.counts()
+		if id.reason == reason && id.key != "" && all > 0 {
+			keys = append(keys, core.WaitingKey{Key: id.key, Jobs: all, OldestSeconds: s.oldestSeconds, Postponed: postponed})
+		}
+	}
+	slices.SortFunc(keys, func(a, b core.WaitingKey) int { return cmp.Or(cmp.Compare(b.Jobs, a.Jobs), cmp.Compare(a.Key, b.Key)) })
+	return keys[:min(len(keys), listedKeys)]
+}

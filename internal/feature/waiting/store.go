@@ -1,0 +1,94 @@
+package waiting
+
+import (
+	"context"
+	"embed"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+// store keeps the latest report of each engine until its last job has returned.
+type store interface {
+	// write replaces the report of an owner.
+	write(ctx context.Context, process, owner string, r report) error
+	read(ctx context.Context, process string) ([]report, error)
+}
+
+// report describes the waiting jobs of one engine. Its times are milliseconds from when it was
+// made, so the clocks of the hosts do not matter to a reader.
+type report struct {
+	Groups []group       `json:"groups"`
+	age    time.Duration // when it was read
+}
+
+// group is the jobs of one reason and key.
+type group struct {
+	Reason    string   `json:"reason"`
+	Key       string   `json:"key,omitempty"` // empty for jobs without a key, and for the less busy keys
+	InWorker  cohort   `json:"in_worker,omitzero"`
+	Postponed []cohort `json:"postponed,omitempty"`
+}
+
+// cohort is a number of jobs that return between From and To.
+type cohort struct {
+	Jobs   int64 `json:"jobs"`
+	Waited int64 `json:"waited"` // by the oldest
+	From   int64 `json:"from,omitempty"`
+	To     int64 `json:"to,omitempty"`
+}
+
+// lifetime is how long the report has anything to tell.
+func (r report) lifetime() time.Duration {
+	if len(r.Groups) == 0 {
+		return 0
+	}
+	longest := freshFor
+	for _, g := range r.Groups {
+		for _, c := range g.Postponed {
+			longest = max(longest, time.Duration(c.To)*time.Millisecond)
+		}
+	}
+	return longest
+}
+
+//go:embed lua/*.lua
+var sources embed.FS
+
+var (
+	writeScript = state.LoadScript(sources, "write")
+	readScript  = state.LoadScript(sources, "read")
+)
+
+// scripts is the store on Redis or in memory.
+type scripts struct{ *state.Store }
+
+func keyOf(process string) string { return "waiting:1:{" + process + "}" }
+
+func (s scripts) write(ctx context.Context, process, owner string, r report) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	lifetime := strconv.FormatInt(r.lifetime().Milliseconds(), 10)
+	_, err = s.Run(ctx, writeScript, state.Call{Key: keyOf(process), Args: []string{owner, lifetime, string(text)}})
+	return err
+}
+
+func (s scripts) read(ctx context.Context, process string) (all []report, err error) {
+	lines, err := s.Run(ctx, readScript, state.Call{Key: keyOf(process)})
+	for _, line := range lines {
+		age, text, _ := strings.Cut(line, " ")
+		var r report
+		if json.Unmarshal([]byte(text), &r) != nil {
+			continue
+		}
+		millis, _ := strconv.ParseInt(age, 10, 64)
+		r.age = time.Duration(millis) * time.Millisecond
+		all = append(all, r)
+	}
+	return all, err
+}

@@ -1,0 +1,59 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
+)
+
+// openBreakers has one problem for each process, which describes its oldest open breaker.
+func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
+	if !slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool { return p.CircuitBreaker.Enabled() }) {
+		return nil, nil
+	}
+	if f.stateStore().down != nil {
+		return nil, errStateDown
+	}
+	all, err := breaker.Of(f.service).List(ctx, "")
+	all = slices.DeleteFunc(all, func(s breaker.Status) bool { return s.State != breaker.Open })
+	for len(all) > 0 {
+		n := slices.IndexFunc(all, func(s breaker.Status) bool { return s.Process != all[0].Process })
+		if n < 0 {
+			n = len(all)
+		}
+		problems = append(problems, breakerProblem(all[:n]))
+		all = all[n:]
+	}
+	return problems, err
+}
+
+// breakerProblem describes the open breakers of one process. An outage comes before an operator's pause.
+func breakerProblem(open []breaker.Status) Problem {
+	s := open[max(slices.IndexFunc(open, func(s breaker.Status) bool { return s.Cause != breaker.ByOperator }), 0)]
+	problem := Problem{
+		Severity: criticalIf(s.Cause == breaker.ByFailures), Subject: s.Process, Processes: []string{s.Process},
+		Remedy: "restore the service that these jobs call; they continue by themselves",
+		Page:   page("processes"), Command: command("breakers", "ls", "--process="+s.Process),
+	}
+	name := "the circuit breaker of process " + s.Process
+	if s.By != "" {
+		name += " for " + strconv.Quote(s.Key)
+	}
+	problem.Message = fmt.Sprintf("%s has been open for %s", name, span(max(time.Since(s.Since), 0)))
+	if s.Cause == breaker.ByOperator {
+		problem.Message += ", by an operator"
+		problem.Remedy = "close it when these jobs may run"
+	}
+	if s.Detail != "" {
+		problem.Message += ": " + shorten(s.Detail)
+	}
+	if len(open) > 1 {
+		problem.Message += fmt.Sprintf(" (%s open too)", count(int64(len(open)-1), "other is", "others are"))
+	}
+	return problem
+}
