@@ -61,6 +61,10 @@ var sameSettings = map[string]QueueConfig{
 	"dead_letter: {driver: log_only}":                                  {DeadLetter: DeadLetterConfig{LogOnly: true}},
 	"dead_letter: {max_len: 2, on_full: drop_oldest}":                  {DeadLetter: DeadLetterConfig{MaxLen: 2, DropOldest: true}},
 	"dead_letter: {driver: redis_list, transport: default, prefix: p}": {DeadLetter: DeadLetterConfig{Redis: &redis.Driver{}, Prefix: "p"}},
+	"circuit_breaker: {}":                                              {CircuitBreaker: &CircuitBreaker{}},
+	"circuit_breaker: {by: type, failures: 2, probe_interval: 1s, grace: 1h}": {
+		CircuitBreaker: &CircuitBreaker{"type", 2, time.Second, time.Hour},
+	},
 	"retry: {type: linear}, retry_types: {a: {max_attempts: 9}}": {
 		Retry: RetryPolicy{Type: RetryLinear}, RetryTypes: map[string]RetryPolicy{"a": {MaxAttempts: 9}},
 	},

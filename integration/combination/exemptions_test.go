@@ -74,6 +74,14 @@ func (m model) mayLoseRecords() bool {
 	})
 }
 
+// mayLoseReplay reports whether the broker's own tools may have deleted a replayed job. No worker
+// sees it then, so its step stays failed and its record unfinished.
+func (m model) mayLoseReplay() bool {
+	return m.has(func(replay *event) bool {
+		return replay.is(actReplay) && m.has(func(e *event) bool { return e.is(actPurge) && e.index > replay.index })
+	})
+}
+
 // runsUnchecked reports whether on_outage: run lets a job start without a check for cancellation.
 func (m model) runsUnchecked(r *run) bool {
 	return m.onOutage == tracking.OutageRun && m.downtime(trackingStore, r.Start, r.Start) > outageWait

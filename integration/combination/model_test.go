@@ -255,7 +255,7 @@ func (m model) noKeyIsLeft() {
 	for key, value := range m.keys {
 		feature, _, _ := strings.Cut(key, ":")
 		switch {
-		case feature == "fleet", feature == "history", strings.HasPrefix(key, "{workflows}"), strings.HasPrefix(key, "{unique}"): // see noKeyOutlivesItsJob
+		case expiresUnused(feature), strings.HasPrefix(key, "{workflows}"), strings.HasPrefix(key, "{unique}"): // see noKeyOutlivesItsJob
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
 		case feature == "unique" && m.mayOwnKey(m.uniqueOwner(key, len(m.events)), len(m.events)):
@@ -272,7 +272,7 @@ func (m model) noKeyOutlivesItsJob() {
 	for key, value := range m.keys {
 		feature, _, _ := strings.Cut(key, ":")
 		switch {
-		case feature == "fleet", feature == "history", feature == "debounce", strings.HasPrefix(key, "{workflows}:withdrawn:"):
+		case expiresUnused(feature), feature == "debounce", strings.HasPrefix(key, "{workflows}:withdrawn:"):
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
 		case feature == "idempotency", m.hasWindow(key):
@@ -280,6 +280,11 @@ func (m model) noKeyOutlivesItsJob() {
 			m.errorf("key %s is left with value %s", key, value)
 		}
 	}
+}
+
+// expiresUnused reports whether the keys of a feature belong to no job.
+func expiresUnused(feature string) bool {
+	return slices.Contains([]string{"fleet", "history", "breaker", "waiting"}, feature)
 }
 
 // hasWindow reports whether a key is a unique key for a fixed time.

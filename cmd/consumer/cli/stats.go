@@ -52,7 +52,9 @@ Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
 		all := o.SampleWithRate(cmd.Context())
 		printAll := func(w io.Writer, all []ops.ProcessStats) {
 			printStats(w, all)
-			printWaiting(cmd.ErrOrStderr(), all) // stdout has only the table
+			for _, line := range waitingLines(all) {
+				fmt.Fprintln(cmd.ErrOrStderr(), line) // stdout has only the table
+			}
 		}
 		if err := render(cmd, *output, all, printAll); err != nil {
 			return err
@@ -75,12 +77,14 @@ func printStats(w io.Writer, all []ops.ProcessStats) {
 	t.Render()
 }
 
-func printWaiting(w io.Writer, all []ops.ProcessStats) {
+// waitingLines has a line for each process and reason.
+func waitingLines(all []ops.ProcessStats) (lines []string) {
 	for _, s := range all {
 		for _, r := range cmp.Or(s.Waiting, &core.Waiting{}).Reasons {
-			fmt.Fprintf(w, "%s: %s; the oldest for %s\n", s.Process, ops.DescribeWaiting(r, quoteUnsafe), shortAge(&r.OldestSeconds))
+			lines = append(lines, fmt.Sprintf("%s: %s; the oldest for %s", s.Process, ops.DescribeWaiting(r, quoteUnsafe), shortAge(&r.OldestSeconds)))
 		}
 	}
+	return lines
 }
 
 func waitingJobs(s ops.ProcessStats) any {

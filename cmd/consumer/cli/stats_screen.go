@@ -136,7 +136,6 @@ var boardColumns = []struct {
 	{"retrying", 3, func(s ops.ProcessStats) any { return dash(s.Retrying) }},
 	{"running", 1, func(s ops.ProcessStats) any { return dash(s.Running) }},
 	{"in flight", 2, func(s ops.ProcessStats) any { return dash(s.InFlight) }},
-	{"waiting", 3, waitingJobs},
 	{"dead", 0, func(s ops.ProcessStats) any { return dash(s.Dead) }},
 	{"oldest", 2, func(s ops.ProcessStats) any { return shortAge(s.OldestSeconds) }},
 	{"lag", 5, func(s ops.ProcessStats) any { return dash(s.Lag) }},
@@ -170,6 +169,7 @@ func (b *board) lines(width, height int) []string {
 			lines = append(lines, fmt.Sprintf("%s: %s", s.Process, oneLine(host.Masked(s.Err), 500)))
 		}
 	}
+	lines = append(lines, waitingLines(b.last)...)
 	if len(lines) > height {
 		lines = lines[min(2, len(lines)-height):] // drop the title first
 		lines = lines[:min(height, len(lines))]
