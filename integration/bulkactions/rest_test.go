@@ -95,16 +95,17 @@ func TestAccessRulesCoverTheRoutes(t *testing.T) {
 
 func TestJobSaysWhyItWaits(t *testing.T) {
 	// A job waits at the broker if other keys may go on, and otherwise in its worker.
-	for state, by := range map[string]string{"delayed": ", by: type", "inactive": ""} {
-		t.Run(state, func(t *testing.T) {
+	for place, by := range map[string]string{"broker": ", by: type", "worker": ""} {
+		t.Run(place, func(t *testing.T) {
 			t.Parallel()
 			base := e2e.NewRedisPlay(t, "1")
 			base.Extend("rate_limit: {limit: 1, per: 1h" + by + "}")
 			l := newLab(base, tracked+admin)
 			l.publish("j", 5, `{}`)
 			a := api{t, l.work().AdminAddr()}
-			e2e.Eventually(t, limit, "a job is "+state+" for the rate limit", func() bool {
-				return strings.Contains(a.call("GET /jobs?state="+state, "", 200, ""), `"reason":"rate limit"`)
+			e2e.Eventually(t, limit, "a job waits for the rate limit", func() bool {
+				jobs := a.call("GET /jobs?state=inactive", "", 200, "")
+				return strings.Contains(jobs, `"reason":"rate limit"`) && strings.Contains(jobs, `"run_at"`) == (place == "broker")
 			})
 		})
 	}
