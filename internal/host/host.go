@@ -154,11 +154,7 @@ func (s *Service) emit(event *core.Event) {
 
 func (h *Host) watchQueue(name string) {
 	h.metrics.WatchQueue(name, func(ctx context.Context) (core.QueueStats, error) {
-		stats, err := h.service.BrokerStats(ctx, name)
-		if err == nil {
-			h.service.countWaiting(ctx, name, &stats, DelayedCounts{})
-		}
-		return stats, err
+		return h.service.Stats(ctx, name)
 	})
 }
 
