@@ -75,6 +75,9 @@ var walk = []struct{ operation, id, body, want string }{
 	{"run-schedule", "", "", `{}`},
 	{"delete-schedule", "", "", ""},
 	{"list-limits", "", "", `{"items":[]}`},
+	{"open-breaker", "", `{"key":"fax","for_ms":60000,"note":"n"}`, `{"key":"fax","state":"open","cause":"operator"}`},
+	{"list-breakers", "", "", `{"items":[{"key":"fax","detail":"n"}],"processes":[{"process":"play","by":"type"}]}`},
+	{"close-breaker", "", `{"key":"fax"}`, `{"state":"recovering"}`},
 	{"retry-jobs", "", `{"type":"none"}`, `{"done":0}`},
 	{"cancel-jobs", "", `{"type":"none"}`, `{"done":0}`},
 	{"remove-jobs", "", `{"type":"none"}`, `{"done":0}`},
@@ -115,7 +118,9 @@ var walk = []struct{ operation, id, body, want string }{
 
 func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	lab := redisLab(t, withTracking+withSchedule)
+	lab.Extend("circuit_breaker: {by: type}")
+	s := startSite(t, lab, admin.HandlerOptions{})
 	events := s.events("/api/v1/events")
 	s.run("a", "mail", script{Fail: "no"}, "dead")
 	s.run("b", "mail", script{Fail: "no"}, "dead")
