@@ -60,6 +60,10 @@ func must(t testing.TB, err error) {
 
 func simulate(t *testing.T, test func(*testing.T, *fleet)) {
 	t.Parallel()
+	simulateOnce(t, test)
+}
+
+func simulateOnce(t *testing.T, test func(*testing.T, *fleet)) {
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		f := &fleet{World: w, broker: w.AddBroker("broker", drivertest.Republishing()), running: map[string]int{}, peak: map[string]int{}}
 		w.Features = []host.Feature{Feature, sim.Extending(f.countPostponed)}

@@ -39,29 +39,41 @@ func TestBacklogKeepsItsKeyBusy(t *testing.T) {
 		}
 		for _, hosts := range []int{1, 3} {
 			t.Run(fmt.Sprint(name, "/hosts=", hosts), func(t *testing.T) {
-				simulate(t, func(t *testing.T, f *fleet) {
-					f.start(hosts, "handler_timeout: 1h, "+byTenant(c.limit))
-					r, began, ideal := rand.New(rand.NewPCG(1, 2)), time.Now(), time.Duration(0)
-					for job := range c.jobs {
-						takes := c.takes(r, job)
-						f.push(1, "busy", takes)
-						ideal += takes / time.Duration(c.limit)
-					}
-					for range 10 {
-						time.Sleep(ideal / 20)
-						f.push(1, "quiet", 0)
-					}
-					ratio, writes := f.finish(c.limit).Sub(began).Seconds()/ideal.Seconds(), 1+float64(f.postponed.Load())/float64(c.jobs)
-					t.Logf("%.3f of the ideal time, %.2f writes and %.1f store calls per job", ratio, writes, float64(f.storeCalls())/float64(c.jobs))
-					if ratio > c.slack || writes > c.writes {
-						t.Errorf("want at most %.2f of the ideal time and %.0f writes", c.slack, c.writes)
-					}
-					for _, quiet := range f.started("quiet") {
-						if waited := quiet.start.Sub(quiet.Pushed); waited > 100*ms {
-							t.Errorf("another key's job waited %s", waited)
+				t.Parallel()
+				// With random run times, the order in which hosts act at one instant moves the writes by a tenth.
+				samples, meanWrites := 1, 0.0
+				if name == "mixed" {
+					samples = 4
+				}
+				for range samples {
+					simulateOnce(t, func(t *testing.T, f *fleet) {
+						f.start(hosts, "handler_timeout: 1h, "+byTenant(c.limit))
+						r, began, ideal := rand.New(rand.NewPCG(1, 2)), time.Now(), time.Duration(0)
+						for job := range c.jobs {
+							takes := c.takes(r, job)
+							f.push(1, "busy", takes)
+							ideal += takes / time.Duration(c.limit)
 						}
-					}
-				})
+						for range 10 {
+							time.Sleep(ideal / 20)
+							f.push(1, "quiet", 0)
+						}
+						ratio, writes := f.finish(c.limit).Sub(began).Seconds()/ideal.Seconds(), 1+float64(f.postponed.Load())/float64(c.jobs)
+						t.Logf("%.3f of the ideal time, %.2f writes and %.1f store calls per job", ratio, writes, float64(f.storeCalls())/float64(c.jobs))
+						meanWrites += writes / float64(samples)
+						if ratio > c.slack {
+							t.Errorf("want at most %.2f of the ideal time", c.slack)
+						}
+						for _, quiet := range f.started("quiet") {
+							if waited := quiet.start.Sub(quiet.Pushed); waited > 100*ms {
+								t.Errorf("another key's job waited %s", waited)
+							}
+						}
+					})
+				}
+				if meanWrites > c.writes {
+					t.Errorf("%.2f writes per job, want at most %.0f", meanWrites, c.writes)
+				}
 			})
 		}
 	}
