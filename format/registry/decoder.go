@@ -43,7 +43,8 @@ func (d *decoder) Decode(ctx context.Context, m *core.Origin) (*core.Job, error)
 // permission than decoding does.
 func (d *decoder) Check(ctx context.Context) (service string, err error) {
 	probe := &core.Origin{Body: []byte{0, 0x7f, 0xff, 0xff, 0xff}}
-	if _, err = d.decodeBody(ctx, probe); !errors.Is(err, core.ErrDecodeLater) {
+	_, err = d.decodeBody(ctx, probe)
+	if !errors.Is(err, core.ErrDecodeLater) {
 		err = ctx.Err()
 	}
 	return "the schema registry", err

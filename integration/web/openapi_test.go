@@ -119,7 +119,7 @@ var walk = []struct{ operation, id, body, want string }{
 func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 	t.Parallel()
 	lab := redisLab(t, withTracking+withSchedule)
-	lab.Extend("circuit_breaker: {by: type}")
+	lab.Edit("queue: play", "queue: play, circuit_breaker: {by: type, failures: 100}")
 	s := startSite(t, lab, admin.HandlerOptions{})
 	events := s.events("/api/v1/events")
 	s.run("a", "mail", script{Fail: "no"}, "dead")

@@ -10,7 +10,11 @@ import (
 // Extend adds a key to the process play.
 func (l *Lab) Extend(line string) {
 	l.T.Helper()
-	l.Configure(strings.Replace(l.ReadConfig(), "  play:\n", "  play:\n    "+line+"\n", 1))
+	config := l.ReadConfig()
+	if !strings.Contains(config, "  play:\n") {
+		l.T.Fatalf("the process play is not in block style:\n%s", config)
+	}
+	l.Configure(strings.Replace(config, "  play:\n", "  play:\n    "+line+"\n", 1))
 }
 
 // PlayConfig defines the process play for Worker's scripted jobs, with short leases and retry

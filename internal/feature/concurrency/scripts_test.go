@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 func TestScripts(t *testing.T) {
@@ -82,7 +83,7 @@ func TestIndexIsBoundedAndKeepsValuesAsText(t *testing.T) {
 // synctest fails the test if the holder's loop is still running at its end.
 func TestIdleKeyLeavesMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHolder(scripts{state.NewMemory()}, "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, newLoops())
+		h := newHolder(scripts{state.NewMemory()}, "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, wait.NewLoops())
 		h.mu.Lock()
 		k := h.keyLocked("a")
 		k.waiting = 2

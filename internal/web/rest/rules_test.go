@@ -10,12 +10,14 @@ import (
 
 	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/all"
+	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
 func wholeAPI(t *testing.T) *API {
 	log := slog.New(slog.DiscardHandler)
-	service, err := host.Open(&config.Config{}, host.Options{Logger: log})
+	service, err := host.Open(&config.Config{}, host.Options{Logger: log, Features: all.Features(databases.Options{})})
 	if err != nil {
 		t.Fatal(err)
 	}

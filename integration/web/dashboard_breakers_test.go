@@ -1,0 +1,43 @@
+//go:build browser
+
+package web
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/goconsumer/consumer/processes/admin"
+)
+
+// testBreakers follows a breaker that failures open, and one that an operator opens and closes.
+func (b browser) testBreakers(t *testing.T) {
+	lab := redisLab(t, withTracking+"state: {transport: redis}\n")
+	lab.Edit("queue: play", "queue: play, circuit_breaker: {by: type, failures: 1, probe_interval: 1h}")
+	s := startSite(t, lab, admin.HandlerOptions{})
+	p := b.open(s, "processes")
+	p.press("button", "Pause a key")
+	p.fill("dialog [name=key]", "mail")
+	p.fill("dialog [name=note]", "<b>maintenance</b>")
+	p.press("dialog button", "Open breaker")
+	p.see("td", "Set by an operator: <b>maintenance</b>")
+	s.await("/api/v1/breakers", `{"items":[{"key":"mail","state":"open"}]}`)
+
+	s.call("POST /api/v1/jobs", `{"id":"held","type":"mail"}`, http.StatusCreated)
+	s.call("POST /api/v1/jobs", `{"type":"sms","payload":{"retry":"HTTP 503"}}`, http.StatusCreated)
+	p.see("td", "Jobs keep failing: HTTP 503")
+	p.audit("breakers")
+	p.do(chromedp.EmulateViewport(390, 844))
+	p.audit("breakers-phone")
+	p.visit("")
+	p.see(".problems .alert", "HTTP 503")
+	p.audit("breakers-overview-phone")
+	s.awaitState("held", "inactive")
+
+	p.visit("processes")
+	p.see("td", "maintenance")
+	p.eval(`[...document.querySelectorAll("tr")].find((row) => row.textContent.includes("maintenance")).querySelector("button").focus(); ""`)
+	p.do(chromedp.KeyEvent("\r"))
+	s.awaitState("held", "complete")
+}
