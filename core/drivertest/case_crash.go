@@ -201,9 +201,15 @@ func repeatedCrashes(k *kit) {
 	if dead := k.h.Held(k, k.b).Dead; len(dead) > 0 {
 		k.Errorf("%d dead letters, want none: %+v", len(dead), dead[0])
 	}
-	// Each crash may repeat the running and the prefetched jobs.
-	if runs, most := len(k.ledger.runsOf("")), 2*n+rounds*2*k.b.Concurrency; runs > most {
-		k.Errorf("%d runs of %d jobs that need two each, want at most %d", runs, n, most)
+	// Each crash may repeat the running and the prefetched jobs. A repeated first attempt whose retry
+	// was already stored makes a second retry, which is no further repeat.
+	runs := map[int]int{}
+	for _, r := range k.ledger.runsOf("") {
+		runs[r.attempt]++
+	}
+	repeats := runs[1] - n + max(runs[2]-runs[1], 0)
+	if most := rounds * 2 * k.b.Concurrency; repeats > most || len(runs) != 2 {
+		k.Errorf("%d repeats, want at most %d; runs of %d jobs by attempt: %v", repeats, most, n, runs)
 	}
 }
 
