@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -99,16 +100,16 @@ func (b *board) awaitRecords(ctx context.Context) {
 }
 
 // admitProbeLocked lets a job be the probe once the store has confirmed the lease.
-//
-// A job that has failed before may be a bad one, so it is a candidate only after one more interval
-// without another. It waits under its own key, where it is not in the way of a better candidate.
 func (b *board) admitProbeLocked(ticket *core.Ticket, key string) {
 	e, job, now := b.entries[key], ticket.Job(), b.nowLocked()
+	if job.Attempt < ticket.MaxAttempts() {
+		e.attemptsLeftAt = now
+	}
+	rank := rankOf(job, ticket.MaxAttempts(), e.view)
+	turn := e.view.ProbeAt.add(rank.handicap(now.since(e.view.Since), b.settings))
 	wait := b.waitFor(key, pollInterval)
-	turn := e.view.ProbeAt
-	if job.Attempt > 1 || ticket.MaxAttempts() == 1 || slices.Contains(e.view.FailedJobs, digest(job.ID)) {
-		wait.Key = "later:" + key
-		turn = turn.add(b.settings.ProbeInterval)
+	if b.by != "" || rank >= rankFailed { // apart from the better candidates, so that it is not in their way
+		wait.Key = fmt.Sprintf("%d:%s", rank, key)
 	}
 	switch {
 	case e.probe != nil || now < turn || !e.view.mayProbe(b.id, now):
@@ -205,6 +206,9 @@ func (b *board) delayLocked(r record) time.Duration {
 		return rand.N(max(r.Expires.since(now), stepOf(b.settings)))
 	}
 	earliest := min(max(r.ProbeAt.since(now), 0), longestDelay/2)
-	spread := min(max(now.since(r.Since)/4, b.settings.ProbeInterval), longestDelay-earliest)
-	return earliest + rand.N(spread)
+	return earliest + rand.N(min(b.spreadLocked(r), longestDelay-earliest))
+}
+
+func (b *board) spreadLocked(r record) time.Duration {
+	return min(max(b.nowLocked().since(r.Since)/4, b.settings.ProbeInterval), longestDelay)
 }

@@ -50,10 +50,12 @@ type entry struct {
 	unsaved  bool     // base is newer than the stored record
 	view     record   // base with the changes
 
-	probe   *probe    // that runs here
-	wantAt  time.Time // when a job last asked to be the probe
-	started int       // jobs in the current recovery
-	bulk    int64     // the latest bulk call that was counted as a failure
+	probe  *probe    // that runs here
+	wantAt time.Time // when a job last asked to be the probe
+	// attemptsLeftAt is when a job last waited whose next failure would not end it.
+	attemptsLeftAt instant
+	started        int   // jobs in the current recovery
+	bulk           int64 // the latest bulk call that was counted as a failure
 }
 
 // change is a step of the state machine. It is applied again if another host was faster.

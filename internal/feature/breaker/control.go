@@ -105,7 +105,7 @@ func statusOf(p *config.Process, key string, r record, now instant) Status {
 
 // Open holds back the jobs of a key on all hosts, without probes. Running jobs finish.
 func (b *Breakers) Open(ctx context.Context, c Change) (Status, error) {
-	return b.change(ctx, c, func(_ record, now instant, _ config.CircuitBreaker) record {
+	return b.change(ctx, c, false, func(_ record, now instant, _ config.CircuitBreaker) record {
 		r := record{State: Open, Cause: ByOperator, Detail: errtext.Cut(c.Note, maxDetailBytes), Since: now, Expires: never}
 		if c.For > 0 {
 			r.Expires = now.add(c.For)
@@ -117,18 +117,21 @@ func (b *Breakers) Open(ctx context.Context, c Change) (Status, error) {
 // Close lets the jobs of a key start again, gradually. With For they start at once, and failures do
 // not open the breaker for that time.
 func (b *Breakers) Close(ctx context.Context, c Change) (Status, error) {
-	return b.change(ctx, c, func(r record, now instant, settings config.CircuitBreaker) record {
+	return b.change(ctx, c, c.For == 0, func(r record, now instant, settings config.CircuitBreaker) record {
 		switch {
 		case c.For > 0:
 			return record{State: Closed, Cause: ByOperator, Detail: errtext.Cut(c.Note, maxDetailBytes), Since: now, Expires: now.add(c.For)}
 		case r.State == Open:
 			return recovering(ByOperator, now, settings)
+		case r.State == Recovering:
+			return r
 		}
 		return record{Expires: now.add(closedFor)}
 	})
 }
 
-func (b *Breakers) change(ctx context.Context, c Change, step func(record, instant, config.CircuitBreaker) record) (Status, error) {
+// change applies a step to a record. mustExist makes a mistyped key an error.
+func (b *Breakers) change(ctx context.Context, c Change, mustExist bool, step func(record, instant, config.CircuitBreaker) record) (Status, error) {
 	p, err := b.service.Process(c.Process)
 	if err != nil {
 		return Status{}, err
@@ -143,7 +146,10 @@ func (b *Breakers) change(ctx context.Context, c Change, step func(record, insta
 	}
 	reply, err := store.sync(ctx, 0, nil)
 	for tries := 0; err == nil && tries < maxTries; tries++ {
-		old := reply.records[key]
+		old, exists := reply.records[key]
+		if mustExist && !exists && p.CircuitBreaker.By != "" {
+			return Status{}, host.Errorf(host.ErrInvalid, "process %s has no open breaker for %q: see consumer breakers ls", p.Name, key)
+		}
 		next := step(old.at(reply.now), reply.now, p.CircuitBreaker)
 		reply, err = store.sync(ctx, 0, []write{{key, old.revision, next}})
 		switch {

@@ -179,6 +179,52 @@ func TestGoodJobIsNotStuckBehindBadOnes(t *testing.T) {
 	}
 }
 
+func TestNewJobsPassALargeBurstOfBadOnes(t *testing.T) {
+	simulateByType(t, func(t *testing.T, l *lab) {
+		l.start()
+		l.publish("call", 40, "bad", "yes")
+		sim.Advance(12 * time.Second)
+		published := time.Now()
+		l.publish("call", 5)
+		sim.Advance(8 * interval)
+		good := slices.DeleteFunc(l.since(published, "call"), func(r run) bool { return r.failed })
+		if len(good) != 5 {
+			t.Errorf("%d of 5 good jobs have run", len(good))
+		}
+		l.wantDrained(45*time.Minute, 40)
+	})
+}
+
+func TestNoJobDiesWhileOthersHaveAttemptsLeft(t *testing.T) {
+	simulate(t, drivertest.Republishing(), "ordering: none, circuit_breaker: {by: type, grace: 10s}", func(t *testing.T, l *lab) {
+		const jobs = 30
+		l.start()
+		l.start()
+		l.down.Store(true)
+		l.publish("call", jobs)
+		for end := time.Now().Add(time.Hour); len(l.broker.Held("q").Dead) == 0 && time.Now().Before(end); {
+			sim.Advance(time.Second)
+		}
+		second := slices.DeleteFunc(l.since(time.Time{}, "call"), func(r run) bool { return r.attempt != 2 })
+		if len(second) < jobs {
+			t.Errorf("a job has died after %d of %d second attempts", len(second), jobs)
+		}
+		l.wantDrained(30*time.Minute, jobs)
+	})
+}
+
+func TestProbesThatEndTheirJobGetRarer(t *testing.T) {
+	simulate(t, drivertest.Republishing(), "ordering: none, retry: {max_attempts: 1}, circuit_breaker: {by: type}", func(t *testing.T, l *lab) {
+		l.start()
+		l.trip()
+		began := time.Now()
+		sim.Advance(5 * time.Minute)
+		if n := len(l.since(began, "call")); n < 5 || n > 10 {
+			t.Errorf("%d probes in five minutes, want 5 to 10", n)
+		}
+	})
+}
+
 func TestOutageBeyondTheGraceSpreadsItsAttempts(t *testing.T) {
 	simulateByType(t, func(t *testing.T, l *lab) {
 		l.start()

@@ -30,12 +30,24 @@ func (b *board) ended(run core.Run) *core.Wait {
 		b.applyLocked(key, func(r record, now instant) record { return r.held(now.add(delay), text, now) })
 	}
 
-	// A job with one attempt must not run twice.
-	view := b.viewLocked(key)
-	if !d.Failed() || run.MaxAttempts == 1 || !view.spares(b.nowLocked(), b.settings) {
+	if !d.Failed() || !b.sparesLocked(key, run) {
 		return nil
 	}
-	return new(b.waitFor(key, b.delayLocked(view)))
+	return new(b.waitFor(key, b.delayLocked(b.viewLocked(key))))
+}
+
+// sparesLocked reports whether a job that has failed keeps its attempt. After the grace period that holds
+// only for a last attempt, and only while jobs with more attempts circle through the broker.
+func (b *board) sparesLocked(key string, run core.Run) bool {
+	view, now := b.viewLocked(key), b.nowLocked()
+	switch {
+	case run.MaxAttempts == 1, !view.probes(): // a job with one attempt must not run twice
+		return false
+	case now.since(view.Since) < b.settings.Grace: // it ends, because jobs that always fail look like an outage
+		return true
+	}
+	round := b.settings.ProbeInterval + b.spreadLocked(view)
+	return run.Decision.Next == nil && now.since(b.entries[key].attemptsLeftAt) < round
 }
 
 // isIrrelevant keeps the usual success from taking the lock.
@@ -52,8 +64,15 @@ func (b *board) isIrrelevant(run core.Run) bool {
 	return b.probes[run.Job] == nil && (e == nil || !e.view.counts())
 }
 
+func (b *board) failureOf(run core.Run, text string) failure {
+	return failure{
+		started: b.instantOf(run.Started), due: firstDue(run.Job), job: digest(run.Job.ID),
+		attempt: run.Job.Attempt, last: run.Decision.Next == nil, text: text,
+	}
+}
+
 func (b *board) failedLocked(key string, run core.Run, text string) {
-	f := failure{started: b.instantOf(run.Started), attempt: run.Job.Attempt, last: run.Decision.Next == nil, text: text}
+	f := b.failureOf(run, text)
 	if e := b.entries[key]; e != nil && run.Bulk != 0 && e.bulk == run.Bulk {
 		return
 	}
@@ -66,13 +85,13 @@ func (b *board) failedLocked(key string, run core.Run, text string) {
 
 // probeEndedLocked takes only a success as the end of an outage.
 func (b *board) probeEndedLocked(p *probe, run core.Run, text string) {
-	d, job, settings := run.Decision, digest(run.Job.ID), b.settings
+	d, f, settings := run.Decision, b.failureOf(run, text), b.settings
 	switch {
 	case d.Outcome == core.OutcomeSuccess:
 		b.applyLocked(p.key, func(r record, now instant) record { return r.probeSucceeded(b.id, p.opened, now, settings) })
 	case d.Outcome == core.OutcomeReleased, d.Reason == core.ReasonCancelled, d.Hold: // it has found out nothing, or names its own time
 		b.applyLocked(p.key, func(r record, _ instant) record { return r.unleased(b.id) })
 	default:
-		b.applyLocked(p.key, func(r record, now instant) record { return r.probeFailed(b.id, p.opened, job, text, now, settings) })
+		b.applyLocked(p.key, func(r record, now instant) record { return r.probeFailed(b.id, p.opened, f, now, settings) })
 	}
 }

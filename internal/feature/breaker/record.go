@@ -60,7 +60,8 @@ type record struct {
 	Since   instant `json:"since,omitempty"`
 	Expires instant `json:"expires,omitempty"` // then it is the zero value again
 
-	Failures int `json:"failures,omitempty"` // since the last success; see failed
+	Failures  int     `json:"failures,omitempty"`   // since the last success; see failed
+	FailedDue instant `json:"failed_due,omitempty"` // the latest due time of the first attempts that have failed
 
 	ProbeAt    instant  `json:"probe_at,omitempty"`
 	Prober     string   `json:"prober,omitempty"` // who has the lease for the next or running probe
@@ -71,6 +72,8 @@ type record struct {
 // failure is a run that has used an attempt.
 type failure struct {
 	started instant
+	due     instant // see firstDue
+	job     string  // the digest of its id
 	attempt int
 	last    bool // the job has no attempt left
 	text    string
@@ -106,9 +109,13 @@ func (r record) failed(f failure, now instant, c config.CircuitBreaker) record {
 		return r
 	case f.attempt == 1 && r.Failures+1 >= c.Failures:
 		probeAt := now.add(c.ProbeInterval)
-		return record{State: Open, Cause: ByFailures, Detail: f.text, Since: now, ProbeAt: probeAt, Expires: probeAt.add(keptFor)}
+		return record{
+			State: Open, Cause: ByFailures, Detail: f.text, Since: now, FailedDue: max(r.FailedDue, f.due),
+			ProbeAt: probeAt, Expires: probeAt.add(keptFor),
+		}
 	case f.attempt == 1:
 		r.Failures++
+		r.FailedDue = max(r.FailedDue, f.due)
 	case f.last:
 		r.Failures += f.attempt - 1
 	case !r.counts():
@@ -125,7 +132,7 @@ func (r record) succeeded(now instant) record {
 	switch {
 	case !r.counts():
 	case r.State == Recovering:
-		r.Failures = 0
+		r.Failures, r.FailedDue = 0, 0
 	default:
 		return record{Expires: now.add(closedFor)}
 	}
@@ -168,16 +175,17 @@ func (r record) unleased(prober string) record {
 }
 
 // probeFailed keeps the breaker open for another interval. opened is the Since that the probe saw.
-func (r record) probeFailed(prober string, opened instant, job, text string, now instant, c config.CircuitBreaker) record {
+func (r record) probeFailed(prober string, opened instant, f failure, now instant, c config.CircuitBreaker) record {
 	if !r.probes() || r.Since != opened {
 		return r
 	}
 	r = r.unleased(prober)
-	r.Cause, r.Detail = ByFailures, text
+	r.Cause, r.Detail = ByFailures, f.text
+	r.FailedDue = max(r.FailedDue, f.due)
 	r.ProbeAt = max(r.ProbeAt, now.add(c.ProbeInterval))
 	r.Expires = max(r.Expires, r.ProbeAt.add(keptFor))
 	kept := r.FailedJobs[max(len(r.FailedJobs)-rememberedProbes+1, 0):]
-	r.FailedJobs = append(slices.Clip(kept), job)
+	r.FailedJobs = append(slices.Clip(kept), f.job)
 	return r
 }
 
@@ -197,11 +205,5 @@ func recovering(cause Cause, now instant, c config.CircuitBreaker) record {
 }
 
 func stepOf(c config.CircuitBreaker) time.Duration { return c.ProbeInterval / stepsPerInterval }
-
-// spares reports whether a job that fails now keeps its attempt. That ends after the grace period,
-// because jobs that always fail look the same as an outage.
-func (r record) spares(now instant, c config.CircuitBreaker) bool {
-	return r.probes() && now.since(r.Since) < c.Grace
-}
 
 func sameRecord(a, b record) bool { return reflect.DeepEqual(a, b) }
