@@ -35,7 +35,7 @@ var figures = []figure{
 
 	{kind: "metrics", sum: "inflight", want: func(f *facts) float64 { return f.running }},
 	{kind: "metrics", sum: "queue_dead", want: func(f *facts) float64 { return f.dead }},
-	{kind: "metrics", sum: "queue_ready+queue_delayed+queue_in_flight?", want: func(f *facts) float64 { return f.unfinished }},
+	{kind: "metrics", sum: "queue_total", want: func(f *facts) float64 { return f.unfinished }},
 	{kind: "metrics", sum: "queue_delayed", want: func(f *facts) float64 { return f.notDue }},
 	{kind: "metrics", sum: "queue_waiting", want: func(f *facts) float64 { return f.unfinished - f.running }, applies: heldBack},
 	{kind: "metrics", sum: "jobs_total.success", want: func(f *facts) float64 { return f.runsOfLiveHosts["SUCCESS"] }},

@@ -56,6 +56,9 @@ func newSite(t *testing.T, b e2e.Broker, processes ...string) *site {
 	s := &site{CLI: e2e.CLI{Lab: e2e.NewLab(t, e2e.LongSessions(b), text), Binary: e2e.Worker}, processes: processes, jobs: map[string]*job{}}
 	if rabbit, ok := b.(*e2e.RabbitMQ); ok {
 		s.Edit("rabbit: {url", fmt.Sprintf("rabbit: {management: %q, url", rabbit.Server.Management()))
+		// A quorum queue counts a delivery that crosses a change of the prefetch as failed. After two,
+		// the job would wait to run alone, which it never can beside the endless ones.
+		s.Edit("amqp: {", "amqp: {prefetch: 16, ")
 	}
 	s.Edit("transports:\n", fmt.Sprintf("state: {transport: store}\ntracking: {transport: store}\ntransports:\n  store: {url: %q}\n", testredis.Start(t).URL()))
 	if slices.Contains(processes, "limited") {

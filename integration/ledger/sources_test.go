@@ -106,13 +106,14 @@ func parseTable(text string) reading {
 }
 
 // readMetrics combines the live hosts as the manual says: the maximum of a queue's metrics, and the
-// sum of the others. The label outcome is appended to a name.
+// sum of the others. The label outcome is appended to a name. queue_total is the sum of one host's depths.
 func (s *site) readMetrics() reading {
 	all := reading{}
 	for _, host := range s.hosts {
 		parser := expfmt.NewTextParser(model.UTF8Validation)
 		families, err := parser.TextToMetricFamilies(strings.NewReader(s.get(host, "/metrics")))
 		s.must(err)
+		totals := map[string]float64{}
 		for name, family := range families {
 			name = strings.TrimPrefix(name, "consumer_")
 			for _, metric := range family.GetMetric() {
@@ -127,10 +128,16 @@ func (s *site) readMetrics() reading {
 					own[name+".count"] += float64(metric.GetHistogram().GetSampleCount())
 				case strings.HasPrefix(name, "queue_"):
 					own[name] = max(own[name], metric.GetGauge().GetValue())
+					if name == "queue_ready" || name == "queue_delayed" || name == "queue_in_flight" {
+						totals[labels["process"]] += metric.GetGauge().GetValue()
+					}
 				default:
 					own[strings.TrimSuffix(name+"."+labels["outcome"], ".")] += metric.GetGauge().GetValue() + metric.GetCounter().GetValue()
 				}
 			}
+		}
+		for process, total := range totals {
+			all.of(process)["queue_total"] = max(all.of(process)["queue_total"], total)
 		}
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -69,10 +70,11 @@ func newBreakerLab(t *testing.T, b e2e.Broker, settings, retryAfter string) (*e2
 	l.Edit("max_defers: 1", "max_defers: 100", "{type: fixed, max_attempts: 3, base_delay: 100ms, jitter: 0}", "{max_attempts: 5}")
 	l.Configure(l.ReadConfig() + "handlers:\n  web.*: {http: {url: \"" + server.URL + "\"}}\n")
 	b.Push(t, "play", webJobs("web.other", "warm-up", 1))
-	for range 2 {
-		l.Start(e2e.Stock, nil, "run", "--all")
-	}
+	l.Configure(l.ReadConfig() + "admin: {listen: \"127.0.0.1:0\"}\n")
+	first := l.Start(e2e.Stock, nil, "run", "--all")
+	l.Start(e2e.Stock, nil, "run", "--all")
 	e.await(t, time.Minute, 1)
+	l.Edit(`"127.0.0.1:0"`, strconv.Quote(first.AdminAddr())) // commands then read that host's metrics too
 	return l, e
 }
 

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -28,6 +29,11 @@ func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config
 		if s.Retrying != nil { // tracking works, and its records cover the other hosts too
 			s.Running = larger(s.Running, countActive(ctx, o.service, process.Name))
 		}
+	}
+	if process.Traits.ReadyIncludesInFlight && broker.Ready != nil && s.Running != nil {
+		local := *cmp.Or(broker.InFlight, new(int64))
+		elsewhere := min(max(*s.Running-local, 0), *broker.Ready)
+		broker.Ready, broker.InFlight = new(*broker.Ready-elsewhere), new(local+elsewhere)
 	}
 	countsAllHosts := broker.InFlight != nil && !broker.InFlightIsLocal && !process.Traits.LateCounts && !process.Traits.ReadyIncludesInFlight
 	switch {

@@ -82,14 +82,14 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			readings[i] = reading{at: time.Now(), waiting: waiting(stats)}
 			s := ProcessStats{Process: process.Name, Transport: process.Transport, Queue: process.Queue, Err: err}
 			s.Missing = err == nil && process.Traits.NoCountIfMissing && stats.Ready == nil
+			if err == nil {
+				s.Retrying = o.service.Recount(ctx, process.Name, &stats)
+			}
 			if view := reports().metrics[process.Name]; view != nil {
 				readings[i].at, readings[i].settled, readings[i].activity = reports().at, &view.settled, &view.activity
 				if err == nil {
-					view.complete(process.Traits, &stats)
+					view.complete(process.Traits, &stats) // the host has recounted its own
 				}
-			}
-			if err == nil {
-				s.Retrying = o.service.Recount(ctx, process.Name, &stats)
 			}
 			o.addLoad(ctx, &s, process, reports(), &stats)
 			s.Ready, s.Delayed, s.InFlight, s.Dead = stats.Ready, stats.Delayed, stats.InFlight, stats.Dead

@@ -11,8 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 )
 
-// openBreakers has one problem for each process, which describes its oldest open breaker.
-func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
+func readBreakers(ctx context.Context, f *facts) ([]breaker.Status, error) {
 	if !slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool { return p.CircuitBreaker.Enabled() }) {
 		return nil, nil
 	}
@@ -20,13 +19,35 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		return nil, errStateDown
 	}
 	all, err := breaker.Of(f.service).List(ctx, "")
-	all = slices.DeleteFunc(all, func(s breaker.Status) bool { return s.State != breaker.Open })
+	return slices.DeleteFunc(all, func(s breaker.Status) bool { return s.State != breaker.Open }), err
+}
+
+// explainsBacklog reports whether an open breaker is the main reason why the jobs of a queue wait.
+func (f *facts) explainsBacklog(q queue) bool {
+	open, _ := f.breakers()
+	isOpen := slices.ContainsFunc(open, func(s breaker.Status) bool { return s.Process == q.Process })
+	return isOpen && q.isHeldBack() && q.Waiting.Reasons[0].Reason == breaker.Reason
+}
+
+// openBreakers has one problem for each process, which describes its oldest open breaker.
+func openBreakers(_ context.Context, f *facts) (problems []Problem, _ error) {
+	all, err := f.breakers()
 	for len(all) > 0 {
 		n := slices.IndexFunc(all, func(s breaker.Status) bool { return s.Process != all[0].Process })
 		if n < 0 {
 			n = len(all)
 		}
-		problems = append(problems, breakerProblem(all[:n]))
+		problem := breakerProblem(all[:n])
+		for _, q := range f.queues() {
+			switch {
+			case q.Process != problem.Subject:
+			case f.explainsBacklog(q):
+				problem.Message += fmt.Sprintf("; %s, the oldest for %s", count(q.Waiting.Reasons[0].Jobs, "job waits", "jobs wait"), span(seconds(q.Waiting.OldestSeconds)))
+			case q.isEmpty(): // so no work has stopped
+				problem.Severity = Warning
+			}
+		}
+		problems = append(problems, problem)
 		all = all[n:]
 	}
 	return problems, err

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -24,6 +25,7 @@ type facts struct {
 	stores     func() []storeHealth
 	hosts      func() (fleet.Overview, error)
 	queues     func() []queue
+	breakers   func() ([]breaker.Status, error) // the open ones, by process
 	schedules  func() (unhealthySchedules, error)
 }
 
@@ -44,6 +46,7 @@ func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 		return fleet.Read(ctx, s)
 	})
 	f.queues = once(func() []queue { return f.readQueues(ctx, sample) })
+	f.breakers = onceOrError(func() ([]breaker.Status, error) { return readBreakers(ctx, f) })
 	f.schedules = onceOrError(func() (unhealthySchedules, error) { return readSchedules(ctx, f) })
 	return f
 }

@@ -24,10 +24,15 @@ func (q queue) isPaused() bool { return q.Paused != nil && *q.Paused }
 // due counts the jobs that are ready or in a worker.
 func (q queue) due() int64 { return orZero(q.Ready) + orZero(q.InFlight) }
 
+func (q queue) isEmpty() bool { return q.Ready != nil && q.Delayed != nil && q.due()+*q.Delayed == 0 }
+
 // backlog describes the ready jobs.
 func (q queue) backlog() string {
 	if !q.isCounted() {
 		return "an unknown backlog"
+	}
+	if orZero(q.Ready) == 0 && q.isHeldBack() {
+		return ops.DescribeWaiting(q.Waiting.Reasons[0], strconv.Quote)
 	}
 	text := count(orZero(q.Ready), "ready job", "ready jobs")
 	if orZero(q.Ready) > 0 && q.OldestSeconds != nil {
@@ -42,12 +47,14 @@ func (q queue) backlog() string {
 func (q queue) isHeldBack() bool { return q.Waiting != nil && q.Waiting.Jobs > 0 }
 
 // backlogRemedy fits the cause: more hosts do not help jobs that a limit holds back.
-func (q queue) backlogRemedy() string {
+func (f *facts) backlogRemedy(q queue) string {
 	switch {
+	case q.config.HoldsJobs() && f.stateStore().down != nil:
+		return "restore the state store, which its limit or breaker uses"
 	case !q.isHeldBack():
 		return "add hosts or raise its concurrency"
 	case q.Waiting.Reasons[0].Reason == breaker.Reason:
-		return "see why the breaker is open"
+		return "wait: the breaker has closed, and its jobs return within two minutes"
 	}
 	return "raise the limit, or publish fewer jobs for those keys"
 }
@@ -167,7 +174,7 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	var ageless []queue
 	for _, q := range queues {
 		limit := q.config.BacklogWarning
-		if orZero(q.Ready) == 0 && !q.isHeldBack() || limit == 0 || unserved[q.Process] || resume[q.Process] != "" {
+		if orZero(q.Ready) == 0 && !q.isHeldBack() || limit == 0 || unserved[q.Process] || resume[q.Process] != "" || f.explainsBacklog(q) {
 			continue
 		}
 		message := fmt.Sprintf("process %s has %s", q.Process, q.backlog())
@@ -182,7 +189,7 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		case age > limit:
 			problems = append(problems, Problem{
 				Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Message: message,
-				Remedy: q.backlogRemedy() + "; if such waits are normal, raise backlog_warning",
+				Remedy: f.backlogRemedy(q) + "; if such waits are normal, raise backlog_warning",
 				Page:   page("processes"), Command: command("stats", "--watch", "--process="+q.Process),
 			})
 		}

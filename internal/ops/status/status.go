@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
@@ -160,7 +159,7 @@ func Narrow(s Summary, covers func(process string) bool) Summary {
 				continue
 			}
 			problem.Processes, problem.Command = known, command("status")
-			problem.Message = strings.TrimSpace(problem.Subject+" "+problem.Kind) + ": the details need a token for more processes"
+			problem.Message = "there is a problem of the kind " + problem.Kind + ", whose details need a token for more processes"
 		}
 		own.Problems = append(own.Problems, problem)
 	}

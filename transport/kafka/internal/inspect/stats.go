@@ -36,11 +36,11 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 	if err != nil {
 		return stats, err
 	}
-	ready := lag.jobs - lag.inPlace
+	ready := lag.jobs - lag.inPlace + lag.taken
 	if n, ok := inFlight(cfg); ok {
 		ready, stats.InFlight = max(ready-n, 0), &n
 	}
-	stats.Delayed, stats.Dead = new(lag.retries+lag.inPlace), &dead
+	stats.Delayed, stats.Dead = new(lag.retries-lag.taken+lag.inPlace), &dead
 	if !lag.jobsUnknown {
 		stats.Ready, stats.Lag = &ready, &lag.jobs
 	}
@@ -55,6 +55,7 @@ type groupLag struct {
 	jobs, retries int64    // in the job topics and the retry topics
 	behind        []string // the job topics that have any
 	inPlace       int64    // the part of jobs that waits for an in-place retry
+	taken         int64    // the part of retries that is due, and that a worker has taken
 	jobsUnknown   bool     // the broker or the user's ACLs do not reveal the share group's offsets
 }
 
@@ -95,6 +96,9 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (lag grou
 					n -= r.To - r.From
 				}
 				lag.inPlace += int64(meta.Retries.Waiting(time.Now()))
+				if cfg.IsRetry(start.Topic) {
+					lag.taken += countInFlight(meta.Records)
+				}
 			}
 		}
 		before := lag.jobs
@@ -113,4 +117,13 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (lag grou
 		}
 	})
 	return lag, nil
+}
+
+func countInFlight(records []offsets.CrashRecord) (n int64) {
+	for _, r := range records {
+		if r.InFlight {
+			n++
+		}
+	}
+	return n
 }
