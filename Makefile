@@ -99,7 +99,8 @@ bench-smoke: ## check that the benchmark runs on all brokers; too small to measu
 	$(GO) run . -broker workflows -reps 1 -scale 0.01 && \
 	$(GO) run . -broker amqp -reps 1 -scale 0.01 -rows 'noop c64|latency|retry|idle|enqueue 64' && \
 	$(GO) run . -broker kafka -reps 1 -scale 0.01 -rows 'noop c64|one partition|latency|retry|enqueue 64' && \
-	$(GO) run . -broker kafka-formats -reps 1 -scale 0.01
+	$(GO) run . -broker kafka-formats -reps 1 -scale 0.01 && \
+	$(GO) run . -broker idle-redis -reps 1 -scale 0.01 -rows '^10 processes|state'
 
 .PHONY: bench-once
 bench-once: ## run every Go benchmark once to check that it works

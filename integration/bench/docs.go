@@ -33,7 +33,14 @@ const (
 // resultsOf is where a family's last full run is kept.
 func resultsOf(f family) string { return filepath.Join("results", f.name+".json") }
 
-// documents returns the content that each document should have.
+func hasResults(f family) bool {
+	_, err := os.Stat(resultsOf(f))
+	return err == nil
+}
+
+func markerOf(f family) string { return "<!-- bench: " + f.name + " -->\n" }
+
+// documents returns the content that each document should have. A family has either a table and results, or neither.
 func documents() (map[string][]byte, error) {
 	page, err := os.ReadFile(manualPage)
 	if err != nil {
@@ -41,10 +48,13 @@ func documents() (map[string][]byte, error) {
 	}
 	reports := map[string]*report{}
 	for _, f := range families() {
+		if !bytes.Contains(page, []byte(markerOf(f))) && !hasResults(f) {
+			continue
+		}
 		if reports[f.name], err = readReport(resultsOf(f)); err != nil {
 			return nil, err
 		}
-		if page, err = replaceBetween(page, "<!-- bench: "+f.name+" -->\n", endMarker, reports[f.name].summary(f)); err != nil {
+		if page, err = replaceBetween(page, markerOf(f), endMarker, reports[f.name].summary(f)); err != nil {
 			return nil, fmt.Errorf("%s: %w", manualPage, err)
 		}
 	}

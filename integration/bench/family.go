@@ -77,6 +77,7 @@ func families() []family {
 	return []family{
 		redisFamily(), rabbitFamily(), kafkaFamily(), formatsFamily(), featuresFamily(), trackingFamily(),
 		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(), workflowsFamily(),
+		idleRedisFamily(), idleRabbitFamily(), idleKafkaFamily(),
 	}
 }
 

@@ -62,6 +62,8 @@ func measurements() map[string]measurement {
 		"workflow":   {run: timeWorkflow},
 		"life":       {run: workflowLife},
 		"lateness":   {load: loadSpread, run: lateness},
+		"idle host":  {load: createQueues, run: idleHost("")},
+		"stores":     {run: idleHost(idleStores)},
 	}
 }
 
