@@ -30,9 +30,10 @@ type claimScripts struct{ store *Store }
 func formatMillis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
 func (s claimScripts) Acquire(ctx context.Context, lease time.Duration, claims ...Claim) ([]Status, error) {
-	calls, millis := make([]Call, len(claims)), formatMillis(lease)
+	calls, args, millis := make([]Call, len(claims)), make([]string, len(claims)), []string{formatMillis(lease)}
 	for i, c := range claims {
-		calls[i] = Call{Key: c.Key, Args: []string{leasedPrefix + c.Owner, millis}}
+		args[i] = leasedPrefix + c.Owner
+		calls[i] = Call{Key: c.Key, Args: args[i : i+1], Shared: millis}
 	}
 	replies, err := s.store.Run(ctx, acquireScript, calls...)
 	statuses := make([]Status, len(replies))
@@ -49,16 +50,23 @@ func (s claimScripts) Acquire(ctx context.Context, lease time.Duration, claims .
 }
 
 func (s claimScripts) Finish(ctx context.Context, claims ...Claim) error {
-	calls, owned := make([]Call, 0, len(claims)), []Call(nil)
+	var owned []Call
+	calls, args := make([]Call, 0, len(claims)), make([]string, 0, 2*len(claims))
+	ttl, millis := time.Duration(0), "0"
 	for _, c := range claims {
+		if c.TTL != ttl {
+			ttl, millis = c.TTL, formatMillis(c.TTL)
+		}
 		switch {
 		case c.Owned:
-			owned = append(owned, Call{Key: c.Key, Args: []string{leasedPrefix + c.Owner, c.ownedValue(), formatMillis(c.TTL)}})
+			owned = append(owned, Call{Key: c.Key, Args: []string{leasedPrefix + c.Owner, c.ownedValue(), millis}})
+			continue
 		case c.TTL > 0:
-			calls = append(calls, Call{Key: c.Key, Args: []string{donePrefix + c.JobID, formatMillis(c.TTL)}})
+			args = append(args, donePrefix+c.JobID, millis)
 		default:
-			calls = append(calls, Call{Key: c.Key, Args: []string{leasedPrefix + c.Owner, "0"}})
+			args = append(args, leasedPrefix+c.Owner, "0")
 		}
+		calls = append(calls, Call{Key: c.Key, Args: args[len(args)-2:]})
 	}
 	_, err := s.store.Run(ctx, finishScript, calls...)
 	if err == nil {

@@ -35,10 +35,15 @@ func NewOwner() string { return strconv.FormatUint(rand.Uint64(), 36) }
 // Hold is Acquire for leases that the store renews until Commit, Release or Abandon. After an
 // error nothing is held.
 func (s *Store) Hold(ctx context.Context, claims ...Claim) ([]Status, error) {
+	return s.HoldWith(ctx, claims, func() ([]Status, error) { return s.Acquire(ctx, LeaseTime, claims...) })
+}
+
+// HoldWith is Hold for a script that takes the leases as part of its work. acquire may change the owners.
+func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]Status, error)) ([]Status, error) {
 	if err := s.flushOutcomes(ctx); err != nil {
 		return nil, err
 	}
-	statuses, err := s.Acquire(ctx, LeaseTime, claims...)
+	statuses, err := acquire()
 	l := &s.leases
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -70,8 +75,14 @@ func (s *Store) Abandon(claims ...Claim) {
 
 // Release is Finish for held leases. If the store fails, it is repeated in the background.
 func (s *Store) Release(ctx context.Context, claims ...Claim) {
+	s.ReleaseWith(claims, func() error { return s.Finish(ctx, claims...) })
+}
+
+// ReleaseWith is Release for a script that frees the leases as part of its work. During an outage
+// that script does not run, and the leases are freed later.
+func (s *Store) ReleaseWith(claims []Claim, free func() error) {
 	s.Abandon(claims...)
-	if s.health.Down() || s.Finish(ctx, claims...) != nil {
+	if s.health.Down() || free() != nil {
 		s.FinishLater(claims...)
 	}
 }

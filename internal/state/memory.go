@@ -47,7 +47,7 @@ func (m *Memory) Run(_ context.Context, script *Script, calls []Call) ([]string,
 	if len(m.keys.values) >= m.keys.sweepAt {
 		m.keys.sweep()
 	}
-	if n := len(script.keys) + len(calls[0].Keys) + len(calls[0].Args); n >= MaxArguments {
+	if n := len(script.keys) + len(calls[0].Keys) + len(calls[0].Args) + len(calls[0].Shared); n >= MaxArguments {
 		return nil, fmt.Errorf("a call has %d keys and arguments", n)
 	}
 	keys, args := m.vm.CreateTable(len(calls), 0), m.vm.CreateTable(2+len(calls)*len(calls[0].Args), 0)
@@ -59,6 +59,10 @@ func (m *Memory) Run(_ context.Context, script *Script, calls []Call) ([]string,
 	}
 	args.Append(lua.LString("0"))
 	args.Append(lua.LString(strconv.Itoa(len(calls))))
+	args.Append(lua.LString(strconv.Itoa(len(calls[0].Shared))))
+	for _, arg := range calls[0].Shared {
+		args.Append(lua.LString(arg))
+	}
 	for _, call := range calls {
 		for _, arg := range call.Args {
 			args.Append(lua.LString(arg))

@@ -46,22 +46,24 @@ func NewRedis(client redis.UniversalClient, prefix string, overdraft bool) *Redi
 // Run implements Backend.
 func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string, error) {
 	perCall := 1 + len(script.keys) + len(calls[0].Keys) + len(calls[0].Args)
-	size := max(min(maxScriptCalls, MaxArguments/perCall), 1)
+	size := max(min(maxScriptCalls, (MaxArguments-len(calls[0].Shared))/perCall), 1)
 	if r.sharded.Load() {
 		size = 1
 	}
 	chunks := slices.Collect(slices.Chunk(calls, size))
-	cmds := make([]*redis.Cmd, len(chunks))
+	cmds := make([]*redis.StringSliceCmd, len(chunks))
 	for range 2 { // the second round sends the source to servers that lack it
 		pipe := r.client.Pipeline()
 		for i, chunk := range chunks {
-			if cmds[i] == nil {
-				keys, args := r.arguments(script, chunk)
-				cmds[i] = pipe.EvalSha(ctx, script.hash, keys, args...)
-			} else if redis.HasErrorPrefix(cmds[i].Err(), "NOSCRIPT") {
-				keys, args := r.arguments(script, chunk)
-				cmds[i] = pipe.Eval(ctx, script.source, keys, args...)
+			switch {
+			case cmds[i] == nil:
+				cmds[i] = r.command(ctx, "evalsha", script.hash, script, chunk)
+			case redis.HasErrorPrefix(cmds[i].Err(), "NOSCRIPT"):
+				cmds[i] = r.command(ctx, "eval", script.source, script, chunk)
+			default:
+				continue
 			}
+			_ = pipe.Process(ctx, cmds[i]) // it only queues the command
 		}
 		_, err := pipe.Exec(ctx)
 		switch {
@@ -74,7 +76,7 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 	}
 	replies := make([]string, 0, len(calls))
 	for _, cmd := range cmds {
-		part, err := cmd.StringSlice()
+		part, err := cmd.Result()
 		if err != nil {
 			return nil, RefreshSlots(ctx, r.client, err)
 		}
@@ -83,18 +85,30 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 	return replies, nil
 }
 
-func (r *Redis) arguments(script *Script, calls []Call) (keys []string, args []any) {
-	keys = script.keysOf(r.prefix, calls)
+// command returns an EVAL or EVALSHA. Its arguments are pointers, which are not copied to the heap.
+func (r *Redis) command(ctx context.Context, name, code string, script *Script, calls []Call) *redis.StringSliceCmd {
+	keys, shared := script.keysOf(r.prefix, calls), calls[0].Shared
 	if len(keys) > 1 && len(calls) == 1 && r.sharded.Load() {
 		keys = append(keys, keys[0]+FenceSuffix)
 	}
-	args = append(make([]any, 0, 2+len(calls)*len(calls[0].Args)), r.overdraft, len(calls))
-	for _, call := range calls {
-		for j := range call.Args {
-			args = append(args, &call.Args[j]) // a pointer is not copied to the heap
-		}
+	args := make([]any, 0, 6+len(keys)+len(shared)+len(calls)*len(calls[0].Args))
+	args = append(args, name, code, len(keys), keys[0]) // a Cluster client takes the slot from a string
+	args = appendPointers(args, keys[1:])
+	args = append(args, r.overdraft, len(calls), len(shared))
+	args = appendPointers(args, shared)
+	for i := range calls {
+		args = appendPointers(args, calls[i].Args)
 	}
-	return keys, args
+	cmd := redis.NewStringSliceCmd(ctx, args...)
+	cmd.SetFirstKeyPos(3)
+	return cmd
+}
+
+func appendPointers(args []any, values []string) []any {
+	for i := range values {
+		args = append(args, &values[i])
+	}
+	return args
 }
 
 // Close implements Backend.

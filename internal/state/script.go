@@ -3,7 +3,6 @@ package state
 import (
 	"embed"
 	"io/fs"
-	"slices"
 	"strings"
 	"sync"
 
@@ -39,21 +38,27 @@ type Script struct {
 //	redis.call(command, ...)  any other command in memoryCommands
 //	declared(name)            name if the call has declared that key, and otherwise false
 //	lacksKeys()               whether declared has returned false
+//	shared()                  the values of Call.Shared
 //
 // A script touches only the keys that it declares, which start with key and share its {hash tag}.
 // The comment "-- @keys :a :b" lists the suffixes that it always needs, and Call.Keys adds others.
 // A script that finds out from its data which keys it needs asks declared. If it lacks one, it
 // must return without a write; Store.Run then repeats the call with those keys.
 //
-// The comment "-- @include a b" inserts other files. Lua prints numbers with 14 digits, so format
-// larger ones with %.0f.
+// The comment "-- @include a b" inserts other files. If there is a line "-- @each", the function
+// starts there, and the text before it runs once for a batch of calls. Lua prints numbers with 14
+// digits, so format larger ones with %.0f.
 func LoadScript(files fs.FS, name string) *Script {
 	var body strings.Builder
 	keys := appendSource(&body, files, name)
 
 	var frame strings.Builder
 	appendSource(&frame, sources, "frame")
-	source := strings.Replace(frame.String(), scriptMarker, body.String(), 1)
+	setup, each, split := strings.Cut(body.String(), eachMarker)
+	if !split {
+		setup, each = "", setup
+	}
+	source := strings.NewReplacer(setupMarker, setup, scriptMarker, each).Replace(frame.String())
 	compile := func() (*lua.FunctionProto, error) {
 		chunk, err := parse.Parse(strings.NewReader(source), name)
 		if err != nil {
@@ -64,7 +69,8 @@ func LoadScript(files fs.FS, name string) *Script {
 	return &Script{keys: keys, source: source, hash: redis.NewScript(source).Hash(), compiled: sync.OnceValues(compile)}
 }
 
-const scriptMarker = "-- @script"
+// The first two mark places in the frame.
+const setupMarker, scriptMarker, eachMarker = "-- @setup", "-- @script", "-- @each"
 
 // appendSource adds a file with its includes, and returns the keys that they declare. It leaves
 // out comments, which an embedded Redis would parse at every call.
@@ -81,7 +87,7 @@ func appendSource(source *strings.Builder, files fs.FS, name string) (keys []str
 			for _, included := range strings.Fields(line)[2:] {
 				keys = append(keys, appendSource(source, files, included)...)
 			}
-		case strings.HasPrefix(line, scriptMarker), !strings.HasPrefix(line, "--"):
+		case strings.HasPrefix(line, "-- @"), !strings.HasPrefix(line, "--"):
 			source.WriteString(line)
 		}
 	}
@@ -95,7 +101,10 @@ func (s *Script) keysOf(prefix string, calls []Call) []string {
 		keys[i] = prefix + call.Key
 	}
 	for i, call := range calls {
-		for _, suffix := range slices.Concat(s.keys, call.Keys) {
+		for _, suffix := range s.keys {
+			keys = append(keys, keys[i]+suffix)
+		}
+		for _, suffix := range call.Keys {
 			keys = append(keys, keys[i]+suffix)
 		}
 	}

@@ -22,6 +22,9 @@ import (
 // callTimeout bounds one batch.
 const callTimeout = 2 * time.Second
 
+// probeInterval is a little less than the interval at which an idle engine checks its stages.
+const probeInterval = 1900 * time.Millisecond
+
 const checkKey = "{check}"
 
 // maxDeclarations bounds how often one call is repeated with more keys.
@@ -40,12 +43,14 @@ type Backend interface {
 	Close() error
 }
 
-// Call applies a script to one key. All calls of a batch have the same number of arguments. A
-// call has at most MaxArguments keys and arguments.
+// Call applies a script to one key. All calls of a batch have the same Shared, and the same number
+// of Args. A call has at most MaxArguments keys and arguments.
 type Call struct {
 	Key  string
 	Keys []string // suffixes of Key for the keys that this call needs beyond those of its script
 	Args []string
+	// Shared are arguments that are sent once for a batch.
+	Shared []string
 }
 
 // Store adds health and leases to a Backend. It is safe for concurrent use.
@@ -59,8 +64,9 @@ type Store struct {
 	check   *Script // tells whether a server that refused a call has recovered
 
 	health   storehealth.Status
-	refusing atomic.Bool // the last call got an error reply
-	probing  atomic.Bool // see Up
+	refusing atomic.Bool  // the last call got an error reply
+	probing  atomic.Bool  // see Up
+	probedAt atomic.Int64 // Unix milliseconds; see Probe
 
 	mu         sync.Mutex
 	timedOutAt time.Time // zero unless the last call timed out
@@ -190,6 +196,15 @@ func (s *Store) Responsive() error {
 func (s *Store) Check(ctx context.Context) error {
 	_, err := s.Run(ctx, checkScript, Call{Key: checkKey})
 	return err
+}
+
+// Probe is Check for idle engines. While the store is up, they share one call in each probeInterval.
+func (s *Store) Probe(ctx context.Context) error {
+	now, last := time.Now().UnixMilli(), s.probedAt.Load()
+	if s.health.Down() || now-last >= probeInterval.Milliseconds() && s.probedAt.CompareAndSwap(last, now) {
+		return s.Check(ctx)
+	}
+	return nil
 }
 
 // CheckCollections is Check for the commands on hashes and sorted sets.

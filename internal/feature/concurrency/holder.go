@@ -147,6 +147,8 @@ func (h *holder) sync(ctx context.Context, requests []*request) error {
 func (h *holder) beginCall(requests []*request, now time.Time) (keys []*key, updates []update, frees []int, sequence int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	n := len(requests) + len(h.dirty)
+	keys, updates, frees = make([]*key, 0, n), make([]update, 0, n), make([]int, 0, n)
 	add := func(k *key, want, postpone int) {
 		u := update{key: k.name, running: k.running, want: want, waiting: k.waiting - postpone, ended: k.ended, postpone: postpone}
 		if !k.waitingSince.IsZero() {

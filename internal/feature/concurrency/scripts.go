@@ -25,13 +25,11 @@ var (
 type scripts struct{ *state.Store }
 
 func (s scripts) sync(ctx context.Context, holder string, sequence, limit int, updates []update) ([]answer, error) {
-	calls, text := make([]state.Call, len(updates)), strconv.Itoa
-	sequenceText, limitText, lease := text(sequence), text(limit), micros(state.LeaseTime)
-	for i, u := range updates {
-		calls[i] = state.Call{Key: u.key, Args: []string{
-			holder, sequenceText, limitText, lease,
-			text(u.running), text(u.want), text(u.waiting), micros(u.waited), text(u.ended), micros(u.cost), text(u.postpone),
-		}}
+	calls, args := make([]state.Call, len(updates)), make([]string, len(updates))
+	shared := []string{holder, strconv.Itoa(sequence), strconv.Itoa(limit), micros(state.LeaseTime)}
+	for i := range updates {
+		args[i] = updates[i].encode()
+		calls[i] = state.Call{Key: updates[i].key, Args: args[i : i+1], Shared: shared}
 	}
 	replies, err := s.Run(ctx, syncScript, calls...)
 	answers := make([]answer, len(replies))
@@ -43,6 +41,17 @@ func (s scripts) sync(ctx context.Context, holder string, sequence, limit int, u
 		}
 	}
 	return answers, err
+}
+
+// encode joins the numbers, because each argument of a script costs Redis more than a few digits.
+func (u *update) encode() string {
+	text := make([]byte, 0, 64)
+	for _, n := range [...]int64{
+		int64(u.running), int64(u.want), int64(u.waiting), int64(u.postpone), u.waited.Microseconds(), int64(u.ended), u.cost.Microseconds(),
+	} {
+		text = append(strconv.AppendInt(text, max(n, 0), 10), ' ')
+	}
+	return string(text[:len(text)-1])
 }
 
 func (s scripts) usage(ctx context.Context, keys []listedKey) ([]KeyUsage, error) {

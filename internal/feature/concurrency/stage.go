@@ -76,7 +76,7 @@ func (all *requests) of(k *key) *request {
 
 func (h *holder) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if len(tickets) == 0 {
-		return h.store.Check(ctx)
+		return h.store.Probe(ctx)
 	}
 	asks := h.enqueue(tickets)
 	if len(asks) > 0 {

@@ -13,7 +13,7 @@ type store interface {
 	// offerBusiest adds keys to the list for listedFor. It keeps the maxListed with the highest load.
 	offerBusiest(ctx context.Context, process string, keys []listedKey) error
 	busiest(ctx context.Context, process string) ([]listedKey, error)
-	Check(ctx context.Context) error
+	Probe(ctx context.Context) error
 }
 
 // listedKey is a key in the list of the busiest ones.

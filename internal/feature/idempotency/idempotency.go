@@ -44,7 +44,7 @@ func (k *keys) claim(job *core.Job) state.Claim {
 
 func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if len(tickets) == 0 {
-		return k.store.Check(ctx)
+		return k.store.Probe(ctx)
 	}
 	claims := make([]state.Claim, len(tickets))
 	for i, ticket := range tickets {

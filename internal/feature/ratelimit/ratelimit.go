@@ -80,7 +80,7 @@ func (l *limiter) perBucket(op string, tickets []*core.Ticket) (requests []*requ
 
 func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if len(tickets) == 0 {
-		return l.store.Check(ctx)
+		return l.store.Probe(ctx)
 	}
 	requests := l.perBucket(opTake, tickets)
 	if err := l.run(ctx, requests); err != nil {

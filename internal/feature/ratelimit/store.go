@@ -10,7 +10,7 @@ import (
 type store interface {
 	// apply carries out each request atomically, and fills in its reply.
 	apply(ctx context.Context, p pace, requests []*request) error
-	Check(ctx context.Context) error
+	Probe(ctx context.Context) error
 }
 
 // pace is the interval between starts, and how far starts may run ahead of it.

@@ -1,8 +1,12 @@
 -- Wraps every script of the state store. script.go describes what a script may use.
 --
 -- KEYS starts with the main key of each call, and continues with the other keys that the calls use.
--- ARGV has the overdraft flag, the number of calls, and then equally many arguments for each call.
-local overdraft, calls = ARGV[1] == '1', tonumber(ARGV[2])
+-- ARGV has the overdraft flag, the number of calls, the number of shared arguments, those, and then
+-- equally many arguments for each call.
+local overdraft, calls, sharedEnd = ARGV[1] == '1', tonumber(ARGV[2]), 3 + ARGV[3]
+local redis, type, unpack, KEYS, ARGV = redis, type, unpack, KEYS, ARGV -- locals are faster
+
+local function shared() return unpack(ARGV, 4, sharedEnd) end
 
 local clock
 local function now()
@@ -57,13 +61,14 @@ end
 
 local function lacksKeys() return undeclared ~= nil end
 
+-- @setup
 local function apply(key, ...)
 -- @script
 end
 
-local replies, count, width = {}, 0, (#ARGV - 2) / calls
+local replies, count, width = {}, 0, (#ARGV - sharedEnd) / calls
 for i = 1, calls do
-  local reply = apply(KEYS[i], unpack(ARGV, 3 + (i - 1) * width, 2 + i * width))
+  local reply = apply(KEYS[i], unpack(ARGV, sharedEnd + 1 + (i - 1) * width, sharedEnd + i * width))
   if type(reply) == 'table' then
     for j = 1, #reply do replies[count + j] = reply[j] or '' end
     count = count + #reply

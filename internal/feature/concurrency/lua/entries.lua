@@ -12,12 +12,12 @@
 local ENTRY = '(;(%w+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+))'
 
 local t, min, max, tonumber = now(), math.min, math.max, tonumber
-local stored = redis.call('GET', key)
-local cost, freed, full, refused, tail, interval = 0, t, 0, 0, 0, 0
-if stored then
-  cost, freed, full, refused, tail, interval = stored:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+)')
-  cost, freed, full = tonumber(cost), tonumber(freed), tonumber(full)
-  refused, tail, interval = tonumber(refused), tonumber(tail), tonumber(interval)
+
+-- header returns the six numbers of a stored value, or those of a missing key.
+local function header(stored)
+  if not stored then return 0, t, 0, 0, 0, 0 end
+  local cost, freed, full, refused, tail, interval = stored:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+)')
+  return tonumber(cost), tonumber(freed), tonumber(full), tonumber(refused), tonumber(tail), tonumber(interval)
 end
 
-local function postponed() return tail > t and math.ceil((tail - t) / max(interval, 1)) or 0 end
+local function postponed(tail, interval) return tail > t and math.ceil((tail - t) / max(interval, 1)) or 0 end
