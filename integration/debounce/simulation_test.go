@@ -92,11 +92,11 @@ func (s *simulation) delayConfirmations(*config.Process) core.Extension {
 	}}
 }
 
-// beforeLease calls f once, when a worker next asks for the lease of a key.
+// beforeLease calls f once, when a worker next asks for the lease of a key. Only that call has a shared argument.
 func (s *simulation) beforeLease(f func()) {
 	var called atomic.Bool
 	s.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
-		if strings.HasSuffix(calls[0].Key, ":run") && !called.Swap(true) {
+		if strings.HasPrefix(calls[0].Key, "debounce:") && len(calls[0].Shared) > 0 && !called.Swap(true) {
 			f()
 		}
 		return apply()

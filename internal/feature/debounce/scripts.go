@@ -40,12 +40,20 @@ func (s scripts) number(ctx context.Context, jobs []newJob) ([]numbered, error) 
 }
 
 func (s scripts) confirm(ctx context.Context, jobs []storedJob) error {
-	_, err := s.Run(ctx, confirmScript, callsOf(jobs)...)
+	calls := make([]state.Call, len(jobs))
+	for i, job := range jobs {
+		calls[i] = state.Call{Key: job.key, Args: []string{formatNumber(job.sequence), formatNumber(job.publish), job.id}}
+	}
+	_, err := s.Run(ctx, confirmScript, calls...)
 	return err
 }
 
-func (s scripts) admit(ctx context.Context, jobs []storedJob) ([]verdict, error) {
-	replies, err := s.Run(ctx, admitScript, callsOf(jobs)...)
+func (s scripts) admit(ctx context.Context, jobs []storedJob, tokens []string) ([]verdict, error) {
+	calls, lease := make([]state.Call, len(jobs)), []string{strconv.FormatInt(state.LeaseTime.Milliseconds(), 10)}
+	for i, job := range jobs {
+		calls[i] = state.Call{Key: job.key, Args: []string{formatNumber(job.sequence), formatNumber(job.publish), job.id, tokens[i]}, Shared: lease}
+	}
+	replies, err := s.Run(ctx, admitScript, calls...)
 	verdicts := make([]verdict, len(replies))
 	for i, reply := range replies {
 		switch {
@@ -53,6 +61,8 @@ func (s scripts) admit(ctx context.Context, jobs []storedJob) ([]verdict, error)
 			verdicts[i] = verdict{superseded: true, latestID: reply[1:]}
 		case reply == "R":
 			verdicts[i].repeated = true
+		case reply == "W":
+			verdicts[i].inUse = true
 		default:
 			verdicts[i].sequence = parseNumber(reply)
 		}
@@ -63,18 +73,10 @@ func (s scripts) admit(ctx context.Context, jobs []storedJob) ([]verdict, error)
 func (s scripts) finish(ctx context.Context, ends []deliveryEnd) error {
 	calls := make([]state.Call, len(ends))
 	for i, end := range ends {
-		calls[i] = state.Call{Key: end.key, Args: []string{formatNumber(end.sequence), string(end.ending)}}
+		calls[i] = state.Call{Key: end.key, Args: []string{formatNumber(end.sequence), string(end.ending), end.owner}}
 	}
 	_, err := s.Run(ctx, finishScript, calls...)
 	return err
-}
-
-func callsOf(jobs []storedJob) []state.Call {
-	calls := make([]state.Call, len(jobs))
-	for i, job := range jobs {
-		calls[i] = state.Call{Key: job.key, Args: []string{formatNumber(job.sequence), formatNumber(job.publish), job.id}}
-	}
-	return calls
 }
 
 func formatMicros(d time.Duration) string { return strconv.FormatInt(d.Microseconds(), 10) }

@@ -19,10 +19,12 @@ func TestOnlyAConfirmedNewerJobSupersedes(t *testing.T) {
 		k := &keys{open: func() (*state.Store, error) { return store, nil }, process: "p", defaults: config.Debounce{Wait: time.Second, MaxWait: time.Hour}}
 		bursts := storeOn(store)
 		admit := func(job *core.Job) verdict {
-			verdicts, err := bursts.admit(t.Context(), []storedJob{k.describe(job)})
+			verdicts, err := bursts.admit(t.Context(), []storedJob{k.describe(job)}, []string{"token"})
 			if err != nil {
 				t.Fatal(err)
 			}
+			lease := state.Claim{Key: k.storeKey(job) + leaseSuffix, Owner: ownerOf(verdicts[0].sequence, "token")}
+			store.Release(t.Context(), lease)
 			return verdicts[0]
 		}
 		for seed := range uint64(5) {

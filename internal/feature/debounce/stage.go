@@ -18,8 +18,8 @@ const (
 	outageDelay = 500 * time.Millisecond
 )
 
-// admit discards the superseded jobs and leases the keys of the others. A ticket's value is the
-// *state.Claim that it holds. It returns no error, which would also stop the jobs without a key.
+// admit discards the superseded jobs and leases the keys of the others. It returns no error,
+// which would also stop the jobs without a key.
 func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 	store, err := k.open()
 	checked := err == nil && store.Up(ctx) && k.check(ctx, store, tickets) == nil
@@ -31,48 +31,43 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 	return nil
 }
 
-func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ticket) error {
-	current, numbers, err := k.dropSuperseded(ctx, store, tickets)
-	if len(current) == 0 {
-		return err
-	}
-	claims := make([]state.Claim, len(current))
-	for i, ticket := range current {
-		claims[i] = state.Claim{Key: k.storeKey(ticket.Job()) + leaseSuffix, Owner: formatNumber(numbers[i]) + "/" + state.NewOwner()}
-	}
-	statuses, err := store.Hold(ctx, claims...)
-	var leased []*core.Ticket
-	for i, status := range statuses {
-		if status.Acquired {
-			current[i].Value, leased = &claims[i], append(leased, current[i])
-		} else {
-			current[i].Wait(core.Wait{Reason: "debounce key in use", Key: claims[i].Key, Retry: retryDelay})
-		}
-	}
-	if err == nil { // a later job may have run on another host before the lease was taken
-		_, _, err = k.dropSuperseded(ctx, store, leased)
-	}
-	return err
+// lease is the value of a ticket whose job may run.
+type lease struct {
+	state.Claim
+	sequence uint64 // that its run counts as
 }
 
-// dropSuperseded rejects the jobs that must not run. It returns the others with the numbers of their runs.
-func (k *keys) dropSuperseded(ctx context.Context, store *state.Store, tickets []*core.Ticket) (current []*core.Ticket, numbers []uint64, err error) {
-	jobs := make([]storedJob, len(tickets))
+func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ticket) error {
+	jobs, tokens, claims := make([]storedJob, len(tickets)), make([]string, len(tickets)), make([]state.Claim, len(tickets))
 	for i, ticket := range tickets {
-		jobs[i] = k.describe(ticket.Job())
+		jobs[i], tokens[i] = k.describe(ticket.Job()), state.NewOwner()
+		claims[i] = state.Claim{Key: jobs[i].key + leaseSuffix, Owner: ownerOf(jobs[i].sequence, tokens[i])}
 	}
-	verdicts, err := storeOn(store).admit(ctx, jobs)
+	var verdicts []verdict
+	_, err := store.HoldWith(ctx, claims, func() (_ []state.Status, err error) {
+		verdicts, err = storeOn(store).admit(ctx, jobs, tokens)
+		statuses := make([]state.Status, len(verdicts))
+		for i, v := range verdicts {
+			statuses[i].Acquired = !v.superseded && !v.repeated && !v.inUse
+			if v.sequence != jobs[i].sequence {
+				claims[i].Owner = ownerOf(v.sequence, tokens[i])
+			}
+		}
+		return statuses, err
+	})
 	for i, v := range verdicts {
 		switch {
 		case v.superseded:
 			tickets[i].Reject(core.Discard(supersededError{v.latestID}))
 		case v.repeated:
 			tickets[i].Reject(core.Discard(&duplicate.Error{JobID: tickets[i].Job().ID}))
+		case v.inUse:
+			tickets[i].Wait(core.Wait{Reason: "debounce key in use", Key: claims[i].Key, Retry: retryDelay})
 		default:
-			current, numbers = append(current, tickets[i]), append(numbers, v.sequence)
+			tickets[i].Value = &lease{claims[i], v.sequence}
 		}
 	}
-	return current, numbers, err
+	return err
 }
 
 type supersededError struct{ latestID string }
@@ -82,8 +77,8 @@ func (e supersededError) Error() string { return "superseded by job " + e.latest
 // takeClaims removes the leases from tickets.
 func takeClaims(tickets ...*core.Ticket) (claims []state.Claim) {
 	for _, ticket := range tickets {
-		if claim, held := ticket.Value.(*state.Claim); held {
-			claims, ticket.Value = append(claims, *claim), nil
+		if l, held := ticket.Value.(*lease); held {
+			claims, ticket.Value = append(claims, l.Claim), nil
 		}
 	}
 	return claims
@@ -102,29 +97,31 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	if err != nil { // nothing was admitted
 		return
 	}
-	var ends []deliveryEnd
+	ends, freed := make([]deliveryEnd, 0, len(tickets)), make([]state.Claim, 0, len(tickets))
 	for _, ticket := range tickets {
 		end := ticket.Completion()
-		if described, ok := k.endOf(ticket, end); ok {
+		described, changes := k.endOf(ticket, end)
+		l, held := ticket.Value.(*lease)
+		switch {
+		case end.Abandoned: // the next run must not start beside it at once
+			store.Abandon(takeClaims(ticket)...)
+		case held && changes:
+			described.owner, freed, ticket.Value = l.Owner, append(freed, l.Claim), nil
+		}
+		if changes {
 			ends = append(ends, described)
 		}
-		if end.Abandoned { // the next run must not start beside it at once
-			store.Abandon(takeClaims(ticket)...)
-		}
 	}
-	if _, down := store.Outage(); !down {
-		_ = storeOn(store).finish(ctx, ends) // the store logs the error
-	}
+	store.ReleaseWith(freed, func() error { return storeOn(store).finish(ctx, ends) }) // the store logs an error
 	store.Release(ctx, takeClaims(tickets...)...)
 }
 
 // endOf reports false for a delivery that changes nothing: its job is superseded, or will return
 // without having run.
 func (k *keys) endOf(ticket *core.Ticket, end core.Completion) (_ deliveryEnd, ok bool) {
-	claim, held := ticket.Value.(*state.Claim)
+	l, held := ticket.Value.(*lease)
 	if held && end.Started {
-		number, _, _ := strings.Cut(claim.Owner, "/")
-		ended := deliveryEnd{key: k.storeKey(ticket.Job()), sequence: parseNumber(number), ending: endFailed}
+		ended := deliveryEnd{key: strings.TrimSuffix(l.Key, leaseSuffix), sequence: l.sequence, ending: endFailed}
 		if end.Outcome == core.OutcomeSuccess {
 			ended.ending = endSucceeded
 		}

@@ -11,9 +11,10 @@ type store interface {
 	number(ctx context.Context, jobs []newJob) ([]numbered, error)
 	// confirm records that the broker has the jobs.
 	confirm(ctx context.Context, jobs []storedJob) error
-	// admit confirms delivered jobs, and decides which of them may run.
-	admit(ctx context.Context, jobs []storedJob) ([]verdict, error)
-	// finish records the ends of deliveries.
+	// admit confirms delivered jobs, decides which of them may run, and leases their keys. Each job
+	// needs a new token. The owner of its lease is ownerOf(verdict.sequence, token).
+	admit(ctx context.Context, jobs []storedJob, tokens []string) ([]verdict, error)
+	// finish records the ends of deliveries, and frees their leases.
 	finish(ctx context.Context, ends []deliveryEnd) error
 }
 
@@ -37,6 +38,7 @@ type verdict struct {
 	superseded bool
 	latestID   string // of the job that supersedes it
 	repeated   bool   // a copy of its publish has succeeded
+	inUse      bool   // another job has the lease
 	sequence   uint64 // that its run counts as
 }
 
@@ -44,7 +46,10 @@ type deliveryEnd struct {
 	key      string
 	sequence uint64
 	ending   ending
+	owner    string // of the lease to free, if any
 }
+
+func ownerOf(sequence uint64, token string) string { return formatNumber(sequence) + "/" + token }
 
 type ending string
 

@@ -1,6 +1,8 @@
 -- Replies with a job's sequence number and delay. A burst does not end during a run, so that all
 -- publishes until the end of that run give one later run.
 -- @include record
+-- @each
+load(key, redis.call('GET', key))
 local wait, maxWait = ...
 wait, maxWait = tonumber(wait), tonumber(maxWait)
 if maxWait > 0 and inBurst() then

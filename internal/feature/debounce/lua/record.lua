@@ -1,4 +1,4 @@
--- Parses a key: one string of numbers, followed by the id of its latest job. Times and sequence
+-- Reads and writes a key: one string of numbers, followed by the id of its latest job. Times and sequence
 -- numbers are microseconds on the store's clock, and 0 means none.
 --
 --   issued        the highest number that a publisher was given
@@ -15,11 +15,18 @@
 --
 -- A key lasts for 7 days after its due time while a job is waiting, and otherwise for one day.
 -- @keys :run
-local text = redis.call('GET', key) or '0 0 0 0 0 0 0 0 0 '
-local issued, latest, publish, first, due, ran, succeeded, older, newer, latestID =
-  text:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (.*)$')
-issued, latest, publish, first, due = tonumber(issued), tonumber(latest), tonumber(publish), tonumber(first), tonumber(due)
-ran, succeeded, older, newer = tonumber(ran), tonumber(succeeded), tonumber(older), tonumber(newer)
+local DAY = 86400000
+
+local loaded, text, issued, latest, publish, first, due, ran, succeeded, older, newer, latestID
+
+-- load makes a key and its stored value the subject of the other functions.
+local function load(name, stored)
+  loaded, text = name, stored or '0 0 0 0 0 0 0 0 0 '
+  issued, latest, publish, first, due, ran, succeeded, older, newer, latestID =
+    text:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (.*)$')
+  issued, latest, publish, first, due = tonumber(issued), tonumber(latest), tonumber(publish), tonumber(first), tonumber(due)
+  ran, succeeded, older, newer = tonumber(ran), tonumber(succeeded), tonumber(older), tonumber(newer)
+end
 
 local function decimal(n) return string.format('%.0f', n) end
 
@@ -28,12 +35,12 @@ local function save()
     issued, latest, publish, first, due, ran, succeeded, older, newer) .. latestID
   if changed == text then return end
   local days = latest > ran and 7 or 1
-  set(key, changed, 'PX', decimal(math.max(due - now(), 0) / 1000 + days * 86400000))
+  set(loaded, changed, 'PX', decimal(math.max(due - now(), 0) / 1000 + days * DAY))
 end
 
 -- running returns the number of the job that holds the lease, or nil.
 local function running()
-  return tonumber((redis.call('GET', key .. ':run') or ''):match('^L(%d+)/') or '')
+  return tonumber((redis.call('GET', loaded .. ':run') or ''):match('^L(%d+)/') or '')
 end
 
 local function inBurst() return latest > math.max(ran, newer, running() or 0) end
