@@ -24,7 +24,7 @@ type contender struct {
 	lacks map[string]string
 }
 
-// publish stores one batch and may be called by one goroutine at a time.
+// publish stores one batch. Only that of a featureSet may be called concurrently.
 type publish = func(batch []orderPaid) error
 
 type connectPublisher = func(ctx context.Context, addr string) (publish, error)

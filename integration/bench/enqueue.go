@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync"
 	"time"
 )
 
-// enqueue publishes from one goroutine in batches of t.Batch, each confirmed
-// before the next.
+// enqueue publishes from t.Callers goroutines, or one, in batches of t.Batch. Each waits for a
+// confirmation before its next batch.
 func enqueue(ctx context.Context, env environment, t trial, c contender) (values, error) {
 	publish, err := c.publisher(ctx, env.addr)
 	if err != nil {
@@ -17,10 +19,19 @@ func enqueue(ctx context.Context, env environment, t trial, c contender) (values
 		return nil, err
 	}
 	beginCPU, begin := ownCPU(), time.Now()
-	for n := 0; n < t.Jobs; n += t.Batch {
-		if err := publish(orders(n, min(n+t.Batch, t.Jobs))); err != nil {
-			return nil, err
-		}
+	callers := max(t.Callers, 1)
+	errs := make([]error, callers)
+	var all sync.WaitGroup
+	for i := range callers {
+		all.Go(func() {
+			for n := i * t.Batch; n < t.Jobs && errs[i] == nil; n += callers * t.Batch {
+				errs[i] = publish(orders(n, min(n+t.Batch, t.Jobs)))
+			}
+		})
+	}
+	all.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
 	}
 	took, cpu := time.Since(begin), ownCPU()-beginCPU
 	stored, err := c.held(ctx, env.probe)

@@ -11,15 +11,18 @@ func featuresFamily() family {
 	const (
 		idempotent, limited, all, throttled = "idempotency", "rate limit", "all three", "throttled"
 		stateless, debounced, steps, mapped = "no state store", "debounce", "workflow", "mapping"
-		guarded                             = "breaker"
+		guarded, keyed, concurrent          = "breaker", "concurrency limit", "enqueue 1, 32 callers"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
-	drained := []string{stateless, plainWorker, guarded, mapped, trackedWorker, debounced, steps, idempotent, limited, all}
+	drained := []string{stateless, plainWorker, guarded, mapped, trackedWorker, debounced, steps, idempotent, limited, keyed, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
+	}
+	publishCost := func(row string, least float64) target {
+		return target{what: row + ", tracked / plain", row: row, who: trackedWorker, value: rate, over: &divisor{row, plainWorker}, least: least, goal: least}
 	}
 	return family{
 		name: "features", start: startRedis, probe: probeRedis, limit: plainWorker,
@@ -33,6 +36,7 @@ func featuresFamily() family {
 			featureSet{tracked: true}.contender(trackedWorker, "with tracking"),
 			featureSet{queue: consumer.QueueConfig{IdempotencyTTL: time.Hour}}.contender(idempotent, "with idempotency"),
 			featureSet{queue: consumer.QueueConfig{RateLimit: unreached}}.contender(limited, "with a rate limit by tenant that is never reached"),
+			limitedTo(2, "meta.idempotencyKey").contender(keyed, "with a concurrency limit for which every job has its own key"),
 			featureSet{tracked: true, queue: consumer.QueueConfig{IdempotencyTTL: time.Hour, RateLimit: unreached}}.contender(all, "with all three"),
 			featureSet{queue: consumer.QueueConfig{RateLimit: reached}}.contender(throttled, "with 10 jobs a second per tenant"),
 		},
@@ -41,6 +45,7 @@ func featuresFamily() family {
 			{trial{Row: distant, Kind: "drain", Jobs: 50_000, Concurrency: 64, StoreLatency: time.Millisecond}, drained},
 			{trial{Row: behind, Kind: "behind", Jobs: 100_000, Concurrency: 64}, []string{plainWorker, throttled}},
 			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, trackedWorker, debounced, steps}},
+			{trial{Row: concurrent, Kind: "enqueue", Jobs: 30_000, Batch: 1, Callers: 32}, []string{plainWorker, trackedWorker}},
 			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, trackedWorker, debounced, steps}},
 		},
 		summary: []headline{
@@ -51,10 +56,12 @@ func featuresFamily() family {
 			{label: "Redis memory per job, bytes", row: noop, value: "store_bytes_per_job"},
 			{label: "wait behind 100,000 jobs of another tenant, ms", row: behind, value: "wait_ms"},
 			{label: "publish one at a time, jobs/s", row: single, value: rate},
+			{label: "the same from 32 goroutines, jobs/s", row: concurrent, value: rate},
 			{label: "publish 100 at a time, jobs/s", row: batched, value: rate},
 		},
 		targets: []target{
-			cost(trackedWorker, 0.4), cost(idempotent, 0.5), cost(limited, 0.7), cost(all, 0.3), cost(guarded, 0.9),
+			cost(trackedWorker, 0.4), cost(idempotent, 0.5), cost(limited, 0.7), cost(all, 0.35), cost(guarded, 0.9),
+			cost(debounced, 0.3), cost(keyed, 0.45), publishCost(single, 0.4), publishCost(concurrent, 0.6),
 			{what: "unused state store / none", row: noop, who: plainWorker, value: rate, over: &divisor{noop, stateless}, least: 0.95, goal: 0.95},
 			{what: "bytes per record", row: noop, who: trackedWorker, value: "store_bytes_per_job", atMost: true, least: 900, goal: 900},
 			{what: "peak RSS with all three, MiB", row: noop, who: all, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},

@@ -21,6 +21,7 @@ type trial struct {
 	Jitter       time.Duration `json:"jitter,omitempty"`        // each job sleeps up to this much longer
 	Padding      int           `json:"padding,omitempty"`       // drain: bytes added to each payload
 	Batch        int           `json:"batch,omitempty"`         // enqueue: jobs a call
+	Callers      int           `json:"callers,omitempty"`       // enqueue: goroutines that share the publisher
 	Over         time.Duration `json:"over,omitempty"`          // how long the job's times spread, or the idle time
 	StoreLatency time.Duration `json:"store_latency,omitempty"` // added to each round trip to a feature's store
 	Most         int           `json:"-"`                       // repetitions of its row, 0 = as many as are asked for
