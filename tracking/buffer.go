@@ -3,6 +3,7 @@ package tracking
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/wait"
@@ -35,6 +36,9 @@ type buffer struct {
 	updates []*update // queued for writing, oldest first
 	bytes   int
 	written int // updates stored so far
+	// writing is closed at the end of the write in progress, and nil without one. One write at a time
+	// keeps the updates in order.
+	writing chan struct{}
 }
 
 // openLocked buffers an update, or counts it as dropped and reports false.
@@ -140,49 +144,64 @@ func (t *Tracker) Flush(ctx context.Context) error {
 // their writes.
 func (t *Tracker) flushQueued(ctx context.Context) error {
 	t.mu.Lock()
-	end, done := t.buffer.written+len(t.buffer.updates), len(t.buffer.updates) == 0
-	t.mu.Unlock()
+	defer t.mu.Unlock()
 	var err error
-	for !done && err == nil {
-		select {
-		case t.writing <- struct{}{}:
-			done, err = t.writeNext(ctx, end)
-			<-t.writing
-		case <-ctx.Done():
-			err = ctx.Err()
+	for end := t.buffer.written + len(t.buffer.updates); t.buffer.written < end && err == nil; {
+		if t.buffer.writing == nil {
+			err = t.writeNextLocked(ctx)
+		} else {
+			err = t.awaitWriteLocked(ctx)
 		}
 	}
 	return storeError(err)
 }
 
-// writeNext stores one batch, unless the updates before position end are stored. A batch that
-// fails stays in the buffer.
-func (t *Tracker) writeNext(ctx context.Context, end int) (done bool, err error) {
-	t.mu.Lock()
-	batch, size := t.buffer.take(end)
+// awaitWriteLocked waits for the end of another caller's write. It releases the lock meanwhile.
+func (t *Tracker) awaitWriteLocked(ctx context.Context) error {
+	ended := t.buffer.writing
 	t.mu.Unlock()
-	if len(batch) == 0 {
-		return true, nil
+	defer t.mu.Lock()
+	select {
+	case <-ended:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	if err := t.write(ctx, batch); err != nil {
-		return false, err
-	}
-	if t.space.allowance.Add(-int64(size)) < 0 {
-		t.makeSpace(ctx)
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	clear(t.buffer.updates[:len(batch)])
-	t.buffer.updates = t.buffer.updates[len(batch):]
-	t.buffer.bytes -= size
-	t.buffer.written += len(batch)
-	return t.buffer.written >= end, nil
 }
 
-// take freezes and returns the oldest updates, if one lies before position end.
-func (b *buffer) take(end int) (batch []*update, size int) {
+// writeNextLocked stores one batch. It releases the lock meanwhile. A batch that fails stays in the buffer.
+func (t *Tracker) writeNextLocked(ctx context.Context) error {
+	b := &t.buffer
+	batch, size := b.take()
+	b.writing = make(chan struct{})
+	defer func() {
+		close(b.writing)
+		b.writing = nil
+	}()
+	if err := t.writeUnlocked(ctx, batch, size); err != nil {
+		return err
+	}
+	clear(b.updates[:len(batch)])
+	b.updates = b.updates[len(batch):]
+	b.bytes -= size
+	b.written += len(batch)
+	return nil
+}
+
+func (t *Tracker) writeUnlocked(ctx context.Context, batch []*update, size int) error {
+	t.mu.Unlock()
+	defer t.mu.Lock()
+	err := t.write(ctx, batch)
+	if err == nil && t.space.allowance.Add(-int64(size)) < 0 {
+		t.makeSpace(ctx)
+	}
+	return err
+}
+
+// take freezes and returns the oldest updates.
+func (b *buffer) take() (batch []*update, size int) {
 	n := 0
-	for ; b.written < end && n < min(len(b.updates), writeBatch) && size < writeBatchBytes; n++ {
+	for ; n < min(len(b.updates), writeBatch) && size < writeBatchBytes; n++ {
 		b.updates[n].taken = true
 		size += b.updates[n].size
 	}
@@ -205,7 +224,9 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 	limited, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	now := time.Now()
-	err := t.store.modify(limited, ids, func(n *entry) {
+	t.wrote.Store(true)
+	onlyPublishes := !slices.ContainsFunc(batch, func(u *update) bool { return !u.isPublish() })
+	err := t.store.modifyGuessing(limited, ids, onlyPublishes, func(n *entry) {
 		for _, u := range byID[n.id] {
 			t.options.apply(n, u, now)
 		}

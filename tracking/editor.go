@@ -13,14 +13,19 @@ import (
 // with another writer it calls fn again with the newer entry. fn must not keep pointers to the
 // entry or its records, because their memory is reused.
 func (s entryStore) modify(ctx context.Context, ids []string, fn func(*entry)) error {
+	return s.modifyGuessing(ctx, ids, false, fn)
+}
+
+// modifyGuessing is modify, which saves a round trip if it is right that the ids are new.
+func (s entryStore) modifyGuessing(ctx context.Context, ids []string, likelyNew bool, fn func(*entry)) error {
 	if len(ids) == 0 {
 		return nil
 	}
 	var batches []*editBatch
-	err := s.Modify(ctx, ids, func(ids, entries []string, reserve storage.Reserve) ([]storage.Change, error) {
+	err := s.Modify(ctx, ids, likelyNew, func(ids, entries []string) []storage.Change {
 		batch := editBatches.Get().(*editBatch)
 		batches = append(batches, batch)
-		return batch.edit(ids, entries, reserve, fn)
+		return batch.edit(ids, entries, fn)
 	})
 	if err != nil { // the store may still be sending arguments that point into the batches
 		return err
@@ -35,8 +40,8 @@ func (s entryStore) modify(ctx context.Context, ids []string, fn func(*entry)) e
 
 // deleteRecord returns the editor with which a full memory store gives up a record.
 func deleteRecord(key string) storage.Editor {
-	return func(ids, entries []string, reserve storage.Reserve) ([]storage.Change, error) {
-		return new(editBatch).edit(ids, entries, reserve, func(n *entry) {
+	return func(ids, entries []string) []storage.Change {
+		return new(editBatch).edit(ids, entries, func(n *entry) {
 			e := n.at(key)
 			e.changed, e.removed, e.deleted = true, true, true
 		})
@@ -60,12 +65,11 @@ type editSlot struct {
 	rows      [1]storage.Row
 }
 
-// edit decodes entries, passes each to fn, numbers the new records and encodes those that have
-// changed. It leaves entries in an unknown format alone.
-func (b *editBatch) edit(ids, entries []string, reserve storage.Reserve, fn func(*entry)) ([]storage.Change, error) {
-	b.slots = slices.Grow(b.slots[:0], len(ids))[:len(ids)]
+// edit decodes entries, passes each to fn, and encodes those that have changed. It leaves entries in
+// an unknown format alone.
+func (b *editBatch) edit(ids, entries []string, fn func(*entry)) []storage.Change {
 	b.changes = slices.Grow(b.changes[:0], len(ids))
-	var created []*edit
+	b.slots = slices.Grow(b.slots[:0], len(ids))[:len(ids)]
 	for i, id := range ids {
 		slot := &b.slots[i]
 		n, err := slot.decode(id, entries[i])
@@ -74,37 +78,14 @@ func (b *editBatch) edit(ids, entries []string, reserve storage.Reserve, fn func
 		}
 		slot.hadMarker = n.marker() != nil
 		slot.stale = n.staleMessages()
+		n.hadDue = !n.due().IsZero()
 		fn(n)
-		if !n.changed() {
-			continue
-		}
-		b.changes = append(b.changes, storage.Change{ID: id, Position: i})
-		for _, e := range n.records {
-			if e.Seq == 0 && e.stored() {
-				created = append(created, e)
-			}
+		if n.changed() {
+			b.changes = append(b.changes, storage.Change{ID: id, Position: i})
+			slot.describe(&b.changes[len(b.changes)-1])
 		}
 	}
-	if err := number(created, reserve); err != nil {
-		return nil, err
-	}
-	for i := range b.changes {
-		change := &b.changes[i]
-		b.slots[change.Position].describe(change)
-	}
-	return b.changes, nil
-}
-
-// number gives new records their sequence numbers.
-func number(created []*edit, reserve storage.Reserve) error {
-	if len(created) == 0 {
-		return nil
-	}
-	last, err := reserve(len(created))
-	for i, e := range created {
-		e.Seq = last - int64(len(created)-1-i)
-	}
-	return err
+	return b.changes
 }
 
 // describe tells the store what the edit of the slot's entry means for its indexes.
@@ -117,14 +98,14 @@ func (s *editSlot) describe(change *storage.Change) {
 	if m != nil {
 		change.Marker = codec.Encode(nil, m, markerLayout)
 	}
-	change.HadMarker, change.Due = s.hadMarker, n.due()
+	change.HadMarker, change.HadDue, change.Due = s.hadMarker, n.hadDue, n.due()
 	stale := n.staleMessages()
 	change.StaleRemoved, change.StaleAdded = staleOnlyIn(s.stale, stale), staleOnlyIn(stale, s.stale)
 	change.Rows = s.rows[:0]
 	for _, e := range n.records {
 		if e.changed {
 			change.Rows = append(change.Rows, storage.Row{
-				Key: e.key(), Seq: e.Seq, From: e.listedIn, To: e.index(),
+				Key: e.key(), Seq: e.Seq, SeqAt: e.seqAt, From: e.listedIn, To: e.index(),
 				Finished: e.State.Finished(), Removed: e.removed, Deleted: !e.stored(), HasLogs: e.hasLogs,
 				Envelope: e.envelope, Omitted: e.omitted(), Logs: e.logs, Events: e.events, Worked: e.worked,
 			})

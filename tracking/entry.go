@@ -16,6 +16,7 @@ import (
 type entry struct {
 	id      string
 	records []*edit // the first is blank if unused
+	hadDue  bool    // before the edit, the store listed it as due at some time
 }
 
 // key names a record in indexes and in the keys of its envelope and log.

@@ -80,9 +80,9 @@ func newIndexingBackend(backend storage.Backend, fields []jobmatch.Field) *index
 	return b
 }
 
-func (b *indexingBackend) Modify(ctx context.Context, ids []string, edit storage.Editor) error {
-	return b.Backend.Modify(ctx, ids, func(ids, entries []string, reserve storage.Reserve) ([]storage.Change, error) {
-		changes, err := edit(ids, entries, reserve)
+func (b *indexingBackend) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
+	return b.Backend.Modify(ctx, ids, likelyNew, func(ids, entries []string) []storage.Change {
+		changes := edit(ids, entries)
 		for i := range changes {
 			changes[i].Fields = b.names
 			for j := range changes[i].Rows {
@@ -91,7 +91,7 @@ func (b *indexingBackend) Modify(ctx context.Context, ids []string, edit storage
 				}
 			}
 		}
-		return changes, err
+		return changes
 	})
 }
 

@@ -17,6 +17,15 @@ func (t *Tracker) Healthy() bool { return !t.lookups.Down() && !t.writes.Down() 
 // Check tests the connection to the store and its permissions. It changes no data.
 func (t *Tracker) Check(ctx context.Context) error { return storeError(t.store.Check(ctx)) }
 
+// checkInterval is a little less than the interval at which an idle engine checks its stages.
+const checkInterval = 1900 * time.Millisecond
+
+// isCheckDue lets the idle engines of an OS process share one check of a healthy store.
+func (t *Tracker) isCheckDue() bool {
+	now, last := time.Now().UnixMilli(), t.checkedAt.Load()
+	return t.lookups.Down() || now-last >= checkInterval.Milliseconds() && t.checkedAt.CompareAndSwap(last, now)
+}
+
 // health is the status of one kind of store call. A replica, for example, refuses writes but
 // still answers lookups.
 type health struct {

@@ -75,6 +75,7 @@ func (r *record) deriveExtension() {
 }
 
 func recordLayout(c *codec.Codec, r *record) {
+	r.seqAt = c.Written()
 	codec.Ints(c, &r.Seq, &r.revision, &r.Progress.Done, &r.Progress.Total)
 	codec.Ints(c, &r.Attempt, &r.MaxAttempts, &r.Progress.Percent, &r.step, (*int)(&r.Priority))
 	codec.Texts(c, &r.Process, &r.Type, (*string)(&r.State), &r.Error, &r.Reason)

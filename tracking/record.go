@@ -16,6 +16,7 @@ import (
 type record struct {
 	Job
 	slot      int       // tells apart the records of an entry
+	seqAt     int       // where Seq is in the entry, after that has been encoded
 	origin    string    // the publisher's name for Process, if that differs
 	publishes []publish // oldest first
 	reports   int64     // progress reports made by id; each restarts the handler's time limit

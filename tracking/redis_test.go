@@ -71,6 +71,7 @@ func TestRedisLeavesRecordsOfALaterFormatAlone(t *testing.T) {
 // after a lost reply.
 type requestWatcher struct {
 	largest atomic.Int64
+	writes  atomic.Int64 // scripts and reads of entries
 	resends bool
 }
 
@@ -96,6 +97,9 @@ func (w *requestWatcher) ProcessPipelineHook(next redis.ProcessPipelineHook) red
 }
 
 func (w *requestWatcher) note(cmd redis.Cmder) {
+	if cmd.Name() == "evalsha" || cmd.Name() == "hmget" {
+		w.writes.Add(1)
+	}
 	for n := int64(len(cmd.Args())); w.largest.Load() < n; {
 		w.largest.Store(n)
 	}
@@ -138,4 +142,15 @@ func TestRedisAppliesAResentCommitOnce(t *testing.T) {
 		n.records[0].changed = edits < 10
 	}))
 	equal(t, "edits", edits, 1)
+}
+
+func TestRedisRecordsAPublishWithOneRequest(t *testing.T) {
+	t.Parallel()
+	client, watcher := connect(t, testredis.Start(t).URL()), &requestWatcher{}
+	client.AddHook(watcher)
+	f := newFixture(t, NewRedisStore(client, ""), Options{})
+	f.record("first", 0)
+	equal(t, "requests for a new id", watcher.writes.Swap(0), 1)
+	f.enqueue("p", f.newPublish("first"))
+	equal(t, "requests for a known id", watcher.writes.Swap(0), 2)
 }

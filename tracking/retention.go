@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	sweepInterval = 500 * time.Millisecond
-	sweepBatch    = 512
 	// maxScanPause is the longest time between two looks at the oldest record of an index.
 	maxScanPause = time.Minute
 	// skipPause is added for each record that a scan read and kept, which bounds the load.
@@ -33,31 +31,10 @@ func (r *record) retainedSince() time.Time {
 	return r.UpdatedAt
 }
 
-// sweep promotes, recovers and deletes records. After an error they are still due, so a later
-// sweep handles them.
-func (t *Tracker) sweep() {
-	t.makeSpace(t.running)
-	t.sweepAt(time.Now())
-}
-
-func (t *Tracker) sweepAt(now time.Time) {
+// expireRecords deletes the records whose retention has ended.
+func (t *Tracker) expireRecords(now time.Time) {
 	t.sweeping.Lock()
 	defer t.sweeping.Unlock()
-	for more := true; more; {
-		ctx, cancel := context.WithTimeout(t.running, storeTimeout)
-		ids, err := t.store.Due(ctx, now, sweepBatch)
-		if err == nil {
-			err = t.store.modify(ctx, ids, func(n *entry) {
-				for _, e := range n.records {
-					t.options.expire(e, now)
-				}
-			})
-		}
-		if cancel(); err != nil {
-			return
-		}
-		more = len(ids) == sweepBatch
-	}
 	ctx, cancel := context.WithTimeout(t.running, storeTimeout)
 	defer cancel()
 	processes, _ := t.store.Processes(ctx)

@@ -86,8 +86,8 @@ func watched[T any](b *watchedBackend, method string, call func() (T, error)) (n
 	return call()
 }
 
-func (b *watchedBackend) Modify(ctx context.Context, ids []string, edit storage.Editor) error {
-	_, err := watched(b, "Modify", func() (any, error) { return nil, b.Backend.Modify(ctx, ids, edit) })
+func (b *watchedBackend) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
+	_, err := watched(b, "Modify", func() (any, error) { return nil, b.Backend.Modify(ctx, ids, likelyNew, edit) })
 	return err
 }
 
@@ -202,9 +202,7 @@ func (f *fixture) rewrite(id string, encode func(*entry) []byte) {
 	n, err := f.store.read(f.ctx, id)
 	must(f.t, err)
 	change := storage.Change{ID: id, Entry: encode(n)}
-	must(f.t, f.store.Modify(f.ctx, []string{id}, func([]string, []string, storage.Reserve) ([]storage.Change, error) {
-		return []storage.Change{change}, nil
-	}))
+	must(f.t, f.store.Modify(f.ctx, []string{id}, false, func(_, _ []string) []storage.Change { return []storage.Change{change} }))
 }
 
 // downgrade stores a record as a host does that knows only the base layout.
@@ -240,4 +238,11 @@ func (f *fixture) publishThrough(jobs ...*core.Job) {
 	}
 	confirm := func(context.Context, []core.Outgoing) []error { return nil }
 	f.Extension("p").Publish(confirm)(f.ctx, outgoing)
+}
+
+// sweepAt is a whole sweep at another time.
+func (t *Tracker) sweepAt(now time.Time) {
+	if _, err := t.sweepDue(now); err == nil {
+		t.expireRecords(now)
+	}
 }

@@ -19,6 +19,7 @@ const (
 
 // space keeps finished records from filling a store, which may also be the broker.
 type space struct {
+	headroom  atomic.Int64 // at the last check
 	allowance atomic.Int64 // bytes that may be written before the next check
 	full      atomic.Bool  // the store is full and has nothing to evict
 
@@ -33,8 +34,9 @@ func (t *Tracker) makeSpace(ctx context.Context) {
 	defer cancel()
 	for {
 		headroom, full, err := t.store.Headroom(ctx)
-		// A quarter, because the broker and other hosts write too.
-		if t.space.allowance.Store(max(headroom/4, 64<<10)); err != nil {
+		t.space.headroom.Store(headroom)
+		t.space.allowance.Store(max(headroom/4, 64<<10)) // a quarter, because the broker and other hosts write too
+		if err != nil {
 			return
 		}
 		if headroom >= 0 || !t.evict(ctx) {

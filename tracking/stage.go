@@ -60,6 +60,9 @@ func (h *hooks) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if !h.required && (len(tickets) == 0 || h.lookups.Outage() >= outageWait) {
 		return nil
 	}
+	if len(tickets) == 0 && !h.isCheckDue() {
+		return nil
+	}
 	markers, err := h.lookUp(ctx, jobIDs(tickets))
 	if err != nil && !h.required {
 		for _, ticket := range tickets {

@@ -22,6 +22,7 @@ func testStore(t *testing.T, open func(*testing.T) Store) {
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"ShuffledAndRepeatedUpdates":         testShuffledUpdates,
 		"RecordsOfOneID":                     testRecordsOfOneID,
+		"NumbersFollowTheWrites":             testNumbersFollowTheWrites,
 		"RangesAndCounts":                    testRangesAndCounts,
 		"Search":                             testSearch,
 		"WhereComparesValues":                testWhereComparesValues,
@@ -168,6 +169,29 @@ func testRecordsOfOneID(t *testing.T, f *fixture) {
 	f.ran("b", waiting, core.OutcomeSuccess)
 	f.sweepAfter(4 * day)
 	f.wantGone("j")
+}
+
+// One write numbers several records of one entry, across the point where a number needs a second byte.
+func testNumbersFollowTheWrites(t *testing.T, f *fixture) {
+	const ids = 40
+	var want []string
+	f.record("0", 0) // so the guess that all ids are new is wrong
+	for i := range ids {
+		for _, process := range []string{"a", "b", "c"} {
+			f.Published(f.ctx, process, core.Outgoing{Job: f.newPublish(strconv.Itoa(i))})
+			want = append(want, fmt.Sprint(len(want)+2, " ", i, " ", process))
+		}
+	}
+	page, err := f.List(f.ctx, Query{Ascending: true, Limit: MaxPageSize, Offset: 1})
+	must(t, err)
+	var got []string
+	for _, job := range page.Jobs {
+		got = append(got, fmt.Sprint(job.Seq, " ", job.ID, " ", job.Process))
+		numbered, err := f.GetBySeq(f.ctx, job.Seq)
+		must(t, err)
+		equal(t, "the job with that number", []string{numbered.ID, numbered.Process}, []string{job.ID, job.Process})
+	}
+	equal(t, "jobs", got, want)
 }
 
 func testRangesAndCounts(t *testing.T, f *fixture) {
@@ -332,12 +356,10 @@ func testRetentionAndMarkers(t *testing.T, f *fixture) {
 	}
 }
 
-func TestEditReportsOnlyChangedEntriesAndReservesOnlyForNewRecords(t *testing.T) {
+func TestEditReportsOnlyChangedEntries(t *testing.T) {
 	t.Parallel()
-	refuse := func(int) (int64, error) { return 0, errDown }
-	changes, err := new(editBatch).edit([]string{"same", "changed"}, []string{recordV1, recordV1}, refuse, func(n *entry) {
+	changes := new(editBatch).edit([]string{"same", "changed"}, []string{recordV1, recordV1}, func(n *entry) {
 		n.records[0].changed = n.id == "changed"
 	})
-	must(t, err)
 	equal(t, "changes", []any{len(changes), changes[0].ID, changes[0].Position}, []any{1, "changed", 1})
 }

@@ -35,11 +35,12 @@ type shared struct {
 	stop    context.CancelFunc
 	loops   sync.WaitGroup
 	wake    chan struct{} // capacity 1: the buffer has updates
-	writing chan struct{} // capacity 1: held while a batch is written, which keeps updates in order
 
 	clock       atomic.Int64
 	dropped     atomic.Int64
 	slowLookups atomic.Int64 // consecutive
+	wrote       atomic.Bool  // since the last sweep
+	checkedAt   atomic.Int64 // Unix milliseconds; see isCheckDue
 	lookups     health
 	writes      health
 	space       space
@@ -58,14 +59,15 @@ func New(store Store, options Options) *Tracker {
 	host, _ := os.Hostname() // only a label
 	t := &Tracker{shared: &shared{
 		store: entryStore{store.backend()}, options: options.withDefaults(), worker: fmt.Sprintf("%s:%d", host, os.Getpid()),
-		wake: make(chan struct{}, 1), writing: make(chan struct{}, 1), runs: map[*core.Job]*run{},
+		wake: make(chan struct{}, 1), runs: map[*core.Job]*run{},
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}
 	t.running, t.stop = context.WithCancel(context.Background())
 	t.startIndexer()
 	t.loops.Go(t.writeLoop)
 	t.every(watchInterval, t.watch)
-	t.every(sweepInterval, t.sweep)
+	times := &sweeper{activeAt: time.Now()}
+	t.every(sweepInterval, func() { t.sweep(times) })
 	return t
 }
 

@@ -51,6 +51,9 @@ func Decode[T any](data string, value *T, layout func(*Codec, *T)) error {
 // Reading reports whether the layout is called by Decode.
 func (c *Codec) Reading() bool { return c.reading }
 
+// Written returns the length of the output so far.
+func (c *Codec) Written() int { return len(c.out) }
+
 // AtEnd reports whether a value that is being read has no further fields.
 func (c *Codec) AtEnd() bool { return c.reading && c.pos == len(c.in) }
 
@@ -67,18 +70,28 @@ func (c *Codec) Length(n int) int {
 // Ints are varints.
 func Ints[T ~int | ~int64](c *Codec, fields ...*T) {
 	for _, field := range fields {
-		if !c.reading {
-			var varint [binary.MaxVarintLen64]byte
-			c.out = append(c.out, varint[:binary.PutVarint(varint[:], int64(*field))]...)
-			continue
+		if c.reading {
+			*field = T(c.readVarint())
+		} else {
+			c.out = binary.AppendVarint(c.out, int64(*field))
 		}
-		n, size := binary.Varint([]byte(c.in[c.pos:min(len(c.in), c.pos+binary.MaxVarintLen64)]))
-		if size <= 0 {
-			c.corrupt = true
-			return
-		}
-		*field, c.pos = T(n), c.pos+size
 	}
+}
+
+// readVarint is binary.Varint on the input, without a copy of it.
+func (c *Codec) readVarint() int64 {
+	var n uint64
+	for shift := 0; c.pos < len(c.in) && shift < 64; shift += 7 {
+		b := c.in[c.pos]
+		c.pos++
+		n |= uint64(b&0x7f) << shift
+		if b < 0x80 {
+			c.corrupt = c.corrupt || shift == 63 && b > 1
+			return int64(n>>1) ^ -int64(n&1)
+		}
+	}
+	c.corrupt = true
+	return 0
 }
 
 // Texts are bytes after their length. Empty JSON is read as nil.

@@ -4,6 +4,7 @@ package memstore
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
@@ -65,33 +66,42 @@ func New(maxBytes int, deleteRecord func(key string) storage.Editor) *Store {
 }
 
 // Modify implements storage.Backend. It holds the lock throughout, so edits never conflict.
-func (s *Store) Modify(_ context.Context, ids []string, edit storage.Editor) error {
+func (s *Store) Modify(_ context.Context, ids []string, _ bool, edit storage.Editor) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for part := range slices.Chunk(ids, editBatch) {
-		if err := s.modifyLocked(part, edit); err != nil {
-			return err
-		}
+		s.modifyLocked(part, edit)
 	}
 	s.compact()
 	return nil
 }
 
-func (s *Store) modifyLocked(ids []string, edit storage.Editor) error {
+func (s *Store) modifyLocked(ids []string, edit storage.Editor) {
 	entries := make([]string, len(ids))
 	for i, id := range ids {
 		entries[i] = s.entries[id].data
 	}
-	changes, err := edit(ids, entries, s.reserve)
+	changes := edit(ids, entries)
 	for i := range changes {
+		s.number(&changes[i])
 		s.apply(&changes[i])
 	}
-	return err
 }
 
-func (s *Store) reserve(n int) (int64, error) {
-	s.seq += int64(n)
-	return s.seq, nil
+// number gives the new records of a change their sequence numbers.
+func (s *Store) number(change *storage.Change) {
+	growth := 0
+	for i := range change.Rows {
+		r := &change.Rows[i]
+		if !r.IsNew() {
+			continue
+		}
+		s.seq++
+		r.Seq = s.seq
+		at, varint := r.SeqAt+growth, binary.AppendVarint(nil, r.Seq)
+		change.Entry = slices.Replace(change.Entry, at, at+1, varint...)
+		growth += len(varint) - 1
+	}
 }
 
 func (s *Store) apply(change *storage.Change) {
@@ -174,7 +184,7 @@ func (s *Store) evict(allowed func(*row) bool) {
 			return
 		}
 		if r.Seq != 0 && allowed(r) {
-			_ = s.modifyLocked([]string{storage.IDOf(r.Key)}, s.deleteRecord(r.Key)) // only reserve could fail
+			s.modifyLocked([]string{storage.IDOf(r.Key)}, s.deleteRecord(r.Key))
 		}
 	}
 }

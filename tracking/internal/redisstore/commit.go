@@ -28,17 +28,24 @@ type span struct{ from, to int }
 type row struct {
 	*storage.Row
 	member *string
+	// number is Seq, or for a new record its ordinal among those of the batch, from 1.
+	number int64
 }
 
 func newCommit(prefix string, changes []storage.Change, stamps []string) (keys []string, args []any) {
 	c := commit{prefix: prefix, keys: []string{prefix + keyJobs, prefix + keyEvents, prefix + keyProbe}, args: make([]any, 4, 96+9*len(changes))}
 	expected, rows := make([]byte, 0, len(noStamp)*len(changes)), make([]row, 0, len(changes))
+	var created []createdRecord
 	for i := range changes {
 		change := &changes[i]
 		expected = append(expected, stamps[change.Position]...)
 		c.args = append(c.args, &change.ID)
 		for j := range change.Rows {
-			r := row{Row: &change.Rows[j], member: &change.ID}
+			r := row{Row: &change.Rows[j], member: &change.ID, number: change.Rows[j].Seq}
+			if r.IsNew() {
+				created = append(created, createdRecord{i, r.SeqAt})
+				r.number = int64(len(created))
+			}
 			if r.Key != change.ID {
 				r.member = &r.Key
 			}
@@ -48,12 +55,13 @@ func newCommit(prefix string, changes []storage.Change, stamps []string) (keys [
 	c.ids = span{4, len(c.args)}
 	stamp := make([]byte, len(noStamp))
 	_, _ = rand.Read(stamp) // never fails
-	c.addEntries(changes, stamp)
+	entries := c.addEntries(changes, stamp)
 	c.addStale(changes)
 	c.addIndexes(rows)
 	c.addContents(rows)
 	c.addFields(changes[0].Fields, rows)
 	c.addEvents(rows)
+	c.addNumbering(created, entries)
 	c.args[0], c.args[1], c.args[2], c.args[3] = len(changes), expected, len(c.args)+1, stamp
 	return c.keys, append(c.args, c.commands...)
 }
@@ -102,9 +110,10 @@ func (c *commit) add(command, key string, args ...any) {
 	}
 }
 
-func (c *commit) addEntries(changes []storage.Change, stamp []byte) {
+// addEntries returns the position of each entry in args.
+func (c *commit) addEntries(changes []storage.Change, stamp []byte) (positions []int) {
 	var deleted, due, notDue, marked, unmarked []any
-	values := make([]any, 0, 2*len(changes))
+	values, positions := make([]any, 0, 2*len(changes)), make([]int, len(changes))
 	for i := range changes {
 		change := &changes[i]
 		id := &change.ID
@@ -112,11 +121,12 @@ func (c *commit) addEntries(changes []storage.Change, stamp []byte) {
 			deleted = append(deleted, id)
 		} else {
 			values = append(values, id, append(change.Entry, stamp...))
+			positions[i] = len(c.args) + len(values) - 1
 		}
-		if change.Due.IsZero() {
-			notDue = append(notDue, id)
-		} else {
+		if !change.Due.IsZero() {
 			due = append(due, change.Due.UnixMilli()+1, id)
+		} else if change.HadDue {
+			notDue = append(notDue, id)
 		}
 		if change.Marker != nil {
 			marked = append(marked, id, change.Marker)
@@ -124,21 +134,23 @@ func (c *commit) addEntries(changes []storage.Change, stamp []byte) {
 			unmarked = append(unmarked, id)
 		}
 	}
+	c.add("HSET", keyJobs, values...) // first, for positions
 	c.add("HDEL", keyJobs, deleted...)
-	c.add("HSET", keyJobs, values...)
 	c.add("ZREM", keyDue, notDue...)
 	c.add("ZADD", keyDue, due...)
 	c.add("HDEL", keyMarkers, unmarked...)
 	c.add("HSET", keyMarkers, marked...)
+	return positions
 }
 
 func (c *commit) addIndexes(rows []row) {
 	leaving, joining := map[index][]any{}, map[index][]any{}
-	for _, r := range rows {
+	for i := range rows {
+		r := &rows[i]
 		from, to := index(r.From), index(r.To)
 		if from != to {
 			leaving[from] = append(leaving[from], r.member)
-			joining[to] = append(joining[to], &r.Seq, r.member)
+			joining[to] = append(joining[to], r.argument("SCORES", &r.number), r.member)
 		}
 	}
 	delete(leaving, index{})

@@ -144,7 +144,7 @@ func (c *commit) addFields(fields []string, rows []row) {
 			if !r.Removed && r.Envelope == nil {
 				continue
 			}
-			member := fieldMember(storage.Listed{Key: r.Key, Seq: r.Seq})
+			member := r.argument("MEMBERS", fieldMember(storage.Listed{Key: r.Key, Seq: r.number}))
 			if r.Removed || r.Terms[i] == storage.TermAbsent {
 				leaving = append(leaving, member)
 			} else {

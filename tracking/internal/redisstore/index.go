@@ -44,7 +44,10 @@ func (i index) directory() string {
 // indexes returns the sets that a query covers. It includes empty states, because a job can
 // enter one before the sets are read.
 func (s *store) indexes(ctx context.Context, filter storage.Filter) (found []index, err error) {
-	processes, err := s.Processes(ctx)
+	processes := []string{filter.Process}
+	if filter.Process == "" {
+		processes, err = s.Processes(ctx)
+	}
 	for _, process := range processes {
 		for _, state := range filter.States {
 			i := storage.Index{Process: process, Type: filter.Type, State: state}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -81,7 +82,13 @@ func (s *store) Load(ctx context.Context, keys []string) (loaded []storage.Loade
 // readFields is HMGET for any number of fields.
 func (s *store) readFields(ctx context.Context, key string, fields []string) (values []any, err error) {
 	if len(fields) <= state.MaxArguments {
-		return s.client.HMGet(ctx, s.prefix+key, fields...).Result()
+		args := append(make([]any, 0, 2+len(fields)), "hmget", s.prefix+key)
+		for i := range fields {
+			args = append(args, &fields[i]) // a pointer is not copied to the heap
+		}
+		cmd := redis.NewSliceCmd(ctx, args...)
+		_ = s.client.Process(ctx, cmd) // cmd has the error
+		return cmd.Result()
 	}
 	for part := range slices.Chunk(fields, state.MaxArguments) {
 		read, err := s.readFields(ctx, key, part)
@@ -103,6 +110,11 @@ func (s *store) Markers(ctx context.Context, ids []string) ([]string, error) {
 }
 
 func (s *store) Due(ctx context.Context, now time.Time, limit int) ([]string, error) {
+	// Usually nothing is due, and hosted plans bill a script and each of its commands.
+	count, err := s.client.ZCount(ctx, s.prefix+keyDue, "-inf", strconv.FormatInt(now.UnixMilli(), 10)).Result()
+	if count == 0 {
+		return nil, err
+	}
 	retryAt := now.Add(claimTime)
 	return claimDue.Run(ctx, s.client, []string{s.prefix + keyDue}, now.UnixMilli(), retryAt.UnixMilli(), limit).StringSlice()
 }

@@ -14,7 +14,6 @@ var (
 	commitScript = loadScript("commit")
 	fieldScript  = loadScript("field")
 	claimDue     = loadScript("claim_due")
-	takeNumbers  = loadScript("take_numbers")
 	trimStale    = loadScript("trim_stale")
 	checkScript  = loadScript("check")
 )

@@ -1,7 +1,6 @@
 package redisstore
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -28,78 +27,91 @@ func splitStamp(reply any) (entry, stamp string) {
 	return value[:end], value[end:]
 }
 
+// snapshot is what a writer takes to be stored under some ids.
+type snapshot struct {
+	ids, entries, stamps []string
+}
+
+// add appends an element of the reply of HMGET on keyJobs.
+func (s *snapshot) add(id string, reply any) {
+	entry, stamp := splitStamp(reply)
+	s.ids, s.entries, s.stamps = append(s.ids, id), append(s.entries, entry), append(s.stamps, stamp)
+}
+
+func (s *snapshot) slice(from, to int) snapshot {
+	return snapshot{s.ids[from:to], s.entries[from:to], s.stamps[from:to]}
+}
+
 // Modify uses optimistic locking: a batch is committed only if each of its entries still has the
 // stamp that it was read with. Batches that conflict are retried in smaller ones, so one busy entry
 // cannot hold up the others.
-func (s *store) Modify(ctx context.Context, ids []string, edit storage.Editor) (err error) {
-	for size := commitBatch; len(ids) > 0 && err == nil; size = (size + 3) / 4 {
-		ids, err = s.tryModify(ctx, ids, size, edit)
+func (s *store) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) (err error) {
+	values := make([]any, len(ids))
+	if !likelyNew {
+		values, err = s.readFields(ctx, keyJobs, ids)
+	}
+	n := len(values)
+	known := snapshot{make([]string, 0, n), make([]string, 0, n), make([]string, 0, n)}
+	for i, value := range values {
+		known.add(ids[i], value)
+	}
+	if likelyNew {
+		known, err = s.tryModify(ctx, known, commitBatch, edit)
+	}
+	for size := commitBatch; len(known.ids) > 0 && err == nil; size = (size + 3) / 4 {
+		known, err = s.tryModify(ctx, known, size, edit)
 	}
 	return err
 }
 
-// tryModify commits up to size entries in each script, and returns the ids that conflicted. It
-// edits the next part of the ids while Redis writes the previous one.
-func (s *store) tryModify(ctx context.Context, ids []string, size int, edit storage.Editor) ([]string, error) {
-	values, err := s.readFields(ctx, keyJobs, ids)
-	if err != nil {
-		return nil, err
-	}
-	entries, stamps := make([]string, len(ids)), make([]string, len(ids))
-	for i, value := range values {
-		entries[i], stamps[i] = splitStamp(value)
-	}
-	reserve := func(n int) (int64, error) {
-		return takeNumbers.Run(ctx, s.client, []string{s.prefix + keyCounters}, n).Int64()
-	}
-	parts := (len(ids) + commitBatch - 1) / commitBatch
-	conflicts, errs := make([][]string, parts), make([]error, parts)
-	var writes sync.WaitGroup
-	for i := range parts {
-		from, to := i*commitBatch, min((i+1)*commitBatch, len(ids))
-		changes, err := edit(ids[from:to], entries[from:to], reserve)
+// tryModify commits up to size entries in each script, and returns those that conflicted as they are
+// now. It edits the next part while Redis writes the previous one. The parts are written in order,
+// which is that of their sequence numbers.
+func (s *store) tryModify(ctx context.Context, known snapshot, size int, edit storage.Editor) (conflicts snapshot, err error) {
+	var writing sync.WaitGroup
+	for from := 0; from < len(known.ids); from += commitBatch {
+		to := min(from+commitBatch, len(known.ids))
+		part := known.slice(from, to)
+		var calls []commitCall
+		for batch := range slices.Chunk(edit(part.ids, part.entries), size) {
+			calls = appendCommits(calls, s.prefix, batch, part.stamps)
+		}
+		writing.Wait()
 		if err != nil {
-			errs[i] = err
 			break
 		}
-		write := func() { conflicts[i], errs[i] = s.commit(ctx, changes, stamps[from:to], size) }
-		if to < len(ids) {
-			writes.Go(write)
+		write := func() { err = s.commit(ctx, calls, &conflicts) }
+		if to < len(known.ids) {
+			writing.Go(write)
 		} else {
 			write()
 		}
 	}
-	writes.Wait()
-	return slices.Concat(conflicts...), cmp.Or(errs...)
+	return conflicts, err
 }
 
-// commit writes changes in one round trip, in batches of up to size, and returns the ids of the
-// batches that conflicted. stamps is indexed by Change.Position.
-func (s *store) commit(ctx context.Context, changes []storage.Change, stamps []string, size int) (conflicts []string, err error) {
-	var calls []commitCall
-	for batch := range slices.Chunk(changes, size) {
-		calls = appendCommits(calls, s.prefix, batch, stamps)
-	}
+// commit sends calls in one round trip, and adds the entries of those that conflicted.
+func (s *store) commit(ctx context.Context, calls []commitCall, conflicts *snapshot) error {
 	pipe, replies := s.client.Pipeline(), make([]*redis.Cmd, len(calls))
 	for i, call := range calls {
 		replies[i] = commitScript.EvalSha(ctx, pipe, call.keys, call.args...)
 	}
-	_, err = pipe.Exec(ctx)
+	_, err := pipe.Exec(ctx)
 	if err != nil && !redis.HasErrorPrefix(err, "NOSCRIPT") {
-		return nil, err
+		return err
 	}
 	for i, call := range calls {
 		reply := replies[i]
 		if redis.HasErrorPrefix(reply.Err(), "NOSCRIPT") {
 			reply = commitScript.Eval(ctx, s.client, call.keys, call.args...)
 		}
-		stored, err := reply.Bool()
+		current, err := reply.Slice()
 		if err != nil {
-			return nil, err
+			return err
 		}
-		for j := 0; !stored && j < len(call.changes); j++ {
-			conflicts = append(conflicts, call.changes[j].ID)
+		for j, value := range current {
+			conflicts.add(call.changes[j].ID, value)
 		}
 	}
-	return conflicts, nil
+	return nil
 }

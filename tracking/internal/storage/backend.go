@@ -19,8 +19,9 @@ type Backend interface {
 	// Modify passes the entries of distinct ids to edit, and applies each Change atomically. If
 	// another writer has changed an entry meanwhile, Modify edits the newer entry. The calls of edit
 	// do not overlap. After an error any of the changes may have been applied, and the store may
-	// still be reading them.
-	Modify(ctx context.Context, ids []string, edit Editor) error
+	// still be reading them. likelyNew lets it pass "" for each entry first, in place of a read. edit
+	// must then change every entry that is "".
+	Modify(ctx context.Context, ids []string, likelyNew bool, edit Editor) error
 	// Read returns the entry of an id, or "".
 	Read(ctx context.Context, id string) (string, error)
 	// Load returns one result for each record key. Its entry and envelope are from the same moment.
@@ -62,12 +63,8 @@ type Backend interface {
 // ErrBadPosition is returned by Backend.Events for a position that is no event id.
 var ErrBadPosition = errors.New("not an event id")
 
-// Editor returns the changes to some entries, in their order. An unknown id has the entry "". It
-// calls reserve if it needs sequence numbers for new records.
-type Editor func(ids, entries []string, reserve Reserve) ([]Change, error)
-
-// Reserve takes n consecutive sequence numbers and returns the last.
-type Reserve func(n int) (last int64, err error)
+// Editor returns the changes to some entries, in their order. An unknown id has the entry "".
+type Editor func(ids, entries []string) []Change
 
 // Loaded is the entry that contains a record, and that record's envelope. Either may be empty.
 type Loaded struct{ Entry, Envelope string }

@@ -28,8 +28,9 @@ type Change struct {
 	Marker    []byte
 	HadMarker bool
 
-	Due  time.Time // from when Backend.Due returns the id; zero = never
-	Rows []Row     // the records that have changed
+	Due    time.Time // from when Backend.Due returns the id; zero = never
+	HadDue bool
+	Rows   []Row // the records that have changed, in the order of the entry
 
 	Fields []string // whose indexes the writer updates; the same in all its changes
 
@@ -38,8 +39,11 @@ type Change struct {
 
 // Row is the change to one record of an entry.
 type Row struct {
-	Key      string
+	Key string
+	// Seq is 0 for a new record. The store gives it the next sequence number, and puts that into
+	// Change.Entry: as a signed varint, in place of the byte at SeqAt.
 	Seq      int64
+	SeqAt    int
 	From, To Index // the zero Index if it is not listed
 
 	Finished bool // a full store gives it up first
@@ -54,6 +58,9 @@ type Row struct {
 	Events   []Event
 	Worked   time.Duration
 }
+
+// IsNew reports whether the store must number the record.
+func (r *Row) IsNew() bool { return r.Seq == 0 && !r.Deleted }
 
 // Omitted names the parts of a job that its stored envelope lacks.
 type Omitted struct{ Payload, Meta bool }

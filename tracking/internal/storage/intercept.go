@@ -27,8 +27,8 @@ func callThrough[T any](ctx context.Context, s intercepted, call func() (T, erro
 	return value, nil
 }
 
-func (s intercepted) Modify(ctx context.Context, ids []string, edit Editor) error {
-	return s.around(ctx, func() error { return s.Backend.Modify(ctx, ids, edit) })
+func (s intercepted) Modify(ctx context.Context, ids []string, likelyNew bool, edit Editor) error {
+	return s.around(ctx, func() error { return s.Backend.Modify(ctx, ids, likelyNew, edit) })
 }
 
 func (s intercepted) Read(ctx context.Context, id string) (string, error) {

@@ -1,0 +1,35 @@
+package tracking
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+func TestIdleTrackerCallsItsStoreLess(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		var checks atomic.Int64
+		r.backend.setHeadroom(func() (int64, bool, error) {
+			checks.Add(1)
+			return 1 << 30, false, nil
+		})
+		engines := []*core.Stage{r.Extension("a").Stage, r.ExtensionWith("b", OutageWait).Stage, r.ExtensionWith("c", OutageWait).Stage}
+		time.Sleep(idleAfter + sweepInterval/2)
+		sweeps := r.backend.count("Due")
+		checks.Store(0)
+		for range 40 {
+			for _, stage := range engines {
+				must(t, stage.Admit(r.ctx, nil))
+			}
+			time.Sleep(2 * time.Second)
+		}
+		equal(t, "sweeps, lookups and memory checks in 80 s", []int{r.backend.count("Due") - sweeps, r.backend.count("Markers"), int(checks.Load())}, []int{80, 40, 10})
+	})
+}
+
+func (b *watchedBackend) Due(ctx context.Context, now time.Time, limit int) ([]string, error) {
+	return watched(b, "Due", func() ([]string, error) { return b.Backend.Due(ctx, now, limit) })
+}
