@@ -31,7 +31,8 @@ func (t *Tracker) sweep(s *sweeper) {
 		s.activeAt = now
 	}
 	active := now.Sub(s.activeAt) < idleAfter
-	if !active && now.Sub(s.sweptAt) < idleSweepInterval {
+	scanDue := t.hasScanDue(now)
+	if !active && !scanDue && now.Sub(s.sweptAt) < idleSweepInterval {
 		return
 	}
 	s.sweptAt = now
@@ -45,7 +46,7 @@ func (t *Tracker) sweep(s *sweeper) {
 	if found {
 		s.activeAt = now
 	}
-	if err == nil && (active || now.Sub(s.listedAt) >= idleCheckInterval || t.hasScanDue(now)) {
+	if err == nil && (active || scanDue || now.Sub(s.listedAt) >= idleCheckInterval) {
 		s.listedAt = now
 		t.expireRecords(now)
 	}

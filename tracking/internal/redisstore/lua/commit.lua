@@ -6,11 +6,12 @@
 -- n ids, further arguments, then the commands. A command is its name, the position of its key in
 -- KEYS, and its first and last argument in ARGV, so that several can share their arguments.
 -- Returns an empty list, or after a conflict the stored entries.
+-- luacheck: globals ARGV (the numbers of new records are put into it)
 -- @include field_marks
-local jobs, events, args = KEYS[1], KEYS[2], ARGV
-local n, expected, commandsAt, ownStamp = tonumber(args[1]), args[2], tonumber(args[3]), args[4]
+local jobs, events = KEYS[1], KEYS[2]
+local n, expected, commandsAt, ownStamp = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3]), ARGV[4]
 
-local records, stamps, sub = redis.call('HMGET', jobs, unpack(args, 5, n + 4)), {}, string.sub
+local records, stamps, sub = redis.call('HMGET', jobs, unpack(ARGV, 5, n + 4)), {}, string.sub
 for i = 1, n do
   stamps[i] = records[i] and sub(records[i], -8) or '--------'
   if stamps[i] == ownStamp then return {} end -- the client has resent the call
@@ -31,42 +32,42 @@ end
 local base -- the new records get the sequence numbers after it
 local deletes -- whether entries may have gone
 local fields = {} -- the indexes of fields that this write updates
-for at = commandsAt, #args, 4 do
-  local name, key, first, last = args[at], KEYS[tonumber(args[at + 1])], tonumber(args[at + 2]), tonumber(args[at + 3])
+for at = commandsAt, #ARGV, 4 do
+  local name, key, first, last = ARGV[at], KEYS[tonumber(ARGV[at + 1])], tonumber(ARGV[at + 2]), tonumber(ARGV[at + 3])
   if name == 'NUMBER' then -- pairs of an entry's position and the offset of a number in it
     local count = (last - first + 1) / 2
     base = redis.call('HINCRBY', key, 'seq', count) - count
     for i = count, 1, -1 do -- backwards, because a number moves the later ones of its entry
-      local position, offset = tonumber(args[first + 2 * i - 2]), tonumber(args[first + 2 * i - 1])
-      local entry = args[position]
-      args[position] = sub(entry, 1, offset) .. string.char(varintBytes(2 * (base + i))) .. sub(entry, offset + 2)
+      local position, offset = tonumber(ARGV[first + 2 * i - 2]), tonumber(ARGV[first + 2 * i - 1])
+      local entry = ARGV[position]
+      ARGV[position] = sub(entry, 1, offset) .. string.char(varintBytes(2 * (base + i))) .. sub(entry, offset + 2)
     end
   elseif name == 'SCORES' then -- the positions of ordinals
     for i = first, last do
-      local position = tonumber(args[i])
-      args[position] = string.format('%.0f', base + args[position])
+      local position = tonumber(ARGV[i])
+      ARGV[position] = string.format('%.0f', base + ARGV[position])
     end
   elseif name == 'MEMBERS' then -- the positions of members of field indexes, which start with ordinals
     for i = first, last do
-      local position = tonumber(args[i])
-      local member = args[position]
+      local position = tonumber(ARGV[i])
+      local member = ARGV[position]
       local number = base + tonumber(sub(member, 1, 14), 16)
-      args[position] = string.format('%07x%07x', math.floor(number / 2 ^ 28), number % 2 ^ 28) .. sub(member, 15)
+      ARGV[position] = string.format('%07x%07x', math.floor(number / 2 ^ 28), number % 2 ^ 28) .. sub(member, 15)
     end
   elseif name == 'FIELD' then -- ZADD to an index that a tracker has started
     if redis.call('EXISTS', key) == 1 then
       fields[#fields + 1] = key
-      if first <= last then redis.call('ZADD', key, unpack(args, first, last)) end
+      if first <= last then redis.call('ZADD', key, unpack(ARGV, first, last)) end
     end
   elseif name == 'XADD' and #fields > 0 then
     local previous = lastWrite(events)
-    local own = redis.call(name, key, unpack(args, first, last))
+    local own = redis.call(name, key, unpack(ARGV, first, last))
     for _, index in ipairs(fields) do advanceTip(index, previous, own) end
   elseif name ~= 'UNLIST' then
     deletes = deletes or name == 'HDEL'
-    redis.call(name, key, unpack(args, first, last))
+    redis.call(name, key, unpack(ARGV, first, last))
   elseif redis.call('EXISTS', key) == 0 then -- remove an empty index from its directory
-    redis.call('SREM', KEYS[tonumber(args[first])], args[last])
+    redis.call('SREM', KEYS[tonumber(ARGV[first])], ARGV[last])
   end
 end
 
