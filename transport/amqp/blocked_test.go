@@ -39,6 +39,7 @@ func TestMemoryAlarmKeepsConnectionsAndDuplicatesARetryAtMostOnce(t *testing.T) 
 	w.contains(w.diagnose(direct), "error alarms: the broker blocks publishers: low on memory") // takes broker.CallTimeout
 	managed, err := New(vhost.URL, Options{Management: server.Management()})
 	w.must(err)
+	defer managed.Close(t.Context())
 	cause, err := managed.Full(t.Context(), nil)
 	w.must(err)
 	w.contains(cause, "an alarm for memory on ")

@@ -84,6 +84,7 @@ func (h *harness) Open(t testing.TB) core.Driver {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { d.Close(context.Background()) })
 	p := &osProcess{Driver: d, proxy: proxy}
 	h.mu.Lock()
 	h.processes = append(h.processes, p)

@@ -15,7 +15,7 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
-// DeadLetters reads, replays and purges a dead-letter queue. Each call opens its own connection.
+// DeadLetters reads, replays and purges a dead-letter queue. Each Visit opens its own connection.
 // Only one Visit runs at a time across all processes, because a reader's unacknowledged messages
 // are invisible to others. It is safe for concurrent use.
 type DeadLetters struct {
@@ -43,7 +43,7 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 
 // Count returns the number of dead letters, excluding those that a Visit holds.
 func (l *DeadLetters) Count(ctx context.Context) (n int64, err error) {
-	err = l.connected(ctx, func(c *broker.Conn) error {
+	err = l.driver.calls.Do(ctx, nameOf(l.binding, "dead letters"), func(c *broker.Conn) error {
 		q, err := l.state(c)
 		n = int64(q.Messages)
 		return err
@@ -54,7 +54,7 @@ func (l *DeadLetters) Count(ctx context.Context) (n int64, err error) {
 // Visit reads the messages that are ready when it starts. It waits up to 10 seconds for another
 // Visit to finish.
 func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
-	return l.connected(ctx, func(c *broker.Conn) error {
+	return l.driver.dialer.Do(ctx, nameOf(l.binding, "dead letters"), func(c *broker.Conn) error {
 		q, err := l.lock(ctx, c)
 		if err != nil || q.Name == "" {
 			return err
@@ -105,11 +105,6 @@ func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit 
 		}
 	}
 	return nil
-}
-
-// connected runs call on a temporary connection.
-func (l *DeadLetters) connected(ctx context.Context, call func(*broker.Conn) error) error {
-	return l.driver.connected(ctx, l.binding, "dead letters", func(c *broker.Conn, _ topology.Topology) error { return call(c) })
 }
 
 // state returns the dead-letter queue's counts, or the zero value if it does not exist.

@@ -9,7 +9,6 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
@@ -31,19 +30,20 @@ func (l *DeadLetters) Store(ctx context.Context, records []*core.DeadRecord) []e
 
 // publish writes each record's result to errs. An error means that nothing was sent.
 func (l *DeadLetters) publish(ctx context.Context, records []*core.DeadRecord, errs []error) error {
-	link, err := l.driver.dialer.OpenLink(ctx, nameOf(l.binding, "dead letters"), func(*broker.Link) {})
+	lease, err := l.driver.publishing.Lease(ctx, func(error) {})
 	if err != nil {
 		return err
 	}
-	defer link.Close(ctx)
-	c, err := link.Wait(ctx)
-	if err == nil {
-		err = l.topology.Declare(c)
-	}
+	defer lease.Close(ctx)
+	c, release, err := lease.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	publisher := confirm.NewPublisher(link, l.confirmTimeout, l.topology.Declare)
+	defer release()
+	if err := l.topology.Declare(c); err != nil {
+		return err
+	}
+	publisher := confirm.NewPublisher(lease, l.confirmTimeout, l.topology.Declare)
 	defer publisher.Close(ctx)
 	var confirms sync.WaitGroup
 	confirms.Add(len(records))

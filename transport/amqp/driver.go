@@ -12,16 +12,21 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
+	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/management"
 	"github.com/goconsumer/consumer/transport/amqp/internal/redelivery"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
-// Driver is a RabbitMQ endpoint. Each source and publisher has its own connections, so flow
-// control on publishes does not block consuming. It is safe for concurrent use.
+// Driver is a RabbitMQ endpoint. Each source consumes on a connection of its own, so flow control on
+// publishes does not block it. All other connections are shared. It is safe for concurrent use.
 type Driver struct {
 	options      Options
 	dialer       *broker.Dialer
+	publishing   *confirm.Pool
+	calls        *broker.Shared // for statistics and the declarations of publishers
+	keepAlives   *broker.Shared
+	declaring    chan struct{} // one entry for each source or publisher that declares at its start
 	redeliveries *redelivery.Tracker
 	sources      sync.Map // set of open *source
 	// isolationLock (cap 1) is held while an isolated job runs, and while the deliveries behind
@@ -57,12 +62,31 @@ func New(url string, options Options) (*Driver, error) {
 	}
 	return &Driver{
 		options: options, dialer: dialer, redeliveries: redelivery.NewTracker(),
+		publishing:    confirm.NewPool(dialer, onThisHost("publishers"), broker.IdleTime),
+		calls:         broker.NewShared(dialer, onThisHost("statistics and declarations"), broker.IdleTime),
+		keepAlives:    broker.NewShared(dialer, onThisHost("keep-alive of delay tiers"), 0),
+		declaring:     make(chan struct{}, maxDeclaring),
 		isolationLock: make(chan struct{}, 1), management: api, riskInterval: core.RiskCheckInterval,
 	}, nil
 }
 
-// Close implements core.Driver. Sources and publishers close their own connections.
-func (d *Driver) Close(context.Context) error { return nil }
+// Close implements core.Driver. It closes the connections that statistics have left open. Sources and
+// publishers close theirs.
+func (d *Driver) Close(ctx context.Context) error {
+	d.calls.Close(ctx)
+	if d.management != nil {
+		d.management.Close()
+	}
+	return nil
+}
+
+// closeIfUnused is called when a source or publisher has ended, so that the last one leaves no
+// connection behind.
+func (d *Driver) closeIfUnused(ctx context.Context) {
+	if !d.publishing.InUse() {
+		_ = d.Close(ctx) // never fails
+	}
+}
 
 // optionsOf returns the binding's options, or else the driver's.
 func (d *Driver) optionsOf(b core.Binding) (Options, error) {
@@ -80,31 +104,41 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 	return o, o.check()
 }
 
+// maxDeclaring is how many starting processes declare their queues at once. Quorum queues are slow to
+// create, so with hundreds at once every call would run out of time, and each repeat would add load.
+const maxDeclaring = 32
+
+// inTurn runs declare when fewer than maxDeclaring others run.
+func (d *Driver) inTurn(ctx context.Context, declare func() error) error {
+	select {
+	case d.declaring <- struct{}{}:
+	case <-ctx.Done():
+		return fmt.Errorf("wait for other processes to declare their queues: %w", context.Cause(ctx))
+	}
+	defer func() { <-d.declaring }()
+	return declare()
+}
+
 // connected runs call on a temporary connection.
 func (d *Driver) connected(ctx context.Context, b core.Binding, purpose string, call func(*broker.Conn, topology.Topology) error) error {
 	o, err := d.optionsOf(b)
 	if err != nil {
 		return err
 	}
-	link, err := d.dialer.OpenLink(ctx, nameOf(b, purpose), func(*broker.Link) {})
-	if err != nil {
-		return err
-	}
-	defer link.Close(ctx)
-	c, err := link.Wait(ctx)
-	if err != nil {
-		return err
-	}
-	return call(c, newTopology(b, o))
+	return d.dialer.Do(ctx, nameOf(b, purpose), func(c *broker.Conn) error { return call(c, newTopology(b, o)) })
 }
 
 // nameOf returns a connection name or consumer tag that identifies the process at the broker.
 func nameOf(b core.Binding, purpose string) string {
+	return onThisHost(fmt.Sprintf("%s/%d %s", b.Process, b.Replica, purpose))
+}
+
+func onThisHost(what string) string {
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown host"
 	}
-	return fmt.Sprintf("%s/%d %s on %s, pid %d", b.Process, b.Replica, purpose, host, os.Getpid())
+	return fmt.Sprintf("%s on %s, pid %d", what, host, os.Getpid())
 }
 
 // CheckURL validates a transport URL. The error completes a sentence that starts with the URL's

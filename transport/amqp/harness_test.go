@@ -90,6 +90,7 @@ func (w *fixture) driver() *Driver {
 	if err != nil {
 		w.Fatal(err)
 	}
+	w.Cleanup(func() { w.must(d.Close(context.Background())) })
 	return d
 }
 

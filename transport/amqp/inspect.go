@@ -13,15 +13,26 @@ import (
 // are counted by this driver's own sources or by the management API, and are otherwise
 // unknown. An error may come with partial results.
 func (d *Driver) Inspect(ctx context.Context, b core.Binding) (stats core.QueueStats, err error) {
-	err = d.connected(ctx, b, "inspector", func(c *broker.Conn, t topology.Topology) (err error) {
-		if stats.Ready, err = countReady(c, t, t.ReadyQueues()...); err != nil {
-			return err
-		}
-		if stats.Dead, err = countReady(c, t, t.Dead); err != nil {
-			return err
-		}
-		return d.countPending(ctx, c, t, &stats)
+	o, err := d.optionsOf(b)
+	if err != nil {
+		return stats, err
+	}
+	t := newTopology(b, o)
+	err = d.calls.Do(ctx, nameOf(b, "inspector"), func(c *broker.Conn) (err error) {
+		stats, err = d.count(ctx, c, t)
+		return err
 	})
+	return stats, err
+}
+
+func (d *Driver) count(ctx context.Context, c *broker.Conn, t topology.Topology) (stats core.QueueStats, err error) {
+	if stats.Ready, err = countReady(c, t, t.ReadyQueues()...); err != nil {
+		return stats, err
+	}
+	if stats.Dead, err = countReady(c, t, t.Dead); err != nil {
+		return stats, err
+	}
+	err = d.countPending(ctx, c, t, &stats)
 	return stats, err
 }
 

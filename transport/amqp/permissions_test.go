@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ func (w *fixture) as(configure, write, read string) *Driver {
 	if err != nil {
 		w.Fatal(err)
 	}
+	w.Cleanup(func() { w.must(d.Close(context.Background())) })
 	return d
 }
 

@@ -23,7 +23,8 @@ import (
 // jobPublisher publishes the jobs of one queue with publisher confirms.
 type jobPublisher struct {
 	topology  topology.Topology
-	link      *broker.Link
+	driver    *Driver
+	lease     *confirm.Lease
 	immediate *confirm.Publisher
 	delays    *delay.Store
 	timeout   time.Duration
@@ -42,27 +43,31 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 		return nil, err
 	}
 	t := newTopology(b, o)
-	l, err := d.dialer.OpenLink(ctx, nameOf(b, "publisher"), func(*broker.Link) {})
+	l, err := d.prepareToPublish(ctx, b, t)
 	if err != nil {
+		d.closeIfUnused(ctx)
 		return nil, err
 	}
-	p := &jobPublisher{topology: t, link: l, timeout: o.ConfirmTimeout, immediate: confirm.NewPublisher(l, o.ConfirmTimeout, t.Declare)}
-	p.delays = delay.NewStore(t, l, o.ConfirmTimeout)
-	c, err := l.Wait(ctx)
-	if err == nil {
-		err = t.Declare(c)
+	return &jobPublisher{
+		topology: t, driver: d, lease: l, timeout: o.ConfirmTimeout,
+		immediate: confirm.NewPublisher(l, o.ConfirmTimeout, t.Declare), delays: delay.NewStore(t, l, o.ConfirmTimeout),
+	}, nil
+}
+
+// prepareToPublish declares on the shared connection, so that processes which start together do not
+// each need one from the pool.
+func (d *Driver) prepareToPublish(ctx context.Context, b core.Binding, t topology.Topology) (*confirm.Lease, error) {
+	declare := func(c *broker.Conn) error {
+		if err := t.Declare(c); err != nil {
+			return err
+		}
+		return t.DeclareDelays(c)
 	}
-	if err == nil {
-		err = t.DeclareDelays(c)
-	}
-	if err != nil {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), broker.CallTimeout)
-		defer cancel()
-		_ = p.Close(closing)
+	if err := d.inTurn(ctx, func() error { return d.calls.Do(ctx, nameOf(b, "publisher"), declare) }); err != nil {
 		return nil, err
 	}
-	d.logRisks(ctx, c, t, b)
-	return p, nil
+	d.logRisks(ctx, t, b)
+	return d.publishing.Lease(ctx, func(error) {})
 }
 
 // Publish implements core.PublishPort. For up to the confirm timeout, it waits for a connection
@@ -85,9 +90,11 @@ func (p *jobPublisher) publish(ctx context.Context, exchange, key string, msgs [
 	waiting, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	errs := make([]error, len(msgs))
-	if _, err := p.link.Wait(waiting); err != nil {
+	release, err := p.lease.Await(waiting)
+	if err != nil {
 		return slices.Repeat([]error{err}, len(msgs))
 	}
+	defer release()
 	pending := make([]int, len(msgs))
 	for i := range pending {
 		pending[i] = i
@@ -135,7 +142,8 @@ func (p *jobPublisher) send(exchange, key string, msgs []core.Message, pending [
 func (p *jobPublisher) Close(ctx context.Context) error {
 	p.delays.Close(ctx)
 	p.immediate.Close(ctx)
-	p.link.Close(ctx)
+	p.lease.Close(ctx)
+	p.driver.closeIfUnused(ctx)
 	return nil
 }
 

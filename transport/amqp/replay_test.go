@@ -272,7 +272,7 @@ func TestVisitKeepsTheOrderAcrossChannels(t *testing.T) {
 		w.pushTo(deadQueue, msgs...)
 		l := w.deadLetters().(*DeadLetters)
 		for range 3 {
-			if err := l.connected(t.Context(), func(c *broker.Conn) error {
+			if err := l.driver.dialer.Do(t.Context(), "test", func(c *broker.Conn) error {
 				r := &browse.Reader{Conn: c, Queue: deadQueue, Name: "test", MaxWindow: 1}
 				defer r.Close()
 				var got []string
@@ -309,7 +309,7 @@ func TestRemoveKeepsTheOrderAcrossChannels(t *testing.T) {
 		w.pushDead(n)
 		l, want := w.deadLetters().(*DeadLetters), numbered(n)
 		for _, seen := range []int{n, n / 2, n / 3} { // a complete and a partial visit
-			if err := l.connected(t.Context(), func(c *broker.Conn) error {
+			if err := l.driver.dialer.Do(t.Context(), "test", func(c *broker.Conn) error {
 				r := &browse.Reader{Conn: c, Queue: deadQueue, Name: "test", MaxWindow: 1, Total: len(want), Quorum: kind == QueueQuorum}
 				defer r.Close()
 				for i, all := 0, len(want); i < min(seen, all); i++ {

@@ -112,13 +112,17 @@ func (s *source) watchPolicies(ctx context.Context) {
 
 // logRisks is a publisher's check. It never fails, and an unreachable management API
 // delays publishing only briefly.
-func (d *Driver) logRisks(ctx context.Context, c *broker.Conn, t topology.Topology, b core.Binding) {
+func (d *Driver) logRisks(ctx context.Context, t topology.Topology, b core.Binding) {
 	if d.management == nil || b.Logger == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, broker.CallTimeout)
 	defer cancel()
-	report, err := d.settingsReader(c, t).ReadManagement(ctx, t.Queues())
+	var report retention.Report
+	err := d.calls.Do(ctx, nameOf(b, "publisher"), func(c *broker.Conn) (err error) {
+		report, err = d.settingsReader(c, t).ReadManagement(ctx, t.Queues())
+		return err
+	})
 	if err = cmp.Or(err, report.PoliciesUnknown); err != nil {
 		logPoliciesUnknown(b, err)
 	}

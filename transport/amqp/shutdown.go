@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 )
 
@@ -107,7 +106,7 @@ func (s *source) flushAcks(ctx context.Context) error {
 func (s *source) teardown(ctx context.Context) {
 	if s.stopMonitors != nil {
 		s.stopMonitors()
-		defer s.monitors.Wait() // closing the links ends their calls
+		s.monitors.Wait()
 	}
 	if s.delays != nil {
 		s.delays.Close(ctx)
@@ -118,10 +117,15 @@ func (s *source) teardown(ctx context.Context) {
 		}
 	}
 	s.consumers.Close(ctx)
-	for _, l := range []*broker.Link{s.consuming, s.publishing} {
-		if l != nil {
-			l.Close(ctx)
-		}
+	if s.consuming != nil {
+		s.consuming.Close(ctx)
 	}
+	if s.publishing != nil {
+		s.publishing.Close(ctx)
+	}
+	if s.keepAlive != nil {
+		s.keepAlive.Close(ctx)
+	}
+	s.driver.closeIfUnused(ctx)
 	<-s.settling.Zero() // the remaining settlements have failed
 }

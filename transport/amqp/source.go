@@ -16,7 +16,7 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
-// source consumes the ready queues of one process. It publishes on a second connection, so that acks still pass
+// source consumes the ready queues of one process. It publishes on a borrowed connection, so that acks still pass
 // while a resource alarm blocks publishers.
 type source struct {
 	driver      *Driver
@@ -30,14 +30,15 @@ type source struct {
 	health      *health
 
 	consuming   *broker.Link
-	publishing  *broker.Link
+	publishing  *confirm.Lease
 	consumers   consume.Group
 	toJobQueue  *confirm.Publisher
 	toDeadQueue *confirm.Publisher
 	delays      *delay.Promoter
 
-	monitors     sync.WaitGroup     // the policy check and the tiers' keep-alive
-	stopMonitors context.CancelFunc // nil until they run
+	keepAlive    *delay.KeepAlive   // nil unless it runs
+	monitors     sync.WaitGroup     // the policy check
+	stopMonitors context.CancelFunc // nil until it runs
 	expires      atomic.Int64       // shortest known x-expires of the queues in ns, or 0
 
 	streak    int           // consecutive redeliveries without a count; used by Receive only
@@ -89,10 +90,10 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 }
 
 func (s *source) open(ctx context.Context) (err error) {
-	if s.publishing, err = s.driver.dialer.OpenLink(ctx, nameOf(s.binding, "publisher"), s.publishingChanged); err != nil {
+	if s.consuming, err = s.driver.dialer.OpenLink(ctx, nameOf(s.binding, "consumer"), s.consumingChanged); err != nil {
 		return err
 	}
-	if s.consuming, err = s.driver.dialer.OpenLink(ctx, nameOf(s.binding, "consumer"), s.consumingChanged); err != nil {
+	if s.publishing, err = s.driver.publishing.Lease(ctx, func(err error) { s.health.report(partPublish, err) }); err != nil {
 		return err
 	}
 	c, err := s.consuming.Wait(ctx)
@@ -104,16 +105,7 @@ func (s *source) open(ctx context.Context) (err error) {
 	s.noMarkers.Store(s.options.Declare == DeclareNone)
 	s.toJobQueue = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
 	s.toDeadQueue = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
-	if s.delays, err = s.openPromoter(ctx); err != nil {
-		return err
-	}
-	if err := s.options.checkBulk(s.binding); err != nil {
-		return err
-	}
-	if err := s.topology.Declare(c); err != nil {
-		return err
-	}
-	if err := s.topology.DeclareBindings(c); err != nil {
+	if err := s.driver.inTurn(ctx, func() error { return s.declareAtStart(ctx, c) }); err != nil {
 		return err
 	}
 	queues, err := s.checkRetention(ctx, c)
@@ -126,11 +118,28 @@ func (s *source) open(ctx context.Context) (err error) {
 		s.nackCounts = s.nackCounts || queue.Type() != topology.Quorum || !since43(major, minor)
 	}
 	warnConsumerTimeout(s.binding, s.options)
+	if err := s.startKeepAlive(ctx); err != nil {
+		return err
+	}
 	if err := s.subscribe(ctx, c, queues); err != nil {
 		return err
 	}
 	s.startMonitors()
 	return nil
+}
+
+// declareAtStart opens the promoter, which declares the delay queues, and declares the rest.
+func (s *source) declareAtStart(ctx context.Context, c *broker.Conn) (err error) {
+	if s.delays, err = s.openPromoter(ctx); err != nil {
+		return err
+	}
+	if err := s.options.checkBulk(s.binding); err != nil {
+		return err
+	}
+	if err := s.topology.Declare(c); err != nil {
+		return err
+	}
+	return s.topology.DeclareBindings(c)
 }
 
 func (s *source) openPromoter(ctx context.Context) (*delay.Promoter, error) {
@@ -166,10 +175,21 @@ func (s *source) startMonitors() {
 	if s.driver.management != nil {
 		s.monitors.Go(func() { s.watchPolicies(ctx) })
 	}
-	if s.options.Delay == DelayTiers {
-		expires := func() time.Duration { return time.Duration(s.expires.Load()) }
-		s.monitors.Go(func() { delay.KeepAlive(ctx, s.publishing, s.topology, expires) })
+}
+
+func (s *source) startKeepAlive(ctx context.Context) error {
+	if s.options.Delay != DelayTiers {
+		return nil
 	}
+	k := &delay.KeepAlive{
+		Shared: s.driver.keepAlives, Dialer: s.driver.dialer, Name: nameOf(s.binding, "keep-alive"), Topology: s.topology,
+		Expires: func() time.Duration { return time.Duration(s.expires.Load()) },
+	}
+	if err := k.Start(ctx); err != nil {
+		return err
+	}
+	s.keepAlive = k
+	return nil
 }
 
 // consumingChanged reports the state of the consuming connection. Its error is more useful than
@@ -177,13 +197,6 @@ func (s *source) startMonitors() {
 func (s *source) consumingChanged(l *broker.Link) {
 	_, _, err := l.Current()
 	s.health.report(partLink, err)
-}
-
-// publishingChanged reports to the engine whether retries and dead letters can be
-// stored.
-func (s *source) publishingChanged(l *broker.Link) {
-	_, err := l.Writable()
-	s.health.report(partPublish, err)
 }
 
 // Capabilities implements core.Source.

@@ -42,8 +42,9 @@ func TestExistingClientConfigIsUsedForEveryConnection(t *testing.T) {
 	d, err := New("amqp://wrong:wrong@"+w.vhost.Server.Addr+"/wrong", w.options)
 	w.must(err)
 	s, _ := w.openOn(d)
+	before := w.proxy.Connections()
 	w.proxy.Cut()
-	eventually(t, "both connections are dialled again", func() bool { return w.proxy.Connections() >= 4 })
+	eventually(t, "the consumer and the keep-alive dial again", func() bool { return w.proxy.Connections() >= before+2 })
 	w.push(named("a"))
 	w.done(s, w.receive(s, 1)...)
 }

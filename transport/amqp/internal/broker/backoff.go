@@ -29,7 +29,10 @@ func (b *Backoff) After(ctx context.Context, begun time.Time) bool {
 }
 
 // Wait pauses. It returns false if ctx ends first.
-func (b *Backoff) Wait(ctx context.Context) bool {
+func (b *Backoff) Wait(ctx context.Context) bool { return wait.Sleep(ctx, b.Next()) }
+
+// Next counts a failure and returns its pause.
+func (b *Backoff) Next() time.Duration {
 	b.next = min(max(2*b.next, backoffFirst), backoffMax)
-	return wait.Sleep(ctx, b.next)
+	return b.next
 }

@@ -1,8 +1,9 @@
-// Package broker manages connections to RabbitMQ: URLs, dialling, reconnecting and alarms.
+// Package broker manages connections to RabbitMQ: URLs, dialling, reconnecting, sharing and alarms.
 package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,9 @@ const (
 	CallTimeout = 5 * time.Second
 )
 
+// IdleTime is how long an unused connection stays open. It outlasts the usual intervals of metrics scrapes.
+const IdleTime = 90 * time.Second
+
 // Conn is one AMQP connection. It is safe for concurrent use.
 type Conn struct {
 	AMQP    *amqp091.Connection
@@ -25,6 +29,8 @@ type Conn struct {
 	ended   chan struct{}         // closed with the connection
 	err     error                 // the cause; valid once ended is closed
 	blocked atomic.Pointer[alarm] // nil unless publishing is blocked
+	killed  atomic.Bool
+	spare   chan *amqp091.Channel // for OnChannel to reuse; nil unless the connection is shared
 
 	MaxMessageSize atomic.Int64 // in bytes; 0 until the broker has rejected a message
 }
@@ -44,6 +50,14 @@ func (c *Conn) BlockedBy() string {
 	return ""
 }
 
+// Blocked returns an error during an alarm that blocks publishing.
+func (c *Conn) Blocked() error {
+	if b := c.blocked.Load(); b != nil {
+		return fmt.Errorf("the broker blocks publishers: %s", b.reason)
+	}
+	return nil
+}
+
 // WaitUnblocked waits until the alarm clears or the connection closes.
 func (c *Conn) WaitUnblocked() {
 	if b := c.blocked.Load(); b != nil {
@@ -56,6 +70,7 @@ func (c *Conn) WaitUnblocked() {
 
 // watch handles close and connection.blocked notifications until the connection ends.
 func (c *Conn) watch(closes <-chan *amqp091.Error, blocks <-chan amqp091.Blocking, onChange func()) {
+	defer onChange()
 	for closes != nil || blocks != nil {
 		select {
 		case err, ok := <-closes:
@@ -82,32 +97,28 @@ func (c *Conn) watch(closes <-chan *amqp091.Error, blocks <-chan amqp091.Blockin
 	}
 }
 
-// Closed reports whether the connection has ended.
-func (c *Conn) Closed() bool {
-	select {
-	case <-c.ended:
-		return true
-	default:
-		return false
-	}
-}
+// Closed reports whether the connection has ended. It is true before any call fails for that reason.
+func (c *Conn) Closed() bool { return c.killed.Load() || c.AMQP.IsClosed() }
 
-// kill closes the socket without the closing handshake.
-func (c *Conn) kill() { _ = c.Socket.Close() }
+// Kill closes the socket without the closing handshake.
+func (c *Conn) Kill() {
+	c.killed.Store(true)
+	_ = c.Socket.Close()
+}
 
 // Within runs call and closes the connection if it takes longer than limit.
 func (c *Conn) Within(limit time.Duration, call func() error) error {
-	timer := time.AfterFunc(limit, c.kill)
+	timer := time.AfterFunc(limit, c.Kill)
 	defer timer.Stop()
 	return call()
 }
 
-// close performs the closing handshake, or closes the socket if ctx ends first.
-func (c *Conn) close(ctx context.Context) {
-	stop := context.AfterFunc(ctx, c.kill)
+// Close performs the closing handshake, or closes the socket if ctx ends first.
+func (c *Conn) Close(ctx context.Context) {
+	stop := context.AfterFunc(ctx, c.Kill)
 	defer stop()
 	_ = c.Within(CallTimeout, c.AMQP.Close) // fails only if already closed
-	c.kill()
+	c.Kill()
 	<-c.ended
 }
 
@@ -118,16 +129,42 @@ func (c *Conn) Version() (major, minor int) {
 	return major, minor
 }
 
-// OnChannel runs call on a temporary channel.
+// ErrNoReply means that a call ran out of time and has closed its connection.
+var ErrNoReply = errors.New("the broker has not answered in time")
+
+// OnChannel runs call on a channel that nobody else uses meanwhile.
 func OnChannel(c *Conn, call func(ch *amqp091.Channel) error) error {
-	return c.Within(CallTimeout, func() error {
-		ch, err := c.AMQP.Channel()
-		if err != nil {
-			return err
-		}
-		if err = call(ch); err != nil {
-			return err
-		}
-		return ch.Close()
+	var killedByIt atomic.Bool
+	timer := time.AfterFunc(CallTimeout, func() {
+		killedByIt.Store(!c.Closed())
+		c.Kill()
 	})
+	defer timer.Stop()
+	err := c.onChannel(call)
+	if err != nil && killedByIt.Load() {
+		return ErrNoReply
+	}
+	return err
+}
+
+func (c *Conn) onChannel(call func(ch *amqp091.Channel) error) (err error) {
+	var ch *amqp091.Channel
+	select {
+	case ch = <-c.spare:
+	default:
+		ch, err = c.AMQP.Channel()
+	}
+	if err != nil {
+		return err
+	}
+	if err := call(ch); err != nil {
+		_ = ch.Close() // the broker has closed it, unless the library refused the call
+		return err
+	}
+	select {
+	case c.spare <- ch:
+		return nil
+	default:
+		return ch.Close()
+	}
 }

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"strings"
+	"sync/atomic"
+	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
@@ -21,6 +24,7 @@ type Dialer struct {
 	Endpoint Endpoint
 	TLS      *tls.Config // for amqps
 	config   amqp091.Config
+	host     atomic.Int64 // index of the host to try first
 }
 
 // NewDialer returns a dialer for a URL. The fields that are set in config override the URL.
@@ -41,6 +45,58 @@ func NewDialer(url string, config amqp091.Config) (*Dialer, error) {
 		return nil, err
 	}
 	return &Dialer{Endpoint: e, TLS: trust, config: config}, nil
+}
+
+// Dial tries every host once, starting with the last one that answered. onChange is called when an
+// alarm starts or ends, and when the connection has ended. It must not block.
+func (d *Dialer) Dial(ctx context.Context, name string, onChange func()) (*Conn, error) {
+	var failed error
+	hosts := d.Endpoint.hosts
+	first := int(d.host.Load())
+	for tried := range hosts {
+		host := (first + tried) % len(hosts)
+		limited, cancel := splitDeadline(ctx, len(hosts)-tried)
+		c, err := d.dial(limited, hosts[host], name, onChange)
+		cancel()
+		if err == nil {
+			d.host.Store(int64(host))
+			return c, nil
+		}
+		if failed == nil {
+			failed = err
+		} else {
+			failed = fmt.Errorf("%w; %w", failed, err)
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return nil, failed
+}
+
+// splitDeadline gives one of n hosts its share of ctx's remaining time, so that an
+// unresponsive host cannot use it all.
+func splitDeadline(ctx context.Context, n int) (context.Context, context.CancelFunc) {
+	end, limited := ctx.Deadline()
+	if !limited {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, time.Until(end)/time.Duration(n))
+}
+
+// Do runs call on a temporary connection.
+func (d *Dialer) Do(ctx context.Context, name string, call func(*Conn) error) error {
+	c, err := d.Dial(ctx, name, func() {})
+	if err != nil {
+		return err
+	}
+	defer c.Close(ctx)
+	return call(c)
+}
+
+// Unanswered is the error of a caller whose ctx has ended while it waited for another's Dial.
+func (d *Dialer) Unanswered(ctx context.Context) error {
+	return fmt.Errorf("rabbitmq at %s cannot be reached: %w", strings.Join(d.Endpoint.hosts, ","), context.Cause(ctx))
 }
 
 // dial connects to one host. A permanent failure is a *core.SetupError.

@@ -10,8 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// Link keeps one connection open. It reconnects with backoff, trying the endpoint's hosts
-// in turn. It is safe for concurrent use.
+// Link keeps one connection open. It reconnects with backoff. It is safe for concurrent use.
 type Link struct {
 	dialer   *Dialer
 	name     string      // connection name shown by the broker
@@ -25,7 +24,6 @@ type Link struct {
 	conn    *Conn         // nil = down
 	err     error         // why it is down
 	changed chan struct{} // closed and replaced at every change
-	host    int           // index of the next host to try; owned by reconnect
 }
 
 // OpenLink connects and keeps reconnecting until Close.
@@ -42,38 +40,8 @@ func (d *Dialer) OpenLink(ctx context.Context, name string, onChange func(*Link)
 	return l, nil
 }
 
-// dial tries every host once.
 func (l *Link) dial(ctx context.Context) (*Conn, error) {
-	var failed error
-	hosts := l.dialer.Endpoint.hosts
-	for tried := range hosts {
-		limited, cancel := splitDeadline(ctx, len(hosts)-tried)
-		c, err := l.dialer.dial(limited, hosts[l.host], l.name, func() { l.onChange(l) })
-		cancel()
-		if err == nil {
-			return c, nil
-		}
-		if failed == nil {
-			failed = err
-		} else {
-			failed = fmt.Errorf("%w; %w", failed, err)
-		}
-		if ctx.Err() != nil {
-			break
-		}
-		l.host = (l.host + 1) % len(hosts)
-	}
-	return nil, failed
-}
-
-// splitDeadline gives one of n hosts its share of ctx's remaining time, so that an
-// unresponsive host cannot use it all.
-func splitDeadline(ctx context.Context, n int) (context.Context, context.CancelFunc) {
-	end, limited := ctx.Deadline()
-	if !limited {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeout(ctx, time.Until(end)/time.Duration(n))
+	return l.dialer.Dial(ctx, l.name, func() {})
 }
 
 // reconnect replaces each lost connection until Close.
@@ -156,7 +124,7 @@ func (l *Link) Wait(ctx context.Context) (*Conn, error) {
 func (l *Link) KillAfter(ctx context.Context) (stop func() bool) {
 	return context.AfterFunc(ctx, func() {
 		if c, _, _ := l.Current(); c != nil {
-			c.kill()
+			c.Kill()
 		}
 	})
 }
@@ -166,22 +134,7 @@ func (l *Link) Close(ctx context.Context) {
 	l.stop()
 	<-l.done
 	if c, _, _ := l.Current(); c != nil {
-		c.close(ctx)
+		c.Close(ctx)
 	}
 	l.set(nil, core.ErrClosed)
-}
-
-// Writable returns the connection if it can publish now.
-func (l *Link) Writable() (*Conn, error) {
-	c, _, err := l.Current()
-	switch {
-	case c == nil:
-		return nil, err
-	case c.Closed():
-		return nil, lostConnection(c)
-	}
-	if b := c.blocked.Load(); b != nil {
-		return nil, fmt.Errorf("the broker blocks publishers: %s", b.reason)
-	}
-	return c, nil
 }

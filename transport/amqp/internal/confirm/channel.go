@@ -16,18 +16,18 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
-// channel is one channel in confirm mode.
+// channel is one channel in confirm mode. It serves one publisher at a time, and counts as a use of
+// its connection while it does.
 type channel struct {
-	conn       *broker.Conn
-	ch         *amqp091.Channel
-	timeout    time.Duration
-	redeclarer *redeclarer
-	done       chan struct{} // closed when its goroutine has ended
-	writing    atomic.Bool   // a message is being written
-	largest    int           // largest body written so far; owned by the writer
-	wake       chan struct{} // wakes the writer when unsent is filled
+	conn    *connection
+	ch      *amqp091.Channel
+	done    chan struct{} // closed when its goroutine has ended
+	writing atomic.Bool   // a message is being written
+	largest int           // largest body written so far; owned by the writer
 
 	mu      sync.Mutex
+	owner   *Publisher    // nil while the channel is spare, and once it has ended
+	idle    bool          // every request has its result
 	pending []pending     // unconfirmed, by sequence number
 	number  uint64        // of the last confirm
 	err     error         // nil while the channel is open
@@ -42,11 +42,8 @@ type pending struct {
 	returned bool
 }
 
-func openChannel(c *broker.Conn, timeout time.Duration, m *redeclarer, wake chan struct{}) (*channel, error) {
-	o := &channel{
-		conn: c, timeout: timeout, redeclarer: m, largest: safeSize, wake: wake,
-		done: make(chan struct{}), arm: make(chan struct{}, 1),
-	}
+func openChannel(c *connection, owner *Publisher) (*channel, error) {
+	o := &channel{conn: c, owner: owner, idle: true, largest: safeSize, done: make(chan struct{}), arm: make(chan struct{}, 1)}
 	err := c.Within(broker.CallTimeout, func() (err error) {
 		if o.ch, err = c.AMQP.Channel(); err != nil {
 			return err
@@ -62,6 +59,48 @@ func openChannel(c *broker.Conn, timeout time.Duration, m *redeclarer, wake chan
 	confirms := o.ch.NotifyPublish(make(chan amqp091.Confirmation, 64))
 	go o.listen(closes, returns, confirms)
 	return o, nil
+}
+
+// adopt gives a spare channel an owner. It returns false if the channel is closed.
+func (o *channel) adopt(owner *Publisher) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.err == nil {
+		o.owner = owner
+	}
+	return o.err == nil
+}
+
+// disownIfIdle reports whether the channel has become spare.
+func (o *channel) disownIfIdle() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	spare := o.idle && o.err == nil
+	if spare {
+		o.owner = nil
+	}
+	return spare
+}
+
+// noteIdle wakes the owner if nothing is pending, so that it gives the channel back.
+func (o *channel) noteIdle() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.pending) == 0 && o.owner != nil {
+		o.idle = true
+		notify.Wake(o.owner.wake)
+	}
+}
+
+// releaseConnection ends the owner's use of the connection after the channel has closed.
+func (o *channel) releaseConnection() {
+	o.mu.Lock()
+	owner := o.owner
+	o.owner = nil
+	o.mu.Unlock()
+	if owner != nil {
+		owner.lease.release(o.conn)
+	}
 }
 
 func (o *channel) closed() bool {
@@ -99,7 +138,8 @@ func (o *channel) publish(request *Request) bool {
 		o.mu.Unlock()
 		return false
 	}
-	o.pending = append(o.pending, pending{Request: request, deadline: time.Now().Add(o.timeout)})
+	o.pending = append(o.pending, pending{Request: request, deadline: time.Now().Add(o.owner.timeout)})
+	o.idle = false
 	first := len(o.pending) == 1
 	o.mu.Unlock()
 	if first {
@@ -116,7 +156,8 @@ func (o *channel) publish(request *Request) bool {
 // listen handles confirms and returns until the channel closes.
 func (o *channel) listen(closes <-chan *amqp091.Error, returns <-chan amqp091.Return, confirms <-chan amqp091.Confirmation) {
 	defer close(o.done)
-	timer := time.NewTimer(o.timeout)
+	defer o.releaseConnection()
+	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var closing sync.WaitGroup
 	defer closing.Wait()
@@ -131,6 +172,7 @@ func (o *channel) listen(closes <-chan *amqp091.Error, returns <-chan amqp091.Re
 			if !o.confirmed(c) || time.Since(begun) > maxListenerStall {
 				o.abandon(&closing, errListenerSlow)
 			}
+			o.noteIdle()
 		case r, ok := <-returns:
 			if !ok {
 				returns = nil
@@ -138,11 +180,12 @@ func (o *channel) listen(closes <-chan *amqp091.Error, returns <-chan amqp091.Re
 			}
 			o.returned(&r)
 		case <-o.arm:
-			timer.Reset(o.timeout)
+			left, _ := o.timeLeft()
+			timer.Reset(left)
 		case <-timer.C:
 			left, expired := o.timeLeft()
 			if expired {
-				o.abandon(&closing, unconfirmedError(o.conn))
+				o.abandon(&closing, unconfirmedError(o.conn.Conn))
 			} else if left > 0 {
 				timer.Reset(left)
 			}
@@ -197,7 +240,7 @@ func (o *channel) confirmed(c amqp091.Confirmation) bool {
 		o.mu.Unlock()
 		return false
 	}
-	p := o.pending[0]
+	p, owner := o.pending[0], o.owner
 	o.pending[0] = pending{}
 	if o.pending = o.pending[1:]; len(o.pending) == 0 {
 		o.pending = nil
@@ -207,7 +250,7 @@ func (o *channel) confirmed(c amqp091.Confirmation) bool {
 	err := fault.At(fault.AMQPPublished)
 	switch {
 	case p.returned:
-		o.redeclarer.missing()
+		owner.redeclarer.missing()
 		err = errUnroutable(p.Exchange, p.Key)
 	case !c.Ack:
 		err = ErrNacked
@@ -231,11 +274,14 @@ func (o *channel) returned(r *amqp091.Return) {
 
 // end fails the pending requests that may have been stored.
 func (o *channel) end(err error) {
-	if broker.IsNotFound(err) {
-		o.redeclarer.missing()
-	}
 	limit := sizeLimit(err)
 	o.mu.Lock()
+	if o.owner != nil {
+		defer notify.Wake(o.owner.wake)
+		if broker.IsNotFound(err) {
+			o.owner.redeclarer.missing()
+		}
+	}
 	if o.err == nil {
 		o.err = err
 	}
@@ -244,7 +290,6 @@ func (o *channel) end(err error) {
 		o.conn.MaxMessageSize.Store(int64(limit))
 		if lost, o.unsent = splitAtOversized(limit, lost); o.unsent != nil {
 			err = errConfirmLost
-			notify.Wake(o.wake)
 		}
 	}
 	o.pending = nil
@@ -274,13 +319,6 @@ func (o *channel) drained() <-chan struct{} {
 		o.empty = empty
 	}
 	return empty
-}
-
-// finish waits for the last confirms and closes the channel.
-func (o *channel) finish() {
-	<-o.drained()
-	_ = o.conn.Within(broker.CallTimeout, o.ch.Close) // fails only if already closed
-	<-o.done
 }
 
 // unconfirmedError explains a confirm timeout.

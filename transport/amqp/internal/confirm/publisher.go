@@ -17,12 +17,13 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
-// Publisher pipelines mandatory publishes, in order, on one channel in confirm mode.
+// Publisher pipelines mandatory publishes, in order, on a channel in confirm mode, which it
+// gives back to the pool whenever everything is confirmed.
 // Requests that are pending when the channel breaks fail, although they may have been
 // stored. A request is resent only if it was certainly not stored (size.go). It is safe for
 // concurrent use.
 type Publisher struct {
-	link    *broker.Link
+	lease   *Lease
 	timeout time.Duration // for each confirm
 
 	mu     sync.Mutex
@@ -60,9 +61,9 @@ func errUnroutable(exchange, key string) error {
 }
 
 // NewPublisher starts a publisher on l. It calls declare when messages stay unroutable.
-func NewPublisher(l *broker.Link, timeout time.Duration, declare func(*broker.Conn) error) *Publisher {
+func NewPublisher(l *Lease, timeout time.Duration, declare func(*broker.Conn) error) *Publisher {
 	p := &Publisher{
-		link: l, timeout: timeout, wake: make(chan struct{}, 1), done: make(chan struct{}),
+		lease: l, timeout: timeout, wake: make(chan struct{}, 1), done: make(chan struct{}),
 		redeclarer: &redeclarer{declare: declare},
 	}
 	go p.run()
@@ -99,13 +100,13 @@ func (p *Publisher) run() {
 		p.queue = nil
 		p.mu.Unlock()
 		p.write(batch)
-		if closed {
-			break
+		if p.out != nil && p.out.disownIfIdle() {
+			p.lease.putSpare(p.out)
+			p.out = nil
 		}
-	}
-	for p.out != nil {
-		p.out.finish()
-		p.write(nil) // resend the requests that the channel left unsent
+		if closed && p.out == nil {
+			return
+		}
 	}
 }
 
@@ -162,24 +163,45 @@ func rejectUnsendable(p *Request) bool {
 	return err != nil
 }
 
-// channel returns the open channel or opens one. It does not wait for a connection.
+// channel returns the publisher's channel, or takes or opens one. It fails during an outage or an alarm.
 func (p *Publisher) channel() (*channel, error) {
-	c, err := p.link.Writable()
-	if err != nil {
-		return nil, err
-	}
-	if err := p.redeclarer.redeclare(c); err != nil {
-		return nil, err
-	}
 	if p.out != nil {
-		return p.out, nil
+		return p.out, p.prepare(p.out.conn)
 	}
-	out, err := openChannel(c, p.timeout, p.redeclarer, p.wake)
+	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
+	defer cancel()
+	c, err := p.lease.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p.out = out
-	return out, nil
+	p.out, err = p.channelOn(c)
+	if err != nil {
+		p.lease.release(c)
+	}
+	return p.out, err
+}
+
+func (p *Publisher) channelOn(c *connection) (*channel, error) {
+	if err := p.prepare(c); err != nil {
+		return nil, err
+	}
+	for {
+		spare := p.lease.takeSpare(c)
+		if spare == nil {
+			return openChannel(c, p)
+		}
+		if spare.adopt(p) {
+			return spare, nil
+		}
+	}
+}
+
+// prepare fails during an alarm, and otherwise restores the topology if that is due.
+func (p *Publisher) prepare(c *connection) error {
+	if err := c.Blocked(); err != nil {
+		return err
+	}
+	return p.redeclarer.redeclare(c.Conn)
 }
 
 // Close waits for pending confirms. Requests still pending when ctx ends fail.
@@ -188,6 +210,6 @@ func (p *Publisher) Close(ctx context.Context) {
 	p.closed = true
 	p.mu.Unlock()
 	notify.Wake(p.wake)
-	defer p.link.KillAfter(ctx)()
+	defer context.AfterFunc(ctx, p.lease.abort)()
 	<-p.done
 }

@@ -15,7 +15,7 @@ func TestOnlyMessagesBeforeAnOversizedOneMayBeStored(t *testing.T) {
 	t.Parallel()
 	for _, reply := range []string{"larger than configured max size 1000", "larger than max size 1000"} {
 		var failed []string
-		o := &channel{conn: &broker.Conn{}, redeclarer: &redeclarer{}, wake: make(chan struct{}, 1)}
+		o := &channel{conn: &connection{Conn: &broker.Conn{}}, owner: &Publisher{wake: make(chan struct{}, 1)}}
 		for _, m := range []struct {
 			key  string
 			size int
@@ -32,6 +32,6 @@ func TestOnlyMessagesBeforeAnOversizedOneMayBeStored(t *testing.T) {
 		if len(o.unsent) != 2 || !o.tooLarge(o.unsent[0]) || o.tooLarge(o.unsent[1]) {
 			t.Errorf("%s: %d messages go on, want the refused one and the one after it, and only that one", reply, len(o.unsent))
 		}
-		<-o.wake // the writer is woken
+		<-o.owner.wake // the writer is woken
 	}
 }

@@ -2,6 +2,7 @@ package delay
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
@@ -18,39 +19,105 @@ const (
 	maxKeepAliveInterval = time.Minute
 )
 
-// KeepAlive keeps the tier queues in use until ctx ends and l is closed. They have no
-// consumers, so an expires policy would delete them with their jobs. Policies are invisible
-// over AMQP, so this always runs. expires returns the shortest known expiry, or 0.
+// keepAliveGrace is how long Close waits for a call.
+const keepAliveGrace = time.Second
+
+// KeepAlive keeps the tier queues of one source in use. They have no consumers, so an expires
+// policy would delete them with their jobs. Policies are invisible over AMQP, so it always runs.
 //
-// The calls have no timeout: a slow tier must not close the connection.
-func KeepAlive(ctx context.Context, l *broker.Link, t topology.Topology, expires func() time.Duration) {
-	var ch *amqp091.Channel
-	use := func(call func() error) {
-		c, err := l.Writable()
-		if err == nil && (ch == nil || ch.IsClosed()) {
-			ch, err = c.AMQP.Channel()
-		}
-		if err == nil && ctx.Err() == nil {
-			_ = call() // publishers report a missing tier, and the next round tries again
-		}
+// Its calls can close their connection: RabbitMQ 3.10 answers basic.get with INTERNAL_ERROR while
+// another host is creating the queue. They therefore use one that carries nothing else. If it breaks,
+// the round is repeated on a private connection, and so are later rounds until one completes. One
+// source's broken tier thus cannot keep the others from renewing theirs.
+//
+// The calls have no timeout: a slow tier must not close the connection. Set the exported fields
+// before Start.
+type KeepAlive struct {
+	Shared   *broker.Shared
+	Dialer   *broker.Dialer
+	Name     string // of a private connection
+	Topology topology.Topology
+	Expires  func() time.Duration // the shortest known expiry, or 0
+
+	cancel  context.CancelFunc
+	done    chan struct{} // closed when the goroutine has ended
+	ch      *amqp091.Channel
+	private bool // the last round broke its connection
+
+	mu   sync.Mutex
+	seat *broker.Conn // taken from Shared, or nil
+}
+
+// Start connects and renews in the background.
+func (k *KeepAlive) Start(ctx context.Context) error {
+	if _, err := k.sharedConn(ctx); err != nil {
+		return err
 	}
+	running, cancel := context.WithCancel(context.Background())
+	k.cancel, k.done = cancel, make(chan struct{})
+	go k.run(running)
+	return nil
+}
+
+func (k *KeepAlive) run(ctx context.Context) {
+	defer close(k.done)
+	defer k.leave(context.Background())
+	defer k.closeChannel()
 	for {
-		interval := keepAliveInterval
-		use(func() error {
-			q, err := ch.QueueDeclarePassive(t.DelayQueue(), true, false, false, false, nil)
-			interval = min(interval*time.Duration(max(q.Consumers, 1)), maxKeepAliveInterval)
-			return err
-		})
-		for _, step := range t.Ladder.Steps() {
-			use(func() error { return renew(ch, t.TierQueue(step), t.QueueType) })
-		}
-		if limit := expires(); limit > 0 {
+		interval := min(keepAliveInterval*time.Duration(max(k.round(ctx), 1)), maxKeepAliveInterval)
+		if limit := k.Expires(); limit > 0 {
 			interval = min(interval, max(limit/3, 100*time.Millisecond))
 		}
 		if !wait.Sleep(ctx, interval) {
 			return
 		}
 	}
+}
+
+// round renews all tiers and returns the number of workers, or 0. After a failure the next round
+// tries again.
+func (k *KeepAlive) round(ctx context.Context) (workers int) {
+	if !k.private {
+		c, err := k.sharedConn(ctx)
+		if err != nil {
+			return 0
+		}
+		workers, k.private = k.renewAll(ctx, c)
+	}
+	if !k.private || ctx.Err() != nil {
+		return workers
+	}
+	k.closeChannel()
+	k.private = false // in case the broker allows no further connection
+	_ = k.Dialer.Do(ctx, k.Name, func(c *broker.Conn) error {
+		defer context.AfterFunc(ctx, c.Kill)()
+		workers, k.private = k.renewAll(ctx, c)
+		return nil
+	})
+	return workers
+}
+
+// renewAll makes the calls of one round. broken says that c could not carry them all.
+func (k *KeepAlive) renewAll(ctx context.Context, c *broker.Conn) (workers int, broken bool) {
+	use := func(call func() error) {
+		var err error
+		if k.ch == nil || k.ch.IsClosed() {
+			k.ch, err = c.AMQP.Channel()
+		}
+		if err == nil && ctx.Err() == nil {
+			_ = call() // publishers report a missing tier
+		}
+		broken = broken || err != nil || c.Closed()
+	}
+	use(func() error {
+		q, err := k.ch.QueueDeclarePassive(k.Topology.DelayQueue(), true, false, false, false, nil)
+		workers = q.Consumers
+		return err
+	})
+	for _, step := range k.Topology.Ladder.Steps() {
+		use(func() error { return renew(k.ch, k.Topology.TierQueue(step), k.Topology.QueueType) })
+	}
+	return workers, broken
 }
 
 // renew resets a queue's expiry timer. A quorum queue does that for basic.get but not for
@@ -63,4 +130,50 @@ func renew(ch *amqp091.Channel, queue, queueType string) error {
 		return err
 	}
 	return ch.Close()
+}
+
+// sharedConn returns the shared connection, and replaces one that has ended.
+func (k *KeepAlive) sharedConn(ctx context.Context) (*broker.Conn, error) {
+	k.mu.Lock()
+	c := k.seat
+	k.mu.Unlock()
+	if c != nil && !c.Closed() {
+		return c, nil
+	}
+	k.leave(ctx)
+	k.ch = nil
+	c, err := k.Shared.Take(ctx)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.seat = c
+	return c, err
+}
+
+func (k *KeepAlive) leave(ctx context.Context) {
+	k.mu.Lock()
+	c := k.seat
+	k.seat = nil
+	k.mu.Unlock()
+	if c != nil {
+		k.Shared.Release(ctx, c)
+	}
+}
+
+func (k *KeepAlive) closeChannel() {
+	if k.ch != nil {
+		_ = k.ch.Close() // fails only if its connection has ended
+		k.ch = nil
+	}
+}
+
+// Close stops renewing. A call that hangs ends with its answer, or with the shared connection.
+func (k *KeepAlive) Close(ctx context.Context) {
+	k.cancel()
+	ctx, cancel := context.WithTimeout(ctx, keepAliveGrace)
+	defer cancel()
+	select {
+	case <-k.done:
+	case <-ctx.Done():
+		k.leave(ctx)
+	}
 }

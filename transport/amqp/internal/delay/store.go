@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
@@ -32,7 +31,7 @@ type Store struct {
 }
 
 // NewStore returns a store that publishes on l with the given confirm timeout.
-func NewStore(t topology.Topology, l *broker.Link, timeout time.Duration) *Store {
+func NewStore(t topology.Topology, l *confirm.Lease, timeout time.Duration) *Store {
 	return &Store{topology: t, publisher: confirm.NewPublisher(l, timeout, t.DeclareDelays)}
 }
 

@@ -22,6 +22,9 @@ import (
 // maxResponse limits the size of a response in bytes.
 const maxResponse = 16 << 20
 
+// maxConnections limits the concurrent requests of a client, so that all can reuse a connection.
+const maxConnections = 32
+
 // Client reads one vhost. It is safe for concurrent use.
 type Client struct {
 	base           string // without credentials
@@ -40,11 +43,12 @@ func New(text string, e broker.Endpoint, trust *tls.Config) (*Client, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, core.Setupf("the management URL of the rabbit transport cannot be read: write http://user:password@host:15672")
 	}
+	transport := &http.Transport{TLSClientConfig: trust, MaxConnsPerHost: maxConnections, MaxIdleConnsPerHost: maxConnections, IdleConnTimeout: broker.IdleTime}
 	c := &Client{
 		// Providers hand out the address of the web UI or of /api.
 		base: u.Scheme + "://" + u.Host + strings.TrimSuffix(strings.TrimRight(u.EscapedPath(), "/"), "/api"),
 		user: e.User, password: e.Password, vhost: e.Vhost,
-		http: &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}, Timeout: broker.CallTimeout},
+		http: &http.Client{Transport: transport, Timeout: broker.CallTimeout},
 	}
 	if u.User != nil {
 		c.user = u.User.Username()
@@ -52,6 +56,9 @@ func New(text string, e broker.Endpoint, trust *tls.Config) (*Client, error) {
 	}
 	return c, nil
 }
+
+// Close closes the idle connections. The client remains usable.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Queue is the state of a queue. Name is empty if the queue does not exist.
 type Queue struct {
@@ -192,7 +199,10 @@ func (c *Client) get(ctx context.Context, into any, path ...string) (http.Header
 		}
 		return nil, fmt.Errorf("rabbitmq's management at %s cannot be reached: %w", c.base, err)
 	}
-	defer func() { _ = response.Body.Close() }()
+	defer func() {
+		_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, maxResponse)) // lets the connection be reused
+		_ = response.Body.Close()
+	}()
 	status := response.StatusCode
 	if status == http.StatusServiceUnavailable && path[0] == "health" { // the body says why the check has failed
 		status = http.StatusOK
