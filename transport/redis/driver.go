@@ -17,10 +17,12 @@ import (
 )
 
 // Driver is a Redis endpoint. Its sources and publishers share one connection pool per
-// node, and each blocking command has its own connection. It is safe for concurrent use.
+// node, and one connection on which the node reports changes. Each source also has a connection
+// for its blocking wait. It is safe for concurrent use.
 type Driver struct {
 	options Options
 	pool    *broker.Pool
+	idle    idleQueues
 
 	riskInterval time.Duration
 	evictionOnce sync.Once
@@ -48,7 +50,10 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	if err := options.check(); err != nil {
 		return nil, err
 	}
-	return &Driver{options: options, pool: broker.NewPool(e, options.Pool, options.TLS), riskInterval: core.RiskCheckInterval}, nil
+	return &Driver{
+		options: options, pool: broker.NewPool(e, options.Pool, options.TLS),
+		idle: idleQueues{queues: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
+	}, nil
 }
 
 // CheckURL validates a transport URL. The error, such as "has no host", completes a

@@ -105,7 +105,7 @@ func TestAnIdleWorkerStopsAtOnceAndTakesNothing(t *testing.T) {
 	w := newFixture(t)
 	w.proxied()
 	worker := w.work(Options{}, func(context.Context, *core.Job) error { return nil }) // waits of 5 s
-	w.blocked(2)
+	w.blocked(1)
 	start := time.Now()
 	if err := worker.end(); err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func TestJobsRunAfterALostBLMOVEReply(t *testing.T) {
 	})
 	for i := range 100 {
 		w.eventually("the worker waits", func() bool {
-			return w.raw.InfoMap(t.Context(), "clients").Item("Clients", "blocked_clients") == "2"
+			return w.raw.InfoMap(t.Context(), "clients").Item("Clients", "blocked_clients") == "1"
 		})
 		lost := make(chan struct{})
 		id := fmt.Sprintf("j%03d", i)

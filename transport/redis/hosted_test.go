@@ -30,10 +30,13 @@ func without(commands ...string) (args []string) {
 
 func TestJobsRunWithoutOptionalCommands(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ args, acl []string }{
-		"renamed":       {without("CLIENT", "SCRIPT", "SCAN", "CONFIG", "LMOVE"), []string{"~*", "+@all"}},
-		"not dangerous": {nil, []string{"~*", "+@all", "-@dangerous"}},
-		"minimal ACL":   {nil, documentedACL(t, "consumer")},
+	for name, c := range map[string]struct {
+		args, acl []string
+		blocked   int // 2 without CLIENT TRACKING
+	}{
+		"renamed":       {without("CLIENT", "SCRIPT", "SCAN", "CONFIG", "LMOVE"), []string{"~*", "+@all"}, 2},
+		"not dangerous": {nil, []string{"~*", "+@all", "-@dangerous"}, 1},
+		"minimal ACL":   {nil, documentedACL(t, "consumer"), 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -49,7 +52,7 @@ func TestJobsRunWithoutOptionalCommands(t *testing.T) {
 				ds, _ := s.Receive(ctx, 1)
 				received <- ds
 			}()
-			w.blocked(2)
+			w.blocked(c.blocked)
 			w.pushTo(w.keys.Lists[0], largeJob("a"))
 			ds := <-received
 			if len(ds) != 1 {

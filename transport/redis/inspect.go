@@ -9,6 +9,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 )
 
 // Inspect counts the jobs of a queue. It reads the next job of each ready list for its
@@ -18,9 +19,32 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 	if err != nil {
 		return core.QueueStats{}, err
 	}
-	unread, err := q.CountUnread(ctx)
+	var c counts
+	if idle := d.idle.find(q); idle != nil {
+		c, err = idle.count(ctx, q)
+	} else {
+		c, err = countJobs(ctx, q, nil)
+	}
 	if err != nil {
 		return core.QueueStats{}, err
+	}
+	return core.QueueStats{
+		Ready: &c.ready, Delayed: &c.delayed, Dead: &c.dead, InFlight: &c.inFlight, OldestSeconds: c.oldest, Paused: &c.paused,
+	}, nil
+}
+
+type counts struct {
+	ready, delayed, dead, inFlight int64
+	oldest                         *float64
+	paused                         bool
+}
+
+// countJobs reads the counts from the server. It calls beforeProcessing, if set, before it reads
+// any processing lists.
+func countJobs(ctx context.Context, q *broker.Queue, beforeProcessing func(lists []string)) (counts, error) {
+	unread, err := q.CountUnread(ctx)
+	if err != nil {
+		return counts{}, err
 	}
 	k, pipe := q.Keys, q.Client().Pipeline()
 	lists := slices.AppendSeq(slices.Clone(k.Lists), maps.Keys(unread))
@@ -40,21 +64,29 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 	for _, list := range lists {
 		next = append(next, pipe.LIndex(ctx, list, -1))
 	}
-	if _, err = pipe.Exec(ctx); err == nil || err == goredis.Nil {
-		pipe = q.Client().Pipeline()
-		for _, id := range members.Val() {
-			if k.SharesReadyList(id) {
-				inFlight = append(inFlight, pipe.LLen(ctx, k.Processing+id))
-			}
+	op := "count the jobs of " + q.Binding.Queue
+	if _, err := pipe.Exec(ctx); err != nil && err != goredis.Nil {
+		return counts{}, q.WrapSetup(op, err)
+	}
+	var processing []string
+	for _, id := range members.Val() {
+		if k.SharesReadyList(id) {
+			processing = append(processing, k.Processing+id)
 		}
-		_, err = pipe.Exec(ctx)
 	}
-	if err != nil {
-		return core.QueueStats{}, q.WrapSetup("count the jobs of "+b.Queue, err)
+	if beforeProcessing != nil && len(processing) > 0 {
+		beforeProcessing(processing)
 	}
-	return core.QueueStats{
-		Ready: new(total(ready)), Delayed: new(total(delayed)), Dead: new(total(dead)), InFlight: new(total(inFlight)),
-		OldestSeconds: oldest(next), Paused: new(paused.Val() > 0),
+	pipe = q.Client().Pipeline()
+	for _, list := range processing {
+		inFlight = append(inFlight, pipe.LLen(ctx, list))
+	}
+	if _, err := pipe.Exec(ctx); err != nil {
+		return counts{}, q.WrapSetup(op, err)
+	}
+	return counts{
+		ready: total(ready), delayed: total(delayed), dead: total(dead), inFlight: total(inFlight),
+		oldest: oldest(next), paused: paused.Val() > 0,
 	}, nil
 }
 

@@ -28,7 +28,7 @@ func TestPauseAppliesToCurrentAndLaterWorkers(t *testing.T) {
 			return true
 		})
 	}
-	w.blocked(4)
+	w.blocked(2)
 	if err := driver.PauseQueue(t.Context(), binding(), true); err != nil {
 		t.Fatal(err)
 	}

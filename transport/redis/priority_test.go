@@ -266,9 +266,7 @@ func TestIdleSourceDoesNotPollWithClientTracking(t *testing.T) {
 		_, err := s.Receive(ctx, 1)
 		ended <- err
 	}()
-	w.eventually("BLMOVE and BLPOP are blocked", func() bool {
-		return w.raw.InfoMap(t.Context(), "clients").Val()["Clients"]["blocked_clients"] == "2"
-	})
+	w.blocked(1)
 	last := int64(-1)
 	w.eventually("half a second without a command", func() bool {
 		now := w.commands()
@@ -359,8 +357,8 @@ func TestBlockingCommandsDoNotExhaustThePool(t *testing.T) {
 		}
 	}
 	blocked := w.raw.InfoMap(t.Context(), "clients").Val()["Clients"]["blocked_clients"]
-	if n, err := strconv.Atoi(blocked); err != nil || n > 2 {
-		t.Errorf("%s clients are blocked at the server, want one BLMOVE and one BLPOP", blocked)
+	if n, err := strconv.Atoi(blocked); err != nil || n > 1 {
+		t.Errorf("%s clients are blocked at the server, want one BLMOVE", blocked)
 	}
 
 	load("b")

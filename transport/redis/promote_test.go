@@ -71,7 +71,6 @@ func TestEarlierDueTimeWakesThePromoter(t *testing.T) {
 	s, _ := w.open(Options{DelayPoll: time.Hour}) // disables polling
 	w.push(jobs(2)...)
 	ds := w.receive(s, 2)
-	w.blocked(1)
 	retry := func(d *core.Delivery, delay time.Duration) {
 		if err := w.settle(s, core.Settlement{D: d, Verdict: core.VerdictRetry, Next: d.Body, Delay: delay})[0]; err != nil {
 			t.Fatal(err)

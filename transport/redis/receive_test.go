@@ -75,7 +75,7 @@ func TestReceiveWaitsForAJob(t *testing.T) {
 		ds, _ := s.Receive(t.Context(), 10)
 		got <- ds
 	}()
-	w.blocked(2) // BLMOVE and BLPOP
+	w.blocked(1)
 	w.push(job("a"))
 	if ds := <-got; len(ds) != 1 || string(ds[0].Body) != job("a") {
 		t.Fatalf("got %q", bodies(ds))
@@ -106,7 +106,7 @@ func TestReceiveEndsWithItsContextAndLosesNothing(t *testing.T) {
 			returned <- ds
 		}()
 		if i%3 != 0 { // otherwise cancel before BLMOVE
-			w.blocked(2)
+			w.blocked(1)
 		}
 		if i%3 == 2 { // a job races with the cancellation
 			go w.raw.LPush(context.Background(), w.keys.Ready, job("x"))
@@ -229,6 +229,7 @@ func TestLargeBodiesAreMovedAFewAtATime(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	s, _ := w.open(Options{Lease: time.Minute, Sweep: time.Hour, DelayPoll: time.Hour})
+	s.maintenance.stop() // the test promotes
 	const n, most = 12, 4
 	var want []string
 	for i := range n {

@@ -321,7 +321,7 @@ func TestCloseKeepsTheIDAfterAnAbandonedBLMOVE(t *testing.T) {
 		s.Receive(ctx, 1)
 		close(returned)
 	}()
-	w.blocked(2)
+	w.blocked(1)
 	p.Stall(0) // CLIENT UNBLOCK does not arrive
 	cancel()
 	<-returned

@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/wait"
@@ -21,11 +22,12 @@ import (
 type source struct {
 	*claim.Receiver
 	*settle.Settler
-	driver   *Driver
-	queue    *broker.Queue
-	health   *health.Reporter
-	leases   *lease.Manager
-	promoter *delay.Promoter
+	driver       *Driver
+	queue        *broker.Queue
+	health       *health.Reporter
+	leases       *lease.Manager
+	promoter     *delay.Promoter
+	forgetCounts func() // see idleQueues.add
 
 	maintenance *taskGroup // recovery, promotion and risk checks
 	renewal     *taskGroup // outlives the settler, which needs the lease
@@ -38,26 +40,38 @@ var _ core.Isolator = (*source)(nil)
 // OpenSource registers a consumer and keeps its lease alive. It returns a *core.SetupError
 // if the server rejects the credentials or denies a required command.
 func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices) (core.Source, error) {
+	ctx = broker.InBackground(ctx, broker.Patience)
 	s, o, err := d.register(ctx, b, n)
 	if err != nil {
 		return nil, err
 	}
 	q, background := s.queue, s.maintenance.ctx
-	script.Preload(ctx, q.Client())
+	preloadScripts(ctx, q)
 	unblock := q.CanUnblock(ctx)
 	s.startReceiver(claim.Config{Block: o.Block, Poll: o.DelayPoll, Reconcile: o.Sweep, Unblock: unblock})
 	s.promoter = &delay.Promoter{Queue: q, Clock: &s.leases.Clock, Health: s.health, Poll: o.DelayPoll, Block: o.Block, Unblock: unblock}
-	doctor.ReportRisks(ctx, q, n, &d.evictionOnce)
+	reportRisks := func(ctx context.Context) { doctor.ReportRisks(ctx, q, n, &d.evictionOnce, d.riskInterval/6) }
+	reportRisks(ctx)
 	s.health.RefreshPaused(background) // before the first claim
+	s.maintenance.Go(func() { s.health.FollowPause(background) })
 	s.maintenance.Go(func() { s.leases.RunRecovery(background, o.Sweep) })
 	s.maintenance.Go(func() { s.promoter.Run(background) })
 	s.maintenance.Go(func() {
 		for wait.Sleep(background, d.riskInterval) {
-			doctor.ReportRisks(background, q, n, &d.evictionOnce)
+			reportRisks(broker.InBackground(background, broker.Patience))
 		}
 	})
 	s.health.Report(health.Fetch, nil)
 	return s, nil
+}
+
+// preloadScripts loads the scripts once for the sources that start together.
+func preloadScripts(ctx context.Context, q *broker.Queue) {
+	client := q.Client()
+	_, _ = broker.Share(ctx, q.Pool, client, "scripts", 10*time.Second, func() (struct{}, error) {
+		script.Preload(ctx, client)
+		return struct{}{}, ctx.Err()
+	})
 }
 
 // register returns a source that holds a lease and runs no maintenance. The caller must
@@ -67,7 +81,7 @@ func (d *Driver) register(ctx context.Context, b core.Binding, n core.Notices) (
 	if err != nil {
 		return nil, o, err
 	}
-	s := &source{driver: d, queue: q, health: &health.Reporter{Notices: n, Queue: q}}
+	s := &source{driver: d, queue: q, health: health.NewReporter(n, q)}
 	s.leases = lease.NewManager(q, s.health, o.Lease, o.Block)
 	err = doctor.CheckACL(ctx, q)
 	if err == nil {
@@ -77,8 +91,10 @@ func (d *Driver) register(ctx context.Context, b core.Binding, n core.Notices) (
 		_, err = s.leases.Acquire(ctx)
 	}
 	if err != nil {
+		s.health.Close()
 		return nil, o, q.AsSetup(err)
 	}
+	s.forgetCounts = d.idle.add(q)
 	s.Settler, s.maintenance, s.renewal = settle.Start(q, s.leases, n), newTaskGroup(), newTaskGroup()
 	s.renewal.Go(func() { s.leases.KeepAlive(s.renewal.ctx) })
 	return s, o, nil
@@ -105,6 +121,8 @@ func (s *source) Close(ctx context.Context) error {
 		s.closeErr = s.leases.Release(ctx)
 		s.renewal.stop()
 		s.Receiver.Close()
+		s.forgetCounts()
+		s.health.Close()
 	})
 	return s.closeErr
 }

@@ -53,17 +53,33 @@ const (
 func (q *Queue) CanUnblock(ctx context.Context) bool {
 	const unusedID = math.MaxInt64
 	client := q.Client()
-	return !IsReply(client.ClientID(ctx).Err()) && !IsReply(client.ClientUnblock(ctx, unusedID).Err())
+	allowed, err := Share(ctx, q.Pool, client, "unblock", recentRetention, func() (bool, error) {
+		err := client.ClientID(ctx).Err()
+		if err == nil {
+			err = client.ClientUnblock(ctx, unusedID).Err()
+		}
+		if isDown(err) {
+			return false, err
+		}
+		return err == nil, nil
+	})
+	return allowed || err != nil && !IsReply(err)
 }
 
 // Seconds formats the timeout argument of a blocking command.
-func Seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', 3, 64) }
+func Seconds(d time.Duration) string {
+	return strconv.FormatFloat(float64(max(d.Milliseconds(), 1))/1000, 'f', -1, 64)
+}
 
 // NewBlockingConn returns a connection for commands that block for up to timeout. It
 // connects on first use. setup, if not nil, runs after each connect.
 func (q *Queue) NewBlockingConn(timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {
-	b := &BlockingConn{pool: q.Pool, slot: q.Keys.Slot, timeout: timeout, interrupt: interrupt}
-	o := q.Endpoint.Options
+	return q.newBlockingConn(q.Keys.Slot, timeout, interrupt, setup)
+}
+
+func (p *Pool) newBlockingConn(slot int, timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {
+	b := &BlockingConn{pool: p, slot: slot, timeout: timeout, interrupt: interrupt}
+	o := p.Endpoint.Options
 	o.PoolSize, o.ReadTimeout, o.Dialer = 1, timeout+CommandTimeout, b.dial
 	if interrupt == ByUnblock {
 		onConnect(&o, b.readID)
@@ -73,7 +89,7 @@ func (q *Queue) NewBlockingConn(timeout time.Duration, interrupt Interrupt, setu
 	}
 	b.Client = goredis.NewClient(&o)
 	b.Client.AddHook(hook(b.disconnectOnRedirect))
-	q.blocking.Store(b, nil)
+	p.blocking.Store(b, nil)
 	return b
 }
 
@@ -182,10 +198,15 @@ func (b *BlockingConn) disconnect() {
 	}
 }
 
+// socket returns the latest connection and the address of its server.
+func (b *BlockingConn) socket() (conn net.Conn, addr string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.conn, b.addr
+}
+
 // server returns the pooled client of the server that b is connected to.
 func (b *BlockingConn) server() *goredis.Client {
-	b.mu.Lock()
-	addr := b.addr
-	b.mu.Unlock()
+	_, addr := b.socket()
 	return b.pool.ForAddr(addr)
 }

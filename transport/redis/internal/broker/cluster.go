@@ -56,6 +56,13 @@ func (c *cluster) ForAddr(addr string) *goredis.Client {
 	return c.clientLocked(addr)
 }
 
+func (c *cluster) node(slot int) (name string, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	name = c.masterLocked(slot)
+	return name, name != ""
+}
+
 // routeLocked returns the master of a slot or, if that is unknown, the next node in turn.
 func (c *cluster) routeLocked(slot int) string {
 	if addr := c.masterLocked(slot); addr != "" {
@@ -87,6 +94,7 @@ func (c *cluster) clientLocked(addr string) *goredis.Client {
 		client.AddHook(hook(func(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
 			return c.followRedirects(ctx, addr, cmds, send(ctx, cmds))
 		}))
+		client.AddHook(takeTurns())
 		if c.closed {
 			_ = client.Close()
 		}

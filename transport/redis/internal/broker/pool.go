@@ -27,6 +27,8 @@ type Pool struct {
 	Router
 	Endpoint *Endpoint
 	blocking sync.Map // set of open *BlockingConn
+	watches  watchSet
+	recent   recentReplies
 }
 
 // Router finds the master of a hash slot.
@@ -36,6 +38,8 @@ type Router interface {
 	// ForAddr returns the client for an address from dial, or nil after a Sentinel failover.
 	ForAddr(addr string) *goredis.Client
 	Close() error
+	// node names the master of a slot among those of a Cluster, and is "" elsewhere.
+	node(slot int) (name string, known bool)
 	// dial opens an unpooled connection to the master of a slot.
 	dial(ctx context.Context, slot int) (conn net.Conn, addr string, err error)
 	// redirected reports whether a reply says that another server is the master.
@@ -61,7 +65,11 @@ func NewPool(e *Endpoint, size int, tlsConfig *tls.Config) *Pool {
 	if o.Dialer == nil {
 		o.Dialer = dialer(o)
 	}
-	p := &Pool{Endpoint: e}
+	p := &Pool{
+		Endpoint: e,
+		watches:  watchSet{open: map[*Watch]struct{}{}, conns: map[string]*trackingConn{}},
+		recent:   recentReplies{replies: map[recentKey]*recentReply{}},
+	}
 	switch e.Mode {
 	case Cluster:
 		p.Router = newCluster(p)
@@ -71,6 +79,12 @@ func NewPool(e *Endpoint, size int, tlsConfig *tls.Config) *Pool {
 		p.Router = standalone{e.newMasterClient()}
 	}
 	return p
+}
+
+// Close closes the watches and the pooled connections.
+func (p *Pool) Close() error {
+	p.watches.closeAll()
+	return p.Router.Close()
 }
 
 // NewClient returns an independent go-redis client with the pool's settings.
@@ -84,7 +98,8 @@ func (p *Pool) NewClient() goredis.UniversalClient {
 }
 
 // rerouteBlocking disconnects the blocking connections to former masters, where no job
-// will arrive. master returns the address for a slot, or "" if it is unknown.
+// will arrive, and invalidates the watches there.
+// master returns the address for a slot, or "" if it is unknown.
 func (p *Pool) rerouteBlocking(master func(slot int) string) {
 	for key := range p.blocking.Range {
 		b := key.(*BlockingConn)
@@ -92,6 +107,7 @@ func (p *Pool) rerouteBlocking(master func(slot int) string) {
 			b.setMaster(addr)
 		}
 	}
+	p.watches.invalidate(func(w *Watch) bool { return w.conn.node != master(w.slot) })
 }
 
 // newMasterClient returns a standalone or Sentinel client.
@@ -102,6 +118,7 @@ func (e *Endpoint) newMasterClient() (client *goredis.Client) {
 		client = goredis.NewClient(new(e.Options))
 	}
 	client.AddHook(hook(retryReadOnly))
+	client.AddHook(takeTurns())
 	return client
 }
 
@@ -138,6 +155,7 @@ type standalone struct{ client *goredis.Client }
 
 func (s standalone) ForSlot(int) *goredis.Client    { return s.client }
 func (s standalone) ForAddr(string) *goredis.Client { return s.client }
+func (s standalone) node(int) (string, bool)        { return "", true }
 func (s standalone) Close() error                   { return s.client.Close() }
 
 func (s standalone) redirected(cmds []goredis.Cmder) bool { return indexError(cmds, "READONLY ") >= 0 }

@@ -41,7 +41,12 @@ func (r *Receiver) Claim(limit int) ([]*core.Delivery, error) {
 		return nil, r.q.Wrap(op, err)
 	}
 	keys := append([]string{k.Leases, c.Processing, k.Crashes}, k.Lists...)
-	result, err := script.Claim.Run(r.ctx, r.q.Client(), keys, c.ID, min(limit, script.MaxBatch)).Result()
+	ctx := r.ctx
+	if !r.claimed { // all sources of a host make their first claim at once
+		ctx = broker.InBackground(ctx, broker.Patience)
+		r.claimed = true
+	}
+	result, err := script.Claim.Run(ctx, r.q.Client(), keys, c.ID, min(limit, script.MaxBatch)).Result()
 	if err == nil {
 		err = fault.At(fault.RedisClaimed)
 	}

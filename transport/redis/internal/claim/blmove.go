@@ -3,6 +3,7 @@ package claim
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 
@@ -22,6 +23,14 @@ func (r *Receiver) waitForJob(ctx context.Context) (jobs []*core.Delivery, err e
 		jobs, err = r.reconcile(ctx)
 	}
 	return jobs, err
+}
+
+// expectedWait assumes that a queue stays idle, or busy.
+func (r *Receiver) expectedWait(timeout time.Duration) time.Duration {
+	if r.idle {
+		return timeout
+	}
+	return 0
 }
 
 // blockingMove runs one BLMOVE. It sets priorityJob if a priority list may have a job.
@@ -50,7 +59,7 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 
 	var move *goredis.Cmd
 	var crashes *goredis.IntCmd
-	var leased *goredis.FloatCmd
+	var leaseIsLost func() bool
 	replied := r.conn.Do(ctx.Done(), func(client *goredis.Client) {
 		var found bool
 		if found, err = r.watcher.hasJobs(r.ctx, client); found || err != nil {
@@ -64,10 +73,15 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 		pipe := client.Pipeline()
 		pipe.SAdd(r.ctx, k.Members, c.ID)
 		move = pipe.Do(r.ctx, "BLMOVE", k.Ready, c.Processing, "RIGHT", "LEFT", broker.Seconds(timeout))
-		crashes, leased = pipe.Exists(r.ctx, k.Crashes), pipe.ZScore(r.ctx, k.Leases, c.ID)
+		crashes = pipe.Exists(r.ctx, k.Crashes)
+		leaseIsLost = r.leases.CheckAfterWait(r.ctx, pipe, c, r.expectedWait(timeout))
 		_, _ = pipe.Exec(r.ctx)
 	})
 	if move != nil {
+		r.idle = move.Err() == goredis.Nil
+		if leaseIsLost() {
+			r.leases.MarkLost(c)
+		}
 		if err = move.Err(); err == nil {
 			err = fault.At(fault.RedisMoved)
 		}
@@ -85,8 +99,6 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 		return nil, nil // Do caused the error by closing the connection
 	case err != nil || move == nil:
 		return nil, r.q.Wrap(op, err)
-	case leased.Err() == goredis.Nil:
-		r.leases.MarkLost(c)
 	}
 	if c.IsLost() {
 		return nil, nil // a sweep requeues the job

@@ -27,12 +27,13 @@ type Config struct {
 
 // Receiver claims jobs for one source. Only Stop may run concurrently with Receive.
 type Receiver struct {
-	q       *broker.Queue
-	leases  *lease.Manager
-	health  *health.Reporter
-	config  Config
-	conn    *broker.BlockingConn
-	watcher *listWatcher
+	q          *broker.Queue
+	leases     *lease.Manager
+	health     *health.Reporter
+	config     Config
+	conn       *broker.BlockingConn
+	watcher    *listWatcher
+	processing *broker.Watch // quiet while the latest check of the processing list holds
 
 	ctx      context.Context // for claims, whose reply must be read even if Receive is cancelled
 	fetching context.Context // ends with Stop
@@ -42,12 +43,15 @@ type Receiver struct {
 	uncertain bool      // the processing list may hold jobs that were not delivered
 	checkedAt time.Time // of the last check for such jobs
 	bodySize  int       // mean of the last batch
+	claimed   bool      // the first claim is done
+	idle      bool      // no job has arrived yet, or since a BLMOVE ended without one
 	noLMove   bool      // the server does not allow LMOVE
 }
 
 // NewReceiver returns a receiver for an acquired lease. Its commands run under ctx.
 func NewReceiver(ctx context.Context, q *broker.Queue, leases *lease.Manager, h *health.Reporter, config Config) *Receiver {
-	r := &Receiver{q: q, leases: leases, health: h, config: config, ctx: ctx, consumer: leases.Current(), checkedAt: time.Now()}
+	r := &Receiver{q: q, leases: leases, health: h, config: config, ctx: ctx, consumer: leases.Current(), idle: true}
+	r.processing = q.NewWatch(q.Keys.Slot)
 	r.fetching, r.stop = context.WithCancel(ctx)
 	r.watcher = &listWatcher{lists: q.Keys.PriorityLists(), changed: make(chan struct{}, 1)}
 	if config.Unblock {
@@ -73,6 +77,7 @@ func (r *Receiver) Receive(ctx context.Context, limit int) ([]*core.Delivery, er
 		}
 		if c != r.consumer {
 			r.consumer, r.uncertain, r.checkedAt = c, false, time.Now()
+			r.processing.Forget()
 		}
 		jobs, err := r.reconcile(ctx)
 		if err == nil && len(jobs) == 0 {
@@ -82,7 +87,9 @@ func (r *Receiver) Receive(ctx context.Context, limit int) ([]*core.Delivery, er
 			r.health.Report(health.Fetch, nil) // before the wait, which may be long
 			jobs, err = r.waitForJob(ctx)
 		}
-		if r.health.Report(health.Fetch, err); err != nil || len(jobs) > 0 {
+		r.health.Report(health.Fetch, err)
+		if err != nil || len(jobs) > 0 {
+			r.idle = false
 			return jobs, err
 		}
 	}
@@ -93,7 +100,10 @@ func (r *Receiver) Receive(ctx context.Context, limit int) ([]*core.Delivery, er
 func (r *Receiver) Stop() { r.stop() }
 
 // Close closes the blocking connection.
-func (r *Receiver) Close() { r.conn.Close() }
+func (r *Receiver) Close() {
+	r.conn.Close()
+	r.processing.Close()
+}
 
 func (r *Receiver) active(ctx context.Context) bool {
 	return ctx.Err() == nil && r.fetching.Err() == nil
@@ -121,7 +131,7 @@ func (r *Receiver) reconcile(ctx context.Context) ([]*core.Delivery, error) {
 	var bodies []any
 	var err error
 	if !r.uncertain {
-		r.uncertain, err = r.consumer.HasUntracked(ctx, r.q.Client())
+		r.uncertain, err = r.hasUntracked(ctx)
 	}
 	if r.uncertain {
 		bodies, err = r.consumer.Untracked(ctx, r.q.Client())
@@ -138,6 +148,21 @@ func (r *Receiver) reconcile(ctx context.Context) ([]*core.Delivery, error) {
 		r.q.Binding.Logger.Info("jobs found in the own processing list whose claim had no reply", "queue", r.q.Binding.Queue, "jobs", len(jobs))
 	}
 	return jobs, err
+}
+
+// hasUntracked is Consumer.HasUntracked, without a command while an empty list stays empty.
+func (r *Receiver) hasUntracked(ctx context.Context) (bool, error) {
+	if r.processing.Quiet() {
+		return false, nil
+	}
+	if r.idle {
+		existing, err := r.processing.Arm(ctx, r.consumer.Processing)
+		if err == nil && existing == 0 {
+			return false, nil
+		}
+		r.processing.Forget()
+	}
+	return r.consumer.HasUntracked(ctx, r.q.Client())
 }
 
 // deliver makes deliveries of bodies that did not come from the claim script. lists has

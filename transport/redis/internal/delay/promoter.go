@@ -7,11 +7,8 @@ import (
 	"sync"
 	"time"
 
-	goredis "github.com/redis/go-redis/v9"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/health"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
@@ -19,9 +16,10 @@ import (
 )
 
 const (
-	// wakeupBlockFactor lengthens BLPOP relative to BLMOVE. A dead connection may go
-	// unnoticed for longer here, because it holds no job and polling covers a lost wake-up.
-	wakeupBlockFactor = 3
+	// After pollsBeforeRest polls without a job, the promoter tries to rest: to stop polling for
+	// restTime, or until the delay set changes.
+	pollsBeforeRest = 5
+	restTime        = time.Minute
 	// warmUp is how long before a due time the promoter makes an extra call. An idle
 	// client or server takes milliseconds to wake up, which would make the job late.
 	warmUp = 4 * time.Millisecond
@@ -47,39 +45,76 @@ func (p *Promoter) Run(ctx context.Context) {
 	if p.Queue.Keys.SharedDelay != "" {
 		listener.Go(func() { p.runShared(ctx) })
 	}
+	watch := p.Queue.NewWatch(p.Queue.Keys.Slot)
+	defer watch.Close()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var changed <-chan struct{} // nil unless the promoter rests
+	pollsLeft := 0              // until it tries to rest
 	for dueSoon := false; ; {
 		woken := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
+		case <-changed:
+			pollsLeft = pollsBeforeRest
 		case <-wakeups:
 			woken = true
 		}
+		if dueSoon || woken {
+			pollsLeft = pollsBeforeRest
+		}
+		if pollsLeft == 0 && p.mayRest(ctx, watch) {
+			p.Health.Report(health.Promote, nil)
+			changed = watch.Changed()
+			timer.Reset(restTime)
+			continue
+		}
+		changed = nil
 		sleep, err := p.promoteDue(ctx, dueSoon || woken)
 		if ctx.Err() != nil {
 			return
 		}
+		if err != nil || pollsLeft == 0 {
+			pollsLeft = pollsBeforeRest
+		}
+		pollsLeft--
 		p.Health.Report(health.Promote, err)
 		dueSoon = sleep < p.Poll
 		timer.Reset(sleep)
 		if woken { // pausing also sends a wake-up, but due jobs come first
-			p.Health.RefreshPaused(ctx)
+			p.Health.RecheckPause()
 		}
 	}
+}
+
+// mayRest reports whether no job is due within restTime, and the watch will report a new one.
+func (p *Promoter) mayRest(ctx context.Context, watch *broker.Watch) bool {
+	if !watch.Quiet() {
+		if _, err := watch.Arm(ctx, p.Queue.Keys.Delay); err != nil {
+			return false
+		}
+	}
+	n, err := p.countDue(broker.InBackground(ctx, broker.Patience), restTime)
+	return err == nil && n == 0
+}
+
+// countDue counts the jobs that may be due within a time. ZCOUNT avoids reading the first member,
+// which may be large and is rarely due.
+func (p *Promoter) countDue(ctx context.Context, within time.Duration) (int64, error) {
+	k := p.Queue.Keys
+	horizon := (p.Clock.Millis() + within.Milliseconds() + 50) * 1000 / k.ScoreUnit
+	return p.Queue.Client().ZCount(ctx, k.Delay, "-inf", strconv.FormatInt(horizon, 10)).Result()
 }
 
 // promoteDue promotes the due jobs and returns how long to sleep, at most Poll. dueSoon
 // skips the initial check, which would delay the job by a round trip.
 func (p *Promoter) promoteDue(ctx context.Context, dueSoon bool) (time.Duration, error) {
-	if k := p.Queue.Keys; !dueSoon {
-		horizon := (p.Clock.Millis() + p.Poll.Milliseconds() + 50) * 1000 / k.ScoreUnit
-		// ZCOUNT avoids reading the first member, which may be large and is rarely due.
-		n, err := p.Queue.Client().ZCount(ctx, k.Delay, "-inf", strconv.FormatInt(horizon, 10)).Result()
+	if !dueSoon {
+		n, err := p.countDue(ctx, p.Poll)
 		if err != nil || n == 0 {
-			return p.Poll, p.Queue.Wrap("read "+k.Delay, err)
+			return p.Poll, p.Queue.Wrap("read "+p.Queue.Keys.Delay, err)
 		}
 	}
 	for {
@@ -119,28 +154,4 @@ func (p *Promoter) Promote(ctx context.Context) (moved int, next time.Duration, 
 		next = p.Poll
 	}
 	return moved, next, nil
-}
-
-// listen signals wakeups for each element that it pops from the wake-up list.
-func (p *Promoter) listen(ctx context.Context, wakeups chan<- struct{}) {
-	timeout, interrupt := wakeupBlockFactor*p.Block, broker.ByDisconnect
-	if p.Unblock {
-		interrupt = broker.ByUnblock
-	}
-	conn := p.Queue.NewBlockingConn(timeout, interrupt, nil)
-	defer conn.Close()
-	for ctx.Err() == nil {
-		var err error
-		conn.Do(ctx.Done(), func(client *goredis.Client) {
-			err = client.Do(ctx, "BLPOP", p.Queue.Keys.Wakeup, broker.Seconds(timeout)).Err()
-		})
-		if err == nil {
-			select {
-			case wakeups <- struct{}{}:
-			default:
-			}
-		} else if err != goredis.Nil {
-			wait.Sleep(ctx, p.Poll) // Run reports the outage
-		}
-	}
 }

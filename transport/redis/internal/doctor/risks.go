@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
@@ -17,9 +18,10 @@ const evictionFix = "CONFIG SET maxmemory-policy noeviction"
 
 // ReportRisks notifies a running worker's engine of settings that lose or strand jobs. A
 // check that cannot reach the server leaves its last result in place. logOnce limits the
-// warning about a volatile eviction policy.
-func ReportRisks(ctx context.Context, q *broker.Queue, notices core.Notices, logOnce *sync.Once) {
-	if info, err := q.Info(ctx, "memory"); err == nil {
+// warning about a volatile eviction policy. The server's settings may be maxAge old.
+func ReportRisks(ctx context.Context, q *broker.Queue, notices core.Notices, logOnce *sync.Once, maxAge time.Duration) {
+	info, err := broker.Share(ctx, q.Pool, q.Client(), "memory", maxAge, func() (map[string]string, error) { return q.Info(ctx, "memory") })
+	if err == nil {
 		var risks []core.Risk
 		switch server, policy := q.Endpoint.String(), info["maxmemory_policy"]; {
 		case strings.HasPrefix(policy, "allkeys-"):

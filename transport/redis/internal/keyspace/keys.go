@@ -45,6 +45,7 @@ type Keys struct {
 
 	Members, Leases, Recovered, Crashes, Wakeup, Paused string
 	Processing, Sequence                                string // prefixes of a consumer id
+	AnyProcessing                                       string // prefix of the processing lists of all queues
 
 	// IDSuffix ends the consumer ids of a custom ready list. Processes with the same queue
 	// name share the bookkeeping keys even if their ready lists differ.
@@ -74,6 +75,8 @@ func New(n Naming) *Keys {
 		Processing: name("processing") + ":",
 		Sequence:   name("seq") + ":",
 		swoolefy:   n.Swoolefy,
+
+		AnyProcessing: n.Prefix + ":processing:",
 	}
 	if n.Swoolefy {
 		k.Ready, k.Delay, k.Dead, k.ScoreUnit = n.Queue, n.Queue+":retry_queue_sort", n.DeadPrefix+n.Queue, 1_000_000

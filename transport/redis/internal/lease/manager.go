@@ -9,8 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/health"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
@@ -21,17 +23,19 @@ import (
 type Manager struct {
 	Clock Clock
 
-	q          *broker.Queue
-	health     *health.Reporter
-	ttl        time.Duration
-	moveWindow time.Duration // how long an abandoned BLMOVE can still move a job
-	current    atomic.Pointer[Consumer]
-	scanNeeded atomic.Bool
+	q             *broker.Queue
+	health        *health.Reporter
+	ttl           time.Duration
+	moveWindow    time.Duration // how long an abandoned BLMOVE can still move a job
+	current       atomic.Pointer[Consumer]
+	scanAsked     atomic.Pointer[time.Time] // nil unless a scan is needed
+	renewedAt     atomic.Pointer[time.Time]
+	renewedByWait chan struct{} // capacity 1
 }
 
 // NewManager returns a manager without a consumer. block is the timeout of BLMOVE.
 func NewManager(q *broker.Queue, h *health.Reporter, ttl, block time.Duration) *Manager {
-	return &Manager{q: q, health: h, ttl: ttl, moveWindow: block + time.Second}
+	return &Manager{q: q, health: h, ttl: ttl, moveWindow: block + time.Second, renewedByWait: make(chan struct{}, 1)}
 }
 
 // Current returns the latest consumer, which may be lost. It is nil before Acquire.
@@ -49,7 +53,7 @@ func (m *Manager) Acquire(ctx context.Context) (*Consumer, error) {
 	if err != nil {
 		return nil, m.q.Wrap("register as a consumer of "+m.q.Binding.Queue, err)
 	}
-	m.Clock.Set(now)
+	m.markRenewed(now)
 	m.current.Store(c)
 	return c, nil
 }
@@ -57,15 +61,31 @@ func (m *Manager) Acquire(ctx context.Context) (*Consumer, error) {
 // KeepAlive renews the lease until ctx ends, and retries sooner after an error. An expired
 // lease stays valid until it is recovered, which only the server can tell.
 func (m *Manager) KeepAlive(ctx context.Context) {
-	interval := m.ttl / 3
-	for next := interval; wait.Sleep(ctx, next); {
-		if next = interval; m.Renew(ctx) != nil {
-			next = min(interval/4, 500*time.Millisecond)
+	timer := time.NewTimer(m.interval() + m.grace())
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.renewedByWait:
+			timer.Reset(m.interval() + m.grace())
+		case <-timer.C:
+			next := m.interval()
+			if m.Renew(broker.InBackground(ctx, m.grace())) != nil {
+				next = min(next/4, 500*time.Millisecond)
+			}
+			timer.Reset(next)
 		}
 	}
 }
 
-// Renew extends the lease once and refreshes the pause state.
+// interval is the time between two renewals.
+func (m *Manager) interval() time.Duration { return m.ttl / 3 }
+
+// grace is how long KeepAlive leaves a renewal to a wait, which the server ends a little late.
+func (m *Manager) grace() time.Duration { return m.ttl / 30 }
+
+// Renew extends the lease once.
 func (m *Manager) Renew(ctx context.Context) error {
 	c := m.Current()
 	if c.IsLost() {
@@ -85,10 +105,40 @@ func (m *Manager) Renew(ctx context.Context) error {
 	case now == 0:
 		m.MarkLost(c)
 	default:
-		m.Clock.Set(now)
-		m.health.RefreshPaused(ctx)
+		m.markRenewed(now)
 	}
 	return nil
+}
+
+func (m *Manager) markRenewed(serverMicros int64) {
+	m.Clock.Set(serverMicros)
+	m.renewedAt.Store(new(time.Now()))
+	m.health.RecheckPause()
+}
+
+// CheckAfterWait adds a check of c's lease to a pipeline that ends with a blocking command. Once the
+// pipeline has run, isLost gives the result. expected is how long the command will probably block.
+// If a renewal is due by then, it serves as the check.
+func (m *Manager) CheckAfterWait(ctx context.Context, pipe goredis.Pipeliner, c *Consumer, expected time.Duration) (isLost func() bool) {
+	leases := m.q.Keys.Leases
+	isDue := time.Since(*m.renewedAt.Load())+expected > m.interval()-m.grace()
+	if expected == 0 || !isDue || fault.At(fault.RedisRenewAsked) != nil {
+		score := pipe.ZScore(ctx, leases, c.ID)
+		return func() bool { return score.Err() == goredis.Nil }
+	}
+	renewal := script.Renew.EvalSha(ctx, pipe, []string{leases}, c.ID, m.ttl.Milliseconds())
+	return func() bool {
+		now, err := renewal.Int64()
+		if err != nil { // KeepAlive reports the error, or sends the script that the server lacks
+			return broker.IsReply(err) && m.q.Client().ZScore(ctx, leases, c.ID).Err() == goredis.Nil
+		}
+		if now != 0 {
+			m.markRenewed(now)
+			m.health.Report(health.Lease, nil)
+			notify.Wake(m.renewedByWait)
+		}
+		return now == 0
+	}
 }
 
 // MarkLost ends a consumer whose lease is missing at the server.

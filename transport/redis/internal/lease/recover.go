@@ -3,6 +3,7 @@ package lease
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -26,16 +27,27 @@ const (
 )
 
 // RunRecovery requeues the jobs of crashed consumers until ctx ends. It sweeps at once and
-// then every interval, with jitter to spread the workers' sweeps.
+// then every interval, with jitter to spread the workers' sweeps. It skips a sweep if no consumer
+// has come or gone since the last one, and none of their leases can have expired.
 func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 	m.RequestScan()
+	ctx = broker.InBackground(ctx, broker.Patience)
+	k := m.q.Keys
+	watch := m.q.NewWatch(k.Slot)
+	defer watch.Close()
 	var cursor Cursor
+	var firstExpiry int64
 	for ctx.Err() == nil {
-		err := m.Sweep(ctx)
-		if err == nil && (cursor.position != 0 || m.scanNeeded.Swap(false)) {
-			if cursor, err = m.Scan(ctx, cursor); err != nil {
-				m.RequestScan()
-			}
+		var err error
+		if !watch.Quiet() {
+			firstExpiry = 0
+			_, _ = watch.Arm(ctx, k.Members, k.Recovered) // after an error no sweep is skipped
+		}
+		if m.Clock.Millis() >= firstExpiry || m.scanAsked.Load() != nil {
+			firstExpiry, err = m.sweep(ctx)
+		}
+		if err == nil {
+			cursor, err = m.continueScan(ctx, cursor)
 		}
 		if err != nil && ctx.Err() == nil {
 			m.q.Binding.Logger.Warn("look for orphaned jobs", "queue", m.q.Binding.Queue, "error", err)
@@ -47,35 +59,82 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 // Sweep recovers every registered consumer whose lease is expired or missing. The script
 // checks the lease again, so concurrent sweeps are safe.
 func (m *Manager) Sweep(ctx context.Context) error {
+	_, err := m.sweep(ctx)
+	return err
+}
+
+// sweep returns the server time in milliseconds at which the first lease of another consumer ends.
+func (m *Manager) sweep(ctx context.Context) (firstExpiry int64, err error) {
 	pipe := m.q.Client().Pipeline()
 	leases, members := pipe.ZRangeWithScores(ctx, m.q.Keys.Leases, 0, -1), pipe.SMembers(ctx, m.q.Keys.Members)
 	if _, err := pipe.Exec(ctx); err != nil {
-		return m.q.Wrap("list the consumers of "+m.q.Binding.Queue, err)
+		return 0, m.q.Wrap("list the consumers of "+m.q.Binding.Queue, err)
 	}
-	expired, now := map[string]bool{}, m.Clock.Millis()
+	expiries := map[string]int64{}
 	for _, id := range members.Val() {
-		expired[id] = true
+		expiries[id] = 0
 	}
 	for _, z := range leases.Val() {
-		expired[z.Member.(string)] = int64(z.Score) <= now
+		expiries[z.Member.(string)] = int64(z.Score)
 	}
-	for id := range expired {
-		if expired[id] && m.q.Keys.SharesReadyList(id) {
-			if err := m.recover(ctx, id); err != nil {
-				return err
-			}
+	firstExpiry = math.MaxInt64
+	now := m.Clock.Millis()
+	for id, expiry := range expiries {
+		if !m.q.Keys.SharesReadyList(id) || m.isOwn(id) {
+			continue
+		}
+		firstExpiry = min(firstExpiry, expiry)
+		if expiry > now {
+			continue
+		}
+		if err := m.recover(ctx, id); err != nil {
+			return 0, err
 		}
 	}
-	return nil
+	return firstExpiry, nil
 }
 
 // RequestScan makes RunRecovery start a Scan after its next sweep.
-func (m *Manager) RequestScan() { m.scanNeeded.Store(true) }
+func (m *Manager) RequestScan() { m.scanAsked.Store(new(time.Now())) }
+
+// continueScan continues a scan, or starts one that was requested.
+func (m *Manager) continueScan(ctx context.Context, at Cursor) (Cursor, error) {
+	if at.position == 0 {
+		asked := m.scanAsked.Swap(nil)
+		if asked == nil {
+			return at, nil
+		}
+		at.since = *asked
+	}
+	next, err := m.Scan(ctx, at)
+	if err != nil {
+		m.RequestScan()
+	}
+	return next, err
+}
 
 // Cursor is a SCAN cursor on one node. The zero value marks the start and the end.
 type Cursor struct {
 	client   *goredis.Client
 	position uint64
+	since    time.Time // the scan finds the lists that exist from this time on
+}
+
+// scanPage is a reply to SCAN.
+type scanPage struct {
+	lists []string
+	next  uint64
+}
+
+// readPage returns the processing lists of all queues, so that sources that start together read
+// the keyspace once.
+func (m *Manager) readPage(ctx context.Context, at Cursor) (scanPage, error) {
+	pattern := globEscaper.Replace(m.q.Keys.AnyProcessing) + "*"
+	request := fmt.Sprint("scan ", at.position, " ", pattern)
+	return broker.Share(ctx, m.q.Pool, at.client, request, time.Since(at.since), func() (scanPage, error) {
+		lists, next, err := at.client.Scan(ctx, at.position, pattern, ScanCount).Result()
+		return scanPage{lists: lists, next: next}, err
+	})
 }
 
 var globEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "]", `\]`)
@@ -88,18 +147,20 @@ func (m *Manager) Scan(ctx context.Context, at Cursor) (Cursor, error) {
 	if at.client == nil {
 		at.client = m.q.Client()
 	}
-	pattern := globEscaper.Replace(k.Processing) + "*"
+	if at.since.IsZero() {
+		at.since = time.Now()
+	}
 	for range ScanCalls {
-		lists, next, err := at.client.Scan(ctx, at.position, pattern, ScanCount).Result()
+		page, err := m.readPage(ctx, at)
 		if broker.IsUnavailableCommand(err) {
 			return Cursor{}, nil // sweeps still recover every registered consumer
 		}
 		if err != nil {
 			return Cursor{}, m.q.Wrap(op, err)
 		}
-		for _, list := range lists {
-			id := strings.TrimPrefix(list, k.Processing)
-			if !k.SharesReadyList(id) || k.OfLongerQueue(id) {
+		for _, list := range page.lists {
+			id, ofQueue := strings.CutPrefix(list, k.Processing)
+			if !ofQueue || !k.SharesReadyList(id) || k.OfLongerQueue(id) {
 				continue
 			}
 			if err := m.recover(ctx, id); err != nil {
@@ -109,17 +170,23 @@ func (m *Manager) Scan(ctx context.Context, at Cursor) (Cursor, error) {
 		if m.q.Client() != at.client {
 			return Cursor{}, fmt.Errorf("%s: the hash slot moved to another node", op)
 		}
-		if at.position = next; next == 0 {
+		at.position = page.next
+		if page.next == 0 {
 			return Cursor{}, nil
 		}
 	}
 	return at, nil
 }
 
+func (m *Manager) isOwn(id string) bool {
+	own := m.Current()
+	return own.ID == id && !own.IsLost()
+}
+
 // recover requeues the jobs of a crashed consumer. It skips the manager's own, which
 // renews an expired lease unless another worker recovers it first.
 func (m *Manager) recover(ctx context.Context, id string) error {
-	if own := m.Current(); own.ID == id && !own.IsLost() {
+	if m.isOwn(id) {
 		return nil
 	}
 	n, err := m.requeueAll(ctx, id, Crashed, fault.RedisRecoverAsked, fault.RedisRecovered)

@@ -15,16 +15,18 @@ end
 
 -- in_steps calls move(n) until the source is empty, or limit bodies or 8 MiB have moved;
 -- copying more would block the server for too long. The first step is small because the
--- body size is unknown. move returns the count and bytes that it moved.
+-- body size is unknown, and later ones are limited because it may change. move returns the
+-- count and bytes that it moved.
 local function in_steps(limit, move)
 	local moved, bytes, step = 0, 0, 4
 	while moved < limit and bytes < 8388608 do
 		local want = math.min(step, limit - moved)
 		local n, size = move(want)
-		moved, bytes, step = moved + n, bytes + size, step * 16
+		moved, bytes = moved + n, bytes + size
 		if n < want then
 			break
 		end
+		step = math.min(step * 16, 128, math.ceil((8388608 - bytes) * n / (size + 1)))
 	end
 	return moved, bytes
 end

@@ -1,0 +1,82 @@
+package redis
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
+)
+
+// idleCounts keeps the counts of a queue that has no ready or claimed job. One short command then
+// confirms that they are still right.
+type idleCounts struct {
+	sources int // guarded by the lock of idleQueues
+
+	mu     sync.Mutex
+	watch  *broker.Watch
+	counts counts // valid while watch is quiet
+	busy   bool   // the latest counts had jobs, so the next are unlikely to last
+}
+
+// count returns counts that are no older than the call.
+func (c *idleCounts) count(ctx context.Context, q *broker.Queue) (counts, error) {
+	if !c.mu.TryLock() {
+		return countJobs(ctx, q, nil)
+	}
+	defer c.mu.Unlock()
+	k := q.Keys
+	if c.watch.Add(ctx, k.Paused) == nil && c.watch.Quiet() {
+		return c.counts, nil
+	}
+	if !c.busy {
+		keys := slices.Concat(k.Lists, k.Unread(), k.DeadLists(), k.DelaySets(), []string{k.Members, k.Paused})
+		_, _ = c.watch.Arm(ctx, keys...) // after an error the counts are not kept
+	}
+	latest, err := countJobs(ctx, q, func(processing []string) { _ = c.watch.Add(ctx, processing...) })
+	c.counts = latest
+	c.busy = latest.ready+latest.inFlight > 0
+	if err != nil || c.busy {
+		c.watch.Forget()
+	}
+	return latest, err
+}
+
+// idleQueues has the idleCounts of the queues that have an open source.
+type idleQueues struct {
+	mu     sync.Mutex
+	queues map[string]*idleCounts // by identity
+}
+
+// identity differs between bindings that count different keys.
+func identity(k *keyspace.Keys) string { return strings.Join(append(k.All(), k.IDSuffix), "\x00") }
+
+func (s *idleQueues) find(q *broker.Queue) *idleCounts {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queues[identity(q.Keys)]
+}
+
+// add counts a source of q until it calls remove.
+func (s *idleQueues) add(q *broker.Queue) (remove func()) {
+	id := identity(q.Keys)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.queues[id]
+	if c == nil {
+		c = &idleCounts{watch: q.NewWatch(q.Keys.Slot)}
+		s.queues[id] = c
+	}
+	c.sources++
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		c.sources--
+		if c.sources == 0 {
+			delete(s.queues, id)
+			c.watch.Close()
+		}
+	}
+}

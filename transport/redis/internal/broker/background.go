@@ -1,0 +1,42 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+)
+
+// A pool never closes an idle connection. If all sources of a host started or swept at once, they
+// would fill it on every node. So commands that no job waits for take turns on a few connections.
+const (
+	backgroundTurns = 2
+	// Patience is the usual wait for a turn. A slow server then gets the whole pool.
+	Patience = time.Second
+)
+
+type patienceKey struct{}
+
+// InBackground returns a context whose commands wait for a turn, each for at most patience.
+func InBackground(ctx context.Context, patience time.Duration) context.Context {
+	return context.WithValue(ctx, patienceKey{}, patience)
+}
+
+// takeTurns returns the hook of one node. It must be the innermost, so that a redirected command
+// does not keep its turn.
+func takeTurns() hook {
+	turns := make(chan struct{}, backgroundTurns)
+	return func(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
+		patience, _ := ctx.Value(patienceKey{}).(time.Duration)
+		if patience == 0 {
+			return send(ctx, cmds)
+		}
+		select {
+		case turns <- struct{}{}:
+			defer func() { <-turns }()
+		case <-time.After(patience):
+		case <-ctx.Done():
+		}
+		return send(InBackground(ctx, 0), cmds) // the handshake of a new connection passes this hook too
+	}
+}
