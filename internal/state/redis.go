@@ -37,11 +37,14 @@ type Redis struct {
 // With overdraft, scripts also write to a server that has reached maxmemory. A server that
 // holds a queue needs this, because only running its jobs frees the memory.
 func NewRedis(client redis.UniversalClient, prefix string, overdraft bool) *Redis {
-	r := &Redis{client: client, prefix: prefix + ":v1:", overdraft: overdraft}
+	r := &Redis{client: client, prefix: RedisKey(prefix, ""), overdraft: overdraft}
 	_, clustered := client.(*redis.ClusterClient)
 	r.sharded.Store(clustered)
 	return r
 }
+
+// RedisKey returns the name that a Call.Key has at the server.
+func RedisKey(prefix, key string) string { return prefix + ":v1:" + key }
 
 // Run implements Backend.
 func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string, error) {
