@@ -32,9 +32,10 @@ type Config struct {
 	Databases  []Database
 	Outbox     Outbox
 
-	problems []problem
-	values   []Value
-	snapshot Snapshot
+	positions map[string]int // of the loaded processes; a caller may have changed Processes since
+	problems  []problem
+	values    []Value
+	snapshot  Snapshot
 }
 
 // Options describe the program that loads the file.
@@ -94,6 +95,9 @@ func Parse(path string, body []byte, opts Options) (*Config, error) {
 
 // Process returns the named process, or nil.
 func (c *Config) Process(name string) *Process {
+	if i, ok := c.positions[name]; ok && i < len(c.Processes) && c.Processes[i].Name == name {
+		return c.Processes[i]
+	}
 	for _, p := range c.Processes {
 		if p.Name == name {
 			return p

@@ -45,7 +45,9 @@ const manySlots = 100_000
 func (l *loader) loadProcesses() {
 	defaults := l.root.at("defaults")
 	environment := l.readEnvironment(defaults.key.Keys)
-	for _, s := range l.root.at("processes").children() {
+	l.config.positions = map[string]int{}
+	for i, s := range l.root.at("processes").children() {
+		l.config.positions[s.name] = i
 		s.environment, s.defaults = environment, defaults.own
 		l.config.Processes = append(l.config.Processes, l.loadProcess(s))
 	}

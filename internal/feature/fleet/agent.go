@@ -33,6 +33,7 @@ type agent struct {
 
 	mu       sync.Mutex // held during calls to the store
 	store    store
+	watch    host.StateWatch // of the overrides in store
 	known    instructions
 	polledAt time.Time
 	beatAt   time.Time                 // zero if a heartbeat is due
@@ -54,6 +55,7 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 	unwatch := context.AfterFunc(hostCtx, func() { a.stopping.Store(true) })
 	go func() {
 		defer close(done)
+		defer a.closeWatch()
 		if a.inBackground() {
 			a.poll(calls)
 		}
@@ -113,9 +115,14 @@ func (a *agent) poll(ctx context.Context) {
 	store, _, _ := openStore(a.service) // nil after an error
 	if store != a.store {               // this host's own overrides must not reach all hosts
 		a.store, a.beatAt = store, time.Time{}
+		a.watch.Close()
+		a.watch = a.service.WatchState(overridesKey)
 		a.apply(instructions{})
 	}
 	if store == nil {
+		return
+	}
+	if a.watch.Unchanged(ctx) && !a.failing.Load() {
 		return
 	}
 	revision, err := store.readRevision(ctx)
@@ -127,6 +134,12 @@ func (a *agent) poll(ctx context.Context) {
 	} else {
 		a.polledAt = time.Now()
 	}
+}
+
+func (a *agent) closeWatch() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.watch.Close()
 }
 
 func (a *agent) synchronize(ctx context.Context) error {

@@ -32,11 +32,13 @@ func configParts(cfg *config.Config, hosted []processes.ProcessStatus) map[strin
 	for _, section := range sharedSections {
 		lines[section] = nil
 	}
-	for _, p := range cfg.Processes {
+	positions := map[string]int{}
+	for i, p := range cfg.Processes {
+		positions[p.Name] = i
 		lines["processes"] = append(lines["processes"], p.Name)
 	}
 	for _, value := range cfg.Values() {
-		if part := partOf(cfg, value.Key); part != "" {
+		if part := partOf(positions, value.Key); part != "" {
 			lines[part] = append(lines[part], value.Key+"="+value.Text)
 		}
 	}
@@ -48,8 +50,9 @@ func configParts(cfg *config.Config, hosted []processes.ProcessStatus) map[strin
 	return parts
 }
 
-// partOf returns the part that a key belongs to, or "" if it is ignored.
-func partOf(cfg *config.Config, key string) string {
+// partOf returns the part that a key belongs to, or "" if it is ignored. positions has the
+// index of each process in the config.
+func partOf(positions map[string]int, key string) string {
 	section, rest, _ := strings.Cut(key, ".")
 	if !slices.Contains(sharedSections, section) {
 		return ""
@@ -57,9 +60,12 @@ func partOf(cfg *config.Config, key string) string {
 		return section
 	}
 	name, position := "", 0
-	for i, p := range cfg.Processes { // a name may contain dots
-		if len(p.Name) > len(name) && strings.HasPrefix(rest, p.Name+".") {
-			name, position = p.Name, i
+	for end, c := range rest { // a name may contain dots, and the longest wins
+		if c != '.' {
+			continue
+		}
+		if i, ok := positions[rest[:end]]; ok {
+			name, position = rest[:end], i
 		}
 	}
 	switch {

@@ -39,9 +39,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 			resident, _ := procfs.Resident(pid) // 0 if the child has just exited
 			h.MemoryBytes += resident
 		}
-		for _, job := range running.Manager().LongestRunning(s.Name) {
-			h.Longest = append(h.Longest, HostJob{errtext.Cut(job.ID, maxTextBytes), errtext.Cut(job.Type, maxTextBytes), s.Name, secondsSince(job.Started)})
-		}
+		h.Longest = append(h.Longest, longestJobs(running.Manager(), s)...)
 		if len(h.Processes) < maxProcesses {
 			h.Processes = append(h.Processes, a.describeProcess(s))
 		}
@@ -52,6 +50,17 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 		h.Health = HealthStopping
 	}
 	return heartbeat{h, a.parts}
+}
+
+// longestJobs does not ask for an idle process, which the manager would look up among all.
+func longestJobs(m *processes.Manager, s processes.ProcessStatus) (jobs []HostJob) {
+	if s.Running == 0 && s.Stuck == 0 {
+		return nil
+	}
+	for _, job := range m.LongestRunning(s.Name) {
+		jobs = append(jobs, HostJob{errtext.Cut(job.ID, maxTextBytes), errtext.Cut(job.Type, maxTextBytes), s.Name, secondsSince(job.Started)})
+	}
+	return jobs
 }
 
 func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {

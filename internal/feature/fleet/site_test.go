@@ -280,9 +280,12 @@ func TestHostWhoseBrokerIsDownIsDegraded(t *testing.T) {
 
 func TestHostsMayDifferInTheirOwnSectionsOnly(t *testing.T) {
 	t.Parallel()
-	cfg := &config.Config{}
-	for key, want := range map[string]string{"admin.listen": "", "tracking.retention": "tracking"} {
-		if got := partOf(cfg, key); got != want {
+	positions := map[string]int{"a": 0, "a.b": 1, "late": maxProcessParts}
+	for key, want := range map[string]string{
+		"admin.listen": "", "tracking.retention": "tracking", "processes.a.b.enabled": "",
+		"processes.a.retry.base_delay": "processes.a", "processes.a.b.queue": "processes.a.b", "processes.late.queue": "processes",
+	} {
+		if got := partOf(positions, key); got != want {
 			t.Errorf("%s is in the part %q, want %q", key, got, want)
 		}
 	}

@@ -12,7 +12,10 @@ import (
 const (
 	sampleInterval = 10 * time.Second
 	sampleLifetime = 3 * sampleInterval // after which a process counts as having no host
-	inspectTimeout = 5 * time.Second
+	// emptyRecountInterval applies to an empty queue. Features cannot change its counts, but they
+	// learn from them that cancelled messages are gone.
+	emptyRecountInterval = time.Minute
+	inspectTimeout       = 5 * time.Second
 )
 
 // Backlog holds the highest counts that were sampled during a step. A nil number is unknown.
@@ -52,7 +55,8 @@ func (b *Backlog) addEncoded(text string) {
 // sampleBacklogs takes this host's share of the samples until ctx ends.
 func sampleBacklogs(ctx context.Context, s *host.Service) error {
 	manager := s.Host().Manager()
-	sampler := sampler{inspect: s.Stats}
+	inspector := inspector{service: s}
+	sampler := sampler{inspect: inspector.stats}
 	for timer := time.NewTimer(flushInterval); ; {
 		select {
 		case <-timer.C:
@@ -69,6 +73,35 @@ func sampleBacklogs(ctx context.Context, s *host.Service) error {
 		}
 	}
 }
+
+// inspector is Service.Stats with fewer calls to the stores.
+type inspector struct {
+	service interface {
+		BrokerStats(ctx context.Context, process string) (core.QueueStats, error)
+		Recount(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64)
+	}
+	emptyAt sync.Map // by process: the time of the latest recount, if that was of an empty queue
+}
+
+func (i *inspector) stats(ctx context.Context, process string) (core.QueueStats, error) {
+	stats, err := i.service.BrokerStats(ctx, process)
+	if err != nil {
+		return stats, err
+	}
+	last, wasEmpty := i.emptyAt.Load(process)
+	switch {
+	case isPositive(stats.Ready) || isPositive(stats.InFlight) || isPositive(stats.Delayed):
+		i.emptyAt.Delete(process)
+	case wasEmpty && time.Since(last.(time.Time)) < emptyRecountInterval:
+		return stats, nil
+	default:
+		i.emptyAt.Store(process, time.Now())
+	}
+	i.service.Recount(ctx, process, &stats)
+	return stats, nil
+}
+
+func isPositive(n *int64) bool { return n != nil && *n > 0 }
 
 type sampler struct {
 	inspect func(ctx context.Context, process string) (core.QueueStats, error)

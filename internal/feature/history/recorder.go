@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -31,6 +30,7 @@ type recorder struct {
 
 	mu        sync.Mutex
 	processes []*recorded // only grows
+	byName    map[string]*recorded
 }
 
 type recorded struct {
@@ -40,18 +40,19 @@ type recorded struct {
 }
 
 func newRecorder(store storeFunc, log *slog.Logger) *recorder {
-	return &recorder{id: rand.Text(), store: store, log: log, stop: func() {}}
+	return &recorder{id: rand.Text(), store: store, log: log, stop: func() {}, byName: map[string]*recorded{}}
 }
 
 // counter returns the counter that the engines of a process share.
 func (r *recorder) counter(process string) *counter {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if i := slices.IndexFunc(r.processes, func(p *recorded) bool { return p.name == process }); i >= 0 {
-		return &r.processes[i].counter
+	if p, ok := r.byName[process]; ok {
+		return &p.counter
 	}
 	p := &recorded{name: process, counter: counter{types: map[string]*tally{}, onNewType: func() { r.started.Do(r.start) }}}
 	r.processes = append(r.processes, p)
+	r.byName[process] = p
 	return &p.counter
 }
 

@@ -27,6 +27,8 @@ type poller struct {
 	// Only the goroutine of run uses these.
 	dispatchers map[string]*dispatcher // by lane; nil while that lane's dispatcher runs
 	stalled     map[string]bool        // by lane, at the latest poll
+	watch       host.StateWatch        // of the key that exists while there are schedules
+	empty       bool                   // the latest poll found no schedule
 	running     sync.WaitGroup
 	finished    chan *dispatcher
 }
@@ -40,6 +42,8 @@ func newPoller(s *host.Service, c catalog) *poller {
 
 func (p *poller) run(ctx context.Context) {
 	defer p.running.Wait()
+	p.watch = p.service.WatchState(catalogKey)
+	defer p.watch.Close()
 	for ctx.Err() == nil {
 		var timer <-chan time.Time
 		sleep := p.poll(ctx)
@@ -50,6 +54,7 @@ func (p *poller) run(ctx context.Context) {
 		case d := <-p.finished:
 			p.dispatchers[d.lane] = d
 		case <-p.catalog.changed:
+			p.empty = false // the server's report may still be on its way
 		case <-timer:
 		case <-ctx.Done():
 		}
@@ -62,7 +67,11 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	if p.inMemory {
 		horizon, sleep = memoryHorizon, memoryMaxSleep
 	}
+	if p.watch.Unchanged(ctx) && p.empty {
+		return sleep
+	}
 	due, err := p.catalog.store.poll(ctx, horizon)
+	p.empty = due == nil && err == nil
 	switch {
 	case err != nil: // the store logs its outage once
 		return pollInterval
