@@ -65,6 +65,8 @@ func TestErrorsQuoteTheValueAndSuggestTheFix(t *testing.T) {
 		"admin:\n\tlisten: x":                                            "indented with a tab",
 		"admin:\n  listen:\u00a0x":                                       "non-breaking",
 		oneProcess("retry: {type: exponentail}"):                         `not "exponentail"; did you mean "exponential"?`,
+		"// note\nadmin: {}":                                             "a comment must start with #",
+		"admin: {listen: !env X}":                                        "the tag !env is not supported",
 		oneProcess("isolation: ${SECRET}"):                               `not "${SECRET}"`,
 		oneProcess("default_job_type: ${EMPTY:?set it in .env}"):         `needs the environment variable EMPTY: set it in .env`,
 		oneProcess() + `handlers: {a: {exec: {command: "php job.php"}}}`: `not "php job.php"; write ["php", "job.php"]`,
@@ -112,6 +114,7 @@ func oversizedFiles() map[string]struct{ file, want string } {
 		"many tokens":   {strings.Repeat("[", 1<<20), "limit of 120000"},
 		"many keys":     {strings.Repeat("a: 1\n", 50_000), "limit of 2000 entries"},
 		"long key":      {strings.Repeat("k", 2000) + ": 1", "limit of 1024 bytes"},
+		"long paths":    {strings.Repeat("{"+strings.Repeat("k", 1000)+": ", 30) + "[" + strings.Repeat("1,", 50_000), "paths exceed the limit"},
 		"many errors":   {strings.Repeat("a: 1\n", 500), "limit of 200 errors"},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/internal/yamldoc"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -16,7 +17,7 @@ func JSONSchema(transports transport.Set, formats ...format.Format) any {
 	root := keySchema(schema.Key{Keys: Keys(transports, formats...)})
 	root["$schema"] = "http://json-schema.org/draft-07/schema#"
 	root["title"] = "consumer.yaml"
-	root["patternProperties"] = jsonObject{ignoredKey.String(): true}
+	root["patternProperties"] = jsonObject{yamldoc.IgnoredKeys: true}
 	root["definitions"] = jsonObject{"expansion": jsonObject{"type": "string", "pattern": `\$\{|^file:/`}}
 	return root
 }

@@ -2,25 +2,18 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"os"
+
+	"github.com/goconsumer/consumer/internal/yamldoc"
 )
 
-// Limits of the file. See yamldoc.Limits.
 const (
-	maxFileSize   = 1 << 20 // bytes, as for a Kubernetes ConfigMap
-	maxIndicators = 120_000 // characters that can start a YAML token
-	maxDepth      = 32      // nested sections and lists
-	maxSiblings   = 2000    // entries of one block section or list
+	maxFileSize = 1 << 20 // bytes, as for a Kubernetes ConfigMap
+	maxErrors   = 200
 )
 
-// Aliases can expand exponentially, so the reader counts its work.
-const (
-	maxExpandedValues = 200_000
-	maxExpandedBytes  = 16 << 20
-	maxErrors         = 200
-)
+var yamlLimits = yamldoc.Limits{Depth: 32, Keys: 2000, Items: 2000, Indicators: 120_000, Values: 200_000, Bytes: 16 << 20}
 
 // readLimited reads a file or pipe of at most maxFileSize bytes.
 func readLimited(path string) ([]byte, error) {
@@ -36,20 +29,10 @@ func readLimited(path string) ([]byte, error) {
 	return body, err
 }
 
-var errTooDeep = fmt.Errorf("is nested deeper than the limit of %d levels", maxDepth)
-
 // spend counts one expanded value of the given size and reports whether to go on.
 func (r *reader) spend(at position, size int) bool {
-	r.expandedValues++
-	r.expandedBytes += size
-	switch {
-	case r.aborted:
-		return false
-	case r.expandedValues > maxExpandedValues || r.expandedBytes > maxExpandedBytes:
-		r.errs = nil
-		r.errorf(at, "aliases and merge keys expand beyond the limit of %d values or %d MiB", maxExpandedValues, maxExpandedBytes>>20)
-		r.aborted = true
-	case len(r.errs) >= maxErrors:
+	r.report(r.yaml.Spend(at.line, at.column, size))
+	if !r.aborted && len(r.errs) >= maxErrors {
 		r.errorf(at, "stopped at the limit of %d errors", maxErrors)
 		r.aborted = true
 	}

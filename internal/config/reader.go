@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -19,11 +18,9 @@ import (
 type reader struct {
 	inputs
 	file    string
-	anchors anchors
+	yaml    *yamldoc.Document // nil until the file is parsed
 	errs    Errors
-
-	expandedValues, expandedBytes int
-	aborted                       bool // a limit was exceeded
+	aborted bool // a limit was exceeded
 }
 
 func (r *reader) errorAt(at position, format string, args ...any) Error {
@@ -38,12 +35,10 @@ func (r *reader) errorf(at position, format string, args ...any) {
 
 // read returns the root entry of a file, or nil if the loader cannot continue.
 func (r *reader) read(body []byte, keys []schema.Key) *entry {
-	document := r.document(body)
+	document := r.parse(body)
 	if document == nil {
 		return &entry{}
 	}
-	r.anchors = anchors{}
-	ast.Walk(r.anchors, document)
 	root := r.section(schema.Key{Keys: keys}, document, fileStart, "")
 	if r.aborted {
 		return nil
@@ -56,36 +51,53 @@ func (r *reader) newEntry(at position) *entry {
 }
 
 // value reads the value of one pair. It returns nil after an error.
-func (r *reader) value(key schema.Key, pair *ast.MappingValueNode, path string) *entry {
-	n, keyAt := r.resolve(pair.Value), positionOf(pair.Key)
+func (r *reader) value(key schema.Key, pair yamldoc.Pair, path string) *entry {
+	keyAt := positionOf(pair.Key)
+	n, err := r.yaml.Resolve(pair.Value)
+	r.report(err)
 	switch {
+	case err != nil:
+		return nil
 	case key.List != nil:
-		return r.list(key.List, n, keyAt, path)
+		return r.list(key.List, n.Node, keyAt, path)
 	case key.Repeated:
-		return r.sections(key, n, keyAt, path)
+		return r.sections(key, n.Node, keyAt, path)
 	case key.Type == nil:
-		return r.section(key, n, keyAt, path)
+		return r.section(key, n.Node, keyAt, path)
 	case key.Type.Kind == schema.KindJSON:
-		text, err := r.toJSON(n, 0)
-		if err != nil {
-			r.errorf(keyAt, "%s %s", path, err)
-			return nil
-		}
-		return r.convert(key.Type, "", text, keyAt, path)
+		return r.json(key.Type, pair.Value, keyAt, path)
 	}
 	return r.scalar(key.Type, n, keyAt, path)
 }
 
+// json reads a value of any shape.
+func (r *reader) json(t *schema.Type, n ast.Node, keyAt position, path string) *entry {
+	text, err := r.yaml.JSON(n, r.expand)
+	switch {
+	case err == nil:
+		return r.convert(t, "", string(text), keyAt, path)
+	case r.yaml.Exhausted():
+		r.report(err)
+	default:
+		r.errorf(position{err.Line, err.Column}, "%s %s", path, err.Text)
+	}
+	return nil
+}
+
 func (r *reader) section(key schema.Key, n ast.Node, keyAt position, path string) *entry {
-	pairs, ok := r.pairs(n, 0)
-	if !ok {
+	if !yamldoc.IsMapping(n) {
 		r.errorf(positionOf(n), "%s must be a section of keys and values", cmp.Or(path, "the file"))
+		return nil
+	}
+	pairs, err := r.yaml.Pairs(n)
+	if err != nil {
+		r.report(err)
 		return nil
 	}
 	e := r.newEntry(keyAt)
 	firstLine := map[string]int{}
 	for _, pair := range pairs {
-		name, at := keyOf(pair), positionOf(pair.Key)
+		name, at := pair.Name, positionOf(pair.Key)
 		if !r.spend(at, 0) {
 			return nil
 		}
@@ -107,9 +119,6 @@ func (r *reader) section(key schema.Key, n ast.Node, keyAt position, path string
 	return e
 }
 
-// ignoredKey matches top-level keys that only hold anchors or an editor hint.
-var ignoredKey = regexp.MustCompile(`^(x-|\.|\$schema$)`)
-
 // definition looks up a key of a section. The intended key of a typo counts as
 // written, so that one mistake gives one error.
 func (r *reader) definition(parent schema.Key, e *entry, name string, at position, path string) (schema.Key, bool) {
@@ -120,7 +129,7 @@ func (r *reader) definition(parent schema.Key, e *entry, name string, at positio
 		}
 		return *each, err == nil
 	}
-	if path == "" && ignoredKey.MatchString(name) {
+	if path == "" && yamldoc.IsIgnored(name) {
 		return schema.Key{}, false
 	}
 	known := make([]string, len(parent.Keys))
@@ -145,7 +154,8 @@ func (r *reader) definition(parent schema.Key, e *entry, name string, at positio
 	return schema.Key{}, false
 }
 
-func (r *reader) scalar(t *schema.Type, n ast.Node, keyAt position, path string) *entry {
+func (r *reader) scalar(t *schema.Type, value yamldoc.Value, keyAt position, path string) *entry {
+	n := value.Node
 	if _, null := n.(*ast.NullNode); null { // its token may be far below the key
 		r.errorf(keyAt, "%s has no value", path)
 		return nil
@@ -161,7 +171,7 @@ func (r *reader) scalar(t *schema.Type, n ast.Node, keyAt position, path string)
 		r.errorf(at, "%s %s", path, err)
 		return nil
 	}
-	if t.Kind == schema.KindScalar && yamldoc.IsQuoted(n) {
+	if t.Kind == schema.KindScalar && value.IsString {
 		t = schema.String()
 	}
 	return r.convert(t, written, text, at, path)
@@ -233,7 +243,7 @@ func (r *reader) sections(key schema.Key, n ast.Node, keyAt position, path strin
 			return nil
 		}
 		at, itemPath := positionOf(node), fmt.Sprintf("%s[%d]", path, i)
-		item := r.section(key, r.resolve(node), at, itemPath)
+		item := r.section(key, r.resolve(node).Node, at, itemPath)
 		if item == nil {
 			continue
 		}

@@ -1,70 +1,101 @@
 package yamldoc
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 
 	"github.com/goccy/go-yaml/token"
 )
 
-const maxKeyBytes = 1024
+const (
+	maxKeyBytes = 1024
+	// The parser stores the path of each node, so long keys cost memory for everything below them.
+	maxPathBytes = 48 << 20
+	levelBytes   = 8 // what a level adds to a path besides its key
+)
 
-// Limits are checked before the parser runs, because its time and memory grow faster than its input.
+// Limits of a file. All but the last two are checked before the parser runs, because its time and
+// memory grow faster than its input.
 type Limits struct {
 	Depth      int // nested mappings and lists
 	Keys       int // of one block mapping
 	Items      int // of one block list; 0 = no limit
-	Indicators int // characters that can start a token; 0 = no limit
-	// PlainIndentation refuses an unquoted key that starts with one of UnicodeSpaces. It suits files
-	// whose keys are free text, where such indentation would go unnoticed.
-	PlainIndentation bool
+	Indicators int // characters that can start a token, and also lines
+	Values     int // after expanding aliases
+	Bytes      int // of those values
 }
 
 // checkText estimates the number of tokens without allocating them.
 func (l Limits) checkText(text []byte) *Error {
-	if l.Indicators == 0 {
-		return nil
-	}
 	indicators := 0
 	for _, c := range text {
 		if strings.IndexByte("[]{},:-?&*!#\"'|>%", c) >= 0 {
 			indicators++
 		}
 	}
-	if indicators <= l.Indicators {
+	var what string
+	switch {
+	case indicators > l.Indicators:
+		what = "YAML syntax characters"
+	case bytes.Count(text, []byte("\n")) > l.Indicators:
+		what = "lines"
+	default:
 		return nil
 	}
-	return &Error{Line: 1, Column: 1, OverLimit: true, Text: fmt.Sprintf("has more than the limit of %d YAML syntax characters", l.Indicators)}
+	return &Error{Line: 1, Column: 1, OverLimit: true, Text: fmt.Sprintf("has more than the limit of %d %s", l.Indicators, what)}
 }
 
-// block is an open block mapping or list.
-type block struct{ column, keys, items int }
+// block is an open mapping or list.
+type block struct {
+	column, keys, items int
+	keyBytes            int // of the current key
+}
 
 func (l Limits) checkTokens(tokens token.Tokens) *Error {
-	var blocks []block // outermost first
-	flows := 0         // open brackets and braces
+	var blocks, flows []block // indented and in brackets, outermost first
+	paths := 0
 	for _, t := range tokens {
 		isKey := t.NextType() == token.MappingValueType || t.Type == token.MappingKeyType
 		switch {
 		case t.Type == token.SequenceStartType || t.Type == token.MappingStartType:
-			flows++
+			flows = append(flows, block{})
 		case t.Type == token.SequenceEndType || t.Type == token.MappingEndType:
-			flows = max(flows-1, 0)
-		case isKey && len(t.Value) > maxKeyBytes:
+			flows = flows[:max(len(flows)-1, 0)]
+		case isKey && len(keyOf(t)) > maxKeyBytes:
 			return overLimit(t, "has a key longer than the limit of %d bytes", maxKeyBytes)
-		case isKey && l.PlainIndentation && t.Type == token.StringType && strings.IndexAny(t.Value, UnicodeSpaces) == 0:
-			return ErrorAt(t, "the key starts with a Unicode space; indent with plain spaces")
-		case flows == 0 && (isKey || t.Type == token.SequenceEntryType):
+		case isKey && len(flows) > 0:
+			flows[len(flows)-1].keyBytes = len(keyOf(t))
+		case len(flows) == 0 && (isKey || t.Type == token.SequenceEntryType):
 			blocks = enter(blocks, t.Position.Column)
 			if err := l.count(&blocks[len(blocks)-1], t, isKey); err != nil {
 				return err
 			}
 		}
-		if flows+len(blocks) > l.Depth {
+		if len(flows)+len(blocks) > l.Depth {
 			return overLimit(t, "is nested deeper than the limit of %d levels", l.Depth)
+		}
+		paths += pathBytes(blocks) + pathBytes(flows)
+		if paths > maxPathBytes {
+			return overLimit(t, "has too many values below long or deeply nested keys: their paths exceed the limit of %d MiB", maxPathBytes>>20)
 		}
 	}
 	return nil
+}
+
+// keyOf returns the text of a key, which follows its token if that is a question mark.
+func keyOf(t *token.Token) string {
+	if t.Type == token.MappingKeyType && t.Next != nil {
+		return t.Next.Value
+	}
+	return t.Value
+}
+
+func pathBytes(levels []block) (n int) {
+	for _, level := range levels {
+		n += levelBytes + level.keyBytes
+	}
+	return n
 }
 
 // enter closes the blocks that are indented further than column, and opens one there if needed.
@@ -82,6 +113,7 @@ func enter(blocks []block, column int) []block {
 func (l Limits) count(b *block, t *token.Token, isKey bool) *Error {
 	if isKey {
 		b.keys++
+		b.keyBytes = len(keyOf(t))
 	} else {
 		b.items++
 	}

@@ -1,9 +1,9 @@
-// Package yamldoc parses a YAML file that holds one document, within limits.
+// Package yamldoc reads a YAML file that holds one document, within limits. Configs and workflows
+// both use it, so the same text has the same meaning in both.
 package yamldoc
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -15,9 +15,6 @@ import (
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 )
-
-// UnicodeSpaces look like spaces, but YAML reads them as part of a key or value.
-const UnicodeSpaces = "\u00a0\u200b\u3000"
 
 // Error is a fault at a position in the file. It never quotes the file, which may hold secrets.
 type Error struct {
@@ -33,10 +30,9 @@ func ErrorAt(t *token.Token, format string, args ...any) *Error {
 	return &Error{Line: t.Position.Line, Column: t.Position.Column, Text: fmt.Sprintf(format, args...)}
 }
 
-// Normalize ends all lines with \n, and checks that they are UTF-8.
+// Normalize ends all lines with \n, and checks that they are UTF-8. It overwrites text.
 func Normalize(text []byte) ([]byte, *Error) {
-	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
-	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	text = unixLines(text)
 	number := 0
 	for line := range bytes.Lines(text) {
 		number++
@@ -47,15 +43,31 @@ func Normalize(text []byte) ([]byte, *Error) {
 	return text, nil
 }
 
-// Parse returns the root of the only document of a normalized text, or nil if there is none. It
+func unixLines(text []byte) []byte {
+	out := text[:0]
+	for {
+		line, rest, found := bytes.Cut(text, []byte("\r"))
+		out = append(out, line...)
+		if !found {
+			return out
+		}
+		text = bytes.TrimPrefix(rest, []byte("\n"))
+		out = append(out, '\n')
+	}
+}
+
+// Parse returns the only document of a normalized text. It
 // accepts duplicate keys, so that the caller can report both positions. If there is a second
 // document, the first is returned with the error.
-func Parse(text []byte, limits Limits) (ast.Node, *Error) {
+func Parse(text []byte, limits Limits) (*Document, *Error) {
 	if err := limits.checkText(text); err != nil {
 		return nil, err
 	}
 	tokens := lexer.Tokenize(string(text))
 	if err := limits.checkTokens(tokens); err != nil {
+		return nil, err
+	}
+	if err := checkMistakes(tokens); err != nil {
 		return nil, err
 	}
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
@@ -69,11 +81,11 @@ func Parse(text []byte, limits Limits) (ast.Node, *Error) {
 			continue
 		}
 		if root != nil {
-			return root, ErrorAt(FirstToken(document.Body), "a second YAML document begins here; the file must be a single one")
+			return newDocument(root, limits), ErrorAt(FirstToken(document.Body), "a second YAML document begins here; the file must be a single one")
 		}
 		root = document.Body
 	}
-	return root, nil
+	return newDocument(root, limits), nil
 }
 
 // syntaxError drops the parser's own text, which quotes the surrounding lines.
@@ -112,18 +124,20 @@ func ScalarText(node ast.Node) (string, bool) {
 	return "", false
 }
 
-// IsQuoted reports whether a scalar was written in quotes or as a block.
-func IsQuoted(node ast.Node) bool {
+// textOf is ScalarText that includes null.
+func textOf(node ast.Node) (string, bool) {
+	if null, ok := node.(*ast.NullNode); ok {
+		if null.Token.Type == token.ImplicitNullType {
+			return "", true
+		}
+		return null.Token.Value, true
+	}
+	return ScalarText(node)
+}
+
+// isQuoted reports whether a scalar was written in quotes or as a block.
+func isQuoted(node ast.Node) bool {
 	_, isBlock := node.(*ast.LiteralNode)
 	kind := node.GetToken().Type
 	return isBlock || kind == token.SingleQuoteType || kind == token.DoubleQuoteType
-}
-
-// JSONString returns text as a JSON string without HTML escaping.
-func JSONString(text string) []byte {
-	var out bytes.Buffer
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(text) // a string always encodes
-	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
 // outputFlag is the value of --output.
@@ -76,12 +78,10 @@ func writeJSON(w io.Writer, v any) error {
 	var text bytes.Buffer
 	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
-	enc.SetIndent("", "  ")
 	if err := enc.Encode(v); err != nil {
 		return err
 	}
-	_, err := w.Write(safeJSON(text.Bytes()))
-	return err
+	return rawjson.WriteIndented(w, safeJSON(text.Bytes()))
 }
 
 // newTable returns a borderless table with a header row.

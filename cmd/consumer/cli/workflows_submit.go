@@ -34,7 +34,8 @@ func (p *program) workflowsSubmitCommand() *cobra.Command {
 		Long: `Submit the workflow of a YAML or JSON file (- is stdin) and print its id.
 
 The whole file is checked first. Submitting a stored id again changes nothing.
-YAML is limited to 4 MiB and 20,000 steps; write a larger workflow as JSON.
+YAML is limited to 4 MiB and 120,000 syntax characters, which is about 8,000
+steps; write a larger workflow as JSON.
 With --wait, -o json prints the workflow's final status.`,
 		Example: "  consumer workflows submit video.yaml --wait\n  ./plan-import | consumer workflows submit - --id=import-42 --timeout=2h",
 	}

@@ -98,7 +98,7 @@ func (w *Workflows) prepare(h *header, steps []Step) (ordered []prepared, outsid
 		case i == MaxSteps:
 			err = fmt.Errorf("a workflow has at most %d steps", MaxSteps)
 		case needs > MaxNeeds:
-			err = fmt.Errorf("the steps have more than %d needs in all: put one step between two large groups", MaxNeeds)
+			err = errTooManyNeeds
 		}
 		if err != nil {
 			return nil, nil, StepError(step.Name, err)

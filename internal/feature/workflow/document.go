@@ -76,6 +76,9 @@ func (u *unrepeated) UnmarshalJSON(text []byte) error {
 
 // Parse reads a Document.
 func (w *Workflows) Parse(document []byte) (Definition, error) {
+	if err := checkDocumentCounts(document); err != nil {
+		return Definition{}, err
+	}
 	var d struct {
 		Document
 		Steps unrepeated `json:"steps"`
@@ -99,6 +102,9 @@ func (w *Workflows) Parse(document []byte) (Definition, error) {
 
 // ParseSteps reads an object of StepDocuments, in its order.
 func (w *Workflows) ParseSteps(object []byte) (steps []Step, err error) {
+	if err := checkCounts(object); err != nil {
+		return nil, err
+	}
 	decoder := newDecoder(object)
 	start, _ := decoder.Token() // an error leaves it nil
 	switch {
@@ -126,9 +132,6 @@ func (w *Workflows) ParseSteps(object []byte) (steps []Step, err error) {
 func (w *Workflows) stepOf(name string, d StepDocument) (Step, error) {
 	if d.Type == "" {
 		return Step{}, errors.New("type is required")
-	}
-	if len(d.Meta) > maxMetaMembers {
-		return Step{}, fmt.Errorf("meta has more than %d members", maxMetaMembers)
 	}
 	request := jobrequest.Request{Type: d.Type, Payload: d.Payload, Meta: d.Meta, DelayMS: int64(d.DelayMS), MaxAttempts: int(d.MaxAttempts)}
 	if d.Priority != nil && json.Unmarshal(d.Priority, &request.Priority) != nil {

@@ -1,5 +1,5 @@
 // Building blocks that only show data.
-import { number, relative, unknown } from "../lib/format.js";
+import { jsonText, number, relative, unknown } from "../lib/format.js";
 import { stateLabel } from "../lib/job.js";
 import { html, useEffect } from "../lib/view.js";
 import { Icon } from "./icon.js";
@@ -95,7 +95,7 @@ const maxHighlighted = 50_000;
 
 /** @param {{value: unknown}} props */
 export function Json({ value }) {
-  const text = JSON.stringify(value ?? null, null, 2);
+  const text = jsonText(value ?? null);
   // Splitting on a capture group puts the strings at the odd indexes.
   const parts = text.length > maxHighlighted ? [text] : text.split(/("(?:[^"\\]|\\.)*":?)/);
   const tokens = parts.map((part, i) => (i % 2 ? html`<span class=${part.endsWith(":") ? "key" : "string"}>${part}</span>` : part));

@@ -1,5 +1,6 @@
 // A form in a dialog. It is outside the page, so live updates leave its fields alone.
 import { parseJSON } from "../lib/api.js";
+import { jsonText } from "../lib/format.js";
 import { refresh } from "../lib/live.js";
 import { Store } from "../lib/store.js";
 import { html, useRef, useState, withFields } from "../lib/view.js";
@@ -59,7 +60,7 @@ export function SelectField({ name, label, options, selected }) {
 
 /** @param {{name: string, label: string, value?: unknown, rows?: number}} props */
 export function JsonField({ name, label, value, rows = 6 }) {
-  return html`<label>${label}<textarea name=${name} rows=${rows} placeholder="{}" spellcheck=${false} defaultValue=${JSON.stringify(value, null, 2) ?? ""} /></label>`;
+  return html`<label>${label}<textarea name=${name} rows=${rows} placeholder="{}" spellcheck=${false} defaultValue=${jsonText(value)} /></label>`;
 }
 
 /**

@@ -85,3 +85,27 @@ export function errorSummary(error = "") {
   const characters = [...cause];
   return characters.length > 100 ? [...characters.slice(0, 49), "…", ...characters.slice(-50)].join("") : cause;
 }
+
+// Indentation grows with the square of the depth, so deeper values stay on one line.
+const maxIndentedDepth = 32;
+
+/** @param {unknown} value */
+function isShallow(value) {
+  let level = [value];
+  for (let depth = 0; level.length && depth <= maxIndentedDepth; depth++) {
+    level = level.flatMap((item) => (item && typeof item === "object" ? Object.values(item) : []));
+  }
+  return !level.length;
+}
+
+/**
+ * Returns a value as JSON, or "" for undefined.
+ * @type {(value: unknown, options?: {indent?: boolean}) => string}
+ */
+export function jsonText(value, { indent = true } = {}) {
+  try {
+    return JSON.stringify(value, null, indent && isShallow(value) ? 2 : 0) ?? "";
+  } catch {
+    return "This value is nested too deeply for the browser. The command line can show it.";
+  }
+}

@@ -5,7 +5,7 @@ import { asBody, CauseFilter, Choice, Filters, Search, Tabs, Where } from "../co
 import { openForm, SelectField } from "../components/form.js";
 import { NewJob } from "../components/new-job.js";
 import { checkboxes, Pager, rowsInUse, table } from "../components/table.js";
-import { errorSummary, plural, sum } from "../lib/format.js";
+import { errorSummary, jsonText, plural, sum } from "../lib/format.js";
 import { attemptCount, isScheduled, isWaiting, priorities, stateLabel, states } from "../lib/job.js";
 import { useProcesses, useResource } from "../lib/live.js";
 import { link, withQuery } from "../lib/router.js";
@@ -24,7 +24,7 @@ function details(job) {
   if (job.state === "active" && total) return html`<progress max="100" value=${percent} aria-label="Progress" />${percent}%`;
   if (job.reason && isWaiting(job) && job.state !== "failed") return html`<span class="clamp">Waits: ${job.reason}</span>`;
   if (job.error && job.state !== "complete") return html`<span class="clamp error">${errorSummary(job.error)}</span>`;
-  return html`<code class="clamp muted">${JSON.stringify(job.payload)?.slice(0, 200)}</code>`;
+  return html`<code class="clamp muted">${jsonText(job.payload, { indent: false }).slice(0, 200)}</code>`;
 }
 
 /** @type {Column<Job>[]} */
