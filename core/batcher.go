@@ -58,6 +58,7 @@ type bulkType struct {
 type batch struct {
 	kind    *bulkType
 	members []*task
+	bytes   int // of the members
 	due     time.Time
 	changed chan struct{} // capacity 1
 
@@ -112,6 +113,9 @@ func (g *batcher) add(tasks []*task) (next, late []*task) {
 	g.mu.Lock()
 	defer g.unlock()
 	for _, t := range tasks {
+		if t.bulk != nil {
+			t.bulk.closeUnlessFitsLocked(t)
+		}
 		switch {
 		case t.bulk == nil:
 			g.queue(slotWork{task: t})
@@ -130,6 +134,13 @@ func (g *batcher) add(tasks []*task) (next, late []*task) {
 	return next, late
 }
 
+// closeUnlessFitsLocked closes the open batch if t would take it above MaxBytes.
+func (k *bulkType) closeUnlessFitsLocked(t *task) {
+	if k.open != nil && t.size() > k.MaxBytes-k.open.bytes {
+		k.open.closeLocked()
+	}
+}
+
 func (g *batcher) joinLocked(t *task, now time.Time) {
 	due := t.latestStart(now)
 	b := t.bulk.open
@@ -142,12 +153,20 @@ func (g *batcher) joinLocked(t *task, now time.Time) {
 	t.moveTo(phaseBatched)
 	t.batch = b
 	b.members = append(b.members, t)
-	if len(b.members) == b.kind.Size {
+	b.bytes += t.size()
+	if len(b.members) == b.capacityLocked() {
 		b.closeLocked()
 	} else if due.Before(b.due) {
 		b.due = due
 		notify.Wake(b.changed)
 	}
+}
+
+// capacityLocked returns how many jobs fill b, if the next ones are as large as its members.
+func (b *batch) capacityLocked() int {
+	usual := max(b.bytes/len(b.members), 1)
+	more := max(b.kind.MaxBytes-b.bytes, 0) / usual
+	return len(b.members) + min(more, b.kind.Size-len(b.members))
 }
 
 // closeLocked makes later jobs join another batch.
@@ -165,8 +184,9 @@ func (g *batcher) unlock() {
 		switch {
 		case !b.hasSlot:
 		case b.kind.open == b:
-			load.full += b.kind.Size - 1
-			load.doubled += min(2*len(b.members), b.kind.Size) - 1
+			capacity := b.capacityLocked()
+			load.full += capacity - 1
+			load.doubled += min(2*len(b.members), capacity) - 1
 		default:
 			load.closed += len(b.members) - 1
 		}
@@ -259,7 +279,10 @@ func (g *batcher) withdraw(match func(*task) bool) (tasks []*task) {
 		if b.started {
 			return false
 		}
-		tasks = append(tasks, extract(&b.members, match)...)
+		for _, t := range extract(&b.members, match) {
+			b.bytes -= t.size()
+			tasks = append(tasks, t)
+		}
 		if len(b.members) > 0 {
 			return false
 		}

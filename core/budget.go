@@ -21,6 +21,9 @@ const (
 	keptBytes = 4 << 20
 	// laneBacklog is a lane's room for jobs that wait for their ordering key or for a batched commit.
 	laneBacklog = 512
+	// spareBytes limits the jobs that no slot needs yet: those that are prefetched, those that wait
+	// for a commit, and the backlog of all lanes.
+	spareBytes = 16 << 20
 )
 
 // basePrefetch is the prefetch limit for all but very fast jobs.
@@ -33,6 +36,7 @@ func defaultPrefetch(slots int) int { return max(2*slots, 1024) }
 type fetchLimits struct {
 	prefetch      int  // most deliveries beyond one per slot
 	bulkSize      int  // of the largest bulk handler
+	bulkBytes     int  // the highest BulkOptions.MaxBytes
 	onlyBulk      bool // fetching for a batch cannot bring jobs that need other slots
 	noPrefetch    bool // see Capabilities.NoPrefetch
 	fixedPrefetch bool // the source's own config sets its prefetch
@@ -48,6 +52,8 @@ type engineLoad struct {
 	cost        time.Duration // average handler run time; 0 = unknown
 	bodySize    int           // usual bytes per delivery
 	inFlight    int           // unsettled deliveries
+	heldSize    int           // their mean size in bytes
+	lanes       int           // that have deliveries or are paused
 	queued      int           // jobs and batches that wait for a slot
 	requeuing   bool          // ordered jobs are on their way back to the broker
 	uncommitted int           // jobs whose Stage.Commit has failed
@@ -82,26 +88,32 @@ type fetchBudget struct {
 	pushAhead, pushAheadLimit int // to keep the slots busy, and the most that memory allows
 	pushBatches               int // to fill batches
 	pushWaiting               int // in place of the jobs that wait
+
+	// The jobs that fit into spareBytes, and into the MaxBytes of every slot.
+	spareJobs, bulkJobs int
 }
 
 // planFetch computes the budget. It is the only place that decides how much an engine fetches.
 func planFetch(limits fetchLimits, load engineLoad) fetchBudget {
 	b := fetchBudget{slots: load.slots}
+	b.spareJobs = spareBytes / max(load.bodySize, load.heldSize, 1)
+	b.bulkJobs = load.slots * min(limits.bulkBytes/max(load.heldSize, 1), MaxBulkSize)
+	prefetch := min(limits.prefetch, b.spareJobs)
 
 	ahead := 0
-	b.pushAheadLimit = min(max(basePrefetch(load.slots), load.fastJobs()), limits.prefetch)
+	b.pushAheadLimit = min(max(basePrefetch(load.slots), load.fastJobs()), prefetch)
 	if limits.prefetches(load.cost) {
 		fast := min(load.jobsWithin(fastLead), load.fastJobs())
 		usual := min(load.jobsWithin(prefetchLead), basePrefetch(load.slots))
-		ahead = min(max(usual, fast), limits.prefetch)
+		ahead = min(max(usual, fast), prefetch)
 		// Half a tick covers the time from an acknowledgement to the next delivery.
 		b.pushAhead = min(load.jobsWithin(limits.tick/2), b.pushAheadLimit)
 	}
 
 	// Beside other handlers a batch may only double with each fetch, because the fetched jobs may
-	// be of another type.
-	b.pushBatches = load.batches.closed + load.batches.full
-	batched := load.batches.closed + load.batches.doubled
+	// be of another type. They may also be larger than those that the batch has.
+	b.pushBatches = min(load.batches.closed+load.batches.full, b.bulkJobs)
+	batched := min(load.batches.closed+load.batches.doubled, b.bulkJobs)
 	if limits.onlyBulk {
 		batched = b.pushBatches
 	}
@@ -112,10 +124,15 @@ func planFetch(limits fetchLimits, load engineLoad) fetchBudget {
 	laneExtra := load.slots + batched + min(batched, limits.bulkSize)
 	b.laneRunnable = load.slots + ahead + laneExtra
 	b.laneTotal = load.slots + max(ahead, min(laneBacklog, limits.prefetch)) + laneExtra
+	// Lanes with large jobs divide the memory. With two jobs, a lane resumes before it is empty.
+	allLanes := load.slots + laneExtra + spareBytes/max(load.heldSize, 1)
+	share := max(allLanes/max(load.lanes, 1), 2)
+	b.laneRunnable = min(b.laneRunnable, share)
+	b.laneTotal = min(b.laneTotal, share)
 
 	// Other jobs are fetched in place of those that wait for their key or for a commit.
 	usualWaiting, mostWaiting := limits.waitLimits(load)
-	uncommitted := min(load.uncommitted, load.slots+limits.prefetch)
+	uncommitted := min(load.uncommitted, load.slots+prefetch)
 	replaced := min(load.waits.keyed, mostWaiting) + uncommitted
 	b.waiting = mostWaiting
 	b.pushWaiting = roundUp(replaced, usualWaiting, mostWaiting+uncommitted)

@@ -20,7 +20,8 @@ func TestWindowAdaptsToJobDurationAndSize(t *testing.T) {
 		{"quick jobs", 200 * time.Microsecond, 250, 64},
 		{"jobs of microseconds", 2 * time.Microsecond, 250, 1024},
 		{"large ones of microseconds", 2 * time.Microsecond, 16 << 10, 64},
-		{"huge ones of microseconds", 2 * time.Microsecond, 16 << 20, 64},
+		{"huge ones of microseconds", 2 * time.Microsecond, 16 << 20, 1},
+		{"quick jobs of 500 kB", 200 * time.Microsecond, 500_000, 33},
 	} {
 		limits := fetchLimits{prefetch: defaultPrefetch(slots)}
 		load := engineLoad{slots: slots, cost: c.cost, bodySize: c.size}
@@ -38,7 +39,7 @@ func TestWindowAdaptsToJobDurationAndSize(t *testing.T) {
 
 func TestRoomForTheNextReceive(t *testing.T) {
 	t.Parallel()
-	usual := fetchLimits{prefetch: 1024}
+	usual := fetchLimits{prefetch: 1024, bulkBytes: DefaultBulkBytes}
 	const quick = 200 * time.Microsecond // the window is 10 + 64
 	for _, c := range []struct {
 		name   string
@@ -58,12 +59,26 @@ func TestRoomForTheNextReceive(t *testing.T) {
 		{"and not if the source cannot prefetch", fetchLimits{noPrefetch: true}, engineLoad{inFlight: 10, waits: waitLoad{keyed: 3}}, 0},
 		{"others in place of uncommitted jobs, one window at most", fetchLimits{prefetch: 2}, engineLoad{inFlight: 20, uncommitted: 20}, 2},
 		{"a batch doubles beside other handlers", usual, engineLoad{inFlight: 10, batches: batchLoad{full: 9, doubled: 3}}, 3},
-		{"and fills at once without them", fetchLimits{onlyBulk: true}, engineLoad{inFlight: 10, batches: batchLoad{full: 9, doubled: 3}}, 9},
+		{"but not beyond the bytes of all slots", usual, engineLoad{inFlight: 25, heldSize: 2 << 20, batches: batchLoad{full: 99, doubled: 99}}, 5},
+		{"few in place of large uncommitted jobs", usual, engineLoad{inFlight: 20, heldSize: 8 << 20, uncommitted: 20}, 2},
+		{"and fills at once without them", fetchLimits{onlyBulk: true, bulkBytes: DefaultBulkBytes}, engineLoad{inFlight: 10, batches: batchLoad{full: 9, doubled: 3}}, 9},
 	} {
 		c.load.slots = 10
 		got := planFetch(c.limits, c.load).room
 		if got != c.want {
 			t.Errorf("%s: room for %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestLanesDivideTheMemoryOfLargeJobs(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ size, lanes, runnable, total int }{
+		{250, 1, 20, 532}, {250, 100, 20, 532}, {1 << 20, 1, 20, 36}, {1 << 20, 4, 9, 9}, {1 << 20, 100, 2, 2},
+	} {
+		got := planFetch(fetchLimits{prefetch: 1024}, engineLoad{slots: 10, heldSize: c.size, lanes: c.lanes})
+		if got.laneRunnable != c.runnable || got.laneTotal != c.total {
+			t.Errorf("%+v: a lane may have %d runnable jobs and %d in all", c, got.laneRunnable, got.laneTotal)
 		}
 	}
 }

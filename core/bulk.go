@@ -16,12 +16,18 @@ const (
 	MaxBulkWait = time.Minute
 )
 
+// DefaultBulkBytes is the default of BulkOptions.MaxBytes.
+const DefaultBulkBytes = 4 << 20
+
 // BulkOptions say when a bulk handler is called.
 type BulkOptions struct {
 	// Size is the most jobs in one call. The default is 100.
 	Size int
 	// Wait is how long the first job waits for others. The default is 100 ms.
 	Wait time.Duration
+	// MaxBytes is the most bytes of encoded jobs in one call. A larger job runs alone. A replica
+	// fetches about this much for each slot. The default is 4 MiB.
+	MaxBytes int
 }
 
 // BulkJob is one job of a bulk call.
@@ -73,6 +79,7 @@ func (e splitError) Unwrap() error { return e.error }
 // of another job cannot make it a dead letter.
 func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(context.Context, []BulkJob[P]) error, mw ...Middleware) error {
 	options.Size, options.Wait = cmp.Or(options.Size, 100), cmp.Or(options.Wait, 100*time.Millisecond)
+	options.MaxBytes = cmp.Or(options.MaxBytes, DefaultBulkBytes)
 	switch {
 	case h == nil:
 		return r.Handle(pattern, nil)
@@ -80,6 +87,8 @@ func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(
 		return fmt.Errorf("register handler for %q: the bulk size must be between 1 and %d, not %d", pattern, MaxBulkSize, options.Size)
 	case options.Wait < 0 || options.Wait > MaxBulkWait:
 		return fmt.Errorf("register handler for %q: the bulk wait must be between 0 and %s, not %s", pattern, MaxBulkWait, options.Wait)
+	case options.MaxBytes < 0:
+		return fmt.Errorf("register handler for %q: the bulk MaxBytes must not be negative, but is %d", pattern, options.MaxBytes)
 	}
 	call := func(ctx context.Context, entries []*bulkEntry) error {
 		jobs := make([]BulkJob[P], len(entries))
@@ -105,11 +114,13 @@ func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(
 }
 
 // AdjustBulk replaces the options of every bulk handler, as a test does to skip their waits.
-// adjust must return a Size from 1 to MaxBulkSize and a positive Wait.
+// adjust must return a Size from 1 to MaxBulkSize and a positive Wait. A MaxBytes of 0 keeps the old one.
 func (r *Registry) AdjustBulk(adjust func(BulkOptions) BulkOptions) {
 	bulk := make(map[string]BulkOptions, len(r.bulk)) // clones and views share the old map
 	for pattern, options := range r.bulk {
-		bulk[pattern] = adjust(options)
+		adjusted := adjust(options)
+		adjusted.MaxBytes = cmp.Or(adjusted.MaxBytes, options.MaxBytes)
+		bulk[pattern] = adjusted
 	}
 	r.bulk = bulk
 }
@@ -147,9 +158,11 @@ func onlyBulkErrors(err error) (each BulkErrors, ok bool) {
 	return nil, false
 }
 
-func (v *RegistryView) largestBulk() (size int) {
+// largestBulk returns the highest Size and MaxBytes of the bulk handlers.
+func (v *RegistryView) largestBulk() (largest BulkOptions) {
 	for _, pattern := range v.types {
-		size = max(size, v.bulk[pattern].Size)
+		largest.Size = max(largest.Size, v.bulk[pattern].Size)
+		largest.MaxBytes = max(largest.MaxBytes, v.bulk[pattern].MaxBytes)
 	}
-	return size
+	return largest
 }

@@ -128,6 +128,7 @@ func (e *Engine) attachFlowControl(source Source, caps Capabilities) fetchLimits
 	limits := fetchLimits{
 		prefetch:   max(s.Prefetch, 0),
 		bulkSize:   s.Binding.BulkSize,
+		bulkBytes:  s.Handlers.largestBulk().MaxBytes,
 		onlyBulk:   len(s.Handlers.types) == len(e.batcher.types),
 		noPrefetch: caps.NoPrefetch,
 	}

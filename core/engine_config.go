@@ -105,7 +105,7 @@ func (cfg *EngineConfig) applyDefaults() {
 	cfg.Retry = cfg.Retry.WithDefaults()
 	setDefault(&cfg.Binding.Concurrency, 16)
 	cfg.Binding.Concurrency = cfg.Handlers.limitConcurrency(cfg.Binding.Concurrency)
-	cfg.Binding.BulkSize = cfg.Handlers.largestBulk()
+	cfg.Binding.BulkSize = cfg.Handlers.largestBulk().Size
 	setDefault(&cfg.Binding.Priority, PriorityNone)
 	setDefault(&cfg.Binding.Ordering, OrderingNone)
 	setDefault(&cfg.Binding.Timeout, cfg.Timeout)

@@ -223,6 +223,8 @@ func (e *Engine) budget() fetchBudget {
 		bodySize:    int(e.fetcher.bodySize.Load()),
 		requeuing:   e.isRequeuing(),
 		inFlight:    int(e.ledger.size.Load()),
+		heldSize:    int(e.ledger.meanSize.Load()),
+		lanes:       int(e.lanes.count.Load()),
 		queued:      int(e.runner.queue.length.Load()),
 		uncommitted: int(e.completer.uncommitted.Load()),
 		waits:       *e.admitter.load.Load(),

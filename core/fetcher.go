@@ -170,6 +170,7 @@ func (f *fetcher) newTasks(deliveries []*Delivery) []*task {
 	for i, d := range deliveries {
 		f.arrivals++
 		tasks[i] = &task{settings: f.settings, delivery: d, arrival: f.arrivals, pattern: "other"}
+		tasks[i].bodySize = len(d.Body)
 		size += len(d.Body)
 	}
 	f.bodySize.Store(nextBodySize(f.bodySize.Load(), int64(size/len(deliveries))))

@@ -20,6 +20,7 @@ type laneControl struct {
 
 	freed                     chan struct{} // capacity 1; a paused lane may have room
 	runnableLimit, totalLimit atomic.Int64
+	count                     atomic.Int64 // len(lanes)
 
 	// pausing is held from the choice of lanes until the source has paused or resumed them. A
 	// pause that arrived after the resume would otherwise never be lifted. It is taken before mu.
@@ -64,10 +65,12 @@ func (c *laneControl) add(tasks []*task) {
 	defer c.pausing.Unlock()
 	var full []Lane
 	c.mu.Lock()
+	for _, t := range tasks {
+		t.lane = c.laneLocked(t.delivery.Lane)
+	}
 	c.resizeLocked()
 	for _, t := range tasks {
-		l := c.laneLocked(t.delivery.Lane)
-		t.lane = l
+		l := t.lane
 		total := l.total.Add(1)
 		runnable := l.runnable.Add(1)
 		isFull := total >= c.totalLimit.Load() || runnable >= c.runnableLimit.Load()
@@ -87,6 +90,7 @@ func (c *laneControl) laneLocked(name Lane) *lane {
 	if l == nil {
 		l = &lane{control: c, name: name}
 		c.lanes[name] = l
+		c.count.Add(1)
 	}
 	return l
 }
@@ -107,6 +111,7 @@ func (c *laneControl) remove(tasks []*task) {
 func (c *laneControl) forgetLocked(l *lane) {
 	if l.total.Load() == 0 && !l.paused.Load() {
 		delete(c.lanes, l.name)
+		c.count.Store(int64(len(c.lanes)))
 	}
 }
 

@@ -15,12 +15,14 @@ type ledger struct {
 	drained chan struct{} // capacity 1; signalled when undecided or the tasks reach 0
 
 	size      atomic.Int64 // len(tasks)
+	meanSize  atomic.Int64 // bytes per task; 0 without tasks
 	undecided atomic.Int64 // tasks that have not reached the settler
 	requeuing atomic.Int64 // ordered tasks that are on their way back to the broker
 	finished  atomic.Int64
 
 	mu        sync.Mutex // taken before the gate's
 	tasks     []*task    // in no order
+	bytes     int        // of their bodies
 	receiving bool       // a Receive is in progress
 	gated     int        // this engine's share of the gate's count
 }
@@ -28,6 +30,7 @@ type ledger struct {
 // ledgerEntry is the part of a task that belongs to the ledger.
 type ledgerEntry struct {
 	index      int  // position in ledger.tasks
+	bodySize   int  // counted in ledger.bytes
 	gateExempt bool // see exemptFromGate
 	requeuing  bool // counted in ledger.requeuing
 }
@@ -54,6 +57,7 @@ func (l *ledger) endReceive(tasks []*task) {
 	for _, t := range tasks {
 		t.index = len(l.tasks)
 		l.tasks = append(l.tasks, t)
+		l.bytes += t.bodySize
 	}
 	l.receiving = false
 	l.addToGateLocked(len(tasks) - 1)
@@ -73,6 +77,7 @@ func (l *ledger) remove(tasks []*task) {
 		l.tasks[t.index] = moved
 		l.tasks[last] = nil
 		l.tasks = l.tasks[:last]
+		l.bytes -= t.bodySize
 		if t.requeuing {
 			l.requeuing.Add(-1)
 		}
@@ -86,6 +91,7 @@ func (l *ledger) remove(tasks []*task) {
 
 func (l *ledger) resizedLocked() {
 	l.size.Store(int64(len(l.tasks)))
+	l.meanSize.Store(int64(l.bytes / max(len(l.tasks), 1)))
 	if len(l.tasks) == 0 {
 		notify.Wake(l.drained)
 	}

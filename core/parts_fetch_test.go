@@ -67,7 +67,7 @@ func TestPushPrefetchGrowsAtOnceAndShrinksLate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var source resizedSource
-		budget := fetchBudget{slots: 4, pushAhead: 100, pushAheadLimit: 1000, pushBatches: 20, pushWaiting: 16}
+		budget := fetchBudget{slots: 4, pushAhead: 100, pushAheadLimit: 1000, pushBatches: 20, pushWaiting: 16, spareJobs: 1000, bulkJobs: 1000}
 		control := &prefetchControl{prefetchLinks: prefetchLinks{budget: func() fetchBudget { return budget }}}
 		want := func(when string, slots, prefetch int) {
 			t.Helper()
@@ -96,6 +96,10 @@ func TestPushPrefetchGrowsAtOnceAndShrinksLate(t *testing.T) {
 		time.Sleep(healthInterval + time.Second)
 		control.onBudgetChange()
 		want("when no job has waited for a while", 24, 34)
+
+		budget = fetchBudget{slots: 4, pushAhead: 2, pushAheadLimit: 2, pushBatches: 8, spareJobs: 2, bulkJobs: 8}
+		control.onFetch()
+		want("as soon as the jobs are large", 12, 14)
 	})
 }
 

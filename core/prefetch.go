@@ -70,6 +70,13 @@ func (p *prefetchControl) onFetch() {
 			size.ahead = min(max(budget.pushAhead, 2*size.ahead), budget.pushAheadLimit)
 			p.tooLarge = 0
 		}
+		// The broker counts messages, so larger jobs need a lower limit at once.
+		if size.ahead > 2*budget.spareJobs {
+			size.ahead = budget.pushAhead
+		}
+		if size.batches > 2*budget.bulkJobs {
+			size.batches = budget.pushBatches
+		}
 	})
 }
 

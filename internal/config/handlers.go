@@ -79,6 +79,7 @@ func bulkKey(doc, unit string) schema.Key {
 	return schema.Key{Name: "bulk", Optional: true, Doc: doc, Keys: []schema.Key{
 		{Name: "size", Type: schema.Int(1, core.MaxBulkSize), Default: 100, Doc: "Most jobs in one " + unit + "."},
 		{Name: "wait", Type: schema.Duration(time.Millisecond), Default: 100 * time.Millisecond, Doc: "How long the first job waits for others; at most 1m."},
+		{Name: "max_bytes", Type: schema.Size(1), Default: core.DefaultBulkBytes, Doc: "Most bytes of jobs in one " + unit + ". A larger job is sent alone."},
 	}}
 }
 
@@ -87,7 +88,7 @@ func loadBulk(s section) *core.BulkOptions {
 	if !s.exists() {
 		return nil
 	}
-	options := &core.BulkOptions{Size: get[int](s, "size"), Wait: get[time.Duration](s, "wait")}
+	options := &core.BulkOptions{Size: get[int](s, "size"), Wait: get[time.Duration](s, "wait"), MaxBytes: get[int](s, "max_bytes")}
 	if options.Wait > core.MaxBulkWait {
 		s.errorf("wait", "must be at most 1m, because brokers limit the time until an acknowledgement")
 	}

@@ -70,7 +70,7 @@ func (t task) appendJSON(text []byte) []byte {
 	if !t.bulk {
 		return t.jobs[0].As(core.FormatJob).Append(text)
 	}
-	text = append(text, '[')
+	text = append(slices.Grow(text, t.usualSize()), '[')
 	for i, job := range t.jobs {
 		if i > 0 {
 			text = append(text, ',')
@@ -80,14 +80,22 @@ func (t task) appendJSON(text []byte) []byte {
 	return append(text, ']')
 }
 
+// usualSize estimates the size of the jobs' JSON, so that a large call is not copied as it grows.
+func (t task) usualSize() (size int) {
+	const room = 224 // for the other members of a usual envelope
+	for _, job := range t.jobs {
+		size += len(job.Payload) + room
+	}
+	return size
+}
+
 // lineBreaks are the characters at which line readers split, with their JSON equivalents.
 // CR and LF occur only between tokens, and the others only inside strings.
 var lineBreaks = [...][2]string{{"\n", " "}, {"\r", " "}, {"\u0085", `\u0085`}, {"\u2028", `\u2028`}, {"\u2029", `\u2029`}}
 
 // line encodes the task for a worker. Protocols 1 and 2 have a bare envelope, which run 0 selects.
 func (t task) line(run int64) []byte {
-	const room = 224 // for the other members of a usual envelope
-	text := make([]byte, 0, len(t.jobs[0].Payload)+room)
+	text := make([]byte, 0, t.usualSize()+len(`{"run":1000000000,"jobs":}`))
 	if run == 0 {
 		text = t.appendJSON(text)
 	} else {
