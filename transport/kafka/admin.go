@@ -3,10 +3,9 @@ package kafka
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -31,7 +30,7 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 
 // Diagnose implements transport.Diagnoser.
 func (d *Driver) Diagnose(ctx context.Context, b core.Binding) (findings []transport.Finding, err error) {
-	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (err error) {
+	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (err error) {
 		findings, err = inspect.Diagnose(ctx, cfg, adm)
 		return err
 	})
@@ -62,11 +61,11 @@ func (d *Driver) Peek(ctx context.Context, b core.Binding, limit int) ([]transpo
 	return group.Peek(ctx, cfg, limit)
 }
 
-// withAdmin calls f with the settings of b, a temporary admin client and a context with a timeout.
-func (d *Driver) withAdmin(ctx context.Context, b core.Binding, f func(context.Context, *queue.Config, *kadm.Client) error) error {
+// withAdmin calls f with the settings of b, the shared admin client and a context with a timeout.
+func (d *Driver) withAdmin(ctx context.Context, b core.Binding, f func(context.Context, *queue.Config, *cluster.Admin) error) error {
 	cfg, err := d.configOf(b)
 	if err != nil {
 		return err
 	}
-	return cfg.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error { return f(ctx, cfg, adm) })
+	return cfg.WithAdmin(ctx, func(ctx context.Context, adm *cluster.Admin) error { return f(ctx, cfg, adm) })
 }

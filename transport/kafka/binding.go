@@ -32,6 +32,7 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 		StartLatest: o.Start == StartLatest, StrictOrder: o.RetryOrder == RetryStrict,
 		Window: o.Window, SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RiskInterval: d.riskInterval,
 	}
+	cfg.Shared = d.logins.of(b, o, cfg.Cluster)
 	if o.TopicPattern != "" {
 		cfg.Pattern, _ = topics.CompilePattern(o.TopicPattern) // validated by optionsOf
 	}

@@ -15,7 +15,7 @@ import (
 
 // DeadLetters lists, replays and purges the dead letters of one group on one topic. Records
 // stay in the dead-letter topic, and a state topic marks those that were replayed or purged.
-// Each call opens its own connections. It is safe for concurrent use.
+// It is safe for concurrent use.
 type DeadLetters struct {
 	driver *Driver
 	store  *dlq.Store

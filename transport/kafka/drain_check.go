@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
@@ -17,7 +15,7 @@ var _ transport.DrainChecker = (*Driver)(nil)
 // CheckDrain implements transport.DrainChecker. Kafka accepts offsets from outside a group only
 // while it has no members, and deleting records instead would take them from other groups.
 func (d *Driver) CheckDrain(ctx context.Context, b core.Binding) error {
-	return d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *kadm.Client) error {
+	return d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
 		if cfg.Share {
 			return core.Setupf("the jobs of process %s cannot be read: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
 		}

@@ -11,13 +11,14 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 )
 
-// Driver connects to one Kafka cluster. Each source and publisher has its own clients. It is
-// safe for concurrent use.
+// Driver connects to one Kafka cluster. Its processes share the clients for administrative requests
+// and for idle partitions. Group members and producers are their own. It is safe for concurrent use.
 type Driver struct {
 	options Options
 	cluster cluster.Config
 	tokens  cluster.Tokens
 	sources group.Registry
+	logins  logins
 
 	riskInterval time.Duration
 }
@@ -61,9 +62,12 @@ func newDriver(config cluster.Config, options Options) (*Driver, error) {
 	return &Driver{options: options, cluster: config, riskInterval: core.RiskCheckInterval}, nil
 }
 
-// Close implements core.Driver. It does nothing, because sources and publishers own all
-// connections.
-func (d *Driver) Close(context.Context) error { return nil }
+// Close implements core.Driver. It closes the connections that Inspect keeps for its next call.
+// The others close with the last source or publisher that uses them.
+func (d *Driver) Close(context.Context) error {
+	d.logins.close()
+	return nil
+}
 
 // CheckURL validates a transport URL. The error text has no subject, as in "has no host", and
 // never contains the password.

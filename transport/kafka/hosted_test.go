@@ -31,6 +31,7 @@ func driverAt(t *testing.T, url string, o kafka.Options) *kafka.Driver {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { d.Close(context.Background()) })
 	return d
 }
 

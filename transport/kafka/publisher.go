@@ -2,15 +2,16 @@ package kafka
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/dlq"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
@@ -22,8 +23,13 @@ import (
 type publisher struct {
 	driver *Driver
 	cfg    *queue.Config
-	client *kgo.Client
-	sender *producer.Sender
+
+	// Most publishers of a host never publish, so the client is created on first use.
+	maxBytes map[string]int32
+	opening  sync.Once
+	openErr  error
+	client   *kgo.Client
+	sender   *producer.Sender
 }
 
 var (
@@ -39,7 +45,7 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 		return nil, err
 	}
 	var info topics.Info
-	err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
+	err = cfg.UseAdmin(func(adm *cluster.Admin) (err error) {
 		info, err = cfg.Ensure(ctx, adm, false)
 		return err
 	})
@@ -51,11 +57,14 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 			risk.Log(b.Logger)
 		}
 	}
-	client, err := cfg.Client("publisher", producer.Options(info.MaxBytes, producer.PublishTimeout)...)
-	if err != nil {
-		return nil, err
+	return &publisher{driver: d, cfg: cfg, maxBytes: info.MaxBytes}, nil
+}
+
+func (p *publisher) open() {
+	p.client, p.openErr = p.cfg.Client("publisher", producer.Options(p.maxBytes, producer.PublishTimeout)...)
+	if p.openErr == nil {
+		p.sender = producer.NewSender(p.cfg.Cluster, p.cfg.Binding, p.client, producer.PublishTimeout)
 	}
-	return &publisher{driver: d, cfg: cfg, client: client, sender: producer.NewSender(cfg.Cluster, b, client, producer.PublishTimeout)}, nil
 }
 
 // Publish implements core.PublishPort. Jobs go to the due topic if the process only reads its job
@@ -90,6 +99,10 @@ func (p *publisher) publish(ctx context.Context, msgs []core.Message, route func
 
 // produce sends n records and returns their errors, or nil if all are confirmed.
 func (p *publisher) produce(ctx context.Context, n int, record func(i int) *kgo.Record) []error {
+	p.opening.Do(p.open)
+	if p.openErr != nil {
+		return slices.Repeat([]error{p.openErr}, n)
+	}
 	errs := make([]error, n)
 	var failed atomic.Bool
 	var pending sync.WaitGroup
@@ -111,6 +124,10 @@ func (p *publisher) produce(ctx context.Context, n int, record func(i int) *kgo.
 
 // Close implements core.PublishPort.
 func (p *publisher) Close(ctx context.Context) error {
+	p.opening.Do(func() { p.openErr = core.ErrClosed })
+	if p.openErr != nil {
+		return nil
+	}
 	err := p.client.Flush(ctx)
 	p.sender.Close()
 	p.client.Close()

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -41,7 +40,7 @@ func (c *dlqFixture) checkExactlyOnce(n int) (replayed int) {
 // markRecord returns a state record that marks the offsets [from, to) of partition 0.
 func (c *dlqFixture) markRecord(from, to int) *kgo.Record {
 	c.Helper()
-	bounds, err := cluster.BoundsOf(c.Context(), c.admin, c.dead())
+	bounds, err := cluster.BoundsOf(c.Context(), testqueue.AdminOf(c.raw), c.dead())
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -508,7 +507,7 @@ func TestBoundsWaitForAnOpenTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen := &listOffsetsHook{third: make(chan struct{})}
-		adm := kadm.NewClient(q.Server.Client(t, kgo.WithHooks(seen)))
+		adm := testqueue.AdminOf(q.Server.Client(t, kgo.WithHooks(seen)))
 		committed := make(chan error, 1)
 		go func() {
 			notify.Wait(t.Context(), seen.third)

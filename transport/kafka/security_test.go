@@ -44,6 +44,7 @@ func openDriver(t *testing.T, url string, trust *tls.Config) *kafka.Driver {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { d.Close(context.Background()) })
 	return d
 }
 

@@ -3,14 +3,11 @@ package kafka
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/share"
-	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // OpenSource implements core.Driver. It creates or checks the topics and returns once the source
@@ -20,13 +17,15 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if err != nil {
 		return nil, err
 	}
-	var info topics.Info
-	err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
-		if err = checkProtocol(ctx, cfg, adm); err == nil {
-			info, err = cfg.Ensure(ctx, adm, true)
-		}
-		return err
-	})
+	adm, release, err := cfg.Shared.Admin.Use()
+	if err != nil {
+		return nil, err
+	}
+	defer release() // the source is a user by then
+	if err := checkProtocol(ctx, cfg, adm); err != nil {
+		return nil, err
+	}
+	info, err := cfg.Ensure(ctx, adm, true)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +44,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 
 // checkProtocol rejects protocol next on older brokers, where the client would silently fall back
 // to the classic protocol.
-func checkProtocol(ctx context.Context, cfg *queue.Config, adm *kadm.Client) error {
+func checkProtocol(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
 	if !cfg.NextProtocol {
 		return nil
 	}

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 var (
@@ -32,8 +32,8 @@ func (d *Driver) Topology(b core.Binding) ([]transport.Object, error) {
 
 // DiffTopology implements transport.TopologyManager.
 func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) (objects []transport.Object, err error) {
-	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *kadm.Client) error {
-		state, err := cfg.Describe(ctx, adm)
+	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
+		state, err := cfg.Describe(ctx, adm, topics.Search{Tiers: true})
 		if state.Details == nil {
 			return err
 		}
@@ -45,8 +45,12 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) (objects []tr
 
 // ApplyTopology implements transport.TopologyManager. It does not alter existing topics.
 func (d *Driver) ApplyTopology(ctx context.Context, b core.Binding) error {
-	return d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *kadm.Client) error {
-		existing, err := cfg.Existing(ctx, adm, false)
+	cfg, err := d.configOf(b)
+	if err != nil {
+		return err
+	}
+	return cfg.UseAdmin(func(adm *cluster.Admin) error {
+		existing, err := cfg.Existing(ctx, adm, topics.Search{})
 		if err != nil {
 			return err
 		}
@@ -69,7 +73,7 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 	return b, func(ctx context.Context) error { return d.withAdmin(ctx, b, deleteQueue) }, nil
 }
 
-func deleteQueue(ctx context.Context, cfg *queue.Config, adm *kadm.Client) error {
+func deleteQueue(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
 	deleted, err := adm.DeleteTopics(ctx, cfg.Owned()...)
 	for _, topic := range deleted {
 		if !errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {

@@ -58,11 +58,11 @@ func deadLetterMutants() []mutant {
 			old: "	if w.err = w.commit(ctx, records); w.err != nil {\n", new: "	if w.err = w.commit(ctx, records[len(jobs):]); w.err == nil {\n		w.err = w.commit(ctx, records[:len(jobs)])\n	}\n	if w.err != nil {\n",
 		},
 		{
-			bug: "Kafka dead letters: aborted records are read", file: "transport/kafka/internal/cluster/reader.go", pkg: kafka, test: "TestAbortedMarksAndDeadLettersAreIgnored",
-			old: "kgo.FetchIsolationLevel(kgo.ReadCommitted())", new: "kgo.FetchIsolationLevel(kgo.ReadUncommitted())",
+			bug: "Kafka dead letters: aborted records are read", file: "transport/kafka/internal/cluster/fetch.go", pkg: kafka, test: "TestAbortedMarksAndDeadLettersAreIgnored",
+			old: "kgo.ReadCommitted()", new: "kgo.ReadUncommitted()",
 		},
 		{
-			bug: "Kafka dead letters: readers do not wait for an open transaction", file: "transport/kafka/internal/cluster/reader.go", pkg: kafka, test: "TestBoundsWaitForAnOpenTransaction",
+			bug: "Kafka dead letters: readers do not wait for an open transaction", file: "transport/kafka/internal/cluster/bounds.go", pkg: kafka, test: "TestBoundsWaitForAnOpenTransaction",
 			old: "		if !open || ", new: "		if true || ",
 		},
 		{

@@ -149,6 +149,10 @@ func kafkaMutants() []mutant {
 			old: "ids[p.topic] != p.topicID", new: "ids == nil",
 		},
 		{
+			bug: "Kafka: the shared fetch skips records", file: dir + "group/idle_poll.go", pkg: pkg, test: "TestSharedFetchIsIgnoredUnlessItContinuesThePartition",
+			old: " || p.next != at.Offset", new: "",
+		},
+		{
 			bug: "Kafka: a published job goes to another program's topic", file: "transport/kafka/publisher.go", pkg: "./transport/kafka", test: "TestPublishedJobsStayOutOfAForeignTopicAndKeepTheirOrder",
 			old: "p.cfg.Inbox()", new: "p.cfg.Topic",
 		},

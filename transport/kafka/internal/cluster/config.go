@@ -45,8 +45,25 @@ type Config struct {
 
 // Client returns a new client that is not connected yet. purpose is part of its id.
 func (c *Config) Client(b core.Binding, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
+	client, err := c.newClient(fmt.Sprintf("%s-%d-%s", b.Process, b.Replica, purpose), slices.Concat(more, c.Overrides))
+	if err != nil {
+		return nil, core.Setupf("create the Kafka client of process %s: %v", b.Process, err)
+	}
+	return client, nil
+}
+
+// SharedClient is Client for all processes that have this login.
+func (c *Config) SharedClient(purpose string, more ...kgo.Opt) (*kgo.Client, error) {
+	client, err := c.newClient("consumer-"+purpose, more)
+	if err != nil {
+		return nil, core.Setupf("create the shared Kafka client: %v", err)
+	}
+	return client, nil
+}
+
+func (c *Config) newClient(name string, more []kgo.Opt) (*kgo.Client, error) {
 	opts := []kgo.Opt{
-		kgo.ClientID(fmt.Sprintf("%s-%d-%s-%d", b.Process, b.Replica, purpose, os.Getpid())),
+		kgo.ClientID(fmt.Sprintf("%s-%d", name, os.Getpid())),
 		kgo.DisableClientMetrics(),
 	}
 	if c.Custom == nil {
@@ -55,11 +72,7 @@ func (c *Config) Client(b core.Binding, purpose string, more ...kgo.Opt) (*kgo.C
 	if m := c.saslMechanism(); m != nil {
 		opts = append(opts, kgo.SASL(m))
 	}
-	client, err := kgo.NewClient(slices.Concat(opts, c.Custom, []kgo.Opt{kgo.MetadataMinAge(MetadataMinAge)}, more, c.Overrides)...)
-	if err != nil {
-		return nil, core.Setupf("create the Kafka client of process %s: %v", b.Process, err)
-	}
-	return client, nil
+	return kgo.NewClient(slices.Concat(opts, c.Custom, []kgo.Opt{kgo.MetadataMinAge(MetadataMinAge)}, more)...)
 }
 
 // SameAs reports whether c and other are known to reach the same cluster.

@@ -31,17 +31,20 @@ func RetryCoordinator(ctx context.Context, request func() error) error {
 	}
 }
 
-// Commits returns the committed offsets of a consumer group.
-func Commits(ctx context.Context, adm *kadm.Client, group string) (commits kadm.OffsetResponses, err error) {
+// Commits returns the committed offsets of a consumer group, or nil if it does not exist.
+func Commits(ctx context.Context, adm *Admin, group string) (commits kadm.OffsetResponses, err error) {
 	err = RetryCoordinator(ctx, func() (err error) {
 		commits, err = adm.FetchOffsets(ctx, group)
 		return err
 	})
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, nil
+	}
 	return commits, err
 }
 
 // ShareOffsets returns the start offsets and lag of a share group, or nil if it does not exist.
-func ShareOffsets(ctx context.Context, adm *kadm.Client, group string) (offsets kadm.ShareOffsets, err error) {
+func ShareOffsets(ctx context.Context, adm *Admin, group string) (offsets kadm.ShareOffsets, err error) {
 	err = RetryCoordinator(ctx, func() error {
 		groups, err := adm.DescribeShareGroupOffsets(ctx, group)
 		offsets = groups[group].Offsets
@@ -54,7 +57,7 @@ func ShareOffsets(ctx context.Context, adm *kadm.Client, group string) (offsets 
 }
 
 // DescribeGroup describes a classic group. A group that does not exist has no members.
-func DescribeGroup(ctx context.Context, adm *kadm.Client, group string) (described kadm.DescribedGroup, err error) {
+func DescribeGroup(ctx context.Context, adm *Admin, group string) (described kadm.DescribedGroup, err error) {
 	err = RetryCoordinator(ctx, func() error {
 		groups, err := adm.DescribeGroups(ctx, group)
 		described = groups[group]
@@ -67,7 +70,7 @@ func DescribeGroup(ctx context.Context, adm *kadm.Client, group string) (describ
 }
 
 // GroupType returns a group's type in lower case, or "" if no reachable broker lists the group.
-func GroupType(ctx context.Context, adm *kadm.Client, group string) (string, error) {
+func GroupType(ctx context.Context, adm *Admin, group string) (string, error) {
 	ctx, cancel := WithTimeout(ctx)
 	defer cancel()
 	groups, err := adm.ListGroups(ctx)

@@ -1,158 +1,157 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // Reader reads a fixed range of committed records from a topic, without a group. It is not
 // safe for concurrent use.
 type Reader struct {
-	client *kgo.Client
-	topic  string
-	Next   map[int32]int64 // next offset of each partition that has more to read
-	end    map[int32]int64
+	adm     *Admin
+	topic   string
+	Next    map[int32]int64 // next offset of each partition that has more to read
+	end     map[int32]int64
+	paused  map[int32]bool
+	fetched map[int32]chunk // not returned yet
 }
 
-// Fetch limits of a Reader.
-const (
-	readerBytes          = 512 << 10
-	readerPartitionBytes = 64 << 10
-	readerRecords        = 1000 // per Read
-	readerWait           = 250 * time.Millisecond
-)
-
-// Bounds are the log start offset and last stable offset of each partition of a topic.
-type Bounds struct {
-	TopicID    [16]byte
-	Start, End map[int32]int64
+// chunk is the result of fetching one partition.
+type chunk struct {
+	records []*kgo.Record
+	next    int64 // may lie beyond the records, after compaction or an aborted transaction
 }
 
-// BoundsOf returns the bounds of a topic. They are empty if it does not exist.
-func BoundsOf(ctx context.Context, adm *kadm.Client, topic string) (Bounds, error) {
-	ctx, cancel := WithTimeout(ctx)
-	defer cancel()
-	b := Bounds{Start: map[int32]int64{}, End: map[int32]int64{}}
-	found, err := adm.ListTopics(ctx, topic)
-	if err != nil {
-		return b, Wrap("describe topic "+topic, err)
-	}
-	switch err := found[topic].Err; {
-	case err == kerr.UnknownTopicOrPartition:
-		return b, nil
-	case err != nil:
-		return b, Wrap("describe topic "+topic, err)
-	}
-	b.TopicID = found[topic].ID
-	starts, err := adm.ListStartOffsets(ctx, topic)
-	if err != nil {
-		return b, Wrap("list the start offsets of topic "+topic, err)
-	}
-	ends, err := lastStableOffsets(ctx, adm, topic)
-	if err != nil {
-		return b, Wrap("list the end offsets of topic "+topic, err)
-	}
-	for number := range found[topic].Partitions {
-		start, end := starts[topic][number], ends[topic][number]
-		for _, err := range []error{start.Err, end.Err} {
-			if err != nil {
-				return b, Wrap(fmt.Sprintf("describe topic %s, partition %d", topic, number), err)
-			}
-		}
-		b.Start[number], b.End[number] = start.Offset, end.Offset
-	}
-	return b, nil
-}
+const readerRecords = 1000 // per Read
 
-// transactionWait limits the wait for open transactions.
-const transactionWait = 2 * time.Second
-
-// lastStableOffsets returns the last stable offsets. A broker confirms a commit before it writes
-// the markers, so this waits briefly for open transactions: a read after a replay
-// then sees all of it.
-func lastStableOffsets(ctx context.Context, adm *kadm.Client, topic string) (kadm.ListedOffsets, error) {
-	all, err := adm.ListEndOffsets(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	for until := time.Now().Add(transactionWait); ; {
-		ends, err := adm.ListCommittedOffsets(ctx, topic)
-		if err != nil {
-			return nil, err
-		}
-		open := false
-		ends.Each(func(end kadm.ListedOffset) {
-			last, _ := all.Lookup(topic, end.Partition)
-			open = open || end.Offset < last.Offset
-		})
-		if !open || time.Now().After(until) || !wait.Sleep(ctx, 5*time.Millisecond) {
-			return ends, nil
-		}
-	}
-}
-
-// OpenReader opens the offsets [from, end) of each partition of a topic.
-func (c *Config) OpenReader(b core.Binding, topic string, from, end map[int32]int64) (*Reader, error) {
-	s := &Reader{topic: topic, Next: map[int32]int64{}, end: end}
-	positions := map[int32]kgo.Offset{}
+// NewReader returns a reader of the offsets [from, end) of each partition of a topic.
+func (a *Admin) NewReader(topic string, from, end map[int32]int64) *Reader {
+	s := &Reader{adm: a, topic: topic, Next: map[int32]int64{}, end: end, paused: map[int32]bool{}, fetched: map[int32]chunk{}}
 	for number, at := range from {
-		if at < end[number] {
-			s.Next[number], positions[number] = at, kgo.NewOffset().At(at)
-		}
+		s.Next[number] = at
+		s.advance(number, at)
 	}
-	if len(positions) == 0 {
-		return s, nil
-	}
-	var err error
-	s.client, err = c.Client(b, "reader",
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: positions}),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.KeepControlRecords(), // the range may end with one
-		kgo.FetchMaxBytes(readerBytes), kgo.FetchMaxPartitionBytes(readerPartitionBytes), kgo.FetchMaxWait(readerWait),
-	)
-	return s, err
-}
-
-// Close closes the reader's connections.
-func (s *Reader) Close() {
-	if s.client != nil {
-		s.client.Close()
-	}
+	return s
 }
 
 // Read waits for records and returns those that are not control records, in partition
 // order. It updates Next.
-func (s *Reader) Read(ctx context.Context) ([]*kgo.Record, error) {
-	reading, cancel := context.WithTimeout(ctx, AdminTimeout)
-	defer cancel()
-	fetches := s.client.PollRecords(reading, readerRecords)
-	if err := s.pollError(ctx, fetches); err != nil {
+func (s *Reader) Read(ctx context.Context) (records []*kgo.Record, err error) {
+	if err := s.awaitChunks(ctx); err != nil {
 		return nil, err
 	}
-	var records []*kgo.Record
-	fetches.EachRecord(func(r *kgo.Record) {
-		end, reads := s.end[r.Partition]
-		if next, open := s.Next[r.Partition]; !reads || !open || r.Offset < next {
-			return
+	for number, c := range s.fetched {
+		taken := min(len(c.records), readerRecords-len(records))
+		for _, r := range c.records[:taken] {
+			if r.Offset < s.end[number] && !r.Attrs.IsControl() {
+				records = append(records, r)
+			}
 		}
-		if r.Offset < end && !r.Attrs.IsControl() {
-			records = append(records, r)
+		if taken < len(c.records) {
+			s.fetched[number] = chunk{c.records[taken:], c.next}
+			s.advance(number, c.records[taken].Offset)
+			break
 		}
-		if s.Next[r.Partition] = r.Offset + 1; r.Offset+1 >= end {
-			s.Drop(r.Partition)
-		}
-	})
+		delete(s.fetched, number)
+		s.advance(number, c.next)
+	}
 	return records, nil
+}
+
+func (s *Reader) advance(number int32, next int64) {
+	s.Next[number] = next
+	if next >= s.end[number] {
+		s.Drop(number)
+	}
+}
+
+// awaitChunks fetches until a partition has progressed. It waits out a leader election.
+func (s *Reader) awaitChunks(ctx context.Context) error {
+	reading, cancel := WithTimeout(ctx)
+	defer cancel()
+	for len(s.fetched) == 0 && ctx.Err() == nil {
+		err := s.fetch(reading)
+		switch {
+		case len(s.fetched) > 0 || ctx.Err() != nil:
+		case err != nil && !mayPass(err):
+			return Wrap("read topic "+s.topic, err)
+		case !wait.Sleep(reading, MetadataMinAge) && ctx.Err() == nil:
+			return fmt.Errorf("read topic %s: no records arrived from partitions %v within %s: %w",
+				s.topic, slices.Sorted(maps.Keys(s.Next)), AdminTimeout, cmp.Or(err, reading.Err()))
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// errNoResponse marks a fetch that a broker did not answer.
+var errNoResponse = errors.New("its leader does not respond")
+
+func mayPass(err error) bool {
+	return kerr.IsRetriable(err) || IsAny(err, errNoResponse, context.DeadlineExceeded, kerr.OffsetOutOfRange, kerr.FencedLeaderEpoch)
+}
+
+// fetch asks one leader after the other until one has records. It returns one of the errors.
+func (s *Reader) fetch(ctx context.Context) error {
+	described, err := s.adm.ListTopics(ctx, s.topic)
+	topic := described[s.topic]
+	if err = cmp.Or(err, topic.Err); err != nil {
+		return err
+	}
+	byLeader := map[int32][]Position{}
+	for number, next := range s.Next {
+		p, exists := topic.Partitions[number]
+		if exists && p.Leader >= 0 && !s.paused[number] {
+			byLeader[p.Leader] = append(byLeader[p.Leader], Position{s.topic, topic.ID, number, p.Leader, p.LeaderEpoch, next})
+		}
+	}
+	for leader, positions := range byLeader {
+		if len(s.fetched) == 0 {
+			err = cmp.Or(s.fetchFrom(ctx, leader, positions), err)
+		}
+	}
+	return err
+}
+
+func (s *Reader) fetchFrom(ctx context.Context, leader int32, positions []Position) error {
+	resp, err := NewFetch(positions).RequestWith(ctx, s.adm.Raw.Broker(int(leader)))
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoResponse, err)
+	}
+	err = kerr.ErrorForCode(resp.ErrorCode)
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			err = cmp.Or(s.keep(ctx, &topic.Partitions[i]), err)
+		}
+	}
+	return err
+}
+
+// keep stores what a broker has returned for a partition, if that is any progress.
+func (s *Reader) keep(ctx context.Context, fetched *kmsg.FetchResponseTopicPartition) error {
+	number := fetched.Partition
+	offset, open := s.Next[number]
+	records, next, err := Position{Topic: s.topic, Partition: number, Offset: offset}.Decode(fetched)
+	if errors.Is(err, kerr.OffsetOutOfRange) { // retention may have deleted the records meanwhile
+		starts, _ := s.adm.ListStartOffsets(ctx, s.topic)
+		next = starts[s.topic][number].Offset
+	}
+	if open && next > offset {
+		s.fetched[number] = chunk{records, next}
+	}
+	if err != nil {
+		return fmt.Errorf("partition %d: %w", number, err)
+	}
+	return nil
 }
 
 // Heads returns the offset and timestamp of each partition's first record.
@@ -174,34 +173,14 @@ func (s *Reader) Heads(ctx context.Context) (map[int32]*kgo.Record, error) {
 	return heads, nil
 }
 
-// pollError returns the first error of a poll.
-func (s *Reader) pollError(ctx context.Context, fetches kgo.Fetches) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	errs := fetches.Errors()
-	switch {
-	case len(errs) == 0:
-		return nil
-	case errs[0].Topic == "": // the poll timed out
-		return fmt.Errorf("read topic %s: no records arrived from partitions %v within %s: %w",
-			s.topic, slices.Sorted(maps.Keys(s.Next)), AdminTimeout, errs[0].Err)
-	}
-	return Wrap(fmt.Sprintf("read topic %s, partition %d", errs[0].Topic, errs[0].Partition), errs[0].Err)
-}
-
 // Drop ends the reading of a partition.
 func (s *Reader) Drop(number int32) {
 	delete(s.Next, number)
-	s.Pause(number)
+	delete(s.fetched, number)
 }
 
 // Pause stops fetching a partition.
-func (s *Reader) Pause(number int32) {
-	s.client.PauseFetchPartitions(map[string][]int32{s.topic: {number}})
-}
+func (s *Reader) Pause(number int32) { s.paused[number] = true }
 
 // Resume undoes Pause.
-func (s *Reader) Resume(number int32) {
-	s.client.ResumeFetchPartitions(map[string][]int32{s.topic: {number}})
-}
+func (s *Reader) Resume(number int32) { delete(s.paused, number) }

@@ -27,7 +27,7 @@ func ShareGroups() Requirement {
 
 // FindOlderBroker returns a broker that does not meet the requirement, or nil. Unreachable brokers
 // may be restarting, so they are an error only if none responds.
-func FindOlderBroker(ctx context.Context, adm *kadm.Client, need Requirement) (*kadm.BrokerApiVersions, error) {
+func FindOlderBroker(ctx context.Context, adm *Admin, need Requirement) (*kadm.BrokerApiVersions, error) {
 	ctx, cancel := WithTimeout(ctx)
 	defer cancel()
 	brokers, err := adm.ApiVersions(ctx)

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -79,7 +78,7 @@ func (k *replayLock) await(ctx context.Context) bool {
 }
 
 // awaitUnlocked waits up to lockTimeout until no other replay holds the lock.
-func (l *Store) awaitUnlocked(ctx context.Context, adm *kadm.Client) error {
+func (l *Store) awaitUnlocked(ctx context.Context, adm *cluster.Admin) error {
 	group := l.Dead()
 	for until := time.Now().Add(lockTimeout); ; {
 		groups, err := adm.DescribeGroups(ctx, group)

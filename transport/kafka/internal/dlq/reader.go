@@ -37,21 +37,16 @@ const (
 	bufferBytes = 1 << 20
 )
 
-// openReader reads the dead letters within the bounds of s.
-func (l *Store) openReader(s *snapshot) (*reader, error) {
+// newReader reads the dead letters within the bounds of s.
+func (l *Store) newReader(adm *cluster.Admin, s *snapshot) *reader {
 	from := s.from()
-	source, err := l.Cluster.OpenReader(l.Binding, l.Dead(), from, s.bounds.End)
-	if err != nil {
-		return nil, err
-	}
+	source := adm.NewReader(l.Dead(), from, s.bounds.End)
 	r := &reader{source: source, marks: s.parts, parts: map[int32]*partitionBuffer{}}
 	for number := range source.Next {
 		r.parts[number] = &partitionBuffer{after: from[number]}
 	}
-	return r, nil
+	return r
 }
-
-func (r *reader) close() { r.source.Close() }
 
 // next returns a page, or nothing when there is no more.
 func (r *reader) next(ctx context.Context) (page []*Letter, err error) {

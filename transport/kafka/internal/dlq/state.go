@@ -36,11 +36,16 @@ const (
 )
 
 // readState reads the current bounds and marks.
-func (l *Store) readState(ctx context.Context, adm *kadm.Client) (*snapshot, error) {
+func (l *Store) readState(ctx context.Context, adm *cluster.Admin) (*snapshot, error) {
 	dead, err := cluster.BoundsOf(ctx, adm, l.Dead())
 	if err != nil {
 		return nil, err
 	}
+	return l.readStateOf(ctx, adm, dead)
+}
+
+// readStateOf reads the marks that belong to the given bounds of the dead topic.
+func (l *Store) readStateOf(ctx context.Context, adm *cluster.Admin, dead cluster.Bounds) (*snapshot, error) {
 	s := &snapshot{bounds: dead, parts: map[int32]*marks{}}
 	for number := range dead.Start {
 		s.parts[number] = newMarks()
@@ -52,7 +57,7 @@ func (l *Store) readState(ctx context.Context, adm *kadm.Client) (*snapshot, err
 	if err != nil {
 		return nil, err
 	}
-	if err := l.readMarks(ctx, stateBounds, s); err != nil {
+	if err := l.readMarks(ctx, adm, stateBounds, s); err != nil {
 		return nil, err
 	}
 	if err := l.dropTruncated(ctx, adm, s); err != nil {
@@ -65,16 +70,12 @@ func (l *Store) readState(ctx context.Context, adm *kadm.Client) (*snapshot, err
 }
 
 // readMarks reads the state topic into s.
-func (l *Store) readMarks(ctx context.Context, stateBounds cluster.Bounds, s *snapshot) error {
+func (l *Store) readMarks(ctx context.Context, adm *cluster.Admin, stateBounds cluster.Bounds, s *snapshot) error {
 	only := map[int32]int64{}
 	if start, exists := stateBounds.Start[statePartition]; exists {
 		only[statePartition] = start
 	}
-	source, err := l.Cluster.OpenReader(l.Binding, l.DeadState(), only, stateBounds.End)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
+	source := adm.NewReader(l.DeadState(), only, stateBounds.End)
 	for len(source.Next) > 0 {
 		records, err := source.Read(ctx)
 		if err != nil {
@@ -123,7 +124,7 @@ func (s *snapshot) apply(r *kgo.Record) error {
 }
 
 // dropTruncated forgets marks of records that a partition's log has lost.
-func (l *Store) dropTruncated(ctx context.Context, adm *kadm.Client, s *snapshot) error {
+func (l *Store) dropTruncated(ctx context.Context, adm *cluster.Admin, s *snapshot) error {
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
 	topic := l.Dead()

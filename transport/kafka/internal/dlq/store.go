@@ -4,16 +4,15 @@ package dlq
 
 import (
 	"context"
-
-	"github.com/twmb/franz-go/pkg/kadm"
+	"maps"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-// Store is the dead letters of one group on one topic. Each call opens its own
-// connections. It is safe for concurrent use.
+// Store is the dead letters of one group on one topic. It is safe for concurrent use.
 type Store struct {
 	*queue.Config
 	// Local returns the topics of a replay target if one transaction can reach them.
@@ -23,7 +22,7 @@ type Store struct {
 // Count implements deadletter.Store from the log bounds and the marks, without reading a dead
 // letter.
 func (l *Store) Count(ctx context.Context) (n int64, err error) {
-	err = l.withAdmin(func(adm *kadm.Client) error {
+	err = l.UseAdmin(func(adm *cluster.Admin) error {
 		n, err = l.CountWith(ctx, adm)
 		return err
 	})
@@ -31,39 +30,30 @@ func (l *Store) Count(ctx context.Context) (n int64, err error) {
 }
 
 // CountWith is Count on an existing client.
-func (l *Store) CountWith(ctx context.Context, adm *kadm.Client) (int64, error) {
-	state, err := l.readState(ctx, adm)
+func (l *Store) CountWith(ctx context.Context, adm *cluster.Admin) (int64, error) {
+	dead, err := cluster.BoundsOf(ctx, adm, l.Dead())
+	if err != nil || maps.Equal(dead.Start, dead.End) {
+		return 0, err
+	}
+	state, err := l.readStateOf(ctx, adm, dead)
 	if err != nil {
 		return 0, err
 	}
 	return state.live(), nil
 }
 
-// withAdmin calls call with a temporary admin client.
-func (l *Store) withAdmin(call func(*kadm.Client) error) error {
-	client, err := l.Client("dead-letters")
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	return call(kadm.NewClient(client))
-}
-
 // Visit implements deadletter.Store. It merges the partitions by record timestamp, oldest
 // first, and keeps the order within each.
 func (l *Store) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
-	var state *snapshot
-	if err := l.withAdmin(func(adm *kadm.Client) (err error) {
-		state, err = l.readState(ctx, adm)
-		return err
-	}); err != nil {
-		return err
-	}
-	r, err := l.openReader(state)
+	return l.UseAdmin(func(adm *cluster.Admin) error { return l.visit(ctx, adm, visit) })
+}
+
+func (l *Store) visit(ctx context.Context, adm *cluster.Admin, visit func(deadletter.Page) error) error {
+	state, err := l.readState(ctx, adm)
 	if err != nil {
 		return err
 	}
-	defer r.close()
+	r := l.newReader(adm, state)
 	w := &writer{store: l, initial: state}
 	defer w.close()
 	for {

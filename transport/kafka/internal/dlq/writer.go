@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -108,7 +107,7 @@ func (w *writer) acquireLock(ctx context.Context) error {
 // open fences other writers and reads their marks. exclusive also takes the replay lock.
 func (w *writer) open(ctx context.Context, exclusive bool) error {
 	l := w.store
-	err := l.withAdmin(func(adm *kadm.Client) error {
+	err := l.UseAdmin(func(adm *cluster.Admin) error {
 		info, err := l.Ensure(ctx, adm, false)
 		w.limits = info.MaxBytes
 		return err
@@ -126,7 +125,7 @@ func (w *writer) open(ctx context.Context, exclusive bool) error {
 	)...); err != nil {
 		return err
 	}
-	adm := kadm.NewClient(w.client)
+	adm := l.Cluster.AdminOf(w.client)
 	if err := l.awaitUnlocked(ctx, adm); err != nil {
 		return err
 	}

@@ -17,11 +17,12 @@ import (
 // Drain passes up to limit unfinished jobs to store, or all if limit is 0, and commits each stored
 // batch. It does not join the group, so the group must have no members.
 func Drain(ctx context.Context, cfg *queue.Config, limit int, store func([]transport.StoredJob) error) error {
-	o, err := openOffline(cfg, "move")
+	adm, release, err := cfg.Shared.Admin.Use()
 	if err != nil {
 		return err
 	}
-	defer o.client.Close()
+	defer release()
+	o := newOffline(cfg, adm)
 	run := &drain{offline: o, store: store, left: cmp.Or(limit, math.MaxInt)}
 	if err := run.requireEmptyGroup(ctx); err != nil { // first, or a worker that is stopping could still commit
 		return err
@@ -66,11 +67,7 @@ func (d *drain) drainTopic(ctx context.Context, name string) error {
 		return err
 	}
 	parts := b.parts
-	reader, err := d.openReader(b)
-	if err != nil {
-		return err
-	}
-	defer reader.Close()
+	reader := d.newReader(b)
 	for len(reader.Next) > 0 && d.left > 0 {
 		records, err := reader.Read(ctx)
 		if err == nil {

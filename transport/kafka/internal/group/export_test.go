@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
@@ -130,4 +131,30 @@ func (s *Source) Trim(ctx context.Context, topic string, id [16]byte, offset int
 	s.retryMember.trimOffsets = map[*partition]int64{newPartition(s.retryMember, topicPartition{topic, 0}, id): offset}
 	s.mu.Unlock()
 	s.retryMember.trim(ctx)
+}
+
+// Idle reports whether both members leave the fetching to the shared fetcher.
+func (s *Source) Idle() bool {
+	return !slices.ContainsFunc(s.members(), func(m *member) bool { return len(m.client.PauseFetchTopics()) == 0 })
+}
+
+// BlockOwnFetches stops the job member's client from fetching partition 0.
+func (s *Source) BlockOwnFetches() {
+	s.jobClient.PauseFetchPartitions(map[string][]int32{s.cfg.Topic: {0}})
+}
+
+// IdleFetch describes one record from the shared fetcher.
+type IdleFetch struct {
+	cluster.Position
+	RecordEpoch int32
+}
+
+// InjectIdleFetch delivers the next record of partition 0, as modified by change.
+func (s *Source) InjectIdleFetch(change func(*IdleFetch)) {
+	var f IdleFetch
+	s.withPartition(func(p *partition) {
+		f = IdleFetch{cluster.Position{Topic: p.topic, TopicID: p.topicID, Offset: p.next}, p.leaderEpoch}
+	})
+	change(&f)
+	s.jobMember.bufferIdle(f.Position, []*kgo.Record{{Topic: f.Topic, Offset: f.Offset, LeaderEpoch: f.RecordEpoch}})
 }

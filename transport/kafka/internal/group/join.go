@@ -127,7 +127,7 @@ func (s *Source) hasOutdatedAssignment(ctx context.Context, info topics.Info) bo
 	}
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
-	described, err := cluster.DescribeGroup(ctx, kadm.NewClient(s.retryMember.client), s.cfg.Group)
+	described, err := cluster.DescribeGroup(ctx, s.adm, s.cfg.Group)
 	if err != nil {
 		return true // a needless rebalance moves no partition
 	}
@@ -144,7 +144,7 @@ func (s *Source) hasOutdatedAssignment(ctx context.Context, info topics.Info) bo
 // not say so.
 func explainJoinError(ctx context.Context, cfg *queue.Config, err error) error {
 	var groupType string
-	_ = cfg.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // best effort
+	_ = cfg.WithAdmin(ctx, func(ctx context.Context, adm *cluster.Admin) (err error) { // best effort
 		groupType, err = cluster.GroupType(ctx, adm, cfg.Group)
 		return err
 	})

@@ -23,6 +23,7 @@ type member struct {
 	health     *health.Member
 	instanceID string // empty for a dynamic member
 	client     *kgo.Client
+	sizer      fetchSizer
 	clientSet  chan struct{}      // closed once client is set; callbacks can run before that
 	abort      context.CancelFunc // cancels the client's requests, for which its Close has no timeout
 
@@ -53,6 +54,10 @@ const (
 	fetchMaxWait           = 250 * time.Millisecond // also delays the first fetch of a resumed partition
 )
 
+// connIdleTimeout is just above the heartbeat intervals of both protocols, so that an idle member
+// keeps only its connection to the coordinator.
+const connIdleTimeout = 6 * time.Second
+
 // newMember returns a member without a client.
 func (s *Source) newMember(role health.Component) *member {
 	return &member{
@@ -80,10 +85,11 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		kgo.SessionTimeout(cfg.SessionTimeout),
 		kgo.RebalanceTimeout(cfg.RebalanceTimeout),
 		kgo.HeartbeatInterval(min(max(cfg.SessionTimeout/10, 50*time.Millisecond), 3*time.Second)),
+		kgo.ConnIdleTimeout(connIdleTimeout),
 		kgo.DisableAutoCommit(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // their offsets must be committed too
-		kgo.FetchMaxWait(fetchMaxWait), kgo.FetchMaxBytes(FetchMaxBytes), kgo.FetchMaxPartitionBytes(FetchMaxPartitionBytes),
+		kgo.FetchMaxWait(fetchMaxWait), kgo.FetchMaxBytes(firstFetchBytes), kgo.FetchMaxPartitionBytes(firstFetchBytes/4),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.OnPartitionsAssigned(m.onAssigned),
@@ -91,7 +97,7 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		kgo.OnPartitionsLost(m.onLost),
 		kgo.OnOffsetsFetched(m.onOffsetsFetched),
 		kgo.AdjustFetchOffsetsFn(m.adjustFetchOffsets),
-		kgo.WithHooks(m.health, m),
+		kgo.WithHooks(m.health, m, &m.sizer),
 	)
 	if cfg.InstanceID != "" {
 		m.instanceID = cfg.InstanceID + suffix

@@ -12,25 +12,22 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // offline finds the unfinished records of a group through a member that never joins. It runs on a
 // single goroutine and needs no lock.
 type offline struct {
 	*member
-	adm       *kadm.Client
+	adm       *cluster.Admin
 	positions kadm.Offsets
 	existing  kadm.TopicDetails
 }
 
-// openOffline returns a value that needs describe. The caller closes its client.
-func openOffline(cfg *queue.Config, purpose string) (*offline, error) {
-	client, err := cfg.Client(purpose)
-	if err != nil {
-		return nil, err
-	}
-	m := &member{source: &Source{cfg: cfg, log: cfg.Binding.Logger}, client: client, committed: committedOffsets{}, trimOffsets: map[*partition]int64{}}
-	return &offline{member: m, adm: kadm.NewClient(client)}, nil
+// newOffline returns a value that needs describe.
+func newOffline(cfg *queue.Config, adm *cluster.Admin) *offline {
+	m := &member{source: &Source{cfg: cfg, log: cfg.Binding.Logger}, client: adm.Raw, committed: committedOffsets{}, trimOffsets: map[*partition]int64{}}
+	return &offline{member: m, adm: adm}
 }
 
 // describe reads the group's offsets and lists the topics.
@@ -42,7 +39,7 @@ func (o *offline) describe(ctx context.Context) (err error) {
 		return cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
 	}
 	o.positions.Each(func(c kadm.Offset) { o.committed[topicPartition{c.Topic, c.Partition}] = c })
-	o.existing, err = cfg.Existing(ctx, o.adm, true)
+	o.existing, err = cfg.Existing(ctx, o.adm, topics.Search{Tiers: true})
 	return err
 }
 
@@ -76,9 +73,8 @@ func (o *offline) backlogOf(ctx context.Context, topic string) (*backlog, error)
 	return b, err
 }
 
-func (o *offline) openReader(b *backlog) (*cluster.Reader, error) {
-	cfg := o.source.cfg
-	return cfg.Cluster.OpenReader(cfg.Binding, b.topic, b.Start, b.End)
+func (o *offline) newReader(b *backlog) *cluster.Reader {
+	return o.adm.NewReader(b.topic, b.Start, b.End)
 }
 
 // stored returns the entry's job. An in-place retry gets its due time from the commit metadata, and

@@ -15,11 +15,12 @@ import (
 // partitions. For a topic that a worker would start to read at its end, it returns the newest ones.
 // It neither joins the group nor commits.
 func Peek(ctx context.Context, cfg *queue.Config, limit int) ([]transport.StoredJob, error) {
-	o, err := openOffline(cfg, "peek")
+	adm, release, err := cfg.Shared.Admin.Use()
 	if err != nil {
 		return nil, err
 	}
-	defer o.client.Close()
+	defer release()
+	o := newOffline(cfg, adm)
 	if err := o.describe(ctx); err != nil {
 		return nil, err
 	}
@@ -104,11 +105,7 @@ func (o *offline) peekTopic(ctx context.Context, b *backlog, n int) ([]transport
 
 // readDue reads the due entries of each partition, until its end or until it has enough.
 func (o *offline) readDue(ctx context.Context, b *backlog, enough func(count int) bool) (map[int32][]*entry, error) {
-	reader, err := o.openReader(b)
-	if err != nil {
-		return nil, err
-	}
-	defer reader.Close()
+	reader := o.newReader(b)
 	found := map[int32][]*entry{}
 	for len(reader.Next) > 0 {
 		records, err := reader.Read(ctx)

@@ -18,12 +18,13 @@ import (
 func (m *member) pollLoop() {
 	for m.awaitRoom() {
 		m.pauseFull()
-		fetches := m.client.PollFetches(m.beginPoll())
+		fetches := m.poll(m.beginPoll())
 		if !fetches.IsClientClosed() {
 			fetches.EachError(m.onPollError) // first, because the records may follow a truncation
 			m.buffer(fetches)
 		}
 		m.endPoll()
+		m.resizeFetches()
 	}
 }
 
@@ -63,12 +64,16 @@ func (m *member) buffer(fetches kgo.Fetches) {
 		if p == nil || p.revoking || p.resetting || len(f.Records) == 0 {
 			return
 		}
-		p.fetched = append(p.fetched, f.Records...)
-		p.leaderEpoch = f.Records[len(f.Records)-1].LeaderEpoch
-		p.loadFetched(p.loadBatch())
+		p.buffer(f.Records)
 	})
-	notify.Wake(m.source.wakeReceive)
-	notify.Wake(m.wakeCommit)
+}
+
+func (p *partition) buffer(records []*kgo.Record) {
+	p.fetched = append(p.fetched, records...)
+	p.leaderEpoch = records[len(records)-1].LeaderEpoch
+	p.loadFetched(p.loadBatch())
+	notify.Wake(p.source.wakeReceive)
+	notify.Wake(p.member.wakeCommit)
 }
 
 func (m *member) onPollError(topic string, number int32, err error) {

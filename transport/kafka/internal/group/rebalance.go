@@ -79,6 +79,7 @@ func (m *member) adjustFetchOffsets(ctx context.Context, assigned map[string]map
 		p.assign()
 		s.mu.Unlock()
 	}
+	m.interruptPoll() // an idle poll covers only the partitions that it began with
 	notify.Wake(m.wakeCommit)
 	notify.Wake(m.wakePoll)
 	return assigned, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
@@ -117,7 +118,7 @@ func TestOffsetFetchErrorIsNotANewGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	skipped, err := topicsToSkip(t.Context(), kadm.NewClient(client), &queue.Config{Set: topics.Set{Topic: "orders", Group: "g"}, StartLatest: true}, []string{"orders"})
+	skipped, err := topicsToSkip(t.Context(), new(cluster.Config).AdminOf(client), &queue.Config{Set: topics.Set{Topic: "orders", Group: "g"}, StartLatest: true}, []string{"orders"})
 	if !errors.Is(err, kerr.UnstableOffsetCommit) {
 		t.Errorf("got %v, %v, want UNSTABLE_OFFSET_COMMIT", skipped, err)
 	}

@@ -66,16 +66,11 @@ func SetSessionTimeout(ctx context.Context, cfg *queue.Config) error {
 	if !cfg.NextProtocol || cfg.SessionTimeout == queue.DefaultSessionTimeout {
 		return nil
 	}
-	client, err := cfg.Client("admin")
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := cluster.WithTimeout(ctx)
-	defer cancel()
-	err = fmt.Errorf("kafka.declare is %s", cfg.Declare)
+	err := fmt.Errorf("kafka.declare is %s", cfg.Declare)
 	if cfg.Declare == topics.DeclareAuto {
-		err = cluster.AlterGroupConfigs(ctx, client, cfg.Group, map[string]string{config: strconv.FormatInt(cfg.SessionTimeout.Milliseconds(), 10)})
+		err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *cluster.Admin) error {
+			return cluster.AlterGroupConfigs(ctx, adm.Raw, cfg.Group, map[string]string{config: strconv.FormatInt(cfg.SessionTimeout.Milliseconds(), 10)})
+		})
 	}
 	if err != nil {
 		hint := "with protocol: next, session_timeout is the group config " + config + ", which was not set, so its current value applies " +

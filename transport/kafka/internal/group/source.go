@@ -14,7 +14,9 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
+	"github.com/goconsumer/consumer/transport/kafka/internal/idle"
 	"github.com/goconsumer/consumer/transport/kafka/internal/inspect"
 	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -35,6 +37,9 @@ type Source struct {
 	jobClient   *kgo.Client          // fetches the job topics in either mode
 	retryMember *member
 	sender      *producer.Sender // produces retries and dead letters
+	adm         *cluster.Admin   // shared with other processes
+	idle        *idle.Fetcher    // likewise
+	releases    []func()         // of both
 	unregister  func()           // see Registry
 	tasks       sync.WaitGroup
 	ctx         context.Context // cancelled by Close
@@ -113,6 +118,9 @@ func (s *Source) join(ctx context.Context, info topics.Info) (err error) {
 // start opens the retry member and starts the source's goroutines.
 func (s *Source) start(info topics.Info, jobClient *kgo.Client) (err error) {
 	s.jobClient = jobClient
+	if err := s.useShared(); err != nil {
+		return err
+	}
 	if s.retryMember, err = s.openMember(health.Retries, info, info.Retries...); err != nil {
 		return err
 	}
@@ -125,6 +133,21 @@ func (s *Source) start(info topics.Info, jobClient *kgo.Client) (err error) {
 	}
 	s.tasks.Go(s.retryMember.trimLoop)
 	s.tasks.Go(func() { inspect.WatchRisks(s.ctx, s.cfg, s.notices) })
+	return nil
+}
+
+// useShared makes the source a user of the shared clients until it closes.
+func (s *Source) useShared() error {
+	adm, releaseAdmin, err := s.cfg.Shared.Admin.Use()
+	if err != nil {
+		return err
+	}
+	fetcher, releaseFetcher, err := s.cfg.Shared.Idle.Use()
+	if err != nil {
+		releaseAdmin()
+		return err
+	}
+	s.adm, s.idle, s.releases = adm, fetcher, []func(){releaseAdmin, releaseFetcher}
 	return nil
 }
 
@@ -200,5 +223,8 @@ func (s *Source) Close(ctx context.Context) error {
 	}
 	s.tasks.Wait()
 	s.unregister()
+	for _, release := range s.releases {
+		release()
+	}
 	return errors.Join(errs...)
 }

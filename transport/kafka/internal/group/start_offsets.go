@@ -32,7 +32,7 @@ func commitStartOffsets(ctx context.Context, cfg *queue.Config, jobTopics []stri
 	if !cfg.StartLatest {
 		return nil, nil
 	}
-	err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+	err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *cluster.Admin) error {
 		names, err := topicsToSkip(ctx, adm, cfg, jobTopics)
 		for kerr.IsRetriable(err) && wait.Sleep(ctx, cluster.MetadataMinAge) { // a new cluster has no coordinator yet
 			names, err = topicsToSkip(ctx, adm, cfg, jobTopics)
@@ -48,7 +48,7 @@ func commitStartOffsets(ctx context.Context, cfg *queue.Config, jobTopics []stri
 		if !errors.Is(err, kerr.UnknownMemberID) {
 			return err
 		}
-		details, err := adm.ListTopics(ctx, names...)
+		details, err := adm.DescribeTopics(ctx, names...)
 		uncommitted = startOffsets{}
 		ends.Each(func(end kadm.Offset) {
 			uncommitted[topicPartition{end.Topic, end.Partition}] = startOffset{details[end.Topic].ID, end.At}
@@ -59,7 +59,7 @@ func commitStartOffsets(ctx context.Context, cfg *queue.Config, jobTopics []stri
 }
 
 // topicsToSkip returns those of the job topics that the group starts to read at their end.
-func topicsToSkip(ctx context.Context, adm *kadm.Client, cfg *queue.Config, jobTopics []string) ([]string, error) {
+func topicsToSkip(ctx context.Context, adm *cluster.Admin, cfg *queue.Config, jobTopics []string) ([]string, error) {
 	positions, err := cfg.Positions(ctx, adm)
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func topicsToSkip(ctx context.Context, adm *kadm.Client, cfg *queue.Config, jobT
 }
 
 // endOffsets returns commits that skip all records of the topics, and logs how many those are.
-func endOffsets(ctx context.Context, adm *kadm.Client, cfg *queue.Config, names []string) (kadm.Offsets, error) {
+func endOffsets(ctx context.Context, adm *cluster.Admin, cfg *queue.Config, names []string) (kadm.Offsets, error) {
 	ends, err := adm.ListEndOffsets(ctx, names...)
 	if err = cmp.Or(err, ends.Error()); err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 
 const (
 	metadataInterval = 3 * time.Second
-	// A request for all topics is costly on a large cluster. These are the intervals between two.
+	// A search for new topics is costly on a large cluster. These are the rounds between two.
 	findTiersEvery   = 10
 	findMatchesEvery = 3 // with a pattern that already has a match
 )
@@ -33,11 +33,8 @@ type topicWatch struct {
 // watchTopics runs a topicWatch until the source closes.
 func (s *Source) watchTopics(info topics.Info) {
 	w := &topicWatch{Source: s, partitions: maps.Clone(info.Partitions), retries: slices.Clone(info.Retries), ids: map[string]kadm.TopicID{}}
-	adm := kadm.NewClient(s.retryMember.client)
 	for round := 1; round == 1 || wait.Sleep(s.ctx, metadataInterval); round++ {
-		ctx, cancel := cluster.WithTimeout(s.ctx)
-		existing, err := adm.ListTopics(ctx, w.toDescribe(round)...)
-		cancel()
+		existing, err := w.describe(round)
 		if err != nil {
 			continue // health.Member reports unreachable brokers
 		}
@@ -48,15 +45,19 @@ func (s *Source) watchTopics(info topics.Info) {
 	}
 }
 
-// toDescribe returns the topics to ask for in a round, or nil for all.
-func (w *topicWatch) toDescribe(round int) []string {
+// describe describes the known topics, and in some rounds searches for more.
+func (w *topicWatch) describe(round int) (kadm.TopicDetails, error) {
+	names := append(w.cfg.Named(), w.retries...)
 	findsMatches := w.cfg.Pattern != nil && (len(w.partitions) == 0 || round%findMatchesEvery == 0)
 	if findsMatches || round%findTiersEvery == 0 {
-		return nil
+		return w.cfg.Find(w.ctx, w.adm, names, topics.Periodic())
 	}
-	names := slices.Concat(w.cfg.Named(), slices.Collect(maps.Keys(w.partitions)), w.retries)
-	slices.Sort(names)
-	return slices.Compact(names)
+	if w.cfg.Pattern != nil {
+		names = slices.AppendSeq(names, maps.Keys(w.partitions))
+	}
+	ctx, cancel := cluster.WithTimeout(w.ctx)
+	defer cancel()
+	return w.adm.DescribeTopics(ctx, names...)
 }
 
 // followJobTopics subscribes to the job topics that exist, and to no others.

@@ -26,7 +26,7 @@ func earliest(a, b time.Time) time.Time {
 }
 
 // backlogAges returns the age of each of the given job topics that has unfinished records.
-func backlogAges(ctx context.Context, cfg *queue.Config, adm *kadm.Client, names []string) (map[string]backlogAge, error) {
+func backlogAges(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, names []string) (map[string]backlogAge, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -39,7 +39,7 @@ func backlogAges(ctx context.Context, cfg *queue.Config, adm *kadm.Client, names
 		if cfg.StartsAtEnd(name, positions) {
 			continue
 		}
-		age, err := oldestUnfinished(ctx, cfg, adm, name, positions[name])
+		age, err := oldestUnfinished(ctx, adm, name, positions[name])
 		if err != nil {
 			return nil, err
 		}
@@ -51,7 +51,7 @@ func backlogAges(ctx context.Context, cfg *queue.Config, adm *kadm.Client, names
 }
 
 // oldestUnfinished reads the first unfinished record of each partition of a job topic.
-func oldestUnfinished(ctx context.Context, cfg *queue.Config, adm *kadm.Client, topic string, commits map[int32]kadm.Offset) (age backlogAge, err error) {
+func oldestUnfinished(ctx context.Context, adm *cluster.Admin, topic string, commits map[int32]kadm.Offset) (age backlogAge, err error) {
 	bounds, err := cluster.BoundsOf(ctx, adm, topic)
 	if err != nil {
 		return age, err
@@ -59,12 +59,7 @@ func oldestUnfinished(ctx context.Context, cfg *queue.Config, adm *kadm.Client, 
 	for number, commit := range commits {
 		bounds.Start[number] = max(bounds.Start[number], commit.At)
 	}
-	reader, err := cfg.Cluster.OpenReader(cfg.Binding, topic, bounds.Start, bounds.End)
-	if err != nil {
-		return age, err
-	}
-	defer reader.Close()
-	heads, err := reader.Heads(ctx)
+	heads, err := adm.NewReader(topic, bounds.Start, bounds.End).Heads(ctx)
 	for number, r := range heads {
 		if r.Timestamp.UnixMilli() <= 0 { // the producer set none
 			continue
@@ -83,7 +78,7 @@ func oldestUnfinished(ctx context.Context, cfg *queue.Config, adm *kadm.Client, 
 // oldestSeconds returns how long the oldest unfinished job has been due, or nil if that
 // is unknown, for example without READ permission. It uses half of ctx's remaining time
 // at most, so that the counts are still returned.
-func oldestSeconds(ctx context.Context, cfg *queue.Config, adm *kadm.Client, names []string) *float64 {
+func oldestSeconds(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, names []string) *float64 {
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()

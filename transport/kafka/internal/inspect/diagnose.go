@@ -18,7 +18,7 @@ import (
 const permissionsFix = "grant the ACLs listed in docs/transports/kafka.md"
 
 // Diagnose checks the broker versions, ACLs, topics and options of a queue.
-func Diagnose(ctx context.Context, cfg *queue.Config, adm *kadm.Client) ([]transport.Finding, error) {
+func Diagnose(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) ([]transport.Finding, error) {
 	version, err := diagnoseVersion(ctx, cfg, adm)
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func cannotRun(check, message, fix string) transport.Finding {
 	return transport.Finding{Check: check, Severity: transport.SeverityError, Message: message, Consequence: "workers cannot run jobs", Fix: fix}
 }
 
-func diagnoseVersion(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (transport.Finding, error) {
+func diagnoseVersion(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (transport.Finding, error) {
 	need := cluster.ClassicGroups()
 	if cfg.Share {
 		need = cluster.ShareGroups()
@@ -52,10 +52,10 @@ func diagnoseVersion(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (
 
 // diagnosePermissions compares the operations that the brokers report as authorized
 // with those that a worker needs.
-func diagnosePermissions(ctx context.Context, cfg *queue.Config, adm *kadm.Client) transport.Finding {
+func diagnosePermissions(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) transport.Finding {
 	const check = "permissions"
 	ctx = kadm.WithAuthorizedOps(ctx)
-	details, err := cfg.Existing(ctx, adm, false)
+	details, err := cfg.Existing(ctx, adm, topics.Search{})
 	if err != nil {
 		return cannotRun(check, err.Error(), permissionsFix)
 	}
@@ -82,8 +82,8 @@ func diagnosePermissions(ctx context.Context, cfg *queue.Config, adm *kadm.Clien
 	return passed(check, "no read or write permission is missing on the existing topics and group")
 }
 
-func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (findings []transport.Finding) {
-	state, err := cfg.Describe(ctx, adm)
+func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (findings []transport.Finding) {
+	state, err := cfg.Describe(ctx, adm, topics.Search{Tiers: true})
 	if state.Details != nil {
 		findings = append(findings, diagnoseExistence(cfg, state.Details)...)
 	}

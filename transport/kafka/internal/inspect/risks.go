@@ -6,11 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
@@ -23,7 +22,7 @@ func auditChecks() []string {
 // WatchRisks reports settings that can lose jobs until ctx ends. A check that fails leaves the
 // last result in place.
 func WatchRisks(ctx context.Context, cfg *queue.Config, n core.Notices) {
-	check := func(ctx context.Context, adm *kadm.Client) error { return reportRisks(ctx, cfg, adm, n) }
+	check := func(ctx context.Context, adm *cluster.Admin) error { return reportRisks(ctx, cfg, adm, n) }
 	for running := true; running; running = wait.Sleep(ctx, cfg.RiskInterval) {
 		if err := cfg.WithAdmin(ctx, check); err != nil && ctx.Err() == nil {
 			cfg.Binding.Logger.Debug("kafka.audit", "error", err)
@@ -31,8 +30,8 @@ func WatchRisks(ctx context.Context, cfg *queue.Config, n core.Notices) {
 	}
 }
 
-func reportRisks(ctx context.Context, cfg *queue.Config, adm *kadm.Client, n core.Notices) error {
-	state, err := cfg.Describe(ctx, adm)
+func reportRisks(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, n core.Notices) error {
+	state, err := cfg.Describe(ctx, adm, topics.Periodic())
 	if err != nil {
 		return err
 	}
@@ -54,7 +53,7 @@ func reportRisks(ctx context.Context, cfg *queue.Config, adm *kadm.Client, n cor
 
 // audit checks the topic configs, and whether the backlog has used half of a job
 // topic's retention time. It returns the config problems even with an error.
-func audit(ctx context.Context, cfg *queue.Config, adm *kadm.Client, state topics.State) ([]topics.Problem, error) {
+func audit(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, state topics.State) ([]topics.Problem, error) {
 	problems := cfg.Audit(state)
 	expiring := slices.DeleteFunc(cfg.JobTopics(state.Details), func(name string) bool { return state.Retention(name) == 0 })
 	ages, err := backlogAges(ctx, cfg, adm, expiring)

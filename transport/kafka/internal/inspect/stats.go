@@ -14,20 +14,23 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/dlq"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
+
+// sampleInterval is the longest time between two calls of Stats that use the same connections.
+const sampleInterval = 2 * time.Minute
 
 // Stats counts the group's unfinished records. Kafka cannot tell running jobs from ready ones, so
 // inFlight supplies the local count, if there is one. An in-place retry that is not due counts as
 // delayed, and also as lag.
 func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) (int64, bool)) (stats core.QueueStats, err error) {
-	client, err := cfg.Client("inspector")
+	adm, release, err := cfg.Shared.Admin.UseAndKeep(sampleInterval)
 	if err != nil {
 		return stats, err
 	}
-	defer client.Close()
+	defer release()
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
-	adm := kadm.NewClient(client)
 	lag, err := readLag(ctx, cfg, adm)
 	if err != nil {
 		return stats, err
@@ -59,10 +62,10 @@ type groupLag struct {
 	jobsUnknown   bool     // the broker or the user's ACLs do not reveal the share group's offsets
 }
 
-func readLag(ctx context.Context, cfg *queue.Config, adm *kadm.Client) (lag groupLag, err error) {
-	existing, err := adm.ListTopics(ctx)
+func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag groupLag, err error) {
+	existing, err := cfg.Find(ctx, adm, append(cfg.Named(), cfg.Retries()...), topics.Periodic())
 	if err != nil {
-		return lag, cluster.Wrap("list topics", err)
+		return lag, err
 	}
 	// Commits are read before end offsets, so a job that changes topic meanwhile is not missed.
 	commits, err := cluster.Commits(ctx, adm, cfg.ConsumerGroup())

@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core"
@@ -20,6 +19,7 @@ const DefaultSessionTimeout = 45 * time.Second
 type Config struct {
 	topics.Set
 	Cluster *cluster.Config
+	Shared  *Shared
 	Binding core.Binding
 
 	Share            bool // mode: share
@@ -47,14 +47,19 @@ func (c *Config) Client(purpose string, opts ...kgo.Opt) (*kgo.Client, error) {
 	return c.Cluster.Client(c.Binding, purpose, opts...)
 }
 
-// WithAdmin calls f with a temporary admin client and a context with a timeout.
-func (c *Config) WithAdmin(ctx context.Context, f func(context.Context, *kadm.Client) error) error {
-	client, err := c.Client("admin")
+// UseAdmin calls f with the shared admin client.
+func (c *Config) UseAdmin(f func(*cluster.Admin) error) error {
+	adm, release, err := c.Shared.Admin.Use()
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer release()
+	return f(adm)
+}
+
+// WithAdmin is UseAdmin with a context that has a timeout.
+func (c *Config) WithAdmin(ctx context.Context, f func(context.Context, *cluster.Admin) error) error {
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
-	return f(ctx, kadm.NewClient(client))
+	return c.UseAdmin(func(adm *cluster.Admin) error { return f(ctx, adm) })
 }

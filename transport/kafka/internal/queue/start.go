@@ -10,7 +10,7 @@ import (
 )
 
 // Positions returns the offsets that the group has stored for its topics, in either mode.
-func (c *Config) Positions(ctx context.Context, adm *kadm.Client) (kadm.Offsets, error) {
+func (c *Config) Positions(ctx context.Context, adm *cluster.Admin) (kadm.Offsets, error) {
 	commits, err := cluster.Commits(ctx, adm, c.ConsumerGroup())
 	if err = cmp.Or(err, commits.Error()); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (c *Config) StartsAtEnd(topic string, positions kadm.Offsets) bool {
 
 // WarnSkipped logs the number of records that the group skips by starting at ends. Kafka does
 // not distinguish a new group from one whose offsets have expired.
-func (c *Config) WarnSkipped(ctx context.Context, adm *kadm.Client, ends kadm.Offsets) error {
+func (c *Config) WarnSkipped(ctx context.Context, adm *cluster.Admin, ends kadm.Offsets) error {
 	starts, err := adm.ListStartOffsets(ctx, ends.TopicsSet().Topics()...)
 	if err = cmp.Or(err, starts.Error()); err != nil {
 		return err

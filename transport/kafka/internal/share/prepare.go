@@ -3,9 +3,7 @@ package share
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
@@ -25,24 +23,24 @@ const (
 // id. It then sets or checks the group configs, as kafka.declare says. It returns a
 // *core.SetupError if retrying cannot help.
 func Prepare(ctx context.Context, cfg *queue.Config) error {
-	client, err := cfg.Client("admin")
+	adm, release, err := cfg.Shared.Admin.Use()
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer release()
 	ctx, cancel := context.WithTimeout(ctx, 3*cluster.AdminTimeout) // both checks wait for an unreachable broker
 	defer cancel()
-	if err := CheckSupport(ctx, client); err != nil {
+	if err := CheckSupport(ctx, adm); err != nil {
 		return err
 	}
-	switch groupType, err := cluster.GroupType(ctx, kadm.NewClient(client), cfg.Group); {
+	switch groupType, err := cluster.GroupType(ctx, adm, cfg.Group); {
 	case err != nil:
 		return err
 	case groupType != "" && groupType != "share":
 		return core.Setupf("group %s is a %s group, not a share group: set another kafka.group, or use kafka.mode: group", cfg.Group, groupType)
 	}
 	if cfg.Declare != topics.DeclareNone {
-		if err := configure(ctx, client, cfg); err != nil {
+		if err := configure(ctx, adm, cfg); err != nil {
 			return err
 		}
 	}
@@ -60,14 +58,14 @@ const archiveHint = "a job is acknowledged when it is done or stored in a retry 
 
 // CheckSupport returns a *core.SetupError unless the cluster has share groups with lock renewal,
 // which long jobs need.
-func CheckSupport(ctx context.Context, client *kgo.Client) error {
-	switch broker, err := cluster.FindOlderBroker(ctx, kadm.NewClient(client), cluster.ShareGroups()); {
+func CheckSupport(ctx context.Context, adm *cluster.Admin) error {
+	switch broker, err := cluster.FindOlderBroker(ctx, adm, cluster.ShareGroups()); {
 	case err != nil:
 		return err
 	case broker != nil:
 		return core.Setupf("broker %d does not support share groups with lock renewal: use Kafka 4.2 or newer, or kafka.mode: group", broker.NodeID)
 	}
-	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client)
+	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, adm.Raw)
 	if err != nil {
 		return cluster.Wrap("describe the cluster's features", err)
 	}
@@ -80,12 +78,12 @@ func CheckSupport(ctx context.Context, client *kgo.Client) error {
 }
 
 // configure sets or checks the group's start offsets, isolation level and lock renewal.
-func configure(ctx context.Context, client *kgo.Client, cfg *queue.Config) error {
-	current, err := cluster.DescribeGroupConfigs(ctx, client, cfg.Group, configOffsetReset, configIsolation, configRenew)
+func configure(ctx context.Context, adm *cluster.Admin, cfg *queue.Config) error {
+	current, err := cluster.DescribeGroupConfigs(ctx, adm.Raw, cfg.Group, configOffsetReset, configIsolation, configRenew)
 	if err != nil {
 		return wrapConfigError("read the configs of share group "+cfg.Group, err)
 	}
-	reset, err := startOffsets{cfg, kadm.NewClient(client)}.initialize(ctx, current[configOffsetReset])
+	reset, err := startOffsets{cfg, adm}.initialize(ctx, current[configOffsetReset])
 	if err != nil {
 		return err
 	}
@@ -105,7 +103,7 @@ func configure(ctx context.Context, client *kgo.Client, cfg *queue.Config) error
 	if len(changes) == 0 {
 		return nil
 	}
-	return wrapConfigError("set the configs of share group "+cfg.Group, cluster.AlterGroupConfigs(ctx, client, cfg.Group, changes))
+	return wrapConfigError("set the configs of share group "+cfg.Group, cluster.AlterGroupConfigs(ctx, adm.Raw, cfg.Group, changes))
 }
 
 // wrapConfigError is cluster.Wrap with the permissions that group configs need.

@@ -18,7 +18,7 @@ import (
 // the group has no members. share.auto.offset.reset alone could skip jobs with either value.
 type startOffsets struct {
 	*queue.Config
-	adm *kadm.Client
+	adm *cluster.Admin
 }
 
 // Values of share.auto.offset.reset.
@@ -89,7 +89,7 @@ func (s startOffsets) initLatest(ctx context.Context, reset string) (string, err
 // uninitialized returns the partitions without a start offset, and whether the group exists.
 func (s startOffsets) uninitialized(ctx context.Context) (missing kadm.TopicsSet, exists bool, err error) {
 	op := "describe the offsets of share group " + s.Group
-	details, err := s.adm.ListTopics(ctx, s.Named()...)
+	details, err := s.adm.DescribeTopics(ctx, s.Named()...)
 	names := s.JobTopics(details)
 	for _, name := range names {
 		err = cmp.Or(err, details[name].Err)

@@ -1,6 +1,7 @@
 package testqueue
 
 import (
+	"context"
 	"os"
 	"testing"
 	"time"
@@ -43,6 +44,7 @@ func NewDriver(t testing.TB, server *testkafka.Server, o kafka.Options) (*kafka.
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { d.Close(context.Background()) })
 	return d, proxy
 }
 
@@ -69,7 +71,7 @@ func FastHeartbeats(t testing.TB, client *kgo.Client, group string) {
 // RequireShareGroups skips the test if the driver rejects this broker's share groups.
 func RequireShareGroups(t *testing.T, client *kgo.Client) {
 	t.Helper()
-	err := share.CheckSupport(t.Context(), client)
+	err := share.CheckSupport(t.Context(), AdminOf(client))
 	if core.IsSetup(err) {
 		t.Skip(err)
 	}
@@ -77,6 +79,9 @@ func RequireShareGroups(t *testing.T, client *kgo.Client) {
 		t.Fatal(err)
 	}
 }
+
+// AdminOf wraps a test's client for the driver's internal functions.
+func AdminOf(client *kgo.Client) *cluster.Admin { return new(cluster.Config).AdminOf(client) }
 
 // LargeBatchClient can produce records that fit a topic only when compressed.
 func LargeBatchClient(t *testing.T, server *testkafka.Server) *kgo.Client {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
 // The checks that Audit performs.
@@ -44,8 +45,8 @@ type State struct {
 
 // Describe reads the state of the topics and changes nothing. If only the configs
 // cannot be read, it returns the details together with the error.
-func (t Set) Describe(ctx context.Context, adm *kadm.Client) (state State, err error) {
-	if state.Details, err = t.Existing(ctx, adm, true); err == nil {
+func (t Set) Describe(ctx context.Context, adm *cluster.Admin, search Search) (state State, err error) {
+	if state.Details, err = t.Existing(ctx, adm, search); err == nil {
 		state.Configs, err = t.describeConfigs(ctx, adm, append(t.Consumed(state.Details), t.Dead(), t.DeadState())...)
 	}
 	return state, err

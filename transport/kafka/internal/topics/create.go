@@ -29,10 +29,14 @@ const envelopeGrowth = 3
 
 // Create creates the missing topics that the process owns. The dead-letter topic gets one partition,
 // to keep its order.
-func (t Set) Create(ctx context.Context, adm *kadm.Client, existing kadm.TopicDetails) error {
+func (t Set) Create(ctx context.Context, adm *cluster.Admin, existing kadm.TopicDetails) error {
 	if !slices.ContainsFunc(t.Owned(), func(name string) bool { return !existing.Has(name) }) {
 		return nil
 	}
+	return adm.Dedicated(ctx, func(ctx context.Context, adm *cluster.Admin) error { return t.createMissing(ctx, adm, existing) })
+}
+
+func (t Set) createMissing(ctx context.Context, adm *cluster.Admin, existing kadm.TopicDetails) error {
 	replication, settings, err := t.replication(ctx, adm)
 	if err != nil {
 		return err
@@ -102,7 +106,7 @@ func isRejectedConfig(err error) bool {
 
 // awaitLeaders waits until the topics are usable: a broker lists a new topic before it
 // accepts records for it.
-func (t Set) awaitLeaders(ctx context.Context, adm *kadm.Client) error {
+func (t Set) awaitLeaders(ctx context.Context, adm *cluster.Admin) error {
 	for {
 		ends, err := adm.ListEndOffsets(ctx, t.Owned()...)
 		ends.Each(func(end kadm.ListedOffset) { err = cmp.Or(err, end.Err) })
@@ -114,7 +118,7 @@ func (t Set) awaitLeaders(ctx context.Context, adm *kadm.Client) error {
 }
 
 // createEach creates the named topics that are missing and returns their partition count.
-func (t Set) createEach(ctx context.Context, adm *kadm.Client, existing kadm.TopicDetails, partitions int32, replication int16, settings map[string]*string, names ...string) (int32, error) {
+func (t Set) createEach(ctx context.Context, adm *cluster.Admin, existing kadm.TopicDetails, partitions int32, replication int16, settings map[string]*string, names ...string) (int32, error) {
 	names = slices.DeleteFunc(slices.Clone(names), existing.Has)
 	if len(names) == 0 {
 		return partitions, nil
@@ -144,7 +148,7 @@ func (t Set) createEach(ctx context.Context, adm *kadm.Client, existing kadm.Top
 }
 
 // jobTopicMaxBytes returns the largest batch size limit of the job topics.
-func (t Set) jobTopicMaxBytes(ctx context.Context, adm *kadm.Client, names []string) (int32, error) {
+func (t Set) jobTopicMaxBytes(ctx context.Context, adm *cluster.Admin, names []string) (int32, error) {
 	if len(names) == 0 {
 		return defaultMaxBytes, nil
 	}

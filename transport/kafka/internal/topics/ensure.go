@@ -1,15 +1,16 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
@@ -47,11 +48,9 @@ const (
 // Ensure creates or checks the topics according to Declare. For a consumer, it also
 // finds tiers that are no longer configured. It returns a *core.SetupError if retrying
 // cannot help.
-func (t Set) Ensure(ctx context.Context, adm *kadm.Client, consumer bool) (Info, error) {
-	ctx, cancel := cluster.WithTimeout(ctx)
-	defer cancel()
+func (t Set) Ensure(ctx context.Context, adm *cluster.Admin, consumer bool) (Info, error) {
 	info := Info{Partitions: map[string]int{}, MaxBytes: map[string]int32{}}
-	existing, err := t.Existing(ctx, adm, consumer)
+	existing, err := t.Existing(ctx, adm, Search{Tiers: consumer})
 	if err != nil {
 		return info, err
 	}
@@ -71,33 +70,6 @@ func (t Set) Ensure(ctx context.Context, adm *kadm.Client, consumer bool) (Info,
 	info.Warnings = append(t.replicationWarnings(existing, settings), t.MissingWarnings(existing)...)
 	info.Problems = t.Audit(State{existing, settings})
 	return info, err
-}
-
-// Existing describes the topics of the set, and with listAll or a pattern all other topics too. It
-// asks by name, so that a missing permission is an error and does not look like a missing topic.
-func (t Set) Existing(ctx context.Context, adm *kadm.Client, listAll bool) (kadm.TopicDetails, error) {
-	names := t.Owned()
-	if !t.OwnsJobTopic() {
-		names = append(names, t.Named()...)
-	}
-	existing, err := adm.ListTopics(ctx, names...)
-	if err != nil {
-		return nil, cluster.Wrap("describe the topics of "+t.Topic, err)
-	}
-	for name, detail := range existing {
-		if detail.Err != nil && !errors.Is(detail.Err, kerr.UnknownTopicOrPartition) {
-			return nil, cluster.Wrap("describe topic "+name, detail.Err)
-		}
-	}
-	if !listAll && t.Pattern == nil {
-		return existing, nil
-	}
-	all, err := adm.ListTopics(ctx)
-	if err != nil {
-		return nil, cluster.Wrap("list topics", err)
-	}
-	maps.Copy(all, existing)
-	return all, nil
 }
 
 // requireTopics returns an error if a required topic does not exist. With declare: none only the
@@ -121,7 +93,7 @@ func (t Set) requireTopics(existing kadm.TopicDetails, consumer bool) error {
 
 // checkConfigs reads the size limits, rejects topics that would lose jobs, and returns the
 // configs by topic.
-func (t Set) checkConfigs(ctx context.Context, adm *kadm.Client, info Info) (map[string]map[string]string, error) {
+func (t Set) checkConfigs(ctx context.Context, adm *cluster.Admin, info Info) (map[string]map[string]string, error) {
 	names := slices.Concat(info.Jobs, info.Retries, []string{t.Dead(), t.DeadState()})
 	settings, err := t.describeConfigs(ctx, adm, names...)
 	if err != nil {
@@ -156,36 +128,30 @@ func (t Set) checkConfigs(ctx context.Context, adm *kadm.Client, info Info) (map
 
 // describeConfigs returns the configs of topics. A missing topic has none. Nor has a job topic that
 // the process only reads, if the user may not see them.
-func (t Set) describeConfigs(ctx context.Context, adm *kadm.Client, names ...string) (map[string]map[string]string, error) {
-	described, err := adm.DescribeTopicConfigs(ctx, names...)
-	if errors.Is(err, kerr.TopicAuthorizationFailed) && slices.ContainsFunc(names, t.onlyReads) {
-		described, err = t.describeEach(ctx, adm, names)
+func (t Set) describeConfigs(ctx context.Context, adm *cluster.Admin, names ...string) (map[string]map[string]string, error) {
+	ctx, cancel := cluster.WithTimeout(ctx)
+	defer cancel()
+	// A topic has about 35 configs, which workers would fetch every minute.
+	needed := []string{ConfigMaxBytes, ConfigCleanup, ConfigRetentionTime, ConfigRetentionBytes, ConfigMinISR, configUncleanElection}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: needed})
 	}
+	resp, err := req.RequestWith(ctx, adm.Raw)
 	if err != nil {
 		return nil, cluster.Wrap("describe the configs of topics "+strings.Join(names, ", "), err)
 	}
 	all := map[string]map[string]string{}
-	for _, topic := range described {
-		if topic.Err != nil && !errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
-			return nil, cluster.Wrap("describe the configs of topic "+topic.Name, topic.Err)
-		}
-		all[topic.Name] = map[string]string{}
-		for _, setting := range topic.Configs {
-			all[topic.Name][setting.Key] = setting.MaybeValue()
-		}
-	}
-	return all, nil
-}
-
-// describeEach asks for one topic at a time, because one that the user may not see fails the call.
-func (t Set) describeEach(ctx context.Context, adm *kadm.Client, names []string) (all kadm.ResourceConfigs, err error) {
-	for _, name := range names {
-		described, err := adm.DescribeTopicConfigs(ctx, name)
+	for _, topic := range resp.Resources {
+		name, err := topic.ResourceName, kerr.ErrorForCode(topic.ErrorCode)
 		isHidden := t.onlyReads(name) && errors.Is(err, kerr.TopicAuthorizationFailed)
-		if err != nil && !isHidden {
-			return nil, err
+		if err != nil && !isHidden && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return nil, cluster.Wrap("describe the configs of topic "+name, err)
 		}
-		all = append(all, described...)
+		all[name] = map[string]string{}
+		for _, setting := range topic.Configs {
+			all[name][setting.Name] = *cmp.Or(setting.Value, new(string))
+		}
 	}
 	return all, nil
 }

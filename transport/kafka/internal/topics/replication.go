@@ -13,7 +13,7 @@ import (
 )
 
 // replication returns the replication factor and min.insync.replicas for new topics.
-func (t Set) replication(ctx context.Context, adm *kadm.Client) (int16, map[string]*string, error) {
+func (t Set) replication(ctx context.Context, adm *cluster.Admin) (int16, map[string]*string, error) {
 	factor := t.Replication
 	if factor == 0 {
 		brokers, err := adm.ListBrokers(ctx)

@@ -87,7 +87,7 @@ func (t Set) Owned() []string {
 func (t Set) RetriesIn(existing kadm.TopicDetails) []string {
 	names := t.Retries()
 	for name := range existing {
-		if t.IsRetry(name) && !slices.Contains(names, name) {
+		if t.IsRetry(name) && existing.Has(name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
