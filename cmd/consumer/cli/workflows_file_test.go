@@ -121,7 +121,7 @@ func TestWorkflowAndConfigReadAPayloadAlike(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := string(c.Schedules[0].Payload); got != want {
+	if got := fmt.Sprintf("%s", c.Schedules[0].Payload); got != want {
 		t.Errorf("the config has %s, want %s", got, want)
 	}
 }
