@@ -71,6 +71,7 @@ func (m model) jobsFinish() {
 			m.errorf("%s has a dead letter but did not fail", p)
 		case !p.confirmed, p.reached(tracking.StateComplete), p.reached(tracking.StateDiscarded), m.dead[p.identity]:
 		case died && m.revived(p), m.mayBeCancelled(p), m.mayBeSuperseded(p):
+		case died && m.breaker != "" && m.duplicate(p): // an open breaker gave the last attempt back, and idempotency discarded its repeat
 		case died && !m.redelivers():
 			m.errorf("%s failed but has no dead letter", p)
 		case p.deadline == 0 && !m.duplicate(p):
