@@ -120,7 +120,7 @@ func TestWorkflowCommandsRefuseBadInput(t *testing.T) {
 	t.Parallel()
 	l := newWorkflowsLab(t)
 	for steps, cause := range map[string]string{
-		"a: {type: gate}\n  a: {type: gate}":                         `line 3: the key "a"`,
+		"a: {type: gate}\n  a: {type: gate}":                         `line 3: has the key "a" twice`,
 		"a: {type: gate}\n  b: {type: gate, process: plya}":          "plya",
 		"a: {type: gate, needs: [b]}\n  b: {type: gate, needs: [a]}": "cycle",
 	} {

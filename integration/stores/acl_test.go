@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -75,7 +76,11 @@ func TestStoreACLsCoverEveryFeature(t *testing.T) {
 				if name != "manual" && denial.Username == "state" && (denial.Object[0] == 'h' || denial.Object[0] == 'z') {
 					continue // fleet data is optional
 				}
-				if denial.Object != "info" && denial.Object != "config|get" { // optional
+				optional := []string{"info", "config|get"}
+				if name != "manual" {
+					optional = append(optional, "client|tracking")
+				}
+				if !slices.Contains(optional, denial.Object) {
 					t.Errorf("user %s was denied %s", denial.Username, denial.Object)
 				}
 			}

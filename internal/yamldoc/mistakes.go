@@ -27,7 +27,13 @@ var (
 // it, or report a later line.
 func checkMistakes(tokens token.Tokens) *Error {
 	for _, t := range tokens {
-		if t.Type != token.StringType || isCertainlyValue(t) {
+		if t.Type != token.StringType {
+			continue
+		}
+		if followsColonWithUnicodeSpace(t) {
+			return ErrorAt(t, "the key is next to %s", unicodeSpaceAdvice)
+		}
+		if isCertainlyValue(t) {
 			continue
 		}
 		isKey := t.NextType() == token.MappingValueType
@@ -39,6 +45,11 @@ func checkMistakes(tokens token.Tokens) *Error {
 		}
 	}
 	return nil
+}
+
+// followsColonWithUnicodeSpace finds the mistake between braces, where a colon needs no space after it.
+func followsColonWithUnicodeSpace(t *token.Token) bool {
+	return t.PreviousType() == token.MappingValueType && strings.IndexAny(t.Origin, unicodeSpaces) == 0
 }
 
 // isCertainlyValue reports whether a scalar is the text of a block, or follows its key on the same line.

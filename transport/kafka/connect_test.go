@@ -82,6 +82,7 @@ func TestConnectionMistakesFailWithAFix(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			t.Cleanup(func() { d.Close(context.Background()) })
 			b := core.Binding{Process: "p", Queue: "orders", Concurrency: 1}
 			started := time.Now()
 			_, err = d.Inspect(t.Context(), b)
