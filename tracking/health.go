@@ -26,6 +26,13 @@ func (t *Tracker) isCheckDue() bool {
 	return t.lookups.Down() || now-last >= checkInterval.Milliseconds() && t.checkedAt.CompareAndSwap(last, now)
 }
 
+// skipCheck lets another successful read stand in for the next check, but not for the first.
+func (t *Tracker) skipCheck(now time.Time) {
+	if t.checkedAt.Load() != 0 {
+		t.checkedAt.Store(now.UnixMilli())
+	}
+}
+
 // health is the status of one kind of store call. A replica, for example, refuses writes but
 // still answers lookups.
 type health struct {

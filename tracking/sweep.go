@@ -46,6 +46,9 @@ func (t *Tracker) sweep(s *sweeper) {
 	if found {
 		s.activeAt = now
 	}
+	if err == nil {
+		t.skipCheck(now)
+	}
 	if err == nil && (active || scanDue || now.Sub(s.listedAt) >= idleCheckInterval) {
 		s.listedAt = now
 		t.expireRecords(now)

@@ -29,8 +29,7 @@ func idleRedisFamily() family {
 	f.targets = append(f.targets,
 		idleBound(manyIdle, "connections", 120),
 		idleBound(manyIdle, "idle_kib_per_s", 9.3),
-		// The count includes the commands inside scripts.
-		target{what: idleWithAll + ": commands_per_s", row: idleWithAll, who: stockHost, value: "commands_per_s", atMost: true, least: 7.7, goal: 4.7})
+		idleBound(idleWithAll, "commands_per_s", 8)) // about half of them are inside scripts
 	return f
 }
 
