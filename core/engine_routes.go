@@ -26,6 +26,9 @@ func (e *Engine) isRequeuing() bool {
 
 // register counts the deliveries of one Receive.
 func (e *Engine) register(tasks []*task) {
+	if len(tasks) > 0 {
+		e.runner.expectWork()
+	}
 	e.losses.join(tasks)
 	e.ledger.endReceive(tasks)
 	if e.subscription.Load().caps.Lanes {

@@ -28,6 +28,11 @@ type runner struct {
 	cost        atomic.Int64 // moving average of handler run time, in nanoseconds
 	progressed  atomic.Bool  // a handler has returned since the last call of sample
 
+	// Workers start with the first delivery, because a host may have hundreds of idle engines.
+	needed   atomic.Bool
+	resizing sync.Mutex // taken before the queue's lock
+	active   bool       // from the first resize until stop; guarded by resizing
+
 	exited  sync.WaitGroup
 	mu      sync.Mutex // taken after a worker's
 	workers map[*worker]struct{}
@@ -49,6 +54,26 @@ func (r *runner) setSlots(n int) { r.concurrency.Store(int64(n)) }
 
 // resize starts workers, or lets some exit when they are idle.
 func (r *runner) resize() {
+	r.resizing.Lock()
+	defer r.resizing.Unlock()
+	r.active = true
+	r.resizeLocked()
+}
+
+// expectWork starts the workers at its first call.
+func (r *runner) expectWork() {
+	if r.needed.Swap(true) {
+		return
+	}
+	r.resizing.Lock()
+	defer r.resizing.Unlock()
+	r.resizeLocked()
+}
+
+func (r *runner) resizeLocked() {
+	if !r.active || !r.needed.Load() {
+		return
+	}
 	for range r.queue.resize(r.slots()) {
 		r.startWorker()
 	}
@@ -91,6 +116,9 @@ func (r *runner) abandonAll() {
 
 // stop lets the workers finish the queued work and waits for them, but not for abandoned handlers.
 func (r *runner) stop() {
+	r.resizing.Lock()
+	r.active = false
+	r.resizing.Unlock()
 	r.queue.close()
 	r.exited.Wait()
 }
