@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,6 +41,30 @@ func countListings(server *kfake.Cluster) *atomic.Int64 {
 		return nil, nil, false
 	})
 	return &n
+}
+
+func TestOffsetsOfMissingTopicsAreListedWithoutListingAllTopics(t *testing.T) {
+	t.Parallel()
+	server := clusterWith(t, "orders")
+	adm := adminOn(t, server)
+	listings := countListings(server)
+	for _, list := range []offsetLister{adm.ListStartOffsets, adm.ListEndOffsets, adm.ListCommittedOffsets} {
+		missing, err := list(t.Context(), "missing")
+		if err != nil || !errors.Is(missing.Error(), kerr.UnknownTopicOrPartition) {
+			t.Errorf("a missing topic gave %v, %v", missing, err)
+		}
+		none, err := list(t.Context())
+		if err != nil || len(none) != 0 {
+			t.Errorf("no topics gave %v, %v", none, err)
+		}
+		some, err := list(t.Context(), "missing", "orders")
+		if err != nil || len(some["orders"]) != 3 || some["missing"][-1].Err == nil {
+			t.Errorf("one topic of two gave %v, %v", some, err)
+		}
+	}
+	if n := listings.Load(); n != 0 {
+		t.Errorf("all topics were listed %d times", n)
+	}
 }
 
 func TestTopicsWithPrefix(t *testing.T) {

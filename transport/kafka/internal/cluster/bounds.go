@@ -37,7 +37,7 @@ func BoundsOf(ctx context.Context, adm *Admin, topic string) (Bounds, error) {
 	if err != nil {
 		return b, Wrap("list the start offsets of topic "+topic, err)
 	}
-	ends, err := lastStableOffsets(ctx, adm.Client, topic)
+	ends, err := lastStableOffsets(ctx, adm, topic)
 	if err != nil {
 		return b, Wrap("list the end offsets of topic "+topic, err)
 	}
@@ -59,7 +59,7 @@ const transactionWait = 2 * time.Second
 // lastStableOffsets returns the last stable offsets. A broker confirms a commit before it writes
 // the markers, so this waits briefly for open transactions: a read after a replay
 // then sees all of it.
-func lastStableOffsets(ctx context.Context, adm *kadm.Client, topic string) (kadm.ListedOffsets, error) {
+func lastStableOffsets(ctx context.Context, adm *Admin, topic string) (kadm.ListedOffsets, error) {
 	all, err := adm.ListEndOffsets(ctx, topic)
 	if err != nil {
 		return nil, err
