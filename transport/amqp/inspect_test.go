@@ -80,7 +80,7 @@ func TestBusyQueueIsNotReportedAsEmpty(t *testing.T) {
 
 func TestHostDoesNotReportZeroForDelayedJobsThatAnotherMayHold(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, testrabbit.V3, Options{QueueType: QueueClassic, DelayTiers: []time.Duration{time.Hour}})
+	w := newFixture(t, testrabbit.V3, Options{QueueType: QueueClassic, DelayTiers: []time.Duration{10 * time.Minute}})
 	d := w.driver()
 	delayed := func() *int64 {
 		stats, err := d.Inspect(t.Context(), binding())
@@ -88,7 +88,7 @@ func TestHostDoesNotReportZeroForDelayedJobsThatAnotherMayHold(t *testing.T) {
 		return stats.Delayed
 	}
 	other, _ := w.open()
-	w.delayed(w.port(), 10*time.Minute)
+	w.delayed(w.port(), 5*time.Minute)
 	eventually(t, "the other host holds the job", func() bool { return other.delays.Len() == 1 })
 	w.openOn(d)
 	if n := delayed(); n != nil {
