@@ -404,6 +404,7 @@ func TestAcksOfAllProcessesPassDuringAnAlarm(t *testing.T) {
 	server := testrabbit.Start(t, testrabbit.V3)
 	vhost := server.Vhost(t)
 	w := &fixture{T: t, vhost: vhost, proxy: testproxy.Start(t, server.Addr), options: classic, raw: vhost.Connect(t)}
+	w.options.ConfirmTimeout = time.Minute // the retry waits for rabbitmqctl to end the alarm
 	d := w.driver()
 	retrying, other := w.process(d, "retrying"), w.process(d, "other")
 	w.pushTo("retrying", raws(2)...)
