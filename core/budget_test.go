@@ -39,7 +39,7 @@ func TestWindowAdaptsToJobDurationAndSize(t *testing.T) {
 
 func TestRoomForTheNextReceive(t *testing.T) {
 	t.Parallel()
-	usual := fetchLimits{prefetch: 1024, bulkBytes: DefaultBulkBytes}
+	usual := fetchLimits{prefetch: 1024, bulkBytes: 4 << 20}
 	const quick = 200 * time.Microsecond // the window is 10 + 64
 	for _, c := range []struct {
 		name   string

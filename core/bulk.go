@@ -17,7 +17,7 @@ const (
 )
 
 // DefaultBulkBytes is the default of BulkOptions.MaxBytes.
-const DefaultBulkBytes = 4 << 20
+const DefaultBulkBytes = 1 << 20
 
 // BulkOptions say when a bulk handler is called.
 type BulkOptions struct {
@@ -26,7 +26,7 @@ type BulkOptions struct {
 	// Wait is how long the first job waits for others. The default is 100 ms.
 	Wait time.Duration
 	// MaxBytes is the most bytes of encoded jobs in one call. A larger job runs alone. A replica
-	// fetches about this much for each slot. The default is 4 MiB.
+	// fetches about this much for each slot. The default is 1 MiB.
 	MaxBytes int
 }
 
