@@ -3,6 +3,7 @@ package yamldoc
 import (
 	"bytes"
 	"encoding/json"
+	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -15,14 +16,14 @@ import (
 // if not nil, replaces each string value.
 func (d *Document) JSON(node ast.Node, expand func(string) (string, error)) ([]byte, *Error) {
 	c := converter{Document: d, expand: expand}
-	err := c.value(node, 0)
+	err := c.value(node, nil, 0)
 	return c.out.Bytes(), err
 }
 
 // RootJSON converts the whole file, without its ignored keys.
-func (d *Document) RootJSON() ([]byte, *Error) {
+func (d *Document) RootJSON(shape *Shape) ([]byte, *Error) {
 	c := converter{Document: d, skipIgnored: true}
-	err := c.value(d.Root, 0)
+	err := c.value(d.Root, shape, 0)
 	return c.out.Bytes(), err
 }
 
@@ -33,7 +34,7 @@ type converter struct {
 	out         bytes.Buffer
 }
 
-func (c *converter) value(node ast.Node, depth int) *Error {
+func (c *converter) value(node ast.Node, shape *Shape, depth int) *Error {
 	value, err := c.Resolve(node)
 	if err != nil {
 		return err
@@ -46,24 +47,33 @@ func (c *converter) value(node ast.Node, depth int) *Error {
 		return err
 	}
 	if list, ok := value.Node.(*ast.SequenceNode); ok {
-		return c.array(list, depth)
+		return c.array(list, shape, depth)
 	}
 	switch {
 	case isScalar:
-		return c.scalar(value, text)
+		return c.scalar(value, shape, text)
 	case IsMapping(value.Node):
-		return c.object(value.Node, depth)
+		return c.object(value.Node, shape, depth)
 	}
 	return errorOn(node, "cannot be written as JSON")
 }
 
-func (c *converter) scalar(value Value, text string) *Error {
+func (c *converter) scalar(value Value, shape *Shape, text string) *Error {
+	if shape != nil && shape.isInteger {
+		n, err := strconv.ParseInt(strings.ReplaceAll(text, "_", ""), 10, 64)
+		if err == nil {
+			c.out.WriteString(strconv.FormatInt(n, 10))
+			return nil
+		}
+	}
 	end, startsAsNumber := rawjson.ScanNumber([]byte(text), 0)
 	switch {
 	case value.IsString:
 		return c.string(value, text)
 	case value.Type() == ast.NullType:
 		c.out.WriteString("null")
+	case shape != nil && shape.isText:
+		return c.string(value, text)
 	case value.Type() == ast.BoolType:
 		c.out.WriteString(strings.ToLower(text))
 	case startsAsNumber && end == len(text):
@@ -96,13 +106,13 @@ func (c *converter) quote(text string) {
 	c.out.Truncate(c.out.Len() - len("\n"))
 }
 
-func (c *converter) array(list *ast.SequenceNode, depth int) *Error {
+func (c *converter) array(list *ast.SequenceNode, shape *Shape, depth int) *Error {
 	c.out.WriteByte('[')
 	for i, item := range list.Values {
 		if i > 0 {
 			c.out.WriteByte(',')
 		}
-		if err := c.value(item, depth+1); err != nil {
+		if err := c.value(item, shape.of(""), depth+1); err != nil {
 			return err
 		}
 	}
@@ -110,7 +120,7 @@ func (c *converter) array(list *ast.SequenceNode, depth int) *Error {
 	return nil
 }
 
-func (c *converter) object(mapping ast.Node, depth int) *Error {
+func (c *converter) object(mapping ast.Node, shape *Shape, depth int) *Error {
 	pairs, err := c.Pairs(mapping)
 	if err != nil {
 		return err
@@ -130,7 +140,7 @@ func (c *converter) object(mapping ast.Node, depth int) *Error {
 		lines[pair.Name] = FirstToken(pair.Key).Position.Line
 		c.quote(pair.Name)
 		c.out.WriteByte(':')
-		if err := c.value(pair.Value, depth+1); err != nil {
+		if err := c.value(pair.Value, shape.of(pair.Name), depth+1); err != nil {
 			return err
 		}
 	}

@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"regexp"
+	"runtime/debug"
 
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/jobfile"
 	"github.com/goconsumer/consumer/internal/rawjson"
 	"github.com/goconsumer/consumer/internal/yamldoc"
@@ -128,12 +131,21 @@ func blank(text []byte) {
 	}
 }
 
+// wholeWorkflow is a workflow.Document whose steps are decoded too.
+type wholeWorkflow struct {
+	workflow.Document
+	Steps map[string]workflow.StepDocument `json:"steps"`
+}
+
 // yamlToJSON converts a file's only YAML document.
 func yamlToJSON(text []byte) ([]byte, error) {
 	const useJSON = "write a larger workflow as JSON"
 	if len(text) > maxYAMLBytes {
 		return nil, fmt.Errorf("the file does not start as JSON, and YAML is limited to %d MiB; %s", maxYAMLBytes>>20, useJSON)
 	}
+	// The parser's tree is 30 times the size of the text, and by default garbage would double that.
+	usual := debug.SetGCPercent(25)
+	defer debug.SetGCPercent(usual)
 	document, fault := yamldoc.Parse(text, workflowLimits)
 	switch {
 	case fault != nil && fault.OverLimit:
@@ -143,7 +155,7 @@ func yamlToJSON(text []byte) ([]byte, error) {
 	case document.Root == nil:
 		return nil, errors.New("the file is empty")
 	}
-	converted, fault := document.RootJSON()
+	converted, fault := document.RootJSON(yamldoc.ShapeOf(reflect.TypeFor[wholeWorkflow]()))
 	if fault != nil {
 		return nil, withHint(text, fault)
 	}

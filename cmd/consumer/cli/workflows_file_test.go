@@ -105,6 +105,16 @@ func TestInvalidWorkflowFileNamesTheLineAndCause(t *testing.T) {
 	}
 }
 
+func TestWorkflowSettingsHaveTheirOwnTypeHoweverTheyAreWritten(t *testing.T) {
+	got, err := readWorkflowText(`{id: 007, name: 2026, timeout_ms: 60_000, steps: {2: {type: true, process: ~, needs: [1, 1.0], max_attempts: "3",
+  delay_ms: soon, priority: 5, payload: {name: 2026, delay_ms: "3"}, meta: {type: 1}}}}`)
+	const want = `{"id":"007","name":"2026","timeout_ms":60000,"steps":{"2":{"type":"true","process":null,"needs":["1","1.0"],"max_attempts":3,` +
+		`"delay_ms":"soon","priority":5,"payload":{"name":2026,"delay_ms":"3"},"meta":{"type":1}}}}`
+	if got != want {
+		t.Errorf("got %s (%v), want %s", got, err, want)
+	}
+}
+
 func TestWorkflowAndConfigReadAPayloadAlike(t *testing.T) {
 	const (
 		payload = "{a: +49301234, b: !!str 12, c: 0x1F, d: .inf, e: !!str true, f: !!int '7', g: *n, <<: {h: 1.0}}"
