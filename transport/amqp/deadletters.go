@@ -54,6 +54,9 @@ func (l *DeadLetters) Count(ctx context.Context) (n int64, err error) {
 // Visit reads the messages that are ready when it starts. It waits up to 10 seconds for another
 // Visit to finish.
 func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
+	if l.isCertainlyEmpty(ctx) {
+		return nil
+	}
 	return l.driver.dialer.Do(ctx, nameOf(l.binding, "dead letters"), func(c *broker.Conn) error {
 		q, err := l.lock(ctx, c)
 		if err != nil || q.Name == "" {
@@ -77,6 +80,31 @@ func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 		return err
 	})
 }
+
+// isCertainlyEmpty saves a Visit its own connection. The count lacks the messages that another reader
+// holds, so it is read under the readers' lock.
+func (l *DeadLetters) isCertainlyEmpty(ctx context.Context) (empty bool) {
+	lock := l.lockName()
+	// The broker's lock belongs to a connection, so it does not exclude others on the shared one.
+	if _, busy := l.driver.readerLocks.LoadOrStore(lock, true); busy {
+		return false
+	}
+	defer l.driver.readerLocks.Delete(lock)
+	err := l.driver.calls.Do(ctx, nameOf(l.binding, "dead letters"), func(c *broker.Conn) error {
+		if err := broker.OnChannel(c, broker.LockQueue(lock)); err != nil {
+			return err
+		}
+		q, err := l.state(c)
+		empty = q.Messages == 0 && q.Consumers == 0
+		if broker.OnChannel(c, broker.UnlockQueue(lock)) != nil {
+			c.Kill() // which frees the lock
+		}
+		return err
+	})
+	return empty && err == nil
+}
+
+func (l *DeadLetters) lockName() string { return l.topology.Dead + ".reader" }
 
 // pages passes n entries to visit.
 func (l *DeadLetters) pages(ctx context.Context, r *browse.Reader, n int, limit deliveryLimit, visit func(deadletter.Page) error) error {
@@ -123,7 +151,7 @@ const lockTimeout = 10 * time.Second
 // which the broker deletes with its connection. An exclusive consumer would be simpler, but
 // quorum queues admit several.
 func (l *DeadLetters) lock(ctx context.Context, c *broker.Conn) (q amqp091.Queue, err error) {
-	lock, dead := l.topology.Dead+".reader", l.topology.Dead
+	lock, dead := l.lockName(), l.topology.Dead
 	for until := time.Now().Add(lockTimeout); ; {
 		err = broker.OnChannel(c, broker.LockQueue(lock))
 		switch {

@@ -29,6 +29,7 @@ type Driver struct {
 	declaring    chan struct{} // one entry for each source or publisher that declares at its start
 	redeliveries *redelivery.Tracker
 	sources      sync.Map // set of open *source
+	readerLocks  sync.Map // set of the dead-letter locks that calls holds
 	// isolationLock (cap 1) is held while an isolated job runs, and while the deliveries behind
 	// one are requeued. A crash during that requeue would duplicate them.
 	isolationLock chan struct{}

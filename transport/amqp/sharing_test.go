@@ -17,6 +17,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
@@ -133,6 +134,9 @@ func (w *fixture) inspectAll(d *Driver, processes []process) {
 			letters, err := d.OpenDeadLetters(w.Context(), binding(on(p.name)))
 			if err == nil {
 				_, err = letters.Count(w.Context())
+			}
+			if err == nil {
+				err = letters.Visit(w.Context(), func(deadletter.Page) error { return errors.New("there are some") })
 			}
 			if err != nil {
 				w.Errorf("dead letters of %s: %v", p.name, err)

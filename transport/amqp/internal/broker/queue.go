@@ -68,3 +68,11 @@ func LockQueue(name string) func(*amqp091.Channel) error {
 		return err
 	}
 }
+
+// UnlockQueue returns a call for OnChannel that undoes LockQueue on a connection that stays open.
+func UnlockQueue(name string) func(*amqp091.Channel) error {
+	return func(ch *amqp091.Channel) error {
+		_, err := ch.QueueDelete(name, false, false, false)
+		return err
+	}
+}
