@@ -145,7 +145,7 @@ func connectionsTo(process procfs.Proc, brokerURL string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	sockets, err := system.NetTCP()
+	sockets, err := system.NetTCP() //nolint:staticcheck // its replacement, netlink, is faster but a further dependency
 	if err != nil {
 		return 0, err
 	}

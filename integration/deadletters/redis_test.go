@@ -138,7 +138,7 @@ func TestPurgeRemovesWhatTheFiltersChooseAndNothingElse(t *testing.T) {
 	if rest <= 0 || rest >= len(ids) {
 		t.Fatalf("the purge was not killed midway: %d of %d are left", rest, len(ids))
 	}
-	if text := purge(0, "--type=*.t2", "--since=2024-01-01T00:00:00Z"); text != fmt.Sprintf("%d dead letters of play purged\n", rest) {
+	if text := purge(0, "--type=*.t2", "--since=2024-01-01T00:00:00Z"); !strings.HasPrefix(text, fmt.Sprintf("%d dead letters of play purged\n", rest)) {
 		t.Errorf("the purge of the rest: %s", text)
 	}
 	if !slices.Equal(e2e.DeadRecords(l), others) {

@@ -68,7 +68,7 @@ func (c *trackingConn) run(p *Pool, slot int) error {
 	dedicated := p.newBlockingConn(slot, 0, ByDisconnect, nil) // a failover disconnects it
 	defer dedicated.Close()
 	session := dedicated.Client.Conn() // keeps go-redis from using the socket
-	defer session.Close()
+	defer func() { _ = session.Close() }()
 	defer context.AfterFunc(c.alive, dedicated.disconnect)()
 
 	if err := enableTracking(c.alive, session); err != nil {
