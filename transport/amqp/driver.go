@@ -107,7 +107,7 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 
 // maxDeclaring is how many starting processes declare their queues at once. Quorum queues are slow to
 // create, so with hundreds at once every call would run out of time, and each repeat would add load.
-const maxDeclaring = 32
+const maxDeclaring = 8
 
 // inTurn runs declare when fewer than maxDeclaring others run.
 func (d *Driver) inTurn(ctx context.Context, declare func() error) error {
