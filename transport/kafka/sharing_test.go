@@ -222,7 +222,8 @@ func TestRunningWorkerFindsAPublishersTierWithoutListingAllTopics(t *testing.T) 
 	d.SetRiskInterval(time.Second)
 	var listings atomic.Int64
 	proxy.FilterMessages(func(m testkafka.Message) testproxy.Action {
-		if m.Request == kmsg.Metadata && m.Direction == testproxy.ToClient && bytes.Contains(m.Bytes, []byte("__consumer_offsets")) {
+		// Such a request ends with empty tags, a null list of topics, two flags and empty tags.
+		if m.Request == kmsg.Metadata && m.Direction != testproxy.ToClient && bytes.HasSuffix(m.Bytes, make([]byte, 5)) {
 			listings.Add(1)
 		}
 		return testproxy.Pass

@@ -16,11 +16,11 @@ import (
 func (t Set) replication(ctx context.Context, adm *cluster.Admin) (int16, map[string]*string, error) {
 	factor := t.Replication
 	if factor == 0 {
-		brokers, err := adm.ListBrokers(ctx)
+		metadata, err := adm.BrokerMetadata(ctx) // ListBrokers would also read all topics
 		if err != nil {
 			return 0, nil, cluster.Wrap("count the brokers", err)
 		}
-		factor = min(3, len(brokers))
+		factor = min(3, len(metadata.Brokers))
 	}
 	inSync := "1"
 	if factor >= 3 {
