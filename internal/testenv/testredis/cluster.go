@@ -154,9 +154,35 @@ func (c *Cluster) EndMove(slot int, from, to *Server) {
 	for more := true; more; {
 		more = c.migrateKeys(slot, from, to, 100) > 0
 	}
+	c.awaitSameEpoch(from, to)
 	for _, node := range append([]*Server{to, from}, c.Nodes...) {
 		_, _ = do(node, "CLUSTER", "SETSLOT", slot, "NODE", c.id(to)) // replicas refuse it
 	}
+}
+
+// awaitSameEpoch waits for gossip. A node that takes a slot outbids only the epochs that it knows. A late
+// message of the old owner would otherwise win the slot back, and each would redirect to the other for ever.
+func (c *Cluster) awaitSameEpoch(from, to *Server) {
+	c.t.Helper()
+	eventually(c.t, "the nodes agree on the epoch", func() error {
+		own := c.epochIn(from, from)
+		if known := c.epochIn(to, from); known != own {
+			return fmt.Errorf("%s has the epoch %s, but %s knows %s", from.Addr, own, to.Addr, known)
+		}
+		return nil
+	})
+}
+
+// epochIn returns the config epoch of a node, as far as the asked one knows.
+func (c *Cluster) epochIn(asked, node *Server) string {
+	c.t.Helper()
+	const epochColumn = 6
+	for line := range strings.Lines(c.do(asked, "CLUSTER", "NODES").(string)) {
+		if strings.HasPrefix(line, c.id(node)) {
+			return strings.Fields(line)[epochColumn]
+		}
+	}
+	return ""
 }
 
 // Reshard moves every slot that has keys to the next master. It pauses after half of each slot's keys.
