@@ -1,7 +1,9 @@
 package group
 
 import (
+	"context"
 	"math/bits"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
@@ -17,18 +19,45 @@ const (
 	MaxWindow = 16_000
 	// maxDueRecords is the window that a source divides among its partitions of the due topic.
 	maxDueRecords = 20_480
+	// pauseGrace lets quick jobs use up a fetch before their partition is paused. The client would
+	// fetch only the other partitions, and if those are empty, that takes fetchMaxWait.
+	pauseGrace = 100 * time.Millisecond
 )
 
 // awaitRoom blocks the job member until it needs more records. It returns false when the
 // source closes.
 func (m *member) awaitRoom() bool {
-	for m.role == health.Jobs && m.hasEnoughJobs() {
-		if !notify.Wait(m.source.ctx, m.wakePoll) {
-			return false
+	if m.role != health.Jobs {
+		return m.source.ctx.Err() == nil
+	}
+	grace, cancel := context.WithTimeout(m.source.ctx, pauseGrace)
+	defer cancel()
+	for m.source.ctx.Err() == nil {
+		switch {
+		case m.hasEnoughJobs():
+			notify.Wait(m.source.ctx, m.wakePoll)
+		case grace.Err() == nil && m.wouldPause():
+			notify.Wait(grace, m.wakePoll)
+		default:
+			return true
 		}
 	}
-	return m.source.ctx.Err() == nil
+	return false
 }
+
+// wouldPause reports whether pauseFull has anything to do.
+func (m *member) wouldPause() bool {
+	m.source.mu.Lock()
+	defer m.source.mu.Unlock()
+	for p := range m.partitionsLocked {
+		if p.mustPause() {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *partition) mustPause() bool { return !p.fetchPaused && !p.resetting && p.isFull() }
 
 // hasEnoughJobs counts only partitions that can dispatch, so a blocked one starves no other.
 func (m *member) hasEnoughJobs() bool {
@@ -50,7 +79,7 @@ func (m *member) pauseFull() {
 	full := map[string][]int32{}
 	m.source.mu.Lock()
 	for p := range m.partitionsLocked {
-		if !p.fetchPaused && !p.resetting && p.isFull() {
+		if p.mustPause() {
 			p.fetchPaused = true
 			full[p.topic] = append(full[p.topic], p.number)
 		}
