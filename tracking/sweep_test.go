@@ -26,7 +26,13 @@ func TestIdleTrackerCallsItsStoreLess(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 		}
-		equal(t, "sweeps, lookups and memory checks in 80 s", []int{r.backend.count("Due") - sweeps, r.backend.count("Markers"), int(checks.Load())}, []int{80, 40, 10})
+		equal(t, "sweeps, lookups and memory checks in 80 s", []int{r.backend.count("Due") - sweeps, r.backend.count("Markers"), int(checks.Load())}, []int{80, 1, 10})
+
+		r.backend.fail("Due", "Markers")
+		time.Sleep(2 * time.Second)
+		if engines[1].Admit(r.ctx, nil) == nil {
+			t.Error("an idle engine has not noticed the outage")
+		}
 	})
 }
 
