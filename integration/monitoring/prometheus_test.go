@@ -47,7 +47,11 @@ state: {transport: redis}
 databases: {main: {url: %q}}
 outbox: {database: main}
 `, testsql.Start(t, testsql.Postgres).Migrated(t).URL))
-	lab.Edit("processes:\n", "processes:\n  limited: {transport: redis, queue: limited, rate_limit: {limit: 1, per: 1h}}\n")
+	lab.Edit("processes:\n", `processes:
+  limited: {transport: redis, queue: limited, rate_limit: {limit: 1, per: 1h}}
+  guarded: {transport: redis, queue: guarded, circuit_breaker: {failures: 1}}
+`)
+	lab.Push("guarded", "play.job", 1_000_000, 3, func(int) string { return `{"do":["RETRY"]}` })
 	lab.Push("limited", "play.job", 1_000_000, 2, func(int) string { return `{"do":["SUCCESS"]}` }) // the second one waits
 	prometheus := startPrometheus(t, lab.Start(e2e.Worker, nil, "run", "--all").AdminAddr())
 	// Hosts report on workflows once the store has one.

@@ -22,7 +22,7 @@ import (
 type Driver struct {
 	options Options
 	pool    *broker.Pool
-	idle    idleQueues
+	idle    *idleQueues
 
 	riskInterval time.Duration
 	evictionOnce sync.Once
@@ -52,7 +52,7 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	}
 	return &Driver{
 		options: options, pool: broker.NewPool(e, options.Pool, options.TLS),
-		idle: idleQueues{queues: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
+		idle: &idleQueues{queues: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
 	}, nil
 }
 
