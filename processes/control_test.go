@@ -14,10 +14,7 @@ import (
 
 // setup returns h's Setup with different specs.
 func (h *host) setup(specs ...Spec) Setup {
-	for i := range specs {
-		specs[i].Transport, specs[i].Queue = "t", "q"
-	}
-	return Setup{Specs: specs, Endpoints: h.opts.Endpoints, Registry: core.NewRegistry()}
+	return Setup{Specs: onFakeTransport(specs), Endpoints: h.opts.Endpoints, Registry: core.NewRegistry()}
 }
 
 func TestReloadRestartsOnlyChangedProcesses(t *testing.T) {

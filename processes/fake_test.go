@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -160,10 +161,7 @@ func newHost(t *testing.T, opts Options, scripts map[string]script, specs ...Spe
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	for i := range specs {
-		specs[i].Transport, specs[i].Queue = "t", "q"
-	}
-	m, err := New(specs, opts)
+	m, err := New(onFakeTransport(specs), opts)
 	if err != nil {
 		t.Fatalf("new manager: %v", err)
 	}
@@ -177,6 +175,15 @@ func newHost(t *testing.T, opts Options, scripts map[string]script, specs ...Spe
 	}
 	h.Manager = m
 	return h
+}
+
+// onFakeTransport binds a copy of specs, which parallel tests may share, to the fake transport.
+func onFakeTransport(specs []Spec) []Spec {
+	bound := slices.Clone(specs)
+	for i := range bound {
+		bound[i].Transport, bound[i].Queue = "t", "q"
+	}
+	return bound
 }
 
 // start runs the host. stop shuts it down and returns Run's error.
