@@ -18,7 +18,9 @@ func mixed(b *core.Binding) { b.Content = core.ContentMixed }
 
 // decodedJob is the envelope of a job that was made from another program's message.
 func decodedJob(id string) string {
-	return string(core.Undecoded(&core.Origin{Body: []byte(id), Route: queue}, id).Append(nil))
+	j := core.Undecoded(&core.Origin{Body: []byte(id), Route: queue}, id)
+	j.CreatedAt = 1_700_000_000 // the clock would make two calls differ
+	return string(j.Append(nil))
 }
 
 // sharedModes are the two ways to read the list orders, which other programs' workers read too.
