@@ -48,13 +48,14 @@ const stateTransport = "(state)"
 
 const stateHint = "add consumer.WithState, consumer.WithMemoryState or a state section in the config file"
 
-// WithState keeps the keys, limits, schedules and fleet data that workers share in the Redis of
-// the given driver. An empty prefix means "consumer:state". The driver stays yours.
+// WithState keeps the keys, limits, schedules and fleet data that workers share in the Redis or
+// PostgreSQL of the given driver. The prefix is for Redis keys, and "" means "consumer:state". The
+// driver stays yours.
 //
-// [NewClient] and [NewWorker] use their own driver by default, if it is a Redis driver.
-func WithState(redis core.Driver, prefix string) Option {
+// [NewClient] and [NewWorker] use their own driver by default, if it is one of these.
+func WithState(driver core.Driver, prefix string) Option {
 	return func(s *settings) {
-		s.state, s.stateDriver = &config.State{Transport: stateTransport, Prefix: cmp.Or(prefix, config.DefaultStatePrefix)}, redis
+		s.state, s.stateDriver = &config.State{Transport: stateTransport, Prefix: cmp.Or(prefix, config.DefaultStatePrefix)}, driver
 	}
 }
 
@@ -115,7 +116,7 @@ func IdempotencyKey(key string) PublishOption {
 
 // configureState selects the state store and, for a worker, checks the features that use it.
 func (s *settings) configureState(cfg *config.Config, options *host.Options) error {
-	if _, ok := options.Drivers[driverTransport].(host.RedisDriver); ok {
+	if host.HostsStores(options.Drivers[driverTransport]) {
 		cfg.State = &config.State{Transport: driverTransport, Prefix: config.DefaultStatePrefix}
 	}
 	cfg.State = cmp.Or(s.state, cfg.State)
@@ -123,8 +124,12 @@ func (s *settings) configureState(cfg *config.Config, options *host.Options) err
 		cfg.State.NoFleet = true
 	}
 	if s.state != nil && s.state.Transport == stateTransport {
-		if _, ok := s.stateDriver.(host.RedisDriver); !ok {
-			return core.Setupf("WithState needs a Redis driver, not %T", s.stateDriver)
+		if !host.HostsStores(s.stateDriver) {
+			return core.Setupf("WithState needs a Redis or PostgreSQL driver, not %T", s.stateDriver)
+		}
+		_, hasTables := s.stateDriver.(host.SQLDriver)
+		if hasTables && s.state.Prefix != config.DefaultStatePrefix {
+			return core.Setupf("WithState: a prefix applies only to Redis: on PostgreSQL, give each application a schema of its own")
 		}
 		if options.Drivers == nil {
 			options.Drivers = map[string]core.Driver{}

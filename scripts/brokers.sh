@@ -8,7 +8,8 @@
 # get the files of a broker's public image. Kafka comes from the jars in kafka/pom.xml.
 # Debezium and the schema registry come from Maven too.
 # redis8, valkey and rabbitmq4 come from an image or from a Debian 13 root that is made once.
-# Oracle MySQL comes from conda-forge, through micromamba. So does Python 3.12, if it is missing.
+# Oracle MySQL and the newest PostgreSQL come from conda-forge, through micromamba. So does Python 3.12,
+# if it is missing.
 #
 # env lists what it provided in CONSUMER_REQUIRE_BROKERS (rabbitmq as amqp), and fails only
 # if something that was already listed there is unavailable.
@@ -17,7 +18,7 @@
 . "$(dirname "$0")/common.sh"
 
 default_tier="redis rabbitmq kafka postgres"
-full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer php php-frameworks node sdk-tools python-packages django6 chromium nginx prometheus amqp-clients"
+full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer postgres-newest php php-frameworks node sdk-tools python-packages django6 chromium nginx prometheus amqp-clients"
 full_tier+=" schema-registry debezium python-producers sidekiq symfony-messenger"
 
 provide_postgres() { packaged postgresql has_program initdb /usr/lib/postgresql/'*'/bin/initdb; }
@@ -296,6 +297,28 @@ provide_mysql() {
 	}
 	program oracle-mysqld "'$server'"
 	echo "$PWD/.build/bin"
+}
+
+newest_postgres=18
+
+# The programs know their prefix, so they are installed in their final place and not through once.
+make_postgres() {
+	type -P micromamba >/dev/null || return 1
+	say "installing PostgreSQL $newest_postgres from conda-forge into $1"
+	micromamba create --quiet --yes --always-copy --prefix "$1" --override-channels --channel conda-forge "postgresql=$newest_postgres" && mkdir "$2"
+}
+
+# Root runs the server as nobody, who cannot read root's home directory.
+provide_postgres-newest() {
+	local prefix=$cache/postgresql-$newest_postgres name
+	[ "$(id -u)" != 0 ] || prefix=/var/cache/consumer/postgresql-$newest_postgres
+	once "$prefix.installed" make_postgres "$prefix" >/dev/null || {
+		say "no PostgreSQL $newest_postgres: put micromamba into PATH, then run this again"
+		return 1
+	}
+	mkdir -p "$prefix/named"
+	for name in initdb postgres; do ln -sf "$prefix/bin/$name" "$prefix/named/newest-$name"; done
+	echo "$prefix/named"
 }
 
 # python_with NAME PYTHON FILE writes the wrapper NAME, which runs PYTHON with the packages that

@@ -71,6 +71,8 @@ type Traits struct {
 	NoCountIfMissing bool
 	// HostsStores means that the server can also hold the state store and dead-letter lists.
 	HostsStores bool
+	// HostsTables means that the server is a PostgreSQL database, which can also hold both stores.
+	HostsTables bool
 }
 
 // Endpoint is an entry of the config's transports section. Its URLs may hold passwords.

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
@@ -21,7 +22,7 @@ func Driver() database.Driver { return database.Driver{Dialect: database.Postgre
 // Open returns a pool for a URL that pgx accepts. It also understands common parameters of
 // other clients, such as schema. It connects on first use.
 func Open(url string) (*database.DB, error) {
-	config, poolSize, err := parseURL(url)
+	config, poolSize, err := pgxdb.ParseURL(url)
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +86,10 @@ func listen(ctx context.Context, pool *sql.DB, channel string, notify func()) er
 }
 
 // checkDirect fails behind a pooler, where LISTEN would stay active on a server connection
-// that other clients use. A pooler gives its clients a process id of its own.
+// that other clients use.
 func checkDirect(ctx context.Context, conn *pgx.Conn) error {
-	var pid int64
-	err := conn.QueryRow(ctx, "SELECT pg_backend_pid()", pgx.QueryExecModeExec).Scan(&pid)
-	if err == nil && pid != int64(conn.PgConn().PID()) {
+	direct, err := pgxdb.IsDirect(ctx, conn)
+	if err == nil && !direct {
 		return fmt.Errorf("LISTEN through a connection pooler: %w", errors.ErrUnsupported)
 	}
 	return err

@@ -79,6 +79,26 @@ func (s section) redisEndpoint(key string) *processes.Endpoint {
 	return e
 }
 
+// storeEndpoint is endpoint for the key transport of a store's section.
+func (s section) storeEndpoint() *processes.Endpoint {
+	e := s.endpoint("transport")
+	if e == nil {
+		return nil
+	}
+	t, _ := s.loader.opts.Transports.Find(e.URL)
+	kind := get[string](s, "store")
+	switch {
+	case !t.Traits.HostsTables && !s.loader.mayBeRedis(*e):
+		s.errorf("transport", "must name a Redis or PostgreSQL transport")
+		return nil
+	case kind == "redis" && t.Traits.HostsTables, kind == "postgres" && !t.Traits.HostsTables:
+		s.errorf("store", "is %s, but transport %s is not: remove this key", kind, e.Name)
+	case t.Traits.HostsTables && s.has("prefix"):
+		s.errorf("prefix", "applies only to Redis: on PostgreSQL, give each application a schema of its own in the transport's URL")
+	}
+	return e
+}
+
 // mayBeRedis is also true for any unknown scheme in a program that does not link Redis.
 func (l *loader) mayBeRedis(e processes.Endpoint) bool {
 	t, _ := l.opts.Transports.Find(e.URL)

@@ -17,7 +17,7 @@ const (
 
 // State says where hosts keep the keys, limits, schedules and fleet data that they share.
 type State struct {
-	Transport string // a Redis transport; "" = memory
+	Transport string // a Redis or PostgreSQL transport; "" = memory
 	Prefix    string
 	NoFleet   bool // hosts neither report to the store nor take instructions from it
 }
@@ -69,8 +69,8 @@ func (p *Process) NeedsState() bool {
 
 func stateKey() schema.Key {
 	return schema.Key{Name: "state", Optional: true, Doc: "Store for the keys, limits, schedules and fleet data that hosts share.", Keys: []schema.Key{
-		{Name: "store", Type: schema.Enum("redis", "memory"), Default: "redis", Doc: "memory serves a single host and is lost when it stops."},
-		{Name: "transport", Type: schema.Name(), Doc: "Redis transport that holds the state. Required unless the store is memory."},
+		{Name: "store", Type: schema.Enum("redis", "postgres", "memory"), Doc: "memory serves a single host and is lost when it stops. The default follows from `transport`."},
+		{Name: "transport", Type: schema.Name(), Doc: "Redis or PostgreSQL transport that holds the state. Required unless the store is memory."},
 		{Name: "prefix", Type: schema.NonEmpty(), Default: DefaultStatePrefix, Doc: "Prefix of the Redis keys. Applications that share a Redis need different ones."},
 		{Name: "fleet", Type: schema.Bool(), Default: true, Doc: "Whether hosts report their status and history, and follow instructions for all hosts."},
 	}}
@@ -117,15 +117,15 @@ func rateLimitKey() schema.Key {
 	}}
 }
 
-const needsState = "needs a state store: add state: {transport: NAME} with a Redis transport, or state: {store: memory} for a single host"
+const needsState = "needs a state store: add state: {transport: NAME} with a Redis or PostgreSQL transport, or state: {store: memory} for a single host"
 
 func (l *loader) loadState() {
 	if s := l.root.at("state"); s.exists() {
 		l.config.State = &State{Transport: get[string](s, "transport"), Prefix: get[string](s, "prefix"), NoFleet: !get[bool](s, "fleet")}
 		if inMemory := get[string](s, "store") == "memory"; inMemory == s.has("transport") && !s.isInvalid("store") {
-			s.errorf("", "needs either transport, the name of a Redis transport, or store: memory")
+			s.errorf("", "needs either transport, the name of a Redis or PostgreSQL transport, or store: memory")
 		}
-		s.redisEndpoint("transport")
+		s.storeEndpoint()
 	}
 	for _, p := range l.config.Processes {
 		l.loadStateFeatures(p)

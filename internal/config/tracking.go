@@ -20,8 +20,8 @@ type Tracking struct {
 func trackingKey() schema.Key {
 	retention := schema.Duration(time.Second)
 	return schema.Key{Name: "tracking", Optional: true, Doc: "Job tracking: states, progress, logs, results and cancellation.", Keys: []schema.Key{
-		{Name: "store", Type: schema.Enum("redis", "memory"), Default: "redis", Doc: "Where records are kept. The memory store serves one host."},
-		{Name: "transport", Type: schema.Name(), Doc: "Redis transport that stores the records."},
+		{Name: "store", Type: schema.Enum("redis", "postgres", "memory"), Doc: "memory serves one host. The default follows from `transport`."},
+		{Name: "transport", Type: schema.Name(), Doc: "Redis or PostgreSQL transport that stores the records."},
 		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]+$`, "must not be empty or contain braces or spaces"), Default: "tracking", Doc: "Redis keys start with `{PREFIX}:`."},
 		{Name: "retention", Type: retention, Default: 24 * time.Hour, Doc: "How long finished jobs are kept."},
 		{Name: "state_retention", Doc: "Retention by state.", Keys: []schema.Key{
@@ -60,10 +60,11 @@ func (l *loader) loadTracking() {
 	case get[string](s, "store") == "memory":
 		l.checkMemoryTracking(s)
 	case !s.has("transport"): // not an error, because released versions accept it
-		s.warnf("", "is off: set tracking.transport to a Redis transport, or tracking.store to memory")
+		s.warnf("", "is off: set tracking.transport to a Redis or PostgreSQL transport, or tracking.store to memory")
 		return
 	default:
-		if endpoint := s.redisEndpoint("transport"); endpoint != nil {
+		endpoint := s.storeEndpoint()
+		if endpoint != nil {
 			t.Transport = endpoint.Name
 		}
 	}
@@ -75,6 +76,6 @@ func (l *loader) checkMemoryTracking(s section) {
 		s.errorf("transport", "cannot be combined with store: memory")
 	}
 	if slices.ContainsFunc(l.config.Processes, func(p *Process) bool { return p.Isolation == processes.IsolationOS }) {
-		s.errorf("store", "is memory, which processes with isolation: os cannot share; use a Redis transport")
+		s.errorf("store", "is memory, which processes with isolation: os cannot share; use a Redis or PostgreSQL transport")
 	}
 }

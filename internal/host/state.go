@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/table"
 )
 
 // sharedState opens the state store on first use and keeps it until the Service closes.
@@ -39,7 +40,7 @@ func attachState(s *Service) (Attachment, error) {
 		}
 	})
 	return Attachment{
-		Name: "state", Diagnose: s.diagnoseState, Collectors: []prometheus.Collector{s.WithHostLabel(collect)},
+		Name: "state", Run: s.maintainState, Diagnose: s.diagnoseState, Collectors: []prometheus.Collector{s.WithHostLabel(collect)},
 		Reloaded: func(cfg *config.Config) {
 			if first := s.StateConfig(); cfg.State != nil && (*cfg.State != *first.State || !SameEndpoint(first, cfg, cfg.State.Transport)) {
 				s.Logger().Warn("state.restart_needed", "detail", "changes to the state section take effect after a restart")
@@ -82,7 +83,7 @@ func (s *Service) HostsState(feature string) (*state.Store, error) {
 	case cfg.State == nil && cfg.Path == "":
 		return nil, Errorf(errors.ErrUnsupported, "%s need a state store: add consumer.WithState or consumer.WithMemoryState", feature)
 	case cfg.State == nil:
-		return nil, Errorf(errors.ErrUnsupported, "%s need a state store: add state: {transport: NAME} with a Redis transport to the config", feature)
+		return nil, Errorf(errors.ErrUnsupported, "%s need a state store: add state: {transport: NAME} with a Redis or PostgreSQL transport to the config", feature)
 	case cfg.State.Transport == "" && cfg.Path != "" && s.Role() != RoleHost && s.opts.StateBackend == nil:
 		return nil, Errorf(ErrEmbedded, "the state store is in the host's memory: use that host's REST API, or set state.transport")
 	}
@@ -100,7 +101,7 @@ func (s *Service) FleetStore() (store *state.Store, shared bool, err error) {
 	case cfg != nil && cfg.NoFleet:
 		return nil, false, Errorf(errors.ErrUnsupported, "fleet data is turned off by state.fleet: false or consumer.WithoutFleet")
 	case !shared && s.Role() != RoleHost && s.opts.StateBackend == nil:
-		return nil, false, Errorf(errors.ErrUnsupported, "hosts share no state store: add state: {transport: NAME} with a Redis transport to the config")
+		return nil, false, Errorf(errors.ErrUnsupported, "hosts share no state store: add state: {transport: NAME} with a Redis or PostgreSQL transport to the config")
 	case cfg != nil:
 		if store, err = s.State(); err != nil {
 			return nil, false, err
@@ -132,16 +133,20 @@ func (s *Service) openStateBackend() (state.Backend, error) {
 	case cfg.State.Transport == "":
 		return state.NewMemoryBackend(), nil
 	}
-	server, err := StoreServer(s, cfg, cfg.State.Transport)
+	server, err := s.StoreDriver(cfg, cfg.State.Transport)
 	if err != nil {
 		return nil, err
+	}
+	database, hasTables := server.(SQLDriver)
+	if hasTables {
+		return state.OnTables(table.Postgres{DB: database.StoreDB()}), nil
 	}
 	// Two URLs can name one server, so any queue on Redis counts.
 	mayHoldQueue := slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool {
 		_, given := s.opts.Drivers[p.Transport].(RedisDriver)
 		return given || p.Traits.HostsStores
 	})
-	return state.NewRedis(server.NewClient(), cfg.State.Prefix, mayHoldQueue), nil
+	return state.NewRedis(server.(RedisDriver).NewClient(), cfg.State.Prefix, mayHoldQueue), nil
 }
 
 // WithState builds an extension on the state store. If a reload has added a store that cannot be

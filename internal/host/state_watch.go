@@ -25,7 +25,7 @@ func (s *Service) WatchState(key string) StateWatch {
 		return StateWatch{}
 	}
 	store, _ := s.State() // the loop's reads report an error
-	server, _ := StoreServer(s, cfg, cfg.State.Transport)
+	server, _ := s.StoreDriver(cfg, cfg.State.Transport)
 	watcher, ok := server.(keyWatcher)
 	if !ok || store == nil {
 		return StateWatch{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -38,36 +39,48 @@ func SameEndpoint(a, b *config.Config, name string) bool {
 	return before == after
 }
 
-// StoreServer returns the driver of a Redis transport of cfg, without waiting for the server.
-// A reload does not close it. It is not a method; see state.Script.
-func StoreServer(s *Service, cfg *config.Config, name string) (RedisDriver, error) {
+// HostsStores reports whether a driver is a RedisDriver or an SQLDriver.
+func HostsStores(driver core.Driver) bool {
+	switch driver.(type) {
+	case RedisDriver, SQLDriver:
+		return true
+	}
+	return false
+}
+
+// StoreDriver returns the RedisDriver or SQLDriver of a transport of cfg, without waiting for the
+// server. A reload does not close it.
+func (s *Service) StoreDriver(cfg *config.Config, name string) (core.Driver, error) {
 	endpoint, _ := FindEndpoint(cfg, name)
 	s.drivers.pinned.Store(endpoint, true)
 	driver, err := s.driverFor(endpoint)
 	if err != nil {
 		return nil, err
 	}
-	server, ok := driver.(RedisDriver)
-	if !ok {
-		return nil, core.Setupf("transport %s is not a Redis transport", name)
+	if !HostsStores(driver) {
+		return nil, core.Setupf("transport %s is not a Redis or PostgreSQL transport", name)
 	}
-	return server, nil
+	return driver, nil
 }
 
 // StoreCheck describes a feature's store to DiagnoseStore.
 type StoreCheck struct {
-	Name         string // of its config section
+	Name         string // of its config section, and of its part of the SQL schema
 	Config       *config.Config
 	Transport    string                      // "" = memory
 	Check        func(context.Context) error // tests the connection and the permissions
 	Outage, Loss string                      // the consequences of an outage and of lost data
 }
 
-// DiagnoseStore checks a store's connection, permissions, eviction policy, persistence and memory.
+// DiagnoseStore checks a store's connection and permissions, and the settings of its server.
 func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreCheck) {
-	server, err := RedisDriver(nil), ErrEmbedded
+	server, err := core.Driver(nil), ErrEmbedded
 	if store.Transport != "" {
-		server, err = StoreServer(s, store.Config, store.Transport)
+		server, err = s.StoreDriver(store.Config, store.Transport)
+	}
+	database, hasTables := server.(SQLDriver)
+	if hasTables {
+		err = pgsql.Verify(ctx, database.StoreDB(), pgsql.Part(store.Name))
 	}
 	if err == nil {
 		err = store.Check(ctx)
@@ -76,12 +89,14 @@ func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreChec
 	switch {
 	case errors.Is(err, ErrEmbedded):
 		c.Add(store.Name, transport.SeverityInfo, "the "+store.Name+" store is in the host's memory",
-			"a restart forgets it, and other hosts do not share it", "for several hosts, set "+store.Name+".transport to a Redis server")
+			"a restart forgets it, and other hosts do not share it", "for several hosts, set "+store.Name+".transport to a Redis or PostgreSQL transport")
 		return
 	case refused && strings.Contains(err.Error(), "OOM "):
 		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "raise maxmemory")
 	case refused:
 		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "connect to the primary, with the ACL listed in docs/stores.md")
+	case hasTables && (core.IsSetup(err) || pgsql.Code(err) != ""):
+		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "prepare the database as docs/transports/postgres.md describes")
 	case err != nil:
 		c.Failed(store.Name, err, store.Outage)
 		return
@@ -98,7 +113,7 @@ func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreChec
 		if f.Severity == transport.SeverityDataLoss { // that severity is for jobs
 			f.Severity = transport.SeverityWarning
 		}
-		if f.Check != "memory" {
+		if f.Check != "memory" && !hasTables {
 			f.Consequence = "if Redis loses keys, " + store.Loss
 		}
 		if f.Severity != transport.SeverityOK {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 // unlimitedFor is how long a store trusts that its server has no memory limit.
@@ -70,5 +72,7 @@ func (s *Store) Headroom(ctx context.Context, key string) (bytes int64, full boo
 	return bytes, full, err
 }
 
-// IsFull reports whether an error means that the store has reached its memory limit.
-func IsFull(err error) bool { return isErrorReply(err) && strings.Contains(err.Error(), "OOM ") }
+// IsFull reports whether an error means that the store has no memory or disk space left.
+func IsFull(err error) bool {
+	return pgsql.Code(err) == pgsql.CodeDiskFull || isErrorReply(err) && strings.Contains(err.Error(), "OOM ")
+}

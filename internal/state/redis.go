@@ -7,6 +7,9 @@ import (
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/table"
 )
 
 // maxScriptCalls keeps one script short, since the same Redis may be the broker.
@@ -46,7 +49,10 @@ func NewRedis(client redis.UniversalClient, prefix string, overdraft bool) *Redi
 // RedisKey returns the name that a Call.Key has at the server.
 func RedisKey(prefix, key string) string { return prefix + ":v1:" + key }
 
-// Run implements Backend.
+// Tables implements Backend.
+func (*Redis) Tables() table.DB { return nil }
+
+// Run implements ScriptRunner.
 func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string, error) {
 	perCall := 1 + len(script.keys) + len(calls[0].Keys) + len(calls[0].Args)
 	size := max(min(maxScriptCalls, (MaxArguments-len(calls[0].Shared))/perCall), 1)
@@ -90,7 +96,7 @@ func (r *Redis) Run(ctx context.Context, script *Script, calls []Call) ([]string
 
 // command returns an EVAL or EVALSHA. Its arguments are pointers, which are not copied to the heap.
 func (r *Redis) command(ctx context.Context, name, code string, script *Script, calls []Call) *redis.StringSliceCmd {
-	keys, shared := script.keysOf(r.prefix, calls), calls[0].Shared
+	keys, shared := script.Keys(r.prefix, calls), calls[0].Shared
 	if len(keys) > 1 && len(calls) == 1 && r.sharded.Load() {
 		keys = append(keys, keys[0]+FenceSuffix)
 	}
@@ -119,7 +125,7 @@ func (r *Redis) Close() error { return r.client.Close() }
 
 func isErrorReply(err error) bool {
 	_, ok := errors.AsType[redis.Error](err)
-	return ok
+	return ok || pgsql.Code(err) != ""
 }
 
 // RefreshSlots returns err. After an error it has a Cluster client reload its slot map, since

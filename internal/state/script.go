@@ -4,28 +4,24 @@ import (
 	"embed"
 	"io/fs"
 	"strings"
-	"sync"
 
 	"github.com/redis/go-redis/v9"
-	lua "github.com/yuin/gopher-lua"
-	"github.com/yuin/gopher-lua/parse"
 )
 
 //go:embed lua/*.lua
 var sources embed.FS
 
-// undeclaredMarker starts the reply of a script that needs more keys; see lua/frame.lua.
-const undeclaredMarker = "\xffundeclared"
+// UndeclaredMarker starts the reply of a script that needs more keys; see lua/frame.lua.
+const UndeclaredMarker = "\xffundeclared"
 
-// Script is an atomic operation in Lua. Redis and the memory backend run the same source.
+// Script is an atomic operation in Lua, for Redis.
 //
 // It holds no type of go-redis, and neither does Store or host.Service. The compiler generates over
 // 700 methods in each package from whose types a redis.Client can be reached, which takes seconds.
 type Script struct {
-	keys     []string // suffixes that every call declares
-	source   string
-	hash     string                             // for EVALSHA
-	compiled func() (*lua.FunctionProto, error) // for the memory backend
+	keys   []string // suffixes that every call declares
+	source string
+	hash   string // for EVALSHA
 }
 
 // LoadScript reads lua/NAME.lua, and panics if it is missing. The file is the body of a
@@ -35,7 +31,7 @@ type Script struct {
 //	now()                     the store's time in microseconds
 //	set(key, value, ...)      SET, with NX or GET as the first option if used
 //	write(command, key, ...)  a write to a hash or sorted set that needs memory
-//	redis.call(command, ...)  any other command in memoryCommands
+//	redis.call(command, ...)  any other command of the ACL in docs/stores.md
 //	declared(name)            name if the call has declared that key, and otherwise false
 //	lacksKeys()               whether declared has returned false
 //	shared()                  the values of Call.Shared
@@ -59,15 +55,11 @@ func LoadScript(files fs.FS, name string) *Script {
 		setup, each = "", setup
 	}
 	source := strings.NewReplacer(setupMarker, setup, scriptMarker, each).Replace(frame.String())
-	compile := func() (*lua.FunctionProto, error) {
-		chunk, err := parse.Parse(strings.NewReader(source), name)
-		if err != nil {
-			return nil, err
-		}
-		return lua.Compile(chunk, name)
-	}
-	return &Script{keys: keys, source: source, hash: redis.NewScript(source).Hash(), compiled: sync.OnceValues(compile)}
+	return &Script{keys: keys, source: source, hash: redis.NewScript(source).Hash()}
 }
+
+// Source returns the Lua text.
+func (s *Script) Source() string { return s.source }
 
 // The first two mark places in the frame.
 const setupMarker, scriptMarker, eachMarker = "-- @setup", "-- @script", "-- @each"
@@ -94,8 +86,8 @@ func appendSource(source *strings.Builder, files fs.FS, name string) (keys []str
 	return keys
 }
 
-// keysOf returns the KEYS of one run of the script; see lua/frame.lua.
-func (s *Script) keysOf(prefix string, calls []Call) []string {
+// Keys returns the KEYS of one run of the script; see lua/frame.lua.
+func (s *Script) Keys(prefix string, calls []Call) []string {
 	keys := make([]string, len(calls), len(calls)*(1+len(s.keys))+len(calls[0].Keys)+1)
 	for i, call := range calls {
 		keys[i] = prefix + call.Key

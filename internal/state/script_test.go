@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/luastore"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 )
@@ -22,9 +23,9 @@ if reply.ok then return reply.ok end
 if ... == 'HGETALL' then table.sort(reply) end
 return reply`)
 
-func TestMemoryCommandsMatchRedis(t *testing.T) {
+func TestSimulatedCommandsMatchRedis(t *testing.T) {
 	t.Parallel()
-	memory := state.NewMemory()
+	memory := state.New(luastore.New(), slog.New(slog.DiscardHandler))
 	redis := state.New(state.NewRedis(testredis.Start(t).Client(), "test", false), slog.New(slog.DiscardHandler))
 	commands := map[string][]string{
 		"string": {"GET", "SET m", "SET m NX", "SET m GET", "SET m NX PX 60000", "DEL", "PEXPIRE 60000", "PEXPIRE 0"},
@@ -80,7 +81,7 @@ func TestOverdraftWritesCollectionsToAFullServer(t *testing.T) {
 
 func TestSeparateStoreHasItsOwnHealth(t *testing.T) {
 	t.Parallel()
-	store := state.New(state.NewMemoryBackend(), slog.New(slog.DiscardHandler))
+	store := state.New(luastore.New(), slog.New(slog.DiscardHandler))
 	separate := store.Separate("fleet")
 	_, err := separate.Run(t.Context(), anyCommand, state.Call{Key: "k", Args: []string{"FLUSHALL"}})
 	_, separateDown := separate.Outage()

@@ -1,5 +1,5 @@
-// Package state is the key-value store that hosts share: its connection, batching, health and
-// leases. Features bring their own scripts.
+// Package state is the store that hosts share: its connection, batching, health and leases. Each
+// feature brings its scripts for Redis, and its rules on tables for PostgreSQL and memory.
 package state
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/mask"
 	"github.com/goconsumer/consumer/internal/storehealth"
+	"github.com/goconsumer/consumer/internal/table"
 )
 
 // callTimeout bounds one batch.
@@ -36,11 +37,17 @@ var (
 	clockScript            = LoadScript(sources, "clock")
 )
 
-// Backend runs scripts. Each call is atomic and uses the backend's clock; a batch is not
-// atomic. After an error, any of the calls may have been applied.
+// Backend keeps the data.
 type Backend interface {
-	Run(ctx context.Context, script *Script, calls []Call) (replies []string, err error)
+	// Tables returns nil if the backend is a ScriptRunner instead.
+	Tables() table.DB
 	Close() error
+}
+
+// ScriptRunner runs scripts. Each call is atomic and uses the backend's clock; a batch is not
+// atomic. After an error, any of the calls may have been applied.
+type ScriptRunner interface {
+	Run(ctx context.Context, script *Script, calls []Call) (replies []string, err error)
 }
 
 // Call applies a script to one key. All calls of a batch have the same Shared, and the same number
@@ -58,6 +65,8 @@ type Store struct {
 	claimStore
 
 	backend Backend
+	scripts ScriptRunner // either this or tables is set
+	tables  table.DB
 	name    string // prefix of its log events
 	log     *slog.Logger
 	leases  leases
@@ -78,8 +87,12 @@ func New(backend Backend, log *slog.Logger) *Store {
 }
 
 func newStore(backend Backend, name string, log *slog.Logger, check *Script) *Store {
-	s := &Store{backend: backend, name: name, log: log, check: check}
-	s.claimStore = claimScripts{s}
+	s := &Store{backend: backend, tables: backend.Tables(), name: name, log: log, check: check}
+	if s.HasTables() {
+		s.claimStore = claimTables{s}
+	} else {
+		s.scripts, s.claimStore = backend.(ScriptRunner), claimScripts{s}
+	}
 	return s
 }
 
@@ -91,6 +104,9 @@ func (s *Store) Separate(name string) *Store {
 
 // Quiet is Separate for calls whose errors are not worth a log line.
 func (s *Store) Quiet() *Store { return New(s.backend, slog.New(slog.DiscardHandler)) }
+
+// NewMemoryBackend returns an empty backend for one OS process.
+func NewMemoryBackend() Backend { return OnTables(new(table.Memory)) }
 
 // NewMemory returns a store for one OS process.
 func NewMemory() *Store { return New(NewMemoryBackend(), slog.Default()) }
@@ -113,7 +129,7 @@ func (s *Store) Run(ctx context.Context, script *Script, calls ...Call) ([]strin
 func (s *Store) RunDeclaring(ctx context.Context, script *Script, call Call) (replies, added []string, err error) {
 	for range maxDeclarations {
 		replies, err = s.send(ctx, script, []Call{call})
-		if len(replies) == 0 || replies[0] != undeclaredMarker {
+		if len(replies) == 0 || replies[0] != UndeclaredMarker {
 			return replies, added, err
 		}
 		added = append(added, replies[1:]...)
@@ -122,23 +138,52 @@ func (s *Store) RunDeclaring(ctx context.Context, script *Script, call Call) (re
 	return nil, added, storeError{errors.New("the data changed during each of several tries")}
 }
 
-func (s *Store) send(ctx context.Context, script *Script, calls []Call) ([]string, error) {
+func (s *Store) send(ctx context.Context, script *Script, calls []Call) (replies []string, err error) {
+	if s.HasTables() {
+		return nil, storeError{errors.New("only Redis runs scripts")}
+	}
+	err = s.call(ctx, func(ctx context.Context) (err error) {
+		replies, err = s.scripts.Run(ctx, script, calls)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return replies, nil
+}
+
+// call limits the time of a request to the backend, and records its outcome in the store's health.
+func (s *Store) call(ctx context.Context, request func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	replies, err := s.backend.Run(limited, script, calls)
+	err := request(limited)
 	status := err
-	if err == nil && script != s.check && s.refusing.Load() {
+	if err == nil && s.refusing.Load() {
 		// A full, read-only or restricted server still accepts calls that store nothing.
-		_, status = s.backend.Run(limited, s.check, []Call{{Key: checkKey}})
+		status = s.tryWrite(limited, s.check)
 	}
 	// A socket can notice the caller's deadline before the context does.
-	if deadline, set := ctx.Deadline(); ctx.Err() == nil && (!set || time.Now().Before(deadline)) {
+	deadline, limits := ctx.Deadline()
+	if ctx.Err() == nil && (!limits || time.Now().Before(deadline)) {
 		s.observe(status)
 	}
 	if err != nil {
-		return nil, storeError{err}
+		return storeError{err}
 	}
-	return replies, nil
+	return nil
+}
+
+// tryWrite needs a server that accepts writes, but leaves no data. A backend with tables has no use for the script.
+func (s *Store) tryWrite(ctx context.Context, script *Script) error {
+	if s.HasTables() {
+		return s.tables.Transact(ctx, func(tx *table.Tx) { keyRows.Delete(tx, keyRow{Key: checkKey}) })
+	}
+	_, err := s.scripts.Run(ctx, script, []Call{{Key: checkKey}})
+	return err
+}
+
+func (s *Store) checkWith(ctx context.Context, script *Script) error {
+	return s.call(ctx, func(ctx context.Context) error { return s.tryWrite(ctx, script) })
 }
 
 type storeError struct{ cause error }
@@ -176,7 +221,7 @@ func (s *Store) Up(ctx context.Context) bool {
 	if down && s.probing.CompareAndSwap(false, true) {
 		go func() {
 			defer s.probing.Store(false)
-			_, _ = s.Run(context.WithoutCancel(ctx), s.check, Call{Key: checkKey}) // updates Outage
+			_ = s.checkWith(context.WithoutCancel(ctx), s.check) // updates Outage
 		}()
 	}
 	return !down
@@ -192,11 +237,8 @@ func (s *Store) Responsive() error {
 	return nil
 }
 
-// Check uses every command that string scripts use, and leaves no data behind.
-func (s *Store) Check(ctx context.Context) error {
-	_, err := s.Run(ctx, checkScript, Call{Key: checkKey})
-	return err
-}
+// Check tries a write, and leaves no data behind. On Redis it uses every command that string scripts use.
+func (s *Store) Check(ctx context.Context) error { return s.checkWith(ctx, checkScript) }
 
 // Probe is Check for idle engines. While the store is up, they share one call in each probeInterval.
 func (s *Store) Probe(ctx context.Context) error {
@@ -209,12 +251,14 @@ func (s *Store) Probe(ctx context.Context) error {
 
 // CheckCollections is Check for the commands on hashes and sorted sets.
 func (s *Store) CheckCollections(ctx context.Context) error {
-	_, err := s.Run(ctx, checkCollectionsScript, Call{Key: checkKey})
-	return err
+	return s.checkWith(ctx, checkCollectionsScript)
 }
 
 // Now returns the time on the store's clock.
 func (s *Store) Now(ctx context.Context) (time.Time, error) {
+	if s.HasTables() {
+		return Query(ctx, s, (*table.Tx).Now)
+	}
 	replies, err := s.Run(ctx, clockScript, Call{Key: checkKey})
 	if err != nil {
 		return time.Time{}, err

@@ -64,7 +64,7 @@ func (p *program) listAudit(ctx context.Context, service *host.Service, q audit.
 	}
 	cfg := service.Config()
 	if cfg.Admin == nil {
-		return page, &exitError{ExitConfig, errors.New("the audit trail is only in the logs: add state: {transport: NAME} with a Redis transport to the config")}
+		return page, &exitError{ExitConfig, errors.New("the audit trail is only in the logs: add state: {transport: NAME} with a Redis or PostgreSQL transport to the config")}
 	}
 	query := url.Values{"q": {q.Text}, "kind": {string(q.Kind)}}
 	if q.Limit > 0 {

@@ -65,11 +65,11 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 	case cfg.Transport == "":
 		return tracking.NewMemoryStore(), keepOpen, nil
 	}
-	server, err := host.StoreServer(s, s.StartupConfig(), cfg.Transport)
+	server, err := s.StoreDriver(s.StartupConfig(), cfg.Transport)
 	if err != nil {
 		return nil, nil, err
 	}
-	client := server.NewClient()
+	client := server.(host.RedisDriver).NewClient()
 	return tracking.NewRedisStore(client, cfg.Prefix), client.Close, nil
 }
 

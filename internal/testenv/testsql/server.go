@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -28,6 +27,8 @@ const (
 	MariaDB   Kind = "mariadb"
 	MySQL     Kind = "mysql"
 	PgBouncer Kind = "pgbouncer" // in transaction mode, with its own PostgreSQL
+	// NewestPostgres is the latest major version, which scripts/brokers.sh installs beside Postgres.
+	NewestPostgres Kind = "postgres-newest"
 )
 
 // Dialect returns the SQL dialect of the product.
@@ -80,6 +81,9 @@ func (s *Server) initialize(args []string) (err error) {
 	data, system := filepath.Join(s.dir, "data"), "postgres"
 	install := []string{"initdb", "-D", data, "--username=test", "--auth=trust", "--encoding=UTF8", "--no-locale", "--no-sync"}
 	serve := []string{"postgres", "-D", data, "-h", "127.0.0.1", "-p", s.port, "-k", "", "-c", "dynamic_shared_memory_type=mmap", "-N", "300"}
+	if s.Kind == NewestPostgres {
+		install[0], serve[0] = "newest-initdb", "newest-postgres"
+	}
 	if s.Kind.Dialect() == database.MySQL {
 		system = "mysql"
 		if install, serve, err = s.mysqlCommands(data); err != nil {
@@ -136,7 +140,11 @@ func (s *Server) mysqlCommands(data string) (install, serve []string, err error)
 func (s *Server) Addr() string { return "127.0.0.1:" + s.port }
 
 func (s *Server) url(name string) string {
-	return fmt.Sprintf("%s://test@%s/%s", strings.Replace(string(s.Kind), string(PgBouncer), string(Postgres), 1), s.Addr(), name)
+	scheme := s.Kind
+	if s.Kind.Dialect() == database.Postgres {
+		scheme = Postgres
+	}
+	return fmt.Sprintf("%s://test@%s/%s", scheme, s.Addr(), name)
 }
 
 // Open returns a pool for one of the server's URLs.

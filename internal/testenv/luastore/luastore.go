@@ -1,4 +1,6 @@
-package state
+// Package luastore runs the scripts of the state store without Redis, so that tests can use them on a
+// virtual clock.
+package luastore
 
 import (
 	"context"
@@ -11,11 +13,15 @@ import (
 	"time"
 
 	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/parse"
+
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/table"
 )
 
-// Memory is a Backend for one OS process. It runs scripts in a Lua interpreter, and refuses those
-// that break the rules of LoadScript or would exceed a request's limit on Redis.
-type Memory struct {
+// Store is a state.Backend. It runs scripts in a Lua interpreter, and refuses those that break the
+// rules of state.LoadScript or would exceed a request's limit on Redis.
+type Store struct {
 	mu   sync.Mutex
 	vm   *lua.LState // nil until the first call
 	keys keyspace
@@ -27,14 +33,36 @@ type Memory struct {
 	wrote    bool
 }
 
-// NewMemoryBackend returns an empty backend.
-func NewMemoryBackend() *Memory {
-	return &Memory{keys: keyspace{values: map[string]*value{}}, declared: map[string]bool{}}
+// New returns an empty backend.
+func New() *Store {
+	return &Store{keys: keyspace{values: map[string]*value{}}, declared: map[string]bool{}}
 }
 
-// Run implements Backend.
-func (m *Memory) Run(_ context.Context, script *Script, calls []Call) ([]string, error) {
-	compiled, err := script.compiled()
+// Tables implements state.Backend.
+func (*Store) Tables() table.DB { return nil }
+
+// compiled has the result of compile for each script, because every test would repeat it.
+var compiled sync.Map
+
+func compile(script *state.Script) (*lua.FunctionProto, error) {
+	known, ok := compiled.Load(script)
+	if ok {
+		return known.(*lua.FunctionProto), nil
+	}
+	chunk, err := parse.Parse(strings.NewReader(script.Source()), "script")
+	if err != nil {
+		return nil, err
+	}
+	function, err := lua.Compile(chunk, "script")
+	if err == nil {
+		compiled.Store(script, function)
+	}
+	return function, err
+}
+
+// Run implements state.ScriptRunner.
+func (m *Store) Run(_ context.Context, script *state.Script, calls []state.Call) ([]string, error) {
+	compiled, err := compile(script)
 	if err != nil {
 		return nil, err
 	}
@@ -47,13 +75,13 @@ func (m *Memory) Run(_ context.Context, script *Script, calls []Call) ([]string,
 	if len(m.keys.values) >= m.keys.sweepAt {
 		m.keys.sweep()
 	}
-	if n := len(script.keys) + len(calls[0].Keys) + len(calls[0].Args) + len(calls[0].Shared); n >= MaxArguments {
+	if n := len(script.Keys("", calls[:1])) - 1 + len(calls[0].Args) + len(calls[0].Shared); n >= state.MaxArguments {
 		return nil, fmt.Errorf("a call has %d keys and arguments", n)
 	}
 	keys, args := m.vm.CreateTable(len(calls), 0), m.vm.CreateTable(2+len(calls)*len(calls[0].Args), 0)
 	clear(m.declared)
 	m.wrote = false
-	for _, key := range script.keysOf("", calls) {
+	for _, key := range script.Keys("", calls) {
 		keys.Append(lua.LString(key))
 		m.declared[key] = true
 	}
@@ -83,13 +111,13 @@ func (m *Memory) Run(_ context.Context, script *Script, calls []Call) ([]string,
 		}
 		replies[i] = string(text)
 	}
-	if len(replies) > 0 && replies[0] == undeclaredMarker && (m.wrote || len(calls) > 1) {
+	if len(replies) > 0 && replies[0] == state.UndeclaredMarker && (m.wrote || len(calls) > 1) {
 		return nil, fmt.Errorf("the script asks for the keys %q after a write or in a batch", replies[1:])
 	}
 	return replies, nil
 }
 
-func (m *Memory) newInterpreter() *lua.LState {
+func (m *Store) newInterpreter() *lua.LState {
 	vm := lua.NewState(lua.Options{SkipOpenLibs: true, CallStackSize: 32, RegistrySize: 256, RegistryMaxSize: 1 << 16, RegistryGrowStep: 1024})
 	for _, open := range []lua.LGFunction{lua.OpenBase, lua.OpenString, lua.OpenTable, lua.OpenMath} {
 		vm.Push(vm.NewFunction(open))
@@ -101,7 +129,7 @@ func (m *Memory) newInterpreter() *lua.LState {
 }
 
 // call implements redis.call.
-func (m *Memory) call(vm *lua.LState) int {
+func (m *Store) call(vm *lua.LState) int {
 	args := make([]string, vm.GetTop())
 	for i := range args {
 		if n, ok := vm.Get(i + 1).(lua.LNumber); ok {
@@ -110,9 +138,9 @@ func (m *Memory) call(vm *lua.LState) int {
 			args[i] = vm.CheckString(i + 1)
 		}
 	}
-	command := memoryCommands[strings.ToUpper(args[0])]
+	command := commands[strings.ToUpper(args[0])]
 	if command == nil {
-		vm.RaiseError("the memory store has no command %s", args[0])
+		vm.RaiseError("no script may use the command %s", args[0])
 	}
 	keys := args[1:min(len(args), 2)]
 	if args[0] == "DEL" {
@@ -146,7 +174,7 @@ func toLua(vm *lua.LState, reply any) lua.LValue {
 }
 
 // Snapshot returns the keys that have not expired. Hashes and sorted sets are printed as maps.
-func (m *Memory) Snapshot() map[string]string {
+func (m *Store) Snapshot() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.keys.now = time.Now()
@@ -162,14 +190,14 @@ func (m *Memory) Snapshot() map[string]string {
 }
 
 // SetClockOffset makes the backend's clock differ from the host's.
-func (m *Memory) SetClockOffset(ahead time.Duration) {
+func (m *Store) SetClockOffset(ahead time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.clockOffset = ahead
 }
 
 // Backup returns a function that puts the current data back, as a restart from a snapshot does.
-func (m *Memory) Backup() (restore func()) {
+func (m *Store) Backup() (restore func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	values := make(map[string]*value, len(m.keys.values))
@@ -183,5 +211,5 @@ func (m *Memory) Backup() (restore func()) {
 	}
 }
 
-// Close implements Backend.
-func (*Memory) Close() error { return nil }
+// Close implements state.Backend.
+func (*Store) Close() error { return nil }

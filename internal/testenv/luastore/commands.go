@@ -1,4 +1,4 @@
-package state
+package luastore
 
 import (
 	"cmp"
@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// keyspace is the data of the memory backend.
+// keyspace is the data of a Store.
 type keyspace struct {
 	values  map[string]*value
 	now     time.Time
@@ -23,10 +23,10 @@ type value struct {
 	expires time.Time
 }
 
-// memoryCommands are the Redis commands that scripts may use. docs/stores.md lists them as an ACL.
+// commands are the Redis commands that scripts may use. docs/stores.md lists them as an ACL.
 // A reply is nil, a string, an int or a list of those. The interpreter reports a panic, as after
 // too few arguments, as the script's error.
-var memoryCommands = map[string]func(k *keyspace, args []string) any{
+var commands = map[string]func(k *keyspace, args []string) any{
 	"TIME": func(k *keyspace, _ []string) any {
 		return []any{strconv.FormatInt(k.now.Unix(), 10), strconv.Itoa(k.now.Nanosecond() / 1000)}
 	},
@@ -250,5 +250,11 @@ func rank(index string, size int) int {
 	if n < 0 {
 		return size + n
 	}
+	return n
+}
+
+// parseInt returns 0 for the empty value of a missing field.
+func parseInt(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
 }

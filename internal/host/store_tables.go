@@ -1,0 +1,88 @@
+package host
+
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+const (
+	verifyTimeout  = 10 * time.Second
+	verifyInterval = time.Second
+	sweepInterval  = 30 * time.Second
+)
+
+// SQLDriver is a driver whose PostgreSQL database can keep the data of features.
+type SQLDriver interface {
+	// StoreDB returns a pool that lasts as long as the driver. It does not connect.
+	StoreDB() pgsql.DB
+}
+
+// storeDB returns nil unless the transport is a database.
+func (s *Service) storeDB(cfg *config.Config, transport string) pgsql.DB {
+	if transport == "" {
+		return nil
+	}
+	driver, _ := s.StoreDriver(cfg, transport) // opening the store reports the error
+	database, ok := driver.(SQLDriver)
+	if !ok {
+		return nil
+	}
+	return database.StoreDB()
+}
+
+// VerifyTables returns a *core.SetupError if a store's tables are missing or closed to this user. It
+// waits for a database that is down. A store without tables passes.
+func (s *Service) VerifyTables(ctx context.Context, cfg *config.Config, transport string, part pgsql.Part) error {
+	db := s.storeDB(cfg, transport)
+	if db == nil {
+		return nil
+	}
+	for {
+		limited, cancel := context.WithTimeout(ctx, verifyTimeout)
+		err := pgsql.Verify(limited, db, part)
+		cancel()
+		if core.IsSetup(err) {
+			return core.Setupf("%s store: %s", part, err)
+		}
+		if err == nil || !wait.Sleep(ctx, verifyInterval) { // the store's own calls log an outage
+			return nil
+		}
+	}
+}
+
+// maintainState verifies the state store's tables, and deletes their expired rows until ctx ends.
+func (s *Service) maintainState(ctx context.Context) error {
+	cfg := s.StateConfig()
+	if cfg.State != nil {
+		err := s.VerifyTables(ctx, cfg, cfg.State.Transport, pgsql.State)
+		if err != nil {
+			return err
+		}
+	}
+	for ctx.Err() == nil {
+		s.sweepState(ctx)
+		wait.Sleep(ctx, sweepInterval)
+	}
+	return nil
+}
+
+func (s *Service) sweepState(ctx context.Context) {
+	cfg := s.StateConfig() // a reload can add the store
+	if cfg.State == nil {
+		return
+	}
+	db := s.storeDB(cfg, cfg.State.Transport)
+	if db == nil {
+		return
+	}
+	err := table.Sweep(ctx, db)
+	if err != nil && ctx.Err() == nil {
+		s.Logger().Warn("state.not_swept", "error", Masked(err))
+	}
+}

@@ -1,0 +1,53 @@
+package pgsql
+
+import (
+	"errors"
+	"fmt"
+)
+
+// SQLSTATE codes that callers act on.
+const (
+	CodeReadOnly     = "25006"
+	CodeNoSchema     = "3F000"
+	CodeNoPermission = "42501"
+	CodeNoTable      = "42P01"
+	CodeDiskFull     = "53100"
+)
+
+const migrateAdvice = "create the tables with `consumer db migrate`"
+
+type serverError interface {
+	error
+	SQLState() string
+}
+
+// Code returns the SQLSTATE of an error, or "" if the server did not send it.
+func Code(err error) string {
+	refusal, ok := errors.AsType[serverError](err)
+	if !ok {
+		return ""
+	}
+	return refusal.SQLState()
+}
+
+// NeedsOperator reports whether an error lasts until someone corrects the URL, the schema or a grant.
+func NeedsOperator(err error) bool {
+	switch Code(err) {
+	case CodeNoSchema, CodeNoPermission, CodeNoTable,
+		"28000", "28P01", // the login is refused
+		"3D000": // no such database
+		return true
+	}
+	return false
+}
+
+// Explain adds the remedy to an error of the server. Explain of nil is nil.
+func Explain(err error) error {
+	switch Code(err) {
+	case CodeNoTable, CodeNoSchema:
+		return fmt.Errorf("%w: %s", err, migrateAdvice)
+	case CodeReadOnly:
+		return fmt.Errorf("%w: connect to the primary server, and check default_transaction_read_only", err)
+	}
+	return err
+}

@@ -1,0 +1,35 @@
+package state
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/table"
+)
+
+// OnTables returns the Backend for the tables of PostgreSQL or of memory. The DB stays the caller's.
+func OnTables(db table.DB) Backend { return tableBackend{db} }
+
+type tableBackend struct{ db table.DB }
+
+func (b tableBackend) Tables() table.DB { return b.db }
+
+func (tableBackend) Close() error { return nil }
+
+// HasTables reports whether features must use Update and Query. Otherwise they use Run.
+func (s *Store) HasTables() bool { return s.tables != nil }
+
+// Update applies rules in one transaction. Errors match core.ErrUnavailable. After an error, the
+// transaction may have been committed.
+func (s *Store) Update(ctx context.Context, rules func(*table.Tx)) error {
+	return s.call(ctx, func(ctx context.Context) error { return s.tables.Transact(ctx, rules) })
+}
+
+// Query is Update for rules with a result, which is zero after an error.
+func Query[T any](ctx context.Context, s *Store, rules func(*table.Tx) T) (none T, err error) {
+	var result T
+	err = s.Update(ctx, func(tx *table.Tx) { result = rules(tx) })
+	if err != nil {
+		return none, err
+	}
+	return result, nil
+}

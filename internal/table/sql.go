@@ -1,0 +1,102 @@
+package table
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+// rowStatements take an array for each column of the key, or of the table.
+type rowStatements struct{ lock, get, put, remove string }
+
+func newRowStatements(t *definition) rowStatements {
+	name := pgsql.SchemaPrefix + t.name
+	var matches, updates []string
+	for _, c := range t.columns {
+		quoted := pgsql.Quote(c.name)
+		if c.inKey {
+			matches = append(matches, "t."+quoted+" = k."+quoted)
+		} else {
+			updates = append(updates, quoted+" = excluded."+quoted)
+		}
+	}
+	onConflict := "NOTHING"
+	if len(updates) > 0 {
+		onConflict = "UPDATE SET " + strings.Join(updates, ", ")
+	}
+	// The LIMIT forces one index lookup for each key. A join could read the whole table instead.
+	lookup := func(columns string) string {
+		return fmt.Sprintf("SELECT found.* FROM %s k(%s), LATERAL (SELECT %s FROM %s t WHERE %s LIMIT 1) found",
+			unnest(t.key), names(t.key, ""), columns, name, strings.Join(matches, " AND "))
+	}
+	return rowStatements{
+		lock:   "SELECT count(pg_advisory_xact_lock($1::text::regclass::oid::int, stripe)) FROM unnest($2::int[]) stripe",
+		get:    lookup(names(t.columns, "")),
+		remove: "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(" + lookup("ctid") + "))",
+		put: fmt.Sprintf("INSERT INTO %s (%s) SELECT * FROM %s ON CONFLICT (%s) DO %s",
+			name, names(t.columns, ""), unnest(t.columns), names(t.key, ""), onConflict),
+	}
+}
+
+func names(columns []column, suffix string) string {
+	quoted := make([]string, len(columns))
+	for i, c := range columns {
+		quoted[i] = pgsql.Quote(c.name) + suffix
+	}
+	return strings.Join(quoted, ", ")
+}
+
+func unnest(columns []column) string {
+	arrays := make([]string, len(columns))
+	for i, c := range columns {
+		arrays[i] = fmt.Sprintf("$%d::%s[]", i+1, c.kind)
+	}
+	return "unnest(" + strings.Join(arrays, ", ") + ")"
+}
+
+func arrays(columns []column, rows []any) []any {
+	args := make([]any, len(columns))
+	for i, c := range columns {
+		args[i] = c.array(rows)
+	}
+	return args
+}
+
+// selectRange returns a query for some columns of the rows in a range.
+func (i *index) selectRange(columns string, r Range) (sql string, args []any) {
+	conditions := []string{"true"}
+	compare := func(c column, operator string, value any) {
+		args = append(args, c.argument(value))
+		conditions = append(conditions, pgsql.Quote(c.name)+operator+"$"+strconv.Itoa(len(args)))
+	}
+	for n, value := range r.Equal {
+		compare(i.columns[n], " = ", value)
+	}
+	operators := [...]string{" >= ", " > ", " <= ", " < "}
+	for n, bound := range [...]any{r.From, r.After, r.To, r.Before} {
+		if bound != nil {
+			compare(i.columns[len(r.Equal)], operators[n], bound)
+		}
+	}
+	for _, c := range i.columns {
+		if c.isNullable() {
+			conditions = append(conditions, pgsql.Quote(c.name)+" IS NOT NULL")
+		}
+	}
+	if i.table.expiry != nil {
+		conditions = append(conditions, "("+expiryColumn+" <= clock_timestamp()) IS NOT TRUE")
+	}
+	direction := ""
+	if r.Descending {
+		direction = " DESC"
+	}
+	sql = "SELECT " + columns + " FROM " + pgsql.SchemaPrefix + i.table.name +
+		" WHERE " + strings.Join(conditions, " AND ") + " ORDER BY " + names(i.columns, direction)
+	if r.Limit > 0 {
+		args = append(args, int64(r.Limit))
+		sql += " LIMIT $" + strconv.Itoa(len(args))
+	}
+	return sql, args
+}
