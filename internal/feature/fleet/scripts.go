@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"embed"
 	"encoding/json"
@@ -11,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -33,7 +31,7 @@ var (
 	mergeScript    = state.LoadScript(sources, "merge")
 )
 
-// scripts is the store on Redis or in memory.
+// scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
 func (s scripts) quiet() store { return scripts{s.Quiet()} }
@@ -64,24 +62,13 @@ func (s scripts) readRoster(ctx context.Context) (roster, error) {
 			r.hosts = append(r.hosts, beat)
 		}
 	}
-	slices.SortFunc(r.hosts, func(a, b heartbeat) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.PID, b.PID), cmp.Compare(a.ID, b.ID))
-	})
+	r.sortHosts()
 	return r, nil
 }
 
-// parseHeartbeat rejects a value that is unreadable or past its retention.
 func parseHeartbeat(stored string, now time.Time) (beat heartbeat, ok bool) {
 	stamp, body, _ := strings.Cut(stored, " ")
-	seen := parseMillis(stamp)
-	if now.Sub(seen) > hostRetention || json.Unmarshal([]byte(body), &beat) != nil {
-		return beat, false
-	}
-	beat.SeenAt, beat.StartedAt = seen, seen.Add(-time.Duration(beat.UptimeSeconds*float64(time.Second))).Round(time.Second)
-	if now.Sub(seen) > lostAfter {
-		beat.Health = HealthLost
-	}
-	return beat, true
+	return decodeHeartbeat(body, parseMillis(stamp), now)
 }
 
 func (s scripts) readRevision(ctx context.Context) (string, error) {
@@ -130,7 +117,7 @@ func (s scripts) writeSetting(ctx context.Context, name, process string, value i
 	args := append(settingLimits(), name+":"+process, strconv.Itoa(value))
 	replies, err := s.Run(ctx, setScript, state.Call{Key: overridesKey, Args: args})
 	if err == nil && replies[0] == "full" {
-		return host.Errorf(host.ErrInvalid, "the store has %d overrides, which is the limit; one that is reset counts for another day", maxSettings)
+		return tooManySettings()
 	}
 	return err
 }

@@ -1,11 +1,14 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -50,7 +53,18 @@ func openStore(s *host.Service) (_ store, shared bool, _ error) {
 	if err != nil {
 		return nil, false, err
 	}
-	return scripts{opened}, shared, nil
+	return storeOn(opened), shared, nil
+}
+
+func storeOn(s *state.Store) store {
+	if s.HasTables() {
+		return tables{s}
+	}
+	return scripts{s}
+}
+
+func tooManySettings() error {
+	return host.Errorf(host.ErrInvalid, "the store has %d overrides, which is the limit; one that is reset counts for another day", maxSettings)
 }
 
 // heartbeat is the stored form of a host.
@@ -59,11 +73,30 @@ type heartbeat struct {
 	ConfigParts map[string]string `json:"config_parts"`
 }
 
+// decodeHeartbeat rejects one that is unreadable or past its retention.
+func decodeHeartbeat(body string, seen, now time.Time) (beat heartbeat, ok bool) {
+	err := json.Unmarshal([]byte(body), &beat)
+	if err != nil || now.Sub(seen) > hostRetention {
+		return beat, false
+	}
+	beat.SeenAt, beat.StartedAt = seen, seen.Add(-time.Duration(beat.UptimeSeconds*float64(time.Second))).Round(time.Second)
+	if now.Sub(seen) > lostAfter {
+		beat.Health = HealthLost
+	}
+	return beat, true
+}
+
 // roster is the list of hosts at one moment of the store's clock.
 type roster struct {
 	at             time.Time
 	gapFrom, gapTo time.Time // the latest time in which the store may have been down
 	hosts          []heartbeat
+}
+
+func (r roster) sortHosts() {
+	slices.SortFunc(r.hosts, func(a, b heartbeat) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.PID, b.PID), cmp.Compare(a.ID, b.ID))
+	})
 }
 
 // reconnecting reports whether hosts may be silent only because the store has just come back.

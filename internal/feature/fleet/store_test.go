@@ -2,15 +2,18 @@ package fleet
 
 import (
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -24,13 +27,13 @@ func must(t *testing.T, err error) {
 
 func beat(t *testing.T, store *state.Store, id string) {
 	t.Helper()
-	must(t, (scripts{store}).writeHeartbeat(t.Context(), heartbeat{HostStatus: HostStatus{ID: id, Health: HealthOK}}))
+	must(t, storeOn(store).writeHeartbeat(t.Context(), heartbeat{HostStatus: HostStatus{ID: id, Health: HealthOK}}))
 }
 
 // expectHosts takes "ID HEALTH" for each host.
 func expectHosts(t *testing.T, store *state.Store, want ...string) roster {
 	t.Helper()
-	r, err := (scripts{store}).readRoster(t.Context())
+	r, err := storeOn(store).readRoster(t.Context())
 	must(t, err)
 	var got []string
 	for _, h := range r.hosts {
@@ -44,9 +47,9 @@ func expectHosts(t *testing.T, store *state.Store, want ...string) roster {
 
 func expectOverrides(t *testing.T, store *state.Store, known instructions, wantRestored int, want overrides) instructions {
 	t.Helper()
-	got, restored, err := (scripts{store}).readInstructions(t.Context(), known.settings)
+	got, restored, err := storeOn(store).readInstructions(t.Context(), known.settings)
 	must(t, err)
-	revision, err := (scripts{store}).readRevision(t.Context())
+	revision, err := storeOn(store).readRevision(t.Context())
 	must(t, err)
 	if !maps.Equal(got.overrides, want) || restored != wantRestored || revision != got.revision {
 		t.Errorf("got %v with %d restored at revision %s, want %v with %d at %s", got.overrides, restored, got.revision, want, wantRestored, revision)
@@ -56,7 +59,7 @@ func expectOverrides(t *testing.T, store *state.Store, known instructions, wantR
 
 type overrides = map[string]processes.Override
 
-func TestScriptsOnEveryBackend(t *testing.T) {
+func TestHeartbeatsAndOverridesOnEveryBackend(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		ctx := t.Context()
@@ -65,28 +68,65 @@ func TestScriptsOnEveryBackend(t *testing.T) {
 		beat(t, store, "b")
 		beat(t, store, "a")
 		expectHosts(t, store, "a ok", "b ok")
-		must(t, (scripts{store}).removeHeartbeat(ctx, "a"))
+		must(t, storeOn(store).removeHeartbeat(ctx, "a"))
 		expectHosts(t, store, "b ok")
 
 		expectOverrides(t, store, instructions{}, 0, nil)
-		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "a:b", 1))
-		must(t, (scripts{store}).writeSetting(ctx, settingConcurrency, "a:b", 10))
-		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "c", 1))
-		known := expectOverrides(t, store, instructions{}, 0, overrides{"a:b": {Paused: true, Concurrency: 10}, "c": {Paused: true}})
+		must(t, storeOn(store).writeSetting(ctx, settingPaused, "a:b", 1))
+		must(t, storeOn(store).writeSetting(ctx, settingConcurrency, "a:b", 10))
+		must(t, storeOn(store).writeSetting(ctx, settingPaused, "c", 1))
+		expectOverrides(t, store, instructions{}, 0, overrides{"a:b": {Paused: true, Concurrency: 10}, "c": {Paused: true}})
 
-		// A resume after a loss of data wins over the pause that a host restores.
-		_, err := store.Run(ctx, teststate.Script(`redis.call('DEL', key) return ''`), state.Call{Key: overridesKey})
-		must(t, err)
-		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "c", 0))
-		want := overrides{"a:b": {Paused: true, Concurrency: 10}}
+		// After a loss of data, a host restores what it knows. A later resume wins over its pause.
+		must(t, storeOn(store).writeSetting(ctx, settingPaused, "c", 0))
+		earlier := time.Now().Add(-time.Hour)
+		known := instructions{settings: []setting{
+			{name: settingPaused, process: "c", value: 1, changedAt: earlier},
+			{name: settingPaused, process: "lost", value: 1, changedAt: earlier},
+			{name: settingConcurrency, process: "lost", value: 3, changedAt: earlier},
+		}}
+		want := overrides{"a:b": {Paused: true, Concurrency: 10}, "lost": {Paused: true, Concurrency: 3}}
 		expectOverrides(t, store, known, 2, want)
 		expectOverrides(t, store, known, 0, want)
 	})
 }
 
+func TestConcurrentHostsKeepEachOthersWrites(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		var hosts sync.WaitGroup
+		var listed []string
+		want := overrides{}
+		for i := range 4 {
+			id := strconv.Itoa(i)
+			listed, want[id] = append(listed, id+" ok"), processes.Override{Concurrency: 5}
+			hosts.Go(func() {
+				for value := 1; value <= 5; value++ {
+					beatErr := storeOn(store).writeHeartbeat(t.Context(), heartbeat{HostStatus: HostStatus{ID: id, Health: HealthOK}})
+					err := errors.Join(beatErr, storeOn(store).writeSetting(t.Context(), settingConcurrency, id, value))
+					if err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		hosts.Wait()
+		expectHosts(t, store, listed...)
+		expectOverrides(t, store, instructions{}, 0, want)
+	})
+}
+
+// onVirtualClock runs a test on the scripts and on the tables.
+func onVirtualClock(t *testing.T, test func(*testing.T, *state.Store)) {
+	for name, open := range map[string]func() *sim.Store{"scripts": sim.NewScriptStore, "tables": sim.NewTableStore} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, state.New(open(), slog.Default())) })
+		})
+	}
+}
+
 func TestSilentHostIsLostAndThenForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := state.NewMemory()
+	onVirtualClock(t, func(t *testing.T, store *state.Store) {
 		beat(t, store, "killed")
 		for range 4 {
 			time.Sleep(heartbeatInterval)
@@ -98,6 +138,9 @@ func TestSilentHostIsLostAndThenForgotten(t *testing.T) {
 		time.Sleep(hostRetention - time.Second)
 		beat(t, store, "alive")
 		expectHosts(t, store, "alive ok")
+		if store.HasTables() {
+			return
+		}
 		if stored, err := store.Run(t.Context(), hostsScript, state.Call{Key: hostsKey}); err != nil || len(stored) != 4 {
 			t.Errorf("the store holds %q: %v", stored, err)
 		}
@@ -105,8 +148,7 @@ func TestSilentHostIsLostAndThenForgotten(t *testing.T) {
 }
 
 func TestReaderWaitsForHostsAfterAnOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := state.NewMemory()
+	onVirtualClock(t, func(t *testing.T, store *state.Store) {
 		if !expectHosts(t, store).reconnecting() {
 			t.Error("an empty store may have lost its hosts")
 		}
@@ -125,10 +167,9 @@ func TestReaderWaitsForHostsAfterAnOutage(t *testing.T) {
 }
 
 func TestHostsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := state.NewMemory()
+	onVirtualClock(t, func(t *testing.T, store *state.Store) {
 		listed := func(id string) bool {
-			r, err := (scripts{store}).readRoster(t.Context())
+			r, err := storeOn(store).readRoster(t.Context())
 			must(t, err)
 			if len(r.hosts) != maxHosts {
 				t.Fatalf("%d hosts are listed", len(r.hosts))
@@ -151,20 +192,20 @@ func TestHostsAreBounded(t *testing.T) {
 }
 
 func TestSettingsAreBoundedAndResetsExpire(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, store := t.Context(), state.NewMemory()
+	onVirtualClock(t, func(t *testing.T, store *state.Store) {
+		ctx := t.Context()
 		var full instructions
 		for i := range maxSettings {
 			full.settings = append(full.settings, setting{name: settingPaused, process: strconv.Itoa(i), changedAt: time.Now()})
 		}
 		expectOverrides(t, store, full, maxSettings, nil)
-		if err := (scripts{store}).writeSetting(ctx, settingPaused, "more", 1); !errors.Is(err, host.ErrInvalid) {
+		if err := storeOn(store).writeSetting(ctx, settingPaused, "more", 1); !errors.Is(err, host.ErrInvalid) {
 			t.Errorf("above the limit: %v", err)
 		}
-		must(t, (scripts{store}).writeSetting(ctx, settingConcurrency, "more", 0))
-		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "7", 1))
+		must(t, storeOn(store).writeSetting(ctx, settingConcurrency, "more", 0))
+		must(t, storeOn(store).writeSetting(ctx, settingPaused, "7", 1))
 		time.Sleep(resetRetention + time.Second)
-		must(t, (scripts{store}).writeSetting(ctx, settingPaused, "more", 1))
+		must(t, storeOn(store).writeSetting(ctx, settingPaused, "more", 1))
 		if left := expectOverrides(t, store, full, 0, overrides{"7": {Paused: true}, "more": {Paused: true}}); len(left.settings) != 2 {
 			t.Errorf("%d settings are left", len(left.settings))
 		}

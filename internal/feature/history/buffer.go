@@ -19,7 +19,7 @@ type batch struct {
 	types       map[string]string // encoded tallies
 }
 
-// write is one call of the add script. It never changes, because the store may have applied it.
+// write is one call of store.add. It never changes, because the store may have applied it.
 type write struct {
 	sequence int64
 	at       time.Time

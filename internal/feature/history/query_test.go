@@ -38,7 +38,7 @@ func BenchmarkFullDay(b *testing.B) {
 	flush := func(b *testing.B, age time.Duration) {
 		pending.push(time.Now().Add(-age), types)
 		for w, ok := pending.next(); ok; w, ok = pending.next() {
-			if err := (scripts{store}).add(b.Context(), "p", "writer", w); err != nil {
+			if err := storeOn(store).add(b.Context(), "p", "writer", w); err != nil {
 				b.Fatal(err)
 			}
 			pending.confirm()
@@ -50,7 +50,7 @@ func BenchmarkFullDay(b *testing.B) {
 	for name, q := range map[string]Query{"series": {}, "by type": {ByType: true}} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				if _, err := read(b.Context(), scripts{store}, day, []string{"p"}, q); err != nil {
+				if _, err := read(b.Context(), storeOn(store), day, []string{"p"}, q); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -19,14 +19,14 @@ import (
 var discard = slog.New(slog.DiscardHandler)
 
 func recorderOn(t *testing.T, shared *state.Store) *recorder {
-	r := newRecorder(func() (store, bool, error) { return scripts{shared}, true, nil }, discard)
+	r := newRecorder(func() (store, bool, error) { return storeOn(shared), true, nil }, discard)
 	t.Cleanup(func() { r.close(context.Background()) })
 	return r
 }
 
 func readRange(t *testing.T, store *state.Store, resolution int, q Query, processes ...string) Timeline {
 	t.Helper()
-	timeline, err := read(t.Context(), scripts{store}, resolutions[resolution], processes, q)
+	timeline, err := read(t.Context(), storeOn(store), resolutions[resolution], processes, q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func newStore() (*sim.Store, *state.Store) {
 	return backend, state.New(backend, discard)
 }
 
-func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
+func TestWritersAreMergedOnEveryBackend(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		const process, rounds, types = "}odd{ name", 12, 8
@@ -54,7 +54,7 @@ func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
 				b.push(time.Now().Add(-10*time.Second), c.take())
 			}
 			for w, ok := b.next(); ok; w, ok = b.next() {
-				if err := errors.Join((scripts{store}).add(t.Context(), process, writer, w), (scripts{store}).add(t.Context(), process, writer, w)); err != nil {
+				if err := errors.Join(storeOn(store).add(t.Context(), process, writer, w), storeOn(store).add(t.Context(), process, writer, w)); err != nil {
 					t.Fatal(err)
 				}
 				b.confirm()
@@ -63,7 +63,7 @@ func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
 		s := sampler{inspect: func(context.Context, string) (core.QueueStats, error) {
 			return core.QueueStats{Ready: new(int64(7)), Dead: new(int64(0))}, nil
 		}}
-		s.sample(t.Context(), scripts{store}, []string{process, "idle"})
+		s.sample(t.Context(), storeOn(store), []string{process, "idle"})
 		for i := range resolutions {
 			got := readRange(t, store, i, Query{ByType: true}, process, "idle")
 			var byType int64
@@ -86,7 +86,7 @@ func TestScriptsMergeWritersOnEveryBackend(t *testing.T) {
 		if ready != 7 && ready != 14 { // a minute can end between the two samples
 			t.Errorf("ready is %d", ready)
 		}
-		live, err := readLive(t.Context(), scripts{store}, []string{"idle", "unreported"})
+		live, err := readLive(t.Context(), storeOn(store), []string{"idle", "unreported"})
 		if _, ok := live["idle"]; err != nil || !ok || len(live) != 1 {
 			t.Errorf("live figures %v, error %v", live, err)
 		}
@@ -107,7 +107,7 @@ func TestLiveRateCoversAllHosts(t *testing.T) {
 				time.Sleep(time.Millisecond) // out of step with the flushes
 			}
 		}
-		if live, err := readLive(t.Context(), scripts{store}, []string{"p"}); err != nil || live["p"].Rate != 20 || *live["p"].RunSeconds != 0.01 {
+		if live, err := readLive(t.Context(), storeOn(store), []string{"p"}); err != nil || live["p"].Rate != 20 || *live["p"].RunSeconds != 0.01 {
 			t.Errorf("live figures %+v, error %v", live, err)
 		}
 		time.Sleep(5 * time.Second)
@@ -168,18 +168,32 @@ func TestCloseWritesTheRestOrLogsIt(t *testing.T) {
 	})
 }
 
-func TestStorageIsBoundedAndExpires(t *testing.T) {
+// onVirtualClock runs a test on the scripts and on the tables.
+func onVirtualClock(t *testing.T, test func(*testing.T, *sim.Store, *state.Store)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		backend, store := newStore()
+	for name, open := range map[string]func() *sim.Store{"scripts": sim.NewScriptStore, "tables": sim.NewTableStore} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				backend := open()
+				test(t, backend, state.New(backend, discard))
+			})
+		})
+	}
+}
+
+func TestStorageIsBoundedAndExpires(t *testing.T) {
+	onVirtualClock(t, func(t *testing.T, backend *sim.Store, store *state.Store) {
 		for i := range 300 {
 			w := write{sequence: 1, at: time.Now(), total: "0:1,", types: []string{"type " + strconv.Itoa(i), "0:1,"}}
-			if err := (scripts{store}).add(t.Context(), "p", strconv.Itoa(i), w); err != nil {
+			if err := storeOn(store).add(t.Context(), "p", strconv.Itoa(i), w); err != nil {
 				t.Fatal(err)
 			}
 		}
+		if rows := readRange(t, store, 1, Query{ByType: true}, "p").Types; len(rows) != maxTypes+1 {
+			t.Errorf("a bucket has %d types", len(rows))
+		}
 		for key, value := range backend.Snapshot() {
-			if !strings.HasPrefix(key, "history:{p}:") || strings.Count(value, typePrefix) > maxTypes+1 || strings.Count(value, "0:1,") > maxTypes+50 {
+			if !store.HasTables() && (!strings.HasPrefix(key, "history:{p}:") || strings.Count(value, "0:1,") > maxTypes+50) {
 				t.Errorf("%s holds %s", key, value)
 			}
 		}
@@ -213,7 +227,7 @@ func TestOneHostSamplesTheBacklog(t *testing.T) {
 		}
 		for range 6 {
 			for i := range hosts {
-				hosts[i].sample(t.Context(), scripts{store}, []string{"p"})
+				hosts[i].sample(t.Context(), storeOn(store), []string{"p"})
 			}
 			time.Sleep(sampleInterval)
 		}

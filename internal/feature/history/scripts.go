@@ -12,12 +12,8 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-const (
-	// maxWriters bounds the OS processes whose repeated writes are recognized.
-	maxWriters = 2000
-	// maxReadBuckets is the most buckets in one call.
-	maxReadBuckets = 200
-)
+// maxReadBuckets is the most buckets in one call.
+const maxReadBuckets = 200
 
 //go:embed lua/*.lua
 var sources embed.FS
@@ -31,7 +27,7 @@ var (
 	totalsScript = state.LoadScript(sources, "totals")
 )
 
-// scripts is the store on Redis or in memory. lua/buckets.lua describes its keys.
+// scripts is the store on Redis. lua/buckets.lua describes its keys.
 type scripts struct{ *state.Store }
 
 func keyOf(process string) string { return "history:{" + url.PathEscape(process) + "}" }
@@ -67,8 +63,7 @@ func (s scripts) add(ctx context.Context, process, writer string, w write) error
 }
 
 func (s scripts) claimSamples(ctx context.Context, processes []string) ([]bool, error) {
-	interval := sampleInterval * 9 / 10 // so that a host's own next turn is never too early
-	args := []string{itoa(interval.Microseconds()), itoa(sampleLifetime.Milliseconds())}
+	args := []string{itoa(claimInterval.Microseconds()), itoa(sampleLifetime.Milliseconds())}
 	calls := make([]state.Call, len(processes))
 	for i, process := range processes {
 		calls[i] = state.Call{Key: keyOf(process), Args: args}

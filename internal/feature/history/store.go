@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // store keeps a bucket for each process, resolution and step of time, on its own clock.
@@ -19,6 +20,7 @@ type store interface {
 	seed(ctx context.Context, process string, values []seeded) error
 
 	// scan visits the backlog and one series, or with "" all series, of the buckets from first to last.
+	// The order is open.
 	scan(ctx context.Context, process string, step, first, last int64, series string, visit func(index int64, series, encoded string)) error
 	// totals sums the buckets from first to last for each process. It is nil if no host reports it.
 	totals(ctx context.Context, processes []string, step, first, last int64) ([]*tally, error)
@@ -33,8 +35,22 @@ func openStore(s *host.Service) (_ store, shared bool, _ error) {
 	if err != nil {
 		return nil, false, err
 	}
-	return scripts{opened}, shared, nil
+	return storeOn(opened), shared, nil
 }
+
+func storeOn(s *state.Store) store {
+	if s.HasTables() {
+		return tables{s}
+	}
+	return scripts{s}
+}
+
+const (
+	// maxWriters bounds the OS processes whose repeated writes are recognized.
+	maxWriters = 2000
+	// claimInterval is below sampleInterval, so that a host's own next turn is never too early.
+	claimInterval = sampleInterval * 9 / 10
+)
 
 // The series of a bucket.
 const (

@@ -1,0 +1,229 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/table"
+)
+
+// maxReadRows is the most rows in one call. It exceeds the buckets that one series has in a resolution.
+const maxReadRows = 500
+
+// tables is the store on PostgreSQL or in memory. A lock on a table stands for all rows of a process.
+type tables struct{ *state.Store }
+
+// add applies the write's age to the store's clock.
+func (s tables) add(ctx context.Context, process, writer string, w write) error {
+	age := time.Since(w.at)
+	return s.Update(ctx, func(tx *table.Tx) {
+		tx.CommitAsync()
+		seriesRows.Lock(tx, process)
+		loadSeries(tx, periodsAt(process, w.at, time.Now()), w) // saves a round trip if the clocks agree
+		if !admitWrite(tx, writerRow{Process: process, Writer: writer, Sequence: w.sequence}) {
+			return
+		}
+		periods := periodsAt(process, tx.Now().Add(-age), tx.Now())
+		loadSeries(tx, periods, w)
+		for _, p := range periods {
+			addToPeriod(tx, p, w)
+		}
+	})
+}
+
+func loadSeries(tx *table.Tx, periods []period, w write) {
+	for _, p := range periods {
+		seriesRows.Load(tx, p.series(totalField), p.series(typePrefix+OtherType))
+		for pair := range slices.Chunk(w.types, 2) {
+			seriesRows.Load(tx, p.series(typePrefix+pair[0]))
+		}
+	}
+}
+
+// admitWrite records a writer's sequence number, and reports whether it is new.
+func admitWrite(tx *table.Tx, next writerRow) bool {
+	last, known := writerRows.Get(tx, next)
+	if known && last.Sequence >= next.Sequence {
+		return false
+	}
+	if !known && writerRows.Count(tx, table.Of(next.Process)) >= maxWriters {
+		all := writerRows.Scan(tx, table.Of(next.Process))
+		writerRows.Delete(tx, slices.MinFunc(all, func(a, b writerRow) int { return cmp.Compare(a.Sequence, b.Sequence) }))
+	}
+	// The row lasts as long as the buckets that the write went to. Its expiry seldom changes, which spares the index.
+	longest := resolutions[len(resolutions)-1]
+	next.ExpiresAt = longest.periodAt(next.Process, tx.Now()).expiresAt
+	writerRows.Put(tx, next)
+	return true
+}
+
+func addToPeriod(tx *table.Tx, p period, w write) {
+	total, _ := seriesRows.Get(tx, p.series(totalField))
+	for pair := range slices.Chunk(w.types, 2) {
+		jobType, encoded := pair[0], pair[1]
+		row, found := seriesRows.Get(tx, p.series(typePrefix+jobType))
+		switch {
+		case found || jobType == OtherType:
+		case total.NamedTypes < maxTypes:
+			total.NamedTypes++
+		default:
+			row, _ = seriesRows.Get(tx, p.series(typePrefix+OtherType))
+		}
+		seriesRows.Put(tx, row.plus(encoded))
+	}
+	seriesRows.Put(tx, total.plus(w.total))
+}
+
+func (s tables) claimSamples(ctx context.Context, processes []string) ([]bool, error) {
+	if len(processes) == 0 {
+		return nil, nil
+	}
+	return state.Query(ctx, s.Store, func(tx *table.Tx) []bool {
+		tx.CommitAsync()
+		samplerRows.Lock(tx, processes...)
+		for _, process := range processes {
+			samplerRows.Load(tx, samplerRow{Process: process})
+		}
+		claimed := make([]bool, len(processes))
+		for i, process := range processes {
+			last, found := samplerRows.Get(tx, samplerRow{Process: process})
+			claimed[i] = !found || tx.Now().Sub(last.ClaimedAt).Abs() >= claimInterval
+			if claimed[i] {
+				samplerRows.Put(tx, samplerRow{Process: process, ClaimedAt: tx.Now(), ExpiresAt: tx.Now().Add(sampleLifetime)})
+			}
+		}
+		return claimed
+	})
+}
+
+func (s tables) addSample(ctx context.Context, process string, sample Backlog) error {
+	return s.Update(ctx, func(tx *table.Tx) {
+		tx.CommitAsync()
+		backlogRows.Lock(tx, process)
+		periods := periodsAt(process, tx.Now(), tx.Now())
+		for _, p := range periods {
+			backlogRows.Load(tx, p.backlog())
+		}
+		for _, p := range periods {
+			old, _ := backlogRows.Get(tx, p.backlog())
+			peak := old.raisedTo(sample)
+			if peak != old {
+				backlogRows.Put(tx, peak)
+			}
+		}
+	})
+}
+
+func (s tables) seed(ctx context.Context, process string, values []seeded) error {
+	for some := range slices.Chunk(values, maxReadRows) {
+		err := s.Update(ctx, func(tx *table.Tx) { seedRows(tx, process, some) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func seedRows(tx *table.Tx, process string, values []seeded) {
+	tx.CommitAsync()
+	seriesRows.Lock(tx, process)
+	backlogRows.Lock(tx, process)
+	for _, v := range values {
+		seriesRows.Load(tx, newPeriod(process, v.step, v.index).series(v.series))
+	}
+	for _, v := range values {
+		p := newPeriod(process, v.step, v.index)
+		p.expiresAt = tx.Now().Add(v.lifetime)
+		if v.series == backlogField {
+			var sample Backlog
+			sample.addEncoded(v.encoded)
+			backlogRows.Put(tx, p.backlog().raisedTo(sample))
+			continue
+		}
+		row := p.series(v.series)
+		old, _ := seriesRows.Get(tx, row)
+		row.NamedTypes = old.NamedTypes
+		seriesRows.Put(tx, row.plus(v.encoded))
+	}
+}
+
+func (s tables) scan(ctx context.Context, process string, step, first, last int64, series string, visit func(index int64, series, encoded string)) error {
+	from, to := newPeriod(process, step, first), newPeriod(process, step, last)
+	var backlogs []backlogRow
+	var rows []seriesRow
+	err := s.Update(ctx, func(tx *table.Tx) {
+		backlogs = backlogRows.Scan(tx, table.Range{Equal: []any{process, from.step}, From: from.startsAt, To: to.startsAt})
+		if series != "" {
+			rows = seriesRows.Scan(tx, table.Range{Equal: []any{process, from.step, series}, From: from.startsAt, To: to.startsAt})
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, row := range backlogs {
+		visit(row.StartsAt.Unix()/step, backlogField, row.encode())
+	}
+	visitRows := func(rows []seriesRow) {
+		for _, row := range rows {
+			index := row.StartsAt.Unix() / step
+			if first <= index && index <= last {
+				visit(index, row.Series, row.tally().encode())
+			}
+		}
+	}
+	if series == "" {
+		return s.scanAllSeries(ctx, process, from.step, visitRows)
+	}
+	visitRows(rows)
+	return nil
+}
+
+// scanAllSeries visits all rows of a resolution, in pages that end between two series.
+func (s tables) scanAllSeries(ctx context.Context, process string, step time.Duration, visit func([]seriesRow)) error {
+	page := table.Range{Equal: []any{process, step}, Limit: maxReadRows}
+	for {
+		rows, err := state.Query(ctx, s.Store, func(tx *table.Tx) []seriesRow { return seriesRows.Scan(tx, page) })
+		if err != nil || len(rows) < page.Limit {
+			visit(rows)
+			return err
+		}
+		unfinished := rows[len(rows)-1].Series
+		finished := slices.IndexFunc(rows, func(row seriesRow) bool { return row.Series == unfinished })
+		if finished == 0 { // the store's clock has gone back, and has left buckets in the future
+			page.Limit *= 2
+		}
+		visit(rows[:finished])
+		page.From = unfinished
+	}
+}
+
+func (s tables) totals(ctx context.Context, processes []string, step, first, last int64) ([]*tally, error) {
+	keys := make([][]seriesRow, len(processes))
+	for i, process := range processes {
+		for index := first; index <= last; index++ {
+			keys[i] = append(keys[i], newPeriod(process, step, index).series(totalField))
+		}
+	}
+	return state.Query(ctx, s.Store, func(tx *table.Tx) []*tally {
+		for i, process := range processes {
+			samplerRows.Load(tx, samplerRow{Process: process})
+			seriesRows.Load(tx, keys[i]...)
+		}
+		totals := make([]*tally, len(processes))
+		for i, process := range processes {
+			var sum tally
+			for _, key := range keys[i] {
+				row, _ := seriesRows.Get(tx, key)
+				sum.add(row.tally())
+			}
+			_, sampled := samplerRows.Get(tx, samplerRow{Process: process})
+			if sampled || sum != (tally{}) {
+				totals[i] = &sum
+			}
+		}
+		return totals
+	})
+}

@@ -1,0 +1,88 @@
+-- The latest heartbeat of each host. There are at most 1,000.
+CREATE TABLE IF NOT EXISTS consumer_hosts (
+    id         text COLLATE "C" PRIMARY KEY,
+    name       text NOT NULL,
+    seen_at    timestamptz NOT NULL,
+    heartbeat  text NOT NULL, -- JSON with the host's version, health and processes
+    expires_at timestamptz NOT NULL
+);
+
+CREATE INDEX IF NOT EXISTS consumer_hosts_expiry ON consumer_hosts (expires_at, id) WHERE expires_at IS NOT NULL;
+
+-- One row that tells a lost host from an outage of this database.
+CREATE TABLE IF NOT EXISTS consumer_fleet_contact (
+    name       text COLLATE "C" PRIMARY KEY,
+    called_at  timestamptz NOT NULL, -- the latest heartbeat, or read of all heartbeats
+    gap_from   timestamptz NOT NULL, -- the latest period of more than 5 seconds without such a call
+    gap_to     timestamptz NOT NULL,
+    expires_at timestamptz NOT NULL
+);
+
+-- Pauses and concurrency limits that operators have set for all hosts. There are at most 1,000.
+CREATE TABLE IF NOT EXISTS consumer_overrides (
+    process    text COLLATE "C" NOT NULL,
+    setting    text COLLATE "C" NOT NULL, -- paused or concurrency
+    value      bigint NOT NULL,           -- 0 is a reset, which a change deletes after a day
+    changed_at timestamptz NOT NULL,
+    PRIMARY KEY (process, setting)
+);
+
+-- One row that hosts poll. It changes with each change of consumer_overrides.
+CREATE TABLE IF NOT EXISTS consumer_override_revision (
+    name       text COLLATE "C" PRIMARY KEY,
+    changed_at timestamptz NOT NULL
+);
+
+-- The jobs that a process has finished in each step of time, at four lengths of a step.
+CREATE TABLE IF NOT EXISTS consumer_history (
+    process          text COLLATE "C" NOT NULL,
+    step             interval NOT NULL,
+    series           text COLLATE "C" NOT NULL, -- total, or type:NAME
+    starts_at        timestamptz NOT NULL,
+    completed        bigint NOT NULL,
+    discarded        bigint NOT NULL,
+    dead             bigint NOT NULL,
+    retried          bigint NOT NULL,
+    wait_nanoseconds double precision NOT NULL, -- sum over the attempts
+    run_nanoseconds  double precision NOT NULL,
+    histograms       text NOT NULL,             -- of both times, as a list of "BIN:COUNT,"
+    named_types      bigint NOT NULL,           -- in the series total: how many types have a row of their own
+    expires_at       timestamptz NOT NULL,
+    PRIMARY KEY (process, step, series, starts_at)
+) WITH (fillfactor = 70, autovacuum_vacuum_scale_factor = 0.05);
+
+CREATE INDEX IF NOT EXISTS consumer_history_expiry ON consumer_history (expires_at);
+
+-- The highest counts that were sampled from a process's queue in each step. -1 is unknown.
+CREATE TABLE IF NOT EXISTS consumer_history_backlog (
+    process      text COLLATE "C" NOT NULL,
+    step         interval NOT NULL,
+    starts_at    timestamptz NOT NULL,
+    ready        bigint NOT NULL,
+    in_flight    bigint NOT NULL,
+    delayed      bigint NOT NULL,
+    dead_letters bigint NOT NULL,
+    expires_at   timestamptz NOT NULL,
+    PRIMARY KEY (process, step, starts_at)
+) WITH (fillfactor = 70);
+
+CREATE INDEX IF NOT EXISTS consumer_history_backlog_expiry ON consumer_history_backlog (expires_at);
+
+-- When a host last took its turn to sample a process's backlog.
+CREATE TABLE IF NOT EXISTS consumer_history_samplers (
+    process    text COLLATE "C" PRIMARY KEY,
+    claimed_at timestamptz NOT NULL,
+    expires_at timestamptz NOT NULL
+) WITH (fillfactor = 50);
+
+-- The latest write of each OS process to consumer_history, so that a repeated write counts once.
+-- A process has at most 2,000 writers.
+CREATE TABLE IF NOT EXISTS consumer_history_writers (
+    process    text COLLATE "C" NOT NULL,
+    writer     text COLLATE "C" NOT NULL,
+    sequence   bigint NOT NULL,
+    expires_at timestamptz NOT NULL,
+    PRIMARY KEY (process, writer)
+) WITH (fillfactor = 70);
+
+CREATE INDEX IF NOT EXISTS consumer_history_writers_expiry ON consumer_history_writers (expires_at);
