@@ -20,7 +20,7 @@ var (
 	readScript  = state.LoadScript(sources, "read")
 )
 
-// scripts is the store on Redis or in memory.
+// scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
 func (s scripts) write(ctx context.Context, to list, entries []Entry) error {

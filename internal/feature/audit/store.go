@@ -49,6 +49,13 @@ type store interface {
 	read(ctx context.Context, from []list) ([]Entry, error)
 }
 
+func storeOn(shared *state.Store) store {
+	if shared.HasTables() {
+		return tables{shared}
+	}
+	return scripts{shared}
+}
+
 // opener returns the current store, and whether other programs share it. A reload can add a state
 // store, so callers must not keep the result.
 type opener func() (_ store, shared bool, _ error)
@@ -59,16 +66,16 @@ func storeOf(service func() *host.Service) opener {
 	return func() (store, bool, error) {
 		s := service()
 		if s == nil {
-			return scripts{memory()}, false, nil
+			return storeOn(memory()), false, nil
 		}
 		configured, err := s.HostsState("audit entries")
 		switch {
 		case errors.Is(err, errors.ErrUnsupported), errors.Is(err, host.ErrEmbedded):
-			return scripts{memory()}, false, nil
+			return storeOn(memory()), false, nil
 		case err != nil:
 			return nil, false, err
 		}
 		// Quiet has its own health, so that a failure here delays no job.
-		return scripts{configured.Quiet()}, s.StateConfig().State.Transport != "", nil
+		return storeOn(configured.Quiet()), s.StateConfig().State.Transport != "", nil
 	}
 }

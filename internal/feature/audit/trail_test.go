@@ -23,7 +23,7 @@ var operator = Caller{Via: ViaREST, Token: "oncall", Address: "192.0.2.1"}
 type rig struct {
 	*Trail
 	t      *testing.T
-	memory scripts
+	memory store
 
 	mu     sync.Mutex
 	output bytes.Buffer
@@ -32,7 +32,7 @@ type rig struct {
 
 func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, memory: scripts{state.NewMemory()}}
+		r := &rig{t: t, memory: storeOn(state.NewMemory())}
 		r.Trail = newTrail(slog.New(slog.NewTextHandler(r, nil)), func() (store, bool, error) { return r, true, nil })
 		defer r.Close(t.Context())
 		test(t, r)

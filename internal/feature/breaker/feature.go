@@ -56,7 +56,7 @@ func (b *Breakers) extend(p *config.Process) core.Extension {
 	defer b.mu.Unlock()
 	if b.boards[id] == nil {
 		log := b.service.Logger().With("process", p.Name)
-		b.boards[id] = newBoard(newScripts(store, p.Name, id.by), b.loops, log, state.NewOwner(), p.CircuitBreaker)
+		b.boards[id] = newBoard(storeOn(store, p.Name, id.by), b.loops, log, state.NewOwner(), p.CircuitBreaker)
 	}
 	b.boards[id].configure(p.CircuitBreaker)
 	return core.Extension{Stage: b.boards[id].stage()}
@@ -93,5 +93,5 @@ func (b *Breakers) storeOf(p *config.Process) (store, error) {
 	case b.service.Role() != host.RoleHost:
 		return nil, host.Errorf(errors.ErrUnsupported, "the breakers of %s are in the memory of each host: use its REST API, or set state.transport", p.Name)
 	}
-	return newScripts(b.openStore(), p.Name, p.CircuitBreaker.By), nil
+	return storeOn(b.openStore(), p.Name, p.CircuitBreaker.By), nil
 }

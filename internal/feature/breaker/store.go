@@ -2,9 +2,7 @@ package breaker
 
 import (
 	"context"
-	"embed"
 	"encoding/json"
-	"strconv"
 
 	"github.com/goconsumer/consumer/internal/state"
 )
@@ -51,48 +49,6 @@ type stored struct {
 	revision int64
 }
 
-//go:embed lua/*.lua
-var sources embed.FS
-
-var syncScript = state.LoadScript(sources, "sync")
-
-// scripts is the store on Redis or in memory.
-type scripts struct {
-	*state.Store
-	key string
-}
-
-// newScripts has the by setting in its key, because it gives the keys their meaning.
-func newScripts(s *state.Store, process, by string) scripts {
-	return scripts{s, "breaker:1:{" + process + "}:" + by}
-}
-
-// keyMark starts each field, because the store has no field with an empty name.
-const keyMark = "k"
-
-func (s scripts) sync(ctx context.Context, cursor int64, writes []write) (changes, error) {
-	args := []string{strconv.FormatInt(cursor, 10)}
-	for _, w := range writes {
-		text, _ := json.Marshal(w.record) // strings and numbers always encode
-		// A record stays beyond its end, so that a host with an older one cannot miss it.
-		keepUntil := w.record.Expires.add(closedFor)
-		args = append(args, keyMark+w.key, strconv.FormatInt(w.expected, 10), strconv.Itoa(roomFor(w.record)),
-			strconv.FormatInt(int64(keepUntil), 10), string(text))
-	}
-	replies, err := s.Run(ctx, syncScript, state.Call{Key: s.key, Args: args})
-	if err != nil {
-		return changes{}, err
-	}
-	c := changes{now: instant(number(replies[0])), cursor: cursor, outcomes: []outcome(replies[1]), records: map[string]stored{}}
-	for rest := replies[2:]; len(rest) >= 3; rest = rest[3:] {
-		r := stored{revision: number(rest[1])}
-		_ = json.Unmarshal([]byte(rest[2]), &r.record) // what cannot be read counts as closed
-		c.records[rest[0][len(keyMark):]] = r
-		c.cursor = max(c.cursor, r.revision)
-	}
-	return c, nil
-}
-
 func roomFor(r record) int {
 	switch {
 	case r.Cause == ByOperator:
@@ -103,7 +59,17 @@ func roomFor(r record) int {
 	return maxCounting
 }
 
-func number(text string) int64 {
-	n, _ := strconv.ParseFloat(text, 64)
-	return int64(n)
+// storedUntil is beyond the record's end, so that a host with an older record cannot miss it.
+func (r record) storedUntil() instant { return r.Expires.add(closedFor) }
+
+func (r record) text() string {
+	text, _ := json.Marshal(r) // strings and numbers always encode
+	return string(text)
+}
+
+func storeOn(shared *state.Store, process, by string) store {
+	if shared.HasTables() {
+		return tables{Store: shared, process: process, by: by}
+	}
+	return newScripts(shared, process, by)
 }

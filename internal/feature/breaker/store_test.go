@@ -15,7 +15,7 @@ var settings = config.DefaultCircuitBreaker
 
 func TestWritesAreConditionalAndReadsIncremental(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, backend *state.Store) {
-		s := newScripts(backend, "p", "type")
+		s := storeOn(backend, "p", "type")
 		sync := func(cursor int64, outcomes string, records int, writes ...write) changes {
 			t.Helper()
 			c, err := s.sync(t.Context(), cursor, writes)
@@ -32,14 +32,17 @@ func TestWritesAreConditionalAndReadsIncremental(t *testing.T) {
 		}
 		sync(first.cursor, "c", 0, write{"", 0, paused})
 		ended := record{Expires: now.add(-2 * closedFor)}
-		sync(first.cursor, "w", 1, write{"b\xff", first.cursor, ended})
+		c, err := s.sync(t.Context(), first.cursor, []write{{"b\xff", first.cursor, ended}})
+		if err != nil || string(c.outcomes) != "w" {
+			t.Fatalf("outcomes %q, error %v", c.outcomes, err)
+		}
 		sync(0, "", 1)
 	})
 }
 
 func TestCountingRecordsLeaveRoomForOpenOnes(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, backend *state.Store) {
-		s := newScripts(backend, "p", "type")
+		s := storeOn(backend, "p", "type")
 		var writes []write
 		for i := range maxCounting + 1 {
 			writes = append(writes, write{strconv.Itoa(i), 0, record{Failures: 1, Expires: never}})

@@ -86,7 +86,7 @@ func List(ctx context.Context, s *host.Service, name string) ([]Usage, error) {
 		if err != nil {
 			return nil, err
 		}
-		keys, err := readKeys(ctx, scripts{store}, p.Name, p.ConcurrencyLimit.By)
+		keys, err := readKeys(ctx, storeOn(store), p.Name, p.ConcurrencyLimit.By)
 		if err != nil {
 			return nil, fmt.Errorf("read the concurrency limit of %s: %w", p.Name, err)
 		}

@@ -28,7 +28,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			return newHolder(scripts{store}, p.Name, p.ConcurrencyLimit, loops).extension()
+			return newHolder(storeOn(store), p.Name, p.ConcurrencyLimit, loops).extension()
 		})
 	}}, nil
 }

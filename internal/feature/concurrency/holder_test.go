@@ -134,7 +134,7 @@ func withHolder(t *testing.T, test func(t *testing.T, h *holder, k *key, store *
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		loops := wait.NewLoops()
 		defer loops.Close(t.Context())
-		h := newHolder(scripts{state.New(w.State, slog.New(slog.DiscardHandler))}, "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, loops)
+		h := newHolder(storeOn(state.New(w.State, slog.New(slog.DiscardHandler))), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, loops)
 		h.wake = func(string) {}
 		h.mu.Lock()
 		k := h.keyLocked("a")

@@ -21,7 +21,7 @@ var (
 	busiestScript = state.LoadScript(sources, "busiest")
 )
 
-// scripts is the store on Redis or in memory.
+// scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
 func (s scripts) sync(ctx context.Context, holder string, sequence, limit int, updates []update) ([]answer, error) {

@@ -20,7 +20,7 @@ func TestScripts(t *testing.T) {
 		call := func(holder string, sequence int, u update) answer {
 			t.Helper()
 			u.key, u.waiting = keyName("p", ""), u.want
-			answers, err := scripts{store}.sync(t.Context(), holder, sequence, 3, []update{u})
+			answers, err := storeOn(store).sync(t.Context(), holder, sequence, 3, []update{u})
 			must(t, err)
 			return answers[0]
 		}
@@ -44,7 +44,7 @@ func TestScripts(t *testing.T) {
 		if a := call("b", 3, update{running: 2, postpone: 4}); a.spaced != 4 || a.interval < 99*ms || a.delay < 180*ms {
 			t.Errorf("postponing gave %+v", a)
 		}
-		keys, err := readKeys(t.Context(), scripts{store}, "p", "")
+		keys, err := readKeys(t.Context(), storeOn(store), "p", "")
 		must(t, err)
 		if len(keys) != 1 || keys[0].Running != 3 {
 			t.Errorf("read %+v", keys)
@@ -54,7 +54,7 @@ func TestScripts(t *testing.T) {
 
 func TestIndexIsBoundedAndKeepsValuesAsText(t *testing.T) {
 	t.Parallel()
-	teststate.Each(t, func(t *testing.T, store *state.Store) {
+	teststate.EachScripted(t, func(t *testing.T, store *state.Store) {
 		r, alphabet := rand.New(rand.NewPCG(1, 2)), []rune("a \n;%\x00é0")
 		var values []string
 		var offered []listedKey
@@ -83,7 +83,7 @@ func TestIndexIsBoundedAndKeepsValuesAsText(t *testing.T) {
 // synctest fails the test if the holder's loop is still running at its end.
 func TestIdleKeyLeavesMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHolder(scripts{state.NewMemory()}, "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, wait.NewLoops())
+		h := newHolder(storeOn(state.NewMemory()), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, wait.NewLoops())
 		h.mu.Lock()
 		k := h.keyLocked("a")
 		k.waiting = 2

@@ -3,6 +3,8 @@ package concurrency
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // store keeps an entry for each key and holder, and a list of the busiest keys of each process.
@@ -14,6 +16,13 @@ type store interface {
 	offerBusiest(ctx context.Context, process string, keys []listedKey) error
 	busiest(ctx context.Context, process string) ([]listedKey, error)
 	Probe(ctx context.Context) error
+}
+
+func storeOn(shared *state.Store) store {
+	if shared.HasTables() {
+		return tables{shared}
+	}
+	return scripts{shared}
 }
 
 // listedKey is a key in the list of the busiest ones.

@@ -21,10 +21,8 @@ var (
 	finishScript  = state.LoadScript(sources, "finish")
 )
 
-// scripts is the store on Redis or in memory.
+// scripts is the store on Redis.
 type scripts struct{ *state.Store }
-
-func storeOn(shared *state.Store) store { return scripts{shared} }
 
 func (s scripts) number(ctx context.Context, jobs []newJob) ([]numbered, error) {
 	calls := make([]state.Call, len(jobs))

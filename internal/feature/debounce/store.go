@@ -3,6 +3,8 @@ package debounce
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // store keeps the bursts. Each element of a call is applied atomically, and is safe to repeat.
@@ -16,6 +18,13 @@ type store interface {
 	admit(ctx context.Context, jobs []storedJob, tokens []string) ([]verdict, error)
 	// finish records the ends of deliveries, and frees their leases.
 	finish(ctx context.Context, ends []deliveryEnd) error
+}
+
+func storeOn(shared *state.Store) store {
+	if shared.HasTables() {
+		return tables{shared}
+	}
+	return scripts{shared}
 }
 
 type newJob struct {

@@ -11,7 +11,7 @@ import (
 
 func TestBucketGrantsRefundsAndSpreads(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		l := newLimiter(scripts{store}, "p", config.RateLimit{Limit: 12, Per: time.Hour, Burst: 3})
+		l := newLimiter(storeOn(store), "p", config.RateLimit{Limit: 12, Per: time.Hour, Burst: 3})
 		step := func(op string, jobs int, receipt string, granted int, intervals time.Duration) string {
 			t.Helper()
 			r := &request{op: op, key: "k", receipt: receipt, jobs: make([]int, jobs)}
@@ -36,7 +36,7 @@ func TestBucketGrantsRefundsAndSpreads(t *testing.T) {
 
 func TestReturnTimesEndAtTheHorizon(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		l := &limiter{store: scripts{store}, pace: pace{interval: 2 * time.Minute}}
+		l := &limiter{store: storeOn(store), pace: pace{interval: 2 * time.Minute}}
 		propose := func() *request { return &request{op: opPropose, key: "k", jobs: make([]int, 100)} }
 		first, second := propose(), propose()
 		if err := l.run(t.Context(), []*request{{op: opTake, key: "k", jobs: []int{0}}, first, second}); err != nil {

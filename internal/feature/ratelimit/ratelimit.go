@@ -29,7 +29,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			l := newLimiter(scripts{store}, p.Name, p.RateLimit)
+			l := newLimiter(storeOn(store), p.Name, p.RateLimit)
 			return core.Extension{Stage: &core.Stage{Admit: l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete}}
 		})
 	}}, nil

@@ -15,7 +15,7 @@ var sources embed.FS
 
 var bucketScript = state.LoadScript(sources, "bucket")
 
-// scripts is the store on Redis or in memory.
+// scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
 func (s scripts) apply(ctx context.Context, p pace, requests []*request) error {

@@ -3,6 +3,8 @@ package ratelimit
 import (
 	"context"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // store keeps the buckets. Turns are granted only for now and a proposal reserves nothing, so a job
@@ -11,6 +13,13 @@ type store interface {
 	// apply carries out each request atomically, and fills in its reply.
 	apply(ctx context.Context, p pace, requests []*request) error
 	Probe(ctx context.Context) error
+}
+
+func storeOn(shared *state.Store) store {
+	if shared.HasTables() {
+		return tables{shared}
+	}
+	return scripts{shared}
 }
 
 // pace is the interval between starts, and how far starts may run ahead of it.

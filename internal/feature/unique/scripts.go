@@ -29,7 +29,7 @@ var (
 	overdueScript   = state.LoadScript(sources, "overdue")
 )
 
-// scripts is the store on Redis or in memory.
+// scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
 func (s scripts) apply(ctx context.Context, process string, changes []change) error {

@@ -20,6 +20,13 @@ type store interface {
 	Up(ctx context.Context) bool
 }
 
+func storeOn(shared *state.Store) store {
+	if shared.HasTables() {
+		return tables{shared}
+	}
+	return scripts{shared}
+}
+
 type change struct {
 	kind    changeKind
 	process string

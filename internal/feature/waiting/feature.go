@@ -34,5 +34,5 @@ func Feature(s *host.Service) (host.Attachment, error) {
 
 func openStore(s *host.Service) (store, error) {
 	shared, _, err := s.FleetStore()
-	return scripts{shared}, err
+	return storeOn(shared), err
 }

@@ -177,7 +177,7 @@ func TestReportIsBoundedAndKeepsTotalsAndBusyKeys(t *testing.T) {
 
 func TestStoreKeepsTheLatestReportOfEachOwner(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, backend *state.Store) {
-		s := scripts{backend}
+		s := storeOn(backend)
 		of := func(jobs int64) report {
 			return report{Groups: []group{{Reason: "r", Key: "a b", Postponed: []cohort{{Jobs: jobs, From: 3_000_000, To: 3_600_000}}}}}
 		}

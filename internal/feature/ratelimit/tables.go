@@ -1,0 +1,85 @@
+package ratelimit
+
+import (
+	"context"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/table"
+)
+
+// bucket follows the generic cell rate algorithm (GCRA). Its times are Unix microseconds with a
+// fraction, because an interval need not be a whole number of them.
+type bucket struct {
+	Key        string    `db:"key,key"`
+	NextStart  float64   `db:"next_start_us"`  // at an even pace
+	NextReturn float64   `db:"next_return_us"` // to propose to a postponed job
+	ExpiresAt  time.Time `db:"expires_at"`
+}
+
+var buckets = table.New[bucket]("consumer_rate_limits")
+
+// tables is the store on PostgreSQL or in memory.
+type tables struct{ *state.Store }
+
+func (s tables) apply(ctx context.Context, p pace, requests []*request) error {
+	if len(requests) == 0 {
+		return nil
+	}
+	replies, err := state.Query(ctx, s.Store, func(tx *table.Tx) []request {
+		keys := make([]string, len(requests))
+		for i, r := range requests {
+			keys[i] = r.key
+			buckets.Load(tx, bucket{Key: r.key})
+		}
+		buckets.Lock(tx, keys...)
+		replies := make([]request, len(requests))
+		for i, r := range requests {
+			b, _ := buckets.Get(tx, bucket{Key: r.key})
+			replies[i] = b.apply(*r, p, float64(tx.Now().UnixMicro()))
+			buckets.Put(tx, b)
+		}
+		return replies
+	})
+	for i, reply := range replies {
+		*requests[i] = reply
+	}
+	return err
+}
+
+// apply returns the request with its reply.
+func (b *bucket) apply(r request, p pace, now float64) request {
+	count, interval, tolerance := float64(len(r.jobs)), inMicros(p.interval), inMicros(p.tolerance)
+	if b.NextStart < now || r.op == opReset {
+		b.NextReturn = 0
+	}
+	if r.op == opRefund && r.receipt == b.receipt() {
+		b.NextStart -= count * interval
+	}
+	b.NextStart = max(b.NextStart, now)
+	granted := 0.0
+	if r.op == opTake {
+		available := math.Floor((now+tolerance-b.NextStart)/interval) + 1
+		granted = max(min(count, available), 0)
+		b.NextStart += granted * interval
+	}
+
+	next := max(b.NextStart-tolerance, now)
+	if r.op == opPropose {
+		last := next + inMicros(horizon)
+		next = min(max(next, b.NextReturn), last)
+		granted = min(count, math.Floor((last-next)/interval))
+		b.NextReturn = next + granted*interval
+	}
+	b.ExpiresAt = time.UnixMicro(int64(b.NextStart)).Add(time.Second)
+	r.granted = int(granted)
+	r.wait = time.Duration(math.Ceil(next-now)) * time.Microsecond
+	r.receipt = b.receipt()
+	return r
+}
+
+func (b *bucket) receipt() string { return strconv.FormatFloat(b.NextStart, 'f', 2, 64) }
+
+func inMicros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }

@@ -1,0 +1,137 @@
+package pgsql_test
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
+)
+
+func TestSchema(t *testing.T) {
+	t.Parallel()
+	testsql.EachPostgres(t, func(t *testing.T, server *testsql.Server) {
+		for name, test := range map[string]func(*testing.T, *testsql.Server){
+			"concurrent migrations take turns": testConcurrentMigrations, "the script can be repeated": testScript,
+			"obstacles are named": testObstacles, "the session's defaults do not matter": testSessionDefaults,
+		} {
+			t.Run(name, func(t *testing.T) { test(t, server) })
+		}
+	})
+}
+
+// inSchema returns the URL of a schema that does not exist yet.
+func inSchema(db testsql.DB, escapedName string) string {
+	base, _, _ := strings.Cut(db.URL, "?")
+	return base + "?schema=" + escapedName
+}
+
+func wantSetupError(t *testing.T, db pgsql.DB, part string) {
+	t.Helper()
+	err := pgsql.Verify(t.Context(), db, pgsql.State)
+	if !core.IsSetup(err) || !strings.Contains(err.Error(), part) {
+		t.Errorf("got %v, want a setup error with %q", err, part)
+	}
+}
+
+func testConcurrentMigrations(t *testing.T, server *testsql.Server) {
+	db := testsql.OpenTables(t, inSchema(server.Empty(t), "Odd%20%22name%27"))
+	wantSetupError(t, db, "consumer db migrate")
+	applied := make([][]string, 3)
+	var hosts sync.WaitGroup
+	for i := range applied {
+		hosts.Go(func() {
+			var err error
+			applied[i], err = pgsql.Migrate(t.Context(), db)
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	hosts.Wait()
+	applied = slices.DeleteFunc(applied, func(names []string) bool { return names == nil })
+	err := pgsql.Verify(t.Context(), db, pgsql.State)
+	if len(applied) != 1 || err != nil || db.Schema() != `Odd "name'` {
+		t.Errorf("applied %q in schema %q: %v", applied, db.Schema(), err)
+	}
+}
+
+func testScript(t *testing.T, server *testsql.Server) {
+	admin := server.Empty(t)
+	for range 2 {
+		_, err := admin.Pool.Exec("BEGIN;\n" + pgsql.Script("scripted") + "RESET search_path; COMMIT")
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	applied, err := pgsql.Migrate(t.Context(), testsql.OpenTables(t, inSchema(admin, "scripted")))
+	if applied != nil || err != nil {
+		t.Errorf("after the script, applied %q: %v", applied, err)
+	}
+}
+
+func testObstacles(t *testing.T, server *testsql.Server) {
+	admin := server.Connect(t, server.TransportURL(t))
+	limited, user := admin.NewUser("SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA " + admin.Name())
+	db := testsql.OpenTables(t, limited.URL)
+	applied, err := pgsql.Migrate(t.Context(), db)
+	if err != nil || applied != nil || pgsql.Verify(t.Context(), db, pgsql.State) != nil {
+		t.Fatalf("a user without CREATE applied %q: %v", applied, err)
+	}
+	admin.Exec("ALTER TABLE consumer_audit ENABLE ROW LEVEL SECURITY")
+	wantSetupError(t, db, "row-level security can hide rows of")
+	admin.Exec("REVOKE DELETE ON consumer_keys FROM " + user)
+	wantSetupError(t, db, "run GRANT DELETE ON")
+	admin.Exec("REVOKE SELECT ON consumer_transport_migrations FROM " + user)
+	wantSetupError(t, db, "permission denied")
+	admin.Exec("DELETE FROM consumer_transport_migrations WHERE name LIKE '002%'")
+	wantSetupError(t, testsql.OpenTables(t, admin.URL), "lacks the migration 002_state_limits")
+}
+
+func testSessionDefaults(t *testing.T, server *testsql.Server) {
+	admin := server.Empty(t)
+	limited, user := admin.NewUser()
+	admin.Exec("ALTER ROLE " + user + " SET default_transaction_isolation = serializable")
+	admin.Exec("ALTER ROLE " + user + " SET synchronous_commit = off")
+	db := testsql.OpenTables(t, limited.URL)
+	const read = "SELECT current_setting('transaction_isolation') || ', ' || current_setting('synchronous_commit')"
+	var plain, async string
+	err := pgsql.Run(t.Context(), db, pgsql.Exec(read).Into(&plain))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tx := pgsql.Begin(db)
+	defer tx.Close()
+	tx.CommitAsync()
+	err = tx.Commit(t.Context(), pgsql.Exec(read).Into(&async))
+	if err != nil || plain != "read committed, on" || async != "read committed, off" {
+		t.Errorf("the settings are %q and %q: %v", plain, async, err)
+	}
+}
+
+func TestAServerThatIsDownIsNoSetupError(t *testing.T) {
+	t.Parallel()
+	server := testsql.Start(t, testsql.Postgres)
+	db := server.Tables(t)
+	server.Crash()
+	err := pgsql.Verify(t.Context(), db, pgsql.State)
+	if err == nil || core.IsSetup(err) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func FuzzText(f *testing.F) {
+	for _, seed := range []string{"", "plain 'é'", "\x00", "\xff", "\uFFFD", "\uFFFD\"quoted\""} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, s string) {
+		stored := pgsql.Text(s)
+		if !utf8.ValidString(stored) || strings.Contains(stored, "\x00") || pgsql.FromText(stored) != s {
+			t.Errorf("%q is stored as %q", s, stored)
+		}
+	})
+}
