@@ -1,4 +1,4 @@
-// Package all lists the built-in transports. Importing it links all three broker
+// Package all lists the built-in transports. Importing it links all four broker
 // clients and the embedded brokers; import a single transport for a smaller program.
 package all
 
@@ -6,10 +6,11 @@ import (
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp"
 	embeddedkafka "github.com/goconsumer/consumer/transport/kafka/embedded"
+	"github.com/goconsumer/consumer/transport/postgres"
 	embeddedredis "github.com/goconsumer/consumer/transport/redis/embedded"
 )
 
-// Transports returns Redis, RabbitMQ and Kafka.
+// Transports returns Redis, RabbitMQ, Kafka and PostgreSQL.
 func Transports() transport.Set {
-	return transport.Set{embeddedredis.Transport(), amqp.Transport(), embeddedkafka.Transport()}
+	return transport.Set{embeddedredis.Transport(), amqp.Transport(), embeddedkafka.Transport(), postgres.Transport()}
 }

@@ -1,0 +1,94 @@
+-- Waiting and running jobs. A producer sets queue and body, and may set due_at and priority.
+-- A claim changes only owner and claim. It needs no new index entry, as long as the page has room and
+-- no index mentions these two columns.
+CREATE TABLE IF NOT EXISTS consumer_jobs (
+    id       bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    due_at   timestamptz NOT NULL DEFAULT clock_timestamp(),
+    owner    bigint,                         -- consumer_leases.id; NULL while the job waits; 0 while a host holds it back
+    claim    bigint,                         -- identifies the latest delivery
+    crashes  integer NOT NULL DEFAULT 0,     -- workers that crashed while they held this attempt
+    priority smallint NOT NULL DEFAULT 0 CHECK (priority BETWEEN -1 AND 3), -- 3 critical, 2 high, 1 medium, 0 normal, -1 low
+    direct   boolean NOT NULL DEFAULT true,  -- false once the transport has written the body
+    queue    text COLLATE "C" NOT NULL,
+    body     bytea NOT NULL                  -- read it with convert_from(body, 'UTF8')
+) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 10000);
+
+-- The condition holds for every row. It keeps a plan that was made for an empty table from scanning
+-- this index for an id.
+CREATE INDEX IF NOT EXISTS consumer_jobs_order ON consumer_jobs (queue, priority, due_at, id) WHERE queue IS NOT NULL;
+
+-- Transactions that send NOTIFY commit one at a time. The lock, which nobody waits for,
+-- lets only one open transaction send it. Workers find the other rows by polling.
+CREATE OR REPLACE FUNCTION consumer_jobs_notify() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF pg_try_advisory_xact_lock(hashtextextended('consumer_jobs_notify', TG_RELID::bigint)) THEN
+        PERFORM pg_notify('consumer_jobs', left(NEW.queue, 1000));
+    END IF;
+    RETURN NEW;
+END
+$$;
+
+CREATE OR REPLACE TRIGGER consumer_jobs_notify BEFORE INSERT ON consumer_jobs
+    FOR EACH ROW EXECUTE FUNCTION consumer_jobs_notify();
+
+-- Takes the priority of a row that has none from meta.priority, which is a name or a number.
+CREATE OR REPLACE FUNCTION consumer_jobs_priority() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    level text;
+BEGIN
+    level := replace(convert_from(NEW.body, 'UTF8'), E'\\u0000', E'\\u0020')::json #>> '{meta,priority}';
+    NEW.priority := CASE
+        WHEN level = 'critical' THEN 3
+        WHEN level = 'high' THEN 2
+        WHEN level = 'medium' THEN 1
+        WHEN level = 'low' THEN -1
+        WHEN level IS NULL OR level !~ '^-?[0-9]' THEN 0
+        WHEN level::numeric <= -12.5 THEN 3
+        WHEN level::numeric <= -7.5 THEN 2
+        WHEN level::numeric <= -2.5 THEN 1
+        WHEN level::numeric <= 5 THEN 0
+        ELSE -1 END;
+    RETURN NEW;
+EXCEPTION WHEN data_exception OR program_limit_exceeded THEN -- a worker decides what becomes of such a body
+    RETURN NEW;
+END
+$$;
+
+CREATE OR REPLACE TRIGGER consumer_jobs_priority BEFORE INSERT ON consumer_jobs
+    FOR EACH ROW WHEN (NEW.direct AND NEW.priority = 0 AND position('"priority"'::bytea IN NEW.body) > 0)
+    EXECUTE FUNCTION consumer_jobs_priority();
+
+-- One row for each running process, and for each replay of dead letters. Other workers delete an expired
+-- lease, and requeue the jobs whose owner has none.
+CREATE TABLE IF NOT EXISTS consumer_leases (
+    id          bigint PRIMARY KEY,
+    queue       text COLLATE "C" NOT NULL,
+    holder      text NOT NULL,                  -- process, replica, host and pid
+    duration    interval NOT NULL,
+    expires_at  timestamptz NOT NULL,
+    closed      boolean NOT NULL DEFAULT false, -- the holder has given up its jobs, and has not crashed
+    lost_claims bigint[] NOT NULL DEFAULT '{}'  -- claims whose reply did not reach the holder
+) WITH (fillfactor = 50);
+
+-- No worker takes jobs from these queues.
+CREATE TABLE IF NOT EXISTS consumer_paused_queues (
+    queue     text COLLATE "C" PRIMARY KEY,
+    paused_at timestamptz NOT NULL DEFAULT now()
+);
+
+-- Jobs that will not be retried. They stay until they are replayed or purged, or exceed dead_letter.max_len.
+CREATE TABLE IF NOT EXISTS consumer_dead_letters (
+    id       bigint GENERATED ALWAYS AS IDENTITY,
+    died_at  timestamptz NOT NULL DEFAULT now(),
+    job_row  bigint NOT NULL, -- id and claim of the row in consumer_jobs
+    claim    bigint NOT NULL,
+    queue    text COLLATE "C" NOT NULL,
+    job_id   text NOT NULL,
+    job_type text NOT NULL,
+    reason   text NOT NULL,
+    error    text NOT NULL,
+    record   bytea NOT NULL,  -- the whole dead letter, as JSON
+    PRIMARY KEY (queue, id)
+);
+
+CREATE INDEX IF NOT EXISTS consumer_dead_letters_job_row ON consumer_dead_letters (job_row);

@@ -1,0 +1,110 @@
+package postgres
+
+import (
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+const (
+	// scanPause is the ratio of the pause between two scans from the front to the time that one takes.
+	scanPause = 20
+	// maxScanPause bounds how long a row can stay unnoticed behind a cursor.
+	maxScanPause = 5 * time.Second
+	// commitLag is how far a cursor stays behind the clock in a level without jobs, for the sake of
+	// transactions that are still open.
+	commitLag = time.Second
+)
+
+// scanBudget paces the scans that start at the front of a queue. While an old snapshot is open, they have
+// to pass every row that was deleted since.
+type scanBudget struct{ last, previous time.Duration }
+
+// record notes the duration of a scan.
+func (b *scanBudget) record(took time.Duration) { b.previous, b.last = b.last, took }
+
+// pause returns the time to leave before the next scan. A single slow scan may have had another cause.
+func (b *scanBudget) pause() time.Duration {
+	return min(scanPause*min(b.last, b.previous), maxScanPause)
+}
+
+// starts are the positions after which a scan reads each of the levels.
+type starts [len(levels)]position
+
+func fromFront() (s starts) {
+	for i := range s {
+		s[i] = front
+	}
+	return s
+}
+
+func (s starts) columns() (dues []pgtype.Timestamptz, ids []int64) {
+	dues = make([]pgtype.Timestamptz, len(s))
+	ids = make([]int64, len(s))
+	for i, p := range s {
+		dues[i] = p.due
+		ids[i] = p.id
+	}
+	return dues, ids
+}
+
+// cursor lets a claim start after the rows of the previous one. Rows can appear behind it, for example by
+// a late commit, so some claims are sweeps, which start at the front. It is safe for concurrent use.
+type cursor struct {
+	mu        sync.Mutex
+	after     starts
+	budget    scanBudget
+	nextSweep time.Time
+}
+
+// begin returns where the next claim starts.
+func (c *cursor) begin() (after starts, isSweep bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Now().Before(c.nextSweep) {
+		return c.after, false
+	}
+	c.nextSweep = time.Now().Add(maxScanPause) // see swept
+	return fromFront(), true
+}
+
+// swept schedules the next sweep, unless rewind has asked for one during this one.
+func (c *cursor) swept(took time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.budget.record(took)
+	if !c.nextSweep.IsZero() {
+		c.nextSweep = time.Now().Add(c.budget.pause())
+	}
+}
+
+// rewind makes the next claim a sweep.
+func (c *cursor) rewind() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nextSweep = time.Time{}
+}
+
+func (c *cursor) untilSweep() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Until(c.nextSweep)
+}
+
+// advance moves past the rows of a claim, which are in their run order. now is the server's time.
+func (c *cursor) advance(rows []jobRow, mode core.PriorityMode, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last := rows[len(rows)-1]
+	for i, level := range levels {
+		switch {
+		case mode != core.PriorityLevels || level == last.level:
+			c.after[i] = last.position
+		case level > last.level: // the claim has emptied it
+			c.after[i] = position{due: pgtype.Timestamptz{Time: now.Add(-commitLag), Valid: true}}
+		}
+	}
+}

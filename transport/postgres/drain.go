@@ -1,0 +1,174 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/transport"
+)
+
+const (
+	// maxWait caps times such as infinity, which would overflow a time.Duration.
+	maxWait = 200 * 365 * 24 * time.Hour
+	// drainTimeout bounds how long a batch stays locked while it is stored elsewhere.
+	drainTimeout = 5 * time.Minute
+)
+
+func takeStatement(condition string) string {
+	return `DELETE FROM {schema}.consumer_jobs WHERE ctid = ANY (` + nextRows(condition+` AND coalesce(owner, 0) = 0`, "") + `)
+		RETURNING ` + rowColumns
+}
+
+var (
+	takeReady   = takeStatement("due_at <= now()")
+	takeWaiting = takeStatement("true")
+)
+
+func peekStatement(order string) string {
+	return `SELECT ` + rowColumns + ` FROM ` + eachLevel + `, LATERAL (SELECT * FROM {schema}.consumer_jobs
+		WHERE queue = $1 AND priority = level AND due_at <= now() AND coalesce(owner, 0) = 0 ORDER BY due_at, id LIMIT $2) job
+		ORDER BY ` + order + ` LIMIT $2`
+}
+
+var (
+	_ transport.Drainer = (*Driver)(nil)
+	_ transport.Peeker  = (*Driver)(nil)
+)
+
+// Peek implements transport.Peeker.
+func (d *Driver) Peek(ctx context.Context, b core.Binding, limit int) ([]transport.StoredJob, error) {
+	_, err := d.resolve(b)
+	if err != nil {
+		return nil, err
+	}
+	order := "due_at, id"
+	if b.Priority == core.PriorityLevels {
+		order = "priority DESC, due_at, id"
+	}
+	var rows []jobRow
+	err = run(ctx, d.shared, readRows(&rows, peekStatement(order), b.Queue, max(limit, 0)))
+	if err != nil {
+		return nil, d.wrapSetup("read the jobs of "+b.Queue, err)
+	}
+	jobs := make([]transport.StoredJob, len(rows))
+	for i := range rows {
+		jobs[i] = rows[i].stored(&b)
+	}
+	return jobs, nil
+}
+
+// Drain implements transport.Drainer. Each batch is deleted in a transaction that commits after store
+// has returned, so workers may keep running. It also takes the jobs of crashed workers.
+func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
+	_, err := d.resolve(b)
+	if err != nil {
+		return err
+	}
+	err = run(ctx, d.shared, pgsql.Exec(deleteExpiredLeases, forever.Microseconds()))
+	if err == nil {
+		err = requeueAllOrphans(ctx, d.shared, []string{b.Queue}, func(orphans) {})
+	}
+	if err != nil {
+		return d.wrapSetup("recover the jobs of "+b.Queue, err)
+	}
+	job := drain{driver: d, binding: b, store: store, left: cmp.Or(limit, math.MaxInt)}
+	_, err = job.pass(ctx, takeReady)
+	for moved := true; moved && err == nil; { // rows may have appeared behind the previous pass
+		moved, err = job.pass(ctx, takeWaiting)
+	}
+	return err
+}
+
+// drain is one call of Drain.
+type drain struct {
+	driver  *Driver
+	binding core.Binding
+	store   func([]transport.StoredJob) error
+	left    int
+}
+
+// pass goes through the queue once, and reports whether it has moved a job.
+func (d *drain) pass(ctx context.Context, sql string) (moved bool, err error) {
+	after := fromFront()
+	for d.left > 0 && ctx.Err() == nil {
+		rows, err := d.batch(ctx, sql, after)
+		if err != nil || len(rows) == 0 {
+			return moved, err
+		}
+		for _, r := range rows {
+			after[rank(r.level)] = r.position
+		}
+		d.left -= len(rows)
+		moved = true
+	}
+	return moved, ctx.Err()
+}
+
+func (d *drain) batch(ctx context.Context, sql string, after starts) (rows []jobRow, err error) {
+	// The commit must follow a successful store even if ctx has ended.
+	lasting, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
+	defer cancel()
+	reading, stopReading := context.WithCancel(lasting)
+	defer stopReading()
+	defer context.AfterFunc(ctx, stopReading)()
+	// A store that publishes through the same driver needs a connection too, and its pool may have only one.
+	db := d.driver.work
+	if d.driver.options.Pool == 1 {
+		db = d.driver.leases
+	}
+	tx := pgsql.Begin(db)
+	defer tx.Close()
+	var now time.Time
+	dues, ids := after.columns()
+	err = tx.Send(reading,
+		pgsql.Exec("SELECT now()").Into(&now),
+		readRows(&rows, sql, d.binding.Queue, dues, ids, min(d.left, maxBatch), maxBatchBytes))
+	if err != nil || len(rows) == 0 {
+		return nil, d.driver.wrapSetup("read the jobs of "+d.binding.Queue, err)
+	}
+	slices.SortFunc(rows, runOrder(core.PriorityLevels))
+	jobs := make([]transport.StoredJob, len(rows))
+	localNow := time.Now()
+	for i := range rows {
+		jobs[i] = rows[i].movable(&d.binding, now, localNow)
+	}
+	err = d.store(jobs)
+	if err != nil {
+		return nil, err
+	}
+	return rows, d.driver.wrapSetup("remove moved jobs from "+d.binding.Queue, tx.Commit(lasting))
+}
+
+// stored returns the row as a worker would receive it.
+func (r *jobRow) stored(b *core.Binding) transport.StoredJob {
+	var d core.Delivery
+	r.fill(&d, b)
+	return transport.StoredJob{Body: d.Body, ID: r.messageID(b.Queue), Ref: d.Ref, Route: d.Route, Timestamp: d.Timestamp, Foreign: d.Foreign}
+}
+
+// movable is stored with the row's priority, and with its due time on the local clock.
+func (r *jobRow) movable(b *core.Binding, serverNow, localNow time.Time) transport.StoredJob {
+	job := r.stored(b)
+	switch {
+	case r.due.InfinityModifier == pgtype.Infinity:
+		job.Due = localNow.Add(maxWait)
+	case r.due.Time.After(serverNow):
+		job.Due = localNow.Add(min(r.due.Time.Sub(serverNow), maxWait))
+	}
+	if r.level == 0 || job.Foreign {
+		return job
+	}
+	decoded, _ := core.Decode(r.body) // any other body stays as it is
+	prioritized := withPriority(decoded, r.level)
+	if prioritized != nil {
+		job.Body = prioritized.Append(nil)
+	}
+	return job
+}

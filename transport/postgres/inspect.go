@@ -1,0 +1,90 @@
+package postgres
+
+import (
+	"context"
+	"math"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+const (
+	// exactCounts is the number of rows at which counting gives way to an estimate.
+	exactCounts = 100_000
+	// samplePages is the number of pages that an estimate reads.
+	samplePages = 2000
+)
+
+// The running jobs of a level are among its first rows, so the limit $2 leaves their count exact.
+const (
+	countDueJobs = `SELECT sum(waiting)::bigint, sum(running)::bigint, max(waiting + running) >= $2,
+			extract(epoch FROM now() - min(oldest))::float8
+		FROM ` + eachLevel + `, LATERAL (
+			SELECT count(*) FILTER (WHERE waits) AS waiting, count(*) FILTER (WHERE NOT waits) AS running,
+				min(due_at) FILTER (WHERE waits AND isfinite(due_at)) AS oldest
+			FROM (SELECT due_at, coalesce(owner, 0) = 0 AS waits FROM {schema}.consumer_jobs
+				WHERE queue = $1 AND priority = level AND due_at <= now() ORDER BY due_at, id LIMIT $2) jobs) counts`
+
+	countDelayedJobs = `SELECT count(*) FROM (SELECT FROM ` + eachLevel + `, LATERAL (
+		SELECT FROM {schema}.consumer_jobs WHERE queue = $1 AND priority = level AND due_at > now() OFFSET 0) job LIMIT $2) jobs`
+)
+
+// estimateStatement estimates the rows of queue $1 that meet a condition, from $3 pages of the table, whose
+// qualified name is $2. The planner's statistics would be out of date. A fixed seed keeps the result steady.
+func estimateStatement(table, condition string) string {
+	const percent = `least(100, 100.0 * $3::int * current_setting('block_size')::int / greatest(pg_relation_size($2::text::regclass), 1))`
+	return `SELECT (count(*) * 100 / ` + percent + `)::bigint
+		FROM {schema}.` + table + ` TABLESAMPLE SYSTEM (` + percent + `) REPEATABLE (0) WHERE queue = $1 AND ` + condition
+}
+
+var _ core.Inspector = (*Driver)(nil)
+
+// Inspect counts the jobs of a queue. Counts above 100,000 are estimates.
+func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, error) {
+	_, err := d.resolve(b)
+	if err != nil {
+		return core.QueueStats{}, err
+	}
+	stats, err := d.count(ctx, b.Queue, exactCounts)
+	return stats, d.wrapSetup("count the jobs of "+b.Queue, err)
+}
+
+func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.QueueStats, error) {
+	var ready, inFlight, delayed, dead int64
+	var oldest *float64
+	var paused, manyReady bool
+	err := run(ctx, d.work,
+		pgsql.Exec(countDueJobs, queue, exact+1).Into(&ready, &inFlight, &manyReady, &oldest),
+		pgsql.Exec(countDelayedJobs, queue, exact+1).Into(&delayed),
+		pgsql.Exec(countDeadLetters, queue, exact+1).Into(&dead),
+		pgsql.Exec(selectPaused, queue).Into(&paused))
+	if err != nil {
+		return core.QueueStats{}, err
+	}
+	var estimates []pgsql.Statement
+	estimate := func(count *int64, table, condition string) {
+		estimates = append(estimates, query(func(row pgsql.Row) error {
+			var n int64
+			err := row.Scan(&n)
+			*count = max(*count, n)
+			return err
+		}, estimateStatement(table, condition), queue, pgsql.Qualify(d.options.Schema, table), samplePages))
+	}
+	if manyReady {
+		estimate(&ready, "consumer_jobs", "due_at <= now() AND coalesce(owner, 0) = 0")
+	}
+	if delayed > exact {
+		estimate(&delayed, "consumer_jobs", "due_at > now()")
+	}
+	if dead > exact {
+		estimate(&dead, "consumer_dead_letters", "true")
+	}
+	err = run(ctx, d.work, estimates...)
+	if err != nil {
+		return core.QueueStats{}, err
+	}
+	if oldest != nil { // callers make a time.Duration of it
+		*oldest = math.Min(*oldest, maxWait.Seconds())
+	}
+	return core.QueueStats{Ready: &ready, Delayed: &delayed, InFlight: &inFlight, Dead: &dead, OldestSeconds: oldest, Paused: &paused}, nil
+}

@@ -1,0 +1,204 @@
+package postgres
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+const (
+	// renewalRetry is the pause after a failed renewal.
+	renewalRetry = 200 * time.Millisecond
+	// minPause lets the requests of sources that start or fail together share one round.
+	minPause = 10 * time.Millisecond
+	// forever is the interval of a task that has no source to serve.
+	forever = time.Duration(math.MaxInt64)
+)
+
+const (
+	renewLeases = `UPDATE {schema}.consumer_leases SET expires_at = clock_timestamp() + duration
+		WHERE id = ANY ($1) AND NOT closed RETURNING id`
+
+	reportLostClaims = `UPDATE {schema}.consumer_leases SET lost_claims = $2 WHERE id = $1`
+
+	// A holder cannot renew while the database is down. So its lease is deleted only after the database has
+	// been up, and reachable from here for $1 microseconds, for the duration of that lease.
+	deleteExpiredLeases = `DELETE FROM {schema}.consumer_leases WHERE ctid = ANY (ARRAY(
+		SELECT ctid FROM {schema}.consumer_leases
+		WHERE expires_at < now() AND pg_postmaster_start_time() + duration < now() AND duration < $1::bigint * interval '1 microsecond'
+		FOR UPDATE SKIP LOCKED))`
+
+	selectClaims = `SELECT id, coalesce(claim, 0) FROM {schema}.consumer_jobs WHERE id = ANY ($1)`
+)
+
+// keeper renews the leases of all sources of a driver in one transaction, and deletes the expired leases
+// of other workers.
+type keeper struct {
+	driver  *Driver
+	hurried chan struct{} // capacity 1
+
+	// These are owned by run.
+	renewedAt   time.Time // zero while there is no source
+	outageEnded time.Time
+}
+
+func newKeeper(d *Driver) *keeper { return &keeper{driver: d, hurried: make(chan struct{}, 1)} }
+
+// hurry asks for a renewal soon.
+func (k *keeper) hurry() { notify.Wake(k.hurried) }
+
+// renewalInterval allows two renewals to fail before the shortest lease expires.
+func renewalInterval(sources []*source) time.Duration {
+	interval := forever
+	for _, s := range sources {
+		interval = min(interval, s.options.Lease/3)
+	}
+	return interval
+}
+
+// pause waits for the interval of a background task or for a request, but at least for minPause. It returns
+// false if ctx has ended.
+func pause(ctx context.Context, interval time.Duration, hurried <-chan struct{}) bool {
+	timer := time.NewTimer(interval)
+	defer timer.Stop()
+	wait.Sleep(ctx, min(minPause, interval))
+	select {
+	case <-timer.C:
+	case <-hurried:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+func (k *keeper) run(ctx context.Context) {
+	for next := forever; pause(ctx, next, k.hurried); {
+		sources := k.driver.sources.all()
+		next = renewalInterval(sources)
+		if len(sources) == 0 {
+			k.renewedAt = time.Time{}
+			continue
+		}
+		began := time.Now()
+		err := k.renew(ctx, sources, next)
+		next -= time.Since(began)
+		if err != nil {
+			next = renewalRetry
+		}
+		for _, s := range sources {
+			s.health.setLeaseError(k.driver.wrap("renew the lease", err))
+		}
+	}
+}
+
+// renewal is one lease's part in a round of the keeper.
+type renewal struct {
+	source      *source
+	lease       *lease
+	lostClaims  []int64
+	unconfirmed []*claimedRow
+}
+
+func (k *keeper) renew(ctx context.Context, sources []*source, interval time.Duration) error {
+	// A second attempt, on another connection, must fit in before the lease expires.
+	ctx, cancel := context.WithTimeout(ctx, max(interval, time.Second))
+	defer cancel()
+	tx := pgsql.Begin(k.driver.leases)
+	defer tx.Close()
+	var renewals []renewal
+	var leaseIDs, rowIDs []int64
+	for _, s := range sources {
+		l := s.currentLease()
+		if l == nil {
+			continue
+		}
+		r := renewal{source: s, lease: l, lostClaims: l.unreportedClaims(), unconfirmed: l.unconfirmedRows()}
+		if r.lostClaims != nil {
+			tx.Queue(pgsql.Exec(reportLostClaims, l.id, r.lostClaims))
+		}
+		for _, row := range r.unconfirmed {
+			rowIDs = append(rowIDs, row.id)
+		}
+		renewals = append(renewals, r)
+		leaseIDs = append(leaseIDs, l.id)
+	}
+	claims := map[int64]int64{}
+	if len(rowIDs) > 0 {
+		tx.Queue(readClaims(claims, rowIDs))
+	}
+	var renewed []int64
+	var expired int64
+	began := time.Now()
+	err := tx.Commit(ctx,
+		pgsql.Column(&renewed, renewLeases, leaseIDs),
+		counted(&expired, deleteExpiredLeases, k.reachableFor(interval).Microseconds()))
+	if err != nil {
+		return err
+	}
+	if k.isOverdue(interval) {
+		k.outageEnded = time.Now()
+	}
+	k.renewedAt = time.Now()
+	for _, r := range renewals {
+		r.finish(began, slices.Contains(renewed, r.lease.id), claims)
+	}
+	if expired > 0 || len(renewals) < len(sources) {
+		k.driver.recoverer.hurry()
+	}
+	return nil
+}
+
+// isOverdue reports whether renewals have failed or stalled, which other workers may have suffered too.
+func (k *keeper) isOverdue(interval time.Duration) bool {
+	return !k.renewedAt.IsZero() && time.Since(k.renewedAt) > interval+interval/2
+}
+
+// reachableFor returns the time since the latest outage.
+func (k *keeper) reachableFor(interval time.Duration) time.Duration {
+	if k.isOverdue(interval) {
+		return 0
+	}
+	return time.Since(k.outageEnded)
+}
+
+// readClaims returns a statement that stores the claim of each row that exists in claims.
+func readClaims(claims map[int64]int64, ids []int64) pgsql.Statement {
+	return query(func(row pgsql.Row) error {
+		var id, claim int64
+		err := row.Scan(&id, &claim)
+		claims[id] = claim
+		return err
+	}, selectClaims, ids)
+}
+
+// finish applies a committed round. Its commit has also brought all earlier claims to disk.
+func (r renewal) finish(began time.Time, renewed bool, claims map[int64]int64) {
+	if !renewed {
+		r.end("this consumer's lease was over and its jobs were given to others")
+		return
+	}
+	r.lease.extend(began.Add(r.source.options.Lease))
+	if r.lostClaims != nil {
+		r.lease.markReported(r.lostClaims)
+		r.source.driver.recoverer.hurry()
+	}
+	for _, row := range r.unconfirmed {
+		running := r.lease.confirm(row)
+		claim, exists := claims[row.id]
+		if running && exists && claim != row.claim {
+			r.end("the database has forgotten a claim, so this consumer's jobs are requeued")
+			return
+		}
+	}
+}
+
+func (r renewal) end(message string) {
+	wasAlive := r.lease.lose()
+	if wasAlive {
+		r.source.warn(message, "lease", r.lease.id)
+	}
+}

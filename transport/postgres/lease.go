@@ -1,0 +1,254 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+// maxLostClaims bounds a lease's row. The jobs of an older lost claim were requeued long ago.
+const maxLostClaims = 1000
+
+const (
+	insertLease = `INSERT INTO {schema}.consumer_leases (id, queue, holder, duration, expires_at)
+		VALUES ($1, $2, $3, $4::bigint * interval '1 microsecond', clock_timestamp() + $4::bigint * interval '1 microsecond')`
+
+	// A row that a handler's open transaction has locked is skipped.
+	releaseRows = `UPDATE {schema}.consumer_jobs SET owner = NULL, claim = NULL
+		WHERE ctid = ANY (ARRAY(SELECT ctid FROM {schema}.consumer_jobs WHERE ` + isClaimed + ` FOR UPDATE SKIP LOCKED))`
+
+	// A closed lease stays for a while, so that no crash is counted for the rows that it has left behind.
+	closeLease = `UPDATE {schema}.consumer_leases SET closed = true, expires_at = now() + interval '1 hour' WHERE id = $1`
+
+	deleteEmptyLease = `DELETE FROM {schema}.consumer_leases WHERE id = $3
+		AND NOT EXISTS (SELECT FROM {schema}.consumer_jobs WHERE ` + isClaimed + `)`
+)
+
+// newToken returns the id of a lease or a claim. Unlike the value of a sequence, it does not recur after a
+// failover or a restore, and is known even if the reply is lost.
+func newToken() int64 { return 1 + rand.Int64N(math.MaxInt64) }
+
+// holderName describes this program in consumer_leases.
+func holderName(process string) string {
+	host, _ := os.Hostname()
+	return pgsql.Text(fmt.Sprintf("%s on %s, pid %d", process, host, os.Getpid()))
+}
+
+// holding is how far a lease's row has come.
+type holding uint8
+
+const (
+	unconfirmed holding = iota // its claim may not be on disk yet
+	confirmed
+	settling // a settlement may have changed it
+)
+
+// lease is a row of consumer_leases, and the jobs that it owns. It is safe for concurrent use.
+type lease struct {
+	id     int64
+	queue  string
+	lost   chan struct{}
+	onLost func()
+
+	mu         sync.Mutex
+	expiry     *time.Timer
+	rows       map[*claimedRow]holding
+	lostClaims []int64
+	unreported bool // the server does not know all of lostClaims
+}
+
+// extend records a renewal that is valid until a local time. After that, other workers may have the jobs.
+func (l *lease) extend(until time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.isLost():
+	case l.expiry == nil:
+		l.expiry = time.AfterFunc(time.Until(until), func() { l.lose() })
+	default:
+		l.expiry.Reset(time.Until(until))
+	}
+}
+
+// lose ends the lease for its deliveries, and reports whether it was alive.
+func (l *lease) lose() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isLost() {
+		return false
+	}
+	l.expiry.Stop()
+	close(l.lost)
+	l.onLost()
+	return true
+}
+
+func (l *lease) isLost() bool {
+	select {
+	case <-l.lost:
+		return true
+	default:
+		return false
+	}
+}
+
+func (l *lease) hold(rows []*claimedRow) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range rows {
+		l.rows[r] = unconfirmed
+	}
+}
+
+func (l *lease) beginSettling(r *claimedRow) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rows[r] = settling
+}
+
+func (l *lease) forget(r *claimedRow) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.rows, r)
+}
+
+func (l *lease) unconfirmedRows() (rows []*claimedRow) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for r, state := range l.rows {
+		if state == unconfirmed {
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
+// confirm records that a row's claim is on disk. It returns false if the row is being settled, or has been.
+func (l *lease) confirm(r *claimedRow) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	state, held := l.rows[r]
+	if !held || state == settling {
+		return false
+	}
+	l.rows[r] = confirmed
+	return true
+}
+
+// addLostClaim records a claim that may have taken jobs which the source has not received.
+func (l *lease) addLostClaim(token int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lostClaims = append(l.lostClaims[max(len(l.lostClaims)-maxLostClaims+1, 0):], token)
+	l.unreported = true
+}
+
+// unreportedClaims returns all lost claims, or nil if the server knows them.
+func (l *lease) unreportedClaims() []int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.unreported {
+		return nil
+	}
+	return slices.Clone(l.lostClaims)
+}
+
+func (l *lease) markReported(claims []int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unreported = !slices.Equal(claims, l.lostClaims)
+}
+
+// giveUp returns the statements that requeue the lease's jobs without counting a crash.
+func (l *lease) giveUp() []pgsql.Statement {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ids, claims := keysOf(slices.Collect(maps.Keys(l.rows)))
+	statements := []pgsql.Statement{pgsql.Exec(closeLease, l.id), pgsql.Exec(releaseRows, ids, claims)}
+	if len(l.lostClaims) == 0 {
+		statements = append(statements, pgsql.Exec(deleteEmptyLease, ids, claims, l.id))
+	}
+	return statements
+}
+
+// takeLease gives the source a new lease, and runs further statements in the same transaction.
+func (s *source) takeLease(ctx context.Context, also ...pgsql.Statement) error {
+	l := &lease{id: newToken(), queue: s.binding.Queue, lost: make(chan struct{}), onLost: s.wake, rows: map[*claimedRow]holding{}}
+	holder := holderName(fmt.Sprintf("%s/%d", s.binding.Process, s.binding.Replica))
+	began := time.Now()
+	err := run(ctx, s.driver.work, append(also, pgsql.Exec(insertLease, l.id, l.queue, holder, s.options.Lease.Microseconds()))...)
+	if err != nil {
+		return err
+	}
+	l.extend(began.Add(s.options.Lease))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.leases = append(s.leases, l)
+	return nil
+}
+
+// liveLease returns the current lease, or replaces a lost one. Calls must not overlap.
+func (s *source) liveLease(ctx context.Context) (*lease, error) {
+	l := s.currentLease()
+	if l != nil {
+		return l, nil
+	}
+	err := s.giveUpLostLeases(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = s.takeLease(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.driver.keeper.hurry()
+	s.cursor.rewind()
+	l = s.currentLease()
+	if l == nil {
+		return nil, fmt.Errorf("no answer within the lease of %s: %w", s.options.Lease, context.DeadlineExceeded)
+	}
+	return l, nil
+}
+
+// currentLease returns nil if the lease is lost.
+func (s *source) currentLease() *lease {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.leases) == 0 || s.leases[len(s.leases)-1].isLost() {
+		return nil
+	}
+	return s.leases[len(s.leases)-1]
+}
+
+func (s *source) allLeases() []*lease {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.leases)
+}
+
+// giveUpLostLeases requeues what other workers have not recovered yet. After an outage of the database,
+// that is everything. It is safe to repeat.
+func (s *source) giveUpLostLeases(ctx context.Context) error {
+	for _, l := range s.allLeases() {
+		if !l.isLost() {
+			continue
+		}
+		err := run(ctx, s.driver.work, append(l.giveUp(), s.driver.notification(l.queue))...)
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		s.leases = slices.DeleteFunc(s.leases, func(other *lease) bool { return other == l })
+		s.mu.Unlock()
+		s.driver.watcher.announce(l.queue)
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+package postgres
+
+import (
+	"cmp"
+	"crypto/tls"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Options configures a driver, or one process on it. Zero fields take the stated defaults.
+type Options struct {
+	// Lease is how long a worker may be silent before it counts as crashed. The default is 15s, and
+	// the minimum 1s.
+	Lease time.Duration
+	// Poll is the longest time between two looks for jobs that no notification has announced. The
+	// default is 200ms.
+	Poll time.Duration
+
+	// Schema holds the tables. The default is the schema of the URL, or else the session's search_path.
+	// It is ignored in a binding.
+	Schema string
+	// Pool limits the connections that the driver opens for jobs and stores. Workers use two more, for
+	// leases and for notifications. With Open, the default is the URL's pool_max_conns, or else 8. With
+	// New it is 4. It is ignored in a binding.
+	Pool int
+	// TLS makes TLS mandatory, and replaces the URL's TLS settings. Only Open uses it.
+	TLS *tls.Config
+}
+
+func (o Options) withDefaults() Options {
+	o.Lease = cmp.Or(max(o.Lease, 0), 15*time.Second)
+	o.Poll = cmp.Or(max(o.Poll, 0), 200*time.Millisecond)
+	o.Pool = max(o.Pool, 0)
+	return o
+}
+
+func (o Options) check() error {
+	if o.Lease < time.Second {
+		return core.Setupf("postgres.lease is %s: set at least 1s", o.Lease)
+	}
+	return nil
+}

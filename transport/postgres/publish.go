@@ -1,0 +1,123 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+// maxBody leaves room below PostgreSQL's limit of 1 GB for a value, which also applies to the hexadecimal
+// form in a dump.
+const maxBody = 256 << 20
+
+const insertJobs = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct)
+	SELECT $1, body, priority, clock_timestamp() + delay * interval '1 microsecond', false
+	FROM unnest($2::bytea[], $3::smallint[], $4::bigint[]) AS job (body, priority, delay)`
+
+// publisher inserts the jobs of one queue.
+type publisher struct {
+	driver *Driver
+	queue  string
+
+	mu     sync.RWMutex // read-locked during a Publish
+	closed bool
+}
+
+// OpenPublisher returns a publisher for b's queue. It connects on the first Publish.
+func (d *Driver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishPort, error) {
+	_, err := d.resolve(b)
+	if err != nil {
+		return nil, err
+	}
+	return &publisher{driver: d, queue: b.Queue}, nil
+}
+
+// Publish stores each batch of messages in a transaction. After a failure it sends no further batch.
+func (p *publisher) Publish(ctx context.Context, msgs []core.Message) []error {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	var failure error
+	if p.closed {
+		failure = core.ErrClosed
+	}
+	var errs []error
+	for start := 0; start < len(msgs); {
+		end := start + batchLen(msgs[start:])
+		err := checkSize(msgs[start].Body)
+		if err == nil {
+			if failure == nil {
+				failure = p.insert(ctx, msgs[start:end])
+			}
+			err = failure
+		}
+		if err != nil && errs == nil {
+			errs = make([]error, len(msgs))
+		}
+		for i := start; i < end && err != nil; i++ {
+			errs[i] = err
+		}
+		start = end
+	}
+	return errs
+}
+
+func (p *publisher) insert(ctx context.Context, msgs []core.Message) error {
+	err := run(ctx, p.driver.shared, insertStatement(p.queue, msgs))
+	if err == nil {
+		p.driver.watcher.announce(p.queue)
+	}
+	return p.driver.wrapSetup("publish to "+p.queue, err)
+}
+
+func (p *publisher) Close(context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	return nil
+}
+
+// batchLen returns how many of the first messages make a batch. A large message is alone in its batch.
+func batchLen(msgs []core.Message) int {
+	size := 0
+	for i, m := range msgs {
+		size += len(m.Body)
+		if i == maxBatch || i > 0 && size > maxBatchBytes {
+			return i
+		}
+	}
+	return len(msgs)
+}
+
+func checkSize(body []byte) error {
+	if len(body) > maxBody {
+		return fmt.Errorf("%w: it has %d bytes, and the limit on PostgreSQL is %d", core.ErrTooLarge, len(body), maxBody)
+	}
+	return nil
+}
+
+func insertStatement(queue string, msgs []core.Message) pgsql.Statement {
+	bodies := make([][]byte, len(msgs))
+	priorities := make([]int16, len(msgs))
+	delays := make([]int64, len(msgs))
+	for i, m := range msgs {
+		bodies[i] = m.Body
+		if m.Body == nil { // it would be NULL
+			bodies[i] = []byte{}
+		}
+		priorities[i] = levelOf(m.Priority)
+		delays[i] = microseconds(m.Delay)
+	}
+	return pgsql.Exec(insertJobs, queue, bodies, priorities, delays)
+}
+
+// microseconds rounds a delay up, so that no job is early.
+func microseconds(delay time.Duration) int64 {
+	if delay <= 0 {
+		return 0
+	}
+	return (delay - 1).Microseconds() + 1
+}

@@ -1,0 +1,158 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+// claimGrace is how long a claim may continue after its Receive was interrupted. Abandoning it costs a
+// connection.
+const claimGrace = time.Second
+
+// nextRows returns an expression for the addresses of the next rows of queue $1 that meet a condition, and
+// locks them. It starts after the positions $2 and $3, and stops at $4 rows or after $5 bytes. As an array
+// it is evaluated once, whereas a join may repeat a subquery with its LIMIT.
+//
+// Without an order, the levels follow each other, and a lower one is read only if the higher ones fall short.
+func nextRows(condition, order string) string {
+	return `ARRAY(SELECT ctid FROM (
+		SELECT ctid, sum(size) OVER (ROWS UNBOUNDED PRECEDING) - size AS bytes_before FROM (
+			SELECT job.* FROM unnest('{3,2,1,0,-1}'::smallint[], $2::timestamptz[], $3::bigint[]) AS start (level, due_at, id),
+			LATERAL (SELECT ctid, due_at, id, octet_length(body) AS size FROM {schema}.consumer_jobs
+				WHERE queue = $1 AND priority = start.level AND (due_at, id) > (start.due_at, start.id) AND ` + condition + `
+				ORDER BY due_at, id LIMIT $4 FOR UPDATE SKIP LOCKED) job
+			` + order + ` LIMIT $4) batch) sized
+		WHERE bytes_before < $5)`
+}
+
+func claimStatement(order string) string {
+	return `UPDATE {schema}.consumer_jobs SET owner = $6, claim = $7
+		WHERE ctid = ANY (` + nextRows(`due_at <= now() AND owner IS NULL`, order) + `)
+			AND EXISTS (SELECT FROM {schema}.consumer_leases WHERE id = $6 AND NOT closed)
+			AND NOT EXISTS (SELECT FROM {schema}.consumer_paused_queues WHERE queue = $1)
+		RETURNING ` + rowColumns
+}
+
+var (
+	claimByPriority = claimStatement("")
+	claimByTime     = claimStatement("ORDER BY job.due_at, job.id")
+)
+
+// Receive claims jobs, and waits for the watcher while there are none.
+func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, error) {
+	s.receiving.Lock()
+	defer s.receiving.Unlock()
+	defer s.idle.Store(false)
+	for ctx.Err() == nil && s.fetching.Err() == nil {
+		s.idle.Store(false)
+		select {
+		case <-s.woken: // the claim covers it
+		default:
+		}
+		deliveries, swept, err := s.claim(ctx, min(limit, maxBatch))
+		failedBefore := s.failing
+		s.failing = err != nil
+		switch {
+		case err != nil && (ctx.Err() != nil || s.fetching.Err() != nil):
+			return nil, nil
+		case err != nil:
+			s.cursor.rewind()
+			return nil, s.driver.wrap("claim from "+s.binding.Queue, err)
+		case len(deliveries) > 0:
+			s.active = true
+			return deliveries, nil
+		case failedBefore: // the engine is not ready until a Receive succeeds
+			return nil, nil
+		}
+		s.awaitJobs(ctx, swept)
+	}
+	return nil, nil
+}
+
+// awaitJobs waits after an empty claim. Only an empty sweep shows that the queue has no job.
+func (s *source) awaitJobs(ctx context.Context, swept bool) {
+	var sweepDue <-chan time.Time
+	if swept {
+		s.idle.Store(true)
+		if s.active {
+			s.driver.watcher.hurry()
+		}
+		s.active = false
+	} else {
+		sweepDue = time.After(s.cursor.untilSweep())
+	}
+	select {
+	case <-s.woken:
+	case <-sweepDue:
+	case <-ctx.Done():
+	case <-s.fetching.Done():
+	}
+}
+
+// claim takes up to limit jobs, without waiting for any.
+func (s *source) claim(ctx context.Context, limit int) (deliveries []*core.Delivery, swept bool, err error) {
+	ctx, cancel := wait.WithGrace(ctx, claimGrace, commandTimeout)
+	defer cancel()
+	l, err := s.liveLease(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	after, swept := s.cursor.begin()
+	token := newToken()
+	began := time.Now()
+	rows, now, err := s.claimRows(ctx, l, token, after, limit)
+	if err != nil {
+		if !wasNotSent(err) {
+			l.addLostClaim(token)
+			s.driver.keeper.hurry()
+		}
+		return nil, false, err
+	}
+	if swept {
+		s.cursor.swept(time.Since(began))
+	}
+	if len(rows) == 0 {
+		return nil, swept, nil
+	}
+	slices.SortFunc(rows, runOrder(s.binding.Priority))
+	s.cursor.advance(rows, s.binding.Priority, now)
+	return s.deliver(l, token, rows), swept, nil
+}
+
+// claimRows does not wait for the disk. A crash of the server can undo the claim, which leaves the jobs
+// waiting. Their settlements then match no row, and the keeper ends the lease.
+func (s *source) claimRows(ctx context.Context, l *lease, token int64, after starts, limit int) (rows []jobRow, now time.Time, err error) {
+	tx := pgsql.Begin(s.driver.work)
+	defer tx.Close()
+	tx.CommitAsync()
+	sql := claimByTime
+	if s.binding.Priority == core.PriorityLevels {
+		sql = claimByPriority
+		tx.Queue(pgsql.Exec("SELECT now()").Into(&now))
+	}
+	dues, ids := after.columns()
+	err = tx.Commit(ctx, readRows(&rows, sql, s.binding.Queue, dues, ids, limit, maxBatchBytes, l.id, token))
+	return rows, now, err
+}
+
+// deliver returns nothing if the lease has ended during the claim. The rows are then requeued with its others.
+func (s *source) deliver(l *lease, token int64, rows []jobRow) []*core.Delivery {
+	deliveries := make([]*core.Delivery, len(rows))
+	claimed := make([]*claimedRow, len(rows))
+	for i := range rows {
+		r := &rows[i]
+		claimed[i] = &claimedRow{position: r.position, lease: l, claim: token, level: r.level, direct: r.direct}
+		deliveries[i] = &core.Delivery{Found: core.Count{N: int(r.crashes), Exact: true}, Lost: l.lost, Native: claimed[i]}
+		r.fill(deliveries[i], &s.binding)
+	}
+	l.hold(claimed)
+	if l.isLost() {
+		return nil
+	}
+	return deliveries
+}

@@ -1,0 +1,78 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+// selectFates reads what has become of the rows $1, which the leases $2 have claimed.
+const selectFates = `SELECT job.id IS NOT NULL, coalesce(job.claim, 0), coalesce(job.owner, 0) <> 0,
+		coalesce((SELECT claim FROM {schema}.consumer_dead_letters WHERE job_row = item.id LIMIT 1), 0),
+		(SELECT true FROM {schema}.consumer_leases WHERE id = item.lease AND NOT closed) IS NOT NULL
+	FROM unnest($1::bigint[], $2::bigint[]) WITH ORDINALITY AS item (id, lease, position)
+	LEFT JOIN LATERAL (SELECT id, claim, owner FROM {schema}.consumer_jobs WHERE id = item.id OFFSET 0) job ON true
+	ORDER BY item.position`
+
+// fate is the state of a row that a settlement has not changed.
+type fate struct {
+	exists    bool
+	claim     int64
+	owned     bool
+	deadClaim int64 // of its dead letter, or 0
+	leased    bool  // the lease of the delivery still exists
+}
+
+// explain sets the results of the items that a committed transaction has not applied.
+func (s *source) explain(ctx context.Context, items []*settlement) {
+	if len(items) == 0 {
+		return
+	}
+	ids := make([]int64, len(items))
+	leases := make([]int64, len(items))
+	for i, item := range items {
+		ids[i] = item.row.id
+		leases[i] = item.row.lease.id
+	}
+	var fates []fate
+	err := run(ctx, s.driver.work, query(func(row pgsql.Row) error {
+		var f fate
+		err := row.Scan(&f.exists, &f.claim, &f.owned, &f.deadClaim, &f.leased)
+		fates = append(fates, f)
+		return err
+	}, selectFates, ids, leases))
+	for i, item := range items {
+		if err != nil {
+			item.result = s.driver.wrap("settle a job of "+s.binding.Queue, err)
+			continue
+		}
+		item.result = fates[i].resultOf(item)
+		if !fates[i].leased {
+			s.driver.keeper.hurry()
+		}
+	}
+}
+
+// resultOf reports success only if the database holds the item's outcome.
+func (f fate) resultOf(item *settlement) error {
+	sameClaim := f.claim == item.row.claim
+	var applied bool
+	switch {
+	case sameClaim && f.owned:
+		return cmp.Or(item.refusal, errRowLocked)
+	case item.Verdict == core.VerdictDone:
+		// An earlier try or the handler's own transaction has deleted the row. Without the lease, it may
+		// also have been another worker.
+		applied = !f.exists && f.deadClaim == 0 && f.leased
+	case item.Verdict == core.VerdictDead:
+		applied = item.row.inDoubt && f.deadClaim == item.row.claim
+	default:
+		applied = item.row.inDoubt && sameClaim
+	}
+	if !applied {
+		return core.ErrStale
+	}
+	return nil
+}

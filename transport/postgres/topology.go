@@ -1,0 +1,88 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// tables are those that every queue uses.
+var tables = []struct{ name, purpose string }{
+	{name: "consumer_jobs", purpose: "ready, delayed and running jobs"},
+	{name: "consumer_leases", purpose: "leases of the workers"},
+	{name: "consumer_paused_queues", purpose: "paused queues"},
+	{name: "consumer_dead_letters", purpose: "dead letters"},
+}
+
+// isOurs selects the rows of pg_class c that are the tables $2 in schema $1.
+const isOurs = `c.relname = ANY ($2) AND CASE $1 WHEN '' THEN pg_table_is_visible(c.oid)
+	ELSE c.relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = $1) END`
+
+var (
+	_ transport.TopologyManager = (*Driver)(nil)
+	_ transport.TemporaryQueuer = (*Driver)(nil)
+)
+
+// Topology implements transport.TopologyManager. All queues of a schema share its tables.
+func (d *Driver) Topology(b core.Binding) ([]transport.Object, error) {
+	_, err := d.resolve(b)
+	if err != nil {
+		return nil, err
+	}
+	objects := make([]transport.Object, len(tables))
+	for i, table := range tables {
+		objects[i] = transport.Object{Kind: "table", Name: table.name, Purpose: table.purpose}
+		if d.options.Schema != "" {
+			objects[i].Name = d.options.Schema + "." + table.name
+		}
+	}
+	return objects, nil
+}
+
+// DiffTopology implements transport.TopologyManager.
+func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.Object, error) {
+	objects, err := d.Topology(b)
+	if err != nil {
+		return nil, err
+	}
+	var existing []string
+	err = run(ctx, d.shared, pgsql.Column(&existing, `SELECT relname::text FROM pg_class c WHERE `+isOurs, d.options.Schema, pgsql.Queues.Tables()))
+	if err != nil {
+		return nil, d.wrapSetup("list the tables", err)
+	}
+	for i, table := range tables {
+		objects[i].State = transport.ObjectMissing
+		if slices.Contains(existing, table.name) {
+			objects[i].State = transport.ObjectOK
+		}
+	}
+	return objects, nil
+}
+
+// ApplyTopology implements transport.TopologyManager with [Driver.Migrate].
+func (d *Driver) ApplyTopology(ctx context.Context, b core.Binding) error {
+	_, err := d.resolve(b)
+	if err != nil {
+		return err
+	}
+	return d.Migrate(ctx)
+}
+
+// TemporaryQueue implements transport.TemporaryQueuer.
+func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func(context.Context) error, error) {
+	b.Queue = name
+	_, err := d.resolve(b)
+	if err != nil {
+		return b, nil, err
+	}
+	return b, func(ctx context.Context) error {
+		var deletions []pgsql.Statement
+		for _, table := range tables {
+			deletions = append(deletions, pgsql.Exec("DELETE FROM {schema}."+table.name+" WHERE queue = $1", name))
+		}
+		return d.wrapSetup("remove queue "+name, pgsql.Run(ctx, d.shared, deletions...))
+	}, nil
+}
