@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -237,9 +237,11 @@ func TestFaults(t *testing.T) {
 	})
 	simulate(t, "the reply that releases a step is lost", "", func(_ *testing.T, s *simulation) {
 		var lost atomic.Bool
-		s.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
+		resultOfA := regexp.MustCompile(`(r1|Result):"a"`) // a field on Redis, or a column
+		s.State.Intercept(func(_ context.Context, _ []state.Call, apply func() error) error {
 			err := apply()
-			if slices.Contains(calls[0].Args, `"a"`) && !lost.Swap(true) { // the result of a
+			hasResult := resultOfA.MatchString(fmt.Sprint(s.State.Snapshot()))
+			if hasResult && !lost.Swap(true) {
 				return errInjected
 			}
 			return err

@@ -3,7 +3,6 @@ package workflow
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -40,15 +38,21 @@ func TestRetryTakesAProcessOfTheConfigForPresentEvenWithoutAHost(t *testing.T) {
 
 func nothing(context.Context, *core.Job) error { return nil }
 
+// unchangeableStore fails an operator's changes.
+type unchangeableStore struct{ store }
+
+func (unchangeableStore) control(context.Context, string, command) (effects, error) {
+	return effects{}, core.ErrUnavailable
+}
+
+func (unchangeableStore) remove(context.Context, []string) (effects, error) {
+	return effects{}, core.ErrUnavailable
+}
+
 func TestReassignReportsAFailedChange(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w", newStep("a"))
-		r.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
-			if slices.Contains(calls[0].Args, string(actionReassign)) {
-				return sim.ErrInjected
-			}
-			return apply()
-		})
+		r.w.store = unchangeableStore{r.w.store}
 		wantError(t, errorOf(r.w.Reassign(r.ctx, "p", "q")), core.ErrUnavailable, "")
 	})
 }
@@ -74,12 +78,7 @@ func TestRemoveAllTakesOnlyOldWorkflowsInAFinalState(t *testing.T) {
 func TestRemoveAllStopsAtAFailedRemoval(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w")
-		r.State.Intercept(func(_ context.Context, calls []state.Call, apply func() error) error {
-			if slices.Contains(calls[0].Args, "remove") {
-				return sim.ErrInjected
-			}
-			return apply()
-		})
+		r.w.store = unchangeableStore{r.w.store}
 		wantError(t, errorOf(r.w.RemoveAll(r.ctx, Succeeded, 0, false)), core.ErrUnavailable, "")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 var invalidDocuments = map[string]string{
@@ -55,7 +56,7 @@ func submitDocument(t *testing.T, w *Workflows, document string) (id string, err
 
 func TestInvalidDocumentsChangeNothing(t *testing.T) {
 	t.Parallel()
-	memory := state.NewMemoryBackend()
+	memory := sim.NewStore()
 	w, broker := open(t, memory)
 	for document, want := range invalidDocuments {
 		if _, err := submitDocument(t, w, document); err == nil || !strings.Contains(err.Error(), want) {

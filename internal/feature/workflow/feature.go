@@ -83,7 +83,7 @@ func (w *Workflows) open() (store, error) {
 	}
 	shared, err := w.service.HostsState("workflows")
 	if err == nil {
-		w.store = newScripts(shared.Separate("workflows"))
+		w.store = storeOn(shared.Separate("workflows"))
 	}
 	return w.store, err
 }

@@ -24,6 +24,7 @@ var smallScripts = loadChangeScripts(func(name string) *state.Script {
 	paths, _ := fs.Glob(sources, "lua/*")
 	for _, path := range paths {
 		text, _ := sources.ReadFile(path)
+		text = bytes.Replace(text, []byte("budget = budget - #s[letter] / 1000"), nil, 1) // tables have no such fields
 		files[path] = &fstest.MapFile{Data: bytes.Replace(text, []byte("local budget = 1000"), []byte("local budget = 4"), 1)}
 	}
 	if !bytes.Contains(files["lua/records.lua"].Data, []byte("local budget = 4")) {
@@ -31,6 +32,15 @@ var smallScripts = loadChangeScripts(func(name string) *state.Script {
 	}
 	return state.LoadScript(files, name)
 })
+
+func withSmallBudget(shared *state.Store) store {
+	if shared.HasTables() {
+		return &tables{Store: shared, budget: 4}
+	}
+	small := newScripts(shared)
+	small.lua = smallScripts
+	return small
+}
 
 // modelStep is a step with the behaviour of its handler.
 type modelStep struct {
@@ -314,10 +324,9 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 	t.Parallel()
 	teststate.EachBackend(t, func(t *testing.T, backend state.Backend) {
 		w, _ := open(t, backend)
-		small := newScripts(state.New(backend, slog.New(slog.DiscardHandler)))
-		small.lua = smallScripts
+		small := withSmallBudget(state.New(backend, slog.New(slog.DiscardHandler)))
 		seeds := uint64(4)
-		if strings.HasSuffix(t.Name(), "redis") {
+		if strings.HasSuffix(t.Name(), "redis") || strings.HasSuffix(t.Name(), "memory") {
 			seeds = 60
 			if testenv.IsFull() {
 				seeds = 1500

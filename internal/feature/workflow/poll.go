@@ -81,7 +81,7 @@ func (w *Workflows) maintain(ctx context.Context, st store, a *agenda) (pause ti
 		pause = 0
 	}
 	if len(a.due) > 0 {
-		e, err := st.maintain(ctx, a.due)
+		e, err := st.maintain(ctx, a.dueOnce())
 		w.driveLater(e)
 		if err == nil {
 			pause = 0

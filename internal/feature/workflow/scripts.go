@@ -42,7 +42,7 @@ var (
 	reportScript   = loadScript("report")
 )
 
-// scripts is the store on Redis or in memory.
+// scripts is the store on Redis.
 type scripts struct {
 	*state.Store
 	lua *changeScripts

@@ -1,7 +1,6 @@
 package workflow
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -110,29 +109,17 @@ func parseHeader(f []string) (*header, error) {
 	if version != "1" || json.Unmarshal([]byte(encoded), &stored) != nil {
 		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads version 1", quote(id), version)
 	}
-	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), trace: stored.Trace, now: timeOf(now), auditedAt: timeOf(audited)}
+	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), now: timeOf(now), auditedAt: timeOf(audited)}
 	h.Status = Status{ID: id, Name: stored.Name, State: state, CreatedAt: timeOf(created), ExpiresAt: timeOf(timer)}
 	if state == Running {
 		h.Stopping, h.StalledProcess = stopped != "", stalled
 	} else {
 		h.FinishedAt = timeOf(finished)
 	}
-	if parts := strings.Split(stored.Trace["traceparent"], "-"); len(parts) > 1 {
-		h.TraceID = parts[1]
-	}
+	h.setTrace(stored.Trace)
 	for i, n := range counts {
 		h.Counts.add(stateOf(stateLetters[i:]), number(n))
 	}
-	switch {
-	case state == Succeeded:
-	case stopped == "cancel":
-		h.Error = "the workflow was cancelled"
-	case stopped == "timeout":
-		h.Error = "the workflow timed out after " + h.timeout.String()
-	case causePlan != "":
-		h.FailedStep = parsePlan(causePlan).name
-		failure := describeFailure(stateOf(causeRecord), causeAttempt.reason)
-		h.Error = fmt.Sprintf("step %s %s: %s", quote(h.FailedStep), failure, cmp.Or(causeAttempt.err, causeAttempt.reason))
-	}
+	h.explainFailure(stopped, parsePlan(causePlan).name, stateOf(causeRecord), causeAttempt)
 	return h, nil
 }

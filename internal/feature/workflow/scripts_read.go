@@ -7,9 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/tracking"
 )
 
 // readFields is the most fields in one call.
@@ -98,7 +96,7 @@ func (s *scripts) steps(ctx context.Context, run string, indexes []int, wanted s
 		values = append(values, part...)
 		for len(values) >= len(letters) {
 			if values[0] == "" {
-				return host.Errorf(tracking.ErrNotFound, "the workflow has just been deleted")
+				return errJustDeleted
 			}
 			if !visit(parseStep(ref{run, indexes[0]}, letters, values)) {
 				return nil
@@ -132,10 +130,7 @@ func parseStep(r ref, letters string, values []string) storedStep {
 		index: r.index, parent: p.parent, complete: strings.HasPrefix(field('s'), "Sy"), needs: indexRanges(field('e')), added: indexRanges(field('c')),
 		StepStatus: StepStatus{Name: p.name, Process: p.process, Type: p.jobType, When: p.when, State: stateOf(field('s')), JobID: r.jobID()},
 	}
-	if s.State != StepWaiting && s.State != StepSkipped { // otherwise any attempt is from before a retry
-		last := parseAttempt(field('o'))
-		s.Attempt, s.Reason, s.Error, s.StartedAt, s.FinishedAt = last.number, last.reason, last.err, last.started, last.ended
-	}
+	s.setAttempt(parseAttempt(field('o')))
 	if s.State == StepSucceeded && field('r') != "" {
 		s.Result = []byte(field('r'))
 	}

@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -219,13 +220,15 @@ const (
 	refusedExists     refusalKind = "exists"
 	refusedTooMany    refusalKind = "too many"
 	refusedNotRunning refusalKind = "not running"
+	refusedNameTaken  refusalKind = "name taken"
 
-	refusedSucceeded refusalKind = "succeeded"
-	refusedDead      refusalKind = "dead"
-	refusedStopped   refusalKind = "stopped"
-	refusedEnded     refusalKind = "ended"
-	refusedOwned     refusalKind = "owned"    // for now: another delivery has the lease
-	refusedResuming  refusalKind = "resuming" // for now: a retry is waiting for cleanup steps
+	refusedSucceeded  refusalKind = "succeeded"
+	refusedDead       refusalKind = "dead"
+	refusedStopped    refusalKind = "stopped"
+	refusedEnded      refusalKind = "ended"
+	refusedSuperseded refusalKind = "superseded"
+	refusedOwned      refusalKind = "owned"    // for now: another delivery has the lease
+	refusedResuming   refusalKind = "resuming" // for now: a retry is waiting for cleanup steps
 
 	refusedStepsRunning refusalKind = "steps running"
 )
@@ -266,6 +269,10 @@ type agenda struct {
 }
 
 const auditRuns = 200
+
+// dueOnce lists a run once even if its timer and its work are both due. A script would take the
+// second mention for a second timeout, which cancels the cleanup steps.
+func (a *agenda) dueOnce() []string { return slices.Compact(slices.Sorted(slices.Values(a.due))) }
 
 type totals struct {
 	byState map[State]int

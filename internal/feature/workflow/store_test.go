@@ -13,7 +13,9 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/table"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/teststate"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -47,9 +49,19 @@ func eventually(t *testing.T, done func() bool) {
 
 func TestLargeWorkflowIsStoredReadAndDeletedInParts(t *testing.T) {
 	t.Parallel()
+	t.Run("redis", func(t *testing.T) {
+		server := testredis.Start(t).Client()
+		playLargeWorkflow(t, state.NewRedis(server, "test", false), func() int { return int(server.DBSize(t.Context()).Val()) })
+	})
+	t.Run("memory", func(t *testing.T) {
+		db := new(table.Memory)
+		playLargeWorkflow(t, state.OnTables(db), func() int { return len(db.Snapshot()) })
+	})
+}
+
+func playLargeWorkflow(t *testing.T, backend state.Backend, stored func() int) {
 	const n, large = 2600, 12
-	server := testredis.Start(t).Client()
-	w, broker := open(t, state.NewRedis(server, "test", false))
+	w, broker := open(t, backend)
 	id, _, err := w.Submit(t.Context(), Definition{Steps: fanOut(n), Retention: time.Millisecond})
 	must(t, err)
 	eventually(t, func() bool { return len(broker.Held("p").Ready) == n })
@@ -82,12 +94,16 @@ func TestLargeWorkflowIsStoredReadAndDeletedInParts(t *testing.T) {
 
 	succeedAll(t, w, broker.Held("p").Ready[n:], result)
 	w.spawn(func() { _ = w.poll(t.Context(), true) })
-	eventually(t, func() bool { return server.DBSize(t.Context()).Val() == 0 })
+	eventually(t, func() bool { return stored() == 0 })
 }
 
 func TestListPagesAndMetrics(t *testing.T) {
 	t.Parallel()
-	w, _ := open(t, state.NewMemoryBackend())
+	teststate.EachBackend(t, testListPagesAndMetrics)
+}
+
+func testListPagesAndMetrics(t *testing.T, backend state.Backend) {
+	w, _ := open(t, backend)
 	for i := range 5 {
 		_, _, err := w.Submit(t.Context(), Definition{ID: strconv.Itoa(i), Steps: fanOut(0)[:i%2]})
 		must(t, err)

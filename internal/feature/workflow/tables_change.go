@@ -1,0 +1,237 @@
+package workflow
+
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/internal/table"
+)
+
+const (
+	// maxRoundTrips is the number of unforeseen reads that use up a budget. It keeps a call short
+	// when the steps of a large graph are linked in no order.
+	maxRoundTrips = 100
+	// A step that must be read brings this many neighbours along, or more if the rules go through
+	// the steps in order.
+	nearSteps, maxReadAhead = 4, 128
+)
+
+// change is a transaction that reads each workflow and step once, changes it in memory, and writes it in save.
+type change struct {
+	tx      *table.Tx
+	budget  float64 // the work that is left, in steps
+	effects effects
+
+	workflows map[string]*openWorkflow // nil for a run that does not exist
+	opened    []*openWorkflow
+	releases  []release
+	spentJobs []jobRow // to delete, after the releases have read theirs
+
+	roundTrips int
+	announced  map[ref]int // the value of roundTrips when each step was asked for
+
+	earlyProcess, earlyOwner string // for an early admission, until a step has got it
+}
+
+// openWorkflow is a workflow in a change.
+type openWorkflow struct {
+	workflowRow
+	*change
+	stored workflowRow // its state is empty for a new one
+	nodes  map[int]*node
+
+	readAhead int
+	ownsWork  bool    // this call may continue work that is leased
+	endings   []State // that it has reached in this call
+	isDeleted bool
+}
+
+// node is a step in a change.
+type node struct {
+	stepRow
+	stored   stepRow
+	replayed bool // the caller holds its job
+}
+
+// release is a step to publish, without its job.
+type release struct {
+	released
+	process string
+	delay   time.Duration
+}
+
+func (c *change) now() time.Time { return c.tx.Now() }
+
+// lock also announces the workflows. Call it once, before open.
+func (c *change) lock(runs ...string) {
+	lockRuns(c.tx, runs)
+	for _, run := range runs {
+		workflowRows.Load(c.tx, workflowRow{Run: run})
+	}
+}
+
+// announce has a range of steps read with the next round trip.
+func (c *change) announce(run string, first, last int) {
+	for index := max(first, 0); index <= last; index++ {
+		r := ref{run: run, index: index}
+		if !c.isAnnounced(r) {
+			c.announced[r] = c.roundTrips
+			stepRows.Load(c.tx, stepRow{Run: run, Step: index})
+		}
+	}
+}
+
+func (c *change) isAnnounced(r ref) bool {
+	_, ok := c.announced[r]
+	return ok
+}
+
+func (c *change) countRoundTrip() {
+	c.roundTrips++
+	if c.roundTrips >= maxRoundTrips {
+		c.budget = min(c.budget, 0)
+	}
+}
+
+// openAny returns a workflow in any state, or nil.
+func (c *change) openAny(run string) *openWorkflow {
+	w, known := c.workflows[run]
+	if known {
+		return w
+	}
+	row, found := workflowRows.Get(c.tx, workflowRow{Run: run})
+	if !found {
+		c.workflows[run] = nil
+		return nil
+	}
+	w = c.adopt(row)
+	w.stored = row
+	return w
+}
+
+func (c *change) adopt(row workflowRow) *openWorkflow {
+	w := &openWorkflow{workflowRow: row, change: c, nodes: map[int]*node{}, readAhead: nearSteps}
+	c.workflows[row.Run], c.opened = w, append(c.opened, w)
+	return w
+}
+
+// open returns nil for a workflow that does not exist, or is being deleted.
+func (c *change) open(run string) *openWorkflow {
+	w := c.openAny(run)
+	if w == nil || w.State == deleting {
+		return nil
+	}
+	return w
+}
+
+// openStep returns a nil step if it or its workflow does not exist.
+func (c *change) openStep(r ref) (*openWorkflow, *node) {
+	w := c.open(r.run)
+	if w == nil || r.index > w.Steps {
+		return w, nil
+	}
+	return w, w.step(r.index)
+}
+
+// step returns a step that exists. Step 0 stands for the submission, which adds the first steps.
+func (w *openWorkflow) step(index int) *node {
+	s := w.nodes[index]
+	if s != nil {
+		return s
+	}
+	r := ref{run: w.Run, index: index}
+	if !w.isAnnounced(r) {
+		w.announceAround(index)
+	}
+	if w.announced[r] == w.roundTrips {
+		w.countRoundTrip()
+	}
+	row, _ := stepRows.Get(w.tx, blankStep(w.Run, index))
+	s = &node{stepRow: row, stored: row}
+	w.nodes[index] = s
+	return s
+}
+
+// announceAround guesses the direction of the rules from the steps that they have asked for.
+func (w *openWorkflow) announceAround(index int) {
+	before, after := nearSteps, nearSteps
+	for distance := 1; distance <= nearSteps; distance++ {
+		if w.isAnnounced(ref{run: w.Run, index: index - distance}) {
+			after = w.readAhead
+		}
+		if w.isAnnounced(ref{run: w.Run, index: index + distance}) {
+			before = w.readAhead
+		}
+	}
+	w.readAhead = min(2*w.readAhead, maxReadAhead)
+	w.announce(w.Run, index-before, min(index+after, w.Steps))
+}
+
+// listOf returns the needs or the added steps.
+func (w *openWorkflow) listOf(s *node, kind listKind) indexRanges {
+	if s.longBytes(kind) > 0 {
+		w.countRoundTrip()
+		w.budget = max(w.budget-float64(s.longBytes(kind))/1000, w.budget/2) // the longest list must still make progress
+	}
+	steps, _ := s.list(w.tx, kind) // the lock keeps it from being deleted
+	return steps
+}
+
+// release hands a step to the caller, who must publish it and confirm that.
+func (w *openWorkflow) release(s *node) *released {
+	w.budget -= float64(s.JobBytes) / 2000
+	jobRows.Load(w.tx, s.jobKey())
+	step := released{jobRef: s.job(), conditional: s.Condition != WhenSucceeded}
+	w.releases = append(w.releases, release{released: step, process: s.Process, delay: s.Delay})
+	return &w.releases[len(w.releases)-1].released
+}
+
+func (c *change) refuse(why refusalKind, position int) {
+	c.effects.refusals = append(c.effects.refusals, refusal{why: why, position: position})
+}
+
+func (c *change) notify(kind noticeKind, workflowID, detail string) {
+	c.effects.notices = append(c.effects.notices, notice{kind: kind, workflowID: workflowID, detail: detail})
+}
+
+func (c *change) save() {
+	for _, w := range c.opened {
+		if w.changesTotals() {
+			totalsRows.Load(c.tx, totalsRow{Shard: shardOf(w.Run)})
+		}
+	}
+	c.saveReleases()
+	jobRows.Delete(c.tx, c.spentJobs...)
+	for _, w := range c.opened {
+		w.saveTotals()
+		w.saveRows()
+	}
+}
+
+func (c *change) saveReleases() {
+	if len(c.releases) > 0 {
+		c.effects.released = map[string][]released{}
+	}
+	for _, r := range c.releases {
+		job, _ := jobRows.Get(c.tx, jobRow{Run: r.run, Step: r.index}) // without it, the publisher fails the step
+		r.job = micros(r.delay) + " " + job.Envelope
+		c.effects.released[r.process] = append(c.effects.released[r.process], r.released)
+		entry := r.outboxKey(r.process)
+		entry.LeasedUntil = c.now().Add(leaseTime)
+		outboxRows.Put(c.tx, entry)
+	}
+}
+
+func (w *openWorkflow) saveRows() {
+	if w.isDeleted {
+		workflowRows.Delete(w.tx, w.workflowRow)
+		return
+	}
+	if w.workflowRow != w.stored {
+		workflowRows.Put(w.tx, w.workflowRow)
+	}
+	for _, s := range w.nodes {
+		if s.stepRow != s.stored {
+			stepRows.Put(w.tx, s.stepRow)
+		}
+	}
+}

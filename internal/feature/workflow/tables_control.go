@@ -1,0 +1,177 @@
+package workflow
+
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+const (
+	// cleanupTime is from a timeout until running steps and cleanup steps are cancelled too.
+	cleanupTime = time.Hour
+	// deletionCost is the share of a budget that deleting a step takes.
+	deletionCost = 3
+)
+
+func (t *tables) advance(ctx context.Context, runs []string) (effects, error) {
+	return t.change(ctx, func(c *change) {
+		c.lock(runs...)
+		for _, run := range runs {
+			w := c.open(run)
+			if w != nil {
+				w.ownsWork = true
+				c.announce(run, w.WorkStep, w.WorkStep)
+			}
+		}
+		c.advanceAll()
+	})
+}
+
+func (t *tables) control(ctx context.Context, run string, cmd command) (effects, error) {
+	commandID := state.NewOwner() // by which a resent call is recognized
+	return t.change(ctx, func(c *change) {
+		c.lock(run)
+		w, why := c.open(run), refusedMissing
+		if w != nil {
+			why = w.obey(cmd, commandID)
+		}
+		if why != "" {
+			c.refuse(why, 0)
+			return
+		}
+		w.CommandID = commandID
+		c.advanceAll()
+	})
+}
+
+// obey changes nothing if it refuses the command.
+func (w *openWorkflow) obey(cmd command, commandID string) refusalKind {
+	switch {
+	case w.CommandID == commandID:
+		w.ownsWork = true
+	case cmd.action == actionRetry || cmd.action == actionRepeat:
+		return w.retry(cmd)
+	case w.State == Cancelled:
+	case w.State != Running:
+		return refusalKind(w.State)
+	case cmd.action == actionReassign:
+		w.reassignSteps(cmd.from, cmd.to)
+	case cmd.action == actionForce && w.StopLevel < stopAll:
+		w.stop(stopAll, stoppedByCancel)
+	case w.StopLevel == 0:
+		w.stop(stopQueued, stoppedByCancel)
+	}
+	return ""
+}
+
+func (w *openWorkflow) retry(cmd command) refusalKind {
+	if cmd.from == "" {
+		cmd.from, cmd.to = w.StalledProcess, w.StalledProcess
+	}
+	hasFailed, level := w.Failed+w.Cancelled+w.StopLevel > 0, withdrawCleanup
+	switch {
+	case w.State == Succeeded || !hasFailed && cmd.from == "":
+		return refusalKind(w.State)
+	case cmd.action == actionRepeat && w.Running > 0:
+		return refusedStepsRunning
+	case cmd.action == actionRepeat:
+		level = repeatCleanup
+	}
+	if hasFailed {
+		w.startTimeout()
+		w.StoppedBy, w.StopLevel, w.Retrying, w.ownsWork = "", 0, true, true
+		w.resume(level)
+	}
+	if cmd.from != "" {
+		w.reassignSteps(cmd.from, cmd.to)
+	}
+	return ""
+}
+
+func (w *openWorkflow) reassignSteps(from, to string) {
+	if w.StalledProcess == from && from != to {
+		w.setStalled("")
+	}
+	w.ReassignFrom, w.ReassignTo, w.ownsWork = from, to, true
+	w.restart()
+}
+
+func (t *tables) maintain(ctx context.Context, runs []string) (effects, error) {
+	return t.visit(ctx, runs, func(w *openWorkflow) {
+		switch {
+		case !hasPassed(w.DueAt, w.now()):
+		case w.State != Running:
+			w.delete()
+		default:
+			w.stop(min(w.StopLevel+1, stopAll), stoppedByTimeout)
+			w.DueAt = w.now().Add(cleanupTime)
+		}
+	})
+}
+
+func (t *tables) remove(ctx context.Context, runs []string) (effects, error) {
+	return t.visit(ctx, runs, func(w *openWorkflow) {
+		if w.State == Running {
+			w.refuse(refusalKind(Running), 0)
+		} else {
+			w.delete()
+		}
+	})
+}
+
+// visit applies a rule that may delete workflows, and takes over their abandoned work.
+func (t *tables) visit(ctx context.Context, runs []string, rule func(*openWorkflow)) (effects, error) {
+	return t.change(ctx, func(c *change) {
+		c.lock(runs...)
+		deletable := int(c.budget/deletionCost) + 1
+		for _, run := range runs {
+			w := c.openAny(run)
+			if w != nil && w.State != Running {
+				n := min(w.Steps, deletable)
+				c.announce(run, w.Steps-n+1, w.Steps)
+				c.announce(run, 0, 0)
+				deletable -= n
+			}
+		}
+		for _, w := range c.opened {
+			rule(w)
+			w.ownsWork = w.ownsWork || hasPassed(w.WorkLeasedUntil, c.now())
+		}
+		c.advanceAll()
+	})
+}
+
+// delete removes a workflow's steps within the budget, and then the workflow.
+func (w *openWorkflow) delete() {
+	if w.State != deleting {
+		w.State, w.DueAt, w.CreatedAt, w.WorkLeasedUntil = deleting, w.now(), time.Time{}, time.Time{}
+	}
+	for ; w.Steps > 0 && w.budget > 0; w.Steps-- {
+		w.deleteStep(w.step(w.Steps))
+		w.budget -= deletionCost
+	}
+	if w.Steps > 0 {
+		w.effects.deleting = append(w.effects.deleting, w.Run)
+		return
+	}
+	w.deleteStep(w.step(0))
+	w.isDeleted = true
+}
+
+func (w *openWorkflow) deleteStep(s *node) {
+	w.leaveOutbox(s)
+	stepRows.Delete(w.tx, s.stepRow)
+	nameRows.Delete(w.tx, nameRow{Run: w.Run, Name: s.Name})
+	if s.JobBytes > 0 {
+		jobRows.Delete(w.tx, s.jobKey())
+	}
+	if s.ResultBytes > 0 {
+		resultRows.Delete(w.tx, s.resultKey())
+	}
+	for _, kind := range []listKind{listNeeds, listAdded} {
+		if s.longBytes(kind) > 0 {
+			longListRows.Delete(w.tx, s.listKey(kind))
+		}
+	}
+}

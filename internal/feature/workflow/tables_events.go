@@ -1,0 +1,106 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+)
+
+// failedStates has the state in which each of these events leaves its step.
+var failedStates = map[eventKind]jobState{eventDead: jobDead, eventCrashed: jobDead, eventFailed: jobFailed, eventCancelled: jobCancelled}
+
+func (t *tables) record(ctx context.Context, process string, events []event, earlyOwner string) (effects, error) {
+	return t.change(ctx, func(c *change) {
+		c.earlyProcess, c.earlyOwner = process, earlyOwner
+		c.lock(runsOf(events)...)
+		for _, e := range events {
+			c.announce(e.run, e.index, e.index)
+			if e.kind == eventSucceeded { // the submission often waits for it, and so does the next step
+				c.announce(e.run, 0, 0)
+				c.announce(e.run, e.index+1, e.index+1)
+			}
+		}
+		for _, e := range events {
+			w, s := c.openStep(e.ref)
+			switch {
+			case e.kind == eventDropped:
+				withdrawnRows.Delete(c.tx, e.withdrawnKey(process))
+			case s != nil:
+				e.revision = cmp.Or(e.revision, s.Revision)
+				w.apply(s, e)
+			case e.kind == eventSucceeded:
+				c.notify(noticeMissing, e.run, "")
+			}
+		}
+		c.advanceAll()
+	})
+}
+
+func (w *openWorkflow) apply(s *node, e event) {
+	if e.kind == eventSucceeded && s.State.isActive() { // the success of any copy counts
+		w.succeed(s, e)
+		return
+	}
+	if e.kind == eventStarted || e.kind == eventUnstarted {
+		w.endEarlyAdmission(s, e)
+		return
+	}
+	holder := s.holder(w.now())
+	isOvertaken := holder != "" && holder != e.owner && s.State == jobRunning
+	if s.LeaseOwner == e.owner && (e.queued == nil || !e.queued.abandoned) {
+		s.endLease()
+	}
+	switch {
+	case !s.State.isActive() || e.revision < s.Revision:
+	case e.kind == eventResult:
+		s.setResult(w.tx, e.value)
+	case !isOvertaken || e.kind == eventReplaced || e.kind == eventCrashed:
+		w.applyToCurrentJob(s, e)
+	}
+}
+
+func (w *openWorkflow) succeed(s *node, e event) {
+	s.setAttempt(e.ended)
+	if e.value != "" {
+		s.setResult(w.tx, e.value)
+	}
+	if !s.isCleanup() { // a retry may repeat a cleanup step
+		s.JobBytes, w.spentJobs = 0, append(w.spentJobs, s.jobKey())
+	}
+	s.endLease()
+	w.finish(s, jobSucceeded)
+}
+
+func (w *openWorkflow) endEarlyAdmission(s *node, e event) {
+	switch {
+	case s.State != jobAdmitted || s.LeaseOwner != "" && s.LeaseOwner != e.owner:
+	case e.kind == eventStarted:
+		w.setStepState(s, jobRunning)
+	default:
+		s.endLease()
+		w.requeue(s, jobReleased)
+	}
+}
+
+func (w *openWorkflow) applyToCurrentJob(s *node, e event) {
+	if e.revision > s.Revision {
+		w.setRevision(s, e.revision)
+	}
+	s.setAttempt(e.ended)
+	state, ends := failedStates[e.kind]
+	switch {
+	case ends:
+		w.finish(s, state)
+		return
+	case e.kind == eventDeleted:
+		w.resend(s)
+		return
+	case e.kind == eventMoved:
+		w.setProcess(s, e.value)
+	}
+	if e.queued != nil {
+		s.setAtBroker(brokerJob{due: w.now().Add(max(e.queued.delay, 0)), attempt: max(e.queued.attempt, 0), returnedBy: e.owner})
+	}
+	if e.kind == eventReturned {
+		w.requeue(s, jobReturned)
+	}
+}

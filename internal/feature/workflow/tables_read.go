@@ -1,0 +1,192 @@
+package workflow
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/table"
+)
+
+// One transaction reads at most this many names or steps, and about this many bytes of results and lists.
+const (
+	readRows  = 1000
+	readBytes = 2 << 20
+)
+
+func (t *tables) header(ctx context.Context, id string) (*header, error) {
+	found, err := state.Query(ctx, t.Store, func(tx *table.Tx) []*header {
+		auditRows.Load(tx, auditRow{})
+		return describeAll(tx, workflowsByID.Scan(tx, table.Of(id)))
+	})
+	if len(found) == 0 {
+		return nil, err
+	}
+	return found[0], nil
+}
+
+func (t *tables) headers(ctx context.Context, q listing) (found []*header, counts totals, err error) {
+	index, page := workflowsByAge, table.Range{Descending: !q.oldest, Limit: q.limit}
+	if q.stalled {
+		index = stalledWorkflows
+	} else if q.state != "" {
+		index, page.Equal = workflowsByState, []any{q.state}
+	}
+	if !q.oldest && !q.before.IsZero() {
+		page.Before = q.before
+	}
+	err = t.Update(ctx, func(tx *table.Tx) {
+		auditRows.Load(tx, auditRow{})
+		sum, _ := sumTotals(tx)
+		found, counts = describeAll(tx, index.Scan(tx, page)), sum.current()
+	})
+	if err != nil {
+		return nil, totals{}, err
+	}
+	return found, counts, nil
+}
+
+func describeAll(tx *table.Tx, rows []workflowRow) (headers []*header) {
+	for _, w := range rows {
+		if w.FailedStep > 0 {
+			stepRows.Load(tx, stepRow{Run: w.Run, Step: w.FailedStep})
+		}
+	}
+	for _, w := range rows {
+		headers = append(headers, w.describe(tx))
+	}
+	return headers
+}
+
+func (w *workflowRow) describe(tx *table.Tx) *header {
+	audit, _ := auditRows.Get(tx, auditRow{})
+	h := &header{run: w.Run, timeout: w.Timeout, now: utc(tx.Now()), auditedAt: utc(audit.AuditedAt)}
+	h.Status = Status{ID: w.ID, Name: w.Name, State: w.State, CreatedAt: utc(w.CreatedAt), ExpiresAt: utc(w.DueAt), FinishedAt: utc(w.FinishedAt)}
+	h.Counts = Counts{
+		Total: w.Steps, Waiting: w.Waiting, Queued: w.Queued, Running: w.Running,
+		Succeeded: w.Succeeded, Failed: w.Failed, Cancelled: w.Cancelled, Skipped: w.Skipped,
+	}
+	if w.State == Running {
+		h.Stopping, h.StalledProcess = w.StoppedBy != "", w.StalledProcess
+	}
+	var trace map[string]string
+	_ = json.Unmarshal([]byte(w.Trace), &trace) // it is empty without one
+	h.setTrace(trace)
+	var cause stepRow
+	if w.FailedStep > 0 {
+		cause, _ = stepRows.Get(tx, stepRow{Run: w.Run, Step: w.FailedStep})
+	}
+	h.explainFailure(w.StoppedBy, cause.Name, cause.State.public(), cause.lastAttempt())
+	return h
+}
+
+func (t *tables) indexes(ctx context.Context, run string, names []string) ([]int, error) {
+	indexes := make([]int, 0, len(names))
+	for part := range slices.Chunk(names, readRows) {
+		found, err := state.Query(ctx, t.Store, func(tx *table.Tx) (found []int) {
+			for _, name := range part {
+				nameRows.Load(tx, nameRow{Run: run, Name: name})
+			}
+			for _, name := range part {
+				row, _ := nameRows.Get(tx, nameRow{Run: run, Name: name})
+				found = append(found, row.Step)
+			}
+			return found
+		})
+		if err != nil {
+			return nil, err
+		}
+		indexes = append(indexes, found...)
+	}
+	return indexes, nil
+}
+
+func (t *tables) steps(ctx context.Context, run string, indexes []int, wanted stepParts, visit func(storedStep) bool) error {
+	for n := callSteps; len(indexes) > 0; {
+		part := indexes[:min(len(indexes), n)]
+		steps, err := state.Query(ctx, t.Store, func(tx *table.Tx) []storedStep { return readSteps(tx, run, part, wanted) })
+		if err != nil {
+			return err
+		}
+		if len(steps) == 0 {
+			return errJustDeleted
+		}
+		for _, s := range steps {
+			if !visit(s) {
+				return nil
+			}
+		}
+		indexes, n = indexes[len(steps):], min(2*len(steps), readRows)
+	}
+	return nil
+}
+
+// readSteps stops after readBytes, or before a step that is deleted.
+func readSteps(tx *table.Tx, run string, indexes []int, wanted stepParts) (steps []storedStep) {
+	for _, index := range indexes {
+		stepRows.Load(tx, stepRow{Run: run, Step: index})
+	}
+	var rows []stepRow
+	for i, bytes := 0, 0; i < len(indexes) && bytes < readBytes; i++ {
+		row, found := stepRows.Get(tx, stepRow{Run: run, Step: indexes[i]})
+		if !found {
+			break
+		}
+		rows = append(rows, row)
+		bytes += row.announceParts(tx, wanted)
+	}
+	for _, row := range rows {
+		s, found := row.describe(tx, wanted)
+		if !found {
+			break
+		}
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+func (s *stepRow) showsResult(wanted stepParts) bool {
+	return wanted.result && s.State == jobSucceeded && s.ResultBytes > 0
+}
+
+// announceParts returns the size of the wanted parts that have rows of their own.
+func (s *stepRow) announceParts(tx *table.Tx, wanted stepParts) (bytes int) {
+	if s.showsResult(wanted) {
+		resultRows.Load(tx, s.resultKey())
+		bytes += s.ResultBytes
+	}
+	if wanted.needs && s.longBytes(listNeeds) > 0 {
+		longListRows.Load(tx, s.listKey(listNeeds))
+		bytes += s.NeedsBytes
+	}
+	if wanted.added && s.longBytes(listAdded) > 0 {
+		longListRows.Load(tx, s.listKey(listAdded))
+		bytes += s.AddedBytes
+	}
+	return bytes
+}
+
+// describe reports false if the step has been deleted since it was read.
+func (s *stepRow) describe(tx *table.Tx, wanted stepParts) (step storedStep, found bool) {
+	step = storedStep{
+		index: s.Step, parent: s.Parent, complete: s.State == jobSucceeded && s.Phase == phaseComplete,
+		StepStatus: StepStatus{Name: s.Name, Process: s.Process, Type: s.JobType, When: s.Condition, State: s.State.public(), JobID: s.job().jobID()},
+	}
+	if wanted.attempt {
+		step.setAttempt(s.lastAttempt())
+	}
+	found = true
+	if wanted.needs {
+		step.needs, found = s.list(tx, listNeeds)
+	}
+	if found && wanted.added {
+		step.added, found = s.list(tx, listAdded)
+	}
+	if found && s.showsResult(wanted) {
+		var row resultRow
+		row, found = resultRows.Get(tx, s.resultKey())
+		step.Result = []byte(row.Result)
+	}
+	return step, found
+}

@@ -1,0 +1,271 @@
+package workflow
+
+import (
+	"time"
+
+	"github.com/goconsumer/consumer/internal/table"
+)
+
+// The migration 005_state_workflows.sql describes the columns.
+var (
+	workflowRows     = table.New[workflowRow]("consumer_workflows")
+	workflowsByID    = workflowRows.By("id", "created_at")
+	workflowsByAge   = workflowRows.By("created_at")
+	workflowsByState = workflowRows.By("state", "created_at")
+	stalledWorkflows = workflowRows.By("created_at", "stalled_at")
+	workflowsByDue   = workflowRows.By("due_at")
+	workflowsByWork  = workflowRows.By("work_leased_until")
+
+	stepRows     = table.New[stepRow]("consumer_workflow_steps")
+	nameRows     = table.New[nameRow]("consumer_workflow_step_names")
+	jobRows      = table.New[jobRow]("consumer_workflow_jobs")
+	resultRows   = table.New[resultRow]("consumer_workflow_results")
+	longListRows = table.New[longListRow]("consumer_workflow_long_lists")
+
+	outboxRows     = table.New[outboxRow]("consumer_workflow_unpublished")
+	outboxByLease  = outboxRows.By("process", "leased_until")
+	withdrawnRows  = table.New[withdrawnRow]("consumer_workflow_withdrawn")
+	withdrawnByDue = withdrawnRows.By("process", "due_at")
+
+	totalsRows = table.New[totalsRow]("consumer_workflow_totals")
+	auditRows  = table.New[auditRow]("consumer_workflow_audit")
+	queueRows  = table.New[queueRow]("consumer_workflow_queues")
+)
+
+// A workflow in one of these states has no creation time, so no reader finds it.
+const (
+	submitting State = "submitting"
+	deleting   State = "deleting"
+)
+
+// noStep ends a list of steps.
+const noStep = -1
+
+type workflowRow struct {
+	Run        string        `db:"run,key"`
+	ID         string        `db:"id"`
+	Name       string        `db:"name"`
+	State      State         `db:"state"`
+	CreatedAt  time.Time     `db:"created_at"`
+	FinishedAt time.Time     `db:"finished_at"`
+	DueAt      time.Time     `db:"due_at"`
+	Timeout    time.Duration `db:"timeout"`
+	Retention  time.Duration `db:"retention"`
+	Trace      string        `db:"trace"`
+
+	Steps     int `db:"steps"`
+	Waiting   int `db:"waiting"`
+	Queued    int `db:"queued"`
+	Running   int `db:"running"`
+	Succeeded int `db:"succeeded"`
+	Failed    int `db:"failed"`
+	Cancelled int `db:"cancelled"`
+	Skipped   int `db:"skipped"`
+
+	FailedStep     int       `db:"failed_step"`
+	StoppedBy      string    `db:"stopped_by"`
+	StopLevel      int       `db:"stop_level"`
+	StalledProcess string    `db:"stalled_process"`
+	StalledAt      time.Time `db:"stalled_at"`
+
+	WorkStep        int       `db:"work_step"`
+	WorkLeasedUntil time.Time `db:"work_leased_until"`
+	SweepStep       int       `db:"sweep_step"`
+	Retrying        bool      `db:"retrying"`
+	ResumeLevel     int       `db:"resume_level"`
+	CleaningSteps   string    `db:"cleaning_steps"` // such as "3,7,"
+	ReassignFrom    string    `db:"reassign_from"`
+	ReassignTo      string    `db:"reassign_to"`
+	CommandID       string    `db:"command_id"`
+	AuditStep       int       `db:"audit_step"`
+	AuditStalled    string    `db:"audit_stalled"`
+}
+
+// counter returns the number of steps that share the public form of a state.
+func (w *workflowRow) counter(state jobState) *int {
+	switch state.public() {
+	case StepQueued:
+		return &w.Queued
+	case StepRunning:
+		return &w.Running
+	case StepSucceeded:
+		return &w.Succeeded
+	case StepFailed:
+		return &w.Failed
+	case StepCancelled:
+		return &w.Cancelled
+	case StepSkipped:
+		return &w.Skipped
+	}
+	return &w.Waiting
+}
+
+// jobState is a StepState in more detail.
+type jobState string
+
+const (
+	jobWaiting   jobState = "waiting"
+	jobReleased  jobState = "released"
+	jobReturned  jobState = "returned" // to the broker
+	jobAdmitted  jobState = "admitted" // early
+	jobRunning   jobState = "running"
+	jobSucceeded jobState = "succeeded"
+	jobDead      jobState = "dead"
+	jobFailed    jobState = "failed"
+	jobCancelled jobState = "cancelled"
+	jobSkipped   jobState = "skipped"  // after a failure
+	jobUnneeded  jobState = "unneeded" // skipped without one
+)
+
+func (s jobState) public() StepState {
+	switch s {
+	case jobReleased, jobReturned:
+		return StepQueued
+	case jobAdmitted:
+		return StepRunning
+	case jobDead:
+		return StepFailed
+	case jobUnneeded:
+		return StepSkipped
+	}
+	return StepState(s)
+}
+
+func (s jobState) isQueued() bool  { return s.public() == StepQueued }
+func (s jobState) isRunning() bool { return s.public() == StepRunning }
+func (s jobState) isActive() bool  { return s.isQueued() || s.isRunning() }
+func (s jobState) hasFailed() bool { return s.public() == StepFailed || s == jobCancelled }
+
+// phase is the progress of a step together with the steps that it added.
+type phase string
+
+const (
+	phaseOpen     phase = "open"     // its job has not ended
+	phaseStarting phase = "starting" // its added steps
+	phaseAwaiting phase = "awaiting" // their ends
+	phaseComplete phase = "complete" // this one is final
+	phaseFailed   phase = "failed"   // complete, with a failure
+)
+
+// needOutcome is what a step makes of a complete need.
+type needOutcome string
+
+const (
+	needFine     needOutcome = "fine"
+	needUnneeded needOutcome = "unneeded"
+	needFailure  needOutcome = "failure"
+)
+
+type stepRow struct {
+	Run       string   `db:"run,key"`
+	Step      int      `db:"step,key"`
+	Name      string   `db:"name"`
+	Process   string   `db:"process"`
+	JobType   string   `db:"job_type"`
+	State     jobState `db:"state"`
+	Condition When     `db:"condition"`
+	Parent    int      `db:"parent"`
+
+	Needs       indexRanges   `db:"needs"`
+	NeedsBytes  int           `db:"needs_bytes"`
+	Added       indexRanges   `db:"added"`
+	AddedBytes  int           `db:"added_bytes"`
+	Delay       time.Duration `db:"delay"`
+	JobBytes    int           `db:"job_bytes"`
+	ResultBytes int           `db:"result_bytes"`
+
+	Revision    int64     `db:"revision"`
+	LeaseOwner  string    `db:"lease_owner"`
+	LeasedUntil time.Time `db:"leased_until"`
+
+	Attempt   int       `db:"attempt"`
+	StartedAt time.Time `db:"started_at"`
+	EndedAt   time.Time `db:"ended_at"`
+	Reason    string    `db:"reason"`
+	Error     string    `db:"error"`
+
+	QueuedRevision int64     `db:"queued_revision"`
+	QueuedDueAt    time.Time `db:"queued_due_at"`
+	QueuedAttempt  int       `db:"queued_attempt"`
+	TimesLost      int       `db:"times_lost"`
+	ReturnedBy     string    `db:"returned_by"`
+
+	Phase        phase       `db:"phase"`
+	WorstNeed    needOutcome `db:"worst_need"`
+	FirstWaiter  int         `db:"first_waiter"`
+	NextStep     int         `db:"next_step"`
+	CursorOffset int         `db:"cursor_offset"`
+	CursorStep   int         `db:"cursor_step"`
+}
+
+type nameRow struct {
+	Run  string `db:"run,key"`
+	Name string `db:"name,key"`
+	Step int    `db:"step"`
+}
+
+type jobRow struct {
+	Run      string `db:"run,key"`
+	Step     int    `db:"step,key"`
+	Envelope string `db:"envelope"`
+}
+
+type resultRow struct {
+	Run    string `db:"run,key"`
+	Step   int    `db:"step,key"`
+	Result string `db:"result"`
+}
+
+type longListRow struct {
+	Run   string      `db:"run,key"`
+	Step  int         `db:"step,key"`
+	Kind  listKind    `db:"kind,key"`
+	Steps indexRanges `db:"steps"`
+}
+
+type outboxRow struct {
+	Run         string    `db:"run,key"`
+	Step        int       `db:"step,key"`
+	Revision    int64     `db:"revision,key"`
+	Process     string    `db:"process,key"`
+	LeasedUntil time.Time `db:"leased_until"`
+}
+
+type withdrawnRow struct {
+	Run       string    `db:"run,key"`
+	Step      int       `db:"step,key"`
+	Revision  int64     `db:"revision,key"`
+	Process   string    `db:"process,key"`
+	DueAt     time.Time `db:"due_at"`
+	ExpiresAt time.Time `db:"expires_at"`
+}
+
+type totalsRow struct {
+	Shard         int `db:"shard,key"`
+	Stored        int `db:"stored"`
+	Running       int `db:"running"`
+	Stalled       int `db:"stalled"`
+	Succeeded     int `db:"succeeded"`
+	Failed        int `db:"failed"`
+	Cancelled     int `db:"cancelled"`
+	EverSucceeded int `db:"ever_succeeded"`
+	EverFailed    int `db:"ever_failed"`
+	EverCancelled int `db:"ever_cancelled"`
+}
+
+type auditRow struct {
+	ID           int       `db:"id,key"` // always 0
+	NextTurnAt   time.Time `db:"next_turn_at"`
+	RoundAt      time.Time `db:"round_at"`
+	DoneUpTo     time.Time `db:"done_up_to"`
+	AuditedAt    time.Time `db:"audited_at"`
+	GaplessSince time.Time `db:"gapless_since"`
+}
+
+type queueRow struct {
+	Process   string    `db:"process,key"`
+	WatchedAt time.Time `db:"watched_at"`
+	ServedAt  time.Time `db:"served_at"`
+	IdleAt    time.Time `db:"idle_at"`
+	EmptyAt   time.Time `db:"empty_at"`
+}

@@ -1,0 +1,163 @@
+package workflow
+
+import "strconv"
+
+// This file applies a retry, replay, cancellation or reassignment to every step of a workflow.
+
+// The values of workflowRow.StopLevel above 0.
+const (
+	stopQueued = 1 // spares running steps and cleanup steps
+	stopAll    = 2
+)
+
+// The values of workflowRow.ResumeLevel above 0.
+const (
+	withdrawCleanup = 1 // the sweep withdraws queued cleanup steps
+	repeatCleanup   = 2 // it also repeats finished ones
+)
+
+// withdraw records that the job of a step will not run, although the broker may still have it.
+func (w *openWorkflow) withdraw(s *node) {
+	row := s.job().withdrawnKey(s.Process)
+	row.DueAt = w.now().Add(s.Delay)
+	job, known := s.atBroker()
+	if known {
+		row.DueAt = later(job.due, w.now())
+	}
+	row.ExpiresAt = row.DueAt.Add(withdrawnKept)
+	withdrawnRows.Put(w.tx, row)
+	w.effects.withdrawn = append(w.effects.withdrawn, s.job())
+	w.budget -= 2
+}
+
+// resend releases a queued step again, with the attempt and the due time that its job had.
+func (w *openWorkflow) resend(s *node) {
+	w.setStepState(s, jobReleased)
+	step := w.release(s)
+	job, known := s.atBroker()
+	if known {
+		job.due = later(job.due, w.now())
+		s.setAtBroker(job)
+		step.resent, step.lost = &queuedJob{attempt: job.attempt, delay: job.due.Sub(w.now())}, job.timesLost > 0
+	}
+}
+
+func (w *openWorkflow) setProcess(s *node, process string) {
+	w.leaveOutbox(s)
+	s.Process = process
+}
+
+// restart discards all cursors and lists, and derives them again from the states.
+func (w *openWorkflow) restart() {
+	if w.State != Running {
+		w.startTimeout()
+	}
+	w.SweepStep, w.WorkStep, w.FailedStep = 1, noStep, 0
+}
+
+// resume is restart for failed steps that run again. Their cleanup steps must wait for the new outcome.
+func (w *openWorkflow) resume(level int) {
+	w.ResumeLevel, w.CleaningSteps = max(w.ResumeLevel, level), ""
+	w.restart()
+}
+
+// stop cancels the steps of a level.
+func (w *openWorkflow) stop(level int, why string) {
+	if w.StopLevel == 0 {
+		w.StoppedBy = why
+	}
+	w.StopLevel, w.Retrying, w.ResumeLevel, w.ownsWork = level, false, 0, true
+	w.restart()
+}
+
+// requeue is for a step that was running. If a cancellation has waited for it, it ends instead.
+func (w *openWorkflow) requeue(s *node, state jobState) {
+	if w.stops(s) {
+		w.withdraw(s)
+		w.finish(s, jobCancelled)
+		return
+	}
+	w.setStepState(s, state)
+	if w.wasCleaning(s) {
+		w.resume(withdrawCleanup)
+	}
+}
+
+// sweep resets the next step. Nothing else is derived until all are reset.
+func (w *openWorkflow) sweep() {
+	if w.SweepStep > w.Steps {
+		w.SweepStep, w.Retrying, w.ResumeLevel, w.ReassignFrom, w.ReassignTo = 0, false, 0, "", ""
+		w.conclude(w.step(0))
+		return
+	}
+	s := w.step(w.SweepStep)
+	w.SweepStep++
+	if w.ResumeLevel == repeatCleanup && s.State == jobSucceeded && w.mayRepeat(s) {
+		s.Phase = phaseOpen
+		w.setStepState(s, jobWaiting)
+	}
+	if s.Phase == phaseComplete && s.FirstWaiter == noStep {
+		return
+	}
+	if s.Phase != phaseComplete {
+		s.Phase = phaseOpen
+	}
+	s.FirstWaiter, s.CursorOffset, s.CursorStep = noStep, 0, 0
+	if s.State == jobSkipped || w.Retrying && s.State.hasFailed() {
+		w.setStepState(s, jobWaiting)
+	} else if s.State.isActive() {
+		w.sweepActive(s)
+	}
+	w.reassign(s)
+	w.noteFailure(s)
+}
+
+// mayRepeat is for a step that has succeeded. Only a cleanup step still has its job. Nothing would
+// release it again under a parent that is complete.
+func (w *openWorkflow) mayRepeat(s *node) bool {
+	return s.Condition != WhenSucceeded && s.JobBytes > 0 && (s.Parent == 0 || w.step(s.Parent).Phase != phaseComplete)
+}
+
+func (w *openWorkflow) sweepActive(s *node) {
+	switch {
+	case w.stops(s) && (!s.State.isRunning() || w.StopLevel == stopAll):
+		w.withdraw(s)
+		w.setStepState(s, jobCancelled)
+	case w.ResumeLevel == 0 || !s.isCleanup():
+	case s.State.isRunning():
+		if !w.wasCleaning(s) {
+			w.CleaningSteps += strconv.Itoa(s.Step) + ","
+		}
+	default:
+		if !s.replayed {
+			w.withdraw(s)
+		}
+		w.setStepState(s, jobWaiting)
+	}
+}
+
+func (w *openWorkflow) reassign(s *node) {
+	if s.Process != w.ReassignFrom || s.State == jobSucceeded {
+		return
+	}
+	if w.ReassignTo != w.ReassignFrom {
+		if s.State.isQueued() {
+			w.replace(s)
+		}
+		w.setProcess(s, w.ReassignTo)
+		w.effects.reassigned++
+	}
+	if s.State.isQueued() {
+		w.resend(s)
+	}
+}
+
+// replace withdraws the job of a queued step, and keeps its attempt and due time for the next one.
+func (w *openWorkflow) replace(s *node) {
+	job, known := s.atBroker()
+	w.withdraw(s)
+	w.setRevision(s, w.laterRevision(s))
+	if known {
+		s.setAtBroker(job)
+	}
+}

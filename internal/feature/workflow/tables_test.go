@@ -1,0 +1,325 @@
+package workflow
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
+)
+
+func storeOnPostgres(db pgsql.DB) store {
+	return storeOn(state.New(state.OnTables(table.Postgres{DB: db}), slog.New(slog.DiscardHandler)))
+}
+
+// storedRows counts the rows of the state store.
+func storedRows(t *testing.T, db pgsql.DB) (all int) {
+	for _, name := range pgsql.State.Tables() {
+		var n int
+		must(t, pgsql.Run(t.Context(), db, pgsql.Exec("SELECT count(*) FROM "+pgsql.SchemaPrefix+name).Into(&n)))
+		all += n
+	}
+	return all
+}
+
+// submitGraph stores steps that have the given needs, and returns the effects of the last part.
+func submitGraph(ctx context.Context, st store, id string, needs [][]int) (effects, error) {
+	steps := make([]prepared, len(needs))
+	for i := range steps {
+		steps[i] = prepared{plan: plan{when: WhenSucceeded, process: "p", name: strconv.Itoa(i)}, job: "0 {}"}
+		for _, need := range needs[i] {
+			steps[i].needs = append(steps[i].needs, strconv.Itoa(need))
+		}
+	}
+	sub := &submission{id: id, timeout: time.Hour, retention: time.Hour, processes: []string{"p"}}
+	return write(ctx, st, addition{run: newRun(), submission: sub}, steps, map[string]int{})
+}
+
+// cluster plays hosts that share one queue. It fails the test at any error of the store, such as a deadlock.
+type cluster struct {
+	t     *testing.T
+	queue chan jobRef
+	ended atomic.Int64
+
+	mu       sync.Mutex
+	released map[jobRef]int
+}
+
+func (c *cluster) check(err error) {
+	if err != nil {
+		c.t.Error(err)
+	}
+}
+
+func (c *cluster) drive(st store, e effects, err error) {
+	c.check(err)
+	c.mu.Lock()
+	for _, step := range e.released["p"] {
+		c.released[step.jobRef]++
+		c.queue <- step.jobRef
+	}
+	c.mu.Unlock()
+	for _, n := range e.notices {
+		if n.kind == noticeEnded {
+			c.ended.Add(1)
+		}
+	}
+	if len(e.more) > 0 {
+		e, err = st.advance(c.t.Context(), e.more)
+		c.drive(st, e, err)
+	}
+}
+
+// work runs a batch of the queued jobs, which are of several workflows and in no order.
+func (c *cluster) work(st store) {
+	var jobs []jobRef
+	var deliveries []delivery
+	var events []event
+	for range 8 {
+		select {
+		case job := <-c.queue:
+			owner := state.NewOwner()
+			jobs, deliveries = append(jobs, job), append(deliveries, delivery{jobRef: job, owner: owner})
+			events = append(events, event{jobRef: job, owner: owner, kind: eventSucceeded, value: "1"})
+		default:
+		}
+	}
+	if len(jobs) == 0 {
+		time.Sleep(10 * time.Millisecond)
+		return
+	}
+	ctx := c.t.Context()
+	e, err := st.admit(ctx, "p", deliveries)
+	c.drive(st, e, err)
+	if e.refused() != "" {
+		c.t.Errorf("refused %+v", e.refusals)
+	}
+	c.check(errorOf(st.renew(ctx, deliveries)))
+	c.check(st.confirm(ctx, "p", jobs, 0))
+	e, err = st.record(ctx, "p", events, "")
+	c.drive(st, e, err)
+}
+
+func (c *cluster) audit(st store) {
+	ctx := c.t.Context()
+	c.check(errorOf(st.poll(ctx)))
+	headers, _, err := st.headers(ctx, listing{limit: auditRuns})
+	c.check(err)
+	var runs []string
+	for _, h := range headers {
+		runs = append(runs, h.run)
+	}
+	c.check(errorOf(st.audit(ctx, runs, true))) // on a stalled machine it may find lost steps, which nobody takes
+	c.check(st.report(ctx, []queueReport{{process: "p", hasWorker: true}}))
+}
+
+func TestTablesOnPostgres(t *testing.T) {
+	t.Parallel()
+	testsql.EachPostgres(t, func(t *testing.T, server *testsql.Server) {
+		t.Run("hosts release each step once and keep the totals", func(t *testing.T) { testConcurrentHosts(t, server.Tables(t)) })
+		t.Run("submissions get distinct creation times", func(t *testing.T) { testCreationTimes(t, server.Tables(t)) })
+		t.Run("calls make few round trips", func(t *testing.T) { testRoundTrips(t, server.Tables(t)) })
+		t.Run("a large workflow is stored, read and deleted in parts", func(t *testing.T) {
+			db := server.Tables(t)
+			playLargeWorkflow(t, state.OnTables(table.Postgres{DB: db}), func() int { return storedRows(t, db) })
+		})
+	})
+}
+
+func testConcurrentHosts(t *testing.T, db pgsql.DB) {
+	const hosts, workflows = 4, 24
+	diamonds := [][]int{{}, {0}, {0}, {0}, {0}, {1, 2, 3, 4}, {5}, {5}, {6, 7}}
+	ctx := t.Context()
+	c := &cluster{t: t, queue: make(chan jobRef, hosts*workflows*len(diamonds)), released: map[jobRef]int{}}
+	var running sync.WaitGroup
+	for host := range hosts {
+		running.Go(func() {
+			st := storeOnPostgres(db)
+			for id := range workflows { // every host submits each id
+				e, err := submitGraph(ctx, st, strconv.Itoa(id), diamonds)
+				c.drive(st, e, err)
+			}
+			for round, deadline := 0, time.Now().Add(2*time.Minute); c.ended.Load() < workflows && !t.Failed() && time.Now().Before(deadline); round++ {
+				c.work(st)
+				if round%hosts == host {
+					c.audit(st)
+				}
+			}
+		})
+	}
+	running.Wait()
+	equal(t, "released steps", len(c.released), workflows*len(diamonds))
+	for job, n := range c.released {
+		equal(t, "releases of "+job.jobID(), n, 1)
+	}
+	st := storeOnPostgres(db)
+	a, err := st.poll(ctx)
+	must(t, err)
+	want := map[State]int{Running: 0, Succeeded: workflows, Failed: 0, Cancelled: 0}
+	equal(t, "totals", []map[State]int{a.byState, a.ended}, []map[State]int{want, want})
+
+	headers, _, err := st.headers(ctx, listing{limit: maxPage})
+	must(t, err)
+	for i, h := range headers {
+		equal(t, "counts", h.Counts, Counts{Total: len(diamonds), Succeeded: len(diamonds)})
+		equal(t, "in order", i == 0 || h.CreatedAt.Before(headers[i-1].CreatedAt), true)
+		running.Go(func() {
+			c.check(errorOf(st.remove(ctx, []string{h.run})))
+			c.check(errorOf(st.poll(ctx)))
+		})
+	}
+	running.Wait()
+	equal(t, "rows", storedRows(t, db), 0)
+}
+
+// After the clock has gone back, all submissions want the microsecond after the newest workflow.
+func testCreationTimes(t *testing.T, db pgsql.DB) {
+	const n = 8
+	ctx := t.Context()
+	st := storeOnPostgres(db)
+	must(t, errorOf(submitGraph(ctx, st, "first", nil)))
+	must(t, pgsql.Run(ctx, db, pgsql.Exec("UPDATE {schema}.consumer_workflows SET created_at = created_at + interval '1 hour'")))
+	errs := make(chan error, n)
+	for i := range n {
+		go func() { errs <- errorOf(submitGraph(ctx, st, strconv.Itoa(i), nil)) }()
+	}
+	for range n {
+		must(t, <-errs)
+	}
+	headers, _, err := st.headers(ctx, listing{oldest: true, limit: maxPage})
+	must(t, err)
+	equal(t, "workflows", len(headers), n+1)
+	for i, h := range headers {
+		equal(t, "creation time", h.CreatedAt.Sub(headers[0].CreatedAt), time.Duration(i)*time.Microsecond)
+	}
+}
+
+// countedDB counts the round trips of the current transaction, and keeps the highest number.
+type countedDB struct {
+	pgsql.DB
+	all, most int
+}
+
+type countedConn struct {
+	pgsql.Conn
+	db    *countedDB
+	trips int
+}
+
+func (db *countedDB) Acquire(ctx context.Context) (pgsql.Conn, error) {
+	conn, err := db.DB.Acquire(ctx)
+	return &countedConn{Conn: conn, db: db}, err
+}
+
+func (c *countedConn) Send(ctx context.Context, statements []pgsql.Statement) error {
+	c.trips++
+	c.db.all, c.db.most = c.db.all+1, max(c.db.most, c.trips)
+	return c.Conn.Send(ctx, statements)
+}
+
+// graphs return the needs of step i of n.
+var graphs = map[string]func(r *rand.Rand, i, n int) []int{
+	"chain":  func(_ *rand.Rand, i, _ int) []int { return []int{i - 1} },
+	"random": func(r *rand.Rand, i, _ int) []int { return []int{r.IntN(i), r.IntN(i)} },
+	"fan": func(_ *rand.Rand, i, n int) (needs []int) {
+		for need := 0; need == 0 || i == n-1 && need < i; need += 2 { // the last step has a long list
+			needs = append(needs, need)
+		}
+		return needs
+	},
+}
+
+// playGraph runs a workflow to its end, audits it on the way, and deletes it.
+func playGraph(t testing.TB, st store, shape string, n int) {
+	ctx, r, needs := t.Context(), rand.New(rand.NewPCG(1, 2)), make([][]int, n)
+	for i := 1; i < n; i++ {
+		needs[i] = graphs[shape](r, i, n)
+	}
+	var events []event
+	drive := func(e effects, err error) {
+		for ; ; e, err = st.advance(ctx, e.more) {
+			must(t, err)
+			var jobs []jobRef
+			for _, step := range e.released["p"] {
+				jobs, events = append(jobs, step.jobRef), append(events, event{jobRef: step.jobRef, kind: eventSucceeded})
+			}
+			must(t, st.confirm(ctx, "p", jobs, 0))
+			if len(e.more) == 0 {
+				return
+			}
+		}
+	}
+	drive(submitGraph(ctx, st, shape, needs))
+	for calls := 0; len(events) > 0; calls++ {
+		batch := events[:min(len(events), callSteps)]
+		events = events[len(batch):]
+		drive(st.record(ctx, "p", batch, ""))
+		if calls == 1 {
+			must(t, errorOf(st.audit(ctx, []string{batch[0].run}, true)))
+		}
+	}
+	h, err := st.header(ctx, shape)
+	must(t, err)
+	equal(t, "counts", h.Counts, Counts{Total: n, Succeeded: n})
+	for e := (effects{deleting: []string{h.run}}); len(e.deleting) > 0; {
+		e, err = st.remove(ctx, e.deleting)
+		must(t, err)
+	}
+}
+
+func testRoundTrips(t *testing.T, pool pgsql.DB) {
+	for _, c := range []struct {
+		shape            string
+		steps, all, most int
+	}{
+		{shape: "chain", steps: 100, all: 450, most: 6},
+		{shape: "fan", steps: 1500, all: 250, most: 20},
+		{shape: "random", steps: 1500, all: 1000, most: 60},
+	} {
+		db := &countedDB{DB: pool}
+		st := storeOnPostgres(db)
+		playGraph(t, st, c.shape, c.steps)
+		if db.all > c.all || db.most > c.most {
+			t.Errorf("%+v: %d round trips, and %d in one call", c, db.all, db.most)
+		}
+		must(t, errorOf(st.poll(t.Context())))
+		equal(t, "rows", storedRows(t, db), 0)
+		db.all = 0
+		must(t, errorOf(st.poll(t.Context())))
+		equal(t, "round trips of an idle poll", db.all, 2)
+	}
+}
+
+// timedDB keeps the duration of the longest transaction.
+type timedDB struct {
+	table.DB
+	longest time.Duration
+}
+
+func (db *timedDB) Transact(ctx context.Context, rules func(*table.Tx)) error {
+	began := time.Now()
+	defer func() { db.longest = max(db.longest, time.Since(began)) }()
+	return db.DB.Transact(ctx, rules)
+}
+
+func BenchmarkLargeWorkflowOnPostgres(b *testing.B) {
+	for shape, steps := range map[string]int{"chain": 2000, "fan": 100_000, "random": 100_000} {
+		b.Run(shape, func(b *testing.B) {
+			db := &timedDB{DB: table.Postgres{DB: testsql.Start(b, testsql.Postgres).Tables(b)}}
+			st := storeOn(state.New(state.OnTables(db), slog.New(slog.DiscardHandler)))
+			for b.Loop() {
+				playGraph(b, st, shape, steps)
+			}
+			b.ReportMetric(float64(b.N*steps)/b.Elapsed().Seconds(), "steps/s")
+			b.ReportMetric(float64(db.longest.Milliseconds()), "ms/longest-call")
+		})
+	}
+}
