@@ -1,20 +1,54 @@
 package consumer
 
 import (
+	"context"
+	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testdriver"
 )
 
-// WithTx returns a client that writes its jobs to the outbox table inside tx. A relay
-// publishes them if tx commits. The client contacts no broker and needs no closing.
+// WithTx returns a client whose jobs are published if, and only if, tx commits. It inserts them
+// straight into a queue on PostgreSQL. For any other queue it writes them to the outbox table, from
+// which a relay publishes them. The client contacts no broker and needs no closing.
 //
 //	id, err := client.WithTx(postgres.Tx(tx)).Publish(ctx, "orders", "order.close", order)
 func (c *Client) WithTx(tx database.Tx) *Client {
 	return &Client{serviceHandle: c.serviceHandle, tx: &tx}
+}
+
+// FinishInTx ends the job of a handler inside tx, so that the handler's writes happen exactly once. If
+// tx commits, the job has succeeded and does not run again, whatever the handler returns. The queue must
+// be on the PostgreSQL transport, in the database of tx.
+//
+// Call it last before the commit, with the handler's context. After an error, roll back and return it.
+//
+//	if err := consumer.FinishInTx(ctx, postgres.PgxTx(tx)); err != nil {
+//		return err
+//	}
+//	return tx.Commit(ctx)
+func FinishInTx(ctx context.Context, tx database.Tx) error {
+	if isUnderTest(ctx) {
+		return nil
+	}
+	if tx.Exec == nil || tx.Dialect != database.Postgres {
+		return fmt.Errorf("%w: FinishInTx needs a transaction from postgres.Tx or postgres.PgxTx", ErrInvalid)
+	}
+	return core.FinishInTx(ctx, tx.Exec)
+}
+
+// isUnderTest reports whether package consumertest runs the handler, on a broker in memory.
+func isUnderTest(ctx context.Context) bool {
+	service := host.FromContext(ctx)
+	if service == nil {
+		return testdriver.FromContext(ctx) != nil
+	}
+	_, recorded := host.Lookup[testdriver.TxRecorder](service)
+	return recorded
 }
 
 // WithOutbox makes a Worker relay the outbox table of db, for all queues. The pool stays yours.

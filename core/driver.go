@@ -172,10 +172,13 @@ type Delivery struct {
 	// Charged marks a separate delivery of a body stored by Isolate: its crash count already
 	// includes this run. It stays set on redelivery, which Found then indicates.
 	Charged bool
+	// Finished means that a handler has finished the job in a transaction that has committed; see
+	// TxFinisher. The job succeeds without a call of its handler.
+	Finished bool
 	// Lost is closed when the source loses ownership. Deliveries of one lease or lane share
 	// the channel. It is nil if an open source cannot lose ownership.
 	Lost <-chan struct{}
-	// Native is private to the driver. The engine only checks it for Identifier.
+	// Native is private to the driver. The engine only checks it for Identifier and TxFinisher.
 	Native any
 }
 

@@ -135,6 +135,7 @@ func (e *Engine) decide(t *task, d Decision) {
 		e.requeue([]*task{t})
 		return
 	}
+	d = t.keepFinished(d)
 	if d.Next != nil && d.Wait == nil {
 		d.Next = d.Next.dueAfter(d.Delay)
 	}

@@ -96,6 +96,10 @@ func (f *fetcher) prepare(t *task, isNew bool, malformed error) (d Decision, dec
 		return dead(ReasonMalformed, malformed.Error()), true
 	}
 
+	if t.delivery.Finished { // it is still admitted, so that the stages record its success
+		t.handler = alreadyFinished
+		return Decision{}, false
+	}
 	f.reportIgnoredPriority(t)
 	now := time.Now()
 	if d, ok := policy.Before(t.job, now); ok {

@@ -71,8 +71,8 @@ func Lookup[T any](s *Service) (value T, ok bool) {
 	return value, false
 }
 
-// extensions returns the hooks of all features for a process, outermost first.
-func (s *Service) extensions(process *config.Process) []core.Extension {
+// Extensions returns the hooks of all features for a process, outermost first.
+func (s *Service) Extensions(process *config.Process) []core.Extension {
 	var all []core.Extension
 	for _, a := range s.attachments {
 		if a.Extend != nil {

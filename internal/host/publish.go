@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/maxsize"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // Publish stores jobs in a process's queue and waits for the broker to confirm them. It
@@ -50,20 +51,42 @@ func (s *Service) newPublisher(ctx context.Context, name string) (core.PublishPo
 	if errs, _ := s.Config().Select([]string{name}); len(errs) > 0 {
 		return nil, nil, &core.SetupError{Sentence: errs.Error(), Err: errs}
 	}
-	policy, err := RetryPolicy(process)
-	if err != nil {
-		return nil, nil, err
-	}
 	port, err := driver.OpenPublisher(ctx, s.Binding(process))
 	if err != nil {
 		return nil, nil, err
 	}
-	extensions := slices.Insert(s.extensions(process), 0, core.Extension{Publish: s.checkJobs(process)})
+	publisher, err := s.PublisherThrough(process, port, s.Extensions(process),
+		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit))
+	if err != nil {
+		closeQuietly(port)
+		return nil, nil, err
+	}
+	return port, publisher, nil
+}
+
+// PublisherThrough returns a publisher on a port that stays the caller's. It has the format, checks and
+// defaults of a process, and the given extensions.
+func (s *Service) PublisherThrough(process *config.Process, port core.PublishPort, extensions []core.Extension, options ...core.PublisherOption) (*core.Publisher, error) {
+	policy, err := RetryPolicy(process)
+	if err != nil {
+		return nil, err
+	}
+	extensions = slices.Insert(extensions, 0, core.Extension{Publish: s.checkJobs(process)})
 	if process.Retry != (core.RetryPolicy{}) { // otherwise only the worker knows its policy
 		extensions = slices.Insert(extensions, 0, core.Extension{Publish: defaultAttempts(policy)})
 	}
-	return port, core.NewPublisher(LimitSize(port, process), core.WithFormat(process.Format), core.WithExtensions(extensions...),
-		core.WithListeners(process.Name, process.Transport, process.Queue, s.emit)), nil
+	options = append(options, core.WithFormat(process.Format), core.WithExtensions(extensions...))
+	return core.NewPublisher(LimitSize(port, process), options...), nil
+}
+
+// InserterOf returns the driver of a process whose queue is a table, or nil. It opens no other driver.
+func (s *Service) InserterOf(process *config.Process) transport.Inserter {
+	if !process.Traits.HostsTables && s.opts.Drivers[process.Transport] == nil {
+		return nil
+	}
+	driver, _ := s.CurrentDriver(process.Transport) // its users report the error
+	inserter, _ := driver.(transport.Inserter)
+	return inserter
 }
 
 // RetryPolicy returns the retry rules of a process, including those for single types.

@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/table"
 	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/processes"
 )
 
 const (
@@ -21,6 +22,23 @@ const (
 type SQLDriver interface {
 	// StoreDB returns a pool that lasts as long as the driver. It does not connect.
 	StoreDB() pgsql.DB
+}
+
+// TablesOf returns the database of a transport without connecting, or nil for any other broker.
+func (s *Service) TablesOf(endpoint processes.Endpoint) (pgsql.DB, error) {
+	kind, _ := s.opts.Transports.Find(s.effectiveURL(endpoint))
+	if !kind.Traits.HostsTables {
+		return nil, nil
+	}
+	driver, err := s.driverFor(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	database, ok := driver.(SQLDriver)
+	if !ok {
+		return nil, core.Setupf("transport %s has no tables", endpoint.Name)
+	}
+	return database.StoreDB(), nil
 }
 
 // storeDB returns nil unless the transport is a database.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,28 +9,29 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 func (p *program) dbCommand() *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "db",
-		Short:   "Manage the tables of the outbox and SQL dead letters",
+		Short:   "Manage the tables of PostgreSQL transports, the outbox and SQL dead letters",
 		Example: "  consumer db migrate",
 	}, p.dbMigrateCommand())
 }
 
 func (p *program) dbMigrateCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "migrate",
-		Short:   "Create or update the tables",
-		Long:    "Apply the missing migrations to each database of the config. It is safe to run again, and from several hosts at once.",
+		Use:   "migrate",
+		Short: "Create or update the tables",
+		Long: "Apply the missing migrations to each database and PostgreSQL transport of the config.\n" +
+			"It is safe to run again, and from several hosts at once.",
 		Example: "  consumer db migrate\n  consumer db migrate --database=main --print > consumer.sql",
 		Args:    noArgs,
 	}
-	name := cmd.Flags().String("database", "", "only this entry of databases (default all)")
+	name := cmd.Flags().String("database", "", "only this entry of databases or transports (default all)")
 	printOnly := cmd.Flags().Bool("print", false, "print the SQL of all migrations without connecting")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		service, err := p.openService()
@@ -37,15 +39,18 @@ func (p *program) dbMigrateCommand() *cobra.Command {
 			return err
 		}
 		defer service.Close()
-		databases, err := pickDatabases(service.Config(), *name, cmd.Flags().Changed("database"))
+		targets, err := migrationTargets(service)
+		if err == nil && cmd.Flags().Changed("database") {
+			targets, err = targetsNamed(targets, *name)
+		}
 		if err != nil {
 			return err
 		}
 		if *printOnly {
-			return printMigrations(cmd, databases)
+			return printMigrations(cmd, targets)
 		}
-		for _, entry := range databases {
-			if err := migrate(cmd, service, entry); err != nil {
+		for _, target := range targets {
+			if err := migrate(cmd, target); err != nil {
 				return err
 			}
 		}
@@ -54,44 +59,83 @@ func (p *program) dbMigrateCommand() *cobra.Command {
 	return cmd
 }
 
-func pickDatabases(cfg *config.Config, name string, named bool) ([]config.Database, error) {
-	if len(cfg.Databases) == 0 {
-		return nil, core.Setupf("%s has no databases: add databases: {main: {url: URL}}", cfg.Path)
-	}
-	if !named {
-		return cfg.Databases, nil
-	}
-	var names []string
-	for _, entry := range cfg.Databases {
-		names = append(names, entry.Name)
-		if entry.Name == name {
-			return []config.Database{entry}, nil
-		}
-	}
-	return nil, usageErrorf("no database is named %q: the databases are %s", name, strings.Join(names, ", "))
+// migrationTarget is an entry of databases, or a transport with tables.
+type migrationTarget struct {
+	section, name string
+	script        string
+	apply         func(context.Context) (applied []string, err error)
 }
 
-func printMigrations(cmd *cobra.Command, databases []config.Database) error {
-	dialect := databases[0].Dialect
-	if slices.ContainsFunc(databases, func(d config.Database) bool { return d.Dialect != dialect }) {
-		return usageErrorf("the databases need different SQL: choose one with --database")
+func migrationTargets(service *host.Service) (targets []migrationTarget, err error) {
+	cfg := service.Config()
+	for _, entry := range cfg.Databases {
+		apply := func(ctx context.Context) ([]string, error) {
+			db, err := databases.Open(service, entry)
+			if err != nil {
+				return nil, err
+			}
+			return db.Migrate(ctx)
+		}
+		targets = append(targets, migrationTarget{section: "database", name: entry.Name, script: entry.Dialect.Script(), apply: apply})
 	}
-	fmt.Fprint(cmd.OutOrStdout(), dialect.Script())
+	for _, endpoint := range cfg.Transports {
+		db, err := service.TablesOf(endpoint)
+		if err != nil {
+			return nil, err
+		}
+		if db != nil {
+			apply := func(ctx context.Context) ([]string, error) { return pgsql.Migrate(ctx, db) }
+			targets = append(targets, migrationTarget{section: "transport", name: endpoint.Name, script: pgsql.Script(db.Schema()), apply: apply})
+		}
+	}
+	if len(targets) == 0 {
+		return nil, core.Setupf("%s has no databases: add databases: {main: {url: URL}}, or a PostgreSQL transport", cfg.Path)
+	}
+	return targets, nil
+}
+
+// targetsNamed returns two targets if a database and a transport have the name.
+func targetsNamed(all []migrationTarget, name string) (named []migrationTarget, err error) {
+	var names []string
+	for _, target := range all {
+		names = append(names, target.name)
+		if target.name == name {
+			named = append(named, target)
+		}
+	}
+	if named == nil {
+		return nil, usageErrorf("no database is named %q: the databases are %s", name, strings.Join(names, ", "))
+	}
+	return named, nil
+}
+
+// printMigrations prints several scripts only for the targets of one name.
+func printMigrations(cmd *cobra.Command, targets []migrationTarget) error {
+	var scripts []string
+	for _, target := range targets {
+		if slices.Contains(scripts, target.script) {
+			continue
+		}
+		if target.name != targets[0].name {
+			return usageErrorf("the databases need different SQL: choose one with --database")
+		}
+		scripts = append(scripts, target.script)
+	}
+	fmt.Fprint(cmd.OutOrStdout(), strings.Join(scripts, "\n"))
 	return nil
 }
 
-func migrate(cmd *cobra.Command, service *host.Service, entry config.Database) error {
-	db, err := databases.Open(service, entry)
-	if err != nil {
+func migrate(cmd *cobra.Command, target migrationTarget) error {
+	applied, err := target.apply(cmd.Context())
+	if core.IsSetup(err) {
 		return err
 	}
-	applied, err := db.Migrate(cmd.Context())
 	if err != nil {
-		return brokerError(fmt.Errorf("database %s: %w", entry.Name, err))
+		return brokerError(fmt.Errorf("%s %s: %w", target.section, target.name, err))
 	}
 	for _, migration := range applied {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s: applied %s\n", entry.Name, migration)
+		fmt.Fprintf(cmd.OutOrStdout(), "%s: applied %s\n", target.name, migration)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s: up to date\n", entry.Name)
+	fmt.Fprintf(cmd.OutOrStdout(), "%s: up to date\n", target.name)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
+	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	"github.com/goconsumer/consumer/internal/feature/schedule"
@@ -37,6 +38,7 @@ func Features(sql databases.Options) []host.Feature {
 		workflow.Feature,
 		databases.Feature(sql),
 		outbox.Feature,
+		inserts.Feature,
 		schedule.Feature,
 		fleet.Feature,
 		history.Feature,

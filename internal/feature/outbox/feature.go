@@ -2,14 +2,11 @@ package outbox
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
-	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -59,21 +56,4 @@ func (t outboxTarget) Route(name string) (Route, error) {
 		return Route{}, err
 	}
 	return Route{Ordered: process.Ordering == core.OrderingQueue, PublishID: t.StartupConfig().Tracking != nil}, nil
-}
-
-// Publish writes jobs to the outbox, inside the caller's transaction. It contacts no
-// broker. Features see the jobs when the relay publishes them.
-func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, jobs []core.Outgoing) []error {
-	process, err := s.Process(name)
-	if tx.Exec == nil {
-		err = host.Errorf(host.ErrInvalid, "the transaction is empty: create it with postgres.Tx, postgres.PgxTx or mysql.Tx")
-	}
-	if err != nil {
-		return slices.Repeat([]error{err}, len(jobs))
-	}
-	tracing.InjectAll(ctx, s, jobs)
-	if w, attached := host.Lookup[*written](s); attached && s.Config().Tracking != nil {
-		jobs = w.remember(name, jobs)
-	}
-	return core.NewPublisher(host.LimitSize(Port{Tx: tx, Process: name}, process)).PublishBatch(ctx, jobs)
 }

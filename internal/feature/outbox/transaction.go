@@ -1,0 +1,68 @@
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracing"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// Publish writes jobs inside the caller's transaction: to their queue if that is a table of the same
+// database, and otherwise to the outbox. It contacts no broker. Features see the jobs after the commit.
+func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, jobs []core.Outgoing) []error {
+	publisher, err := publisherIn(s, tx, name)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(jobs))
+	}
+	tracing.InjectAll(ctx, s, jobs)
+	w, attached := host.Lookup[*written](s)
+	if attached && s.Config().Tracking != nil {
+		jobs = w.remember(name, jobs)
+	}
+	return publisher.PublishBatch(ctx, jobs)
+}
+
+func publisherIn(s *host.Service, tx database.Tx, name string) (*core.Publisher, error) {
+	if tx.Exec == nil {
+		return nil, host.Errorf(host.ErrInvalid, "the transaction is empty: create it with postgres.Tx, postgres.PgxTx or mysql.Tx")
+	}
+	process, err := s.Process(name)
+	if err != nil {
+		return nil, err
+	}
+	inserter := s.InserterOf(process)
+	if inserter == nil || tx.Dialect != database.Postgres || isElsewhere(s.Config(), process) {
+		return core.NewPublisher(host.LimitSize(Port{Tx: tx, Process: name}, process)), nil
+	}
+	port, err := inserter.InsertPort(s.Binding(process), tx.Exec)
+	if err != nil {
+		return nil, err
+	}
+	return s.PublisherThrough(process, port, nil)
+}
+
+// isElsewhere reports whether the config has an outbox in another database than the queue of a process.
+// The application's transactions are then those of the outbox.
+func isElsewhere(cfg *config.Config, process *config.Process) bool {
+	if cfg.Outbox == (config.Outbox{}) {
+		return false
+	}
+	endpoint, _ := host.FindEndpoint(cfg, process.Transport)
+	queue := databaseOf(endpoint.URL)
+	return queue == "" || queue != databaseOf(cfg.Outbox.Database.URL)
+}
+
+// databaseOf returns the server and the database in a URL, or "".
+func databaseOf(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" {
+		return ""
+	}
+	return u.Hostname() + ":" + cmp.Or(u.Port(), "5432") + u.Path
+}

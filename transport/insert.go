@@ -1,0 +1,42 @@
+package transport
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Inserter is implemented by drivers whose queues are tables, into which applications insert jobs in
+// their own transactions. No publish interceptor has seen such a job, so hosts review it afterwards.
+type Inserter interface {
+	// InsertPort returns a port that inserts into b's queue through exec. It does not connect.
+	InsertPort(b core.Binding, exec core.ExecFunc) (core.PublishPort, error)
+	// Unreviewed returns the positions of the selections that have a job.
+	Unreviewed(ctx context.Context, selections []Selection) ([]int, error)
+	// Review passes a bounded batch of selected jobs to review, the oldest first. Hosts take turns, so
+	// it does nothing while another one reviews the queue.
+	Review(ctx context.Context, s Selection, review func(Review) error) error
+}
+
+// Selection describes the waiting jobs of a queue that were inserted and not reviewed yet.
+//
+// A job that may have a unique or debounce key is held: no source delivers it before its review. Any
+// other job is delivered whether or not it is reviewed.
+type Selection struct {
+	Binding core.Binding
+	// Held selects the held jobs. Otherwise the others are selected, if they are not about to run.
+	Held bool
+}
+
+// Review is a batch of inserted jobs. Its methods take positions in Jobs, and change only jobs that are
+// still waiting for their review. Those that it leaves alone are selected again.
+type Review interface {
+	Jobs() []StoredJob
+	// Pass ends the review of jobs, and leaves them as they are.
+	Pass(ctx context.Context, positions []int) error
+	// Replace ends the review of held jobs, and gives them new bodies and delays in one step. It has the
+	// result of core.PublishPort.Publish.
+	Replace(ctx context.Context, positions []int, msgs []core.Message) []error
+	// Drop deletes held jobs.
+	Drop(ctx context.Context, positions []int) error
+}
