@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	selectLastDeadLetter = `SELECT id FROM {schema}.consumer_dead_letters WHERE queue = $1 ORDER BY id DESC LIMIT 1`
+	selectLastDeadLetter = `SELECT id FROM {schema}.consumer_dead_jobs WHERE queue = $1 ORDER BY id DESC LIMIT 1`
 
 	// selectDeadLetters reads the ids above $2 and up to $3. It stops at $4 rows or after $5 bytes.
 	selectDeadLetters = `SELECT id, record FROM (
 			SELECT id, record, sum(octet_length(record)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(record) AS bytes_before
-			FROM (SELECT id, record FROM {schema}.consumer_dead_letters WHERE queue = $1 AND id > $2 AND id <= $3 ORDER BY id LIMIT $4) page) sized
+			FROM (SELECT id, record FROM {schema}.consumer_dead_jobs WHERE queue = $1 AND id > $2 AND id <= $3 ORDER BY id LIMIT $4) page) sized
 		WHERE bytes_before < $5`
 
 	// The subquery looks up each id by itself, even in a plan that was made for an empty table.
-	deleteDeadLetters = `DELETE FROM {schema}.consumer_dead_letters WHERE ctid = ANY (ARRAY(
+	deleteDeadLetters = `DELETE FROM {schema}.consumer_dead_jobs WHERE ctid = ANY (ARRAY(
 		SELECT letter.ctid FROM unnest($2::bigint[]) AS wanted,
-		LATERAL (SELECT ctid FROM {schema}.consumer_dead_letters WHERE queue = $1 AND id = wanted FOR UPDATE) letter)) RETURNING id`
+		LATERAL (SELECT ctid FROM {schema}.consumer_dead_jobs WHERE queue = $1 AND id = wanted FOR UPDATE) letter)) RETURNING id`
 )
 
 // deadLetters is the dead-letter store of one queue.

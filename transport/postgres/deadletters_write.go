@@ -11,18 +11,18 @@ import (
 
 const (
 	moveToDeadLetters = `WITH job AS (DELETE FROM {schema}.consumer_jobs WHERE id = $1 AND claim = $2 AND owner <> 0 RETURNING queue)
-		INSERT INTO {schema}.consumer_dead_letters (job_row, claim, queue, job_id, job_type, reason, error, record)
+		INSERT INTO {schema}.consumer_dead_jobs (job_row, claim, queue, job_id, job_type, reason, error, record)
 		SELECT $1, $2, queue, $3, $4, $5, $6, $7 FROM job`
 
-	lockDeadLetters = `SELECT pg_advisory_xact_lock(hashtextextended('consumer_dead_letters ' || $1, 0))`
+	lockDeadLetters = `SELECT pg_advisory_xact_lock(hashtextextended('consumer_dead_jobs ' || $1, 0))`
 
 	// countDeadLetters stops at $2.
-	countDeadLetters = `SELECT count(*) FROM (SELECT FROM {schema}.consumer_dead_letters WHERE queue = $1 LIMIT $2) letters`
+	countDeadLetters = `SELECT count(*) FROM (SELECT FROM {schema}.consumer_dead_jobs WHERE queue = $1 LIMIT $2) letters`
 
 	// deleteOldestDeadLetters deletes up to $3 of those that precede the newest $2.
-	deleteOldestDeadLetters = `WITH dropped AS (DELETE FROM {schema}.consumer_dead_letters WHERE ctid = ANY (ARRAY(
-			SELECT ctid FROM {schema}.consumer_dead_letters WHERE queue = $1
-				AND id <= (SELECT id FROM {schema}.consumer_dead_letters WHERE queue = $1 ORDER BY id DESC OFFSET $2 LIMIT 1)
+	deleteOldestDeadLetters = `WITH dropped AS (DELETE FROM {schema}.consumer_dead_jobs WHERE ctid = ANY (ARRAY(
+			SELECT ctid FROM {schema}.consumer_dead_jobs WHERE queue = $1
+				AND id <= (SELECT id FROM {schema}.consumer_dead_jobs WHERE queue = $1 ORDER BY id DESC OFFSET $2 LIMIT 1)
 			ORDER BY id LIMIT $3 FOR UPDATE SKIP LOCKED)) RETURNING id, job_id)
 		SELECT job_id FROM dropped ORDER BY id`
 )

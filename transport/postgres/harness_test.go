@@ -112,7 +112,7 @@ func (h *harness) Crash(_ testing.TB, d core.Driver) { d.(proxied).down() }
 func (h *harness) Held(t testing.TB, b core.Binding) (held drivertest.Held) {
 	const everything = `SELECT CASE WHEN owner <> 0 THEN 'running' WHEN due_at > now() THEN 'delayed' ELSE 'ready' END, body, id
 		FROM {schema}.consumer_jobs WHERE queue = $1
-		UNION ALL SELECT 'dead', record, id FROM {schema}.consumer_dead_letters WHERE queue = $1 ORDER BY id`
+		UNION ALL SELECT 'dead', record, id FROM {schema}.consumer_dead_jobs WHERE queue = $1 ORDER BY id`
 	must(t, run(context.Background(), h.db, query(func(row pgsql.Row) error {
 		var state string
 		var body []byte

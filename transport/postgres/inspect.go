@@ -77,7 +77,7 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 		estimate(&delayed, "consumer_jobs", "due_at > now()")
 	}
 	if dead > exact {
-		estimate(&dead, "consumer_dead_letters", "true")
+		estimate(&dead, "consumer_dead_jobs", "true")
 	}
 	err = run(ctx, d.work, estimates...)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 // selectFates reads what has become of the rows $1, which the leases $2 have claimed.
 const selectFates = `SELECT job.id IS NOT NULL, coalesce(job.claim, 0), coalesce(job.owner, 0) <> 0,
-		coalesce((SELECT claim FROM {schema}.consumer_dead_letters WHERE job_row = item.id LIMIT 1), 0),
+		coalesce((SELECT claim FROM {schema}.consumer_dead_jobs WHERE job_row = item.id LIMIT 1), 0),
 		(SELECT true FROM {schema}.consumer_leases WHERE id = item.lease AND NOT closed) IS NOT NULL
 	FROM unnest($1::bigint[], $2::bigint[]) WITH ORDINALITY AS item (id, lease, position)
 	LEFT JOIN LATERAL (SELECT id, claim, owner FROM {schema}.consumer_jobs WHERE id = item.id OFFSET 0) job ON true

@@ -14,7 +14,7 @@ var tables = []struct{ name, purpose string }{
 	{name: "consumer_jobs", purpose: "ready, delayed and running jobs"},
 	{name: "consumer_leases", purpose: "leases of the workers"},
 	{name: "consumer_paused_queues", purpose: "paused queues"},
-	{name: "consumer_dead_letters", purpose: "dead letters"},
+	{name: "consumer_dead_jobs", purpose: "dead letters"},
 }
 
 // isOurs selects the rows of pg_class c that are the tables $2 in schema $1.

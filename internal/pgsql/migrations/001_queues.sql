@@ -77,7 +77,7 @@ CREATE TABLE IF NOT EXISTS consumer_paused_queues (
 );
 
 -- Jobs that will not be retried. They stay until they are replayed or purged, or exceed dead_letter.max_len.
-CREATE TABLE IF NOT EXISTS consumer_dead_letters (
+CREATE TABLE IF NOT EXISTS consumer_dead_jobs (
     id       bigint GENERATED ALWAYS AS IDENTITY,
     died_at  timestamptz NOT NULL DEFAULT now(),
     job_row  bigint NOT NULL, -- id and claim of the row in consumer_jobs
@@ -91,4 +91,4 @@ CREATE TABLE IF NOT EXISTS consumer_dead_letters (
     PRIMARY KEY (queue, id)
 );
 
-CREATE INDEX IF NOT EXISTS consumer_dead_letters_job_row ON consumer_dead_letters (job_row);
+CREATE INDEX IF NOT EXISTS consumer_dead_jobs_job_row ON consumer_dead_jobs (job_row);
