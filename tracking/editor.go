@@ -108,6 +108,10 @@ func (s *editSlot) describe(change *storage.Change) {
 				Key: e.key(), Seq: e.Seq, SeqAt: e.seqAt, From: e.listedIn, To: e.index(),
 				Finished: e.State.Finished(), Removed: e.removed, Deleted: !e.stored(), HasLogs: e.hasLogs,
 				Envelope: e.envelope, Omitted: e.omitted(), Logs: e.logs, Events: e.events, Worked: e.worked,
+				Summary: storage.Summary{
+					Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Error: e.Error, Reason: e.Reason,
+					CreatedAt: e.CreatedAt, RunAt: e.RunAt, StartedAt: e.StartedAt, FinishedAt: e.FinishedAt, UpdatedAt: e.UpdatedAt,
+				},
 			})
 		}
 	}

@@ -6,13 +6,15 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking/internal/codec"
 	"github.com/goconsumer/consumer/tracking/internal/memstore"
+	"github.com/goconsumer/consumer/tracking/internal/pgstore"
 	"github.com/goconsumer/consumer/tracking/internal/redisstore"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
-// Store holds tracked jobs; see NewRedisStore and NewMemoryStore. Read it through a
+// Store holds tracked jobs; see NewRedisStore, NewPostgresStore and NewMemoryStore. Read it through a
 // Tracker. Stores only persist and index records. The rules that change a record are
 // the same for all of them.
 type Store interface {
@@ -25,6 +27,16 @@ type Store interface {
 func NewRedisStore(client redis.UniversalClient, prefix string) Store {
 	return entryStore{redisstore.New(client, prefix)}
 }
+
+// PostgresDriver is a *Driver of package transport/postgres. The interface keeps pgx out of programs
+// that do not use it.
+type PostgresDriver interface {
+	StoreDB() pgsql.DB
+}
+
+// NewPostgresStore returns a store in the database and schema of a driver, which the caller closes.
+// `consumer db migrate` creates its tables. It does not contact the server.
+func NewPostgresStore(driver PostgresDriver) Store { return entryStore{pgstore.New(driver.StoreDB())} }
 
 // NewMemoryStore returns a store for one OS process. It loses its contents, including cancel
 // markers, when the program exits. Above 64 MiB it forgets the oldest jobs, finished ones first.
@@ -41,6 +53,11 @@ func Intercept(store Store, around func(ctx context.Context, call func() error) 
 func (t *Tracker) StoredOn(client redis.UniversalClient) bool {
 	theirs := redisstore.AddressesOf(client)
 	return slices.ContainsFunc(t.store.Addresses(), func(address string) bool { return slices.Contains(theirs, address) })
+}
+
+// StoredOnPostgres is StoredOn for the server of a PostgreSQL driver.
+func (t *Tracker) StoredOnPostgres(driver PostgresDriver) bool {
+	return slices.Contains(t.store.Addresses(), pgstore.AddressOf(driver.StoreDB()))
 }
 
 // entryStore decodes the bytes of a backend. editor.go has the other direction.

@@ -70,6 +70,12 @@ func (tx *Tx) Send(ctx context.Context, statements ...Statement) error {
 	return Explain(tx.conn.Send(ctx, batch))
 }
 
+// Chain queues a commit and the start of a new transaction, whose own commit waits for the disk. The
+// next batch thus frees the locks that were taken so far, and goes on in the same round trip.
+func (tx *Tx) Chain(ctx context.Context) {
+	tx.Queue(Exec("COMMIT AND CHAIN"), Exec(settings, timeoutOf(ctx), false))
+}
+
 // Commit is Send that also commits. After an error the transaction may have been committed.
 func (tx *Tx) Commit(ctx context.Context, statements ...Statement) error {
 	tx.Queue(statements...)

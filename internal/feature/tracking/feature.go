@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -46,6 +48,12 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	options.Logger = cmp.Or(options.Logger, s.Logger())
 	tracker = tracking.New(store, options)
 	a.Value = tracker
+	a.Run = func(ctx context.Context) error {
+		if cfg.Store != nil {
+			return verifyGivenStore(ctx, tracker)
+		}
+		return s.VerifyTables(ctx, startup, cfg.Transport, pgsql.Tracking)
+	}
 	a.Extend = func(p *config.Process) core.Extension {
 		return tracker.ExtensionWith(p.Name, outagePolicy(s, tracker, p))
 	}
@@ -69,8 +77,23 @@ func openStore(s *host.Service, cfg *config.Tracking) (store tracking.Store, clo
 	if err != nil {
 		return nil, nil, err
 	}
+	database, ok := server.(host.SQLDriver)
+	if ok {
+		return tracking.NewPostgresStore(database), keepOpen, nil
+	}
 	client := server.(host.RedisDriver).NewClient()
 	return tracking.NewRedisStore(client, cfg.Prefix), client.Close, nil
+}
+
+// verifyGivenStore is VerifyTables for a store from Go code. It tries once, because the store may be of any kind.
+func verifyGivenStore(ctx context.Context, tracker *tracking.Tracker) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	err := tracker.Check(ctx)
+	if core.IsSetup(err) {
+		return err
+	}
+	return nil // the tracker's own calls log an outage
 }
 
 // outagePolicy makes jobs wait if they cannot run without the store's server anyway. Giving up
@@ -79,19 +102,26 @@ func outagePolicy(s *host.Service, tracker *tracking.Tracker, p *config.Process)
 	cfg := s.StartupConfig().Tracking
 	holdsStore := func(transport string) bool {
 		driver, _ := s.CurrentDriver(transport) // its users report the error
-		server, ok := driver.(host.RedisDriver)
-		if !ok || transport == cfg.Transport {
-			return ok
-		}
-		client := server.NewClient()
-		defer func() { _ = client.Close() }() // it never connects
-		return tracker.StoredOn(client)
+		return host.HostsStores(driver) && (transport == cfg.Transport || isStoredOn(tracker, driver))
 	}
 	state := s.StateConfig().State
 	if state != nil && p.NeedsState() && holdsStore(state.Transport) || cfg.OnOutage == "" && holdsStore(p.Transport) {
 		return tracking.OutageWait
 	}
 	return cfg.OnOutage
+}
+
+// isStoredOn reports whether a driver connects to the server of the tracker's store.
+func isStoredOn(tracker *tracking.Tracker, driver core.Driver) bool {
+	switch server := driver.(type) {
+	case host.SQLDriver:
+		return tracker.StoredOnPostgres(server)
+	case host.RedisDriver:
+		client := server.NewClient()
+		defer func() { _ = client.Close() }() // it never connects
+		return tracker.StoredOn(client)
+	}
+	return false
 }
 
 func metrics(tracker *tracking.Tracker) prometheus.Collector {

@@ -204,11 +204,11 @@ func (c *commit) addEvents(rows []row) {
 		count, worked = count+len(r.Events), worked+r.Worked
 	}
 	if count > 0 {
-		data := codec.Encode(make([]byte, 0, 96*count), &rows, func(c *codec.Codec, rows *[]row) { // as eventsLayout
+		data := codec.Encode(make([]byte, 0, 96*count), &rows, func(c *codec.Codec, rows *[]row) { // as storage.EventsLayout
 			c.Length(count)
 			for _, r := range *rows {
 				for i := range r.Events {
-					eventLayout(c, &r.Events[i])
+					storage.EventLayout(c, &r.Events[i])
 				}
 			}
 		})

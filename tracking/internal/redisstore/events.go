@@ -47,7 +47,7 @@ func (s *store) Events(ctx context.Context, after string) (events []storage.Even
 	for _, entry := range entries {
 		var batch []storage.Event
 		data, _ := entry.Values[streamField].(string)
-		if err := codec.Decode(data, &batch, eventsLayout); err != nil {
+		if err := codec.Decode(data, &batch, storage.EventsLayout); err != nil {
 			continue // written in a later format
 		}
 		for i, event := range batch {

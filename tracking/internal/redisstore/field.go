@@ -62,7 +62,7 @@ func (s *store) Coverage(ctx context.Context, field string) (storage.Coverage, e
 }
 
 func (s *store) StartBuild(ctx context.Context, field string) error {
-	noEvents := codec.Encode(nil, new([]storage.Event), eventsLayout)
+	noEvents := codec.Encode(nil, new([]storage.Event), storage.EventsLayout)
 	return s.onField(ctx, field, "start", fieldLifetime.Milliseconds(), buildMark(rand.Text(), storage.MaxSeq), streamField, noEvents).Err()
 }
 
@@ -83,7 +83,7 @@ func (s *store) Missed(ctx context.Context, c storage.Coverage) (ids []string, e
 		for _, entry := range entries[1:] {
 			var events []storage.Event
 			data, _ := entry.Values[streamField].(string)
-			if err := codec.Decode(data, &events, eventsLayout); err != nil {
+			if err := codec.Decode(data, &events, storage.EventsLayout); err != nil {
 				return nil, storage.ErrNotCovered
 			}
 			for _, event := range events {

@@ -1,0 +1,15 @@
+package storage
+
+import "github.com/goconsumer/consumer/tracking/internal/codec"
+
+// EventsLayout is the stored form of the events of one write, without their ids.
+func EventsLayout(c *codec.Codec, events *[]Event) {
+	codec.Items(c, events, EventLayout)
+}
+
+// EventLayout is one element of EventsLayout.
+func EventLayout(c *codec.Codec, e *Event) {
+	codec.Texts(c, &e.Name, &e.JobID, &e.Process, &e.Type, &e.State, &e.Error)
+	codec.Ints(c, &e.Attempt, &e.Progress)
+	codec.Times(c, &e.Time)
+}
