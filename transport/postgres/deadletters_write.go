@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	moveToDeadLetters = `WITH job AS (DELETE FROM {schema}.consumer_jobs WHERE id = $1 AND claim = $2 AND owner <> 0 RETURNING queue)
+	moveToDeadLetters = `WITH job AS (DELETE FROM {schema}.consumer_jobs WHERE id = $1 AND claim = $2 AND owner <> 0 AND NOT finished RETURNING queue)
 		INSERT INTO {schema}.consumer_dead_jobs (job_row, claim, queue, job_id, job_type, reason, error, record)
 		SELECT $1, $2, queue, $3, $4, $5, $6, $7 FROM job`
 

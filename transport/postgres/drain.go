@@ -21,8 +21,9 @@ const (
 	drainTimeout = 5 * time.Minute
 )
 
+// takeStatement leaves a finished job to its worker, since a copy of it would run again.
 func takeStatement(condition string) string {
-	return `DELETE FROM {schema}.consumer_jobs WHERE ctid = ANY (` + nextRows(condition+` AND coalesce(owner, 0) = 0`, "") + `)
+	return `DELETE FROM {schema}.consumer_jobs WHERE ctid = ANY (` + nextRows(condition+` AND coalesce(owner, 0) = 0 AND NOT finished`, "") + `)
 		RETURNING ` + rowColumns
 }
 

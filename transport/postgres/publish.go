@@ -14,8 +14,8 @@ import (
 // form in a dump.
 const maxBody = 256 << 20
 
-const insertJobs = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct)
-	SELECT $1, body, priority, clock_timestamp() + delay * interval '1 microsecond', false
+const insertJobs = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct, reviewed)
+	SELECT $1, body, priority, clock_timestamp() + delay * interval '1 microsecond', false, true
 	FROM unnest($2::bytea[], $3::smallint[], $4::bigint[]) AS job (body, priority, delay)`
 
 // publisher inserts the jobs of one queue.

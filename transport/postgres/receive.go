@@ -146,7 +146,7 @@ func (s *source) deliver(l *lease, token int64, rows []jobRow) []*core.Delivery 
 	claimed := make([]*claimedRow, len(rows))
 	for i := range rows {
 		r := &rows[i]
-		claimed[i] = &claimedRow{position: r.position, lease: l, claim: token, level: r.level, direct: r.direct}
+		claimed[i] = &claimedRow{position: r.position, driver: s.driver, lease: l, claim: token, level: r.level, direct: r.direct}
 		deliveries[i] = &core.Delivery{Found: core.Count{N: int(r.crashes), Exact: true}, Lost: l.lost, Native: claimed[i]}
 		r.fill(deliveries[i], &s.binding)
 	}

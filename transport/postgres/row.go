@@ -26,21 +26,22 @@ func (p position) compare(other position) int {
 }
 
 // rowColumns are what jobRow.scan reads.
-const rowColumns = `id, due_at, priority, direct, crashes, body`
+const rowColumns = `id, due_at, priority, direct, finished, crashes, body`
 
 // jobRow is a row of consumer_jobs.
 type jobRow struct {
 	position
-	level   int16
-	direct  bool
-	crashes int32
-	body    []byte
+	level    int16
+	direct   bool
+	finished bool
+	crashes  int32
+	body     []byte
 }
 
 // readRows returns a statement that appends the rows of a result with rowColumns to rows.
 func readRows(rows *[]jobRow, sql string, args ...any) pgsql.Statement {
 	var r jobRow
-	columns := []any{&r.id, &r.due, &r.level, &r.direct, &r.crashes, &r.body}
+	columns := []any{&r.id, &r.due, &r.level, &r.direct, &r.finished, &r.crashes, &r.body}
 	return query(func(result pgsql.Row) error {
 		r.body = nil
 		err := result.Scan(columns...)
@@ -60,6 +61,7 @@ func runOrder(mode core.PriorityMode) func(a, b jobRow) int {
 // fill sets the fields of a delivery that depend only on the row.
 func (r *jobRow) fill(d *core.Delivery, b *core.Binding) {
 	d.Body = r.body
+	d.Finished = r.finished
 	d.Ref = "consumer_jobs/" + strconv.FormatInt(r.id, 10)
 	if b.Content == core.ContentEnvelopes {
 		return
@@ -79,7 +81,8 @@ func (p position) messageID(queue string) string {
 
 // claimedRow is the Native of a delivery.
 type claimedRow struct {
-	position        // with the row's id
+	position // with the row's id
+	driver   *Driver
 	lease    *lease // its id is the row's owner
 	claim    int64
 	level    int16

@@ -15,7 +15,7 @@ import (
 const (
 	deleteDone = `DELETE FROM {schema}.consumer_jobs WHERE ` + isClaimed + ` RETURNING id, claim`
 
-	retryRow = `UPDATE {schema}.consumer_jobs SET owner = NULL, crashes = 0, direct = false, body = $3, priority = $4,
+	retryRow = `UPDATE {schema}.consumer_jobs SET owner = NULL, crashes = 0, direct = false, reviewed = true, body = $3, priority = $4,
 			due_at = clock_timestamp() + $5::bigint * interval '1 microsecond'
 		WHERE id = $1 AND claim = $2 AND owner <> 0`
 
@@ -139,6 +139,8 @@ func (s *source) apply(ctx context.Context, items []*settlement, skipLocked bool
 		case item.refusal != nil:
 		case item.Verdict == core.VerdictDone:
 			finished = append(finished, item)
+		case item.Verdict == core.VerdictDead:
+			tx.Queue(pgsql.Exec(releaseFinished, item.row.id, item.row.claim), deadLetterStatement(item))
 		default:
 			tx.Queue(s.statementFor(item))
 			requeued = requeued || item.requeues()
@@ -162,10 +164,7 @@ func (s *source) apply(ctx context.Context, items []*settlement, skipLocked bool
 
 func (s *source) statementFor(item *settlement) pgsql.Statement {
 	r := item.row
-	switch item.Verdict {
-	case core.VerdictDead:
-		return deadLetterStatement(item)
-	case core.VerdictRelease:
+	if item.Verdict == core.VerdictRelease {
 		return counted(&item.changed, releaseRow, r.id, r.claim, item.Next)
 	}
 	return counted(&item.changed, retryRow, r.id, r.claim, item.Next, retryLevel(r.level, item.Next), microseconds(item.Delay))

@@ -63,8 +63,7 @@ func (f fate) resultOf(item *settlement) error {
 	case sameClaim && f.owned:
 		return cmp.Or(item.refusal, errRowLocked)
 	case item.Verdict == core.VerdictDone:
-		// An earlier try or the handler's own transaction has deleted the row. Without the lease, it may
-		// also have been another worker.
+		// An earlier try has deleted the row. Without the lease, it may also have been another worker.
 		applied = !f.exists && f.deadClaim == 0 && f.leased
 	case item.Verdict == core.VerdictDead:
 		applied = item.row.inDoubt && f.deadClaim == item.row.claim

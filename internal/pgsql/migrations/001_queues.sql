@@ -9,6 +9,9 @@ CREATE TABLE IF NOT EXISTS consumer_jobs (
     crashes  integer NOT NULL DEFAULT 0,     -- workers that crashed while they held this attempt
     priority smallint NOT NULL DEFAULT 0 CHECK (priority BETWEEN -1 AND 3), -- 3 critical, 2 high, 1 medium, 0 normal, -1 low
     direct   boolean NOT NULL DEFAULT true,  -- false once the transport has written the body
+    reviewed boolean NOT NULL DEFAULT false, -- hosts have applied unique keys, debounce and tracking
+    held     boolean NOT NULL DEFAULT false, -- it may have such a key, so it waits for its review
+    finished boolean NOT NULL DEFAULT false, -- its handler has committed; only the acknowledgement is left
     queue    text COLLATE "C" NOT NULL,
     body     bytea NOT NULL                  -- read it with convert_from(body, 'UTF8')
 ) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 10000);
@@ -57,6 +60,33 @@ $$;
 CREATE OR REPLACE TRIGGER consumer_jobs_priority BEFORE INSERT ON consumer_jobs
     FOR EACH ROW WHEN (NEW.direct AND NEW.priority = 0 AND position('"priority"'::bytea IN NEW.body) > 0)
     EXECUTE FUNCTION consumer_jobs_priority();
+
+CREATE INDEX IF NOT EXISTS consumer_jobs_review ON consumer_jobs (queue, held, id) WHERE NOT reviewed;
+
+CREATE OR REPLACE FUNCTION consumer_jobs_hold() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.held := true;
+    NEW.owner := 0;
+    RETURN NEW;
+END
+$$;
+
+CREATE OR REPLACE TRIGGER consumer_jobs_hold BEFORE INSERT ON consumer_jobs
+    FOR EACH ROW WHEN (NOT NEW.reviewed AND position('"uniqueKey"'::bytea IN NEW.body) + position('"debounceKey"'::bytea IN NEW.body) > 0)
+    EXECUTE FUNCTION consumer_jobs_hold();
+
+-- Marks a running job in its handler's transaction. The error keeps that from committing a second run.
+CREATE OR REPLACE FUNCTION consumer_finish_job(jobs regclass, id bigint, claim bigint) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    marked bigint;
+BEGIN
+    EXECUTE format('UPDATE %s SET finished = true WHERE id = $1 AND claim = $2 AND owner <> 0 AND NOT finished', jobs) USING id, claim;
+    GET DIAGNOSTICS marked = ROW_COUNT;
+    IF marked = 0 THEN
+        RAISE EXCEPTION 'the job is finished already, or this worker has lost it' USING ERRCODE = 'object_not_in_prerequisite_state';
+    END IF;
+END
+$$;
 
 -- One row for each running process, and for each replay of dead letters. Other workers delete an expired
 -- lease, and requeue the jobs whose owner has none.

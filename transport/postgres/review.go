@@ -1,0 +1,141 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// maxReviewed keeps the store calls for one batch short.
+const maxReviewed = 250
+
+// unreviewedRows selects by the columns name and is_held of a table named selection. It leaves the jobs
+// that are about to run to their workers, because a claim skips the rows that a review has locked.
+const unreviewedRows = `FROM {schema}.consumer_jobs WHERE queue = selection.name AND held = selection.is_held AND NOT reviewed
+	AND (held OR owner IS NULL AND due_at NOT BETWEEN now() - interval '1s' AND now() + interval '1s') ORDER BY id`
+
+const (
+	selectUnreviewed = `SELECT position - 1 FROM unnest($1::text[], $2::boolean[]) WITH ORDINALITY AS selection (name, is_held, position),
+		LATERAL (SELECT ` + unreviewedRows + ` LIMIT 1) job`
+
+	lockReview = `SELECT pg_try_advisory_xact_lock(hashtextextended('consumer_jobs_review ' || $1, $2::text::regclass::oid::bigint))`
+
+	readUnreviewed = `SELECT ` + rowColumns + ` FROM (
+			SELECT job.*, sum(octet_length(body)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(body) AS bytes_before
+			FROM (SELECT $1::text AS name, $2::boolean AS is_held) selection, LATERAL (SELECT * ` + unreviewedRows + ` LIMIT $3) job) sized
+		WHERE bytes_before < $4`
+
+	// The cast keeps the planner from the index of all unreviewed rows.
+	isUnreviewed = `id = ANY ($1) AND reviewed::int = 0 AND coalesce(owner, 0) = 0`
+
+	passRows = `UPDATE {schema}.consumer_jobs SET reviewed = true, held = false, owner = NULL
+		WHERE ctid = ANY (ARRAY(SELECT ctid FROM {schema}.consumer_jobs WHERE ` + isUnreviewed + ` FOR UPDATE SKIP LOCKED))`
+
+	dropRows = `DELETE FROM {schema}.consumer_jobs WHERE ` + isUnreviewed
+
+	replaceRow = `UPDATE {schema}.consumer_jobs SET reviewed = true, held = false, owner = NULL, direct = false, body = $2,
+			due_at = CASE WHEN $3::bigint > 0 THEN clock_timestamp() + $3 * interval '1 microsecond' ELSE due_at END
+		WHERE ` + isUnreviewed
+)
+
+var errRowGone = errors.New("the job has left its queue during its review")
+
+// Unreviewed implements transport.Inserter.
+func (d *Driver) Unreviewed(ctx context.Context, selections []transport.Selection) (positions []int, err error) {
+	queues, held := make([]string, len(selections)), make([]bool, len(selections))
+	for i, s := range selections {
+		queues[i], held[i] = s.Binding.Queue, s.Held
+	}
+	err = run(ctx, d.work, pgsql.Column(&positions, selectUnreviewed, queues, held))
+	if err != nil {
+		return nil, d.wrap("look for inserted jobs", err)
+	}
+	return positions, nil
+}
+
+// Review implements transport.Inserter. Its transaction only holds the queue's turn. Each change of the
+// batch commits by itself, because a unique key is taken once its job is stored.
+func (d *Driver) Review(ctx context.Context, s transport.Selection, review func(transport.Review) error) error {
+	tx := pgsql.Begin(d.work)
+	defer tx.Close()
+	b := &reviewBatch{driver: d, queue: s.Binding.Queue}
+	var hasTurn bool
+	var now time.Time
+	err := tx.Send(ctx, pgsql.Exec(lockReview, b.queue, pgsql.Qualify(d.options.Schema, "consumer_jobs")).Into(&hasTurn))
+	if err == nil && hasTurn {
+		err = tx.Send(ctx, pgsql.Exec("SELECT clock_timestamp()").Into(&now), readRows(&b.rows, readUnreviewed, b.queue, s.Held, maxReviewed, maxBatchBytes))
+	}
+	if err != nil || len(b.rows) == 0 {
+		return d.wrap("read the inserted jobs of "+b.queue, err)
+	}
+	if d.options.Pool == 1 { // the changes need the connection, and are safe without the turn
+		tx.Close()
+	}
+	localNow := time.Now()
+	for i := range b.rows {
+		b.jobs = append(b.jobs, b.rows[i].movable(&s.Binding, now, localNow))
+	}
+	return review(b)
+}
+
+type reviewBatch struct {
+	driver *Driver
+	queue  string
+	rows   []jobRow
+	jobs   []transport.StoredJob // one for each row
+}
+
+func (b *reviewBatch) Jobs() []transport.StoredJob { return b.jobs }
+
+func (b *reviewBatch) Pass(ctx context.Context, positions []int) error {
+	return b.change(ctx, positions, pgsql.Exec(passRows, b.ids(positions...)))
+}
+
+func (b *reviewBatch) Drop(ctx context.Context, positions []int) error {
+	return b.change(ctx, positions, pgsql.Exec(dropRows, b.ids(positions...)))
+}
+
+func (b *reviewBatch) Replace(ctx context.Context, positions []int, msgs []core.Message) []error {
+	statements, changed := make([]pgsql.Statement, len(msgs)), make([]int64, len(msgs))
+	for i, m := range msgs {
+		statements[i] = counted(&changed[i], replaceRow, b.ids(positions[i]), m.Body, microseconds(m.Delay))
+	}
+	err := b.change(ctx, positions, statements...)
+	if err != nil {
+		return slices.Repeat([]error{err}, len(msgs))
+	}
+	if !slices.Contains(changed, 0) {
+		return nil
+	}
+	errs := make([]error, len(msgs))
+	for i, n := range changed {
+		if n == 0 {
+			errs[i] = errRowGone
+		}
+	}
+	return errs
+}
+
+func (b *reviewBatch) ids(positions ...int) []int64 {
+	ids := make([]int64, len(positions))
+	for i, position := range positions {
+		ids[i] = b.rows[position].id
+	}
+	return ids
+}
+
+func (b *reviewBatch) change(ctx context.Context, positions []int, statements ...pgsql.Statement) error {
+	if len(positions) == 0 {
+		return nil
+	}
+	err := run(ctx, b.driver.work, append(statements, b.driver.notification(b.queue))...)
+	if err == nil {
+		b.driver.watcher.announce(b.queue)
+	}
+	return b.driver.wrap("review the inserted jobs of "+b.queue, err)
+}
