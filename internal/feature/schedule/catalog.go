@@ -17,7 +17,7 @@ const MaxSize = 16 << 10
 const (
 	maxSchedules = 100_000
 	maxLanes     = 1000 // bounds the reply to a poll
-	chunkSize    = 200  // schedules in one script, which keeps it short
+	chunkSize    = 200  // schedules in one call, which keeps it short
 )
 
 // catalog keeps the run-time schedules in the state store.

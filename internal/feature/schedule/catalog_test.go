@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -47,7 +48,7 @@ func edit(t *testing.T, c catalog, name string, change func(*record)) {
 func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		c, ctx := catalog{store: scripts{store}}, t.Context()
+		c, ctx := catalog{store: storeOn(store)}, t.Context()
 		for _, name := range []string{"changed", "deleted", "paused", "same"} {
 			addOverdue(t, c, name)
 		}
@@ -80,7 +81,7 @@ func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
 func TestLeaseExcludesOthersUntilItExpires(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		c, ctx := catalog{store: scripts{store}}, t.Context()
+		c, ctx := catalog{store: storeOn(store)}, t.Context()
 		take := func(owner string) int {
 			found, _, err := c.store.lease(ctx, lease{lane: testLane.String(), owner: owner}, 10)
 			must(t, err)
@@ -106,7 +107,7 @@ func TestLeaseExcludesOthersUntilItExpires(t *testing.T) {
 func TestSaveChecksRevisionAndLimitsAndSurvivesALostReply(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		c := catalog{store: scripts{store}}
+		c := catalog{store: storeOn(store)}
 		save := func(name, id, lane string) error {
 			return c.afterWrite(c.store.save(t.Context(), revision{name: name, id: id, summary: "{}", content: "{}", lane: lane, maxSchedules: 2, maxLanes: 1}))
 		}
@@ -128,15 +129,17 @@ func TestSaveChecksRevisionAndLimitsAndSurvivesALostReply(t *testing.T) {
 	})
 }
 
-func TestDeletingTheLastScheduleLeavesNoKeys(t *testing.T) {
+func TestDeletingTheLastScheduleLeavesNothing(t *testing.T) {
 	t.Parallel()
-	backend := state.NewMemoryBackend()
-	c := catalog{store: scripts{state.New(backend, slog.Default())}}
-	addOverdue(t, c, "s")
-	edit(t, c, "s", func(r *record) { r.Lane.Queue = "other" })
-	must(t, c.modify(t.Context(), "s", func(old *record, _ time.Time) error { return c.delete(t.Context(), old) }))
-	if keys := backend.Snapshot(); len(keys) > 0 {
-		t.Errorf("left %v", keys)
+	for _, backend := range []*sim.Store{sim.NewScriptStore(), sim.NewTableStore()} {
+		c := catalog{store: storeOn(state.New(backend, slog.Default()))}
+		addOverdue(t, c, "s")
+		edit(t, c, "s", func(r *record) { r.Lane.Queue = "other" })
+		must(t, c.modify(t.Context(), "s", func(old *record, _ time.Time) error { return c.delete(t.Context(), old) }))
+		left := backend.Snapshot()
+		if len(left) > 0 {
+			t.Errorf("left %v", left)
+		}
 	}
 }
 
@@ -145,7 +148,7 @@ func TestPauseOfAConfigSchedule(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		var got []string
 		for _, action := range []pauseAction{readPause, endPause, setPause, readPause, endPause, readPause} {
-			paused, resumed, err := scripts{store}.pause(t.Context(), "s", action)
+			paused, resumed, err := storeOn(store).pause(t.Context(), "s", action)
 			must(t, err)
 			got = append(got, fmt.Sprint(paused, resumed > 1e12))
 		}

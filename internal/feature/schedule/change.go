@@ -145,7 +145,7 @@ func setConfigPaused(ctx context.Context, s *host.Service, entry schedule.Schedu
 	if paused {
 		action = setPause
 	}
-	if _, _, err := (scripts{store}).pause(ctx, entry.Name, action); err != nil {
+	if _, _, err := storeOn(store).pause(ctx, entry.Name, action); err != nil {
 		return schedule.Status{}, err
 	}
 	return Get(ctx, s, entry.Name)

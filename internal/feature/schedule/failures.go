@@ -25,15 +25,17 @@ const (
 
 // failureList names a stored list of schedules, each with the cause of its latest failure.
 type failureList struct {
-	key       string
+	kind      string // in a table
+	key       string // on Redis
 	retention time.Duration
+	limit     int // of its length
 }
 
 var (
 	// failedTicks could not be published. A host notes such a failure again with each attempt.
-	failedTicks = failureList{"{schedule-failures}:v1:ticks", 2 * time.Minute}
+	failedTicks = failureList{kind: "tick", key: "{schedule-failures}:v1:ticks", retention: 2 * time.Minute, limit: maxSchedules}
 	// deadJobs stay listed until a job of the schedule succeeds. The retention covers a monthly schedule.
-	deadJobs = failureList{"{schedule-failures}:v1:jobs", 35 * 24 * time.Hour}
+	deadJobs = failureList{kind: "job", key: "{schedule-failures}:v1:jobs", retention: 35 * 24 * time.Hour, limit: maxSchedules}
 )
 
 // failureWriter writes to a failureList in the background, so that a slow store delays no job and

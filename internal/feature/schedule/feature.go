@@ -76,7 +76,7 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 			return err
 		}
 		r := &runner{
-			timeline: timeline{entry, table}, store: scripts{store}, log: s.Logger().With("schedule", entry.Name), failures: failedTicksOf(s),
+			timeline: timeline{entry, table}, store: storeOn(store), log: s.Logger().With("schedule", entry.Name), failures: failedTicksOf(s),
 			publish: func(ctx context.Context, jobs []core.Outgoing) []error { return s.Publish(ctx, entry.Process, jobs) },
 		}
 		loops = append(loops, r.run)
@@ -109,7 +109,7 @@ func openCatalog(s *host.Service) (catalog, error) {
 	if f.store == nil {
 		f.store = store.Separate("schedules")
 	}
-	return catalog{store: scripts{f.store}, positions: scripts{f.store}, failures: scripts{store.Quiet()}, changed: f.changed}, nil
+	return catalog{store: storeOn(f.store), positions: storeOn(f.store), failures: storeOn(store.Quiet()), changed: f.changed}, nil
 }
 
 // noCatalog reports whether an error of openCatalog means that this program has no run-time schedules.

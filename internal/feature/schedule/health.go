@@ -36,7 +36,7 @@ func addProgress(ctx context.Context, s *host.Service, line timeline, status *sc
 	} else if err != nil {
 		return err
 	}
-	var positions positionStore = scripts{store}
+	positions := storeOn(store)
 	key := positionKey(line.schedule)
 	stored, err := positions.read(ctx, key, key+skippedSuffix, key+heartbeatSuffix)
 	if err != nil {

@@ -158,7 +158,7 @@ func TestUnhealthyReadsABoundedNumberOfSchedules(t *testing.T) {
 
 func TestOldFailuresAreDropped(t *testing.T) {
 	onSite(t, func(t *testing.T, _ *site) {
-		store := scripts{state.NewMemory()}
+		store := storeOn(state.NewMemory())
 		for _, name := range []string{"old", "middle", "new"} {
 			must(t, store.noteFailures(t.Context(), failedTicks, []failure{{name: name, cause: "down"}}))
 			sim.Advance(failedTicks.retention/2 - time.Second)

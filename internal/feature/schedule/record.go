@@ -3,6 +3,7 @@ package schedule
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -39,7 +40,7 @@ type content struct {
 	Meta    map[string]json.RawMessage `json:"meta,omitempty"`
 }
 
-// progress is the part that scripts change. Times are Unix milliseconds on the store's clock.
+// progress is the part that publishing changes. Times are Unix milliseconds on the store's clock.
 type progress struct {
 	revision          string // new after each change of the definition; empty if the schedule does not exist
 	position, lastRun int64
@@ -89,4 +90,19 @@ func (r *record) encode() (summaryText, contentText string, err error) {
 	err = errors.Join(encoder.Encode(r.summary), encoder.Encode(r.content))
 	summaryText, contentText, _ = strings.Cut(strings.TrimSpace(text.String()), "\n")
 	return summaryText, contentText, err
+}
+
+func decodeRecord(name, summaryText, contentText string, p progress) record {
+	r := record{name: name, progress: p}
+	err := errors.Join(json.Unmarshal([]byte(summaryText), &r.summary), json.Unmarshal([]byte(contentText), &r.content))
+	if err != nil {
+		r.damage = fmt.Errorf("read the stored definition: %w", err)
+	}
+	return r
+}
+
+func decodeListing(name string, number int64, summaryText string) listing {
+	l := listing{name: name, number: number}
+	_ = json.Unmarshal([]byte(summaryText), &l.summary) // load reports a damaged record
+	return l
 }

@@ -45,7 +45,7 @@ func (f *fleet) run(t *testing.T, s schedule.Schedule, d time.Duration) string {
 	defer cancel()
 	var hosts sync.WaitGroup
 	for range 3 {
-		r := &runner{timeline: timeline{s, table}, store: scripts{f.store}, publish: f.publish, log: slog.New(slog.DiscardHandler)}
+		r := &runner{timeline: timeline{s, table}, store: storeOn(f.store), publish: f.publish, log: slog.New(slog.DiscardHandler)}
 		hosts.Go(func() { r.run(ctx) })
 	}
 	hosts.Wait()
@@ -129,10 +129,10 @@ func TestPositionIsSharedWithThePreviousRelease(t *testing.T) {
 		key, midnight := state.Key("schedule", "", "@hourly||0"), time.Now()
 		for _, published := range []time.Duration{time.Hour, 4 * time.Hour} {
 			time.Sleep(170 * time.Minute)
-			scripts{f.store}.advance(t.Context(), key, midnight.Add(published).UnixMilli())
+			storeOn(f.store).advance(t.Context(), key, midnight.Add(published).UnixMilli())
 			f.run(t, s, time.Minute)
 		}
-		position, _ := scripts{f.store}.advance(t.Context(), key, 0)
+		position, _ := storeOn(f.store).advance(t.Context(), key, 0)
 		if !slices.Equal(f.ticks, []string{"020000", "050000"}) || position.value != midnight.Add(5*time.Hour).UnixMilli() {
 			t.Errorf("ticks %v, position %s", f.ticks, time.UnixMilli(position.value))
 		}

@@ -3,9 +3,6 @@ package schedule
 import (
 	"context"
 	"embed"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -42,7 +39,7 @@ var (
 	latestFailuresScript = state.LoadScript(sources, "latest_failures")
 )
 
-// scripts is the positionStore, catalogStore and failureStore on Redis or in memory.
+// scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
 func (s scripts) advance(ctx context.Context, key string, to int64) (reading, error) {
@@ -104,16 +101,12 @@ func decodeRecords(replies []string, err error) (found []record, now time.Time, 
 		return nil, now, err
 	}
 	for fields := range slices.Chunk(replies[1:], 4) {
-		name, summary, content, progress := fields[0], fields[1], fields[2], strings.SplitN(fields[3], " ", 5)
-		if len(progress) < 5 {
+		name, summary, content, parts := fields[0], fields[1], fields[2], strings.SplitN(fields[3], " ", 5)
+		if len(parts) < 5 {
 			continue
 		}
-		r := record{name: name}
-		r.revision, r.position, r.lastRun, r.failure = progress[0], parseNumber(progress[1]), parseNumber(progress[2]), progress[4]
-		if err := errors.Join(json.Unmarshal([]byte(summary), &r.summary), json.Unmarshal([]byte(content), &r.content)); err != nil {
-			r.damage = fmt.Errorf("read the stored definition: %w", err)
-		}
-		found = append(found, r)
+		p := progress{revision: parts[0], position: parseNumber(parts[1]), lastRun: parseNumber(parts[2]), failure: parts[4]}
+		found = append(found, decodeRecord(name, summary, content, p))
 	}
 	return found, time.UnixMilli(parseNumber(replies[0])), nil
 }
@@ -121,9 +114,7 @@ func decodeRecords(replies []string, err error) (found []record, now time.Time, 
 func (s scripts) scan(ctx context.Context, after int64, limit int) (found []listing, err error) {
 	replies, err := s.call(ctx, scanScript, nil, itoa(after), strconv.Itoa(limit))
 	for fields := range slices.Chunk(replies, 3) {
-		l := listing{name: fields[0], number: parseNumber(fields[1])}
-		_ = json.Unmarshal([]byte(fields[2]), &l.summary) // load reports a damaged record
-		found = append(found, l)
+		found = append(found, decodeListing(fields[0], parseNumber(fields[1]), fields[2]))
 	}
 	return found, err
 }
@@ -193,7 +184,7 @@ func (s scripts) callOnList(ctx context.Context, script *state.Script, list fail
 }
 
 func (s scripts) noteFailures(ctx context.Context, list failureList, failures []failure) error {
-	args := []string{strconv.Itoa(maxSchedules)}
+	args := []string{strconv.Itoa(list.limit)}
 	for _, f := range failures {
 		args = append(args, f.name, f.cause)
 	}

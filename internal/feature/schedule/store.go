@@ -11,6 +11,20 @@ import (
 // clockTolerance is how far a clock or a stored time may be ahead of the store's clock.
 const clockTolerance = time.Minute
 
+// store has all that the feature keeps.
+type store interface {
+	positionStore
+	catalogStore
+	failureStore
+}
+
+func storeOn(shared *state.Store) store {
+	if shared.HasTables() {
+		return tables{shared}
+	}
+	return scripts{shared}
+}
+
 // positionStore keeps the progress of the config's schedules. Times are Unix milliseconds.
 type positionStore interface {
 	// advance raises a stored time, which starts at 0, to at least the given one.

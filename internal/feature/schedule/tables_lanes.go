@@ -1,0 +1,185 @@
+package schedule
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/table"
+)
+
+// poll reads every lane. They are few, and without an index their many updates stay cheap.
+func (t tables) poll(ctx context.Context, within time.Duration) (*agenda, error) {
+	return state.Query(ctx, t.Store, func(tx *table.Tx) *agenda {
+		catalogRows.Load(tx, catalogRow{})
+		lanes := laneRows.Scan(tx, table.Range{})
+		all, exists := catalogRows.Get(tx, catalogRow{})
+		if !exists {
+			return nil
+		}
+		slices.SortStableFunc(lanes, func(a, b laneRow) int { return a.DueAt.Compare(b.DueAt) })
+		a, clock, now := &agenda{}, all.Clock, nowOf(tx)
+		for _, lane := range lanes {
+			clock = later(clock, lane.Clock)
+			wait := lane.DueAt.Sub(now)
+			if wait <= within {
+				a.lanes = append(a.lanes, dueLane{name: lane.Lane, wait: wait})
+			}
+		}
+		a.clockBack = dueTime(clock).Sub(now)
+		return a
+	})
+}
+
+func dueRows(tx *table.Tx, lane string, late time.Duration, limit int) []progressRow {
+	return progressByDue.Scan(tx, table.Range{Equal: []any{lane}, To: nowOf(tx).Add(-late), Limit: limit})
+}
+
+func (t tables) overdue(ctx context.Context, lane string, late time.Duration, limit int) ([]string, error) {
+	return state.Query(ctx, t.Store, func(tx *table.Tx) (names []string) {
+		for _, row := range dueRows(tx, lane, late, limit) {
+			names = append(names, row.Name)
+		}
+		return names
+	})
+}
+
+// lease postpones the schedules, so those of a reply that is lost wait for that time.
+func (t tables) lease(ctx context.Context, l lease, limit int) (leased []record, now time.Time, err error) {
+	err = t.change(ctx, scope{lanes: []string{l.lane}}, func(tx *table.Tx) {
+		rows := dueRows(tx, l.lane, 0, limit)
+		now = nowOf(tx)
+		for _, row := range rows {
+			row.LeaseOwner, row.DueAt = l.owner, now.Add(l.duration)
+			progressRows.Put(tx, row)
+		}
+		loadDefinitions(tx, rows)
+		reindex(tx, l.lane)
+		leased = recordsOf(tx, rows)
+		if len(rows) > 0 {
+			noteTime(tx, l.lane, now)
+		}
+	})
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	return leased, now, nil
+}
+
+func (l lease) isHeldIn(row progressRow) bool { return row.LeaseOwner == l.owner && row.Lane == l.lane }
+
+func (t tables) renew(ctx context.Context, l lease, names []string) error {
+	return t.change(ctx, scope{lanes: []string{l.lane}, names: names}, func(tx *table.Tx) {
+		for _, name := range names {
+			row, _ := progressRows.Get(tx, progressRow{Name: name})
+			if l.isHeldIn(row) {
+				row.DueAt = nowOf(tx).Add(l.duration)
+				progressRows.Put(tx, row)
+				noteTime(tx, l.lane, nowOf(tx))
+			}
+		}
+	})
+}
+
+func (t tables) finish(ctx context.Context, l lease, outcomes []outcome) error {
+	names := make([]string, len(outcomes))
+	for i, o := range outcomes {
+		names[i] = o.name
+	}
+	return t.change(ctx, scope{lanes: []string{l.lane}, names: names}, func(tx *table.Tx) {
+		var latest time.Time
+		for _, o := range outcomes {
+			row, exists := progressRows.Get(tx, progressRow{Name: o.name})
+			if !exists {
+				continue
+			}
+			row.Position, row.LastRunAt = later(row.Position, fromMillis(o.position)), later(row.LastRunAt, fromMillis(o.lastRun))
+			latest = later(latest, row.Position)
+			switch {
+			case !l.isHeldIn(row):
+			case row.Revision == o.revision:
+				row.LeaseOwner, row.DueAt, row.Error = "", dueTime(o.due), o.failure
+			default: // it has changed meanwhile, so its next tick must be computed again
+				row.LeaseOwner, row.DueAt = "", nowOf(tx)
+			}
+			progressRows.Put(tx, row)
+		}
+		reindex(tx, l.lane)
+		if !latest.IsZero() {
+			noteTime(tx, l.lane, latest)
+		}
+	})
+}
+
+// reindex gives a lane the due time of its first schedule.
+func reindex(tx *table.Tx, name string) {
+	first, hasSchedules := progressByDue.First(tx, table.Of(name))
+	lane, _ := laneRows.Get(tx, laneRow{Lane: name})
+	if hasSchedules && !first.DueAt.Equal(lane.DueAt) {
+		lane.DueAt = first.DueAt
+		laneRows.Put(tx, lane)
+	}
+}
+
+// noteTime remembers the latest time in use, which shows later that the clock has gone back. Each
+// lane has its own, so that lanes do not wait for each other.
+func noteTime(tx *table.Tx, name string, at time.Time) {
+	lane, exists := laneRows.Get(tx, laneRow{Lane: name})
+	if exists {
+		lane.Clock = later(lane.Clock, at)
+		laneRows.Put(tx, lane)
+		return
+	}
+	catalogRows.Lock(tx, "") // its last schedule has left during a publish
+	all, exists := catalogRows.Get(tx, catalogRow{})
+	if exists {
+		all.Clock = later(all.Clock, at)
+		catalogRows.Put(tx, all)
+	}
+}
+
+func (t tables) rewind(ctx context.Context, lane string, names []string) error {
+	return t.change(ctx, scope{lanes: []string{lane}, names: names}, func(tx *table.Tx) {
+		isDueEarlier := false
+		for _, name := range names {
+			row, _ := progressRows.Get(tx, progressRow{Name: name})
+			stored := row
+			if isAhead(tx, row.Position) {
+				row.Position = nowOf(tx)
+			}
+			if row.Lane == lane && isAhead(tx, row.DueAt) {
+				row.DueAt, isDueEarlier = nowOf(tx), true
+			}
+			if row != stored {
+				progressRows.Put(tx, row)
+			}
+		}
+		if isDueEarlier {
+			reindex(tx, lane)
+		}
+	})
+}
+
+// endRewind leaves out a lane that is made meanwhile, which has used only the present clock.
+func (t tables) endRewind(ctx context.Context) error {
+	return t.Update(ctx, func(tx *table.Tx) {
+		locked := scope{catalog: true}
+		for _, lane := range laneRows.Scan(tx, table.Range{}) {
+			locked.lanes = append(locked.lanes, lane.Lane)
+		}
+		locked.lock(tx)
+		for _, name := range locked.lanes {
+			lane, exists := laneRows.Get(tx, laneRow{Lane: name})
+			if exists {
+				lane.Clock = time.Time{}
+				laneRows.Put(tx, lane)
+			}
+		}
+		all, exists := catalogRows.Get(tx, catalogRow{})
+		if exists {
+			all.Clock = nowOf(tx)
+			catalogRows.Put(tx, all)
+		}
+	})
+}
