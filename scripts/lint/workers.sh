@@ -70,7 +70,7 @@ biome lint --error-on-warnings "$producers"/handlers/*.mjs
 project=$(mktemp -d)
 trap 'rm -rf "$project"' EXIT
 check_js --declaration --emitDeclarationOnly --outDir "$project/types" sdk/node/index.js
-rm "$project"/types/lib/{batch,call,channel,context,dispatcher,envelope,json,output,reply,sentry,session,termination,trial}.d.cts # not exported
+rm "$project"/types/lib/{batch,call,channel,connection,context,dispatcher,envelope,json,output,reply,sentry,session,termination,trial}.d.cts # not exported
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node
 diff -ru sdk/node/types "$project/types" || {
 	say "run scripts/lint/workers.sh --write"

@@ -49,7 +49,7 @@ const finishedStates = ["complete", "dead", "discarded"];
 /** @typedef {{at: Date} | {delayMs: number}} NewTime */
 
 /**
- * The methods that Client, FakeClient, Outbox and RedisQueue share.
+ * The methods that Client, FakeClient, Outbox, PostgresQueue and RedisQueue share.
  * @typedef {{publish(job: NewJob): Promise<JobRef>, publishBatch(jobs: Iterable<NewJob>): Promise<JobRef[]>}} Publisher
  */
 

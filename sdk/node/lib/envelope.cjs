@@ -33,6 +33,20 @@ class Envelope {
     if (chosen !== undefined) this.meta.priority = this.priority;
   }
 
+  /**
+   * Returns the envelope of a job that goes to the queue of a process without a relay.
+   * @param {NewJob} job
+   * @param {string} process
+   * @param {string} publisher is named in the error
+   */
+  static forQueue(job, process, publisher) {
+    const envelope = new Envelope(job);
+    if (job.process && job.process !== process) throw new TypeError(`this ${publisher} is for process ${process}, not ${job.process}`);
+    if (job.id) envelope.meta.publishId ??= randomBytes(8).toString("hex"); // tracking and Redis's delay set must tell its publishes apart
+    if (envelope.delayMs > 0) envelope.meta.dueAt = Date.now() + envelope.delayMs;
+    return envelope;
+  }
+
   encode() {
     const head = JSON.stringify({ v: 1, jobId: this.id, jobType: this.type });
     const now = Date.now();

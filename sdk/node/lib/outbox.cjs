@@ -1,4 +1,5 @@
 "use strict";
+const { dialectOf, dialects, queryOf } = require("./connection.cjs");
 const { chunks, Envelope } = require("./envelope.cjs");
 
 /** @import { JobRef, NewJob } from "./client.cjs" */
@@ -6,9 +7,6 @@ const { chunks, Envelope } = require("./envelope.cjs");
 /** @typedef {(sql: string, values: any[]) => PromiseLike<unknown>} Query */
 
 const maxProcessBytes = 255;
-
-/** @type {Record<string, Dialect | undefined>} */
-const dialects = { postgresql: "postgresql", postgres: "postgresql", mysql: "mysql", mariadb: "mysql" };
 
 /** Inserts jobs, which a host publishes once the transaction has committed. It never commits or rolls back. */
 class Outbox {
@@ -22,7 +20,7 @@ class Outbox {
    * @param {{process?: string, dialect?: Dialect}} [options] process is for jobs that name none; dialect is for a function
    */
   constructor(connection, { process, dialect } = {}) {
-    this.#query = queryOf(connection);
+    this.#query = queryOf(connection, "Outbox");
     const name = dialect ?? dialectOf(connection);
     if (!name) throw new TypeError('the database of this connection is unknown: pass {dialect: "postgresql"} or {dialect: "mysql"}');
     if (!dialects[name]) throw new TypeError(`the outbox needs PostgreSQL or MySQL, not ${name}`);
@@ -72,32 +70,6 @@ class Outbox {
     const values = rows.flatMap(({ process, body, delayMs }) => [encode(process), encode(body), delayMs]);
     await this.#query(`INSERT INTO consumer_outbox (process, job, delay_ms) VALUES ${tuples.join(", ")}`, values);
   }
-}
-
-/**
- * @param {any} connection
- * @returns {Query}
- */
-function queryOf(connection) {
-  const promised = typeof connection?.promise === "function" ? connection.promise() : connection; // mysql2 with callbacks
-  const query = typeof promised?.query === "function" ? promised.query.bind(promised) : promised;
-  if (typeof query !== "function") throw new TypeError("Outbox needs a connection with a query method, or a function (sql, values)");
-  return async (sql, values) => {
-    const pending = query(sql, values);
-    if (typeof pending?.then !== "function") throw new TypeError("the connection's query must return a promise, or a failed insert would go unnoticed");
-    return await pending;
-  };
-}
-
-/**
- * @param {any} connection
- * @returns {string | undefined}
- */
-function dialectOf(connection) {
-  const typeorm = (connection.dataSource ?? connection.connection ?? connection).options?.type;
-  if (typeorm) return typeorm;
-  if (connection.escapeId) return "mysql";
-  return connection.escapeLiteral || connection.Client?.prototype?.escapeLiteral ? "postgresql" : undefined;
 }
 
 exports.Outbox = Outbox;

@@ -1,5 +1,4 @@
 "use strict";
-const { randomBytes } = require("node:crypto");
 const { chunks, Envelope } = require("./envelope.cjs");
 const { ApiError, BatchError } = require("./errors.cjs");
 
@@ -78,16 +77,13 @@ class RedisQueue {
    * @returns {Item}
    */
   #prepare(job, index) {
-    const envelope = new Envelope(job);
-    const { id, process, meta, priority, delayMs } = envelope;
-    if (process && process !== this.#process) throw new TypeError(`this RedisQueue is for process ${this.#process}, not ${process}`);
+    const envelope = Envelope.forQueue(job, this.#process, "RedisQueue");
+    const { id, meta, priority, delayMs } = envelope;
     const unsupported = unsupportedMeta.find((name) => name in meta);
     if (unsupported) throw new TypeError(`RedisQueue cannot honour meta.${unsupported}: use Client or Outbox`);
     if (priority !== "normal" && !this.#priorities) {
       throw new TypeError(`priority ${priority} needs priority: levels in the process and priorities: true in RedisQueue`);
     }
-    if (job.id) meta.publishId ??= randomBytes(8).toString("hex"); // tracking and the delay set must tell its publishes apart
-    if (delayMs > 0) meta.dueAt = Date.now() + delayMs;
     const list = priority === "normal" ? this.#keys.ready : `${this.#keys.ready}:${priority}`;
     return { index, id, delayMs, key: delayMs > 0 ? this.#keys.delay : list, body: envelope.encode() };
   }

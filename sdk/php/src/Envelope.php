@@ -21,9 +21,10 @@ final class Envelope
 
     /**
      * @param bool $setDueAt is false if a relay does that
+     * @param bool $setPublishId lets tracking tell apart the publishes of an id that the caller chose
      * @throws \InvalidArgumentException|\JsonException
      */
-    public function __construct(NewJob $job, bool $setDueAt = false)
+    public function __construct(NewJob $job, bool $setDueAt = false, bool $setPublishId = false)
     {
         self::checkFields($job);
         $this->id = ($job->id ?? '') !== '' ? $job->id : 'job_' . gmdate('YmdHis_') . bin2hex(random_bytes(6));
@@ -35,6 +36,9 @@ final class Envelope
         $this->priority = self::level($job->priority ?? $meta['priority'] ?? 'normal');
         if (isset($job->priority) || isset($meta['priority'])) {
             $meta['priority'] = $this->priority;
+        }
+        if ($setPublishId && $this->id === $job->id) {
+            $meta['publishId'] ??= bin2hex(random_bytes(8));
         }
         if ($setDueAt && $this->delayMs > 0) {
             $meta['dueAt'] = $dueAt;
@@ -51,6 +55,21 @@ final class Envelope
         $now = gettimeofday();
         $members += ['createdAt' => $now['sec'], 'createdAtUs' => $now['sec'] * 1_000_000 + $now['usec']];
         $this->json = json_encode($members, Json::FLAGS);
+    }
+
+    public static function checkQueue(string $queue): void
+    {
+        if (!preg_match('/^\P{Cc}{1,1000}$/uD', $queue)) {
+            throw new \InvalidArgumentException('a queue name has 1 to 1,000 characters and no control characters');
+        }
+    }
+
+    /** Refuses a job that names another process than that of the publisher's queue. */
+    public static function checkProcess(NewJob $job, string $process, string $publisher): void
+    {
+        if ($job->process !== null && $job->process !== $process) {
+            throw new \InvalidArgumentException("this $publisher publishes to process $process, not $job->process");
+        }
     }
 
     private static function checkFields(NewJob $job): void

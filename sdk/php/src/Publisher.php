@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace GoConsumer;
 
-/** Publishes jobs: Client, Outbox, RedisQueue, or FakeClient in a test. */
+/** Publishes jobs: Client, Outbox, PostgresQueue, RedisQueue, or FakeClient in a test. */
 interface Publisher
 {
     /** Returns once the job is stored. Failures are not retried. */

@@ -52,9 +52,7 @@ final class RedisQueue implements Publisher
         private readonly string $prefix = 'dq',
         string $keyStyle = 'hashtag',
     ) {
-        if (!preg_match('/^\P{Cc}{1,1000}$/uD', $queue)) {
-            throw new \InvalidArgumentException('a queue name has 1 to 1,000 characters and no control characters');
-        }
+        Envelope::checkQueue($queue);
         $this->redis = new RedisCommands($client);
         $this->queueInKey = match ($keyStyle) {
             'hashtag' => '{' . $queue . '}',
@@ -93,10 +91,7 @@ final class RedisQueue implements Publisher
 
     private function envelope(NewJob $job): Envelope
     {
-        $process = $this->process ?? $this->queue;
-        if ($job->process !== null && $job->process !== $process) {
-            throw new \InvalidArgumentException("this RedisQueue publishes to process $process, not $job->process");
-        }
+        Envelope::checkProcess($job, $this->process ?? $this->queue, 'RedisQueue');
         foreach (self::UNSUPPORTED_META as $key) {
             if (isset($job->meta[$key])) {
                 throw new \InvalidArgumentException("RedisQueue cannot honour meta.$key: use Client or Outbox");

@@ -14,6 +14,7 @@ from .errors import (
 from .job import Job
 from .outbox import Outbox
 from .outcome import Cancelled, Defer, Discard, Fail, Hold, Outcome, Retry, Split
+from .postgres_queue import PostgresQueue
 from .publisher import JobRef, NewJob, Publisher
 from .redis_queue import RedisQueue
 from .schedule import Schedule
@@ -39,6 +40,7 @@ __all__ = [
     "Next",
     "Outbox",
     "Outcome",
+    "PostgresQueue",
     "Publisher",
     "RedisQueue",
     "ResultNotStored",

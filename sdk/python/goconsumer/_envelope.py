@@ -56,6 +56,20 @@ class Envelope:
             max_attempts=_whole("max_attempts", job.max_attempts, _MAX_ATTEMPTS),
         )
 
+    @classmethod
+    def for_queue(cls, job: NewJob, process: str, publisher: str) -> "Envelope":
+        """Like of, for a job that goes to the queue of process without a relay."""
+        if job.process not in (None, process):
+            raise ValueError(
+                f"this {publisher} is for process {process}, not {job.process}"
+            )
+        envelope = cls.of(job)
+        if job.id:  # tracking and Redis's delay set must tell its publishes apart
+            envelope.meta.setdefault("publishId", secrets.token_hex(8))
+        if envelope.delay_ms:
+            envelope.meta["dueAt"] = int(time.time() * 1000) + envelope.delay_ms
+        return envelope
+
     def encode(self) -> bytes:
         """Return the JSON text, which starts with prefix(id)."""
         members = {"v": 1, "jobId": self.id, "jobType": self.type}

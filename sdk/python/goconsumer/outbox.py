@@ -1,40 +1,14 @@
 """Publishes through the outbox table, in the application's own transaction."""
 
 import base64
-import inspect
 from collections.abc import Iterable, Sequence
-from contextlib import closing
-from typing import Any, Literal
+from typing import Any
 
 from ._envelope import Envelope, chunks
+from ._sql import DIALECTS, FROM_BASE64, Dialect, session_of
 from .publisher import JobRef, NewJob
 
-Dialect = Literal["postgresql", "mysql"]
-
 _MAX_PROCESS_BYTES = 255
-# By the name that Django or SQLAlchemy gives the database, or by the driver's package.
-_DIALECTS: dict[str, Dialect] = {
-    "postgresql": "postgresql",
-    "psycopg": "postgresql",
-    "psycopg2": "postgresql",
-    "pg8000": "postgresql",
-    "mysql": "mysql",
-    "mariadb": "mysql",
-    "MySQLdb": "mysql",
-    "pymysql": "mysql",
-}
-_PLACEHOLDERS = {
-    "format": "%s",
-    "pyformat": "%s",
-    "qmark": "?",
-    "numeric_dollar": "${}",
-}
-# The session's character set may lack characters, so other text than ASCII is encoded.
-_FROM_BASE64 = {
-    "mysql": "convert(from_base64({}) USING utf8mb4)",
-    "postgresql": "convert_from(decode({}, 'base64'), CASE getdatabaseencoding() "
-    "WHEN 'UTF8' THEN 'UTF8' ELSE pg_client_encoding() END)",
-}
 
 
 class Outbox:
@@ -54,10 +28,10 @@ class Outbox:
 
         process is for jobs that name none. dialect is for a driver that is unknown.
         """
-        self._session = _session_of(connection)
+        self._session = session_of(connection, "Outbox")
         self._process = process
         names = [dialect] if dialect else self._session.names()
-        known = [_DIALECTS[name] for name in names if name in _DIALECTS]
+        known = [DIALECTS[name] for name in names if name in DIALECTS]
         if not known:
             raise ValueError(
                 f"the outbox needs PostgreSQL or MySQL, not {names[0]}: if the "
@@ -89,7 +63,7 @@ class Outbox:
         is_ascii = all(
             process.isascii() and body.isascii() for process, body, _ in rows
         )
-        text = "{}" if is_ascii else _FROM_BASE64[self._dialect]
+        text = "{}" if is_ascii else FROM_BASE64[self._dialect]
         values = ",".join([f"({text},{text},{{}})"] * len(rows))
         arguments: list[object] = []
         for process, body, delay_ms in rows:
@@ -102,55 +76,3 @@ class Outbox:
             f"INSERT INTO consumer_outbox (process, job, delay_ms) VALUES {values}"
         )
         self._session.execute(statement, arguments)
-
-
-class _Cursors:
-    """A DB-API or Django connection. A statement has {} for each argument."""
-
-    def __init__(self, connection: Any) -> None:  # noqa: ANN401 (duck typing)
-        self._connection = connection
-
-    def names(self) -> list[str]:
-        vendor = getattr(self._connection, "vendor", None)
-        classes = type(self._connection).__mro__
-        return [vendor] if vendor else [c.__module__.partition(".")[0] for c in classes]
-
-    def execute(self, statement: str, arguments: list[object]) -> None:
-        with closing(self._connection.cursor()) as cursor:
-            cursor.execute(statement.replace("{}", "%s"), arguments)
-
-
-class _SqlAlchemy:
-    """A Session or Connection. A statement has {} for each argument."""
-
-    def __init__(self, source: Any) -> None:  # noqa: ANN401 (duck typing)
-        self._source = source
-        self._is_session = hasattr(source, "get_bind")
-        self._dialect = (source.get_bind() if self._is_session else source).dialect
-
-    def names(self) -> list[str]:
-        return [self._dialect.name]
-
-    def execute(self, statement: str, arguments: list[object]) -> None:
-        placeholder = _PLACEHOLDERS.get(self._dialect.paramstyle)
-        if not placeholder:
-            raise ValueError(f"paramstyle {self._dialect.paramstyle} is not supported")
-        numbered = (placeholder.format(n + 1) for n in range(len(arguments)))
-        # A Session has another connection in each transaction.
-        connection = self._source.connection() if self._is_session else self._source
-        connection.exec_driver_sql(statement.format(*numbered), tuple(arguments))
-
-
-def _session_of(connection: Any) -> _Cursors | _SqlAlchemy:  # noqa: ANN401 (duck typing)
-    kind = type(connection).__name__
-    methods = (getattr(connection, name, None) for name in ("commit", "execute"))
-    if any(map(inspect.iscoroutinefunction, methods)):
-        raise TypeError(
-            f"Outbox blocks, so it cannot use {kind}: with SQLAlchemy, call it "
-            "inside run_sync"
-        )
-    if hasattr(connection, "get_bind") or hasattr(connection, "exec_driver_sql"):
-        return _SqlAlchemy(connection)
-    if not hasattr(connection, "cursor"):
-        raise TypeError(f"Outbox needs the connection of a transaction, not {kind}")
-    return _Cursors(connection)

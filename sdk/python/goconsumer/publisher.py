@@ -29,7 +29,7 @@ class JobRef:
 
 
 class Publisher(Protocol):
-    """Implemented by Client, Outbox, RedisQueue and FakeClient."""
+    """Implemented by Client, Outbox, PostgresQueue, RedisQueue and FakeClient."""
 
     def publish(self, job: NewJob) -> JobRef:
         """Publish one job."""

@@ -1,8 +1,6 @@
 """Publishes to a Redis queue through the application's own client."""
 
 import inspect
-import secrets
-import time
 from collections.abc import Iterable
 from typing import Any, Literal
 
@@ -78,11 +76,7 @@ class RedisQueue:
         return published
 
     def _envelope(self, job: NewJob) -> Envelope:
-        if job.process not in (None, self._process):
-            raise ValueError(
-                f"this RedisQueue is for process {self._process}, not {job.process}"
-            )
-        envelope = Envelope.of(job)
+        envelope = Envelope.for_queue(job, self._process, "RedisQueue")
         for name in _UNSUPPORTED_META:
             if name in envelope.meta:
                 raise ValueError(
@@ -93,10 +87,6 @@ class RedisQueue:
                 f"priority {envelope.priority} needs priority: levels in the process "
                 "and priorities=True in RedisQueue"
             )
-        if job.id:  # tracking and the delay set must tell its publishes apart
-            envelope.meta.setdefault("publishId", secrets.token_hex(8))
-        if envelope.delay_ms:
-            envelope.meta["dueAt"] = int(time.time() * 1000) + envelope.delay_ms
         return envelope
 
     def _store(self, envelopes: list[Envelope]) -> list[JobRef | ApiError]:

@@ -12,6 +12,10 @@ final class Connector implements ConnectorInterface
     /** @param array<string, mixed> $config */
     public function connect(array $config): Queue
     {
-        return $config['driver'] === 'consumer-outbox' ? new OutboxQueue($config) : new RedisQueue($config);
+        return match ($config['driver']) {
+            'consumer-outbox' => new OutboxQueue($config),
+            'consumer-postgres' => new PostgresQueue($config),
+            default => new RedisQueue($config),
+        };
     }
 }

@@ -7,10 +7,10 @@ namespace GoConsumer\Laravel;
 use GoConsumer\Worker;
 use Illuminate\Queue\QueueManager;
 
-/** Adds the queue connections consumer and consumer-outbox, and the command consumer:work. */
+/** Adds the queue connections consumer, consumer-outbox and consumer-postgres, and the command consumer:work. */
 final class ServiceProvider extends \Illuminate\Support\ServiceProvider
 {
-    private const DRIVERS = ['consumer', 'consumer-outbox'];
+    private const DRIVERS = ['consumer', 'consumer-outbox', 'consumer-postgres'];
 
     public function register(): void
     {

@@ -12,6 +12,7 @@ from .._envelope import Envelope, is_addressable, new_id, prefix
 from ..client import Client
 from ..errors import ApiError
 from ..outbox import Outbox
+from ..postgres_queue import PostgresQueue, jobs_table
 from ..publisher import JobRef, NewJob, Publisher
 from ..redis_queue import RedisQueue
 from ._job import find_task, job_of
@@ -28,6 +29,7 @@ from ._tasks import (
 _DEFAULTS: dict[str, Any] = {
     "PUBLISH": "outbox",
     "DATABASE": DEFAULT_DB_ALIAS,
+    "SCHEMA": None,
     "URL": "http://127.0.0.1:9090",
     "TOKEN": "",
     "REDIS": None,
@@ -70,6 +72,8 @@ class ConsumerBackend(BaseTaskBackend):
                 publish()
             except ProgrammingError as error:
                 raise ProgrammingError(f"{error}\n{_OUTBOX_HINT}") from error
+        elif self._settings["PUBLISH"] == "postgres":
+            publish()
         else:
             transaction.on_commit(publish, using=self._settings["DATABASE"])
         return result
@@ -81,20 +85,44 @@ class ConsumerBackend(BaseTaskBackend):
         waiting = self._find("job FROM consumer_outbox", result_id)
         if waiting:
             return _result_of(result_id, waiting[0])
+        result = self._tracked(result_id)
+        if not result and self._settings["PUBLISH"] == "postgres":
+            # The job may have got its record, and have ended, since the host answered.
+            result = self._queued(result_id) or self._tracked(result_id)
+        if result:
+            return result
+        rejected = self._find("job, error FROM consumer_outbox_rejected", result_id)
+        if not rejected:
+            raise TaskResultDoesNotExist(result_id)
+        return reject(_result_of(result_id, rejected[0]), rejected[1])
+
+    def _tracked(self, result_id: str) -> Result | None:
         try:
             record = self.client.get(JobRef(result_id))
         except ApiError as error:
             if error.status != 404:
                 raise
-            rejected = self._find("job, error FROM consumer_outbox_rejected", result_id)
-            if not rejected:
-                raise TaskResultDoesNotExist(result_id) from error
-            return reject(_result_of(result_id, rejected[0]), rejected[1])
+            return None
         return tracked_result(_task(result_id, record["type"]), record)
 
+    def _queued(self, result_id: str) -> Result | None:
+        """Return the result of a job that is in the PostgreSQL transport's table."""
+        table, start = jobs_table(self._settings["SCHEMA"]), prefix(result_id).encode()
+        with connections[self._settings["DATABASE"]].cursor() as cursor:
+            cursor.execute(
+                f"SELECT body FROM {table} WHERE substr(body, 1, %s) = %s LIMIT 1",
+                [len(start), start],
+            )
+            row = cursor.fetchone()
+        return _result_of(result_id, bytes(row[0]).decode()) if row else None
+
     def _publisher(self, job: NewJob) -> Publisher:
+        connection = connections[self._settings["DATABASE"]]
         if self._settings["PUBLISH"] == "outbox":
-            return Outbox(connections[self._settings["DATABASE"]])
+            return Outbox(connection)
+        if self._settings["PUBLISH"] == "postgres":
+            schema = self._settings["SCHEMA"]
+            return PostgresQueue(connection, job.process or "", schema=schema)
         if self._settings["PUBLISH"] == "rest":
             return self.client
         redis = self._settings["REDIS"]
@@ -137,8 +165,12 @@ def _checked(name: str, options: dict[str, Any]) -> dict[str, Any]:
             known = ", ".join(_DEFAULTS)
             raise ImproperlyConfigured(f"{name} has the key {key}: choose from {known}")
     settings = _DEFAULTS | options
-    if settings["PUBLISH"] not in ("outbox", "redis", "rest"):
-        raise ImproperlyConfigured(f"{name}: PUBLISH must be outbox, redis or rest")
+    if settings["PUBLISH"] not in ("postgres", "outbox", "redis", "rest"):
+        raise ImproperlyConfigured(
+            f"{name}: PUBLISH must be postgres, outbox, redis or rest"
+        )
+    if settings["SCHEMA"] and settings["PUBLISH"] != "postgres":
+        raise ImproperlyConfigured(f"{name}: SCHEMA needs PUBLISH postgres")
     if (settings["PUBLISH"] == "redis") != (settings["REDIS"] is not None):
         raise ImproperlyConfigured(f"{name}: PUBLISH redis and REDIS need each other")
     if settings["DATABASE"] not in connections:
@@ -148,5 +180,9 @@ def _checked(name: str, options: dict[str, Any]) -> dict[str, Any]:
         raise ImproperlyConfigured(
             f"{name}: the outbox needs PostgreSQL or MySQL, not {vendor}: "
             "set PUBLISH to redis or rest"
+        )
+    if settings["PUBLISH"] == "postgres" and vendor != "postgresql":
+        raise ImproperlyConfigured(
+            f"{name}: PUBLISH postgres needs PostgreSQL, not {vendor}"
         )
     return settings

@@ -1,0 +1,101 @@
+"""Publishes to a queue of the PostgreSQL transport, in the caller's transaction."""
+
+import re
+from base64 import b64encode
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from ._envelope import Envelope, chunks
+from ._sql import DIALECTS, FROM_BASE64, session_of
+from .publisher import JobRef, NewJob
+
+# The column priority, by level.
+_PRIORITIES = {"critical": 3, "high": 2, "medium": 1, "normal": 0, "low": -1}
+_ROW = (
+    f"({FROM_BASE64['postgresql']}, decode({{}}, 'base64'), {{}}, "
+    "clock_timestamp() + {} * interval '1 millisecond')"
+)
+_UNDEFINED_TABLE = "42P01"
+
+
+class PostgresQueue:
+    """Inserts jobs into one queue. Workers see them once the transaction has committed.
+
+    It never commits or rolls back. A failed insert raises the driver's own error, or
+    RuntimeError if the table is missing.
+    """
+
+    def __init__(
+        self,
+        connection: Any,  # noqa: ANN401 (duck typing)
+        queue: str,
+        *,
+        process: str | None = None,
+        schema: str | None = None,
+    ) -> None:
+        """Use a DB-API or Django connection, or a SQLAlchemy Session or Connection.
+
+        The name of the queue's process defaults to that of the queue. Without the
+        schema of the transport's tables, the connection's search_path applies.
+        """
+        self._session = session_of(connection, "PostgresQueue")
+        for name in self._session.names():
+            if DIALECTS.get(name) == "mysql" or name in ("sqlite", "sqlite3"):
+                raise ValueError(f"PostgresQueue needs PostgreSQL, not {name}")
+        if not queue:
+            raise ValueError("the queue's name is empty")
+        self._queue = b64encode(queue.encode()).decode()
+        self._process = process or queue
+        self._schema = schema
+
+    def publish(self, job: NewJob) -> JobRef:
+        """Insert one job."""
+        return self.publish_batch([job])[0]
+
+    def publish_batch(self, jobs: Iterable[NewJob]) -> list[JobRef]:
+        """Insert any number of jobs, or none if one of them is invalid."""
+        checked = [Envelope.for_queue(j, self._process, "PostgresQueue") for j in jobs]
+        bodies = [envelope.encode() for envelope in checked]
+        for chunk in chunks(bodies):
+            self._insert(checked[chunk], bodies[chunk])
+        return [JobRef(envelope.id, self._process) for envelope in checked]
+
+    def _insert(self, envelopes: Sequence[Envelope], bodies: Sequence[bytes]) -> None:
+        arguments: list[object] = []
+        for envelope, body in zip(envelopes, bodies, strict=True):
+            arguments += [self._queue, b64encode(body).decode()]
+            arguments += [_PRIORITIES[envelope.priority], envelope.delay_ms]
+        statement = (
+            f"INSERT INTO {jobs_table(self._schema)} (queue, body, priority, due_at) "
+            f"VALUES {','.join([_ROW] * len(bodies))}"
+        )
+        try:
+            self._session.execute(statement, arguments)
+        except Exception as error:
+            if not _is_missing_table(error):
+                raise
+            place = f"the schema {self._schema}" if self._schema else "the search_path"
+            raise RuntimeError(
+                f"{place} has no table consumer_jobs: run `consumer db migrate`, "
+                "or name the transport's schema"
+            ) from error
+
+
+def jobs_table(schema: str | None) -> str:
+    """Return the table's name in SQL.
+
+    With Unicode escapes, neither client_encoding nor placeholders change the schema.
+    """
+    if not schema:
+        return "consumer_jobs"
+    escaped = re.sub(r"[^A-Za-z0-9_]", lambda c: f"\\+{ord(c[0]):06x}", schema)
+    return f'U&"{escaped}".consumer_jobs'
+
+
+def _is_missing_table(error: BaseException) -> bool:
+    """Look at the driver's error, which Django and SQLAlchemy wrap."""
+    codes = [getattr(error, name, None) for name in ("sqlstate", "pgcode")]
+    codes += [a.get("C") for a in error.args if isinstance(a, dict)]  # pg8000
+    if _UNDEFINED_TABLE in codes:
+        return True
+    return error.__cause__ is not None and _is_missing_table(error.__cause__)
