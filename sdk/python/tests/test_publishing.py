@@ -7,6 +7,7 @@ import sqlite3
 import unittest
 from datetime import datetime, timezone
 from typing import Any
+from unittest.mock import Mock
 
 import redis
 import redis.asyncio
@@ -23,6 +24,7 @@ from goconsumer import (
     JobRef,
     NewJob,
     Outbox,
+    PostgresQueue,
     Publisher,
     RedisQueue,
     ResultNotStored,
@@ -100,6 +102,7 @@ class RefusalTest(unittest.TestCase):
         publishers: list[Publisher] = [
             FakeClient(),
             Outbox(unusable, "p", dialect="mysql"),
+            PostgresQueue(Mock(["cursor"]), "q"),
             RedisQueue(unusable, "q"),
         ]
         for fields, cause in cases:
@@ -119,6 +122,23 @@ class RefusalTest(unittest.TestCase):
         ]:
             with self.subTest(cause), self.assertRaisesRegex(ValueError, cause):
                 RedisQueue(object(), "q").publish(job)
+
+    def test_postgres_queue_names_what_it_cannot_use(self) -> None:
+        with self.assertRaisesRegex(ValueError, "needs PostgreSQL, not mysql"):
+            PostgresQueue(Mock(["cursor", "vendor"], vendor="mysql"), "q")
+        with self.assertRaisesRegex(TypeError, "PostgresQueue blocks"):
+            PostgresQueue(AsyncSession(), "q")
+        with self.assertRaisesRegex(ValueError, "name is empty"):
+            PostgresQueue(Mock(["cursor"]), "")
+        with self.assertRaisesRegex(ValueError, "for process p, not q"):
+            queue = PostgresQueue(Mock(["cursor"]), "q", process="p")
+            queue.publish(NewJob("t", process="q"))
+
+    def test_postgres_queue_leaves_other_errors_of_the_driver_alone(self) -> None:
+        connection = Mock(["cursor"])
+        connection.cursor().execute.side_effect = LookupError({"C": "40001"})
+        with self.assertRaises(LookupError):
+            PostgresQueue(connection, "q").publish(NewJob("t"))
 
     def test_a_connection_that_would_store_nothing_is_refused(self) -> None:
         engine = sqlalchemy.create_engine("sqlite://")

@@ -106,11 +106,12 @@ class ConsumerBackend(BaseTaskBackend):
         return tracked_result(_task(result_id, record["type"]), record)
 
     def _queued(self, result_id: str) -> Result | None:
-        """Return the result of a job that is in the PostgreSQL transport's table."""
+        """Return the result of a job in consumer_jobs that no host has recorded."""
         table, start = jobs_table(self._settings["SCHEMA"]), prefix(result_id).encode()
         with connections[self._settings["DATABASE"]].cursor() as cursor:
             cursor.execute(
-                f"SELECT body FROM {table} WHERE substr(body, 1, %s) = %s LIMIT 1",
+                f"SELECT body FROM {table} "
+                "WHERE NOT reviewed AND substr(body, 1, %s) = %s LIMIT 1",
                 [len(start), start],
             )
             row = cursor.fetchone()
