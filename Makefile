@@ -111,7 +111,7 @@ lint: ## run the linters in scripts/lint
 	@scripts/lint.sh
 
 .PHONY: up
-up: ## start Redis, RabbitMQ and Kafka in containers on their default ports
+up: ## start Redis, RabbitMQ, Kafka and PostgreSQL in containers on their default ports
 	docker compose up --detach --wait
 
 .PHONY: down

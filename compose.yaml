@@ -1,4 +1,4 @@
-# Development brokers on their usual ports: docker compose up --wait [redis|rabbitmq|kafka]
+# Development brokers on their usual ports: docker compose up --wait [redis|rabbitmq|kafka|postgres]
 services:
   redis:
     image: ${CONSUMER_IT_REDIS_IMAGE:-redis:8.0}
@@ -32,3 +32,10 @@ services:
       KAFKA_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR: 1
       KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0
     healthcheck: {test: [CMD, bash, -c, "</dev/tcp/localhost/9092"], interval: 1s, retries: 60}
+
+  postgres:
+    image: ${CONSUMER_IT_POSTGRES_IMAGE:-postgres:18}
+    ports: ["127.0.0.1:5432:5432"]
+    environment: {POSTGRES_USER: consumer, POSTGRES_PASSWORD: consumer}
+    # Over TCP, because the server that the image starts to create the database has only a socket.
+    healthcheck: {test: [CMD, pg_isready, --host=127.0.0.1, --username=consumer], interval: 1s, retries: 60}

@@ -16,7 +16,7 @@ func (p *program) initCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init [DIRECTORY]",
 		Short: "Create a config file and a compose file",
-		Long: "Create a commented consumer.yaml and a compose.yaml with Redis, RabbitMQ and Kafka.\n" +
+		Long: "Create a commented consumer.yaml and a compose.yaml with Redis, RabbitMQ, Kafka and PostgreSQL.\n" +
 			"Existing files are never overwritten.",
 		Example: "  consumer init\n  consumer init --go shop\n  consumer init --php shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,4 +73,7 @@ func (p *program) printNextSteps(w io.Writer, dir string, opts scaffold.Options,
 	}
 	fmt.Fprintln(w, "  docker compose up --wait redis")
 	fmt.Fprintf(w, "  %s publish --process=job-redis %s\n  %[1]s run --process=job-redis\n", program, job)
+	if slices.Contains(result.Created, "consumer.yaml") {
+		fmt.Fprintf(w, "\nFor PostgreSQL, enable postgres and job-postgres in consumer.yaml, and run `%s db migrate`.\n", program)
+	}
 }

@@ -15,6 +15,8 @@ transports:
     management: ${AMQP_MANAGEMENT_URL:-http://127.0.0.1:15672}
   kafka:
     url: ${KAFKA_URL:-kafka://127.0.0.1:9092}
+  # For PostgreSQL, enable this entry and job-postgres, then run `consumer db migrate`.
+  # postgres: {url: "${POSTGRES_URL:-postgres://consumer:consumer@127.0.0.1:5432/consumer}"}
 
 # Values for every process that does not set them.
 defaults:
@@ -30,6 +32,7 @@ processes:
   job-redis: {transport: redis, queue: orders}
   job-amqp: {transport: rabbit, queue: orders}
   job-kafka: {transport: kafka, queue: orders}
+  # job-postgres: {transport: postgres, queue: orders}
 
 # Handlers by job type, in addition to those registered in Go.
 handlers:
@@ -42,7 +45,7 @@ handlers:
 admin:
   listen: ${CONSUMER_LISTEN:-127.0.0.1:9090}
 
-# Hold workflows, schedules, limits and unique keys in Redis.
+# Hold workflows, schedules, limits and unique keys in Redis or PostgreSQL.
 # state: {transport: redis}
 
 # Record the state, progress and result of each job.

@@ -7,6 +7,8 @@
 transports:
   redis:
     url: ${REDIS_URL:-redis://127.0.0.1:6379/0}
+  # PostgreSQL can replace Redis: change each `transport: redis`, then run `consumer db migrate`.
+  # postgres: {url: "${POSTGRES_URL:-postgres://consumer:consumer@127.0.0.1:5432/consumer}"}
 
 processes:
   jobs:
