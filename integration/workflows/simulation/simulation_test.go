@@ -55,7 +55,7 @@ type simulation struct {
 func simulate(t *testing.T, name, processKeys string, test func(*testing.T, *simulation), features ...host.Feature) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		sim.Run(t, func(t *testing.T, w *sim.World) {
+		sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 			sim.SkipToPresent()
 			w.Features = slices.Concat(features, []host.Feature{trackingfeature.Feature, idempotency.Feature, workflow.Feature})
 			s := &simulation{

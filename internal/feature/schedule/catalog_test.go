@@ -159,10 +159,11 @@ func TestPauseOfAConfigSchedule(t *testing.T) {
 }
 
 func FuzzLaneNameRoundTrips(f *testing.F) {
-	f.Add("", "a b\n\"\xff`", true)
-	f.Add("p", "", false)
-	f.Fuzz(func(t *testing.T, process, queue string, onRedis bool) {
-		want := lane{process, queue, onRedis}
+	f.Add("", "a b\n\"\xff`", true, false)
+	f.Add("p", "", false, false)
+	f.Add("p", "q postgres", false, true)
+	f.Fuzz(func(t *testing.T, process, queue string, onRedis, onPostgres bool) {
+		want := lane{Process: process, Queue: queue, OnRedis: onRedis, OnPostgres: onPostgres}
 		if got, err := parseLane(want.String()); got != want || err != nil {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}

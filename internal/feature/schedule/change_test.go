@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
@@ -97,6 +98,7 @@ func TestListReturnsTheConfigDuringAnOutage(t *testing.T) {
 
 func TestMissingPermissionIsExplained(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
+		s.State = sim.NewScriptStore() // only Redis has an ACL
 		s.State.Intercept(func(context.Context, []state.Call, func() error) error { return errors.New("NOPERM") })
 		_, err := Save(t.Context(), s.open(), everyMinute)
 		if err == nil || !strings.Contains(err.Error(), "ACL listed in docs/stores.md") {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -157,8 +158,8 @@ func TestUnhealthyReadsABoundedNumberOfSchedules(t *testing.T) {
 }
 
 func TestOldFailuresAreDropped(t *testing.T) {
-	onSite(t, func(t *testing.T, _ *site) {
-		store := storeOn(state.NewMemory())
+	onSite(t, func(t *testing.T, s *site) {
+		store := storeOn(state.New(s.State, slog.Default()))
 		for _, name := range []string{"old", "middle", "new"} {
 			must(t, store.noteFailures(t.Context(), failedTicks, []failure{{name: name, cause: "down"}}))
 			sim.Advance(failedTicks.retention/2 - time.Second)

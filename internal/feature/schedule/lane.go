@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
@@ -10,31 +11,45 @@ import (
 // lane is the destination of run-time schedules. Each lane has its own due times, so one whose
 // broker is down, or that no host knows, delays no other.
 //
-// A Go worker on Redis shares the default prefix with every program on that server without
-// having asked for it. So a host serves only the queues that it declares, on the same kind of broker.
+// A Go worker on Redis or PostgreSQL shares the default prefix or schema with every program on that server
+// without having asked for it. So a host serves only the queues that it declares, on the same kind of broker.
 type lane struct {
-	Process string `json:"process,omitempty"` // empty without a config file
-	Queue   string `json:"queue"`
-	OnRedis bool   `json:"redis,omitempty"`
+	Process    string `json:"process,omitempty"` // empty without a config file
+	Queue      string `json:"queue"`
+	OnRedis    bool   `json:"redis,omitempty"`
+	OnPostgres bool   `json:"postgres,omitempty"`
 }
 
-const laneFormat = "%q %q %t"
+// The names of lanes are stored, so a further kind of broker gets a suffix.
+const laneFormat, postgresSuffix = "%q %q %t", " postgres"
 
 // String is the lane's name in the store.
-func (l lane) String() string { return fmt.Sprintf(laneFormat, l.Process, l.Queue, l.OnRedis) }
+func (l lane) String() string {
+	name := fmt.Sprintf(laneFormat, l.Process, l.Queue, l.OnRedis)
+	if l.OnPostgres {
+		return name + postgresSuffix
+	}
+	return name
+}
 
 func parseLane(text string) (l lane, err error) {
+	text, l.OnPostgres = strings.CutSuffix(text, postgresSuffix)
 	_, err = fmt.Sscanf(text, laneFormat, &l.Process, &l.Queue, &l.OnRedis)
 	return l, err
 }
 
 func laneOf(s *host.Service, process *config.Process) lane {
 	if s.Config().Path != "" {
-		return lane{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis"}
+		return lane{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis", OnPostgres: process.Family == "postgres"}
 	}
 	driver, _ := s.CurrentDriver(process.Transport) // nil only if the Service is closed
 	_, onRedis := driver.(host.RedisDriver)
-	return lane{Queue: process.Queue, OnRedis: onRedis}
+	_, onPostgres := driver.(host.SQLDriver)
+	return lane{Queue: process.Queue, OnRedis: onRedis, OnPostgres: onPostgres}
+}
+
+func (l lane) isOnSameKindOfBroker(other lane) bool {
+	return l.OnRedis == other.OnRedis && l.OnPostgres == other.OnPostgres
 }
 
 // declared returns the process of the config that receives the lane's jobs. Between config
@@ -45,7 +60,7 @@ func (l lane) declared(s *host.Service) (process string, ok bool) {
 		return l.Process, cfg.Process(l.Process) != nil
 	}
 	for _, p := range cfg.Processes {
-		if p.Queue == l.Queue && laneOf(s, p).OnRedis == l.OnRedis {
+		if p.Queue == l.Queue && l.isOnSameKindOfBroker(laneOf(s, p)) {
 			return p.Name, true
 		}
 	}
@@ -59,5 +74,5 @@ func (l lane) reachable(s *host.Service) (process string, ok bool) {
 		return process, ok
 	}
 	p, err := s.Process(l.Queue)
-	return l.Queue, err == nil && laneOf(s, p).OnRedis == l.OnRedis
+	return l.Queue, err == nil && l.isOnSameKindOfBroker(laneOf(s, p))
 }

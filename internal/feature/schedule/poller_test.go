@@ -29,7 +29,7 @@ type site struct {
 }
 
 func onSite(t *testing.T, test func(*testing.T, *site)) {
-	sim.Run(t, func(t *testing.T, w *sim.World) {
+	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		s := &site{World: w, beforeSend: func(context.Context, string) error { return nil }}
 		w.AddBroker("broker", drivertest.Shape{})
 		w.Features = []host.Feature{s.record, Feature}

@@ -3,12 +3,14 @@ package schedule
 import (
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/table"
@@ -16,8 +18,12 @@ import (
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
+func storeOnPostgres(db pgsql.DB) store {
+	return storeOn(state.New(state.OnTables(table.Postgres{DB: db}), slog.New(slog.DiscardHandler)))
+}
+
 func catalogOn(db pgsql.DB) catalog {
-	st := storeOn(state.New(state.OnTables(table.Postgres{DB: db}), slog.New(slog.DiscardHandler)))
+	st := storeOnPostgres(db)
 	return catalog{store: st, positions: st, failures: st}
 }
 
@@ -37,6 +43,15 @@ func TestHostsOnPostgres(t *testing.T) {
 	testsql.EachPostgres(t, func(t *testing.T, server *testsql.Server) {
 		t.Run("lease each schedule once", func(t *testing.T) { testConcurrentLeases(t, catalogOn(server.Tables(t))) })
 		t.Run("keep the limits", func(t *testing.T) { testConcurrentCreations(t, catalogOn(server.Tables(t))) })
+		t.Run("can make every call", func(t *testing.T) {
+			c := &caller{Rand: rand.New(rand.NewPCG(1, 2)), ctx: t.Context(), store: storeOnPostgres(server.Tables(t)), seen: map[string]record{}}
+			for range 200 {
+				call, _, err := c.step(t)
+				if errors.Is(err, core.ErrUnavailable) {
+					t.Fatal(call, err)
+				}
+			}
+		})
 		t.Run("lose no change while schedules move", func(t *testing.T) { testConcurrentChanges(t, server.Tables(t)) })
 	})
 }

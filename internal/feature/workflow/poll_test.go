@@ -139,3 +139,17 @@ func TestIdleHostFindsWorkflowsOfOthersAndOnlyThenLogsOutages(t *testing.T) {
 		equal(t, "errors", r.Log.Count("workflows.unavailable"), 1)
 	})
 }
+
+func TestTimeoutOfAWorkflowWithAbandonedWorkSparesItsCleanup(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		cleanup := newStep("cleanup", "a")
+		cleanup.When = WhenAlways
+		_, _, err := r.w.Submit(r.ctx, Definition{ID: "w", Timeout: time.Minute, Steps: []Step{newStep("a"), cleanup}})
+		must(t, err)
+		h, err := r.w.header(r.ctx, "w")
+		must(t, err)
+		sim.Advance(time.Minute)
+		r.w.maintain(r.ctx, r.w.store, &agenda{due: []string{h.run, h.run}})
+		equal(t, "state of the cleanup", r.step("w", "cleanup").State, StepQueued)
+	})
+}

@@ -33,7 +33,7 @@ processes:
 
 func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	t.Parallel()
-	sim.Run(t, func(t *testing.T, world *sim.World) {
+	sim.RunOnEitherStore(t, func(t *testing.T, world *sim.World) {
 		sim.SkipToPresent()
 		world.Config, world.Features = rigConfig, []host.Feature{Feature}
 		r := &rig{World: world, broker: world.AddBroker("broker", drivertest.Republishing()), ctx: t.Context()}

@@ -1,0 +1,53 @@
+package schedule
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+)
+
+type postgresDriver struct{ core.Driver }
+
+func (postgresDriver) StoreDB() pgsql.DB { return nil }
+
+func TestGoAndYAMLProgramsShareTheSchedulesOfAQueueOnPostgres(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		inGo := func(driver core.Driver) *host.Service {
+			cfg := *s.open().Config()
+			cfg.Path = ""
+			return s.OpenForTest(sim.Program{Config: &cfg, Drivers: map[string]core.Driver{"broker": driver}})
+		}
+		inYAML := func(family string) *host.Service {
+			return s.open(func(cfg *config.Config) { cfg.Processes[0].Family = family })
+		}
+		driver := drivertest.NewMemory(drivertest.Shape{}).Open()
+		goWorker := inGo(postgresDriver{driver})
+		for i, c := range []struct {
+			other  *host.Service
+			shares bool
+		}{{inYAML("postgres"), true}, {inGo(postgresDriver{driver}), true}, {inYAML("amqp"), false}, {inYAML("redis"), false}, {inGo(driver), false}} {
+			for _, pair := range [][2]*host.Service{{goWorker, c.other}, {c.other, goWorker}} {
+				stored, err := parseLane(laneOf(pair[0], pair[0].Config().Processes[0]).String())
+				must(t, err)
+				process, _ := stored.declared(pair[1])
+				if (process == "a") != c.shares {
+					t.Errorf("case %d: the lane %s has the process %q", i, stored, process)
+				}
+			}
+		}
+	})
+}
+
+func TestLanesOfOtherBrokersKeepTheirStoredForm(t *testing.T) {
+	l := lane{Process: "p", Queue: "q", OnRedis: true}
+	encoded, err := json.Marshal(l)
+	if err != nil || l.String() != `"p" "q" true` || string(encoded) != `{"process":"p","queue":"q","redis":true}` {
+		t.Errorf("got %s and %s, %v", l, encoded, err)
+	}
+}
