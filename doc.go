@@ -1,4 +1,4 @@
-// Package consumer publishes and runs background jobs on Redis, RabbitMQ, Kafka or a broker
+// Package consumer publishes and runs background jobs on PostgreSQL, Redis, RabbitMQ, Kafka or a broker
 // of your own. Import it together with one transport package.
 //
 // A [Client] publishes jobs:

@@ -28,14 +28,11 @@ import (
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
-	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
-	"github.com/goconsumer/consumer/transport/amqp"
-	"github.com/goconsumer/consumer/transport/kafka"
-	"github.com/goconsumer/consumer/transport/redis"
+	"github.com/goconsumer/consumer/transport/all"
 )
 
 // residentArgument makes the test binary act as a resident worker.
@@ -80,15 +77,19 @@ func TestRealBrokers(t *testing.T) {
 	_, err := e2e.Stock()
 	must(t, err)
 	server := testsql.Start(t, testsql.Postgres)
-	for i, name := range []string{"Redis", "RabbitMQ", "Kafka"} {
+	for i, system := range []struct{ broker, stores string }{
+		{"Redis", "Redis"}, {"RabbitMQ", "Redis"}, {"Kafka", "Redis"},
+		{"RabbitMQ", "PostgreSQL"}, {"PostgreSQL", "PostgreSQL"}, {"NewestPostgreSQL", "NewestPostgreSQL"}, {"PgBouncer", "PgBouncer"},
+	} {
 		for _, seed := range []int{2 * i, 2*i + 1} {
-			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Run(fmt.Sprintf("seed=%d,stores=%s", seed, system.stores), func(t *testing.T) {
 				t.Parallel()
 				e2e.On(t, func(t *testing.T, b e2e.Broker) {
 					s := realScenario(seed, b)
 					const lag = 3 * time.Second // for a loaded machine; the virtual clock checks exact times
-					play(t, s.steps, deploy(t, s.settings, b, server.Migrated(t)), &history{settings: s.settings, startLag: lag, handlerLag: lag})
-				}, name)
+					d := deploy(t, s.settings, b, e2e.Open(t, system.stores), server.Migrated(t))
+					play(t, s.steps, d, &history{settings: s.settings, startLag: lag, handlerLag: lag})
+				}, system.broker)
 			})
 		}
 	}
@@ -132,31 +133,33 @@ type deployment struct {
 	settings
 	reportFile string
 	db         testsql.DB
-	store      *testredis.Server
+	stores     e2e.Broker // only its server is used
 	proxies    map[server]*testproxy.Proxy
 	programs   []*e2e.Program
 	client     *host.Service
 	faults     sync.WaitGroup
 }
 
-func deploy(t *testing.T, s settings, b e2e.Broker, db testsql.DB) *deployment {
-	d := &deployment{Lab: e2e.NewBareLab(t, b), settings: s, db: db, store: testredis.Start(t)}
+func deploy(t *testing.T, s settings, b, stores e2e.Broker, db testsql.DB) *deployment {
+	d := &deployment{Lab: e2e.NewBareLab(t, b), settings: s, db: db, stores: stores}
 	d.reportFile = filepath.Join(t.TempDir(), "reports")
-	addr := d.store.Addr
-	d.proxies = map[server]*testproxy.Proxy{trackingStore: testproxy.Start(t, addr), stateStore: testproxy.Start(t, addr)}
+	d.proxies = map[server]*testproxy.Proxy{trackingStore: stores.Proxy(t), stateStore: stores.Proxy(t)}
+	urlOf := func(store server) string {
+		return strings.Replace(stores.URL(), stores.Addr(), d.proxies[store].Addr(), 1)
+	}
 	self, err := os.Executable()
 	must(t, err)
 	must(t, os.WriteFile(d.reportFile, nil, 0o600))
 	processes := s.config("redis: {lease: 5s, delay_poll: 100ms, sweep: 500ms}", "dead_letter: {driver: sql, database: main}")
 	d.Configure(b.Translate(processes+"transports:\n  redis: {url: \"REDIS\"}") + fmt.Sprintf(`
-  records: {url: "redis://%s"}
-  keys: {url: "redis://%s"}
+  records: {url: %q}
+  keys: {url: %q}
 tracking: {transport: records, on_outage: %s}
 state: {transport: keys}
 databases: {main: {url: %q}}
 outbox: {database: main}
 handlers: {pooled: {worker: {command: [%q, %q, %q], count: %d}}}
-`, d.proxies[trackingStore].Addr(), d.proxies[stateStore].Addr(), s.onOutage, db.URL, self, residentArgument, d.reportFile, poolSize))
+`, urlOf(trackingStore), urlOf(stateStore), s.onOutage, db.URL, self, residentArgument, d.reportFile, poolSize))
 	if k, ok := b.(*e2e.Kafka); ok {
 		k.Add(t, k.Queue(s.processes[0]), k.Partitions)
 	}
@@ -173,7 +176,7 @@ func (d *deployment) start() *e2e.Program {
 }
 
 func (d *deployment) openClient(wrap func(core.Driver) core.Driver) *host.Service {
-	transports := transport.Set{redis.Transport(), amqp.Transport(), kafka.Transport()}
+	transports := all.Transports()
 	cfg, err := config.Load(d.ConfigFile, config.Options{Transports: transports})
 	must(d.T, err)
 	kind, _ := transports.Find(d.Broker.URL())
@@ -189,9 +192,21 @@ func (d *deployment) openClient(wrap func(core.Driver) core.Driver) *host.Servic
 }
 
 func (d *deployment) relay(_ context.Context, _ *host.Service, process string, out core.Outgoing) error {
+	queues, inserts := d.Broker.(*e2e.Postgres)
+	if inserts {
+		d.insert(queues.DB, process, out)
+		return nil
+	}
 	d.db.Exec("INSERT INTO consumer_outbox (process, job, delay_ms) VALUES (?, ?, ?)", process, string(out.Job.Append(nil)), out.Delay.Milliseconds())
 	e2e.Eventually(d.T, time.Minute, "the row is relayed", func() bool { return d.db.IsEmpty("consumer_outbox") })
 	return nil
+}
+
+// insert is relay for a queue in the application's database.
+func (d *deployment) insert(db testsql.DB, queue string, out core.Outgoing) {
+	id := db.Column(fmt.Sprintf(`INSERT INTO consumer_jobs (queue, body, due_at) VALUES ('%s', '\x%x', clock_timestamp() + interval '%d ms') RETURNING id`,
+		queue, out.Job.Append(nil), out.Delay.Milliseconds()))[0]
+	e2e.Eventually(d.T, time.Minute, "the row is reviewed or has run", func() bool { return db.IsEmpty("consumer_jobs WHERE NOT reviewed AND id = " + id) })
 }
 
 func (d *deployment) inject(e *event) {
@@ -259,7 +274,11 @@ func (d *deployment) reports() (runs []run) {
 }
 
 func (d *deployment) stateKeys() map[string]string {
-	keys, client := map[string]string{}, d.store.Client()
+	tables, hasTables := d.stores.(*e2e.Postgres)
+	if hasTables {
+		return keysOfTables(tables.DB)
+	}
+	keys, client := map[string]string{}, d.stores.(e2e.Redis).Server.Client()
 	defer client.Close()
 	for _, key := range e2e.Keys(d.T, client, config.DefaultStatePrefix+":v1:*") {
 		if value := client.Get(d.T.Context(), key).Val(); value != "" { // it may just have expired

@@ -43,6 +43,9 @@ func TestVirtualClock(t *testing.T) {
 
 func simulate(t *testing.T, w *sim.World, v variant, seed int) {
 	sim.SkipToPresent()
+	if seed%4 >= 2 && v != resends { // only the client of a Redis Cluster resends a call
+		w.State = sim.NewTableStore()
+	}
 	var shape drivertest.Shape
 	s := generate(seed, func(r *rand.Rand, s *settings) {
 		s.variant = v
@@ -294,4 +297,9 @@ func (s *simulation) reports() []run {
 	return slices.Clone(s.log)
 }
 
-func (s *simulation) stateKeys() map[string]string { return s.State.Snapshot() }
+func (s *simulation) stateKeys() map[string]string {
+	if s.State.Tables() != nil {
+		return keysOfSnapshot(s.State.Snapshot())
+	}
+	return s.State.Snapshot()
+}

@@ -29,9 +29,10 @@ func main() {
 
 // script is the part of a payload that play reads.
 type script struct {
-	Do []string `json:"do"` // one word an attempt, the last one for all further attempts; none = SUCCESS
-	MS int      `json:"ms"` // how long a run takes
-	MB int      `json:"mb"` // how much memory HOARD takes, all at once; 0 = bit by bit until the end
+	Do     []string `json:"do"`     // one word an attempt, the last one for all further attempts; none = SUCCESS
+	MS     int      `json:"ms"`     // how long a run takes
+	MB     int      `json:"mb"`     // how much memory HOARD takes, all at once; 0 = bit by bit until the end
+	Commit bool     `json:"commit"` // before its word, the run writes to $DATABASE_URL and finishes the job there
 }
 
 // run is one line of the ledger.
@@ -66,6 +67,11 @@ func play(ctx context.Context, job *core.Job) error {
 	case <-ctx.Done():
 		record(job, start, "CANCELLED")
 		return ctx.Err()
+	}
+	if s.Commit {
+		if err := commit(ctx, job); err != nil {
+			return err
+		}
 	}
 	record(job, start, word)
 	switch word {

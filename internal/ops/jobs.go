@@ -29,7 +29,7 @@ func JobsOf(s *host.Service) (*Jobs, error) {
 	}
 	if s.Config().Tracking != nil && s.Role() == host.RoleClient {
 		return nil, host.Errorf(tracking.ErrDisabled, "the tracking store is in the memory of the running host: "+
-			"use its REST API or dashboard, or set tracking.transport to a Redis server")
+			"use its REST API or dashboard, or set tracking.transport to a Redis or PostgreSQL transport")
 	}
 	return nil, tracking.ErrDisabled
 }

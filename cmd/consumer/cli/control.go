@@ -26,7 +26,7 @@ const (
 func (p *program) controlCommands() []*cobra.Command {
 	const (
 		viaHost   = "This applies to the host at the config's admin address."
-		viaBroker = "On Redis this applies to every host. On other brokers it applies to the host at the\nconfig's admin address, unless you add --all-hosts."
+		viaBroker = "On Redis and PostgreSQL this applies to every host. On other brokers it applies to the host at the\nconfig's admin address, unless you add --all-hosts."
 	)
 	return []*cobra.Command{
 		p.withAllHosts(p.controlCommand("pause", "Stop fetching jobs and let running ones finish", viaBroker, p.pause),

@@ -64,8 +64,8 @@ func (p *program) run(ctx context.Context) int {
 func (p *program) rootCommand(results io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:   p.opts.Name,
-		Short: "Run background jobs on Redis, RabbitMQ or Kafka",
-		Long: `Run background jobs on Redis, RabbitMQ or Kafka.
+		Short: "Run background jobs on PostgreSQL, Redis, RabbitMQ or Kafka",
+		Long: `Run background jobs on PostgreSQL, Redis, RabbitMQ or Kafka.
 
 A process is a named consumer of one queue, defined in consumer.yaml.
 Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 invalid config.`,

@@ -34,7 +34,7 @@ and the rest are requeued. A second signal exits immediately. SIGHUP reloads the
 	f := cmd.Flags()
 	f.StringSliceVar(&flags.processes, "process", nil, "names of the processes to run")
 	f.BoolVar(&flags.all, "all", false, "run every enabled process")
-	f.BoolVar(&flags.embedded, "embedded", false, "use in-memory brokers for development; Redis stands in for RabbitMQ")
+	f.BoolVar(&flags.embedded, "embedded", false, "use in-memory brokers for development; Redis stands in for RabbitMQ and PostgreSQL")
 	f.BoolVar(&flags.watch, "watch", false, "reload when the config or a source file below the working directory changes")
 	f.StringArrayVar(&flags.watchPaths, "watch-path", nil, "reload when the config, this file or a source file below this directory changes; repeatable")
 	durationVar(f, &flags.giveUpAfter, "give-up-after", 0, "exit 69 when a broker is unreachable for this long (0 = never)")

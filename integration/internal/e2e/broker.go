@@ -3,16 +3,18 @@ package e2e
 import (
 	"testing"
 
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
 // Broker is one kind of broker with the queues of one test, seen from outside.
 type Broker interface {
 	// URL is the transport's URL.
 	URL() string
-	// Transport is the transport's name in a translated config: redis, rabbit or kafka.
+	// Transport is the transport's name in a translated config: redis, rabbit, kafka or pg.
 	Transport() string
 	// Queue is the broker's name for a queue. Kafka topics get a suffix that is unique to the test.
 	Queue(name string) string
@@ -55,7 +57,8 @@ type DeadLetter struct {
 	Body                                       string // the job's original bytes
 }
 
-// variants are the brokers by subtest name. Those of RabbitMQ 4 run in the full tier only.
+// variants are the brokers by subtest name. RabbitMQ 4, the newest PostgreSQL and PgBouncer run in the
+// full tier only.
 var variants = map[string]func(t *testing.T) Broker{
 	"Redis":            func(t *testing.T) Broker { return NewRedis(testredis.Start(t)) },
 	"RabbitMQ":         func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V3, "quorum") },
@@ -64,34 +67,52 @@ var variants = map[string]func(t *testing.T) Broker{
 	"RabbitMQ4Classic": func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V4, "classic") },
 	"Kafka":            func(t *testing.T) Broker { return NewKafka(t) },
 	"KafkaShare":       func(t *testing.T) Broker { return NewKafkaShare(t, 4) },
+	"PostgreSQL":       func(t *testing.T) Broker { return NewPostgres(t, testsql.Postgres) },
+	"NewestPostgreSQL": func(t *testing.T) Broker { return NewPostgres(t, testsql.NewestPostgres) },
+	"PgBouncer":        func(t *testing.T) Broker { return NewPostgres(t, testsql.PgBouncer) },
+}
+
+// Open returns the named variant.
+func Open(t *testing.T, name string) Broker {
+	t.Helper()
+	open, ok := variants[name]
+	if !ok {
+		t.Fatalf("unknown broker variant %q", name)
+	}
+	return open(t)
 }
 
 // On runs a parallel subtest on each of the named variants.
 func On(t *testing.T, test func(t *testing.T, b Broker), names ...string) {
 	t.Helper()
 	for _, name := range names {
-		open, ok := variants[name]
-		if !ok {
-			t.Fatalf("unknown broker variant %q", name)
-		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, open(t))
+			test(t, Open(t, name))
 		})
 	}
 }
 
-// EachBroker runs a parallel subtest on Redis, RabbitMQ and Kafka.
+// EachBroker runs a parallel subtest on Redis, RabbitMQ and Kafka, and in the full tier on PostgreSQL.
 func EachBroker(t *testing.T, test func(t *testing.T, b Broker)) {
 	t.Helper()
 	On(t, test, "Redis", "RabbitMQ", "Kafka")
+	if testenv.IsFull() {
+		On(t, test, "PostgreSQL")
+	}
 }
 
-// EachVersion is EachBroker plus, in the full tier, both queue types of RabbitMQ 4.
+// EachPostgres runs a parallel subtest on each PostgreSQL release, and behind PgBouncer.
+func EachPostgres(t *testing.T, test func(t *testing.T, b Broker)) {
+	t.Helper()
+	On(t, test, "PostgreSQL", "NewestPostgreSQL", "PgBouncer")
+}
+
+// EachVersion runs a parallel subtest on all four brokers, and in the full tier on their other releases.
 func EachVersion(t *testing.T, test func(t *testing.T, b Broker)) {
 	t.Helper()
-	EachBroker(t, test)
-	On(t, test, "RabbitMQ4", "RabbitMQ4Classic")
+	On(t, test, "Redis", "RabbitMQ", "Kafka", "RabbitMQ4", "RabbitMQ4Classic")
+	EachPostgres(t, test)
 }
 
 // EachRabbitMQ runs a parallel subtest on each RabbitMQ release and queue type.

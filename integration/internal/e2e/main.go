@@ -25,5 +25,7 @@ func Sized(everyday, acceptance int) int {
 // Main runs a package's tests and stops the servers that they share. Call it from TestMain.
 func Main(m *testing.M) {
 	testserver.WaitInParallel(3 * runtime.GOMAXPROCS(0)) // the tests mostly wait
-	os.Exit(kafkas.Around(rabbits.Around(m)).Run())
+	code := kafkas.Around(rabbits.Around(m)).Run()
+	postgresServers.Close()
+	os.Exit(code)
 }

@@ -34,7 +34,8 @@ type MemoryLimited interface{ ExhaustMemory(t *testing.T, on bool) }
 
 // PrivateBrokers start a Private broker of each kind.
 var PrivateBrokers = map[string]func(t *testing.T) Private{
-	"Redis": func(t *testing.T) Private { return NewPrivateRedis(t) },
+	"Redis":      func(t *testing.T) Private { return NewPrivateRedis(t) },
+	"PostgreSQL": func(t *testing.T) Private { return NewPrivatePostgres(t) },
 	"RabbitMQ": func(t *testing.T) Private {
 		d := newDisk(t)
 		b := NewRabbitMQOn(testrabbit.StartIn(t, testrabbit.V4, d.dir).Vhost(t), "quorum")

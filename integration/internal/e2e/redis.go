@@ -62,23 +62,35 @@ func (b Redis) DeadLetters(t *testing.T, queue string) []DeadLetter {
 		t.Fatalf("read dead letters: %v", err)
 	}
 	for _, text := range slices.Backward(records) {
-		var record struct {
-			Job                                           json.RawMessage
-			Raw, Error, Reason, Queue, Process, Transport string
-			At                                            int64
-		}
-		if err := json.Unmarshal([]byte(text), &record); err != nil { // a foreign one
-			found = append(found, DeadLetter{ID: text, Body: text})
-			continue
-		}
-		raw, err := base64.StdEncoding.DecodeString(record.Raw)
-		if err != nil {
-			t.Fatalf("dead letter %s: %v", text, err)
-		}
-		body := cmp.Or(string(raw), string(record.Job))
-		found = append(found, DeadLetter{IDOf(body), record.Reason, record.Error, record.Queue, record.Process, record.Transport, record.At, body})
+		found = append(found, parseDeadLetter(t, text))
 	}
 	return found
+}
+
+func parseDeadLetter(t *testing.T, text string) DeadLetter {
+	t.Helper()
+	var record struct {
+		Job                                           json.RawMessage
+		Raw, Error, Reason, Queue, Process, Transport string
+		At                                            int64
+	}
+	if err := json.Unmarshal([]byte(text), &record); err != nil { // a foreign one
+		return DeadLetter{ID: text, Body: text}
+	}
+	raw, err := base64.StdEncoding.DecodeString(record.Raw)
+	if err != nil {
+		t.Fatalf("dead letter %s: %v", text, err)
+	}
+	body := cmp.Or(string(raw), string(record.Job))
+	return DeadLetter{IDOf(body), record.Reason, record.Error, record.Queue, record.Process, record.Transport, record.At, body}
+}
+
+// exhaustedRecord wraps an envelope in a dead-letter record, and leaves any other body as it is.
+func exhaustedRecord(body, queue, transport string) string {
+	if !strings.HasPrefix(body, "{") {
+		return body
+	}
+	return `{"job":` + body + `,"error":"it failed","at":1720764000,"reason":"exhausted","queue":"` + queue + `","process":"play","transport":"` + transport + `"}`
 }
 
 func (b Redis) empty(t *testing.T, queue string, _ func() int) func() bool {
@@ -91,10 +103,7 @@ func (b Redis) PushDead(t *testing.T, queue string, bodies []string) {
 	for batch := range slices.Chunk(bodies, 1000) {
 		var records []any
 		for _, body := range batch {
-			if strings.HasPrefix(body, "{") {
-				body = `{"job":` + body + `,"error":"it failed","at":1720764000,"reason":"exhausted","queue":"` + queue + `","process":"play","transport":"redis"}`
-			}
-			records = append(records, body)
+			records = append(records, exhaustedRecord(body, queue, b.Transport()))
 		}
 		if err := b.client.LPush(t.Context(), "job:dead:{"+queue+"}", records...).Err(); err != nil {
 			t.Fatalf("push dead letters: %v", err)

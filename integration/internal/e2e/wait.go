@@ -57,7 +57,7 @@ func (l *Lab) StartedRuns() map[string]bool {
 }
 
 // AwaitProcessing waits until a processing list that is not in known holds n jobs, and returns the
-// names of all lists. On Kafka it counts started runs instead.
+// names of all lists. On Kafka and PostgreSQL it counts started runs instead.
 func (l *Lab) AwaitProcessing(n int, known map[string]bool) map[string]bool {
 	l.T.Helper()
 	lists := map[string]bool{}
@@ -65,7 +65,7 @@ func (l *Lab) AwaitProcessing(n int, known map[string]bool) map[string]bool {
 		switch b := l.Broker.(type) {
 		case *RabbitMQ:
 			return b.Consumers(l.T, "play") > 0 && b.Ready(l.T, "play") == 0
-		case *Kafka:
+		case *Kafka, *Postgres:
 			lists = l.StartedRuns()
 			return len(lists)-len(known) >= n
 		}

@@ -34,5 +34,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 
 func openStore(s *host.Service) (store, error) {
 	shared, _, err := s.FleetStore()
-	return storeOn(shared), err
+	if err != nil {
+		return nil, err
+	}
+	return storeOn(shared), nil
 }

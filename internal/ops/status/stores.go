@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -27,6 +28,7 @@ type storeHealth struct {
 
 	down    error
 	full    bool
+	onDisk  bool  // its disk is full, not its memory
 	unknown error // why it could not be probed
 }
 
@@ -38,6 +40,8 @@ func (h storeHealth) judge(err error) storeHealth {
 		h.unknown = fmt.Errorf("%s is inside a host: use that host's dashboard or REST API", h.title)
 	case strings.Contains(err.Error(), "OOM "):
 		h.full = true
+	case pgsql.Code(err) == pgsql.CodeDiskFull:
+		h.full, h.onDisk = true, true
 	default:
 		h.down = err
 	}
@@ -125,9 +129,13 @@ func storesFull(_ context.Context, f *facts) (problems []Problem, unknown error)
 	for _, store := range f.stores() {
 		unknown = cmp.Or(unknown, store.unknown)
 		if store.full {
+			remedy := "raise maxmemory, or free memory"
+			if store.onDisk {
+				remedy = "free or add disk space"
+			}
 			problems = append(problems, Problem{
 				Severity: Critical, Subject: store.subject, Message: store.title + " is full",
-				Remedy: "raise maxmemory, or free memory", Page: page("processes"), Command: command("doctor"),
+				Remedy: remedy, Page: page("processes"), Command: command("doctor"),
 			})
 		}
 	}

@@ -53,12 +53,15 @@ type Server struct {
 
 // Run starts a server with default durability and further arguments. The error wraps
 // exec.ErrNotFound if the product is not installed.
-func Run(kind Kind, args ...string) (*Server, error) {
+func Run(kind Kind, args ...string) (*Server, error) { return runIn("", kind, args...) }
+
+// runIn keeps the server's files below parent, or with "" in the temporary directory.
+func runIn(parent string, kind Kind, args ...string) (*Server, error) {
 	ports, err := testserver.FreePorts(2)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "consumer-"+string(kind)+"-")
+	dir, err := os.MkdirTemp(parent, "consumer-"+string(kind)+"-")
 	if err != nil {
 		return nil, err
 	}

@@ -15,18 +15,35 @@ import (
 // Start runs a server until the test ends. Every kind but Postgres belongs to the full tier.
 func Start(t testing.TB, kind Kind, args ...string) *Server {
 	t.Helper()
+	return StartIn(t, kind, "", args...)
+}
+
+// StartIn is Start with the server's files below a directory.
+func StartIn(t testing.TB, kind Kind, dir string, args ...string) *Server {
+	t.Helper()
+	skipUnlessSelected(t, kind)
+	s := mustRun(t, kind, dir, args...)
+	t.Cleanup(s.Close)
+	return s
+}
+
+func skipUnlessSelected(t testing.TB, kind Kind) {
+	t.Helper()
 	testenv.NotShort(t)
 	if kind != Postgres {
 		testenv.Full(t)
 	}
-	s, err := Run(kind, args...)
+}
+
+func mustRun(t testing.TB, kind Kind, dir string, args ...string) *Server {
+	t.Helper()
+	s, err := runIn(dir, kind, args...)
 	if errors.Is(err, exec.ErrNotFound) {
 		testserver.Missing(t, string(kind), err.Error()+`: run eval "$(scripts/brokers.sh env full)"`)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.Close)
 	return s
 }
 

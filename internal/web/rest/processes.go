@@ -110,8 +110,8 @@ func (a *API) addProcesses() {
 	a.addCommand("start", "Start a stopped or failed process on this host", func(h Host, _ context.Context, name string) error { return h.Start(name) })
 	a.addCommand("stop", "Stop a process gracefully on this host", func(h Host, _ context.Context, name string) error { return h.Stop(name) })
 	a.addCommand("restart", "Restart a process gracefully on this host", func(h Host, _ context.Context, name string) error { return h.Restart(name) })
-	a.addCommand("pause", "Stop fetching jobs: on all hosts with Redis, otherwise on this host", Host.Pause)
-	a.addCommand("resume", "Fetch jobs again: on all hosts with Redis, otherwise on this host", Host.Resume)
+	a.addCommand("pause", "Stop fetching jobs: on all hosts with Redis or PostgreSQL, otherwise on this host", Host.Pause)
+	a.addCommand("resume", "Fetch jobs again: on all hosts with Redis or PostgreSQL, otherwise on this host", Host.Resume)
 }
 
 func (a *API) addCommand(command, summary string, run func(Host, context.Context, string) error) {

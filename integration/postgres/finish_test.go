@@ -1,0 +1,158 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/core"
+	sqlpostgres "github.com/goconsumer/consumer/database/postgres"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
+	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport/postgres"
+)
+
+func TestHandlersWriteExactlyOnceThroughKills(t *testing.T) {
+	each(t, func(t *testing.T, l lab) {
+		l.Edit("max_crashes: 3", "max_crashes: 50")
+		seed := uint64(time.Now().UnixNano())
+		t.Logf("seed %d", seed)
+		random := rand.New(rand.NewPCG(seed, 0))
+		const perKill = 100
+		var published []string
+		for range e2e.Sized(2, 30) {
+			before := len(l.ReadLedger())
+			published = append(published, l.Lab.Push("play", "play.job", len(published), perKill, func(int) string { return `{"commit":true,"ms":5}` })...)
+			host := l.work()
+			goal := before + 1 + random.IntN(perKill/2)
+			e2e.Eventually(t, limit, "the worker is at work", func() bool { return len(l.ReadLedger()) >= goal })
+			host.Kill()
+		}
+		l.work()
+		l.AwaitEmpty("play", time.Minute)
+		l.wantEffects(published...)
+		l.AwaitState("complete", published...)
+	})
+}
+
+func TestACommittedJobSucceedsWhateverFollows(t *testing.T) {
+	each(t, func(t *testing.T, l lab) {
+		ids := []string{
+			l.Publish(`--payload={"commit":true,"do":["FAIL"]}`),
+			l.Publish(`--payload={"commit":true,"do":["RETRY"]}`),
+			l.Publish(`--payload={"commit":true,"do":["PANIC"]}`),
+		}
+		host := l.work()
+		l.AwaitState("complete", ids...)
+		l.AwaitEmpty("play", limit)
+
+		killer := l.Publish(`--payload={"commit":true,"do":["KILL"]}`)
+		host.AwaitKilled()
+		l.Command("jobs", "cancel", killer) // too late
+		l.work()
+		l.AwaitEmpty("play", limit)
+		l.AwaitState("complete", killer)
+		l.wantEffects(append(ids, killer)...)
+		e2e.SameIDs(t, "runs", l.RunIDs(), append(ids, killer))
+		e2e.SameIDs(t, "dead letters", l.Lab.Contents("play").Dead, nil)
+	})
+}
+
+func TestAJobThatIsRescheduledAsItStartsCommitsOnce(t *testing.T) {
+	each(t, func(t *testing.T, l lab) {
+		driver, err := postgres.Open(l.URL(), postgres.Options{})
+		must(t, err)
+		defer driver.Close(t.Context())
+		tracker := tracking.New(tracking.NewPostgresStore(driver), tracking.Options{})
+		defer tracker.Close(t.Context())
+		id := l.Publish(`--payload={"commit":true}`, "--delay=1h")
+		l.work()
+		must(t, tracker.Republish(t.Context(), id, func(ctx context.Context, _ tracking.Job, next *core.Job) error {
+			l.DB.Exec("UPDATE consumer_jobs SET due_at = '2001-01-01'")
+			e2e.Eventually(t, limit, "the old job has had its turn", func() bool { return l.DB.IsEmpty("consumer_jobs WHERE due_at = '2001-01-01'") })
+			l.insert(string(next.Append(nil)), 0)
+			tracker.Published(ctx, "play", core.Outgoing{Job: next})
+			return nil
+		}))
+		l.AwaitEmpty("play", limit)
+		l.wantEffects(id)
+	})
+}
+
+// runHandler runs a worker in this program, whose one job has one attempt.
+func (l lab) runHandler(timeout time.Duration, handler func(context.Context, *pgxpool.Pool) error) {
+	t := l.T
+	pool, err := pgxpool.New(t.Context(), l.URL())
+	must(t, err)
+	t.Cleanup(pool.Close)
+	driver, err := postgres.New(pool, postgres.Options{})
+	must(t, err)
+	worker := consumer.NewWorker(driver, "play", consumer.WithLogger(slog.New(slog.DiscardHandler)),
+		consumer.WithQueue("play", consumer.QueueConfig{HandlerTimeout: timeout, Retry: consumer.RetryPolicy{MaxAttempts: 1}}))
+	consumer.Handle(worker, "play.job", func(ctx context.Context, _ struct{}) error { return handler(ctx, pool) })
+	l.insert(keyed("job", ""), 0)
+	var running sync.WaitGroup
+	running.Go(func() {
+		defer driver.Close(context.Background())
+		err := worker.Run(t.Context())
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(running.Wait)
+}
+
+// finish writes an effect and finishes the job. It calls between before it commits, and ignores the error of FinishInTx.
+func finish(ctx context.Context, pool *pgxpool.Pool, between func()) error {
+	ctx = context.WithoutCancel(ctx)
+	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, "INSERT INTO effects VALUES ('job')")
+		consumer.FinishInTx(ctx, sqlpostgres.PgxTx(tx))
+		between()
+		return err
+	})
+}
+
+func TestAWorkerThatHasLostItsJobCannotCommit(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "")
+	var runs atomic.Int32
+	stale := make(chan error, 1)
+	l.runHandler(time.Minute, func(ctx context.Context, pool *pgxpool.Pool) error {
+		if runs.Add(1) > 1 {
+			return finish(ctx, pool, func() {})
+		}
+		_, err := pool.Exec(context.WithoutCancel(ctx), "UPDATE consumer_jobs SET owner = NULL, claim = NULL")
+		stale <- errors.Join(err, finish(ctx, pool, func() {}))
+		return nil
+	})
+	if err := <-stale; !errors.Is(err, pgx.ErrTxCommitRollback) {
+		t.Errorf("the first commit returned %v", err)
+	}
+	l.AwaitEmpty("play", limit)
+	l.wantEffects("job")
+}
+
+func TestAJobThatCommitsAfterItsLastAttemptWasAbandonedIsNoDeadLetter(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "")
+	l.runHandler(time.Second, func(ctx context.Context, pool *pgxpool.Pool) error {
+		return finish(ctx, pool, func() {
+			<-ctx.Done()
+			time.Sleep(time.Second) // beyond the grace period
+		})
+	})
+	l.AwaitEmpty("play", time.Minute)
+	l.wantEffects("job")
+	e2e.SameIDs(t, "dead letters", l.Lab.Contents("play").Dead, nil)
+}

@@ -1,0 +1,77 @@
+package postgres
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/cmd/consumer/cli"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
+)
+
+// wantConfigError expects a command to name a cause and to exit with the code for a faulty set-up.
+func (l lab) wantConfigError(cause string, args ...string) {
+	l.T.Helper()
+	code, _, stderr := l.Run(e2e.Worker, args...)
+	if code != cli.ExitConfig || !strings.Contains(stderr, cause) {
+		l.T.Errorf("%v: exit code %d, want %d and %q: %s", args, code, cli.ExitConfig, cause, stderr)
+	}
+}
+
+func TestMigrateCreatesTheSchemaThatAHostAsksFor(t *testing.T) {
+	each(t, func(t *testing.T, l lab) {
+		base, _, _ := strings.Cut(l.URL(), "?")
+		l.Edit(l.URL(), base+"?schema=Shop%20Jobs")
+		l.wantConfigError("consumer db migrate", "run", "--all")
+		if script := l.Command("db", "migrate", "--print"); !strings.Contains(script, `CREATE SCHEMA IF NOT EXISTS "Shop Jobs"`) {
+			t.Errorf("the script starts with %.200s", script)
+		}
+		first, second := l.Command("db", "migrate"), l.Command("db", "migrate", "--database=pg")
+		if !strings.Contains(first, "pg: applied 001_queues") || second != "pg: up to date" {
+			t.Errorf("migrate printed %q and then %q", first, second)
+		}
+		id := l.Publish("--meta=uniqueKey=k")
+		l.work()
+		l.AwaitState("complete", id)
+		if l.DB.IsEmpty(`"Shop Jobs".consumer_keys`) {
+			t.Error("the unique key is not in the schema")
+		}
+	})
+}
+
+func TestAMissingPermissionOfAStoreStopsTheHost(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), stores)
+	schema := l.DB.Name()
+	all := "SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA " + schema
+	limited, user := l.DB.NewUser(all, "USAGE ON ALL SEQUENCES IN SCHEMA "+schema)
+	l.Edit(l.URL(), limited.URL)
+	for _, table := range []string{"consumer_keys", "consumer_tracking_jobs", "consumer_jobs"} {
+		l.DB.Exec(fmt.Sprintf("REVOKE DELETE ON %s FROM %s", table, user))
+		l.wantConfigError("lacks DELETE on", "run", "--all")
+		_, report, _ := l.Run(e2e.Worker, "doctor", "-o", "json")
+		if !strings.Contains(report, table) {
+			t.Errorf("doctor does not name %s: %s", table, report)
+		}
+		l.DB.Exec("GRANT " + all + " TO " + user)
+	}
+	id := l.Publish("--meta=uniqueKey=k")
+	l.work()
+	l.AwaitState("complete", id)
+}
+
+func TestAHostDeletesTheExpiredRowsOfAFeatureThatItLacks(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), stores)
+	l.DB.Exec("INSERT INTO consumer_rate_limits VALUES ('expired', 0, 0, now())")
+	l.work()
+	e2e.Eventually(t, limit, "the row is gone", func() bool { return l.DB.IsEmpty("consumer_rate_limits") })
+}
+
+func TestSettingsOfRedisAreRefused(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "state: {transport: pg, prefix: shop}\ntracking: {transport: pg, store: redis}\n")
+	l.wantConfigError("state.prefix applies only to Redis", "config", "check")
+	l.wantConfigError("tracking.store is redis, but transport pg is not", "config", "check")
+}
