@@ -39,11 +39,7 @@ type indexed struct {
 
 func newIndexed(t *testing.T, store Store) indexed {
 	counter := &scanCounter{Backend: store.backend()}
-	f := newFixture(t, entryStore{counter}, Options{Index: orderIndex, MaxValueSize: 16 << 10})
-	f.stop()
-	f.loops.Wait()
-	f.running = t.Context()
-	return indexed{f, counter}
+	return indexed{withoutLoops(t, entryStore{counter}, Options{Index: orderIndex, MaxValueSize: 16 << 10}), counter}
 }
 
 // withIndex returns a second tracker on the store of f, which plays a host without the index.

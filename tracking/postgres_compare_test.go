@@ -1,0 +1,159 @@
+package tracking
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+// mirror is a memory store that gives a second store the same changes.
+type mirror struct {
+	storage.Backend
+	second storage.Backend
+	t      *testing.T
+}
+
+func (m mirror) Modify(ctx context.Context, ids []string, _ bool, edit storage.Editor) error {
+	var want []string
+	var copied []storage.Change
+	must(m.t, m.Backend.Modify(ctx, ids, false, func(ids, entries []string) []storage.Change {
+		changes := edit(ids, entries)
+		want, copied = entries, slices.Clone(changes)
+		for i := range copied { // the memory store puts its numbers into these
+			copied[i].Entry, copied[i].Rows = slices.Clone(copied[i].Entry), slices.Clone(copied[i].Rows)
+		}
+		return changes
+	}))
+	return m.second.Modify(ctx, ids, false, func(_, entries []string) []storage.Change {
+		equal(m.t, "entries", entries, want)
+		return copied
+	})
+}
+
+func (m mirror) Due(ctx context.Context, now time.Time, limit int) ([]string, error) {
+	return agree(m, "due ids", func(b storage.Backend) ([]string, error) { return sorted(b.Due(ctx, now, limit)) }), nil
+}
+
+func (m mirror) ForgetStale(ctx context.Context, process string, before time.Time) error {
+	must(m.t, m.Backend.ForgetStale(ctx, process, before))
+	return m.second.ForgetStale(ctx, process, before)
+}
+
+// agree returns what both stores answer.
+func agree[T any](m mirror, name string, ask func(storage.Backend) (T, error)) T {
+	m.t.Helper()
+	want, err := ask(m.Backend)
+	must(m.t, err)
+	got, err := ask(m.second)
+	must(m.t, err)
+	equal(m.t, name, fmt.Sprintf("%+v", got), fmt.Sprintf("%+v", want))
+	return want
+}
+
+func sorted(names []string, err error) ([]string, error) { return distinct(names), err }
+
+func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
+
+func testAnswersAsTheMemoryStoreDoes(t *testing.T, db database) {
+	seeds := 1
+	if testenv.IsFull() {
+		seeds = 5
+	}
+	for seed := range uint64(seeds) {
+		m := mirror{Backend: NewMemoryStore().backend(), second: NewPostgresStore(db.emptied(t)).backend(), t: t}
+		_, wantFrom, _ := m.Events(t.Context(), "")
+		_, gotFrom, _ := m.second.Events(t.Context(), "")
+		f, random := withoutLoops(t, entryStore{m}, Options{}), rand.New(rand.NewPCG(seed, 1))
+		latest := map[string]*core.Job{}
+		for range 300 {
+			changeAtRandom(f, random, latest)
+			askAtRandom(m, random)
+		}
+		equal(t, "events", eventsAfter(t, m.second, gotFrom), eventsAfter(t, m.Backend, wantFrom))
+	}
+}
+
+// changeAtRandom keeps the latest publish of each id and process in latest.
+func changeAtRandom(f *fixture, r *rand.Rand, latest map[string]*core.Job) {
+	id, process := strconv.Itoa(r.IntN(5)), pick(r, "p", "q", "r")
+	job := latest[id+process]
+	if job == nil || r.IntN(4) == 0 {
+		job = f.order(id, strconv.Itoa(r.IntN(100)))
+		job.Type, latest[id+process] = pick(r, "a", "b"), job
+		f.Published(f.ctx, process, core.Outgoing{Job: job, Delay: pick(r, 0, time.Hour)})
+		must(f.t, f.Flush(f.ctx))
+		return
+	}
+	refs, _ := f.selected(Selection{IDs: []string{id}, Process: process})
+	switch r.IntN(10) {
+	case 0, 1:
+		must(f.t, errorOf(f.CancelAll(f.ctx, refs)))
+	case 2:
+		must(f.t, errorOf(f.RemoveAll(f.ctx, refs)))
+	case 3:
+		must(f.t, f.Moved(f.ctx, process, "q", []string{id}))
+	case 4:
+		clear(f.scans)
+		f.sweepAfter(pick(r, time.Minute, 2*time.Hour, 2*day, 100*day))
+	case 5:
+		must(f.t, f.store.ForgetStale(f.ctx, process, time.Now().Add(time.Minute)))
+	default:
+		u := f.runUpdate(process, job, pick(r, "", core.OutcomeSuccess, core.OutcomeRequeued, core.OutcomeDead, core.OutcomeDiscarded))
+		u.attempt.FinishedAt = u.at.Add(time.Second)
+		u.logs = slices.Repeat([]storage.LogLine{{Time: time.UnixMicro(r.Int64N(1e15)).UTC(), Attempt: 1, Text: id}}, r.IntN(3))
+		f.send(u)
+	}
+}
+
+func askAtRandom(m mirror, r *rand.Rand) {
+	ctx, id := m.t.Context(), strconv.Itoa(r.IntN(5))
+	q := Query{Process: pick(r, "", "", "p", "q"), Type: pick(r, "", "", "a"), State: pick(r, "", "", StateInactive, StateDiscarded)}
+	selected := storage.Range{Filter: q.filter(), Ascending: r.IntN(2) == 0, From: r.Int64N(30), Offset: r.IntN(2), Limit: 1 + r.IntN(8)}
+	if !selected.Ascending && r.IntN(2) == 0 {
+		selected.From = storage.MaxSeq
+	}
+	listed := agree(m, fmt.Sprintf("%+v", selected), func(b storage.Backend) ([]storage.Listed, error) { return b.Scan(ctx, selected) })
+	now := time.Now().Add(time.Minute)
+	switch r.IntN(4) {
+	case 0:
+		agree(m, "counts", func(b storage.Backend) (map[string]int64, error) { return b.Counts(ctx, q.filter()) })
+		agree(m, "work time", func(b storage.Backend) (time.Duration, error) { return b.WorkTime(ctx) })
+	case 1:
+		agree(m, "types", func(b storage.Backend) ([]string, error) { return sorted(b.Types(ctx)) })
+		agree(m, "processes", func(b storage.Backend) ([]string, error) { return sorted(b.Processes(ctx)) })
+	case 2:
+		agree(m, "markers", func(b storage.Backend) ([]string, error) { return b.Markers(ctx, []string{id, "unknown", "0", id}) })
+		agree(m, "stale messages", func(b storage.Backend) ([]int64, error) {
+			due, delayed, err := b.CountStale(ctx, "q", now)
+			return []int64{due, delayed}, err
+		})
+	default:
+		keys := append(keysOf(listed), "unknown")
+		agree(m, "records", func(b storage.Backend) ([]storage.Loaded, error) { return b.Load(ctx, keys) })
+		agree(m, "log", func(b storage.Backend) ([]storage.LogLine, error) { return b.Logs(ctx, keys[0]) })
+	}
+}
+
+// eventsAfter leaves out the ids, which each store chooses.
+func eventsAfter(t *testing.T, b storage.Backend, position string) (all []storage.Event) {
+	for {
+		events, next, err := b.Events(t.Context(), position)
+		must(t, err)
+		for _, e := range events {
+			e.ID, e.Time = "", time.UnixMicro(e.Time.UnixMicro())
+			all = append(all, e)
+		}
+		if next == position {
+			return all
+		}
+		position = next
+	}
+}
