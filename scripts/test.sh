@@ -81,8 +81,14 @@ part_packages() {
 part_transports() { full_test ./transport/...; }
 
 part_integration() {
-	full_test ./integration/outage ./integration/... # the longest starts first
+	local status=0
+	# Its clusters take both cores, and its faults have time limits, so it runs alone.
+	full_test ./integration/outage || status=1
+	packages_except 'integration/outage'
+	mapfile -t packages < <(printf '%s\n' "${packages[@]}" | grep -E '/consumer/integration(/|$)')
+	full_test "${packages[@]}" || status=1
 	check_full_only
+	return "$status"
 }
 
 part_upgrade() { CONSUMER_REQUIRE_BROKERS+=,baseline full_test ./integration/upgrade; }
@@ -96,8 +102,8 @@ part_modules() {
 }
 
 part_acceptance() {
-	CONSUMER_ACCEPTANCE=full full_test -p 1 ./integration/{crash,delivery} \
-		-run '^Test(WorkersKilledAtRandomMoments|ForeignEnvelopes|DueTimes)/^(Redis|RabbitMQ|Kafka)$'
+	CONSUMER_ACCEPTANCE=full full_test -p 1 ./integration/{crash,delivery,postgres} \
+		-run '^Test(WorkersKilledAtRandomMoments|HandlersWriteExactlyOnce|ForeignEnvelopes|DueTimes)/^(Redis|RabbitMQ|Kafka|PostgreSQL)$'
 }
 
 part_soak() { CONSUMER_ACCEPTANCE=full full_test -p 1 -timeout=90m ./transport/... ./integration/...; }

@@ -1,0 +1,33 @@
+package main
+
+// postgresMutants are bugs in SQL, and in the steps that make a handler's writes happen once.
+func postgresMutants() []mutant {
+	const pkg, schema = "./integration/postgres", "internal/pgsql/migrations/001_queues.sql"
+	return []mutant{
+		{
+			bug: "PostgreSQL: a worker finishes a job that it has lost", file: schema, pkg: pkg, test: "TestAWorkerThatHasLostItsJobCannotCommit",
+			old: "    IF marked = 0 THEN\n", new: "    IF marked < 0 THEN\n",
+		},
+		{
+			bug: "PostgreSQL: a keyed job runs before its review", file: schema, pkg: pkg, test: "TestOnlyKeyedJobsWaitForTheStateStore",
+			old: "    NEW.owner := 0;\n", new: "",
+		},
+		{
+			bug: "PostgreSQL: a finished job runs again", file: "transport/postgres/row.go", pkg: pkg, test: "TestACommittedJobSucceedsWhateverFollows",
+			old: "	d.Finished = r.finished\n", new: "",
+		},
+		{
+			bug: "PostgreSQL: a finished job becomes a dead letter", file: "transport/postgres/deadletters_write.go", pkg: pkg,
+			test: "TestAJobThatCommitsAfterItsLastAttemptWasAbandonedIsNoDeadLetter",
+			old:  " AND NOT finished RETURNING", new: " RETURNING",
+		},
+		{
+			bug: "PostgreSQL: a job commits while it is rescheduled", file: "tracking/confirm.go", pkg: pkg, test: "TestAJobThatIsRescheduledAsItStartsCommitsOnce",
+			old: "e.checkUnlocked(time.Now()) != nil", new: "e.checkUnlocked(time.Now().Add(time.Hour)) != nil",
+		},
+		{
+			bug: "PostgreSQL: rules use a row that they read before their lock", file: "internal/table/postgres.go", pkg: "./internal/table", test: "TestPostgres",
+			old: "	for _, c := range s.caches {\n		c.forgetReads()\n	}\n", new: "",
+		},
+	}
+}
