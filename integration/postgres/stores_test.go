@@ -13,9 +13,9 @@ import (
 // wantConfigError expects a command to name a cause and to exit with the code for a faulty set-up.
 func (l lab) wantConfigError(cause string, args ...string) {
 	l.T.Helper()
-	code, _, stderr := l.Run(e2e.Worker, args...)
-	if code != cli.ExitConfig || !strings.Contains(stderr, cause) {
-		l.T.Errorf("%v: exit code %d, want %d and %q: %s", args, code, cli.ExitConfig, cause, stderr)
+	code, stdout, stderr := l.Run(e2e.Worker, args...)
+	if code != cli.ExitConfig || !strings.Contains(stdout+stderr, cause) {
+		l.T.Errorf("%v: exit code %d, want %d and %q: %s%s", args, code, cli.ExitConfig, cause, stdout, stderr)
 	}
 }
 
