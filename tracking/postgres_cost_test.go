@@ -128,6 +128,10 @@ func BenchmarkPostgres(b *testing.B) {
 				b.ReportMetric(time.Since(began).Seconds()*1000/calls, name+"-ms")
 			}
 			timed("counts", func() error { return errorOf(f.Counts(f.ctx, "", "")) })
+			last := f.order("last", "1")
+			last.Type = "rare"
+			must(b, f.write(f.ctx, []*update{f.runUpdate("orders", last, core.OutcomeSuccess)}))
+			timed("rare-type", func() error { return errorOf(f.List(f.ctx, Query{Type: "rare"})) })
 			timed("page", func() error { return errorOf(f.List(f.ctx, Query{State: StateComplete})) })
 		})
 	}

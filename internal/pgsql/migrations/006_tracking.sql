@@ -30,13 +30,12 @@ CREATE TABLE IF NOT EXISTS consumer_tracking_jobs (
     PRIMARY KEY (id, slot)
 ) WITH (autovacuum_vacuum_scale_factor = 0.05);
 
--- Each list query repeats the condition of one of the next three indexes. So the planner cannot take
--- another one, whatever its statistics say.
+-- Each list query repeats the condition of one of the next two indexes. So the planner cannot take
+-- the other one, whatever its statistics say.
 CREATE INDEX IF NOT EXISTS consumer_tracking_jobs_seq ON consumer_tracking_jobs (seq) WHERE NOT removed;
 
-CREATE INDEX IF NOT EXISTS consumer_tracking_jobs_state ON consumer_tracking_jobs (process, state, seq) WHERE state <> '';
-
-CREATE INDEX IF NOT EXISTS consumer_tracking_jobs_type ON consumer_tracking_jobs (type, process, state, seq) WHERE type <> '';
+-- A list of one type passes over the others within this index. An index of its own would slow every write.
+CREATE INDEX IF NOT EXISTS consumer_tracking_jobs_state ON consumer_tracking_jobs (process, state, seq, type) WHERE state <> '';
 
 CREATE INDEX IF NOT EXISTS consumer_tracking_jobs_marker ON consumer_tracking_jobs (id) WHERE marker IS NOT NULL;
 

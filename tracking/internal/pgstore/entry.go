@@ -44,22 +44,29 @@ func (e *storedEntry) numbered() string {
 // snapshot is what a writer takes to be stored under some ids.
 type snapshot struct {
 	ids, entries []string
-	versions     []int64 // 0 if there is no entry
+	versions     []version
+}
+
+// version identifies what a writer has read. It is zero if there was no entry.
+type version struct {
+	number int64
+	ctid   string // the place of the row, which saves the write two index lookups
 }
 
 func emptySnapshot(ids []string) snapshot {
-	return snapshot{ids: ids, entries: make([]string, len(ids)), versions: make([]int64, len(ids))}
+	return snapshot{ids: ids, entries: make([]string, len(ids)), versions: make([]version, len(ids))}
 }
 
-var selectEntries = "SELECT k.n, first.* FROM unnest($1::text[]) WITH ORDINALITY k(id, n), " + entryAt("version, "+entryColumns)
+var selectEntries = "SELECT k.n, first.* FROM unnest($1::text[]) WITH ORDINALITY k(id, n), " + entryAt("version, ctid::text, "+entryColumns)
 
 func (s *Store) readEntries(ctx context.Context, ids []string) (snapshot, error) {
 	known := emptySnapshot(ids)
-	var n, version int64
+	var n int64
+	var v version
 	var e storedEntry
-	dest := []any{&n, &version, &e.data, &e.seqOffsets, &e.firstSeq}
+	dest := []any{&n, &v.number, &v.ctid, &e.data, &e.seqOffsets, &e.firstSeq}
 	err := pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectEntries, storedNames(ids)), dest, func() {
-		known.entries[n-1], known.versions[n-1] = e.numbered(), version
+		known.entries[n-1], known.versions[n-1] = e.numbered(), v
 	}))
 	return known, err
 }

@@ -75,7 +75,7 @@ func scanQuery(r storage.Range) pgsql.Statement {
 	}
 	index := "state <> ''"
 	if r.Type != "" {
-		index = "type <> '' AND type = $2"
+		index += " AND type = $2"
 	}
 	after, order := seqOrder(r, "$4")
 	sql := "SELECT listed.* FROM (SELECT DISTINCT process, state FROM " + selectedCounts + ") list, LATERAL (" +

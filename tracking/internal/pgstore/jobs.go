@@ -2,6 +2,9 @@ package pgstore
 
 import (
 	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -13,6 +16,7 @@ import (
 type jobRow struct {
 	id       string // as stored
 	slot     int32
+	ctid     string // empty unless the row has been read
 	change   *storage.Change
 	firstSeq seqRef       // of the change's first new record
 	record   *storage.Row // nil if it has not changed
@@ -50,21 +54,33 @@ func (c *jobChanges) addOther(row jobRow) {
 	}
 }
 
-// The arguments of the statements are the version, entryArguments and recordArguments.
-const (
-	entryArrays  = "$2::text[], $3::int[], $4::bytea[], $5::bytea[], $6::bigint[], $7::bytea[], $8::timestamptz[]"
-	entryNames   = "id, slot, entry, seq_offsets, first_seq, marker, due_at"
-	recordArrays = `$9::bigint[], $10::text[], $11::text[], $12::text[], $13::bigint[], $14::bigint[], $15::text[], $16::text[],
-		$17::timestamptz[], $18::timestamptz[], $19::timestamptz[], $20::timestamptz[], $21::timestamptz[], $22::text[], $23::text[]`
-	recordNames = `seq, process, type, state, attempt, max_attempts, error, reason,
-		created_at, run_at, started_at, finished_at, updated_at, job, long_id`
+// The arguments of the statements are entryArguments and recordArguments, in the order of these columns.
+var (
+	entryArrays  = []string{"id text", "slot int", "place text", "entry bytea", "seq_offsets bytea", "first_seq bigint", "marker bytea", "due_at timestamptz"}
+	recordArrays = []string{
+		"seq bigint", "process text", "type text", "state text", "attempt bigint", "max_attempts bigint", "error text", "reason text",
+		"created_at timestamptz", "run_at timestamptz", "started_at timestamptz", "finished_at timestamptz", "updated_at timestamptz",
+		"job text", "long_id text",
+	}
 
-	entryRows = "unnest(" + entryArrays + ") k(" + entryNames + ")"
-	wholeRows = "unnest(" + entryArrays + ", " + recordArrays + ") k(" + entryNames + ", " + recordNames + ")"
+	entryRows = rowsOf(entryArrays)
+	wholeRows = rowsOf(slices.Concat(entryArrays, recordArrays))
 )
 
+// rowsOf returns a FROM item named k, with a column for each array from $2 on. With unnest in FROM, the
+// server would first copy each array.
+func rowsOf(arrays []string) string {
+	columns := make([]string, len(arrays))
+	for i, array := range arrays {
+		name, elementType, _ := strings.Cut(array, " ")
+		columns[i] = fmt.Sprintf("unnest($%d::%s[]) AS %s", i+2, elementType, name)
+	}
+	return "(SELECT " + strings.Join(columns, ", ") + ") k"
+}
+
 var (
-	insertJobs = `INSERT INTO {schema}.consumer_tracking_jobs (version, removed, ` + entryNames + `, ` + recordNames + `)
+	insertJobs = `INSERT INTO {schema}.consumer_tracking_jobs (version, removed, id, slot, entry, seq_offsets, first_seq, marker, due_at,
+			seq, process, type, state, attempt, max_attempts, error, reason, created_at, run_at, started_at, finished_at, updated_at, job, long_id)
 		SELECT $1::bigint, state = '', id, slot, entry, seq_offsets, nullif(` + seqOf("first_seq") + `, 0), marker, due_at,
 			` + seqOf("seq") + `, process, type, state, attempt, max_attempts, nullif(error, ''), nullif(reason, ''),
 			created_at, run_at, started_at, finished_at, updated_at, nullif(job, ''), nullif(long_id, '')
@@ -72,7 +88,9 @@ var (
 
 	setEntry = `UPDATE {schema}.consumer_tracking_jobs j SET version = $1::bigint, entry = k.entry, seq_offsets = k.seq_offsets,
 		first_seq = nullif(` + seqOf("k.first_seq") + `, 0), marker = k.marker, due_at = k.due_at`
-	whereFound = ", " + jobAt("ctid") + " WHERE j.ctid = found.ctid AND " + accepted
+	whereFound = `, LATERAL (SELECT coalesce(nullif(k.place, '')::tid,
+			(SELECT ctid FROM {schema}.consumer_tracking_jobs WHERE id = k.id AND slot = k.slot)) AS place OFFSET 0) found
+		WHERE j.ctid = found.place AND ` + accepted
 
 	updateEntries = setEntry + " FROM " + entryRows + whereFound
 	updateJobs    = setEntry + `, seq = ` + seqOf("k.seq") + `, removed = k.state = '', process = k.process, type = k.type, state = k.state,
@@ -103,10 +121,11 @@ func (c *jobChanges) statements(version int64) (statements []pgsql.Statement) {
 
 func entryArguments(version int64, rows []jobRow) []any {
 	n := len(rows)
-	ids, slots, firstSeqs, dueTimes := make([]string, n), make([]int32, n), make([]seqRef, n), make([]*time.Time, n)
+	ids, slots, ctids := make([]string, n), make([]int32, n), make([]string, n)
+	firstSeqs, dueTimes := make([]seqRef, n), make([]*time.Time, n)
 	entries, seqOffsets, markers := make([][]byte, n), make([][]byte, n), make([][]byte, n)
 	for i, row := range rows {
-		ids[i], slots[i] = row.id, row.slot
+		ids[i], slots[i], ctids[i] = row.id, row.slot, row.ctid
 		if row.slot != 0 {
 			continue
 		}
@@ -118,7 +137,7 @@ func entryArguments(version int64, rows []jobRow) []any {
 			}
 		}
 	}
-	return []any{version, ids, slots, entries, seqOffsets, firstSeqs, markers, dueTimes}
+	return []any{version, ids, slots, ctids, entries, seqOffsets, firstSeqs, markers, dueTimes}
 }
 
 // recordArguments leaves the columns of a removed record empty.

@@ -58,9 +58,11 @@ func (s *Store) tryModify(ctx context.Context, known snapshot, size int, edit st
 
 // write is one transaction.
 type write struct {
-	ids      []string // as stored
-	versions []int64  // that they must still have
-	numbered int64    // new records
+	// The entries must still be as these say. The ids are as stored.
+	newIDs, knownIDs, ctids []string
+	versions                []int64
+
+	numbered int64 // new records
 	events   []storage.Event
 	worked   time.Duration
 	deltas   map[storage.Index]int64
@@ -76,11 +78,8 @@ type write struct {
 // seqRef is a record's sequence number, or minus its place among the new records of a write.
 type seqRef = int64
 
-func newWrite(changes []storage.Change, versions []int64) *write {
-	w := &write{
-		ids: make([]string, 0, len(changes)), versions: make([]int64, 0, len(changes)),
-		events: make([]storage.Event, 0, 2*len(changes)), deltas: map[storage.Index]int64{},
-	}
+func newWrite(changes []storage.Change, versions []version) *write {
+	w := &write{events: make([]storage.Event, 0, 2*len(changes)), deltas: map[storage.Index]int64{}}
 	w.terms.fields = storedNames(changes[0].Fields)
 	for i := range changes {
 		w.add(&changes[i], versions[changes[i].Position])
@@ -88,12 +87,16 @@ func newWrite(changes []storage.Change, versions []int64) *write {
 	return w
 }
 
-func (w *write) add(change *storage.Change, version int64) {
-	id, existed := storedName(change.ID), version != 0
-	w.ids, w.versions = append(w.ids, id), append(w.versions, version)
+func (w *write) add(change *storage.Change, read version) {
+	id, existed := storedName(change.ID), read != version{}
+	if existed {
+		w.knownIDs, w.ctids, w.versions = append(w.knownIDs, id), append(w.ctids, read.ctid), append(w.versions, read.number)
+	} else {
+		w.newIDs = append(w.newIDs, id)
+	}
 	w.stale.add(change)
 
-	first := jobRow{id: id, change: change, firstSeq: -(w.numbered + 1)}
+	first := jobRow{id: id, ctid: read.ctid, change: change, firstSeq: -(w.numbered + 1)}
 	for i := range change.Rows {
 		row := &change.Rows[i]
 		slot, seq := slotOf(change.ID, row.Key), row.Seq
@@ -142,12 +145,13 @@ const lastWrite = "(SELECT * FROM {schema}.consumer_tracking_writes ORDER BY pos
 var appendWrite = `INSERT INTO {schema}.consumer_tracking_writes
 		(position, number, last_seq, event_count, worked_micros, processes, types, states, deltas, events)
 	SELECT greatest(last.position + 1, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint), coalesce(last.number, 0) + 1,
-		coalesce(last.last_seq, 0) + $3::bigint, coalesce(last.event_count, 0) + $4::bigint, coalesce(last.worked_micros, 0) + $5::bigint,
-		$6::text[], $7::text[], $8::text[], $9::bigint[], $10::bytea
+		coalesce(last.last_seq, 0) + $5::bigint, coalesce(last.event_count, 0) + $6::bigint, coalesce(last.worked_micros, 0) + $7::bigint,
+		$8::text[], $9::text[], $10::text[], $11::bigint[], $12::bytea
 	FROM (SELECT) one LEFT JOIN ` + lastWrite + ` ON true
-	WHERE NOT EXISTS (SELECT FROM unnest($1::text[], $2::bigint[]) k(id, version) LEFT JOIN ` + entryAt("version") + ` ON true
-		WHERE coalesce(first.version, 0) <> k.version)
-	RETURNING number, set_config('consumer.last_seq', (last_seq - $3::bigint)::text, true)`
+	WHERE NOT EXISTS (SELECT FROM unnest($1::text[]) k(id), ` + entryAt("1") + `)
+		AND NOT EXISTS (SELECT FROM unnest($2::text[], $3::text[], $4::bigint[]) k(id, place, version)
+			WHERE (SELECT id = k.id AND version = k.version FROM {schema}.consumer_tracking_jobs WHERE ctid = k.place::tid) IS NOT TRUE)
+	RETURNING number, set_config('consumer.last_seq', (last_seq - $5::bigint)::text, true)`
 
 func (w *write) statements() []pgsql.Statement {
 	processes, types, states, deltas := []string{}, []string{}, []string{}, []int64{}
@@ -159,8 +163,8 @@ func (w *write) statements() []pgsql.Statement {
 	}
 	const eventBytes = 80 // a guess
 	events := codec.Encode(make([]byte, 0, eventBytes*len(w.events)), &w.events, storage.EventsLayout)
-	appended := pgsql.Exec(appendWrite, w.ids, w.versions, w.numbered, int64(len(w.events)), w.worked.Microseconds(),
-		processes, types, states, deltas, events)
+	appended := pgsql.Exec(appendWrite, w.newIDs, w.knownIDs, w.ctids, w.versions,
+		w.numbered, int64(len(w.events)), w.worked.Microseconds(), processes, types, states, deltas, events)
 	return slices.Concat(
 		[]pgsql.Statement{pgsql.Exec(resetOutcome), appended.Into(&w.number, new(string))},
 		w.terms.statements(), // before the jobs lose their old numbers
