@@ -36,7 +36,7 @@ test: ## unit tests, conformance and kill -9 on real servers, installed if missi
 	@scripts/test.sh default
 
 .PHONY: test-full
-test-full: ## all tiers; narrow it with TRANSPORT=redis,amqp,kafka and PARTS='transports mutants'
+test-full: ## all tiers; narrow it with TRANSPORT=redis,amqp,kafka,postgres and PARTS='transports mutants'
 	@scripts/test.sh $(PARTS)
 
 .PHONY: test-race
@@ -79,8 +79,8 @@ smoke: build ## run the binary's demo in an empty environment and check its tota
 	env -i $(BIN) demo | awk -F'[= ]' '$$1 == "demo:" { print; ok = $$3 > 0 && $$3 == $$5 + $$7 + $$9 } END { exit !ok }'
 
 .PHONY: bench
-bench: ## compare with raw client loops; ARGS='-broker amqp' or '-broker kafka' replaces Redis, ARGS=-h lists the flags
-	@dir=$$(scripts/brokers.sh $(or $(if $(findstring amqp,$(ARGS)),rabbitmq),$(findstring kafka,$(ARGS)),redis)) && export PATH="$$dir:$$PATH" && \
+bench: ## compare with raw client loops; ARGS='-broker amqp', kafka or postgres replaces Redis, ARGS=-h lists the flags
+	@dir=$$(scripts/brokers.sh $(or $(if $(findstring amqp,$(ARGS)),rabbitmq),$(findstring kafka,$(ARGS)),$(findstring postgres,$(ARGS)),redis)) && export PATH="$$dir:$$PATH" && \
 	cd integration/bench && $(GO) run . $(ARGS)
 
 .PHONY: bench-docs
@@ -94,12 +94,13 @@ bench-all: ## measure every generated table at full size and write the documents
 
 .PHONY: bench-smoke
 bench-smoke: ## check that the benchmark runs on all brokers; too small to measure anything
-	@dir=$$(scripts/brokers.sh redis):$$(scripts/brokers.sh rabbitmq):$$(scripts/brokers.sh kafka) && export PATH="$$dir:$$PATH" && cd integration/bench && \
+	@dir=$$(scripts/brokers.sh redis):$$(scripts/brokers.sh rabbitmq):$$(scripts/brokers.sh kafka):$$(scripts/brokers.sh postgres) && export PATH="$$dir:$$PATH" && cd integration/bench && \
 	$(GO) vet ./... && $(GO) test ./... && $(GO) run . -reps 1 -scale 0.01 && \
 	$(GO) run . -broker workflows -reps 1 -scale 0.01 && \
 	$(GO) run . -broker amqp -reps 1 -scale 0.01 -rows 'noop c64|latency|retry|idle|enqueue 64' && \
 	$(GO) run . -broker kafka -reps 1 -scale 0.01 -rows 'noop c64|one partition|latency|retry|enqueue 64' && \
 	$(GO) run . -broker kafka-formats -reps 1 -scale 0.01 && \
+	$(GO) run . -broker postgres -reps 1 -scale 0.01 && \
 	$(GO) run . -broker idle-redis -reps 1 -scale 0.01 -rows '^10 processes|state'
 
 .PHONY: bench-once

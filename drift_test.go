@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/transport/all"
 	"github.com/goconsumer/consumer/transport/amqp"
 	"github.com/goconsumer/consumer/transport/kafka"
+	"github.com/goconsumer/consumer/transport/postgres"
 	"github.com/goconsumer/consumer/transport/redis"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -72,7 +73,7 @@ var sameSettings = map[string]QueueConfig{
 
 // sectionStructs are the sections whose keys are the fields of a struct, apart from case and underscores.
 var sectionStructs = map[string]any{
-	"processes.redis": redis.Options{}, "processes.amqp": amqp.Options{}, "processes.kafka": kafka.Options{},
+	"processes.redis": redis.Options{}, "processes.amqp": amqp.Options{}, "processes.kafka": kafka.Options{}, "processes.postgres": postgres.Options{},
 	"processes.retry_types": RetryPolicy{}, "tracking": tracking.Options{}, "schedules": Schedule{}, "workflows": Workflow{},
 }
 

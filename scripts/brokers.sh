@@ -367,8 +367,8 @@ wanted() {
 # environment NAMES prints the shell line of env.
 environment() {
 	local name label directory path='$PATH' required=${CONSUMER_REQUIRE_BROKERS:-}
-	[[ ${CONSUMER_TEST_TRANSPORTS:-redis}, =~ ^((redis|amqp|kafka),)+$ ]] || {
-		say "unknown transport in $CONSUMER_TEST_TRANSPORTS: choose from redis,amqp,kafka"
+	[[ ${CONSUMER_TEST_TRANSPORTS:-redis}, =~ ^((redis|amqp|kafka|postgres),)+$ ]] || {
+		say "unknown transport in $CONSUMER_TEST_TRANSPORTS: choose from redis,amqp,kafka,postgres"
 		return 2
 	}
 	say "looking for $1; missing ones are installed with apt-get (as root), Maven, micromamba or Docker"

@@ -69,7 +69,7 @@ part_default() {
 part_race() {
 	packages_except 'integration|examples|internal/testenv'
 	go_test -race -short "${packages[@]}"
-	go_test -race -run '^TestConformance$' ./transport/{redis,amqp,kafka}
+	go_test -race -run '^TestConformance$' ./transport/{redis,amqp,kafka,postgres}
 }
 
 part_packages() {

@@ -75,7 +75,7 @@ type usage struct {
 
 func families() []family {
 	return []family{
-		redisFamily(), rabbitFamily(), kafkaFamily(), formatsFamily(), featuresFamily(), trackingFamily(),
+		redisFamily(), rabbitFamily(), kafkaFamily(), postgresFamily(), formatsFamily(), featuresFamily(), trackingFamily(),
 		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(), workflowsFamily(),
 		idleRedisFamily(), idleRabbitFamily(), idleKafkaFamily(),
 	}

@@ -65,6 +65,11 @@ func measurements() map[string]measurement {
 		"lateness":   {load: loadSpread, run: lateness},
 		"idle host":  {load: createQueues, run: idleHost("")},
 		"stores":     {run: idleHost(idleStores)},
+
+		"table":          {load: loadTable, run: drainTable},
+		"snapshot":       {load: loadTable, run: drainUnderSnapshot},
+		"behind delayed": {load: loadBehindDelayed, run: drainTable},
+		"commit":         {run: commitToStart},
 	}
 }
 

@@ -30,8 +30,8 @@ func NotShort(t testing.TB) {
 	}
 }
 
-// Selected reports whether CONSUMER_TEST_TRANSPORTS, a comma-separated list of redis, amqp
-// and kafka, includes the transport. An empty list includes all.
+// Selected reports whether CONSUMER_TEST_TRANSPORTS, a comma-separated list of redis, amqp,
+// kafka and postgres, includes the transport. An empty list includes all.
 func Selected(transport string) bool {
 	list := os.Getenv("CONSUMER_TEST_TRANSPORTS")
 	return list == "" || slices.Contains(strings.Split(list, ","), transport)

@@ -27,8 +27,9 @@ const (
 // Driver is one schema of a PostgreSQL database. Its sources and publishers share its connections, so
 // their number does not depend on the number of queues. It is safe for concurrent use.
 type Driver struct {
-	options Options
-	address string
+	options      Options
+	address      string
+	doctorLimits doctorLimits
 	pools
 
 	verifying  chan struct{} // a lock, of capacity 1, that guards verifiedAt
@@ -83,7 +84,10 @@ func newDriver(config *pgxpool.Config, application *pgxpool.Pool, options Option
 	if err != nil {
 		return nil, err
 	}
-	d := &Driver{options: options, address: p.work.Address(), pools: p, verifying: make(chan struct{}, 1), sources: &sourceSet{}}
+	d := &Driver{
+		options: options, address: p.work.Address(), doctorLimits: defaultDoctorLimits, pools: p,
+		verifying: make(chan struct{}, 1), sources: &sourceSet{},
+	}
 	d.keeper = newKeeper(d)
 	d.recoverer = newRecoverer(d)
 	d.watcher = newWatcher(d)

@@ -15,7 +15,8 @@ import (
 const (
 	deleteDone = `DELETE FROM {schema}.consumer_jobs WHERE ` + isClaimed + ` RETURNING id, claim`
 
-	retryRow = `UPDATE {schema}.consumer_jobs SET owner = NULL, crashes = 0, direct = false, reviewed = true, body = $3, priority = $4,
+	retryRow = `UPDATE {schema}.consumer_jobs SET owner = NULL, crashes = 0, reviewed = true,
+			body = coalesce($3, body), direct = direct AND $3 IS NULL, priority = $4,
 			due_at = clock_timestamp() + $5::bigint * interval '1 microsecond'
 		WHERE id = $1 AND claim = $2 AND owner <> 0`
 

@@ -1,0 +1,55 @@
+package main
+
+import "time"
+
+// Contenders of the PostgreSQL family, beside bare and trackedWorker.
+const riverName = "river"
+
+// postgresFamily is everything on one PostgreSQL with default durability.
+func postgresFamily() family {
+	const (
+		noop, wide, io5   = "drain noop c64", "drain noop c2000", "drain io5ms c64"
+		snapshot, delayed = "held snapshot", "1M delayed"
+		commit, enqueued  = "commit to start", "enqueue 64"
+		rate              = "jobs_per_s"
+	)
+	both := []string{riverName, bare}
+	return family{
+		name: "postgres", start: startPostgres, probe: probePostgres, limit: riverName,
+		contenders: []contender{riverQueue(), postgresEngine(), postgresTracked()},
+		rows: []row{
+			{trial{Row: noop, Kind: "table", Jobs: 100_000, Concurrency: 64}, []string{riverName, bare, trackedWorker}},
+			{trial{Row: wide, Kind: "table", Jobs: 100_000, Concurrency: 2000}, both},
+			{trial{Row: io5, Kind: "table", Jobs: 20_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, both},
+			{trial{Row: snapshot, Kind: "snapshot", Jobs: 100_000, Concurrency: 64}, both},
+			{trial{Row: delayed, Kind: "behind delayed", Jobs: 100_000, Concurrency: 64}, []string{bare}},
+			{trial{Row: commit, Kind: "commit", Jobs: 800, Concurrency: 10}, both},
+			{trial{Row: enqueued, Kind: "enqueue", Jobs: 64_000, Batch: 64}, both},
+			{trial{Row: "idle 10s", Kind: "idle", Concurrency: 10, Over: 10 * time.Second}, []string{bare}},
+		},
+		summary: []headline{
+			{label: "no-op jobs, 64 slots, jobs/s", row: noop, value: rate},
+			{label: "no-op jobs, 2,000 slots, jobs/s", row: wide, value: rate},
+			{label: "jobs of 5 ms, 64 slots, jobs/s", row: io5, value: rate},
+			{label: "with a snapshot held open, jobs/s", row: snapshot, value: rate},
+			{label: "beside 1,000,000 delayed jobs, jobs/s", row: delayed, value: rate},
+			{label: "own CPU per no-op job, µs", row: noop, value: "own_cpu_us_per_job"},
+			{label: "PostgreSQL CPU per no-op job, µs", row: noop, value: "broker_cpu_us_per_job"},
+			{label: "peak memory, MiB", row: noop, value: "peak_rss_mib"},
+			{label: "connections", row: noop, value: "connections"},
+			{label: "commit to start, p50, ms", row: commit, value: "p50_ms"},
+			{label: "enqueued in batches of 64, jobs/s", row: enqueued, value: rate},
+		},
+		targets: []target{
+			{what: "drain noop / river", row: noop, value: rate, over: &divisor{noop, riverName}, least: 2.5, goal: 3.3},
+			{what: "tracked noop / river", row: noop, who: trackedWorker, value: rate, over: &divisor{noop, riverName}, least: 1, goal: 1},
+			{what: "commit to start p50 / river", row: commit, value: "p50_ms", over: &divisor{commit, riverName}, atMost: true, least: 1, goal: 1},
+			{what: "held snapshot / none", row: snapshot, value: rate, over: &divisor{noop, bare}, least: 0.8, goal: 1},
+			{what: "1M delayed / none", row: delayed, value: rate, over: &divisor{noop, bare}, least: 0.8, goal: 1},
+			{what: "peak RSS, MiB", row: noop, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
+			{what: "peak RSS, tracked, MiB", row: noop, who: trackedWorker, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
+			{what: "connections, 2,000 slots", row: wide, value: "connections", atMost: true, least: 10, goal: 10},
+			{what: "connections, tracked", row: noop, who: trackedWorker, value: "connections", atMost: true, least: 10, goal: 10},
+		},
+	}
+}
