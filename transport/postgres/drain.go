@@ -72,17 +72,11 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 	if err != nil {
 		return err
 	}
-	err = run(ctx, d.shared, pgsql.Exec(deleteExpiredLeases, forever.Microseconds()))
-	if err == nil {
-		err = requeueAllOrphans(ctx, d.shared, []string{b.Queue}, func(orphans) {})
-	}
-	if err != nil {
-		return d.wrapSetup("recover the jobs of "+b.Queue, err)
-	}
 	job := drain{driver: d, binding: b, store: store, left: cmp.Or(limit, math.MaxInt)}
-	_, err = job.pass(ctx, takeReady)
-	for moved := true; moved && err == nil; { // rows may have appeared behind the previous pass
-		moved, err = job.pass(ctx, takeWaiting)
+	for _, sql := range []string{takeReady, takeWaiting} {
+		for moved := true; moved && err == nil && job.left > 0; { // rows may have appeared behind the previous pass
+			moved, err = job.pass(ctx, sql)
+		}
 	}
 	return err
 }
@@ -97,6 +91,10 @@ type drain struct {
 
 // pass goes through the queue once, and reports whether it has moved a job.
 func (d *drain) pass(ctx context.Context, sql string) (moved bool, err error) {
+	err = d.recover(ctx)
+	if err != nil {
+		return false, err
+	}
 	after := fromFront()
 	for d.left > 0 && ctx.Err() == nil {
 		rows, err := d.batch(ctx, sql, after)
@@ -110,6 +108,12 @@ func (d *drain) pass(ctx context.Context, sql string) (moved bool, err error) {
 		moved = true
 	}
 	return moved, ctx.Err()
+}
+
+// recover requeues the jobs of crashed workers, as far as no backlog hides them.
+func (d *drain) recover(ctx context.Context) error {
+	err := run(ctx, d.driver.shared, pgsql.Exec(deleteExpiredLeases, forever.Microseconds()), pgsql.Exec(requeueOrphans, []string{d.binding.Queue}))
+	return d.driver.wrapSetup("recover the jobs of "+d.binding.Queue, err)
 }
 
 func (d *drain) batch(ctx context.Context, sql string, after starts) (rows []jobRow, err error) {

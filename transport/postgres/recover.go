@@ -13,12 +13,13 @@ import (
 // requeueOrphans requeues the jobs of the queues $1 that no worker holds although they have an owner.
 //
 // No index has the owner. But jobs are claimed in order, so it is enough to read each level up to its
-// hundredth waiting job. An orphan behind that is found when its turn has come.
+// hundredth waiting job. An orphan behind that is found when its turn has come. The statement has no
+// limit, because the jobs of a first batch would hide the rest.
 //
 // A lease is committed before its claims, and never returns. So what one snapshot shows as an orphan
 // stays one, as long as its row has the same claim.
 const requeueOrphans = `WITH orphan AS MATERIALIZED (
-		SELECT job.id, job.owner, job.claim, lease.id IS NULL AS crashed
+		SELECT name, job.id, job.owner, job.claim, lease.id IS NULL AS crashed
 		FROM unnest($1::text[]) AS name CROSS JOIN ` + eachLevel + `
 		LEFT JOIN LATERAL (SELECT due_at, id FROM {schema}.consumer_jobs
 			WHERE queue = name AND priority = level AND due_at <= now() AND owner IS NULL
@@ -28,15 +29,14 @@ const requeueOrphans = `WITH orphan AS MATERIALIZED (
 				AND (due_at, id) <= (coalesce(horizon.due_at, now()), coalesce(horizon.id, 9223372036854775807))
 			ORDER BY due_at, id OFFSET 0) job
 		LEFT JOIN LATERAL (SELECT * FROM {schema}.consumer_leases WHERE id = job.owner OFFSET 0) lease ON true
-		WHERE lease.id IS NULL OR lease.closed OR job.claim = ANY (lease.lost_claims)
-		LIMIT $2),
+		WHERE lease.id IS NULL OR lease.closed OR job.claim = ANY (lease.lost_claims)),
 	locked AS MATERIALIZED (
 		SELECT job.ctid, orphan.* FROM orphan, LATERAL (SELECT ctid FROM {schema}.consumer_jobs
 			WHERE id = orphan.id AND owner = orphan.owner AND claim IS NOT DISTINCT FROM orphan.claim FOR UPDATE SKIP LOCKED) job),
 	requeued AS (
 		UPDATE {schema}.consumer_jobs SET owner = NULL, claim = NULL, crashes = crashes + (id IN (SELECT id FROM locked WHERE crashed))::int
-		WHERE ctid = ANY (ARRAY(SELECT ctid FROM locked)) RETURNING id, queue)
-	SELECT queue, owner, crashed, count(*) FROM requeued JOIN locked USING (id) GROUP BY queue, owner, crashed`
+		WHERE ctid = ANY (ARRAY(SELECT ctid FROM locked)))
+	SELECT name, owner, crashed, count(*) FROM locked GROUP BY name, owner, crashed`
 
 // orphans are the requeued jobs of one lease.
 type orphans struct {
@@ -46,24 +46,20 @@ type orphans struct {
 	count   int
 }
 
-// requeueAllOrphans repeats requeueOrphans until it is done, and calls requeued after each commit.
+// requeueAllOrphans calls requeued after its commit.
 func requeueAllOrphans(ctx context.Context, db pgsql.DB, queues []string, requeued func(orphans)) error {
-	for total := maxBatch; total == maxBatch; {
-		var found []orphans
-		err := run(ctx, db, query(func(row pgsql.Row) error {
-			var o orphans
-			err := row.Scan(&o.queue, &o.owner, &o.crashed, &o.count)
-			found = append(found, o)
-			return err
-		}, requeueOrphans, queues, maxBatch))
-		if err != nil {
-			return err
-		}
-		total = 0
-		for _, o := range found {
-			total += o.count
-			requeued(o)
-		}
+	var found []orphans
+	err := run(ctx, db, query(func(row pgsql.Row) error {
+		var o orphans
+		err := row.Scan(&o.queue, &o.owner, &o.crashed, &o.count)
+		found = append(found, o)
+		return err
+	}, requeueOrphans, queues))
+	if err != nil {
+		return err
+	}
+	for _, o := range found {
+		requeued(o)
 	}
 	return nil
 }

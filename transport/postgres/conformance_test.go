@@ -19,22 +19,13 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
-// patience bounds every wait for something that must happen.
-const patience = 30 * time.Second
-
 // quick makes crashes cheap to test.
 var quick = Options{Lease: 2 * time.Second, Poll: 50 * time.Millisecond}
 
 func TestConformance(t *testing.T) {
-	t.Parallel()
-	for _, kind := range testsql.PostgresKinds {
-		t.Run(string(kind), func(t *testing.T) {
-			t.Parallel()
-			server := testsql.Start(t, kind)
-			url := server.TransportURL(t)
-			drivertest.Run(t, &harness{server: server, url: url, db: testsql.OpenTables(t, url)})
-		})
-	}
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		drivertest.Run(t, &harness{server: f.server, url: f.url, db: f.db})
+	})
 }
 
 // harness connects each driver to the server through a proxy of its own.
@@ -149,12 +140,5 @@ func (h *harness) Expire(t testing.TB, d core.Driver) {
 	for _, s := range d.(proxied).sources.all() {
 		must(t, run(context.Background(), h.db, pgsql.Exec(`DELETE FROM {schema}.consumer_leases WHERE id = $1`, s.currentLease().id)))
 		must(t, requeueAllOrphans(context.Background(), h.db, []string{s.binding.Queue}, func(orphans) {}))
-	}
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

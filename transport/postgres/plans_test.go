@@ -1,0 +1,153 @@
+package postgres
+
+import (
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+// pagesRead returns how many pages of consumer_jobs and its indexes a statement reads. It rolls back. The
+// driver has one connection, so it uses the plan that it has cached.
+func (f *fixture) pagesRead(d *Driver, statement pgsql.Statement) int64 {
+	f.t.Helper()
+	const fetched = `SELECT sum(pg_stat_get_xact_blocks_fetched(oid))::bigint
+		FROM (SELECT $1::text::regclass::oid UNION SELECT indexrelid FROM pg_index WHERE indrelid = $1::text::regclass) relations (oid)`
+	table := pgsql.Qualify(d.options.Schema, "consumer_jobs")
+	var before, after int64
+	tx := pgsql.Begin(d.work)
+	defer tx.Close()
+	must(f.t, tx.Send(f.t.Context(), pgsql.Exec(fetched, table).Into(&before), statement, pgsql.Exec(fetched, table).Into(&after)))
+	return after - before
+}
+
+// measured returns a worker whose driver does nothing by itself.
+func (f *fixture) measured() *worker {
+	f.exec(`ALTER TABLE {schema}.consumer_jobs SET (autovacuum_enabled = false)`)
+	d := f.open(Options{Lease: time.Hour, Pool: 1})
+	withoutBackground(f.t, d)
+	return f.worker(d)
+}
+
+func (w *worker) claimStatement(sql string, after starts) pgsql.Statement {
+	dues, ids := after.columns()
+	return pgsql.Exec(sql, w.binding.Queue, dues, ids, 4, maxBatchBytes, w.currentLease().id, 1)
+}
+
+func TestPlansForAnEmptyTableStayFastBesideManyJobs(t *testing.T) {
+	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		const many = 20_000 // of each kind, in 2 × 400 pages of the table and 2 × 140 of an index
+		w := f.measured()
+		queues, ids, claims := []string{f.binding.Queue, "empty"}, []int64{many + 1, many + 2}, []int64{1, 1}
+		dues, starts := fromFront().columns()
+		statements := map[string]pgsql.Statement{
+			"claim by time":     w.claimStatement(claimByTime, fromFront()),
+			"claim by priority": w.claimStatement(claimByPriority, fromFront()),
+			"delete":            pgsql.Exec(deleteDone, ids, claims),
+			"retry":             pgsql.Exec(retryRow, ids[0], 1, []byte("next"), 0, 0),
+			"release":           pgsql.Exec(releaseRow, ids[0], 1, []byte(nil)),
+			"dead letter":       pgsql.Exec(moveToDeadLetters, ids[0], 1, "", "", "", "", []byte{}),
+			"isolate":           pgsql.Exec(replaceBody, ids[0], 1, []byte("next")),
+			"close":             pgsql.Exec(releaseRows, ids, claims),
+			"delete lease":      pgsql.Exec(deleteEmptyLease, ids, claims, w.currentLease().id),
+			"lock":              pgsql.Exec(lockFreeRows, ids, claims),
+			"explain":           pgsql.Exec(selectFates, ids, claims),
+			"confirm":           pgsql.Exec(selectClaims, ids),
+			"recover":           pgsql.Exec(requeueOrphans, queues),
+			"poll":              pgsql.Exec(selectNextDue, queues, 1000),
+			"count due":         pgsql.Exec(countDueJobs, f.binding.Queue, 100),
+			"count delayed":     pgsql.Exec(countDelayedJobs, f.binding.Queue, 100),
+			"peek":              pgsql.Exec(peekStatement("due_at, id"), f.binding.Queue, 4),
+			"drain":             pgsql.Exec(takeReady, f.binding.Queue, dues, starts, 4, maxBatchBytes),
+			"unserved queues":   pgsql.Exec(selectUnservedQueues, "other"),
+		}
+		f.exec(`ANALYZE {schema}.consumer_jobs`)
+		for _, statement := range statements {
+			f.pagesRead(w.driver, statement)
+		}
+		f.insertMany("clock_timestamp() + interval '1 day'", many)
+		f.insertMany("clock_timestamp()", many)
+		f.exec(`UPDATE {schema}.consumer_jobs SET owner = 77, claim = 1 WHERE id = ANY ($1)`, ids)
+		for _, statistics := range []string{"stale", "fresh"} {
+			for name, statement := range statements {
+				pages := f.pagesRead(w.driver, statement)
+				if pages == 0 || pages > 100 {
+					t.Errorf("%s reads %d pages with %s statistics, want 1 to 100", name, pages, statistics)
+				}
+			}
+			f.exec(`ANALYZE {schema}.consumer_jobs`)
+		}
+	})
+}
+
+func TestAClaimSkipsTheJobsThatASnapshotKeeps(t *testing.T) {
+	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		const finished = 10_000
+		f.binding.Priority = core.PriorityLevels
+		w := f.measured()
+		f.insertMany("clock_timestamp() - interval '1 hour'", 2*finished+100)
+		f.exec(`UPDATE {schema}.consumer_jobs SET priority = 2 WHERE id <= $1`, finished)
+		f.begin().exec(`SELECT pg_current_xact_id()`)
+		f.exec(`DELETE FROM {schema}.consumer_jobs WHERE id <= $1`, 2*finished) // by other workers
+		w.receive(4)
+		fromCursor := f.pagesRead(w.driver, w.claimStatement(claimByPriority, w.cursor.after))
+		sweep := f.pagesRead(w.driver, w.claimStatement(claimByPriority, fromFront()))
+		if fromCursor > 60 || sweep < 300 {
+			t.Errorf("a claim reads %d pages from the cursor and %d from the front, want at most 60 and at least 300", fromCursor, sweep)
+		}
+	})
+}
+
+func TestSweepsArePacedByTheirCost(t *testing.T) {
+	t.Parallel()
+	c := cursor{}
+	sweep := func(took time.Duration) bool {
+		_, isSweep := c.begin()
+		if isSweep {
+			c.swept(took)
+		}
+		return isSweep
+	}
+	if !sweep(time.Minute) || !sweep(time.Minute) {
+		t.Error("one slow sweep has delayed the next")
+	}
+	if c.budget.pause() != maxScanPause || c.nextSweep.IsZero() {
+		t.Errorf("after two slow sweeps the pause is %s, want %s", c.budget.pause(), maxScanPause)
+	}
+	c.nextSweep = time.Now().Add(time.Hour)
+	if sweep(0) {
+		t.Error("a sweep came before its time")
+	}
+	c.rewind()
+	_, isSweep := c.begin()
+	c.rewind() // during the sweep, which may have missed the reason
+	c.swept(time.Minute)
+	if !isSweep || !sweep(0) {
+		t.Error("a rewind was ignored")
+	}
+}
+
+func TestLargeCountsAreEstimated(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		f.insertMany("now()", 303)
+		f.insertMany("now() + interval '1 day'", 200)
+		f.exec(`INSERT INTO {schema}.consumer_dead_jobs (job_row, claim, queue, job_id, job_type, reason, error, record)
+			SELECT n, n, $1, '', '', '', '', '' FROM generate_series(1, 100) n`, f.binding.Queue)
+		f.worker(d).receive(3)
+		stats, err := d.count(t.Context(), f.binding.Queue, 10)
+		must(t, err)
+		const want = "300 ready, 200 delayed, 3 in flight, 100 dead" // the sample covers so small a table
+		if describe(stats) != want {
+			t.Errorf("got %s, want %s", describe(stats), want)
+		}
+		f.insertMany("now()", 20_000)
+		var estimate int64
+		must(t, run(t.Context(), f.db, pgsql.Exec(estimateStatement("consumer_jobs", "due_at <= now()"),
+			f.binding.Queue, pgsql.Qualify(f.db.Schema(), "consumer_jobs"), 200).Into(&estimate)))
+		if estimate < 15_000 || estimate > 25_000 {
+			t.Errorf("200 pages give the estimate %d for 20,303 jobs", estimate)
+		}
+	})
+}

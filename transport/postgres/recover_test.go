@@ -1,0 +1,334 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
+)
+
+// revoke deletes a worker's lease, as another worker does when it has expired.
+func (f *fixture) revoke(w *worker) {
+	f.exec(`DELETE FROM {schema}.consumer_leases WHERE id = $1`, w.currentLease().id)
+}
+
+// withoutBackground keeps a driver from renewing, recovering and polling by itself.
+func withoutBackground(t testing.TB, d *Driver) {
+	must(t, d.startBackground())
+	d.stop()
+	d.background.Wait()
+}
+
+func checkStale(t testing.TB, errs []error) {
+	t.Helper()
+	for i, err := range errs {
+		if !errors.Is(err, core.ErrStale) {
+			t.Errorf("item %d: %v, want ErrStale", i, err)
+		}
+	}
+}
+
+func TestAResultIsStaleOnceAnotherWorkerHasTheJob(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		f.insert("now()", "running", "done", "dead")
+		slow := f.worker(f.open(steady))
+		late := slow.receive(3)
+		f.revoke(slow)
+		other := f.worker(f.open(steady))
+		again := other.receive(3)
+		checkCrashes(t, again, 1)
+		other.apply(done(again[1])[0], dead(again[2], "failed"))
+		checkStale(t, slow.results(done(late...)...))
+		await(t, "the slow worker's jobs are cancelled", isClosed(late[0].Lost))
+		other.apply(done(again[0])...)
+	})
+}
+
+func TestRecoverySkipsALockedJobAndComesBack(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		f.insert("now()", "finishes", "rolls back", "free")
+		crashed := f.worker(f.open(steady))
+		crashed.receive(3)
+		finishing, failing := f.begin(), f.begin()
+		finishing.exec(`DELETE FROM {schema}.consumer_jobs WHERE body = 'finishes'`)
+		failing.exec(`DELETE FROM {schema}.consumer_jobs WHERE body = 'rolls back'`)
+		f.revoke(crashed)
+		other := f.worker(f.open(steady))
+		checkNames(t, other.receive(1), "free")
+		finishing.commit()
+		failing.rollback()
+		other.driver.recoverer.hurry()
+		checkNames(t, other.receive(1), "rolls back")
+		checkStats(t, other.driver, f.binding, "0 ready, 0 delayed, 2 in flight, 0 dead")
+	})
+}
+
+func TestAllOrphansAreRequeuedAtOnceAndReported(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		const jobs = maxBatch + 5
+		f.insertMany("now()", jobs+1)
+		f.exec(`UPDATE {schema}.consumer_jobs SET owner = CASE id WHEN 1 THEN 0 ELSE 77 END`) // as in a dump without leases
+		w := f.worker(f.open(steady))
+		await(t, "all are reported", func() bool {
+			_, recovered := w.reported()
+			return recovered == jobs
+		})
+		checkCrashes(t, w.receive(jobs), 1)
+		checkNames(t, w.sweep(1))
+		if f.countJobs("owner = 0 AND crashes = 0") != 1 {
+			t.Error("the job that a host holds back has changed")
+		}
+	})
+}
+
+func TestCloseLeavesALockedJobAndCountsNoCrash(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		f.insert("now()", "locked", "free")
+		w := f.worker(f.open(steady))
+		w.receive(2)
+		handler := f.begin()
+		handler.exec(`DELETE FROM {schema}.consumer_jobs WHERE body = 'locked'`)
+		must(t, w.Close(t.Context()))
+		handler.rollback()
+		other := f.worker(f.open(steady))
+		checkCrashes(t, other.receive(2), 0)
+		must(t, other.Close(t.Context()))
+		_, recovered := other.reported()
+		leases := f.number(`SELECT count(*) FROM {schema}.consumer_leases`)
+		if recovered != 0 || leases != 1 {
+			t.Errorf("%d jobs were reported as crashed and %d leases are left, want 0 and the closed one", recovered, leases)
+		}
+	})
+}
+
+func TestALockedJobDoesNotHoldUpItsBatch(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		f.insert("now()", "locked", "free")
+		w := f.worker(f.open(steady))
+		deliveries := w.receive(2)
+		handler := f.begin()
+		handler.exec(`DELETE FROM {schema}.consumer_jobs WHERE body = 'locked'`)
+		errs := w.results(done(deliveries...)...)
+		if !errors.Is(errs[0], errRowLocked) || errs[1] != nil {
+			t.Errorf("the results are %v, want only the first to fail", errs)
+		}
+		handler.rollback()
+		w.apply(done(deliveries[0])...)
+		checkStats(t, w.driver, f.binding, "0 ready, 0 delayed, 0 in flight, 0 dead")
+	})
+}
+
+func TestAClaimWhoseReplyIsLostStrandsNothing(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.openProxied(steady)
+		w := f.worker(d)
+		f.insert("now()", "running", "a", "b", "c")
+		running := w.receive(1)
+		d.loseReply("UPDATE 3\x00")
+		_, err := w.Receive(t.Context(), 3)
+		if !errors.Is(err, core.ErrUnavailable) {
+			t.Fatalf("Receive returned %v, want ErrUnavailable", err)
+		}
+		again := w.receive(3)
+		checkNames(t, again, "a", "b", "c")
+		checkCrashes(t, again, 0)
+		w.apply(done(append(again, running...)...)...)
+	})
+}
+
+func TestARepeatedRetryLeavesTheNextDeliveryAlone(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.openProxied(steady)
+		withoutBackground(t, d.Driver) // a renewal's reply has the same text
+		w := f.worker(d)
+		f.insert("now()", "first")
+		retry := core.Settlement{D: w.receive(1)[0], Verdict: core.VerdictRetry, Next: []byte("second")}
+		d.loseReply("UPDATE 1\x00")
+		if w.results(retry)[0] == nil {
+			t.Fatal("the reply was not lost")
+		}
+		second := w.receive(1)
+		checkStale(t, w.results(retry))
+		checkStats(t, d.Driver, f.binding, "0 ready, 0 delayed, 1 in flight, 0 dead")
+		w.apply(done(second...)...)
+	})
+}
+
+func TestAWorkerThatCannotRenewCancelsItsJobs(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.openProxied(quick)
+		w := f.worker(d)
+		f.insert("now()", "job")
+		first := w.receive(1)
+		d.down()
+		await(t, "the job is cancelled", isClosed(first[0].Lost))
+		w.awaitStatus("not ready", func(s core.Status) bool { return !s.Ready && s.Reason != "" })
+		checkStale(t, w.results(done(first...)...))
+		d.up()
+		w.awaitStatus("ready", func(s core.Status) bool { return s.Ready })
+		await(t, "the job is requeued without a Receive", func() bool { return f.countJobs("owner IS NULL") == 1 })
+		checkCrashes(t, w.receive(1), 0)
+	})
+}
+
+func TestAnIdleReceiveReportsAnOutageAndItsEnd(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.openProxied(steady)
+		w := f.worker(d)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		results := make(chan error, 1)
+		go func() {
+			_, err := w.Receive(ctx, 1)
+			results <- err
+		}()
+		await(t, "the worker is idle", w.idle.Load)
+		d.down()
+		err := <-results
+		if !errors.Is(err, core.ErrUnavailable) {
+			t.Fatalf("Receive returned %v, want ErrUnavailable", err)
+		}
+		d.up()
+		for err != nil {
+			_, err = w.Receive(ctx, 1)
+		}
+		must(t, ctx.Err())
+	})
+}
+
+func TestNoLeaseExpiresRightAfterAnOutage(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		const interval = time.Minute
+		for name, c := range map[string]struct {
+			keeper   keeper
+			duration string
+			kept     int64
+		}{
+			"a new host":               {duration: "1ms"},
+			"a steady host":            {keeper: keeper{renewedAt: time.Now()}, duration: "1ms"},
+			"renewals have failed":     {keeper: keeper{renewedAt: time.Now().Add(-2 * interval)}, duration: "1ms", kept: 1},
+			"the server has restarted": {duration: "1 day", kept: 1},
+		} {
+			f.exec(`INSERT INTO {schema}.consumer_leases (id, queue, holder, duration, expires_at) VALUES (1, 'q', 'other', $1::text::interval, '2001-01-01')`, c.duration)
+			c.keeper.driver = f.open(steady)
+			must(t, c.keeper.renew(t.Context(), nil, interval))
+			kept := f.number(`WITH kept AS (DELETE FROM {schema}.consumer_leases RETURNING 1) SELECT count(*) FROM kept`)
+			if kept != c.kept {
+				t.Errorf("%s: %d leases are kept, want %d", name, kept, c.kept)
+			}
+			recent := c.keeper.reachableFor(interval) < time.Hour
+			if recent != (name == "renewals have failed") {
+				t.Errorf("%s: an outage is recent: %v", name, recent)
+			}
+		}
+	})
+}
+
+// A crash of the server can undo the latest claims. This undoes them by hand, to get every order of events.
+func TestAForgottenClaimSettlesNothing(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		w, other := f.worker(f.open(steady)), f.worker(f.open(steady))
+		for _, taker := range []string{"nobody", "a running job", "a dead letter"} {
+			f.insert("now()", "a", "b", "c", "d")
+			forgotten := w.receive(4)
+			for _, d := range forgotten {
+				rowOf(d).inDoubt = true
+			}
+			f.exec(`UPDATE {schema}.consumer_jobs SET owner = NULL, claim = NULL`)
+			want := "4 ready, 0 delayed, 0 in flight, 0 dead"
+			switch taker {
+			case "a running job":
+				other.receive(4)
+				want = "0 ready, 0 delayed, 4 in flight, 0 dead"
+			case "a dead letter":
+				for _, d := range other.receive(4) {
+					other.apply(dead(d, "failed"))
+				}
+				want = "0 ready, 0 delayed, 0 in flight, 4 dead"
+			}
+			checkStale(t, w.results(
+				core.Settlement{D: forgotten[0], Verdict: core.VerdictDone},
+				core.Settlement{D: forgotten[1], Verdict: core.VerdictRetry, Next: []byte("next"), Delay: time.Hour},
+				core.Settlement{D: forgotten[2], Verdict: core.VerdictRelease},
+				dead(forgotten[3], "failed")))
+			checkStats(t, w.driver, f.binding, want)
+			f.exec(`DELETE FROM {schema}.consumer_jobs`)
+		}
+	})
+}
+
+func TestTheNextRenewalCancelsTheJobOfAForgottenClaim(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		withoutBackground(t, d)
+		w := f.worker(d)
+		renew := func() { must(t, newKeeper(d).renew(t.Context(), []*source{w.source}, time.Minute)) }
+		f.insert("now()", "kept", "deleted", "forgotten")
+		deliveries := w.sweep(2)
+		f.exec(`DELETE FROM {schema}.consumer_jobs WHERE body = 'deleted'`)
+		renew()
+		lost := isClosed(deliveries[0].Lost)
+		if lost() {
+			t.Fatal("the lease has ended although no claim is forgotten")
+		}
+		w.sweep(1)
+		f.exec(`UPDATE {schema}.consumer_jobs SET owner = NULL, claim = NULL WHERE body = 'forgotten'`)
+		renew()
+		if !lost() {
+			t.Fatal("the job of the forgotten claim keeps running")
+		}
+		checkCrashes(t, w.receive(2), 0)
+	})
+}
+
+func TestACrashOfTheServerLosesNothing(t *testing.T) {
+	// The log is written so seldom that the crash undoes the last claim, unless something else flushes it.
+	onOwnServers(t, directKinds, []string{"-c", "wal_writer_delay=10s"}, func(t *testing.T, server *testsql.Server) {
+		f := newFixture(t, server)
+		d := f.open(steady)
+		w := f.worker(d)
+		var msgs []core.Message
+		for _, body := range []string{"settled", "running", "claimed", "waiting"} {
+			msgs = append(msgs, core.Message{Body: []byte(body)})
+		}
+		publish(t, d, f.binding, msgs...)
+		held := w.receive(2)
+		w.apply(done(held[0])...)
+		held = append(held[1:], w.receive(1)...)
+		server.Crash()
+		for _, err := range w.results(done(held...)...) {
+			if !errors.Is(err, core.ErrUnavailable) && !errors.Is(err, core.ErrStale) {
+				t.Errorf("a settlement without a server returned %v", err)
+			}
+		}
+		must(t, server.Restart())
+		f.db.Pool().Reset()
+		left := 1
+		for _, delivery := range held {
+			var err error
+			await(t, "the settlement has a result", func() bool {
+				err = w.results(done(delivery)...)[0]
+				return err == nil || errors.Is(err, core.ErrStale)
+			})
+			var exists bool
+			must(t, pgsql.Run(t.Context(), f.db, pgsql.Exec(`SELECT count(*) > 0 FROM {schema}.consumer_jobs WHERE body = $1`, delivery.Body).Into(&exists)))
+			if exists != (err != nil) {
+				t.Errorf("%s: the result is %v, and its row exists: %v", delivery.Body, err, exists)
+			}
+			if exists {
+				left++
+			}
+		}
+		t.Logf("%d jobs run again", left-1)
+		rest := w.receive(left)
+		checkCrashes(t, rest, 0)
+		w.apply(done(rest...)...)
+		if f.countJobs("true") != 0 {
+			t.Error("a settled job has come back")
+		}
+	})
+}
