@@ -215,7 +215,7 @@ func (c *diagnosis) durability(ctx context.Context) error {
 // selectUnservedQueues steps through the index from queue to queue. It returns those other than $1 that
 // have a due job and no worker.
 const selectUnservedQueues = `WITH RECURSIVE known (name) AS (
-		(SELECT queue FROM {schema}.consumer_jobs WHERE queue IS NOT NULL ORDER BY queue LIMIT 1)
+		(SELECT queue FROM {schema}.consumer_jobs WHERE queue >= '' ORDER BY queue LIMIT 1)
 		UNION ALL
 		SELECT (SELECT queue FROM {schema}.consumer_jobs WHERE queue > name ORDER BY queue LIMIT 1) FROM known WHERE name IS NOT NULL)
 	SELECT name FROM known WHERE name <> $1
