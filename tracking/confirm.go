@@ -10,42 +10,73 @@ import (
 
 const (
 	confirmTimeout = 2 * time.Second
-	// replacedDelay is how long a job waits for the end of its Republish.
-	replacedDelay = time.Second
+	// confirmInTxTimeout is short, because open transactions can hold all connections of a pooler.
+	confirmInTxTimeout = 500 * time.Millisecond
+	unconfirmedDelay   = time.Second
 )
 
 var errBeingReplaced = errors.New("the job is being republished")
 
-// ConfirmRun keeps core.FinishInTx from committing a job that another publish replaces.
-//
-// The start of a run is buffered, so Republish can take a running job for a waiting one, and both
-// publishes would commit. ConfirmRun writes the start and then reads the record. Either Republish comes
-// later and refuses an active job, or the record shows its lock or its cancellation. While the store is
-// down, the job may finish.
+// ConfirmRun keeps core.FinishInTx from committing a job that is cancelled, or that another publish
+// replaces. After its first call, the runs of the process are confirmed before their handlers start.
 func (r *run) ConfirmRun(ctx context.Context) error {
-	t := r.tracker
-	if !t.Healthy() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	if t.Flush(ctx) != nil {
-		return nil
-	}
-	n, err := t.store.read(ctx, r.job.ID)
-	if err != nil {
-		return nil
-	}
-	stored := n.marker()
-	cancelled, _ := stored.cancels(&r.subject)
-	if cancelled {
-		t.applyMarkers(map[string]*marker{r.job.ID: stored}, []*run{r})
+	r.hooks.finishesInTx.Store(true)
+	r.tracker.mu.Lock()
+	cancelled, confirmed := r.cancelled, r.confirmed
+	r.tracker.mu.Unlock()
+	switch {
+	case cancelled:
 		return core.ErrCancelled
+	case confirmed:
+		return nil
 	}
-	for _, e := range n.records {
-		if e.checkUnlocked(time.Now()) != nil {
-			return core.Postpone(replacedDelay, errBeingReplaced)
+	return r.confirm(ctx, confirmInTxTimeout)
+}
+
+// confirm closes a race. The start of a run is buffered, so Republish can take a running job for a
+// waiting one, and both publishes would commit. confirm writes the start and then reads the record.
+// Either Republish comes later and refuses an active job, or the record shows its lock or its cancellation.
+func (r *run) confirm(ctx context.Context, timeout time.Duration) error {
+	t := r.tracker
+	n, err := r.readAfterStart(ctx, timeout)
+	if err != nil && r.hooks.required {
+		return core.Postpone(unconfirmedDelay, err)
+	}
+	if err == nil {
+		t.applyMarkers(map[string]*marker{r.job.ID: n.marker()}, []*run{r})
+		if n.isLocked(time.Now()) {
+			return core.Postpone(unconfirmedDelay, errBeingReplaced)
 		}
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r.cancelled {
+		return core.ErrCancelled
+	}
+	r.confirmed = true
 	return nil
+}
+
+func (r *run) readAfterStart(ctx context.Context, timeout time.Duration) (*entry, error) {
+	t := r.tracker
+	if !r.hooks.required && !t.Healthy() { // each job would wait for its timeout
+		return nil, core.ErrUnavailable
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := t.Flush(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n, err := t.store.read(ctx, r.job.ID)
+	return n, storeError(err)
+}
+
+func (n *entry) isLocked(now time.Time) bool {
+	for _, e := range n.records {
+		if e.lockedUntil.After(now) {
+			return true
+		}
+	}
+	return false
 }

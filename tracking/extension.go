@@ -3,6 +3,7 @@ package tracking
 import (
 	"bytes"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -17,7 +18,7 @@ func (t *Tracker) Extension(process string) core.Extension {
 
 // ExtensionWith is Extension with the process's own policy in place of Options.OnOutage.
 func (t *Tracker) ExtensionWith(process string, onOutage OutagePolicy) core.Extension {
-	h := &hooks{t, process, onOutage == OutageWait}
+	h := &hooks{Tracker: t, process: process, required: onOutage == OutageWait}
 	return core.Extension{
 		Stage:      &core.Stage{Admit: h.admit, Recheck: h.recheck, Complete: h.complete, Cancelled: h.cancelled},
 		Middleware: t.trackHandler,
@@ -31,6 +32,8 @@ type hooks struct {
 	*Tracker
 	process  string
 	required bool // jobs wait for the store without limit
+
+	finishesInTx atomic.Bool // a handler has called core.FinishInTx
 }
 
 // subjectOf describes a job, leaving out a payload or meta that must not be stored.
@@ -131,10 +134,15 @@ func (t *Tracker) trackHandler(next core.Handler) core.Handler {
 		case cancelled:
 			core.Cancel(ctx)
 			return core.ErrCancelled
-		case r != nil:
-			ctx = core.WithReporter(ctx, r)
+		case r == nil:
+			return next(ctx, job)
+		case r.hooks.finishesInTx.Load():
+			err := r.confirm(ctx, confirmTimeout)
+			if err != nil {
+				return err
+			}
 		}
-		return next(ctx, job)
+		return next(core.WithReporter(ctx, r), job)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 // run is one delivery, from its admission to its completion.
 type run struct {
 	tracker *Tracker
+	hooks   *hooks // of its process
 	subject
 	ticket *core.Ticket
 
@@ -26,6 +27,7 @@ type run struct {
 	reports   int64 // last seen marker.reports
 	cancelled bool
 	guessed   bool // cancelled because its content equals that of a cancelled foreign job
+	confirmed bool // see confirm
 	finished  bool
 
 	resultError string // why the latest result is not stored

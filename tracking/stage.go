@@ -33,7 +33,7 @@ func (h *hooks) runsOf(tickets []*core.Ticket) []*run {
 	for i, ticket := range tickets {
 		runs[i], _ = ticket.Value.(*run)
 		if runs[i] == nil {
-			runs[i] = &run{tracker: h.Tracker, ticket: ticket, subject: h.deliveryOf(ticket)}
+			runs[i] = &run{tracker: h.Tracker, hooks: h, ticket: ticket, subject: h.deliveryOf(ticket)}
 			ticket.Value, added = runs[i], append(added, runs[i])
 		}
 	}

@@ -202,9 +202,9 @@ func (d *deployment) relay(_ context.Context, _ *host.Service, process string, o
 	return nil
 }
 
-// insert is relay for a queue in the application's database.
+// insert is relay for a queue in the application's database. It writes the row of WithTx.
 func (d *deployment) insert(db testsql.DB, queue string, out core.Outgoing) {
-	id := db.Column(fmt.Sprintf(`INSERT INTO consumer_jobs (queue, body, due_at) VALUES ('%s', '\x%x', clock_timestamp() + interval '%d ms') RETURNING id`,
+	id := db.Column(fmt.Sprintf(`INSERT INTO consumer_jobs (queue, body, due_at, direct) VALUES ('%s', '\x%x', clock_timestamp() + interval '%d ms', false) RETURNING id`,
 		queue, out.Job.Append(nil), out.Delay.Milliseconds()))[0]
 	e2e.Eventually(d.T, time.Minute, "the row is reviewed or has run", func() bool { return db.IsEmpty("consumer_jobs WHERE NOT reviewed AND id = " + id) })
 }
