@@ -6,15 +6,6 @@ import (
 	"github.com/goconsumer/consumer/internal/table"
 )
 
-const (
-	// maxRoundTrips is the number of unforeseen reads that use up a budget. It keeps a call short
-	// when the steps of a large graph are linked in no order.
-	maxRoundTrips = 100
-	// A step that must be read brings this many neighbours along, or more if the rules go through
-	// the steps in order.
-	nearSteps, maxReadAhead = 4, 128
-)
-
 // change is a transaction that reads each workflow and step once, changes it in memory, and writes it in save.
 type change struct {
 	tx      *table.Tx
@@ -28,6 +19,8 @@ type change struct {
 
 	roundTrips int
 	announced  map[ref]int // the value of roundTrips when each step was asked for
+	followed   []ref       // announced steps whose links are still to be announced
+	hops       int         // the links that it has followed
 
 	earlyProcess, earlyOwner string // for an early admission, until a step has got it
 }
@@ -66,29 +59,6 @@ func (c *change) lock(runs ...string) {
 	lockRuns(c.tx, runs)
 	for _, run := range runs {
 		workflowRows.Load(c.tx, workflowRow{Run: run})
-	}
-}
-
-// announce has a range of steps read with the next round trip.
-func (c *change) announce(run string, first, last int) {
-	for index := max(first, 0); index <= last; index++ {
-		r := ref{run: run, index: index}
-		if !c.isAnnounced(r) {
-			c.announced[r] = c.roundTrips
-			stepRows.Load(c.tx, stepRow{Run: run, Step: index})
-		}
-	}
-}
-
-func (c *change) isAnnounced(r ref) bool {
-	_, ok := c.announced[r]
-	return ok
-}
-
-func (c *change) countRoundTrip() {
-	c.roundTrips++
-	if c.roundTrips >= maxRoundTrips {
-		c.budget = min(c.budget, 0)
 	}
 }
 
@@ -143,27 +113,13 @@ func (w *openWorkflow) step(index int) *node {
 		w.announceAround(index)
 	}
 	if w.announced[r] == w.roundTrips {
+		w.followLinks()
 		w.countRoundTrip()
 	}
 	row, _ := stepRows.Get(w.tx, blankStep(w.Run, index))
 	s = &node{stepRow: row, stored: row}
 	w.nodes[index] = s
 	return s
-}
-
-// announceAround guesses the direction of the rules from the steps that they have asked for.
-func (w *openWorkflow) announceAround(index int) {
-	before, after := nearSteps, nearSteps
-	for distance := 1; distance <= nearSteps; distance++ {
-		if w.isAnnounced(ref{run: w.Run, index: index - distance}) {
-			after = w.readAhead
-		}
-		if w.isAnnounced(ref{run: w.Run, index: index + distance}) {
-			before = w.readAhead
-		}
-	}
-	w.readAhead = min(2*w.readAhead, maxReadAhead)
-	w.announce(w.Run, index-before, min(index+after, w.Steps))
 }
 
 // listOf returns the needs or the added steps.

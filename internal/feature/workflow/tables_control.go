@@ -21,7 +21,8 @@ func (t *tables) advance(ctx context.Context, runs []string) (effects, error) {
 			w := c.open(run)
 			if w != nil {
 				w.ownsWork = true
-				c.announce(run, w.WorkStep, w.WorkStep)
+				c.announce(run, 0, 0)
+				c.follow(run, w.WorkStep)
 			}
 		}
 		c.advanceAll()

@@ -74,7 +74,7 @@ func (w *openWorkflow) complete(s *node, failed bool) {
 	if s.Step == 0 {
 		w.end(s.Phase == phaseComplete)
 	} else if s.FirstWaiter != noStep {
-		w.announce(w.Run, s.FirstWaiter, s.FirstWaiter) // the workflows of a batch share that round trip
+		w.follow(w.Run, s.FirstWaiter)
 		w.push(s)
 	}
 }
