@@ -150,7 +150,7 @@ var appendWrite = `INSERT INTO {schema}.consumer_tracking_writes
 	FROM (SELECT) one LEFT JOIN ` + lastWrite + ` ON true
 	WHERE NOT EXISTS (SELECT FROM unnest($1::text[]) k(id), ` + entryAt("1") + `)
 		AND NOT EXISTS (SELECT FROM unnest($2::text[], $3::text[], $4::bigint[]) k(id, place, version)
-			WHERE (SELECT id = k.id AND version = k.version FROM {schema}.consumer_tracking_jobs WHERE ctid = k.place::tid) IS NOT TRUE)
+			WHERE (SELECT (id, slot, version) = (k.id, 0, k.version) FROM {schema}.consumer_tracking_jobs WHERE ctid = k.place::tid) IS NOT TRUE)
 	RETURNING number, set_config('consumer.last_seq', (last_seq - $5::bigint)::text, true)`
 
 func (w *write) statements() []pgsql.Statement {
