@@ -262,6 +262,37 @@ func TestAMoveSkipsRemovedDeadLettersAndOtherDrivers(t *testing.T) {
 	})
 }
 
+func TestImportedDeadLettersRespectTheLimit(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		var records []*core.DeadRecord
+		for _, body := range []string{"a", "b", "c"} {
+			records = append(records, &core.DeadRecord{Raw: []byte(body), Reason: core.ReasonMalformed})
+		}
+		for _, c := range []struct {
+			policy core.DeadLetterPolicy
+			errs   []error
+			kept   string
+		}{
+			{kept: "abc"},
+			{policy: core.DeadLetterPolicy{MaxLen: 2, OnFull: core.OnFullStop}, errs: []error{nil, nil, core.ErrDeadLettersFull}, kept: "ab"},
+			{policy: core.DeadLetterPolicy{MaxLen: 2, OnFull: core.OnFullDropOldest}, kept: "bc"},
+		} {
+			f.binding.Queue, f.binding.DeadLetters = c.kept, c.policy
+			store, err := d.OpenDeadLetters(t.Context(), f.binding)
+			must(t, err)
+			errs := store.(core.DeadSink).Store(t.Context(), records)
+			kept := ""
+			for _, entry := range entriesOf(t, store) {
+				kept += string(entry.Record.Raw)
+			}
+			if kept != c.kept || !slices.Equal(errs, c.errs) {
+				t.Errorf("%+v keeps %q and returns %v, want %q and %v", c.policy, kept, errs, c.kept, c.errs)
+			}
+		}
+	})
+}
+
 func TestOneReplayRunsAtATime(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
 		store := &deadLetters{driver: f.open(steady), queue: f.binding.Queue}
@@ -290,9 +321,8 @@ func TestApplyTopologyCreatesTheTablesInAnySchema(t *testing.T) {
 		for _, want := range []transport.ObjectState{transport.ObjectMissing, transport.ObjectOK} {
 			objects, err := d.DiffTopology(t.Context(), f.binding)
 			must(t, err)
-			if len(objects) != len(tables) || slices.ContainsFunc(objects, func(o transport.Object) bool {
-				return o.State != want || !strings.HasPrefix(o.Name, "Odd")
-			}) {
+			differs := slices.ContainsFunc(objects, func(o transport.Object) bool { return o.State != want })
+			if differs || objects[0].Name != f.binding.Queue || objects[1].Name != d.options.Schema+".consumer_jobs" {
 				t.Errorf("the objects are %+v, want all %s", objects, want)
 			}
 			must(t, d.ApplyTopology(t.Context(), f.binding))

@@ -28,8 +28,9 @@ const (
 
 // deadLetters is the dead-letter store of one queue.
 type deadLetters struct {
-	driver *Driver
-	queue  string
+	driver  *Driver
+	queue   string
+	binding core.Binding
 }
 
 var (
@@ -43,7 +44,7 @@ func (d *Driver) OpenDeadLetters(_ context.Context, b core.Binding) (deadletter.
 	if err != nil {
 		return nil, err
 	}
-	return &deadLetters{driver: d, queue: b.Queue}, nil
+	return &deadLetters{driver: d, queue: b.Queue, binding: b}, nil
 }
 
 func (l *deadLetters) wrap(verb string, err error) error {

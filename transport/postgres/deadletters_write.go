@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -13,6 +14,9 @@ const (
 	moveToDeadLetters = `WITH job AS (DELETE FROM {schema}.consumer_jobs WHERE id = $1 AND claim = $2 AND owner <> 0 AND NOT finished RETURNING queue)
 		INSERT INTO {schema}.consumer_dead_jobs (job_row, claim, queue, job_id, job_type, reason, error, record)
 		SELECT $1, $2, queue, $3, $4, $5, $6, $7 FROM job`
+
+	importDeadLetter = `INSERT INTO {schema}.consumer_dead_jobs (job_row, claim, queue, job_id, job_type, reason, error, record)
+		VALUES (0, 0, $1, $2, $3, $4, $5, $6)`
 
 	lockDeadLetters = `SELECT pg_advisory_xact_lock(hashtextextended('consumer_dead_jobs ' || $1, 0))`
 
@@ -27,13 +31,9 @@ const (
 		SELECT job_id FROM dropped ORDER BY id`
 )
 
-func deadLetterStatement(item *settlement) pgsql.Statement {
-	record := *item.Dead
-	prioritized := withPriority(record.Job, item.row.level)
-	if prioritized != nil {
-		record.Job = prioritized
-	}
-	stored := deadletter.Append(nil, &record)
+// deadLetterColumns returns the values of job_id, job_type, reason, error and record.
+func deadLetterColumns(record *core.DeadRecord) []any {
+	stored := deadletter.Append(nil, record)
 	var id, jobType string
 	if record.Job != nil {
 		id, jobType = record.Job.ID, record.Job.Type
@@ -41,8 +41,57 @@ func deadLetterStatement(item *settlement) pgsql.Statement {
 	if id == "" {
 		id = deadletter.Read(stored).ID
 	}
-	return counted(&item.changed, moveToDeadLetters, item.row.id, item.row.claim,
-		pgsql.Text(id), pgsql.Text(jobType), pgsql.Text(record.Reason), pgsql.Text(deadletter.CutError(record.Error)), stored)
+	return []any{pgsql.Text(id), pgsql.Text(jobType), pgsql.Text(record.Reason), pgsql.Text(deadletter.CutError(record.Error)), stored}
+}
+
+func deadLetterStatement(item *settlement) pgsql.Statement {
+	record := *item.Dead
+	prioritized := withPriority(record.Job, item.row.level)
+	if prioritized != nil {
+		record.Job = prioritized
+	}
+	return counted(&item.changed, moveToDeadLetters, append([]any{item.row.id, item.row.claim}, deadLetterColumns(&record)...)...)
+}
+
+var _ core.DeadSink = (*deadLetters)(nil)
+
+// Store adds the dead letters of another process, subject to max_len and on_full.
+func (l *deadLetters) Store(ctx context.Context, records []*core.DeadRecord) []error {
+	var errs []error
+	for batch := range slices.Chunk(records, maxBatch) {
+		stored, err := l.storeBatch(ctx, batch)
+		errs = append(errs, make([]error, stored)...)
+		errs = append(errs, slices.Repeat([]error{cmp.Or(l.wrap("store", err), core.ErrDeadLettersFull)}, len(batch)-stored)...)
+	}
+	if cmp.Or(errs...) == nil {
+		return nil
+	}
+	return errs
+}
+
+// storeBatch returns how many of the first records it has stored.
+func (l *deadLetters) storeBatch(ctx context.Context, records []*core.DeadRecord) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	tx := pgsql.Begin(l.driver.shared)
+	defer tx.Close()
+	limit := deadLetterLimit{policy: l.binding.DeadLetters, queue: l.queue}
+	room, err := limit.room(ctx, tx, len(records))
+	if err != nil {
+		return 0, err
+	}
+	for _, record := range records[:room] {
+		tx.Queue(pgsql.Exec(importDeadLetter, append([]any{l.queue}, deadLetterColumns(record)...)...))
+	}
+	limit.dropOldest(tx)
+	err = tx.Commit(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if len(limit.dropped) > 0 {
+		l.binding.Logger.Warn("dead letters dropped, the table is full (on_full: drop_oldest)", "queue", l.queue, "dropped", len(limit.dropped), "ids", limit.droppedIDs())
+	}
+	return room, nil
 }
 
 // deadLetterLimit enforces dead_letter.max_len in one transaction.
@@ -53,27 +102,32 @@ type deadLetterLimit struct {
 	dropped []string
 }
 
-// reserve makes the workers of a queue add dead letters in turn, and refuses the items that have no room.
-func (l *deadLetterLimit) reserve(ctx context.Context, tx *pgsql.Tx, items []*settlement) error {
-	isDead := func(item *settlement) bool { return item.Verdict == core.VerdictDead }
-	l.applies = l.policy.MaxLen > 0 && slices.ContainsFunc(items, isDead)
+// room returns how many of n dead letters may be added. It makes the writers of a limited queue take turns.
+func (l *deadLetterLimit) room(ctx context.Context, tx *pgsql.Tx, n int) (int, error) {
+	l.applies = l.policy.MaxLen > 0 && n > 0
 	if !l.applies {
-		return nil
+		return n, nil
 	}
 	tx.Queue(pgsql.Exec(lockDeadLetters, l.queue))
 	if l.policy.OnFull == core.OnFullDropOldest {
-		return nil
+		return n, nil
 	}
 	var count int64
 	err := tx.Send(ctx, pgsql.Exec(countDeadLetters, l.queue, l.policy.MaxLen).Into(&count))
+	return int(min(int64(n), l.policy.MaxLen-count)), err
+}
+
+// reserve refuses the items whose dead letters have no room.
+func (l *deadLetterLimit) reserve(ctx context.Context, tx *pgsql.Tx, items []*settlement) error {
+	var dead []*settlement
 	for _, item := range items {
-		if !isDead(item) {
-			continue
+		if item.Verdict == core.VerdictDead {
+			dead = append(dead, item)
 		}
-		count++
-		if count > l.policy.MaxLen {
-			item.refusal = core.ErrDeadLettersFull
-		}
+	}
+	room, err := l.room(ctx, tx, len(dead))
+	for _, item := range dead[room:] {
+		item.refusal = core.ErrDeadLettersFull
 	}
 	return err
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
+const jobsTable = "consumer_jobs"
+
 // tables are those that every queue uses.
 var tables = []struct{ name, purpose string }{
-	{name: "consumer_jobs", purpose: "ready, delayed and running jobs"},
+	{name: jobsTable, purpose: "ready, delayed and running jobs"},
 	{name: "consumer_leases", purpose: "leases of the workers"},
 	{name: "consumer_paused_queues", purpose: "paused queues"},
 	{name: "consumer_dead_jobs", purpose: "dead letters"},
@@ -32,19 +34,12 @@ func (d *Driver) Topology(b core.Binding) ([]transport.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	objects := make([]transport.Object, len(tables))
-	for i, table := range tables {
-		objects[i] = transport.Object{Kind: "table", Name: table.name, Purpose: table.purpose}
-		if d.options.Schema != "" {
-			objects[i].Name = d.options.Schema + "." + table.name
-		}
-	}
-	return objects, nil
+	return d.objects(b.Queue, func(string) transport.ObjectState { return "" }), nil
 }
 
 // DiffTopology implements transport.TopologyManager.
 func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.Object, error) {
-	objects, err := d.Topology(b)
+	_, err := d.resolve(b)
 	if err != nil {
 		return nil, err
 	}
@@ -53,13 +48,25 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.
 	if err != nil {
 		return nil, d.wrapSetup("list the tables", err)
 	}
-	for i, table := range tables {
-		objects[i].State = transport.ObjectMissing
-		if slices.Contains(existing, table.name) {
-			objects[i].State = transport.ObjectOK
+	return d.objects(b.Queue, func(table string) transport.ObjectState {
+		if slices.Contains(existing, table) {
+			return transport.ObjectOK
 		}
+		return transport.ObjectMissing
+	}), nil
+}
+
+// objects starts with the queue, because the move command tells queues apart by their first object.
+func (d *Driver) objects(queue string, stateOf func(table string) transport.ObjectState) []transport.Object {
+	prefix := ""
+	if d.options.Schema != "" {
+		prefix = d.options.Schema + "."
 	}
-	return objects, nil
+	objects := []transport.Object{{Kind: "queue", Name: queue, Purpose: "the rows with this value in the column queue", State: stateOf(jobsTable)}}
+	for _, table := range tables {
+		objects = append(objects, transport.Object{Kind: "table", Name: prefix + table.name, Purpose: table.purpose, State: stateOf(table.name)})
+	}
+	return objects
 }
 
 // ApplyTopology implements transport.TopologyManager with [Driver.Migrate].

@@ -110,7 +110,7 @@ CREATE TABLE IF NOT EXISTS consumer_paused_queues (
 CREATE TABLE IF NOT EXISTS consumer_dead_jobs (
     id       bigint GENERATED ALWAYS AS IDENTITY,
     died_at  timestamptz NOT NULL DEFAULT now(),
-    job_row  bigint NOT NULL, -- id and claim of the row in consumer_jobs
+    job_row  bigint NOT NULL, -- id and claim of the row in consumer_jobs, or 0 if it was moved here
     claim    bigint NOT NULL,
     queue    text COLLATE "C" NOT NULL,
     job_id   text NOT NULL,
