@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 const (
@@ -30,6 +31,17 @@ func (b *scanBudget) record(took time.Duration) { b.previous, b.last = b.last, t
 func (b *scanBudget) pause() time.Duration {
 	return min(scanPause*min(b.last, b.previous), maxScanPause)
 }
+
+// serverTime is when a transaction has begun and ended. Unlike the caller's clock, it leaves out the network
+// and the wait for a connection, which a longer pause would not relieve.
+type serverTime struct{ began, ended time.Time }
+
+// read returns the last statement of the transaction.
+func (t *serverTime) read() pgsql.Statement {
+	return pgsql.Exec("SELECT now(), clock_timestamp()").Into(&t.began, &t.ended)
+}
+
+func (t *serverTime) took() time.Duration { return t.ended.Sub(t.began) }
 
 // starts are the positions after which a scan reads each of the levels.
 type starts [len(levels)]position

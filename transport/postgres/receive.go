@@ -61,7 +61,6 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		case err != nil && (ctx.Err() != nil || s.fetching.Err() != nil):
 			return nil, nil
 		case err != nil:
-			s.cursor.rewind()
 			return nil, s.driver.wrap("claim from "+s.binding.Queue, err)
 		case len(deliveries) > 0:
 			s.active = true
@@ -104,9 +103,9 @@ func (s *source) claim(ctx context.Context, limit int) (deliveries []*core.Deliv
 	}
 	after, swept := s.cursor.begin()
 	token := newToken()
-	began := time.Now()
-	rows, now, err := s.claimRows(ctx, l, token, after, limit)
+	rows, clock, err := s.claimRows(ctx, l, token, after, limit)
 	if err != nil {
+		s.cursor.rewind()
 		if !wasNotSent(err) {
 			l.addLostClaim(token)
 			s.driver.keeper.hurry()
@@ -114,30 +113,29 @@ func (s *source) claim(ctx context.Context, limit int) (deliveries []*core.Deliv
 		return nil, false, err
 	}
 	if swept {
-		s.cursor.swept(time.Since(began))
+		s.cursor.swept(clock.took())
 	}
 	if len(rows) == 0 {
 		return nil, swept, nil
 	}
 	slices.SortFunc(rows, runOrder(s.binding.Priority))
-	s.cursor.advance(rows, s.binding.Priority, now)
+	s.cursor.advance(rows, s.binding.Priority, clock.began)
 	return s.deliver(l, token, rows), swept, nil
 }
 
 // claimRows does not wait for the disk. A crash of the server can undo the claim, which leaves the jobs
 // waiting. Their settlements then match no row, and the keeper ends the lease.
-func (s *source) claimRows(ctx context.Context, l *lease, token int64, after starts, limit int) (rows []jobRow, now time.Time, err error) {
+func (s *source) claimRows(ctx context.Context, l *lease, token int64, after starts, limit int) (rows []jobRow, clock serverTime, err error) {
 	tx := pgsql.Begin(s.driver.work)
 	defer tx.Close()
 	tx.CommitAsync()
 	sql := claimByTime
 	if s.binding.Priority == core.PriorityLevels {
 		sql = claimByPriority
-		tx.Queue(pgsql.Exec("SELECT now()").Into(&now))
 	}
 	dues, ids := after.columns()
-	err = tx.Commit(ctx, readRows(&rows, sql, s.binding.Queue, dues, ids, limit, maxBatchBytes, l.id, token))
-	return rows, now, err
+	err = tx.Commit(ctx, readRows(&rows, sql, s.binding.Queue, dues, ids, limit, maxBatchBytes, l.id, token), clock.read())
+	return rows, clock, err
 }
 
 // deliver returns nothing if the lease has ended during the claim. The rows are then requeued with its others.
@@ -146,7 +144,7 @@ func (s *source) deliver(l *lease, token int64, rows []jobRow) []*core.Delivery 
 	claimed := make([]*claimedRow, len(rows))
 	for i := range rows {
 		r := &rows[i]
-		claimed[i] = &claimedRow{position: r.position, driver: s.driver, lease: l, claim: token, level: r.level, direct: r.direct}
+		claimed[i] = &claimedRow{position: r.position, driver: s.driver, lease: l, claim: token, level: r.level}
 		deliveries[i] = &core.Delivery{Found: core.Count{N: int(r.crashes), Exact: true}, Lost: l.lost, Native: claimed[i]}
 		r.fill(deliveries[i], &s.binding)
 	}

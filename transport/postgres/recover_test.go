@@ -35,7 +35,9 @@ func checkStale(t testing.TB, errs []error) {
 func TestAResultIsStaleOnceAnotherWorkerHasTheJob(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
 		f.insert("now()", "running", "done", "dead")
-		slow := f.worker(f.open(steady))
+		d := f.open(steady)
+		withoutBackground(t, d)
+		slow := f.worker(d)
 		late := slow.receive(3)
 		f.revoke(slow)
 		other := f.worker(f.open(steady))
@@ -43,6 +45,7 @@ func TestAResultIsStaleOnceAnotherWorkerHasTheJob(t *testing.T) {
 		checkCrashes(t, again, 1)
 		other.apply(done(again[1])[0], dead(again[2], "failed"))
 		checkStale(t, slow.results(done(late...)...))
+		must(t, d.keeper.renew(t.Context(), []*source{slow.source}, time.Minute))
 		await(t, "the slow worker's jobs are cancelled", isClosed(late[0].Lost))
 		other.apply(done(again[0])...)
 	})

@@ -25,7 +25,7 @@ func (p position) compare(other position) int {
 	return cmp.Or(cmp.Compare(p.due.InfinityModifier, other.due.InfinityModifier), p.due.Time.Compare(other.due.Time), cmp.Compare(p.id, other.id))
 }
 
-// rowColumns are what jobRow.scan reads.
+// rowColumns are what readRows scans.
 const rowColumns = `id, due_at, priority, direct, finished, crashes, body`
 
 // jobRow is a row of consumer_jobs.
@@ -86,7 +86,6 @@ type claimedRow struct {
 	lease    *lease // its id is the row's owner
 	claim    int64
 	level    int16
-	direct   bool
 
 	// The engine has a delivery in only one Settle or Isolate at a time, which owns these fields.
 	inDoubt bool // a settlement has failed in a way that leaves open whether it was applied

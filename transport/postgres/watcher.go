@@ -46,6 +46,7 @@ func (d *Driver) notification(queue string) pgsql.Statement {
 type watcher struct {
 	driver  *Driver
 	hurried chan struct{} // capacity 1
+	budget  scanBudget    // owned by run
 }
 
 func newWatcher(d *Driver) *watcher { return &watcher{driver: d, hurried: make(chan struct{}, 1)} }
@@ -64,7 +65,6 @@ func (w *watcher) announce(queue string) {
 }
 
 func (w *watcher) run(ctx context.Context) {
-	var budget scanBudget
 	quietPolls := 0
 	timer := time.NewTimer(forever)
 	defer timer.Stop()
@@ -85,21 +85,18 @@ func (w *watcher) run(ctx context.Context) {
 		for _, s := range sources {
 			longest = min(longest, s.options.Poll)
 		}
-		began := time.Now()
 		nextDue, err := w.poll(ctx, sources, longest)
 		quietPolls++
 		next := backoff.Policy{First: minPause, Limit: longest}.Step(quietPolls)
 		if err != nil {
 			next = longest
-		} else {
-			budget.record(time.Since(began))
 		}
 		if nextDue < next {
 			next = nextDue
 			quietPolls = 0 // more may follow, and another worker may take this one
 		}
 		timer.Reset(next)
-		wait.Sleep(ctx, budget.pause()/2) // notifications still wake the sources
+		wait.Sleep(ctx, w.budget.pause()/2) // notifications still wake the sources
 	}
 }
 
@@ -118,7 +115,9 @@ func (w *watcher) poll(ctx context.Context, sources []*source, horizon time.Dura
 			return err
 		}, selectNextDue, queuesOf(idle), horizon.Microseconds()))
 	}
-	err = run(ctx, w.driver.work, statements...)
+	var clock serverTime
+	err = run(ctx, w.driver.work, append(statements, clock.read())...)
+	w.budget.record(clock.took())
 	if err != nil {
 		for _, s := range idle { // their claims report the error
 			s.wake()
