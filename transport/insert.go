@@ -34,8 +34,9 @@ type Review interface {
 	Jobs() []StoredJob
 	// Pass ends the review of jobs, and leaves them as they are.
 	Pass(ctx context.Context, positions []int) error
-	// Replace ends the review of held jobs, and gives them new bodies and delays in one step. It has the
-	// result of core.PublishPort.Publish.
+	// Replace ends the review of jobs and gives them new bodies in one step. A held job also gets its
+	// message's delay. The result is that of core.PublishPort.Publish, with core.ErrStale for a job that
+	// has stopped waiting.
 	Replace(ctx context.Context, positions []int, msgs []core.Message) []error
 	// Drop deletes held jobs.
 	Drop(ctx context.Context, positions []int) error

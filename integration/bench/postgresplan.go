@@ -48,8 +48,8 @@ func postgresFamily() family {
 			{what: "1M delayed / none", row: delayed, value: rate, over: &divisor{noop, bare}, least: 0.8, goal: 1},
 			{what: "peak RSS, MiB", row: noop, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
 			{what: "peak RSS, tracked, MiB", row: noop, who: trackedWorker, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
-			{what: "connections, 2,000 slots", row: wide, value: "connections", atMost: true, least: 10, goal: 10},
-			{what: "connections, tracked", row: noop, who: trackedWorker, value: "connections", atMost: true, least: 10, goal: 10},
+			{what: "connections, 2,000 slots", row: wide, value: "connections", atMost: true, least: 18, goal: 18},
+			{what: "connections, tracked", row: noop, who: trackedWorker, value: "connections", atMost: true, least: 18, goal: 18},
 		},
 	}
 }

@@ -66,12 +66,17 @@ func TestAnInsertedJobCanBeCancelledWhileItIsDelayed(t *testing.T) {
 	each(t, func(t *testing.T, l lab) {
 		l.work()
 		l.insert(keyed("cancelled", ""), time.Hour)
-		l.insert(keyed("kept", ""), time.Hour)
+		l.insert(keyed("kept", `"publishId":"p"`), time.Hour)
 		l.AwaitState("delayed", "cancelled", "kept")
 		l.Command("jobs", "cancel", "cancelled")
+		if stats := l.Stats(); *stats.Delayed != 1 {
+			t.Errorf("the statistics are %s", stats)
+		}
+		l.insert(keyed("cancelled", ""), 0) // a new job, although it has the same content
+		l.AwaitSuccess(limit, "cancelled")
 		l.DB.Exec("UPDATE consumer_jobs SET due_at = now()")
 		l.AwaitEmpty("play", limit)
-		e2e.SameIDs(t, "runs", l.RunIDs(), []string{"kept"})
+		e2e.SameIDs(t, "runs", l.RunIDs(), []string{"cancelled", "kept"})
 		l.AwaitState("complete", "kept")
 	})
 }

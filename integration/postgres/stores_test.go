@@ -75,3 +75,24 @@ func TestSettingsOfRedisAreRefused(t *testing.T) {
 	l.wantConfigError("state.prefix applies only to Redis", "config", "check")
 	l.wantConfigError("tracking.store is redis, but transport pg is not", "config", "check")
 }
+
+func TestLeasesAndStoresOutlastALockOnTheJobs(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), stores)
+	l.Edit("lease: 2s", "lease: 9s", l.URL(), l.URL()+"&pool_max_conns=4")
+	id := l.Publish(`--payload={"ms":12000}`)
+	l.work()
+	l.AwaitProcessing(1, nil)
+	tx, err := l.DB.Pool.Begin()
+	must(t, err)
+	defer tx.Rollback()
+	_, err = tx.Exec("LOCK consumer_jobs")
+	must(t, err)
+	e2e.Eventually(t, limit, "the run has ended", func() bool { return len(l.ReadLedger()) > 0 })
+	l.AwaitState("complete", id)
+	must(t, tx.Rollback())
+	l.AwaitEmpty("play", limit)
+	if runs := l.ReadLedger(); len(runs) != 1 || runs[0].Result != "SUCCESS" {
+		t.Errorf("the runs are %+v", runs)
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/goconsumer/consumer/core"
 )
 
 const createVersionTable = `CREATE TABLE IF NOT EXISTS ` + versionTable + ` (
@@ -62,13 +64,16 @@ func prepareSchema(ctx context.Context, tx *Tx) error {
 	schema := tx.db.Schema()
 	if schema != "" {
 		// CREATE SCHEMA IF NOT EXISTS needs a permission on the database even if the schema exists.
-		var exists bool
-		err := tx.Send(ctx, Exec("SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)", schema).Into(&exists))
-		if err != nil {
+		const permitted = "SELECT true, has_schema_privilege(oid, 'USAGE') AND has_schema_privilege(oid, 'CREATE') FROM pg_namespace WHERE nspname = $1"
+		var exists, mayCreate bool
+		err := tx.Send(ctx, Exec(permitted, schema).Into(&exists, &mayCreate))
+		switch {
+		case err != nil:
 			return err
-		}
-		if !exists {
+		case !exists:
 			tx.Queue(Statement{SQL: "CREATE SCHEMA " + Quote(schema), Once: true})
+		case !mayCreate:
+			return core.Setupf("the user needs USAGE and CREATE on schema %s: grant them, or migrate as its owner", schema)
 		}
 		tx.Queue(Exec("SELECT set_config('search_path', $1, true)", Quote(schema)))
 	}

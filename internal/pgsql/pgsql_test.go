@@ -90,6 +90,13 @@ func testObstacles(t *testing.T, server *testsql.Server) {
 	wantSetupError(t, db, "permission denied")
 	admin.Exec("DELETE FROM consumer_transport_migrations WHERE name LIKE '002%'")
 	wantSetupError(t, testsql.OpenTables(t, admin.URL), "lacks the migration 002_state_limits")
+	admin.Exec("GRANT SELECT ON consumer_transport_migrations TO " + user)
+	if db.Schema() != "" {
+		_, err = pgsql.Migrate(t.Context(), db)
+		if err == nil || !strings.Contains(err.Error(), "needs USAGE and CREATE on schema") {
+			t.Errorf("a migration without CREATE returned %v", err)
+		}
+	}
 }
 
 func testSessionDefaults(t *testing.T, server *testsql.Server) {

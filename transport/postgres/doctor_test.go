@@ -84,7 +84,7 @@ func TestDoctorNamesWhatIsWrongWithTheTables(t *testing.T) {
 		migration := f.begin()
 		migration.exec(`LOCK TABLE {schema}.consumer_jobs`)
 		d.doctorLimits.lockAge = 0
-		checkLines(t, f.diagnose(d), fmt.Sprintf("error locks: process %d (user test, idle in transaction) holds the lock AccessExclusiveLock on", migration.Conn().PgConn().PID()))
+		checkLines(t, f.diagnose(d), fmt.Sprintf("error locks: process %d (user test, application consumer, idle in transaction) holds the lock AccessExclusiveLock on", migration.Conn().PgConn().PID()))
 	})
 }
 

@@ -116,7 +116,7 @@ func (d *Driver) Migrate(ctx context.Context) error {
 }
 
 // StoreDB returns the pool on which a host keeps its stores. It is not for applications.
-func (d *Driver) StoreDB() pgsql.DB { return d.work }
+func (d *Driver) StoreDB() pgsql.DB { return d.stores }
 
 // Close closes the driver's own connections. Close the sources and publishers first.
 func (d *Driver) Close(ctx context.Context) error {

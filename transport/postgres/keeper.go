@@ -126,10 +126,6 @@ func (k *keeper) renew(ctx context.Context, sources []*source, interval time.Dur
 		renewals = append(renewals, r)
 		leaseIDs = append(leaseIDs, l.id)
 	}
-	claims := map[int64]int64{}
-	if len(rowIDs) > 0 {
-		tx.Queue(readClaims(claims, rowIDs))
-	}
 	var renewed []int64
 	var expired int64
 	began := time.Now()
@@ -144,7 +140,14 @@ func (k *keeper) renew(ctx context.Context, sources []*source, interval time.Dur
 	}
 	k.renewedAt = time.Now()
 	for _, r := range renewals {
-		r.finish(began, slices.Contains(renewed, r.lease.id), claims)
+		r.finish(began, slices.Contains(renewed, r.lease.id))
+	}
+	tx.Close()
+	claims, err := k.readClaims(ctx, rowIDs)
+	if err == nil { // otherwise the next round tries again
+		for _, r := range renewals {
+			r.confirm(claims)
+		}
 	}
 	if expired > 0 || len(renewals) < len(sources) {
 		k.driver.recoverer.hurry()
@@ -165,18 +168,30 @@ func (k *keeper) reachableFor(interval time.Duration) time.Duration {
 	return time.Since(k.outageEnded)
 }
 
-// readClaims returns a statement that stores the claim of each row that exists in claims.
-func readClaims(claims map[int64]int64, ids []int64) pgsql.Statement {
-	return query(func(row pgsql.Row) error {
+// readClaims returns the claim of each row that exists. It is apart from the renewal and gives up soon,
+// so that leases outlast a lock on the table of jobs, such as that of VACUUM FULL.
+func (k *keeper) readClaims(ctx context.Context, ids []int64) (map[int64]int64, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	tx := pgsql.Begin(k.driver.leases)
+	defer tx.Close()
+	err := tx.Send(ctx, pgsql.Exec(limitLockWait)) // preparing the next statement takes a lock too
+	if err != nil {
+		return nil, err
+	}
+	claims := map[int64]int64{}
+	err = tx.Commit(ctx, query(func(row pgsql.Row) error {
 		var id, claim int64
 		err := row.Scan(&id, &claim)
 		claims[id] = claim
 		return err
-	}, selectClaims, ids)
+	}, selectClaims, ids))
+	return claims, err
 }
 
-// finish applies a committed round. Its commit has also brought all earlier claims to disk.
-func (r renewal) finish(began time.Time, renewed bool, claims map[int64]int64) {
+// finish applies a committed round.
+func (r renewal) finish(began time.Time, renewed bool) {
 	if !renewed {
 		r.end("this consumer's lease was over and its jobs were given to others")
 		return
@@ -186,6 +201,10 @@ func (r renewal) finish(began time.Time, renewed bool, claims map[int64]int64) {
 		r.lease.markReported(r.lostClaims)
 		r.source.driver.recoverer.hurry()
 	}
+}
+
+// confirm checks the claims that preceded a round, whose commit has brought them to disk.
+func (r renewal) confirm(claims map[int64]int64) {
 	for _, row := range r.unconfirmed {
 		running := r.lease.confirm(row)
 		claim, exists := claims[row.id]

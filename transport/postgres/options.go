@@ -20,8 +20,8 @@ type Options struct {
 	// Schema holds the tables. The default is the schema of the URL, or else the session's search_path.
 	// It is ignored in a binding.
 	Schema string
-	// Pool limits the connections that the driver opens for jobs and stores. Workers use two more, for
-	// leases and for notifications. With Open, the default is the URL's pool_max_conns, or else 8. With
+	// Pool limits the connections that the driver opens for jobs, and those for stores. Workers use two
+	// more, for leases and for notifications. With Open, the default is the URL's pool_max_conns, or else 8. With
 	// New it is 4. It is ignored in a binding.
 	Pool int
 	// TLS makes TLS mandatory, and replaces the URL's TLS settings. Only Open uses it.

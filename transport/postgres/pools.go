@@ -19,22 +19,23 @@ const sidePoolSize = 4
 // pools are a driver's connections, separated so that slow work cannot stall urgent work.
 type pools struct {
 	shared *pgxdb.DB // publishers and commands; the application's pool, or else the same as work
-	work   *pgxdb.DB // claims, settlements and stores
+	work   *pgxdb.DB // claims and settlements
+	stores *pgxdb.DB // they go on while a lock on the table of jobs fills the others
 	leases *pgxdb.DB // one connection, for renewals
 }
 
 // openPools does not connect. application may be nil.
 func openPools(config *pgxpool.Config, application *pgxpool.Pool, options Options) (pools, error) {
-	work, err := openPool(config, options.Pool, options.Schema)
-	if err != nil {
-		return pools{}, err
+	var p pools
+	for pool, size := range map[**pgxdb.DB]int{&p.work: options.Pool, &p.stores: options.Pool, &p.leases: 1} {
+		db, err := openPool(config, size, options.Schema)
+		if err != nil {
+			p.closePools()
+			return pools{}, err
+		}
+		*pool = db
 	}
-	leases, err := openPool(config, 1, options.Schema)
-	if err != nil {
-		work.Pool().Close()
-		return pools{}, err
-	}
-	p := pools{shared: work, work: work, leases: leases}
+	p.shared = p.work
 	if application != nil {
 		p.shared = pgxdb.New(application, options.Schema)
 	}
@@ -55,8 +56,11 @@ func openPool(config *pgxpool.Config, size int, schema string) (*pgxdb.DB, error
 }
 
 func (p pools) closePools() {
-	p.work.Pool().Close()
-	p.leases.Pool().Close()
+	for _, db := range []*pgxdb.DB{p.work, p.stores, p.leases} {
+		if db != nil {
+			db.Pool().Close()
+		}
+	}
 }
 
 // requireTLS gives every host of a config these TLS settings, and removes its plain-text alternative.

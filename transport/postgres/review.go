@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -39,11 +38,9 @@ const (
 	dropRows = `DELETE FROM {schema}.consumer_jobs WHERE ` + isUnreviewed
 
 	replaceRow = `UPDATE {schema}.consumer_jobs SET reviewed = true, held = false, owner = NULL, direct = false, body = $2,
-			due_at = CASE WHEN $3::bigint > 0 THEN clock_timestamp() + $3 * interval '1 microsecond' ELSE due_at END
+			due_at = CASE WHEN held AND $3::bigint > 0 THEN clock_timestamp() + $3 * interval '1 microsecond' ELSE due_at END
 		WHERE ` + isUnreviewed
 )
-
-var errRowGone = errors.New("the job has left its queue during its review")
 
 // Unreviewed implements transport.Inserter.
 func (d *Driver) Unreviewed(ctx context.Context, selections []transport.Selection) (positions []int, err error) {
@@ -115,7 +112,7 @@ func (b *reviewBatch) Replace(ctx context.Context, positions []int, msgs []core.
 	errs := make([]error, len(msgs))
 	for i, n := range changed {
 		if n == 0 {
-			errs[i] = errRowGone
+			errs[i] = core.ErrStale
 		}
 	}
 	return errs

@@ -114,10 +114,8 @@ func (f *follower) review(ctx context.Context, driver transport.Inserter, s tran
 	}
 	if err == nil {
 		err = driver.Review(ctx, s, func(batch transport.Review) error {
-			if s.Held {
-				return publishHeld(ctx, f.service, process, batch)
-			}
-			return record(ctx, f.tracker, process, batch)
+			r := &review{service: f.service, tracker: f.tracker, process: process, batch: batch, held: s.Held}
+			return r.run(ctx)
 		})
 	}
 	if err != nil {

@@ -14,96 +14,108 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-// decode returns false for a row that only its worker can decide about.
-func decode(ctx context.Context, process *config.Process, stored transport.StoredJob) (core.Outgoing, bool) {
-	job, err := process.Parser().Parse(ctx, stored.Delivery())
-	if err != nil || job.Type == core.TypeUndecoded {
-		return core.Outgoing{}, false
+// review is one batch of a process's inserted jobs.
+type review struct {
+	service *host.Service
+	tracker *tracking.Tracker // nil without tracking
+	process *config.Process
+	batch   transport.Review
+	held    bool
+
+	publishes []core.Outgoing // they go through the publish interceptors, and back into their rows
+	positions map[string]int  // of those, by job id
+	unchanged []int
+	recorded  bool
+}
+
+func (r *review) run(ctx context.Context) error {
+	r.positions = map[string]int{}
+	for i, stored := range r.batch.Jobs() {
+		if !r.add(ctx, i, stored) {
+			break
+		}
+	}
+	duplicates, failed := r.publish(ctx)
+	if r.recorded {
+		err := r.tracker.Flush(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	return errors.Join(failed, r.batch.Drop(ctx, duplicates), r.batch.Pass(ctx, r.unchanged))
+}
+
+// add decides what a job needs. It returns false if the job must wait for the next batch.
+func (r *review) add(ctx context.Context, position int, stored transport.StoredJob) bool {
+	job, err := r.process.Parser().Parse(ctx, stored.Delivery())
+	if err != nil || job.Type == core.TypeUndecoded { // only its worker can decide about it
+		r.unchanged = append(r.unchanged, position)
+		return true
 	}
 	out := core.Outgoing{Job: job}
 	if !stored.Due.IsZero() {
 		out.Delay = max(time.Until(stored.Due), 0)
 	}
-	return out, true
+	if !r.needsPublish(job) || !r.isPublishable(out) {
+		r.unchanged = append(r.unchanged, position)
+		if r.tracker != nil {
+			r.tracker.Published(ctx, r.process.Name, out)
+			r.recorded = true
+		}
+		return true
+	}
+	_, repeatsID := r.positions[job.ID]
+	if !repeatsID {
+		r.positions[job.ID] = position
+		r.publishes = append(r.publishes, out)
+	}
+	return !repeatsID
 }
 
-// record makes jobs visible to operators before their delivery. It is safe to repeat.
-func record(ctx context.Context, tracker *tracking.Tracker, process *config.Process, batch transport.Review) error {
-	var positions []int
-	for i, stored := range batch.Jobs() {
-		out, ok := decode(ctx, process, stored)
-		if ok {
-			tracker.Published(ctx, process.Name, out)
-		}
-		positions = append(positions, i)
-	}
-	err := tracker.Flush(ctx)
-	if err != nil {
-		return err
-	}
-	return batch.Pass(ctx, positions)
-}
-
-// publishHeld sends held jobs through the publish interceptors, and back into their rows.
-func publishHeld(ctx context.Context, s *host.Service, process *config.Process, batch transport.Review) error {
-	port := rowPort{batch: batch, positions: map[string]int{}}
-	var jobs []core.Outgoing
-	var unchanged []int
-	for i, stored := range batch.Jobs() {
-		out, ok := decode(ctx, process, stored)
-		if !ok || out.Job.Origin() != nil || !isPublishable(s, process, out) {
-			unchanged = append(unchanged, i)
-			continue
-		}
-		_, repeatsID := port.positions[out.Job.ID]
-		if repeatsID { // the rest is left for the next batch, which keeps the order
-			break
-		}
-		port.positions[out.Job.ID] = i
-		jobs = append(jobs, out)
-	}
-	publisher, err := s.PublisherThrough(process, port, s.Extensions(process))
-	if err != nil {
-		return err
-	}
-	var duplicates []int
-	var failed error
-	for i, err := range publisher.PublishBatch(ctx, jobs) {
-		position := port.positions[jobs[i].Job.ID]
-		switch {
-		case errors.Is(err, unique.ErrDuplicate):
-			s.Logger().Info("inserts.duplicate", "process", process.Name, "jobId", jobs[i].Job.ID, "error", err.Error())
-			duplicates = append(duplicates, position)
-		case errors.Is(err, core.ErrTooLarge): // with the members that the interceptors have added
-			unchanged = append(unchanged, position)
-		case !errors.Is(err, core.ErrNotSent):
-			failed = cmp.Or(failed, err)
-		}
-	}
-	return errors.Join(failed, batch.Drop(ctx, duplicates), batch.Pass(ctx, unchanged))
+// needsPublish is also true for a job without an identity. Tracking would take a later row with the same
+// content for it, and could cancel that one instead. Another program's message is never rewritten.
+func (r *review) needsPublish(job *core.Job) bool {
+	return job.Origin() == nil && (r.held || job.Meta.String("publishId") == "")
 }
 
 // isPublishable is false for a job that a publish would refuse. Its transaction has committed, so it runs as it is.
-func isPublishable(s *host.Service, process *config.Process, out core.Outgoing) bool {
-	err := cmp.Or(s.CheckOptions(process, out), host.CheckSize(process, out.Job))
+func (r *review) isPublishable(out core.Outgoing) bool {
+	err := cmp.Or(r.service.CheckOptions(r.process, out), host.CheckSize(r.process, out.Job))
 	if err != nil {
-		s.Logger().Warn("inserts.options_ignored", "process", process.Name, "jobId", out.Job.ID, "error", err.Error())
+		r.service.Logger().Warn("inserts.options_ignored", "process", r.process.Name, "jobId", out.Job.ID, "error", err.Error())
 	}
 	return err == nil
 }
 
-// rowPort publishes each job into the row that it came from.
-type rowPort struct {
-	batch     transport.Review
-	positions map[string]int // by job id
+func (r *review) publish(ctx context.Context) (duplicates []int, failed error) {
+	publisher, err := r.service.PublisherThrough(r.process, r, r.service.Extensions(r.process))
+	if err != nil {
+		return nil, err
+	}
+	for i, err := range publisher.PublishBatch(ctx, r.publishes) {
+		id := r.publishes[i].Job.ID
+		switch {
+		case errors.Is(err, unique.ErrDuplicate):
+			r.service.Logger().Info("inserts.duplicate", "process", r.process.Name, "jobId", id, "error", err.Error())
+			duplicates = append(duplicates, r.positions[id])
+		case errors.Is(err, core.ErrTooLarge): // with the members that the interceptors have added
+			r.unchanged = append(r.unchanged, r.positions[id])
+		case errors.Is(err, core.ErrNotSent), errors.Is(err, core.ErrStale):
+		default:
+			failed = cmp.Or(failed, err)
+		}
+	}
+	return duplicates, failed
 }
 
-func (p rowPort) Publish(ctx context.Context, msgs []core.Message) []error {
+// Publish implements core.PublishPort. It puts each job into the row that it came from.
+func (r *review) Publish(ctx context.Context, msgs []core.Message) []error {
 	positions := make([]int, len(msgs))
 	for i, m := range msgs {
-		positions[i] = p.positions[m.ID]
+		positions[i] = r.positions[m.ID]
 	}
-	return p.batch.Replace(ctx, positions, msgs)
+	return r.batch.Replace(ctx, positions, msgs)
 }
 
-func (rowPort) Close(context.Context) error { return nil }
+// Close implements core.PublishPort.
+func (*review) Close(context.Context) error { return nil }

@@ -43,6 +43,7 @@ func PoolConfig(url string) (config *pgxpool.Config, schema string, err error) {
 	if err != nil {
 		return nil, "", errors.New(mask.URL(err.Error()))
 	}
+	connection.RuntimeParams["application_name"] = cmp.Or(connection.RuntimeParams["application_name"], "consumer")
 	config.ConnConfig = connection
 	config.MaxConns = int32(cmp.Or(size, DefaultPoolSize))
 	config.MaxConnIdleTime = time.Minute

@@ -15,7 +15,7 @@ func TestTheURLNamesTheSchemaAndThePoolSize(t *testing.T) {
 		"currentSchema=%22a%22%22b%22":        {`a"b`, DefaultPoolSize},
 	} {
 		config, schema, err := PoolConfig("postgres://app@127.0.0.1/shop?" + params)
-		if err != nil || schema != want.schema || config.MaxConns != want.size || len(config.ConnConfig.RuntimeParams) > 0 {
+		if err != nil || schema != want.schema || config.MaxConns != want.size || config.ConnConfig.RuntimeParams["search_path"] != "" {
 			t.Errorf("%s: schema %q, %v", params, schema, err)
 		}
 	}
