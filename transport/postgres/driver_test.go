@@ -109,8 +109,8 @@ func TestAnExhaustedApplicationPoolStallsNoWorker(t *testing.T) {
 		handler.Release()
 		must(t, pool.Ping(t.Context()))
 		_, err = d.OpenSource(t.Context(), f.binding, &worker{})
-		if err == nil {
-			t.Error("a closed driver has opened a source")
+		if err == nil || !errors.Is(d.startBackground(), core.ErrClosed) {
+			t.Error("a closed driver has opened a source, or started its tasks")
 		}
 	})
 }
