@@ -11,7 +11,10 @@ import (
 )
 
 // django is a version of the framework, as scripts/brokers.sh provides it.
-type django struct{ dependency, python string }
+type django struct {
+	dependency, python string
+	onPostgres         bool
+}
 
 func eachDjango(t *testing.T, test func(*testing.T, django)) {
 	testenv.Full(t)
@@ -41,6 +44,8 @@ func (d django) site(t *testing.T, workerSettings string) *Site {
 		Web:     []string{d.python, "manage.py", "runserver", "--noreload", "127.0.0.1:$PORT"},
 		Worker:  fmt.Sprintf("{command: [%s, manage.py, consumer_worker], %s}", d.python, workerSettings),
 		Handler: "shop/tasks.py",
+
+		OnPostgres: d.onPostgres,
 	})
 }
 
@@ -50,6 +55,16 @@ func TestDjangoAcceptance(t *testing.T) {
 		if strings.Contains(host.Stderr.String(), "OperationalError") {
 			t.Error("a job has failed on a lost connection")
 		}
+	})
+}
+
+func TestDjangoOnPostgresAlone(t *testing.T) {
+	eachDjango(t, func(t *testing.T, d django) {
+		d.onPostgres = true
+		site := d.site(t, "count: 2, concurrency: 4")
+		site.Lab.Edit("queue: app,", "queue: app, priority: levels,")
+		site.Accept()
+		t.Log(site.Run(d.python, "behaviour.py", "--verbose", "PostgresTest"))
 	})
 }
 

@@ -28,7 +28,7 @@ func eachLaravelDriver(t *testing.T, test func(t *testing.T, site laravel, conne
 	if err != nil {
 		testserver.Missing(t, "php-frameworks", "Laravel is not installed: run scripts/brokers.sh php-frameworks")
 	}
-	for _, connection := range []string{"consumer", "consumer-outbox"} {
+	for _, connection := range []string{"consumer", "consumer-outbox", "consumer-postgres"} {
 		t.Run(connection, func(t *testing.T) {
 			t.Parallel()
 			site := NewSite(t, App{
@@ -37,6 +37,8 @@ func eachLaravelDriver(t *testing.T, test func(t *testing.T, site laravel, conne
 				Web:      []string{"php", "-q", "-S", "127.0.0.1:$PORT", "public/index.php"},
 				Worker:   `{command: [php, artisan, "consumer:work"], count: 2}`,
 				Handler:  "app/Jobs/CloseOrder.php",
+
+				OnPostgres: connection == "consumer-postgres",
 			})
 			test(t, laravel{site}, connection)
 		})
@@ -63,8 +65,8 @@ func TestLaravelAcceptance(t *testing.T) {
 // start runs a host with the processes app and default. Its retry policy allows three attempts, an hour apart, so
 // that any other number or delay is Laravel's. The process spare has the attempts that the manual advises.
 func (l laravel) start() *e2e.Program {
-	l.Lab.Edit("processes:\n", "processes:\n  default: {transport: redis, queue: default, retry: {max_attempts: 3, base_delay: 1h}}\n")
-	l.Lab.Edit("processes:\n", "processes:\n  spare: {transport: redis, queue: spare, handler_timeout: 5s, retry: {max_attempts: 100}}\n")
+	l.Lab.Edit("processes:\n", "processes:\n  default: {transport: broker, queue: default, retry: {max_attempts: 3, base_delay: 1h}}\n")
+	l.Lab.Edit("processes:\n", "processes:\n  spare: {transport: broker, queue: spare, handler_timeout: 5s, retry: {max_attempts: 100}}\n")
 	l.StartWeb()
 	return l.StartHost()
 }
@@ -99,14 +101,14 @@ func (l laravel) expect(subject string, want ...string) {
 
 func (l laravel) awaitIdle() {
 	e2e.Eventually(l.t, Patience, "no job is left", func() bool {
-		return l.DB.IsEmpty("consumer_outbox") && l.Lab.Contents("default").Waiting() == 0
+		return l.isEmpty("default")
 	})
 }
 
 func (l laravel) awaitDead(queue string, match func(e2e.DeadLetter) bool) (found e2e.DeadLetter) {
 	l.t.Helper()
 	e2e.Eventually(l.t, Patience, "the job is a dead letter", func() bool {
-		return slices.ContainsFunc(l.Lab.Broker.DeadLetters(l.t, queue), func(d e2e.DeadLetter) bool {
+		return slices.ContainsFunc(l.deadLetters(queue), func(d e2e.DeadLetter) bool {
 			found = d
 			return match(d)
 		})
@@ -190,7 +192,7 @@ func TestLaravelJobsRunUnchanged(t *testing.T) {
 				t.Errorf("the id is not the job's uuid: %+v", dead)
 			}
 		})
-		t.Run("OnlyTheOutboxJoinsTheTransaction", func(t *testing.T) {
+		t.Run("OnlyRedisIgnoresTheTransaction", func(t *testing.T) {
 			site := site.on(t)
 			site.Post("/transaction/joined/rollBack")
 			site.expect("joined", map[string][]string{"consumer": {"1 succeed"}}[connection]...)
@@ -262,7 +264,7 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			once := []string{"1 throw", "failed: out of stock"}
 			site.dispatch("failing", "throw", `"timeout":600`)
 			site.expect("failing", once...)
-			dead := site.Lab.Broker.DeadLetters(t, "default")[0]
+			dead := site.deadLetters("default")[0]
 			for _, want := range []string{"RuntimeException: out of stock", `"jobType":"App\\Jobs\\Scripted"`, `"timeoutMs":610000`} {
 				if !strings.Contains(dead.Err+dead.Body, want) {
 					t.Errorf("the dead letter lacks %s: %+v", want, dead)
@@ -305,7 +307,7 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			site := site.on(t)
 			site.Run("php", "artisan", "down")
 			site.dispatch("held", "succeed", ``)
-			e2e.Eventually(t, Patience, "the job is deferred", func() bool { return len(site.Lab.Contents("default").Delayed) == 1 })
+			e2e.Eventually(t, Patience, "the job is deferred", func() bool { return site.delayed("default") == 1 })
 			site.DB.Exec("INSERT INTO notes (subject, note) VALUES ('held', 'up')")
 			site.Run("php", "artisan", "up")
 			site.expect("held", "up", "1 succeed")

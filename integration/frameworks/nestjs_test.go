@@ -36,6 +36,25 @@ func TestNestJS(t *testing.T) {
 	stopHostAndWorkerTogether(t, site)
 }
 
+func TestNestJSOnPostgresAlone(t *testing.T) {
+	NewSite(t, App{
+		Testdata: "../../examples/nestjs",
+		Install: func(s *Site) {
+			controller := filepath.Join(s.Dir, "src/orders/orders.controller.ts")
+			source, err := os.ReadFile(controller)
+			s.must(err)
+			direct := strings.NewReplacer("Outbox", "PostgresQueue", `{ process: "app" }`, `"app", { schema: "Jobs" }`)
+			s.must(os.WriteFile(controller, []byte(direct.Replace(string(source))), 0o600))
+			installNestJS(s)
+		},
+		Web:     []string{"node", "dist/main.js"},
+		Worker:  "{command: [node, dist/worker.js], count: 1, concurrency: 100}",
+		Handler: "dist/orders/ledger.js",
+
+		OnPostgres: true,
+	}).Accept()
+}
+
 // stopHostAndWorkerTogether checks that the shutdown hooks run once, after the running job.
 func stopHostAndWorkerTogether(t *testing.T, site *Site) {
 	entryPoint, err := filepath.Abs("testdata/nestjs/hooks.js")

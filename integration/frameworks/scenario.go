@@ -73,15 +73,18 @@ func (s *scenario) awaitOrders() {
 		s.checkNoDeadLetter()
 		return s.count("SELECT count(DISTINCT id) FROM done") == s.orders
 	})
-	s.Lab.AwaitEmpty("app", Patience)
+	e2e.Eventually(s.t, Patience, "the queue is empty", func() bool { return s.isEmpty("app") })
 	s.checkNoDeadLetter()
 }
 
 func (s *scenario) checkNoDeadLetter() {
 	s.t.Helper()
-	dead := s.Lab.Broker.DeadLetters(s.t, "app")
+	dead := s.deadLetters("app")
 	if len(dead) > 0 {
 		s.t.Fatalf("%d dead letters; the first: %+v", len(dead), dead[0])
+	}
+	if s.app.OnPostgres {
+		return
 	}
 	rejected := s.DB.Column("SELECT error FROM consumer_outbox_rejected")
 	if len(rejected) > 0 {

@@ -2,7 +2,6 @@ package frameworks
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -23,16 +22,12 @@ import (
 const Patience = time.Minute
 
 const hostConfig = `
-transports:
-  redis: {url: "REDIS"}
-databases:
-  main: {url: %q}
-outbox: {database: main}
-state: {transport: redis}
-tracking: {transport: redis}
+%s
+state: {transport: broker}
+tracking: {transport: broker}
 admin: {listen: %q}
 processes:
-  app: {transport: redis, queue: app, retry: {max_attempts: 3, base_delay: 200ms}}
+  app: {transport: broker, queue: app, retry: {max_attempts: 3, base_delay: 200ms}}
 handlers:
   "*": {worker: %s}
 `
@@ -44,9 +39,11 @@ type App struct {
 	Web      []string    // command of the web server; "$PORT" in an argument is replaced
 	Worker   string      // the handler's worker settings in YAML, such as {command: [php, artisan, work], count: 2}
 	Handler  string      // source file that holds the text "release-1", which a deploy changes
+	// OnPostgres keeps the queues and stores in the schema "Jobs". The site then has no Redis and no outbox.
+	OnPostgres bool
 }
 
-// Site is an installed application with its Redis and PostgreSQL.
+// Site is an installed application with its servers.
 type Site struct {
 	Dir      string   // symbolic link to the current release
 	Env      []string // of every program; Install may add to it
@@ -67,7 +64,6 @@ func NewSite(t *testing.T, app App) *Site {
 	s := &Site{t: t, app: app, Admin: e2e.FreeAddress(t), webAddr: e2e.FreeAddress(t)}
 	s.Postgres = testsql.Start(t, testsql.Postgres)
 	s.DB = s.Postgres.Connect(t, "postgres://test@"+s.Postgres.Addr()+"/postgres?sslmode=disable")
-	s.must(s.DB.Migrate(t.Context()))
 	s.DB.Exec("CREATE TABLE done (id integer NOT NULL, release text NOT NULL)")
 
 	root := t.TempDir()
@@ -75,13 +71,12 @@ func NewSite(t *testing.T, app App) *Site {
 	s.must(os.CopyFS(filepath.Join(root, firstRelease), os.DirFS(app.Testdata)))
 	s.must(os.Symlink(firstRelease, s.Dir))
 
-	s.Lab = e2e.NewRedisLab(t, fmt.Sprintf(hostConfig, s.DB.URL, s.Admin, app.Worker))
-	s.Lab.Dir = s.Dir
 	s.Env = []string{
 		"PWD=" + s.Dir, "PORT=" + port(s.webAddr),
-		"DATABASE_URL=" + s.DB.URL, "REDIS_URL=" + s.Lab.Server.URL(), "CONSUMER_URL=http://" + s.Admin,
+		"DATABASE_URL=" + s.DB.URL, "CONSUMER_URL=http://" + s.Admin,
 		"PGHOST=127.0.0.1", "PGPORT=" + port(s.Postgres.Addr()), "PGUSER=test", "PGDATABASE=postgres",
 	}
+	s.startBroker()
 	app.Install(s)
 	return s
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
@@ -56,6 +58,43 @@ func TestOutboxInsertsInTheApplicationsTransaction(t *testing.T) {
 				t.Fatalf("%s inserted %d rows, beginning with %.2q", driver, len(rows), rows)
 			}
 			checkEnvelope(t, db.Column("SELECT job FROM consumer_outbox ORDER BY id")[0])
+		}
+	})
+}
+
+func TestPostgresQueueInsertsJobsThatALaterHostRuns(t *testing.T) {
+	const schema, queue = `Größe 世😀 $1 \"`, "订单"
+	p := newProject(t)
+	testsql.EachPostgres(t, func(t *testing.T, server *testsql.Server) {
+		p.t = t
+		db, table := server.Connect(t, "postgres://test@"+server.Addr()+"/postgres"), pgsql.Qualify(schema, "consumer_jobs")
+		transport := db.URLWith("schema=" + url.PathEscape(schema))
+		_, err := pgsql.Migrate(t.Context(), testsql.OpenTables(t, transport))
+		must(t, err)
+		db.Exec("CREATE USER producer PASSWORD 'unused'")
+		db.Exec("GRANT USAGE ON SCHEMA " + pgsql.Quote(schema) + " TO producer")
+		db.Exec("GRANT INSERT ON " + table + " TO producer")
+
+		p.run("node", "postgres.js", strings.Replace(db.URL, "test@", "producer@", 1), schema, queue)
+		checkEnvelope(t, db.Column("SELECT convert_from(body, 'UTF8') FROM " + table + " ORDER BY id LIMIT 1")[0])
+		got := db.Column("SELECT priority FROM " + table + " ORDER BY id LIMIT 5")
+		delayed := db.Column("SELECT count(*) FROM " + table + " a JOIN " + table + " b ON b.id = a.id - 1 WHERE a.due_at >= b.due_at + interval '500 ms' AND position('dueAt' IN a.body) > 0")
+		if !slices.Equal(got, []string{"2", "3", "1", "-1", "0"}) || delayed[0] == "0" {
+			t.Errorf("the priorities are %q, and %s jobs are delayed", got, delayed[0])
+		}
+
+		lab := e2e.NewBareLab(t, nil)
+		lab.Dir = p.dir
+		lab.Configure(fmt.Sprintf(config, concurrent))
+		lab.Edit("redis: {", "pg: {", "REDIS", transport, "transport: redis", "transport: pg", "queue: play", "queue: "+queue)
+		h := host{project: p, lab: lab, Program: lab.Start(e2e.Stock, nil, "run", "--all")}
+		e2e.Eventually(t, patience, "the queue is empty", func() bool { return db.IsEmpty(table) })
+		h.Stop(patience)
+		for id, want := range map[string]int{"": 1207, "twin": 2, "unique": 1} {
+			done := len(h.records("job.done", id))
+			if done != want {
+				t.Errorf("%d jobs with the id %q ran, want %d", done, id, want)
+			}
 		}
 	})
 }

@@ -80,7 +80,7 @@ func checkDirectJobs(t *testing.T, bodies []string) {
 		job, err := core.Decode([]byte(body))
 		must(t, err)
 		if encoded := job.Append(nil); string(encoded) != body {
-			t.Errorf("Python wrote %s\nGo writes    %s", body, encoded)
+			t.Errorf("the library wrote %s\nGo writes         %s", body, encoded)
 		}
 		contains(t, body, fmt.Sprintf(`"createdAtUs":%d`, job.CreatedAt))
 		got = append(got, fmt.Sprintf("%s %s %d %s %s", job.ID, job.Payload, job.MaxAttempts, job.Meta.Get("priority"), job.Meta.Get("tenant")))

@@ -89,7 +89,8 @@ class WithoutHostTest(unittest.TestCase):
     def test_wrong_options_name_the_cause(self) -> None:
         for options, cause in [
             ({"URI": ""}, "has the key URI"),
-            ({"PUBLISH": "kafka"}, "outbox, redis or rest"),
+            ({"PUBLISH": "kafka"}, "postgres, outbox, redis or rest"),
+            ({"SCHEMA": "jobs"}, "needs PUBLISH postgres"),
             ({"PUBLISH": "redis"}, "need each other"),
             ({"DATABASE": "other"}, "not a key of DATABASES"),
         ]:
@@ -97,6 +98,42 @@ class WithoutHostTest(unittest.TestCase):
                 ConsumerBackend("alias", {"OPTIONS": options})
         with self.assertRaisesRegex(exceptions.TaskException, "priority"):
             tasks.echo.using(backend="rest", priority=1)
+
+
+class PostgresTest(unittest.TestCase):
+    """For a site whose queues and stores are in PostgreSQL."""
+
+    def test_a_task_exists_only_if_its_transaction_commits(self) -> None:
+        with transaction.atomic():
+            kept = tasks.close_order.enqueue(-10)
+            with transaction.atomic():
+                undone = tasks.close_order.enqueue(-100)
+                transaction.set_rollback(True)
+            self.assertEqual(tasks.close_order.get_result(kept.id).status, "READY")
+        self.assertEqual(finished(kept).status, "SUCCESSFUL")
+        self.assertEqual([d.id for d in Done.objects.filter(id__lt=0)], [-10])
+        with self.assertRaises(exceptions.TaskResultDoesNotExist):
+            undone.refresh()
+
+    def test_a_result_can_be_read_at_every_moment(self) -> None:
+        for n in range(20):
+            result = tasks.echo.enqueue("世😀", n)
+            self.assertEqual(tasks.echo.get_result(result.id).args, ["世😀", n])
+            self.assertEqual(finished(result).return_value, ["世😀", n])
+
+    def test_a_task_keeps_its_priority_and_delay(self) -> None:
+        soon = timezone.now() + timedelta(seconds=1)
+        result = finished(tasks.flaky.using(priority=50, run_after=soon).enqueue(1))
+        self.assertEqual((result.return_value, result.attempts), ([2, 50], 2))
+        self.assertGreaterEqual(result.started_at, soon - timedelta(milliseconds=1))
+        self.assertEqual(client.get(JobRef(result.id))["priority"], -10)
+
+    def test_a_missing_table_names_the_remedy(self) -> None:
+        backend = ConsumerBackend(
+            "default", {"QUEUES": ["app"], "OPTIONS": {"PUBLISH": "postgres"}}
+        )
+        with self.assertRaisesRegex(RuntimeError, "search_path.*consumer db migrate"):
+            backend.enqueue(tasks.echo, [], {})
 
 
 class BackendTest(unittest.TestCase):

@@ -1,4 +1,4 @@
-import { type Client, Fail, FakeClient, type Job, type Middleware, type NewJob, Outbox, type Publisher, Worker } from "goconsumer";
+import { type Client, Fail, FakeClient, type Job, type Middleware, type NewJob, Outbox, PostgresQueue, type Publisher, Worker } from "goconsumer";
 
 const timed: Middleware = (job, next) => (job.signal.aborted ? Promise.reject(new Fail("late")) : next());
 const worker = new Worker();
@@ -9,7 +9,7 @@ worker.handleBulk<{ n: number }>("rows", (jobs) => jobs.map((job) => job.payload
 
 const client: Client = new FakeClient(worker);
 const job: NewJob = { type: "double", payload: { n: 7 } };
-export const publishers: Publisher[] = [client, new Outbox(async () => {}, { dialect: "mysql" })];
+export const publishers: Publisher[] = [client, new Outbox(async () => {}, { dialect: "mysql" }), new PostgresQueue(async () => {}, "q", { schema: "jobs" })];
 // @ts-expect-error a job needs a type
 export const untyped: NewJob = { payload: {} };
 

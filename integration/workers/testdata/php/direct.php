@@ -5,7 +5,7 @@ declare(strict_types=1);
 // Publishes the jobs on stdin without a host, and prints their ids or the error.
 // Arguments: the kind of connection, its address, and the publisher's named arguments as JSON.
 
-use GoConsumer\{ApiError, BatchError, NewJob, Outbox, RedisQueue};
+use GoConsumer\{ApiError, BatchError, NewJob, Outbox, PostgresQueue, RedisQueue};
 
 require __DIR__ . '/vendor/autoload.php';
 require 'Doctrine/DBAL/autoload.php';
@@ -43,7 +43,8 @@ try {
     if (isset($url['user'])) {
         $connection->exec($driver === 'pgsql' ? "SET client_encoding = 'LATIN1'" : 'SET NAMES latin1');
         $connection->beginTransaction();
-        $refs = (new Outbox($connection, ...$arguments))->publishBatch($jobs);
+        $class = isset($arguments['queue']) ? PostgresQueue::class : Outbox::class;
+        $refs = (new $class($connection, ...$arguments))->publishBatch($jobs);
         $connection->{$input['end'] ?? 'commit'}();
     } else {
         $refs = (new RedisQueue($connection, ...$arguments))->publishBatch($jobs);

@@ -1,6 +1,7 @@
-"""Publishes the jobs on stdin without a host, and prints their ids. argv: KIND URL
+"""Publishes the jobs on stdin without a host, and prints their ids.
 
-With a database, it first publishes a job in a transaction that is rolled back.
+argv: KIND URL [OPTIONS]. With a database, it first publishes a job in a transaction
+that is rolled back. It uses the outbox, unless it gets PostgresQueue's options as JSON.
 """
 
 import asyncio
@@ -16,27 +17,32 @@ import redis
 import sqlalchemy
 from django.conf import settings
 from django.db import connection, transaction
-from goconsumer import JobRef, NewJob, Outbox, RedisQueue
+from goconsumer import JobRef, NewJob, Outbox, PostgresQueue, Publisher, RedisQueue
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
-kind, text = sys.argv[1:]
+kind, text, *options = sys.argv[1:]
 url = sqlalchemy.make_url(text).set(query={})
 is_postgres = url.drivername == "postgres"
 jobs = [NewJob(**job) for job in json.load(sys.stdin.buffer)]
 
 
 def publish_through(connection: Any, owner: Any = None) -> list[JobRef]:  # noqa: ANN401
-    outbox, owner = Outbox(connection, "play"), owner or connection
-    outbox.publish(NewJob("rolled.back"))
+    owner = owner or connection
+    publisher: Publisher = (
+        PostgresQueue(connection, **json.loads(options[0]))
+        if options
+        else Outbox(connection, "play")
+    )
+    publisher.publish(NewJob("rolled.back"))
     owner.rollback()
-    published = outbox.publish_batch(jobs)
+    published = publisher.publish_batch(jobs)
     owner.commit()
     return published
 
 
 def with_django() -> list[JobRef]:
-    server = {"HOST": url.host, "PORT": url.port, "USER": "test", "NAME": url.database}
+    server = dict(HOST=url.host, PORT=url.port, USER=url.username, NAME=url.database)
     if not is_postgres:
         pymysql.install_as_MySQLdb()
     engine = "django.db.backends." + ("postgresql" if is_postgres else "mysql")
@@ -61,7 +67,7 @@ def publish() -> list[JobRef]:
     if kind == "psycopg":
         return publish_through(psycopg.connect(text, client_encoding="latin1"))
     if kind == "psycopg2":
-        return publish_through(psycopg2.connect(text))
+        return publish_through(psycopg2.connect(text, client_encoding="latin1"))
     if kind == "pymysql":
         server: Any = url.translate_connect_args(username="user")
         return publish_through(pymysql.connect(**server, charset="latin1"))

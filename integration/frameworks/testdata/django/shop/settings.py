@@ -26,17 +26,23 @@ DATABASES: dict[str, dict[str, object]] = {
 if "POOL" in os.environ:
     DATABASES["default"] |= {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 1}}}
 
+BACKENDS: dict[str, dict[str, object]] = {
+    "default": {"PRIORITIES": True},
+    "rest": {"PUBLISH": "rest"},
+}
+if "REDIS_URL" in os.environ:
+    client = redis.from_url(os.environ["REDIS_URL"])
+    BACKENDS["redis"] = {"PUBLISH": "redis", "REDIS": client}
+else:
+    BACKENDS["default"] |= {"PUBLISH": "postgres", "SCHEMA": "Jobs"}
+
 TASKS = {
     alias: {
         "BACKEND": "goconsumer.django.backend.ConsumerBackend",
         "QUEUES": ["app"],
         "OPTIONS": {"URL": os.environ["CONSUMER_URL"], **options},
     }
-    for alias, options in dict[str, dict[str, object]](
-        default={"PRIORITIES": True},
-        rest={"PUBLISH": "rest"},
-        redis={"PUBLISH": "redis", "REDIS": redis.from_url(os.environ["REDIS_URL"])},
-    ).items()
+    for alias, options in BACKENDS.items()
 }
 
 sentry_sdk.init(dsn="http://key@127.0.0.1/1", transport=FileTransport)

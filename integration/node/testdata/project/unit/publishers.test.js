@@ -1,5 +1,5 @@
 const { expect, test } = require("@jest/globals");
-const { ApiError, Outbox, RedisQueue } = require("goconsumer");
+const { ApiError, Outbox, PostgresQueue, RedisQueue } = require("goconsumer");
 
 const unreachable = () => Promise.reject(new Error("must not be called"));
 const redis = { lpush: unreachable, multi: unreachable };
@@ -36,6 +36,15 @@ test("Outbox names what it lacks", async () => {
   expect(() => new Outbox(/** @type {any} */ ({ query: unreachable, options: { type: "sqlite" } }))).toThrow("not sqlite");
   await expect(new Outbox(unreachable, { dialect: "mysql" }).publish({ type: "t" })).rejects.toThrow("needs a process");
   await expect(new Outbox({ query() {} }, { dialect: "mysql", process: "p" }).publish({ type: "t" })).rejects.toThrow("must return a promise");
+});
+
+test("PostgresQueue names what it cannot use, and leaves other errors of the driver alone", async () => {
+  expect(() => new PostgresQueue(unreachable, "")).toThrow("the name of a queue");
+  expect(() => new PostgresQueue(unreachable, "q", /** @type {any} */ ({ scheme: "s" }))).toThrow("no option scheme");
+  expect(() => new PostgresQueue(/** @type {any} */ ({ query: unreachable, options: { type: "mariadb" } }), "q")).toThrow("not mariadb");
+  await expect(new PostgresQueue(unreachable, "q").publish({ type: "t", process: "other" })).rejects.toThrow("for process q, not other");
+  const conflict = Object.assign(new Error("could not serialize"), { code: "40001" });
+  await expect(new PostgresQueue(() => Promise.reject(conflict), "q").publish({ type: "t" })).rejects.toBe(conflict);
 });
 
 test("RedisQueue says which jobs of a batch are stored", async () => {
