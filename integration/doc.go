@@ -5,19 +5,21 @@
 //		…
 //	}
 //
-// Redis, RabbitMQ and Kafka take the first of these that there is:
+// Redis, RabbitMQ, Kafka and Postgres take the first of these that there is:
 //
 //   - the address in the environment: CONSUMER_IT_REDIS_URL, CONSUMER_IT_RABBITMQ_URL,
-//     CONSUMER_IT_KAFKA_URL;
+//     CONSUMER_IT_KAFKA_URL, CONSUMER_IT_POSTGRES_URL;
 //   - a container of its own, where Docker answers, or Podman by DOCKER_HOST, from the
-//     public image or the one that Image or CONSUMER_IT_REDIS_IMAGE (_RABBITMQ_, _KAFKA_)
-//     names;
-//   - the server that is installed on this machine: redis-server, rabbitmq-server, or Kafka's
-//     kafka-server-start and kafka-storage.
+//     public image or the one that Image or CONSUMER_IT_REDIS_IMAGE (_RABBITMQ_, _KAFKA_,
+//     _POSTGRES_) names;
+//   - the server that is installed on this machine: redis-server, rabbitmq-server, Kafka's
+//     kafka-server-start and kafka-storage, or postgres and initdb.
+//
+// Postgres creates the tables of the transport and the stores, also at an address from the environment.
 //
 // The test's log says in one line which it was, and the server's version. Where there is
-// none the test is skipped, or fails if CONSUMER_REQUIRE_BROKERS, a list of redis, amqp and
-// kafka, names the broker.
+// none the test is skipped, or fails if CONSUMER_REQUIRE_BROKERS, a list of redis, amqp,
+// kafka and postgres, names the broker.
 //
 // Works on Linux and macOS. A broker takes from half a second (Redis) to ten seconds (RabbitMQ) to start. Tests of one
 // package share one by Start in TestMain; packages share one by the option Shared.

@@ -24,6 +24,8 @@ type spec struct {
 	// version asks the server what it is; the error is nil once it serves clients. It
 	// takes askLimit at most.
 	version func(ctx context.Context, url string) (string, error)
+	// prepare, if set, makes a server that answers usable as a transport. It can be repeated.
+	prepare func(ctx context.Context, url string) error
 	// run starts the installed server with its files in dir.
 	run func(dir string) (url string, stop func(), err error)
 }
@@ -32,6 +34,7 @@ var specs = map[Kind]spec{
 	KindRedis:    redisSpec,
 	KindRabbitMQ: rabbitmqSpec,
 	KindKafka:    kafkaSpec,
+	KindPostgres: postgresSpec,
 }
 
 // askLimit bounds the wait for one answer.

@@ -19,6 +19,7 @@ const (
 	KindRedis    Kind = "redis"
 	KindRabbitMQ Kind = "rabbitmq"
 	KindKafka    Kind = "kafka"
+	KindPostgres Kind = "postgres"
 )
 
 // ErrNone is why Start has no broker on this machine: no address is given, no container can
@@ -76,6 +77,13 @@ func Kafka(t testing.TB, options ...Option) string {
 	return forTest(t, KindKafka, options)
 }
 
+// Postgres returns the URL of a PostgreSQL that ends with the test. It has the tables of the
+// transport and the stores, as after `consumer db migrate`.
+func Postgres(t testing.TB, options ...Option) string {
+	t.Helper()
+	return forTest(t, KindPostgres, options)
+}
+
 func forTest(t testing.TB, kind Kind, options []Option) string {
 	t.Helper()
 	broker, err := Start(t.Context(), kind, options...)
@@ -94,13 +102,26 @@ func forTest(t testing.TB, kind Kind, options []Option) string {
 	return broker.URL
 }
 
-// Start is Redis, RabbitMQ and Kafka for TestMain, where there is no test yet. The caller
-// closes the broker.
+// Start is Redis, RabbitMQ, Kafka and Postgres for TestMain, where there is no test yet. The
+// caller closes the broker.
 func Start(ctx context.Context, kind Kind, options ...Option) (*Broker, error) {
 	s, ok := specs[kind]
 	if !ok {
 		return nil, fmt.Errorf("there is no kind of broker %q", kind)
 	}
+	broker, err := s.start(ctx, options)
+	if err != nil || s.prepare == nil {
+		return broker, err
+	}
+	err = s.prepare(ctx, broker.URL)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("prepare %s: %w", broker.Used, err), broker.Close())
+	}
+	return broker, nil
+}
+
+// start returns the first server that is available.
+func (s spec) start(ctx context.Context, options []Option) (*Broker, error) {
 	if url := os.Getenv(s.variable("URL")); url != "" {
 		return &Broker{URL: url, Used: s.describe(ctx, url, "from "+s.variable("URL"))}, nil
 	}

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
 func TestAContainerThatIsStartedAgainKeepsItsAddress(t *testing.T) {
@@ -81,6 +83,19 @@ func TestWhatIsAskedForIsTakenOrFails(t *testing.T) {
 	t.Setenv("CONSUMER_IT_REDIS_IMAGE", "consumer/no-such-image:0")
 	if broker, err := Start(t.Context(), KindRedis); err == nil || errors.Is(err, ErrNone) {
 		t.Errorf("an image that does not exist gave %+v, %v", broker, err)
+	}
+}
+
+func TestPostgresHasTheTablesOfTheTransportAndTheStores(t *testing.T) {
+	testenv.Full(t)
+	server := testsql.Start(t, testsql.Postgres)
+	for _, given := range []string{"", server.Empty(t).URL} {
+		t.Setenv("CONSUMER_IT_POSTGRES_URL", given)
+		url := Postgres(t)
+		missing, err := pgsql.Migrate(t.Context(), testsql.OpenTables(t, url))
+		if len(missing) > 0 || err != nil || given != "" && url != given {
+			t.Errorf("with the address %q, %s lacked the migrations %q: %v", given, url, missing, err)
+		}
 	}
 }
 

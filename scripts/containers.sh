@@ -10,6 +10,7 @@ images=(redis:8.0)
 if [ "${1:?usage: scripts/containers.sh smoke|all}" = all ]; then
 	if selected amqp; then images+=(rabbitmq:4.0); fi
 	if selected kafka; then images+=(apache/kafka:4.0.1 apache/kafka:4.3.1); fi
+	if selected postgres; then images+=(postgres:18); fi
 fi
 environment=$(scripts/images.sh "${images[@]}")
 eval "$environment"

@@ -48,6 +48,7 @@ stand_in() {
 	valkey/*) build "$1" trixie redis integration/images valkey-server ;;
 	rabbitmq:3.*) build "$1" bookworm rabbitmq integration/images ;;
 	rabbitmq:4.*) build "$1" trixie rabbitmq integration/images ;;
+	postgres:*) build "$1" trixie postgres integration/images ;;
 	apache/kafka:*) kafka "$1" ;;
 	esac
 }
