@@ -101,14 +101,15 @@ func (l laravel) expect(subject string, want ...string) {
 
 func (l laravel) awaitIdle() {
 	e2e.Eventually(l.t, Patience, "no job is left", func() bool {
-		return l.isEmpty("default")
+		relayed := l.app.OnPostgres || l.DB.IsEmpty("consumer_outbox")
+		return relayed && l.Lab.Contents("default").Waiting() == 0
 	})
 }
 
 func (l laravel) awaitDead(queue string, match func(e2e.DeadLetter) bool) (found e2e.DeadLetter) {
 	l.t.Helper()
 	e2e.Eventually(l.t, Patience, "the job is a dead letter", func() bool {
-		return slices.ContainsFunc(l.deadLetters(queue), func(d e2e.DeadLetter) bool {
+		return slices.ContainsFunc(l.Lab.Broker.DeadLetters(l.t, queue), func(d e2e.DeadLetter) bool {
 			found = d
 			return match(d)
 		})
@@ -264,7 +265,7 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			once := []string{"1 throw", "failed: out of stock"}
 			site.dispatch("failing", "throw", `"timeout":600`)
 			site.expect("failing", once...)
-			dead := site.deadLetters("default")[0]
+			dead := site.Lab.Broker.DeadLetters(t, "default")[0]
 			for _, want := range []string{"RuntimeException: out of stock", `"jobType":"App\\Jobs\\Scripted"`, `"timeoutMs":610000`} {
 				if !strings.Contains(dead.Err+dead.Body, want) {
 					t.Errorf("the dead letter lacks %s: %+v", want, dead)
@@ -307,7 +308,7 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 			site := site.on(t)
 			site.Run("php", "artisan", "down")
 			site.dispatch("held", "succeed", ``)
-			e2e.Eventually(t, Patience, "the job is deferred", func() bool { return site.delayed("default") == 1 })
+			e2e.Eventually(t, Patience, "the job is deferred", func() bool { return len(site.Lab.Contents("default").Delayed) == 1 })
 			site.DB.Exec("INSERT INTO notes (subject, note) VALUES ('held', 'up')")
 			site.Run("php", "artisan", "up")
 			site.expect("held", "up", "1 succeed")

@@ -73,13 +73,13 @@ func (s *scenario) awaitOrders() {
 		s.checkNoDeadLetter()
 		return s.count("SELECT count(DISTINCT id) FROM done") == s.orders
 	})
-	e2e.Eventually(s.t, Patience, "the queue is empty", func() bool { return s.isEmpty("app") })
+	s.Lab.AwaitEmpty("app", Patience)
 	s.checkNoDeadLetter()
 }
 
 func (s *scenario) checkNoDeadLetter() {
 	s.t.Helper()
-	dead := s.deadLetters("app")
+	dead := s.Lab.Broker.DeadLetters(s.t, "app")
 	if len(dead) > 0 {
 		s.t.Fatalf("%d dead letters; the first: %+v", len(dead), dead[0])
 	}

@@ -22,7 +22,8 @@ import (
 const Patience = time.Minute
 
 const hostConfig = `
-%s
+transports:
+  broker: {url: %q}
 state: {transport: broker}
 tracking: {transport: broker}
 admin: {listen: %q}
@@ -161,6 +162,9 @@ func (s *Site) RestartPostgres() {
 	s.Postgres.Crash()
 	s.must(s.Postgres.Restart())
 	s.DB = s.Postgres.Connect(s.t, s.DB.URL)
+	if s.app.OnPostgres {
+		s.inspectPostgres()
+	}
 }
 
 // switchRelease copies the first release, changes its handler and points Dir at the copy.
