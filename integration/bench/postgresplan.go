@@ -16,9 +16,9 @@ func postgresFamily() family {
 	both := []string{riverName, bare}
 	return family{
 		name: "postgres", start: startPostgres, probe: probePostgres, limit: riverName,
-		contenders: []contender{riverQueue(), postgresEngine(), postgresTracked()},
+		contenders: append([]contender{riverQueue(), postgresEngine(), postgresTracked()}, postgresFeatures()...),
 		rows: []row{
-			{trial{Row: noop, Kind: "table", Jobs: 100_000, Concurrency: 64}, []string{riverName, bare, trackedWorker}},
+			{trial{Row: noop, Kind: "table", Jobs: 100_000, Concurrency: 64}, []string{riverName, bare, trackedWorker, withIdempotency, withConcurrencyKey, withFinish}},
 			{trial{Row: wide, Kind: "table", Jobs: 100_000, Concurrency: 2000}, both},
 			{trial{Row: io5, Kind: "table", Jobs: 20_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, both},
 			{trial{Row: snapshot, Kind: "snapshot", Jobs: 100_000, Concurrency: 64}, both},
