@@ -113,7 +113,7 @@ func TestStateAndSQLOptionsAreChecked(t *testing.T) {
 		"defined twice":        {daily, daily, consumer.WithMemoryState()},
 		"need a state store":   {consumer.WithQueue("q", consumer.QueueConfig{IdempotencyTTL: time.Hour})},
 		"RateLimit needs":      {consumer.WithQueue("q", consumer.QueueConfig{RateLimit: consumer.RateLimit{Per: time.Second}})},
-		"needs a Redis driver": {consumer.WithState(nil, "")},
+		"needs a Redis or PostgreSQL driver": {consumer.WithState(nil, "")},
 		"the database is nil":  {consumer.WithOutbox(nil)},
 	} {
 		if err := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), "q", options...).Run(t.Context()); err == nil || !strings.Contains(err.Error(), want) {

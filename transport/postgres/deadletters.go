@@ -15,9 +15,9 @@ const (
 	selectLastDeadLetter = `SELECT id FROM {schema}.consumer_dead_jobs WHERE queue = $1 ORDER BY id DESC LIMIT 1`
 
 	// selectDeadLetters reads the ids above $2 and up to $3. It stops at $4 rows or after $5 bytes.
-	selectDeadLetters = `SELECT id, record FROM (
-			SELECT id, record, sum(octet_length(record)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(record) AS bytes_before
-			FROM (SELECT id, record FROM {schema}.consumer_dead_jobs WHERE queue = $1 AND id > $2 AND id <= $3 ORDER BY id LIMIT $4) page) sized
+	selectDeadLetters = `SELECT id, job_id, record FROM (
+			SELECT id, job_id, record, sum(octet_length(record)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(record) AS bytes_before
+			FROM (SELECT id, job_id, record FROM {schema}.consumer_dead_jobs WHERE queue = $1 AND id > $2 AND id <= $3 ORDER BY id LIMIT $4) page) sized
 		WHERE bytes_before < $5`
 
 	// The subquery looks up each id by itself, even in a plan that was made for an empty table.
@@ -63,9 +63,13 @@ func (l *deadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 	for size := 64; err == nil && after < last; size = min(4*size, maxBatch) {
 		page := &deadLetterPage{store: l, ids: map[*deadletter.Entry]int64{}}
 		err = run(ctx, l.driver.shared, query(func(row pgsql.Row) error {
+			var jobID string
 			var record []byte
-			err := row.Scan(&after, &record)
+			err := row.Scan(&after, &jobID, &record)
 			entry := deadletter.Read(record)
+			if entry.Record.Job == nil && len(entry.Record.Raw) > 0 { // its record lacks the id that the log has named
+				entry.ID = pgsql.FromText(jobID)
+			}
 			page.entries = append(page.entries, entry)
 			page.ids[entry] = after
 			return err

@@ -31,10 +31,11 @@ const (
 		SELECT job_id FROM dropped ORDER BY id`
 )
 
-// deadLetterColumns returns the values of job_id, job_type, reason, error and record.
-func deadLetterColumns(record *core.DeadRecord) []any {
+// deadLetterColumns returns the values of job_id, job_type, reason, error and record. id is that of a
+// message which is no job, or "".
+func deadLetterColumns(record *core.DeadRecord, id string) []any {
 	stored := deadletter.Append(nil, record)
-	var id, jobType string
+	var jobType string
 	if record.Job != nil {
 		id, jobType = record.Job.ID, record.Job.Type
 	}
@@ -50,7 +51,7 @@ func deadLetterStatement(item *settlement) pgsql.Statement {
 	if prioritized != nil {
 		record.Job = prioritized
 	}
-	return counted(&item.changed, moveToDeadLetters, append([]any{item.row.id, item.row.claim}, deadLetterColumns(&record)...)...)
+	return counted(&item.changed, moveToDeadLetters, append([]any{item.row.id, item.row.claim}, deadLetterColumns(&record, item.row.JobID())...)...)
 }
 
 var _ core.DeadSink = (*deadLetters)(nil)
@@ -81,7 +82,7 @@ func (l *deadLetters) storeBatch(ctx context.Context, records []*core.DeadRecord
 		return 0, err
 	}
 	for _, record := range records[:room] {
-		tx.Queue(pgsql.Exec(importDeadLetter, append([]any{l.queue}, deadLetterColumns(record)...)...))
+		tx.Queue(pgsql.Exec(importDeadLetter, append([]any{l.queue}, deadLetterColumns(record, "")...)...))
 	}
 	limit.dropOldest(tx)
 	err = tx.Commit(ctx)

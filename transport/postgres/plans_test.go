@@ -109,7 +109,8 @@ func TestSweepsArePacedByTheirCost(t *testing.T) {
 		}
 		return isSweep
 	}
-	if !sweep(time.Minute) || !sweep(time.Minute) {
+	first, second := sweep(time.Minute), sweep(time.Minute)
+	if !first || !second {
 		t.Error("one slow sweep has delayed the next")
 	}
 	if c.budget.pause() != maxScanPause || c.nextSweep.IsZero() {

@@ -171,7 +171,7 @@ func (*Postgres) CanPeek() bool { return true }
 func (*Postgres) DeadLettersAtomically() bool { return true }
 
 // ReplaysAtomically implements Broker.
-func (*Postgres) ReplaysAtomically() bool { return false }
+func (*Postgres) ReplaysAtomically() bool { return true }
 
 // URL implements Broker.
 func (b *Postgres) URL() string { return b.DB.URL }

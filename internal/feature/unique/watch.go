@@ -124,7 +124,7 @@ func (w *watcher) run(ctx context.Context, hasState bool) error {
 	if err != nil {
 		return nil //nolint:nilerr // publishing reports it
 	}
-	var quiet store = storeOn(shared.Quiet())
+	quiet := storeOn(shared.Quiet())
 	observer := idle.NewObserver(w.service)
 	if w.service.StateConfig().State.Transport == "" { // only this program can take a key in its memory
 		notify.Wait(ctx, w.used)
