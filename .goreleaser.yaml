@@ -36,6 +36,8 @@ archives:
       - integration/bench/results
       - integration/example
       - integration/producers/README.md
+      - internal/pgsql/migrations
+      - internal/table/doc.go
       - internal/web/dashboard/assets/third_party/LICENSE.*
 
 checksum:

@@ -9,11 +9,17 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/database/mysql"
 	"github.com/goconsumer/consumer/database/postgres"
+	"github.com/goconsumer/consumer/transport"
+	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
 
 // version is set by release builds with -ldflags "-X main.version=...".
 var version string
 
 func main() {
-	cli.Main(cli.Options{Version: version, Databases: []database.Driver{postgres.Driver(), mysql.Driver()}})
+	cli.Main(cli.Options{
+		Version:    version,
+		Transports: []transport.Transport{pgtransport.Transport()},
+		Databases:  []database.Driver{postgres.Driver(), mysql.Driver()},
+	})
 }

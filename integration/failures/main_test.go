@@ -27,7 +27,9 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 	"github.com/goconsumer/consumer/processes/admin"
+	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/all"
+	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
 
 func TestMain(m *testing.M) { e2e.Main(m) }
@@ -193,7 +195,7 @@ func (s *site) call(route, body string, status int, want string, headers ...stri
 func (s *site) command(line, stdin string, code int, want string) string {
 	s.t.Helper()
 	var out e2e.Buffer
-	got := cli.Execute(s.t.Context(), cli.Options{Databases: []database.Driver{postgres.Driver()}}, cli.Process{
+	got := cli.Execute(s.t.Context(), cli.Options{Transports: []transport.Transport{pgtransport.Transport()}, Databases: []database.Driver{postgres.Driver()}}, cli.Process{
 		Args: append(strings.Fields(line), "--config", s.lab.ConfigFile), Stdin: strings.NewReader(stdin),
 		Stdout: &out, Stderr: &out, Signals: make(chan os.Signal),
 	})

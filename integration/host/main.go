@@ -11,6 +11,8 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
 
 func main() {
@@ -23,7 +25,7 @@ func main() {
 	if err := registry.Handle("play.*", func(context.Context, *core.Job) error { return nil }); err != nil {
 		panic(err)
 	}
-	code := cli.Execute(ctx, cli.Options{Name: "host", Registry: registry}, cli.Process{
+	code := cli.Execute(ctx, cli.Options{Name: "host", Transports: []transport.Transport{pgtransport.Transport()}, Registry: registry}, cli.Process{
 		Args: os.Args[1:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Env: os.Environ(),
 	})
 	fmt.Println("worker ended:", code)

@@ -17,6 +17,8 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/database/mysql"
 	"github.com/goconsumer/consumer/database/postgres"
+	"github.com/goconsumer/consumer/transport"
+	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
 
 func main() {
@@ -24,7 +26,10 @@ func main() {
 	if err := registry.Handle("play.*", play); err != nil {
 		panic(err)
 	}
-	cli.Main(cli.Options{Name: "worker", Registry: registry, Databases: []database.Driver{postgres.Driver(), mysql.Driver()}})
+	cli.Main(cli.Options{
+		Name: "worker", Registry: registry, Transports: []transport.Transport{pgtransport.Transport()},
+		Databases: []database.Driver{postgres.Driver(), mysql.Driver()},
+	})
 }
 
 // script is the part of a payload that play reads.

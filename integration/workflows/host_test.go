@@ -14,6 +14,8 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/transport"
+	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
 
 // logVariable names the handlers' log, and makes the test binary act as a host.
@@ -39,7 +41,7 @@ func serveHost(path string) error {
 	if err := registry.Handle(stepType, func(ctx context.Context, job *core.Job) error { return handle(ctx, job, log) }); err != nil {
 		return err
 	}
-	cli.Main(cli.Options{Name: "host", Registry: registry})
+	cli.Main(cli.Options{Name: "host", Transports: []transport.Transport{pgtransport.Transport()}, Registry: registry})
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -139,6 +140,10 @@ func endpointURL(opts Options) *schema.Type {
 var plausibleScheme = regexp.MustCompile(`^[a-z0-9._+-]{1,20}$`)
 
 func unknownScheme(address string, transports transport.Set) error {
+	if sqldb.DialectOf(address) == sqldb.Postgres {
+		return errors.New("is a PostgreSQL, but this program lacks that transport: import github.com/goconsumer/consumer/transport/postgres, " +
+			"and pass postgres.Transport() in cli.Options.Transports, or to LoadWorker and LoadClient")
+	}
 	var known, embedded []string
 	for _, t := range transports {
 		known = append(known, t.Schemes...)

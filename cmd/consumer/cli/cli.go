@@ -37,7 +37,7 @@ type Options struct {
 	Handlers func(*consumer.Worker)
 	// Registry holds further handlers, for programs that use package core directly.
 	Registry *core.Registry
-	// Transports are added to PostgreSQL, Redis, RabbitMQ and Kafka, and replace a built-in
+	// Transports, such as postgres.Transport(), are added to Redis, RabbitMQ and Kafka, and replace a built-in
 	// transport that has the same URL scheme.
 	Transports []transport.Transport
 	// Formats are added to CloudEvents, Debezium, Celery and the schema registry, and replace a

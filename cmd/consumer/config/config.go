@@ -9,12 +9,12 @@ import (
 	"errors"
 	"time"
 
+	"github.com/goconsumer/consumer/cmd/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/core"
 	formats "github.com/goconsumer/consumer/format/all"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
-	"github.com/goconsumer/consumer/transport/all"
 )
 
 // Config is a file with every value resolved.
@@ -107,11 +107,11 @@ func FindPath(flag string, lookupEnv func(string) (string, bool)) string {
 
 // Embedded returns the URL of the in-process broker that replaces an endpoint: Kafka
 // for Kafka, Redis for everything else.
-func Embedded(address string) string { return all.Transports().EmbeddedURL(address) }
+func Embedded(address string) string { return builtin.Transports().EmbeddedURL(address) }
 
 // Load reads and checks the file. Its error is Faults, sorted by line.
 func Load(path string, opts Options) (*Config, error) {
-	transports := all.Transports()
+	transports := builtin.Transports()
 	for _, scheme := range opts.Schemes {
 		if _, known := transports.Find(scheme + "://"); !known {
 			transports = append(transports, transport.Transport{Name: scheme, Schemes: []string{scheme}, DeadLetterCap: true})

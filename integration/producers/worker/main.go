@@ -14,10 +14,12 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
 	"github.com/goconsumer/consumer/format/registry/protobuf"
+	"github.com/goconsumer/consumer/transport"
+	pgtransport "github.com/goconsumer/consumer/transport/postgres"
 )
 
 func main() {
-	cli.Main(cli.Options{Name: "worker", Handlers: func(w *consumer.Worker) {
+	cli.Main(cli.Options{Name: "worker", Transports: []transport.Transport{pgtransport.Transport()}, Handlers: func(w *consumer.Worker) {
 		consumer.Handle(w, "*", func(ctx context.Context, _ json.RawMessage) error { return record(ctx, "") })
 		protobuf.Handle(w, "shop.Money", func(ctx context.Context, money *Money) error {
 			return record(ctx, fmt.Sprintf("%d %s", money.GetCents(), money.GetCurrency()))

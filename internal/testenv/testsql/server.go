@@ -99,7 +99,12 @@ func (s *Server) initialize(args []string) (err error) {
 	if s.command, err = s.resolve(append(serve, args...)); err != nil {
 		return err
 	}
-	if _, err = s.programs.Output(install...); err != nil {
+	if s.Kind.Dialect() == database.Postgres {
+		err = s.installFromTemplate(data, install)
+	} else {
+		_, err = s.programs.Output(install...)
+	}
+	if err != nil {
 		return err
 	}
 	s.admin, err = s.Open(s.url(system))
