@@ -23,14 +23,14 @@ func TestJobsOfTheBaselineReleasesAreFinished(t *testing.T) {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			old := build(t, release, workerPackage)
-			e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+			e2e.On(t, func(t *testing.T, b e2e.Broker) {
 				u := &upgrade{Lab: e2e.NewPlay(t, b, "1"), old: old, payloads: map[string]string{}}
 				u.Edit("handler_timeout: 2s", "handler_timeout: 5m", "base_delay: 100ms", "base_delay: "+delay.String())
 				u.storeWithOldRelease()
 				before := len(u.ReadLedger())
 				u.finishWithCurrentBuild(before)
 				u.check(u.ReadLedger()[before:])
-			})
+			}, "Redis", "RabbitMQ", "Kafka") // these releases have no other transport
 		})
 	}
 }
