@@ -110,11 +110,11 @@ func TestStateAndSQLOptionsAreChecked(t *testing.T) {
 		`"daily" needs a state store`:                                  {daily},
 		"set Schedule.Process to one of the worker's queues: q, other": {daily, consumer.WithMemoryState(), consumer.Consume("other")},
 
-		"defined twice":        {daily, daily, consumer.WithMemoryState()},
-		"need a state store":   {consumer.WithQueue("q", consumer.QueueConfig{IdempotencyTTL: time.Hour})},
-		"RateLimit needs":      {consumer.WithQueue("q", consumer.QueueConfig{RateLimit: consumer.RateLimit{Per: time.Second}})},
+		"defined twice":                      {daily, daily, consumer.WithMemoryState()},
+		"need a state store":                 {consumer.WithQueue("q", consumer.QueueConfig{IdempotencyTTL: time.Hour})},
+		"RateLimit needs":                    {consumer.WithQueue("q", consumer.QueueConfig{RateLimit: consumer.RateLimit{Per: time.Second}})},
 		"needs a Redis or PostgreSQL driver": {consumer.WithState(nil, "")},
-		"the database is nil":  {consumer.WithOutbox(nil)},
+		"the database is nil":                {consumer.WithOutbox(nil)},
 	} {
 		if err := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), "q", options...).Run(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
