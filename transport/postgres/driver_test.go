@@ -84,6 +84,18 @@ func TestAServerThatIsDownOrReadOnlyIsUnavailable(t *testing.T) {
 	})
 }
 
+func TestAReadOnlyDatabaseCountsAsFull(t *testing.T) {
+	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		for setting, want := range map[string]bool{"on": true, "off": false} {
+			d := openURL(t, f.server.Connect(t, f.url).URLWith("default_transaction_read_only="+setting), steady)
+			cause, err := d.Full(t.Context(), []core.Binding{f.binding})
+			if err != nil || (cause != "") != want {
+				t.Errorf("with read-only %s, Full = %q, %v", setting, cause, err)
+			}
+		}
+	})
+}
+
 func TestAnExhaustedApplicationPoolStallsNoWorker(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
 		config, schema, err := pgxdb.PoolConfig(f.url)

@@ -1,0 +1,30 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/transport"
+)
+
+var _ transport.CapacityChecker = (*Driver)(nil)
+
+const selectWritable = `SELECT pg_is_in_recovery(), current_setting('default_transaction_read_only')::bool`
+
+// Full implements transport.CapacityChecker. Only a write shows a full disk, but hosting providers
+// make a database read-only shortly before.
+func (d *Driver) Full(ctx context.Context, _ []core.Binding) (cause string, err error) {
+	var standby, readOnly bool
+	err = run(ctx, d.work, pgsql.Exec(selectWritable).Into(&standby, &readOnly))
+	switch {
+	case err != nil:
+		return "", d.wrap("check for space", err)
+	case standby:
+		return "", fmt.Errorf("postgres at %s is a standby; connect to the primary", d.address)
+	case readOnly:
+		return "default_transaction_read_only is on, which a provider may set when the disk is full", nil
+	}
+	return "", nil
+}
