@@ -38,6 +38,8 @@ type environment interface {
 	// drain waits for the faults to end and for the queues to be empty.
 	drain()
 	reports() []run
+	// commits returns a job's identity for each transaction that has finished it.
+	commits() []string
 	stateKeys() map[string]string
 }
 
@@ -107,6 +109,7 @@ func play(t *testing.T, steps []step, env environment, h *history) {
 		c.readLastKeys(t.Context())
 	}
 	h.addRuns(t, env.reports())
+	h.addCommits(env.commits())
 	checkModel(t, h)
 	if t.Failed() {
 		t.Log(h)

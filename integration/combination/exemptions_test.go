@@ -3,6 +3,7 @@ package combination
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
@@ -131,6 +132,11 @@ func (e *event) refused() bool {
 
 func (e *event) mayCancel(p *publish) bool {
 	return e.is(actCancel, actRemove) && e.follows(p) && !e.refused()
+}
+
+// mayHaveSeveralRows reports whether a retry may share the identity of p, as that of an inserted job does.
+func (m model) mayHaveSeveralRows(p *publish) bool {
+	return strings.Contains(p.identity, "/outbox/") && m.has(func(e *event) bool { return e.is(actRetry) && e.follows(p) })
 }
 
 // mayBeCancelled includes a publish that a retry has replaced.

@@ -52,6 +52,7 @@ type publish struct {
 	confirmed bool
 	foreign   bool
 	runs      []*run
+	commits   int // transactions that have finished it
 }
 
 // run is one call of a handler.

@@ -42,6 +42,7 @@ var jobRules = map[string]func(model){
 	"limit":       model.concurrencyLimitHolds,
 	"time":        model.delaysAndDeadlinesHold,
 	"attempts":    model.attemptsAreCounted,
+	"commit":      model.commitsAreFinal,
 	"idempotency": model.keysSucceedOnce,
 	"unique":      model.uniqueKeysHaveOneOwner,
 	"finished":    model.keysLastUntilFinished,

@@ -1,9 +1,7 @@
 package combination
 
 import (
-	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -35,43 +33,6 @@ import (
 	"github.com/goconsumer/consumer/transport/all"
 )
 
-// residentArgument makes the test binary act as a resident worker.
-const residentArgument = "resident-worker"
-
-func TestMain(m *testing.M) {
-	if len(os.Args) == 3 && os.Args[1] == residentArgument {
-		if err := serveResident(os.Args[2]); err != nil {
-			panic(err)
-		}
-		return
-	}
-	e2e.Main(m)
-}
-
-func serveResident(path string) error {
-	ledger, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer ledger.Close()
-	hostID, input := os.Getppid(), bufio.NewScanner(os.Stdin)
-	for input.Scan() {
-		job, err := core.Decode(input.Bytes())
-		if err != nil {
-			return err
-		}
-		status := handle(context.Background(), job, hostID, func(r run) {
-			line, _ := json.Marshal(r)
-			// No line crosses a page boundary, where a kill could cut the write short.
-			_, err = fmt.Fprintf(ledger, "%-511s\n", line)
-		})
-		if err := cmp.Or(err, json.NewEncoder(os.Stdout).Encode(map[string]string{"jobId": job.ID, "status": status})); err != nil {
-			return err
-		}
-	}
-	return input.Err()
-}
-
 func TestRealBrokers(t *testing.T) {
 	testenv.Full(t)
 	_, err := e2e.Stock()
@@ -99,6 +60,9 @@ func TestRealBrokers(t *testing.T) {
 func realScenario(seed int, b e2e.Broker) scenario {
 	s := generate(seed, func(_ *rand.Rand, s *settings) {
 		s.hosts, s.processes, s.types, s.onOutage = 2, s.processes[:1], []string{"pooled"}, tracking.OutageWait
+		if _, inDatabase := b.(*e2e.Postgres); inDatabase {
+			s.types = append(s.types, finishingType)
+		}
 		if seed%2 == 1 {
 			return
 		}
@@ -163,6 +127,9 @@ handlers: {pooled: {worker: {command: [%q, %q, %q], count: %d}}}
 	if k, ok := b.(*e2e.Kafka); ok {
 		k.Add(t, k.Queue(s.processes[0]), k.Partitions)
 	}
+	if queues, ok := b.(*e2e.Postgres); ok {
+		queues.DB.Exec("CREATE TABLE commits (identity text)")
+	}
 	for range s.hosts {
 		d.programs = append(d.programs, d.start())
 	}
@@ -170,7 +137,11 @@ handlers: {pooled: {worker: {command: [%q, %q, %q], count: %d}}}
 }
 
 func (d *deployment) start() *e2e.Program {
-	p := d.Start(e2e.Stock, nil, "run", "--all")
+	binary, env := e2e.Stock, []string(nil)
+	if queues, ok := d.Broker.(*e2e.Postgres); ok {
+		binary, env = os.Executable, []string{"REPORTS=" + d.reportFile, "DATABASE_URL=" + queues.DB.URL}
+	}
+	p := d.Start(binary, env, "run", "--all")
 	e2e.Eventually(d.T, time.Minute, "the host has started", func() bool { return p.Exited() || strings.Contains(p.Stderr.String(), "host.start") })
 	return p
 }
@@ -271,6 +242,14 @@ func (d *deployment) reports() (runs []run) {
 	}
 	slices.SortStableFunc(runs, func(a, b run) int { return a.Start.Compare(b.Start) })
 	return runs
+}
+
+func (d *deployment) commits() []string {
+	queues, ok := d.Broker.(*e2e.Postgres)
+	if !ok {
+		return nil
+	}
+	return queues.DB.Column("SELECT identity FROM commits")
 }
 
 func (d *deployment) stateKeys() map[string]string {

@@ -170,6 +170,8 @@ func (s *simulation) reporter(n *node) func(run) {
 	}
 }
 
+func (s *simulation) commits() []string { return nil }
+
 func errorOf(result string) error {
 	scripted := errors.New("scripted")
 	return map[string]error{
