@@ -98,7 +98,7 @@ func TestOneTraceAcrossPublishFailureAndRetry(t *testing.T) {
 				t.Errorf("span %v is not a linked child of %v", span, producer)
 			}
 		}
-		where := b.Queue("play") + " " + map[string]string{"redis": "redis", "rabbit": "rabbitmq", "kafka": "kafka"}[b.Transport()]
+		where := b.Queue("play") + " " + map[string]string{"redis": "redis", "rabbit": "rabbitmq", "kafka": "kafka", "pg": "postgres"}[b.Transport()]
 		want := []string{
 			"send " + where + " SPAN_KIND_PRODUCER -",
 			"process " + where + " SPAN_KIND_CONSUMER retry",

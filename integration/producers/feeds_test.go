@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -88,11 +90,18 @@ func cloudEventsFeed(in inbox, mode string) feed {
 		meta := fmt.Sprintf(`{"cloudevents": {%s, "time": "2026-01-02T03:04:05.678901Z"}, "idempotencyKey": "/shop %s"%s}`, attributes, e.id, e.meta)
 		jobs = append(jobs, job{id: e.id, kind: e.kind, payload: e.payload, meta: meta})
 	}
-	destination := []string{in.b.URL(), in.name}
-	if _, ok := in.b.(*e2e.RabbitMQ); ok {
-		destination = []string{in.b.URL(), "shop.event", "amq.topic"}
+	switch b := in.b.(type) {
+	case *e2e.RabbitMQ:
+		cloudEvents.send(in.t, requests, b.URL(), "shop.event", "amq.topic")
+	case *e2e.Postgres: // the SDK has no binding for a table
+		file := filepath.Join(in.t.TempDir(), "events")
+		cloudEvents.send(in.t, requests, "file://"+file)
+		lines, err := os.ReadFile(file)
+		must(in.t, err)
+		b.Push(in.t, in.name, strings.Split(strings.TrimSpace(string(lines)), "\n"))
+	default:
+		cloudEvents.send(in.t, requests, b.URL(), in.name)
 	}
-	cloudEvents.send(in.t, requests, destination...)
 	return feedOf(in, "processes: {events: {queue: events, format: cloudevents}}", jobs...)
 }
 
@@ -249,7 +258,7 @@ func sidekiqFeed(t *testing.T, b e2e.Broker) feed {
 	if err != nil || len(scheduled) != 1 {
 		t.Fatalf("the set schedule has %q: %v", scheduled, err)
 	}
-	f.jobs = append(f.jobs, job{from: fromRedis(in.name, scheduled[0]), id: ids[2], kind: "Billing::ChargeJob", payload: `[8]`})
+	f.jobs = append(f.jobs, job{from: fromBody(in.name, scheduled[0]), id: ids[2], kind: "Billing::ChargeJob", payload: `[8]`})
 	return f
 }
 

@@ -11,7 +11,8 @@ import (
 
 // eventsOn publishes CloudEvents with headers where the broker has them.
 func eventsOn(t *testing.T, b e2e.Broker) feed {
-	if _, ok := b.(e2e.Redis); ok {
+	switch b.(type) {
+	case e2e.Redis, *e2e.Postgres:
 		return structuredEvents(t, b)
 	}
 	return binaryEvents(t, b)
@@ -26,6 +27,8 @@ func TestDeadLettersFromBeforeAFormatReplayOnceItIsSet(t *testing.T) {
 		case e2e.Redis:
 			mode = "structured"
 			s.set("redis: {keys: {ready: events}}")
+		case *e2e.Postgres:
+			mode = "structured"
 		case *e2e.RabbitMQ: // a process without a format declares its queue itself
 			s.set(`amqp: {bindings: [{exchange: amq.topic, key: "#"}]}`)
 			subscribe(t, b, witness, "amq.topic", "#")
@@ -34,6 +37,11 @@ func TestDeadLettersFromBeforeAFormatReplayOnceItIsSet(t *testing.T) {
 		s.awaitReady()
 		s.host.Stop(patience)
 		f := cloudEventsFeed(in, mode)
+		if _, ok := b.(*e2e.Postgres); ok { // such a dead letter keeps only the body of its row
+			for i := range f.jobs {
+				f.jobs[i].from.timestamp = 0
+			}
+		}
 		s.start()
 		s.await("job.dead", len(f.jobs))
 		for _, letter := range s.awaitDead(len(f.jobs)) {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -93,9 +94,28 @@ func (in inbox) read() (all []message) {
 		}
 	case e2e.Redis:
 		for _, body := range e2e.RedisList(&e2e.Lab{T: in.t, Client: b.Server.Client()}, in.name) {
-			all = append(all, fromRedis(in.name, body))
+			all = append(all, fromBody(in.name, body))
 		}
+	case *e2e.Postgres:
+		all = readTable(in.t, b, in.name)
 	}
+	return all
+}
+
+func readTable(t *testing.T, b *e2e.Postgres, queue string) (all []message) {
+	t.Helper()
+	rows, err := b.DB.Pool.QueryContext(t.Context(), "SELECT body, due_at FROM consumer_jobs WHERE queue = $1 ORDER BY id", queue)
+	must(t, err)
+	defer rows.Close()
+	for rows.Next() {
+		var body string
+		var due time.Time
+		must(t, rows.Scan(&body, &due))
+		m := fromBody(queue, body)
+		m.timestamp = due.UnixMilli()
+		all = append(all, m)
+	}
+	must(t, rows.Err())
 	return all
 }
 
@@ -110,10 +130,11 @@ func (in inbox) await(n int) (all []message) {
 }
 
 // checkNothingAdded fails if the other readers of the inbox can see more than the n messages of its
-// producers. The readers of a Redis list share it, so it must be empty.
+// producers. The readers of a list or a table share it, so it must be empty.
 func (in inbox) checkNothingAdded(n int) {
 	in.t.Helper()
-	if _, ok := in.b.(e2e.Redis); ok {
+	switch in.b.(type) {
+	case e2e.Redis, *e2e.Postgres:
 		n = 0
 	}
 	got := len(in.read())
@@ -155,6 +176,10 @@ func (in inbox) put(messages ...message) []message {
 		for _, m := range messages {
 			must(in.t, b.Server.Client().LPush(in.t.Context(), in.name, m.body).Err())
 		}
+	case *e2e.Postgres:
+		for _, m := range messages {
+			b.Push(in.t, in.name, []string{string(m.body)})
+		}
 	}
 	return in.read()
 }
@@ -186,6 +211,7 @@ func fromRabbitMQ(d amqp.Delivery) message {
 	return m
 }
 
-func fromRedis(list, body string) message {
-	return message{route: list, body: []byte(body), headers: object{}, properties: object{}}
+// fromBody is a message of a broker without headers.
+func fromBody(queue, body string) message {
+	return message{route: queue, body: []byte(body), headers: object{}, properties: object{}}
 }

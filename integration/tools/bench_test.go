@@ -30,6 +30,8 @@ func TestBenchRemovesItsQueueAndLeavesOtherJobs(t *testing.T) {
 			switch b := b.(type) {
 			case e2e.Redis:
 				return len(e2e.Keys(t, b.Server.Client(), "*bench*")) == 0
+			case *e2e.Postgres:
+				return b.DB.IsEmpty("consumer_jobs WHERE queue <> 'play'") && b.DB.IsEmpty("consumer_leases WHERE queue <> 'play'")
 			case *e2e.Kafka:
 				return !strings.Contains(strings.Join(b.AllTopics(t).Names(), " "), r.Queue)
 			}

@@ -13,6 +13,9 @@ import (
 func TestTopologyApplyCreatesWhatExplainLists(t *testing.T) {
 	t.Parallel()
 	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+		if tables, ok := b.(*e2e.Postgres); ok {
+			tables.DB = tables.Server.Empty(t)
+		}
 		l := newLab(t, b)
 		explained := runJSON[ops.Explanation](l, 0, "explain", "--process="+b.Transport())
 		if len(explained.Topology) == 0 || explained.Retries[0].Total.Min != 1+2+4+8 {

@@ -3,10 +3,12 @@
     cloudevents_send.py kafka://HOST:PORT TOPIC
     cloudevents_send.py amqp://... ROUTING_KEY [EXCHANGE]
     cloudevents_send.py redis://... LIST
+    cloudevents_send.py file://PATH
 
 A line is {"mode": "binary" or "structured", "attributes": {...}, "data": ...}. Redis
-takes only structured events. "binding" on a line selects another of the SDK's bindings:
-"v1" is its earlier API for Kafka, and "amqp" has the header names of AMQP 1.0.
+and files take only structured events. "binding" on a line selects another of the SDK's
+bindings: "v1" is its earlier API for Kafka, and "amqp" has the header names of
+AMQP 1.0.
 """
 
 import sys
@@ -90,6 +92,11 @@ def to_redis(url: str, key: str) -> None:
             client.lpush(key, JSON.write(event(request)))
 
 
+def to_file(url: str) -> None:
+    with open(url.removeprefix("file://"), "wb") as file:
+        file.writelines(JSON.write(event(request)) + b"\n" for request in requests())
+
+
 def to_kafka(url: str, topic: str) -> None:
     produce(url.removeprefix("kafka://"), topic, kafka_records())
 
@@ -100,6 +107,8 @@ def main(url: str, *destination: str) -> None:
         to_kafka(url, *destination)
     elif scheme == "amqp":
         to_rabbitmq(url, *destination)
+    elif scheme == "file":
+        to_file(url)
     else:
         to_redis(url, *destination)
 

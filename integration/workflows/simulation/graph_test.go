@@ -125,6 +125,7 @@ func TestGraphs(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	provider := trace.NewTracerProvider(trace.WithSpanProcessor(spans))
 	simulate(t, "one trace", "", func(t *testing.T, s *simulation) {
+		spans.Reset() // the full tier runs this once for each store
 		s.custom = func(ctx context.Context, run *workflow.Run) error { return run.Add(ctx, s.steps("c ok q")) }
 		s.work()
 		s.submit("a ok", "b custom", "d ok <a,b")
