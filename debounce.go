@@ -14,7 +14,7 @@ func Debounce(key string, wait time.Duration) PublishOption {
 		if key == "" || wait < time.Millisecond {
 			return fmt.Errorf("a debounced job needs a key and a wait of at least 1ms, not %q and %s", key, wait)
 		}
-		return errors.Join(d.Job.Meta.Set("debounceKey", key), d.Job.Meta.Set("debounceMs", wait.Milliseconds()))
+		return errors.Join(d.Job.Meta.Set("debounceKey", keyText(key)), d.Job.Meta.Set("debounceMs", wait.Milliseconds()))
 	}
 }
 
@@ -37,6 +37,6 @@ func UniqueUntilFinished(key string) PublishOption {
 		if key == "" {
 			return errors.New("the unique key is empty")
 		}
-		return errors.Join(d.Job.Meta.Set("uniqueKey", key), d.Job.Meta.Set("uniqueUntil", "finished"))
+		return errors.Join(d.Job.Meta.Set("uniqueKey", keyText(key)), d.Job.Meta.Set("uniqueUntil", "finished"))
 	}
 }

@@ -3,6 +3,7 @@ package consumer
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -107,6 +108,15 @@ func Deadline(t time.Time) PublishOption { return Meta("deadline", t.UnixMilli()
 // Meta sets a member of the job's meta object, such as a tenant id, to value as JSON.
 func Meta(key string, value any) PublishOption {
 	return func(d *draft) error { return jobrequest.SetMeta(d.Job, key, value) }
+}
+
+// keyText escapes a key that is not UTF-8, such as a hash. JSON would turn all its invalid bytes into
+// one character, and make different keys equal.
+func keyText(key string) string {
+	if utf8.ValidString(key) {
+		return key
+	}
+	return strconv.QuoteToASCII(key)
 }
 
 // check validates the combination of all options.

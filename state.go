@@ -96,7 +96,7 @@ func Unique(key string, window time.Duration) PublishOption {
 		case d.service.Config().State == nil:
 			return errors.New("unique jobs need a state store: " + stateHint)
 		}
-		return errors.Join(d.Job.Meta.Set("uniqueKey", key), d.Job.Meta.Set("uniqueForMs", window.Milliseconds()))
+		return errors.Join(d.Job.Meta.Set("uniqueKey", keyText(key)), d.Job.Meta.Set("uniqueForMs", window.Milliseconds()))
 	}
 }
 
@@ -110,7 +110,7 @@ func IdempotencyKey(key string) PublishOption {
 		case d.process.IdempotencyTTL == 0:
 			return errors.New("the queue ignores idempotency keys: set QueueConfig.IdempotencyTTL, or idempotency in the config file")
 		}
-		return d.Job.Meta.Set("idempotencyKey", key)
+		return d.Job.Meta.Set("idempotencyKey", keyText(key))
 	}
 }
 

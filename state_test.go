@@ -104,6 +104,25 @@ func TestUniqueIdempotentAndScheduledJobs(t *testing.T) {
 	})
 }
 
+func TestKeysThatDifferInInvalidBytesAreDistinct(t *testing.T) {
+	for name, option := range map[string]func(key string) consumer.PublishOption{
+		"unique":         func(key string) consumer.PublishOption { return consumer.Unique(key, time.Hour) },
+		"until finished": consumer.UniqueUntilFinished,
+		"idempotency":    consumer.IdempotencyKey,
+		"debounce":       func(key string) consumer.PublishOption { return consumer.Debounce(key, time.Second) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := runWithState(t, func(c *consumer.Client) {
+				publishTimes(t, c, 1, "keyed", option("\xf4a"))
+				publishTimes(t, c, 1, "keyed", option("\xf5a"))
+			}, consumer.WithQueue("q", consumer.QueueConfig{IdempotencyTTL: time.Hour}))
+			if len(log.ids) != 2 {
+				t.Errorf("%s: %d jobs ran, want 2", name, len(log.ids))
+			}
+		})
+	}
+}
+
 func TestStateAndSQLOptionsAreChecked(t *testing.T) {
 	daily := consumer.WithSchedule(consumer.Schedule{Name: "daily", Cron: "@daily", Type: "t"})
 	for want, options := range map[string][]consumer.Option{
