@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -92,6 +93,26 @@ func TestAReadOnlyDatabaseCountsAsFull(t *testing.T) {
 			if err != nil || (cause != "") != want {
 				t.Errorf("with read-only %s, Full = %q, %v", setting, cause, err)
 			}
+		}
+	})
+}
+
+func TestOwnPoolsPrepareNothingBehindAPooler(t *testing.T) {
+	onServers(t, []testsql.Kind{testsql.PgBouncer}, func(t *testing.T, f *fixture) {
+		config, schema, err := pgxdb.PoolConfig(f.url)
+		must(t, err)
+		config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheStatement
+		pool, err := pgxpool.NewWithConfig(t.Context(), config)
+		must(t, err)
+		defer pool.Close()
+		for range 3 { // each driver would prepare the same names in the pooler's sessions
+			d, err := New(pool, Options{Schema: schema, Lease: time.Hour})
+			must(t, err)
+			closeAtEnd(t, d)
+			f.insert("now()", "job")
+			w := f.worker(d)
+			w.apply(done(w.receive(1)...)...)
+			must(t, w.Close(t.Context()))
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -48,6 +49,9 @@ func openPool(config *pgxpool.Config, size int, schema string) (*pgxdb.DB, error
 	config.MinConns = 0
 	config.MinIdleConns = 0
 	config.ConnConfig.OnNotification = nil // an application's callback would take the driver's notifications
+	if config.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement && config.ConnConfig.DescriptionCacheCapacity > 0 {
+		config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // named statements collide behind a pooler
+	}
 	pool, err := pgxpool.NewWithConfig(context.Background(), config)
 	if err != nil {
 		return nil, err
