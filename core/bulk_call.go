@@ -137,16 +137,43 @@ func (c *bulkCall) runJob(t *task) {
 }
 
 // callHandler calls the handler and hands each entry its result. It halves entries after a panic or
-// Split.
+// Split. If FinishInTx has refused some jobs of a call that failed, it repeats the call for the others.
 func (c *bulkCall) callHandler(entries []*bulkEntry) {
-	results := c.resultsOf(c.invoke(entries), entries)
-	if results == nil {
-		c.callHandler(entries[:len(entries)/2])
-		c.callHandler(entries[len(entries)/2:])
+	end := c.invoke(entries)
+	results := c.resultsOf(end, entries)
+	_, hasOwnResults := onlyBulkErrors(end.err)
+	wasRefused := end.err != nil && !hasOwnResults && slices.ContainsFunc(entries, (*bulkEntry).isRefused)
+	if results != nil && !wasRefused {
+		for i, err := range results {
+			entries[i].result <- err
+		}
+		return
 	}
-	for i, err := range results {
-		entries[i].result <- err
+	rest := endFinished(entries)
+	parts := [][]*bulkEntry{rest}
+	if !wasRefused {
+		parts = [][]*bulkEntry{rest[:len(rest)/2], rest[len(rest)/2:]}
 	}
+	for _, part := range parts {
+		if len(part) > 0 {
+			c.callHandler(part)
+		}
+	}
+}
+
+func (e *bulkEntry) isRefused() bool { return e.task.refusal.Load() != nil }
+
+// endFinished hands out the results that FinishInTx has decided, and returns the other entries.
+func endFinished(entries []*bulkEntry) (rest []*bulkEntry) {
+	for _, entry := range entries {
+		decided, result := entry.task.finishResult()
+		if decided {
+			entry.result <- result
+		} else {
+			rest = append(rest, entry)
+		}
+	}
+	return rest
 }
 
 // resultsOf returns the result of each entry, or nil if they must be split.

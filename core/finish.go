@@ -7,8 +7,15 @@ import (
 	"time"
 )
 
-// finishedTimeout bounds the question whether a handler that has failed had committed before.
-const finishedTimeout = 5 * time.Second
+const (
+	// finishedTimeout bounds the question whether a handler that has failed had committed before.
+	finishedTimeout = 5 * time.Second
+	// keyFinishedDelay gives the finished job of a key the time to be delivered and settled.
+	keyFinishedDelay = 5 * time.Second
+)
+
+// ErrKeyFinished is the error of TxFinisher.FinishIn for a key that another message has finished with.
+var ErrKeyFinished = errors.New("another job with its key has committed, and is not acknowledged yet")
 
 // ExecFunc runs one SQL statement in a transaction of the application.
 type ExecFunc func(ctx context.Context, query string, args ...any) error
@@ -20,7 +27,9 @@ type ExecFunc func(ctx context.Context, query string, args ...any) error
 type TxFinisher interface {
 	// FinishIn marks the message as finished in a transaction. If the source has lost the message, or
 	// it is finished already, FinishIn fails and the transaction cannot commit.
-	FinishIn(ctx context.Context, exec ExecFunc) error
+	// The same holds, with ErrKeyFinished, while the queue has another message that was finished with
+	// this key. The key is that of Stage.WorkKey, or "" for none.
+	FinishIn(ctx context.Context, exec ExecFunc, key string) error
 	// IsFinished reports whether such a transaction has committed.
 	IsFinished(ctx context.Context) (bool, error)
 }
@@ -39,19 +48,54 @@ func FinishInTx(ctx context.Context, exec ExecFunc) error {
 	if !ok {
 		return fmt.Errorf("finish the job: its queue is not in a database: %w", errors.ErrUnsupported)
 	}
+	t.refusal.Store(nil)
 	guard, ok := ctx.Value(reporterKey{}).(interface{ ConfirmRun(context.Context) error })
 	if ok {
 		err := guard.ConfirmRun(ctx)
 		if err != nil {
-			return fmt.Errorf("finish the job: %w", err)
+			return t.refuseFinish(err)
 		}
 	}
 	t.finishing.Store(true)
-	err := finisher.FinishIn(ctx, exec)
+	err := finisher.FinishIn(ctx, exec, t.workKey())
+	if errors.Is(err, ErrKeyFinished) {
+		return t.refuseFinish(Postpone(keyFinishedDelay, err))
+	}
 	if err != nil {
 		return fmt.Errorf("finish the job: %w", err)
 	}
 	return nil
+}
+
+// refuseFinish remembers a cause that is no failure of the handler, and returns the error for it.
+func (t *task) refuseFinish(cause error) error {
+	err := fmt.Errorf("finish the job: %w", cause)
+	t.refusal.Store(&err)
+	return err
+}
+
+// workKey returns that of the first stage that has one for the job.
+func (t *task) workKey() string {
+	for _, x := range t.settings.Extensions {
+		stage := x.Stage
+		if stage != nil && stage.WorkKey != nil && (stage.Applies == nil || stage.Applies(t.job)) {
+			return stage.WorkKey(t.job)
+		}
+	}
+	return ""
+}
+
+// finishResult returns the result of a job whose handler has failed, if FinishInTx decides it: a
+// success after a commit, or the reason why the job could not be finished.
+func (t *task) finishResult() (decided bool, result error) {
+	if t.hasCommitted() {
+		return true, nil
+	}
+	refusal := t.refusal.Load()
+	if refusal == nil {
+		return false, nil
+	}
+	return true, *refusal
 }
 
 // hasCommitted reports whether the handler of t has finished its job in a transaction. If the broker

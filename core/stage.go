@@ -49,6 +49,10 @@ type Stage struct {
 	// bulk call whose jobs have waited, possibly during Complete for the same tickets. After an
 	// error the call waits.
 	Recheck func(context.Context, []*Ticket) error
+	// WorkKey returns what is equal for the jobs of which the stage lets only one succeed. After a
+	// crash, the stage learns late of a job that FinishInTx has finished. Until then, FinishInTx
+	// refuses the other jobs of its key. The earliest stage with this function counts.
+	WorkKey func(*Job) string
 	// Cancelled reports which of the retries that a RetryHolder keeps are cancelled.
 	Cancelled func(context.Context, []*Ticket) []bool
 }

@@ -226,8 +226,11 @@ func (w *worker) endMember(r *run, t *task, err error) {
 func (w *worker) decideResult(t *task, err error, limit time.Duration) {
 	cause := t.ctx.cause()
 	t.ctx.cancel(nil)
-	if err != nil && t.hasCommitted() {
-		err = nil
+	if err != nil {
+		decided, result := t.finishResult()
+		if decided {
+			err = result
+		}
 	}
 	injected := fault.At(fault.EngineHandled)
 	if injected != nil {

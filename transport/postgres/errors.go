@@ -13,7 +13,10 @@ import (
 	"github.com/goconsumer/consumer/internal/tlsdial"
 )
 
-const codeLockTimeout = "55P03"
+const (
+	codeLockTimeout     = "55P03"
+	codeUniqueViolation = "23505"
+)
 
 // wrap adds the operation and the server to err, which may be nil. A running source uses only wrap and
 // keeps retrying, because a grant or a certificate may be in the middle of a change.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
@@ -86,6 +87,7 @@ type claimedRow struct {
 	lease    *lease // its id is the row's owner
 	claim    int64
 	level    int16
+	marked   atomic.Bool // FinishIn has succeeded, in a transaction that may not have committed
 
 	// The engine has a delivery in only one Settle or Isolate at a time, which owns these fields.
 	inDoubt bool // a settlement has failed in a way that leaves open whether it was applied

@@ -13,7 +13,7 @@ import (
 // Each statement changes a row only under the claim of its delivery, so a repeat changes nothing.
 // A requeued row keeps the claim, as evidence for such a repeat.
 const (
-	deleteDone = `DELETE FROM {schema}.consumer_jobs WHERE ` + isClaimed + ` RETURNING id, claim`
+	deleteDone = `DELETE FROM {schema}.consumer_jobs WHERE ` + isClaimed + ` RETURNING id, claim, finished`
 
 	retryRow = `UPDATE {schema}.consumer_jobs SET owner = NULL, crashes = 0, reviewed = true,
 			body = coalesce($3, body), direct = direct AND $3 IS NULL, priority = $4,
@@ -38,6 +38,8 @@ type settlement struct {
 	refusal error // why it was not tried
 	changed int64 // 1 if it was applied
 	result  error
+
+	wasFinished bool // the row that it has deleted
 }
 
 // Settle applies the batch in one transaction, or in several if it is large.
@@ -97,6 +99,7 @@ func (s *source) settle(items []*settlement) {
 		return
 	}
 	s.explain(ctx, slices.DeleteFunc(slices.Clone(items), func(item *settlement) bool { return item.changed > 0 }))
+	s.warnOfRollbacks(items)
 	requeued := false
 	for _, item := range items {
 		if item.result == nil || errors.Is(item.result, core.ErrStale) {
@@ -186,12 +189,14 @@ func deleteStatement(items []*settlement) pgsql.Statement {
 		byKey[key{id: item.row.id, claim: item.row.claim}] = item
 	}
 	var deleted key
-	columns := []any{&deleted.id, &deleted.claim}
+	var finished bool
+	columns := []any{&deleted.id, &deleted.claim, &finished}
 	ids, claims := keysOf(rowsOf(items))
 	return query(func(row pgsql.Row) error {
 		err := row.Scan(columns...)
 		if err == nil {
 			byKey[deleted].changed = 1
+			byKey[deleted].wasFinished = finished
 		}
 		return err
 	}, deleteDone, ids, claims)

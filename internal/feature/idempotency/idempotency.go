@@ -25,7 +25,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
 			k := &keys{store, p.Name, p.IdempotencyTTL}
-			return core.Extension{Stage: &core.Stage{Admit: k.admit, Release: k.release, Complete: k.complete}, Listener: k.listen}
+			stage := &core.Stage{Admit: k.admit, Release: k.release, Complete: k.complete, WorkKey: k.keyOf}
+			return core.Extension{Stage: stage, Listener: k.listen}
 		})
 	}}, nil
 }
@@ -37,9 +38,12 @@ type keys struct {
 	ttl     time.Duration
 }
 
+func (k *keys) keyOf(job *core.Job) string {
+	return state.Key("idempotency", k.process, cmp.Or(state.MetaText(job, "idempotencyKey"), job.ID))
+}
+
 func (k *keys) claim(job *core.Job) state.Claim {
-	key := cmp.Or(state.MetaText(job, "idempotencyKey"), job.ID)
-	return state.Claim{Key: state.Key("idempotency", k.process, key), Owner: state.NewOwner(), JobID: job.ID}
+	return state.Claim{Key: k.keyOf(job), Owner: state.NewOwner(), JobID: job.ID}
 }
 
 func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
@@ -86,6 +90,9 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
 		end := ticket.Completion()
+		if !held && ticket.Delivery().Finished && end.Outcome == core.OutcomeSuccess { // a late cancellation has kept it from its key
+			claim, held = new(k.claim(ticket.Job())), true
+		}
 		switch {
 		case !held:
 			continue

@@ -34,9 +34,12 @@ type stage struct {
 func (s stage) hooks() *core.Stage {
 	return &core.Stage{
 		Applies: isStep, Admit: s.admit, Release: s.release, Commit: s.commit, Complete: s.complete,
-		Recheck: s.recheck, Cancelled: s.cancelled,
+		Recheck: s.recheck, Cancelled: s.cancelled, WorkKey: workKey,
 	}
 }
+
+// workKey is equal for a step's job and the copies that the audit publishes.
+func workKey(job *core.Job) string { return fmt.Sprint(job.ID, " ", jobRefOf(job).revision) }
 
 func (s stage) runOf(ticket *core.Ticket) *Run {
 	if ticket.Value == nil {

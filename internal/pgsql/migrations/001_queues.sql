@@ -12,6 +12,7 @@ CREATE TABLE IF NOT EXISTS consumer_jobs (
     reviewed boolean NOT NULL DEFAULT false, -- hosts have applied unique keys, debounce and tracking
     held     boolean NOT NULL DEFAULT false, -- it may have such a key, so it waits for its review
     finished boolean NOT NULL DEFAULT false, -- its handler has committed; only the acknowledgement is left
+    work_key bytea,                          -- of a finished job: a hash of its idempotency key or workflow step
     queue    text COLLATE "C" NOT NULL,
     body     bytea NOT NULL                  -- read it with convert_from(body, 'UTF8')
 ) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 10000);
@@ -75,12 +76,18 @@ CREATE OR REPLACE TRIGGER consumer_jobs_hold BEFORE INSERT ON consumer_jobs
     FOR EACH ROW WHEN (NOT NEW.reviewed AND position('"uniqueKey"'::bytea IN NEW.body) + position('"debounceKey"'::bytea IN NEW.body) > 0)
     EXECUTE FUNCTION consumer_jobs_hold();
 
+-- The state store learns of a commit only afterwards. Until then, no other job with the key may commit.
+CREATE UNIQUE INDEX IF NOT EXISTS consumer_jobs_work_key ON consumer_jobs (work_key) WHERE work_key IS NOT NULL;
+
 -- Marks a running job in its handler's transaction. The error keeps that from committing a second run.
-CREATE OR REPLACE FUNCTION consumer_finish_job(jobs regclass, id bigint, claim bigint) RETURNS void LANGUAGE plpgsql AS $$
+-- A scan of the table would make all serializable transactions that finish jobs conflict.
+CREATE OR REPLACE FUNCTION consumer_finish_job(jobs regclass, id bigint, claim bigint, work_key bytea) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     marked bigint;
 BEGIN
-    EXECUTE format('UPDATE %s SET finished = true WHERE id = $1 AND claim = $2 AND owner <> 0 AND NOT finished', jobs) USING id, claim;
+    EXECUTE format('UPDATE %s SET finished = true, work_key = $3 WHERE id = $1 AND claim = $2 AND owner <> 0 AND NOT finished', jobs)
+        USING id, claim, nullif(work_key, '');
     GET DIAGNOSTICS marked = ROW_COUNT;
     IF marked = 0 THEN
         RAISE EXCEPTION 'the job is finished already, or this worker has lost it' USING ERRCODE = 'object_not_in_prerequisite_state';

@@ -17,6 +17,10 @@ func postgresMutants() []mutant {
 			old: "	d.Finished = r.finished\n", new: "",
 		},
 		{
+			bug: "PostgreSQL: a copy of a finished job commits", file: "core/finish.go", pkg: pkg, test: "TestAWorkflowStepCommitsOnceThroughACrash",
+			old: "exec, t.workKey())", new: `exec, "")`,
+		},
+		{
 			bug: "PostgreSQL: a finished job becomes a dead letter", file: "transport/postgres/deadletters_write.go", pkg: pkg,
 			test: "TestAJobThatCommitsAfterItsLastAttemptWasAbandonedIsNoDeadLetter",
 			old:  " AND NOT finished RETURNING", new: " RETURNING",
