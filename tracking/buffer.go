@@ -6,12 +6,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const (
 	// writeDelay lets the start, reports and end of a short job merge into one write.
-	writeDelay      = 25 * time.Millisecond
+	writeDelay = 25 * time.Millisecond
+	// mergeDelay is the same for a job that has ended and waits for a store that is behind.
+	mergeDelay      = time.Second
 	writeRetryDelay = 500 * time.Millisecond
 	writeBatch      = 512
 	writeBatchBytes = 1 << 20
@@ -83,15 +86,19 @@ func (t *Tracker) reserveLocked(u *update, size int) bool {
 	return true
 }
 
-func (t *Tracker) backlog() (updates, bytes int) {
+func (t *Tracker) backlog() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.buffer.updates), t.buffer.bytes
+	return len(t.buffer.updates)
 }
 
-// awaitRoom keeps a large batch from overflowing the buffer while the store works.
+// awaitRoom keeps a large batch from overflowing the buffer while the store works. It starts no small
+// write, which would free little of a buffer that open updates have filled.
 func (t *Tracker) awaitRoom(ctx context.Context) {
-	if _, bytes := t.backlog(); bytes >= bufferHigh {
+	t.mu.Lock()
+	isFull := t.buffer.bytes >= bufferHigh && t.buffer.hasFullBatch()
+	t.mu.Unlock()
+	if isFull {
 		t.flushIfHealthy(ctx)
 	}
 }
@@ -121,7 +128,7 @@ func (t *Tracker) writeLoop() {
 		t.mu.Unlock()
 		wait.Sleep(t.running, writeDelay)
 		t.mu.Lock()
-		t.buffer.queueAll(&t.buffer.ageing)
+		t.queueAgedLocked()
 		t.mu.Unlock()
 		for t.flushQueued(t.running) != nil {
 			if !wait.Sleep(t.running, writeRetryDelay) {
@@ -129,6 +136,22 @@ func (t *Tracker) writeLoop() {
 			}
 		}
 	}
+}
+
+// queueAgedLocked queues the updates that have waited for writeDelay. While the store is behind, it keeps
+// those of ended jobs open for their outcome: a second write for each would put the store further behind.
+func (t *Tracker) queueAgedLocked() {
+	b, now := &t.buffer, time.Now()
+	canMerge := len(b.updates) > 0 && b.bytes < bufferMax/2
+	for _, u := range b.ageing {
+		if canMerge && !u.queued && u.awaitsOutcome(now) {
+			b.open = append(b.open, u)
+			notify.Wake(t.wake)
+		} else {
+			b.queue(u)
+		}
+	}
+	b.ageing = nil
 }
 
 // Flush returns once everything that this tracker has observed so far is stored.
@@ -198,14 +221,27 @@ func (t *Tracker) writeUnlocked(ctx context.Context, batch []*update, size int) 
 	return err
 }
 
-// take freezes and returns the oldest updates.
-func (b *buffer) take() (batch []*update, size int) {
+// next returns the oldest updates that fit into one write.
+func (b *buffer) next() (batch []*update, size int) {
 	n := 0
 	for ; n < min(len(b.updates), writeBatch) && size < writeBatchBytes; n++ {
-		b.updates[n].taken = true
 		size += b.updates[n].size
 	}
 	return b.updates[:n], size
+}
+
+func (b *buffer) hasFullBatch() bool {
+	batch, size := b.next()
+	return len(batch) == writeBatch || size >= writeBatchBytes
+}
+
+// take freezes and returns the next batch.
+func (b *buffer) take() (batch []*update, size int) {
+	batch, size = b.next()
+	for _, u := range batch {
+		u.taken = true
+	}
+	return batch, size
 }
 
 var errSlow = errors.New("the store answers too slowly")
@@ -231,7 +267,7 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 			t.options.apply(n, u, now)
 		}
 	})
-	waiting, _ := t.backlog()
+	waiting := t.backlog()
 	switch {
 	case ctx.Err() != nil: // says nothing about the store
 	case err == nil && waiting > len(batch) && time.Since(now) > storeTimeout/2:

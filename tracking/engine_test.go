@@ -287,3 +287,22 @@ func TestSlowStoreHoldsUpJobsOnlyForAWhile(t *testing.T) {
 		})
 	}
 }
+
+func TestAJobThatEndsDuringASlowWriteNeedsOneWrite(t *testing.T) {
+	work := map[string]time.Duration{"first": writeDelay / 4, "later": writeDelay / 2}
+	withSystem(t, Options{}, func(_ context.Context, job *core.Job) error {
+		time.Sleep(work[job.ID])
+		return nil
+	}, func(t *testing.T, s *system) {
+		for id := range work {
+			s.broker.Push("q", newJob(id, "t", "{}").Append(nil))
+		}
+		synctest.Wait()
+		equal(t, "started jobs", s.calls.Load(), 2)
+		s.latency.Store(int64(8 * writeDelay))
+		s.after(5*time.Second, "later", StateComplete)
+		s.host.mu.Lock()
+		defer s.host.mu.Unlock()
+		equal(t, "updates written", s.host.buffer.written, 2)
+	})
+}

@@ -44,7 +44,7 @@ func (r *run) updateLocked() *update {
 	if r.pending == nil || r.pending.taken {
 		r.version++
 		r.pending = &update{
-			subject: r.subject, at: r.started, ran: r.ctx != nil,
+			subject: r.subject, at: r.started, ran: r.ctx != nil, handler: r.ctx,
 			attempt: Attempt{Number: r.job.Attempt, Worker: r.tracker.worker, StartedAt: r.started, version: r.version},
 		}
 		if !r.tracker.openLocked(r.pending) {

@@ -2,6 +2,7 @@ package tracking
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -46,6 +47,8 @@ type update struct {
 	heldBy  string    // why the job was postponed although it is due
 	runAt   time.Time // end of the delay that follows
 
+	handler context.Context // of the job's run; nil without one
+
 	size           int // bytes counted against the buffer
 	queued         bool
 	foundCancelled bool // set by the write
@@ -53,6 +56,11 @@ type update struct {
 }
 
 func (u *update) isPublish() bool { return !u.ran && u.attempt.Outcome == "" }
+
+// awaitsOutcome reports whether the update is of a short run that has ended.
+func (u *update) awaitsOutcome(now time.Time) bool {
+	return u.handler != nil && now.Sub(u.at) < mergeDelay && u.handler.Err() != nil
+}
 
 // apply merges an update into an entry. Updates arrive late, twice and out of order, so it first
 // finds the publish that the update is about, or adds it. Only an update of the publish that the
