@@ -71,6 +71,8 @@ func headlines(reports map[string]*report) string {
 	for _, h := range []struct{ title, family, row, ours, peer string }{
 		{"Redis", "redis", "drain noop c64", bare, asynqName},
 		{"Redis, with tracking", "tracking", "drain noop c64", trackedWorker, asynqRetained},
+		{"PostgreSQL", "postgres", "drain noop c64", bare, riverName},
+		{"PostgreSQL, with tracking", "postgres", "drain noop c64", trackedWorker, riverName},
 		{"RabbitMQ", "amqp", "quorum noop c64", bare, watermillAMQP},
 		{"Kafka", "kafka", "drain noop c64", bare, watermillSarama},
 	} {

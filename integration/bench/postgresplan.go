@@ -19,7 +19,7 @@ func postgresFamily() family {
 		contenders: append([]contender{riverQueue(), postgresEngine(), postgresTracked()}, postgresFeatures()...),
 		rows: []row{
 			{trial{Row: noop, Kind: "table", Jobs: 100_000, Concurrency: 64}, []string{riverName, bare, trackedWorker, withIdempotency, withConcurrencyKey, withFinish}},
-			{trial{Row: wide, Kind: "table", Jobs: 100_000, Concurrency: 2000}, both},
+			{trial{Row: wide, Kind: "table", Jobs: 100_000, Concurrency: 2000}, []string{riverName, bare, trackedWorker}},
 			{trial{Row: io5, Kind: "table", Jobs: 20_000, Concurrency: 64, Sleep: 5 * time.Millisecond}, both},
 			{trial{Row: snapshot, Kind: "snapshot", Jobs: 100_000, Concurrency: 64}, both},
 			{trial{Row: delayed, Kind: "behind delayed", Jobs: 100_000, Concurrency: 64}, []string{bare}},
@@ -43,6 +43,8 @@ func postgresFamily() family {
 		targets: []target{
 			{what: "drain noop / river", row: noop, value: rate, over: &divisor{noop, riverName}, least: 2.5, goal: 3.3},
 			{what: "tracked noop / river", row: noop, who: trackedWorker, value: rate, over: &divisor{noop, riverName}, least: 1, goal: 1},
+			{what: "2,000 slots / river", row: wide, value: rate, over: &divisor{wide, riverName}, least: 2.5, goal: 3.3},
+			{what: "tracked, 2,000 slots / river", row: wide, who: trackedWorker, value: rate, over: &divisor{wide, riverName}, least: 1, goal: 1},
 			{what: "commit to start p50 / river", row: commit, value: "p50_ms", over: &divisor{commit, riverName}, atMost: true, least: 1, goal: 1},
 			{what: "held snapshot / none", row: snapshot, value: rate, over: &divisor{noop, bare}, least: 0.8, goal: 1},
 			{what: "1M delayed / none", row: delayed, value: rate, over: &divisor{noop, bare}, least: 0.8, goal: 1},
