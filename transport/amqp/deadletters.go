@@ -96,6 +96,9 @@ func (l *DeadLetters) isCertainlyEmpty(ctx context.Context) (empty bool) {
 		}
 		q, err := l.state(c)
 		empty = q.Messages == 0 && q.Consumers == 0
+		if empty && err == nil && q.Name != "" {
+			_, _, err = l.readable(ctx, c) // the count of a stream lags
+		}
 		if broker.OnChannel(c, broker.UnlockQueue(lock)) != nil {
 			c.Kill() // which frees the lock
 		}
