@@ -289,20 +289,28 @@ func TestSlowStoreHoldsUpJobsOnlyForAWhile(t *testing.T) {
 }
 
 func TestAJobThatEndsDuringASlowWriteNeedsOneWrite(t *testing.T) {
-	work := map[string]time.Duration{"first": writeDelay / 4, "later": writeDelay / 2}
+	work := map[string]time.Duration{"first": writeDelay * 3 / 4, "later": writeDelay * 5 / 4}
+	// This lets the write loop go first when the slow write ends.
+	pause := core.Extension{Stage: &core.Stage{Commit: func(context.Context, []*core.Ticket) error {
+		time.Sleep(writeDelay / 8)
+		return nil
+	}}}
 	withSystem(t, Options{}, func(_ context.Context, job *core.Job) error {
 		time.Sleep(work[job.ID])
 		return nil
 	}, func(t *testing.T, s *system) {
+		// The write loop sleeps for this job, so the next two age together.
+		s.broker.Push("q", newJob("quick", "t", "{}").Append(nil))
+		time.Sleep(writeDelay / 2)
 		for id := range work {
 			s.broker.Push("q", newJob(id, "t", "{}").Append(nil))
 		}
 		synctest.Wait()
-		equal(t, "started jobs", s.calls.Load(), 2)
+		equal(t, "started jobs", s.calls.Load(), 3)
 		s.latency.Store(int64(8 * writeDelay))
 		s.after(5*time.Second, "later", StateComplete)
 		s.host.mu.Lock()
 		defer s.host.mu.Unlock()
-		equal(t, "updates written", s.host.buffer.written, 2)
-	})
+		equal(t, "updates written", s.host.buffer.written, 3)
+	}, pause)
 }
