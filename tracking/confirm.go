@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const (
@@ -13,6 +14,7 @@ const (
 	// confirmInTxTimeout is short, because open transactions can hold all connections of a pooler.
 	confirmInTxTimeout = 500 * time.Millisecond
 	unconfirmedDelay   = time.Second
+	lockPollInterval   = 20 * time.Millisecond
 )
 
 var errBeingReplaced = errors.New("the job is being republished")
@@ -69,7 +71,23 @@ func (r *run) readAfterStart(ctx context.Context, timeout time.Duration) (*entry
 		return nil, err
 	}
 	n, err := t.store.read(ctx, r.job.ID)
-	return n, storeError(err)
+	if err != nil {
+		return nil, storeError(err)
+	}
+	return t.awaitUnlock(ctx, n), nil
+}
+
+// awaitUnlock returns the latest state of an entry that it could read. The new publish of a Republish
+// often starts a moment before the lock ends, and need not be postponed for that.
+func (t *Tracker) awaitUnlock(ctx context.Context, n *entry) *entry {
+	for n.isLocked(time.Now()) && wait.Sleep(ctx, lockPollInterval) {
+		later, err := t.store.read(ctx, n.id)
+		if err != nil {
+			break
+		}
+		n = later
+	}
+	return n
 }
 
 func (n *entry) isLocked(now time.Time) bool {

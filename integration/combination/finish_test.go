@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
@@ -94,6 +95,10 @@ func (h *history) addCommits(identities []string) {
 			p.runs[len(p.runs)-1].Result = "SUCCESS"
 		}
 	}
+}
+
+func isUnconfirmed(errorText string) bool {
+	return strings.Contains(errorText, "being republished") || strings.Contains(errorText, "tracking store")
 }
 
 // commitsAreFinal holds despite crashes and outages.

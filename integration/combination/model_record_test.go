@@ -78,6 +78,10 @@ func (m model) attemptsMatchRuns(record tracking.Job, publishes []*publish) {
 		if m.handlerLag > 0 && slices.Contains([]core.Outcome{"", tracking.OutcomeLost, core.OutcomeReleased, core.OutcomeDiscarded}, attempt.Outcome) {
 			most++
 		}
+		// A run that the store cannot confirm in time is postponed before its handler starts.
+		if slices.Contains(m.types, finishingType) && attempt.Outcome == core.OutcomeDeferred && isUnconfirmed(attempt.Error) {
+			most++
+		}
 	}
 	const kept = 25
 	if n := len(record.Attempts); n < min(len(starts), kept) || n > most {

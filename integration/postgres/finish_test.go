@@ -89,6 +89,36 @@ func TestAJobThatIsRescheduledAsItStartsCommitsOnce(t *testing.T) {
 	})
 }
 
+func TestARetriedJobThatStartsAtOnceIsNotPostponed(t *testing.T) {
+	each(t, func(t *testing.T, l lab) {
+		driver, err := postgres.Open(l.URL(), postgres.Options{})
+		must(t, err)
+		defer driver.Close(t.Context())
+		tracker := tracking.New(tracking.NewPostgresStore(driver), tracking.Options{})
+		defer tracker.Close(t.Context())
+		l.work()
+		first := l.Publish(`--payload={"commit":true}`) // from then on, the process confirms its runs
+		l.AwaitState("complete", first)
+		id := l.Publish(`--payload={"commit":true}`, "--delay=1h")
+		must(t, tracker.Republish(t.Context(), id, func(ctx context.Context, _ tracking.Job, next *core.Job) error {
+			l.insert(string(next.Append(nil)), 0)
+			tracker.Published(ctx, "play", core.Outgoing{Job: next})
+			e2e.Eventually(t, limit, "the new job has started", func() bool {
+				record, err := tracker.Get(ctx, id)
+				return err == nil && len(record.Attempts) > 0
+			})
+			time.Sleep(100 * time.Millisecond) // for the worker to see the lock
+			return nil
+		}))
+		l.AwaitState("complete", id)
+		record, err := tracker.Get(t.Context(), id)
+		must(t, err)
+		if len(record.Attempts) != 1 {
+			t.Errorf("the attempts are %+v, want one", record.Attempts)
+		}
+	})
+}
+
 // runHandler runs a worker in this program, whose one job has one attempt.
 func (l lab) runHandler(timeout time.Duration, handler func(context.Context, *pgxpool.Pool) error) {
 	t := l.T
@@ -145,14 +175,25 @@ func TestAWorkerThatHasLostItsJobCannotCommit(t *testing.T) {
 
 func TestAJobThatCommitsAfterItsLastAttemptWasAbandonedIsNoDeadLetter(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "")
-	l.runHandler(time.Second, func(ctx context.Context, pool *pgxpool.Pool) error {
-		return finish(ctx, pool, func() {
-			<-ctx.Done()
-			time.Sleep(time.Second) // beyond the grace period
+	const waiting = `SELECT EXISTS (SELECT FROM pg_stat_activity
+		WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%consumer_dead_jobs%')`
+	for name, late := range map[string]time.Duration{"while the worker waits for the row": 0, "after it has given up": time.Second} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "")
+			l.runHandler(time.Second, func(ctx context.Context, pool *pgxpool.Pool) error {
+				return finish(ctx, pool, func() {
+					// The worker waits only briefly, so a busy machine can miss it.
+					seen := false
+					for end := time.Now().Add(10 * time.Second); !seen && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+						pool.QueryRow(t.Context(), waiting).Scan(&seen)
+					}
+					time.Sleep(late)
+				})
+			})
+			l.AwaitEmpty("play", time.Minute)
+			l.wantEffects("job")
+			e2e.SameIDs(t, "dead letters", l.Lab.Contents("play").Dead, nil)
 		})
-	})
-	l.AwaitEmpty("play", time.Minute)
-	l.wantEffects("job")
-	e2e.SameIDs(t, "dead letters", l.Lab.Contents("play").Dead, nil)
+	}
 }
