@@ -34,6 +34,10 @@ func Build(name, pkg string, flags ...string) Binary {
 			return "", err
 		}
 		out := filepath.Join(root, ".build", "e2e", name)
+		if overlay := os.Getenv("CONSUMER_MUTANT_OVERLAY"); overlay != "" { // see internal/testenv/mutants
+			out = filepath.Join(filepath.Dir(overlay), name)
+			flags = append(flags, "-overlay="+overlay)
+		}
 		lock, err := lockFile(out + ".lock")
 		if err != nil {
 			return "", err

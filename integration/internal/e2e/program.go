@@ -45,6 +45,9 @@ func (l *Lab) launch(stdout io.Writer, binary Binary, env []string, args ...stri
 	p.Cmd = exec.Command(path, append([]string{"--config", l.ConfigFile}, args...)...)
 	p.Cmd.Dir = l.Dir
 	p.Cmd.Env = append([]string{"LEDGER=" + l.LedgerFile, "STARTED=" + l.started, "PATH=" + os.Getenv("PATH")}, env...)
+	if mutant := os.Getenv("CONSUMER_MUTANT"); mutant != "" {
+		p.Cmd.Env = append(p.Cmd.Env, "CONSUMER_MUTANT="+mutant)
+	}
 	p.Cmd.Stdout, p.Cmd.Stderr = &p.Stdout, &p.Stderr
 	if stdout != nil {
 		p.Cmd.Stdout = stdout

@@ -27,7 +27,7 @@ func postgresMutants() []mutant {
 		},
 		{
 			bug: "PostgreSQL: a job commits while it is rescheduled", file: "tracking/confirm.go", pkg: pkg, test: "TestAJobThatIsRescheduledAsItStartsCommitsOnce",
-			old: "n.isLocked(time.Now())", new: "n.isLocked(time.Now().Add(time.Hour))",
+			old: "if n.isLocked(time.Now())", new: "if n.isLocked(time.Now().Add(time.Hour))",
 		},
 		{
 			bug: "PostgreSQL: rules use a row that they read before their lock", file: "internal/table/postgres.go", pkg: "./internal/table", test: "TestPostgres",

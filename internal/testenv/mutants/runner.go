@@ -21,6 +21,9 @@ type runner struct {
 	results   sync.Map          // see once
 }
 
+// binary is a test binary and the overlay from which it was built.
+type binary struct{ path, overlay string }
+
 // once returns the result of the first call of f with this key.
 func once[T any](r *runner, key string, f func() (T, error)) (T, error) {
 	first, _ := r.results.LoadOrStore(key, sync.OnceValues(f))
@@ -30,7 +33,7 @@ func once[T any](r *runner, key string, f func() (T, error)) (T, error) {
 // try returns nil if the mutant's test passes without it and fails with it. The full tier
 // runs only if the default tier, which has fewer broker variants, misses the mutant.
 func (r *runner) try(e edit) error {
-	clean, err := once(r, e.pkg, func() (string, error) { return r.build(e.pkg, r.switched) })
+	clean, err := once(r, e.pkg, func() (binary, error) { return r.build(e.pkg, r.switched) })
 	mutated := clean
 	if err == nil && e.branch == "" {
 		mutated, err = r.build(e.pkg, map[string]string{e.path: e.mutate(e.source)})
@@ -59,29 +62,34 @@ func (r *runner) try(e edit) error {
 	return errSurvived
 }
 
-// build compiles a package's tests with some files replaced and returns the binary's path.
-func (r *runner) build(pkg string, files map[string]string) (string, error) {
+// build compiles a package's tests with some files replaced.
+func (r *runner) build(pkg string, files map[string]string) (binary, error) {
 	r.building.Lock()
 	defer r.building.Unlock()
 	dir, err := os.MkdirTemp(r.dir, "")
 	if err != nil {
-		return "", err
+		return binary{}, err
 	}
 	overlay, err := writeOverlay(dir, files)
 	if err != nil {
-		return "", err
+		return binary{}, err
 	}
-	binary := filepath.Join(dir, "mutant.test")
-	cmd := exec.Command("go", "-C", r.root, "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay="+overlay, "-o", binary, pkg)
+	path := filepath.Join(dir, "mutant.test")
+	cmd := exec.Command("go", "-C", r.root, "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay="+overlay, "-o", path, pkg)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s: %w\n%s", pkg, err, out)
+		return binary{}, fmt.Errorf("build %s: %w\n%s", pkg, err, out)
 	}
-	return binary, nil
+	return binary{path: path, overlay: overlay}, nil
 }
 
-func (r *runner) test(binary string, e edit, timeout time.Duration, env ...string) error {
-	cmd := exec.Command(binary, "-test.failfast", "-test.timeout="+timeout.String(), "-test.run="+anchored(e.test))
+func (r *runner) test(b binary, e edit, timeout time.Duration, env ...string) error {
+	cmd := exec.Command(b.path, "-test.failfast", "-test.timeout="+timeout.String(), "-test.run="+anchored(e.test))
 	cmd.Dir, cmd.Env = filepath.Join(r.root, e.pkg), append(os.Environ(), env...)
+	// Programs that the test builds get the switched sources too. Those of any other mutant would be
+	// built within its time limit, and a timeout counts as caught.
+	if e.branch != "" {
+		cmd.Env = append(cmd.Env, "CONSUMER_MUTANT_OVERLAY="+b.overlay)
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
