@@ -138,15 +138,17 @@ func TestDelayedJobsRunSoonAfterALongOutage(t *testing.T) {
 	p := l.Start(e2e.Worker, nil, "run", "--process=play")
 	l.Push("play", "play.job", 0, 100, func(int) string { return "{}" })
 	e2e.Eventually(t, 10*time.Second, "the worker is at work", func() bool { return len(l.ReadLedger()) == 100 })
-	for i := range 20 {
+	delayed := make([]string, 20)
+	for i := range delayed {
+		delayed[i] = fmt.Sprintf("late-%d", i)
 		due := float64(l.Now().Add(3 * time.Second).UnixMilli())
-		l.Client.ZAdd(t.Context(), "dq:delay:{play}", redis.Z{Score: due, Member: e2e.Envelope(fmt.Sprintf("late-%d", i), "play.job", "{}")})
+		l.Client.ZAdd(t.Context(), "dq:delay:{play}", redis.Z{Score: due, Member: e2e.Envelope(delayed[i], "play.job", "{}")})
 	}
 	server.Stop()
 	<-time.After(6 * time.Second) // the pauses between its tries have grown
 	server.Restart()
 	back := time.Now()
-	e2e.Eventually(t, 10*time.Second, "the delayed jobs have run", func() bool { return len(l.ReadLedger()) == 120 })
+	l.AwaitSuccess(10*time.Second, delayed...)
 	if took := time.Since(back); took > 5*time.Second {
 		t.Errorf("they ran %s after the server was back", took)
 	}

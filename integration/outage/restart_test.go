@@ -117,11 +117,13 @@ func TestABrokerThatIsAwayIsWaitedForAndOneThatIsGoneForGoodEndsTheWorker(t *tes
 
 func isWaitedFor(t *testing.T, b e2e.Private) {
 	l := e2e.NewAdmin(t, b)
-	l.Push("play", "play.job", 0, 1, func(int) string { return "{}" })
+	// The test waits for jobs by id, because one runs again if the broker stops before its acknowledgement.
+	push := func(n int) string { return l.Push("play", "play.job", n, 1, func(int) string { return "{}" })[0] }
+	first := push(0)
 	p := l.Start(e2e.Worker, nil, "run", "--process=play")
 	addr := p.AdminAddr()
 	e2e.AwaitReadiness(t, addr, http.StatusOK, 20*time.Second)
-	e2e.Eventually(t, 10*time.Second, "the worker works", func() bool { return len(l.ReadLedger()) == 1 })
+	l.AwaitSuccess(10*time.Second, first)
 
 	b.Stop()
 	if body := e2e.AwaitReadiness(t, addr, http.StatusServiceUnavailable, 5*time.Second); !strings.Contains(body, "play") {
@@ -140,15 +142,13 @@ func isWaitedFor(t *testing.T, b e2e.Private) {
 	}
 	b.Restart(t)
 	e2e.AwaitReadiness(t, addr, http.StatusOK, 10*time.Second)
-	l.Push("play", "play.job", 1, 1, func(int) string { return "{}" })
-	e2e.Eventually(t, 10*time.Second, "the worker works again", func() bool { return len(l.ReadLedger()) == 2 })
+	l.AwaitSuccess(10*time.Second, push(1))
 	p.Stop(10 * time.Second)
 
 	l.Edit("admin: {", "#")
 	// The limit also covers the first subscription, which is slow on a broker that has just restarted.
 	p = l.Start(e2e.Worker, nil, "run", "--process=play", "--give-up-after=15s")
-	l.Push("play", "play.job", 2, 1, func(int) string { return "{}" })
-	e2e.Eventually(t, 20*time.Second, "the next worker works", func() bool { return len(l.ReadLedger()) == 3 })
+	l.AwaitSuccess(20*time.Second, push(2))
 	b.Kill()
 	if code := p.Wait(25 * time.Second); code != 69 {
 		t.Errorf("exit code %d, want 69:\n%s", code, p.Stderr.Tail())
