@@ -61,5 +61,5 @@ func TestStatusNamesTheServerThatIsFullOrHangs(t *testing.T) {
 	defer store.Resume()
 	l.Server.Pause()
 	defer l.Server.Resume()
-	expectStatus(l, "", 1, "the state store is down", "the tracking store is down", "the broker of transport redis is down", "Not checked:")
+	expectStatus(l, "", 1, "the state store is down", "the tracking store is down", "the broker of transport redis is unavailable", "Not checked:")
 }

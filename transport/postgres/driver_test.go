@@ -85,6 +85,20 @@ func TestAServerThatIsDownOrReadOnlyIsUnavailable(t *testing.T) {
 	})
 }
 
+func TestACountNamesTheLockThatBlocksIt(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		migration := f.begin()
+		migration.exec(`LOCK TABLE {schema}.consumer_jobs`)
+		_, err := d.Inspect(t.Context(), f.binding)
+		if !errors.Is(err, core.ErrUnavailable) || !strings.Contains(err.Error(), "another session has locked the tables") {
+			t.Errorf("got %v, want ErrUnavailable that names the lock", err)
+		}
+		migration.rollback()
+		checkStats(t, d, f.binding, "0 ready, 0 delayed, 0 in flight, 0 dead")
+	})
+}
+
 func TestAReadOnlyDatabaseCountsAsFull(t *testing.T) {
 	onServers(t, directKinds, func(t *testing.T, f *fixture) {
 		for setting, want := range map[string]bool{"on": true, "off": false} {

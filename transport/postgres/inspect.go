@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"fmt"
 	"math"
 
 	"github.com/goconsumer/consumer/core"
@@ -13,6 +14,9 @@ const (
 	exactCounts = 100_000
 	// samplePages is the number of pages that an estimate reads.
 	samplePages = 2000
+
+	// limitCountWait ends a count before its caller gives up, so that a lock is not taken for an outage.
+	limitCountWait = `SELECT set_config('lock_timeout', '2s', true)`
 )
 
 // The running jobs of a level are among its first rows, so the limit $2 leaves their count exact.
@@ -46,6 +50,10 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		return core.QueueStats{}, err
 	}
 	stats, err := d.count(ctx, b.Queue, exactCounts)
+	if pgsql.Code(err) == codeLockTimeout {
+		text := fmt.Sprintf("postgres at %s answers, but another session has locked the tables of jobs; consumer doctor names it", d.address)
+		return stats, &serverError{text: text, cause: err, temporary: true}
+	}
 	return stats, d.wrapSetup("count the jobs of "+b.Queue, err)
 }
 
@@ -53,7 +61,7 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 	var ready, inFlight, delayed, dead int64
 	var oldest *float64
 	var paused, manyReady bool
-	err := run(ctx, d.work,
+	err := d.runUnlessLocked(ctx,
 		pgsql.Exec(countDueJobs, queue, exact+1).Into(&ready, &inFlight, &manyReady, &oldest),
 		pgsql.Exec(countDelayedJobs, queue, exact+1).Into(&delayed),
 		pgsql.Exec(countDeadLetters, queue, exact+1).Into(&dead),
@@ -87,4 +95,17 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 		*oldest = math.Min(*oldest, maxWait.Seconds())
 	}
 	return core.QueueStats{Ready: &ready, Delayed: &delayed, InFlight: &inFlight, Dead: &dead, OldestSeconds: oldest, Paused: &paused}, nil
+}
+
+// runUnlessLocked is run, but fails with codeLockTimeout if another session keeps a table locked.
+func (d *Driver) runUnlessLocked(ctx context.Context, statements ...pgsql.Statement) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	tx := pgsql.Begin(d.work)
+	defer tx.Close()
+	err := tx.Send(ctx, pgsql.Exec(limitCountWait)) // preparing the statements takes a lock too
+	if err != nil {
+		return err
+	}
+	return tx.Commit(ctx, statements...)
 }

@@ -44,8 +44,8 @@ func brokersDown(_ context.Context, f *facts) (problems []Problem, unknown error
 		first := failed[0]
 		problem := Problem{
 			Severity: Critical, Subject: b.name, Processes: namesOf(failed),
-			Message: fmt.Sprintf("the broker of transport %s is down: %s", b.name, describe(first.Err)),
-			Remedy:  "start the server, or correct its address or permissions",
+			Message: fmt.Sprintf("the broker of transport %s is unavailable: %s", b.name, describe(first.Err)),
+			Remedy:  "start or unblock the server, or correct its address or permissions",
 			Page:    page("processes"), Command: command("doctor", "--process="+first.Process),
 		}
 		if !b.isDown() { // for example one node of a cluster, or the store of the dead letters
