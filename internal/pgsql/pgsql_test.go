@@ -18,6 +18,7 @@ func TestSchema(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *testsql.Server){
 			"concurrent migrations take turns": testConcurrentMigrations, "the script can be repeated": testScript,
 			"obstacles are named": testObstacles, "the session's defaults do not matter": testSessionDefaults,
+			"a statement for one use is not prepared": testOnce,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, server) })
 		}
@@ -96,6 +97,24 @@ func testObstacles(t *testing.T, server *testsql.Server) {
 		if err == nil || !strings.Contains(err.Error(), "needs USAGE and CREATE on schema") {
 			t.Errorf("a migration without CREATE returned %v", err)
 		}
+	}
+}
+
+func testOnce(t *testing.T, server *testsql.Server) {
+	db := testsql.OpenTables(t, server.Empty(t).URL)
+	var prepared int
+	err := pgsql.Run(t.Context(), db,
+		pgsql.Statement{SQL: "SELECT 'once'", Once: true},
+		pgsql.Exec("SELECT count(*) FROM pg_prepared_statements WHERE statement = $1", "SELECT 'once'").Into(&prepared))
+	if err != nil || prepared != 0 {
+		t.Errorf("it was prepared %d times: %v", prepared, err)
+	}
+}
+
+func TestAnEmptyTransactionNeedsNoConnection(t *testing.T) {
+	err := pgsql.Run(t.Context(), nil)
+	if err != nil {
+		t.Error(err)
 	}
 }
 
