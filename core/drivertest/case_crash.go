@@ -218,8 +218,7 @@ func repeatedCrashes(k *kit) {
 func longJobStays(k *kit) {
 	long := k.limits.Recovery + 500*time.Millisecond
 	hs := handlers{"kit.job": func(ctx context.Context, _ *core.Job) error { return sleep(ctx, long) }}
-	k.start(hs).ready()
-	k.start(hs).ready()
+	k.startPair(hs)
 	k.publish(k.open(), k.jobs(2, "job", "kit.job")...)
 	k.awaitFinished(2*long + k.limits.Patience)
 	if runs := len(k.ledger.runsOf("")); runs != 2 {

@@ -83,8 +83,7 @@ func pauseResume(k *kit) {
 func twoWorkers(k *kit) {
 	const n = 60
 	hs := handlers{"kit.job": func(ctx context.Context, _ *core.Job) error { return sleep(ctx, 2*time.Millisecond) }}
-	k.start(hs).ready()
-	k.start(hs).ready()
+	k.startPair(hs)
 	k.publish(k.open(), k.jobs(n, "job", "kit.job")...)
 	k.awaitFinished(k.limits.Recovery + k.limits.Patience)
 	if runs := len(k.ledger.runsOf("")); runs != n {

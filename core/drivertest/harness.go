@@ -69,6 +69,12 @@ type ReplyLoser interface {
 	LoseReply(t testing.TB, d core.Driver)
 }
 
+// Balancer is implemented by a harness whose broker may still move work to a source after it is
+// ready. AwaitBalanced returns when no such move is pending.
+type Balancer interface {
+	AwaitBalanced(t testing.TB, b core.Binding)
+}
+
 // Bubbler is implemented by a harness with an in-process broker. Bubble runs each case,
 // usually in synctest.Test, with a new harness and broker.
 type Bubbler interface {

@@ -125,6 +125,16 @@ func (w *worker) readyWithin(limit time.Duration) {
 	})
 }
 
+// startPair starts two workers and waits until the broker has divided the queue between them.
+func (k *kit) startPair(hs handlers) {
+	k.Helper()
+	k.start(hs).ready()
+	k.start(hs).ready()
+	if balancer, ok := k.h.(Balancer); ok {
+		balancer.AwaitBalanced(k, k.b)
+	}
+}
+
 func succeed(context.Context, *core.Job) error { return nil }
 
 // sleep waits for d or until ctx is done.

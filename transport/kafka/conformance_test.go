@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
@@ -108,6 +109,20 @@ func (h *harness) Down(_ testing.TB, d core.Driver) { d.(*osProcess).setDown(tru
 
 func (h *harness) Up(_ testing.TB, d core.Driver) { d.(*osProcess).setDown(false) }
 
+// AwaitBalanced waits for the second round of a cooperative rebalance. A new member is ready after
+// the first, in which the others only learn which partitions to give up.
+func (h *harness) AwaitBalanced(t testing.TB, b core.Binding) {
+	if h.mode == kafka.ModeShare || h.protocol == kafka.ProtocolNext { // such a member waits for its partitions
+		return
+	}
+	set := new(kafka.Driver).ConfigOf(t, b)
+	testqueue.Eventually(t, "every partition has an owner", func() bool {
+		described, err := cluster.DescribeGroup(t.Context(), testqueue.AdminOf(h.client), set.Group)
+		assigned := described.AssignedPartitions()[set.Topic]
+		return err == nil && described.State == "Stable" && len(assigned) == kitPartitions
+	})
+}
+
 // Held reads the unfinished records and the dead letters.
 func (h *harness) Held(t testing.TB, b core.Binding) drivertest.Held {
 	var held drivertest.Held
@@ -192,9 +207,10 @@ func (h *harness) Limits() drivertest.Limits {
 }
 
 var (
-	_ drivertest.Harness = (*harness)(nil)
-	_ drivertest.Cutter  = (*harness)(nil)
-	_ drivertest.Outage  = (*harness)(nil)
+	_ drivertest.Harness  = (*harness)(nil)
+	_ drivertest.Cutter   = (*harness)(nil)
+	_ drivertest.Outage   = (*harness)(nil)
+	_ drivertest.Balancer = (*harness)(nil)
 )
 
 // variant is a combination of options.
