@@ -189,6 +189,20 @@ func run(ctx context.Context, db pgsql.DB, statements ...pgsql.Statement) error 
 	return pgsql.Run(ctx, db, statements...)
 }
 
+// runUnlessLocked is run, but fails with codeLockTimeout if another session keeps a table locked.
+// limitWait is the statement that sets lock_timeout.
+func runUnlessLocked(ctx context.Context, db pgsql.DB, limitWait string, statements ...pgsql.Statement) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	tx := pgsql.Begin(db)
+	defer tx.Close()
+	err := tx.Send(ctx, pgsql.Exec(limitWait)) // preparing the statements takes a lock too
+	if err != nil {
+		return err
+	}
+	return tx.Commit(ctx, statements...)
+}
+
 // query returns a statement that calls each for every row of its result.
 func query(each func(pgsql.Row) error, sql string, args ...any) pgsql.Statement {
 	return pgsql.Statement{SQL: sql, Args: args, Each: each}

@@ -61,7 +61,7 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 	var ready, inFlight, delayed, dead int64
 	var oldest *float64
 	var paused, manyReady bool
-	err := d.runUnlessLocked(ctx,
+	err := runUnlessLocked(ctx, d.work, limitCountWait,
 		pgsql.Exec(countDueJobs, queue, exact+1).Into(&ready, &inFlight, &manyReady, &oldest),
 		pgsql.Exec(countDelayedJobs, queue, exact+1).Into(&delayed),
 		pgsql.Exec(countDeadLetters, queue, exact+1).Into(&dead),
@@ -95,17 +95,4 @@ func (d *Driver) count(ctx context.Context, queue string, exact int64) (core.Que
 		*oldest = math.Min(*oldest, maxWait.Seconds())
 	}
 	return core.QueueStats{Ready: &ready, Delayed: &delayed, InFlight: &inFlight, Dead: &dead, OldestSeconds: oldest, Paused: &paused}, nil
-}
-
-// runUnlessLocked is run, but fails with codeLockTimeout if another session keeps a table locked.
-func (d *Driver) runUnlessLocked(ctx context.Context, statements ...pgsql.Statement) error {
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-	defer cancel()
-	tx := pgsql.Begin(d.work)
-	defer tx.Close()
-	err := tx.Send(ctx, pgsql.Exec(limitCountWait)) // preparing the statements takes a lock too
-	if err != nil {
-		return err
-	}
-	return tx.Commit(ctx, statements...)
 }

@@ -174,14 +174,8 @@ func (k *keeper) readClaims(ctx context.Context, ids []int64) (map[int64]int64, 
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	tx := pgsql.Begin(k.driver.leases)
-	defer tx.Close()
-	err := tx.Send(ctx, pgsql.Exec(limitLockWait)) // preparing the next statement takes a lock too
-	if err != nil {
-		return nil, err
-	}
 	claims := map[int64]int64{}
-	err = tx.Commit(ctx, query(func(row pgsql.Row) error {
+	err := runUnlessLocked(ctx, k.driver.leases, limitLockWait, query(func(row pgsql.Row) error {
 		var id, claim int64
 		err := row.Scan(&id, &claim)
 		claims[id] = claim
