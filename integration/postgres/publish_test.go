@@ -99,6 +99,22 @@ func TestOnlyKeyedJobsWaitForTheStateStore(t *testing.T) {
 	e2e.SameIDs(t, "runs", l.RunIDs(), []string{"plain", "first"})
 }
 
+// A review that ended before the record was stored would leave the job without one after a crash.
+func TestAReviewWaitsForTheTrackingStore(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "tracking: {transport: records}\n")
+	proxy := l.Proxy(t)
+	l.Edit("transports:\n", fmt.Sprintf("transports:\n  records: {url: %q}\n", strings.Replace(l.URL(), l.Addr(), proxy.Addr(), 1)))
+	proxy.Refuse(true)
+	l.insert(keyed("delayed", `"publishId":"p"`), time.Hour)
+	host := l.work()
+	e2e.Eventually(t, limit, "the review has failed", func() bool { return len(host.Entries("inserts.error")) > 0 })
+	host.Kill()
+	proxy.Refuse(false)
+	l.work()
+	l.AwaitState("delayed", "delayed")
+}
+
 func TestAnOutboxInAnotherDatabaseTakesTheJob(t *testing.T) {
 	t.Parallel()
 	b := e2e.NewPostgres(t, testsql.Postgres)

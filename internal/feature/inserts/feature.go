@@ -17,14 +17,8 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-const (
-	// The pause between two rounds grows between these bounds while there is nothing to do.
-	minPause, maxPause = 10 * time.Millisecond, 250 * time.Millisecond
-	// The same for a transport or a selection that fails.
-	minRetryDelay, maxRetryDelay = 200 * time.Millisecond, 5 * time.Second
-
-	callTimeout = 20 * time.Second
-)
+// The pause between two rounds grows between these bounds while there is nothing to do.
+const minPause, maxPause = 10 * time.Millisecond, 250 * time.Millisecond
 
 // Feature reviews the inserted jobs of all processes of a host's config. It follows tracking.Feature.
 func Feature(s *host.Service) (host.Attachment, error) {
@@ -34,7 +28,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	return host.FollowConfig(s, "inserts", hasTables, func(ctx context.Context, needed bool) error {
 		if needed {
 			tracker, _ := host.Lookup[*tracking.Tracker](s)
-			f := &follower{service: s, tracker: tracker, failures: map[subject]failure{}}
+			f := &follower{service: s, tracker: tracker, retries: newRetries(s.Logger())}
 			f.run(ctx)
 		}
 		return nil
@@ -43,20 +37,9 @@ func Feature(s *host.Service) (host.Attachment, error) {
 
 // follower is owned by the goroutine of run.
 type follower struct {
-	service  *host.Service
-	tracker  *tracking.Tracker // nil without tracking
-	failures map[subject]failure
-}
-
-// subject is a transport, or the held or other jobs of one of its processes.
-type subject struct {
-	transport, process string
-	held               bool
-}
-
-type failure struct {
-	count   int
-	retryAt time.Time
+	service *host.Service
+	tracker *tracking.Tracker // nil without tracking
+	retries *retries
 }
 
 func (f *follower) run(ctx context.Context) {
@@ -92,13 +75,13 @@ func (f *follower) follow(ctx context.Context, processes []*config.Process) (bus
 	}
 	var found []int
 	name := processes[0].Transport
-	f.try(ctx, subject{transport: name}, func(ctx context.Context) (err error) {
+	f.retries.try(ctx, subject{transport: name}, func(ctx context.Context) (err error) {
 		found, err = driver.Unreviewed(ctx, selections)
 		return err
 	})
 	for _, position := range found {
 		selection := selections[position]
-		f.try(ctx, subject{transport: name, process: selection.Binding.Process, held: selection.Held}, func(ctx context.Context) error {
+		f.retries.try(ctx, subject{transport: name, process: selection.Binding.Process, held: selection.Held}, func(ctx context.Context) error {
 			err := f.review(ctx, driver, selection)
 			busy = busy || err == nil
 			return err
@@ -122,24 +105,4 @@ func (f *follower) review(ctx context.Context, driver transport.Inserter, s tran
 		return fmt.Errorf("process %s: %w", s.Binding.Process, err)
 	}
 	return nil
-}
-
-// try makes a call unless its subject has just failed, so that one failure delays no other subject.
-func (f *follower) try(ctx context.Context, s subject, call func(context.Context) error) {
-	last := f.failures[s]
-	if time.Now().Before(last.retryAt) {
-		return
-	}
-	limited, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	err := call(limited)
-	if err == nil || ctx.Err() != nil {
-		delete(f.failures, s)
-		return
-	}
-	if last.count == 0 {
-		f.service.Logger().Warn("inserts.error", "transport", s.transport, "error", host.Masked(err))
-	}
-	delay := backoff.Policy{First: minRetryDelay, Limit: maxRetryDelay}.Step(last.count + 1)
-	f.failures[s] = failure{count: last.count + 1, retryAt: time.Now().Add(delay)}
 }

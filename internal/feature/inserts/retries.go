@@ -1,0 +1,58 @@
+package inserts
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+const (
+	// The pause after a failure grows between these bounds.
+	minRetryDelay, maxRetryDelay = 200 * time.Millisecond, 5 * time.Second
+
+	callTimeout = 20 * time.Second
+)
+
+// retries keeps a backoff for each subject that fails.
+type retries struct {
+	log      *slog.Logger
+	failures map[subject]failure
+}
+
+// subject is a transport, or the held or other jobs of one of its processes.
+type subject struct {
+	transport, process string
+	held               bool
+}
+
+type failure struct {
+	count   int
+	retryAt time.Time
+}
+
+func newRetries(log *slog.Logger) *retries {
+	return &retries{log: log, failures: map[subject]failure{}}
+}
+
+// try makes a call unless its subject has just failed, so that one failure delays no other subject.
+func (r *retries) try(ctx context.Context, s subject, call func(context.Context) error) {
+	last := r.failures[s]
+	if time.Now().Before(last.retryAt) {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	err := call(limited)
+	if err == nil || ctx.Err() != nil {
+		delete(r.failures, s)
+		return
+	}
+	if last.count == 0 {
+		r.log.Warn("inserts.error", "transport", s.transport, "error", host.Masked(err))
+	}
+	delay := backoff.Policy{First: minRetryDelay, Limit: maxRetryDelay}.Step(last.count + 1)
+	r.failures[s] = failure{count: last.count + 1, retryAt: time.Now().Add(delay)}
+}
