@@ -59,7 +59,7 @@ browser_tests() {
 	[ -n "${CONSUMER_TEST_CHROMIUM:-}" ] || scripts/brokers.sh chromium >&2 || say "looking for Google Chrome instead"
 	scripts/brokers.sh nginx >&2 || say "the nginx tests will be skipped"
 	PATH=$redis:$PATH CONSUMER_REQUIRE_BROKERS=redis,browser CONSUMER_TEST_AXE=$tools/node_modules/axe-core/axe.min.js \
-		go test -tags browser -vet=off -count=1 -v -run '^TestDashboard' ./integration/web
+		go test -tags browser -vet=off -count=1 -run '^TestDashboard' ./integration/web
 }
 
 case ${1:-} in

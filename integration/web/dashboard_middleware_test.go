@@ -5,8 +5,11 @@ package web
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
@@ -39,6 +42,26 @@ func (b browser) testPollsWhenStreamsCannotFlush(t *testing.T) {
 			p.seeCount(".alert", 0)
 		})
 	}
+}
+
+// A browser keeps left pages for its back button, and allows only six connections per host.
+func (b browser) testLeftPagesCloseTheirStreams(t *testing.T) {
+	var streams atomic.Int32
+	s := newSite(t).behind(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if strings.HasSuffix(r.URL.Path, "/stream") {
+			streams.Add(1)
+			defer streams.Add(-1)
+		}
+		next.ServeHTTP(w, r)
+	})
+	p := b.open(s, "")
+	for range 5 {
+		p.see(".dot", "Live")
+		p.reload()
+	}
+	p.see(".dot", "Live")
+	// Chromium itself closes them after a minute.
+	e2e.Eventually(t, 5*time.Second, "only the shown page has a stream", func() bool { return streams.Load() == 1 })
 }
 
 func (b browser) testLoginThroughMiddleware(t *testing.T) {

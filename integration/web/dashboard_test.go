@@ -40,6 +40,8 @@ func TestDashboard(t *testing.T) {
 	t.Run("EditAndReplay", b.testEditAndReplay)
 	t.Run("RuntimeSchedules", b.testRuntimeSchedules)
 	t.Run("WaitReasonAndReschedule", b.testWaitReasonAndReschedule)
+	t.Run("Workflows", b.testWorkflows)
+	t.Run("LeftPagesCloseTheirStreams", b.testLeftPagesCloseTheirStreams)
 	t.Run("MarkupOnDesktop", func(t *testing.T) { b.testMarkup(t, 1280, "light") })
 	t.Run("MarkupOnPhone", func(t *testing.T) { b.testMarkup(t, 390, "dark") })
 }

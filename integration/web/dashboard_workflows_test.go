@@ -17,8 +17,7 @@ import (
 	"github.com/goconsumer/consumer/transport/all"
 )
 
-func TestDashboardWorkflows(t *testing.T) {
-	b := startBrowser(t)
+func (b browser) testWorkflows(t *testing.T) {
 	t.Run("FanOut", b.testWorkflowFanOut)
 	t.Run("MarkupOnPhone", b.testWorkflowMarkup)
 	t.Run("Stalled", b.testStalledWorkflow)
@@ -170,6 +169,7 @@ func (b browser) testStalledWorkflow(t *testing.T) {
 	p.see("td a", "w")
 	p.audit("search")
 	p.press(".tabs a", "Stalled 1")
+	p.see(`.tabs [aria-current="true"]`, "Stalled") // the search result had the same row
 	p.see("tbody tr:only-child", "no live host runs process old")
 	p.press("td a", "w")
 	p.see(".workflow-summary .badge", "Stalled")

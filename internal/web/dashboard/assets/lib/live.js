@@ -1,7 +1,7 @@
 // Keeps pages up to date: the statistics stream, and resources that reload with it.
 import { request, stream } from "./api.js";
 import { Store } from "./store.js";
-import { useEffect, useRef, useState } from "./view.js";
+import { useEffect, useLayoutEffect, useRef, useState } from "./view.js";
 
 /** @import { ApiError } from "./api.js" */
 /** @import { Stats, Timeline } from "./types.js" */
@@ -34,7 +34,8 @@ export const useProcesses = () => samples.use().at(-1)?.processes;
  */
 export function useStream(url, onData, onDisconnect) {
   const shown = visible.use();
-  useEffect(() => {
+  // A plain effect would be too late for a page that the browser freezes for its back button.
+  useLayoutEffect(() => {
     const abort = new AbortController();
     if (shown) stream(url, abort.signal, onData, onDisconnect);
     return () => abort.abort();
