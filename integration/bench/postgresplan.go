@@ -36,6 +36,7 @@ func postgresFamily() family {
 			{label: "own CPU per no-op job, µs", row: noop, value: "own_cpu_us_per_job"},
 			{label: "PostgreSQL CPU per no-op job, µs", row: noop, value: "broker_cpu_us_per_job"},
 			{label: "peak memory, MiB", row: noop, value: "peak_rss_mib"},
+			{label: "the same with 2,000 slots", row: wide, value: "peak_rss_mib"},
 			{label: "connections", row: noop, value: "connections"},
 			{label: "commit to start, p50, ms", row: commit, value: "p50_ms"},
 			{label: "enqueued in batches of 64, jobs/s", row: enqueued, value: rate},
