@@ -99,6 +99,20 @@ func TestOnlyKeyedJobsWaitForTheStateStore(t *testing.T) {
 	e2e.SameIDs(t, "runs", l.RunIDs(), []string{"plain", "first"})
 }
 
+func TestAReviewSkipsTheProcessesOfOtherBrokers(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), stores)
+	down := l.Proxy(t)
+	down.Refuse(true)
+	l.Edit("transports:\n", fmt.Sprintf("transports:\n  redis: {url: \"redis://%s\"}\n", down.Addr()))
+	l.Edit("processes:\n", "processes:\n  other: {transport: redis, queue: other}\n")
+	l.Start(e2e.Worker, nil, "run", "--process=play")
+	for _, id := range []string{"first", "second"} { // each takes a round of reviews
+		l.insert(keyed(id, fmt.Sprintf(`"uniqueKey":%q`, id)), 0)
+		l.AwaitSuccess(limit, id)
+	}
+}
+
 // A review that ended before the record was stored would leave the job without one after a crash.
 func TestAReviewWaitsForTheTrackingStore(t *testing.T) {
 	t.Parallel()
