@@ -93,6 +93,13 @@ func TestUniqueKeyIsKept(t *testing.T) {
 			s.owner("")
 		})
 	}
+	simulate(t, "and extended by a retry before its publisher commits", "", func(_ *testing.T, s *simulation) {
+		s.work()
+		s.confirming = func() { s.after(time.Second, "a") }
+		s.publish(untilFinished+`,"uniqueForMs":10000`, "a:retry")
+		s.after(50*time.Second, "a")
+		s.owner("a")
+	})
 	simulate(t, "and extended for a new delay", "", func(t *testing.T, s *simulation) {
 		job := s.job("a", untilFinished)
 		must(t, s.send(job))

@@ -14,6 +14,9 @@ type Claim struct {
 	// Owned makes a key remember its owner after it is done. Finish and renewals then change the
 	// key only while it is that owner's, so the owner can free it from any host and at any time.
 	Owned bool
+	// WhileLeased makes Finish leave an owned key alone once it is done, so that a late call does not
+	// replace the TTL of another host. A TTL of 0 still frees it.
+	WhileLeased bool
 }
 
 // Status is the result of Acquire. If neither flag is set, another owner holds the key.

@@ -59,7 +59,7 @@ func (s claimScripts) Finish(ctx context.Context, claims ...Claim) error {
 		}
 		switch {
 		case c.Owned:
-			owned = append(owned, Call{Key: c.Key, Args: []string{leasedPrefix + c.Owner, c.ownedValue(), millis}})
+			owned = append(owned, Call{Key: c.Key, Args: []string{leasedPrefix + c.Owner, c.acceptedValue(), c.ownedValue(), millis}})
 			continue
 		case c.TTL > 0:
 			args = append(args, donePrefix+c.JobID, millis)
@@ -76,6 +76,14 @@ func (s claimScripts) Finish(ctx context.Context, claims ...Claim) error {
 }
 
 func (c Claim) ownedValue() string { return donePrefix + c.JobID + ownerSeparator + c.Owner }
+
+// acceptedValue is the value beside its lease that Finish may replace in an owned key.
+func (c Claim) acceptedValue() string {
+	if c.WhileLeased && c.TTL > 0 {
+		return leasedPrefix + c.Owner
+	}
+	return c.ownedValue()
+}
 
 func (s claimScripts) FreeDone(ctx context.Context, claims ...Claim) (freed []Claim, err error) {
 	calls := make([]Call, len(claims))
@@ -94,7 +102,8 @@ func (s claimScripts) FreeDone(ctx context.Context, claims ...Claim) (freed []Cl
 func (s claimScripts) extend(ctx context.Context, lease time.Duration, claims ...Claim) error {
 	calls := make([]Call, len(claims))
 	for i, c := range claims {
-		calls[i] = Call{Key: c.Key, Args: []string{leasedPrefix + c.Owner, leasedPrefix + c.Owner, formatMillis(lease)}}
+		leased := leasedPrefix + c.Owner
+		calls[i] = Call{Key: c.Key, Args: []string{leased, leased, leased, formatMillis(lease)}}
 	}
 	_, err := s.store.Run(ctx, updateOwnedScript, calls...)
 	return err

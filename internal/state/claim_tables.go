@@ -94,7 +94,7 @@ func (k Keys) finishOwned(c Claim) {
 	case !k.is(c.leased()) && !k.is(c.doneAndOwned()):
 	case c.TTL <= 0:
 		keyRows.Delete(k.tx, c.leased())
-	default:
+	case k.is(c.leased()) || !c.WhileLeased:
 		k.put(c.doneAndOwned(), c.TTL)
 	}
 }

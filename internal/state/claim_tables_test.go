@@ -18,7 +18,7 @@ func TestKeysInTablesAnswerLikeScripts(t *testing.T) {
 			for i := range claims {
 				claims[i] = state.Claim{
 					Key: teststate.Pick(r, "k", "l"), Owner: teststate.Pick(r, "a", "b"), JobID: teststate.Pick(r, "1", "\x002"),
-					TTL: teststate.Pick(r, 0, 5*time.Second), Owned: r.IntN(2) == 0,
+					TTL: teststate.Pick(r, 0, 5*time.Second), Owned: r.IntN(2) == 0, WhileLeased: r.IntN(2) == 0,
 				}
 			}
 			call := fmt.Sprintf(" %+v", claims)

@@ -61,6 +61,7 @@ func (k keys) publish(ctx context.Context, jobs []core.Outgoing, window time.Dur
 			pending[i].claim = state.Claim{Key: storeKey(k.process, key), JobID: out.Job.ID, TTL: windowOf(out.Job, window)}
 			if duplicate.UntilFinished(out.Job, k.untilFinished) {
 				pending[i].claim.Owned, pending[i].claim.TTL = true, expiryOf(out.Job, window, out.Delay)
+				pending[i].claim.WhileLeased = true // its worker may be quicker, and extend it for a retry
 			}
 		}
 	}
