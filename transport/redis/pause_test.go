@@ -50,6 +50,19 @@ func TestPauseAppliesToCurrentAndLaterWorkers(t *testing.T) {
 	}
 }
 
+func TestASourceIsPausedWhenItOpens(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	w.raw.Set(t.Context(), w.keys.Paused, "yes", 0)
+	for range 10 { // a check in the background would sometimes be quick enough
+		_, notices := w.open(Options{})
+		status := notices.now()
+		if !status.Paused {
+			t.Fatalf("the status before the first claim is %+v", status)
+		}
+	}
+}
+
 func TestExternalPauseIsSeenAtTheNextRenewal(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

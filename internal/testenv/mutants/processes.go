@@ -37,7 +37,7 @@ func processMutants() []mutant {
 			old: "			k.revoke()\n", new: "",
 		},
 		{
-			bug: "Redis: a consumer that starts does not see a pause", file: "transport/redis/source.go", pkg: "./transport/redis", test: "TestPauseAppliesToCurrentAndLaterWorkers",
+			bug: "Redis: a consumer that starts does not see a pause", file: "transport/redis/source.go", pkg: "./transport/redis", test: "TestASourceIsPausedWhenItOpens",
 			old: "	s.health.RefreshPaused(background) // before the first claim\n", new: "",
 		},
 	}
