@@ -15,6 +15,8 @@ type figure struct {
 	want func(*facts) float64
 	// applies limits it to some processes and moments. nil means all.
 	applies func(s *site, process string) bool
+	// ofMessages means that it counts each copy of a job at the broker.
+	ofMessages bool
 }
 
 // heldBack selects the process with a limit, while hosts apply it.
@@ -23,9 +25,9 @@ func heldBack(s *site, process string) bool { return process == "limited" && len
 var figures = []figure{
 	{kind: "stats", sum: "running", want: func(f *facts) float64 { return f.running }},
 	{kind: "stats", sum: "dead", want: func(f *facts) float64 { return f.dead }},
-	{kind: "stats", sum: "ready+delayed+in_flight?", want: func(f *facts) float64 { return f.unfinished }},
-	{kind: "stats", sum: "delayed", want: func(f *facts) float64 { return f.notDue }},
-	{kind: "stats", sum: "waiting?+waiting.jobs?", want: func(f *facts) float64 { return f.unfinished - f.running }, applies: heldBack},
+	{kind: "stats", sum: "ready+delayed+in_flight?", want: func(f *facts) float64 { return f.unfinished }, ofMessages: true},
+	{kind: "stats", sum: "delayed", want: func(f *facts) float64 { return f.notDue }, ofMessages: true},
+	{kind: "stats", sum: "waiting?+waiting.jobs?", want: func(f *facts) float64 { return f.unfinished - f.running }, applies: heldBack, ofMessages: true},
 	{kind: "stats", sum: "retrying", want: func(*facts) float64 { return 0 }},
 
 	{kind: "history", sum: "completed", want: func(f *facts) float64 { return f.completed }},
@@ -35,9 +37,9 @@ var figures = []figure{
 
 	{kind: "metrics", sum: "inflight", want: func(f *facts) float64 { return f.running }},
 	{kind: "metrics", sum: "queue_dead", want: func(f *facts) float64 { return f.dead }},
-	{kind: "metrics", sum: "queue_total", want: func(f *facts) float64 { return f.unfinished }},
-	{kind: "metrics", sum: "queue_delayed", want: func(f *facts) float64 { return f.notDue }},
-	{kind: "metrics", sum: "queue_waiting", want: func(f *facts) float64 { return f.unfinished - f.running }, applies: heldBack},
+	{kind: "metrics", sum: "queue_total", want: func(f *facts) float64 { return f.unfinished }, ofMessages: true},
+	{kind: "metrics", sum: "queue_delayed", want: func(f *facts) float64 { return f.notDue }, ofMessages: true},
+	{kind: "metrics", sum: "queue_waiting", want: func(f *facts) float64 { return f.unfinished - f.running }, applies: heldBack, ofMessages: true},
 	{kind: "metrics", sum: "jobs_total.success", want: func(f *facts) float64 { return f.runsOfLiveHosts["SUCCESS"] }},
 	{kind: "metrics", sum: "jobs_total.requeued", want: func(f *facts) float64 { return f.runsOfLiveHosts["RETRY"] }},
 	{kind: "metrics", sum: "jobs_total.dead", want: func(f *facts) float64 { return f.runsOfLiveHosts["FAIL"] }},
@@ -55,6 +57,11 @@ func (f figure) total(n numbers) (total float64, known bool) {
 		total += value
 	}
 	return total, true
+}
+
+func (f figure) accepts(got float64, truth *facts) bool {
+	surplus := got - f.want(truth)
+	return surplus == 0 || f.ofMessages && surplus > 0 && surplus <= truth.possibleCopies
 }
 
 // compare waits until each source has shown each figure with its true value. They need not do so at
@@ -76,7 +83,7 @@ func (s *site) compare(moment string) {
 						continue
 					}
 					got, known := f.total(told[process])
-					matched[key] = known && got == f.want(truth)
+					matched[key] = known && f.accepts(got, truth)
 					if !matched[key] {
 						differences[key] = fmt.Sprintf("%s is %v (known: %t), want %v: %v", key, got, known, f.want(truth), told[process])
 					}

@@ -26,6 +26,7 @@ const (
 	endless  = `{"ms":3600000}`
 	// tenantLimit is the concurrency limit of the process limited.
 	tenantLimit = 2
+	prefetch    = 16 // on RabbitMQ
 )
 
 // processConfig is laid out for e2e.Broker.Translate. A loaded machine must not cause repeats.
@@ -46,6 +47,8 @@ type site struct {
 	hosts     []*e2e.Program // the live ones
 	server    *e2e.Program
 	jobs      map[string]*job
+
+	possibleCopies map[string]float64 // by process; see killHosts
 }
 
 func newSite(t *testing.T, b e2e.Broker, processes ...string) *site {
@@ -58,7 +61,7 @@ func newSite(t *testing.T, b e2e.Broker, processes ...string) *site {
 		s.Edit("rabbit: {url", fmt.Sprintf("rabbit: {management: %q, url", rabbit.Server.Management()))
 		// A quorum queue counts a delivery that crosses a change of the prefetch as failed. After two,
 		// the job would wait to run alone, which it never can beside the endless ones.
-		s.Edit("amqp: {", "amqp: {prefetch: 16, ")
+		s.Edit("amqp: {", fmt.Sprintf("amqp: {prefetch: %d, ", prefetch))
 	}
 	s.Edit("transports:\n", fmt.Sprintf("state: {transport: store}\ntracking: {transport: store}\ntransports:\n  store: {url: %q}\n", testredis.Start(t).URL()))
 	if slices.Contains(processes, "limited") {
@@ -82,7 +85,12 @@ func (s *site) startHosts(n int) {
 	}
 }
 
+// killHosts may interrupt the postponement of limited jobs. RabbitMQ and Kafka store the new message
+// before the old one is acknowledged, so both can remain.
 func (s *site) killHosts() {
+	if transport := s.Broker.Transport(); transport != "redis" && transport != "pg" {
+		s.possibleCopies = map[string]float64{"limited": float64(prefetch * len(s.hosts))}
+	}
 	for _, host := range s.hosts {
 		host.Kill()
 	}

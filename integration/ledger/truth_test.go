@@ -21,6 +21,7 @@ type facts struct {
 	running                            float64 // on live hosts
 	unfinished                         float64 // including the running and the delayed ones
 	notDue                             float64
+	possibleCopies                     float64            // that crashes may have left at the broker
 	runsOfLiveHosts                    map[string]float64 // by result
 }
 
@@ -31,7 +32,7 @@ func (s *site) isLive(pid int) bool {
 func (s *site) truth() map[string]*facts {
 	all := map[string]*facts{}
 	for _, name := range s.processes {
-		all[name] = &facts{runsOfLiveHosts: map[string]float64{}}
+		all[name] = &facts{runsOfLiveHosts: map[string]float64{}, possibleCopies: s.possibleCopies[name]}
 	}
 	open, ended := s.StartedRuns(), map[string]bool{}
 	for _, run := range s.ReadLedger() {
