@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer"
 	sqlpostgres "github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
@@ -81,12 +82,19 @@ func TestAnInsertedJobCanBeCancelledWhileItIsDelayed(t *testing.T) {
 	})
 }
 
+// addUnreachableTransport configures a second route to the database, through a proxy that refuses connections.
+func (l lab) addUnreachableTransport(name string) *testproxy.Proxy {
+	proxy := l.Proxy(l.T)
+	proxy.Refuse(true)
+	url := strings.Replace(l.URL(), l.Addr(), proxy.Addr(), 1)
+	l.Edit("transports:\n", fmt.Sprintf("transports:\n  %s: {url: %q}\n", name, url))
+	return proxy
+}
+
 func TestOnlyKeyedJobsWaitForTheStateStore(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "state: {transport: keys}\n")
-	proxy := l.Proxy(t)
-	l.Edit("transports:\n", fmt.Sprintf("transports:\n  keys: {url: %q}\n", strings.Replace(l.URL(), l.Addr(), proxy.Addr(), 1)))
-	proxy.Refuse(true)
+	proxy := l.addUnreachableTransport("keys")
 	l.insert(keyed("first", `"uniqueKey":"k"`), 0)
 	l.insert(keyed("duplicate", `"uniqueKey":"k"`), 0)
 	l.insert(keyed("plain", ""), 0)
@@ -117,9 +125,7 @@ func TestAReviewSkipsTheProcessesOfOtherBrokers(t *testing.T) {
 func TestAReviewWaitsForTheTrackingStore(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), "tracking: {transport: records}\n")
-	proxy := l.Proxy(t)
-	l.Edit("transports:\n", fmt.Sprintf("transports:\n  records: {url: %q}\n", strings.Replace(l.URL(), l.Addr(), proxy.Addr(), 1)))
-	proxy.Refuse(true)
+	proxy := l.addUnreachableTransport("records")
 	l.insert(keyed("delayed", `"publishId":"p"`), time.Hour)
 	host := l.work()
 	e2e.Eventually(t, limit, "the review has failed", func() bool { return len(host.Entries("inserts.error")) > 0 })
