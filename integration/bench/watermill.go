@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"sync/atomic"
+	"time"
 
 	"github.com/ThreeDotsLabs/watermill"
 	"github.com/ThreeDotsLabs/watermill-redisstream/pkg/redisstream"
@@ -55,18 +57,43 @@ func runRouter(ctx context.Context, subscriber message.Subscriber, queue string,
 		middleware.Retry{MaxRetries: 4, InitialInterval: w.retryDelay, MaxInterval: w.retryDelay, Multiplier: 1, Logger: logger}.Middleware,
 		middleware.Recoverer,
 	)
+	latest := make([]atomic.Pointer[context.Context], w.concurrency)
 	for n := range w.concurrency {
 		router.AddConsumerHandler(jobType+strconv.Itoa(n), queue, subscriber, func(msg *message.Message) error {
+			msgCtx := msg.Context()
+			latest[n].Store(&msgCtx)
 			payload, err := decodeJob(msg.Payload)
 			if err != nil {
 				return err
 			}
-			return w.handle(msg.Context(), payload)
+			return w.handle(msgCtx, payload)
 		})
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- router.Run(ctx) }()
-	return func() error { return errors.Join(router.Close(), <-ended) }, nil
+	return func() error {
+		awaitSettled(ctx, latest)
+		return errors.Join(router.Close(), <-ended)
+	}, nil
+}
+
+// awaitSettled waits until the subscriber has settled each subscription's latest message,
+// which ends the message's context. A subscriber that closes earlier rejects the message
+// even if its handler has succeeded.
+func awaitSettled(ctx context.Context, latest []atomic.Pointer[context.Context]) {
+	const limit = time.Second
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for n := range latest {
+		msgCtx := latest[n].Load()
+		if msgCtx == nil {
+			continue
+		}
+		select {
+		case <-(*msgCtx).Done():
+		case <-ctx.Done():
+		}
+	}
 }
 
 func watermillPublisher(_ context.Context, addr string) (publish, error) {
