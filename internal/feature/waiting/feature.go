@@ -23,19 +23,11 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		if !p.HoldsJobs() {
 			return core.Extension{}
 		}
-		r := &reporter{loops: loops, process: p.Name, owner: state.NewOwner(), open: func() (store, error) { return openStore(s) }}
+		r := &reporter{loops: loops, process: p.Name, owner: state.NewOwner(), service: s}
 		return core.Extension{Listener: r.listen}
 	}
 	hooks := host.JobHooks{Waiting: func(ctx context.Context, process string, stats *core.QueueStats, counts host.DelayedCounts) {
 		recount(ctx, s, process, stats, counts)
 	}}
 	return host.Attachment{Name: "waiting", Extend: extend, Jobs: hooks, Close: loops.Close}, nil
-}
-
-func openStore(s *host.Service) (store, error) {
-	shared, _, err := s.FleetStore()
-	if err != nil {
-		return nil, err
-	}
-	return storeOn(shared), nil
 }

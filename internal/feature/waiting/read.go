@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
 // Read returns the waiting jobs of a process. Jobs that were deleted at the broker count until their
@@ -22,11 +23,21 @@ func Read(ctx context.Context, s *host.Service, process string) (*core.Waiting, 
 }
 
 func readReports(ctx context.Context, s *host.Service, process string) ([]report, error) {
-	store, err := openStore(s)
+	store, _, err := s.FleetStore()
 	if err != nil {
 		return nil, err
 	}
-	return store.read(ctx, process)
+	return readFrom(ctx, store, process)
+}
+
+func readFrom(ctx context.Context, store *state.Store, process string) ([]report, error) {
+	stored, err := state.ReadReports[report](ctx, store, topicOf(process))
+	var all []report
+	for _, r := range stored {
+		r.Value.age = r.Age
+		all = append(all, r.Value)
+	}
+	return all, err
 }
 
 // recount implements JobHooks.Waiting. After a store error, stats.Waiting stays unknown.

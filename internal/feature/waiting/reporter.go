@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wait"
 )
 
@@ -21,7 +22,7 @@ const (
 type reporter struct {
 	loops          *wait.Loops
 	process, owner string
-	open           func() (store, error)
+	service        *host.Service
 
 	mu       sync.Mutex
 	tally    tally // nil unless the loop runs
@@ -57,8 +58,8 @@ func (r *reporter) run(ctx context.Context, closing <-chan struct{}) {
 			closed = true
 		}
 		next := r.next(closed)
-		if store, err := r.open(); err == nil {
-			_ = store.write(ctx, r.process, r.owner, next) // the store logs errors, and the next report replaces this one
+		if store, _, err := r.service.FleetStore(); err == nil {
+			_ = store.WriteReport(ctx, topicOf(r.process), r.owner, next.lifetime(), next) // the store logs errors, and the next report replaces this one
 		}
 		if len(next.Groups) == 0 && r.stop() {
 			return

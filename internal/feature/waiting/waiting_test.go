@@ -177,7 +177,6 @@ func TestReportIsBoundedAndKeepsTotalsAndBusyKeys(t *testing.T) {
 
 func TestStoreKeepsTheLatestReportOfEachOwner(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, backend *state.Store) {
-		s := storeOn(backend)
 		of := func(jobs int64) report {
 			return report{Groups: []group{{Reason: "r", Key: "a b", Postponed: []cohort{{Jobs: jobs, From: 3_000_000, To: 3_600_000}}}}}
 		}
@@ -186,8 +185,8 @@ func TestStoreKeepsTheLatestReportOfEachOwner(t *testing.T) {
 			r     report
 			want  int64
 		}{{"x", of(1), 1}, {"y", of(10), 11}, {"x", of(2), 12}, {"y", report{}, 2}, {"x", report{}, 0}} {
-			must(t, s.write(t.Context(), "p", step.owner, step.r))
-			reports, err := s.read(t.Context(), "p")
+			must(t, backend.WriteReport(t.Context(), topicOf("p"), step.owner, step.r.lifetime(), step.r))
+			reports, err := readFrom(t.Context(), backend, "p")
 			if got := merge(reports, 1).Jobs; err != nil || got != step.want || step.want == 0 && len(reports) > 0 {
 				t.Fatalf("%d jobs in %d reports, want %d: %v", got, len(reports), step.want, err)
 			}

@@ -1,24 +1,13 @@
 package waiting
 
 import (
-	"context"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// store keeps the latest report of each engine until its last job has returned.
-type store interface {
-	// write replaces the report of an owner.
-	write(ctx context.Context, process, owner string, r report) error
-	read(ctx context.Context, process string) ([]report, error)
-}
-
-func storeOn(shared *state.Store) store {
-	if shared.HasTables() {
-		return tables{shared}
-	}
-	return scripts{shared}
+func topicOf(process string) state.Topic {
+	return state.Topic{Kind: state.WaitingReports, Name: process}
 }
 
 // report describes the waiting jobs of one engine. Its times are milliseconds from when it was
