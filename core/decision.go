@@ -20,6 +20,7 @@ type Decision struct {
 	Delay   time.Duration
 	Wait    *Wait // why the engine has postponed a job that is due; the job keeps its due time
 	Hold    bool  // the handler asks that similar jobs wait for Delay too; see Hold
+	Spared  bool  // the run has failed with Error, but a stage lets the job keep its attempt; see Stage.Ended
 }
 
 // Failed reports whether the run has used an attempt: the job is retried, or has no attempt left.

@@ -66,6 +66,10 @@ func (m *emitter) emitFinished(t *task) {
 		d := &t.decision
 		ev.Outcome, ev.Reason, ev.ErrText = d.Outcome, d.Reason, d.Error
 		ev.Cost, ev.Wait, ev.Delay = t.cost, t.waited, d.Delay
+		if d.Spared {
+			ev.Outcome = OutcomeRequeued
+			ev.Reason = ReasonSpared
+		}
 		if d.Next != nil {
 			ev.Next = d.Next.Attempt
 		}

@@ -53,7 +53,12 @@ func (e *Engine) requeue(tasks []*task) {
 	}
 	slices.SortFunc(all, byArrival)
 	for _, t := range all {
+		before := t.decision
 		t.decision = released()
+		if before.Spared {
+			t.decision.Spared = true
+			t.decision.Error = before.Error
+		}
 		if e.settings.Binding.Ordering != OrderingNone {
 			e.ledger.markRequeuing(t)
 		}

@@ -118,12 +118,19 @@ func (e *Engine) endRun(t *task, d Decision) {
 	switch {
 	case wait == nil || !d.Failed():
 	case t.ordered: // later jobs would overtake a postponed one
-		d = released()
+		d = t.spare(released())
 	default:
-		d = waiting(t.job, wait, wait.Retry)
-		d.Error = t.decision.Error
+		d = t.spare(waiting(t.job, wait, wait.Retry))
 	}
 	e.decide(t, d)
+}
+
+// spare replaces the decision about a failed run with d, which uses no attempt. It keeps the error.
+func (t *task) spare(d Decision) Decision {
+	d.Error = t.decision.Error
+	d.Spared = true
+	t.decision = d
+	return d
 }
 
 // decide takes a task with its decision, from any holder.

@@ -56,6 +56,16 @@ type Event struct {
 	Waiters   []Waiter // EventFinished has one if the job was postponed for a Wait
 }
 
+// ReasonSpared is the Event.Reason of a failed run whose job keeps its attempt, as behind an open
+// circuit breaker. Its outcome is OutcomeRequeued, like that of any other retry.
+const ReasonSpared = "spared"
+
+// Failed reports whether the event is the end of a failure: a retry, a failed run that a stage has
+// spared, or a dead letter. ErrText has the error.
+func (e *Event) Failed() bool {
+	return e.Kind == EventFinished && (e.Outcome == OutcomeRequeued || e.Outcome == OutcomeDead)
+}
+
 // Waiter is a job that is due and cannot start yet.
 type Waiter struct {
 	Reason, Label string    // see Wait

@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,11 +41,36 @@ func TestFailedRunKeepsItsAttemptAfterAWait(t *testing.T) {
 		s.push(envelope("a", "t"))
 		s.start(failingOnce(&attempt), withStage(sparing()))
 		s.pass(500 * time.Millisecond)
-		s.wantOutcomes("a", core.OutcomeDeferred)
+		s.wantOutcomes("a", core.OutcomeRequeued)
 		s.pass(time.Second)
-		s.wantOutcomes("a", core.OutcomeDeferred, core.OutcomeSuccess)
+		s.wantOutcomes("a", core.OutcomeRequeued, core.OutcomeSuccess)
 		s.want("the attempt of the second run", int(attempt.Load()), 1)
 	})
+}
+
+func TestSparedRunIsAFailureWithItsError(t *testing.T) {
+	for name, ordering := range map[string]core.Ordering{"postponed": core.OrderingNone, "requeued in order": core.OrderingKey} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, drivertest.Lanes(), func(s *fixture) {
+				var attempt atomic.Int64
+				s.pushKeyed("k", "t", "a", "b")
+				s.start(failingOnce(&attempt), withStage(sparing()), func(c *core.EngineConfig) {
+					c.Binding.Ordering = ordering
+					c.Binding.Concurrency = 1
+				})
+				s.pass(time.Minute)
+				var failures []string
+				for _, e := range s.events(core.EventFinished) {
+					if e.Failed() {
+						failures = append(failures, e.Reason+": "+e.ErrText)
+					}
+				}
+				if want := []string{"spared: " + errBusy.Error()}; !slices.Equal(failures, want) {
+					s.Errorf("the failures are %q, want %q", failures, want)
+				}
+			})
+		})
+	}
 }
 
 func TestWaitAfterASuccessIsIgnored(t *testing.T) {

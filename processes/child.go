@@ -258,7 +258,7 @@ func (c *child) applyReport(r *report) {
 	}
 	for i := range r.Events {
 		e := &r.Events[i]
-		event := &core.Event{Kind: e.Kind, Type: e.Type, Outcome: e.Outcome, Reason: e.Reason, Cause: e.Cause, Cost: e.Cost, Wait: e.Wait, N: e.N}
+		event := &core.Event{Kind: e.Kind, Type: e.Type, Outcome: e.Outcome, Reason: e.Reason, ErrText: e.ErrText, Cause: e.Cause, Cost: e.Cost, Wait: e.Wait, N: e.N}
 		c.watch(event)
 		c.relay(event)
 	}

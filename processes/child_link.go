@@ -11,12 +11,17 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/errtext"
 )
 
 const (
 	reportInterval  = 100 * time.Millisecond
 	longestInterval = time.Second // between reports of the longest-running jobs
 	maxEvents       = 1 << 16     // buffered between reports; further events are dropped
+
+	// Once maxWholeErrors events are buffered, the errors of further ones are cut to shortErrorBytes.
+	maxWholeErrors  = 2048
+	shortErrorBytes = 256
 )
 
 // Link is a child process's connection to its parent. Call Connect, create a Manager for the
@@ -67,13 +72,26 @@ func (l *Link) forward(e *core.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.events) < maxEvents {
-		l.events = append(l.events, childEvent{e.Kind, e.Type, e.Outcome, e.Reason, e.Cause, e.Cost, e.Wait, e.N})
+		l.events = append(l.events, newChildEvent(e, len(l.events)))
 	}
 	if e.Kind == core.EventRedelivered || e.Kind == core.EventSuspect { // the job may crash this process before the next report
 		if l.reports.send(&report{Events: l.events}) == nil {
 			l.events = nil
 		}
 	}
+}
+
+// newChildEvent copies an event that follows the given number of buffered ones.
+func newChildEvent(e *core.Event, buffered int) childEvent {
+	event := childEvent{Kind: e.Kind, Type: e.Type, Outcome: e.Outcome, Reason: e.Reason, Cause: e.Cause, Cost: e.Cost, Wait: e.Wait, N: e.N}
+	if !e.Failed() {
+		return event
+	}
+	event.ErrText = e.ErrText
+	if buffered >= maxWholeErrors {
+		event.ErrText = errtext.Cut(e.ErrText, shortErrorBytes)
+	}
+	return event
 }
 
 // reportBusy notifies the parent before a handler starts, so that the parent can attribute a

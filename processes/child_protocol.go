@@ -59,12 +59,13 @@ type childStatus struct {
 // childJobs lists the longest-running jobs. gob cannot tell an empty slice from a missing one.
 type childJobs struct{ Jobs []core.RunningJob }
 
-// childEvent is the subset of core.Event that metrics need.
+// childEvent is the subset of core.Event that metrics and the parent's features need.
 type childEvent struct {
 	Kind    core.EventKind
 	Type    string
 	Outcome core.Outcome
 	Reason  string
+	ErrText string // set only for a failure
 	Cause   string
 	Cost    time.Duration
 	Wait    time.Duration

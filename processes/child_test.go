@@ -25,7 +25,7 @@ import (
 const childMark = "PROCESSES_TEST_CHILD"
 
 // childMain runs a replica on a private in-memory broker. The setup is a job count or a mode:
-// "exit" crashes during a job, "idle exit" before any job, and "steady" works for a minute.
+// "exit" crashes during a job, "idle exit" before any job, "fail" fails one, and "steady" works for a minute.
 func childMain() int {
 	link, err := Connect(os.Stdin, os.NewFile(3, "reports"))
 	if err != nil {
@@ -54,6 +54,8 @@ func childMain() int {
 	registry := core.NewRegistry()
 	err = registry.Handle("t", func(ctx context.Context, _ *core.Job) error {
 		switch setup {
+		case "fail":
+			return core.Fail(errors.New("the card is declined"))
 		case "exit":
 			fmt.Println("a job ends this process")
 			os.Exit(3)
@@ -86,8 +88,9 @@ type parent struct {
 	*Manager
 	log lockedText
 
-	mu      sync.Mutex
-	relayed map[core.EventKind]int
+	mu       sync.Mutex
+	failures []string
+	relayed  map[core.EventKind]int
 }
 
 type lockedText struct {
@@ -130,6 +133,9 @@ func newParent(t *testing.T, setup string, change ...func(*Spec)) *parent {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			p.relayed[e.Kind]++
+			if e.Failed() {
+				p.failures = append(p.failures, e.ErrText)
+			}
 		}},
 	})
 	if err != nil {
@@ -185,6 +191,22 @@ func TestChildSendsReportsAndHandlesCommands(t *testing.T) {
 	}
 	if s := p.Status()[0]; s.Restarts != 0 || len(s.PIDs) != 0 || s.Finished != 200 {
 		t.Errorf("stopped, it is %+v", s)
+	}
+}
+
+func TestChildRelaysTheErrorOfAFailure(t *testing.T) {
+	t.Parallel()
+	p := newParent(t, "fail")
+	p.start(t)
+	var failures []string
+	eventually(t, "the failure is relayed", func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		failures = p.failures
+		return len(failures) > 0
+	})
+	if failures[0] != "the card is declined" {
+		t.Errorf("the error is %q", failures[0])
 	}
 }
 

@@ -87,7 +87,7 @@ func (l *logListener) finished(e *core.Event) {
 		}
 	case core.OutcomeDeferred:
 		level, message = slog.LevelInfo, "job.deferred"
-		if e.Reason == core.ReasonPostponed && (e.Cost == 0 || len(e.Waiters) == 0) { // but a failed run is logged
+		if e.Reason == core.ReasonPostponed {
 			level = slog.LevelDebug
 		}
 	case core.OutcomeReleased:

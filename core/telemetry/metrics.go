@@ -136,7 +136,7 @@ func (m *Metrics) count(e *core.Event) {
 		if isSkipped(e) {
 			m.skipped.WithLabelValues(e.Process).Inc()
 		}
-		if e.Cost > 0 && (e.Reason != core.ReasonPostponed || len(e.Waiters) > 0) { // otherwise no handler ran
+		if e.Cost > 0 && e.Reason != core.ReasonPostponed { // otherwise no handler ran
 			s.duration.Observe(e.Cost.Seconds())
 		}
 	case core.EventDelayLate:
