@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/jobmeta"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
@@ -75,14 +76,16 @@ func CheckMetaName(name string) error {
 	switch name {
 	case "":
 		return errors.New("must not be empty")
-	case "crashes", "crashRecoveries", "deferred", "replayed", "lastError", "publishId", "trackingRev",
-		"debounceSeq", "uniqueOwner", "schedule", "scheduledAt", "protobufOffset":
-		return fmt.Errorf("must not be %s, which consumer writes itself", name)
+	case "dueAt": // A mapped one delays the job.
+		return nil
 	case "uniqueKey", "uniqueForMs", "uniqueUntil", "debounceKey", "debounceMs", "debounceMaxMs":
 		return fmt.Errorf("must not be %s, which only works when consumer publishes a job; use idempotencyKey to drop duplicates", name)
 	}
 	if strings.HasPrefix(name, "workflow") {
 		return errors.New("must not start with workflow, because consumer writes those members itself")
+	}
+	if jobmeta.IsReserved(name) || name == "publishId" {
+		return fmt.Errorf("must not be %s, which consumer writes itself", name)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/duplicate"
+	"github.com/goconsumer/consumer/internal/jobmeta"
 )
 
 // Extension returns the hooks that track the jobs of a process. Give it to the process's
@@ -40,6 +41,7 @@ type hooks struct {
 func (t *Tracker) subjectOf(process string, job *core.Job) subject {
 	s := subject{job: job, process: process, step: job.Attempt + job.Meta.Deferred()}
 	s.identity, s.repeatable = identityOf(job)
+	s.publisher = job.Meta.String(jobmeta.PublishedBy)
 	metaFits := len(job.Meta.JSON()) <= t.options.MaxValueSize
 	s.hasPayload = metaFits && !t.options.OmitPayloads && max(len(job.Payload), originSize(job)) <= t.options.MaxValueSize
 	if s.hasPayload {

@@ -61,6 +61,19 @@ func entryLayout(c *codec.Codec, n *entry) {
 	if c.Reading() {
 		n.records = append(n.records, others...)
 	}
+	publishersLayout(c, first, others)
+}
+
+// publishersLayout is a second extension, which is left out unless a record has a publisher.
+func publishersLayout(c *codec.Codec, first *record, others []*edit) {
+	used := first.publisher != "" || slices.ContainsFunc(others, func(e *edit) bool { return e.publisher != "" })
+	if c.AtEnd() || !c.Reading() && !used {
+		return
+	}
+	codec.Texts(c, &first.publisher)
+	for _, e := range others {
+		codec.Texts(c, &e.publisher)
+	}
 }
 
 // deriveExtension completes a record that has only the base layout, where a cancellation

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/jobmeta"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -47,6 +48,9 @@ type record struct {
 
 	earlierResult json.RawMessage // of an earlier revision; see inheritResult
 
+	// publisher is meta.publishedBy. The record has it too, because it can outlive the envelope.
+	publisher string
+
 	envelope []byte // stored apart from the record: load fills it, modify does not
 }
 
@@ -77,6 +81,11 @@ func (r *record) job() Job {
 		if envelope.Origin() != nil {
 			job.Origin = encodable(core.Members(r.envelope)["origin"])
 		}
+	}
+	if r.publisher != "" && (job.Meta == nil || r.metaOmitted) {
+		var meta core.Meta
+		_ = meta.Set(jobmeta.PublishedBy, r.publisher) // A string always encodes.
+		job.Meta = meta.JSON()
 	}
 	if job.Attempts == nil {
 		job.Attempts = []Attempt{}

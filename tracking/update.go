@@ -18,7 +18,8 @@ type subject struct {
 	hasPayload  bool
 	metaOmitted bool
 	process     string
-	step        int // attempts plus deferrals
+	publisher   string // see record.publisher
+	step        int    // attempts plus deferrals
 	identity
 	repeatable bool // it can be delivered again long after it has finished
 
@@ -151,6 +152,10 @@ func (e *edit) show(p *publish, u *update) {
 	if e.Result != nil {
 		e.earlierResult = e.Result
 	}
+	if u.publisher != "" && u.publisher != e.publisher { // A token must not inherit somebody else's result.
+		e.earlierResult = nil
+	}
+	e.publisher = u.publisher
 	if !e.visible() {
 		e.Job = Job{ID: e.ID, CreatedAt: createdAt(u)}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/goconsumer/consumer/core"
 )
 
 // Scope is a group of routes that a token may use.
@@ -28,6 +30,7 @@ type Grant struct {
 	Name      string // of the token; empty if the server requires none
 	Scopes    []Scope
 	Processes []string // nil = all
+	Types     []string // job types or patterns; nil = all
 }
 
 // Full returns a grant with every right.
@@ -48,8 +51,18 @@ func (g Grant) Covers(process string) bool {
 	return !g.Limited() || slices.Contains(g.Processes, process)
 }
 
+// LimitsTypes reports whether the grant is for some job types only.
+func (g Grant) LimitsTypes() bool { return g.Types != nil }
+
+// CoversType reports whether the grant applies to a job type.
+func (g Grant) CoversType(jobType string) bool {
+	return !g.LimitsTypes() || slices.ContainsFunc(g.Types, func(pattern string) bool { return core.MatchType(pattern, jobType) })
+}
+
 // IsFull reports whether the grant has every right.
-func (g Grant) IsFull() bool { return g.Has(Publish) && g.Has(Operate) && !g.Limited() }
+func (g Grant) IsFull() bool {
+	return g.Has(Publish) && g.Has(Operate) && !g.Limited() && !g.LimitsTypes()
+}
 
 // Token is a named secret with its rights.
 type Token struct {
@@ -60,7 +73,7 @@ type Token struct {
 // Fault is a mistake in a token. It never holds a secret.
 type Fault struct {
 	Token string // its name
-	Key   string // token, scopes, processes, or empty for the whole token
+	Key   string // token, scopes, processes, types, or empty for the whole token
 	Text  string // continues a sentence that starts with the key
 }
 
@@ -103,6 +116,10 @@ func Check(tokens []Token, main string, processes []string) (faults []Fault) {
 			if process == "" || processes != nil && !slices.Contains(processes, process) {
 				add("processes", "names an unknown process %q; the processes are %s", process, strings.Join(processes, ", "))
 			}
+		}
+
+		if token.LimitsTypes() && (len(token.Types) == 0 || slices.Contains(token.Types, "")) {
+			add("types", "is empty or has an empty entry; list some, or leave it out for all job types")
 		}
 	}
 	return faults

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"strings"
 
 	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -11,6 +12,9 @@ import (
 
 // DefaultAdminListen is the default of admin.listen.
 const DefaultAdminListen = "127.0.0.1:9090"
+
+// shortestSafeToken is the length below which a token gets a warning. The server does not slow down guessing.
+const shortestSafeToken = 16
 
 // Admin configures the admin server.
 type Admin struct {
@@ -31,6 +35,7 @@ func adminKey() schema.Key {
 			{Name: "token", Type: schema.String(), Secret: true, Doc: "The bearer token."},
 			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate)), Doc: "What it may do. operate includes read."},
 			{Name: "processes", List: schema.Name(), Doc: "The processes that it may see and change. The default is all."},
+			{Name: "types", List: schema.NonEmpty(), Doc: "The job types or patterns that it may publish, follow and change. The default is all."},
 		}}},
 		{Name: "read_only", Type: schema.Bool(), Default: false, Doc: "Reject every request that changes something."},
 	}}
@@ -42,6 +47,7 @@ func (l *loader) loadAdmin() {
 		return
 	}
 	admin := &Admin{Listen: get[string](s, "listen"), Token: get[string](s, "token"), ReadOnly: get[bool](s, "read_only")}
+	warnOfShortToken(s)
 	admin.Tokens = loadTokens(s.at("tokens"), admin.Token)
 	host, _, _ := net.SplitHostPort(admin.Listen)
 	if admin.Token == "" && !s.isInvalid("token") && !s.isInvalid("tokens") && len(admin.Tokens) == 0 && host != "localhost" && !net.ParseIP(host).IsLoopback() {
@@ -59,6 +65,10 @@ func loadTokens(s section, main string) (tokens []access.Token) {
 		if child.has("processes") {
 			token.Processes = append([]string{}, getStrings(child, "processes")...)
 		}
+		if child.has("types") {
+			token.Types = append([]string{}, getStrings(child, "types")...)
+		}
+		warnOfShortToken(child)
 		tokens = append(tokens, token)
 	}
 	var processes []string
@@ -72,6 +82,14 @@ func loadTokens(s section, main string) (tokens []access.Token) {
 		}
 	}
 	return tokens
+}
+
+// warnOfShortToken checks the key token of a section.
+func warnOfShortToken(s section) {
+	secret := strings.TrimSpace(get[string](s, "token"))
+	if secret != "" && len(secret) < shortestSafeToken {
+		s.warnf("token", "has fewer than %d characters, so it can be guessed; use the output of openssl rand -hex 32", shortestSafeToken)
+	}
 }
 
 func checkHostPort(text string) error {

@@ -7,12 +7,12 @@ import (
 )
 
 func TestNamedTokensAreLoadedAndMasked(t *testing.T) {
-	cfg, err := parseFeatures("", "admin: {listen: '0.0.0.0:1', tokens: {shop: {token: hunter2, scopes: [publish], processes: [p]}, all: {token: hunter3, scopes: [Read, operate]}}}")
+	cfg, err := parseFeatures("", "admin: {listen: '0.0.0.0:1', tokens: {shop: {token: hunter2, scopes: [publish], processes: [p], types: [a.*]}, all: {token: hunter3, scopes: [Read, operate]}}}")
 	if err != nil {
 		t.Fatal(err)
 	}
 	tokens := cfg.Admin.Tokens
-	if fmt.Sprint(tokens) != "[{{shop [publish] [p]} hunter2} {{all [read operate] []} hunter3}]" || tokens[1].Limited() {
+	if fmt.Sprint(tokens) != "[{{shop [publish] [p] [a.*]} hunter2} {{all [read operate] [] []} hunter3}]" || tokens[1].Limited() {
 		t.Errorf("got %v", tokens)
 	}
 	shown := fmt.Sprint(cfg.Values())
@@ -32,6 +32,7 @@ func TestMistakesInNamedTokens(t *testing.T) {
 		"a: {token: hunter2, scopes: [read], processes: []}":   "admin.tokens.a.processes is empty",
 		"a: {token: hunter2, scopes: [read], processes: null}": "admin.tokens.a.processes ",
 		"a: {token: hunter2, scopes: [read], process: [p]}":    `did you mean "processes"`,
+		"a: {token: hunter2, scopes: [read], types: []}":       "admin.tokens.a.types is empty",
 		"a: hunter2": "admin.tokens.a ",
 		"a: {token: hunter2, scopes: [read]}, b: {token: hunter2, scopes: [read]}": "admin.tokens.b.token is the same as that of a",
 	} {

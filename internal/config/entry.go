@@ -8,7 +8,7 @@ type entry struct {
 	position
 	source  string // for config show
 	data    any    // a scalar, a list as []any, or nil for a section
-	written string // a scalar or list before expansion
+	written string // the value before expansion
 
 	keys     []string // of children, in file order
 	children map[string]*entry

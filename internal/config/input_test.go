@@ -66,7 +66,7 @@ func TestErrorsQuoteTheValueAndSuggestTheFix(t *testing.T) {
 		"admin:\n  listen:\u00a0x":                                       "non-breaking",
 		oneProcess("retry: {type: exponentail}"):                         `not "exponentail"; did you mean "exponential"?`,
 		"// note\nadmin: {}":                                             "a comment must start with #",
-		"admin: {listen: !env X}":                                        "the tag !env is not supported",
+		"admin: {listen: !env X}":                                        "tags are not supported",
 		oneProcess("isolation: ${SECRET}"):                               `not "${SECRET}"`,
 		oneProcess("default_job_type: ${EMPTY:?set it in .env}"):         `needs the environment variable EMPTY: set it in .env`,
 		oneProcess() + `handlers: {a: {exec: {command: "php job.php"}}}`: `not "php job.php"; write ["php", "job.php"]`,

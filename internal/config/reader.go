@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/token"
 
 	"github.com/goconsumer/consumer/internal/mask"
 	"github.com/goconsumer/consumer/internal/nearest"
@@ -72,10 +73,19 @@ func (r *reader) value(key schema.Key, pair yamldoc.Pair, path string) *entry {
 
 // json reads a value of any shape.
 func (r *reader) json(t *schema.Type, n ast.Node, keyAt position, path string) *entry {
-	text, err := r.yaml.JSON(n, r.expand)
+	expanded := false
+	text, err := r.yaml.JSON(n, func(written string) (string, error) {
+		value, err := r.expand(written)
+		expanded = expanded || value != written
+		return value, err
+	})
+	written := text
+	if err == nil && expanded {
+		written, err = r.yaml.JSON(n, nil)
+	}
 	switch {
 	case err == nil:
-		return r.convert(t, "", string(text), keyAt, path)
+		return r.convert(t, string(written), string(text), keyAt, path)
 	case r.yaml.Exhausted():
 		r.report(err)
 	default:
@@ -96,6 +106,7 @@ func (r *reader) section(key schema.Key, n ast.Node, keyAt position, path string
 	}
 	e := r.newEntry(keyAt)
 	firstLine := map[string]int{}
+	followsSecret := false
 	for _, pair := range pairs {
 		name, at := pair.Name, positionOf(pair.Key)
 		if !r.spend(at, 0) {
@@ -106,7 +117,12 @@ func (r *reader) section(key schema.Key, n ast.Node, keyAt position, path string
 			continue
 		}
 		firstLine[name] = at.line
+		if followsSecret && isBare(pair) {
+			r.errorf(at, "%s has a secret with a comma; put it in quotes", path)
+			continue
+		}
 		child, ok := r.definition(key, e, name, at, path)
+		followsSecret = child.Secret
 		if !ok {
 			continue
 		}
@@ -117,6 +133,21 @@ func (r *reader) section(key schema.Key, n ast.Node, keyAt position, path string
 		}
 	}
 	return e
+}
+
+// isBare reports whether a key has no colon, like the b in {token: a,b}.
+func isBare(pair yamldoc.Pair) bool {
+	_, isNull := pair.Value.(*ast.NullNode)
+	return isNull && pair.Key.GetToken().NextType() != token.MappingValueType
+}
+
+// withoutValue cuts a key that has run into its value, as in {token:secret}.
+func withoutValue(key string) string {
+	end := strings.IndexAny(key, ":=")
+	if end < 0 || strings.HasPrefix(key[end:], "://") {
+		return mask.URL(key)
+	}
+	return key[:end+1] + "…"
 }
 
 // definition looks up a key of a section. The intended key of a typo counts as
@@ -149,7 +180,7 @@ func (r *reader) definition(parent schema.Key, e *entry, name string, at positio
 	} else if len(known) > 0 {
 		hint = "; known are " + strings.Join(known, ", ")
 	}
-	err := r.errorAt(at, "unknown key %q%s%s", mask.URL(name), where, hint)
+	err := r.errorAt(at, "unknown key %q%s%s", withoutValue(name), where, hint)
 	r.errs, e.unknown = append(r.errs, err), append(e.unknown, err)
 	return schema.Key{}, false
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/mask"
 	"github.com/goconsumer/consumer/internal/units"
+	"github.com/goconsumer/consumer/transport/schema"
 )
 
 // Value is one effective value as config show prints it.
@@ -62,10 +63,15 @@ func (s section) text() string {
 	switch {
 	case s.key.Secret && text != "":
 		return "***"
-	case s.key.Unexpanded && s.exists():
+	case s.exists() && (s.key.Unexpanded || isFreeForm(s.key)):
 		return s.entry().written
 	}
 	return text
+}
+
+// isFreeForm reports whether a key takes any value, so that a variable in it may be a secret.
+func isFreeForm(key schema.Key) bool {
+	return key.Type != nil && (key.Type.Kind == schema.KindJSON || key.Type.Kind == schema.KindScalar)
 }
 
 func (s section) source() string {

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/jobmeta"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
@@ -79,12 +80,10 @@ func (s Search) inSyntax(document []byte) bool {
 func isInternal(name string) bool {
 	switch name {
 	case "backoff", "deadline", "priority", "removeOnComplete", "timeoutMs",
-		"crashes", "crashRecoveries", "deferred", "dueAt", "lastError", "replayed",
-		"publishId", "trackingRev", "traceparent", "tracestate",
-		"debounceMaxMs", "debounceMs", "debounceSeq", "idempotencyKey", "uniqueForMs", "uniqueOwner", "uniqueUntil",
-		"schedule", "scheduledAt", "workflowId", "workflowNeeds", "workflowNeedsNext", "workflowRev", "workflowStep",
-		"cloudevents", "protobufOffset", "schema", "laravelAttempts", "laravelConnection", "laravelQueue":
+		"publishId", "traceparent", "tracestate",
+		"debounceMaxMs", "debounceMs", "idempotencyKey", "uniqueForMs", "uniqueUntil",
+		"cloudevents", "schema", "laravelAttempts", "laravelConnection", "laravelQueue":
 		return true
 	}
-	return false
+	return jobmeta.IsReserved(name)
 }

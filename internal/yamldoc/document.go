@@ -66,7 +66,7 @@ func (d *Document) Resolve(node ast.Node) (Value, *Error) {
 		case *ast.TagNode:
 			tag, node = n.Start.Value, n.Value
 			if !slices.Contains(knownTags, tag) {
-				return Value{Node: node}, ErrorAt(n.Start, "the tag %.40s is not supported", tag)
+				return Value{Node: node}, ErrorAt(n.Start, "tags are not supported; put a value that starts with ! in quotes")
 			}
 		case *ast.AliasNode:
 			name := n.Value.GetToken().Value
@@ -75,7 +75,7 @@ func (d *Document) Resolve(node ast.Node) (Value, *Error) {
 				target = d.anchors[name]
 			}
 			if target == nil {
-				return Value{Node: n}, ErrorAt(n.Start, "the alias *%.40s has no anchor", name)
+				return Value{Node: n}, ErrorAt(n.Start, "an alias has no anchor; define it with &, or put a value that starts with * in quotes")
 			}
 			node = target
 		default:

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -88,13 +89,17 @@ func Parse(text []byte, limits Limits) (*Document, *Error) {
 	return newDocument(root, limits), nil
 }
 
+// quotedText matches the part of the file that some of the parser's messages repeat.
+var quotedText = regexp.MustCompile(`(?s):? ?".*"`)
+
 // syntaxError drops the parser's own text, which quotes the surrounding lines.
 func syntaxError(err error) *Error {
 	syntax, ok := errors.AsType[*yaml.SyntaxError](err)
 	if !ok || syntax.Token == nil {
 		return &Error{Line: 1, Column: 1, Text: "is not valid YAML"}
 	}
-	return ErrorAt(syntax.Token, "is not valid YAML: %s", strings.Replace(syntax.Message, "character '\t'", "a tab", 1))
+	message := strings.Replace(syntax.Message, "character '\t'", "a tab", 1)
+	return ErrorAt(syntax.Token, "is not valid YAML: %s", quotedText.ReplaceAllString(message, ""))
 }
 
 // FirstToken returns the token at which a node begins. A block mapping's own token is the colon

@@ -16,7 +16,7 @@ type Scope string
 
 // The scopes.
 const (
-	// ScopePublish publishes jobs and workflows, and follows or cancels one by its id. It lists nothing.
+	// ScopePublish publishes jobs and workflows, and follows or cancels its own by their ids. It lists nothing.
 	ScopePublish Scope = "publish"
 	// ScopeRead reads everything and changes nothing.
 	ScopeRead Scope = "read"
@@ -30,6 +30,7 @@ type Token struct {
 	Secret    string
 	Scopes    []Scope
 	Processes []string // nil = all
+	Types     []string // job types or patterns; nil = all
 }
 
 // Tokens is a fixed set of named tokens. A nil set is empty.
@@ -39,7 +40,7 @@ type Tokens struct{ all []access.Token }
 func NewTokens(tokens ...Token) *Tokens {
 	set := &Tokens{}
 	for _, token := range tokens {
-		grant := access.Grant{Name: token.Name, Processes: slices.Clone(token.Processes)}
+		grant := access.Grant{Name: token.Name, Processes: slices.Clone(token.Processes), Types: slices.Clone(token.Types)}
 		for _, scope := range token.Scopes {
 			grant.Scopes = append(grant.Scopes, access.Scope(scope))
 		}
@@ -65,7 +66,7 @@ func (t *Tokens) check(main string, service *host.Service) error {
 	}
 	var errs []error
 	for _, fault := range access.Check(t.list(), main, processes) {
-		field := map[string]string{"token": "Secret", "scopes": "Scopes", "processes": "Processes"}[fault.Key]
+		field := map[string]string{"token": "Secret", "scopes": "Scopes", "processes": "Processes", "types": "Types"}[fault.Key]
 		errs = append(errs, &core.SetupError{Sentence: fmt.Sprintf("admin token %q: %s", fault.Token, strings.TrimSpace(field+" "+fault.Text))})
 	}
 	return errors.Join(errs...)

@@ -97,7 +97,7 @@ func TestEachErrorHasItsLineAndMessage(t *testing.T) {
 		"policies that tie":        {small("retry_types: {\"a*b\": {}, \"a*c*\": {}}"), `7: retry_types.a*c*: "a*b" and "a*c*" tie: they overlap and have equally long prefixes before the first *; lengthen one prefix`},
 		"a transport with a typo":  {"transprots:\n  r: {url: \"redis://h\"}\nprocesses:\n  p: {transport: r, queue: q}\n", `1: unknown key "transprots"; did you mean "transports"?`},
 		"two documents":            {small() + "---\nprocesses: {}\n", `9: a second YAML document begins here; the file must be a single one`},
-		"alias without anchor":     {small("retry: *none"), "7: the alias *none has no anchor"},
+		"alias without anchor":     {small("retry: *none"), "7: an alias has no anchor; define it with &, or put a value that starts with * in quotes"},
 		"broken YAML":              {"processes: [a\nb: hush-hush", `2: is not valid YAML: ',' or ']' must be specified`},
 		"variable in a default":    {small("default_job_type: \"${A:-${B:-x}}\""), `7: processes.p.default_job_type has a ${ inside another one, which does not expand; give it a plain default`},
 		"not UTF-8":                {small("default_job_type: \"\xff\""), `7: is not UTF-8; save the file as UTF-8`},

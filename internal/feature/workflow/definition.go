@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/duplicate"
 	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/jobmeta"
 	"github.com/goconsumer/consumer/internal/maxsize"
 	"github.com/goconsumer/consumer/internal/nearest"
 	"github.com/goconsumer/consumer/processes"
@@ -141,8 +142,8 @@ func (w *Workflows) prepareStep(h *header, step Step) (p prepared, err error) {
 
 func (p prepared) withJob(h *header, process *config.Process, job *core.Job, delay time.Duration) (prepared, error) {
 	job.ID, job.Format = "", core.FormatJob
-	job.Meta.Delete("replayed", "trackingRev", needsMember, needsNextMember) // from a meta that a handler has copied
-	_ = job.Meta.Set(idMember, h.ID)                                         // strings always encode
+	job.Meta.Delete("replayed", "trackingRev", jobmeta.PublishedBy, needsMember, needsNextMember) // from a meta that a handler has copied
+	_ = job.Meta.Set(idMember, h.ID)                                                              // strings always encode
 	_ = job.Meta.Set(stepMember, p.name)
 	if len(h.trace) > 0 && job.Meta.Get("traceparent") == nil {
 		for member, value := range h.trace {

@@ -2,15 +2,15 @@ package workflow
 
 import "context"
 
-// RunsOnlyIn reports whether allowed accepts the process of every step. It reads all steps.
-func (w *Workflows) RunsOnlyIn(ctx context.Context, id string, allowed func(process string) bool) (bool, error) {
+// RunsOnly reports whether allowed accepts the process and job type of every step. It reads all steps.
+func (w *Workflows) RunsOnly(ctx context.Context, id string, allowed func(process, jobType string) bool) (bool, error) {
 	h, err := w.header(ctx, id)
 	if err != nil {
 		return false, err
 	}
 	only := true
 	err = w.scan(ctx, h.run, allIndexes(h), stepParts{}, func(s storedStep) bool {
-		only = only && allowed(s.Process)
+		only = only && allowed(s.Process, s.Type)
 		return only
 	})
 	return only && err == nil, err

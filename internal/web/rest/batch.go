@@ -62,14 +62,19 @@ func limitBatch(call huma.Context, next func(huma.Context)) {
 func (a *API) createBatch(ctx context.Context, in *struct{ Body newBatch }) (batchResult, error) {
 	items := make([]batchItem, len(in.Body.Jobs))
 	batches, indexes := map[string][]core.Outgoing{}, map[string][]int{}
+	checked := make([]publication, len(in.Body.Jobs))
 	for i, job := range in.Body.Jobs {
-		p, err := a.prepare(job)
+		p, err := a.prepare(grantOf(ctx), job)
 		if err != nil {
 			return batchResult{}, fmt.Errorf("body.jobs[%d]: %w", i, err)
 		}
+		checked[i] = p
 		items[i] = batchItem{ID: p.Job.ID, Process: p.process, MaxAttempts: p.attemptLimit}
 		batches[p.process] = append(batches[p.process], p.Outgoing)
 		indexes[p.process] = append(indexes[p.process], i)
+	}
+	if err := a.claimIDs(ctx, checked...); err != nil {
+		return batchResult{}, err
 	}
 	var publishing sync.WaitGroup
 	for process, batch := range batches {

@@ -29,6 +29,7 @@ type rights struct {
 	Token     string         `json:"token,omitempty" doc:"Its name. Absent if the server requires none."`
 	Scopes    []access.Scope `json:"scopes" nullable:"false" enum:"publish,read,operate"`
 	Processes []string       `json:"processes,omitempty" doc:"Absent if it is for all processes."`
+	Types     []string       `json:"types,omitempty" doc:"Job types or patterns. Absent if it is for all types."`
 }
 
 type handler struct {
@@ -51,7 +52,7 @@ func (a *API) info(ctx context.Context, _ *none) (info, error) {
 	jobs, err := ops.JobsOf(a.service)
 	body := info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}
 	grant := grantOf(ctx)
-	body.Access = rights{Token: grant.Name, Scopes: grant.Scopes, Processes: grant.Processes}
+	body.Access = rights{Token: grant.Name, Scopes: grant.Scopes, Processes: grant.Processes, Types: grant.Types}
 	if store, shared, err := a.service.FleetStore(); err != nil {
 		body.Fleet, body.FleetReason = "off", host.Masked(err)
 	} else {

@@ -44,15 +44,11 @@ func (a *API) confine(r *http.Request, how limit) error {
 		return forbidden("%s, and this route covers all processes", describeLimit(grant))
 	case byName:
 		return checkProcesses(grant, r.PathValue("name"))
-	case byWorkflow:
-		return a.checkWorkflow(ctx, r.PathValue("id"))
-	case bySchedule:
-		return a.checkSchedule(ctx, r.Method, r.PathValue("name"))
 	case byQuery:
 		process, err = oneProcess(grant, process)
 	case byJob:
 		process, err = a.processOfJob(ctx, r, process)
-	case noProcess, byInput, byOutput:
+	case noProcess, byWorkflow, bySchedule, byInput, byOutput:
 		return nil
 	}
 	query.Set("process", process)
@@ -66,6 +62,12 @@ func (a *API) confineInput(ctx context.Context, input any) (err error) {
 	grant := grantOf(ctx)
 	if in, ok := input.(*eventsInput); ok && in.Job == "" && !grant.Has(access.Read) {
 		return forbidden("token %s may follow only one job: add ?job=ID, or give it the scope read", grant.Name)
+	}
+	if in, ok := input.(*eventsInput); ok && in.Job == "" && grant.LimitsTypes() {
+		return coversAllTypes(grant)
+	}
+	if _, ok := input.(*bulkInput); ok && grant.LimitsTypes() {
+		return coversAllTypes(grant)
 	}
 	if !grant.Limited() {
 		return nil
@@ -97,12 +99,7 @@ func (a *API) confineInput(ctx context.Context, input any) (err error) {
 	return err
 }
 
-// confineJob refuses the id of a step. The id of one step reveals those of the others, and the outcome
-// of a job with such an id would count for a step of any process.
 func (a *API) confineJob(grant access.Grant, job *newJob) (err error) {
-	if workflow.IsStepID(job.ID) {
-		return forbidden("%s, and may not publish a job with the id of a workflow step", describeLimit(grant))
-	}
 	job.Process, err = a.ownDestination(grant, job.Process, job.Type)
 	return err
 }
@@ -133,6 +130,9 @@ func (a *API) confineSelection(ctx context.Context, s *jobSelection) error {
 }
 
 func describeLimit(grant access.Grant) string {
+	if !grant.Limited() {
+		return describeTypes(grant)
+	}
 	return fmt.Sprintf("token %s is only for %s", grant.Name, strings.Join(grant.Processes, ", "))
 }
 
@@ -256,32 +256,21 @@ func awaitProcess(ctx context.Context, jobs *ops.Jobs, id string, candidates []s
 	return candidates[0]
 }
 
-// checkWorkflow hides a workflow that has a step in a process which the token lacks.
+// checkWorkflow hides a workflow that has a step whose process or type the token lacks.
 func (a *API) checkWorkflow(ctx context.Context, id string) error {
 	grant := grantOf(ctx)
-	if !grant.Limited() {
+	if !grant.Limited() && !grant.LimitsTypes() {
 		return nil
 	}
 	workflows, err := workflow.Of(a.service)
 	if err != nil {
 		return err
 	}
-	own, err := workflows.RunsOnlyIn(ctx, id, grant.Covers)
+	own, err := workflows.RunsOnly(ctx, id, func(process, jobType string) bool { return grant.Covers(process) && grant.CoversType(jobType) })
 	if errors.Is(err, tracking.ErrNotFound) || err == nil && !own {
 		return problem(http.StatusNotFound, "%s, and no workflow with the id %q runs only there", describeLimit(grant), id)
 	}
 	return err
-}
-
-// checkSteps refuses new steps in a process that the token lacks.
-func checkSteps(ctx context.Context, steps []workflow.Step) error {
-	grant := grantOf(ctx)
-	for _, step := range steps {
-		if !grant.Covers(step.Process) {
-			return forbidden("%s, and step %q runs in another process", describeLimit(grant), step.Name)
-		}
-	}
-	return nil
 }
 
 func (a *API) checkSchedule(ctx context.Context, method, name string) error {
@@ -291,7 +280,7 @@ func (a *API) checkSchedule(ctx context.Context, method, name string) error {
 	switch {
 	case unknown && method == http.MethodPut:
 		return nil
-	case unknown, err == nil && !grant.Covers(status.Process):
+	case unknown, err == nil && (!grant.Covers(status.Process) || !grant.CoversType(status.Type)):
 		return problem(http.StatusNotFound, "%s, where no schedule is named %q", describeLimit(grant), name)
 	case err == nil && method == http.MethodDelete && status.Source == schedule.SourceConfig:
 		// It may shadow a run-time schedule of any process.

@@ -182,6 +182,11 @@ func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest]
 	if err != nil {
 		return deadReport{}, err
 	}
+	if target.Name != in.Name {
+		if err := a.checkReplay(ctx, dead, filter, target.Name); err != nil {
+			return deadReport{}, err
+		}
+	}
 	report, err := dead.Replay(ctx, target.Name, filter, deadletter.ReplayOptions{
 		DryRun: in.Body.DryRun, Rate: in.Body.Rate, Progress: func(r deadletter.Report) { progress(replayReport(r)) },
 	})
@@ -201,6 +206,9 @@ func (a *API) editDead(ctx context.Context, in *editDeadInput) (deadReport, erro
 		_, err = a.configured(cmp.Or(in.Body.To, in.Name))
 	}
 	if err != nil {
+		return deadReport{}, err
+	}
+	if err := a.checkReplay(ctx, dead, deadletter.Filter{ID: in.ID}, cmp.Or(in.Body.To, in.Name)); err != nil {
 		return deadReport{}, err
 	}
 	edit := ops.DeadEdit{ID: in.ID, Payload: in.Body.Payload, To: in.Body.To}

@@ -31,12 +31,13 @@ func (a *API) streamEvents(ctx context.Context, in *eventsInput, out *eventWrite
 	if err != nil {
 		return err
 	}
+	filter := eventFilter{grant: grantOf(ctx), jobs: jobs}
 	keepAlive := time.NewTicker(keepAliveInterval)
 	defer keepAlive.Stop()
 	for connected := out.comment(); connected; {
 		select {
 		case event, open := <-events:
-			if open && event.Name != tracking.EventGap && !grantOf(ctx).Covers(event.Process) {
+			if open && !filter.passes(ctx, event) {
 				continue
 			}
 			name := string(event.Name)

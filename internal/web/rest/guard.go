@@ -80,8 +80,33 @@ func (a *API) authorize(r *http.Request, rule rule) error {
 		return forbidden("this route needs a token with full access")
 	case !grant.Has(rule.scopes...):
 		return lacksScope(grant, rule.scopes)
-	case grant.Limited():
-		return a.confine(r, rule.limit)
+	case grant.LimitsTypes() && !rule.checksTypes():
+		return coversAllTypes(grant)
+	}
+	if grant.Limited() {
+		if err := a.confine(r, rule.limit); err != nil {
+			return err
+		}
+	}
+	return a.confineByID(r, rule.limit)
+}
+
+// confineByID checks the job, workflow or schedule that the path of a request names.
+func (a *API) confineByID(r *http.Request, how limit) error {
+	grant := grantOf(r.Context())
+	if how == byJob {
+		return a.checkJobRoute(r)
+	}
+	if !grant.Limited() && !grant.LimitsTypes() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	if how == byWorkflow {
+		return a.checkWorkflow(ctx, r.PathValue("id"))
+	}
+	if how == bySchedule {
+		return a.checkSchedule(ctx, r.Method, r.PathValue("name"))
 	}
 	return nil
 }

@@ -76,6 +76,9 @@ func withJob(fn func(*http.Request, *ops.Jobs, tracking.Job) (any, error)) kueHa
 		if err != nil {
 			return nil, err
 		}
+		if checkReach(grantOf(r.Context()), scopeForAnyJob(r), job) != nil {
+			return nil, noSuchJob(r.PathValue("id"))
+		}
 		audit.From(r.Context()).Describe("id", job.ID)
 		audit.From(r.Context()).Describe("process", job.Process)
 		return fn(r, jobs, job)

@@ -56,7 +56,7 @@ func (a *API) kueCreate(r *http.Request) (any, error) {
 	for i, request := range requests {
 		process, err := a.ownDestination(grantOf(r.Context()), r.URL.Query().Get("process"), request.Type)
 		if err == nil {
-			batch[i], err = a.prepare(request.newJob(process))
+			batch[i], err = a.prepare(grantOf(r.Context()), request.newJob(process))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("job %d: %w", i+1, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/host"
@@ -61,12 +62,16 @@ type createdJob struct {
 type publication struct {
 	core.Outgoing
 	process      string
-	attemptLimit int // 0 if unknown
+	attemptLimit int  // 0 if unknown
+	chosenID     bool // the request has named the id
 }
 
 func (a *API) createJob(ctx context.Context, in *struct{ Body newJob }) (createdJob, error) {
-	p, err := a.prepare(in.Body)
+	p, err := a.prepare(grantOf(ctx), in.Body)
 	if err != nil {
+		return createdJob{}, err
+	}
+	if err := a.claimIDs(ctx, p); err != nil {
 		return createdJob{}, err
 	}
 	audit.From(ctx).Describe("process", p.process)
@@ -79,7 +84,7 @@ func (a *API) publish(ctx context.Context, p publication) error {
 }
 
 // prepare checks a request without contacting a broker.
-func (a *API) prepare(n newJob) (publication, error) {
+func (a *API) prepare(grant access.Grant, n newJob) (publication, error) {
 	job, err := n.job()
 	if err != nil {
 		return publication{}, badRequest("%s", err)
@@ -88,8 +93,11 @@ func (a *API) prepare(n newJob) (publication, error) {
 	if err != nil {
 		return publication{}, err
 	}
+	if err := a.checkNewJob(grant, process.Name, job); err != nil {
+		return publication{}, err
+	}
 	out := core.Outgoing{Job: job, Delay: time.Duration(n.DelayMS) * time.Millisecond}
-	p := publication{Outgoing: out, process: process.Name}
+	p := publication{Outgoing: out, process: process.Name, chosenID: n.ID != ""}
 	if a.knowsPolicy(process) {
 		p.attemptLimit, err = limitAttempts(process, job)
 	}

@@ -141,6 +141,12 @@ var rules = map[string]rule{
 	"POST /kue/inactive/{id}":            {scopes: operate, limit: byInput, action: "retry-job"},
 }
 
+// checksTypes reports whether a route publishes, or is about jobs, workflows or schedules that the request
+// names. A token for some job types is refused on all others.
+func (r rule) checksTypes() bool {
+	return slices.Contains(r.scopes, access.Publish) || slices.Contains([]limit{byJob, byWorkflow, bySchedule, byInput}, r.limit)
+}
+
 // scopeNames joins scopes, as in "publish or read".
 func scopeNames(scopes []access.Scope) string {
 	var names []string

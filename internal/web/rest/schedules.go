@@ -125,11 +125,15 @@ func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinit
 			return scheduleStatus{}, badRequest("every is %q: %s", d.Every, err)
 		}
 	}
+	job := &core.Job{Type: d.Type}
 	for key, value := range d.Meta {
-		if err := jobrequest.SetMeta(&core.Job{}, key, value); err != nil {
+		if err := jobrequest.SetMeta(job, key, value); err != nil {
 			return scheduleStatus{}, err
 		}
 		entry.Meta[key] = value
+	}
+	if err := a.checkNewJob(grantOf(ctx), process.Name, job); err != nil {
+		return scheduleStatus{}, err
 	}
 	status, err := store(ctx, a.service, entry)
 	return scheduleStatus{status}, scheduleProblem(err)

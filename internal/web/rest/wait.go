@@ -10,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -44,7 +45,16 @@ func (a *API) trackWait(call huma.Context, next func(huma.Context)) {
 	next(huma.WithContext(call, ctx))
 }
 
+// waitForJob checks the job that it returns, which need not have existed when the request began.
 func waitForJob(ctx context.Context, jobs *ops.Jobs, in *waitInput) (tracking.Job, error) {
+	job, err := pollJob(ctx, jobs, in)
+	if err != nil {
+		return tracking.Job{}, err
+	}
+	return job, checkReach(grantOf(ctx), access.Read, job)
+}
+
+func pollJob(ctx context.Context, jobs *ops.Jobs, in *waitInput) (tracking.Job, error) {
 	poll, cancel := context.WithTimeout(ctx, time.Duration(in.TimeoutMS)*time.Millisecond)
 	defer cancel()
 	job, err := jobs.Wait(poll, in.ID)

@@ -53,7 +53,7 @@ func (a *API) addWorkflowDefinitions() {
 	documented.Responses["200"] = &huma.Response{Description: "The id was stored before", Content: documented.Responses["201"].Content}
 
 	add := definitionOperation("POST /workflows/{id}/steps", "add-workflow-steps", "Add steps on behalf of a running step")
-	onWorkflows(a, add, addSteps)
+	onWorkflows(a, add, a.addSteps)
 	a.documentDefinition(add, reflect.TypeFor[addedSteps]())
 }
 
@@ -96,7 +96,7 @@ func (a *API) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutpu
 	}
 	definition, err := workflows.Parse(in.RawBody)
 	if err == nil {
-		err = checkSteps(ctx, definition.Steps)
+		err = a.checkSteps(ctx, definition.Steps)
 	}
 	if err != nil {
 		return nil, problemOf(err)
@@ -120,14 +120,14 @@ func (a *API) submitWorkflow(ctx context.Context, in *submitInput) (*submitOutpu
 	return &submitOutput{http.StatusOK, submittedWorkflow{id, false}}, nil
 }
 
-func addSteps(ctx context.Context, w *workflow.Workflows, in *addStepsInput) (workflow.Status, error) {
+func (a *API) addSteps(ctx context.Context, w *workflow.Workflows, in *addStepsInput) (workflow.Status, error) {
 	body, err := decodeAddedSteps(in.RawBody)
 	if err != nil {
 		return workflow.Status{}, err
 	}
 	steps, err := w.ParseSteps(body.Steps)
 	if err == nil {
-		err = checkSteps(ctx, steps)
+		err = a.checkSteps(ctx, steps)
 	}
 	if err == nil {
 		err = w.Add(ctx, in.ID, body.Parent, steps)
