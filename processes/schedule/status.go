@@ -3,6 +3,7 @@ package schedule
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -62,6 +63,32 @@ type Status struct {
 	// LastJobError is the error of the schedule's latest dead job, unless one has succeeded since.
 	LastJobError string `json:"last_job_error,omitempty" doc:"The error of the latest dead job, unless a job has succeeded since."`
 	State        State  `json:"state" enum:"active,paused,overdue,failing,shadowed,unknown" doc:"overdue: a tick is more than a minute late. failing: see error and last_job_error."`
+	// Dropped is nil unless ticks were dropped within the last day. It does not affect State.
+	Dropped *Dropped `json:"dropped,omitempty" doc:"Ticks that were never published, because they were over a minute late. Absent a day after the latest drop."`
+}
+
+// Dropped describes ticks that were over a minute late, and that the policy for missed ticks left out.
+// Drops that are less than a day apart add up. Ticks during a pause do not count.
+type Dropped struct {
+	Ticks int64 `json:"ticks"`
+	// AtLeast means that there were too many ticks to count them all.
+	AtLeast bool `json:"at_least,omitempty" doc:"There were too many ticks to count them all."`
+	// First and Last are the times at which the first and the last of them were due.
+	First time.Time `json:"first" doc:"When the first of them was due."`
+	Last  time.Time `json:"last" doc:"When the last of them was due."`
+	// Cause says why the last of them was late.
+	Cause string `json:"cause" doc:"Why the last of them was late."`
+}
+
+// Count returns the number in words, such as "3 ticks" or "at least 1000 ticks".
+func (d Dropped) Count() string {
+	switch {
+	case d.AtLeast:
+		return fmt.Sprintf("at least %d ticks", d.Ticks)
+	case d.Ticks == 1:
+		return "1 tick"
+	}
+	return fmt.Sprintf("%d ticks", d.Ticks)
 }
 
 // MaxPageSize is the largest Query.Limit.

@@ -77,10 +77,11 @@ func collectSchedules(ctx context.Context, service *host.Service, q schedule.Que
 }
 
 func printSchedules(w io.Writer, statuses []schedule.Status) {
-	t := newTable(w, "name", "when", "process", "type", "last run", "next run", "source", "state")
+	t := newTable(w, "name", "when", "process", "type", "last run", "next run", "source", "state", "dropped")
 	for _, s := range statuses {
 		when, last, next := scheduleTimes(s)
-		t.AppendRow(table.Row{s.Name, when, oneLine(s.Process, math.MaxInt), oneLine(s.Type, math.MaxInt), last, next, string(s.Source), string(s.State)})
+		dropped := cmp.Or(oneLine(describeDropped(s.Dropped), droppedWidth), "-")
+		t.AppendRow(table.Row{s.Name, when, oneLine(s.Process, math.MaxInt), oneLine(s.Type, math.MaxInt), last, next, string(s.Source), string(s.State), dropped})
 	}
 	t.Render()
 }
@@ -94,7 +95,7 @@ func printSchedule(w io.Writer, s schedule.Status) {
 	when, last, next := scheduleTimes(s)
 	for _, field := range [][2]string{
 		{"name", s.Name}, {"source", string(s.Source)}, {"state", string(s.State)}, {"error", s.Error}, {"job error", s.LastJobError},
-		{"when", when}, {"missed", string(s.Missed)},
+		{"dropped", describeDropped(s.Dropped)}, {"when", when}, {"missed", string(s.Missed)},
 		{"last run", last}, {"next run", next}, {"process", s.Process}, {"type", s.Type}, {"payload", string(s.Payload)},
 	} {
 		line(field[0], field[1])
@@ -102,6 +103,16 @@ func printSchedule(w io.Writer, s schedule.Status) {
 	for _, key := range slices.Sorted(maps.Keys(s.Meta)) {
 		line("meta", key+"="+string(s.Meta[key]))
 	}
+}
+
+// droppedWidth is the room for dropped ticks in a listing.
+const droppedWidth = 100
+
+func describeDropped(d *schedule.Dropped) string {
+	if d == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s, the last due at %s: %s", d.Count(), d.Last.Format(time.RFC3339), d.Cause)
 }
 
 func scheduleTimes(s schedule.Status) (when, last, next string) {

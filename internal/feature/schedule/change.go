@@ -159,6 +159,7 @@ func Delete(ctx context.Context, s *host.Service, name string) error {
 		}
 		if _, shadowed := configured(s, name); !shadowed {
 			_ = c.failures.noteFailures(ctx, deadJobs, []failure{{name: name}}) // otherwise it expires
+			_ = c.failures.noteFailures(ctx, droppedTicks, []failure{{name: name}})
 		}
 		return nil
 	})

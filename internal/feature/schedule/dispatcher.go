@@ -31,6 +31,7 @@ type dispatcher struct {
 	log      *slog.Logger
 	failures *failureWriter
 	logged   map[string]time.Time // by event
+	outage   failure              // the poller's latest error from the store
 }
 
 // attempt is the work on one leased schedule. It updates the record's position and last run.
@@ -40,6 +41,7 @@ type attempt struct {
 	ticks []time.Time
 	jobs  []core.Outgoing
 	err   error
+	gap   *gap // nil unless ticks are dropped
 }
 
 // drain publishes batches until nothing is due.
@@ -73,13 +75,19 @@ func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 	batch := d.plan(leased, now)
 	d.send(ctx, batch)
 	var outcomes []outcome
+	var gaps []gap
 	for _, a := range batch {
+		if a.gap != nil {
+			gaps = append(gaps, *a.gap)
+		}
 		o := a.outcome(now)
 		outcomes = append(outcomes, o)
 		if o.failure != "" {
 			d.failures.note(o.name, o.failure)
 		}
 	}
+	// The positions matter more than this list. If they are not stored either, the next lease notes the gaps.
+	_ = noteGaps(ctx, d.catalog.failures, gaps)
 	// Giving up would repeat the ticks.
 	err = storehealth.Retry(ctx, func() error { return d.catalog.store.finish(ctx, held, outcomes) }, nil)
 	more = len(batch) == chunkSize
@@ -112,6 +120,7 @@ func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
 		a.position = position.UnixMilli()
 		if line.hasTick(stored, position) {
 			missed = append(missed, a.name)
+			a.gap = &gap{timeline: line, source: schedule.SourceRuntime, from: stored, to: position, cause: d.causeSince(a, a.table.Next(stored))}
 		}
 		a.ticks, a.jobs, a.err = line.due(position, now, maxBatch/len(leased))
 		if a.err != nil {
@@ -121,6 +130,17 @@ func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
 	d.report(slog.LevelWarn, "schedule.missed", missed)
 	d.report(slog.LevelWarn, "schedule.shadowed", shadowed, "detail", "the config has a schedule of the same name; delete the run-time schedule")
 	return batch
+}
+
+// causeSince returns why no tick of a schedule was published since a time.
+func (d *dispatcher) causeSince(a *attempt, t time.Time) string {
+	switch {
+	case a.failure != "":
+		return a.failure
+	case d.outage.at.After(t):
+		return d.outage.cause
+	}
+	return causeNoHost
 }
 
 // send publishes the jobs of a batch together. If one schedule's job keeps the others from being

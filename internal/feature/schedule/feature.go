@@ -69,6 +69,7 @@ func failedTicksOf(s *host.Service) *failureWriter {
 
 func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule) error {
 	var loops []func(context.Context)
+	c, catalogErr := openCatalog(s)
 	for _, entry := range schedules {
 		store, storeErr := s.State()
 		table, err := entry.Timetable()
@@ -77,14 +78,15 @@ func runAll(ctx context.Context, s *host.Service, schedules []schedule.Schedule)
 		}
 		r := &runner{
 			timeline: timeline{entry, table}, store: storeOn(store), log: s.Logger().With("schedule", entry.Name), failures: failedTicksOf(s),
+			drops:   c.failures,
 			publish: func(ctx context.Context, jobs []core.Outgoing) []error { return s.Publish(ctx, entry.Process, jobs) },
 		}
 		loops = append(loops, r.run)
 	}
-	if c, err := openCatalog(s); err == nil {
+	if catalogErr == nil {
 		loops = append(loops, newPoller(s, c).run)
-	} else if !noCatalog(err) {
-		return err
+	} else if !noCatalog(catalogErr) {
+		return catalogErr
 	}
 	var group sync.WaitGroup
 	for _, loop := range loops {

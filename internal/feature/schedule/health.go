@@ -66,7 +66,8 @@ func addProgress(ctx context.Context, s *host.Service, line timeline, status *sc
 }
 
 // addFailures marks the schedules whose latest job has died, and those of the config whose next
-// tick a host has failed to publish. A run-time schedule has the latter in its record.
+// tick a host has failed to publish. A run-time schedule has the latter in its record. It also adds
+// the dropped ticks.
 func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Status) error {
 	c, err := openCatalog(s)
 	if noCatalog(err) {
@@ -75,6 +76,9 @@ func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Statu
 		return err
 	}
 	for chunk := range slices.Chunk(statuses, chunkSize) {
+		if err := addDrops(ctx, c.failures, chunk); err != nil {
+			return err
+		}
 		var names []string
 		running := map[string]*schedule.Status{}
 		for i := range chunk {

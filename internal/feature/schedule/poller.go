@@ -29,6 +29,7 @@ type poller struct {
 	stalled     map[string]bool        // by lane, at the latest poll
 	watch       host.StateWatch        // of the key that exists while there are schedules
 	empty       bool                   // the latest poll found no schedule
+	outage      failure                // the latest poll that failed
 	running     sync.WaitGroup
 	finished    chan *dispatcher
 }
@@ -74,6 +75,7 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	p.empty = due == nil && err == nil
 	switch {
 	case err != nil: // the store logs its outage once
+		p.outage = failure{cause: err.Error(), at: time.Now()}
 		return pollInterval
 	case due == nil && p.inMemory:
 		return 0
@@ -120,6 +122,7 @@ func (p *poller) start(ctx context.Context, lane, process string) {
 			return ok
 		}}
 	}
+	d.outage = p.outage
 	d.log = p.service.Logger().With("process", process)
 	d.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return p.service.Publish(ctx, process, jobs) }
 	p.dispatchers[lane] = nil

@@ -36,7 +36,9 @@ type runner struct {
 	publish  core.PublishFunc
 	log      *slog.Logger
 	failures *failureWriter
+	drops    failureStore // nil if the store keeps no failure lists
 
+	failure       string    // the latest error since the last successful step
 	position      time.Time // no tick up to this time is left to publish
 	lastHeartbeat time.Time // zero until the first one is stored
 }
@@ -64,10 +66,12 @@ func (r *runner) run(ctx context.Context) {
 		case err != nil && ctx.Err() == nil:
 			r.log.Error("schedule.error", "error", mask.URL(err.Error()))
 			r.failures.note(r.schedule.Name, err.Error())
+			r.failure = err.Error()
 			failures++
 			wait.Sleep(ctx, backoff.Policy{First: busyDelay, Limit: maxBackoff}.Step(failures))
 		default:
 			failures = 0
+			r.failure = ""
 			r.sleepUntil(ctx, r.table.Next(r.position))
 		}
 	}
@@ -123,12 +127,48 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 	if !r.hasTick(position, r.position) {
 		return r.publishDue(ctx, now)
 	}
-	r.log.Warn("schedule.missed", "from", r.table.Next(position), "resumes", r.table.Next(r.position))
+	if err := r.reportDropped(ctx, position); err != nil {
+		return err
+	}
 	if err := r.publishDue(ctx, now); err != nil {
 		return err // the schedule stays overdue
 	}
 	_, err = r.advance(ctx, positionKey(r.schedule)+skippedSuffix, r.position.UnixMilli())
 	return err
+}
+
+// reportDropped logs and stores the ticks between the stored position and the runner's, apart from
+// those that an earlier step has dropped.
+func (r *runner) reportDropped(ctx context.Context, stored time.Time) error {
+	skipped, err := r.advance(ctx, positionKey(r.schedule)+skippedSuffix, 0)
+	if err != nil {
+		return err
+	}
+	from := time.UnixMilli(max(stored.UnixMilli(), skipped.value))
+	if !r.hasTick(from, r.position) {
+		return nil
+	}
+	first := r.table.Next(from)
+	r.log.Warn("schedule.missed", "from", first, "resumes", r.table.Next(r.position))
+	if r.drops == nil {
+		return nil
+	}
+	dropped := gap{timeline: r.timeline, source: schedule.SourceConfig, from: from, to: r.position, cause: r.causeSince(ctx, first)}
+	// A user who may not write the list must still be able to publish.
+	_ = noteGaps(ctx, r.drops, []gap{dropped})
+	return nil
+}
+
+// causeSince returns why no tick was published since a time: the error of this host, or else of another.
+func (r *runner) causeSince(ctx context.Context, t time.Time) string {
+	if r.failure != "" {
+		return r.failure
+	}
+	noted, _ := r.drops.readFailures(ctx, failedTicks, []string{r.schedule.Name})
+	if len(noted) > 0 && !noted[0].at.Before(t) {
+		return noted[0].cause
+	}
+	return causeNoHost
 }
 
 // storedPosition returns the position in the store. The runner's own replaces it if the schedule is

@@ -58,6 +58,7 @@
  *   next_run: string, last_run?: string, last_job_id?: string, payload: unknown, meta?: object,
  *   missed: string, source: "config" | "runtime", paused: boolean, shadowed?: boolean, error?: string,
  *   state: "active" | "paused" | "overdue" | "failing" | "shadowed" | "unknown", last_job_error?: string,
+ *   dropped?: {ticks: number, at_least?: boolean, first: string, last: string, cause: string},
  * }} Schedule
  */
 

@@ -79,10 +79,17 @@ function Controls({ schedule: s, processes }) {
 }
 
 /** @param {Schedule} s */
+function droppedTicks({ dropped }) {
+  if (!dropped) return null;
+  const count = `${dropped.at_least ? "At least " : ""}${dropped.ticks} ${dropped.ticks === 1 ? "tick" : "ticks"}`;
+  return html`<small class="error clamp">${count} dropped, the last due <${Time} at=${dropped.last} />: <bdi>${dropped.cause}</bdi></small>`;
+}
+
+/** @param {Schedule} s */
 function title(s) {
   const lastJob = s.last_job_error && `The latest job has died: ${s.last_job_error}`;
   const problem = s.shadowed ? "The configuration has a schedule of this name, which runs instead." : s.error ?? lastJob;
-  return html`${s.name}<small>${s.type} · ${s.process}</small>${problem && html`<small class="error clamp">${problem}</small>`}`;
+  return html`${s.name}<small>${s.type} · ${s.process}</small>${problem && html`<small class="error clamp">${problem}</small>`}${droppedTicks(s)}`;
 }
 
 /** @param {PageProps} props */
