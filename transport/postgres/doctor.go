@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -33,9 +32,6 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 	if !c.blocked { // these would wait for the lock
 		c.check(ctx, "permissions", c.permissions)
 	}
-	if c.usable {
-		c.check(ctx, "queues", func(ctx context.Context) error { return c.unservedQueues(ctx, b.Queue) })
-	}
 	return c.findings, nil
 }
 
@@ -53,7 +49,6 @@ type diagnosis struct {
 	limits   doctorLimits
 	findings []transport.Finding
 	blocked  bool // a lock keeps statements from the tables
-	usable   bool // the tables exist and are open to this user
 }
 
 func newDiagnosis(d *Driver, parts ...pgsql.Part) *diagnosis {
@@ -160,7 +155,6 @@ func (c *diagnosis) permissions(ctx context.Context) error {
 		return nil
 	}
 	if err == nil {
-		c.usable = true
 		c.pass("permissions", "the tables exist, and the user may read and write them")
 	}
 	return err
@@ -209,40 +203,5 @@ func (c *diagnosis) durability(ctx context.Context) error {
 	if asyncStandby {
 		c.add("replication", transport.SeverityInfo, "the standbys are asynchronous", "a failover can lose the latest commits", "set synchronous_standby_names")
 	}
-	return nil
-}
-
-// selectUnservedQueues steps through the index from queue to queue. It returns those other than $1 that
-// have a due job and no worker.
-const selectUnservedQueues = `WITH RECURSIVE known (name) AS (
-		(SELECT queue FROM {schema}.consumer_jobs WHERE queue >= '' ORDER BY queue LIMIT 1)
-		UNION ALL
-		SELECT (SELECT queue FROM {schema}.consumer_jobs WHERE queue > name ORDER BY queue LIMIT 1) FROM known WHERE name IS NOT NULL)
-	SELECT name FROM known WHERE name <> $1
-		AND name NOT IN (SELECT queue FROM {schema}.consumer_leases WHERE id > 0 AND NOT closed AND expires_at > now())
-		AND EXISTS (SELECT FROM ` + eachLevel + `, LATERAL (
-			SELECT FROM {schema}.consumer_jobs WHERE queue = name AND priority = level AND due_at <= now() LIMIT 1) job)
-	LIMIT 11`
-
-// unservedQueues finds the jobs of a producer that has mistyped a queue's name, which no INSERT refuses.
-func (c *diagnosis) unservedQueues(ctx context.Context, own string) error {
-	var queues []string
-	err := run(ctx, c.driver.work, pgsql.Column(&queues, selectUnservedQueues, own))
-	if err != nil {
-		return err
-	}
-	if len(queues) == 0 {
-		c.pass("queues", "no other queue has jobs that wait without a worker")
-		return nil
-	}
-	for i, queue := range queues {
-		queues[i] = fmt.Sprintf("%q", queue)
-	}
-	const shown = 10
-	if len(queues) > shown {
-		queues = append(queues[:shown], "and more")
-	}
-	c.add("queues", transport.SeverityWarning, "jobs wait in queues that have no running worker: "+strings.Join(queues, ", "),
-		"they do not run", "start their workers; if a producer has mistyped the name, correct it and UPDATE consumer_jobs SET queue")
 	return nil
 }

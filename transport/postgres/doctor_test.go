@@ -49,7 +49,7 @@ func TestDoctorPassesASoundDatabase(t *testing.T) {
 		if f.server.Kind == testsql.PgBouncer {
 			pooler = "info pooler"
 		}
-		checkLines(t, f.diagnose(d), "ok version", pooler, "ok tls", "ok durability", "ok locks", "ok vacuum", "ok snapshot", "ok permissions", "ok queues")
+		checkLines(t, f.diagnose(d), "ok version", pooler, "ok tls", "ok durability", "ok locks", "ok vacuum", "ok snapshot", "ok permissions")
 		checkLines(t, linesOf(t, d.DiagnoseServer(t.Context())), "ok durability", "ok locks", "ok vacuum", "ok snapshot")
 	})
 }
@@ -57,16 +57,6 @@ func TestDoctorPassesASoundDatabase(t *testing.T) {
 func TestDoctorNamesWhatIsWrongWithTheTables(t *testing.T) {
 	onServers(t, directKinds, func(t *testing.T, f *fixture) {
 		admin, d := f.server.Connect(t, f.url), f.open(steady)
-		own := f.binding
-		for queue, due := range map[string]string{own.Queue: "now()", "ordrs": "now()", "served": "now()", "later": "now() + interval '1 day'"} {
-			f.binding.Queue = queue
-			f.insert(due, "job")
-		}
-		f.binding.Queue = "served"
-		f.worker(d)
-		f.binding = own
-		checkLines(t, f.diagnose(d), `warning queues: jobs wait in queues that have no running worker: "ordrs";`)
-
 		f.exec(`ALTER TABLE {schema}.consumer_dead_jobs SET UNLOGGED, SET (autovacuum_enabled = off)`)
 		f.exec(`INSERT INTO {schema}.consumer_dead_jobs (job_row, claim, queue, job_id, job_type, reason, error, record) VALUES (1, 1, '', '', '', '', '', '')`)
 		f.exec(`DELETE FROM {schema}.consumer_dead_jobs`)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // pagesRead returns how many pages of consumer_jobs and its indexes a statement reads. It rolls back. The
@@ -60,7 +61,7 @@ func TestPlansForAnEmptyTableStayFastBesideManyJobs(t *testing.T) {
 			"count delayed":     pgsql.Exec(countDelayedJobs, f.binding.Queue, 100),
 			"peek":              pgsql.Exec(peekStatement("due_at, id"), f.binding.Queue, 4),
 			"drain":             pgsql.Exec(takeReady, f.binding.Queue, dues, starts, 4, maxBatchBytes),
-			"unserved queues":   pgsql.Exec(selectUnservedQueues, "other"),
+			"unserved queues":   pgsql.Exec(selectUnservedQueues, []string{"other"}, transport.MaxUnservedQueues),
 		}
 		f.exec(`ANALYZE {schema}.consumer_jobs`)
 		for _, statement := range statements {

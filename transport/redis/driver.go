@@ -23,6 +23,7 @@ type Driver struct {
 	options Options
 	pool    *broker.Pool
 	idle    *idleQueues
+	finders sync.Map // *queueFinder by key prefix
 
 	riskInterval time.Duration
 	evictionOnce sync.Once

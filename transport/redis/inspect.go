@@ -13,7 +13,8 @@ import (
 )
 
 // Inspect counts the jobs of a queue. It reads the next job of each ready list for its
-// age. Ready includes priority lists that b does not read.
+// age. Ready includes priority lists that b does not read, and due jobs that no worker has
+// yet moved out of the delay set.
 func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, error) {
 	q, _, err := d.resolve(b)
 	if err != nil {
@@ -37,6 +38,7 @@ type counts struct {
 	ready, delayed, dead, inFlight int64
 	oldest                         *float64
 	paused                         bool
+	nextDue                        time.Time // when a delayed job becomes ready; zero if none will
 }
 
 // countJobs reads the counts from the server. It calls beforeProcessing, if set, before it reads
@@ -84,10 +86,17 @@ func countJobs(ctx context.Context, q *broker.Queue, beforeProcessing func(lists
 	if _, err := pipe.Exec(ctx); err != nil {
 		return counts{}, q.WrapSetup(op, err)
 	}
-	return counts{
+	c := counts{
 		ready: total(ready), delayed: total(delayed), dead: total(dead), inFlight: total(inFlight),
 		oldest: oldest(next), paused: paused.Val() > 0,
-	}, nil
+	}
+	for i, set := range k.DelaySets() {
+		err := c.countDueAsReady(ctx, q, set, delayed[i].Val())
+		if err != nil {
+			return counts{}, q.WrapSetup(op, err)
+		}
+	}
+	return c, nil
 }
 
 func total(counts []*goredis.IntCmd) (sum int64) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
@@ -28,7 +29,8 @@ func (c *idleCounts) count(ctx context.Context, q *broker.Queue) (counts, error)
 	}
 	defer c.mu.Unlock()
 	k := q.Keys
-	if c.watch.Add(ctx, k.Paused) == nil && c.watch.Quiet() {
+	fellDue := !c.counts.nextDue.IsZero() && time.Now().After(c.counts.nextDue)
+	if !fellDue && c.watch.Add(ctx, k.Paused) == nil && c.watch.Quiet() {
 		return c.counts, nil
 	}
 	if !c.busy {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"time"
@@ -24,7 +25,8 @@ func (p *program) statsCommand() *cobra.Command {
 retrying ones. Running counts the handlers that run on live hosts. In flight are all jobs that workers
 have taken: running, prefetched, waiting for a limit, or left by a lost host.
 Waiting are those of the ready and in-flight jobs that a limit or circuit breaker holds back.
-Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
+Rates and times cover the last seconds, on all hosts if the scope is fleet.
+Below the table are the Redis and PostgreSQL queues that have jobs but no process.`,
 		Example: `  consumer stats
   consumer stats --process=orders --watch`,
 		Args: noArgs,
@@ -59,9 +61,26 @@ Rates and times cover the last seconds, on all hosts if the scope is fleet.`,
 		if err := render(cmd, *output, all, printAll); err != nil {
 			return err
 		}
-		return p.reportStatsErrors(cmd.ErrOrStderr(), all)
+		err = p.reportStatsErrors(cmd.ErrOrStderr(), all)
+		if err == nil && len(names) == 0 {
+			p.reportUnservedQueues(cmd, service)
+		}
+		return err
 	}
 	return cmd
+}
+
+// reportUnservedQueues names the queues that have jobs but no row in the table. The doctor reports why a search fails.
+func (p *program) reportUnservedQueues(cmd *cobra.Command, service *host.Service) {
+	const patience, timeout = time.Second, 5 * time.Second
+	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+	defer cancel()
+	for _, process := range ops.OnePerTransport(service.Config().Processes) {
+		found, _, _ := ops.SearchTransport(ctx, service, process, patience)
+		for _, queue := range found {
+			cmd.PrintErrf("%s: %s\n", p.opts.Name, queue)
+		}
+	}
 }
 
 func printStats(w io.Writer, all []ops.ProcessStats) {

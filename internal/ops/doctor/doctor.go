@@ -22,6 +22,9 @@ import (
 // doctorTimeout bounds the checks of one process.
 const doctorTimeout = time.Minute
 
+// searchPatience bounds the search for the queues of one transport.
+const searchPatience = 20 * time.Second
+
 // Run checks the settings and brokers of the given processes. It changes nothing.
 func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host.Finding, error) {
 	registry, err := s.Patterns()
@@ -31,11 +34,15 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 	bounded, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
 	results := make([][]host.Finding, len(picked))
+	searched := ops.OnePerTransport(picked)
 	var wg sync.WaitGroup
 	for i, process := range picked {
 		wg.Go(func() {
 			c := &checkup{service: s, Checkup: host.Checkup{Process: process}}
 			c.broker(bounded)
+			if slices.Contains(searched, process) {
+				c.unservedQueues(bounded)
+			}
 			c.decoder(bounded)
 			c.deadLetterStore(bounded)
 			c.deadLetterPolicy()
@@ -88,6 +95,28 @@ func (c *checkup) broker(ctx context.Context) {
 	}
 	if err != nil {
 		c.Failed("connection", err, "no job can be published or run")
+	}
+}
+
+// unservedQueues names the queues on the process's transport whose jobs nobody runs.
+func (c *checkup) unservedQueues(ctx context.Context) {
+	const check, unchecked = "queues", "jobs in a queue that no process has may go unnoticed"
+	if slices.ContainsFunc(c.Findings, func(f host.Finding) bool { return f.Severity == transport.SeverityError }) {
+		return
+	}
+	found, searching, err := ops.SearchTransport(ctx, c.service, c.Process, searchPatience)
+	for _, queue := range found {
+		c.Add(check, transport.SeverityWarning, queue.String(), "they do not run", ops.UnservedRemedy)
+	}
+	switch {
+	case errors.Is(err, ops.ErrNoQueueSearch):
+		return
+	case err != nil:
+		c.Add(check, transport.SeverityInfo, err.Error(), unchecked, "allow the search, as the transport's page in the manual describes")
+	case searching:
+		c.Add(check, transport.SeverityInfo, "the server has too many keys to search them all", unchecked, "keep the queues in a database of their own")
+	case len(found) == 0:
+		c.Add(check, transport.SeverityOK, "no other queue has jobs that wait without a worker", "", "")
 	}
 }
 

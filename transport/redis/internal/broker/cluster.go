@@ -63,6 +63,27 @@ func (c *cluster) node(slot int) (name string, known bool) {
 	return name, name != ""
 }
 
+// Masters returns a client for each server that has keys. A Cluster's are known once a command
+// has connected to it.
+func (p *Pool) Masters() []*goredis.Client {
+	c, isCluster := p.Router.(*cluster)
+	if !isCluster {
+		return []*goredis.Client{p.ForSlot(0)}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	addrs := slices.Collect(maps.Values(c.moved))
+	for _, r := range c.ranges {
+		addrs = append(addrs, r.master)
+	}
+	slices.Sort(addrs)
+	var masters []*goredis.Client
+	for _, addr := range slices.Compact(addrs) {
+		masters = append(masters, c.clientLocked(addr))
+	}
+	return masters
+}
+
 // routeLocked returns the master of a slot or, if that is unknown, the next node in turn.
 func (c *cluster) routeLocked(slot int) string {
 	if addr := c.masterLocked(slot); addr != "" {

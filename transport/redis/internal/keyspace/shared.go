@@ -103,12 +103,12 @@ func (k *Keys) OwnsShared(body []byte) bool {
 	return strings.HasSuffix(":"+k.Ready, ":queue:"+queue) // a namespace may precede it
 }
 
-// maxSeconds is the lowest score that is not in seconds. As milliseconds it is in 1973.
-const maxSeconds = 1e11
+// MaxSeconds is the lowest score that is not in seconds. As milliseconds it is in 1973.
+const MaxSeconds = 1e11
 
 // DueMicros returns the due time of a score in one of the DelaySets, in Unix microseconds.
 func (k *Keys) DueMicros(score float64) float64 {
-	if score < maxSeconds {
+	if score < MaxSeconds {
 		return score * 1e6
 	}
 	return score * float64(k.ScoreUnit)

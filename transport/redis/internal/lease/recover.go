@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/fault"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )
 
@@ -129,15 +130,13 @@ type scanPage struct {
 // readPage returns the processing lists of all queues, so that sources that start together read
 // the keyspace once.
 func (m *Manager) readPage(ctx context.Context, at Cursor) (scanPage, error) {
-	pattern := globEscaper.Replace(m.q.Keys.AnyProcessing) + "*"
+	pattern := keyspace.StartingWith(m.q.Keys.AnyProcessing)
 	request := fmt.Sprint("scan ", at.position, " ", pattern)
 	return broker.Share(ctx, m.q.Pool, at.client, request, time.Since(at.since), func() (scanPage, error) {
 		lists, next, err := at.client.Scan(ctx, at.position, pattern, ScanCount).Result()
 		return scanPage{lists: lists, next: next}, err
 	})
 }
-
-var globEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "]", `\]`)
 
 // Scan recovers processing lists that Sweep cannot find, because the bookkeeping keys were
 // deleted or lost in a failover. It returns where to resume. SCAN is never redirected, so
