@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
@@ -42,6 +44,22 @@ func TestNoTickIsLostWhenHostsAreKilled(t *testing.T) {
 	t.Logf("%d kills, %d distinct ids, %d runs", ticks, len(ran), len(l.ReadLedger()))
 	maps.DeleteFunc(ran, func(id string, _ int) bool { return id < want[0] || id > want[ticks-1] })
 	e2e.SameIDs(t, "ticks", slices.Collect(maps.Keys(ran)), want)
+}
+
+func TestScheduleCommandsShowDroppedTicks(t *testing.T) {
+	t.Parallel()
+	l, store := newLab(t, e2e.NewPrivateRedis(t))
+	l.Configure(l.ReadConfig() + "schedules:\n  tick: {every: 1h, process: play, type: play.job, missed: skip}\n")
+	lastRun := time.Now().Truncate(time.Hour).Add(-5 * time.Hour)
+	position := state.RedisKey("consumer:state", state.Key("schedule", "tick", fmt.Sprintf("||%d", time.Hour)))
+	store.Client().Set(t.Context(), position, lastRun.UnixMilli(), 0)
+	startHosts(l, 1)
+	for _, command := range []string{"schedules show tick", "schedules ls"} {
+		e2e.Eventually(t, time.Minute, command+" has the dropped ticks", func() bool {
+			_, out, _ := l.Run(e2e.Stock, strings.Fields(command)...)
+			return strings.Contains(out, " ticks, the last due at ") && strings.Contains(out, "no host was running")
+		})
+	}
 }
 
 func TestScheduleCommandsAndReload(t *testing.T) {
