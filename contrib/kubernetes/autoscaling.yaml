@@ -5,7 +5,7 @@ metadata:
   name: consumer
 spec:
   scaleTargetRef: {name: consumer}
-  minReplicaCount: 1 # a worker must run to report the depth and promote delayed jobs
+  minReplicaCount: 1 # for 0, see "Scale to zero" in docs/metrics.md
   maxReplicaCount: 10 # on Kafka, at most the number of partitions
   triggers:
     - type: prometheus

@@ -86,6 +86,10 @@ func (h *hostScraper) read(ctx context.Context) map[string]*hostMetrics {
 			}
 		}
 	}
+	// The serve command has only the queue gauges, and says nothing about the work of a host.
+	if !slices.ContainsFunc(families, func(f *dto.MetricFamily) bool { return f.GetName() == "consumer_jobs_total" }) {
+		return nil
+	}
 	return views
 }
 

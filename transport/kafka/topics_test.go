@@ -259,7 +259,7 @@ func TestCommandsCoverEveryMatchingTopic(t *testing.T) {
 		t.Fatal(errs)
 	}
 	stats, err := q.Inspect()
-	if err != nil || *stats.Ready != 2 || *stats.Lag != 2 || *stats.Delayed != 1 || stats.OldestSeconds == nil || *stats.OldestSeconds < 90*60 {
+	if err != nil || *stats.Ready != 3 || *stats.Lag != 2 || *stats.Delayed != 0 || stats.OldestSeconds == nil || *stats.OldestSeconds < 90*60 {
 		t.Errorf("the stats are %+v, %v", stats, err)
 	}
 	findings, err = d.Diagnose(t.Context(), q.Binding())

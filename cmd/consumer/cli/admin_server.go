@@ -72,6 +72,8 @@ func listenAdmin(service *host.Service, cfg config.Admin) (*admin.Server, error)
 	}
 	if host := service.Host(); host != nil {
 		settings.Metrics = host.Metrics().Handler()
+	} else {
+		settings.Metrics = queueMetrics(service)
 	}
 	// The tokens may name processes that a reload is about to add, which Listen would reject.
 	if cfg.HasToken() {

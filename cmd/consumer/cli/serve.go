@@ -14,7 +14,7 @@ func (p *program) serveCommand() *cobra.Command {
 	var flags config.Admin
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Serve the dashboard and the REST API without consuming jobs",
+		Short: "Serve the dashboard, the REST API and queue metrics without consuming jobs",
 		Example: `  consumer serve
   consumer serve --listen=127.0.0.1:8080 --read-only`,
 		Args: noArgs,

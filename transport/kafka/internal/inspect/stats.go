@@ -3,6 +3,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -22,7 +23,7 @@ const sampleInterval = 2 * time.Minute
 
 // Stats counts the group's unfinished records. Kafka cannot tell running jobs from ready ones, so
 // inFlight supplies the local count, if there is one. An in-place retry that is not due counts as
-// delayed, and also as lag.
+// delayed, and also as lag. A due record in a retry topic counts as ready while no worker runs.
 func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) (int64, bool)) (stats core.QueueStats, err error) {
 	adm, release, err := cfg.Shared.Admin.UseAndKeep(sampleInterval)
 	if err != nil {
@@ -40,15 +41,25 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 		return stats, err
 	}
 	ready := lag.jobs - lag.inPlace + lag.taken
+	var due dueRecords
 	if n, ok := inFlight(cfg); ok {
 		ready, stats.InFlight = max(ready-n, 0), &n
+	} else if !lag.jobsUnknown {
+		due = readDue(ctx, cfg, adm, lag)
 	}
-	stats.Delayed, stats.Dead = new(lag.retries-lag.taken+lag.inPlace), &dead
+	// Records may have arrived since the lag was read.
+	due.count = min(due.count, max(lag.retries-lag.taken, 0))
+	ready += due.count
+	stats.Delayed = new(lag.retries - lag.taken - due.count + lag.inPlace)
+	stats.Dead = &dead
 	if !lag.jobsUnknown {
 		stats.Ready, stats.Lag = &ready, &lag.jobs
 	}
 	if ready > 0 {
 		stats.OldestSeconds = oldestSeconds(ctx, cfg, adm, lag.behind)
+	}
+	if !due.earliest.IsZero() {
+		stats.OldestSeconds = new(max(time.Since(due.earliest).Seconds(), *cmp.Or(stats.OldestSeconds, new(0.0))))
 	}
 	return stats, nil
 }
@@ -60,6 +71,9 @@ type groupLag struct {
 	inPlace       int64    // the part of jobs that waits for an in-place retry
 	taken         int64    // the part of retries that is due, and that a worker has taken
 	jobsUnknown   bool     // the broker or the user's ACLs do not reveal the share group's offsets
+
+	retriesBehind []string // the retry topics that have any
+	commits       kadm.OffsetResponses
 }
 
 func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag groupLag, err error) {
@@ -72,6 +86,7 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag gr
 	if err != nil {
 		return lag, cluster.Wrap("fetch the offsets of group "+cfg.ConsumerGroup(), err)
 	}
+	lag.commits = commits
 	var shared kadm.ShareOffsets
 	if cfg.Share {
 		shared, err = cluster.ShareOffsets(ctx, adm, cfg.Group)
@@ -108,6 +123,9 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag gr
 		switch o, ok := shared[start.Topic][start.Partition]; {
 		case cfg.IsRetry(start.Topic):
 			lag.retries += n
+			if n > 0 && !slices.Contains(lag.retriesBehind, start.Topic) {
+				lag.retriesBehind = append(lag.retriesBehind, start.Topic)
+			}
 		case !ok || o.Err != nil || o.StartOffset < 0: // a consumer group, or a new share group
 			lag.jobs += n
 		case o.Lag >= 0: // excludes records that were acknowledged out of order
