@@ -68,6 +68,34 @@ func testStaleMessagesAreCounted(t *testing.T, f *fixture) {
 	equal(t, "after the retention", f.reconciled(10, 10), [3]int64{10, 10, 0})
 }
 
+func testOftenReplacedJobCountsOnce(t *testing.T, f *fixture) {
+	const replacements = maxPublishes + 50
+	var messages []*core.Job
+	delay := func(job *core.Job) {
+		f.Published(f.ctx, "p", core.Outgoing{Job: job, Delay: time.Hour})
+		messages = append(messages, job)
+	}
+	delay(f.newPublish("j"))
+	for range replacements {
+		must(t, f.Republish(f.ctx, "j", func(_ context.Context, _ Job, job *core.Job) error {
+			delay(job)
+			return nil
+		}))
+	}
+	equal(t, "after the replacements", f.reconciled(0, replacements+1), [3]int64{0, 1, 0})
+
+	must(t, f.Emptied(f.ctx, "p", messages[:10]))
+	for _, job := range messages[10:replacements] {
+		drop := f.runUpdate("p", job, core.OutcomeDiscarded)
+		drop.ran = false
+		drop.reason = core.ReasonCancelled
+		f.send(drop)
+	}
+	due, delayed, err := f.store.CountStale(f.ctx, "p", time.Now())
+	must(t, err)
+	equal(t, "stale messages after their drops", due+delayed, 0)
+}
+
 func testStaleMessagesAreForgotten(t *testing.T, f *fixture) {
 	f.record("gone", 0)
 	must(t, f.store.modify(f.ctx, []string{"gone"}, func(n *entry) {

@@ -168,7 +168,10 @@ func (t *Tracker) Emptied(ctx context.Context, process string, jobs []*core.Job)
 	now := time.Now()
 	return storeError(t.store.modify(ctx, slices.Collect(maps.Keys(byID)), func(n *entry) {
 		for _, u := range byID[n.id] {
-			if e, p := n.find(u); p != nil && (!p.current || e.State != StateActive) { // or a copy is running
+			e, p := n.find(u)
+			if p == nil {
+				n.noteForgottenGone(&u.subject)
+			} else if !p.current || e.State != StateActive { // or a copy is running
 				u.maxAttempts = e.MaxAttempts
 				t.options.apply(n, u, now)
 			}

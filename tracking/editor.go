@@ -103,6 +103,11 @@ func (s *editSlot) describe(change *storage.Change) {
 	change.StaleRemoved, change.StaleAdded = staleOnlyIn(s.stale, stale), staleOnlyIn(stale, s.stale)
 	change.Rows = s.rows[:0]
 	for _, e := range n.records {
+		for _, gone := range e.goneStale {
+			// One edit may forget a publish and see its message go.
+			change.StaleAdded = slices.DeleteFunc(change.StaleAdded, func(m storage.StaleMessage) bool { return m.Name == gone.Name })
+			change.StaleRemoved = append(change.StaleRemoved, gone)
+		}
 		if e.changed {
 			change.Rows = append(change.Rows, storage.Row{
 				Key: e.key(), Seq: e.Seq, SeqAt: e.seqAt, From: e.listedIn, To: e.index(),

@@ -112,6 +112,7 @@ func (e *edit) addPublish(id identity) *publish {
 			e.forgottenBelow = max(e.forgottenBelow, p.revision+1)
 		} else if !p.finished {
 			e.floor = max(e.floor, p.revision+1)
+			e.forgottenStale = append(e.forgottenStale, p)
 		}
 		e.markerUntil = later(e.markerUntil, e.publishes[i].runAt.Add(inactiveRetention))
 		e.publishes = slices.Delete(e.publishes, i, i+1)

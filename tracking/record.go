@@ -131,6 +131,10 @@ type edit struct {
 	logs     []storage.LogLine
 	events   []storage.Event
 	worked   time.Duration
+
+	// These change the index of stale messages for publishes that the record no longer lists.
+	forgottenStale []publish
+	goneStale      []storage.StaleMessage
 }
 
 func (e *edit) emit(name EventName, at time.Time) {

@@ -38,7 +38,8 @@ type ActionOptions struct {
 	Progress func(ActionReport)
 }
 
-// ActionReport counts the jobs of a bulk action. It is also valid after an error.
+// ActionReport counts the jobs of a bulk action. It is also valid after an error. If Incomplete
+// is set, Done is a lower bound.
 type ActionReport struct {
 	Done    int `json:"done" doc:"Jobs changed so far. In a dry run, the jobs that would be."`
 	Skipped int `json:"skipped" doc:"Jobs that are unknown, whose state does not allow the action, or that cannot be compared with where."`
@@ -46,7 +47,7 @@ type ActionReport struct {
 
 	Detail     string        `json:"detail,omitempty" doc:"Why the first job failed or, if none did, why the first was skipped."`
 	States     map[State]int `json:"states,omitempty" doc:"Dry run of a selection: done by state."`
-	Incomplete bool          `json:"incomplete,omitempty" doc:"Dry run of empty: the broker does not report all waiting jobs, so done is a lower bound."`
+	Incomplete bool          `json:"incomplete,omitempty" doc:"done is a lower bound: the last batch got no answer, or in a dry run of empty, the broker does not report all waiting jobs."`
 	Left       int           `json:"left,omitempty" doc:"After empty: the waiting jobs that the broker still reports."`
 }
 

@@ -12,7 +12,8 @@ import (
 
 // A stale message belongs to a cancelled or replaced publish. It stays at the broker until a worker
 // drops it. Stores index these messages by due time, so that queue sizes can leave them out. The
-// index is derived from the records on each write. A message that leaves the broker unseen, or
+// index is derived from the records on each write, except that a message stays in it when its record
+// forgets the publish. A message that leaves the broker unseen, or
 // through a host that does not know the index, stays in it until Reconcile finds the queue idle.
 type staleMessage struct {
 	storage.StaleMessage       // Due is runAt, or the time of the write if that is later
@@ -26,15 +27,35 @@ func (p publish) stale() bool { return p.cancelled && !p.finished }
 
 func (n *entry) staleMessages() (all []staleMessage) {
 	for _, e := range n.records {
-		for _, p := range e.publishes {
-			if running := p.current && e.State == StateActive; p.stale() && !running && e.stored() && e.Process != "" {
-				name := e.key() + storage.SlotSeparator + strconv.FormatInt(p.revision, 36) + ":" + strconv.FormatInt(p.tag, 36)
-				message := storage.StaleMessage{Process: e.Process, Name: name, Due: later(p.runAt, e.UpdatedAt).UnixMilli()}
-				all = append(all, staleMessage{StaleMessage: message, runAt: p.runAt.UnixMilli()})
+		if !e.stored() || e.Process == "" {
+			continue
+		}
+		for _, list := range [...][]publish{e.publishes, e.forgottenStale} {
+			for _, p := range list {
+				running := p.current && e.State == StateActive
+				if p.stale() && !running {
+					all = append(all, e.staleMessage(p))
+				}
 			}
 		}
 	}
 	return all
+}
+
+func (e *edit) staleMessage(p publish) staleMessage {
+	name := e.key() + storage.SlotSeparator + strconv.FormatInt(p.revision, 36) + ":" + strconv.FormatInt(p.tag, 36)
+	message := storage.StaleMessage{Process: e.Process, Name: name, Due: later(p.runAt, e.UpdatedAt).UnixMilli()}
+	return staleMessage{StaleMessage: message, runAt: p.runAt.UnixMilli()}
+}
+
+// noteForgottenGone takes a message out of the index, if it is of a publish that a record has forgotten.
+func (n *entry) noteForgottenGone(s *subject) {
+	for _, e := range n.records {
+		if e.stored() && e.Process != "" && s.below(e.floor) {
+			e.goneStale = append(e.goneStale, e.staleMessage(publish{identity: s.identity}).StaleMessage)
+			e.changed = true
+		}
+	}
 }
 
 // staleOnlyIn returns the messages of a list that the other list lacks. A later write to the same
@@ -51,9 +72,13 @@ func staleOnlyIn(list, other []staleMessage) (only []storage.StaleMessage) {
 
 // Reconcile removes the messages of cancelled and replaced jobs from the broker's Ready and Delayed
 // counts of a process, and counts due jobs as ready wherever the broker keeps them. It returns how
-// many of the delayed jobs wait for a retry. It reads no records. After an error, stats is unchanged.
+// many of the delayed jobs wait for a retry. After an error, stats is unchanged.
 func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error) {
 	now := time.Now()
+	// A command ends before its first sweep. Unless a host runs, its due jobs would still be recorded as delayed.
+	if !t.hasSwept.Load() {
+		_, _ = t.sweepBatch(ctx, now)
+	}
 	due, notDue, err := t.store.CountStale(ctx, process, now)
 	if err != nil {
 		return 0, storeError(err)

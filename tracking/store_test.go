@@ -39,6 +39,7 @@ func testStore(t *testing.T, open func(*testing.T) Store) {
 		"LargeBatchKeepsItsOrder":            testLargeBatchKeepsItsOrder,
 		"LeaseExpiry":                        testLeaseExpiry,
 		"RetentionAndMarkers":                testRetentionAndMarkers,
+		"OftenReplacedJobCountsOnce":         testOftenReplacedJobCountsOnce,
 		"StaleMessagesAreCounted":            testStaleMessagesAreCounted,
 		"StaleMessagesAreForgotten":          testStaleMessagesAreForgotten,
 		"SelectVisitsEachJobOnce":            testSelectVisitsEachJobOnce,

@@ -61,14 +61,15 @@ func (t *Tracker) sweepDue(now time.Time) (found bool, err error) {
 	defer t.sweeping.Unlock()
 	for more := true; more && err == nil; {
 		var n int
-		n, err = t.sweepBatch(now)
+		n, err = t.sweepBatch(t.running, now)
 		found, more = found || n > 0, n == sweepBatch
 	}
 	return found, err
 }
 
-func (t *Tracker) sweepBatch(now time.Time) (int, error) {
-	ctx, cancel := context.WithTimeout(t.running, storeTimeout)
+func (t *Tracker) sweepBatch(ctx context.Context, now time.Time) (int, error) {
+	t.hasSwept.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	ids, err := t.store.Due(ctx, now, sweepBatch)
 	if err != nil {

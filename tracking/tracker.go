@@ -40,6 +40,7 @@ type shared struct {
 	dropped     atomic.Int64
 	slowLookups atomic.Int64 // consecutive
 	wrote       atomic.Bool  // since the last sweep
+	hasSwept    atomic.Bool
 	checkedAt   atomic.Int64 // Unix milliseconds; see isCheckDue
 	lookups     health
 	writes      health

@@ -68,6 +68,10 @@ func (u *update) awaitsOutcome(now time.Time) bool {
 // record shows can change the state. Any other adds at most an attempt and its log lines.
 func (o *Options) apply(n *entry, u *update, now time.Time) {
 	e, p := n.find(u)
+	// A drop can take two updates, of which the first adds the forgotten publish again.
+	if outcome, _ := transition(u.attempt.Outcome); outcome.Finished() && (p == nil || !p.cancelled) {
+		n.noteForgottenGone(&u.subject)
+	}
 	if p == nil {
 		e = n.outlived(u)
 		if e != nil {
