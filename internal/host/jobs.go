@@ -23,6 +23,7 @@ type JobHooks struct {
 // DelayedCounts tells what is known about the jobs that a broker reports as delayed.
 type DelayedCounts struct {
 	Recounted int64 // no longer counted as delayed, because they are cancelled or due
+	Promoted  int64 // the part of Recounted that now counts as ready
 	Retrying  int64
 }
 

@@ -82,8 +82,13 @@ type reconciler interface {
 func (s *Service) Recount(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64) {
 	valueOf := func(n *int64) int64 { return *cmp.Or(n, new(int64)) }
 	delayed := valueOf(stats.Delayed)
+	ready := valueOf(stats.Ready)
 	retrying = s.removeCancelled(ctx, process, stats)
-	s.countWaiting(ctx, process, stats, DelayedCounts{Recounted: delayed - valueOf(stats.Delayed), Retrying: valueOf(retrying)})
+	s.countWaiting(ctx, process, stats, DelayedCounts{
+		Recounted: delayed - valueOf(stats.Delayed),
+		Promoted:  max(valueOf(stats.Ready)-ready, 0),
+		Retrying:  valueOf(retrying),
+	})
 	return retrying
 }
 

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/tracking"
@@ -22,6 +24,7 @@ type emptying struct {
 	process *config.Process
 	tracker *tracking.Tracker // nil if tracking is off
 	steps   *workflow.Emptying
+	removal waiting.Removal
 	opts    tracking.ActionOptions
 	report  tracking.ActionReport
 }
@@ -48,12 +51,13 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 			return e.report, err
 		}
 	}
-	waiting, stale, complete, err := e.count(ctx)
+	jobs, stale, complete, err := e.count(ctx)
 	if err != nil || opts.DryRun {
-		return tracking.ActionReport{Done: min(waiting, e.room()), Incomplete: err == nil && !complete}, err
+		return tracking.ActionReport{Done: min(jobs, e.room()), Incomplete: err == nil && !complete}, err
 	}
 	finished := logAction(ctx, s, "empty", opts.Limit, slog.Group("filter", "process", name))
 	err = e.drain(ctx, drainer, stale)
+	e.removal.Store(ctx, s, name)
 	if err == nil && !exclusive {
 		err = e.cancelUnreachable(ctx)
 	}
@@ -66,7 +70,7 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 }
 
 // count returns the waiting jobs, and the further messages that belong to cancelled jobs.
-func (e *emptying) count(ctx context.Context) (waiting, stale int, complete bool, err error) {
+func (e *emptying) count(ctx context.Context) (jobs, stale int, complete bool, err error) {
 	stats, err := e.service.Inspect(ctx, e.process.Name)
 	if errors.Is(err, host.ErrNoCounts) {
 		return 0, 0, false, nil
@@ -93,13 +97,22 @@ func (e *emptying) drain(ctx context.Context, drainer transport.Drainer, stale i
 		if e.opts.Limit > 0 {
 			asked = e.room() + min(stale, math.MaxInt-e.room())
 		}
+		deleted := e.report.Done
+		var refusal error
 		err := drainer.Drain(work, e.service.Binding(e.process), asked, func(batch []transport.StoredJob) error {
 			seen += len(batch)
-			if ctx.Err() != nil {
-				return ctx.Err()
+			deleted = e.report.Done
+			refusal = ctx.Err()
+			if refusal == nil {
+				refusal = e.discard(work, batch)
 			}
-			return e.discard(work, batch)
+			return refusal
 		})
+		// The broker has failed, and may or may not have deleted the last batch.
+		if err != nil && refusal == nil && e.report.Done > deleted {
+			e.report.Done = deleted
+			e.report.Incomplete = true
+		}
 		if !errors.Is(err, errLimit) && (err != nil || asked == 0 || seen < asked) {
 			return err
 		}
@@ -110,6 +123,7 @@ func (e *emptying) drain(ctx context.Context, drainer transport.Drainer, stale i
 // discard frees the keys and updates the records of a batch, before the driver deletes it.
 func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) error {
 	var jobs, live []*core.Job
+	var returns []time.Time
 	malformed := 0
 	for _, stored := range batch {
 		job, err := e.process.Parser().Parse(ctx, stored.Delivery())
@@ -118,6 +132,7 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 			malformed++
 		case !e.steps.Holds(job):
 			jobs = append(jobs, job)
+			returns = append(returns, stored.Due)
 		}
 	}
 	cancelled, err := make([]bool, len(jobs)), error(nil)
@@ -145,6 +160,9 @@ func (e *emptying) discard(ctx context.Context, batch []transport.StoredJob) err
 		if err := e.tracker.Emptied(ctx, e.process.Name, jobs); err != nil {
 			return err
 		}
+	}
+	for i, job := range jobs {
+		e.removal.Add(job, returns[i])
 	}
 	e.report.Done += n
 	if e.opts.Progress != nil {

@@ -79,7 +79,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 	for i, process := range o.picked {
 		wg.Go(func() {
 			stats, err := BrokerStats(ctx, o.service, process.Name)
-			readings[i] = reading{at: time.Now(), waiting: waiting(stats)}
+			readings[i] = reading{at: time.Now(), waiting: unfinished(stats)}
 			s := ProcessStats{Process: process.Name, Transport: process.Transport, Queue: process.Queue, Err: err}
 			s.Missing = err == nil && process.Traits.NoCountIfMissing && stats.Ready == nil
 			if err == nil {
@@ -163,7 +163,7 @@ func larger(a, b *int64) *int64 {
 	return a
 }
 
-func waiting(s core.QueueStats) *int64 {
+func unfinished(s core.QueueStats) *int64 {
 	if s.Ready == nil || s.Delayed == nil || s.InFlight == nil {
 		return nil
 	}

@@ -21,6 +21,7 @@ const (
 	maxValueBytes  = 100 // of a listed key
 	reportInterval = time.Second
 	listedFor      = 5 * reportInterval / 2
+	brokerTimeout  = 3 * time.Second
 )
 
 // Usage is the concurrency limit of one process and its busiest keys.
@@ -90,9 +91,7 @@ func List(ctx context.Context, s *host.Service, name string) ([]Usage, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the concurrency limit of %s: %w", p.Name, err)
 		}
-		if held, err := waiting.Read(ctx, s, p.Name); err == nil { // otherwise the estimate stands
-			keys = withPostponed(keys, held, p.ConcurrencyLimit.By)
-		}
+		keys = countPostponed(ctx, s, p, keys)
 		all = append(all, Usage{p.Name, p.ConcurrencyLimit.Limit, p.ConcurrencyLimit.By, keys})
 	}
 	return all, nil
@@ -116,19 +115,64 @@ func readKeys(ctx context.Context, store store, process, by string) (keys []KeyU
 	return busiestFirst(keys), err
 }
 
-// withPostponed replaces the estimates of postponed jobs, which only cover the next few minutes.
-func withPostponed(keys []KeyUsage, held *core.Waiting, by string) []KeyUsage {
-	i := slices.IndexFunc(held.Reasons, func(r core.WaitingReason) bool { return r.Reason == Reason })
-	if i < 0 || by == "" {
+// countPostponed corrects the store's estimates of postponed jobs. Those cover only the next few minutes, and
+// include jobs that were cancelled, moved or deleted. The figures that the other interfaces show replace them.
+func countPostponed(ctx context.Context, s *host.Service, p *config.Process, keys []KeyUsage) []KeyUsage {
+	held, _ := waiting.Read(ctx, s, p.Name)
+	estimated := slices.ContainsFunc(keys, func(k KeyUsage) bool { return k.Postponed > 0 })
+	if !estimated && reasonIn(held).Jobs == 0 {
 		return keys
 	}
-	for _, counted := range held.Reasons[i].Keys {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	stats, err := s.Stats(ctx, p.Name)
+	if err == nil && stats.Waiting != nil {
+		held = stats.Waiting
+	}
+	if held != nil {
+		return withPostponed(keys, reasonIn(held), p.ConcurrencyLimit.By)
+	}
+	if err == nil && stats.Ready != nil && stats.Delayed != nil {
+		for i := range keys {
+			keys[i].Postponed = min(keys[i].Postponed, int(*stats.Ready+*stats.Delayed))
+		}
+	}
+	return busiestFirst(keys)
+}
+
+// reasonIn returns the part of held, which may be nil, that waits for a concurrency limit.
+func reasonIn(held *core.Waiting) core.WaitingReason {
+	for _, reason := range cmp.Or(held, &core.Waiting{}).Reasons {
+		if reason.Reason == Reason {
+			return reason
+		}
+	}
+	return core.WaitingReason{}
+}
+
+// withPostponed gives each key that held names its count. The estimates of the others share what is left.
+func withPostponed(keys []KeyUsage, held core.WaitingReason, by string) []KeyUsage {
+	named := held.Keys
+	if by == "" {
+		named = []core.WaitingKey{{Jobs: held.Jobs, Postponed: held.Postponed}}
+	}
+	left := held.Postponed
+	isNamed := map[string]bool{}
+	for _, counted := range named {
 		k := slices.IndexFunc(keys, func(k KeyUsage) bool { return k.Key == counted.Key })
 		if k < 0 {
 			k = len(keys)
 			keys = append(keys, KeyUsage{Key: counted.Key, Waiting: int(counted.Jobs - counted.Postponed)})
 		}
 		keys[k].Postponed = int(counted.Postponed)
+		left -= counted.Postponed
+		isNamed[counted.Key] = true
+	}
+	for i := range keys {
+		if !isNamed[keys[i].Key] {
+			keys[i].Postponed = min(keys[i].Postponed, int(max(left, 0)))
+			left -= int64(keys[i].Postponed)
+		}
 	}
 	return busiestFirst(keys)
 }

@@ -10,28 +10,29 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // Read returns the waiting jobs of a process. Jobs that were deleted at the broker count until their
 // return time; Service.Stats leaves them out.
 func Read(ctx context.Context, s *host.Service, process string) (*core.Waiting, error) {
-	reports, err := readReports(ctx, s, process)
+	reports, err := readReports(ctx, s, topicOf(process))
 	if err != nil {
 		return nil, err
 	}
 	return merge(reports, 1), nil
 }
 
-func readReports(ctx context.Context, s *host.Service, process string) ([]report, error) {
+func readReports(ctx context.Context, s *host.Service, topic state.Topic) ([]report, error) {
 	store, _, err := s.FleetStore()
 	if err != nil {
 		return nil, err
 	}
-	return readFrom(ctx, store, process)
+	return readFrom(ctx, store, topic)
 }
 
-func readFrom(ctx context.Context, store *state.Store, process string) ([]report, error) {
-	stored, err := state.ReadReports[report](ctx, store, topicOf(process))
+func readFrom(ctx context.Context, store *state.Store, topic state.Topic) ([]report, error) {
+	stored, err := state.ReadReports[report](ctx, store, topic)
 	var all []report
 	for _, r := range stored {
 		r.Value.age = r.Age
@@ -50,19 +51,44 @@ func recount(ctx context.Context, s *host.Service, name string, stats *core.Queu
 	if shared, _, err := s.FleetStore(); err != nil || !shared.Up(ctx) {
 		return
 	}
-	reports, err := readReports(ctx, s, name)
+	reports, err := readReports(ctx, s, topicOf(name))
 	if err != nil || len(reports) == 0 && !process.HoldsJobs() {
 		return
 	}
-	addTo(stats, reports, counts)
+	atMost := postponedJobs(merge(reports, 1))
+	if atMost > 0 {
+		removals, _ := readReports(ctx, s, removalsOf(name))
+		atMost -= postponedJobs(merge(removals, 1))
+		atMost = min(max(atMost, 0), allowedByRecords(ctx, s, name, stats, counts))
+	}
+	addTo(stats, reports, atMost, counts)
 }
 
-// addTo sets stats.Waiting, and counts the postponed jobs as ready instead of delayed.
-func addTo(stats *core.QueueStats, reports []report, counts host.DelayedCounts) {
+// allowedByRecords returns how many postponed jobs the tracking records leave room for. Such a job is
+// recorded as due, and the broker holds it as delayed.
+func allowedByRecords(ctx context.Context, s *host.Service, process string, stats *core.QueueStats, counts host.DelayedCounts) int64 {
+	tracker, tracked := host.Lookup[*tracking.Tracker](s)
+	if !tracked || !tracker.Healthy() {
+		return math.MaxInt64
+	}
+	recorded, err := tracker.Counts(ctx, process, "")
+	if err != nil {
+		return math.MaxInt64
+	}
+	if stats.Delayed == nil || stats.Ready == nil {
+		return recorded[tracking.StateInactive]
+	}
+	unexplained := *stats.Delayed - recorded[tracking.StateDelayed] - recorded[tracking.StateFailed]
+	return counts.Promoted + max(unexplained, 0)
+}
+
+// addTo sets stats.Waiting, and counts the postponed jobs, up to atMost, as ready instead of delayed.
+func addTo(stats *core.QueueStats, reports []report, atMost int64, counts host.DelayedCounts) {
 	reported := postponedJobs(merge(reports, 1))
-	postponed, moved := reported, reported
+	postponed := min(reported, atMost)
+	moved := postponed
 	if stats.Delayed != nil {
-		postponed = min(reported, counts.Recounted+*stats.Delayed-counts.Retrying) // the others were deleted
+		postponed = min(postponed, counts.Recounted+*stats.Delayed-counts.Retrying) // the others were deleted
 		moved = max(postponed-counts.Recounted, 0)
 		stats.Delayed = new(*stats.Delayed - moved)
 	}

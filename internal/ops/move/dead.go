@@ -58,6 +58,7 @@ func (m *deadMove) page(ctx context.Context, page deadletter.Page) error {
 		if errs == nil || errs[i] == nil {
 			confirmed, ids = append(confirmed, entry), append(ids, entry.ID)
 		} else if failed == nil {
+			m.report.Incomplete = !errors.Is(errs[i], core.ErrDeadLettersFull)
 			failed = fmt.Errorf("store dead letter %q at %s: %w", entry.ID, m.to.Name, errs[i])
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/tracking"
@@ -34,7 +35,8 @@ type Report struct {
 	Ready   int `json:"ready"`
 	Delayed int `json:"delayed"`
 	Dead    int `json:"dead"`
-	// Incomplete is set by a dry run if the broker does not report all numbers.
+	// Incomplete means that the counts are lower bounds: the target has not confirmed all of a batch, or
+	// in a dry run, the broker does not report all numbers.
 	Incomplete bool `json:"incomplete,omitempty"`
 }
 
@@ -48,6 +50,7 @@ type move struct {
 	report   Report
 	cycle    *cycleDetector
 	tracker  *tracking.Tracker // nil if tracking is off or has failed
+	removal  waiting.Removal
 
 	storeFailed bool
 }
@@ -98,6 +101,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		}
 		return m.publish(finishing, port, batch)
 	})
+	m.removal.Store(ctx, m.service, m.from.Name)
 	if err != nil || dead == nil {
 		return err
 	}
@@ -123,11 +127,17 @@ func (m *move) publish(ctx context.Context, port core.PublishPort, batch []trans
 	}
 	for i, err := range port.Publish(ctx, messages) {
 		if err != nil {
+			m.report.Incomplete = true
 			return fmt.Errorf("publish job %q to %s: %w", messages[i].ID, m.to.Name, err)
 		}
 	}
 	m.track(ctx, ids)
 	m.tellFeatures(ctx, jobs)
+	for _, out := range jobs {
+		if out.Delay > 0 {
+			m.removal.Add(out.Job, time.Now().Add(out.Delay))
+		}
+	}
 	for _, message := range messages {
 		if message.Delay > 0 {
 			m.report.Delayed++
