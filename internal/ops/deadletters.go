@@ -43,11 +43,17 @@ func (d *DeadLetters) Count(ctx context.Context) (int64, error) { return d.Store
 
 // Select visits the dead letters that match filter, oldest first.
 func (d *DeadLetters) Select(ctx context.Context, filter deadletter.Filter, visit func(*deadletter.Entry) error) error {
+	if err := d.awaitNamed(ctx, filter); err != nil {
+		return err
+	}
 	return deadletter.Select(ctx, d.Store, d.Own(filter), visit)
 }
 
 // Purge deletes the dead letters that match filter and returns their number.
 func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts deadletter.PurgeOptions) (int, error) {
+	if err := d.awaitNamed(ctx, filter); err != nil {
+		return 0, err
+	}
 	trackPurge(ctx, d.service, &opts)
 	finished := d.logAction(ctx, "purge_dead_letters", "", filter, opts.DryRun)
 	purged, err := deadletter.Purge(ctx, d.Store, d.Own(filter), opts)
@@ -60,6 +66,9 @@ func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts 
 func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.Filter, opts deadletter.ReplayOptions) (deadletter.Report, error) {
 	port, err := d.openTarget(ctx, to, &opts)
 	if err != nil {
+		return deadletter.Report{}, err
+	}
+	if err := d.awaitNamed(ctx, filter); err != nil {
 		return deadletter.Report{}, err
 	}
 	finished := d.logAction(ctx, "replay_dead_letters", to, filter, opts.DryRun)
@@ -92,6 +101,9 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 	var opts deadletter.ReplayOptions
 	port, err := d.openTarget(ctx, edit.To, &opts)
 	if err != nil {
+		return err
+	}
+	if err := d.awaitNamed(ctx, filter); err != nil {
 		return err
 	}
 	finished := d.logAction(ctx, "edit_dead_letter", edit.To, filter, false)

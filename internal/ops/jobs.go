@@ -12,7 +12,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -128,6 +127,9 @@ func (j *Jobs) Remove(ctx context.Context, id string) error {
 	}
 	if job.State == tracking.StateDead {
 		_, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
+			if err := letters.awaitNamed(ctx, filter); err != nil {
+				return 0, err
+			}
 			return deadletter.Purge(ctx, letters.Store, letters.Own(filter), deadletter.PurgeOptions{})
 		})
 		if err != nil {
@@ -136,9 +138,6 @@ func (j *Jobs) Remove(ctx context.Context, id string) error {
 	}
 	return j.Tracker.Remove(ctx, id)
 }
-
-// deadLetterLag is how long storing a dead letter may lag behind its job's record.
-const deadLetterLag = 3 * time.Second
 
 // withDeadLetter calls use, which returns the number of matches, with a filter for the job's dead
 // letter. It reports false if there is none, or if the dead letters cannot be read.
@@ -149,12 +148,8 @@ func (j *Jobs) withDeadLetter(ctx context.Context, job tracking.Job, use func(*D
 	} else if err != nil {
 		return false, err
 	}
-	for {
-		n, err := use(letters, deadletter.Filter{ID: job.ID, Where: samePublish{job}, Limit: 1})
-		if n > 0 || err != nil || time.Since(job.FinishedAt).Abs() > deadLetterLag || !wait.Sleep(ctx, 50*time.Millisecond) {
-			return n > 0, err
-		}
-	}
+	n, err := use(letters, deadletter.Filter{ID: job.ID, Where: samePublish{job}, Limit: 1})
+	return n > 0, err
 }
 
 // samePublish skips the dead letters of other jobs with the same id.
