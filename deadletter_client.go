@@ -58,7 +58,7 @@ func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadlette
 
 // ReplayDeadLetters publishes the dead letters that match filter again, with a fresh set of
 // attempts. Each is removed once the broker has confirmed its job. Cancel ctx to stop; the report
-// is also valid after an error.
+// is also valid after an error. After [deadletter.ErrUnconfirmed] its count is a lower bound.
 func (c *Client) ReplayDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, options ReplayOptions) (deadletter.Report, error) {
 	letters, err := c.openDeadLetters(ctx, queue, filter, options.Rate)
 	if err != nil {
@@ -68,7 +68,7 @@ func (c *Client) ReplayDeadLetters(ctx context.Context, queue string, filter dea
 }
 
 // PurgeDeadLetters deletes the dead letters that match filter, and their tracking records. It
-// returns their number, also after an error.
+// returns their number, also after an error. After [deadletter.ErrUnconfirmed] that is a lower bound.
 func (c *Client) PurgeDeadLetters(ctx context.Context, queue string, filter deadletter.Filter, options PurgeOptions) (int, error) {
 	if filter.IsEmpty() && !options.All && !options.DryRun {
 		return 0, host.Errorf(ErrInvalid, "the filter is empty: set PurgeOptions.All to delete every dead letter of %s", queue)

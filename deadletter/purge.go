@@ -15,7 +15,7 @@ const purgeBatch = 500
 
 // Purge removes the entries that match f, including unreadable ones, oldest first. It returns the
 // number removed, or matched in a dry run. Entries added during the purge are kept, and the
-// remaining entries keep their order.
+// remaining entries keep their order. After [ErrUnconfirmed] the number is a lower bound.
 func Purge(ctx context.Context, s Store, f Filter, o PurgeOptions) (purged int, err error) {
 	visited, batch := 0, paced(o.Rate, purgeBatch)
 	progress := func(visited int) {
@@ -46,7 +46,7 @@ func Purge(ctx context.Context, s Store, f Filter, o PurgeOptions) (purged int, 
 				if err == nil && o.Purged != nil {
 					o.Purged(part)
 				}
-				return err
+				return unconfirmed(err)
 			}); err != nil {
 				return err
 			}

@@ -40,7 +40,7 @@ const (
 	moveBatch    = 500
 )
 
-// Report holds the counts of a replay.
+// Report holds the counts of a replay. After [ErrUnconfirmed], Replayed is a lower bound.
 type Report struct {
 	Visited    int // entries examined, matching or not
 	Replayed   int // stored at the target and removed (dry run: would be)
@@ -81,7 +81,11 @@ func (r *replay) run(ctx context.Context, s Store, visit func(context.Context, P
 	}
 	err := search(ctx, s, r.filter, func(page Page) error { return visit(ctx, page) })
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
-		err = cause // another replay may have taken the store over
+		// Another replay may have taken the store over.
+		if errors.Is(err, ErrUnconfirmed) {
+			return unconfirmed(cause)
+		}
+		return cause
 	}
 	return err
 }
@@ -181,7 +185,7 @@ func (r *replay) replay(ctx context.Context, page Page, batch []*Entry) error {
 			if moved == len(msgs) {
 				r.notify(msgs...)
 			}
-			return err
+			return unconfirmed(err)
 		}
 		r.direct = false
 	}
@@ -213,7 +217,7 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 			stored = append(stored, e)
 			r.notify(msgs[i])
 		} else if failed == nil {
-			failed = fmt.Errorf("replay job %s: %w", e.ID, errs[i])
+			failed = unconfirmed(fmt.Errorf("replay job %s: %w", e.ID, errs[i]))
 		}
 	}
 	if len(stored) == 0 {
@@ -221,7 +225,7 @@ func (r *replay) publish(ctx context.Context, page Page, batch []*Entry, msgs []
 	}
 	if _, err := page.Remove(ctx, stored); err != nil {
 		r.report.Doubled += len(stored)
-		return err
+		return unconfirmed(err)
 	}
 	r.report.Replayed += len(stored)
 	return failed

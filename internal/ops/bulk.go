@@ -185,6 +185,8 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 			b.fail(1, fmt.Errorf("job %q: %w", refs[i].ID, err))
 		}
 	}
+	// The broker or the store may have applied what it did not confirm.
+	b.report.Incomplete = b.report.Incomplete || err != nil
 	b.progress()
 	return err
 }
@@ -222,12 +224,20 @@ func logAction(ctx context.Context, s *host.Service, action string, limit int, s
 	change := audit.From(ctx)
 	if change != nil {
 		change.Start()
-		return func(r tracking.ActionReport, err error) { change.Report(r.Done, r.Skipped, r.Failed, err) }
+		return func(r tracking.ActionReport, err error) {
+			change.Report(r.Done, r.Skipped, r.Failed, err)
+			if r.Incomplete {
+				change.AtLeast()
+			}
+		}
 	}
 	log, begin := s.Logger().With("action", action, selection, "limit", limit), time.Now()
 	log.Info("bulk_action.started")
 	return func(r tracking.ActionReport, err error) {
 		log := log.With("done", r.Done, "skipped", r.Skipped, "failed", r.Failed, "durationMs", time.Since(begin).Milliseconds())
+		if r.Incomplete {
+			log = log.With("atLeast", true)
+		}
 		if err != nil {
 			log.Warn("bulk_action.stopped", "error", host.Masked(err))
 		} else {

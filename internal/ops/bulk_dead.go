@@ -6,11 +6,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -59,17 +57,14 @@ func (b *bulk) changeLetters(ctx context.Context, refs []tracking.Ref) ([]tracki
 	if b.action == ActionRetry {
 		pass = b.replayLetters
 	}
-	for {
-		wanted, begin := &wantedLetters{refs: refs, found: make([]bool, len(refs))}, time.Now()
-		if err := cmp.Or(ctx.Err(), pass(ctx, letters, wanted)); err != nil {
-			return nil, err
-		}
-		refs = wanted.missing()
-		if !slices.ContainsFunc(refs, func(r tracking.Ref) bool { return begin.Sub(r.FinishedAt).Abs() < deadLetterLag }) {
-			return refs, nil
-		}
-		wait.Sleep(ctx, deadLetterLag/6) // their dead letters may not be stored yet
+	if err := cmp.Or(ctx.Err(), letters.awaitLetters(ctx, refs)); err != nil {
+		return nil, err
 	}
+	wanted := &wantedLetters{refs: refs, found: make([]bool, len(refs))}
+	if err := pass(ctx, letters, wanted); err != nil {
+		return nil, err
+	}
+	return wanted.missing(), nil
 }
 
 func (b *bulk) replayLetters(ctx context.Context, letters *DeadLetters, wanted *wantedLetters) error {
@@ -85,6 +80,7 @@ func (b *bulk) replayLetters(ctx context.Context, letters *DeadLetters, wanted *
 		}
 	}})
 	b.report.Done = before + report.Replayed
+	b.report.Incomplete = b.report.Incomplete || errors.Is(err, deadletter.ErrUnconfirmed)
 	b.fail(report.TooLarge, errors.New("a dead letter exceeds the max_size of its process"))
 	b.fail(report.Unreadable, errors.New("a dead letter is unreadable"))
 	b.fail(report.Doubled, errors.New("a job was published, but its dead letter may remain"))
@@ -105,6 +101,7 @@ func (b *bulk) purgeLetters(ctx context.Context, letters *DeadLetters, wanted *w
 			stop()
 		}
 	}})
+	b.report.Incomplete = b.report.Incomplete || errors.Is(err, deadletter.ErrUnconfirmed)
 	return cmp.Or(storeErr, err)
 }
 

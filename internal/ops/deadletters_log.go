@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"time"
@@ -23,7 +24,9 @@ func (d *DeadLetters) logAction(ctx context.Context, action, to string, filter d
 		selection = append(selection, slog.String("to", to))
 	}
 	end := logAction(ctx, d.service, action, filter.Limit, slog.GroupAttrs("filter", selection...))
-	return func(done, skipped int, err error) { end(tracking.ActionReport{Done: done, Skipped: skipped}, err) }
+	return func(done, skipped int, err error) {
+		end(tracking.ActionReport{Done: done, Skipped: skipped, Incomplete: errors.Is(err, deadletter.ErrUnconfirmed)}, err)
+	}
 }
 
 // deadFilterAttrs lists the conditions of a filter under their names in the REST API.

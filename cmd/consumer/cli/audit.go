@@ -95,7 +95,8 @@ func printAudit(w io.Writer, entries []audit.Entry) {
 			outcome += ": " + oneLine(e.Error, 80)
 		}
 		caller := fmt.Sprintf("%s@%s (%s)", cmp.Or(e.Caller.User, e.Caller.Token, "-"), cmp.Or(e.Caller.Address, "several"), e.Caller.Via)
-		t.AppendRow(table.Row{e.At.UTC().Format(time.RFC3339), caller, e.Action, cmp.Or(oneLine(strings.Join(target, " "), 100), "-"), e.Count, outcome})
+		count := atLeast(e.AtLeast) + strconv.Itoa(e.Count)
+		t.AppendRow(table.Row{e.At.UTC().Format(time.RFC3339), caller, e.Action, cmp.Or(oneLine(strings.Join(target, " "), 100), "-"), count, outcome})
 	}
 	t.Render()
 }

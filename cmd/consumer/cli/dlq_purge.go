@@ -93,12 +93,13 @@ func (d *dlq) purge(cmd *cobra.Command, flags purgeFlags) error {
 	if err == nil && purged == 0 && d.filter.ID != "" {
 		return d.unknownID(d.filter.ID)
 	}
-	if err == nil || purged > 0 {
+	unconfirmed := errors.Is(err, deadletter.ErrUnconfirmed)
+	if err == nil || purged > 0 || unconfirmed {
 		action := "purged"
 		if flags.dryRun {
 			action = "would be purged"
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s of %s %s\n", counted(purged, "dead letter", "dead letters"), d.Process.Name, action)
+		fmt.Fprintf(cmd.OutOrStdout(), "%s%s of %s %s\n", atLeast(unconfirmed), counted(purged, "dead letter", "dead letters"), d.Process.Name, action)
 	}
 	if err != nil {
 		return brokerError(fmt.Errorf("the purge is incomplete, purge again for the rest: %w", err))

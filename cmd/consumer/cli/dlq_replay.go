@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -74,12 +75,13 @@ func (d *dlq) replay(cmd *cobra.Command, flags replayFlags) error {
 	})
 	bar.end()
 	outcome := d.replayError(report, err)
-	if outcome == nil || report.Replayed > 0 {
+	unconfirmed := errors.Is(err, deadletter.ErrUnconfirmed)
+	if outcome == nil || report.Replayed > 0 || unconfirmed {
 		action := "replayed"
 		if flags.dryRun {
 			action = "would be replayed"
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s %s to %s\n", counted(report.Replayed, "job", "jobs"), action, target.Name)
+		fmt.Fprintf(cmd.OutOrStdout(), "%s%s %s to %s\n", atLeast(unconfirmed), counted(report.Replayed, "job", "jobs"), action, target.Name)
 	}
 	return outcome
 }

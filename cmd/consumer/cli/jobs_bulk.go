@@ -119,7 +119,7 @@ func (a bulkAction) describe(r tracking.ActionReport) string {
 
 func (a bulkAction) report(cmd *cobra.Command, flags actionFlags, report tracking.ActionReport, err error) error {
 	printErr := render(cmd, *flags.output, report, func(w io.Writer, r tracking.ActionReport) {
-		fmt.Fprintf(w, "%s%s %s%s\n", counted(r.Done, "job", "jobs"), a.scope, a.done, leftOut(r))
+		fmt.Fprintf(w, "%s%s%s %s%s\n", atLeast(r.Incomplete), counted(r.Done, "job", "jobs"), a.scope, a.done, leftOut(r))
 	})
 	switch {
 	case err != nil:

@@ -67,8 +67,11 @@ func (p *program) move(cmd *cobra.Command, flags moveFlags, output outputFlag) e
 	p.change().Start()
 	report, err := move.Run(cmd.Context(), service, flags.from, flags.to, flags.Options)
 	p.change().Count(report.Total())
+	if report.Incomplete && !flags.DryRun {
+		p.change().AtLeast()
+	}
 	bar.end()
-	if err != nil && (report.Total() == 0 || flags.DryRun || errors.Is(err, host.ErrInvalid)) {
+	if err != nil && (report.Total() == 0 && !report.Incomplete || flags.DryRun || errors.Is(err, host.ErrInvalid)) {
 		return brokerError(err)
 	}
 	if err != nil {

@@ -148,3 +148,11 @@ func counted(n int, one, many string) string {
 	}
 	return fmt.Sprintf("%d %s", n, many)
 }
+
+// atLeast returns the words that precede a count if it is a lower bound.
+func atLeast(isLowerBound bool) string {
+	if isLowerBound {
+		return "at least "
+	}
+	return ""
+}

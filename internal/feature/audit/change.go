@@ -101,6 +101,11 @@ func (c *Change) Report(done, skipped, failed int, err error) {
 	})
 }
 
+// AtLeast says that the count is a lower bound.
+func (c *Change) AtLeast() {
+	c.update(func() { c.entry.AtLeast = true })
+}
+
 // Discard says that the action changes nothing. End then records it only if it has started or has
 // a count after all.
 func (c *Change) Discard() {

@@ -71,6 +71,7 @@ type Entry struct {
 	Error   string            `json:"error,omitempty"`
 
 	Count      int   `json:"count" doc:"The jobs, dead letters or other objects that were changed."`
+	AtLeast    bool  `json:"at_least,omitempty" doc:"The last batch got no answer, so count is a lower bound."`
 	Skipped    int   `json:"skipped,omitempty"`
 	Failed     int   `json:"failed,omitempty"`
 	Requests   int   `json:"requests,omitempty" doc:"Set if the entry sums up the requests of up to a minute."`
@@ -117,6 +118,9 @@ func (e Entry) attrs() []slog.Attr {
 	always := []slog.Attr{
 		slog.GroupAttrs("caller", caller...), slog.String("action", e.Action), slog.GroupAttrs("target", target...),
 		slog.String("outcome", string(e.Outcome)), slog.Int("count", e.Count),
+	}
+	if e.AtLeast {
+		always = append(always, slog.Bool("atLeast", true))
 	}
 	return append(always, nonEmpty(slog.Int("skipped", e.Skipped), slog.Int("failed", e.Failed), slog.Int("requests", e.Requests),
 		slog.Int64("durationMs", e.DurationMS), slog.String("error", e.Error))...)

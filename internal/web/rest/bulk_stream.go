@@ -68,14 +68,23 @@ func (o *actionWriter) finish(report tracking.ActionReport, err error) {
 		WriteJSON(o.w, http.StatusOK, line)
 	case err == nil:
 		o.send(line)
-	case o.sentAt.IsZero() && report.Done+report.Failed == 0:
+	case o.sentAt.IsZero() && report.Done+report.Failed == 0 && !report.Incomplete:
 		WriteProblem(o.w, statusOf(err), err.Error())
 	case o.streams:
 		line.Error = problemOf(err).Detail
 		o.send(line)
 	default: // not a 4xx, because jobs have changed
-		WriteProblem(o.w, http.StatusBadGateway, fmt.Sprintf("stopped after %d done, %d skipped and %d failed: %s", report.Done, report.Skipped, report.Failed, err))
+		counts := fmt.Sprintf("%s%d done, %d skipped and %d failed", atLeast(report.Incomplete), report.Done, report.Skipped, report.Failed)
+		WriteProblem(o.w, http.StatusBadGateway, fmt.Sprintf("stopped after %s: %s", counts, err))
 	}
+}
+
+// atLeast returns the words that precede a count if it is a lower bound.
+func atLeast(isLowerBound bool) string {
+	if isLowerBound {
+		return "at least "
+	}
+	return ""
 }
 
 func (o *actionWriter) send(line actionLine) {

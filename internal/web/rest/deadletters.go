@@ -191,7 +191,7 @@ func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest]
 		DryRun: in.Body.DryRun, Rate: in.Body.Rate, Progress: func(r deadletter.Report) { progress(replayReport(r)) },
 	})
 	if err != nil && !in.Body.DryRun {
-		err = fmt.Errorf("stopped after %d replayed; %d may run twice: %w", report.Replayed, report.Doubled, err)
+		err = fmt.Errorf("stopped after %s%d replayed; %d may run twice: %w", atLeast(isUnconfirmed(err)), report.Replayed, report.Doubled, err)
 	}
 	return replayReport(report), err
 }
@@ -240,7 +240,7 @@ func (a *API) purgeDead(ctx context.Context, in *changeDeadInput[DeadSelection],
 		DryRun: in.Body.DryRun, Rate: in.Body.Rate, Progress: func(_, purged int) { progress(deadReport{Count: purged}) },
 	})
 	if err != nil && !in.Body.DryRun {
-		err = fmt.Errorf("stopped after %d purged: %w", purged, err)
+		err = fmt.Errorf("stopped after %s%d purged: %w", atLeast(isUnconfirmed(err)), purged, err)
 	}
 	return deadReport{Count: purged}, err
 }

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"reflect"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -33,7 +35,9 @@ func handleDeadAction[In any](a *API, op huma.Operation, fn func(context.Context
 			report, err := fn(ctx, in, func(r deadReport) { out.progress(r.action()) })
 			switch {
 			case out.streams:
-				out.finish(report.action(), err)
+				last := report.action()
+				last.Incomplete = isUnconfirmed(err)
+				out.finish(last, err)
 			case err != nil:
 				WriteProblem(w, statusOf(err), err.Error())
 			default:
@@ -46,3 +50,5 @@ func handleDeadAction[In any](a *API, op huma.Operation, fn func(context.Context
 func (r deadReport) action() tracking.ActionReport {
 	return tracking.ActionReport{Done: r.Count, Skipped: r.Skipped}
 }
+
+func isUnconfirmed(err error) bool { return errors.Is(err, deadletter.ErrUnconfirmed) }

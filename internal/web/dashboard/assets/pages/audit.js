@@ -20,6 +20,7 @@ import { html } from "../lib/view.js";
  * @property {"ok" | "failed" | "interrupted" | "started" | "refused"} outcome
  * @property {string} [error]
  * @property {number} count
+ * @property {boolean} [at_least]
  * @property {number} [skipped]
  * @property {number} [failed]
  * @property {number} [requests]
@@ -49,10 +50,11 @@ function details({ target = {}, error }) {
 }
 
 /** @param {Entry} entry */
-function count({ outcome, count: done, skipped, failed, requests = 1 }) {
+function count({ outcome, count: done, at_least, skipped, failed, requests = 1 }) {
   if (outcome === "refused") return requests > 1 ? `${number(requests)} requests` : "1 request";
   const notes = [skipped && `${number(skipped)} skipped`, failed && `${number(failed)} failed`, requests > 1 && `in ${number(requests)} requests`];
-  return html`${outcome === "started" ? "Not known yet" : number(done)}<small>${notes.filter(Boolean).join(", ")}</small>`;
+  const known = `${at_least ? "At least " : ""}${number(done)}`;
+  return html`${outcome === "started" ? "Not known yet" : known}<small>${notes.filter(Boolean).join(", ")}</small>`;
 }
 
 /** @type {Column<Entry>[]} */
