@@ -4,12 +4,12 @@
 // A [Client] publishes jobs:
 //
 //	driver, err := redis.New("redis://localhost:6379", redis.Options{})
-//	client := consumer.NewClient(driver)
+//	client := consumer.NewClient(driver, consumer.Recommended())
 //	id, err := client.Publish(ctx, "orders", "order.close", OrderClose{ID: 7}, consumer.Delay(30*time.Minute))
 //
 // A [Worker] runs them inside your service:
 //
-//	worker := consumer.NewWorker(driver, "orders")
+//	worker := consumer.NewWorker(driver, "orders", consumer.Recommended())
 //	consumer.Handle(worker, "order.close", func(ctx context.Context, order OrderClose) error { … })
 //	err := worker.Run(ctx)
 //

@@ -26,10 +26,10 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 	names := slices.AppendSeq(slices.Clone(s.consume), maps.Keys(s.queues))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if err := s.queues[name].validate(); err != nil {
+		if err := s.queueConfig(name).validate(); err != nil {
 			return nil, core.Setupf("queue %s: %s", name, err)
 		}
-		cfg.Processes = append(cfg.Processes, s.queues[name].process(name, driver, s.logger))
+		cfg.Processes = append(cfg.Processes, s.queueProcess(name, driver))
 		if redis := s.queues[name].DeadLetter.Redis; redis != nil {
 			drivers[deadLetterTransport(name)] = redis
 			cfg.Transports = append(cfg.Transports, processes.Endpoint{Name: deadLetterTransport(name)})
@@ -42,7 +42,7 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 		Role:    role,
 		Drivers: drivers,
 		Undeclared: func(name string) *config.Process {
-			process := QueueConfig{}.process(name, driver, s.logger)
+			process := s.queueProcess(name, driver)
 			if db := s.databases.Given[sqlDeadLettersOption]; db != nil && role == host.RoleClient {
 				process.DeadLetter.Driver, process.DeadDatabase = config.DeadSQL, config.Database{Name: sqlDeadLettersOption, Dialect: db.Dialect}
 			}
@@ -59,6 +59,8 @@ func (s *settings) openFile(path string, transports []transport.Transport, role 
 		return nil, core.Setupf("load %s: no transports given; pass all.Transports(), or a list with redis.Transport() or another one", path)
 	case len(s.queues) > 0:
 		return nil, core.Setupf("WithQueue cannot be combined with a config file: put the settings into %s", path)
+	case s.recommended:
+		return nil, core.Setupf("consumer.Recommended cannot be combined with a config file: put retry, state and tracking into %s, as consumer init does", path)
 	}
 	// A worker that runs every process must not skip one silently.
 	partial := role == host.RoleClient || len(s.consume) > 0
@@ -79,6 +81,9 @@ func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service
 		return nil, err
 	}
 	if err := s.configureState(cfg, &options); err != nil {
+		return nil, err
+	}
+	if err := s.configureRecommendedTracking(cfg, options); err != nil {
 		return nil, err
 	}
 	options.Logger, options.Registry = s.logger, s.registry

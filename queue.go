@@ -53,7 +53,7 @@ type Recycle struct {
 type QueueConfig struct {
 	// Concurrency is the number of jobs that each replica runs at once. The default is 16.
 	Concurrency int
-	// Retry defaults to 5 attempts with exponential backoff from 1 s. See [RetryPolicy].
+	// Retry defaults to 5 attempts with exponential backoff from 1 s, or to 25 with [Recommended]. See [RetryPolicy].
 	Retry RetryPolicy
 	// HandlerTimeout cancels a handler's context. The default is 2 min; negative means none.
 	HandlerTimeout time.Duration

@@ -30,15 +30,20 @@ const NoDelay time.Duration = -1
 // retryPolicy keeps the zero policy, so that a client that was told nothing about retries
 // writes no attempt limit into its jobs and the worker's policy applies.
 func (q QueueConfig) retryPolicy() RetryPolicy {
-	p, d := q.Retry, core.DefaultRetryPolicy()
-	if p == (RetryPolicy{}) {
-		return p
+	if q.Retry == (RetryPolicy{}) {
+		return q.Retry
 	}
+	return q.retryPolicyFrom(core.DefaultRetryPolicy())
+}
+
+// retryPolicyFrom returns the queue's policy, with the values of base in its zero fields.
+func (q QueueConfig) retryPolicyFrom(base RetryPolicy) RetryPolicy {
+	p, d := q.Retry, core.DefaultRetryPolicy()
 	// In a copy of core.DefaultRetryPolicy, a zero BaseDelay was set on purpose.
 	if p.Type == d.Type && p.Multiplier == d.Multiplier && p.MaxDelay == d.MaxDelay {
 		p.BaseDelay = cmp.Or(p.BaseDelay, NoDelay)
 	}
-	return inheritRetry(p, d)
+	return inheritRetry(p, base)
 }
 
 func (q QueueConfig) retryRules() (rules []core.RetryRule) {

@@ -17,8 +17,9 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	client := consumer.NewClient(driver)
+	client := consumer.NewClient(driver, consumer.Recommended())
 	id, err := client.Publish(context.Background(), "orders", "order.close", orderClose{ID: 7}, consumer.Delay(time.Second))
+	client.Close()
 	if err != nil {
 		log.Fatal(err)
 	}

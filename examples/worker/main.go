@@ -18,10 +18,10 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	worker := consumer.NewWorker(driver, "orders")
+	worker := consumer.NewWorker(driver, "orders", consumer.Recommended())
 	consumer.Handle(worker, "order.close", func(_ context.Context, order orderClose) error {
 		log.Println("closing order", order.ID)
-		return nil // an error retries the job
+		return nil // an error retries the job, for days
 	})
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()

@@ -32,6 +32,10 @@ type Process struct {
 
 	BacklogWarning time.Duration `json:"-"` // 0 = never; left out of the fingerprint, as Traits is
 
+	// RetryIsAssumed is set if Retry is only this program's default. The queue's workers may allow more
+	// attempts, so a publisher writes no limit into its jobs.
+	RetryIsAssumed bool `json:"-"`
+
 	section section
 }
 

@@ -9,6 +9,9 @@ import (
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
+// DefaultTrackingPrefix is the default of Tracking.Prefix.
+const DefaultTrackingPrefix = "tracking"
+
 // Tracking configures job tracking.
 type Tracking struct {
 	tracking.Options
@@ -22,7 +25,7 @@ func trackingKey() schema.Key {
 	return schema.Key{Name: "tracking", Optional: true, Doc: "Job tracking: states, progress, logs, results and cancellation.", Keys: []schema.Key{
 		{Name: "store", Type: schema.Enum("redis", "postgres", "memory"), Doc: "memory serves one host. The default follows from `transport`."},
 		{Name: "transport", Type: schema.Name(), Doc: "Redis or PostgreSQL transport that stores the records."},
-		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]+$`, "must not be empty or contain braces or spaces"), Default: "tracking", Doc: "Redis keys start with `{PREFIX}:`."},
+		{Name: "prefix", Type: schema.Pattern(`^[^{}\s]+$`, "must not be empty or contain braces or spaces"), Default: DefaultTrackingPrefix, Doc: "Redis keys start with `{PREFIX}:`."},
 		{Name: "retention", Type: retention, Default: 24 * time.Hour, Doc: "How long finished jobs are kept."},
 		{Name: "state_retention", Doc: "Retention by state.", Keys: []schema.Key{
 			{Name: "complete", Type: retention, Doc: "Replaces `retention` for complete jobs."},

@@ -72,7 +72,7 @@ func (s *Service) PublisherThrough(process *config.Process, port core.PublishPor
 		return nil, err
 	}
 	extensions = slices.Insert(extensions, 0, core.Extension{Publish: s.checkJobs(process)})
-	if process.Retry != (core.RetryPolicy{}) { // otherwise only the worker knows its policy
+	if process.Retry != (core.RetryPolicy{}) && !process.RetryIsAssumed { // otherwise only the worker knows its policy
 		extensions = slices.Insert(extensions, 0, core.Extension{Publish: defaultAttempts(policy)})
 	}
 	options = append(options, core.WithFormat(process.Format), core.WithExtensions(extensions...))
