@@ -86,6 +86,9 @@ func decoding(cfg *config.Config, process *config.Process) (settings []string) {
 	return settings
 }
 
+// RetrySpan returns the sum of the waits of a job that fails every time.
+func RetrySpan(policy core.RetryPolicy) Span { return retrySchedule("*", policy).Total }
+
 func retrySchedule(types string, policy core.RetryPolicy) RetrySchedule {
 	policy = policy.WithDefaults()
 	schedule := RetrySchedule{Types: types, MaxAttempts: policy.MaxAttempts, Steps: []RetryStep{}}

@@ -46,6 +46,7 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 			c.decoder(bounded)
 			c.deadLetterStore(bounded)
 			c.deadLetterPolicy()
+			c.retries()
 			s.DiagnoseFeatures(bounded, &c.Checkup)
 			c.handlers(ops.DescribeProcess(s, process, registry).Handlers)
 			c.shutdownTimeout()
