@@ -106,9 +106,9 @@ func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, erro
 //	Missing       bool  // there is no such queue
 type QueueOverview = ops.ProcessStats
 
-// Overview returns the sizes, current rates and mean times of queues, by default of all enabled
-// ones in the config file. Rates cover all workers that share the state store. If a broker fails,
-// the error comes with the result, whose Err fields say which queues it affects.
+// Overview returns the sizes, current rates and mean times of queues, by default of the config
+// file's processes that are enabled or that a host runs. Rates cover all workers that share the state store.
+// If a broker fails, the error comes with the result, whose Err fields say which queues it affects.
 func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOverview, error) {
 	service, err := c.service()
 	if err != nil {

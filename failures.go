@@ -11,7 +11,7 @@ type (
 	//
 	// Its fields are:
 	//
-	//	Processes []string      // default: all that are configured
+	//	Processes []string      // default: the enabled ones, and others that a host runs
 	//	Type      string        // job type; * stands for any run of characters
 	//	Since     time.Time     // only failures from this time on
 	//	Limit     int           // groups to return, the largest first; default 100

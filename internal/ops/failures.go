@@ -26,7 +26,7 @@ const (
 
 // FailureQuery selects the failures to group. The zero value selects all.
 type FailureQuery struct {
-	Processes []string  // default: all that are configured
+	Processes []string  // default: the enabled ones, and others that a host runs
 	Type      string    // job type; * stands for any run of characters
 	Since     time.Time // only failures from this time on
 
@@ -82,7 +82,11 @@ func Failures(ctx context.Context, s *host.Service, q FailureQuery, limiter Scan
 	q.Limit, q.MaxScan, q.Timeout = cmp.Or(q.Limit, DefaultFailureGroups), cmp.Or(q.MaxScan, DefaultFailureScan), cmp.Or(q.Timeout, DefaultFailureTimeout)
 	names := slices.Clone(q.Processes)
 	if len(names) == 0 {
-		for _, process := range s.Config().Processes {
+		picked := ProcessesInUse(ctx, s)
+		if len(picked) == 0 {
+			picked = s.Config().Processes
+		}
+		for _, process := range picked {
 			names = append(names, process.Name)
 		}
 	}

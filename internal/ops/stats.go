@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -53,7 +52,7 @@ func orUnknown(stats core.QueueStats, err error) (core.QueueStats, error) {
 	return stats, err
 }
 
-// Overview samples the named processes once, or all enabled ones. Errors of brokers come with the result.
+// Overview samples the named processes once, or all that are in use. Errors of brokers come with the result.
 func Overview(ctx context.Context, s *host.Service, names []string) (all []ProcessStats, err error) {
 	var picked []*config.Process
 	for _, name := range names {
@@ -64,7 +63,7 @@ func Overview(ctx context.Context, s *host.Service, names []string) (all []Proce
 		picked = append(picked, process)
 	}
 	if len(names) == 0 {
-		picked = slices.DeleteFunc(slices.Clone(s.Config().Processes), func(p *config.Process) bool { return !p.Enabled })
+		picked = ProcessesInUse(ctx, s)
 	}
 	if len(picked) == 0 && s.Config().Path == "" {
 		return nil, host.Errorf(host.ErrInvalid, "name a queue, because a client without a config file knows none")

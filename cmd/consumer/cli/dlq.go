@@ -21,12 +21,12 @@ func (p *program) dlqCommand() *cobra.Command {
 		Long:    `A dead letter is a job that will not be retried. It is kept until you replay or purge it.`,
 		Example: `  consumer dlq ls --process=orders`,
 	},
-		p.dlqListCommand(),
-		p.dlqShowCommand(),
+		p.inferringProcess(p.dlqListCommand()),
+		p.inferringProcess(p.dlqShowCommand()),
 		p.dlqReplayCommand(),
 		p.dlqEditCommand(),
 		p.dlqPurgeCommand(),
-		p.dlqExportCommand(),
+		p.inferringProcess(p.dlqExportCommand()),
 	)
 }
 

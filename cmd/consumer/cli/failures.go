@@ -26,7 +26,8 @@ The dlq commands select a group with --cause=ID.`,
   consumer dlq replay --process=orders --cause=3f9a1c0b7e24`,
 		Args: noArgs,
 	}
-	names, f := addProcessesFlag(cmd), cmd.Flags()
+	f := cmd.Flags()
+	names := f.StringSlice("process", nil, "only these processes (default: those that are enabled or running)")
 	f.StringVar(&query.Type, "type", "", "only jobs of this type or pattern such as order.*")
 	f.StringVar(&since, "since", "", "only failures from this time on: 1h, 7d, 2026-12-01 (UTC) or RFC 3339")
 	f.IntVar(&query.Limit, "limit", ops.DefaultFailureGroups, "at most this many groups")
@@ -40,7 +41,7 @@ The dlq commands select a group with --cause=ID.`,
 		if query.Limit < 1 || query.MaxScan < 1 || query.Timeout <= 0 {
 			return usageErrorf("--limit, --max-scan and --timeout must be positive")
 		}
-		service, picked, err := p.openProcesses(*names)
+		service, picked, err := p.openProcessesInUse(cmd.Context(), *names)
 		if err != nil {
 			return err
 		}

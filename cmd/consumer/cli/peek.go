@@ -25,10 +25,7 @@ The messages stay at the broker, so a format and a mapping can be tried before a
 	limit := cmd.Flags().Int("limit", 5, "the most messages to show")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		switch {
-		case *name == "":
-			return usageErrorf("peek needs --process=NAME")
-		case *limit < 1 || *limit > ops.MaxPeek:
+		if *limit < 1 || *limit > ops.MaxPeek {
 			return usageErrorf("--limit=%d must be from 1 to %d", *limit, ops.MaxPeek)
 		}
 		service, process, err := p.openProcess(*name)

@@ -28,6 +28,9 @@ type program struct {
 
 	auditing atomic.Pointer[auditedCommand] // set while a command that changes something runs
 
+	// infersProcess is set while a command of inferringProcess runs without --process.
+	infersProcess bool
+
 	configPath string
 	logFormat  string
 	logLevel   string
@@ -116,14 +119,14 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.auditCommand(),
 		p.historyCommand(),
 		p.failuresCommand(),
-		p.peekCommand(),
+		p.inferringProcess(p.peekCommand()),
 		p.emptyCommand(),
 		p.limitsCommand(),
 		p.breakersCommand(),
 		p.dbCommand(),
 		p.configCommand(),
 		p.doctorCommand(),
-		p.explainCommand(),
+		p.inferringProcess(p.explainCommand()),
 		p.topologyCommand(),
 		p.moveCommand(),
 		p.reassignCommand(),

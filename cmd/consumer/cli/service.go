@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // lookupEnv reads the environment that the program was given.
@@ -60,6 +62,9 @@ func (p *program) pick(cfg *config.Config, names []string) ([]*config.Process, e
 
 // pickOne is pick for commands that take a single --process.
 func (p *program) pickOne(cfg *config.Config, name string) (*config.Process, error) {
+	if name == "" && p.infersProcess {
+		name = onlyEnabled(cfg)
+	}
 	if name == "" {
 		return nil, usageErrorf("--process is missing: %s", host.KnownProcesses(cfg))
 	}
@@ -68,6 +73,15 @@ func (p *program) pickOne(cfg *config.Config, name string) (*config.Process, err
 		return nil, err
 	}
 	return picked[0], nil
+}
+
+// onlyEnabled returns the name of the enabled process, or "" unless there is exactly one.
+func onlyEnabled(cfg *config.Config) string {
+	enabled := slices.DeleteFunc(slices.Clone(cfg.Processes), func(p *config.Process) bool { return !p.Enabled })
+	if len(enabled) != 1 {
+		return ""
+	}
+	return enabled[0].Name
 }
 
 func isConfigError(err error) bool {
@@ -108,6 +122,15 @@ func (p *program) openProcesses(names []string) (*host.Service, []*config.Proces
 		return nil, nil, err
 	}
 	return service, picked, nil
+}
+
+// openProcessesInUse is openProcesses whose default also has the disabled processes that a host runs.
+func (p *program) openProcessesInUse(ctx context.Context, names []string) (*host.Service, []*config.Process, error) {
+	service, picked, err := p.openProcesses(names)
+	if err == nil && names == nil {
+		picked = ops.ProcessesInUse(ctx, service)
+	}
+	return service, picked, err
 }
 
 // openProcess is openService followed by pickOne.

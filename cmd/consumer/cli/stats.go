@@ -42,7 +42,7 @@ Below the table are the Redis and PostgreSQL queues that have jobs but no proces
 		case !watch && cmd.Flags().Changed("interval"):
 			return usageErrorf("--interval is for stats --watch")
 		}
-		service, picked, err := p.openProcesses(names)
+		service, picked, err := p.openProcessesInUse(cmd.Context(), names)
 		if err != nil {
 			return err
 		}
