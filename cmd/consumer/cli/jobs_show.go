@@ -47,9 +47,14 @@ func printJob(w io.Writer, job tracking.Job) error {
 		{"payload", cmp.Or(string(job.Payload), "(not stored)")}, {"meta", string(job.Meta)},
 		{"origin", string(job.Origin)}, {"result", string(job.Result)},
 	} {
-		if field[1] != "" {
-			fmt.Fprintf(&text, "%-9s %s\n", field[0], oneLine(field[1], math.MaxInt))
+		if field[1] == "" {
+			continue
 		}
+		value := oneLine(field[1], math.MaxInt)
+		if field[0] == "error" { // A traceback keeps its lines. They are indented, so that none looks like a field.
+			value = strings.ReplaceAll(linesOf(field[1]), "\n", "\n          ")
+		}
+		fmt.Fprintf(&text, "%-9s %s\n", field[0], value)
 	}
 	if len(job.Attempts) > 0 {
 		text.WriteString("\n")
