@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
+	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
 func TestMain(m *testing.M) { e2e.Main(m) }
@@ -23,6 +24,7 @@ const (
 	firstRelease     = "aac609e"
 	storesRelease    = "8ab7b53" // the first with tracking, state and SQL
 	workflowsRelease = "32e2c20" // the first with workflows, the fleet, run-time schedules and flow control
+	postgresRelease  = "426c474" // the first with the PostgreSQL transport and stores
 )
 
 const (
@@ -69,19 +71,57 @@ func deploy(t *testing.T, keys ...string) (old, current e2e.CLI) {
 // deployRelease returns a release and the current build on one Redis with both stores. keys are
 // added to the process.
 func deployRelease(t *testing.T, release string, keys ...string) (old, current e2e.CLI) {
-	binary, l := build(t, release, workerPackage), e2e.NewRedisPlay(t, "1")
+	binary := build(t, release, workerPackage)
+	return deployOn(e2e.NewRedisPlay(t, "1"), binary, keys...)
+}
+
+// postgresLab returns a lab on a schema that only the given release has migrated.
+func postgresLab(t *testing.T, release e2e.Binary) *e2e.Lab {
+	testenv.Transport(t, "postgres")
+	server := testsql.Start(t, testsql.Postgres)
+	l := e2e.NewPlay(t, &e2e.Postgres{Server: server, DB: server.Empty(t)}, "1")
+	e2e.CLI{Lab: l, Binary: release}.Command("db", "migrate")
+	return l
+}
+
+// deployOn returns a release and the current build on a lab whose broker also holds both stores.
+func deployOn(l *e2e.Lab, binary e2e.Binary, keys ...string) (old, current e2e.CLI) {
 	for _, key := range keys {
 		l.Extend(key)
 	}
 	l.Edit("handler_timeout: 2s", "handler_timeout: 5m", "lease: 2s", "lease: 1m")
-	l.Configure(l.ReadConfig() + `state: {transport: redis}
-tracking: {transport: redis}
-handlers:
+	stores := fmt.Sprintf("state: {transport: %s}\ntracking: {transport: %[1]s}\n", l.Broker.Transport())
+	l.Configure(l.ReadConfig() + stores + `handlers:
   report:
     exec:
       command: [printf, '%s\n', '{"progress":{"done":1,"total":4}}', '{"log":"größer"}', '{"status":"SUCCESS","result":{"rows":3}}']
 `)
 	return e2e.CLI{Lab: l, Binary: binary}, e2e.CLI{Lab: l, Binary: e2e.Worker}
+}
+
+// fromEachStore runs a test for the Redis stores of a feature's first release, and for both kinds of store
+// of postgresRelease. keys are added to the process.
+func fromEachStore(t *testing.T, first string, keys []string, test func(t *testing.T, old, current e2e.CLI)) {
+	for _, release := range []string{first, postgresRelease} {
+		t.Run(release+"/Redis", func(t *testing.T) {
+			t.Parallel()
+			old, current := deployRelease(t, release, keys...)
+			test(t, old, current)
+		})
+	}
+	t.Run(postgresRelease+"/PostgreSQL", func(t *testing.T) {
+		t.Parallel()
+		binary := build(t, postgresRelease, workerPackage)
+		old, current := deployOn(postgresLab(t, binary), binary, keys...)
+		test(t, old, current)
+	})
+}
+
+// migrate does what an upgrade on PostgreSQL begins with.
+func migrate(current e2e.CLI) {
+	if _, ok := current.Broker.(*e2e.Postgres); ok {
+		current.Command("db", "migrate")
+	}
 }
 
 // sameOutput expects the current build to print every JSON value that the old release prints.

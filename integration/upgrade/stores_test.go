@@ -16,7 +16,10 @@ const (
 
 func TestOldRecordsOpenWhole(t *testing.T) {
 	t.Parallel()
-	old, current := deploy(t)
+	fromEachStore(t, storesRelease, nil, openOldRecords)
+}
+
+func openOldRecords(t *testing.T, old, current e2e.CLI) {
 	old.Edit("base_delay: 100ms", "base_delay: 5m")
 	ids := map[string]string{
 		"complete":  old.Publish("--type=report", "--meta=tenantId=t1"),
@@ -31,6 +34,7 @@ func TestOldRecordsOpenWhole(t *testing.T) {
 	}
 	host.Stop(limit)
 	ids["inactive"] = old.Publish()
+	migrate(current)
 	for state, id := range ids {
 		sameOutput(old, current, "jobs", "show", id)
 		e2e.SameIDs(t, state, current.Tracked(state), []string{id})
@@ -48,16 +52,20 @@ func TestOldRecordsOpenWhole(t *testing.T) {
 
 // bothWays runs a test with the old release as a and the current build as b, and the reverse.
 func bothWays(t *testing.T, test func(t *testing.T, a, b e2e.CLI)) {
-	for _, name := range []string{"old to new", "new to old"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a, b := deploy(t, idempotency)
-			if name == "new to old" {
-				a, b = b, a
-			}
-			test(t, a, b)
+	t.Run("old to new", func(t *testing.T) {
+		t.Parallel()
+		fromEachStore(t, storesRelease, []string{idempotency}, func(t *testing.T, old, current e2e.CLI) {
+			migrate(current)
+			test(t, old, current)
 		})
-	}
+	})
+	t.Run("new to old", func(t *testing.T) {
+		t.Parallel()
+		fromEachStore(t, storesRelease, []string{idempotency}, func(t *testing.T, old, current e2e.CLI) {
+			migrate(current)
+			test(t, current, old)
+		})
+	})
 }
 
 func TestIdempotencyAndUniqueKeysHoldAcrossReleases(t *testing.T) {

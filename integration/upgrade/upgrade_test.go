@@ -19,20 +19,30 @@ const (
 
 func TestJobsOfTheBaselineReleasesAreFinished(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{firstRelease, storesRelease} {
+	for _, release := range []string{firstRelease, storesRelease, postgresRelease} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			old := build(t, release, workerPackage)
-			e2e.On(t, func(t *testing.T, b e2e.Broker) {
-				u := &upgrade{Lab: e2e.NewPlay(t, b, "1"), old: old, payloads: map[string]string{}}
-				u.Edit("handler_timeout: 2s", "handler_timeout: 5m", "base_delay: 100ms", "base_delay: "+delay.String())
-				u.storeWithOldRelease()
-				before := len(u.ReadLedger())
-				u.finishWithCurrentBuild(before)
-				u.check(u.ReadLedger()[before:])
-			}, "Redis", "RabbitMQ", "Kafka") // these releases have no other transport
+			e2e.On(t, func(t *testing.T, b e2e.Broker) { finishOldJobs(e2e.NewPlay(t, b, "1"), old) }, "Redis", "RabbitMQ", "Kafka")
+			if release == postgresRelease {
+				t.Run("PostgreSQL", func(t *testing.T) {
+					t.Parallel()
+					finishOldJobs(postgresLab(t, old), old)
+				})
+			}
 		})
 	}
+}
+
+// finishOldJobs lets a release leave jobs in every state, and expects the current build to finish them.
+func finishOldJobs(l *e2e.Lab, old e2e.Binary) {
+	u := &upgrade{Lab: l, old: old, payloads: map[string]string{}}
+	u.Edit("handler_timeout: 2s", "handler_timeout: 5m", "base_delay: 100ms", "base_delay: "+delay.String())
+	u.storeWithOldRelease()
+	before := len(u.ReadLedger())
+	migrate(e2e.CLI{Lab: l, Binary: e2e.Worker})
+	u.finishWithCurrentBuild(before)
+	u.check(u.ReadLedger()[before:])
 }
 
 // upgrade holds the ids of the jobs that the old release left in each state.

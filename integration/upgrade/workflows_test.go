@@ -43,7 +43,10 @@ func awaitWorkflows(c e2e.CLI, state string, n int) {
 
 func TestOldWorkflowsSchedulesAndKeysOpenWhole(t *testing.T) {
 	t.Parallel()
-	old, current := deployRelease(t, workflowsRelease, "concurrency_limit: {limit: 4}", "debounce: {wait: 100ms}")
+	fromEachStore(t, workflowsRelease, []string{"concurrency_limit: {limit: 4}", "debounce: {wait: 100ms}"}, openOldWorkflows)
+}
+
+func openOldWorkflows(t *testing.T, old, current e2e.CLI) {
 	submit(old, "done", "a: {type: report}", "b: {type: report, needs: [a]}")
 	submit(old, "failed", "a: {type: play.job, payload: {do: [FAIL]}}", "b: {type: report, needs: [a]}", "c: {type: report, needs: [b], when: always}")
 	host := old.Work()
@@ -53,6 +56,7 @@ func TestOldWorkflowsSchedulesAndKeysOpenWhole(t *testing.T) {
 	submit(old, "queued", "a: {type: play.job}", "b: {type: play.job, needs: [a]}")
 	old.Command("schedules", "create", "tick", "--every=1s", "--process=play", "--type=play.job")
 	owner, superseded := old.Publish(untilFinished...), old.Publish("--meta=debounceKey=d")
+	migrate(current)
 	for _, id := range []string{"done", "failed", "queued"} {
 		sameOutput(old, current, "workflows", "show", id)
 	}
