@@ -19,8 +19,13 @@ func TestShippedConfigMatchesTheComposeFile(t *testing.T) {
 			t.Errorf("job-%s is %+v", family, p)
 		}
 	}
-	if cfg.State != nil {
-		t.Error("with a state store, job-amqp and job-kafka need Redis too")
+	for _, want := range []string{`"127.0.0.1:5432:5432"`, "POSTGRES_USER: consumer, POSTGRES_PASSWORD: consumer"} {
+		if !strings.Contains(read(t, "compose.yaml"), want) {
+			t.Errorf("compose.yaml lacks %s", want)
+		}
+	}
+	if !strings.Contains(read(t, "internal/scaffold/files/consumer.yaml.txt"), "postgres://consumer:consumer@127.0.0.1:5432/consumer") {
+		t.Error("the default URL of PostgreSQL is not that of compose.yaml")
 	}
 	for _, e := range cfg.Transports {
 		for _, address := range regexp.MustCompile(`127\.0\.0\.1:\d+`).FindAllString(e.URL+" "+e.Management, -1) {

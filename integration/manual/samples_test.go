@@ -116,6 +116,10 @@ func TestReadmeSamplesWorkTogether(t *testing.T) {
 	mustRun(lab, e2e.Stock, "publish", "--process=orders", "--type=order.close", `--payload={"ID":8}`)
 	awaitLog(t, worker, "closing order 8")
 
+	e2e.Eventually(t, patience, "both jobs are listed as complete", func() bool {
+		return len(e2e.CLI{Lab: lab, Binary: e2e.Stock}.Tracked("complete")) == 2
+	})
+
 	for _, name := range []string{"redis", "rabbit", "kafka"} {
 		lab.Configure(strings.Replace(samples(t, "README.md", "yaml")[0], "transport: redis", "transport: "+name, 1))
 		mustRun(lab, e2e.Stock, "config", "check")
@@ -135,17 +139,31 @@ func TestChineseReadmeHasTheSameSamples(t *testing.T) {
 }
 
 func TestHeadlineCommandHandlesAJobOnRabbitMQ(t *testing.T) {
-	e2e.On(t, func(t *testing.T, b e2e.Broker) {
-		lab := e2e.NewBareLab(t, b)
-		lab.Configure(read(t, "consumer.yaml"))
-		// The management plugin and the state store are optional, so nothing listens at their addresses.
-		lab.Edit("amqp://guest:guest@127.0.0.1:5672/", b.URL(), "127.0.0.1:15672", e2e.FreeAddress(t),
-			"127.0.0.1:6379", e2e.FreeAddress(t), "127.0.0.1:9090", "127.0.0.1:0")
-		worker := lab.Start(e2e.Stock, nil, "run", "--process=job-amqp")
-		mustRun(lab, e2e.Stock, "publish", "--process=job-amqp", "--type=demo.hello")
-		awaitLog(t, worker, "job.done")
-		worker.Stop(patience)
-	}, "RabbitMQ")
+	t.Parallel()
+	p := newShell(t)
+	p.Configure(read(t, "consumer.yaml"))
+	for line := range strings.Lines(samples(t, "README.md", "sh")[0]) {
+		command, _, _ := strings.Cut(line, "#")
+		if strings.HasPrefix(command, "consumer ") || strings.HasPrefix(command, "docker ") {
+			p.follow(strings.TrimSpace(command))
+		}
+	}
+	if !strings.Contains(p.host.Cmd.String(), "consumer run --process=job-amqp") {
+		t.Errorf("the README runs %s", p.host.Cmd)
+	}
+	p.awaitJobs("complete", 1)
+	p.expectGreenStatus()
+}
+
+func TestHeadlineCommandHandlesAJobWhileOnlyRabbitMQRuns(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	p := newShell(t)
+	p.Configure(read(t, "consumer.yaml"))
+	p.compose("rabbitmq")
+	p.env = append(p.env, "REDIS_URL=redis://"+e2e.FreeAddress(t), "AMQP_MANAGEMENT_URL=http://"+e2e.FreeAddress(t))
+	p.command("consumer publish --process=job-amqp --type=demo.hello")
+	awaitLog(t, p.StartShell(p.env, "consumer run --process=job-amqp"), "job.done")
 }
 
 func TestHeadlineCommandStartsWithoutABroker(t *testing.T) {

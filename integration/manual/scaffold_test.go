@@ -52,7 +52,7 @@ func TestTheManualsWorkflowRunsInThePythonProject(t *testing.T) {
 func TestTheManualsWorkflowRunsWithTheDefaultConfig(t *testing.T) {
 	lab := initLab(t)
 	lab.Edit(`"demo.*"`, `"*"`)
-	lab.Edit("# state:", "state:")
+	lab.Edit(", enabled: false", "")
 	host := startEmbedded(lab)
 	file := filepath.Join(lab.Dir, "video.yaml")
 	err := os.WriteFile(file, []byte(samples(t, "docs/workflows.md", "yaml")[0]), 0o600)

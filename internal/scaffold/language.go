@@ -3,7 +3,6 @@ package scaffold
 import (
 	"io/fs"
 	"path"
-	"strings"
 
 	"github.com/goconsumer/consumer/sdk"
 )
@@ -28,11 +27,6 @@ func Languages() []Language {
 
 // libraryDir holds a project's copy of the library, so that it needs no package registry.
 const libraryDir = "goconsumer"
-
-// config returns a consumer.yaml that runs the project's worker.
-func (l *Language) config() []byte {
-	return []byte(strings.ReplaceAll(string(template("worker.yaml").content), "COMMAND", l.Program+", worker"+l.Extension))
-}
 
 // files returns the worker, a script that publishes a job, and the library.
 func (l *Language) files() ([]file, error) {

@@ -10,18 +10,30 @@ import (
 	"strings"
 )
 
-//go:generate cp ../../consumer.yaml ../../compose.yaml files/
+//go:generate cp ../../compose.yaml files/
+//go:generate go run ./rootconfig ../../consumer.yaml
 
 //go:embed files
 var templates embed.FS
+
+const configTemplate = "consumer.yaml.txt"
 
 // Options select what Write creates.
 type Options struct {
 	Go       bool      // add a Go program
 	Language *Language // add a worker in another language, and a config that runs it
+	// Broker carries the jobs of the enabled process. The default is Redis.
+	Broker *Broker
 	// Checkout is a clone of consumer for go.mod to point to. The default is the clone
 	// that this program was built from, or else the one that it runs in.
 	Checkout string
+}
+
+func (o Options) broker() Broker {
+	if o.Broker == nil {
+		return Brokers()[0]
+	}
+	return *o.Broker
 }
 
 // Result lists file names.
@@ -39,8 +51,9 @@ type file struct {
 
 // Write creates the files that dir lacks. It never changes an existing one.
 func Write(dir string, opts Options) (Result, error) {
+	project := newProject(dir, opts)
 	files := []file{
-		template("consumer.yaml", "consumer.yml"),
+		project.render(configTemplate, "consumer.yml"),
 		template("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"),
 	}
 	if opts.Go {
@@ -48,16 +61,15 @@ func Write(dir string, opts Options) (Result, error) {
 		if err != nil {
 			return Result{}, err
 		}
-		files = append(files, template("main.go.txt"), template("handler.go.txt"), template("handler_test.go.txt"))
+		files = append(files, template("main.go.txt"), project.render("handler.go.txt"), template("handler_test.go.txt"))
 		files = append(files, module...)
 	}
 	if opts.Language != nil {
-		project, err := opts.Language.files()
+		scripts, err := opts.Language.files()
 		if err != nil {
 			return Result{}, err
 		}
-		files[0].content = opts.Language.config()
-		files = append(files, project...)
+		files = append(files, scripts...)
 	}
 	var result Result
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -3,8 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"io"
-	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,12 +12,16 @@ import (
 
 func (p *program) initCommand() *cobra.Command {
 	var opts scaffold.Options
+	var transport string
 	cmd := &cobra.Command{
 		Use:   "init [DIRECTORY]",
 		Short: "Create a config file and a compose file",
-		Long: "Create a commented consumer.yaml and a compose.yaml with Redis, RabbitMQ, Kafka and PostgreSQL.\n" +
-			"Existing files are never overwritten.",
-		Example: "  consumer init\n  consumer init --go shop\n  consumer init --php shop",
+		Long: `Create a consumer.yaml and a compose.yaml, and print the commands that run the first job.
+
+The config has one enabled process, retries that last for days, and the state and tracking
+stores. They are on PostgreSQL with --transport=postgres, and otherwise on Redis. The queue
+is named after the directory. Existing files are never overwritten.`,
+		Example: "  consumer init\n  consumer init --go --transport=postgres shop\n  consumer init --php shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, language := range scaffold.Languages() {
 				if chosen, _ := cmd.Flags().GetBool(language.Name); !chosen {
@@ -35,6 +38,11 @@ func (p *program) initCommand() *cobra.Command {
 			case opts.Checkout != "" && !opts.Go:
 				return usageErrorf("--checkout needs --go")
 			}
+			broker, err := brokerNamed(transport)
+			if err != nil {
+				return err
+			}
+			opts.Broker = broker
 			dir := cmp.Or(cmd.Flags().Arg(0), ".")
 			result, err := scaffold.Write(dir, opts)
 			for _, name := range result.Created {
@@ -44,11 +52,12 @@ func (p *program) initCommand() *cobra.Command {
 				fmt.Fprintln(cmd.OutOrStdout(), "kept   ", name, "(already exists)")
 			}
 			if len(result.Created) > 0 && err == nil {
-				p.printNextSteps(cmd.OutOrStdout(), dir, opts, result)
+				fmt.Fprint(cmd.OutOrStdout(), "\n", scaffold.NextSteps(p.opts.Name, dir, opts, result))
 			}
 			return err
 		},
 	}
+	cmd.Flags().StringVar(&transport, "transport", scaffold.Brokers()[0].Name, "broker of the enabled process: postgres, redis, amqp or kafka")
 	cmd.Flags().BoolVar(&opts.Go, "go", false, "also create a Go program with a handler and its test")
 	cmd.Flags().StringVar(&opts.Checkout, "checkout", "", "clone of consumer that the new go.mod points to (default: the one this binary was built from)")
 	for _, language := range scaffold.Languages() {
@@ -57,23 +66,14 @@ func (p *program) initCommand() *cobra.Command {
 	return cmd
 }
 
-func (p *program) printNextSteps(w io.Writer, dir string, opts scaffold.Options, result scaffold.Result) {
-	fmt.Fprintf(w, "\nNext, in the directory %q:\n", dir)
-	if l := opts.Language; l != nil {
-		if !slices.Contains(result.Created, "consumer.yaml") {
-			fmt.Fprintf(w, "  # your config needs tracking, admin.listen and the handler \"*\": {worker: {command: [%s, worker%s]}}\n", l.Program, l.Extension)
+// brokerNamed returns the broker for a value of --transport.
+func brokerNamed(name string) (*scaffold.Broker, error) {
+	var names []string
+	for _, broker := range scaffold.Brokers() {
+		if broker.Name == name {
+			return &broker, nil
 		}
-		fmt.Fprintf(w, "  %s run --all --embedded\n  %s publish%s    # in a second terminal\n", p.opts.Name, l.Program, l.Extension)
-		return
+		names = append(names, broker.Name)
 	}
-	program, job := p.opts.Name, "--type=demo.hello"
-	if opts.Go {
-		program, job = "go run .", `--type=order.close --payload='{"id":7}'`
-		fmt.Fprintln(w, "  go mod tidy && go test")
-	}
-	fmt.Fprintln(w, "  docker compose up --wait redis")
-	fmt.Fprintf(w, "  %s publish --process=job-redis %s\n  %[1]s run --process=job-redis\n", program, job)
-	if slices.Contains(result.Created, "consumer.yaml") {
-		fmt.Fprintf(w, "\nFor PostgreSQL, enable postgres and job-postgres in consumer.yaml, and run `%s db migrate`.\n", program)
-	}
+	return nil, usageErrorf("--transport=%s is not one of %s%s", name, strings.Join(names, ", "), didYouMean("", name, names))
 }

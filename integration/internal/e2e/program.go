@@ -20,6 +20,8 @@ type Program struct {
 	Stdout Buffer
 	Stderr Buffer
 	Ended  chan struct{}
+
+	isGroup bool
 }
 
 // Start runs a binary with the lab's config and ledger; it is killed with the
@@ -52,6 +54,27 @@ func (l *Lab) launch(stdout io.Writer, binary Binary, env []string, args ...stri
 	if stdout != nil {
 		p.Cmd.Stdout = stdout
 	}
+	return l.supervise(p, args)
+}
+
+// StartShell runs a command line in the lab's directory, with exactly the given environment. Signals
+// reach its whole process group, as they do from a terminal.
+func (l *Lab) StartShell(env []string, line string) *Program {
+	l.T.Helper()
+	p := &Program{t: l.T, Ended: make(chan struct{}), isGroup: true}
+	p.Cmd = exec.Command("sh", "-c", line)
+	p.Cmd.Dir = l.Dir
+	p.Cmd.Env = env
+	p.Cmd.Stdout = &p.Stdout
+	p.Cmd.Stderr = &p.Stderr
+	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	return l.supervise(p, []string{line})
+}
+
+// supervise starts a program and kills it with the test.
+func (l *Lab) supervise(p *Program, args []string) *Program {
+	l.T.Helper()
+	var err error
 	if p.Stdin, err = p.Cmd.StdinPipe(); err != nil {
 		l.T.Fatal(err)
 	}
@@ -80,7 +103,13 @@ func (l *Lab) Run(binary Binary, args ...string) (code int, stdout, stderr strin
 }
 
 // Signal sends a signal to the program.
-func (p *Program) Signal(sig os.Signal) { _ = p.Cmd.Process.Signal(sig) }
+func (p *Program) Signal(sig os.Signal) {
+	if p.isGroup && !p.Exited() {
+		_ = syscall.Kill(-p.Cmd.Process.Pid, sig.(syscall.Signal))
+		return
+	}
+	_ = p.Cmd.Process.Signal(sig)
+}
 
 // Kill sends SIGKILL and waits for the program to exit.
 func (p *Program) Kill() {
