@@ -282,6 +282,19 @@ func TestRepeatWithoutAKeyLeavesThePublishItsKey(t *testing.T) {
 	})
 }
 
+func TestCancellingFreesTheKeyOfAJobThatOnlyItsWorkerHasRecorded(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		freed := r.watchKeys()
+		r.ran("worker's name", r.newPublish("j", "uniqueKey", "k", "uniqueOwner", "owner@p"), core.OutcomeRequeued)
+		must(t, r.Cancel(r.ctx, "j"))
+		equal(t, "freed by the cancellation", freed.keys, []string{"p/k"})
+
+		r.ran("p", r.newPublish("running", "uniqueKey", "l", "uniqueOwner", "owner@p"), "")
+		must(t, r.Remove(r.ctx, "running"))
+		equal(t, "freed by the removal", freed.keys, []string{"p/k", "p/l"})
+	})
+}
+
 func TestIDOfSeveralProcessesReadsAsTheNewestJob(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		r.enqueue("a", r.newPublish("j"))

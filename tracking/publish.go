@@ -135,6 +135,20 @@ func (e *edit) takeUniqueKey(p *publish, u *update) {
 	p.uniqueKey, p.uniqueIn, e.changed = key, u.process, true
 }
 
+// adoptUniqueKey is takeUniqueKey for a publish that a worker reports first, for example because its
+// publisher could not reach the store. It leaves the key to another unfinished publish, which may be the later one.
+func (e *edit) adoptUniqueKey(p *publish, u *update) {
+	key := duplicate.UniqueKey(u.job)
+	isTaken := slices.ContainsFunc(e.publishes, func(other publish) bool { return other.live() && other.uniqueKey == key })
+	if key == "" || isTaken || p.foreign {
+		return
+	}
+	e.takeUniqueKey(p, u)
+	if _, origin, owned := duplicate.UniqueOwner(u.job); owned {
+		p.uniqueIn = origin
+	}
+}
+
 // follow applies a worker's update to the publish that it is about.
 func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 	p.runAt = later(p.runAt, u.runAt)

@@ -91,6 +91,7 @@ func (r *run) finish(cancel bool) *update {
 	}
 	a := &u.attempt
 	a.Outcome, a.Error, a.FinishedAt, u.reason = end.Outcome, errtext.Cut(end.Error, maxTextBytes), r.started.Add(end.Cost), end.Reason
+	u.failed = end.Spared
 	if end.Wait != nil {
 		u.heldBy = end.Wait.Reason
 	}

@@ -46,6 +46,7 @@ type update struct {
 	attempt Attempt   // zero for a publish
 	reason  string
 	heldBy  string    // why the job was postponed although it is due
+	failed  bool      // the run has failed, although the job keeps its attempt
 	runAt   time.Time // end of the delay that follows
 
 	handler context.Context // of the job's run; nil without one
@@ -89,6 +90,9 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 			e.show(p, u)
 		}
 		p.runAt = u.runAt
+		if !u.isPublish() {
+			e.adoptUniqueKey(p, u)
+		}
 		o.touch(e, now)
 	}
 	u.foundCancelled = p.cancelled || u.below(e.floor)
@@ -242,6 +246,9 @@ func (e *edit) advance(u *update, now time.Time) {
 	}
 	if !u.runAt.IsZero() {
 		e.RunAt = u.runAt
+	}
+	if u.failed {
+		e.FailedAt = u.attempt.FinishedAt
 	}
 	switch {
 	case u.waiting:

@@ -4,6 +4,7 @@ package duplicate
 import (
 	"bytes"
 	"errors"
+	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/state"
@@ -34,4 +35,13 @@ func UniqueKey(job *core.Job) string {
 		return ""
 	}
 	return state.MetaText(job, "uniqueKey")
+}
+
+// OwnerMember is the member of meta that lets a job which is unique until finished free its key. A job
+// id would not do, since ids can repeat.
+const OwnerMember = "uniqueOwner"
+
+// UniqueOwner returns the owner of the claim of such a job's key, and the process that it was published to.
+func UniqueOwner(job *core.Job) (owner, process string, ok bool) {
+	return strings.Cut(job.Meta.String(OwnerMember), "@")
 }

@@ -4,28 +4,24 @@ import (
 	"bytes"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
 )
-
-// ownerMember is the member of meta that lets a job free its key: the owner of the key's claim,
-// and the process that it was published to. A job id would not do, since ids can repeat.
-const ownerMember = "uniqueOwner"
 
 // minExpiry is how long a key outlasts the due time of a job that never finishes, if no host sees
 // that the job is gone.
 const minExpiry = 24 * time.Hour
 
 func setOwner(job *core.Job, owner, process string) {
-	_ = job.Meta.Set(ownerMember, owner+"@"+process) // a string always encodes
+	_ = job.Meta.Set(duplicate.OwnerMember, owner+"@"+process) // a string always encodes
 }
 
 func hasOwner(job *core.Job) bool {
-	return bytes.Contains(job.Meta.JSON(), []byte(`"`+ownerMember+`"`))
+	return bytes.Contains(job.Meta.JSON(), []byte(`"`+duplicate.OwnerMember+`"`))
 }
 
 // expiryOf returns the lifetime of the key of a job that is due after delay.
@@ -37,7 +33,7 @@ func expiryOf(job *core.Job, window, delay time.Duration) time.Duration {
 // claimOf returns the claim of a job's key, and the process that the job was published to.
 // Finishing the claim frees the key.
 func claimOf(job *core.Job) (claim state.Claim, origin string, ok bool) {
-	owner, origin, ok := strings.Cut(job.Meta.String(ownerMember), "@")
+	owner, origin, ok := duplicate.UniqueOwner(job)
 	return state.Claim{Key: storeKey(origin, state.MetaText(job, "uniqueKey")), Owner: owner, JobID: job.ID, Owned: true}, origin, ok
 }
 
