@@ -1,7 +1,7 @@
 // Building blocks that only show data.
 import { jsonText, number, relative, unknown } from "../lib/format.js";
 import { stateLabel } from "../lib/job.js";
-import { html, useEffect } from "../lib/view.js";
+import { html, useEffect, withVisibleControls } from "../lib/view.js";
 import { Icon } from "./icon.js";
 
 /** @import { Resource } from "../lib/live.js" */
@@ -10,7 +10,7 @@ import { Icon } from "./icon.js";
 
 /** @param {{title: string, subtitle?: Children, children?: Children}} props */
 export function PageHeader({ title, subtitle, children }) {
-  useEffect(() => void (document.title = `${title} · consumer`), [title]);
+  useEffect(() => void (document.title = `${withVisibleControls(title)} · consumer`), [title]);
   return html`<div class="page-header">
     <div><h1>${title}</h1><p class="muted">${subtitle}</p></div>
     <div class="row">${children}</div>
