@@ -47,10 +47,12 @@ func Hold(delay time.Duration, cause error) error { return core.Hold(delay, caus
 //	State   State  // One of open, recovering, closed.
 //	Cause   Cause  // One of failures, retry_after, operator.
 //	Detail  string // The latest error, or the operator's note.
+//	JobID   string // The job that had that error. Its record has the whole text.
 //	Since   time.Time
 //	ProbeAt time.Time // When the next probe may start.
 //	Probing bool      // A probe is running.
 //	Until   time.Time // End of a recovery, or of the time that an operator has set.
+//	Warning string    // Only in the reply to a change: why the key may match no job.
 type BreakerStatus = breaker.Status
 
 // BreakerOptions are the optional parts of [Client.OpenBreaker] and [Client.CloseBreaker].
@@ -72,7 +74,7 @@ func (c *Client) Breakers(ctx context.Context, queue string) ([]BreakerStatus, e
 }
 
 // OpenBreaker pauses the jobs of one key on all workers, until [Client.CloseBreaker] or for the given
-// time. The key is empty for a breaker without By.
+// time. The key is empty for a breaker without By. If it may match no job, the status has a Warning.
 func (c *Client) OpenBreaker(ctx context.Context, queue, key string, options BreakerOptions) (BreakerStatus, error) {
 	service, err := c.service()
 	if err != nil {

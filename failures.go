@@ -37,7 +37,8 @@ type (
 	//	Process      string
 	//	Type         string    // Empty for messages that are not jobs, which cannot be replayed.
 	//	Cause        string    // The error, with <*> in place of numbers, ids and other values.
-	//	Failing      int       // Jobs that wait for a retry.
+	//	Failing      int       // Jobs whose last run has failed, and that wait for a retry or a circuit breaker.
+	//	Held         int       // The failing jobs that wait for a circuit breaker. Their state is inactive.
 	//	Dead         int       // Dead letters. As the limit of a replay or purge, it excludes those that arrive later.
 	//	FirstAt      time.Time // Absent if no failure has a time.
 	//	LastAt       time.Time

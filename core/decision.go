@@ -12,15 +12,16 @@ import (
 // Decision is the action chosen for one delivery. The engine passes it to the transport as a
 // Settlement.
 type Decision struct {
-	Verdict Verdict
-	Outcome Outcome
-	Reason  string // dead-letter reason, "expired", ReasonCancelled or ReasonPostponed
-	Error   string // error text for the dead letter and the log
-	Next    *Job   // the next envelope of a retry or a deferral
-	Delay   time.Duration
-	Wait    *Wait // why the engine has postponed a job that is due; the job keeps its due time
-	Hold    bool  // the handler asks that similar jobs wait for Delay too; see Hold
-	Spared  bool  // the run has failed with Error, but a stage lets the job keep its attempt; see Stage.Ended
+	Verdict   Verdict
+	Outcome   Outcome
+	Reason    string // dead-letter reason, "expired", ReasonCancelled or ReasonPostponed
+	Error     string // error text for the dead letter and the log
+	Next      *Job   // the next envelope of a retry or a deferral
+	Delay     time.Duration
+	Wait      *Wait // why the engine has postponed a job that is due; the job keeps its due time
+	Hold      bool  // the handler asks that similar jobs wait for Delay too; see Hold
+	Throttled bool  // like Hold, but only if a similar job says so too; see Throttled
+	Spared    bool  // the run has failed with Error, but a stage lets the job keep its attempt; see Stage.Ended
 }
 
 // Failed reports whether the run has used an attempt: the job is retried, or has no attempt left.
@@ -85,6 +86,7 @@ func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optiona
 func (p *Policy) After(job *Job, r Result) Decision {
 	d := p.after(job, r)
 	d.Hold = r.hold && d.Next != nil
+	d.Throttled = r.throttled && d.Next != nil
 	return d
 }
 

@@ -31,7 +31,7 @@ type Result struct {
 	HasDelay bool  // false: the policy's delay
 	Err      error // the cause; may be nil
 
-	postponed, hold bool
+	postponed, hold, throttled bool
 }
 
 // Error returns the cause's text, or the status in lower case without one.
@@ -71,6 +71,12 @@ func DeferAfter(d time.Duration, cause error) error {
 // a circuit breaker, all jobs of the same breaker key wait for d.
 func Hold(d time.Duration, cause error) error {
 	return &Result{Status: StatusDefer, Delay: max(d, 0), HasDelay: true, Err: cause, hold: true}
+}
+
+// Throttled is Hold for a pause that may be meant for this job alone, as with the Retry-After of one
+// tenant. A circuit breaker holds the key only if another job is throttled too, with no success between them.
+func Throttled(d time.Duration, cause error) error {
+	return &Result{Status: StatusDefer, Delay: max(d, 0), HasDelay: true, Err: cause, throttled: true}
 }
 
 // ReasonPostponed is the Event.Reason of a job deferred by [Postpone], or by the engine for a [Wait].

@@ -141,7 +141,7 @@ func TestOperatorEndsARetryAfterAndPausesAType(t *testing.T) {
 	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
 		l, e := newBreakerLab(t, b, ", probe_interval: 200ms", "3600")
 		e.status.Store(http.StatusTooManyRequests)
-		b.Push(t, "play", webJobs("web.call", "first", 1))
+		b.Push(t, "play", webJobs("web.call", "first", 2))
 		e2e.Eventually(t, time.Minute, "the breaker to open", func() bool {
 			open := decodeCommand[[]breaker.Status](l, "breakers", "ls")
 			return len(open) == 1 && open[0].Cause == breaker.ByRetryAfter && time.Until(open[0].ProbeAt) > 50*time.Minute
@@ -154,6 +154,9 @@ func TestOperatorEndsARetryAfterAndPausesAType(t *testing.T) {
 		code, stdout, _ := l.Run(e2e.Stock, "breakers", "open", "web.call", "--process=play", "--note=maintenance\x1b[2J")
 		if code != 0 || !strings.Contains(stdout, "maintenance") || strings.Contains(stdout, "\x1b") {
 			t.Errorf("exit code %d: %q", code, stdout)
+		}
+		if code, _, stderr := l.Run(e2e.Stock, "breakers", "open", "acme", "--process=play"); code != 0 || !strings.Contains(stderr, `knows no type "acme"`) {
+			t.Errorf("with a tenant as the key: exit code %d, %s", code, stderr)
 		}
 		if code, _, stderr := l.Run(e2e.Stock, "breakers", "open", "--process=play"); code == 0 || !strings.Contains(stderr, "name the key") {
 			t.Errorf("without a key: exit code %d, %s", code, stderr)

@@ -21,6 +21,7 @@ func (b browser) testBreakers(t *testing.T) {
 	p.fill("dialog [name=key]", "mail")
 	p.fill("dialog [name=note]", "<b>maintenance</b>")
 	p.press("dialog button", "Open breaker")
+	p.see("body", `it knows no type "mail"`)
 	p.see("td", "Set by an operator: <b>maintenance</b>")
 	s.await("/api/v1/breakers", `{"items":[{"key":"mail","state":"open"}]}`)
 

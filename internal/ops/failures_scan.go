@@ -9,6 +9,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
@@ -155,9 +156,40 @@ func deadFailure(e *deadletter.Entry) failure {
 	return f
 }
 
-// readFailing reads the newest jobs that wait for a retry.
+// readFailing reads the newest jobs that wait for a retry, and then those that wait for a breaker.
 func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budget *scanBudget) error {
-	query := tracking.Query{Process: tally.process.Name, State: tracking.StateFailed, Limit: tracking.MaxPageSize, MaxBytes: failingPageBytes}
+	retrying := map[int64]bool{} // A retry that becomes due between the two reads is counted once.
+	err := s.readJobs(ctx, tracking.Query{Process: tally.process.Name, State: tracking.StateFailed}, budget, func(job tracking.Job) {
+		retrying[job.Seq] = true
+		tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt})
+	})
+	if err != nil || budget.spent || !s.mayHoldFailures(ctx, tally.process) {
+		return err
+	}
+	// A job that a breaker holds is due, so its record is among the ready ones. The oldest have run first.
+	ready := tracking.Query{Process: tally.process.Name, State: tracking.StateInactive, Ascending: true}
+	return s.readJobs(ctx, ready, budget, func(job tracking.Job) {
+		lastRunFailed := !job.FailedAt.IsZero() && !job.FailedAt.Before(job.StartedAt)
+		if lastRunFailed && !retrying[job.Seq] {
+			tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt, held: true})
+		}
+	})
+}
+
+// mayHoldFailures reports whether a process has a breaker that is not known to be closed.
+func (s *failureScan) mayHoldFailures(ctx context.Context, process *config.Process) bool {
+	breakers := breaker.Of(s.service)
+	if breakers == nil || !process.CircuitBreaker.Enabled() {
+		return false
+	}
+	listed, err := breakers.List(ctx, process.Name)
+	return err != nil || len(listed) > 0
+}
+
+// readJobs visits the jobs of a query that have the type and the time of the scan.
+func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget *scanBudget, visit func(tracking.Job)) error {
+	query.Limit = tracking.MaxPageSize
+	query.MaxBytes = failingPageBytes
 	for {
 		page, err := s.jobs.List(ctx, query)
 		if err != nil {
@@ -169,7 +201,7 @@ func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budg
 				return nil
 			}
 			if (s.query.Type == "" || core.MatchType(s.query.Type, job.Type)) && !job.FailedAt.Before(s.query.Since) {
-				tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt})
+				visit(job)
 			}
 		}
 		query.Cursor = page.Next

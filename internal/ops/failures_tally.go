@@ -20,6 +20,7 @@ type failure struct {
 	id, jobType, err string
 	at               time.Time // zero = unknown
 	dead             bool
+	held             bool // it is due, and waits for a breaker
 }
 
 // failureTally collects the groups of one process. It is safe for concurrent use.
@@ -74,6 +75,9 @@ func (g *FailureGroup) add(f failure) {
 		g.Dead++
 	} else {
 		g.Failing++
+	}
+	if f.held {
+		g.Held++
 	}
 	if f.at.Unix() <= 0 || f.at.Unix() > maxUnixTime {
 		return

@@ -30,7 +30,7 @@ type ResultMode string
 const (
 	ResultAuto ResultMode = "auto" // a status in the body, or else the status code
 	ResultBody ResultMode = "body" // a status in the body; without one the job is retried
-	ResultCode ResultMode = "code" // the status code; the body is ignored
+	ResultCode ResultMode = "code" // the status code; the body only explains an error
 )
 
 // HTTPConfig configures an HTTP handler.
@@ -102,7 +102,7 @@ func jobHeader(job *core.Job) http.Header {
 
 // post sends a request and passes the response body to read, unless only the status code counts.
 // Its error is a RETRY result. A truncated body is an error.
-func (cfg *HTTPConfig) post(ctx context.Context, body []byte, header http.Header, read func(io.Reader) error) (*http.Response, error) {
+func (cfg *HTTPConfig) post(ctx context.Context, body []byte, header http.Header, read func(io.Reader) error) (*answer, error) {
 	if cfg.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, cfg.Timeout, fmt.Errorf("no response within %v", cfg.Timeout))
@@ -125,12 +125,23 @@ func (cfg *HTTPConfig) post(ctx context.Context, body []byte, header http.Header
 		return nil, requestFailure(ctx, err)
 	}
 	defer func() { _ = response.Body.Close() }()
+	var start bodyStart
+	var content io.Reader = response.Body
+	if statusOfCode(response.StatusCode) != core.StatusSuccess {
+		content = io.TeeReader(content, &start)
+	}
 	if cfg.Result == ResultCode {
-		_, _ = io.CopyN(io.Discard, response.Body, maxIgnoredBody)
-	} else if err := read(response.Body); err != nil {
+		_, _ = io.CopyN(io.Discard, content, maxIgnoredBody)
+	} else if err := read(content); err != nil {
 		return nil, requestFailure(ctx, fmt.Errorf("read body: %w", err))
 	}
-	return response, nil
+	return &answer{Response: response, message: messageOf(start)}, nil
+}
+
+// answer is a response whose body has been read.
+type answer struct {
+	*http.Response
+	message string // the cause that the body of an error names, or ""
 }
 
 func readReply(ctx context.Context, body io.Reader) (*line, error) {
@@ -153,26 +164,38 @@ func requestFailure(ctx context.Context, err error) error {
 	return core.Retry(fmt.Errorf("no response: %w", err))
 }
 
-func responseResult(response *http.Response, reply *line, mode ResultMode) error {
+func responseResult(response *answer, reply *line, mode ResultMode) error {
 	code := response.StatusCode
 	description := fmt.Sprintf("HTTP %d", code)
 	status := statusOfCode(code)
 	if reply.decides() && (reply.isObject || status == core.StatusSuccess) {
-		return reply.outcome(description)
+		return reply.outcome(withCause(description, response.message))
 	}
 	if mode == ResultBody {
 		status = core.StatusRetry
 		description += " without a status in the body"
 	}
-	if reply.errorText != "" {
-		description += ": " + reply.errorText
+	description = withCause(description, reply.errorText)
+	if response.message != oneLineStart(reply.errorText) {
+		description = withCause(description, response.message)
 	}
 	if code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable {
-		if delay, ok := retryAfter(response.Header.Get("Retry-After"), time.Now()); ok {
-			return hold(errors.New(description), min(delay, maxRetryAfter))
+		delay, ok := retryAfter(response.Header.Get("Retry-After"), time.Now())
+		if ok && delay > 0 {
+			return core.Throttled(min(delay, maxRetryAfter), errors.New(description))
+		}
+		if ok {
+			return core.Defer(errors.New(description))
 		}
 	}
 	return result(status, errors.New(description), 0)
+}
+
+func withCause(description, cause string) string {
+	if cause == "" {
+		return description
+	}
+	return description + ": " + cause
 }
 
 func statusOfCode(code int) core.ResultStatus {

@@ -74,7 +74,7 @@ func TestHTTPResults(t *testing.T) {
 		"discard reply":                 {200, "", `{"status":"DISCARD"}`, outcome{core.StatusDiscard, policyDelay, "replied DISCARD (HTTP 200)"}},
 		"fields of the wrong type":      {200, "", `{"status":1,"error":[2]}`, outcome{core.StatusSuccess, policyDelay, ""}},
 		"a list":                        {500, "", `[{"status":"SUCCESS"}]`, outcome{core.StatusRetry, policyDelay, "HTTP 500"}},
-		"HTML":                          {502, "", `<h1>Bad gateway</h1>`, outcome{core.StatusRetry, policyDelay, "HTTP 502"}},
+		"HTML":                          {502, "", `<h1>Bad gateway</h1>`, outcome{core.StatusRetry, policyDelay, "HTTP 502: Bad gateway"}},
 		"a very long error":             {200, "", long, outcome{core.StatusFail, policyDelay, strings.Repeat("x", 2046) + "…" + strings.Repeat("x", 2047)}},
 		"a past Unix time":              {429, "1720764000", "", outcome{core.StatusDefer, policyDelay, "HTTP 429"}},
 		"Retry-After is capped":         {429, "7000000000", "", outcome{core.StatusDefer, 24 * time.Hour, "HTTP 429"}},
@@ -93,6 +93,52 @@ func TestHTTPResults(t *testing.T) {
 			})
 			check(t, handler(t.Context(), decode(t, envelope)), c.want)
 		})
+	}
+}
+
+func TestHTTPErrorHasTheMessageOfItsBody(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ body, want string }{
+		"a message":            {`{"message":"The sku is unknown."}`, "The sku is unknown."},
+		"problem+json":         {`{"title":"Invalid","status":422,"detail":"no such order"}`, "no such order"},
+		"only a title":         {`{"type":"about:blank","title":"Out of credit"}`, "Out of credit"},
+		"a nested error":       {`{"error":{"code":7,"message":"card declined"}}`, "card declined"},
+		"a list of details":    {`{"detail":[{"loc":["body"],"msg":"field required","input":"private"}]}`, "field required"},
+		"a general error":      {`{"message":["sku is empty"],"error":"Unprocessable"}`, "Unprocessable: sku is empty"},
+		"a long trace":         {`{"message":"boom","trace":["` + strings.Repeat("x", 1<<20) + `"]}`, "boom"},
+		"other JSON":           {`{"email":"ann@example.com"}`, ""},
+		"plain text":           {"[db] order\r\n\tis locked\n", "[db] order is locked"},
+		"a long text":          {strings.Repeat("é", 1<<16), strings.Repeat("é", 200) + "…"},
+		"control characters":   {`{"message":"a\u001b[2J\u202eb\u0000"}`, "a [2J b"},
+		"invalid UTF-8":        {"caf\xe9 closed", "caf\ufffd closed"},
+		"binary data":          {"\x89PNG\r\n\x1a\n\x00", ""},
+		"a page":               {"<!DOCTYPE html><title>\n R&amp;D is down</title><body>Cookie: private", "R&D is down"},
+		"a page without title": {"<style>p{}</style><b>Fatal error</b> in job<script>var token", "Fatal error in job"},
+		"a page with long CSS": {"<html><style>" + strings.Repeat("p{}", 1<<16), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			handler := serve(t, builtin.HTTPConfig{}, func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(http.StatusUnprocessableEntity)
+				_, _ = io.WriteString(w, c.body)
+			})
+			want := strings.TrimSuffix("HTTP 422: "+c.want, ": ")
+			check(t, handler(t.Context(), decode(t, envelope)), outcome{core.StatusFail, policyDelay, want})
+		})
+	}
+}
+
+func TestHTTPRetryAfterAloneDoesNotHoldTheBreakersKey(t *testing.T) {
+	t.Parallel()
+	handler := serve(t, builtin.HTTPConfig{Result: builtin.ResultCode}, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", "3600")
+		http.Error(w, "quota used up", http.StatusTooManyRequests)
+	})
+	job := decode(t, envelope)
+	policy := core.Policy{MaxDefers: 100}
+	d := policy.After(job, core.ResultOf(handler(t.Context(), job)))
+	if d.Hold || !d.Throttled || d.Delay != time.Hour || d.Error != "HTTP 429: quota used up" {
+		t.Errorf("the decision is %+v", d)
 	}
 }
 

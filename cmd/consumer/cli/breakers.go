@@ -96,20 +96,24 @@ func (p *program) changeBreakerCommand(action breakerAction, forUsage string, cm
 		if err != nil {
 			return brokerError(err)
 		}
+		if status.Warning != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", linesOf(status.Warning))
+		}
 		return render(cmd, *output, status, func(w io.Writer, s breaker.Status) { printBreakers(w, []breaker.Status{s}) })
 	}
 	return cmd
 }
 
 func printBreakers(w io.Writer, all []breaker.Status) {
-	t := newTable(w, "process", "key", "state", "cause", "for", "next", "detail")
+	t := newTable(w, "process", "key", "state", "cause", "for", "next", "job", "detail")
 	for _, s := range all {
 		age := "-"
 		if !s.Since.IsZero() {
 			age = max(time.Since(s.Since), 0).Round(time.Second).String()
 		}
 		t.AppendRow(table.Row{
-			s.Process, cmp.Or(quoteUnsafe(s.Key), "-"), s.State, cmp.Or(string(s.Cause), "-"), age, nextStep(s), cmp.Or(quoteUnsafe(s.Detail), "-"),
+			s.Process, cmp.Or(quoteUnsafe(s.Key), "-"), s.State, cmp.Or(string(s.Cause), "-"), age, nextStep(s),
+			cmp.Or(quoteUnsafe(s.JobID), "-"), cmp.Or(quoteUnsafe(s.Detail), "-"),
 		})
 	}
 	t.Render()

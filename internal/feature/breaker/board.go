@@ -130,7 +130,7 @@ func (b *board) showLocked(key string, e *entry, view record) {
 	}
 	switch {
 	case view.State == Open && old.State != Open:
-		b.log.Warn("breaker.opened", "key", key, "cause", string(view.Cause), "detail", view.Detail)
+		b.log.Warn("breaker.opened", "key", key, "cause", string(view.Cause), "detail", view.Detail, "jobId", view.JobID)
 	case view.State != Open && old.State == Open:
 		b.log.Info("breaker.closed", "key", key)
 	}

@@ -22,10 +22,12 @@ type Status struct {
 	State   State     `json:"state" enum:"open,recovering,closed"`
 	Cause   Cause     `json:"cause,omitempty" enum:"failures,retry_after,operator"`
 	Detail  string    `json:"detail,omitempty" doc:"The latest error, or the operator's note."`
+	JobID   string    `json:"job_id,omitempty" doc:"The job that had that error. Its record has the whole text."`
 	Since   time.Time `json:"since,omitzero"`
 	ProbeAt time.Time `json:"probe_at,omitzero" doc:"When the next probe may start."`
 	Probing bool      `json:"probing,omitempty" doc:"A probe is running."`
 	Until   time.Time `json:"until,omitzero" doc:"End of a recovery, or of the time that an operator has set."`
+	Warning string    `json:"warning,omitempty" doc:"Only in the reply to a change: why the key may match no job."`
 }
 
 // Change is an operator's instruction for one breaker.
@@ -87,18 +89,17 @@ func (b *Breakers) list(ctx context.Context, p *config.Process) (all []Status, e
 }
 
 func statusOf(p *config.Process, key string, r record, now instant) Status {
-	timeOf := func(t instant) time.Time { return time.UnixMilli(int64(t)).UTC() }
-	s := Status{Process: p.Name, By: p.CircuitBreaker.By, Key: key, State: cmp.Or(r.State, Closed), Cause: r.Cause, Detail: r.Detail}
+	s := Status{Process: p.Name, By: p.CircuitBreaker.By, Key: key, State: cmp.Or(r.State, Closed), Cause: r.Cause, Detail: r.Detail, JobID: r.JobID}
 	if r.State == "" {
 		return s
 	}
-	s.Since = timeOf(r.Since)
+	s.Since = r.Since.time()
 	switch {
 	case r.probes():
-		s.ProbeAt = timeOf(r.ProbeAt)
+		s.ProbeAt = r.ProbeAt.time()
 		s.Probing = now < r.LeaseEnd
 	case r.Expires != never:
-		s.Until = timeOf(r.Expires)
+		s.Until = r.Expires.time()
 	}
 	return s
 }
@@ -155,7 +156,11 @@ func (b *Breakers) change(ctx context.Context, c Change, mustExist bool, step fu
 		switch {
 		case err != nil:
 		case reply.outcomes[0] == written:
-			return statusOf(p, key, next, reply.now), nil
+			status := statusOf(p, key, next, reply.now)
+			if !mustExist && c.Key != nil {
+				status.Warning = b.keyWarning(ctx, p, *c.Key)
+			}
+			return status, nil
 		case reply.outcomes[0] == noRoom:
 			return Status{}, host.Errorf(host.ErrInvalid, "process %s has %d breakers, which is the limit: close some first", p.Name, maxOperators)
 		}

@@ -88,3 +88,25 @@ func TestWrongChangesAreRefused(t *testing.T) {
 		l.wantBreakers()
 	})
 }
+
+func TestKeyThatMayMatchNoJobGetsAWarning(t *testing.T) {
+	simulateByType(t, func(t *testing.T, l *lab) {
+		for _, c := range []struct{ by, key, want string }{
+			{"type", "acme", `knows no type "acme"`},
+			{"type", "mail.*", "not a pattern"},
+			{"type", "mail.send", ""},
+			{"meta.tenant", "sms", `"sms" is a job type`},
+			{"meta.tenant", "acme", ""},
+		} {
+			breakers := Of(l.OpenForTest(sim.Program{Role: host.RoleClient, Edit: func(cfg *config.Config) {
+				cfg.Process("p").Types = []string{"mail.*", "sms"}
+				cfg.Process("p").CircuitBreaker.By = c.by
+			}}))
+			status, err := breakers.Open(t.Context(), Change{Process: "p", Key: &c.key})
+			must(t, err)
+			if status.State != Open || !strings.Contains(status.Warning, c.want) || (status.Warning == "") != (c.want == "") {
+				t.Errorf("%+v: got %+v", c, status)
+			}
+		}
+	})
+}

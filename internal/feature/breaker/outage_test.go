@@ -284,6 +284,71 @@ func TestRetryAfterHoldsTheKey(t *testing.T) {
 	})
 }
 
+func TestThrottledJobsAmongSuccessesWaitAlone(t *testing.T) {
+	simulateByType(t, func(t *testing.T, l *lab) {
+		l.handle = func(_ context.Context, job *core.Job) error {
+			if job.Meta.String("tenant") == "acme" && job.Meta.Deferred() < 2 {
+				return core.Throttled(time.Hour, errDown)
+			}
+			return nil
+		}
+		l.start()
+		l.start()
+		for range 2 {
+			l.publish("call", 1, "tenant", "acme")
+			sim.Advance(time.Second)
+			l.publish("call", 50)
+			sim.Advance(time.Second)
+			l.wantBreakers()
+		}
+		if n := len(l.since(time.Time{}, "call")); n != 102 {
+			t.Errorf("%d calls, want one for each of 102 jobs", n)
+		}
+	})
+}
+
+func TestOneJobThatIsThrottledAgainAndAgainHoldsNothing(t *testing.T) {
+	simulateByType(t, func(_ *testing.T, l *lab) {
+		l.handle = func(context.Context, *core.Job) error { return core.Throttled(time.Second, errDown) }
+		l.start()
+		l.publish("call", 1)
+		sim.Advance(10 * time.Second)
+		l.wantBreakers()
+	})
+}
+
+func TestSecondThrottledJobHoldsTheKeyAndIsNamed(t *testing.T) {
+	simulateByType(t, func(t *testing.T, l *lab) {
+		l.handle = func(_ context.Context, _ *core.Job) error {
+			if l.down.Load() {
+				return core.Throttled(time.Minute, errDown)
+			}
+			return nil
+		}
+		l.down.Store(true)
+		first := l.start()
+		l.publish("call", 1)
+		sim.Advance(time.Second)
+		first.Stop()
+		l.start()
+		l.publish("call", 1)
+		sim.Advance(time.Second)
+		l.publish("call", 50)
+		sim.Advance(50 * time.Second)
+		open := l.wantBreakers("call open retry_after")[0]
+		want := fmt.Sprintf(`held until %s by job "call-000002": %s`, open.ProbeAt.Format(time.RFC3339), errDown)
+		if n := len(l.since(time.Time{}, "call")); n != 2 || open.Detail != want || open.JobID != "call-000002" {
+			t.Errorf("after %d calls, the breaker is %+v", n, open)
+		}
+		sim.Advance(50 * time.Second)
+		if n := len(l.since(time.Time{}, "call")); n > 4 {
+			t.Errorf("%d calls, want at most two more after the pause", n)
+		}
+		l.down.Store(false)
+		l.wantDrained(5*time.Minute, 0)
+	})
+}
+
 func TestOrdinaryDelaysHoldNothing(t *testing.T) {
 	simulateByType(t, func(_ *testing.T, l *lab) {
 		results := []error{core.DeferAfter(time.Hour, nil), core.RetryAfter(time.Hour, nil), core.Postpone(time.Hour, nil)}

@@ -1,11 +1,16 @@
 package breaker
 
 import (
+	"strings"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
 )
 
-const maxDetailBytes = 300
+const (
+	maxDetailBytes = 300
+	maxJobIDBytes  = 255
+)
 
 // ended counts the outcome of a run. It returns a Wait if a failure is not the job's fault.
 func (b *board) ended(run core.Run) *core.Wait {
@@ -25,9 +30,8 @@ func (b *board) ended(run core.Run) *core.Wait {
 	case d.Failed():
 		b.failedLocked(key, run, text)
 	}
-	if d.Hold {
-		delay := min(d.Delay, maxFor)
-		b.applyLocked(key, func(r record, now instant) record { return r.held(now.add(delay), text, now) })
+	if d.Hold || d.Throttled {
+		b.pausedLocked(key, run, text)
 	}
 
 	if !d.Failed() || !b.sparesLocked(key, run) {
@@ -35,6 +39,20 @@ func (b *board) ended(run core.Run) *core.Wait {
 	}
 	return new(b.waitFor(key, b.delayLocked(b.viewLocked(key))))
 }
+
+// pausedLocked applies the pause that a service has asked of a job.
+func (b *board) pausedLocked(key string, run core.Run, text string) {
+	until := b.nowLocked().add(min(run.Decision.Delay, maxFor))
+	asked := pause{jobID: shownID(run.Job), until: until, text: text}
+	step := record.throttled
+	if run.Decision.Hold {
+		step = record.held
+	}
+	b.applyLocked(key, func(r record, now instant) record { return step(r, asked, now) })
+}
+
+// shownID returns a bounded copy of a job's id, which does not keep the job in memory.
+func shownID(job *core.Job) string { return strings.Clone(errtext.Cut(job.ID, maxJobIDBytes)) }
 
 // sparesLocked reports whether a job that has failed keeps its attempt. After the grace period that holds
 // only for a last attempt, and only while jobs with more attempts circle through the broker.
@@ -66,7 +84,7 @@ func (b *board) isIrrelevant(run core.Run) bool {
 
 func (b *board) failureOf(run core.Run, text string) failure {
 	return failure{
-		started: b.instantOf(run.Started), due: firstDue(run.Job), job: digest(run.Job.ID),
+		started: b.instantOf(run.Started), due: firstDue(run.Job), job: digest(run.Job.ID), jobID: shownID(run.Job),
 		attempt: run.Job.Attempt, last: run.Decision.Next == nil, text: text,
 	}
 }
@@ -89,7 +107,7 @@ func (b *board) probeEndedLocked(p *probe, run core.Run, text string) {
 	switch {
 	case d.Outcome == core.OutcomeSuccess:
 		b.applyLocked(p.key, func(r record, now instant) record { return r.probeSucceeded(b.id, p.opened, now, settings) })
-	case d.Outcome == core.OutcomeReleased, d.Reason == core.ReasonCancelled, d.Hold: // it has found out nothing, or names its own time
+	case d.Outcome == core.OutcomeReleased, d.Reason == core.ReasonCancelled, d.Hold, d.Throttled: // it has found out nothing, or names its own time
 		b.applyLocked(p.key, func(r record, _ instant) record { return r.unleased(b.id) })
 	default:
 		b.applyLocked(p.key, func(r record, now instant) record { return r.probeFailed(b.id, p.opened, f, now, settings) })

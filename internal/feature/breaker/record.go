@@ -1,6 +1,7 @@
 package breaker
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -47,6 +48,8 @@ const never instant = 9_000_000_000_000
 
 func (t instant) add(d time.Duration) instant { return t + instant(d.Milliseconds()) }
 
+func (t instant) time() time.Time { return time.UnixMilli(int64(t)).UTC() }
+
 func (t instant) since(earlier instant) time.Duration {
 	return time.Duration(t-earlier) * time.Millisecond
 }
@@ -57,11 +60,17 @@ type record struct {
 	State   State   `json:"state,omitempty"`
 	Cause   Cause   `json:"cause,omitempty"`
 	Detail  string  `json:"detail,omitempty"` // the latest error, or an operator's note
+	JobID   string  `json:"job_id,omitempty"` // the job that had the error in Detail
 	Since   instant `json:"since,omitempty"`
 	Expires instant `json:"expires,omitempty"` // then it is the zero value again
 
 	Failures  int     `json:"failures,omitempty"`   // since the last success; see failed
 	FailedDue instant `json:"failed_due,omitempty"` // the latest due time of the first attempts that have failed
+
+	// ThrottledJob is the digest of the id of the latest job that was throttled since the last success.
+	// It was told to wait until ThrottledUntil.
+	ThrottledJob   string  `json:"throttled_job,omitempty"`
+	ThrottledUntil instant `json:"throttled_until,omitempty"`
 
 	ProbeAt    instant  `json:"probe_at,omitempty"`
 	Prober     string   `json:"prober,omitempty"` // who has the lease for the next or running probe
@@ -74,9 +83,17 @@ type failure struct {
 	started instant
 	due     instant // see firstDue
 	job     string  // the digest of its id
+	jobID   string  // as it is shown
 	attempt int
 	last    bool // the job has no attempt left
 	text    string
+}
+
+// pause is a service's answer that a job must wait.
+type pause struct {
+	jobID string // as it is shown
+	until instant
+	text  string
 }
 
 // at returns the record as it is at a later time.
@@ -89,7 +106,7 @@ func (r record) at(now instant) record {
 
 func (r record) restricts() bool { return r.State == Open || r.State == Recovering }
 
-func (r record) counts() bool { return r.Failures > 0 }
+func (r record) counts() bool { return r.Failures > 0 || r.ThrottledJob != "" }
 
 // probes reports whether the breaker is open and looks for the end of the outage by itself.
 func (r record) probes() bool { return r.State == Open && r.Cause != ByOperator }
@@ -110,7 +127,7 @@ func (r record) failed(f failure, now instant, c config.CircuitBreaker) record {
 	case f.attempt == 1 && r.Failures+1 >= c.Failures:
 		probeAt := now.add(c.ProbeInterval)
 		return record{
-			State: Open, Cause: ByFailures, Detail: f.text, Since: now, FailedDue: max(r.FailedDue, f.due),
+			State: Open, Cause: ByFailures, Detail: f.text, JobID: f.jobID, Since: now, FailedDue: max(r.FailedDue, f.due),
 			ProbeAt: probeAt, Expires: probeAt.add(keptFor),
 		}
 	case f.attempt == 1:
@@ -127,28 +144,56 @@ func (r record) failed(f failure, now instant, c config.CircuitBreaker) record {
 	return r
 }
 
-// succeeded ends a run of failures. It does not close the breaker: only a probe does.
+// succeeded ends a run of failures or throttled jobs. It does not close the breaker: only a probe does.
 func (r record) succeeded(now instant) record {
-	switch {
-	case !r.counts():
-	case r.State == Recovering:
-		r.Failures, r.FailedDue = 0, 0
-	default:
+	if !r.counts() {
+		return r
+	}
+	if !r.restricts() {
 		return record{Expires: now.add(closedFor)}
+	}
+	r.ThrottledJob = ""
+	r.ThrottledUntil = 0
+	if r.State == Recovering {
+		r.Failures = 0
+		r.FailedDue = 0
 	}
 	return r
 }
 
 // held opens the breaker until a time that the service has named.
-func (r record) held(until instant, text string, now instant) record {
+func (r record) held(p pause, now instant) record {
 	switch {
-	case r.heldClosed(), r.State == Open && (r.Cause == ByOperator || r.ProbeAt >= until):
+	case r.heldClosed(), r.State == Open && (r.Cause == ByOperator || r.ProbeAt >= p.until):
 		return r
 	case r.State != Open:
 		r = record{State: Open, Since: now}
 	}
-	r.Cause, r.Detail = ByRetryAfter, text
-	r.ProbeAt, r.Expires = until, until.add(keptFor)
+	r.Cause = ByRetryAfter
+	r.JobID = p.jobID
+	r.Detail = fmt.Sprintf("held until %s by job %q: %s", p.until.time().Format(time.RFC3339), p.jobID, p.text)
+	r.ProbeAt = p.until
+	r.Expires = p.until.add(keptFor)
+	return r
+}
+
+// throttled notes a pause that may be meant for one job. If another job is still waiting out such a
+// pause, it holds the key for as long as both have to wait.
+func (r record) throttled(p pause, now instant) record {
+	if r.Cause == ByOperator && r.State != Recovering {
+		return r
+	}
+	job := digest(p.jobID)
+	if r.ThrottledJob != job && r.ThrottledUntil > now {
+		shared := p
+		shared.until = min(p.until, r.ThrottledUntil)
+		r = r.held(shared, now)
+	}
+	r.ThrottledJob = job
+	r.ThrottledUntil = p.until
+	if !r.restricts() {
+		r.Expires = now.add(keptFor)
+	}
 	return r
 }
 
@@ -181,6 +226,7 @@ func (r record) probeFailed(prober string, opened instant, f failure, now instan
 	}
 	r = r.unleased(prober)
 	r.Cause, r.Detail = ByFailures, f.text
+	r.JobID = f.jobID
 	r.FailedDue = max(r.FailedDue, f.due)
 	r.ProbeAt = max(r.ProbeAt, now.add(c.ProbeInterval))
 	r.Expires = max(r.Expires, r.ProbeAt.add(keptFor))

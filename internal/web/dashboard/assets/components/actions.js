@@ -13,6 +13,12 @@ const question = new Store(/** @type {{title: string, text: string, label: strin
 export const notify = (text) => toast.set({ text });
 
 /**
+ * Shows a message in the style of an error.
+ * @param {string} text
+ */
+export const warn = (text) => toast.set({ text, failed: true });
+
+/**
  * Runs a change, shows the message it returns or the error it throws, and reloads the page's data.
  * @param {() => Promise<string | undefined>} run
  */

@@ -1,8 +1,9 @@
 // Circuit breakers, with the controls that pause and resume one key.
 import { path, request } from "../lib/api.js";
 import { useResource } from "../lib/live.js";
+import { link } from "../lib/router.js";
 import { html } from "../lib/view.js";
-import { Action } from "./actions.js";
+import { Action, warn } from "./actions.js";
 import { Alert, Badge, Card, Time } from "./display.js";
 import { openForm } from "./form.js";
 import { table } from "./table.js";
@@ -27,8 +28,12 @@ const openBreaker = ({ process, by }) => openForm({
     <label>Note for other operators<input name="note" maxlength="300" /></label>
     <p class="muted">The jobs wait without using attempts. Running jobs finish.</p>`,
   submit: async ({ key, minutes, note }) => {
-    await request("POST", path`processes/${process}/breakers/open`, { key, for_ms: Number(minutes) * 60_000, note });
-    return `Opened the breaker for ${nameOf(process, key ?? "")}.`;
+    /** @type {Breaker} */
+    const { warning } = await request("POST", path`processes/${process}/breakers/open`, { key, for_ms: Number(minutes) * 60_000, note });
+    const opened = `Opened the breaker for ${nameOf(process, key ?? "")}.`;
+    if (!warning) return opened;
+    warn(`${opened} But ${warning}.`);
+    return undefined;
   },
 });
 
@@ -36,6 +41,12 @@ const openBreaker = ({ process, by }) => openForm({
 async function closeBreaker({ process, key }) {
   await request("POST", path`processes/${process}/breakers/close`, { key });
   return `Closed the breaker for ${nameOf(process, key)}.`;
+}
+
+/** @param {Breaker} b */
+function why(b) {
+  const text = [b.cause && causes[b.cause], b.detail].filter(Boolean).join(": ");
+  return html`${text}${b.job_id && html`<small><a href=${link("job", { id: b.job_id, process: b.process })}>Open the job</a></small>`}`;
 }
 
 /** @param {Breaker} b */
@@ -54,7 +65,7 @@ function BreakerCard({ setting, breakers, readOnly }) {
       { name: "Key", kind: "title", cell: (b) => b.key || html`<span class="muted">${b.by ? "No value" : "Whole process"}</span>` },
       { name: "State", cell: (b) => html`<${Badge} state=${b.state} tone=${tones[b.state]} />` },
       { name: "Since", cell: (b) => html`<${Time} at=${b.since} />` },
-      { name: "Why", kind: "text", cell: (b) => [b.cause && causes[b.cause], b.detail].filter(Boolean).join(": ") },
+      { name: "Why", kind: "text", cell: why },
       { name: "Next", cell: nextStep },
       { name: "Actions", kind: "actions", cell: (b) => !readOnly && b.state === "open" && html`<${Action} run=${() => closeBreaker(b)}>Close<//>` },
     ])}

@@ -97,7 +97,7 @@
 /**
  * @typedef {{
  *   id: string, process: string, type: string, cause: string, failing: number, dead: number,
- *   first_at?: string, last_at?: string, example_error: string,
+ *   first_at?: string, last_at?: string, example_error: string, held?: number,
  * }} FailureGroup
  * @typedef {{
  *   groups: FailureGroup[], total_groups: number, tracking: boolean, partial: boolean, processes: {process: string, warnings?: string[]}[],
@@ -109,7 +109,7 @@
  * @typedef {{process: string, by?: string}} BreakerSetting
  * @typedef {BreakerSetting & {
  *   key: string, state: "open" | "recovering" | "closed", cause?: "failures" | "retry_after" | "operator", detail?: string,
- *   since?: string, probe_at?: string, probing?: boolean, until?: string,
+ *   since?: string, probe_at?: string, probing?: boolean, until?: string, job_id?: string, warning?: string,
  * }} Breaker
  * @typedef {{items: Breaker[], processes: BreakerSetting[]}} BreakerList
  * @typedef {{process: string, limit: number, by?: string, keys: {key: string, running: number, waiting: number, postponed: number}[]}} Limit
