@@ -122,8 +122,8 @@ func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 	lab.Edit("queue: play", "queue: play, circuit_breaker: {by: type, failures: 100}")
 	s := startSite(t, lab, admin.HandlerOptions{})
 	events := s.events("/api/v1/events")
-	s.run("a", "mail", script{Fail: "no"}, "dead")
-	s.run("b", "mail", script{Fail: "no"}, "dead")
+	s.runToDeadLetter("a")
+	s.runToDeadLetter("b")
 	firstEvent := events()["id"]
 	s.expect(openAPIRoute, "", `{"servers":[{"url":"`+prefix+`"}]}`)
 	schemas := jsonschema.NewCompiler()

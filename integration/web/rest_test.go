@@ -118,7 +118,7 @@ func TestStatsReportRatesAndTimings(t *testing.T) {
 func TestBadRequestsNameTheCauseAndChangeNothing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.run("dead", "mail", script{Fail: "no"}, "dead")
+	s.runToDeadLetter("dead")
 	s.run("later", "mail", script{}, "delayed")
 	snapshot := func() string { return s.call("GET /api/v1/jobs", "", 200) + s.call("GET "+deadPath, "", 200) }
 	before := snapshot()

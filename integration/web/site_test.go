@@ -138,6 +138,14 @@ func (s *site) run(id, jobType string, do script, state string) {
 	s.awaitState(id, state)
 }
 
+// runToDeadLetter publishes a job that fails and waits for its dead letter, which is stored after
+// its record says dead.
+func (s *site) runToDeadLetter(id string) {
+	s.t.Helper()
+	s.run(id, "mail", script{Fail: "no"}, "dead")
+	s.await(deadPath+"/"+url.PathEscape(id), encode(object{"id": id}))
+}
+
 func (s *site) awaitState(id, state string) {
 	s.t.Helper()
 	s.await("/api/v1/jobs/"+url.PathEscape(id), `{"state":"`+state+`"}`)
