@@ -72,8 +72,10 @@ func newBreakerLab(t *testing.T, b e2e.Broker, settings, retryAfter string) (*e2
 	b.Push(t, "play", webJobs("web.other", "warm-up", 1))
 	l.Configure(l.ReadConfig() + "admin: {listen: \"127.0.0.1:0\"}\n")
 	first := l.Start(e2e.Stock, nil, "run", "--all")
-	l.Start(e2e.Stock, nil, "run", "--all")
+	second := l.Start(e2e.Stock, nil, "run", "--all")
 	e.await(t, time.Minute, 1)
+	// The second host must have read the config before it names the address of the first.
+	second.AdminAddr()
 	l.Edit(`"127.0.0.1:0"`, strconv.Quote(first.AdminAddr())) // commands then read that host's metrics too
 	return l, e
 }
