@@ -33,6 +33,10 @@ func newLab(base *e2e.Lab, sections string) *lab {
 	l := &lab{Lab: base, store: testredis.Start(base.T)}
 	l.Edit("transports:\n", "transports:\n  store: {url: '"+l.store.URL()+"'}\n", "handler_timeout: 2s", "handler_timeout: 2m",
 		"base_delay: 100ms", "base_delay: 1h, max_delay: 1h")
+	if _, isRabbitMQ := base.Broker.(*e2e.RabbitMQ); isRabbitMQ {
+		// A job that moves between delay queues is in none, so the tests could not count or empty it.
+		l.Edit("delay_tiers: [1s, 5s]", "delay_tiers: [1s, 5s, 10m]")
+	}
 	l.Configure(l.ReadConfig() + "state: {transport: store}\n" + sections)
 	client, err := consumer.LoadClient(l.ConfigFile, all.Transports(), consumer.WithLogger(slog.New(slog.DiscardHandler)))
 	l.must(err)
