@@ -202,7 +202,7 @@ func TestFlushedScriptsAreLoadedAgain(t *testing.T) {
 	var runs runCounter
 	worker := w.work(quick, func(_ context.Context, j *core.Job) error {
 		if runs.note(j.ID) == 1 && strings.HasPrefix(j.ID, "j") {
-			return core.RetryAfter(500*time.Millisecond, nil)
+			return core.RetryAfter(time.Hour, nil)
 		}
 		return nil
 	})
@@ -212,6 +212,10 @@ func TestFlushedScriptsAreLoadedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	flushed := time.Now()
+	// The retries become due only now, so their promotion needs a flushed script.
+	for _, body := range w.raw.ZRange(t.Context(), w.keys.Delay, 0, -1).Val() {
+		w.raw.ZAdd(t.Context(), w.keys.Delay, z(1, body))
+	}
 	for i := range 200 { // steady traffic
 		w.push(job(fmt.Sprintf("steady%d", i)))
 	}
