@@ -36,9 +36,16 @@ func TestPauseAppliesToCurrentAndLaterWorkers(t *testing.T) {
 	w.push(jobs(20)...)
 	workers = append(workers, w.work(Options{}, note))
 	become("one that started later is paused too", true)
-	stats, err := driver.Inspect(t.Context(), binding())
-	if err != nil || stats.Paused == nil || !*stats.Paused || *stats.Ready != 20 || *stats.InFlight != 0 {
-		t.Errorf("paused: %+v, %v", stats, err)
+	// A BLMOVE that began before the pause can still take a job, which its worker then requeues.
+	w.eventually("the queue is paused with all its jobs", func() bool {
+		stats, err := driver.Inspect(t.Context(), binding())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return stats.Paused != nil && *stats.Paused && *stats.Ready == 20 && *stats.InFlight == 0
+	})
+	if n := runs.distinct(); n != 0 {
+		t.Errorf("%d jobs ran while the queue was paused", n)
 	}
 	if err := driver.PauseQueue(t.Context(), binding(), false); err != nil {
 		t.Fatal(err)
