@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -146,13 +147,26 @@ func (h *harness) peek(t testing.TB, queue string) (out []amqp091.Delivery) {
 		}
 		return nil
 	})
-	for range 100 { // a quorum queue requeues asynchronously
-		if h.declared(t, queue).Messages >= len(out) {
-			break
+	h.awaitRequeue(t, queue, len(out))
+	return out
+}
+
+// awaitRequeue waits for the n messages of a peek, because a quorum queue requeues asynchronously.
+func (h *harness) awaitRequeue(t testing.TB, queue string, n int) {
+	t.Helper()
+	isBack := func() bool { return h.declared(t, queue).Messages >= n }
+	if strings.HasSuffix(queue, ".dead") || strings.HasSuffix(queue, ".delay.1h") {
+		eventually(t, "the messages of "+queue+" are requeued", isBack)
+		return
+	}
+
+	// A consumer or a TTL may take the messages of the other queues, so the wait is brief.
+	for range 100 {
+		if isBack() {
+			return
 		}
 		<-time.After(time.Millisecond)
 	}
-	return out
 }
 
 // Held takes snapshots until two agree, because a message in transit appears in none.
