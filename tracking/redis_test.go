@@ -148,7 +148,7 @@ func TestRedisRecordsAPublishWithOneRequest(t *testing.T) {
 	t.Parallel()
 	client, watcher := connect(t, testredis.Start(t).URL()), &requestWatcher{}
 	client.AddHook(watcher)
-	f := newFixture(t, NewRedisStore(client, ""), Options{})
+	f := withoutLoops(t, NewRedisStore(client, ""), Options{})
 	f.record("first", 0)
 	equal(t, "requests for a new id", watcher.writes.Swap(0), 1)
 	f.enqueue("p", f.newPublish("first"))
