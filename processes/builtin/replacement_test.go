@@ -169,7 +169,8 @@ func TestBadJobsAreNotHeldUpByReplacementsThatDoNotHelp(t *testing.T) {
 	if n < 3 || n > 3+int(time.Since(start).Seconds()) {
 		t.Errorf("%d replacements in %v", n, time.Since(start))
 	}
-	p.attempt("a retry that succeeds ends the backoff", `{}`, 2, 5)
+	// As a last attempt, it waits for a replacement that the last bad job may have started.
+	p.attempt("a retry that succeeds ends the backoff", `{}`, 2, 2)
 	p.attempt("a", `["bad"]`, 1, 5)
 	p.attempt("b", `["bad"]`, 1, 5)
 	if p.log.count("worker.suspect", "replacements=1") != 2 {
