@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
@@ -197,21 +198,20 @@ func TestHTTPRequestFailuresRetryWithoutLeakingSecrets(t *testing.T) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
 	}
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
+	closed, err := testserver.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = closed.Close()
 	cancelled, cancel := context.WithCancelCause(t.Context())
 	cancel(core.ErrClosed)
 
-	refused := builtin.HTTP(builtin.HTTPConfig{URL: "http://user:hush-hush@" + closed.Addr().String() + "/?secret=hush-hush"})
+	refused := builtin.HTTP(builtin.HTTPConfig{URL: "http://user:hush-hush@" + closed + "/?secret=hush-hush"})
 	cases := map[string]struct {
 		ctx     context.Context
 		handler core.Handler
 		want    string
 	}{
-		"connection refused": {t.Context(), refused, "no response: dial tcp " + closed.Addr().String() + ": connect: connection refused"},
+		"connection refused": {t.Context(), refused, "no response: dial tcp " + closed + ": connect: connection refused"},
 		"request timeout":    {t.Context(), serve(t, builtin.HTTPConfig{Timeout: 50 * time.Millisecond}, hang), "no response within 50ms"},
 		"the job's context":  {cancelled, serve(t, builtin.HTTPConfig{}, hang), "closed"},
 		"a truncated body": {t.Context(), serve(t, builtin.HTTPConfig{}, func(w http.ResponseWriter, r *http.Request) {

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
@@ -124,10 +124,9 @@ func TestInvalidURLErrorsOmitThePassword(t *testing.T) {
 // closedPort returns a loopback address on which nothing listens.
 func closedPort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := testserver.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	return addr
 }
