@@ -94,12 +94,15 @@ func interruptedReceiveLosesNothing(k *kit) {
 	d := k.open()
 	s := k.source(d, nopNotices{})
 	jobs := k.jobs(30, "job", "kit.job")
-	go func() {
+	var publishing sync.WaitGroup
+	// The last job can be received and settled before its publisher has read the confirmation.
+	defer publishing.Wait()
+	publishing.Go(func() {
 		for _, j := range jobs { // so that most arrive while a Receive waits
 			<-time.After(1500 * time.Microsecond)
 			k.publish(d, j)
 		}
-	}()
+	})
 	got := map[string]int{}
 	deadline := time.Now().Add(k.limits.Recovery + k.limits.Patience)
 	for n := 0; n < len(jobs) && time.Now().Before(deadline); {
