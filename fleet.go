@@ -30,10 +30,11 @@ type (
 	//	StartedAt     time.Time // On the store's clock.
 	//	SeenAt        time.Time // Time of the heartbeat, on the store's clock.
 	//	UptimeSeconds float64
-	//	MemoryBytes   int64  // Resident memory, including the children of isolation: os.
-	//	Config        string // Fingerprint of the config, without secrets and per-host settings.
-	//	Slots         int    // Sum over the processes.
-	//	Busy          int    // Sum over the processes.
+	//	MemoryBytes   int64    // Resident memory, including the children of isolation: os.
+	//	Config        string   // Fingerprint of the config, without secrets and per-host settings.
+	//	ConfigSeconds *float64 // For how long it has had that config. Absent for a host of release 0.4.0 or earlier.
+	//	Slots         int      // Sum over the processes.
+	//	Busy          int      // Sum over the processes.
 	//	Processes     []HostProcess
 	//	Longest       []HostJob // Up to five jobs, the oldest first.
 	HostStatus = fleet.HostStatus
@@ -53,10 +54,12 @@ type (
 	//	Held             *int // Jobs that it has received and not settled. Absent for a host of release 32e2c20.
 	//	Stuck            int  // Handlers that ignored their cancellation.
 	//	Restarts         int64
-	//	Concurrency      int  // Handlers per replica in the host's config.
-	//	FleetPaused      bool // Whether the host has received a pause for all hosts.
-	//	FleetConcurrency int  // The concurrency for all hosts that the host has received.
-	//	Pending          bool // Whether a child process has yet to confirm them.
+	//	BlockedSeconds   float64 // For how long all slots have been busy while no job has finished, other than by a timeout.
+	//	BlockedBy        string  // The commonest type among the jobs that have held those slots longest.
+	//	Concurrency      int     // Handlers per replica in the host's config.
+	//	FleetPaused      bool    // Whether the host has received a pause for all hosts.
+	//	FleetConcurrency int     // The concurrency for all hosts that the host has received.
+	//	Pending          bool    // Whether a child process has yet to confirm them.
 	HostProcess = fleet.HostProcess
 	// HostJob is a running job.
 	//

@@ -40,6 +40,34 @@ func (p *program) hostsCommand() *cobra.Command {
 		}
 		return render(cmd, *output, overview, printHosts)
 	}
+	cmd.AddCommand(p.hostsForgetCommand())
+	return cmd
+}
+
+func (p *program) hostsForgetCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "forget NAME|ID",
+		Short:   "Remove a lost host that is gone for good from the list",
+		Example: "  consumer hosts forget worker-2",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return usageErrorf("give the name or the id of one lost host")
+			}
+			return nil
+		},
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		service, err := p.openService()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		forgotten, err := fleet.Forget(cmd.Context(), service, args[0])
+		for _, h := range forgotten {
+			fmt.Fprintf(cmd.OutOrStdout(), "Forgot host %s (pid %d).\n", oneLine(h.Name, 64), h.PID)
+		}
+		return fleetError(err)
+	}
 	return cmd
 }
 

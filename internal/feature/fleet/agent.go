@@ -30,6 +30,7 @@ type agent struct {
 	reloaded chan struct{} // capacity 1
 	failing  atomic.Bool   // the latest poll failed
 	stopping atomic.Bool
+	blocks   blockWatches
 
 	mu       sync.Mutex // held during calls to the store
 	store    store
@@ -40,6 +41,9 @@ type agent struct {
 	reported []processes.ProcessStatus // at that heartbeat
 	config   *config.Config            // the one that parts describes
 	parts    map[string]string
+
+	partsSince            time.Time
+	predecessorsForgotten bool
 }
 
 func newAgent(s *host.Service) *agent {
@@ -85,16 +89,20 @@ func (a *agent) start(hostCtx context.Context) (stop func()) {
 func (a *agent) inBackground() bool { return a.service.InFleet() }
 
 func (a *agent) run(ctx context.Context, quit <-chan struct{}) {
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
 	for !a.inBackground() {
 		select {
 		case <-quit:
 			return
+		case <-tick.C:
+			a.mu.Lock()
+			a.observe()
+			a.mu.Unlock()
 		case <-a.reloaded:
 			a.poll(ctx) // the reload may have replaced the store
 		}
 	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	for {
 		a.report(ctx, false)
 		select {
@@ -177,18 +185,31 @@ func (a *agent) apply(next instructions) {
 func (a *agent) report(ctx context.Context, force bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	statuses := a.observe()
 	if a.store == nil || a.failing.Load() {
 		return
 	}
-	statuses := a.service.Host().Manager().Status()
 	due := time.Since(a.beatAt) > heartbeatInterval-pollInterval/2
 	if !force && !due && a.config == a.service.Config() && slices.EqualFunc(statuses, a.reported, sameState) {
 		return
 	}
 	a.beatAt, a.reported = time.Now(), statuses
-	if err := a.store.writeHeartbeat(ctx, a.describe(statuses)); err != nil {
+	beat := a.describe(statuses)
+	if err := a.store.writeHeartbeat(ctx, beat); err != nil {
 		a.beatAt = time.Time{}
+		return
 	}
+	a.forgetPredecessors(ctx, beat.HostStatus)
+}
+
+// observe returns the statuses of the processes, and samples their slots. The caller holds mu.
+func (a *agent) observe() []processes.ProcessStatus {
+	statuses := a.service.Host().Manager().Status()
+	now := time.Now()
+	for _, s := range statuses {
+		a.blocks.of(s.Name).observe(s, now)
+	}
+	return statuses
 }
 
 func sameState(a, b processes.ProcessStatus) bool {

@@ -7,6 +7,7 @@ package fleet
 import (
 	"context"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/notify"
@@ -20,6 +21,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		a := newAgent(s)
 		attachment.Value, attachment.Start = a, a.start
 		attachment.Reloaded = func(*config.Config) { notify.Wake(a.reloaded) }
+		attachment.Extend = func(p *config.Process) core.Extension { return core.Extension{Listener: a.blocks.of(p.Name).listen} }
+		attachment.Relayed = func(e *core.Event) { a.blocks.of(e.Process).listen(e) }
 	}
 	return attachment, nil
 }

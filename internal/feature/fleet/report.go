@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"cmp"
+	"maps"
 	"os"
 	"runtime/metrics"
 	"slices"
@@ -23,12 +24,17 @@ const (
 func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	running := a.service.Host()
 	if cfg := a.service.Config(); cfg != a.config {
-		a.config, a.parts = cfg, configParts(cfg, statuses)
+		parts := configParts(cfg, statuses)
+		if a.config == nil || !maps.Equal(parts, a.parts) {
+			a.partsSince = time.Now()
+		}
+		a.config = cfg
+		a.parts = parts
 	}
 	h := HostStatus{
 		ID: a.id, Name: a.name, PID: os.Getpid(), Version: errtext.Cut(running.Version(), maxTextBytes), Health: HealthOK,
 		UptimeSeconds: secondsSince(a.started), MemoryBytes: ownMemory(), Config: combinedFingerprint(a.parts),
-		Processes: []HostProcess{}, Longest: []HostJob{},
+		ConfigSeconds: new(secondsSince(a.partsSince)), Processes: []HostProcess{}, Longest: []HostJob{},
 	}
 	for _, s := range statuses {
 		h.Slots, h.Busy = h.Slots+s.Slots, h.Busy+s.Running
@@ -39,9 +45,12 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 			resident, _ := procfs.Resident(pid) // 0 if the child has just exited
 			h.MemoryBytes += resident
 		}
-		h.Longest = append(h.Longest, longestJobs(running.Manager(), s)...)
+		longest := longestJobs(running.Manager(), s)
+		h.Longest = append(h.Longest, longest...)
 		if len(h.Processes) < maxProcesses {
-			h.Processes = append(h.Processes, a.describeProcess(s))
+			process := a.describeProcess(s)
+			a.blocks.of(s.Name).describe(&process, longest)
+			h.Processes = append(h.Processes, process)
 		}
 	}
 	slices.SortStableFunc(h.Longest, func(a, b HostJob) int { return cmp.Compare(b.RunningSeconds, a.RunningSeconds) })

@@ -53,6 +53,7 @@ type HostStatus struct {
 	UptimeSeconds float64   `json:"uptime_seconds"`
 	MemoryBytes   int64     `json:"memory_bytes" doc:"Resident memory, including the children of isolation: os."`
 	Config        string    `json:"config" doc:"Fingerprint of the config, without secrets and per-host settings."`
+	ConfigSeconds *float64  `json:"config_seconds,omitempty" doc:"For how long it has had that config. Absent for a host of release 0.4.0 or earlier."`
 	Slots         int       `json:"slots" doc:"Sum over the processes."`
 	Busy          int       `json:"busy" doc:"Sum over the processes."`
 
@@ -74,6 +75,9 @@ type HostProcess struct {
 	Held      *int   `json:"held,omitempty" doc:"Jobs that it has received and not settled. Absent for a host of release 32e2c20."`
 	Stuck     int    `json:"stuck" doc:"Handlers that ignored their cancellation."`
 	Restarts  int64  `json:"restarts"`
+
+	BlockedSeconds float64 `json:"blocked_seconds,omitempty" doc:"For how long all slots have been busy while no job has finished, other than by a timeout."`
+	BlockedBy      string  `json:"blocked_by,omitempty" doc:"The commonest type among the jobs that have held those slots longest."`
 
 	Concurrency      int  `json:"concurrency" doc:"Handlers per replica in the host's config."`
 	FleetPaused      bool `json:"fleet_paused" doc:"Whether the host has received a pause for all hosts."`

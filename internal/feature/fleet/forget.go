@@ -1,0 +1,105 @@
+package fleet
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// goneAfter is the silence after which a host that has a successor counts as ended. The successor's
+// next heartbeat comes before lostAfter, so a quick restart is never a problem.
+const goneAfter = 2 * heartbeatInterval
+
+// Forget removes the lost hosts that have a name or an id from the list, and returns them. A host
+// that is alive after all returns with its next heartbeat.
+func Forget(ctx context.Context, s *host.Service, nameOrID string) (forgotten []HostStatus, _ error) {
+	store, _, err := openStore(s)
+	if err != nil {
+		return nil, err
+	}
+	r, err := store.readRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range r.hosts {
+		if h.Health != HealthLost || h.Name != nameOrID && h.ID != nameOrID {
+			continue
+		}
+		if err := store.removeHeartbeat(ctx, h.ID); err != nil {
+			return forgotten, err
+		}
+		forgotten = append(forgotten, h.HostStatus)
+	}
+	if len(forgotten) == 0 {
+		return nil, host.Errorf(host.ErrInvalid, "no lost host has the name or id %s", strconv.Quote(nameOrID))
+	}
+	return forgotten, nil
+}
+
+// forgetPredecessors removes the hosts that this one has replaced after their crash. It tries again
+// at later heartbeats until each host that could be one has either reported or stayed silent.
+// The caller holds mu.
+func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
+	if a.predecessorsForgotten || !a.inBackground() {
+		return
+	}
+	r, err := a.store.readRoster(ctx)
+	if err != nil || r.reconnecting() {
+		return
+	}
+	startedAt := r.at.Add(-time.Since(a.started))
+	others := slices.DeleteFunc(r.hosts, func(h heartbeat) bool { return h.ID == a.id })
+	// A host that crashes again at once has had no time to do this, so the search follows the chain.
+	for {
+		i := findPredecessor(others, own, startedAt)
+		if i < 0 {
+			a.predecessorsForgotten = true
+			return
+		}
+		previous := others[i]
+		if r.at.Sub(previous.SeenAt) < goneAfter {
+			return
+		}
+		if err := a.store.removeHeartbeat(ctx, previous.ID); err != nil {
+			return
+		}
+		others = slices.Delete(others, i, i+1)
+		startedAt = previous.StartedAt.Add(time.Second) // StartedAt is rounded.
+	}
+}
+
+// findPredecessor returns the index of the host on the same machine that fell silent last before a
+// start, or -1. It prefers one with the same processes to one that only has some in common.
+func findPredecessor(hosts []heartbeat, own HostStatus, startedAt time.Time) int {
+	best := -1
+	bestIsEqual := false
+	for i, h := range hosts {
+		common := countCommonProcesses(h.HostStatus, own)
+		if h.Name != own.Name || common == 0 || h.SeenAt.After(startedAt) {
+			continue
+		}
+		isEqual := common == len(h.Processes) && common == len(own.Processes)
+		isLater := best < 0 || h.SeenAt.After(hosts[best].SeenAt)
+		if isEqual && !bestIsEqual || isEqual == bestIsEqual && isLater {
+			best = i
+			bestIsEqual = isEqual
+		}
+	}
+	return best
+}
+
+func countCommonProcesses(a, b HostStatus) (common int) {
+	names := map[string]bool{}
+	for _, p := range a.Processes {
+		names[p.Process] = true
+	}
+	for _, p := range b.Processes {
+		if names[p.Process] {
+			common++
+		}
+	}
+	return common
+}
