@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	"github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/tracking"
@@ -42,6 +43,7 @@ func Features(sql databases.Options) []host.Feature {
 		schedule.Feature,
 		fleet.Feature,
 		history.Feature,
+		outcome.Feature,
 		waiting.Feature,
 	}
 }

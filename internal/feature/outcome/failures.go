@@ -1,0 +1,159 @@
+package outcome
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// DeathWindow is how long a dead letter counts as new.
+	DeathWindow = 15 * time.Minute
+	// RetryWindow is the period over which a failure rate is measured.
+	RetryWindow = 5 * time.Minute
+	// lateRetry is how long a job that keeps failing stays on record after its retry was due.
+	lateRetry = time.Hour
+
+	// maxExamples bounds each list of jobs. A reader asks whether they are still in trouble.
+	maxExamples = 3
+)
+
+// Failures are the recent failures of one job type in one process.
+type Failures struct {
+	Process string `json:"process"`
+	Type    string `json:"type"`
+
+	// Deaths counts the jobs that have died within DeathWindow.
+	Deaths []Deaths `json:"deaths,omitempty"`
+	// Dead has the jobs that died last, the latest first.
+	Dead []Failure `json:"dead,omitempty"`
+	// Retried has the latest failure that led to a retry, unless it is older than RetryWindow.
+	Retried []Failure `json:"retried,omitempty"`
+	// Repeated has jobs that keep failing. The one whose retry is furthest away comes first.
+	Repeated []Failure `json:"repeated,omitempty"`
+}
+
+// Deaths counts the jobs that died within one minute.
+type Deaths struct {
+	Latest time.Time `json:"latest"`
+	Jobs   int64     `json:"jobs"`
+}
+
+// Failure is one failed attempt. It has no part of a payload.
+type Failure struct {
+	JobID    string    `json:"job_id,omitempty"`
+	Workflow string    `json:"workflow,omitempty"`
+	Attempt  int       `json:"attempt,omitempty"`
+	At       time.Time `json:"at"`
+	RetryAt  time.Time `json:"retry_at,omitzero"`
+	Cause    string    `json:"cause"`
+
+	// errText becomes Cause when the report is written, because most failures are replaced before that.
+	errText string
+}
+
+// DeadJobs returns the number of jobs that have died within DeathWindow.
+func (f *Failures) DeadJobs() (jobs int64) {
+	for _, minute := range f.Deaths {
+		jobs += minute.Jobs
+	}
+	return jobs
+}
+
+func (f *Failures) addDeath(failure Failure) {
+	last := len(f.Deaths) - 1
+	if last < 0 || f.Deaths[last].Latest.Unix()/60 != failure.At.Unix()/60 {
+		f.Deaths = append(f.Deaths, Deaths{})
+		last++
+	}
+	f.Deaths[last].Latest = failure.At
+	f.Deaths[last].Jobs++
+	f.Dead = keepExamples(slices.Insert(f.Dead, 0, failure), latestFirst)
+}
+
+func (f *Failures) addRetry(failure Failure) {
+	f.Retried = append(f.Retried[:0], failure)
+	if failure.isRepeated() {
+		f.Repeated = keepExamples(slices.Insert(f.Repeated, 0, failure), furthestRetryFirst)
+	}
+}
+
+// isRepeated reports whether a job has failed too often for chance. With long delays, the fifth
+// attempt would come too late.
+func (f Failure) isRepeated() bool {
+	return f.Attempt >= 5 || f.Attempt >= 2 && f.RetryAt.Sub(f.At) >= 5*time.Minute
+}
+
+// merge adds the failures that another OS process has seen.
+func (f *Failures) merge(other *Failures) {
+	f.Deaths = append(f.Deaths, other.Deaths...)
+	f.Dead = keepExamples(append(f.Dead, other.Dead...), latestFirst)
+	f.Repeated = keepExamples(append(f.Repeated, other.Repeated...), furthestRetryFirst)
+	f.Retried = keepExamples(append(f.Retried, other.Retried...), latestFirst)
+	f.Retried = f.Retried[:min(len(f.Retried), 1)]
+}
+
+func latestFirst(a, b Failure) int { return b.At.Compare(a.At) }
+
+func furthestRetryFirst(a, b Failure) int { return b.RetryAt.Compare(a.RetryAt) }
+
+// keepExamples returns the first failures in an order, one for each job. It reuses the slice.
+func keepExamples(all []Failure, order func(a, b Failure) int) []Failure {
+	slices.SortStableFunc(all, order)
+	kept := all[:0]
+	for _, failure := range all {
+		listed := slices.ContainsFunc(kept, func(other Failure) bool { return other.JobID == failure.JobID })
+		if !listed && len(kept) < maxExamples {
+			kept = append(kept, failure)
+		}
+	}
+	return kept
+}
+
+// expire removes old failures, and returns the time at which none will be left. It is zero if none is left now.
+func (f *Failures) expire(now time.Time) (until time.Time) {
+	hasEnded := func(end time.Time) bool {
+		if !end.After(now) {
+			return true
+		}
+		if end.After(until) {
+			until = end
+		}
+		return false
+	}
+	f.Deaths = slices.DeleteFunc(f.Deaths, func(d Deaths) bool { return hasEnded(d.Latest.Add(DeathWindow)) })
+	f.Dead = slices.DeleteFunc(f.Dead, func(job Failure) bool { return hasEnded(job.At.Add(DeathWindow)) })
+	f.Retried = slices.DeleteFunc(f.Retried, func(job Failure) bool { return hasEnded(job.At.Add(RetryWindow)) })
+	f.Repeated = slices.DeleteFunc(f.Repeated, func(job Failure) bool { return hasEnded(job.RetryAt.Add(lateRetry)) })
+	return until
+}
+
+// eachFailure visits the failures of all lists.
+func (f *Failures) eachFailure(visit func(*Failure)) {
+	for _, list := range [][]Failure{f.Dead, f.Retried, f.Repeated} {
+		for i := range list {
+			visit(&list[i])
+		}
+	}
+}
+
+// shift moves all times from one clock to another.
+func (f *Failures) shift(by time.Duration) {
+	for i := range f.Deaths {
+		f.Deaths[i].Latest = f.Deaths[i].Latest.Add(by)
+	}
+	f.eachFailure(func(failure *Failure) {
+		failure.At = failure.At.Add(by)
+		if !failure.RetryAt.IsZero() {
+			failure.RetryAt = failure.RetryAt.Add(by)
+		}
+	})
+}
+
+func (f *Failures) clone() *Failures {
+	copied := *f
+	copied.Deaths = slices.Clone(f.Deaths)
+	copied.Dead = slices.Clone(f.Dead)
+	copied.Retried = slices.Clone(f.Retried)
+	copied.Repeated = slices.Clone(f.Repeated)
+	return &copied
+}

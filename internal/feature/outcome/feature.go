@@ -1,0 +1,72 @@
+// Package outcome reports the recent failures of each job type, for the status check.
+//
+// The history counts failures, but has neither their causes nor their jobs. So each OS process keeps
+// a small record for every type that has failed, and stores the records of a process as one report.
+// Nothing is written while jobs succeed. A report outlives its host, so a deploy hides no failure.
+package outcome
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wait"
+)
+
+// closeTimeout leaves time for the features that close later.
+const closeTimeout = time.Second
+
+// Feature reports the failures of the processes that a host or its child runs.
+func Feature(s *host.Service) (host.Attachment, error) {
+	if s.Role() == host.RoleClient {
+		return host.Attachment{}, nil
+	}
+	all := &reporters{service: s, loops: wait.NewLoops(), byProcess: map[string]*reporter{}}
+	return host.Attachment{
+		Name:    "outcome",
+		Extend:  func(p *config.Process) core.Extension { return core.Extension{Listener: all.of(p.Name).listen} },
+		Relayed: all.listenToChild,
+		Close:   all.close,
+	}, nil
+}
+
+// reporters has one reporter for each process, which its engines share.
+type reporters struct {
+	service *host.Service
+	loops   *wait.Loops
+
+	mu        sync.Mutex
+	byProcess map[string]*reporter
+}
+
+func (all *reporters) of(process string) *reporter {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.byProcess[process] == nil {
+		all.byProcess[process] = newReporter(all.service, all.loops, process)
+	}
+	return all.byProcess[process]
+}
+
+// listenToChild records the failures of a child process that has no shared store to write to. Its
+// events have the handler's pattern, but no job.
+func (all *reporters) listenToChild(e *core.Event) {
+	if !e.Failed() {
+		return
+	}
+	_, shared, err := all.service.FleetStore()
+	if err == nil && !shared {
+		all.of(e.Process).add(cmp.Or(e.Type, history.OtherType), e)
+	}
+}
+
+func (all *reporters) close(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	return all.loops.Close(ctx)
+}
