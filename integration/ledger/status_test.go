@@ -55,11 +55,22 @@ func TestStatusNamesTheServerThatIsFullOrHangs(t *testing.T) {
 
 	store.Client().ConfigSet(t.Context(), "maxmemory", "1")
 	l.Client.ConfigSet(t.Context(), "maxmemory", "1")
-	expectStatus(l, "", 1, "the state store is full", "the tracking store is full", "the broker of transport redis is full")
+	expectStatus(l, "", 1, "the state store is full", "is full; that server also holds the tracking store", "the broker of transport redis is full")
 
 	store.Pause()
 	defer store.Resume()
 	l.Server.Pause()
 	defer l.Server.Resume()
-	expectStatus(l, "", 1, "the state store is down", "the tracking store is down", "the broker of transport redis is unavailable", "Not checked:")
+	expectStatus(l, "", 1, "the state store is down", "; that server also holds the tracking store", "the broker of transport redis is unavailable", "Not checked:")
+}
+
+func TestServerOfBrokerAndStoresIsOneProblem(t *testing.T) {
+	t.Parallel()
+	l := e2e.NewRedisPlay(t, "1")
+	l.Edit(l.Server.URL(), "redis://"+e2e.FreeAddress(t))
+	l.Configure(l.ReadConfig() + "state: {transport: redis}\ntracking: {transport: redis}\n")
+	code, stdout, _ := l.Run(e2e.Worker, "status")
+	if code != 1 || strings.Count(stdout, "fix: ") != 1 || !strings.Contains(stdout, "also holds the state store and the tracking store") {
+		t.Errorf("exit code %d:\n%s", code, stdout)
+	}
 }

@@ -25,6 +25,7 @@ type Config struct {
 	Processes  []*Process
 	Handlers   []Handler
 	Admin      *Admin    // nil: no admin server
+	NotifyURL  string    // It is a secret. Empty means off.
 	Tracking   *Tracking // nil: off
 	State      *State    // nil: no state store
 	Workflows  Workflows

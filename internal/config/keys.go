@@ -21,6 +21,7 @@ func fileKeys(opts Options) []schema.Key {
 		{Name: "processes", Each: &schema.Key{Name: "process", Keys: process}, Doc: "Named consumers. Each reads one queue on one transport."},
 		handlersKey(),
 		adminKey(),
+		notifyKey(),
 		trackingKey(),
 		stateKey(),
 		workflowsKey(),

@@ -51,6 +51,7 @@ func (l *loader) loadSections() {
 	l.loadHandlers()
 	l.loadProcesses()
 	l.loadAdmin()
+	l.loadNotify()
 	l.loadTracking()
 	l.loadState()
 	l.loadWorkflows()

@@ -30,6 +30,7 @@ func TestStateScheduleAndDatabaseErrors(t *testing.T) {
 		{"", memory + "schedules: {s: {every: 1s, process: pp, type: t}}", `unknown process "pp"`},
 		{"", memory + "schedules: {s: {cron: '61 * * * *', process: p, type: t}}", `schedules.s is invalid: cron "61`},
 		{"", memory + "schedules: {s: {every: 1s, process: p, type: t, meta: [1]}}", "meta must be a mapping"},
+		{"", "notify: {url: hooks.example.com/T1/B2}", "notify.url must be a URL that starts with https://"},
 		{"", "databases: {main: {url: 'sqlite://x'}}", "must start with postgres://"},
 		{"", "databases: {main: {url: 'postgres://localhost/app?sslmode=maybe'}}", "sslmode is invalid"},
 		{"", main + "outbox: {database: mian}", `did you mean "main"`},
@@ -39,6 +40,23 @@ func TestStateScheduleAndDatabaseErrors(t *testing.T) {
 		if _, err := parseFeatures(c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("got %v, want only %q", err, c[2])
 		}
+	}
+}
+
+func TestWebhookIsMaskedAndMayBeEmpty(t *testing.T) {
+	cfg, err := parseFeatures("", "notify: {url: 'https://hooks.example.com/hunter2'}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if shown := fmt.Sprint(cfg.Values()); strings.Contains(shown, "hunter2") || !strings.HasSuffix(cfg.NotifyURL, "hunter2") {
+		t.Errorf("the URL is %s, and the values are %s", cfg.NotifyURL, shown)
+	}
+	if _, err := parseFeatures("", "notify: {url: 'hooks.example.com/hunter2'}"); err == nil || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("a wrong URL gives %v", err)
+	}
+	cfg, err = parseFeatures("", `notify: {url: "${UNSET_WEBHOOK:-}"}`)
+	if err != nil || cfg.NotifyURL != "" {
+		t.Errorf("an empty URL gives %v", err)
 	}
 }
 

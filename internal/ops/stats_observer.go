@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -73,7 +74,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 	defer cancel()
 	all := make([]ProcessStats, len(o.picked))
 	readings := make([]reading, len(o.picked))
-	reports := sync.OnceValue(func() hostReports { return o.readReports(ctx) })
+	reports := wait.Once(func() hostReports { return o.readReports(ctx) })
 	var wg sync.WaitGroup
 	wg.Go(func() { reports() })
 	for i, process := range o.picked {

@@ -27,12 +27,12 @@ func (p *program) statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "List the problems that need an operator, with an exit code for monitors",
-		Long: `List the problems of stores, brokers, hosts, queues, workflows and schedules, each with its remedy.
+		Long: `List the problems of stores, brokers, hosts, queues, jobs, workflows and schedules, each with its remedy.
 Without a shared state store, this asks the host at the config's admin address.
 
 The exit code is 0 if all is well, 1 if there is a problem, and 3 if none was found but something
 could not be checked.`,
-		Example: "  consumer status\n  consumer status --ignore=paused,config_differs -o json",
+		Example: "  consumer status\n  consumer status --ignore=paused -o json",
 		Args:    noArgs,
 	}
 	ignored := cmd.Flags().StringSlice("ignore", nil, "kinds of problems to leave out, whether found or unchecked")
@@ -54,6 +54,7 @@ could not be checked.`,
 		}
 		for i, problem := range summary.Problems {
 			summary.Problems[i].Command = p.opts.Name + strings.TrimPrefix(problem.Command, "consumer")
+			summary.Problems[i].Remedy = strings.Replace(problem.Remedy, "run: consumer ", "run: "+p.opts.Name+" ", 1)
 		}
 		if err := render(cmd, *output, summary, printStatus); err != nil {
 			return err
@@ -92,7 +93,7 @@ func (p *program) checkStatus(ctx context.Context, service *host.Service) status
 		return summary
 	}
 	summary.Problems = slices.Insert(summary.Problems, 0, status.Problem{
-		Kind: "host_lost", Severity: status.Critical, Subject: cfg.Admin.Listen, Message: host.Masked(err),
+		ID: "host_lost:" + cfg.Admin.Listen, Kind: "host_lost", Severity: status.Critical, Subject: cfg.Admin.Listen, Message: host.Masked(err),
 		Remedy: "start the host, or correct the admin section", Page: "#/hosts", Command: "consumer run --all",
 	})
 	return summary

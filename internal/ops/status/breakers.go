@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 )
 
@@ -71,10 +72,18 @@ func breakerProblem(open []breaker.Status) Problem {
 		problem.Remedy = "close it when these jobs may run"
 	}
 	if s.Detail != "" {
-		problem.Message += ": " + shorten(s.Detail)
+		problem.Message += ": " + describeDetail(s)
 	}
 	if len(open) > 1 {
 		problem.Message += fmt.Sprintf(" (%s open too)", count(int64(len(open)-1), "other is", "others are"))
 	}
 	return problem
+}
+
+// describeDetail leaves out the values in a handler's error, which may come from a payload.
+func describeDetail(s breaker.Status) string {
+	if s.Cause == breaker.ByFailures {
+		return errtext.Cause(s.Detail)
+	}
+	return shorten(s.Detail)
 }

@@ -48,8 +48,11 @@ func brokersDown(_ context.Context, f *facts) (problems []Problem, unknown error
 			Remedy:  "start or unblock the server, or correct its address or permissions",
 			Page:    page("processes"), Command: command("doctor", "--process="+first.Process),
 		}
-		if !b.isDown() { // for example one node of a cluster, or the store of the dead letters
+		if b.isDown() {
+			problem.outage = f.outageOf(b.name, rootCause(first.Err))
+		} else { // for example one node of a cluster, or the store of the dead letters
 			problem.Severity = Warning
+			problem.hidden = !slices.ContainsFunc(failed, func(q queue) bool { return !f.isDeadLetterStoreDown(q) })
 			problem.Message = fmt.Sprintf("transport %s answers, but counting the jobs of %s fails: %s", b.name, processNames(failed), describe(first.Err))
 		}
 		problems = append(problems, problem)
@@ -89,6 +92,7 @@ func brokersFull(ctx context.Context, f *facts) (problems []Problem, unknown err
 				Message: fmt.Sprintf("the broker of transport %s is full and refuses new jobs: %s", endpoint.Name, causes[i]),
 				Remedy:  "give it more memory or disk space, or purge dead letters",
 				Page:    page("dead-letters"), Command: command("doctor", "--process="+names[endpoint.Name][0]),
+				outage: f.outageOf(endpoint.Name, causeFull),
 			})
 		}
 	}
@@ -110,4 +114,23 @@ func whyFull(ctx context.Context, s *host.Service, bindings []core.Binding) (cau
 
 func (f *facts) isBrokerDown(name string) bool {
 	return slices.ContainsFunc(f.brokers(), func(b broker) bool { return b.name == name && b.isDown() })
+}
+
+func (f *facts) outageOf(transport, cause string) outage {
+	return outage{user: "the queues of transport " + transport, server: serverOf(f.config, transport), cause: cause, broker: true}
+}
+
+// isDeadLetterStoreDown reports whether the dead letters of a queue are on the server of a store that is down.
+func (f *facts) isDeadLetterStoreDown(q queue) bool {
+	server := cmp.Or(addressOf(q.config.DeadDatabase.URL), serverOf(f.config, q.config.DeadLetter.Transport))
+	return server != "" && slices.ContainsFunc(f.stores(), func(store storeHealth) bool { return store.down != nil && store.server == server })
+}
+
+// brokerProblems returns the ids of the problems that keep the broker of a process from taking jobs.
+func (f *facts) brokerProblems(name string) []string {
+	process := f.config.Process(name)
+	if process == nil {
+		return nil
+	}
+	return []string{idOf("broker_down", process.Transport), idOf("broker_full", process.Transport)}
 }

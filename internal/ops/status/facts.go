@@ -4,29 +4,37 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // errStateDown replaces the errors of the checks that need the state store. Its own problem has the cause.
 var errStateDown = errors.New("the state store is down")
+
+// errStateFull replaces the list of hosts, which would all look lost because their heartbeats are refused.
+var errStateFull = errors.New("the state store is full")
 
 // facts are the readings that several checks need. Each is taken once, and callers must not modify it.
 type facts struct {
 	service *host.Service
 	config  *config.Config
 
-	stateStore func() storeHealth
-	stores     func() []storeHealth
-	hosts      func() (fleet.Overview, error)
-	queues     func() []queue
-	breakers   func() ([]breaker.Status, error) // the open ones, by process
-	schedules  func() (unhealthySchedules, error)
+	stateStore    func() storeHealth
+	trackingStore func() storeHealth
+	stores        func() []storeHealth
+	hosts         func() (fleet.Overview, error)
+	queues        func() []queue
+	breakers      func() ([]breaker.Status, error) // the open ones, by process
+	schedules     func() (unhealthySchedules, error)
+	failures      func() ([]*outcome.Failures, error)
+	deadJobs      func() ([]Problem, error)
+	blocks        func() ([]block, error)
 }
 
 // queue is a process with its statistics.
@@ -37,18 +45,45 @@ type queue struct {
 
 func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 	f := &facts{service: s, config: s.Config()}
-	f.stateStore = once(func() storeHealth { return probeState(ctx, s) })
-	f.stores = once(func() []storeHealth { return probeStores(ctx, f) })
+	f.stateStore = wait.Once(func() storeHealth { return probeState(ctx, s) })
+	f.trackingStore = wait.Once(func() storeHealth { return probeTracking(ctx, s) })
+	f.stores = wait.Once(func() []storeHealth { return probeStores(ctx, f) })
 	f.hosts = onceOrError(func() (fleet.Overview, error) {
 		if f.stateStore().down != nil {
 			return fleet.Overview{}, errStateDown
 		}
-		return fleet.Read(ctx, s)
+		overview, err := fleet.Read(ctx, s)
+		anyReports := slices.ContainsFunc(overview.Hosts, func(h fleet.HostStatus) bool { return h.Health != fleet.HealthLost })
+		if f.stateStore().full && !anyReports {
+			return fleet.Overview{}, errStateFull
+		}
+		return overview, err
 	})
-	f.queues = once(func() []queue { return f.readQueues(ctx, sample) })
+	f.queues = wait.Once(func() []queue { return f.readQueues(ctx, sample) })
 	f.breakers = onceOrError(func() ([]breaker.Status, error) { return readBreakers(ctx, f) })
 	f.schedules = onceOrError(func() (unhealthySchedules, error) { return readSchedules(ctx, f) })
+	f.failures = onceOrError(func() ([]*outcome.Failures, error) { return readFailures(ctx, f) })
+	f.deadJobs = onceOrError(func() ([]Problem, error) { return deadJobs(ctx, f) })
+	f.blocks = onceOrError(func() ([]block, error) { return readBlocks(ctx, f) })
 	return f
+}
+
+// needState returns why the state store cannot be read, or nil.
+func (f *facts) needState() error {
+	if f.stateStore().down != nil {
+		return errStateDown
+	}
+	return f.stateStore().unknown
+}
+
+// queueOf returns the statistics of a process. All its numbers are unknown if it was not sampled.
+func (f *facts) queueOf(process string) queue {
+	for _, q := range f.queues() {
+		if q.Process == process {
+			return q
+		}
+	}
+	return queue{}
 }
 
 // readQueues covers the enabled processes, and the others that a listed host runs.
@@ -80,25 +115,9 @@ func (f *facts) sample(ctx context.Context, wanted func(*config.Process) bool) [
 	return ops.NewObserver(f.service, picked).Sample(ctx)
 }
 
-// once is sync.OnceValue whose callers wait on a channel. A wait for a mutex would stop the
-// virtual clock of a test.
-func once[T any](read func() T) func() T {
-	var value T
-	var started atomic.Bool
-	done := make(chan struct{})
-	return func() T {
-		if !started.Swap(true) {
-			value = read()
-			close(done)
-		}
-		<-done
-		return value
-	}
-}
-
 func onceOrError[T any](read func() (T, error)) func() (T, error) {
 	var err error
-	get := once(func() (value T) {
+	get := wait.Once(func() (value T) {
 		value, err = read()
 		return value
 	})

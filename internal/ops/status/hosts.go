@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/processes"
 )
+
+// deployTime is how long hosts may disagree on the config, as they do in a rolling deploy.
+const deployTime = 10 * time.Minute
 
 var errOneHost = errors.New("hosts share no state store, so only this host is known")
 
@@ -46,9 +50,10 @@ func lostHosts(_ context.Context, f *facts) (problems []Problem, _ error) {
 	for _, h := range overview.Hosts {
 		if h.Health == fleet.HealthLost {
 			problems = append(problems, Problem{
-				Severity: Warning, Subject: h.Name, Processes: hostedBy(h),
+				Severity: Warning, Subject: h.Name, Processes: hostedBy(h), key: h.ID,
 				Message: fmt.Sprintf("host %s (pid %d) has been silent for %s", h.Name, h.PID, span(overview.At.Sub(h.SeenAt))),
-				Remedy:  "restart it, or restore its connection to the state store", Page: page("hosts", "q", fleet.HealthLost), Command: command("hosts"),
+				Remedy:  "restart it, or restore its connection to the state store; if it is gone for good, run: " + command("hosts", "forget", h.ID),
+				Page:    page("hosts", "q", fleet.HealthLost), Command: command("hosts"),
 			})
 		}
 	}
@@ -58,10 +63,12 @@ func lostHosts(_ context.Context, f *facts) (problems []Problem, _ error) {
 // troubleOf says why a process of a live host does not do all its work, or returns "".
 func troubleOf(p fleet.HostProcess) string {
 	switch {
-	case p.State == string(processes.StateRetrying), p.State == string(processes.StateFailed):
+	case p.State == string(processes.StateFailed):
 		return shorten(p.Reason)
 	case p.Stuck > 0:
 		return count(int64(p.Stuck), "handler is", "handlers are") + " stuck"
+	case p.State == string(processes.StateRetrying):
+		return shorten(p.Reason)
 	}
 	return ""
 }
@@ -70,6 +77,8 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 	type tally struct {
 		hosts, failing, fetching int
 		transport, example       string
+		// A stuck handler or a process that has failed for good needs more than the return of a server.
+		lasting bool
 	}
 	overview, err := f.allHosts()
 	tallies := map[string]tally{}
@@ -85,7 +94,13 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 			}
 			if trouble := troubleOf(p); trouble != "" {
 				t.failing++
-				t.transport, t.example = p.Transport, trouble
+				t.transport = p.Transport
+				if p.Stuck > 0 || p.State == string(processes.StateFailed) {
+					t.lasting = true
+					t.example = trouble
+				} else if !t.lasting {
+					t.example = trouble
+				}
 			}
 			tallies[p.Process] = t
 		}
@@ -96,14 +111,19 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 	}
 	for _, name := range slices.Sorted(maps.Keys(tallies)) {
 		t := tallies[name]
-		if t.failing == 0 || down[t.transport] { // one problem stands for all processes of that broker
+		if t.failing == 0 {
 			continue
 		}
-		problems = append(problems, Problem{
+		problem := Problem{
 			Severity: criticalIf(t.fetching == 0), Subject: name, Processes: []string{name},
 			Message: fmt.Sprintf("process %s is failing on %d of %s: %s", name, t.failing, count(int64(t.hosts), "host", "hosts"), t.example),
 			Remedy:  "remove the cause, and restart the process if it has stopped", Page: page("hosts", "q", name), Command: command("hosts"),
-		})
+		}
+		if !t.lasting {
+			problem.hidden = down[t.transport]
+			problem.explainedBy = f.blamedStores(t.example)
+		}
+		problems = append(problems, problem)
 	}
 	return problems, err
 }
@@ -111,7 +131,7 @@ func failingProcesses(_ context.Context, f *facts) (problems []Problem, _ error)
 func differingConfigs(_ context.Context, f *facts) (problems []Problem, _ error) {
 	overview, err := f.allHosts()
 	for _, warning := range overview.Warnings {
-		if warning.Kind == fleet.WarningConfigDiffers {
+		if warning.Kind == fleet.WarningConfigDiffers && hasLasted(overview, warning) {
 			problems = append(problems, Problem{
 				Severity: Warning, Processes: hostedBy(overview.Hosts...), Message: warning.Message,
 				Remedy: "finish the deploy, or compare the config on those hosts", Page: page("hosts"), Command: command("config", "show"),
@@ -119,4 +139,24 @@ func differingConfigs(_ context.Context, f *facts) (problems []Problem, _ error)
 		}
 	}
 	return problems, err
+}
+
+// hasLasted reports whether each side of a difference has a host that has had its config for deployTime.
+func hasLasted(overview fleet.Overview, difference fleet.Warning) bool {
+	var inMinority, inMajority bool
+	for _, h := range overview.Hosts {
+		age := h.UptimeSeconds
+		if h.ConfigSeconds != nil {
+			age = *h.ConfigSeconds
+		}
+		if h.Health == fleet.HealthLost || seconds(age) < deployTime {
+			continue
+		}
+		if slices.Contains(difference.HostIDs, h.ID) {
+			inMinority = true
+		} else {
+			inMajority = true
+		}
+	}
+	return inMinority && inMajority
 }

@@ -47,10 +47,8 @@ func (q queue) backlog() string {
 func (q queue) isHeldBack() bool { return q.Waiting != nil && q.Waiting.Jobs > 0 }
 
 // backlogRemedy fits the cause: more hosts do not help jobs that a limit holds back.
-func (f *facts) backlogRemedy(q queue) string {
+func backlogRemedy(q queue) string {
 	switch {
-	case q.config.HoldsJobs() && f.stateStore().down != nil:
-		return "restore the state store, which its limit or breaker uses"
 	case !q.isHeldBack():
 		return "add hosts or raise its concurrency"
 	case q.Waiting.Reasons[0].Reason == breaker.Reason:
@@ -174,7 +172,12 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	var ageless []queue
 	for _, q := range queues {
 		limit := q.config.BacklogWarning
-		if orZero(q.Ready) == 0 && !q.isHeldBack() || limit == 0 || unserved[q.Process] || resume[q.Process] != "" || f.explainsBacklog(q) {
+		if orZero(q.Ready) == 0 && !q.isHeldBack() || limit == 0 {
+			continue
+		}
+		waitsForStore := q.config.NeedsState() && f.stateStore().down != nil
+		if unserved[q.Process] || resume[q.Process] != "" || waitsForStore || f.explainsBacklog(q) {
+			problems = append(problems, Problem{Subject: q.Process, hidden: true})
 			continue
 		}
 		message := fmt.Sprintf("process %s has %s", q.Process, q.backlog())
@@ -189,8 +192,9 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		case age > limit:
 			problems = append(problems, Problem{
 				Severity: Warning, Subject: q.Process, Processes: []string{q.Process}, Message: message,
-				Remedy: f.backlogRemedy(q) + "; if such waits are normal, raise backlog_warning",
+				Remedy: backlogRemedy(q) + "; if such waits are normal, raise backlog_warning",
 				Page:   page("processes"), Command: command("stats", "--watch", "--process="+q.Process),
+				explainedBy: []string{idOf("slots_busy", q.Process)},
 			})
 		}
 	}

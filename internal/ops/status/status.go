@@ -32,18 +32,31 @@ type Summary struct {
 	At        time.Time   `json:"at"`
 	Problems  []Problem   `json:"problems" nullable:"false" doc:"Critical ones first, and causes before their effects."`
 	Unchecked []Unchecked `json:"unchecked" nullable:"false"`
+
+	// hidden has the ids of the problems that others explain.
+	hidden   []string
+	timedOut bool
 }
 
 // Problem is one thing that is wrong, with its remedy.
 type Problem struct {
+	ID        string   `json:"id" doc:"The same for as long as the problem lasts, on every host."`
 	Kind      string   `json:"kind" doc:"Such as no_worker. The manual lists the kinds."`
 	Severity  string   `json:"severity" enum:"warning,critical" doc:"critical: work has stopped."`
-	Subject   string   `json:"subject,omitempty" doc:"The name of the process, schedule, host, transport or store."`
+	Subject   string   `json:"subject,omitempty" doc:"The name of the process, queue, schedule, workflow, host, transport or store."`
 	Processes []string `json:"processes,omitempty" doc:"Those that it concerns. Absent if it concerns all."`
 	Message   string   `json:"message"`
 	Remedy    string   `json:"remedy"`
 	Page      string   `json:"page" doc:"The dashboard's page for it, such as #/hosts."`
 	Command   string   `json:"command" doc:"A shell command that fixes it or shows its details."`
+
+	// key tells apart the problems of one kind. The default is Subject.
+	key string
+	// A problem is left out if hidden is set, or if a problem in explainedBy exists.
+	hidden      bool
+	explainedBy []string
+	outage      outage
+	cause       string
 }
 
 // Unchecked names kinds of problems that may exist without being listed.
@@ -68,13 +81,20 @@ var checks = []check{
 	{"host_lost", lostHosts},
 	{"process_failing", failingProcesses},
 	{"no_worker", queuesWithoutWorker},
+	{"unknown_queue", unknownQueues},
 	{"paused", pausedProcesses},
 	{"breaker_open", openBreakers},
+	{"slots_busy", busySlots},
+	{"jobs_dead", func(_ context.Context, f *facts) ([]Problem, error) { return f.deadJobs() }},
+	{"jobs_failing", failingJobs},
 	{"old_backlog", oldBacklogs},
 	{"workflows_stalled", stalledWorkflows},
+	{"workflows_failed", failedWorkflows},
 	{"schedule_overdue", overdueSchedules},
 	{"schedule_failing", failingSchedules},
+	{"ticks_dropped", droppedTicks},
 	{"config_differs", differingConfigs},
+	{KindNotifyFailing, failingWebhooks},
 }
 
 // Kinds lists the values of Problem.Kind.
@@ -113,18 +133,21 @@ func Check(ctx context.Context, s *host.Service, sample Sampler) Summary {
 		case r = <-results[i]:
 		case <-ctx.Done():
 			r.err = context.Cause(ctx)
+			summary.timedOut = true
 			if len(results[i]) > 0 { // it was in time, but an earlier check was not
 				r = <-results[i]
 			}
 		}
 		for _, problem := range r.problems {
 			problem.Kind = c.kind
+			problem.ID = idOf(c.kind, cmp.Or(problem.key, problem.Subject))
 			summary.Problems = append(summary.Problems, problem)
 		}
 		if r.err != nil {
 			summary.addUnchecked(c.kind, host.Masked(r.err))
 		}
 	}
+	summary.Problems, summary.hidden = separate(summary.Problems)
 	slices.SortStableFunc(summary.Problems, func(a, b Problem) int { return cmp.Compare(a.Severity, b.Severity) }) // critical < warning
 	summary.At, summary.Status = time.Now(), summary.highestSeverity()
 	return summary
@@ -153,12 +176,19 @@ func (s *Summary) highestSeverity() string {
 func Narrow(s Summary, covers func(process string) bool) Summary {
 	own := Summary{At: s.At, Problems: []Problem{}, Unchecked: []Unchecked{}}
 	for _, problem := range s.Problems {
+		if problem.Kind == "unknown_queue" { // The queue belongs to no process that the reader may know.
+			continue
+		}
 		known := slices.DeleteFunc(slices.Clone(problem.Processes), func(name string) bool { return !covers(name) })
 		if len(known) < len(problem.Processes) {
 			if len(known) == 0 {
 				continue
 			}
 			problem.Processes, problem.Command = known, command("status")
+			problem.ID = problem.Kind
+			if problem.Kind == "workflows_failed" {
+				problem.Subject = ""
+			}
 			problem.Message = "there is a problem of the kind " + problem.Kind + ", whose details need a token for more processes"
 		}
 		own.Problems = append(own.Problems, problem)

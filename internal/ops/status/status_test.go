@@ -18,7 +18,8 @@ import (
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
-const needsState = "? host_lost process_failing no_worker paused workflows_stalled schedule_overdue schedule_failing config_differs"
+const needsState = "? host_lost process_failing no_worker paused slots_busy jobs_dead jobs_failing workflows_stalled workflows_failed " +
+	"schedule_overdue schedule_failing ticks_dropped config_differs"
 
 func TestQueueWithJobsNeedsAWorker(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(_ *testing.T, s *site) {
@@ -192,7 +193,9 @@ func TestStuckHandlerAndDifferentConfigsAreWarnings(t *testing.T) {
 		s.operator = s.OpenForTest(sim.Program{})
 		s.publish("late", "stuck", 1, 0)
 		sim.Advance(15 * time.Second)
-		s.contains(s.expect("warning process_failing late", "warning config_differs").Problems[0].Message, "is failing on 1 of 1 host: ")
+		s.contains(s.expect("warning process_failing late").Problems[0].Message, "is failing on 1 of 1 host: ")
+		sim.Advance(deployTime)
+		s.expect("warning process_failing late", "warning jobs_dead late", "warning config_differs")
 	})
 }
 
@@ -299,7 +302,18 @@ func TestWorkflowWithoutAWorkerIsStalled(t *testing.T) {
 		_, _, err = workflows.Submit(t.Context(), workflow.Definition{Steps: []workflow.Step{{Name: "a", Process: "report", Outgoing: core.Outgoing{Job: job}}}})
 		s.must(err)
 		sim.Advance(5 * time.Minute)
-		problem := s.expect("critical no_worker report", "critical workflows_stalled report").Problems[1]
+		s.expect("critical no_worker report")
+		s.operator.Config().Process("report").Enabled = false
+		started.Stop()
+		s.Start(sim.Program{Registry: anyJobSucceeds(s), Processes: []string{"mail"}})
+		sim.Advance(time.Minute)
+		problem := s.expect("critical workflows_stalled report").Problems[0]
 		s.contains(fmt.Sprint(problem.Processes, problem.Page), "[report]#/workflows?state=stalled")
 	})
+}
+
+func anyJobSucceeds(s *site) *core.Registry {
+	registry := core.NewRegistry()
+	s.must(registry.Handle("*", func(context.Context, *core.Job) error { return nil }))
+	return registry
 }

@@ -25,6 +25,7 @@ type storeHealth struct {
 	subject string // as in the config
 	title   string
 	effect  string // of an outage
+	server  string
 
 	down    error
 	full    bool
@@ -53,6 +54,7 @@ func probeState(ctx context.Context, s *host.Service) storeHealth {
 		return storeHealth{}
 	}
 	health := storeHealth{subject: "state", title: "the state store", effect: "schedules, workflows and jobs with a limit or key wait"}
+	health.server = serverOf(s.StateConfig(), s.StateConfig().State.Transport)
 	store, err := s.HostsState("checks")
 	if err != nil {
 		return health.judge(err)
@@ -71,6 +73,9 @@ func probeTracking(ctx context.Context, s *host.Service) storeHealth {
 		return storeHealth{}
 	}
 	health := storeHealth{subject: "tracking", title: "the tracking store", effect: "job records are missing or out of date"}
+	health.server = serverOf(s.StartupConfig(), s.StartupConfig().Tracking.Transport)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	tracker, ok := host.Lookup[*tracking.Tracker](s)
 	if !ok {
 		return health.judge(host.ErrEmbedded)
@@ -84,6 +89,7 @@ func probeTracking(ctx context.Context, s *host.Service) storeHealth {
 
 func probeDatabase(ctx context.Context, s *host.Service, entry config.Database) storeHealth {
 	health := storeHealth{subject: entry.Name, title: "database " + entry.Name, effect: "its outbox and dead letters wait"}
+	health.server = addressOf(entry.URL)
 	db, err := databases.Open(s, entry)
 	if err != nil {
 		health.unknown = err
@@ -95,7 +101,7 @@ func probeDatabase(ctx context.Context, s *host.Service, entry config.Database) 
 func probeStores(ctx context.Context, f *facts) []storeHealth {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	probes := []func() storeHealth{f.stateStore, func() storeHealth { return probeTracking(ctx, f.service) }}
+	probes := []func() storeHealth{f.stateStore, f.trackingStore}
 	for _, entry := range f.config.Databases {
 		holdsDead := slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool { return p.DeadDatabase == entry })
 		if holdsDead || f.config.Outbox.Database == entry {
@@ -119,6 +125,7 @@ func storesDown(_ context.Context, f *facts) (problems []Problem, unknown error)
 				Severity: Critical, Subject: store.subject,
 				Message: fmt.Sprintf("%s is down, so %s: %s", store.title, store.effect, describe(store.down)),
 				Remedy:  "start the server, or correct its address or permissions", Page: page("processes"), Command: command("doctor"),
+				outage: outage{user: store.title, server: store.server, cause: rootCause(store.down)},
 			})
 		}
 	}
@@ -136,8 +143,21 @@ func storesFull(_ context.Context, f *facts) (problems []Problem, unknown error)
 			problems = append(problems, Problem{
 				Severity: Critical, Subject: store.subject, Message: store.title + " is full",
 				Remedy: remedy, Page: page("processes"), Command: command("doctor"),
+				outage: outage{user: store.title, server: store.server, cause: causeFull},
 			})
 		}
 	}
 	return problems, unknown
+}
+
+// blamedStores returns the ids of the problems of the stores that an error names.
+func (f *facts) blamedStores(text string) (ids []string) {
+	for _, store := range f.stores() {
+		hasTitle := store.title != "" && strings.Contains(text, strings.TrimPrefix(store.title, "the "))
+		hasAddress := strings.Contains(store.server, ":") && strings.Contains(text, store.server)
+		if hasTitle || hasAddress {
+			ids = append(ids, idOf("store_down", store.subject), idOf("store_full", store.subject))
+		}
+	}
+	return ids
 }

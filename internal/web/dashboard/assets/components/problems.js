@@ -15,6 +15,8 @@ const kindNames = {
   store_down: "stores", store_full: "the stores' memory", broker_down: "brokers", broker_full: "the brokers' space", host_lost: "lost hosts",
   process_failing: "failing processes", no_worker: "workers", paused: "pauses", old_backlog: "backlogs", workflows_stalled: "workflows",
   schedule_overdue: "schedules", schedule_failing: "schedules", config_differs: "the hosts' configs",
+  unknown_queue: "other queues", breaker_open: "circuit breakers", slots_busy: "slots", jobs_dead: "failures", jobs_failing: "failures",
+  workflows_failed: "workflows", ticks_dropped: "schedules", notify_failing: "notifications",
 };
 
 /** @param {{problem: Problem}} props */
@@ -40,7 +42,7 @@ function Coverage({ status: { data, error } }) {
   const offline = connection.use() === "Offline";
   if (error || offline) return html`<${Note} tone="muted" title="The current problems are unknown.">${error?.message}<//>`;
   if (!data) return html`<${Note} tone="muted" title="Checking for problems…" />`;
-  if (data.status === "ok") return html`<${Note} tone="green" title="No problems.">Stores, brokers, hosts, queues, workflows and schedules were checked.<//>`;
+  if (data.status === "ok") return html`<${Note} tone="green" title="No problems.">Stores, brokers, hosts, queues, jobs, workflows and schedules were checked.<//>`;
   return data.unchecked.map((unchecked) => html`<${Gap} key=${unchecked.reason} unchecked=${unchecked} />`);
 }
 

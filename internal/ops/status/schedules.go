@@ -7,42 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/errtext"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
-	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/processes/schedule"
 )
-
-// needState returns why the state store cannot be read, or nil.
-func (f *facts) needState() error {
-	if f.stateStore().down != nil {
-		return errStateDown
-	}
-	return f.stateStore().unknown
-}
-
-func stalledWorkflows(ctx context.Context, f *facts) (problems []Problem, _ error) {
-	if err := f.needState(); err != nil {
-		return nil, err
-	}
-	workflows, err := workflow.Of(f.service)
-	if errors.Is(err, errors.ErrUnsupported) { // there are none without a state store
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	stalls, err := workflows.Stalls(ctx)
-	for _, stall := range stalls {
-		var concerned []string
-		if stall.Process != "" {
-			concerned = []string{stall.Process}
-		}
-		problems = append(problems, Problem{
-			Severity: Critical, Subject: stall.Process, Processes: concerned, Message: stall.Message, Remedy: stall.Fix(),
-			Page: page("workflows", "state", "stalled"), Command: command("workflows", "ls", "--state=stalled"),
-		})
-	}
-	return problems, err
-}
 
 type unhealthySchedules struct {
 	all       []schedule.Status
@@ -77,6 +45,11 @@ func scheduleProblems(f *facts, state schedule.State, explain func(schedule.Stat
 		problem := explain(first)
 		problem.Subject, problem.Page = first.Name, page("schedules", "q", first.Name)
 		problem.Processes = []string{process}
+		problem.key = process
+		// A schedule that fails for another reason must not be hidden with the first.
+		if state == schedule.StateFailing && slices.ContainsFunc(byProcess[process], func(s schedule.Status) bool { return s.Error == "" }) {
+			problem.explainedBy = nil
+		}
 		if others > 0 {
 			problem.Message = fmt.Sprintf("%d schedules of process %s are %s; for example, %s", others+1, process, state, problem.Message)
 			problem.Subject, problem.Page = process, page("schedules", "process", process)
@@ -96,6 +69,7 @@ func overdueSchedules(_ context.Context, f *facts) ([]Problem, error) {
 			Severity: Critical, Message: fmt.Sprintf("schedule %s is overdue by %s", status.Name, span(time.Since(status.NextRun))),
 			Remedy: "start a host that has it in its config", Command: command("schedules", "show", status.Name),
 		}
+		problem.explainedBy = []string{idOf("store_full", "state")}
 		if status.Source == schedule.SourceRuntime {
 			problem.Remedy = "start a host with process " + status.Process + ", or after a rename run: " + command("reassign", "--from="+status.Process, "--to=NEW_NAME")
 		}
@@ -109,11 +83,43 @@ func failingSchedules(_ context.Context, f *facts) ([]Problem, error) {
 			return Problem{
 				Severity: Critical, Message: fmt.Sprintf("schedule %s cannot publish its jobs: %s", status.Name, shorten(status.Error)),
 				Remedy: "remove the cause; a host then publishes the due ticks", Command: command("schedules", "show", status.Name),
+				explainedBy: f.brokerProblems(status.Process),
 			}
 		}
 		return Problem{
-			Severity: Warning, Message: fmt.Sprintf("the latest job of schedule %s has died: %s", status.Name, shorten(status.LastJobError)),
+			Severity: Warning, Message: fmt.Sprintf("the latest job of schedule %s has died: %s", status.Name, errtext.Cause(status.LastJobError)),
 			Remedy: "remove the cause, then run the schedule or replay its job", Command: command("schedules", "run", status.Name),
 		}
 	})
+}
+
+// dropWindow is how long dropped ticks are a problem. The schedule itself shows them for longer.
+const dropWindow = time.Hour
+
+// droppedTicks has one problem for each process, which describes the schedule that dropped ticks last.
+func droppedTicks(ctx context.Context, f *facts) (problems []Problem, _ error) {
+	if err := f.needState(); err != nil {
+		return nil, err
+	}
+	drops, _, err := scheduling.RecentDrops(ctx, f.service)
+	listed := map[string]bool{}
+	for _, drop := range drops {
+		if listed[drop.Process] || time.Since(drop.NotedAt) >= dropWindow {
+			continue
+		}
+		listed[drop.Process] = true
+		ticks := count(drop.Ticks, "tick", "ticks")
+		if drop.AtLeast {
+			ticks = "at least " + ticks
+		}
+		problems = append(problems, Problem{
+			Severity: Warning, Subject: drop.Schedule, Processes: []string{drop.Process},
+			Message: fmt.Sprintf("schedule %s has dropped %s, the last one %s ago: %s", drop.Schedule, ticks, span(time.Since(drop.Last)), shorten(drop.Cause)),
+			Remedy:  "run the schedule if that work is still needed; catch_up publishes late ticks",
+			Page:    page("schedules", "q", drop.Schedule),
+			Command: command("schedules", "show", drop.Schedule),
+			key:     drop.Process,
+		})
+	}
+	return problems, err
 }

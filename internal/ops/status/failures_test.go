@@ -1,0 +1,182 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+	"github.com/goconsumer/consumer/processes"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+const (
+	withTracking = "tracking: {store: memory}\n"
+	longRetries  = "defaults: {retry: {max_attempts: 25, base_delay: 1s, max_delay: 6h, jitter: 0}}\n"
+)
+
+// startFailing runs a host whose jobs fail as their id says, while s.dying is set.
+func (s *site) startFailing(errs map[string]error) {
+	registry := core.NewRegistry()
+	s.must(registry.Handle("*", func(_ context.Context, job *core.Job) error {
+		if !s.dying.Load() {
+			return nil
+		}
+		return errs[job.ID]
+	}))
+	s.dying.Store(true)
+	s.Start(sim.Program{Registry: registry})
+}
+
+func (s *site) publishIDs(ids ...string) {
+	s.t.Helper()
+	for _, id := range ids {
+		job, err := core.NewJob("t", nil)
+		s.must(err)
+		job.ID = id
+		s.must(errors.Join(s.operator.Publish(s.t.Context(), "report", []core.Outgoing{{Job: job}})...))
+	}
+	sim.Advance(5 * time.Second)
+}
+
+func TestDeadJobsEndWithTheirDeadLetters(t *testing.T) {
+	onSite(t, twoProcesses+withState, func(_ *testing.T, s *site) {
+		s.startFailing(map[string]error{"-1": core.Fail(errors.New("no such table"))})
+		s.publishIDs("-1")
+		problem := s.expect("warning jobs_dead report").Problems[0]
+		s.contains(problem.ID+" "+problem.Command, "jobs_dead:report:t consumer dlq show --process=report -- -1")
+		s.broker.inspect = func(_ context.Context, _ core.Binding, stats *core.QueueStats) error {
+			stats.Dead = new(int64)
+			return nil
+		}
+		s.expect("warning jobs_dead report") // The broker's count may be late.
+		sim.Advance(countLag)
+		s.expect()
+		s.operator.Config().Process("report").DeadLetter.Driver = processes.DeadLogOnly
+		s.contains(s.expect("warning jobs_dead report").Problems[0].Remedy, "only in the log")
+	})
+}
+
+func TestDeadJobEndsWhenItHasSucceeded(t *testing.T) {
+	onSite(t, twoProcesses+withState+withTracking, func(_ *testing.T, s *site) {
+		s.startFailing(map[string]error{"a": core.Fail(errors.New("no such table"))})
+		s.publishIDs("a")
+		s.expect("warning jobs_dead report")
+		s.dying.Store(false)
+		s.publishIDs("a")
+		s.expect()
+	})
+}
+
+func TestFailuresOfAnotherApplicationAreLeftOut(t *testing.T) {
+	onSite(t, twoProcesses+withState, func(_ *testing.T, s *site) {
+		s.startFailing(map[string]error{"a": core.Fail(errors.New("no such table"))})
+		s.publishIDs("a")
+		s.operator = s.OpenForTest(sim.Program{Edit: func(cfg *config.Config) { cfg.Processes = cfg.Processes[:1] }})
+		s.expect()
+	})
+}
+
+func TestJobThatKeepsFailingStaysListedBetweenItsRetries(t *testing.T) {
+	onSite(t, twoProcesses+withState+withTracking+longRetries, func(t *testing.T, s *site) {
+		s.startFailing(map[string]error{"a": errors.New("NameError: x")})
+		s.publishIDs("a")
+		s.expect()
+		sim.Advance(30 * time.Minute)
+		problem := s.expect("warning jobs_failing report").Problems[0]
+		s.contains(problem.Message+" "+problem.Command, "11 times so far: NameError: x consumer jobs show a")
+		tracker, _ := host.Lookup[*tracking.Tracker](s.operator)
+		s.must(tracker.Cancel(t.Context(), "a"))
+		s.expect()
+	})
+}
+
+func TestUntrackedJobIsListedUntilItsRetryHasPassed(t *testing.T) {
+	onSite(t, twoProcesses+withState+longRetries, func(_ *testing.T, s *site) {
+		s.startFailing(map[string]error{"a": errors.New("NameError: x")})
+		s.publishIDs("a")
+		sim.Advance(8 * time.Minute) // The tenth attempt is at 511 s.
+		s.dying.Store(false)
+		s.contains(s.expect("warning jobs_failing report").Problems[0].Command, "consumer history --process=report --type=t")
+		sim.Advance(4 * time.Minute)
+		s.expect()
+	})
+}
+
+func TestDeadJobsHideOnlyTheRetriesOfTheSameCause(t *testing.T) {
+	for cause, want := range map[string][]string{
+		"HTTP 503": {"warning jobs_dead report"},
+		"HTTP 422": {"warning jobs_dead report", "warning jobs_failing report"},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			onSite(t, twoProcesses+withState+longRetries, func(_ *testing.T, s *site) {
+				s.startFailing(map[string]error{"dies": core.Fail(errors.New(cause)), "retries": errors.New("HTTP 503")})
+				s.publishIDs("dies", "retries")
+				sim.Advance(time.Minute)
+				s.expect(want...)
+			})
+		})
+	}
+}
+
+func TestFailedWorkflowEndsWithItsRetry(t *testing.T) {
+	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
+		s.start()
+		s.dying.Store(true)
+		workflows, err := workflow.Of(s.operator)
+		s.must(err)
+		step := func(name, process, jobType string) workflow.Step {
+			job, err := core.NewJob(jobType, nil)
+			s.must(err)
+			return workflow.Step{Name: name, Process: process, Outgoing: core.Outgoing{Job: job}}
+		}
+		steps := []workflow.Step{step("a", "report", "flaky"), step("b", "mail", "minute")}
+		_, _, err = workflows.Submit(t.Context(), workflow.Definition{ID: "w", Name: "import", Steps: steps})
+		s.must(err)
+		sim.Advance(10 * time.Second)
+		s.expect("warning jobs_dead report") // The workflow has not ended yet.
+		sim.Advance(time.Minute)
+		summary := s.expect("warning workflows_failed import")
+		s.contains(summary.Problems[0].Message, `in step "a" of type "flaky": no such table`)
+		if own := Narrow(summary, func(process string) bool { return process == "mail" }); own.Status != OK {
+			t.Errorf("a token for another process sees %+v", own)
+		}
+		s.dying.Store(false)
+		s.must(workflows.Retry(t.Context(), "w"))
+		sim.Advance(5 * time.Second)
+		s.expect()
+	})
+}
+
+func TestOneServerIsOneProblemUnlessTheCausesDiffer(t *testing.T) {
+	t.Parallel()
+	down := func(id, server string, err error) Problem {
+		return Problem{ID: id, outage: outage{user: id, server: server, cause: rootCause(err), broker: id == "queues"}}
+	}
+	refused := errors.New("dial tcp 10.0.0.1:6379: connect: connection refused")
+	queues := down("queues", "a", fmt.Errorf("count: %w", context.DeadlineExceeded))
+	queues.Processes = []string{"mail"}
+	listed, hidden := separate([]Problem{
+		down("state", "a", fmt.Errorf("state store: %w", refused)),
+		down("tracking", "a", refused),
+		down("outbox", "a", errors.New("FATAL: password authentication failed")),
+		down("dead letters", "b", refused),
+		queues,
+	})
+	var ids []string
+	for _, p := range listed {
+		ids = append(ids, p.ID)
+	}
+	if got := fmt.Sprint(ids, hidden); got != "[outbox dead letters queues] [state tracking]" {
+		t.Fatalf("got %s", got)
+	}
+	if last := listed[2]; last.Message != "; that server also holds state and tracking" || last.Processes != nil {
+		t.Errorf("the broker's problem is %+v", last)
+	}
+}

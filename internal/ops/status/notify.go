@@ -1,0 +1,47 @@
+package status
+
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+// KindNotifyFailing is the problem of a webhook that does not take its messages.
+const KindNotifyFailing = "notify_failing"
+
+var notifyErrors = state.Topic{Kind: "notify", Name: "errors"}
+
+// ReportNotifyError makes the failure of a webhook a problem for a time.
+func ReportNotifyError(ctx context.Context, store *state.Store, webhook string, cause error, lifetime time.Duration) error {
+	return store.WriteReport(ctx, notifyErrors, webhook, lifetime, describe(cause))
+}
+
+func failingWebhooks(ctx context.Context, f *facts) ([]Problem, error) {
+	if f.config.NotifyURL == "" {
+		return nil, nil
+	}
+	if f.stateStore().down != nil {
+		return nil, errStateDown
+	}
+	reports, err := readNotifyErrors(ctx, f.service)
+	if len(reports) == 0 {
+		return nil, err
+	}
+	return []Problem{{
+		Severity: Warning,
+		Message:  "notifications cannot be sent: " + reports[0].Value,
+		Remedy:   "correct notify.url, or restore its server",
+		Page:     page("hosts"),
+		Command:  command("config", "show"),
+	}}, nil
+}
+
+func readNotifyErrors(ctx context.Context, s *host.Service) ([]state.Report[string], error) {
+	store, _, err := s.FleetStore()
+	if err != nil {
+		return nil, err
+	}
+	return state.ReadReports[string](ctx, store, notifyErrors)
+}

@@ -1,0 +1,108 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/history"
+)
+
+// minBlock is the shortest time without a finished job that is a problem.
+const minBlock = 30 * time.Second
+
+// block describes a process whose slots are all held by jobs that take unusually long.
+type block struct {
+	process string
+	jobType string
+	length  time.Duration
+	// hosts counts the live hosts of the process, and blockedHosts those on which it is blocked.
+	hosts        int
+	blockedHosts int
+}
+
+func readBlocks(ctx context.Context, f *facts) (blocks []block, _ error) {
+	overview, err := f.hosts()
+	hosts := map[string]int{}
+	limits := map[string]time.Duration{}
+	for _, h := range overview.Hosts {
+		if h.Health == fleet.HealthLost {
+			continue
+		}
+		for _, p := range h.Processes {
+			hosts[p.Process]++
+			length := seconds(p.BlockedSeconds)
+			if length < minBlock || f.config.Process(p.Process) == nil {
+				continue
+			}
+			key := typeKey(p.Process, p.BlockedBy)
+			if limits[key] == 0 {
+				limit, readErr := f.longestNormalBlock(ctx, p)
+				err = cmp.Or(err, readErr)
+				limits[key] = limit
+			}
+			if length >= limits[key] {
+				blocks = addBlock(blocks, p)
+			}
+		}
+	}
+	for i := range blocks {
+		blocks[i].hosts = hosts[blocks[i].process]
+	}
+	return blocks, err
+}
+
+// addBlock counts a host, and keeps the longest block of each process.
+func addBlock(blocks []block, p fleet.HostProcess) []block {
+	i := slices.IndexFunc(blocks, func(b block) bool { return b.process == p.Process })
+	if i < 0 {
+		i = len(blocks)
+		blocks = append(blocks, block{process: p.Process})
+	}
+	b := &blocks[i]
+	b.blockedHosts++
+	if seconds(p.BlockedSeconds) > b.length {
+		b.length = seconds(p.BlockedSeconds)
+		b.jobType = p.BlockedBy
+	}
+	return blocks
+}
+
+// longestNormalBlock returns for how long the jobs of a type may hold all slots.
+func (f *facts) longestNormalBlock(ctx context.Context, p fleet.HostProcess) (time.Duration, error) {
+	const never = time.Duration(1<<63 - 1)
+	usual, known, err := history.UsualRunTime(ctx, f.service, p.Process, p.BlockedBy)
+	if err != nil {
+		return never, err
+	}
+	if known {
+		return max(2*usual, minBlock), nil
+	}
+	// The type has never completed, so its time limit is the only hint. A wrong guess would be a
+	// false alarm, which is worth it only if other jobs wait.
+	timeout := f.config.Process(p.Process).HandlerTimeout
+	othersWait := orZero(f.queueOf(p.Process).Ready) > 0 || orZero(p.Held) > p.Busy
+	if timeout < 0 || !othersWait {
+		return never, nil
+	}
+	return max(timeout/4, minBlock), nil
+}
+
+func busySlots(_ context.Context, f *facts) (problems []Problem, _ error) {
+	blocks, err := f.blocks()
+	for _, b := range blocks {
+		problems = append(problems, Problem{
+			Severity: criticalIf(b.blockedHosts == b.hosts), Subject: b.process, Processes: []string{b.process},
+			Message: fmt.Sprintf("no job of process %s has finished for %s on %d of %s, because jobs of type %s hold all slots",
+				b.process, span(b.length), b.blockedHosts, count(int64(b.hosts), "host", "hosts"), strconv.Quote(b.jobType)),
+			Remedy:  "check the service that these jobs call; a shorter handler_timeout or a process of their own frees the others",
+			Page:    page("hosts", "q", b.process),
+			Command: command("hosts"),
+		})
+	}
+	return problems, err
+}

@@ -1,0 +1,25 @@
+package status
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// unknownQueues finds the jobs in queues that no process has. Only a token for all processes may see them.
+func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	queues, err := ops.UnservedQueues(ctx, f.service)
+	for _, q := range queues {
+		problems = append(problems, Problem{
+			Severity: Warning, Subject: q.Queue,
+			Message: q.String(),
+			Remedy:  ops.UnservedRemedy,
+			Page:    page("processes"),
+			Command: command("doctor"),
+			key:     q.Transport + ":" + q.Queue,
+		})
+	}
+	return problems, err
+}
