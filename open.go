@@ -8,6 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/all"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/testdriver"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -87,6 +88,6 @@ func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service
 		return nil, err
 	}
 	options.Logger, options.Registry = s.logger, s.registry
-	options.Features = slices.Concat(s.features, all.Features(s.databases))
+	options.Features = slices.Concat(s.features, all.Features(s.databases), []host.Feature{webhook.Feature(nil)})
 	return host.Open(cfg, options)
 }

@@ -3,6 +3,8 @@ package consumer
 import (
 	"context"
 
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops/status"
 )
 
@@ -21,9 +23,10 @@ type (
 	//
 	// Its fields are:
 	//
+	//	ID        string   // The same for as long as the problem lasts, on every host.
 	//	Kind      string   // Such as no_worker. The manual lists the kinds.
 	//	Severity  string   // One of warning, critical. critical: work has stopped.
-	//	Subject   string   // The name of the process, schedule, host, transport or store.
+	//	Subject   string   // The name of the process, queue, schedule, workflow, host, transport or store.
 	//	Processes []string // Those that it concerns. Absent if it concerns all.
 	//	Message   string
 	//	Remedy    string
@@ -49,4 +52,18 @@ func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
 	}
 	summary := status.Check(ctx, service, nil)
 	return summary, ctx.Err()
+}
+
+// WithNotify makes a Worker post JSON to a webhook, such as that of Slack or Mattermost, when a
+// problem of [Client.Status] opens and when it ends. An empty url turns that off.
+func WithNotify(url string) Option {
+	return func(s *settings) {
+		s.configure = append(s.configure, func(cfg *config.Config) error {
+			if err := config.CheckNotifyURL(url); err != nil {
+				return core.Setupf("the URL of WithNotify %s", err)
+			}
+			cfg.NotifyURL = url
+			return nil
+		})
+	}
 }

@@ -42,8 +42,8 @@ func NewPostgresStore(driver PostgresDriver) Store { return entryStore{pgstore.N
 // markers, when the program exits. Above 64 MiB it forgets the oldest jobs, finished ones first.
 func NewMemoryStore() Store { return entryStore{memstore.New(64<<20, deleteRecord)} }
 
-// Intercept returns a store that passes its writes, cancellation lookups and reads by id through
-// around, for example to measure them or to inject faults in a test. around calls call at most once.
+// Intercept returns a store that passes its writes, cancellation lookups, checks and reads by id
+// through around, for example to measure them or to inject faults in a test. around calls call at most once.
 func Intercept(store Store, around func(ctx context.Context, call func() error) error) Store {
 	return entryStore{storage.Intercept(store.backend(), around)}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	historyfeature "github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
 	"github.com/goconsumer/consumer/internal/feature/unique"
@@ -23,6 +24,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -48,7 +50,7 @@ func features(deadLetters host.Feature) []host.Feature {
 	return []host.Feature{
 		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
 		waiting.Feature,
-		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature,
+		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature, outcome.Feature, webhook.Feature(acceptingWebhook{}),
 	}
 }
 
@@ -213,6 +215,11 @@ func (c *client) readFinalState(ctx context.Context) {
 			c.dead[identityOf(e.Record.Job)] = true
 			return nil
 		}))
+	}
+	if c.fleet {
+		var err error
+		c.failures, err = outcome.Read(ctx, c.service)
+		must(c.t, err)
 	}
 	if !c.tracked() {
 		return

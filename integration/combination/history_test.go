@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -30,9 +31,10 @@ type history struct {
 	stepPublishes []*publish // one for each step of a workflow, whether or not it was published
 
 	// The final state.
-	records map[address]tracking.Job
-	dead    map[string]bool   // by identity
-	keys    map[string]string // of the state store
+	records  map[address]tracking.Job
+	dead     map[string]bool   // by identity
+	keys     map[string]string // of the state store
+	failures []*outcome.Failures
 }
 
 // event is a step that has been carried out.

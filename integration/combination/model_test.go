@@ -48,6 +48,7 @@ var jobRules = map[string]func(model){
 	"finished":    model.keysLastUntilFinished,
 	"debounce":    model.debounceHolds,
 	"record":      model.recordsMatchRuns,
+	"outcome":     model.reportedDeathsAreReal,
 	"operation":   model.operationsSucceed,
 	"leftover":    model.noKeyIsLeft,
 }
@@ -286,7 +287,7 @@ func (m model) noKeyOutlivesItsJob() {
 
 // expiresUnused reports whether the keys of a feature belong to no job.
 func expiresUnused(feature string) bool {
-	return slices.Contains([]string{"fleet", "history", "breaker", "waiting"}, feature)
+	return slices.Contains([]string{"fleet", "history", "breaker", "waiting", "outcomes", "notify"}, feature)
 }
 
 // hasWindow reports whether a key is a unique key for a fixed time.

@@ -72,6 +72,9 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int) {
 		network: &network{latency: s.latency, resends: v == resends}, dead: map[string]*sim.DeadLetters{},
 	}
 	w.Config = s.config() + "transports: {redis: {url: 'memory://broker'}}\n" + fmt.Sprintf("state: {store: memory, fleet: %t}\n", s.fleet)
+	if seed%3 == 0 {
+		w.Config += "notify: {url: 'https://chat.test'}\n"
+	}
 	if s.tracked() {
 		w.Config += fmt.Sprintf("tracking: {store: memory, on_outage: %s}\n", s.onOutage)
 	}

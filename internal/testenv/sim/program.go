@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
@@ -24,6 +25,9 @@ type Program struct {
 
 	Config *config.Config       // replaces World.Config, and is used as it is
 	Edit   func(*config.Config) // changes the parsed World.Config
+
+	// Processes names those that a host runs. The default is all.
+	Processes []string
 
 	Drivers map[string]core.Driver // by transport name; default: a new client of each broker
 	State   state.Backend
@@ -77,7 +81,7 @@ func (w *World) parseConfig(p Program) *config.Config {
 	return cfg
 }
 
-// Host is a program that runs every process of its config.
+// Host is a program that runs processes of its config.
 type Host struct {
 	*host.Host
 	Service *host.Service
@@ -92,7 +96,11 @@ func (w *World) Start(p Program) *Host {
 	w.T.Helper()
 	p.Role = host.RoleHost
 	service := w.Open(p)
-	runner, err := service.NewHost(service.Config().Processes, host.RunOptions{})
+	picked := slices.Clone(service.Config().Processes)
+	if p.Processes != nil {
+		picked = slices.DeleteFunc(picked, func(process *config.Process) bool { return !slices.Contains(p.Processes, process.Name) })
+	}
+	runner, err := service.NewHost(picked, host.RunOptions{})
 	w.must(err)
 	ctx, shutdown := context.WithCancel(w.hostsCtx)
 	h := &Host{Host: runner, Service: service, Shutdown: shutdown, stopped: make(chan struct{})}

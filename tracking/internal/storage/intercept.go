@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Intercept returns a backend that passes Modify, Read, Markers and Due through around.
+// Intercept returns a backend that passes Modify, Read, Markers, Due and Check through around.
 func Intercept(backend Backend, around func(ctx context.Context, call func() error) error) Backend {
 	return intercepted{backend, around}
 }
@@ -41,4 +41,8 @@ func (s intercepted) Markers(ctx context.Context, ids []string) ([]string, error
 
 func (s intercepted) Due(ctx context.Context, now time.Time, limit int) ([]string, error) {
 	return callThrough(ctx, s, func() ([]string, error) { return s.Backend.Due(ctx, now, limit) })
+}
+
+func (s intercepted) Check(ctx context.Context) error {
+	return s.around(ctx, func() error { return s.Backend.Check(ctx) })
 }

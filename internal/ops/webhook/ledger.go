@@ -1,0 +1,149 @@
+package webhook
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+const (
+	// leaseTime is longer than a round, which is one check and two posts.
+	leaseTime      = 25 * time.Second
+	releaseTimeout = time.Second
+	// entryLifetime frees the entries of a webhook that is not used any more.
+	entryLifetime = 30 * 24 * time.Hour
+)
+
+// entry is an open problem, or one whose end is not announced yet.
+type entry struct {
+	status.Problem
+	OpenedAt  time.Time `json:"opened_at"`
+	EndedAt   time.Time `json:"ended_at,omitzero"`
+	Announced bool      `json:"announced"`
+}
+
+// ledger is the copy that one host has of a webhook's entries in the state store.
+type ledger struct {
+	service *host.Service
+	topic   state.Topic
+	lease   state.Claim
+	// fallback stands in for the store if fleet data is turned off.
+	fallback *state.Store
+
+	entries map[string]entry
+	// unsaved has the ids of the entries that this host has changed or removed, and not stored yet.
+	unsaved map[string]bool
+	// hadTurn is the result of the previous takeTurn.
+	hadTurn bool
+}
+
+func newLedger(s *host.Service, url string) *ledger {
+	identity := sha256.New()
+	identity.Write([]byte(url))
+	// Go workers without a config file check only their own queues, so each set of queues needs a sender.
+	if cfg := s.Config(); cfg.Path == "" {
+		for _, process := range cfg.Processes {
+			identity.Write([]byte("\n" + process.Name))
+		}
+	}
+	name := hex.EncodeToString(identity.Sum(nil)[:12])
+	return &ledger{
+		service:  s,
+		topic:    state.Topic{Kind: "notify", Name: name},
+		lease:    state.Claim{Key: state.Key("notify", name, ""), Owner: state.NewOwner()},
+		fallback: state.NewMemory(),
+		entries:  map[string]entry{},
+		unsaved:  map[string]bool{},
+	}
+}
+
+func (l *ledger) store() *state.Store {
+	store, _, err := l.service.FleetStore()
+	if err != nil {
+		return l.fallback
+	}
+	return store
+}
+
+// leaseStore also elects one sender if fleet data is turned off, because a lease is a plain key.
+func (l *ledger) leaseStore() *state.Store {
+	if l.service.StateConfig().State != nil {
+		shared, err := l.service.State()
+		if err == nil {
+			return shared.Quiet()
+		}
+	}
+	return l.fallback
+}
+
+// takeTurn reports whether this host sends in this round, and brings its entries up to date.
+func (l *ledger) takeTurn(ctx context.Context) bool {
+	l.save(ctx)
+	statuses, err := l.leaseStore().Acquire(ctx, leaseTime, l.lease)
+	hasTurn := err != nil || statuses[0].Acquired
+	stored, err := state.ReadReports[entry](ctx, l.store(), l.topic)
+	if err == nil {
+		l.load(stored, hasTurn && l.hadTurn)
+	}
+	l.hadTurn = hasTurn
+	return hasTurn
+}
+
+// load takes over the stored entries. A host that keeps its turn knows that nobody else has removed
+// one, so it restores those that the store has lost.
+func (l *ledger) load(stored []state.Report[entry], keepsTurn bool) {
+	current := map[string]entry{}
+	for _, report := range stored {
+		if !l.unsaved[report.Value.ID] {
+			current[report.Value.ID] = report.Value
+		}
+	}
+	for id, own := range l.entries {
+		_, isStored := current[id]
+		if l.unsaved[id] || keepsTurn && !isStored {
+			current[id] = own
+			l.unsaved[id] = true
+		}
+	}
+	l.entries = current
+}
+
+func (l *ledger) put(e entry) {
+	l.entries[e.ID] = e
+	l.unsaved[e.ID] = true
+}
+
+func (l *ledger) remove(id string) {
+	delete(l.entries, id)
+	l.unsaved[id] = true
+}
+
+// save writes the changes until one fails. The store logs its outages, and a later round tries again.
+func (l *ledger) save(ctx context.Context) {
+	for id := range l.unsaved {
+		lifetime := entryLifetime
+		e, exists := l.entries[id]
+		if !exists {
+			lifetime = 0
+		}
+		if err := l.store().WriteReport(ctx, l.topic, id, lifetime, e); err != nil {
+			return
+		}
+		delete(l.unsaved, id)
+	}
+}
+
+// release lets another host take over at once. After an error the lease expires.
+func (l *ledger) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	l.save(ctx)
+	if l.hadTurn {
+		_ = l.leaseStore().Finish(ctx, l.lease)
+	}
+}
