@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
@@ -182,6 +183,15 @@ func (b browser) testRuntimeSchedules(t *testing.T) {
 	p.press("td button", "Delete")
 	p.press("dialog button", "Delete")
 	p.see(".empty", "No matching schedules")
+}
+
+func (b browser) testDroppedTicks(t *testing.T) {
+	lab := redisLab(t, "state: {transport: redis}\nschedules: {hourly: {every: 1h, process: play, type: scheduled, missed: skip}}\n")
+	position := state.RedisKey("consumer:state", state.Key("schedule", "hourly", fmt.Sprintf("||%d", time.Hour)))
+	lab.Client.Set(t.Context(), position, time.Now().Add(-5*time.Hour).UnixMilli(), 0)
+	p := b.open(startSite(t, lab, admin.HandlerOptions{}), "schedules")
+	p.see("small.error", "ticks dropped, the last due")
+	p.see("small.error", "no host was running")
 }
 
 func (b browser) testWaitReasonAndReschedule(t *testing.T) {

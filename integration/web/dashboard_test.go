@@ -40,6 +40,7 @@ func TestDashboard(t *testing.T) {
 	t.Run("FailureGroups", b.testFailureGroups)
 	t.Run("EditAndReplay", b.testEditAndReplay)
 	t.Run("RuntimeSchedules", b.testRuntimeSchedules)
+	t.Run("DroppedTicks", b.testDroppedTicks)
 	t.Run("WaitReasonAndReschedule", b.testWaitReasonAndReschedule)
 	t.Run("Workflows", b.testWorkflows)
 	t.Run("LeftPagesCloseTheirStreams", b.testLeftPagesCloseTheirStreams)
