@@ -118,16 +118,26 @@ func TestATokenForSomeTypesReachesNoOther(t *testing.T) {
 func TestCallersCannotSetTheMetaThatConsumerTrusts(t *testing.T) {
 	s := reachSite(t)
 	s.openWorkflow()
-	for _, member := range []string{"schedule", "scheduledAt", "workflowRev", "crashes", "deferred", "replayed", "uniqueOwner", "trackingRev", "publishedBy"} {
-		for route, body := range publishesOf(`"type":"a","process":"play","meta":{"tenant":1,"` + member + `":1}`) {
-			for _, caller := range []client{s.client, s.as("team")} {
-				if answer := caller.call(route, body, 400); !strings.Contains(answer, "meta."+member+" is written by consumer") {
-					t.Errorf("%s: %s", route, answer)
-				}
-			}
+	const forged = `"schedule":"forged","scheduledAt":1,"workflowId":"forged","workflowRev":1,"crashes":7,"lastError":"forged","uniqueOwner":"forged","publishedBy":"forged"`
+	for route, body := range publishesOf(`"type":"order.forged","process":"play","meta":{"tenant":"kept",` + forged + `}`) {
+		status := 201
+		if strings.HasPrefix(route, "PUT") || strings.HasSuffix(route, "/steps") || strings.HasSuffix(route, "/batch") {
+			status = 200
+		}
+		if answer := s.as("team").call(route, body, status); strings.Contains(answer, `:"forged"`) {
+			t.Errorf("%s: %s", route, answer)
 		}
 	}
-	s.as("shop").call("POST /api/v1/jobs", `{"type":"a","process":"play","meta":{"workflowName":"x","publishId":"1","laravelQueue":"q","timeoutMs":5000}}`, 201)
+	// The added step waits for its parent, and the schedules for their time.
+	const jobs = "/api/v1/jobs?type=order.forged&state=complete"
+	s.await(jobs, `{"items":[{},{},{}]}`)
+	if answer := s.call("GET "+jobs, "", 200); strings.Contains(answer, `:"forged"`) || strings.Count(answer, `"tenant":"kept"`) < 3 {
+		t.Errorf("the jobs are %s", answer)
+	}
+
+	const own = `{"schedule":"weekly","workflowId":"onboarding"}`
+	s.as("shop").call("POST /api/v1/jobs", `{"id":"own","type":"a","process":"play","meta":`+own+`}`, 201)
+	s.await("/api/v1/jobs/own", `{"meta":`+own+`}`)
 }
 
 func TestAPublishTokenCannotReadOrSuppressATick(t *testing.T) {

@@ -28,17 +28,32 @@ const (
 	idCheckReads = 16
 )
 
-// checkNewJob applies to every job that a request describes: a single one, a step, or that of a schedule.
-func (a *API) checkNewJob(grant access.Grant, process string, job *core.Job) error {
-	var reserved []string
-	for name := range core.Members(job.Meta.JSON()) {
-		if jobmeta.IsReserved(name) {
-			reserved = append(reserved, name)
+// dropTrustedMeta removes the members of meta that consumer would take for its own, and returns their
+// names. They are no error, because a handler may copy the meta of its job to the jobs that it publishes.
+func dropTrustedMeta(job *core.Job) (dropped []string) {
+	members := core.Members(job.Meta.JSON())
+	isTick := members["schedule"] != nil && members["scheduledAt"] != nil
+	isStep := members["workflowRev"] != nil
+	for name := range members {
+		trusted := jobmeta.IsReserved(name)
+		switch name { // An application may use these names too. They mean something only beside others.
+		case "schedule", "scheduledAt":
+			trusted = isTick
+		case "workflowId", "workflowStep":
+			trusted = isStep
+		case "dueAt": // It only delays the job, as any caller may.
+			trusted = false
+		}
+		if trusted {
+			dropped = append(dropped, name)
 		}
 	}
-	if len(reserved) > 0 {
-		return badRequest("meta.%s is written by consumer itself: leave it out, or choose another name", slices.Min(reserved))
-	}
+	job.Meta.Delete(dropped...)
+	return dropped
+}
+
+// checkNewJob applies to every job that a request describes: a single one, a step, or that of a schedule.
+func (a *API) checkNewJob(grant access.Grant, process string, job *core.Job) error {
 	if grant.IsFull() {
 		return nil
 	}
@@ -77,13 +92,14 @@ func listsType(p *config.Process, jobType string) bool {
 	return slices.ContainsFunc(p.Types, func(pattern string) bool { return pattern != "*" && core.MatchType(pattern, jobType) })
 }
 
-// checkSteps is checkNewJob for the steps of a workflow, whose processes the token must have.
+// checkSteps is dropTrustedMeta and checkNewJob for the steps of a workflow, whose processes the token must have.
 func (a *API) checkSteps(ctx context.Context, steps []workflow.Step) error {
 	grant := grantOf(ctx)
 	for _, step := range steps {
 		if !grant.Covers(step.Process) {
 			return forbidden("%s, and step %q runs in another process", describeLimit(grant), step.Name)
 		}
+		dropTrustedMeta(step.Job)
 		if err := a.checkNewJob(grant, step.Process, step.Job); err != nil {
 			return fmt.Errorf("step %q: %w", step.Name, err)
 		}

@@ -93,6 +93,7 @@ func (a *API) prepare(grant access.Grant, n newJob) (publication, error) {
 	if err != nil {
 		return publication{}, err
 	}
+	dropTrustedMeta(job)
 	if err := a.checkNewJob(grant, process.Name, job); err != nil {
 		return publication{}, err
 	}

@@ -132,6 +132,9 @@ func (a *API) defineSchedule(ctx context.Context, name string, d ScheduleDefinit
 		}
 		entry.Meta[key] = value
 	}
+	for _, name := range dropTrustedMeta(job) {
+		delete(entry.Meta, name)
+	}
 	if err := a.checkNewJob(grantOf(ctx), process.Name, job); err != nil {
 		return scheduleStatus{}, err
 	}
