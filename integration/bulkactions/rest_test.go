@@ -26,7 +26,7 @@ func (a api) call(route, body string, status int, want string, headers ...string
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	headers = append([]string{"Content-Type", "application/json", "Authorization", "Bearer key"}, headers...)
+	headers = append([]string{"Content-Type", "application/json", "Authorization", "Bearer " + token}, headers...)
 	for i := 0; i < len(headers); i += 2 {
 		request.Header.Set(headers[i], headers[i+1])
 	}
@@ -42,7 +42,10 @@ func (a api) call(route, body string, status int, want string, headers ...string
 	return string(text)
 }
 
-const admin = "admin: {listen: '127.0.0.1:0', token: key}\n"
+const (
+	token = "long-enough-for-no-warning"
+	admin = "admin: {listen: '127.0.0.1:0', token: " + token + "}\n"
+)
 
 func TestREST(t *testing.T) {
 	t.Parallel()
@@ -79,7 +82,7 @@ func TestAccessRulesCoverTheRoutes(t *testing.T) {
 	l := newLab(e2e.NewRedisPlay(t, "1"), tracked+admin)
 	l.publish("j", 1, `{}`, consumer.Delay(time.Hour))
 	writable := api{t, l.work().AdminAddr()}
-	l.Edit("token: key", "token: key, read_only: true")
+	l.Edit(token, token+", read_only: true")
 	readOnly := api{t, l.work().AdminAddr()}
 	for path, body := range map[string]string{
 		"/job-actions/retry": `{"all":true}`, "/job-actions/cancel": `{"all":true}`, "/job-actions/remove": `{"all":true}`,

@@ -31,7 +31,7 @@ func (f *facts) explainsBacklog(q queue) bool {
 }
 
 // openBreakers has one problem for each process, which describes its oldest open breaker.
-func openBreakers(_ context.Context, f *facts) (problems []Problem, _ error) {
+func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	all, err := f.breakers()
 	for len(all) > 0 {
 		n := slices.IndexFunc(all, func(s breaker.Status) bool { return s.Process != all[0].Process })
@@ -39,6 +39,12 @@ func openBreakers(_ context.Context, f *facts) (problems []Problem, _ error) {
 			n = len(all)
 		}
 		problem := breakerProblem(all[:n])
+		if n == 1 {
+			state, _ := f.trackedState(ctx, all[0].Process, all[0].JobID)
+			if state != "" {
+				problem.Command = showCommand("jobs", all[0].JobID)
+			}
+		}
 		for _, q := range f.queues() {
 			switch {
 			case q.Process != problem.Subject:
@@ -67,6 +73,9 @@ func breakerProblem(open []breaker.Status) Problem {
 		name += " for " + strconv.Quote(s.Key)
 	}
 	problem.Message = fmt.Sprintf("%s has been open for %s", name, span(max(time.Since(s.Since), 0)))
+	if s.Cause == breaker.ByFailures {
+		problem.Remedy = "remove the cause, in the handler or in the service that it calls; the jobs continue by themselves"
+	}
 	if s.Cause == breaker.ByOperator {
 		problem.Message += ", by an operator"
 		problem.Remedy = "close it when these jobs may run"

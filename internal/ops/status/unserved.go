@@ -2,9 +2,13 @@ package status
 
 import (
 	"context"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/ops"
 )
+
+// restartTime lets the workers of another config restart, during which their queue looks unknown.
+const restartTime = 30 * time.Second
 
 // unknownQueues finds the jobs in queues that no process has. Only a token for all processes may see them.
 func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) {
@@ -12,6 +16,9 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 	defer cancel()
 	queues, err := ops.UnservedQueues(ctx, f.service)
 	for _, q := range queues {
+		if q.OldestSeconds != nil && seconds(*q.OldestSeconds) < restartTime {
+			continue
+		}
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: q.Queue,
 			Message: q.String(),
