@@ -147,7 +147,10 @@ func TestOnlyAProbesSuccessClosesIt(t *testing.T) {
 }
 
 func TestBadJobsDie(t *testing.T) {
-	for jobs, within := range map[int]time.Duration{1: 20 * time.Second, 4: 20 * time.Second, 8: 15 * time.Minute} {
+	// Eight jobs open the breaker. They then need its grace of 5 min and about 6 min of probes. The last job is
+	// alone, so each of its four remaining attempts may first wait a random time of up to longestDelay.
+	const eightJobs = 12*time.Minute + 4*longestDelay
+	for jobs, within := range map[int]time.Duration{1: 20 * time.Second, 4: 20 * time.Second, 8: eightJobs} {
 		t.Run(fmt.Sprint(jobs), func(t *testing.T) {
 			simulateByType(t, func(_ *testing.T, l *lab) {
 				l.start()
