@@ -22,9 +22,9 @@ const (
 // scoreRange is the part of a delay set whose scores have one unit, and the score of the present in it.
 type scoreRange struct{ low, now, high string }
 
-func scoreRanges(k *keyspace.Keys, set string, now time.Time) []scoreRange {
+func scoreRanges(k *keyspace.Keys, set string, serverNow time.Time) []scoreRange {
 	format := func(score float64) string { return strconv.FormatFloat(score, 'f', -1, 64) }
-	micros := float64(now.UnixMicro())
+	micros := float64(serverNow.UnixMicro())
 	unit := float64(k.ScoreUnit)
 	if set == k.SharedDelay {
 		unit = 1000
@@ -49,12 +49,12 @@ func (c *counts) countDueAsReady(ctx context.Context, q *broker.Queue, set strin
 }
 
 func (c *counts) readDue(ctx context.Context, q *broker.Queue, set string, size int64) error {
-	now, err := q.Client().Time(ctx).Result()
+	serverNow, err := q.Client().Time(ctx).Result()
 	if err != nil {
 		return err
 	}
 	pipe := q.Client().Pipeline()
-	ranges := scoreRanges(q.Keys, set, now)
+	ranges := scoreRanges(q.Keys, set, serverNow)
 	var due []*goredis.IntCmd
 	var earliest []*goredis.ZSliceCmd
 	for _, r := range ranges {
@@ -80,7 +80,7 @@ func (c *counts) readDue(ctx context.Context, q *broker.Queue, set string, size 
 		c.delayed -= jobs
 		c.ready += jobs
 		if len(members) > 0 {
-			c.noteDueTime((float64(now.UnixMicro()) - q.Keys.DueMicros(members[0].Score)) / 1e6)
+			c.noteDueTime((float64(serverNow.UnixMicro()) - q.Keys.DueMicros(members[0].Score)) / 1e6)
 		}
 	}
 	return nil

@@ -205,11 +205,11 @@ func examine(ctx context.Context, q *broker.Queue, scope searchScope) (found tra
 	if scope.ownKeys[k.Ready] || !doctor.Permits(ctx, q, "ZCOUNT", k.Leases, "0", "0") {
 		return found, nil
 	}
-	now, err := q.Client().Time(ctx).Result()
+	serverNow, err := q.Client().Time(ctx).Result()
 	if err != nil {
 		return found, err
 	}
-	workers, err := q.Client().ZCount(ctx, k.Leases, strconv.FormatInt(now.UnixMilli(), 10), "+inf").Result()
+	workers, err := q.Client().ZCount(ctx, k.Leases, strconv.FormatInt(serverNow.UnixMilli(), 10), "+inf").Result()
 	if workers > 0 || isForeignKey(err) {
 		return found, nil
 	}

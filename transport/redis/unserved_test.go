@@ -69,8 +69,13 @@ func TestQueuesWithDueJobsAndNoWorkerAreFound(t *testing.T) {
 func TestSearchAmongManyKeysIsSpreadOverCallsAndThenRests(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	const fill = `for i = 1, ARGV[1] do redis.call('SET', 'cache:' .. i, '') end return 1`
-	w.raw.Eval(t.Context(), fill, nil, 2*scanPages*scanPageSize)
+	// One script for all keys would block a busy server for longer than the client waits.
+	const fill = `for i = 1, ARGV[2] do redis.call('SET', 'cache:' .. ARGV[1] .. ':' .. i, '') end return 1`
+	for page := range 2 * scanPages {
+		if err := w.raw.Eval(t.Context(), fill, nil, page, scanPageSize).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
 	w.raw.LPush(t.Context(), "dq:ready:{ordrs}", jobs(20)...)
 	d := w.driver(Options{})
 	got, calls := unserved(t, d)
