@@ -9,6 +9,9 @@ import (
 	"github.com/goconsumer/consumer/internal/units"
 )
 
+// ProjectPrefix starts the name that init gives to the queue and the keys of a project.
+const ProjectPrefix = "consumer-"
+
 // RecommendedRetry is the retry policy of a new project. init writes it, consumer.Recommended applies
 // it and doctor advises it. Its first retries follow within seconds, and the last after 63 hours.
 func RecommendedRetry() core.RetryPolicy {

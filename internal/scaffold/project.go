@@ -43,7 +43,7 @@ func namespace(dir string) string {
 	name := strings.ToLower(filepath.Base(absolute))
 	name = separators.ReplaceAllString(name, "-")
 	name = strings.Trim(name[:min(len(name), maxNameLength)], "-")
-	return "consumer-" + cmp.Or(name, "jobs")
+	return config.ProjectPrefix + cmp.Or(name, "jobs")
 }
 
 // Disabled returns the YAML member that turns off the process of a broker that was not chosen.
@@ -66,8 +66,8 @@ func (p project) render(name string, aliases ...string) file {
 	return f
 }
 
-// RootConfig returns the consumer.yaml in the root of this repository. Plain init writes the same
-// into a directory named demo.
+// RootConfig returns the consumer.yaml in the root of this repository. It is that of plain init,
+// with a fixed name.
 func RootConfig() []byte {
 	return newProject("demo", Options{}).render(configTemplate).content
 }

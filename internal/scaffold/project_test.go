@@ -2,6 +2,8 @@ package scaffold
 
 import (
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -37,5 +39,23 @@ func TestTheStepsQuoteTheDirectoryAndNameKeptFiles(t *testing.T) {
 	}
 	if strings.Contains(steps, "docker compose") {
 		t.Errorf("the steps start a service that the kept compose file may lack:\n%s", steps)
+	}
+}
+
+func TestProjectsInDirectoriesOfOneNameGetDifferentQueues(t *testing.T) {
+	queues := map[string]bool{}
+	for range 3 {
+		dir := filepath.Join(t.TempDir(), "app")
+		if _, err := Write(dir, Options{}); err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(filepath.Join(dir, "consumer.yaml"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		queues[regexp.MustCompile(`queue: consumer-app-\w+`).FindString(string(text))] = true
+	}
+	if len(queues) < 2 || queues[""] {
+		t.Errorf("the queues are %v", queues)
 	}
 }

@@ -2,6 +2,7 @@
 package scaffold
 
 import (
+	"crypto/rand"
 	"embed"
 	"errors"
 	"io/fs"
@@ -52,6 +53,8 @@ type file struct {
 // Write creates the files that dir lacks. It never changes an existing one.
 func Write(dir string, opts Options) (Result, error) {
 	project := newProject(dir, opts)
+	// Many projects are in a directory named app or worker.
+	project.Namespace += "-" + strings.ToLower(rand.Text()[:4])
 	files := []file{
 		project.render(configTemplate, "consumer.yml"),
 		template("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"),

@@ -20,7 +20,7 @@ func (p *program) initCommand() *cobra.Command {
 
 The config has one enabled process, retries that last for days, and the state and tracking
 stores. They are on PostgreSQL with --transport=postgres, and otherwise on Redis. The queue
-is named after the directory. Existing files are never overwritten.`,
+gets a name of its own. Existing files are never overwritten.`,
 		Example: "  consumer init\n  consumer init --go --transport=postgres shop\n  consumer init --php shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, language := range scaffold.Languages() {
