@@ -26,7 +26,7 @@ type (
 	//	Name          string // The machine's host name.
 	//	PID           int
 	//	Version       string    // Of the program; empty if unknown.
-	//	Health        string    // One of ok, degraded, stopping, lost. degraded: a process is retrying, has failed or has stuck handlers. lost: no heartbeat for 10 s; the other values are then the last known ones.
+	//	Health        string    // One of ok, degraded, stopping, lost. degraded: a process fails to start, is retrying, has failed or has stuck handlers. lost: no heartbeat for 10 s; the other values are then the last known ones.
 	//	StartedAt     time.Time // On the store's clock.
 	//	SeenAt        time.Time // Time of the heartbeat, on the store's clock.
 	//	UptimeSeconds float64
@@ -54,6 +54,7 @@ type (
 	//	Held             *int // Jobs that it has received and not settled. Absent for a host of release 32e2c20.
 	//	Stuck            int  // Handlers that ignored their cancellation.
 	//	Restarts         int64
+	//	FailsToStart     bool    // Whether it has been starting for 30 s or more.
 	//	BlockedSeconds   float64 // For how long all slots have been busy while no job has finished, other than by a timeout.
 	//	BlockedBy        string  // The commonest type among the jobs that have held those slots longest.
 	//	Concurrency      int     // Handlers per replica in the host's config.

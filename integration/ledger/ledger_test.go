@@ -154,7 +154,7 @@ func TestFiguresMatchTheLedger(t *testing.T) {
 		s.awaitRuns("later", 3, 0)
 		s.compare("after floods and reschedules")
 		s.compareWaits("quick")
-		s.compareProblems()
+		s.compareProblems("jobs_dead mixed")
 		if !testenv.IsFull() {
 			return
 		}
@@ -162,13 +162,13 @@ func TestFiguresMatchTheLedger(t *testing.T) {
 		s.killHosts()
 		s.publish("quick", 5, `{}`)
 		s.compare("after the loss of all hosts")
-		s.compareProblems("host_lost", "host_lost", "no_worker later", "no_worker limited", "no_worker quick")
+		s.compareProblems("host_lost", "host_lost", "jobs_dead mixed", "no_worker later", "no_worker limited", "no_worker quick")
 
 		s.startHosts(2)
 		s.awaitRuns("quick", float64(flood+5), 0)
 		s.awaitRuns("limited", 0, tenantLimit+1)
 		s.compare("after new hosts have taken over")
-		s.compareProblems("host_lost", "host_lost")
+		s.compareProblems("jobs_dead mixed")
 	})
 }
 

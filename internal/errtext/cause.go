@@ -116,7 +116,7 @@ func (n *normalizer) quoted(text, rest string) {
 	content := text[1 : len(text)-1]
 	before := strings.TrimRight(string(n.out[max(len(n.out)-2, 0):]), " ")
 	isKey := strings.HasPrefix(rest, ":") && (strings.HasSuffix(before, "{") || strings.HasSuffix(before, ","))
-	isName := isKey || introducesName(n.previous[0]) || strings.HasPrefix(rest, " object")
+	isName := isKey || introducesName(n.previous[0]) || strings.HasPrefix(rest, " object") || strings.HasPrefix(rest, " is not defined")
 	if !introducesMessage(n.previous[0]) && (!isName || !isIdentifier(content)) && !startsWithStatus(content) {
 		n.value()
 		return

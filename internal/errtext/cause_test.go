@@ -36,6 +36,7 @@ var causes = map[string]string{
 	"Server error: `POST https://example.com/a` resulted in a `502 Bad Gateway` response":            "Server error: `POST <*>` resulted in a `502 Bad Gateway` response",
 	"cURL error 28: Operation timed out after 30001 milliseconds":                                    "cURL error 28: Operation timed out after <*> milliseconds",
 	// Python
+	"NameError: name 'chrage' is not defined":                                                      "NameError: name 'chrage' is not defined",
 	"Traceback (most recent call last):\n  File \"a.py\", line 3, in f\n    f()\nKeyError: 'id'\n": "KeyError: 'id'",
 	"AttributeError: 'NoneType' object has no attribute 'total'":                                   "AttributeError: 'NoneType' object has no attribute 'total'",
 	"requests.exceptions.HTTPError: 503 Server Error: for url: https://example.com/a?b=c,d":        "requests.exceptions.HTTPError: 503 Server Error: for url: <*>",

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"maps"
@@ -42,6 +43,8 @@ type agent struct {
 	config   *config.Config            // the one that parts describes
 	parts    map[string]string
 
+	// startingSince has the processes that have not been ready yet.
+	startingSince         map[string]time.Time
 	partsSince            time.Time
 	predecessorsForgotten bool
 }
@@ -206,9 +209,14 @@ func (a *agent) report(ctx context.Context, force bool) {
 func (a *agent) observe() []processes.ProcessStatus {
 	statuses := a.service.Host().Manager().Status()
 	now := time.Now()
+	starting := map[string]time.Time{}
 	for _, s := range statuses {
 		a.blocks.of(s.Name).observe(s, now)
+		if s.State == processes.StateStarting {
+			starting[s.Name] = cmp.Or(a.startingSince[s.Name], now)
+		}
 	}
+	a.startingSince = starting
 	return statuses
 }
 

@@ -20,6 +20,8 @@ const (
 	maxTextBytes = 256
 )
 
+const maxStartTime = 30 * time.Second
+
 // describe returns the heartbeat of this host. The caller holds mu.
 func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	running := a.service.Host()
@@ -38,7 +40,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 	}
 	for _, s := range statuses {
 		h.Slots, h.Busy = h.Slots+s.Slots, h.Busy+s.Running
-		if s.Stuck > 0 || s.State == processes.StateRetrying || s.State == processes.StateFailed {
+		if s.Stuck > 0 || s.State == processes.StateRetrying || s.State == processes.StateFailed || a.failsToStart(s.Name) {
 			h.Health = HealthDegraded
 		}
 		for _, pid := range s.PIDs {
@@ -78,11 +80,19 @@ func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 		State: string(s.State), Ready: s.Ready, Reason: errtext.Cut(s.Reason, maxTextBytes),
 		Replicas: s.Replicas, Slots: s.Slots, Busy: s.Running, Held: &s.Held, Stuck: s.Stuck, Restarts: s.Restarts,
 		FleetPaused: s.Override.Paused, FleetConcurrency: s.Override.Concurrency, Pending: s.OverridePending,
+		FailsToStart: a.failsToStart(s.Name),
 	}
 	if configured := a.config.Process(s.Name); configured != nil { // nil while a removed process drains
 		p.Concurrency = configured.Concurrency
 	}
 	return p
+}
+
+// failsToStart reports whether a process has taken longer than maxStartTime, as it does if its workers
+// cannot load their code. The caller holds mu.
+func (a *agent) failsToStart(process string) bool {
+	since, starting := a.startingSince[process]
+	return starting && time.Since(since) >= maxStartTime
 }
 
 func secondsSince(t time.Time) float64 { return float64(max(time.Since(t).Milliseconds(), 0)) / 1000 }

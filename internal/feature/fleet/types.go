@@ -47,7 +47,7 @@ type HostStatus struct {
 	Name          string    `json:"name" doc:"The machine's host name."`
 	PID           int       `json:"pid"`
 	Version       string    `json:"version" doc:"Of the program; empty if unknown."`
-	Health        string    `json:"health" enum:"ok,degraded,stopping,lost" doc:"degraded: a process is retrying, has failed or has stuck handlers. lost: no heartbeat for 10 s; the other values are then the last known ones."`
+	Health        string    `json:"health" enum:"ok,degraded,stopping,lost" doc:"degraded: a process fails to start, is retrying, has failed or has stuck handlers. lost: no heartbeat for 10 s; the other values are then the last known ones."`
 	StartedAt     time.Time `json:"started_at" doc:"On the store's clock."`
 	SeenAt        time.Time `json:"seen_at" doc:"Time of the heartbeat, on the store's clock."`
 	UptimeSeconds float64   `json:"uptime_seconds"`
@@ -76,6 +76,7 @@ type HostProcess struct {
 	Stuck     int    `json:"stuck" doc:"Handlers that ignored their cancellation."`
 	Restarts  int64  `json:"restarts"`
 
+	FailsToStart   bool    `json:"fails_to_start,omitempty" doc:"Whether it has been starting for 30 s or more."`
 	BlockedSeconds float64 `json:"blocked_seconds,omitempty" doc:"For how long all slots have been busy while no job has finished, other than by a timeout."`
 	BlockedBy      string  `json:"blocked_by,omitempty" doc:"The commonest type among the jobs that have held those slots longest."`
 

@@ -38,7 +38,7 @@ type Deaths struct {
 	Jobs   int64     `json:"jobs"`
 }
 
-// Failure is one failed attempt. It has no part of a payload.
+// Failure is one failed attempt.
 type Failure struct {
 	JobID    string    `json:"job_id,omitempty"`
 	Workflow string    `json:"workflow,omitempty"`
@@ -49,6 +49,10 @@ type Failure struct {
 
 	// errText becomes Cause when the report is written, because most failures are replaced before that.
 	errText string
+	// payload is the start of the job's payload, whose values are removed from the cause.
+	payload []byte
+	// ranFor is the length of the attempt.
+	ranFor time.Duration
 }
 
 // DeadJobs returns the number of jobs that have died within DeathWindow.
@@ -77,10 +81,10 @@ func (f *Failures) addRetry(failure Failure) {
 	}
 }
 
-// isRepeated reports whether a job has failed too often for chance. With long delays, the fifth
+// isRepeated reports whether a job has failed too often for chance. With long runs or delays, the fifth
 // attempt would come too late.
 func (f Failure) isRepeated() bool {
-	return f.Attempt >= 5 || f.Attempt >= 2 && f.RetryAt.Sub(f.At) >= 5*time.Minute
+	return f.Attempt >= 5 || f.Attempt >= 2 && f.ranFor+f.RetryAt.Sub(f.At) >= 2*time.Minute
 }
 
 // merge adds the failures that another OS process has seen.

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -8,7 +9,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
@@ -84,7 +84,7 @@ func (r *reporter) add(jobType string, e *core.Event) {
 }
 
 func failureOf(e *core.Event) Failure {
-	failure := Failure{At: time.Now(), errText: e.ErrText}
+	failure := Failure{At: time.Now(), errText: e.ErrText, ranFor: e.Cost}
 	if len(e.IDs) > 0 {
 		failure.JobID = keptText(e.IDs[0])
 	}
@@ -93,6 +93,7 @@ func failureOf(e *core.Event) Failure {
 	}
 	failure.JobID = keptText(e.Job.ID)
 	failure.Attempt = e.Job.Attempt
+	failure.payload = bytes.Clone(e.Job.Payload[:min(len(e.Job.Payload), maxPayloadBytes)])
 	if workflow.IsStepID(e.Job.ID) {
 		failure.Workflow = keptText(e.Job.Meta.String("workflowId"))
 	}
@@ -175,7 +176,7 @@ func (r *reporter) write(ctx context.Context) error {
 		return err
 	}
 	for _, record := range next.Types {
-		record.eachFailure(func(f *Failure) { f.Cause = errtext.Cause(f.errText) })
+		record.eachFailure(func(f *Failure) { f.Cause = causeOf(f.errText, f.payload) })
 	}
 	return store.WriteReport(ctx, topic, r.owner, lifetime, next)
 }

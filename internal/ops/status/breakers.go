@@ -1,10 +1,12 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
@@ -38,7 +40,7 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		if n < 0 {
 			n = len(all)
 		}
-		problem := breakerProblem(all[:n])
+		problem := f.breakerProblem(all[:n])
 		if n == 1 {
 			state, _ := f.trackedState(ctx, all[0].Process, all[0].JobID)
 			if state != "" {
@@ -61,7 +63,7 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 }
 
 // breakerProblem describes the open breakers of one process. An outage comes before an operator's pause.
-func breakerProblem(open []breaker.Status) Problem {
+func (f *facts) breakerProblem(open []breaker.Status) Problem {
 	s := open[max(slices.IndexFunc(open, func(s breaker.Status) bool { return s.Cause != breaker.ByOperator }), 0)]
 	problem := Problem{
 		Severity: criticalIf(s.Cause == breaker.ByFailures), Subject: s.Process, Processes: []string{s.Process},
@@ -81,7 +83,7 @@ func breakerProblem(open []breaker.Status) Problem {
 		problem.Remedy = "close it when these jobs may run"
 	}
 	if s.Detail != "" {
-		problem.Message += ": " + describeDetail(s)
+		problem.Message += ": " + f.describeDetail(s)
 	}
 	if len(open) > 1 {
 		problem.Message += fmt.Sprintf(" (%s open too)", count(int64(len(open)-1), "other is", "others are"))
@@ -90,9 +92,24 @@ func breakerProblem(open []breaker.Status) Problem {
 }
 
 // describeDetail leaves out the values in a handler's error, which may come from a payload.
-func describeDetail(s breaker.Status) string {
-	if s.Cause == breaker.ByFailures {
-		return errtext.Cause(s.Detail)
+func (f *facts) describeDetail(s breaker.Status) string {
+	if s.Cause == breaker.ByOperator {
+		return shorten(s.Detail)
 	}
-	return shorten(s.Detail)
+	// The detail of a pause starts with its end and its job.
+	pause := fmt.Sprintf(" by job %q: ", s.JobID)
+	until, text, isPause := strings.Cut(s.Detail, pause)
+	if !isPause {
+		return f.breakerCause(s, s.Detail)
+	}
+	return shorten(until+pause) + " " + errtext.Cause(text)
+}
+
+// breakerCause returns the cause of the error with which a job has opened a breaker.
+func (f *facts) breakerCause(s breaker.Status, errText string) string {
+	jobType := ""
+	if s.By == "type" {
+		jobType = s.Key
+	}
+	return cmp.Or(f.recordedCause(s.Process, jobType, s.JobID), errtext.Cause(errText))
 }

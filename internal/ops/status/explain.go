@@ -91,13 +91,20 @@ func rootCause(err error) string {
 	if isNetwork || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return causeUnreachable
 	}
-	parts := strings.Split(host.Masked(err), ": ")
+	text := host.Masked(err)
+	if code := redisRefusal.FindString(text); code != "" {
+		return code
+	}
+	parts := strings.Split(text, ": ")
 	last := parts[len(parts)-1]
 	if networkError.MatchString(last) {
 		return causeUnreachable
 	}
 	return last
 }
+
+// redisRefusal matches the errors that concern a whole Redis. The rest of their text names a script.
+var redisRefusal = regexp.MustCompile(`\b(READONLY|MISCONF|LOADING|CLUSTERDOWN|MASTERDOWN|NOAUTH|WRONGPASS)\b`)
 
 // networkError matches the errors that a client has passed on only as text.
 var networkError = regexp.MustCompile(`connection (refused|reset)|broken pipe|timeout|deadline exceeded|no (reply|answer)|not answer|no such host|EOF`)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
@@ -154,7 +154,7 @@ func failingJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 // describeFailing returns no message if the retries of a type are harmless.
 func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, rate string) (message string, example outcome.Failure) {
 	subject := fmt.Sprintf("type %s in process %s", strconv.Quote(record.Type), record.Process)
-	if rate != "" && len(record.Retried) > 0 {
+	if rate != "" && len(record.Retried) > 0 && !f.hasRecovered(ctx, record) {
 		return fmt.Sprintf("jobs of %s are failing, in %s", subject, rate), record.Retried[0]
 	}
 	for _, job := range record.Repeated {
@@ -163,6 +163,36 @@ func (f *facts) describeFailing(ctx context.Context, record *outcome.Failures, r
 		}
 	}
 	return "", outcome.Failure{}
+}
+
+// hasRecovered reports whether a type has not failed for a minute, and the job that failed last has succeeded.
+func (f *facts) hasRecovered(ctx context.Context, record *outcome.Failures) bool {
+	latest := record.Retried[0]
+	if time.Since(latest.At) < time.Minute {
+		return false
+	}
+	state, _ := f.trackedState(ctx, record.Process, latest.JobID)
+	return state == tracking.StateComplete
+}
+
+// recordedCause returns the cause of a job's failure, or else that of the latest one of its type. Unlike
+// a cause that is derived from the error alone, it has no text of the payload. It is "" if there is none.
+func (f *facts) recordedCause(process, jobType, jobID string) (cause string) {
+	all, _ := f.failures() // The checks of failures report the error.
+	for _, record := range all {
+		if record.Process != process {
+			continue
+		}
+		for _, job := range slices.Concat(record.Dead, record.Retried, record.Repeated) {
+			if job.JobID == jobID && jobID != "" {
+				return job.Cause
+			}
+			if record.Type == jobType && cause == "" {
+				cause = job.Cause
+			}
+		}
+	}
+	return cause
 }
 
 // isStillFailing asks tracking. Without it, a job counts until its retry would have failed again.
@@ -194,7 +224,8 @@ func (f *facts) explainsFailures(record *outcome.Failures, cause string) bool {
 	}
 	breakers, _ := f.breakers()
 	for _, b := range breakers {
-		if b.Process == record.Process && errtext.Cause(b.Detail) == cause {
+		isOfType := b.Cause == breaker.ByFailures && b.By == "type" && b.Key == record.Type
+		if b.Process == record.Process && (isOfType || f.breakerCause(b, b.Detail) == cause) {
 			return true
 		}
 	}

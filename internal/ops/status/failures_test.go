@@ -180,3 +180,39 @@ func TestOneServerIsOneProblemUnlessTheCausesDiffer(t *testing.T) {
 		t.Errorf("the broker's problem is %+v", last)
 	}
 }
+
+func TestFailureRateEndsAMinuteAfterTheRecovery(t *testing.T) {
+	onSite(t, twoProcesses+withState+withTracking+longRetries, func(_ *testing.T, s *site) {
+		down := errors.New("HTTP 503")
+		s.startFailing(map[string]error{"a": down, "b": down, "c": down, "d": down})
+		s.publishIDs("a", "b", "c", "d")
+		s.contains(s.expect("warning jobs_failing report").Problems[0].Message, "12 of the last 12 attempts")
+		s.dying.Store(false)
+		sim.Advance(30 * time.Second)
+		s.expect("warning jobs_failing report")
+		sim.Advance(30 * time.Second)
+		s.expect()
+	})
+}
+
+func TestJobThatTimesOutTwiceKeepsFailing(t *testing.T) {
+	onSite(t, twoProcesses+withState+longRetries, func(_ *testing.T, s *site) {
+		s.start()
+		s.publish("report", "endless", 1, 0)
+		sim.Advance(3 * time.Minute)
+		s.expect()
+		sim.Advance(70 * time.Second)
+		s.contains(s.expect("warning jobs_failing report").Problems[0].Message, "2 times so far")
+	})
+}
+
+func TestQueueOfAnotherProjectIsNotUnknown(t *testing.T) {
+	t.Parallel()
+	f := &facts{config: &config.Config{Processes: []*config.Process{{}}}}
+	f.config.Processes[0].Queue = "consumer-shop-1a2b"
+	for queue, want := range map[string]bool{"consumer-blog-9f8e": true, "consumer-shop-1a2b-mail": false, "ordrs": false} {
+		if got := f.isOfAnotherProject(queue); got != want {
+			t.Errorf("%s: got %t", queue, got)
+		}
+	}
+}

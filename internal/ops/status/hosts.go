@@ -67,7 +67,7 @@ func troubleOf(p fleet.HostProcess) string {
 		return shorten(p.Reason)
 	case p.Stuck > 0:
 		return count(int64(p.Stuck), "handler is", "handlers are") + " stuck"
-	case p.State == string(processes.StateRetrying):
+	case p.State == string(processes.StateRetrying), p.FailsToStart:
 		return shorten(p.Reason)
 	}
 	return ""
@@ -159,4 +159,22 @@ func hasLasted(overview fleet.Overview, difference fleet.Warning) bool {
 		}
 	}
 	return inMinority && inMajority
+}
+
+// hasOnlyFailingHosts reports whether live hosts have a process, but it is in trouble and not ready on each.
+func (f *facts) hasOnlyFailingHosts(process string) bool {
+	overview, _ := f.hosts()
+	failing := false
+	for _, h := range overview.Hosts {
+		for _, p := range h.Processes {
+			if p.Process != process || h.Health == fleet.HealthLost {
+				continue
+			}
+			if p.Ready || troubleOf(p) == "" {
+				return false
+			}
+			failing = true
+		}
+	}
+	return failing
 }

@@ -175,8 +175,9 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		if orZero(q.Ready) == 0 && !q.isHeldBack() || limit == 0 {
 			continue
 		}
+		cannotWork := f.hasOnlyFailingHosts(q.Process)
 		waitsForStore := q.config.NeedsState() && f.stateStore().down != nil
-		if unserved[q.Process] || resume[q.Process] != "" || waitsForStore || f.explainsBacklog(q) {
+		if unserved[q.Process] || resume[q.Process] != "" || waitsForStore || cannotWork || f.explainsBacklog(q) {
 			problems = append(problems, Problem{Subject: q.Process, hidden: true})
 			continue
 		}

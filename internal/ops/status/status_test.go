@@ -317,3 +317,26 @@ func anyJobSucceeds(s *site) *core.Registry {
 	s.must(registry.Handle("*", func(context.Context, *core.Job) error { return nil }))
 	return registry
 }
+
+// brokenPool has workers that cannot load their code.
+type brokenPool struct{ sim.Pool }
+
+func (brokenPool) Attach(report func(error)) (detach func()) {
+	report(errors.New("SyntaxError: invalid syntax"))
+	return func() {}
+}
+
+func TestProcessThatNeverGetsReadyIsFailing(t *testing.T) {
+	onSite(t, twoProcesses+withState, func(_ *testing.T, s *site) {
+		registry := core.NewRegistry()
+		s.must(registry.HandlePool("*", brokenPool{sim.NewPool(1, nil)}))
+		s.Start(sim.Program{Registry: registry, Processes: []string{"mail"}})
+		s.publish("mail", "quick", 1, 0)
+		sim.Advance(20 * time.Second)
+		s.expect()
+		sim.Advance(15 * time.Second)
+		s.contains(s.expect("critical process_failing mail").Problems[0].Message, "SyntaxError")
+		sim.Advance(10 * time.Minute)
+		s.expect("critical process_failing mail")
+	})
+}

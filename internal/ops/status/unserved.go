@@ -2,8 +2,11 @@ package status
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops"
 )
 
@@ -16,7 +19,8 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 	defer cancel()
 	queues, err := ops.UnservedQueues(ctx, f.service)
 	for _, q := range queues {
-		if q.OldestSeconds != nil && seconds(*q.OldestSeconds) < restartTime {
+		isRecent := q.OldestSeconds != nil && seconds(*q.OldestSeconds) < restartTime
+		if isRecent || f.isOfAnotherProject(q.Queue) {
 			continue
 		}
 		problems = append(problems, Problem{
@@ -29,4 +33,10 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 		})
 	}
 	return problems, err
+}
+
+// isOfAnotherProject reports whether init has named a queue for another project, whose own status covers it.
+func (f *facts) isOfAnotherProject(queue string) bool {
+	extendsOwn := slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool { return strings.HasPrefix(queue, p.Queue) })
+	return strings.HasPrefix(queue, config.ProjectPrefix) && !extendsOwn
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,10 +129,7 @@ func (f *facts) explainWorkflow(ctx context.Context, workflows *workflow.Workflo
 		found, err := workflows.Steps(ctx, status.ID, workflow.StepQuery{Name: status.FailedStep})
 		if err == nil && len(found.Steps) == 1 {
 			step := found.Steps[0]
-			cause = errtext.Cause(step.Error)
-			if cause == "" {
-				cause = step.Reason
-			}
+			cause = cmp.Or(f.recordedCause(step.Process, "", step.JobID), errtext.Cause(step.Error), step.Reason)
 			return fmt.Sprintf("in step %s of type %s: %s", strconv.Quote(step.Name), strconv.Quote(step.Type), cause), []string{step.Process}
 		}
 	}
