@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime/metrics"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/errtext"
@@ -77,7 +78,7 @@ func longestJobs(m *processes.Manager, s processes.ProcessStatus) (jobs []HostJo
 func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 	p := HostProcess{
 		Process: s.Name, Transport: s.Transport, Queue: s.Queue,
-		State: string(s.State), Ready: s.Ready, Reason: errtext.Cut(s.Reason, maxTextBytes),
+		State: string(s.State), Ready: s.Ready, Reason: shortReason(s.Reason),
 		Replicas: s.Replicas, Slots: s.Slots, Busy: s.Running, Held: &s.Held, Stuck: s.Stuck, Restarts: s.Restarts,
 		FleetPaused: s.Override.Paused, FleetConcurrency: s.Override.Concurrency, Pending: s.OverridePending,
 		FailsToStart: a.failsToStart(s.Name),
@@ -86,6 +87,14 @@ func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 		p.Concurrency = configured.Concurrency
 	}
 	return p
+}
+
+// shortReason drops the stack frames of a long reason, because a cut would drop the error between them.
+func shortReason(reason string) string {
+	if len(reason) > maxTextBytes && strings.Contains(reason, "\n") {
+		reason = errtext.Cause(reason)
+	}
+	return errtext.Cut(reason, maxTextBytes)
 }
 
 // failsToStart reports whether a process has taken longer than maxStartTime, as it does if its workers

@@ -84,7 +84,11 @@ func WithoutWorker(s *host.Service, overview Overview) (names []string, certain 
 		certain = certain && (h.Health == HealthLost || h.listsAllProcesses())
 		for _, p := range h.Processes {
 			works := h.Health != HealthLost && p.works()
-			working[p.Process] = working[p.Process] || works
+			// Another project on the same store may have a process of this name, on a queue of its own.
+			own := cfg.Process(p.Process)
+			if own == nil || own.Queue == p.Queue {
+				working[p.Process] = working[p.Process] || works
+			}
 			if works {
 				served[queue{p.Transport, p.Queue}] = true
 			}

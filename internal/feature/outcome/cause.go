@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -17,16 +18,37 @@ const (
 	maxPayloadBytes = 16 << 10
 	// minValueBytes leaves short values alone, which are likely to be ordinary words of the error.
 	minValueBytes = 4
+	// maxNameBytes is the longest value whose single words are removed too. A longer one is prose, whose
+	// words any error may have.
+	maxNameBytes = 100
+	// minFragmentBytes is the shortest word that counts as a part of a value, such as the start of a token.
+	minFragmentBytes = 8
+
+	// standIn replaces a value. It is a number, because errtext.Cause replaces numbers.
+	standIn = "1000000"
 )
+
+var word = regexp.MustCompile(`[\pL\pN_]+`)
 
 // causeOf is errtext.Cause without the texts of the job's payload. Cause alone keeps a value that looks
 // like a word or a name, and a problem's message goes to a chat.
 func causeOf(errText string, payload []byte) string {
-	// A number stands in for each value, because Cause replaces numbers.
-	const standIn = "1000000"
+	var words []string
 	for _, value := range textsOf(payload) {
 		errText = replaceWords(errText, value, standIn)
+		if len(value) <= maxNameBytes {
+			words = append(words, word.FindAllString(strings.ToLower(value), -1)...)
+		}
 	}
+	errText = word.ReplaceAllStringFunc(errText, func(found string) string {
+		lower := strings.ToLower(found)
+		isWord := len(lower) >= minValueBytes && slices.Contains(words, lower)
+		isFragment := len(lower) >= minFragmentBytes && slices.ContainsFunc(words, func(w string) bool { return strings.Contains(w, lower) })
+		if isWord || isFragment {
+			return standIn
+		}
+		return found
+	})
 	return errtext.Cause(errText)
 }
 

@@ -340,3 +340,12 @@ func TestProcessThatNeverGetsReadyIsFailing(t *testing.T) {
 		s.expect("critical process_failing mail")
 	})
 }
+
+func TestHostOfAnotherProjectWithTheSameProcessNameIsNoWorker(t *testing.T) {
+	onSite(t, twoProcesses+withState, func(_ *testing.T, s *site) {
+		s.Config = strings.Replace(s.Config, "queue: mail", "queue: theirs", 1)
+		s.start()
+		s.publish("mail", "quick", 3, 0)
+		s.expect("critical no_worker mail")
+	})
+}
