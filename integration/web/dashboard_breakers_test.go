@@ -32,7 +32,8 @@ func (b browser) testBreakers(t *testing.T) {
 	p.do(chromedp.EmulateViewport(390, 844))
 	p.audit("breakers-phone")
 	p.visit("")
-	p.see(".problems .alert", "HTTP 503")
+	// This job's error is a text of its payload, which a problem leaves out.
+	p.see(".problems .alert", `The circuit breaker of process play for "sms" has been open`)
 	p.audit("breakers-overview-phone")
 	s.awaitState("held", "inactive")
 
