@@ -23,7 +23,7 @@ type Driver struct {
 	options Options
 	pool    *broker.Pool
 	idle    *idleQueues
-	finders sync.Map // *queueFinder by key prefix
+	finders *sync.Map // *queueFinder by key prefix
 
 	riskInterval time.Duration
 	evictionOnce sync.Once
@@ -54,6 +54,7 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	return &Driver{
 		options: options, pool: broker.NewPool(e, options.Pool, options.TLS),
 		idle: &idleQueues{queues: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
+		finders: new(sync.Map),
 	}, nil
 }
 
