@@ -103,7 +103,8 @@ func TestATokenForSomeTypesReachesNoOther(t *testing.T) {
 		}
 	}
 	orders.call("GET /api/v1/jobs/other-dead/wait", "", 404)
-	orders.call("GET /kue/job/2", "", 404)
+	other := decode[struct{ Seq int64 }](t, s.call("GET /api/v1/jobs/other-dead", "", 200))
+	orders.call(fmt.Sprint("GET /kue/job/", other.Seq), "", 404)
 	orders.call("DELETE /kue/job/other-late", "", 404)
 	orders.call("POST /api/v1/job-actions/cancel", `{"all":true}`, 403)
 
