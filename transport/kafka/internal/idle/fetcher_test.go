@@ -111,6 +111,23 @@ func (f *fixture) cover(positions ...cluster.Position) member {
 	return m
 }
 
+// coverAfterFailure is cover that watches again if the watch ends, as a member does. The client
+// reports a read error before it discards the connection, so the next requests can still be sent on it.
+func (f *fixture) coverAfterFailure(position cluster.Position) member {
+	f.Helper()
+	deadline := time.After(timeout)
+	for {
+		m := f.watch(position)
+		select {
+		case <-m.covered:
+			return m
+		case <-m.ended:
+		case <-deadline:
+			f.Fatal("no watch was covered")
+		}
+	}
+}
+
 func (f *fixture) await(event chan struct{}, what string) {
 	f.Helper()
 	select {
@@ -279,7 +296,7 @@ func TestFailedRequestEndsAllWatchesOfItsBroker(t *testing.T) {
 			f.await(first.ended, "ended")
 			f.await(second.ended, "ended")
 			recovered.Store(true)
-			again := f.cover(f.at("a", 0, 0))
+			again := f.coverAfterFailure(f.at("a", 0, 0))
 			f.produce("a", 0, "one")
 			f.expect(again, "one")
 		})
