@@ -33,6 +33,7 @@ type (
 	//	MemoryBytes   int64    // Resident memory, including the children of isolation: os.
 	//	Config        string   // Fingerprint of the config, without secrets and per-host settings.
 	//	ConfigSeconds *float64 // For how long it has had that config. Absent for a host of release 0.4.0 or earlier.
+	//	ReloadError   string   // Why its latest reload was refused.
 	//	Slots         int      // Sum over the processes.
 	//	Busy          int      // Sum over the processes.
 	//	Processes     []HostProcess

@@ -244,8 +244,17 @@ var incidents = []incident{
 			config := strings.Replace(s.Config, "queue: drifted,", "queue: drifted, concurrency: 3,", 1)
 			return s.startWith(config, "drifted").Stop
 		},
-		id: "config_differs", says: []string{"processes.drifted"},
+		id: "config_differs:hosts", says: []string{"processes.drifted"},
 		threshold: 10 * time.Minute,
+	},
+	{
+		process: process{name: "outdated", spare: true},
+		begin: func(s *site) func() {
+			running := s.start("outdated").Service.Host()
+			running.NoteReload(errors.New(`unknown key "concurency"`))
+			return func() { running.NoteReload(nil) }
+		},
+		id: "config_differs:reload", says: []string{"1 host has refused a reload", `unknown key "concurency"`},
 	},
 	{
 		process: process{name: "untracked"}, interval: 5 * time.Second,

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
@@ -37,10 +38,20 @@ func TestStatusWithoutAStoreAsksTheHost(t *testing.T) {
 	expectStatus(l, "", 1, "critical", "cannot reach a host at "+address, "run: worker run --all")
 
 	cli := e2e.CLI{Lab: l, Binary: e2e.Worker}
-	cli.Work()
+	worker := cli.Work()
 	e2e.AwaitReadiness(t, address, http.StatusOK, patience)
 	const otherHosts = "--ignore=host_lost,process_failing,config_differs"
 	expectStatus(l, otherHosts, 0, "No problems.")
+
+	valid := l.ReadConfig()
+	l.Configure(valid + "proceses: {}\n")
+	worker.Signal(syscall.SIGHUP)
+	e2e.Eventually(t, patience, "the reload is refused", func() bool { return len(worker.Entries("config.refused")) == 1 })
+	l.Configure(valid)
+	expectStatus(l, "", 1, "1 host has refused a reload", "proceses")
+	worker.Signal(syscall.SIGHUP)
+	expectStatus(l, "", 3, "No problem was found")
+
 	cli.Command("pause", "--process=play")
 	cli.Publish()
 	expectStatus(l, otherHosts, 1, "process play is paused on all hosts, with 1 ready job", "run: worker resume --process=play")

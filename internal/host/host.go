@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -37,6 +38,8 @@ type Host struct {
 	pools     workerPools
 	restarts  map[string]int // by process: reloads that must restart it to load new worker code
 	reroutes  int            // reloads that gave a process another queue or broker
+
+	reloadError atomic.Pointer[string]
 }
 
 // NewHost prepares to run the given processes. A Service has at most one Host.

@@ -79,6 +79,24 @@ func (r *Reload) Apply() (processes.Changes, error) {
 	return changes, nil
 }
 
+// NoteReload records the result of a reload, for the status check.
+func (h *Host) NoteReload(err error) {
+	if err == nil {
+		h.reloadError.Store(nil)
+		return
+	}
+	h.reloadError.Store(new(Masked(err)))
+}
+
+// ReloadError says why the latest reload was refused, or returns "".
+func (h *Host) ReloadError() string {
+	text := h.reloadError.Load()
+	if text == nil {
+		return ""
+	}
+	return *text
+}
+
 // rerouted reports whether a process of a has another queue or broker in b.
 func rerouted(a, b *config.Config) bool {
 	return slices.ContainsFunc(a.Processes, func(old *config.Process) bool {

@@ -16,7 +16,12 @@ func (h *hostRunner) reloadOnSignal(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-h.program.reload:
-			if err := h.reload(ctx); err != nil && ctx.Err() == nil {
+			err := h.reload(ctx)
+			if ctx.Err() != nil {
+				return
+			}
+			h.service.Host().NoteReload(err)
+			if err != nil {
 				h.logRejected(err)
 			}
 		}

@@ -54,6 +54,7 @@ type HostStatus struct {
 	MemoryBytes   int64     `json:"memory_bytes" doc:"Resident memory, including the children of isolation: os."`
 	Config        string    `json:"config" doc:"Fingerprint of the config, without secrets and per-host settings."`
 	ConfigSeconds *float64  `json:"config_seconds,omitempty" doc:"For how long it has had that config. Absent for a host of release 0.4.0 or earlier."`
+	ReloadError   string    `json:"reload_error,omitempty" doc:"Why its latest reload was refused."`
 	Slots         int       `json:"slots" doc:"Sum over the processes."`
 	Busy          int       `json:"busy" doc:"Sum over the processes."`
 
