@@ -12,6 +12,8 @@ const (
 	CodeNoPermission = "42501"
 	CodeNoTable      = "42P01"
 	CodeDiskFull     = "53100"
+
+	CodeTooManyConnections = "53300"
 )
 
 const migrateAdvice = "create the tables with `consumer db migrate`"
@@ -41,13 +43,24 @@ func NeedsOperator(err error) bool {
 	return false
 }
 
-// Explain adds the remedy to an error of the server. Explain of nil is nil.
-func Explain(err error) error {
+// Remedy says how to end an error of the server, or returns "".
+func Remedy(err error) string {
 	switch Code(err) {
 	case CodeNoTable, CodeNoSchema:
-		return fmt.Errorf("%w: %s", err, migrateAdvice)
+		return migrateAdvice
 	case CodeReadOnly:
-		return fmt.Errorf("%w: connect to the primary server, and check default_transaction_read_only", err)
+		return "connect to the primary server, and check default_transaction_read_only"
+	case CodeTooManyConnections:
+		return "close other connections, or raise max_connections or the role's CONNECTION LIMIT"
 	}
-	return err
+	return ""
+}
+
+// Explain adds the remedy to an error of the server. Explain of nil is nil.
+func Explain(err error) error {
+	remedy := Remedy(err)
+	if remedy == "" {
+		return err
+	}
+	return fmt.Errorf("%w: %s", err, remedy)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -45,7 +46,7 @@ func brokersDown(_ context.Context, f *facts) (problems []Problem, unknown error
 		problem := Problem{
 			Severity: Critical, Subject: b.name, Processes: namesOf(failed),
 			Message: fmt.Sprintf("the broker of transport %s is unavailable: %s", b.name, describe(first.Err)),
-			Remedy:  "start or unblock the server, or correct its address or permissions",
+			Remedy:  cmp.Or(pgsql.Remedy(first.Err), "start or unblock the server, or correct its address or permissions"),
 			Page:    page("processes"), Command: command("doctor", "--process="+first.Process),
 		}
 		if b.isDown() {

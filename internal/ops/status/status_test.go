@@ -349,3 +349,18 @@ func TestHostOfAnotherProjectWithTheSameProcessNameIsNoWorker(t *testing.T) {
 		s.expect("critical no_worker mail")
 	})
 }
+
+// serverError is an error of PostgreSQL with that SQLSTATE.
+type serverError string
+
+func (e serverError) Error() string    { return "SQLSTATE " + string(e) }
+func (e serverError) SQLState() string { return string(e) }
+
+func TestRemedyFitsTheErrorOfPostgreSQL(t *testing.T) {
+	onSite(t, twoProcesses+withState, func(_ *testing.T, s *site) {
+		for code, remedy := range map[serverError]string{"53300": "CONNECTION LIMIT", "42P01": "consumer db migrate"} {
+			s.broker.inspect = func(context.Context, core.Binding, *core.QueueStats) error { return code }
+			s.contains(Check(s.t.Context(), s.operator, nil).Problems[0].Remedy, remedy)
+		}
+	})
+}

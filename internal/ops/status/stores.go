@@ -124,7 +124,8 @@ func storesDown(_ context.Context, f *facts) (problems []Problem, unknown error)
 			problems = append(problems, Problem{
 				Severity: Critical, Subject: store.subject,
 				Message: fmt.Sprintf("%s is down, so %s: %s", store.title, store.effect, describe(store.down)),
-				Remedy:  "start the server, or correct its address or permissions", Page: page("processes"), Command: command("doctor"),
+				Remedy:  cmp.Or(pgsql.Remedy(store.down), "start the server, or correct its address or permissions"),
+				Page:    page("processes"), Command: command("doctor"),
 				outage: outage{user: store.title, server: store.server, cause: rootCause(store.down)},
 			})
 		}
