@@ -53,6 +53,9 @@ func initProject(t *testing.T, flags ...string) *project {
 	if len(p.terminals) != 2 {
 		t.Fatalf("want the commands of two terminals:\n%s", output)
 	}
+	if !strings.Contains(output, "dashboard is at http://"+p.address+".") {
+		t.Errorf("want the dashboard's address %s:\n%s", p.address, output)
+	}
 	p.Dir = filepath.Join(p.Dir, name)
 	p.ConfigFile = filepath.Join(p.Dir, "consumer.yaml")
 	return p

@@ -28,6 +28,8 @@ type Options struct {
 	// Checkout is a clone of consumer for go.mod to point to. The default is the clone
 	// that this program was built from, or else the one that it runs in.
 	Checkout string
+	// Listen is the value of CONSUMER_LISTEN, which the config prefers to its own admin address.
+	Listen string
 }
 
 func (o Options) broker() Broker {

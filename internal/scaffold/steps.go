@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -41,7 +42,7 @@ func NextSteps(program, dir string, opts Options, result Result) string {
 	}
 	fmt.Fprintf(&text, "Start the worker:\n\n  %s\n\n", strings.Join(first, "\n  "))
 	fmt.Fprintf(&text, "Then, in a second terminal:\n\n  %s\n\n", strings.Join(second, "\n  "))
-	text.WriteString("The dashboard is at http://127.0.0.1:9090.\n")
+	fmt.Fprintf(&text, "The dashboard is at http://%s.\n", cmp.Or(opts.Listen, "127.0.0.1:9090"))
 	fmt.Fprintf(&text, "To try it without any server, use `%s run --all --embedded` and publish on the dashboard's Jobs page.\n", program)
 	return text.String()
 }

@@ -43,6 +43,7 @@ gets a name of its own. Existing files are never overwritten.`,
 				return err
 			}
 			opts.Broker = broker
+			opts.Listen, _ = p.lookupEnv("CONSUMER_LISTEN")
 			dir := cmp.Or(cmd.Flags().Arg(0), ".")
 			result, err := scaffold.Write(dir, opts)
 			for _, name := range result.Created {
