@@ -21,6 +21,7 @@ import (
 // featureSet is a consumer.Worker with some features on. Its stores are on the broker's Redis.
 type featureSet struct {
 	tracked              bool
+	notifying            bool
 	stateless, debounced bool
 	steps                bool // each batch of jobs is a workflow
 	queue                consumer.QueueConfig
@@ -41,6 +42,10 @@ func (f featureSet) open(addr string, w worker) (core.Driver, []consumer.Option,
 		broker = struct{ core.Driver }{broker} // a Redis driver would also be the state store
 	} else {
 		options = append(options, consumer.WithState(store, ""))
+	}
+	if f.notifying {
+		// A healthy worker posts nothing, so no server listens there.
+		options = append(options, consumer.WithNotify("http://127.0.0.1:1/"))
 	}
 	rdb := store.NewClient()
 	if f.tracked {

@@ -12,12 +12,13 @@ func featuresFamily() family {
 		idempotent, limited, all, throttled = "idempotency", "rate limit", "all three", "throttled"
 		stateless, debounced, steps, mapped = "no state store", "debounce", "workflow", "mapping"
 		guarded, keyed, concurrent          = "breaker", "concurrency limit", "enqueue 1, 32 callers"
+		notifying                           = "notify"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
-	drained := []string{stateless, plainWorker, guarded, mapped, trackedWorker, debounced, steps, idempotent, limited, keyed, all}
+	drained := []string{stateless, plainWorker, notifying, guarded, mapped, trackedWorker, debounced, steps, idempotent, limited, keyed, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
 	}
@@ -29,6 +30,7 @@ func featuresFamily() family {
 		contenders: []contender{
 			featureSet{stateless: true}.contender(stateless, "the plain worker without a state store"),
 			featureSet{}.contender(plainWorker, "consumer.Worker with metrics, logs and a state store that no job uses"),
+			featureSet{notifying: true}.contender(notifying, "with a webhook, for which it checks the status"),
 			featureSet{queue: consumer.QueueConfig{Mapping: eventMapping()}}.contender(mapped, "on another program's messages"),
 			featureSet{queue: consumer.QueueConfig{CircuitBreaker: &consumer.CircuitBreaker{By: "meta.tenantId"}}}.contender(guarded, "with a closed breaker for each tenant"),
 			featureSet{debounced: true}.contender(debounced, "with a debounce key for each job"),
