@@ -132,7 +132,7 @@ type edit struct {
 	events   []storage.Event
 	worked   time.Duration
 
-	// These change the index of stale messages for publishes that the record no longer lists.
+	// These change the index of stale messages for publishes that were dropped from the record.
 	forgottenStale []publish
 	goneStale      []storage.StaleMessage
 }

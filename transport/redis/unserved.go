@@ -71,8 +71,9 @@ type queueFinder struct {
 	prefix string
 	turn   chan struct{} // holds a value during a call, and so guards the other fields
 
-	cursors   map[*goredis.Client]uint64 // of the nodes that this pass has yet to finish
-	pages     int                        // read in this pass
+	// cursors has the SCAN position of each node that this pass has yet to finish.
+	cursors   map[*goredis.Client]uint64
+	pages     int // read in this pass
 	restUntil time.Time
 	refused   bool              // the latest pass could not use SCAN
 	pending   []keyspace.Naming // seen in this pass, and not yet examined
