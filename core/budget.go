@@ -24,6 +24,8 @@ const (
 	// spareBytes limits the jobs that no slot needs yet: those that are prefetched, those that wait
 	// for a commit, and the backlog of all lanes.
 	spareBytes = 16 << 20
+	// completionBacklog keeps the stores busy with one batch while the next fills. More would only take memory.
+	completionBacklog = 2 * maxSettleBatch
 )
 
 // basePrefetch is the prefetch limit for all but very fast jobs.
@@ -57,6 +59,8 @@ type engineLoad struct {
 	queued      int           // jobs and batches that wait for a slot
 	requeuing   bool          // ordered jobs are on their way back to the broker
 	uncommitted int           // jobs whose Stage.Commit has failed
+	staged      bool          // decisions go through the stages
+	completing  int           // decisions that wait for them
 	waits       waitLoad
 	batches     batchLoad
 }
@@ -186,7 +190,11 @@ func (l fetchLimits) room(load engineLoad, window, replaced int) int {
 		window += replaced
 	}
 	// Fetch half a window at a time, so that fetching overlaps with running and settling.
-	return min(window-load.inFlight, max(load.slots, window/2))
+	room := min(window-load.inFlight, max(load.slots, window/2))
+	if load.staged && l.bulkSize == 0 {
+		return min(room, completionBacklog-load.completing)
+	}
+	return room
 }
 
 // roundUp returns a size above n that doubles from step up to limit, or 0 for n = 0. Changing a

@@ -71,6 +71,18 @@ func TestRoomForTheNextReceive(t *testing.T) {
 	}
 }
 
+func TestFetchingWaitsForTheStores(t *testing.T) {
+	t.Parallel()
+	limits := fetchLimits{prefetch: defaultPrefetch(2000)}
+	for completing, want := range map[int]int{0: 1024, 1000: 24, 1024: 0} {
+		load := engineLoad{slots: 2000, cost: time.Microsecond, inFlight: completing, staged: true, completing: completing}
+		got := planFetch(limits, load).room
+		if got != want {
+			t.Errorf("%d jobs wait for their records: room for %d, want %d", completing, got, want)
+		}
+	}
+}
+
 func TestLanesDivideTheMemoryOfLargeJobs(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ size, lanes, runnable, total int }{

@@ -28,6 +28,7 @@ type completer struct {
 	woken       chan struct{} // capacity 1
 	used        atomic.Bool   // a stage has applied to a decided job
 	uncommitted atomic.Int64  // len(held)
+	backlog     atomic.Int64  // the pending tasks, and those of the batch in progress
 	held        []*task       // their Commit has failed; owned by run
 
 	mu      sync.Mutex
@@ -50,6 +51,7 @@ func (c *completer) add(tasks []*task) bool {
 		}
 		c.used.Store(true)
 	}
+	c.backlog.Add(int64(len(tasks)))
 	c.mu.Lock()
 	c.pending = append(c.pending, tasks...)
 	c.mu.Unlock()
@@ -98,6 +100,7 @@ func (c *completer) completePending() {
 func (c *completer) completeHeld() {
 	tasks := c.held
 	c.held = nil
+	c.backlog.Add(int64(len(tasks)))
 	c.completeAll(tasks)
 	if len(c.held) == 0 {
 		c.report(nil)
@@ -106,9 +109,11 @@ func (c *completer) completeHeld() {
 
 func (c *completer) completeAll(tasks []*task) {
 	for batch := range slices.Chunk(tasks, maxSettleBatch) {
+		size := len(batch)
 		batch = c.commit(batch)
 		c.complete(batch)
 		batch = c.commit(batch) // a stage can learn of a cancellation while it writes the outcome
+		c.backlog.Add(-int64(size))
 		c.settle(batch)
 	}
 }

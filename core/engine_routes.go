@@ -238,6 +238,8 @@ func (e *Engine) budget() fetchBudget {
 		lanes:       int(e.lanes.count.Load()),
 		queued:      int(e.runner.queue.length.Load()),
 		uncommitted: int(e.completer.uncommitted.Load()),
+		staged:      e.completer.used.Load(),
+		completing:  int(e.completer.backlog.Load()),
 		waits:       *e.admitter.load.Load(),
 		batches:     *e.batcher.load.Load(),
 	})
