@@ -100,6 +100,7 @@ func TestCommandLines(t *testing.T) {
 		"publish of no JSON":               {config: twoProcesses, args: []string{"publish", "--process=orders", "--type=x", "--payload={"}, code: 2, stderr: []string{"--payload"}},
 		"publish of an empty payload":      {config: twoProcesses, args: []string{"publish", "--process=orders", "--type=x", "--payload="}, code: 2, stderr: []string{"--payload"}},
 		"publish of bad meta":              {config: twoProcesses, args: []string{"publish", "--process=orders", "--type=x", "--meta=k"}, code: 2, stderr: []string{"k=v"}},
+		"publish of meta that is no text":  {config: twoProcesses, args: []string{"publish", "--process=orders", "--type=x", "--meta=uniqueKey=\xff"}, code: 2, stderr: []string{"UTF-8"}},
 		"publish with a deadline in words": {config: twoProcesses, args: []string{"publish", "--process=orders", "--type=x", "--meta=deadline=tomorrow"}, code: 2, stderr: []string{"deadline", "milliseconds"}},
 		"publish with a broken backoff":    {config: twoProcesses, args: []string{"publish", "--process=orders", "--type=x", "--meta=backoff={"}, code: 2, stderr: []string{"backoff", "fixed"}},
 		"publish none":                     {config: twoProcesses, args: []string{"publish", "--process=orders", "--type=x", "--count=0"}, code: 2, stderr: []string{"--count"}},

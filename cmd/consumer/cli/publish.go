@@ -9,6 +9,7 @@ import (
 	"iter"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -162,6 +163,9 @@ func (f publishFlags) job() (*core.Job, error) {
 		key, value, ok := strings.Cut(kv, "=")
 		if !ok || key == "" {
 			return nil, usageErrorf("--meta=%q is not k=v", kv)
+		}
+		if !utf8.ValidString(kv) {
+			return nil, usageErrorf("--meta=%q is not UTF-8", kv)
 		}
 		if err := jobrequest.SetMeta(job, key, metaValue(key, value)); err != nil {
 			return nil, usageErrorf("--meta %s=%s: %w", key, value, err)
