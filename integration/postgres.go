@@ -3,7 +3,7 @@ package integration
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
@@ -30,7 +30,7 @@ func postgresVersion(ctx context.Context, url string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer db.Pool().Close()
+	defer db.Close()
 	var version string
 	err = db.Pool().QueryRow(ctx, "SHOW server_version").Scan(&version)
 	return "PostgreSQL " + version, err
@@ -42,7 +42,7 @@ func migratePostgres(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	defer db.Pool().Close()
-	_, err = pgsql.Migrate(ctx, db)
+	defer db.Close()
+	_, err = pgmigrate.Migrate(ctx, db)
 	return err
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgmigrate"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
@@ -92,7 +92,7 @@ func TestPostgresHasTheTablesOfTheTransportAndTheStores(t *testing.T) {
 	for _, given := range []string{"", server.Empty(t).URL} {
 		t.Setenv("CONSUMER_IT_POSTGRES_URL", given)
 		url := Postgres(t)
-		missing, err := pgsql.Migrate(t.Context(), testsql.OpenTables(t, url))
+		missing, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, url))
 		if len(missing) > 0 || err != nil || given != "" && url != given {
 			t.Errorf("with the address %q, %s lacked the migrations %q: %v", given, url, missing, err)
 		}

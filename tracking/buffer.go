@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 const (
@@ -39,6 +40,8 @@ type buffer struct {
 	updates []*update // queued for writing, oldest first
 	bytes   int
 	written int // updates stored so far
+	// parked has the updates of the records that were locked. They must not hold up the others.
+	parked []*update
 	// writing is closed at the end of the write in progress, and nil without one. One write at a time
 	// keeps the updates in order.
 	writing chan struct{}
@@ -267,6 +270,13 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 			t.options.apply(n, u, now)
 		}
 	})
+	locked, isLocked := errors.AsType[*storage.LockedError](err)
+	if isLocked {
+		for _, id := range locked.IDs {
+			t.park(byID[id])
+		}
+		err = nil
+	}
 	waiting := t.backlog()
 	switch {
 	case ctx.Err() != nil: // says nothing about the store

@@ -2,18 +2,29 @@ package tracking
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
-	"github.com/goconsumer/consumer/tracking/internal/codec"
+	"github.com/goconsumer/consumer/internal/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
+
+// lockedTries outlast a slow commit of another host. A store waits a moment in each.
+const lockedTries = 4
 
 // modify calls fn for each of the distinct ids and stores each entry atomically. After a conflict
 // with another writer it calls fn again with the newer entry. fn must not keep pointers to the
 // entry or its records, because their memory is reused.
 func (s entryStore) modify(ctx context.Context, ids []string, fn func(*entry)) error {
-	return s.modifyGuessing(ctx, ids, false, fn)
+	for tries := 1; ; tries++ {
+		err := s.modifyGuessing(ctx, ids, false, fn)
+		locked, isLocked := errors.AsType[*storage.LockedError](err)
+		if !isLocked || tries == lockedTries {
+			return err
+		}
+		ids = locked.IDs
+	}
 }
 
 // modifyGuessing is modify, which saves a round trip if it is right that the ids are new.
@@ -113,10 +124,6 @@ func (s *editSlot) describe(change *storage.Change) {
 				Key: e.key(), Seq: e.Seq, SeqAt: e.seqAt, From: e.listedIn, To: e.index(),
 				Finished: e.State.Finished(), Removed: e.removed, Deleted: !e.stored(), HasLogs: e.hasLogs,
 				Envelope: e.envelope, Omitted: e.omitted(), Logs: e.logs, Events: e.events, Worked: e.worked,
-				Summary: storage.Summary{
-					Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Error: e.Error, Reason: e.Reason,
-					CreatedAt: e.CreatedAt, RunAt: e.RunAt, StartedAt: e.StartedAt, FinishedAt: e.FinishedAt, UpdatedAt: e.UpdatedAt,
-				},
 			})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/copublish"
 	"github.com/goconsumer/consumer/internal/duplicate"
 	"github.com/goconsumer/consumer/internal/jobmeta"
 )
@@ -72,27 +73,37 @@ func originSize(job *core.Job) int {
 // publish gives jobs their identity, and records the confirmed ones before it returns.
 func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 	return func(ctx context.Context, jobs []core.Outgoing) []error {
-		for _, out := range jobs {
-			if out.Job.Meta.Get(revisionKey) == nil {
-				setRevision(out.Job, h.uniqueNow().UnixMicro())
-			}
+		if copublish.IsInTransaction(ctx) {
+			return h.publishInTransaction(ctx, jobs, next)
 		}
-		errs := next(ctx, jobs)
-		updates := make([]*update, 0, len(jobs))
+		h.setRevisions(jobs)
+		records := &travellingRecords{hooks: h, jobs: jobs}
+		errs := next(records.attachTo(ctx), jobs)
+		records.finish(ctx)
+		updates := make([]*update, 0, len(jobs)-len(records.stored))
 		for i, out := range jobs {
-			switch {
-			case errs != nil && errs[i] != nil:
-			case out.Job.Type == core.TypeUndecoded: // its worker gives it an id, and records it
-			case h.space.full.Load() && !h.required: // its worker records it
-				h.dropped.Add(1)
-			default:
-				updates = append(updates, h.published(ctx, h.process, out))
+			// The worker of an undecoded job gives it an id, and records it.
+			if errs != nil && errs[i] != nil || records.stored[out.Job.ID] || out.Job.Type == core.TypeUndecoded {
+				continue
 			}
+			if h.space.full.Load() && !h.required { // Its worker records it.
+				h.dropped.Add(1)
+				continue
+			}
+			updates = append(updates, h.published(ctx, h.process, out))
 		}
 		if len(updates) > 0 && h.flushIfHealthy(ctx) {
 			h.freeRepeatedKeys(ctx, updates)
 		}
 		return errs
+	}
+}
+
+func (h *hooks) setRevisions(jobs []core.Outgoing) {
+	for _, out := range jobs {
+		if out.Job.Meta.Get(revisionKey) == nil {
+			setRevision(out.Job, h.uniqueNow().UnixMicro())
+		}
 	}
 }
 
@@ -113,12 +124,18 @@ func (t *Tracker) Published(ctx context.Context, process string, out core.Outgoi
 	t.published(ctx, process, out)
 }
 
-func (t *Tracker) published(ctx context.Context, process string, out core.Outgoing) *update {
+// publishUpdate shares the payload with out.
+func (t *Tracker) publishUpdate(process string, out core.Outgoing) *update {
 	job, now := *out.Job, time.Now()
 	u := &update{subject: t.subjectOf(process, &job), at: now}
 	if out.Delay > 0 {
 		u.runAt = now.Add(out.Delay)
 	}
+	return u
+}
+
+func (t *Tracker) published(ctx context.Context, process string, out core.Outgoing) *update {
+	u := t.publishUpdate(process, out)
 	u.job.Payload = bytes.Clone(u.job.Payload) // the caller may reuse its buffer
 	t.awaitRoom(ctx)
 	t.mu.Lock()

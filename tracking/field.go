@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"slices"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/jobmatch"
@@ -83,61 +82,20 @@ func newIndexingBackend(backend storage.Backend, fields []jobmatch.Field) *index
 func (b *indexingBackend) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
 	return b.Backend.Modify(ctx, ids, likelyNew, func(ids, entries []string) []storage.Change {
 		changes := edit(ids, entries)
-		for i := range changes {
-			changes[i].Fields = b.names
-			for j := range changes[i].Rows {
-				if row := &changes[i].Rows[j]; row.Envelope != nil {
-					row.Terms = termsIn(b.fields, row.Envelope, row.Omitted)
-				}
-			}
-		}
+		b.addTerms(changes)
 		return changes
 	})
 }
 
-// reader loads the records that a query must examine, in the order of their sequence numbers. It
-// uses the index of a field while that is known to be complete, and otherwise scans.
-type reader struct {
-	*Tracker
-	indexed *jobmatch.Condition // nil for a scan
-}
-
-// readerFor chooses the indexed condition with the fewest records.
-func (t *Tracker) readerFor(ctx context.Context, where conditions) *reader {
-	const enough = 1000
-	chosen, fewest := &reader{Tracker: t}, enough+1
-	for _, c := range where {
-		if !slices.Contains(t.options.Index, c.Name) || t.indexer == nil {
-			continue
-		}
-		_, err := t.indexer.catchUp(ctx, c.Field)
-		if err != nil {
-			continue // a scan needs fewer permissions and no free memory, and reports an outage
-		}
-		found, err := t.store.Find(ctx, c.Name, termOf(c.Key()), storage.Range{Ascending: true, Limit: enough})
-		if err == nil && len(found) < fewest {
-			chosen.indexed, fewest = &c, len(found)
+func (b *indexingBackend) addTerms(changes []storage.Change) {
+	for i := range changes {
+		changes[i].Fields = b.names
+		for j := range changes[i].Rows {
+			if row := &changes[i].Rows[j]; row.Envelope != nil {
+				row.Terms = termsIn(b.fields, row.Envelope, row.Omitted)
+			}
 		}
 	}
-	return chosen
-}
-
-// next returns up to q.Limit entries after the sequence number from, and their records.
-func (r *reader) next(ctx context.Context, q Query, from int64) ([]storage.Listed, []*record, error) {
-	if r.indexed == nil {
-		return r.loadRange(ctx, q, from)
-	}
-	entries, err := r.store.Find(ctx, r.indexed.Name, termOf(r.indexed.Key()), storage.Range{Ascending: q.Ascending, From: from, Limit: q.Limit})
-	if errors.Is(err, storage.ErrNotCovered) { // a new build has begun
-		r.indexed = nil
-		return r.loadRange(ctx, q, from)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	records, err := r.loadListed(ctx, entries)
-	filter := q.filter()
-	return entries, slices.DeleteFunc(records, func(r *record) bool { return !filter.Covers(r.index()) }), err
 }
 
 // loadListed returns the visible records of a field's entries, without its orphans. The key of an

@@ -47,8 +47,25 @@ func (f *fixture) withIndex() indexed { return newIndexed(f.t, f.store) }
 
 func (x indexed) finishBuild() {
 	x.t.Helper()
+	if x.store.Database() != nil {
+		return
+	}
 	for _, field := range x.indexer.fields {
 		must(x.t, x.indexer.build(x.ctx, field, time.Now().Add(time.Hour)))
+	}
+}
+
+// maintain also prunes.
+func (x indexed) maintain() {
+	if x.store.Database() == nil {
+		x.indexer.pruneAt = time.Time{}
+		x.indexer.maintain()
+	}
+}
+
+func (f *fixture) needsOwnIndexes() {
+	if f.store.FieldIndexes() == nil {
+		f.t.Skip("the database maintains its indexes")
 	}
 }
 
@@ -69,7 +86,7 @@ func (x indexed) wantLookup(where string, usesIndex bool, want ...string) {
 	x.t.Helper()
 	before := x.counter.scans.Load()
 	equal(x.t, where, x.matches(Query{Where: where, Ascending: true}), want)
-	equal(x.t, where+" uses the index", x.counter.scans.Load() == before, usesIndex)
+	equal(x.t, where+" uses the index", x.counter.scans.Load() == before, usesIndex || x.store.Database() != nil)
 }
 
 func (f *fixture) order(id, orderID string, meta ...any) *core.Job {
@@ -104,6 +121,7 @@ func testWhereComparesValues(t *testing.T, f *fixture) {
 }
 
 func testIndexIsUsedOnlyWhenBuilt(t *testing.T, f *fixture) {
+	f.needsOwnIndexes()
 	var want []string
 	for i := range 600 {
 		f.Published(f.ctx, "p", core.Outgoing{Job: f.order(strconv.Itoa(i), strconv.Itoa(i%2))})
@@ -163,8 +181,7 @@ func testIndexAgreesWithAScan(t *testing.T, f *fixture) {
 		case 1:
 			must(t, host.Moved(f.ctx, process, "1", []string{id}))
 		case 2:
-			x.indexer.pruneAt = time.Time{}
-			x.indexer.maintain()
+			x.maintain()
 		case 3:
 			host.enqueue(process, host.newPublish(id))
 		case 4:
@@ -180,6 +197,7 @@ func testIndexAgreesWithAScan(t *testing.T, f *fixture) {
 }
 
 func testIndexEntriesGoWithTheirRecords(t *testing.T, f *fixture) {
+	f.needsOwnIndexes()
 	x := f.withIndex()
 	x.finishBuild()
 	x.enqueue("p", x.order("stays", "1"))
@@ -191,7 +209,7 @@ func testIndexEntriesGoWithTheirRecords(t *testing.T, f *fixture) {
 	must(t, x.Moved(x.ctx, "p", "q", []string{"stays"}))
 	x.sweepAfter(2 * x.options.Retention)
 	entries := func() []string {
-		found, err := x.store.Find(x.ctx, "payload.orderId", termOf("1e0"), storage.Range{Ascending: true, Limit: 10})
+		found, err := x.store.FieldIndexes().Find(x.ctx, "payload.orderId", termOf("1e0"), storage.Range{Ascending: true, Limit: 10})
 		must(t, err)
 		return keysOf(found)
 	}
@@ -207,6 +225,7 @@ func testIndexEntriesGoWithTheirRecords(t *testing.T, f *fixture) {
 }
 
 func testBuildKeepsANewerTerm(t *testing.T, f *fixture) {
+	f.needsOwnIndexes()
 	x := f.withIndex()
 	x.finishBuild()
 	x.enqueue("p", x.order("j", "1"))
@@ -214,7 +233,7 @@ func testBuildKeepsANewerTerm(t *testing.T, f *fixture) {
 	must(t, err)
 	x.enqueue("p", x.order("j", "2"))
 	late := storage.Posting{Listed: storage.Listed{Key: "j", Seq: old.Seq}, Envelope: old.envelope, Term: termOf("1e0")}
-	must(t, x.store.SetTerms(x.ctx, "payload.orderId", []storage.Posting{late}))
+	must(t, x.store.FieldIndexes().SetTerms(x.ctx, "payload.orderId", []storage.Posting{late}))
 	x.wantLookup("payload.orderId=2", true, "j")
 }
 
@@ -253,11 +272,11 @@ func TestRedisKeepsWritesThatAreMissedDuringACatchUp(t *testing.T) {
 	x := f.withIndex()
 	x.finishBuild()
 	f.enqueue("p", f.order("before", "2"))
-	seen, err := x.store.Coverage(x.ctx, "payload.orderId")
+	seen, err := x.store.FieldIndexes().Coverage(x.ctx, "payload.orderId")
 	must(t, err)
 	f.enqueue("p", f.order("during", "1"))
 	x.enqueue("p", x.order("own", "1"))
-	must(t, x.store.ClearMissed(x.ctx, "payload.orderId", seen))
+	must(t, x.store.FieldIndexes().ClearMissed(x.ctx, "payload.orderId", seen))
 	x.wantLookup("payload.orderId=1", true, "during", "own")
 }
 

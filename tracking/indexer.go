@@ -37,7 +37,7 @@ func (t *Tracker) startIndexer() {
 	if err != nil {
 		t.options.Logger.Error("tracking.index_unavailable", "error", err.Error())
 	}
-	if len(fields) == 0 {
+	if len(fields) == 0 || t.store.Database() != nil { // A database maintains its own indexes.
 		return
 	}
 	t.store = entryStore{newIndexingBackend(t.store.Backend, fields)}
@@ -74,7 +74,7 @@ func (x *indexer) warn(message string, attrs ...any) {
 // catchUp indexes the missed writes. If it succeeds, the index has every write from before the call,
 // apart from those that its build has yet to reach.
 func (x *indexer) catchUp(ctx context.Context, field jobmatch.Field) (storage.Coverage, error) {
-	c, err := x.store.Coverage(ctx, field.Name)
+	c, err := x.store.FieldIndexes().Coverage(ctx, field.Name)
 	switch {
 	case err != nil:
 		return c, err
@@ -83,7 +83,7 @@ func (x *indexer) catchUp(ctx context.Context, field jobmatch.Field) (storage.Co
 	case c.Missed == "":
 		return c, nil
 	}
-	ids, err := x.store.Missed(ctx, c)
+	ids, err := x.store.FieldIndexes().Missed(ctx, c)
 	if err != nil {
 		return c, err
 	}
@@ -101,7 +101,7 @@ func (x *indexer) catchUp(ctx context.Context, field jobmatch.Field) (storage.Co
 			return c, err
 		}
 	}
-	return c, x.store.ClearMissed(ctx, field.Name, c)
+	return c, x.store.FieldIndexes().ClearMissed(ctx, field.Name, c)
 }
 
 // build starts an index that is absent or has lost track of writes, and then indexes the stored
@@ -112,7 +112,7 @@ func (x *indexer) build(ctx context.Context, field jobmatch.Field, until time.Ti
 		if c.Build != "" {
 			x.warn("tracking.index_rebuilding", "field", field.Name, "fix", "give all publishers and workers this release and the same tracking.index")
 		}
-		err = x.store.StartBuild(ctx, field.Name)
+		err = x.store.FieldIndexes().StartBuild(ctx, field.Name)
 		if err == nil {
 			c, err = x.catchUp(ctx, field)
 		}
@@ -138,7 +138,7 @@ func (x *indexer) buildStep(ctx context.Context, field jobmatch.Field, c *storag
 	if len(entries) == limit {
 		below = entries[limit-1].Seq
 	}
-	advanced, err := x.store.AdvanceBuild(ctx, field.Name, *c, below)
+	advanced, err := x.store.FieldIndexes().AdvanceBuild(ctx, field.Name, *c, below)
 	if advanced && below == 0 && c.Below != storage.MaxSeq {
 		x.options.Logger.Info("tracking.index_built", "field", field.Name)
 	}
@@ -157,14 +157,14 @@ func (x *indexer) index(ctx context.Context, field jobmatch.Field, keys []string
 		terms := termsIn([]jobmatch.Field{field}, r.envelope, r.omitted())
 		postings = append(postings, storage.Posting{Listed: storage.Listed{Key: key, Seq: r.Seq}, Envelope: r.envelope, Term: terms[0]})
 	}
-	return x.store.SetTerms(ctx, field.Name, postings)
+	return x.store.FieldIndexes().SetTerms(ctx, field.Name, postings)
 }
 
 // prune removes orphans from random samples until fewer than a tenth of one are. If that is not
 // reached in time, the next round goes on.
 func (x *indexer) prune(ctx context.Context, field jobmatch.Field, until time.Time) error {
 	for {
-		sample, err := x.store.Sample(ctx, field.Name, x.options.loadBatch())
+		sample, err := x.store.FieldIndexes().Sample(ctx, field.Name, x.options.loadBatch())
 		if err != nil {
 			return err
 		}
@@ -176,7 +176,7 @@ func (x *indexer) prune(ctx context.Context, field jobmatch.Field, until time.Ti
 		orphans := slices.DeleteFunc(sample, func(entry storage.Listed) bool {
 			return slices.ContainsFunc(records, func(r *record) bool { return r.Seq == entry.Seq })
 		})
-		if err := x.store.Unlist(ctx, field.Name, orphans); err != nil || len(orphans) < size/10 {
+		if err := x.store.FieldIndexes().Unlist(ctx, field.Name, orphans); err != nil || len(orphans) < size/10 {
 			return err
 		}
 		if time.Now().After(until) {

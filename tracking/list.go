@@ -27,8 +27,8 @@ type Query struct {
 	Type    string
 	State   State
 
-	// One call compares at most 10,000 jobs with the next four fields, so a page can be short or
-	// empty and still have a Next cursor.
+	// One call compares at most 10,000 jobs with the next four fields, or 100,000 on PostgreSQL. So a
+	// page can be short or empty and still have a Next cursor.
 	Priority *core.Priority
 	// Text must occur in the id, type or error, or in a value of the payload or meta, in any case.
 	// Internal members of meta are not searched, and a generated id matches only by its first or
@@ -151,7 +151,7 @@ func (t *Tracker) List(ctx context.Context, q Query) (Page, error) {
 		batch.Limit = min(batch.Limit, q.Limit+1)
 	}
 	for examined := 0; examined < searchLimit; examined += batch.Limit {
-		entries, records, err := source.next(ctx, batch, from)
+		found, records, err := source.next(ctx, batch, from)
 		if err != nil {
 			return Page{}, storeError(err)
 		}
@@ -162,10 +162,14 @@ func (t *Tracker) List(ctx context.Context, q Query) (Page, error) {
 			page.consider(r)
 			from = r.Seq
 		}
-		if len(entries) < batch.Limit {
+		if !found.More {
 			return page.Page, nil
 		}
-		from, batch.Offset = entries[len(entries)-1].Seq, 0
+		from = found.Last
+		batch.Offset = 0
+		if found.Paused {
+			break
+		}
 	}
 	return page.endingAt(from), nil
 }
@@ -213,15 +217,6 @@ func (t *Tracker) exactMatch(ctx context.Context, q Query) ([]Job, error) {
 		return []Job{}, nil
 	}
 	return []Job{job}, err
-}
-
-func (t *Tracker) loadRange(ctx context.Context, q Query, from int64) ([]storage.Listed, []*record, error) {
-	entries, err := t.store.scan(ctx, q, from)
-	if err != nil || len(entries) == 0 {
-		return nil, nil, err
-	}
-	records, err := t.store.load(ctx, keysOf(entries))
-	return entries, records, err
 }
 
 // size estimates the memory of a loaded record.

@@ -33,7 +33,9 @@ func (m mirror) Modify(ctx context.Context, ids []string, _ bool, edit storage.E
 		return changes
 	}))
 	return m.second.Modify(ctx, ids, false, func(_, entries []string) []storage.Change {
-		equal(m.t, "entries", entries, want)
+		for i := range entries {
+			equal(m.t, "entry", fmt.Sprintf("%q", entries[i]), fmt.Sprintf("%q", want[i]))
+		}
 		return copied
 	})
 }

@@ -70,11 +70,11 @@ func useEveryStatement(x indexed, id string) {
 	p.ran("p", job, core.OutcomeRequeued)
 	must(x.t, p.AddLog(x.ctx, id, "line"))
 	p.logTexts(id)
-	must(x.t, x.indexer.index(x.ctx, x.indexer.fields[1], []string{id}))
 	for _, q := range []Query{{}, {Process: "q"}, {Type: "rare"}, {State: StateFailed}, {Where: "payload.orderId=" + id}} {
 		q.Limit = 2
 		x.ids(q)
 	}
+	must(x.t, errorOf(x.store.Database().Expire(x.ctx, storage.Expiry{Process: "p", State: "discarded", Limit: 2, Now: time.Now()})))
 	_, err := x.store.Due(x.ctx, time.Now().Add(2*time.Hour), 1)
 	must(x.t, err)
 	must(x.t, p.Cancel(x.ctx, id))
@@ -115,7 +115,7 @@ func BenchmarkPostgres(b *testing.B) {
 				b.ReportMetric(float64((serverCPU(b, db)-server).Microseconds())/float64(b.N), phase+"-server-µs/job")
 			}
 			measure("publish", func(job *core.Job) *update { return &update{subject: f.subjectOf("orders", job), at: time.Now()} })
-			size, _ := strconv.ParseFloat(db.column(b, "SELECT pg_total_relation_size('{schema}.consumer_tracking_jobs')::text")[0], 64)
+			size, _ := strconv.ParseFloat(db.column(b, "SELECT pg_total_relation_size('{schema}.consumer_tracking_records')::text")[0], 64)
 			b.ReportMetric(size/float64(b.N), "B/job")
 			measure("run", func(job *core.Job) *update { return f.runUpdate("orders", job, core.OutcomeSuccess) })
 
@@ -132,7 +132,14 @@ func BenchmarkPostgres(b *testing.B) {
 			last.Type = "rare"
 			must(b, f.write(f.ctx, []*update{f.runUpdate("orders", last, core.OutcomeSuccess)}))
 			timed("rare-type", func() error { return errorOf(f.List(f.ctx, Query{Type: "rare"})) })
+			timed("where", func() error { return errorOf(f.List(f.ctx, Query{Where: "payload.orderId=none"})) })
 			timed("page", func() error { return errorOf(f.List(f.ctx, Query{State: StateComplete})) })
+
+			began := time.Now()
+			for db.count(b, "records") > 0 {
+				f.expireRecords(time.Now().Add(2 * day))
+			}
+			b.ReportMetric(float64(b.N)/time.Since(began).Seconds(), "expired/s")
 		})
 	}
 }

@@ -13,7 +13,7 @@ import (
 func testDamagedEntryIsReported(t *testing.T, db database) {
 	f := withoutLoops(t, NewPostgresStore(db), Options{})
 	f.record("j", 0)
-	db.exec(t, `UPDATE {schema}.consumer_tracking_jobs SET entry = '\x01'`)
+	db.exec(t, `UPDATE {schema}.consumer_tracking_records SET attempts = '7'`)
 	_, err := f.Get(f.ctx, "j")
 	if err == nil || !strings.Contains(err.Error(), "unreadable") {
 		t.Fatalf("error = %v, want one for an unreadable value", err)
@@ -24,7 +24,7 @@ func testFullDiskLosesNothing(t *testing.T, db database) {
 	f := withoutLoops(t, NewPostgresStore(db), Options{})
 	f.record("earlier", 0)
 	db.exec(t, `CREATE FUNCTION {schema}.refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
-		CREATE TRIGGER refuse BEFORE INSERT ON {schema}.consumer_tracking_jobs EXECUTE FUNCTION {schema}.refuse()`)
+		CREATE TRIGGER refuse BEFORE INSERT ON {schema}.consumer_tracking_records EXECUTE FUNCTION {schema}.refuse()`)
 	f.Published(f.ctx, "p", core.Outgoing{Job: f.newPublish("j")})
 	err := f.Flush(f.ctx)
 	earlier, readErr := f.Get(f.ctx, "earlier")
@@ -55,21 +55,29 @@ func testCrashLosesNoConfirmedWrite(t *testing.T, db database) {
 	equal(t, "jobs", len(f.matches(Query{})), 11)
 }
 
-func testStalledWriterIsEnded(t *testing.T, db database) {
+func testLockedRecordHoldsUpNoOther(t *testing.T, db database) {
 	f := withoutLoops(t, NewPostgresStore(db), Options{})
-	f.record("earlier", 0)
-	stalled, err := db.connect(t).Pool().Begin(f.ctx)
+	var outcomes []*update
+	for _, id := range numbers(20) {
+		outcomes = append(outcomes, f.runUpdate("p", f.enqueue("p", f.newPublish(id)), core.OutcomeSuccess))
+	}
+	session, err := db.connect(t).Pool().Begin(f.ctx)
 	must(t, err)
-	defer func() { _ = stalled.Rollback(f.ctx) }() // its session has ended
-	_, err = stalled.Exec(f.ctx, "SELECT pg_advisory_xact_lock($1::text::regclass::oid::int, 0)", pgsql.Qualify(db.Schema(), "consumer_tracking_writes"))
+	defer func() { _ = session.Rollback(f.ctx) }() // The test has ended it, unless it has failed.
+	_, err = session.Exec(f.ctx, db.Qualify("SELECT FROM {schema}.consumer_tracking_records WHERE id = '7' FOR UPDATE"))
 	must(t, err)
 
-	equal(t, "what a reader sees meanwhile", f.matches(Query{}), []string{"earlier"})
-	f.Published(f.ctx, "p", core.Outgoing{Job: f.newPublish("j")})
-	for tries := 1; f.Flush(f.ctx) != nil && tries < 10; tries++ {
-		equal(t, "healthy", f.Healthy(), false)
+	f.send(outcomes...)
+	equal(t, "waiting jobs, and health", []any{f.matches(Query{State: StateInactive}), f.Healthy()}, []any{[]string{"7"}, true})
+	err = f.Cancel(f.ctx, "7")
+	if err == nil || !strings.Contains(err.Error(), `has locked the record of job "7"`) {
+		t.Errorf("a cancellation returned %v", err)
 	}
-	f.wantState("j", StateInactive)
+	equal(t, "written while it is locked", f.writeParked(f.ctx), false)
+
+	must(t, session.Rollback(f.ctx))
+	equal(t, "written afterwards", f.writeParked(f.ctx), true)
+	equal(t, "complete jobs, and buffered bytes", []int64{countOf(f, StateComplete), int64(f.buffer.bytes)}, []int64{20, 0})
 }
 
 func testCheckNamesAMissingMigration(t *testing.T, db database) {

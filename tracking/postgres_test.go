@@ -2,6 +2,7 @@ package tracking
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -62,7 +64,14 @@ func (d database) emptied(t testing.TB) database {
 	for _, table := range pgsql.Tracking.Tables() {
 		d.exec(t, "DELETE FROM {schema}."+table)
 	}
+	d.exec(t, "ALTER TABLE {schema}.consumer_tracking_records ALTER seq RESTART")
 	return d
+}
+
+func (d database) buildIndexes(t testing.TB, names ...string) {
+	fields, err := Options{Index: names}.indexedFields()
+	must(t, err)
+	must(t, errorOf(pgmigrate.Migrate(t.Context(), d.DB, fields...)))
 }
 
 // withoutLoops returns a tracker that calls its store only when the test says so.
@@ -80,6 +89,7 @@ func TestPostgresStore(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			// Without fsync, a commit still survives a crash of the server, though not of the machine.
 			db := newDatabase(t, testsql.Start(t, kind, "-c", "fsync=off", "-c", "autovacuum=off"))
+			db.buildIndexes(t, "payload.orderId") // So the other field of orderIndex has none.
 			testStore(t, func(t *testing.T) Store { return NewPostgresStore(db.emptied(t)) })
 			for name, test := range map[string]func(*testing.T, database){
 				"AnswersAsTheMemoryStoreDoes":      testAnswersAsTheMemoryStoreDoes,
@@ -87,13 +97,19 @@ func TestPostgresStore(t *testing.T) {
 				"JobsCanBeReadWithSQL":             testJobsCanBeReadWithSQL,
 				"AnyTextIsStored":                  testAnyTextIsStored,
 				"DueJobsGoToOneSweeper":            testDueJobsGoToOneSweeper,
-				"OldWritesAreDeleted":              testOldWritesAreDeleted,
-				"CatchUpReadsPendingTerms":         testCatchUpReadsPendingTerms,
-				"UnusedFieldIsDropped":             testUnusedFieldIsDropped,
+				"OldEventsAreDeleted":              testOldEventsAreDeleted,
+				"LateCommitIsNotMissed":            testLateCommitIsNotMissed,
+				"ColumnsAreTheTruth":               testColumnsAreTheTruth,
+				"ValuesKeepTheirBytes":             testValuesKeepTheirBytes,
+				"CountsFollowSQL":                  testCountsFollowSQL,
+				"SearchAgreesWithTheMemoryStore":   testSearchAgreesWithTheMemoryStore,
+				"SearchRunsInFewStatements":        testSearchRunsInFewStatements,
+				"MissingIndexIsNamed":              testMissingIndexIsNamed,
+				"OneHostExpiresInLargeBatches":     testOneHostExpiresInLargeBatches,
 				"DamagedEntryIsReported":           testDamagedEntryIsReported,
 				"FullDiskLosesNothing":             testFullDiskLosesNothing,
 				"CrashLosesNoConfirmedWrite":       testCrashLosesNoConfirmedWrite,
-				"StalledWriterIsEnded":             testStalledWriterIsEnded,
+				"LockedRecordHoldsUpNoOther":       testLockedRecordHoldsUpNoOther,
 				"CheckNamesAMissingMigration":      testCheckNamesAMissingMigration,
 				"PlansSurviveStatisticsOfNoRecord": testPlansSurviveStatisticsOfNoRecord,
 			} {
@@ -125,7 +141,7 @@ func testReadersMissNothingOfManyWriters(t *testing.T, db database) {
 				for _, n := range random.Perm(shared) {
 					jobs = append(jobs, f.order(strconv.Itoa(n), "2"))
 				}
-				err := f.store.modifyGuessing(f.ctx, idsOfJobs(jobs), round%2 == 0, func(n *entry) {
+				err := modifyUntilUnlocked(f, idsOfJobs(jobs), round%2 == 0, func(n *entry) {
 					if n.empty() {
 						job := jobs[slices.Index(idsOfJobs(jobs), n.id)]
 						f.options.apply(n, &update{subject: f.subjectOf("p", job), at: time.Now()}, time.Now())
@@ -140,22 +156,11 @@ func testReadersMissNothingOfManyWriters(t *testing.T, db database) {
 	}
 
 	const total = hosts*rounds + shared
-	for seen := int64(0); seen < total && !t.Failed(); time.Sleep(time.Millisecond) {
-		listed, err := reader.store.scan(reader.ctx, Query{Ascending: true, Limit: 10}, seen)
-		must(t, err)
-		for _, record := range listed {
-			seen++
-			equal(t, "the number after the cursor", record.Seq, seen)
-		}
-		if seen > total/4 {
-			reader.finishBuild()
-		}
-	}
-	writers.Wait()
 	announced := map[string]bool{}
 	for range total {
 		announced[reader.expect(events, EventEnqueue).JobID] = true
 	}
+	writers.Wait()
 	equal(t, "jobs with an event", len(announced), total)
 	equal(t, "jobs in the index", len(reader.matches(Query{Where: "payload.orderId=1"})), hosts*rounds)
 	counts, err := reader.Counts(reader.ctx, "p", "")
@@ -166,30 +171,23 @@ func testReadersMissNothingOfManyWriters(t *testing.T, db database) {
 	}
 }
 
+// modifyUntilUnlocked repeats what a tracker would park.
+func modifyUntilUnlocked(f *fixture, ids []string, likelyNew bool, fn func(*entry)) error {
+	for {
+		err := f.store.modifyGuessing(f.ctx, ids, likelyNew, fn)
+		locked, isLocked := errors.AsType[*storage.LockedError](err)
+		if !isLocked {
+			return err
+		}
+		ids = locked.IDs
+	}
+}
+
 func idsOfJobs(jobs []*core.Job) (ids []string) {
 	for _, job := range jobs {
 		ids = append(ids, job.ID)
 	}
 	return ids
-}
-
-func testJobsCanBeReadWithSQL(t *testing.T, db database) {
-	f := withoutLoops(t, NewPostgresStore(db), Options{})
-	job := f.enqueue("orders", f.order("order-7", "4711"))
-	failure := f.runUpdate("orders", job, core.OutcomeDead)
-	failure.attempt.Error, failure.reason = "card declined", "permanent"
-	f.send(failure)
-	f.record("waiting", time.Hour)
-	f.record("gone", 0)
-	must(t, f.Remove(f.ctx, "gone"))
-	rows := db.column(t, `SELECT concat_ws('|', id, seq, removed, process, type, state, attempt, max_attempts, error, reason,
-		job::jsonb #>> '{payload,orderId}', created_at <= updated_at, started_at = finished_at, round(extract(epoch FROM run_at - updated_at) / 3600))
-		FROM {schema}.consumer_tracking_jobs ORDER BY seq`)
-	equal(t, "rows", rows, []string{
-		"order-7|1|f|orders|t|dead|1|3|card declined|permanent|4711|t|t",
-		"waiting|2|f|p|t|delayed|0|3|t|1",
-		"gone|3|t||||0|0",
-	})
 }
 
 func testAnyTextIsStored(t *testing.T, db database) {
@@ -221,7 +219,7 @@ func testAnyTextIsStored(t *testing.T, db database) {
 		x.sweepAfter(100 * day)
 		x.sweepAfter(200 * day)
 		clear(x.scans)
-		for _, table := range []string{"jobs", "logs", "terms", "stale"} {
+		for _, table := range []string{"records", "logs", "stale"} {
 			equal(t, "rows in "+table, db.count(t, table), 0)
 		}
 	}
@@ -243,38 +241,28 @@ func testDueJobsGoToOneSweeper(t *testing.T, db database) {
 	}
 }
 
-// compactAfter writes until a compaction has run. Each write has some events.
-func compactAfter(f *fixture, id string, events int) {
-	const compactionInterval = 32
-	for range compactionInterval {
-		must(f.t, f.store.modify(f.ctx, []string{id}, func(n *entry) {
-			n.records[0].events, n.records[0].changed = make([]storage.Event, events), true
-		}))
-	}
-}
-
-func testOldWritesAreDeleted(t *testing.T, db database) {
+func testOldEventsAreDeleted(t *testing.T, db database) {
 	f := withoutLoops(t, NewPostgresStore(db), Options{})
 	_, start, err := f.store.Events(f.ctx, "")
 	must(t, err)
 	f.send(f.runOf("j", 1, core.OutcomeSuccess))
-	f.record("removed", 0)
 	_, early, err := f.store.Events(f.ctx, "")
 	must(t, err)
-	compactAfter(f, "j", 0)
-	equal(t, "writes and counts", []int{db.count(t, "writes"), db.count(t, "counts")}, []int{34, 2})
-
-	must(t, f.Remove(f.ctx, "removed"))
-	db.exec(t, "UPDATE {schema}.consumer_tracking_writes SET number = number + 62 * 32 WHERE number = 35")
-	compactAfter(f, "j", 0)
-	equal(t, "writes within the last 2,000, and counts", []int{db.count(t, "writes"), db.count(t, "counts")}, []int{33, 1})
-
-	compactAfter(f, "j", 1000)
-	equal(t, "writes with 20,000 events, and three since", db.count(t, "writes"), 23)
-	for _, position := range []string{start, early} {
-		events, _, err := f.store.Events(f.ctx, position)
+	for range 32 {
+		must(t, f.store.modify(f.ctx, []string{"j"}, func(n *entry) {
+			n.records[0].events = make([]storage.Event, 1000)
+			n.records[0].changed = true
+		}))
+	}
+	for range 2 { // The second call trims what the first has collected.
+		must(t, errorOf(f.store.Due(f.ctx, time.Now(), 1)))
+		_, _, err = f.store.Events(f.ctx, "")
 		must(t, err)
-		equal(t, "events after "+position, []any{events[0].Name, len(events)}, []any{storage.EventGap, 23_001})
+	}
+	equal(t, "changes", db.count(t, "changes"), 0)
+	for _, position := range []string{start, early} {
+		events := eventsAfter(t, f.store, position)
+		equal(t, "events after "+position, []any{events[0].Name, len(events)}, []any{storage.EventGap, 20_001})
 	}
 	counts, err := f.Counts(f.ctx, "", "")
 	must(t, err)
@@ -283,44 +271,29 @@ func testOldWritesAreDeleted(t *testing.T, db database) {
 	equal(t, "totals", []any{counts[StateComplete], counts[StateInactive], worked}, []any{int64(1), int64(0), time.Second})
 }
 
-func testCatchUpReadsPendingTerms(t *testing.T, db database) {
-	f := withoutLoops(t, NewPostgresStore(db), Options{})
-	x := f.withIndex()
-	x.finishBuild()
-	f.enqueue("p", f.order("wanted", "1"))
-	f.enqueue("p", f.order("other", "2"))
-	candidates := func() []string {
-		found, err := x.store.Find(x.ctx, "payload.orderId", termOf("1e0"), storage.Range{Ascending: true, Limit: 10})
-		must(t, err)
-		return keysOf(found)
-	}
-	equal(t, "candidates before", candidates(), []string{"wanted", "other"})
-	x.finishBuild()
-	equal(t, "candidates after", candidates(), []string{"wanted"})
-	equal(t, "terms, without those of the absent tenant", db.count(t, "terms"), 2)
+func testLateCommitIsNotMissed(t *testing.T, db database) {
+	f := newFixture(t, NewPostgresStore(db), Options{})
+	events := f.subscribe(EventFilter{})
+	late := f.order("late", "1")
+	records := &travellingRecords{hooks: &hooks{Tracker: f.Tracker, process: "p"}, jobs: []core.Outgoing{{Job: late}}}
+	statements, _ := records.Insert([]core.Message{{ID: late.ID}})
+	tx := pgsql.Begin(db.connect(t))
+	defer tx.Close()
+	tx.AllowSilence(time.Minute)
+	must(t, tx.Send(f.ctx, statements...))
 
-	outdated, err := x.store.Coverage(x.ctx, "payload.orderId")
-	must(t, err)
-	must(t, x.store.StartBuild(x.ctx, "payload.orderId"))
-	advanced, err := x.store.AdvanceBuild(x.ctx, "payload.orderId", storage.Coverage{Build: outdated.Build, Below: storage.MaxSeq}, 0)
-	must(t, err)
-	equal(t, "an earlier build has advanced", advanced, false)
-	x.wantLookup("payload.orderId=1", false, "wanted")
-	wantError(t, errorOf(x.store.Find(x.ctx, "payload.orderId", 7, storage.Range{Limit: 1})), storage.ErrNotCovered)
+	f.record("early", 0)
+	equal(t, "the first event", f.expect(events, EventEnqueue).JobID, "early")
+	must(t, tx.Commit(f.ctx))
+	equal(t, "the second event", f.expect(events, EventEnqueue).JobID, "late")
+	equal(t, "count", countOf(f, StateInactive), 2)
 }
 
-func testUnusedFieldIsDropped(t *testing.T, db database) {
-	x := newIndexed(t, NewPostgresStore(db))
-	x.finishBuild()
-	x.enqueue("p", x.order("j", "1", "tenant", "acme"))
-	db.exec(t, "UPDATE {schema}.consumer_tracking_fields SET used_at = now() - interval '2 days'")
-	x.wantLookup("meta.tenant=acme", true, "j")
-	compactAfter(x.fixture, "j", 0)
-	left := db.column(t, "SELECT field FROM {schema}.consumer_tracking_fields UNION ALL SELECT field FROM {schema}.consumer_tracking_terms")
-	equal(t, "fields and terms", left, []string{"meta.tenant", "meta.tenant"})
-	x.wantLookup("payload.orderId=1", false, "j")
-	x.finishBuild()
-	x.wantLookup("payload.orderId=1", true, "j")
+func countOf(f *fixture, state State) int64 {
+	f.t.Helper()
+	counts, err := f.Counts(f.ctx, "", "")
+	must(f.t, err)
+	return counts[state]
 }
 
 func TestStoredOnPostgresComparesServers(t *testing.T) {

@@ -13,6 +13,12 @@ const (
 	maxScanPause = time.Minute
 	// skipPause is added for each record that a scan read and kept, which bounds the load.
 	skipPause = 2 * time.Millisecond
+
+	// A database handles this many records in a statement, and passes over keptPerPause in one skipPause.
+	firstExpireBatch, expireBatch = 64, 5000
+	keptPerPause                  = 50
+	// turnPause is how long a host leaves the expiry to another one that it has found at work.
+	turnPause = 2 * time.Second
 )
 
 var (
@@ -73,18 +79,40 @@ type scanState struct {
 
 // scanStep handles one batch. At the end of a pass it sets the time of the next.
 func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState, now time.Time) error {
-	limit := t.options.loadBatch()
-	found, err := t.store.scan(ctx, Query{Process: scan.process, State: scan.state, Ascending: true, Limit: limit}, s.after)
-	if err != nil {
-		return err
-	}
 	if s.after == 0 && scan.state == StateInactive && scan.hosted {
 		_ = t.store.ForgetStale(ctx, scan.process, now.Add(-t.options.retention(StateInactive))) // repeated in the next pass
 	}
 	if s.after == 0 {
 		s.earliest = now.Add(min(t.options.retention(scan.state), maxScanPause))
 	}
-	last := len(found) < limit
+	expire := t.expireListed
+	if t.store.Database() != nil {
+		expire = t.expireInDatabase
+	}
+	last, err := expire(ctx, scan, s, now)
+	if err == nil && last {
+		*s = scanState{resumeAt: later(s.earliest, now.Add(time.Duration(s.kept+1)*skipPause))}
+	}
+	return err
+}
+
+// expireListed reads each record of a batch. It reports whether the pass has ended.
+func (t *Tracker) expireListed(ctx context.Context, scan retentionScan, s *scanState, now time.Time) (last bool, err error) {
+	limit := t.options.loadBatch()
+	found, err := t.store.scan(ctx, Query{Process: scan.process, State: scan.state, Ascending: true, Limit: limit}, s.after)
+	if err != nil {
+		return false, err
+	}
+	metYoung, err := t.expireEach(ctx, scan, s, now, found)
+	if err != nil || metYoung || len(found) < limit {
+		return true, err
+	}
+	s.after = found[len(found)-1].Seq
+	return false, nil
+}
+
+// expireEach reports whether a record was so young that no later one can have expired.
+func (t *Tracker) expireEach(ctx context.Context, scan retentionScan, s *scanState, now time.Time, found []storage.Listed) (metYoung bool, err error) {
 	err = t.modifyListed(ctx, found, State.expires, func(e *edit) {
 		retention := e.due.Sub(e.retainedSince())
 		if scan.hosted {
@@ -99,20 +127,44 @@ func (t *Tracker) scanStep(ctx context.Context, scan retentionScan, s *scanState
 		case expiry.Before(s.earliest):
 			s.earliest = expiry
 		}
-		if e.CreatedAt.Add(retention).After(now) { // so no later record can have expired
-			last = true
+		if e.CreatedAt.Add(retention).After(now) {
+			metYoung = true
 		} else {
 			s.kept++
 		}
 	})
-	switch {
-	case err != nil:
-	case last:
-		*s = scanState{resumeAt: later(s.earliest, now.Add(time.Duration(s.kept+1)*skipPause))}
-	default:
-		s.after = found[len(found)-1].Seq
+	return metYoung, err
+}
+
+// expireInDatabase is expireListed for a store that deletes most records by itself.
+func (t *Tracker) expireInDatabase(ctx context.Context, scan retentionScan, s *scanState, now time.Time) (last bool, err error) {
+	expiry := storage.Expiry{Process: scan.process, State: string(scan.state), After: s.after, Limit: expireBatch, Now: now}
+	if s.after == 0 { // Most passes find nothing.
+		expiry.Limit = firstExpireBatch
 	}
-	return err
+	if scan.hosted {
+		expiry.Retention = t.options.retention(scan.state)
+	}
+	result, err := t.store.Database().Expire(ctx, expiry)
+	if err != nil {
+		return false, err
+	}
+	if !result.HadTurn {
+		s.earliest = now.Add(turnPause)
+		return true, nil
+	}
+	for part := range slices.Chunk(result.Left, sweepBatch) {
+		_, err = t.expireEach(ctx, scan, s, now, part)
+		if err != nil {
+			return false, err
+		}
+	}
+	if !result.Earliest.IsZero() && result.Earliest.Before(s.earliest) {
+		s.earliest = result.Earliest
+	}
+	s.kept += result.Kept / keptPerPause
+	s.after = result.Last
+	return result.IsLast, nil
 }
 
 // modifyListed edits those of the listed records whose state still matches.

@@ -63,8 +63,8 @@ func (w *selector) byIndex(ctx context.Context, skip func(error)) error {
 	q, source := w.query, w.readerFor(ctx, w.where)
 	q.Ascending, q.Limit = true, w.options.loadBatch()
 	for from := int64(0); from < newest[0].Seq && ctx.Err() == nil; {
-		entries, records, err := source.next(ctx, q, from)
-		if err != nil || len(entries) == 0 {
+		found, records, err := source.next(ctx, q, from)
+		if err != nil {
 			return storeError(err)
 		}
 		for _, r := range records {
@@ -80,7 +80,10 @@ func (w *selector) byIndex(ctx context.Context, skip func(error)) error {
 				return err
 			}
 		}
-		from = entries[len(entries)-1].Seq
+		if !found.More {
+			break
+		}
+		from = found.Last
 	}
 	return ctx.Err()
 }

@@ -2,6 +2,7 @@ package tracking
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
 // storeTimeout bounds one call that no caller is waiting for.
@@ -24,7 +26,10 @@ type Tracker struct {
 
 // shared is what the views of a Tracker have in common.
 type shared struct {
-	store      entryStore
+	store entryStore
+	// backend is the store without the indexer, for the records that travel with their jobs.
+	backend    storage.Backend
+	tables     tableCheck
 	options    Options
 	worker     string
 	indexer    *indexer // nil if no field is indexed
@@ -59,7 +64,7 @@ type shared struct {
 func New(store Store, options Options) *Tracker {
 	host, _ := os.Hostname() // only a label
 	t := &Tracker{shared: &shared{
-		store: entryStore{store.backend()}, options: options.withDefaults(), worker: fmt.Sprintf("%s:%d", host, os.Getpid()),
+		store: entryStore{store.backend()}, backend: store.backend(), options: options.withDefaults(), worker: fmt.Sprintf("%s:%d", host, os.Getpid()),
 		wake: make(chan struct{}, 1), runs: map[*core.Job]*run{},
 		lookups: health{operation: "lookup"}, writes: health{operation: "write"}, hosted: map[string]bool{},
 	}}
@@ -67,6 +72,7 @@ func New(store Store, options Options) *Tracker {
 	t.startIndexer()
 	t.loops.Go(t.writeLoop)
 	t.every(watchInterval, t.watch)
+	t.every(writeRetryDelay, func() { t.writeParked(t.running) })
 	times := &sweeper{activeAt: time.Now()}
 	t.every(sweepInterval, func() { t.sweep(times) })
 	return t
@@ -76,7 +82,11 @@ func New(store Store, options Options) *Tracker {
 func (t *Tracker) Close(ctx context.Context) error {
 	t.stop()
 	t.loops.Wait()
-	return t.Flush(ctx)
+	err := t.Flush(ctx)
+	if err == nil && !t.writeParked(ctx) {
+		return storeError(errors.New("open transactions have locked some records, so their latest updates are lost"))
+	}
+	return err
 }
 
 // In returns a view of t in which a job id refers to the job of one process. Without it, an id

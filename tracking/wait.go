@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/codec"
 	"github.com/goconsumer/consumer/internal/wait"
-	"github.com/goconsumer/consumer/tracking/internal/codec"
 )
 
 // unknownJobGrace is how long Wait gives a job to appear in the store.

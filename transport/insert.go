@@ -11,7 +11,7 @@ import (
 type Inserter interface {
 	// InsertPort returns a port that inserts into b's queue through exec. It does not connect.
 	InsertPort(b core.Binding, exec core.ExecFunc) (core.PublishPort, error)
-	// Unreviewed returns the positions of the selections that have a job.
+	// Unreviewed returns the positions of the selections that have a job. It may notice a job a moment late.
 	Unreviewed(ctx context.Context, selections []Selection) ([]int, error)
 	// Review passes a bounded batch of selected jobs to review, the oldest first. Hosts take turns, so
 	// it does nothing while another one reviews the queue.
@@ -26,6 +26,9 @@ type Selection struct {
 	Binding core.Binding
 	// Held selects the held jobs. Otherwise the others are selected, if they are not about to run.
 	Held bool
+	// JobID makes Review select the jobs that may have this id, even if they are about to run or another
+	// host has the turn.
+	JobID string
 }
 
 // Review is a batch of inserted jobs. Its methods take positions in Jobs, and change only jobs that are

@@ -20,6 +20,8 @@ type contender struct {
 	// held counts the jobs that the broker holds, waiting or unacknowledged. It asks
 	// through the probe, so that its commands are not counted as the contender's.
 	held func(ctx context.Context, p probe) (int64, error)
+	// published counts the stored jobs of a contender whose held also waits for their records. It may be nil.
+	published func(context.Context, probe) (int64, error)
 	// lacks says, by row, why a row is not measured.
 	lacks map[string]string
 }

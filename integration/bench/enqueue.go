@@ -34,7 +34,11 @@ func enqueue(ctx context.Context, env environment, t trial, c contender) (values
 		return nil, err
 	}
 	took, cpu := time.Since(begin), ownCPU()-beginCPU
-	stored, err := c.held(ctx, env.probe)
+	held := c.held
+	if c.published != nil {
+		held = c.published
+	}
+	stored, err := held(ctx, env.probe)
 	if err == nil && stored != int64(t.Jobs)+1 {
 		err = fmt.Errorf("%d jobs were published and %d stored", t.Jobs+1, stored)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -65,22 +66,42 @@ func withPostgresTracking(driver *postgres.Driver) consumer.Option {
 }
 
 func postgresTracked() contender {
+	return postgresTrackedWith(trackedWorker, "consumer.Worker with metrics, logs and tracking in the same database; timed until every record is complete", consumer.QueueConfig{})
+}
+
+func postgresTrackedWithKeys() contender {
+	settings := consumer.QueueConfig{IdempotencyTTL: time.Hour, RateLimit: consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}}
+	return postgresTrackedWith(trackedWithKeys, "the same with idempotency, and a rate limit that all jobs share and never reach", settings)
+}
+
+func postgresTrackedWith(name, about string, settings consumer.QueueConfig) contender {
 	return contender{
-		name:  trackedWorker,
-		about: "consumer.Worker with metrics, logs and tracking in the same database; timed until every record is complete",
+		name:  name,
+		about: about,
 		consume: func(ctx context.Context, addr string, w worker) (func() error, error) {
 			driver, err := postgres.Open(addr, postgres.Options{})
 			if err != nil {
 				return nil, err
 			}
+			settings.Concurrency = w.concurrency
 			host := consumer.NewWorker(driver, queue, withPostgresTracking(driver),
-				consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))),
-				consumer.WithQueue(queue, consumer.QueueConfig{Concurrency: w.concurrency}))
+				consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))), consumer.WithQueue(queue, settings))
 			consumer.Handle(host, jobType, w.handle)
 			return background(ctx, host.Run, func() error { return driver.Close(ctx) }), nil
 		},
+		publisher: func(ctx context.Context, addr string) (publish, error) {
+			driver, err := postgres.Open(addr, postgres.Options{})
+			if err != nil {
+				return nil, err
+			}
+			client := consumer.NewClient(driver, withPostgresTracking(driver)) // Both end with the trial's OS process.
+			return func(batch []orderPaid) error { return publishOrders(ctx, client, batch) }, nil
+		},
 		feeder: postgresFeeder(withPostgresTracking),
 		held:   heldOrNotRecordedInTable,
+		published: func(ctx context.Context, p probe) (int64, error) {
+			return p.(*postgresProbe).count(ctx, "SELECT least((SELECT count(*) FROM consumer_jobs), (SELECT count(*) FROM consumer_tracking_records))")
+		},
 	}
 }
 
@@ -112,6 +133,6 @@ func heldOrNotRecordedInTable(ctx context.Context, p probe) (int64, error) {
 		return held, err
 	}
 	probe := p.(*postgresProbe)
-	complete, err := probe.count(ctx, "SELECT count(*) FROM consumer_tracking_jobs WHERE seq > $1 AND NOT removed AND state || '' = 'complete'", probe.watchedFrom)
+	complete, err := probe.count(ctx, "SELECT count(*) FROM consumer_tracking_records WHERE seq > $1 AND seq > 0 AND NOT removed AND state || '' = 'complete'", probe.watchedFrom)
 	return probe.lastID - probe.watchedFrom - complete, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,12 +44,13 @@ func drainTable(ctx context.Context, env environment, t trial, c contender) (val
 	p.watchedFrom = max(last-watched, 0)
 	var connections int64
 	consume := c.consume
+	var counted sync.Once
 	c.consume = func(ctx context.Context, addr string, w worker) (func() error, error) {
 		stop, err := consume(ctx, addr, w)
 		return func() (err error) { // a pool keeps its connections for longer than a trial takes
-			connections, err = p.count(ctx, `SELECT count(*) FROM pg_stat_activity
-				WHERE datname = current_database() AND backend_type = 'client backend' AND application_name NOT IN ($1, $2)`,
-				probeApplication, feederApplication)
+			counted.Do(func() {
+				connections, err = p.count(ctx, "SELECT count(*) "+contenderSessions, probeApplication, feederApplication)
+			})
 			return errors.Join(err, stop())
 		}, err
 	}

@@ -88,6 +88,10 @@ func riverPublisher(ctx context.Context, addr string) (publish, error) {
 	}
 	client, err := river.NewClient(riverpgxv5.New(pool), riverConfig())
 	return func(batch []orderPaid) error {
+		if len(batch) == 1 {
+			_, err := client.Insert(ctx, riverOrder(batch[0]), nil)
+			return err
+		}
 		jobs := make([]river.InsertManyParams, len(batch))
 		for i, payload := range batch {
 			jobs[i].Args = riverOrder(payload)

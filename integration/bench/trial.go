@@ -14,6 +14,7 @@ type trial struct {
 	Kind         string        `json:"kind"` // a key of measurements
 	Jobs         int           `json:"jobs"`
 	Concurrency  int           `json:"concurrency"`
+	Hosts        int           `json:"hosts,omitempty"`         // consumers with connections of their own, in one OS process; 0 = 1
 	Queue        string        `json:"queue,omitempty"`         // its type, where the broker has several
 	Partitions   int           `json:"partitions,omitempty"`    // of the topic, where there are topics
 	Shape        string        `json:"shape,omitempty"`         // of a workflow
@@ -66,6 +67,8 @@ func measurements() map[string]measurement {
 		"idle host":  {load: createQueues, run: idleHost("")},
 		"stores":     {run: idleHost(idleStores)},
 
+		"lock waits":     {load: loadTable, run: drainAndSampleLocks},
+		"idle tables":    {run: idleOnTables},
 		"table":          {load: loadTable, run: drainTable},
 		"snapshot":       {load: loadTable, run: drainUnderSnapshot},
 		"behind delayed": {load: loadBehindDelayed, run: drainTable},
@@ -94,7 +97,20 @@ func runTrial(ctx context.Context, f family, addr string, t trial) (v values, er
 
 // start begins to consume.
 func (c contender) start(ctx context.Context, addr string, t trial, handle func(context.Context, orderPaid) error) (stop func() error, err error) {
-	return c.consume(ctx, addr, worker{concurrency: t.Concurrency, jobs: t.Jobs, retryDelay: retryDelay, storeLatency: t.StoreLatency, handle: handle})
+	var stops []func() error
+	for range max(t.Hosts, 1) {
+		stop, err := c.consume(ctx, addr, worker{concurrency: t.Concurrency, jobs: t.Jobs, retryDelay: retryDelay, storeLatency: t.StoreLatency, handle: handle})
+		if err != nil {
+			return nil, err
+		}
+		stops = append(stops, stop)
+	}
+	return func() (err error) {
+		for _, stop := range stops {
+			err = errors.Join(err, stop())
+		}
+		return err
+	}, nil
 }
 
 // await waits for done, or says how far the trial came.

@@ -14,7 +14,7 @@ import (
 func keyOfRow(table, key string) string {
 	topic := strings.TrimPrefix(table, "consumer_")
 	for prefix, feature := range map[string]string{
-		"host": "fleet:", "fleet": "fleet:", "override": "fleet:", "history": "history:", "breakers": "breaker:", "waiting": "waiting:",
+		"host": "fleet:", "fleet": "fleet:", "override": "fleet:", "history": "history:", "breakers": "breaker:", "reports": "waiting:",
 		"unique": "{unique}:", "workflow": "{workflows}:" + strings.TrimPrefix(topic, "workflow_") + ":",
 	} {
 		if strings.HasPrefix(topic, prefix) {

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
@@ -69,7 +70,7 @@ func TestPostgresQueueInsertsJobsThatALaterHostRuns(t *testing.T) {
 		p.t = t
 		db, table := server.Connect(t, "postgres://test@"+server.Addr()+"/postgres"), pgsql.Qualify(schema, "consumer_jobs")
 		transport := db.URLWith("schema=" + url.PathEscape(schema))
-		_, err := pgsql.Migrate(t.Context(), testsql.OpenTables(t, transport))
+		_, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, transport))
 		must(t, err)
 		db.Exec("CREATE USER producer PASSWORD 'unused'")
 		db.Exec("GRANT USAGE ON SCHEMA " + pgsql.Quote(schema) + " TO producer")

@@ -47,7 +47,7 @@ func TestAMissingPermissionOfAStoreStopsTheHost(t *testing.T) {
 	all := "SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA " + schema
 	limited, user := l.DB.NewUser(all, "USAGE ON ALL SEQUENCES IN SCHEMA "+schema)
 	l.Edit(l.URL(), limited.URL)
-	for _, table := range []string{"consumer_keys", "consumer_tracking_jobs", "consumer_jobs"} {
+	for _, table := range []string{"consumer_keys", "consumer_tracking_records", "consumer_jobs"} {
 		l.DB.Exec(fmt.Sprintf("REVOKE DELETE ON %s FROM %s", table, user))
 		l.wantConfigError("lacks DELETE on", "run", "--all")
 		_, report, _ := l.Run(e2e.Worker, "doctor", "-o", "json")

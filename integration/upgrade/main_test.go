@@ -99,9 +99,9 @@ func deployOn(l *e2e.Lab, binary e2e.Binary, keys ...string) (old, current e2e.C
 	return e2e.CLI{Lab: l, Binary: binary}, e2e.CLI{Lab: l, Binary: e2e.Worker}
 }
 
-// fromEachStore runs a test for the Redis stores of a feature's first release, and for both kinds of store
-// of postgresRelease. keys are added to the process.
-func fromEachStore(t *testing.T, first string, keys []string, test func(t *testing.T, old, current e2e.CLI)) {
+// onRedisStores runs a test for the Redis stores of a feature's first release and of postgresRelease. Only
+// those can serve two releases at once. keys are added to the process.
+func onRedisStores(t *testing.T, first string, keys []string, test func(t *testing.T, old, current e2e.CLI)) {
 	for _, release := range []string{first, postgresRelease} {
 		t.Run(release+"/Redis", func(t *testing.T) {
 			t.Parallel()
@@ -109,6 +109,11 @@ func fromEachStore(t *testing.T, first string, keys []string, test func(t *testi
 			test(t, old, current)
 		})
 	}
+}
+
+// fromEachStore is onRedisStores that adds the PostgreSQL stores. The old release cannot use those after migrate.
+func fromEachStore(t *testing.T, first string, keys []string, test func(t *testing.T, old, current e2e.CLI)) {
+	onRedisStores(t, first, keys, test)
 	t.Run(postgresRelease+"/PostgreSQL", func(t *testing.T) {
 		t.Parallel()
 		binary := build(t, postgresRelease, workerPackage)
@@ -119,19 +124,44 @@ func fromEachStore(t *testing.T, first string, keys []string, test func(t *testi
 
 // migrate does what an upgrade on PostgreSQL begins with.
 func migrate(current e2e.CLI) {
-	if _, ok := current.Broker.(*e2e.Postgres); ok {
+	if isOnPostgres(current) {
 		current.Command("db", "migrate")
 	}
+}
+
+func isOnPostgres(c e2e.CLI) bool {
+	_, isPostgres := c.Broker.(*e2e.Postgres)
+	return isPostgres
 }
 
 // sameOutput expects the current build to print every JSON value that the old release prints.
 func sameOutput(old, current e2e.CLI, args ...string) {
 	old.T.Helper()
-	var want, got any
-	old.Decode(&want, args...)
-	current.Decode(&got, args...)
-	if !includes(got, want) {
-		old.T.Errorf("%v:\n got %v\nwant %v", args, got, want)
+	remember(old, args).expectOf(current)
+}
+
+// outputs are what a release has printed for some commands.
+type outputs map[*[]string]any
+
+func remember(old e2e.CLI, commands ...[]string) outputs {
+	old.T.Helper()
+	printed := outputs{}
+	for _, args := range commands {
+		var output any
+		old.Decode(&output, args...)
+		printed[&args] = output
+	}
+	return printed
+}
+
+func (o outputs) expectOf(current e2e.CLI) {
+	current.T.Helper()
+	for args, want := range o {
+		var got any
+		current.Decode(&got, *args...)
+		if !includes(got, want) {
+			current.T.Errorf("%v:\n got %v\nwant %v", *args, got, want)
+		}
 	}
 }
 

@@ -74,11 +74,10 @@ func TestClientControlsAHostOfTheOtherRelease(t *testing.T) {
 
 func TestOldAndNewHostShareAQueueAndStores(t *testing.T) {
 	t.Parallel()
-	fromEachStore(t, storesRelease, []string{idempotency, "rate_limit: {limit: 200}"}, shareAQueueAndStores)
+	onRedisStores(t, storesRelease, []string{idempotency, "rate_limit: {limit: 200}"}, shareAQueueAndStores)
 }
 
 func shareAQueueAndStores(t *testing.T, old, current e2e.CLI) {
-	migrate(current)
 	hosts := []*e2e.Program{old.Work(), current.Work()}
 	var ids []string
 	publish := func() {

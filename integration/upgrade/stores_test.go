@@ -34,12 +34,16 @@ func openOldRecords(t *testing.T, old, current e2e.CLI) {
 	}
 	host.Stop(limit)
 	ids["inactive"] = old.Publish()
+	commands := [][]string{{"jobs", "logs", ids["complete"]}}
+	for _, id := range ids {
+		commands = append(commands, []string{"jobs", "show", id})
+	}
+	before := remember(old, commands...)
 	migrate(current)
+	before.expectOf(current)
 	for state, id := range ids {
-		sameOutput(old, current, "jobs", "show", id)
 		e2e.SameIDs(t, state, current.Tracked(state), []string{id})
 	}
-	sameOutput(old, current, "jobs", "logs", ids["complete"])
 
 	current.Command("jobs", "retry", ids["delayed"], ids["dead"])
 	current.Edit("tracking: {", "tracking: {state_retention: {discarded: 1s}, ")
@@ -54,15 +58,13 @@ func openOldRecords(t *testing.T, old, current e2e.CLI) {
 func bothWays(t *testing.T, test func(t *testing.T, a, b e2e.CLI)) {
 	t.Run("old to new", func(t *testing.T) {
 		t.Parallel()
-		fromEachStore(t, storesRelease, []string{idempotency}, func(t *testing.T, old, current e2e.CLI) {
-			migrate(current)
+		onRedisStores(t, storesRelease, []string{idempotency}, func(t *testing.T, old, current e2e.CLI) {
 			test(t, old, current)
 		})
 	})
 	t.Run("new to old", func(t *testing.T) {
 		t.Parallel()
-		fromEachStore(t, storesRelease, []string{idempotency}, func(t *testing.T, old, current e2e.CLI) {
-			migrate(current)
+		onRedisStores(t, storesRelease, []string{idempotency}, func(t *testing.T, old, current e2e.CLI) {
 			test(t, current, old)
 		})
 	})

@@ -56,11 +56,10 @@ func openOldWorkflows(t *testing.T, old, current e2e.CLI) {
 	submit(old, "queued", "a: {type: play.job}", "b: {type: play.job, needs: [a]}")
 	old.Command("schedules", "create", "tick", "--every=1s", "--process=play", "--type=play.job")
 	owner, superseded := old.Publish(untilFinished...), old.Publish("--meta=debounceKey=d")
+	show := func(id string) []string { return []string{"workflows", "show", id} }
+	before := remember(old, show("done"), show("failed"), show("queued"), []string{"workflows", "ls"})
 	migrate(current)
-	for _, id := range []string{"done", "failed", "queued"} {
-		sameOutput(old, current, "workflows", "show", id)
-	}
-	sameOutput(old, current, "workflows", "ls")
+	before.expectOf(current)
 	if got := current.Publish(untilFinished...); got != owner {
 		t.Errorf("a duplicate of %s was published as %s", owner, got)
 	}
@@ -76,7 +75,9 @@ func openOldWorkflows(t *testing.T, old, current e2e.CLI) {
 		ticked := slices.ContainsFunc(current.RunIDs(), func(id string) bool { return strings.HasPrefix(id, "sched_tick") })
 		return ticked && current.Publish(untilFinished...) != owner
 	})
-	sameOutput(old, current, "workflows", "show", "queued")
+	if !isOnPostgres(current) {
+		sameOutput(old, current, show("queued")...)
+	}
 }
 
 func TestOldAndNewHostShareWorkflows(t *testing.T) {

@@ -1,9 +1,11 @@
 package host
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -35,7 +37,7 @@ func (c *Checkup) Failed(check string, err error, consequence string) {
 	if IsUnreachable(err) {
 		fix = "start the server, or correct its address in the config"
 	}
-	c.Add(check, transport.SeverityError, err.Error(), consequence, fix)
+	c.Add(check, transport.SeverityError, err.Error(), consequence, cmp.Or(pgsql.Remedy(err), fix))
 	c.Findings[len(c.Findings)-1].Unreachable = IsUnreachable(err)
 }
 

@@ -41,8 +41,8 @@ func (s *Service) TablesOf(endpoint processes.Endpoint) (pgsql.DB, error) {
 	return database.StoreDB(), nil
 }
 
-// storeDB returns nil unless the transport is a database.
-func (s *Service) storeDB(cfg *config.Config, transport string) pgsql.DB {
+// StoreDB returns nil unless the transport is a database.
+func (s *Service) StoreDB(cfg *config.Config, transport string) pgsql.DB {
 	if transport == "" {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (s *Service) storeDB(cfg *config.Config, transport string) pgsql.DB {
 // VerifyTables returns a *core.SetupError if a store's tables are missing or closed to this user. It
 // waits for a database that is down. A store without tables passes.
 func (s *Service) VerifyTables(ctx context.Context, cfg *config.Config, transport string, part pgsql.Part) error {
-	db := s.storeDB(cfg, transport)
+	db := s.StoreDB(cfg, transport)
 	if db == nil {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (s *Service) sweepState(ctx context.Context) {
 	if cfg.State == nil {
 		return
 	}
-	db := s.storeDB(cfg, cfg.State.Transport)
+	db := s.StoreDB(cfg, cfg.State.Transport)
 	if db == nil {
 		return
 	}

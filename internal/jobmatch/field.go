@@ -30,6 +30,9 @@ func ParseField(name string) (Field, error) {
 	return Field{Name: name, IsMeta: root == "meta", path: path}, nil
 }
 
+// Path returns the member names and array indexes below payload or meta. Do not change it.
+func (f Field) Path() []string { return f.path }
+
 // Value returns the JSON of the field in a job, or nil.
 func (f Field) Value(payload, meta []byte) []byte {
 	if f.IsMeta {

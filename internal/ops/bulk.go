@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/feature/audit"
+	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
@@ -67,6 +68,7 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 	if q.State != "" && !slices.Contains(action.states(), q.State) {
 		return tracking.ActionReport{}, host.Errorf(tracking.ErrInvalid, "%s does not apply to %s jobs, only to %v", action, q.State, action.states())
 	}
+	inserts.ReviewJobs(ctx, j.service, j.Tracker, s.Process, s.IDs...)
 	b := &bulk{Jobs: j, action: action, opts: opts}
 	if opts.DryRun {
 		err = b.count(ctx, s, q)

@@ -182,7 +182,7 @@ func (e *emptying) cancelUnreachable(ctx context.Context) (err error) {
 		if e.tracker == nil || e.room() == 0 || err != nil {
 			break
 		}
-		b := &bulk{Jobs: &Jobs{e.tracker, e.service}, action: ActionCancel, report: e.report}
+		b := &bulk{Jobs: &Jobs{Tracker: e.tracker, service: e.service}, action: ActionCancel, report: e.report}
 		b.opts = tracking.ActionOptions{Limit: e.room(), Progress: e.opts.Progress}
 		err = b.run(ctx, tracking.Selection{Process: e.process.Name, State: state})
 		e.report = b.report

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -19,12 +20,13 @@ import (
 type Jobs struct {
 	*tracking.Tracker
 	service *host.Service
+	process string // It is empty for any.
 }
 
 // JobsOf returns the job operations. The error wraps tracking.ErrDisabled.
 func JobsOf(s *host.Service) (*Jobs, error) {
 	if jobs, ok := host.Lookup[*tracking.Tracker](s); ok {
-		return &Jobs{jobs, s}, nil
+		return &Jobs{Tracker: jobs, service: s}, nil
 	}
 	if s.Config().Tracking != nil && s.Role() == host.RoleClient {
 		return nil, host.Errorf(tracking.ErrDisabled, "the tracking store is in the memory of the running host: "+
@@ -33,8 +35,22 @@ func JobsOf(s *host.Service) (*Jobs, error) {
 	return nil, tracking.ErrDisabled
 }
 
+// CheckVersion returns a *core.SetupError if the records are in tables that a migration has yet to fill.
+func (j *Jobs) CheckVersion(ctx context.Context) error {
+	cfg := j.service.StartupConfig()
+	db := j.service.StoreDB(cfg, cfg.Tracking.Transport)
+	if db == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return pgsql.VerifyVersion(ctx, db, pgsql.Tracking)
+}
+
 // In returns the operations on the jobs of one process, or of any if it is empty.
-func (j *Jobs) In(process string) *Jobs { return &Jobs{j.Tracker.In(process), j.service} }
+func (j *Jobs) In(process string) *Jobs {
+	return &Jobs{Tracker: j.Tracker.In(process), service: j.service, process: process}
+}
 
 // Retry runs a job now. A dead job is replayed from its dead letter, another finished job
 // runs again, and a delayed or failed job skips the rest of its delay.

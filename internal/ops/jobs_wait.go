@@ -16,7 +16,7 @@ import (
 func (j *Jobs) Wait(ctx context.Context, id string) (tracking.Job, error) {
 	pauses := backoff.Policy{First: 10 * time.Millisecond, Limit: 500 * time.Millisecond}
 	for polls := 1; ; polls++ {
-		job, err := j.Tracker.Wait(ctx, id)
+		job, err := j.waitForRecord(ctx, id)
 		if !job.State.Finished() {
 			return job, err
 		}

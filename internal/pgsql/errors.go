@@ -3,6 +3,7 @@ package pgsql
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // SQLSTATE codes that callers act on.
@@ -14,6 +15,9 @@ const (
 	CodeDiskFull     = "53100"
 
 	CodeTooManyConnections = "53300"
+	CodeLockTimeout        = "55P03"
+	CodeDeadlock           = "40P01"
+	CodeIdleTimeout        = "25P03"
 )
 
 const migrateAdvice = "create the tables with `consumer db migrate`"
@@ -30,6 +34,13 @@ func Code(err error) string {
 		return ""
 	}
 	return refusal.SQLState()
+}
+
+// IsRefusal reports whether the server has rejected a statement, and so has not committed its transaction.
+// After any other error, that is unknown.
+func IsRefusal(err error) bool {
+	code := Code(err)
+	return code != "" && !strings.HasPrefix(code, "08") && !strings.HasPrefix(code, "57")
 }
 
 // NeedsOperator reports whether an error lasts until someone corrects the URL, the schema or a grant.

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
@@ -18,7 +19,7 @@ func TestSchema(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *testsql.Server){
 			"concurrent migrations take turns": testConcurrentMigrations, "the script can be repeated": testScript,
 			"obstacles are named": testObstacles, "the session's defaults do not matter": testSessionDefaults,
-			"a statement for one use is not prepared": testOnce,
+			"a statement for one use is not prepared": testOnce, "every table and column has a comment": testComments,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, server) })
 		}
@@ -47,7 +48,7 @@ func testConcurrentMigrations(t *testing.T, server *testsql.Server) {
 	for i := range applied {
 		hosts.Go(func() {
 			var err error
-			applied[i], err = pgsql.Migrate(t.Context(), db)
+			applied[i], err = pgmigrate.Migrate(t.Context(), db)
 			if err != nil {
 				t.Error(err)
 			}
@@ -64,12 +65,12 @@ func testConcurrentMigrations(t *testing.T, server *testsql.Server) {
 func testScript(t *testing.T, server *testsql.Server) {
 	admin := server.Empty(t)
 	for range 2 {
-		_, err := admin.Pool.Exec("BEGIN;\n" + pgsql.Script("scripted") + "RESET search_path; COMMIT")
+		_, err := admin.Pool.Exec("BEGIN;\n" + pgmigrate.Script("scripted") + "RESET search_path; COMMIT")
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	applied, err := pgsql.Migrate(t.Context(), testsql.OpenTables(t, inSchema(admin, "scripted")))
+	applied, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, inSchema(admin, "scripted")))
 	if applied != nil || err != nil {
 		t.Errorf("after the script, applied %q: %v", applied, err)
 	}
@@ -79,7 +80,7 @@ func testObstacles(t *testing.T, server *testsql.Server) {
 	admin := server.Connect(t, server.TransportURL(t))
 	limited, user := admin.NewUser("SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA " + admin.Name())
 	db := testsql.OpenTables(t, limited.URL)
-	applied, err := pgsql.Migrate(t.Context(), db)
+	applied, err := pgmigrate.Migrate(t.Context(), db)
 	if err != nil || applied != nil || pgsql.Verify(t.Context(), db, pgsql.State) != nil {
 		t.Fatalf("a user without CREATE applied %q: %v", applied, err)
 	}
@@ -93,7 +94,7 @@ func testObstacles(t *testing.T, server *testsql.Server) {
 	wantSetupError(t, testsql.OpenTables(t, admin.URL), "lacks the migration 002_state_limits")
 	admin.Exec("GRANT SELECT ON consumer_transport_migrations TO " + user)
 	if db.Schema() != "" {
-		_, err = pgsql.Migrate(t.Context(), db)
+		_, err = pgmigrate.Migrate(t.Context(), db)
 		if err == nil || !strings.Contains(err.Error(), "needs USAGE and CREATE on schema") {
 			t.Errorf("a migration without CREATE returned %v", err)
 		}
@@ -160,4 +161,15 @@ func FuzzText(f *testing.F) {
 			t.Errorf("%q is stored as %q", s, stored)
 		}
 	})
+}
+
+func testComments(t *testing.T, server *testsql.Server) {
+	admin := server.Connect(t, server.TransportURL(t))
+	missing := admin.Column(`SELECT relname || '.' || coalesce(attname, '') FROM pg_class c
+		CROSS JOIN LATERAL (SELECT attname, attnum FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped UNION ALL SELECT NULL, 0) a
+		WHERE relnamespace = current_schema()::regnamespace AND relkind = 'r'
+			AND NOT EXISTS (SELECT FROM pg_description WHERE objoid = c.oid AND objsubid = attnum)`)
+	if len(missing) > 0 {
+		t.Errorf("these have no comment: %v", missing)
+	}
 }

@@ -1,15 +1,19 @@
 package pgsql
 
 import (
+	"context"
 	"embed"
+	"fmt"
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 )
 
 // A migration is named NNN_PART.sql or NNN_PART_TOPIC.sql. A blank line follows each statement, and every
-// statement must be safe to repeat. Never edit a released migration.
+// statement must be safe to repeat. Never change what a released migration does to its tables.
 //
 //go:embed migrations
 var files embed.FS
@@ -24,59 +28,74 @@ const (
 	Tracking Part = "tracking"
 )
 
-// versionTable lists the applied migrations. The outbox has its own, so that it needs none of these tables.
-const versionTable = "consumer_transport_migrations"
+// VersionTable lists the applied migrations. The outbox has its own, so that it needs none of these tables.
+const VersionTable = "consumer_transport_migrations"
 
-type migration struct {
-	name string
+// CreateVersionTable precedes all migrations.
+const CreateVersionTable = `-- The migrations of the queues and stores that are applied.
+CREATE TABLE IF NOT EXISTS ` + VersionTable + ` (
+    name       text PRIMARY KEY,                  -- Its number, part and topic.
+    applied_at timestamptz NOT NULL DEFAULT now() -- The start of its transaction.
+)`
+
+// Migration is one step of the schema.
+type Migration struct {
+	Name string
+	// part is empty for a migration that no host needs.
 	part Part
 	text string
 }
 
-func migrations() []migration {
+// Migrations returns all of them in their order. Do not change the result.
+var Migrations = sync.OnceValue(func() []Migration {
 	paths, _ := fs.Glob(files, "migrations/*.sql") // the pattern is valid
-	all := make([]migration, len(paths))
+	all := make([]Migration, len(paths))
 	for i, file := range paths {
 		text, _ := files.ReadFile(file) // Glob found it
 		name := strings.TrimSuffix(path.Base(file), ".sql")
-		all[i] = migration{name: name, part: Part(strings.Split(name, "_")[1]), text: string(text)}
+		all[i] = Migration{Name: name, part: Part(strings.Split(name, "_")[1]), text: string(text)}
 	}
-	return all
+	return append(all, commentsOf(all))
+})
+
+// Statements returns those of the migration's file.
+func (m Migration) Statements() []string {
+	return strings.Split(strings.TrimSuffix(m.text, ";\n"), ";\n\n")
 }
 
-// statements end with the one that records the migration.
-func (m migration) statements() []string {
-	statements := strings.Split(strings.TrimSuffix(m.text, ";\n"), ";\n\n")
-	return append(statements, "INSERT INTO "+versionTable+" (name) VALUES ('"+m.name+"') ON CONFLICT DO NOTHING")
+// MissingMigrations returns those that are not applied.
+func MissingMigrations(ctx context.Context, tx *Tx) ([]Migration, error) {
+	var exists bool
+	var applied []string
+	err := tx.Send(ctx, TableExists(&exists, tx.db.Schema(), VersionTable))
+	if err == nil && exists {
+		err = tx.Send(ctx, Column(&applied, "SELECT name FROM {schema}."+VersionTable))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the schema version: %w", err)
+	}
+	return slices.DeleteFunc(slices.Clone(Migrations()), func(m Migration) bool { return slices.Contains(applied, m.Name) }), nil
 }
 
-var (
-	createsTable    = regexp.MustCompile(`(?m)^CREATE TABLE IF NOT EXISTS (\w+)`)
-	createsSequence = regexp.MustCompile(`(?m)^CREATE SEQUENCE IF NOT EXISTS (\w+)`)
-)
+// TableExists returns a statement that looks for a table. to_regclass would answer from a cache, which can
+// miss what the previous holder of a lock has done.
+func TableExists(exists *bool, schema, table string) Statement {
+	const sql = `SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+		WHERE c.relname = $1 AND CASE $2 WHEN '' THEN n.nspname = ANY (current_schemas(false)) ELSE n.nspname = $2 END)`
+	return Exec(sql, table, schema).Into(exists)
+}
+
+var createsTable = regexp.MustCompile(`(?m)^CREATE TABLE IF NOT EXISTS (\w+)`)
 
 // Tables returns the names of the part's tables.
-func (p Part) Tables() []string { return p.objects(createsTable) }
-
-func (p Part) objects(creates *regexp.Regexp) (names []string) {
-	for _, m := range migrations() {
+func (p Part) Tables() (names []string) {
+	for _, m := range Migrations() {
 		if m.part != p {
 			continue
 		}
-		for _, match := range creates.FindAllStringSubmatch(m.text, -1) {
+		for _, match := range createsTable.FindAllStringSubmatch(m.text, -1) {
 			names = append(names, match[1])
 		}
 	}
 	return names
-}
-
-// Quote returns a name as an SQL identifier.
-func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-
-// Qualify returns the name of a table in a schema, which may be "".
-func Qualify(schema, table string) string {
-	if schema == "" {
-		return table
-	}
-	return Quote(schema) + "." + table
 }

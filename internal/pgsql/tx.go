@@ -1,39 +1,33 @@
 package pgsql
 
 import (
+	"cmp"
 	"context"
+	_ "embed"
 	"strconv"
 	"time"
 )
 
-// settings last for one transaction, so they are safe behind a pooler and on an application's pool.
-//
-// A queue's tables go from empty to millions of rows between two runs of ANALYZE. A plan that was
-// made for an empty table would scan or sort all of them, so every statement is held to its index.
-// The cost that this adds to an unavoidable sort would turn on the JIT compiler.
-//
-// The two timeouts end the work and free the locks of a caller that has given up or is frozen.
-const settings = `SELECT set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
-	set_config('enable_sort', 'off', true), set_config('jit', 'off', true),
-	set_config('plan_cache_mode', 'force_generic_plan', true),
-	set_config('statement_timeout', $1, true), set_config('idle_in_transaction_session_timeout', $1, true),
-	CASE WHEN $2 THEN set_config('synchronous_commit', 'off', true)
-		WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'on', true) END`
+//go:embed sql/settings.sql
+var settings string
 
 const (
 	// timeoutMargin lets the caller's deadline pass first, which gives the better error.
 	timeoutMargin = time.Second
 	// defaultTimeout applies to a context without a deadline.
 	defaultTimeout = time.Minute
+	// defaultSilence and the interval at which pools look for silent sessions add up to the default lease.
+	defaultSilence = 10 * time.Second
 )
 
 // Tx is a READ COMMITTED transaction that sends its statements in batches. It is for one goroutine.
 // After an error, only Close may be called.
 type Tx struct {
-	db     DB
-	conn   Conn // nil until the first batch
-	queued []Statement
-	async  bool
+	db      DB
+	conn    Conn // nil until the first batch
+	queued  []Statement
+	async   bool
+	silence time.Duration
 }
 
 // Begin returns a transaction without contacting the server. The caller closes it.
@@ -46,15 +40,29 @@ func Run(ctx context.Context, db DB, statements ...Statement) error {
 	return tx.Commit(ctx, statements...)
 }
 
+// RunAlone runs a statement outside a transaction, and without the settings that spoil the plans of system views.
+func RunAlone(ctx context.Context, db DB, statement Statement) error {
+	conn, err := db.Acquire(ctx)
+	if err != nil {
+		return Explain(err)
+	}
+	defer conn.Release()
+	return Explain(conn.Send(ctx, []Statement{statement}))
+}
+
 // CommitAsync makes Commit return before the changes are on disk. A crash of the server can then undo
 // them. Call it before the first batch.
 func (tx *Tx) CommitAsync() { tx.async = true }
+
+// AllowSilence sets how long the server may wait for this client before the transaction is ended and its
+// locks are freed. The default is the deadline, but at most 10 s. Call it before the first batch.
+func (tx *Tx) AllowSilence(limit time.Duration) { tx.silence = limit }
 
 // Queue adds statements to the next batch.
 func (tx *Tx) Queue(statements ...Statement) { tx.queued = append(tx.queued, statements...) }
 
 // Send runs the queued statements and then the given ones. The deadline of the first call's context
-// bounds each statement of the transaction, and each pause between two of them.
+// bounds each statement of the transaction.
 func (tx *Tx) Send(ctx context.Context, statements ...Statement) error {
 	batch := append(tx.queued, statements...)
 	tx.queued = nil
@@ -64,16 +72,18 @@ func (tx *Tx) Send(ctx context.Context, statements ...Statement) error {
 			return Explain(err)
 		}
 		tx.conn = conn
-		begin := []Statement{Exec("BEGIN ISOLATION LEVEL READ COMMITTED"), Exec(settings, timeoutOf(ctx), tx.async)}
-		batch = append(begin, batch...)
+		batch = append(tx.opening(ctx), batch...)
 	}
 	return Explain(tx.conn.Send(ctx, batch))
 }
 
-// Chain queues a commit and the start of a new transaction, whose own commit waits for the disk. The
-// next batch thus frees the locks that were taken so far, and goes on in the same round trip.
-func (tx *Tx) Chain(ctx context.Context) {
-	tx.Queue(Exec("COMMIT AND CHAIN"), Exec(settings, timeoutOf(ctx), false))
+func (tx *Tx) opening(ctx context.Context) []Statement {
+	timeout := timeoutOf(ctx)
+	silence := cmp.Or(tx.silence, min(timeout, defaultSilence))
+	return []Statement{
+		Exec("BEGIN ISOLATION LEVEL READ COMMITTED"),
+		Exec(settings, milliseconds(timeout), milliseconds(silence), tx.async, markOf(silence)),
+	}
 }
 
 // Commit is Send that also commits. After an error the transaction may have been committed.
@@ -93,11 +103,17 @@ func (tx *Tx) Close() {
 	}
 }
 
-func timeoutOf(ctx context.Context) string {
-	timeout := defaultTimeout
-	deadline, limited := ctx.Deadline()
-	if limited {
-		timeout = min(max(time.Until(deadline), 0), 24*time.Hour) + timeoutMargin
-	}
-	return strconv.FormatInt(timeout.Milliseconds(), 10)
+// LimitLockWait returns a statement after which a wait for a lock ends with CodeLockTimeout.
+func LimitLockWait(limit time.Duration) Statement {
+	return Exec("SELECT set_config('lock_timeout', $1, true)", milliseconds(limit))
 }
+
+func timeoutOf(ctx context.Context) time.Duration {
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		return defaultTimeout
+	}
+	return min(max(time.Until(deadline), 0), 24*time.Hour) + timeoutMargin
+}
+
+func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

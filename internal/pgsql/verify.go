@@ -8,7 +8,7 @@ import (
 	"github.com/goconsumer/consumer/internal/mask"
 )
 
-// obstacles describes what keeps this user from the tables $2 and the sequences $3, whose names follow
+// obstacles describes what keeps this user from the tables $2, whose names follow
 // the prefix $1.
 const obstacles = `
 	SELECT format('user %s lacks %s on %s: run GRANT %2$s ON %3$s TO %1$I', current_user, privileges, string_agg($1 || name, ', '))
@@ -17,8 +17,9 @@ const obstacles = `
 		WHERE NOT has_table_privilege($1 || name, privilege) GROUP BY name) missing
 	GROUP BY privileges
 	UNION ALL
-	SELECT format('user %s lacks USAGE on %s: run GRANT USAGE ON SEQUENCE %2$s TO %1$I', current_user, $1 || name)
-	FROM unnest($3::text[]) name WHERE NOT has_sequence_privilege($1 || name, 'USAGE')
+	SELECT format('%s is partitioned or has child tables, in which the addresses of rows repeat: make it a plain table', $1 || name)
+	FROM unnest($2::text[]) name, LATERAL (SELECT ($1 || name)::regclass::oid AS id) named
+	WHERE (SELECT relkind = 'p' FROM pg_class WHERE oid = named.id) OR EXISTS (SELECT FROM pg_inherits WHERE inhparent = named.id)
 	UNION ALL
 	SELECT format('row-level security can hide rows of %s: run ALTER TABLE %1$s DISABLE ROW LEVEL SECURITY, or give user %s BYPASSRLS', $1 || name, current_user)
 	FROM unnest($2::text[]) name WHERE row_security_active($1 || name)
@@ -42,16 +43,33 @@ func Verify(ctx context.Context, db DB, part Part) error {
 func findProblem(ctx context.Context, db DB, part Part) (string, error) {
 	tx := Begin(db)
 	defer tx.Close()
-	missing, err := missingMigrations(ctx, tx)
-	if err != nil {
-		return "", err
-	}
-	for _, m := range missing {
-		if m.part == part {
-			return strings.TrimSpace("the schema "+db.Schema()) + " lacks the migration " + m.name + ": " + migrateAdvice, nil
-		}
+	problem, err := findMissingMigration(ctx, db, tx, part)
+	if err != nil || problem != "" {
+		return problem, err
 	}
 	var found []string
-	err = tx.Commit(ctx, Column(&found, obstacles, Qualify(db.Schema(), ""), part.Tables(), part.objects(createsSequence)))
+	err = tx.Commit(ctx, Column(&found, obstacles, Qualify(db.Schema(), ""), part.Tables()))
 	return strings.Join(found, "; "), err
+}
+
+// VerifyVersion is Verify for the migrations alone, so it suits a user who may only read. It leaves any
+// other error to the caller's next statement.
+func VerifyVersion(ctx context.Context, db DB, part Part) error {
+	tx := Begin(db)
+	defer tx.Close()
+	problem, _ := findMissingMigration(ctx, db, tx, part)
+	if problem != "" {
+		return core.Setupf("database %s: %s", db.Address(), problem)
+	}
+	return nil
+}
+
+func findMissingMigration(ctx context.Context, db DB, tx *Tx, part Part) (problem string, err error) {
+	missing, err := MissingMigrations(ctx, tx)
+	for _, m := range missing {
+		if m.part == part {
+			return strings.TrimSpace("the schema "+db.Schema()) + " lacks the migration " + m.Name + ": " + migrateAdvice, nil
+		}
+	}
+	return "", err
 }

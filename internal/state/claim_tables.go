@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/table"
@@ -23,10 +24,11 @@ type Keys struct{ tx *table.Tx }
 
 // LockKeys is for rules that lease or free keys as part of their work.
 func LockKeys(tx *table.Tx, names []string) Keys {
-	keyRows.Lock(tx, names...)
-	for _, name := range names {
-		keyRows.Load(tx, keyRow{Key: name})
+	keys := make([]keyRow, len(names))
+	for i, name := range names {
+		keys[i].Key = name
 	}
+	keyRows.LockRows(tx, keys...)
 	return Keys{tx}
 }
 
@@ -124,6 +126,9 @@ func (s claimTables) update(ctx context.Context, claims []Claim, rules func(Keys
 }
 
 func (s claimTables) Acquire(ctx context.Context, lease time.Duration, claims ...Claim) ([]Status, error) {
+	if s.fitsOneStatement(claims) {
+		return s.acquireInSQL(ctx, lease, claims)
+	}
 	return withKeys(ctx, s, claims, func(keys Keys) []Status {
 		statuses := make([]Status, len(claims))
 		for i, c := range claims {
@@ -135,6 +140,10 @@ func (s claimTables) Acquire(ctx context.Context, lease time.Duration, claims ..
 
 // Finish takes the owned keys last, as on Redis.
 func (s claimTables) Finish(ctx context.Context, claims ...Claim) error {
+	onlyMarks := !slices.ContainsFunc(claims, func(c Claim) bool { return c.Owned || c.TTL <= 0 })
+	if onlyMarks && s.fitsOneStatement(claims) {
+		return s.markDoneInSQL(ctx, claims)
+	}
 	return s.update(ctx, claims, func(keys Keys) {
 		for _, c := range claims {
 			if !c.Owned {

@@ -26,14 +26,6 @@ type Topic struct {
 
 func (t Topic) redisKey() string { return t.Kind + ":1:{" + t.Name + "}" }
 
-// rowKey has no kind for WaitingReports, because version 1 of the table stores those under the process.
-func (t Topic) rowKey() string {
-	if t.Kind == WaitingReports {
-		return t.Name
-	}
-	return t.Kind + " " + t.Name
-}
-
 // Report is the latest value of one owner.
 type Report[T any] struct {
 	Value T
@@ -42,14 +34,15 @@ type Report[T any] struct {
 }
 
 type reportRow struct {
-	Topic     string    `db:"process,key"`
+	Kind      string    `db:"kind,key"`
+	Name      string    `db:"name,key"`
 	Owner     string    `db:"owner,key"`
 	Report    string    `db:"report"`
 	WrittenAt time.Time `db:"written_at"`
 	ExpiresAt time.Time `db:"expires_at"`
 }
 
-var reportRows = table.New[reportRow]("consumer_waiting_reports")
+var reportRows = table.New[reportRow]("consumer_reports")
 
 // WriteReport replaces the report of an owner. A lifetime of 0 deletes it.
 func (s *Store) WriteReport(ctx context.Context, topic Topic, owner string, lifetime time.Duration, value any) error {
@@ -66,7 +59,7 @@ func (s *Store) WriteReport(ctx context.Context, topic Topic, owner string, life
 	return s.Update(ctx, func(tx *table.Tx) {
 		tx.CommitAsync()
 		now := tx.Now()
-		reportRows.Put(tx, reportRow{Topic: topic.rowKey(), Owner: owner, Report: string(text), WrittenAt: now, ExpiresAt: now.Add(lifetime)})
+		reportRows.Put(tx, reportRow{Kind: topic.Kind, Name: topic.Name, Owner: owner, Report: string(text), WrittenAt: now, ExpiresAt: now.Add(lifetime)})
 	})
 }
 
@@ -87,7 +80,7 @@ func ReadReports[T any](ctx context.Context, s *Store, topic Topic) ([]Report[T]
 func (s *Store) readReports(ctx context.Context, topic Topic) ([]Report[string], error) {
 	if s.HasTables() {
 		return Query(ctx, s, func(tx *table.Tx) (all []Report[string]) {
-			for _, row := range reportRows.Scan(tx, table.Of(topic.rowKey())) {
+			for _, row := range reportRows.Scan(tx, table.Of(topic.Kind, topic.Name)) {
 				all = append(all, Report[string]{Value: row.Report, Age: max(tx.Now().Sub(row.WrittenAt), 0)})
 			}
 			return all

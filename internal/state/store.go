@@ -154,7 +154,7 @@ func (s *Store) send(ctx context.Context, script *Script, calls []Call) (replies
 
 // call limits the time of a request to the backend, and records its outcome in the store's health.
 func (s *Store) call(ctx context.Context, request func(context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	limited, cancel := context.WithTimeout(ctx, callTimeout+extraTime(ctx))
 	defer cancel()
 	err := request(limited)
 	status := err

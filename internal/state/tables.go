@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/table"
 )
@@ -32,4 +33,22 @@ func Query[T any](ctx context.Context, s *Store, rules func(*table.Tx) T) (none 
 		return none, err
 	}
 	return result, nil
+}
+
+type extraTimeKey struct{}
+
+// WithExtraTime lets the calls with a context take longer than usual, for work that cannot be split.
+func WithExtraTime(ctx context.Context, extra time.Duration) context.Context {
+	return context.WithValue(ctx, extraTimeKey{}, extra)
+}
+
+func extraTime(ctx context.Context) time.Duration {
+	extra, _ := ctx.Value(extraTimeKey{}).(time.Duration)
+	return extra
+}
+
+// HasSQL reports whether the tables are in PostgreSQL.
+func (s *Store) HasSQL() bool {
+	_, isPostgres := s.tables.(table.Postgres)
+	return isPostgres
 }

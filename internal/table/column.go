@@ -38,6 +38,18 @@ func kindOf(t reflect.Type) kind {
 	}[t.Kind()]
 }
 
+// zero returns an SQL literal.
+func (k kind) zero() string {
+	switch k {
+	case kindText, kindBytes:
+		return "''"
+	case kindTime:
+		return "'epoch'"
+	default:
+		return "'0'"
+	}
+}
+
 type column struct {
 	name  string
 	field int

@@ -12,10 +12,11 @@
 //
 // Its rules are a function of a [Tx]. They lock what they change, and then read and write single rows
 // or ranges of an index. They handle no errors: a failure of the database ends the function, and undoes
-// its writes. So they must have no other effect than their writes and their result.
+// its writes. It may then be called again. So rules must have no other effect than their writes and their result.
 //
 // On PostgreSQL, locks, loads and writes wait for the next read that needs the server, and travel with
-// it. Lock, Load, Get and Put on any number of rows therefore take two round trips, with the commit.
+// it. Lock, Load, Get and Put on any number of rows therefore take two round trips, with the commit. Where
+// one statement does better than that, rules can ask [Tx.HasSQL] and send their own.
 //
 // # Columns
 //

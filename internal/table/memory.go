@@ -127,10 +127,11 @@ func (s memorySession) rowsOf(t *definition) *memoryTable {
 	return rows
 }
 
-func (s memorySession) now() time.Time           { return s.clock }
-func (memorySession) commitAsync()               {}
-func (memorySession) lock(*definition, []string) {}
-func (memorySession) load(*definition, any)      {}
+func (s memorySession) now() time.Time            { return s.clock }
+func (memorySession) commitAsync()                {}
+func (memorySession) lock(*definition, []string)  {}
+func (memorySession) lockRows(*definition, []any) {}
+func (memorySession) load(*definition, any)       {}
 
 func (s memorySession) get(t *definition, key any) (any, bool) {
 	row, found := s.rowsOf(t).indexes[0].Get(t.keyOf(key))
@@ -148,8 +149,11 @@ func (s memorySession) put(t *definition, row any) {
 
 func (s memorySession) remove(t *definition, key any) { s.rowsOf(t).remove(key) }
 
-func (s memorySession) scan(i *index, r Range) (found []any) {
-	s.visit(i, r, func(row any) { found = append(found, row) })
+func (s memorySession) scan(i *index, ranges []Range) [][]any {
+	found := make([][]any, len(ranges))
+	for n, r := range ranges {
+		s.visit(i, r, func(row any) { found[n] = append(found[n], row) })
+	}
 	return found
 }
 
@@ -159,7 +163,7 @@ func (s memorySession) count(i *index, r Range) (n int) {
 }
 
 func (s memorySession) clear(i *index, r Range) int {
-	found := s.scan(i, r)
+	found := s.scan(i, []Range{r})[0]
 	for _, row := range found {
 		s.remove(i.table, row)
 	}

@@ -11,9 +11,8 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
-// lockStripes is the number of advisory locks of a table. The server has room for only a few thousand
-// locks, so a batch cannot have one for each name. Hosts of all releases must agree on it.
-const lockStripes = 128
+// maxSilence frees the locks of a frozen host before the calls that wait for them time out.
+const maxSilence = time.Second
 
 // Postgres is a DB that hosts share.
 type Postgres struct{ pgsql.DB }
@@ -21,10 +20,20 @@ type Postgres struct{ pgsql.DB }
 // failure carries an error of the database through the rules.
 type failure struct{ err error }
 
-// Transact implements DB.
-func (p Postgres) Transact(ctx context.Context, rules func(*Tx)) (err error) {
+// Transact implements DB. It repeats a transaction once if the server has rolled it back.
+func (p Postgres) Transact(ctx context.Context, rules func(*Tx)) error {
+	err := p.try(ctx, rules)
+	code := pgsql.Code(err)
+	if code == pgsql.CodeIdleTimeout || code == pgsql.CodeDeadlock {
+		return p.try(ctx, rules)
+	}
+	return err
+}
+
+func (p Postgres) try(ctx context.Context, rules func(*Tx)) (err error) {
 	s := &postgresSession{ctx: ctx, schema: p.Schema(), tx: pgsql.Begin(p.DB), caches: map[*definition]*cache{}}
 	defer s.tx.Close()
+	s.tx.AllowSilence(maxSilence)
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
@@ -35,9 +44,7 @@ func (p Postgres) Transact(ctx context.Context, rules func(*Tx)) (err error) {
 		}
 	}()
 	rules(&Tx{s})
-	for _, c := range s.cachesInOrder() {
-		c.queueWrites(s.tx)
-	}
+	s.queueWrites()
 	return s.tx.Commit(ctx)
 }
 
@@ -59,6 +66,12 @@ func (s *postgresSession) cacheOf(t *definition) *cache {
 // cachesInOrder gives all transactions one order of writing, so that they cannot deadlock.
 func (s *postgresSession) cachesInOrder() []*cache {
 	return slices.SortedFunc(maps.Values(s.caches), func(a, b *cache) int { return cmp.Compare(a.table.name, b.table.name) })
+}
+
+func (s *postgresSession) queueWrites() {
+	for _, c := range s.cachesInOrder() {
+		c.queueWrites(s.tx)
+	}
 }
 
 // send is one round trip. It also reads the announced rows and the clock.
@@ -85,12 +98,32 @@ func (s *postgresSession) now() time.Time {
 func (s *postgresSession) commitAsync() { s.tx.CommitAsync() }
 
 func (s *postgresSession) lock(t *definition, names []string) {
-	stripes := make([]int32, len(names))
+	hashes := make([]int32, len(names))
 	for i, name := range names {
-		stripes[i] = int32(crc32.ChecksumIEEE([]byte(name)) % lockStripes)
+		hashes[i] = int32(crc32.ChecksumIEEE([]byte(name)))
 	}
-	slices.Sort(stripes)
-	s.tx.Queue(pgsql.Exec(t.sql.lock, pgsql.Qualify(s.schema, t.name), slices.Compact(stripes)))
+	slices.Sort(hashes)
+	s.queueLock(pgsql.Exec(t.sql.lock, pgsql.Qualify(s.schema, t.name), slices.Compact(hashes)))
+}
+
+func (s *postgresSession) lockRows(t *definition, keys []any) {
+	byPosition := make(map[string]any, len(keys))
+	for _, key := range keys {
+		byPosition[t.keyOf(key)] = key
+	}
+	ordered := make([]any, 0, len(byPosition))
+	for _, position := range slices.Sorted(maps.Keys(byPosition)) {
+		ordered = append(ordered, byPosition[position])
+	}
+	s.queueLock(pgsql.Exec(t.sql.lockRows, arrays(t.key, ordered)...))
+	for position, key := range byPosition {
+		s.cacheOf(t).want(position, key)
+	}
+}
+
+// queueLock also drops what was read before, since it may change until the lock is granted.
+func (s *postgresSession) queueLock(statement pgsql.Statement) {
+	s.tx.Queue(statement)
 	s.clock = time.Time{}
 	for _, c := range s.caches {
 		c.forgetReads()
@@ -112,16 +145,22 @@ func (s *postgresSession) put(t *definition, row any) { s.cacheOf(t).change(row,
 
 func (s *postgresSession) remove(t *definition, key any) { s.cacheOf(t).change(key, nil) }
 
-func (s *postgresSession) scan(i *index, r Range) (rows []any) {
+func (s *postgresSession) scan(i *index, ranges []Range) [][]any {
 	c := s.cacheOf(i.table)
 	c.queueWrites(s.tx)
-	sql, args := i.selectRange(names(i.table.columns, ""), r)
-	s.send(pgsql.Statement{SQL: sql, Args: args, Each: func(result pgsql.Row) error {
-		row, err := c.read(result)
-		rows = append(rows, row)
-		return err
-	}})
-	return rows
+	found := make([][]any, len(ranges))
+	statements := make([]pgsql.Statement, len(ranges))
+	columns := names(i.table.columns, "")
+	for n, r := range ranges {
+		sql, args := i.selectRange(columns, r)
+		statements[n] = pgsql.Statement{SQL: sql, Args: args, Each: func(result pgsql.Row) error {
+			row, err := c.read(result)
+			found[n] = append(found[n], row)
+			return err
+		}}
+	}
+	s.send(statements...)
+	return found
 }
 
 func (s *postgresSession) count(i *index, r Range) (n int) {

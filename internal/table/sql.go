@@ -9,7 +9,7 @@ import (
 )
 
 // rowStatements take an array for each column of the key, or of the table.
-type rowStatements struct{ lock, get, put, remove string }
+type rowStatements struct{ lock, lockRows, get, put, remove string }
 
 func newRowStatements(t *definition) rowStatements {
 	name := pgsql.SchemaPrefix + t.name
@@ -27,17 +27,36 @@ func newRowStatements(t *definition) rowStatements {
 		onConflict = "UPDATE SET " + strings.Join(updates, ", ")
 	}
 	// The LIMIT forces one index lookup for each key. A join could read the whole table instead.
-	lookup := func(columns string) string {
-		return fmt.Sprintf("SELECT found.* FROM %s k(%s), LATERAL (SELECT %s FROM %s t WHERE %s LIMIT 1) found",
-			unnest(t.key), names(t.key, ""), columns, name, strings.Join(matches, " AND "))
+	lookup := func(columns, locking string) string {
+		return fmt.Sprintf("SELECT found.* FROM %s k(%s), LATERAL (SELECT %s FROM %s t WHERE %s LIMIT 1%s) found",
+			unnest(t.key), names(t.key, ""), columns, name, strings.Join(matches, " AND "), locking)
+	}
+	lockRows := lookup("1", " FOR NO KEY UPDATE")
+	if t.expiry != nil {
+		lockRows = lockOrInsertRows(t)
 	}
 	return rowStatements{
-		lock:   "SELECT count(pg_advisory_xact_lock($1::text::regclass::oid::int, stripe)) FROM unnest($2::int[]) stripe",
-		get:    lookup(names(t.columns, "")),
-		remove: "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(" + lookup("ctid") + "))",
+		lock:     "SELECT count(pg_advisory_xact_lock($1::text::regclass::oid::int, hash)) FROM unnest($2::int[]) hash",
+		lockRows: lockRows,
+		get:      lookup(names(t.columns, ""), ""),
+		remove:   "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(" + lookup("ctid", "") + "))",
 		put: fmt.Sprintf("INSERT INTO %s (%s) SELECT * FROM %s ON CONFLICT (%s) DO %s",
 			name, names(t.columns, ""), unnest(t.columns), names(t.key, ""), onConflict),
 	}
+}
+
+// lockOrInsertRows gives a key without a row one that has expired, because only a row can be locked.
+// ON CONFLICT locks an existing row although its condition is false.
+func lockOrInsertRows(t *definition) string {
+	values := make([]string, len(t.columns))
+	for i, c := range t.columns {
+		values[i] = c.kind.zero()
+		if c.inKey {
+			values[i] = pgsql.Quote(c.name)
+		}
+	}
+	return fmt.Sprintf("INSERT INTO %s (%s) SELECT %s FROM %s k(%s) ON CONFLICT (%[5]s) DO UPDATE SET %s = excluded.%[6]s WHERE false",
+		pgsql.SchemaPrefix+t.name, names(t.columns, ""), strings.Join(values, ", "), unnest(t.key), names(t.key, ""), expiryColumn)
 }
 
 func names(columns []column, suffix string) string {

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	sweepRows    = 2000 // in one transaction
+	sweepRows    = 2000 // of a table in one transaction
 	sweepTimeout = 10 * time.Second
 )
 
@@ -19,36 +19,37 @@ func Sweep(ctx context.Context, db pgsql.DB) error {
 		WHERE EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($1 || name) AND attname = '` + expiryColumn + `')`
 	var tables []string
 	err := runLimited(ctx, db, pgsql.Column(&tables, expiring, pgsql.Qualify(db.Schema(), ""), pgsql.State.Tables()))
-	if err != nil {
-		return err
+	for len(tables) > 0 && err == nil {
+		tables, err = sweepBatch(ctx, db, tables)
 	}
-	for _, name := range tables {
-		err := sweepTable(ctx, db, pgsql.SchemaPrefix+name)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
-// sweepTable waits for no row, so it cannot deadlock with the rules.
-func sweepTable(ctx context.Context, db pgsql.DB, name string) error {
-	sql := "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(SELECT ctid FROM " + name +
-		" WHERE " + expiryColumn + " <= now() LIMIT $1 FOR UPDATE SKIP LOCKED))"
-	for {
-		var deleted int64
-		err := runLimited(ctx, db, pgsql.Statement{SQL: sql, Args: []any{sweepRows}, Affected: &deleted})
-		if err != nil || deleted < sweepRows {
-			return err
+// sweepBatch returns the tables that may have further expired rows. It waits for no row, so it cannot
+// deadlock with the rules.
+func sweepBatch(ctx context.Context, db pgsql.DB, tables []string) (unfinished []string, err error) {
+	deleted := make([]int64, len(tables))
+	statements := make([]pgsql.Statement, len(tables))
+	for i, name := range tables {
+		name = pgsql.SchemaPrefix + name
+		sql := "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(SELECT ctid FROM " + name +
+			" WHERE " + expiryColumn + " <= now() LIMIT $1 FOR UPDATE SKIP LOCKED))"
+		statements[i] = pgsql.Statement{SQL: sql, Args: []any{sweepRows}, Affected: &deleted[i]}
+	}
+	err = runLimited(ctx, db, statements...)
+	for i, name := range tables {
+		if deleted[i] == sweepRows {
+			unfinished = append(unfinished, name)
 		}
 	}
+	return unfinished, err
 }
 
-func runLimited(ctx context.Context, db pgsql.DB, statement pgsql.Statement) error {
+func runLimited(ctx context.Context, db pgsql.DB, statements ...pgsql.Statement) error {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
 	tx := pgsql.Begin(db)
 	defer tx.Close()
 	tx.CommitAsync()
-	return tx.Commit(ctx, statement)
+	return tx.Commit(ctx, statements...)
 }

@@ -21,16 +21,17 @@ type session interface {
 	now() time.Time
 	commitAsync()
 	lock(t *definition, names []string)
+	lockRows(t *definition, keys []any)
 	load(t *definition, key any)
 	get(t *definition, key any) (row any, found bool)
 	put(t *definition, row any)
 	remove(t *definition, key any)
-	scan(i *index, r Range) []any
+	scan(i *index, ranges []Range) [][]any
 	count(i *index, r Range) int
 	clear(i *index, r Range) int
 }
 
-// Now returns the time on the database's clock. It changes only with a call of Lock.
+// Now returns the time on the database's clock. It changes only with a call of Lock or LockRows.
 func (tx *Tx) Now() time.Time { return tx.session.now() }
 
 // CommitAsync saves the wait for the disk, for data that a crash of the server may undo. Call it first.
@@ -51,12 +52,25 @@ func New[R any](name string) Table[R] {
 func (t Table[R]) By(columns ...string) Index[R] { return Index[R]{t.index.table.addIndex(columns)} }
 
 // Lock waits until no other transaction has locked one of the names on this table. A name stands for
-// whatever the rules agree on, such as a row or all rows of a process. Later reads see all that the
-// earlier holders wrote.
+// whatever the rules agree on, such as all rows of a process. Later reads see all that the earlier
+// holders wrote.
 //
-// Different names can share a lock. To rule out a deadlock, call Lock once for a table, and lock
-// tables in the same order everywhere.
+// The server has room for only a few thousand such locks, so use LockRows for the keys of a batch. To
+// rule out a deadlock, lock once for a table, and lock tables in the same order everywhere.
 func (t Table[R]) Lock(tx *Tx, names ...string) { tx.session.lock(t.index.table, names) }
+
+// LockRows is Lock and Load for any number of rows. Only the key of each row counts. If the table has
+// the column expires_at, it also locks the keys that have no row.
+func (t Table[R]) LockRows(tx *Tx, keys ...R) {
+	if len(keys) == 0 {
+		return
+	}
+	boxed := make([]any, len(keys))
+	for i, key := range keys {
+		boxed[i] = key
+	}
+	tx.session.lockRows(t.index.table, boxed)
+}
 
 // Load announces calls of Get, so that they share a round trip. Only the key of each row counts.
 func (t Table[R]) Load(tx *Tx, keys ...R) {
@@ -105,13 +119,21 @@ type Range struct {
 func Of(values ...any) Range { return Range{Equal: slices.Clone(values)} }
 
 // Scan returns the rows of a range. Each call is a round trip.
-func (i Index[R]) Scan(tx *Tx, r Range) []R {
-	found := tx.session.scan(i.index, r)
-	rows := make([]R, len(found))
-	for n, row := range found {
-		rows[n] = row.(R)
+func (i Index[R]) Scan(tx *Tx, r Range) []R { return i.ScanEach(tx, r)[0] }
+
+// ScanEach returns the rows of each range, in one round trip.
+func (i Index[R]) ScanEach(tx *Tx, ranges ...Range) [][]R {
+	if len(ranges) == 0 {
+		return nil
 	}
-	return rows
+	all := make([][]R, len(ranges))
+	for n, found := range tx.session.scan(i.index, ranges) {
+		all[n] = make([]R, len(found))
+		for position, row := range found {
+			all[n][position] = row.(R)
+		}
+	}
+	return all
 }
 
 // First returns the first row of a range.

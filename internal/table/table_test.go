@@ -136,7 +136,7 @@ func TestPostgres(t *testing.T) {
 	testsql.EachPostgres(t, func(t *testing.T, server *testsql.Server) {
 		for name, test := range map[string]func(*testing.T, table.Postgres){
 			"locks lose no update": testLocks, "a failure undoes the writes": testFailure,
-			"a batch takes two round trips": testRoundTrips, "a frozen holder loses its lock": testFrozenHolder, "sweep": testSweep,
+			"a batch takes two round trips": testRoundTrips, "a frozen holder loses its lock": testFrozenHolder, "only equal keys wait": testOnlyEqualKeysWait, "sweep": testSweep,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, newPostgres(t, server)) })
 		}
@@ -156,10 +156,11 @@ func total(t *testing.T, db table.DB) (sum uint64) {
 }
 
 func increment(tx *table.Tx, groups ...string) {
-	for _, group := range groups {
-		items.Load(tx, item{Group: group})
+	keys := make([]item, len(groups))
+	for i, group := range groups {
+		keys[i].Group = group
 	}
-	items.Lock(tx, groups...)
+	items.LockRows(tx, keys...)
 	for _, group := range groups {
 		row, _ := items.Get(tx, item{Group: group})
 		row.Count++
@@ -238,25 +239,47 @@ func testFrozenHolder(t *testing.T, db table.Postgres) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	limited, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
 	var otherErr error
-	err = db.Transact(deadlineOnly{t.Context(), limited}, func(tx *table.Tx) {
+	calls := 0
+	err = db.Transact(t.Context(), func(tx *table.Tx) {
 		increment(tx, "a")
-		otherErr = db.Transact(t.Context(), func(tx *table.Tx) { increment(tx, "a") })
+		calls++
+		if calls == 1 { // It is frozen until the other has got the lock.
+			otherErr = db.Transact(t.Context(), func(tx *table.Tx) { increment(tx, "a") })
+		}
 	})
-	if err == nil || otherErr != nil || total(t, db) != 2 {
-		t.Errorf("the frozen holder got %v and the other %v, with a total of %d", err, otherErr, total(t, db))
+	if err != nil || otherErr != nil || calls != 2 || total(t, db) != 3 {
+		t.Errorf("the frozen holder got %v in %d calls and the other %v, with a total of %d", err, calls, otherErr, total(t, db))
 	}
 }
 
-// deadlineOnly never acts on its deadline, like a frozen program.
-type deadlineOnly struct {
-	context.Context
-	limited context.Context
+func testOnlyEqualKeysWait(t *testing.T, db table.Postgres) {
+	var others []string
+	for i := range 1000 {
+		others = append(others, fmt.Sprint(i))
+	}
+	tryLock := func(lock func(*table.Tx)) string {
+		return pgsql.Code(db.Transact(t.Context(), func(tx *table.Tx) {
+			tx.Queue(pgsql.LimitLockWait(time.Millisecond))
+			lock(tx)
+		}))
+	}
+	var codes []string
+	err := db.Transact(t.Context(), func(tx *table.Tx) {
+		tx.Queue(pgsql.Exec("SET LOCAL idle_in_transaction_session_timeout = 0"))
+		items.Lock(tx, "name")
+		increment(tx, "key")
+		codes = []string{
+			tryLock(func(tx *table.Tx) { increment(tx, others...) }),
+			tryLock(func(tx *table.Tx) { items.Lock(tx, others...) }),
+			tryLock(func(tx *table.Tx) { increment(tx, "key") }),
+			tryLock(func(tx *table.Tx) { items.Lock(tx, "name") }),
+		}
+	})
+	if err != nil || !slices.Equal(codes, []string{"", "", pgsql.CodeLockTimeout, pgsql.CodeLockTimeout}) {
+		t.Errorf("other keys, other names, the key and the name gave %q: %v", codes, err)
+	}
 }
-
-func (c deadlineOnly) Deadline() (time.Time, bool) { return c.limited.Deadline() }
 
 func testSweep(t *testing.T, db table.Postgres) {
 	execute(t, db, `INSERT INTO {schema}.consumer_keys SELECT n, true, '', '', now() + CASE n WHEN 7 THEN interval '1h' ELSE '-1s' END

@@ -32,6 +32,28 @@ func (b *scanBudget) pause() time.Duration {
 	return min(scanPause*min(b.last, b.previous), maxScanPause)
 }
 
+// idleScanPause is scanPause for a driver that has nothing else to do.
+const idleScanPause = 100
+
+// pacer spaces out the scans of an idle driver, which an old snapshot makes slow. Its zero value is due.
+type pacer struct {
+	budget scanBudget
+	next   time.Time
+}
+
+func (p *pacer) isDue() bool { return !time.Now().Before(p.next) }
+
+// record notes the duration of a scan. A quick one is due again at once.
+func (p *pacer) record(took time.Duration) {
+	const quick = 2 * time.Millisecond
+	p.budget.record(took)
+	p.next = time.Time{}
+	usual := min(p.budget.last, p.budget.previous)
+	if usual > quick {
+		p.next = time.Now().Add(min(idleScanPause*usual, maxScanPause))
+	}
+}
+
 // serverTime is when a transaction has begun and ended. Unlike the caller's clock, it leaves out the network
 // and the wait for a connection, which a longer pause would not relieve.
 type serverTime struct{ began, ended time.Time }

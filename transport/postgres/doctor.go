@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -78,18 +80,15 @@ func (c *diagnosis) check(ctx context.Context, name string, check func(context.C
 func (c *diagnosis) read(ctx context.Context, statement pgsql.Statement) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	conn, err := c.driver.work.Acquire(ctx)
-	if err != nil {
-		return err
-	}
-	defer conn.Release()
-	return conn.Send(ctx, []pgsql.Statement{statement})
+	return pgsql.RunAlone(ctx, c.driver.work, statement)
 }
 
 // server runs the checks that matter to jobs and stores alike.
 func (c *diagnosis) server(ctx context.Context) {
 	c.check(ctx, "durability", c.durability)
 	c.check(ctx, "locks", c.locks)
+	c.check(ctx, "sessions", c.silentSessions)
+	c.check(ctx, "connections", c.connectionLimit)
 	c.check(ctx, "vacuum", c.vacuum)
 	c.check(ctx, "snapshot", c.snapshots)
 }
@@ -97,16 +96,10 @@ func (c *diagnosis) server(ctx context.Context) {
 func (c *diagnosis) connection(ctx context.Context, options Options) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	conn, err := c.driver.work.Pool().Acquire(ctx)
-	if err != nil {
-		return err
-	}
-	defer conn.Release()
-	direct, err := pgxdb.IsDirect(ctx, conn.Conn())
-	if err != nil {
-		return err
-	}
-	session := conn.Conn().PgConn()
+	return c.driver.work.WithConn(ctx, func(conn *pgx.Conn, direct bool) { c.session(conn.PgConn(), direct, options) })
+}
+
+func (c *diagnosis) session(session *pgconn.PgConn, direct bool, options Options) {
 	c.version(session.ParameterStatus("server_version"))
 	if direct {
 		c.pass("pooler", "the connection is direct, so notifications wake the workers")
@@ -115,7 +108,6 @@ func (c *diagnosis) connection(ctx context.Context, options Options) error {
 			fmt.Sprintf("a job can wait for %s before an idle worker starts it", options.Poll), "lower postgres.poll, or connect the workers directly")
 	}
 	c.encryption(session.Conn())
-	return nil
 }
 
 func (c *diagnosis) version(version string) {

@@ -123,13 +123,10 @@ func (d *drain) batch(ctx context.Context, sql string, after starts) (rows []job
 	reading, stopReading := context.WithCancel(lasting)
 	defer stopReading()
 	defer context.AfterFunc(ctx, stopReading)()
-	// A store that publishes through the same driver needs a connection too, and its pool may have only one.
-	db := d.driver.work
-	if d.driver.options.Pool == 1 {
-		db = d.driver.leases
-	}
-	tx := pgsql.Begin(db)
+	// A store that publishes through the same driver needs a connection of the other kinds.
+	tx := pgsql.Begin(d.driver.leases)
 	defer tx.Close()
+	tx.AllowSilence(drainTimeout)
 	var now time.Time
 	dues, ids := after.columns()
 	err = tx.Send(reading,

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 )
@@ -40,6 +41,8 @@ type Driver struct {
 	recoverer *recoverer
 	watcher   *watcher
 
+	unreviewed unreviewedSearch
+
 	mu         sync.Mutex
 	stop       context.CancelFunc // of the background tasks; nil before the first source
 	closed     bool
@@ -70,7 +73,7 @@ func New(pool *pgxpool.Pool, options Options) (*Driver, error) {
 	if pool == nil {
 		return nil, core.Setupf("the pool of a postgres transport is nil")
 	}
-	options.Pool = cmp.Or(max(options.Pool, 0), sidePoolSize)
+	options.Pool = cmp.Or(max(options.Pool, 0), pgxdb.DefaultPoolSize)
 	return newDriver(pool.Config(), pool, options)
 }
 
@@ -80,6 +83,7 @@ func newDriver(config *pgxpool.Config, application *pgxpool.Pool, options Option
 	if err != nil {
 		return nil, err
 	}
+	options.Pool = max(options.Pool, pgxdb.MinPoolSize)
 	p, err := openPools(config, application, options)
 	if err != nil {
 		return nil, err
@@ -111,7 +115,7 @@ func (d *Driver) Capabilities() core.Capabilities {
 
 // Migrate creates or updates the tables of the transport and the stores. Concurrent calls are safe.
 func (d *Driver) Migrate(ctx context.Context) error {
-	_, err := pgsql.Migrate(ctx, d.shared)
+	_, err := pgmigrate.Migrate(ctx, d.shared)
 	return d.wrapSetup("migrate", err)
 }
 
@@ -130,7 +134,7 @@ func (d *Driver) Close(ctx context.Context) error {
 	go func() {
 		defer close(closed)
 		d.background.Wait()
-		d.closePools() // waits for the connections that are in use
+		d.work.Close()
 	}()
 	select {
 	case <-closed:

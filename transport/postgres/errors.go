@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	codeLockTimeout     = "55P03"
+	codeLockTimeout     = pgsql.CodeLockTimeout
 	codeUniqueViolation = "23505"
 )
 

@@ -1,12 +1,14 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/copublish"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -14,8 +16,12 @@ import (
 // An application's SQL driver may know no arrays, and its session may have any client_encoding. So each
 // value is a parameter, and text travels as bytes.
 const (
-	insertValues = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct) VALUES `
-	insertedRow  = `(convert_from($1::bytea, 'UTF8'), $%d::bytea, $%d::smallint, clock_timestamp() + $%d::bigint * interval '1 microsecond', false)`
+	insertValues = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct, reviewed)
+		SELECT convert_from($1::bytea, 'UTF8'), job.*, false, tracked.recorded FROM (VALUES %s) job, (SELECT %s AS recorded OFFSET 0) tracked`
+	insertedRow = `($%d::bytea, $%d::smallint, clock_timestamp() + $%d::bigint * interval '1 microsecond')`
+
+	// addRecords is true if each job has got a record. The others get theirs from a review.
+	addRecords = `{schema}.consumer_add_records(convert_from($%d::bytea, 'UTF8')::regclass, convert_from($%d::bytea, 'UTF8')::json) = $%d::bigint`
 )
 
 var _ transport.Inserter = (*Driver)(nil)
@@ -26,12 +32,13 @@ func (d *Driver) InsertPort(b core.Binding, exec core.ExecFunc) (core.PublishPor
 	if err != nil {
 		return nil, err
 	}
-	return insertPort{prefix: d.work.Qualify(insertValues), queue: b.Queue, exec: exec}, nil
+	return insertPort{driver: d, queue: b.Queue, exec: exec}, nil
 }
 
 type insertPort struct {
-	prefix, queue string
-	exec          core.ExecFunc
+	driver *Driver
+	queue  string
+	exec   core.ExecFunc
 }
 
 // Publish gives an error to all messages, because the transaction must then be rolled back.
@@ -57,7 +64,28 @@ func (p insertPort) insert(ctx context.Context, msgs []core.Message) error {
 		rows[i] = fmt.Sprintf(insertedRow, len(args)+1, len(args)+2, len(args)+3)
 		args = append(args, m.Body, int64(levelOf(m.Priority)), microseconds(m.Delay))
 	}
-	return explainInTx(p.exec(ctx, p.prefix+strings.Join(rows, ", "), args...))
+	recorded := "false"
+	records := p.recordsOf(ctx, msgs)
+	if records != nil {
+		recorded = fmt.Sprintf(addRecords, len(args)+1, len(args)+2, len(args)+3)
+		args = append(args, []byte(pgsql.Qualify(p.driver.options.Schema, "consumer_tracking_records")), records, int64(len(msgs)))
+	}
+	sql := fmt.Sprintf(insertValues, strings.Join(rows, ", "), recorded)
+	return explainInTx(p.exec(ctx, p.driver.work.Qualify(sql), args...))
+}
+
+// recordsOf returns nil if no record travels with the jobs.
+func (p insertPort) recordsOf(ctx context.Context, msgs []core.Message) []byte {
+	records, tracked := copublish.From[pgsql.JobRecords](ctx)
+	if !tracked || !records.AreIn(p.driver.stores) {
+		return nil
+	}
+	return records.JSON(slices.DeleteFunc(slices.Clone(msgs), mayBeHeld))
+}
+
+// mayBeHeld follows the trigger consumer_jobs_hold. The review of such a job may drop it as a duplicate.
+func mayBeHeld(m core.Message) bool {
+	return bytes.Contains(m.Body, []byte(`"uniqueKey"`)) || bytes.Contains(m.Body, []byte(`"debounceKey"`))
 }
 
 // Close does nothing: the application ends the transaction.

@@ -20,9 +20,9 @@ type Options struct {
 	// Schema holds the tables. The default is the schema of the URL, or else the session's search_path.
 	// It is ignored in a binding.
 	Schema string
-	// Pool limits the connections that the driver opens for jobs, and those for stores. Workers use two
-	// more, for leases and for notifications. With Open, the default is the URL's pool_max_conns, or else 8. With
-	// New it is 4. It is ignored in a binding.
+	// Pool limits all connections that the driver opens, for jobs, stores, leases and notifications. The
+	// default is the URL's pool_max_conns, or else 8 but at most half of a CONNECTION LIMIT. The
+	// minimum is 4. It is ignored in a binding.
 	Pool int
 	// TLS makes TLS mandatory, and replaces the URL's TLS settings. Only Open uses it.
 	TLS *tls.Config

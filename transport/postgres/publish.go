@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/copublish"
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
@@ -66,11 +67,39 @@ func (p *publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 }
 
 func (p *publisher) insert(ctx context.Context, msgs []core.Message) error {
-	err := run(ctx, p.driver.shared, insertStatement(p.queue, msgs))
+	err := p.store(ctx, msgs)
 	if err == nil {
 		p.driver.watcher.announce(p.queue)
 	}
 	return p.driver.wrapSetup("publish to "+p.queue, err)
+}
+
+// store writes the jobs' records in the same transaction, if they belong in this schema. A fault of
+// their tables does not fail the publish.
+func (p *publisher) store(ctx context.Context, msgs []core.Message) error {
+	jobs := insertStatement(p.queue, msgs)
+	records, tracked := copublish.From[pgsql.JobRecords](ctx)
+	if !tracked || !records.AreIn(p.driver.stores) {
+		return p.commit(ctx, jobs)
+	}
+	statements, committed := records.Insert(msgs)
+	err := p.commit(ctx, append([]pgsql.Statement{jobs}, statements...)...)
+	if err == nil {
+		committed()
+	}
+	if pgsql.IsRefusal(err) {
+		return p.commit(ctx, jobs)
+	}
+	return err
+}
+
+func (p *publisher) commit(ctx context.Context, statements ...pgsql.Statement) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	tx := pgsql.Begin(p.driver.shared)
+	defer tx.Close()
+	tx.AllowSilence(commandTimeout) // A large job takes long to send, and no other job waits for a new row.
+	return tx.Commit(ctx, statements...)
 }
 
 func (p *publisher) Close(context.Context) error {

@@ -129,6 +129,7 @@ func (s *source) claimRows(ctx context.Context, l *lease, token int64, after sta
 	tx := pgsql.Begin(s.driver.work)
 	defer tx.Close()
 	tx.CommitAsync()
+	tx.AllowSilence(s.options.Lease - renewalInterval([]*source{s}))
 	sql := claimByTime
 	if s.binding.Priority == core.PriorityLevels {
 		sql = claimByPriority

@@ -73,9 +73,9 @@ func TestAnInsertWithOnlyThatPermissionWakesTheWorker(t *testing.T) {
 func TestNothingListensBehindAPooler(t *testing.T) {
 	onServers(t, []testsql.Kind{testsql.PgBouncer}, func(t *testing.T, f *fixture) {
 		d := f.open(steady)
-		conn, direct := d.watcher.subscribe(t.Context())
-		if conn != nil || direct {
-			t.Errorf("subscribe returned %v and direct = %v", conn, direct)
+		err := d.work.Listen(t.Context(), "any", func() { t.Error("it listens") }, nil)
+		if !errors.Is(err, pgxdb.ErrPooler) {
+			t.Errorf("Listen returned %v", err)
 		}
 		f.worker(d).receiveWhenIdle(func() { f.insert("now()", "polled") })
 	})

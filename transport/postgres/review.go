@@ -7,11 +7,15 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/rawjson"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // maxReviewed keeps the store calls for one batch short.
 const maxReviewed = 250
+
+// reviewLease is how long a host that has failed during its turn delays the next review.
+const reviewLease = 3 * time.Second
 
 // unreviewedRows selects by the columns name and is_held of a table named selection. It leaves the jobs
 // that are about to run to their workers, because a claim skips the rows that a review has locked.
@@ -19,15 +23,9 @@ const unreviewedRows = `FROM {schema}.consumer_jobs WHERE queue = selection.name
 	AND (held OR owner IS NULL AND due_at NOT BETWEEN now() - interval '1s' AND now() + interval '1s') ORDER BY id`
 
 const (
-	selectUnreviewed = `SELECT position - 1 FROM unnest($1::text[], $2::boolean[]) WITH ORDINALITY AS selection (name, is_held, position),
-		LATERAL (SELECT ` + unreviewedRows + ` LIMIT 1) job`
-
-	lockReview = `SELECT pg_try_advisory_xact_lock(hashtextextended('consumer_jobs_review ' || $1, $2::text::regclass::oid::bigint))`
-
-	readUnreviewed = `SELECT ` + rowColumns + ` FROM (
-			SELECT job.*, sum(octet_length(body)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(body) AS bytes_before
-			FROM (SELECT $1::text AS name, $2::boolean AS is_held) selection, LATERAL (SELECT * ` + unreviewedRows + ` LIMIT $3) job) sized
-		WHERE bytes_before < $4`
+	// $5 is a text that the body of the wanted job has, unless its id is derived.
+	namedRows = `FROM {schema}.consumer_jobs WHERE queue = selection.name AND held = selection.is_held AND NOT reviewed
+		AND coalesce(owner, 0) = 0 AND (position($5::bytea IN body) > 0 OR position('"jobId"'::bytea IN body) = 0) ORDER BY id`
 
 	// The cast keeps the planner from the index of all unreviewed rows.
 	isUnreviewed = `id = ANY ($1) AND reviewed::int = 0 AND coalesce(owner, 0) = 0`
@@ -42,36 +40,38 @@ const (
 		WHERE ` + isUnreviewed
 )
 
-// Unreviewed implements transport.Inserter.
-func (d *Driver) Unreviewed(ctx context.Context, selections []transport.Selection) (positions []int, err error) {
-	queues, held := make([]string, len(selections)), make([]bool, len(selections))
-	for i, s := range selections {
-		queues[i], held[i] = s.Binding.Queue, s.Held
-	}
-	err = run(ctx, d.work, pgsql.Column(&positions, selectUnreviewed, queues, held))
-	if err != nil {
-		return nil, d.wrap("look for inserted jobs", err)
-	}
-	return positions, nil
+var (
+	readUnreviewed = reviewStatement(unreviewedRows)
+	readNamed      = reviewStatement(namedRows)
+)
+
+func reviewStatement(rows string) string {
+	return `SELECT ` + rowColumns + ` FROM (
+			SELECT job.*, sum(octet_length(body)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(body) AS bytes_before
+			FROM (SELECT $1::text AS name, $2::boolean AS is_held) selection, LATERAL (SELECT * ` + rows + ` LIMIT $3) job) sized
+		WHERE bytes_before < $4`
 }
 
-// Review implements transport.Inserter. Its transaction only holds the queue's turn. Each change of the
-// batch commits by itself, because a unique key is taken once its job is stored.
+// Review implements transport.Inserter. It keeps no transaction open: each change of the batch commits by
+// itself, because a unique key is taken once its job is stored.
 func (d *Driver) Review(ctx context.Context, s transport.Selection, review func(transport.Review) error) error {
-	tx := pgsql.Begin(d.work)
-	defer tx.Close()
 	b := &reviewBatch{driver: d, queue: s.Binding.Queue}
-	var hasTurn bool
-	var now time.Time
-	err := tx.Send(ctx, pgsql.Exec(lockReview, b.queue, pgsql.Qualify(d.options.Schema, "consumer_jobs")).Into(&hasTurn))
-	if err == nil && hasTurn {
-		err = tx.Send(ctx, pgsql.Exec("SELECT clock_timestamp()").Into(&now), readRows(&b.rows, readUnreviewed, b.queue, s.Held, maxReviewed, maxBatchBytes))
+	read := readRows(&b.rows, readUnreviewed, b.queue, s.Held, maxReviewed, maxBatchBytes)
+	if s.JobID != "" {
+		read = readRows(&b.rows, readNamed, b.queue, s.Held, maxReviewed, maxBatchBytes, []byte(rawjson.LongestWord(s.JobID)))
+	} else {
+		// The turn only saves work, so it needs no renewal.
+		turn := d.newTurn("review "+b.queue, b.queue, "review")
+		taken, err := turn.take(ctx, reviewLease)
+		if err != nil || !taken {
+			return d.wrap("read the inserted jobs of "+b.queue, err)
+		}
+		defer turn.release(ctx)
 	}
+	var now time.Time
+	err := run(ctx, d.work, pgsql.Exec("SELECT clock_timestamp()").Into(&now), read)
 	if err != nil || len(b.rows) == 0 {
 		return d.wrap("read the inserted jobs of "+b.queue, err)
-	}
-	if d.options.Pool == 1 { // the changes need the connection, and are safe without the turn
-		tx.Close()
 	}
 	localNow := time.Now()
 	for i := range b.rows {

@@ -2,10 +2,10 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/goconsumer/consumer/internal/backoff"
 	"github.com/goconsumer/consumer/internal/notify"
@@ -30,6 +30,13 @@ const (
 			ORDER BY due_at LIMIT 1) job
 		GROUP BY name`
 
+	// selectRecentlyDue is selectNextDue without the jobs that were due before $3.
+	selectRecentlyDue = `SELECT name, extract(epoch FROM greatest(min(job.due_at), now()) - now())::float8
+		FROM unnest($1::text[]) AS name, ` + eachLevel + `, LATERAL (SELECT due_at FROM {schema}.consumer_jobs
+			WHERE queue = name AND priority = level AND due_at BETWEEN $3 AND now() + $2::bigint * interval '1 microsecond' AND owner IS NULL
+			ORDER BY due_at LIMIT 1) job
+		GROUP BY name`
+
 	selectPausedQueues = `SELECT queue FROM {schema}.consumer_paused_queues WHERE queue = ANY ($1)`
 )
 
@@ -46,22 +53,52 @@ func (d *Driver) notification(queue string) pgsql.Statement {
 type watcher struct {
 	driver  *Driver
 	hurried chan struct{} // capacity 1
-	budget  scanBudget    // owned by run
+	noticed chan struct{} // capacity 1
+	// isListening is set while notifications arrive.
+	isListening atomic.Bool
+
+	// These are owned by run.
+	budget   scanBudget
+	fullScan pacer
+	// scannedTo is the due time up to which the latest full scan has seen all jobs.
+	scannedTo time.Time
 }
 
-func newWatcher(d *Driver) *watcher { return &watcher{driver: d, hurried: make(chan struct{}, 1)} }
+// followUpDelay is the time from a notification to the poll for the transactions that overlapped its sender.
+const followUpDelay = 25 * time.Millisecond
 
-// hurry reports activity.
+// After quietPollsToRelax polls without any activity, a watcher that gets notifications polls less often.
+const (
+	quietPollsToRelax = 50
+	relaxFactor       = 5
+)
+
+func newWatcher(d *Driver) *watcher {
+	return &watcher{driver: d, hurried: make(chan struct{}, 1), noticed: make(chan struct{}, 1)}
+}
+
+// hurry reports activity of this driver.
 func (w *watcher) hurry() { notify.Wake(w.hurried) }
 
-// announce wakes the sources of a queue that has changed.
+// announce wakes the sources of a queue that this driver has changed.
 func (w *watcher) announce(queue string) {
+	w.wakeSources(queue)
+	w.hurry()
+}
+
+// notice is announce for a notification. All hosts get that, so it causes only one further poll. The
+// host that takes the job hurries afterwards.
+func (w *watcher) notice(queue string) {
+	w.wakeSources(queue)
+	notify.Wake(w.noticed)
+}
+
+func (w *watcher) wakeSources(queue string) {
 	for _, s := range w.driver.sources.all() {
 		if s.binding.Queue == queue {
 			s.wake()
 		}
 	}
-	w.hurry()
 }
 
 func (w *watcher) run(ctx context.Context) {
@@ -74,6 +111,8 @@ func (w *watcher) run(ctx context.Context) {
 		case <-w.hurried:
 			quietPolls = 0
 			wait.Sleep(ctx, minPause) // the woken source goes first
+		case <-w.noticed:
+			wait.Sleep(ctx, followUpDelay)
 		case <-ctx.Done():
 			return
 		}
@@ -81,10 +120,8 @@ func (w *watcher) run(ctx context.Context) {
 		if len(sources) == 0 {
 			continue
 		}
-		longest := forever
-		for _, s := range sources {
-			longest = min(longest, s.options.Poll)
-		}
+		longest := w.longestPause(sources, quietPolls)
+		w.driver.unreviewed.expectSearchWithin(longest)
 		nextDue, err := w.poll(ctx, sources, longest)
 		quietPolls++
 		next := backoff.Policy{First: minPause, Limit: longest}.Step(quietPolls)
@@ -100,24 +137,47 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
+func (w *watcher) longestPause(sources []*source, quietPolls int) time.Duration {
+	longest := forever
+	for _, s := range sources {
+		longest = min(longest, s.options.Poll)
+	}
+	if quietPolls >= quietPollsToRelax && w.isListening.Load() {
+		return max(longest, min(relaxFactor*longest, time.Second))
+	}
+	return longest
+}
+
 // poll returns the time until a delayed job is due, or forever if none is due within horizon.
 func (w *watcher) poll(ctx context.Context, sources []*source, horizon time.Duration) (nextDue time.Duration, err error) {
 	idle := slices.DeleteFunc(slices.Clone(sources), func(s *source) bool { return !s.idle.Load() })
 	var paused []string
 	dueIn := map[string]time.Duration{}
+	readDue := func(row pgsql.Row) error {
+		var queue string
+		var seconds float64
+		err := row.Scan(&queue, &seconds)
+		dueIn[queue] = time.Duration(seconds * float64(time.Second))
+		return err
+	}
 	statements := []pgsql.Statement{pgsql.Column(&paused, selectPausedQueues, queuesOf(sources))}
-	if len(idle) > 0 {
-		statements = append(statements, query(func(row pgsql.Row) error {
-			var queue string
-			var seconds float64
-			err := row.Scan(&queue, &seconds)
-			dueIn[queue] = time.Duration(seconds * float64(time.Second))
-			return err
-		}, selectNextDue, queuesOf(idle), horizon.Microseconds()))
+	isFullScan := len(idle) > 0 && w.fullScan.isDue()
+	if isFullScan {
+		statements = append(statements, query(readDue, selectNextDue, queuesOf(idle), horizon.Microseconds()))
+	} else if len(idle) > 0 {
+		statements = append(statements, query(readDue, selectRecentlyDue, queuesOf(idle), horizon.Microseconds(), w.scannedTo))
 	}
 	var clock serverTime
-	err = run(ctx, w.driver.work, append(statements, clock.read())...)
-	w.budget.record(clock.took())
+	statements = append(statements, clock.read())
+	search := w.driver.unreviewed.next()
+	err = run(ctx, w.driver.work, append(statements, search.statements()...)...)
+	search.finish(err)
+	if !isFullScan {
+		w.budget.record(clock.took())
+	} else if err == nil {
+		w.fullScan.record(clock.took())
+		w.scannedTo = clock.began.Add(-commitLag)
+	}
 	if err != nil {
 		for _, s := range idle { // their claims report the error
 			s.wake()
@@ -143,56 +203,21 @@ func (w *watcher) poll(ctx context.Context, sources []*source, horizon time.Dura
 }
 
 // listen passes notifications on until ctx ends. It returns early behind a pooler, where LISTEN does not work.
+// The polls and claims report why the server is unreachable.
 func (w *watcher) listen(ctx context.Context) {
 	retry := backoff.Policy{First: 100 * time.Millisecond, Limit: 5 * time.Second}
-	for failures := 1; ; failures++ {
-		conn, direct := w.subscribe(ctx)
-		if !direct {
-			return
-		}
-		if conn != nil {
-			failures = 1
-			w.relay(ctx, conn)
-		}
-		if !wait.Sleep(ctx, retry.Delay(failures)) {
-			return
-		}
+	failures := 0
+	started := func() {
+		failures = 0
+		w.isListening.Store(true)
+		w.hurry() // A notification may have been sent before.
 	}
-}
-
-// subscribe returns a connection that listens, or nil. The polls and claims report why the server is unreachable.
-func (w *watcher) subscribe(ctx context.Context) (conn *pgx.Conn, direct bool) {
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-	defer cancel()
-	pooled, err := w.driver.work.Pool().Acquire(ctx)
-	if err != nil {
-		return nil, true
-	}
-	direct, err = pgxdb.IsDirect(ctx, pooled.Conn())
-	if err != nil || !direct {
-		pooled.Release()
-		return nil, err != nil
-	}
-	conn = pooled.Hijack()
-	_, err = conn.Exec(ctx, "LISTEN consumer_jobs")
-	if err != nil {
-		_ = conn.Close(ctx)
-		return nil, true
-	}
-	return conn, true
-}
-
-// relay reads a connection until it fails, and closes it.
-func (w *watcher) relay(ctx context.Context, conn *pgx.Conn) {
-	w.hurry() // for what was sent before
 	for {
-		notification, err := conn.WaitForNotification(ctx)
-		if err != nil {
-			break
+		err := w.driver.work.Listen(ctx, "consumer_jobs", started, w.notice)
+		w.isListening.Store(false)
+		failures++
+		if errors.Is(err, pgxdb.ErrPooler) || !wait.Sleep(ctx, retry.Delay(failures)) {
+			return
 		}
-		w.announce(notification.Payload)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancel()
-	_ = conn.Close(ctx)
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/internal/pgmigrate"
 )
 
 func (p *program) dbCommand() *cobra.Command {
@@ -26,7 +28,8 @@ func (p *program) dbMigrateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate",
 		Short: "Create or update the tables",
-		Long: "Apply the missing migrations to each database and PostgreSQL transport of the config.\n" +
+		Long: "Apply the missing migrations to each database and PostgreSQL transport of the config,\n" +
+			"and build the indexes of tracking.index on PostgreSQL.\n" +
 			"It is safe to run again, and from several hosts at once.",
 		Example: "  consumer db migrate\n  consumer db migrate --database=main --print > consumer.sql",
 		Args:    noArgs,
@@ -84,14 +87,27 @@ func migrationTargets(service *host.Service) (targets []migrationTarget, err err
 			return nil, err
 		}
 		if db != nil {
-			apply := func(ctx context.Context) ([]string, error) { return pgsql.Migrate(ctx, db) }
-			targets = append(targets, migrationTarget{section: "transport", name: endpoint.Name, script: pgsql.Script(db.Schema()), apply: apply})
+			fields := indexedFields(cfg, endpoint.Name)
+			apply := func(ctx context.Context) ([]string, error) { return pgmigrate.Migrate(ctx, db, fields...) }
+			targets = append(targets, migrationTarget{section: "transport", name: endpoint.Name, script: pgmigrate.Script(db.Schema(), fields...), apply: apply})
 		}
 	}
 	if len(targets) == 0 {
 		return nil, core.Setupf("%s has no databases: add databases: {main: {url: URL}}, or a PostgreSQL transport", cfg.Path)
 	}
 	return targets, nil
+}
+
+// indexedFields returns those of tracking.index, if the transport has the tracking store.
+func indexedFields(cfg *config.Config, transport string) (fields []jobmatch.Field) {
+	if cfg.Tracking == nil || cfg.Tracking.Transport != transport {
+		return nil
+	}
+	for _, name := range cfg.Tracking.Options.Index {
+		field, _ := jobmatch.ParseField(name) // The config has checked it.
+		fields = append(fields, field)
+	}
+	return fields
 }
 
 // targetsNamed returns two targets if a database and a transport have the name.
@@ -127,14 +143,14 @@ func printMigrations(cmd *cobra.Command, targets []migrationTarget) error {
 
 func migrate(cmd *cobra.Command, target migrationTarget) error {
 	applied, err := target.apply(cmd.Context())
+	for _, migration := range applied {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s: applied %s\n", target.name, migration)
+	}
 	if core.IsSetup(err) {
 		return err
 	}
 	if err != nil {
 		return brokerError(fmt.Errorf("%s %s: %w", target.section, target.name, err))
-	}
-	for _, migration := range applied {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s: applied %s\n", target.name, migration)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s: up to date\n", target.name)
 	return nil

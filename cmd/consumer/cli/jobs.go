@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -24,13 +25,16 @@ func (p *program) jobsCommand() *cobra.Command {
 }
 
 // withJobs runs fn with the job operations of the config.
-func (p *program) withJobs(fn func(*host.Service, *ops.Jobs) error) error {
+func (p *program) withJobs(ctx context.Context, fn func(*host.Service, *ops.Jobs) error) error {
 	service, err := p.openService()
 	if err != nil {
 		return err
 	}
 	defer service.Close()
 	jobs, err := ops.JobsOf(service)
+	if err == nil {
+		err = jobs.CheckVersion(ctx)
+	}
 	if err != nil {
 		return &exitError{ExitConfig, err}
 	}

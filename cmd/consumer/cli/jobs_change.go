@@ -55,7 +55,7 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 		} else if q == (tracking.Query{}) && !*all {
 			return usageErrorf("%s needs a job id, a filter or --all: see consumer jobs ls", commandName(cmd))
 		}
-		return p.withJobs(func(_ *host.Service, jobs *ops.Jobs) error {
+		return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) error {
 			return p.runAction(cmd, flags, bulkAction{label: c.label, done: c.done, run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {
 				return jobs.Apply(cmd.Context(), c.action, s, options)
 			}})
@@ -66,7 +66,7 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 
 // changeEach applies a change to each id. A job that refuses it does not stop the others.
 func (p *program) changeEach(cmd *cobra.Command, process string, ids []string, c jobsChange) error {
-	return p.withJobs(func(_ *host.Service, jobs *ops.Jobs) (failures error) {
+	return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) (failures error) {
 		done := 0
 		for _, id := range ids {
 			err := c.one(jobs.In(process), cmd.Context(), id)

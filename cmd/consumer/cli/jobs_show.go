@@ -23,7 +23,7 @@ func (p *program) jobsShowCommand() *cobra.Command {
 	output := addOutputFlag(cmd)
 	process := jobProcessFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return p.withJobs(func(_ *host.Service, jobs *ops.Jobs) error {
+		return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) error {
 			job, err := jobs.In(*process).Get(cmd.Context(), args[0])
 			if err != nil {
 				return err
@@ -87,7 +87,7 @@ func (p *program) jobsLogsCommand() *cobra.Command {
 	output := addOutputFlag(cmd)
 	process := jobProcessFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return p.withJobs(func(_ *host.Service, jobs *ops.Jobs) error {
+		return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) error {
 			lines, err := jobs.In(*process).Logs(cmd.Context(), args[0])
 			if err == nil && *output == outputJSON {
 				return writeJSON(cmd.OutOrStdout(), lines)

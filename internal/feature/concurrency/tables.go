@@ -46,12 +46,11 @@ func (s tables) sync(ctx context.Context, holder string, sequence, limit int, up
 		return nil, nil
 	}
 	return state.Query(ctx, s.Store, func(tx *table.Tx) []answer {
-		keys := make([]string, len(updates))
+		keys := make([]keyRow, len(updates))
 		for i, u := range updates {
-			keys[i] = u.key
-			keyRows.Load(tx, keyRow{Key: u.key})
+			keys[i].Key = u.key
 		}
-		keyRows.Lock(tx, keys...)
+		keyRows.LockRows(tx, keys...)
 		answers := make([]answer, len(updates))
 		for i, u := range updates {
 			p := readPlaces(tx, u.key)

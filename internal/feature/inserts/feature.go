@@ -18,7 +18,7 @@ import (
 )
 
 // The pause between two rounds grows between these bounds while there is nothing to do.
-const minPause, maxPause = 10 * time.Millisecond, 250 * time.Millisecond
+const minPause, maxPause = 10 * time.Millisecond, 100 * time.Millisecond
 
 // Feature reviews the inserted jobs of all processes of a host's config. It follows tracking.Feature.
 func Feature(s *host.Service) (host.Attachment, error) {

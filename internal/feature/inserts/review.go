@@ -26,10 +26,13 @@ type review struct {
 	positions map[string]int  // of those, by job id
 	unchanged []int
 	recorded  bool
+	// ids has those of the jobs that it has read.
+	ids map[string]bool
 }
 
 func (r *review) run(ctx context.Context) error {
 	r.positions = map[string]int{}
+	r.ids = map[string]bool{}
 	for i, stored := range r.batch.Jobs() {
 		if !r.add(ctx, i, stored) {
 			break
@@ -52,6 +55,7 @@ func (r *review) add(ctx context.Context, position int, stored transport.StoredJ
 		r.unchanged = append(r.unchanged, position)
 		return true
 	}
+	r.ids[job.ID] = true
 	out := core.Outgoing{Job: job}
 	if !stored.Due.IsZero() {
 		out.Delay = max(time.Until(stored.Due), 0)

@@ -9,12 +9,15 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/copublish"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // Publish writes jobs inside the caller's transaction: to their queue if that is a table of the same
-// database, and otherwise to the outbox. It contacts no broker. Features see the jobs after the commit.
+// database, and otherwise to the outbox. It contacts no broker. Apart from tracking in that database, features see
+// the jobs after the commit.
 func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, jobs []core.Outgoing) []error {
 	publisher, err := publisherIn(s, tx, name)
 	if err != nil {
@@ -25,7 +28,7 @@ func Publish(ctx context.Context, s *host.Service, tx database.Tx, name string, 
 	if attached && s.Config().Tracking != nil {
 		jobs = w.remember(name, jobs)
 	}
-	return publisher.PublishBatch(ctx, jobs)
+	return publisher.PublishBatch(copublish.InTransaction(ctx), jobs)
 }
 
 func publisherIn(s *host.Service, tx database.Tx, name string) (*core.Publisher, error) {
@@ -44,7 +47,12 @@ func publisherIn(s *host.Service, tx database.Tx, name string) (*core.Publisher,
 	if err != nil {
 		return nil, err
 	}
-	return s.PublisherThrough(process, port, nil)
+	var extensions []core.Extension
+	tracker, tracked := host.Lookup[*tracking.Tracker](s)
+	if tracked {
+		extensions = append(extensions, tracker.Extension(process.Name))
+	}
+	return s.PublisherThrough(process, port, extensions)
 }
 
 // isElsewhere reports whether the config has an outbox in another database than the queue of a process.

@@ -28,13 +28,17 @@ func (s tables) apply(ctx context.Context, p pace, requests []*request) error {
 	if len(requests) == 0 {
 		return nil
 	}
+	requests, err := s.takeAvailable(ctx, p, requests)
+	if err != nil || len(requests) == 0 {
+		return err
+	}
 	replies, err := state.Query(ctx, s.Store, func(tx *table.Tx) []request {
-		keys := make([]string, len(requests))
+		tx.CommitAsync() // A bucket refills while a crashed server restarts.
+		keys := make([]bucket, len(requests))
 		for i, r := range requests {
-			keys[i] = r.key
-			buckets.Load(tx, bucket{Key: r.key})
+			keys[i].Key = r.key
 		}
-		buckets.Lock(tx, keys...)
+		buckets.LockRows(tx, keys...)
 		replies := make([]request, len(requests))
 		for i, r := range requests {
 			b, _ := buckets.Get(tx, bucket{Key: r.key})
@@ -74,8 +78,12 @@ func (b *bucket) apply(r request, p pace, now float64) request {
 		b.NextReturn = next + granted*interval
 	}
 	b.ExpiresAt = time.UnixMicro(int64(b.NextStart)).Add(time.Second)
-	r.granted = int(granted)
-	r.wait = time.Duration(math.Ceil(next-now)) * time.Microsecond
+	return b.reply(r, int(granted), next-now)
+}
+
+func (b *bucket) reply(r request, granted int, waitMicros float64) request {
+	r.granted = granted
+	r.wait = time.Duration(math.Ceil(waitMicros)) * time.Microsecond
 	r.receipt = b.receipt()
 	return r
 }

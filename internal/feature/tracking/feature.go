@@ -36,6 +36,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			Name: "tracking", Config: startup, Transport: cfg.Transport, Check: tracker.Check,
 			Outage: "jobs are not recorded, and wait as tracking.on_outage says", Loss: "records are missing and cancelled jobs run",
 		})
+		diagnoseIndexes(ctx, s, c)
 	}
 	store, closeStore, err := openStore(s, cfg)
 	if errors.Is(err, host.ErrEmbedded) { // ops.JobsOf explains this

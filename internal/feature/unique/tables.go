@@ -30,17 +30,15 @@ func (s tables) apply(ctx context.Context, process string, changes []change) err
 		return nil
 	}
 	var freed []state.Claim
-	rows, owners := make([]watchedRow, len(changes)), make([]string, len(changes))
+	rows := make([]watchedRow, len(changes))
 	for i, c := range changes {
 		rows[i] = watchedRow{Process: process, Owner: c.claim.Owner, Key: c.claim.Key, JobID: c.claim.JobID}
-		owners[i] = c.claim.Owner
 		if c.freed {
 			freed = append(freed, c.claim)
 		}
 	}
 	err := s.Update(ctx, func(tx *table.Tx) {
-		watchedRows.Lock(tx, owners...)
-		watchedRows.Load(tx, rows...)
+		watchedRows.LockRows(tx, rows...)
 		for i, c := range changes {
 			row, listed := watchedRows.Get(tx, rows[i])
 			switch {

@@ -128,7 +128,12 @@ func (c *caller) record() (any, effects, error) {
 		events = append(events, c.event(d))
 	}
 	owner := teststate.Pick(c.Rand, "", c.name("early"))
-	e, err := c.store.record(c.ctx, c.process(), events, owner)
+	process := c.process()
+	e, err := c.store.record(c.ctx, process, events, owner)
+	if e.early != nil && len(e.released[process]) > 1 { // A store may choose any of them, so the choice is undone.
+		_, err = c.store.record(c.ctx, process, []event{{jobRef: *e.early, owner: owner, kind: eventUnstarted}}, "")
+		e.early = nil
+	}
 	if e.early != nil {
 		c.jobs = append(c.jobs, delivery{jobRef: *e.early, owner: owner})
 	}
@@ -182,6 +187,7 @@ func (c *caller) change() (call any, e effects, err error) {
 func (c *caller) note(e effects) string {
 	var text strings.Builder
 	for _, process := range []string{"p", "q"} {
+		slices.SortStableFunc(e.released[process], func(a, b released) int { return strings.Compare(a.jobID(), b.jobID()) })
 		for _, step := range e.released[process] {
 			if e.early == nil || *e.early != step.jobRef {
 				c.jobs = append(c.jobs, delivery{jobRef: step.jobRef, owner: c.name("owner")})
@@ -191,6 +197,7 @@ func (c *caller) note(e effects) string {
 			fmt.Fprintf(&text, "%s: %+v %+v, ", process, step, resent)
 		}
 	}
+	slices.SortStableFunc(e.notices, func(a, b notice) int { return strings.Compare(a.workflowID, b.workflowID) })
 	c.more = append(c.more, e.more...)
 	fmt.Fprintf(&text, "early: %+v, ", e.early)
 	e.released, e.early = nil, nil
@@ -246,6 +253,7 @@ func (c *caller) read(t *testing.T) (answers []any) {
 		answers = append(answers, *h, indexes)
 		wanted := stepParts{attempt: c.IntN(4) > 0, result: c.IntN(4) > 0, needs: c.IntN(4) > 0, added: c.IntN(4) > 0}
 		answers = append(answers, c.store.steps(c.ctx, h.run, append(allIndexes(h), h.Counts.Total+1), wanted, func(s storedStep) bool {
+			s.needs = formatRanges(slices.Collect(indexesOf(s.needs))) // Adjacent ranges may be joined or not.
 			answers = append(answers, s)
 			return true
 		}))
@@ -279,17 +287,16 @@ func TestTablesAnswerAsTheScriptsDo(t *testing.T) {
 		"without outages": {time.Second, 3 * time.Second, 5 * time.Second},
 	}
 	for name, pauses := range pauses {
-		for _, open := range []func(*state.Store) store{storeOn, withSmallBudget} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				teststate.Compare(t, 250, pauses, func(t *testing.T, shared *state.Store) teststate.Step {
-					c := &caller{ctx: t.Context(), store: open(shared)}
-					return func(r *rand.Rand) (string, any, error) {
-						c.Rand = r
-						return c.step(t)
-					}
-				})
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			// The two split their work differently, so the calls must fit into one budget. The model test has a small one.
+			teststate.Compare(t, 250, pauses, func(t *testing.T, shared *state.Store) teststate.Step {
+				c := &caller{ctx: t.Context(), store: storeOn(shared)}
+				return func(r *rand.Rand) (string, any, error) {
+					c.Rand = r
+					return c.step(t)
+				}
 			})
-		}
+		})
 	}
 }

@@ -24,7 +24,6 @@ var smallScripts = loadChangeScripts(func(name string) *state.Script {
 	paths, _ := fs.Glob(sources, "lua/*")
 	for _, path := range paths {
 		text, _ := sources.ReadFile(path)
-		text = bytes.Replace(text, []byte("budget = budget - #s[letter] / 1000"), nil, 1) // tables have no such fields
 		files[path] = &fstest.MapFile{Data: bytes.Replace(text, []byte("local budget = 1000"), []byte("local budget = 4"), 1)}
 	}
 	if !bytes.Contains(files["lua/records.lua"].Data, []byte("local budget = 4")) {
@@ -334,6 +333,11 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 		}
 		for seed := range seeds {
 			playModel(t, w, small, seed)
+		}
+		// In this one, a retry releases a step for the first time while its cleanup step is running.
+		const retryBesideCleanup = 1263
+		if seeds <= retryBesideCleanup {
+			playModel(t, w, small, retryBesideCleanup)
 		}
 	})
 }

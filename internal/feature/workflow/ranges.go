@@ -34,12 +34,3 @@ func indexesOf(ranges indexRanges) iter.Seq[int] {
 		}
 	}
 }
-
-// withRange adds indexes that are above all others.
-func (r indexRanges) withRange(first, last int) indexRanges {
-	start, isAdjacent := strings.CutSuffix(string(r), "-"+strconv.Itoa(first-1)+",")
-	if !isAdjacent {
-		start += strconv.Itoa(first)
-	}
-	return indexRanges(start + "-" + strconv.Itoa(last) + ",")
-}

@@ -2,8 +2,6 @@ package workflow
 
 import (
 	"context"
-	"hash/crc32"
-	"strconv"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
@@ -15,15 +13,16 @@ const (
 	leaseTime = 15 * time.Second
 	// callBudget is the work that one call may do, in steps.
 	callBudget = 1000
-	// shards is the number of groups of runs that have a lock and a row of totals. Hosts of all
-	// releases must agree on it.
-	shards = 64
+	// manyEdges is how many edges a call can store or count in its usual time. A single step can have more.
+	manyEdges = 20_000
+	// edgesTime is the further time of a call that may meet such a step.
+	edgesTime = 20 * time.Second
 )
 
 // tables is the store on PostgreSQL or in memory. Its rules are those of the scripts in lua/.
 //
-// A transaction takes its locks in this order: the id and the creation time of a submission, the
-// audit, and the shards of its runs. A shard's lock covers all rows of its runs, and its totals.
+// A transaction takes its locks in this order: the run, id and creation time of a submission, the
+// audit, and the rows of its workflows. The lock on such a row covers all rows of that run.
 type tables struct {
 	*state.Store
 	budget float64 // tests make it smaller
@@ -43,25 +42,13 @@ func (t *tables) headroom(ctx context.Context) (bytes int64, full bool, err erro
 	return t.Headroom(ctx, "")
 }
 
-func shardOf(run string) int { return int(crc32.ChecksumIEEE([]byte(run)) % shards) }
-
+// lockRuns also announces the workflows.
 func lockRuns(tx *table.Tx, runs []string) {
-	if len(runs) == 0 {
-		return
-	}
-	names := make([]string, len(runs))
+	keys := make([]workflowRow, len(runs))
 	for i, run := range runs {
-		names[i] = strconv.Itoa(shardOf(run))
+		keys[i].Run = run
 	}
-	totalsRows.Lock(tx, names...)
-}
-
-func lockAllRuns(tx *table.Tx) {
-	names := make([]string, shards)
-	for shard := range names {
-		names[shard] = strconv.Itoa(shard)
-	}
-	totalsRows.Lock(tx, names...)
+	workflowRows.LockRows(tx, keys...)
 }
 
 // lockAudit covers the audit's row, and those of the queues.
@@ -81,7 +68,7 @@ func (r ref) runName() string { return r.run }
 func (t *tables) change(ctx context.Context, rules func(*change)) (effects, error) {
 	began := time.Now()
 	e, err := state.Query(ctx, t.Store, func(tx *table.Tx) effects {
-		c := &change{tx: tx, budget: t.budget, workflows: map[string]*openWorkflow{}, announced: map[ref]int{}}
+		c := &change{tx: tx, sets: setsOf(tx), budget: t.budget, workflows: map[string]*openWorkflow{}}
 		rules(c)
 		c.save()
 		return c.effects

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/table"
 )
 
@@ -18,6 +19,13 @@ const submissionTimeout = 4 * leaseTime
 const refusedCreationTime refusalKind = "creation time"
 
 func (t *tables) add(ctx context.Context, a addition) (effects, error) {
+	edges := 0
+	for _, step := range a.steps {
+		edges += len(step.storedNeeds) + len(step.newNeeds)
+	}
+	if edges > manyEdges {
+		ctx = state.WithExtraTime(ctx, edgesTime)
+	}
 	if a.submission == nil {
 		return t.change(ctx, func(c *change) { c.addToStep(a) })
 	}
@@ -51,6 +59,9 @@ func (c *change) addToStep(a addition) {
 		c.refuse(refusedNameTaken, 0)
 	default:
 		w.addSteps(parent, a.steps)
+		if slices.ContainsFunc(a.steps, func(step addedStep) bool { return len(step.storedNeeds) > 0 }) { // Those may be complete.
+			w.countNeeds(w.effects.base+1, w.Steps)
+		}
 	}
 }
 
@@ -58,10 +69,12 @@ func (c *change) addToStep(a addition) {
 func (c *change) submit(a addition) {
 	sub := a.submission
 	var created time.Time
+	names := []string{a.run} // The run may have no row to lock yet.
 	if sub.isLast {
 		created = nextCreationTime(c.tx)
-		workflowRows.Lock(c.tx, sub.id, strconv.FormatInt(created.UnixMicro(), 10))
+		names = append(names, sub.id, strconv.FormatInt(created.UnixMicro(), 10))
 	}
+	workflowRows.Lock(c.tx, names...)
 	c.lock(a.run)
 	c.announce(a.run, 0, 0)
 	namesake, exists := workflowsByID.First(c.tx, table.Of(sub.id))
@@ -110,7 +123,7 @@ func (c *change) create(run string, sub *submission) *openWorkflow {
 	}
 	w := c.adopt(workflowRow{
 		Run: run, ID: sub.id, Name: sub.info.Name, State: submitting, Trace: string(trace),
-		Timeout: sub.timeout, Retention: sub.retention, WorkStep: noStep,
+		Timeout: sub.timeout, Retention: sub.retention,
 	})
 	w.nodes[0] = &node{stepRow: blankStep(run, 0)}
 	w.nodes[0].State = jobSucceeded
@@ -119,22 +132,29 @@ func (c *change) create(run string, sub *submission) *openWorkflow {
 
 func (w *openWorkflow) addSteps(parent *node, steps []addedStep) {
 	base := w.Steps
+	var needs, dependants []int
 	for i, step := range steps {
 		s := &node{stepRow: blankStep(w.Run, base+i+1)}
 		s.Name, s.Process, s.JobType, s.Condition, s.Parent = step.name, step.process, step.jobType, step.when, step.parent
 		delay, envelope, _ := strings.Cut(step.job, " ")
 		s.Delay, s.JobBytes = time.Duration(number(delay))*time.Microsecond, len(step.job)
-		newNeeds := make([]int, len(step.newNeeds))
-		for n, position := range step.newNeeds {
-			newNeeds[n] = base + position
+		s.NeedCount = len(step.storedNeeds) + len(step.newNeeds)
+		s.OpenNeeds = s.NeedCount
+		needs = append(needs, step.storedNeeds...)
+		for _, position := range step.newNeeds {
+			needs = append(needs, base+position)
 		}
-		s.setList(w.tx, listNeeds, formatRanges(step.storedNeeds)+formatRanges(newNeeds))
+		dependants = append(dependants, slices.Repeat([]int{s.Step}, s.NeedCount)...)
 		nameRows.Put(w.tx, nameRow{Run: w.Run, Name: s.Name, Step: s.Step})
 		jobRows.Put(w.tx, jobRow{Run: w.Run, Step: s.Step, Envelope: envelope})
-		w.nodes[s.Step], w.announced[s.job().ref] = s, -1 // it needs no reading
+		w.nodes[s.Step] = s
+	}
+	if len(needs) > 0 {
+		w.sets.link(w.Run, needs, dependants)
 	}
 	if len(steps) > 0 {
-		parent.setList(w.tx, listAdded, w.listOf(parent, listAdded).withRange(base+1, base+len(steps)))
+		parent.LastAdded = base + len(steps)
+		additionRows.Put(w.tx, additionRow{Run: w.Run, Parent: parent.Step, First: base + 1, Last: parent.LastAdded})
 	}
 	w.Steps += len(steps)
 	w.Waiting += len(steps)

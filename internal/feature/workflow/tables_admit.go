@@ -22,6 +22,9 @@ func (t *tables) admit(ctx context.Context, process string, deliveries []deliver
 			}
 		}
 		c.advanceAll()
+		for _, d := range deliveries { // A sweep may have changed them in their table.
+			c.announce(d.run, d.index, d.index)
+		}
 		for position, d := range deliveries {
 			c.admit(process, d, position)
 		}
@@ -33,7 +36,8 @@ func (t *tables) admit(ctx context.Context, process string, deliveries []deliver
 func (w *openWorkflow) revive(s *node, revision int64) {
 	w.setRevision(s, revision)
 	w.setStepState(s, jobReleased)
-	s.Phase, s.replayed = phaseOpen, true
+	s.Phase = phaseOpen
+	w.replayed[s.Step] = true
 	if w.SweepStep == 0 || w.ResumeLevel == 0 || w.FailedStep == s.Step || s.isCleanup() {
 		w.resume(withdrawCleanup)
 	}
@@ -50,7 +54,7 @@ func (c *change) admit(process string, d delivery, position int) {
 		c.refuse(why, position)
 		return
 	}
-	s.replayed = false
+	delete(w.replayed, s.Step)
 	why := w.leaseStep(s, process, d)
 	switch why {
 	case "":

@@ -16,7 +16,7 @@ const (
 	maxResends = 3
 	stallTime  = 25 * time.Second
 
-	// auditedAtOnce is the most runs in one transaction, so that the audit never locks all shards.
+	// auditedAtOnce is the most runs in one transaction, which keeps them all locked.
 	auditedAtOnce = 16
 	// The audit reads this many steps of each run at first, and then in each round trip.
 	auditFirstSteps, auditNextSteps = 32, 256

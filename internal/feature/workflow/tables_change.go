@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"maps"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/table"
@@ -9,6 +10,7 @@ import (
 // change is a transaction that reads each workflow and step once, changes it in memory, and writes it in save.
 type change struct {
 	tx      *table.Tx
+	sets    sets
 	budget  float64 // the work that is left, in steps
 	effects effects
 
@@ -17,10 +19,8 @@ type change struct {
 	releases  []release
 	spentJobs []jobRow // to delete, after the releases have read theirs
 
-	roundTrips int
-	announced  map[ref]int // the value of roundTrips when each step was asked for
-	followed   []ref       // announced steps whose links are still to be announced
-	hops       int         // the links that it has followed
+	// hasExtraTime allows a sweep to count manyEdges.
+	hasExtraTime bool
 
 	earlyProcess, earlyOwner string // for an early admission, until a step has got it
 }
@@ -32,7 +32,11 @@ type openWorkflow struct {
 	stored workflowRow // its state is empty for a new one
 	nodes  map[int]*node
 
-	readAhead int
+	// tasks are not stored yet.
+	tasks []taskRow
+	// replayed has the steps whose jobs the caller holds.
+	replayed map[int]bool
+
 	ownsWork  bool    // this call may continue work that is leased
 	endings   []State // that it has reached in this call
 	isDeleted bool
@@ -41,8 +45,7 @@ type openWorkflow struct {
 // node is a step in a change.
 type node struct {
 	stepRow
-	stored   stepRow
-	replayed bool // the caller holds its job
+	stored stepRow
 }
 
 // release is a step to publish, without its job.
@@ -55,10 +58,15 @@ type release struct {
 func (c *change) now() time.Time { return c.tx.Now() }
 
 // lock also announces the workflows. Call it once, before open.
-func (c *change) lock(runs ...string) {
-	lockRuns(c.tx, runs)
-	for _, run := range runs {
-		workflowRows.Load(c.tx, workflowRow{Run: run})
+func (c *change) lock(runs ...string) { lockRuns(c.tx, runs) }
+
+// announce has a range of steps read with the next round trip.
+func (c *change) announce(run string, first, last int) {
+	w := c.workflows[run]
+	for index := max(first, 0); index <= last; index++ {
+		if w == nil || w.nodes[index] == nil {
+			stepRows.Load(c.tx, stepRow{Run: run, Step: index})
+		}
 	}
 }
 
@@ -79,7 +87,7 @@ func (c *change) openAny(run string) *openWorkflow {
 }
 
 func (c *change) adopt(row workflowRow) *openWorkflow {
-	w := &openWorkflow{workflowRow: row, change: c, nodes: map[int]*node{}, readAhead: nearSteps}
+	w := &openWorkflow{workflowRow: row, change: c, nodes: map[int]*node{}, replayed: map[int]bool{}}
 	c.workflows[row.Run], c.opened = w, append(c.opened, w)
 	return w
 }
@@ -108,28 +116,39 @@ func (w *openWorkflow) step(index int) *node {
 	if s != nil {
 		return s
 	}
-	r := ref{run: w.Run, index: index}
-	if !w.isAnnounced(r) {
-		w.announceAround(index)
-	}
-	if w.announced[r] == w.roundTrips {
-		w.followLinks()
-		w.countRoundTrip()
-	}
 	row, _ := stepRows.Get(w.tx, blankStep(w.Run, index))
 	s = &node{stepRow: row, stored: row}
 	w.nodes[index] = s
 	return s
 }
 
-// listOf returns the needs or the added steps.
-func (w *openWorkflow) listOf(s *node, kind listKind) indexRanges {
-	if s.longBytes(kind) > 0 {
-		w.countRoundTrip()
-		w.budget = max(w.budget-float64(s.longBytes(kind))/1000, w.budget/2) // the longest list must still make progress
+// isNew reports whether this change has created the workflow.
+func (w *openWorkflow) isNew() bool { return w.stored.State == "" }
+
+// putSteps lets the sets see the steps as they are now.
+func (c *change) putSteps() {
+	for _, w := range c.opened {
+		for _, s := range w.nodes {
+			if s.stepRow != s.stored {
+				stepRows.Put(c.tx, s.stepRow)
+				s.stored = s.stepRow
+			}
+		}
 	}
-	steps, _ := s.list(w.tx, kind) // the lock keeps it from being deleted
-	return steps
+}
+
+// forgetWaitingSteps follows the sets, which change only those.
+func (c *change) forgetWaitingSteps() {
+	for _, w := range c.opened {
+		maps.DeleteFunc(w.nodes, func(_ int, s *node) bool { return s.State == jobWaiting })
+	}
+}
+
+// countNeeds is sets.countNeeds for the steps of a change.
+func (w *openWorkflow) countNeeds(first, last int) {
+	w.putSteps()
+	w.sets.countNeeds(w.Run, first, last)
+	w.forgetWaitingSteps()
 }
 
 // release hands a step to the caller, who must publish it and confirm that.
@@ -150,16 +169,17 @@ func (c *change) notify(kind noticeKind, workflowID, detail string) {
 }
 
 func (c *change) save() {
-	for _, w := range c.opened {
-		if w.changesTotals() {
-			totalsRows.Load(c.tx, totalsRow{Shard: shardOf(w.Run)})
-		}
-	}
 	c.saveReleases()
 	jobRows.Delete(c.tx, c.spentJobs...)
+	c.putSteps()
+	var delta totalsRow
 	for _, w := range c.opened {
-		w.saveTotals()
-		w.saveRows()
+		w.saveTasks()
+		w.saveRow()
+		delta.add(w.totalsDelta())
+	}
+	if delta != (totalsRow{}) {
+		c.sets.addTotals(delta)
 	}
 }
 
@@ -177,17 +197,10 @@ func (c *change) saveReleases() {
 	}
 }
 
-func (w *openWorkflow) saveRows() {
+func (w *openWorkflow) saveRow() {
 	if w.isDeleted {
 		workflowRows.Delete(w.tx, w.workflowRow)
-		return
-	}
-	if w.workflowRow != w.stored {
+	} else if w.workflowRow != w.stored {
 		workflowRows.Put(w.tx, w.workflowRow)
-	}
-	for _, s := range w.nodes {
-		if s.stepRow != s.stored {
-			stepRows.Put(w.tx, s.stepRow)
-		}
 	}
 }

@@ -12,17 +12,18 @@ const (
 	cleanupTime = time.Hour
 	// deletionCost is the share of a budget that deleting a step takes.
 	deletionCost = 3
+	// edgeCost is that of deleting or counting an edge.
+	edgeCost = 0.05
 )
 
 func (t *tables) advance(ctx context.Context, runs []string) (effects, error) {
-	return t.change(ctx, func(c *change) {
+	return t.change(state.WithExtraTime(ctx, edgesTime), func(c *change) {
+		c.hasExtraTime = true
 		c.lock(runs...)
 		for _, run := range runs {
 			w := c.open(run)
 			if w != nil {
 				w.ownsWork = true
-				c.announce(run, 0, 0)
-				c.follow(run, w.WorkStep)
 			}
 		}
 		c.advanceAll()
@@ -148,9 +149,16 @@ func (w *openWorkflow) delete() {
 	if w.State != deleting {
 		w.State, w.DueAt, w.CreatedAt, w.WorkLeasedUntil = deleting, w.now(), time.Time{}, time.Time{}
 	}
+	w.dropTasks()
+	hasEdges := false
 	for ; w.Steps > 0 && w.budget > 0; w.Steps-- {
-		w.deleteStep(w.step(w.Steps))
-		w.budget -= deletionCost
+		s := w.step(w.Steps)
+		hasEdges = hasEdges || s.NeedCount > 0
+		w.budget -= deletionCost + edgeCost*float64(s.NeedCount)
+		w.deleteStep(s)
+	}
+	if hasEdges {
+		w.sets.unlink(w.Run, w.Steps)
 	}
 	if w.Steps > 0 {
 		w.effects.deleting = append(w.effects.deleting, w.Run)
@@ -162,17 +170,14 @@ func (w *openWorkflow) delete() {
 
 func (w *openWorkflow) deleteStep(s *node) {
 	w.leaveOutbox(s)
+	delete(w.nodes, s.Step)
 	stepRows.Delete(w.tx, s.stepRow)
 	nameRows.Delete(w.tx, nameRow{Run: w.Run, Name: s.Name})
+	additionRows.Delete(w.tx, additionRow{Run: w.Run, Parent: s.Parent, Last: s.Step}) // It may be the last of one.
 	if s.JobBytes > 0 {
 		jobRows.Delete(w.tx, s.jobKey())
 	}
 	if s.ResultBytes > 0 {
 		resultRows.Delete(w.tx, s.resultKey())
-	}
-	for _, kind := range []listKind{listNeeds, listAdded} {
-		if s.longBytes(kind) > 0 {
-			longListRows.Delete(w.tx, s.listKey(kind))
-		}
 	}
 }

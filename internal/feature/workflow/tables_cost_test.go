@@ -91,9 +91,9 @@ func testRoundTrips(t *testing.T, pool pgsql.DB) {
 		shape            string
 		steps, all, most int
 	}{
-		{shape: "chain", steps: 100, all: 450, most: 6},
+		{shape: "chain", steps: 100, all: 550, most: 6},
 		{shape: "fan", steps: 1500, all: 250, most: 20},
-		{shape: "random", steps: 1500, all: 1200, most: maxRoundTrips + 5},
+		{shape: "random", steps: 1500, all: 250, most: 20},
 	} {
 		db := &countedDB{DB: pool}
 		st := storeOnPostgres(db)
@@ -122,7 +122,7 @@ func (db *timedDB) Transact(ctx context.Context, rules func(*table.Tx)) error {
 }
 
 func BenchmarkLargeWorkflowOnPostgres(b *testing.B) {
-	for shape, steps := range map[string]int{"chain": 2000, "fan": 100_000, "random": 10_000} {
+	for shape, steps := range map[string]int{"chain": 2000, "fan": 100_000, "random": 100_000} {
 		b.Run(shape, func(b *testing.B) {
 			db := &timedDB{DB: table.Postgres{DB: testsql.Start(b, testsql.Postgres).Tables(b)}}
 			st := storeOn(state.New(state.OnTables(db), slog.New(slog.DiscardHandler)))

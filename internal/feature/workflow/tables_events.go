@@ -14,10 +14,9 @@ func (t *tables) record(ctx context.Context, process string, events []event, ear
 		c.lock(runsOf(events)...)
 		for _, e := range events {
 			c.announce(e.run, e.index, e.index)
-			if e.kind == eventSucceeded { // the submission often waits for it, and so does the next step
-				c.announce(e.run, 0, 0)
-				c.announce(e.run, e.index+1, e.index+1)
-			}
+		}
+		if len(events) == 1 && events[0].kind == eventSucceeded { // In a chain, the next step follows.
+			jobRows.Load(c.tx, jobRow{Run: events[0].run, Step: events[0].index + 1})
 		}
 		for _, e := range events {
 			w, s := c.openStep(e.ref)

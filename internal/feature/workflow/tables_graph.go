@@ -1,15 +1,12 @@
 package workflow
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 // This file derives the transitions of a workflow from the states of its steps.
 //
-// A step that waits is in the waiter list of its first incomplete need, and has a cursor into its
-// needs. So each edge is read about once, and nothing is counted. Steps with something to do are on
-// the workflow's work stack, which any later call can continue.
+// Each need is an edge, and a waiting step counts those that are open. It is ready once that count is 0 and
+// its parent has activated it. A parent counts the added steps that are open in the same way. What follows
+// from a change is a task; see tables_work.go.
 
 func (w *openWorkflow) setStepState(s *node, state jobState) {
 	*w.counter(s.State)--
@@ -31,8 +28,6 @@ func (w *openWorkflow) leaveOutbox(s *node) {
 
 // laterRevision is above those of all replays, which add 1 to a revision.
 func (w *openWorkflow) laterRevision(s *node) int64 { return max(w.now().UnixMilli(), s.Revision+1) }
-
-func (w *openWorkflow) push(s *node) { s.NextStep, w.WorkStep = w.WorkStep, s.Step }
 
 // setStalled names the process that a workflow waits for in vain, or none with "".
 func (w *openWorkflow) setStalled(process string) {
@@ -65,28 +60,49 @@ func (w *openWorkflow) end(succeeded bool) {
 	w.notify(noticeEnded, w.ID, string(w.State))
 }
 
-// complete lets the dependants of a step go on. The step and all that it added have ended.
-func (w *openWorkflow) complete(s *node, failed bool) {
+// completeIfDone lets the dependants of a step go on, once all that it added have ended too.
+func (w *openWorkflow) completeIfDone(s *node) {
+	if s.Phase != phaseAwaiting || s.OpenAdded > 0 {
+		return
+	}
 	s.Phase = phaseComplete
-	if failed || s.State.hasFailed() || s.State == jobSkipped {
+	if s.AddedFailed || s.State.hasFailed() || s.State == jobSkipped {
 		s.Phase = phaseFailed
 	}
 	if s.Step == 0 {
 		w.end(s.Phase == phaseComplete)
-	} else if s.FirstWaiter != noStep {
-		w.follow(w.Run, s.FirstWaiter)
-		w.push(s)
+		return
 	}
+	// Steps that are added later count only the needs that are open then.
+	report := taskRow{Step: s.Step, Kind: taskReport, Until: w.Steps, Outcome: s.outcome(), Parent: noStep}
+	if s.Activated {
+		report.Parent = s.Parent
+	}
+	w.addTask(report)
+}
+
+// reportToParent ends a taskReport. A parent that has not counted the step finds it complete later.
+func (w *openWorkflow) reportToParent(report taskRow) {
+	if report.Parent == noStep {
+		return
+	}
+	parent := w.step(report.Parent)
+	parent.OpenAdded--
+	parent.AddedFailed = parent.AddedFailed || report.Outcome == needFailure
+	w.completeIfDone(parent)
 }
 
 // conclude follows the end of a step's own job.
 func (w *openWorkflow) conclude(s *node) {
-	if s.AddedBytes == 0 {
-		w.complete(s, false)
+	s.OpenAdded = 0
+	s.AddedFailed = false
+	if s.LastAdded == 0 {
+		s.Phase = phaseAwaiting
+		w.completeIfDone(s)
 		return
 	}
-	s.Phase, s.CursorOffset, s.CursorStep = phaseStarting, 0, 0
-	w.push(s)
+	s.Phase = phaseStarting
+	w.addTask(taskRow{Step: s.Step, Kind: taskActivate})
 }
 
 func (w *openWorkflow) finish(s *node, state jobState) {
@@ -103,48 +119,11 @@ func (w *openWorkflow) noteFailure(s *node) {
 	}
 }
 
-// each calls visit for the steps in a list of s, from its cursor. It returns false if visit does, or
-// if the budget is used up.
-func (w *openWorkflow) each(s *node, kind listKind, visit func(s, listed *node) bool) bool {
-	steps := string(w.listOf(s, kind))
-	for s.CursorOffset < len(steps) {
-		part, _, _ := strings.Cut(steps[s.CursorOffset:], ",")
-		first, last, _ := strings.Cut(part, "-")
-		for index, end := max(s.CursorStep, number(first)), number(last); index <= end; index++ {
-			s.CursorStep = index
-			if w.budget <= 0 {
-				w.push(s)
-				return false
-			}
-			w.budget -= 0.5
-			if !visit(s, w.step(index)) {
-				return false
-			}
-		}
-		s.CursorOffset += len(part) + 1
-		w.budget -= 0.5
-	}
-	return true
-}
-
-// await reports whether a need is complete. If not, s waits for it.
-func await(s, need *node) bool {
-	switch {
-	case need.Phase == phaseFailed:
-		s.WorstNeed = needFailure
-	case need.Phase != phaseComplete:
-		s.NextStep, need.FirstWaiter = need.FirstWaiter, s.Step
-		return false
-	case need.State == jobUnneeded && s.WorstNeed == needFine:
-		s.WorstNeed = needUnneeded
-	}
-	return true
-}
-
 // start gives a step whose needs are complete a new job.
 func (w *openWorkflow) start(s *node) {
 	revision := int64(1)
-	if s.Revision != 0 {
+	// Only a job with a later revision waits for a cleanup step that was running when the workflow was resumed.
+	if s.Revision != 0 || w.CleaningSteps != "" {
 		revision = w.laterRevision(s)
 	}
 	w.setRevision(s, revision)
@@ -158,9 +137,9 @@ func (w *openWorkflow) start(s *node) {
 	w.effects.early, w.earlyOwner = new(s.job()), ""
 }
 
-// evaluate releases or skips a waiting step, if its needs are complete.
+// evaluate releases or skips a step, if it is ready.
 func (w *openWorkflow) evaluate(s *node) {
-	if !w.each(s, listNeeds, await) {
+	if !s.isReady() {
 		return
 	}
 	switch {
@@ -170,7 +149,7 @@ func (w *openWorkflow) evaluate(s *node) {
 		w.finish(s, jobUnneeded)
 	case w.stops(s):
 		w.finish(s, jobCancelled)
-	case s.replayed:
+	case w.replayed[s.Step]:
 		w.setStepState(s, jobReleased)
 	default:
 		w.start(s)
@@ -178,16 +157,20 @@ func (w *openWorkflow) evaluate(s *node) {
 }
 
 // activate is for a step whose parent has ended.
-func (w *openWorkflow) activate(parent, s *node) bool {
-	w.budget--
+func (w *openWorkflow) activate(parent, s *node) {
+	if s.isComplete() {
+		parent.AddedFailed = parent.AddedFailed || s.Phase == phaseFailed
+		return
+	}
+	parent.OpenAdded++
+	s.Activated = true
 	switch {
 	case s.State == jobWaiting:
-		s.WorstNeed = outcomeOfParent(parent.State)
+		s.WorstNeed = worse(s.WorstNeed, outcomeOfParent(parent.State))
 		w.evaluate(s)
 	case s.Phase == phaseOpen && !s.State.isActive():
 		w.conclude(s)
 	}
-	return true
 }
 
 func outcomeOfParent(state jobState) needOutcome {
@@ -200,59 +183,9 @@ func outcomeOfParent(state jobState) needOutcome {
 	return needFailure
 }
 
-// work continues with a step from the stack.
-func (w *openWorkflow) work(s *node) {
-	switch s.Phase {
-	case phaseOpen:
-		w.evaluate(s)
-	case phaseStarting:
-		if w.each(s, listAdded, w.activate) {
-			s.Phase, s.WorstNeed, s.CursorOffset, s.CursorStep = phaseAwaiting, needFine, 0, 0
-			w.push(s)
-		}
-	case phaseAwaiting:
-		if w.each(s, listAdded, await) {
-			w.complete(s, s.WorstNeed == needFailure)
-		}
-	default: // moving all waiters to the stack first restores their order
-		waiter := w.step(s.FirstWaiter)
-		s.FirstWaiter = waiter.NextStep
-		w.push(waiter)
-		if s.FirstWaiter != noStep {
-			w.push(s)
-		}
+func worse(a, b needOutcome) needOutcome {
+	if a == needFailure || b == needFine {
+		return a
 	}
-}
-
-func (w *workflowRow) hasWork() bool { return w.SweepStep > 0 || w.WorkStep != noStep }
-
-// advance does a workflow's work within the budget. If some is left, the caller gets a lease on it.
-// Other callers then only add to it, so that steps are released no faster than they are published.
-func (w *openWorkflow) advance() {
-	if !w.WorkLeasedUntil.IsZero() && !w.ownsWork {
-		return
-	}
-	for w.budget > 0 && w.hasWork() {
-		w.budget--
-		if w.SweepStep > 0 {
-			w.sweep()
-			continue
-		}
-		s := w.step(w.WorkStep)
-		w.WorkStep = s.NextStep
-		w.work(s)
-	}
-	w.WorkLeasedUntil = time.Time{}
-	if w.hasWork() {
-		w.WorkLeasedUntil, w.ownsWork = w.now().Add(leaseTime), false
-		w.effects.more = append(w.effects.more, w.Run)
-	}
-}
-
-func (c *change) advanceAll() {
-	for _, w := range c.opened {
-		if w.State != deleting {
-			w.advance()
-		}
-	}
+	return b
 }

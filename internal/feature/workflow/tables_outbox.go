@@ -136,7 +136,7 @@ func (t *tables) countWithdrawn(ctx context.Context, process string, goneAfter t
 		}
 		goneUpTo := tx.Now().Add(-goneAfter)
 		if hasPassed(oldest.DueAt, goneUpTo) {
-			forgetWithdrawn(tx, process, goneUpTo)
+			withdrawnByDue.Clear(tx, table.Range{Equal: []any{process}, To: goneUpTo, Limit: forgetBatch})
 		}
 		return counts{
 			due:     withdrawnByDue.Count(tx, table.Range{Equal: []any{process}, To: tx.Now(), Limit: maxCounted}),
@@ -144,9 +144,4 @@ func (t *tables) countWithdrawn(ctx context.Context, process string, goneAfter t
 		}
 	})
 	return int64(n.due), int64(n.delayed), err
-}
-
-func forgetWithdrawn(tx *table.Tx, process string, dueUpTo time.Time) {
-	lockAllRuns(tx) // this is rare, and the runs are not known beforehand
-	withdrawnByDue.Clear(tx, table.Range{Equal: []any{process}, To: dueUpTo, Limit: forgetBatch})
 }

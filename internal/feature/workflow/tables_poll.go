@@ -93,10 +93,8 @@ func hasTotals(tx *table.Tx) bool {
 func clearIfUnused(tx *table.Tx) {
 	tx.CommitAsync()
 	lockAudit(tx)
-	lockAllRuns(tx)
-	sum, _ := sumTotals(tx)
-	if sum.Stored == 0 {
-		totalsRows.Clear(tx, table.Range{})
+	setsOf(tx).clearTotals()
+	if !hasTotals(tx) {
 		queueRows.Clear(tx, table.Range{})
 		auditRows.Delete(tx, auditRow{})
 	}

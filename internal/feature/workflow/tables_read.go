@@ -9,10 +9,11 @@ import (
 	"github.com/goconsumer/consumer/internal/table"
 )
 
-// One transaction reads at most this many names or steps, and about this many bytes of results and lists.
+// One transaction reads at most this many names or steps, and about this many bytes of results and needs.
 const (
 	readRows  = 1000
 	readBytes = 2 << 20
+	needBytes = 20
 )
 
 func (t *tables) header(ctx context.Context, id string) (*header, error) {
@@ -136,14 +137,60 @@ func readSteps(tx *table.Tx, run string, indexes []int, wanted stepParts) (steps
 		rows = append(rows, row)
 		bytes += row.announceParts(tx, wanted)
 	}
+	needs := readNeeds(tx, rows, wanted)
+	added := readAdded(tx, rows, wanted)
 	for _, row := range rows {
 		s, found := row.describe(tx, wanted)
-		if !found {
+		isDeleted := !found || wanted.needs && len(needs[row.Step]) < row.NeedCount
+		if isDeleted {
 			break
 		}
+		s.needs = formatRanges(needs[row.Step])
+		s.added = added[row.Step]
 		steps = append(steps, s)
 	}
 	return steps
+}
+
+// readNeeds returns them by step, if they are wanted.
+func readNeeds(tx *table.Tx, rows []stepRow, wanted stepParts) map[int][]int {
+	var steps []int
+	for _, row := range rows {
+		if wanted.needs && row.NeedCount > 0 {
+			steps = append(steps, row.Step)
+		}
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	byStep := make(map[int][]int, len(steps))
+	for i, needs := range setsOf(tx).needsOf(rows[0].Run, steps) {
+		byStep[steps[i]] = needs
+	}
+	return byStep
+}
+
+// readAdded returns the added steps by their parent, if they are wanted.
+func readAdded(tx *table.Tx, rows []stepRow, wanted stepParts) map[int]indexRanges {
+	var ranges []table.Range
+	for _, row := range rows {
+		if wanted.added && row.LastAdded > 0 {
+			ranges = append(ranges, table.Of(row.Run, row.Step))
+		}
+	}
+	byParent := map[int]indexRanges{}
+	for _, additions := range additionRows.ScanEach(tx, ranges...) {
+		var indexes []int
+		for _, addition := range additions {
+			for index := addition.First; index <= addition.Last; index++ {
+				indexes = append(indexes, index)
+			}
+		}
+		if len(additions) > 0 {
+			byParent[additions[0].Parent] = formatRanges(indexes)
+		}
+	}
+	return byParent
 }
 
 func (s *stepRow) showsResult(wanted stepParts) bool {
@@ -156,13 +203,8 @@ func (s *stepRow) announceParts(tx *table.Tx, wanted stepParts) (bytes int) {
 		resultRows.Load(tx, s.resultKey())
 		bytes += s.ResultBytes
 	}
-	if wanted.needs && s.longBytes(listNeeds) > 0 {
-		longListRows.Load(tx, s.listKey(listNeeds))
-		bytes += s.NeedsBytes
-	}
-	if wanted.added && s.longBytes(listAdded) > 0 {
-		longListRows.Load(tx, s.listKey(listAdded))
-		bytes += s.AddedBytes
+	if wanted.needs {
+		bytes += needBytes * s.NeedCount
 	}
 	return bytes
 }
@@ -177,13 +219,7 @@ func (s *stepRow) describe(tx *table.Tx, wanted stepParts) (step storedStep, fou
 		step.setAttempt(s.lastAttempt())
 	}
 	found = true
-	if wanted.needs {
-		step.needs, found = s.list(tx, listNeeds)
-	}
-	if found && wanted.added {
-		step.added, found = s.list(tx, listAdded)
-	}
-	if found && s.showsResult(wanted) {
+	if s.showsResult(wanted) {
 		var row resultRow
 		row, found = resultRows.Get(tx, s.resultKey())
 		step.Result = []byte(row.Result)

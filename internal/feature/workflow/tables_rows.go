@@ -6,7 +6,7 @@ import (
 	"github.com/goconsumer/consumer/internal/table"
 )
 
-// The migration 005_state_workflows.sql describes the columns.
+// The migration 008_state_workflows.sql describes the columns.
 var (
 	workflowRows     = table.New[workflowRow]("consumer_workflows")
 	workflowsByID    = workflowRows.By("id", "created_at")
@@ -16,11 +16,15 @@ var (
 	workflowsByDue   = workflowRows.By("due_at")
 	workflowsByWork  = workflowRows.By("work_leased_until")
 
-	stepRows     = table.New[stepRow]("consumer_workflow_steps")
-	nameRows     = table.New[nameRow]("consumer_workflow_step_names")
-	jobRows      = table.New[jobRow]("consumer_workflow_jobs")
-	resultRows   = table.New[resultRow]("consumer_workflow_results")
-	longListRows = table.New[longListRow]("consumer_workflow_long_lists")
+	stepRows   = table.New[stepRow]("consumer_workflow_steps")
+	nameRows   = table.New[nameRow]("consumer_workflow_step_names")
+	jobRows    = table.New[jobRow]("consumer_workflow_jobs")
+	resultRows = table.New[resultRow]("consumer_workflow_results")
+
+	edgeRows     = table.New[edgeRow]("consumer_workflow_edges")
+	edgesByStep  = edgeRows.By("run", "step")
+	additionRows = table.New[additionRow]("consumer_workflow_additions")
+	taskRows     = table.New[taskRow]("consumer_workflow_tasks")
 
 	outboxRows     = table.New[outboxRow]("consumer_workflow_unpublished")
 	outboxByLease  = outboxRows.By("process", "leased_until")
@@ -38,7 +42,7 @@ const (
 	deleting   State = "deleting"
 )
 
-// noStep ends a list of steps.
+// noStep is the index of no step.
 const noStep = -1
 
 type workflowRow struct {
@@ -68,7 +72,7 @@ type workflowRow struct {
 	StalledProcess string    `db:"stalled_process"`
 	StalledAt      time.Time `db:"stalled_at"`
 
-	WorkStep        int       `db:"work_step"`
+	StoredTasks     int       `db:"stored_tasks"`
 	WorkLeasedUntil time.Time `db:"work_leased_until"`
 	SweepStep       int       `db:"sweep_step"`
 	Retrying        bool      `db:"retrying"`
@@ -166,10 +170,8 @@ type stepRow struct {
 	Condition When     `db:"condition"`
 	Parent    int      `db:"parent"`
 
-	Needs       indexRanges   `db:"needs"`
-	NeedsBytes  int           `db:"needs_bytes"`
-	Added       indexRanges   `db:"added"`
-	AddedBytes  int           `db:"added_bytes"`
+	NeedCount   int           `db:"need_count"`
+	LastAdded   int           `db:"last_added"`
 	Delay       time.Duration `db:"delay"`
 	JobBytes    int           `db:"job_bytes"`
 	ResultBytes int           `db:"result_bytes"`
@@ -190,12 +192,12 @@ type stepRow struct {
 	TimesLost      int       `db:"times_lost"`
 	ReturnedBy     string    `db:"returned_by"`
 
-	Phase        phase       `db:"phase"`
-	WorstNeed    needOutcome `db:"worst_need"`
-	FirstWaiter  int         `db:"first_waiter"`
-	NextStep     int         `db:"next_step"`
-	CursorOffset int         `db:"cursor_offset"`
-	CursorStep   int         `db:"cursor_step"`
+	Phase       phase       `db:"phase"`
+	WorstNeed   needOutcome `db:"worst_need"`
+	OpenNeeds   int         `db:"open_needs"`
+	Activated   bool        `db:"activated"`
+	OpenAdded   int         `db:"open_added"`
+	AddedFailed bool        `db:"added_failed"`
 }
 
 type nameRow struct {
@@ -216,11 +218,39 @@ type resultRow struct {
 	Result string `db:"result"`
 }
 
-type longListRow struct {
-	Run   string      `db:"run,key"`
-	Step  int         `db:"step,key"`
-	Kind  listKind    `db:"kind,key"`
-	Steps indexRanges `db:"steps"`
+type edgeRow struct {
+	Run  string `db:"run,key"`
+	Need int    `db:"need,key"`
+	Step int    `db:"step,key"`
+}
+
+type additionRow struct {
+	Run    string `db:"run,key"`
+	Parent int    `db:"parent,key"`
+	Last   int    `db:"last_step,key"`
+	First  int    `db:"first_step"`
+}
+
+type taskKind string
+
+const (
+	// taskStart releases or skips a step that is ready.
+	taskStart taskKind = "start"
+	// taskActivate tells the steps that a step has added about the end of its job.
+	taskActivate taskKind = "activate"
+	// taskReport tells the dependants and the parent of a step that it is complete.
+	taskReport taskKind = "report"
+)
+
+type taskRow struct {
+	Run   string   `db:"run,key"`
+	Step  int      `db:"step,key"`
+	Kind  taskKind `db:"kind,key"`
+	After int      `db:"after_step"`
+
+	Until   int         `db:"until_step"`
+	Outcome needOutcome `db:"outcome"`
+	Parent  int         `db:"parent"`
 }
 
 type outboxRow struct {

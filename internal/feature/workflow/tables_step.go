@@ -8,21 +8,11 @@ import (
 	"github.com/goconsumer/consumer/internal/table"
 )
 
-// maxInlineList is the length in bytes of the longest list of steps that a stepRow holds itself.
-const maxInlineList = 200
-
-type listKind string
-
-const (
-	listNeeds listKind = "needs"
-	listAdded listKind = "added"
-)
-
 // blankStep returns a waiting step without any history.
 func blankStep(run string, index int) stepRow {
 	return stepRow{
 		Run: run, Step: index, State: jobWaiting, Condition: WhenSucceeded,
-		Phase: phaseOpen, WorstNeed: needFine, FirstWaiter: noStep, NextStep: noStep,
+		Phase: phaseOpen, WorstNeed: needFine,
 	}
 }
 
@@ -33,10 +23,6 @@ func (s *stepRow) job() jobRef {
 func (s *stepRow) jobKey() jobRow { return jobRow{Run: s.Run, Step: s.Step} }
 
 func (s *stepRow) resultKey() resultRow { return resultRow{Run: s.Run, Step: s.Step} }
-
-func (s *stepRow) listKey(kind listKind) longListRow {
-	return longListRow{Run: s.Run, Step: s.Step, Kind: kind}
-}
 
 // outboxEntry is for the current job. Without a time it serves as a key.
 func (s *stepRow) outboxEntry(leasedUntil time.Time) outboxRow {
@@ -56,38 +42,26 @@ func (j jobRef) withdrawnKey(process string) withdrawnRow {
 // isCleanup reports whether a step was released after a failure among its needs.
 func (s *stepRow) isCleanup() bool { return s.Condition != WhenSucceeded && s.WorstNeed == needFailure }
 
-func (s *stepRow) listColumns(kind listKind) (inline *indexRanges, bytes *int) {
-	if kind == listNeeds {
-		return &s.Needs, &s.NeedsBytes
+// isComplete reports whether a step and all that it added have ended.
+func (s *stepRow) isComplete() bool { return s.Phase == phaseComplete || s.Phase == phaseFailed }
+
+// outcome is for a complete step.
+func (s *stepRow) outcome() needOutcome {
+	switch {
+	case s.Phase == phaseFailed:
+		return needFailure
+	case s.State == jobUnneeded:
+		return needUnneeded
 	}
-	return &s.Added, &s.AddedBytes
+	return needFine
 }
 
-// longBytes returns the length of a list that has a row of its own, or 0.
-func (s *stepRow) longBytes(kind listKind) int {
-	inline, bytes := s.listColumns(kind)
-	return *bytes - len(*inline)
+func (s *stepRow) closeNeed(outcome needOutcome) {
+	s.OpenNeeds--
+	s.WorstNeed = worse(s.WorstNeed, outcome)
 }
 
-// list reports false if the step has been deleted since it was read.
-func (s *stepRow) list(tx *table.Tx, kind listKind) (steps indexRanges, found bool) {
-	if s.longBytes(kind) == 0 {
-		inline, _ := s.listColumns(kind)
-		return *inline, true
-	}
-	row, found := longListRows.Get(tx, s.listKey(kind))
-	return row.Steps, found
-}
-
-// setList takes a list that is no shorter than the present one.
-func (s *stepRow) setList(tx *table.Tx, kind listKind, steps indexRanges) {
-	inline, bytes := s.listColumns(kind)
-	*inline, *bytes = steps, len(steps)
-	if len(steps) > maxInlineList {
-		*inline = ""
-		longListRows.Put(tx, longListRow{Run: s.Run, Step: s.Step, Kind: kind, Steps: steps})
-	}
-}
+func (s *stepRow) isReady() bool { return s.State == jobWaiting && s.Activated && s.OpenNeeds == 0 }
 
 func (s *stepRow) setResult(tx *table.Tx, result string) {
 	s.ResultBytes = len(result)

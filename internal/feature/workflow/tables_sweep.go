@@ -47,12 +47,14 @@ func (w *openWorkflow) setProcess(s *node, process string) {
 	s.Process = process
 }
 
-// restart discards all cursors and lists, and derives them again from the states.
+// restart discards all tasks and counts, and derives them again from the states.
 func (w *openWorkflow) restart() {
 	if w.State != Running {
 		w.startTimeout()
 	}
-	w.SweepStep, w.WorkStep, w.FailedStep = 1, noStep, 0
+	w.dropTasks()
+	w.SweepStep = 1
+	w.FailedStep = 0
 }
 
 // resume is restart for failed steps that run again. Their cleanup steps must wait for the new outcome.
@@ -83,30 +85,55 @@ func (w *openWorkflow) requeue(s *node, state jobState) {
 	}
 }
 
-// sweep resets the next step. Nothing else is derived until all are reset.
-func (w *openWorkflow) sweep() {
+// sweepWithinBudget resets the next steps, and counts their needs again. Needs have lower indexes, so they
+// are reset already. Nothing else is derived until all steps are.
+func (w *openWorkflow) sweepWithinBudget() {
+	if w.SweepStep == 0 || w.budget <= 0 {
+		return
+	}
+	first := w.SweepStep
+	w.announce(w.Run, 0, 0)
+	w.announce(w.Run, first, min(first+int(w.budget), w.Steps))
+	hasNeeds := false
+	for w.SweepStep <= w.Steps && w.budget > 0 {
+		s := w.step(w.SweepStep)
+		if s.NeedCount > manyEdges && !w.hasExtraTime {
+			break
+		}
+		w.SweepStep++
+		w.sweep(s)
+		w.budget--
+		if s.State == jobWaiting && s.NeedCount > 0 {
+			hasNeeds = true
+			w.budget -= edgeCost * float64(s.NeedCount)
+		}
+	}
+	if hasNeeds {
+		w.countNeeds(first, w.SweepStep-1)
+	}
 	if w.SweepStep > w.Steps {
 		w.SweepStep, w.Retrying, w.ResumeLevel, w.ReassignFrom, w.ReassignTo = 0, false, 0, "", ""
 		w.conclude(w.step(0))
-		return
 	}
-	s := w.step(w.SweepStep)
-	w.SweepStep++
+}
+
+func (w *openWorkflow) sweep(s *node) {
 	if w.ResumeLevel == repeatCleanup && s.State == jobSucceeded && w.mayRepeat(s) {
 		s.Phase = phaseOpen
 		w.setStepState(s, jobWaiting)
 	}
-	if s.Phase == phaseComplete && s.FirstWaiter == noStep {
+	if s.Phase == phaseComplete {
 		return
 	}
-	if s.Phase != phaseComplete {
-		s.Phase = phaseOpen
-	}
-	s.FirstWaiter, s.CursorOffset, s.CursorStep = noStep, 0, 0
+	s.Phase = phaseOpen
+	s.Activated = false
 	if s.State == jobSkipped || w.Retrying && s.State.hasFailed() {
 		w.setStepState(s, jobWaiting)
 	} else if s.State.isActive() {
 		w.sweepActive(s)
+	}
+	if s.State == jobWaiting {
+		s.WorstNeed = needFine
 	}
 	w.reassign(s)
 	w.noteFailure(s)
@@ -129,7 +156,7 @@ func (w *openWorkflow) sweepActive(s *node) {
 			w.CleaningSteps += strconv.Itoa(s.Step) + ","
 		}
 	default:
-		if !s.replayed {
+		if !w.replayed[s.Step] {
 			w.withdraw(s)
 		}
 		w.setStepState(s, jobWaiting)

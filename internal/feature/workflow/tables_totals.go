@@ -2,25 +2,18 @@ package workflow
 
 import "github.com/goconsumer/consumer/internal/table"
 
-func (w *openWorkflow) changesTotals() bool {
-	return w.isDeleted || len(w.endings) > 0 || w.State != w.stored.State || w.StalledAt.IsZero() != w.stored.StalledAt.IsZero()
-}
-
-func (w *openWorkflow) saveTotals() {
-	if !w.changesTotals() {
-		return
-	}
-	row, _ := totalsRows.Get(w.tx, totalsRow{Shard: shardOf(w.Run)})
-	if w.stored.State != "" {
-		row.count(&w.stored, -1)
+// totalsDelta returns how the change of a workflow changes the totals.
+func (w *openWorkflow) totalsDelta() (delta totalsRow) {
+	if !w.isNew() {
+		delta.count(&w.stored, -1)
 	}
 	if !w.isDeleted {
-		row.count(&w.workflowRow, 1)
+		delta.count(&w.workflowRow, 1)
 	}
 	for _, state := range w.endings {
-		row.countEnding(state)
+		delta.countEnding(state)
 	}
-	totalsRows.Put(w.tx, row)
+	return delta
 }
 
 func (t *totalsRow) count(w *workflowRow, n int) {
@@ -51,19 +44,23 @@ func (t *totalsRow) countEnding(state State) {
 	}
 }
 
-// sumTotals adds up the shards, and reports whether any has a row.
+func (t *totalsRow) add(other totalsRow) {
+	t.Stored += other.Stored
+	t.Running += other.Running
+	t.Stalled += other.Stalled
+	t.Succeeded += other.Succeeded
+	t.Failed += other.Failed
+	t.Cancelled += other.Cancelled
+	t.EverSucceeded += other.EverSucceeded
+	t.EverFailed += other.EverFailed
+	t.EverCancelled += other.EverCancelled
+}
+
+// sumTotals adds up the rows, and reports whether there is any.
 func sumTotals(tx *table.Tx) (sum totalsRow, found bool) {
 	rows := totalsRows.Scan(tx, table.Range{})
 	for _, row := range rows {
-		sum.Stored += row.Stored
-		sum.Running += row.Running
-		sum.Stalled += row.Stalled
-		sum.Succeeded += row.Succeeded
-		sum.Failed += row.Failed
-		sum.Cancelled += row.Cancelled
-		sum.EverSucceeded += row.EverSucceeded
-		sum.EverFailed += row.EverFailed
-		sum.EverCancelled += row.EverCancelled
+		sum.add(row)
 	}
 	return sum, len(rows) > 0
 }

@@ -2,19 +2,19 @@
 -- A claim changes only owner and claim. It needs no new index entry, as long as the page has room and
 -- no index mentions these two columns.
 CREATE TABLE IF NOT EXISTS consumer_jobs (
-    id       bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-    due_at   timestamptz NOT NULL DEFAULT clock_timestamp(),
-    owner    bigint,                         -- consumer_leases.id; NULL while the job waits; 0 while a host holds it back
-    claim    bigint,                         -- identifies the latest delivery
-    crashes  integer NOT NULL DEFAULT 0,     -- workers that crashed while they held this attempt
-    priority smallint NOT NULL DEFAULT 0 CHECK (priority BETWEEN -1 AND 3), -- 3 critical, 2 high, 1 medium, 0 normal, -1 low
-    direct   boolean NOT NULL DEFAULT true,  -- false once the transport has written the body
-    reviewed boolean NOT NULL DEFAULT false, -- hosts have applied unique keys, debounce and tracking
-    held     boolean NOT NULL DEFAULT false, -- it may have such a key, so it waits for its review
-    finished boolean NOT NULL DEFAULT false, -- its handler has committed; only the acknowledgement is left
-    work_key bytea,                          -- of a finished job: a hash of its idempotency key or workflow step
-    queue    text COLLATE "C" NOT NULL,
-    body     bytea NOT NULL                  -- read it with convert_from(body, 'UTF8')
+    id       bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, -- Identifies the row, not the job.
+    due_at   timestamptz NOT NULL DEFAULT clock_timestamp(), -- No worker takes it earlier.
+    owner    bigint,                               -- The id of a lease. It is NULL while the job waits, and 0 while a host holds it back.
+    claim    bigint,                               -- Identifies the latest delivery.
+    crashes  integer NOT NULL DEFAULT 0,           -- The workers that crashed while they held this attempt.
+    priority smallint NOT NULL DEFAULT 0 CHECK (priority BETWEEN -1 AND 3), -- 3 critical, 2 high, 1 medium, 0 normal, -1 low.
+    direct   boolean NOT NULL DEFAULT true,        -- False once the transport has written the body.
+    reviewed boolean NOT NULL DEFAULT false,       -- Unique keys, debounce and tracking are applied.
+    held     boolean NOT NULL DEFAULT false,       -- It may have such a key, so it waits for its review.
+    finished boolean NOT NULL DEFAULT false,       -- Its handler has committed, and only the acknowledgement is left.
+    work_key bytea,                                -- In a finished job: a hash of its idempotency key or workflow step.
+    queue    text COLLATE "C" NOT NULL,            -- The queue of a process, not its name.
+    body     bytea NOT NULL                        -- The envelope, or another program's message. Read it with convert_from(body, 'UTF8').
 ) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 10000);
 
 -- The condition holds for every row. It keeps a plan that was made for an empty table from scanning
@@ -95,36 +95,36 @@ BEGIN
 END
 $$;
 
--- One row for each running process, and for each replay of dead letters. Other workers delete an expired
+-- One row for each running process, and for each replay or review. Other workers delete an expired
 -- lease, and requeue the jobs whose owner has none.
 CREATE TABLE IF NOT EXISTS consumer_leases (
-    id          bigint PRIMARY KEY,
-    queue       text COLLATE "C" NOT NULL,
-    holder      text NOT NULL,                  -- process, replica, host and pid
-    duration    interval NOT NULL,
-    expires_at  timestamptz NOT NULL,
-    closed      boolean NOT NULL DEFAULT false, -- the holder has given up its jobs, and has not crashed
-    lost_claims bigint[] NOT NULL DEFAULT '{}'  -- claims whose reply did not reach the holder
+    id          bigint PRIMARY KEY,             -- Random for a process. Negative for a replay or a review.
+    queue       text COLLATE "C" NOT NULL,      -- The queue of a process, not its name.
+    holder      text NOT NULL,                  -- The process, replica, host and pid.
+    duration    interval NOT NULL,              -- How long each renewal lasts.
+    expires_at  timestamptz NOT NULL,           -- The holder counts as crashed from then on.
+    closed      boolean NOT NULL DEFAULT false, -- The holder has given up its jobs, and has not crashed.
+    lost_claims bigint[] NOT NULL DEFAULT '{}'  -- The claims whose reply did not reach the holder.
 ) WITH (fillfactor = 50);
 
 -- No worker takes jobs from these queues.
 CREATE TABLE IF NOT EXISTS consumer_paused_queues (
-    queue     text COLLATE "C" PRIMARY KEY,
-    paused_at timestamptz NOT NULL DEFAULT now()
+    queue     text COLLATE "C" PRIMARY KEY,      -- The queue of a process, not its name.
+    paused_at timestamptz NOT NULL DEFAULT now() -- The start of the pause.
 );
 
 -- Jobs that will not be retried. They stay until they are replayed or purged, or exceed dead_letter.max_len.
 CREATE TABLE IF NOT EXISTS consumer_dead_jobs (
-    id       bigint GENERATED ALWAYS AS IDENTITY,
-    died_at  timestamptz NOT NULL DEFAULT now(),
-    job_row  bigint NOT NULL, -- id and claim of the row in consumer_jobs, or 0 if it was moved here
-    claim    bigint NOT NULL,
-    queue    text COLLATE "C" NOT NULL,
-    job_id   text NOT NULL,
-    job_type text NOT NULL,
-    reason   text NOT NULL,
-    error    text NOT NULL,
-    record   bytea NOT NULL,  -- the whole dead letter, as JSON
+    id       bigint GENERATED ALWAYS AS IDENTITY, -- Orders the dead letters.
+    died_at  timestamptz NOT NULL DEFAULT now(),  -- When it was stored.
+    job_row  bigint NOT NULL,                     -- The id of its row in consumer_jobs, or 0 if it was moved here.
+    claim    bigint NOT NULL,                     -- The claim of that row.
+    queue    text COLLATE "C" NOT NULL,           -- The queue of a process, not its name.
+    job_id   text NOT NULL,                       -- The id in its envelope.
+    job_type text NOT NULL,                       -- The type in its envelope.
+    reason   text NOT NULL,                       -- Why it is not retried.
+    error    text NOT NULL,                       -- The error of its last attempt.
+    record   bytea NOT NULL,                      -- The whole dead letter as JSON. Read it with convert_from(record, 'UTF8').
     PRIMARY KEY (queue, id)
 );
 

@@ -21,6 +21,7 @@ type conn struct {
 }
 
 func (c *conn) Send(ctx context.Context, statements []pgsql.Statement) error {
+	defer c.db.watchdog.watch()()
 	batch := &pgx.Batch{QueuedQueries: make([]*pgx.QueuedQuery, 0, len(statements))}
 	for _, statement := range statements {
 		sql, err := c.prepare(ctx, statement)
@@ -68,6 +69,7 @@ func readResult(query *pgx.QueuedQuery, statement pgsql.Statement) {
 
 // Release leaves a connection that it cannot reset to the pool, which closes it.
 func (c *conn) Release() {
+	defer c.db.budget.give(c.db.use)
 	defer c.pooled.Release()
 	session := c.pooled.Conn().PgConn()
 	const idle = 'I'

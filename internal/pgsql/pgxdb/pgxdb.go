@@ -7,8 +7,8 @@ import (
 	"errors"
 	"net"
 	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -21,17 +21,35 @@ import (
 // DefaultPoolSize applies unless a URL has a parameter such as pool_max_conns.
 const DefaultPoolSize = 8
 
+// idleTime is how long a connection stays open without work.
+const idleTime = 6 * time.Second
+
 // DB is a pgsql.DB.
 type DB struct {
+	*source
+	use Use
+}
+
+// source is what the views of a DB have in common.
+type source struct {
 	pool      *pgxpool.Pool
 	schema    string
-	qualified sync.Map // the text of a statement, by that with pgsql.SchemaPrefix
+	qualified sync.Map // It has the text of a statement, by that with pgsql.SchemaPrefix.
+
+	// These are nil on an application's pool. servers is also nil for a single server.
+	budget   *budget
+	servers  *serverList
+	watchdog *watchdog
+
+	needsShare atomic.Bool
 }
 
 var _ pgsql.DB = (*DB)(nil)
 
 // New uses a pool, which stays the caller's. The schema may be "".
-func New(pool *pgxpool.Pool, schema string) *DB { return &DB{pool: pool, schema: schema} }
+func New(pool *pgxpool.Pool, schema string) *DB {
+	return &DB{source: &source{pool: pool, schema: schema}}
+}
 
 // PoolConfig is ParseURL for a pool of this package.
 func PoolConfig(url string) (config *pgxpool.Config, schema string, err error) {
@@ -46,21 +64,56 @@ func PoolConfig(url string) (config *pgxpool.Config, schema string, err error) {
 	connection.RuntimeParams["application_name"] = cmp.Or(connection.RuntimeParams["application_name"], "consumer")
 	config.ConnConfig = connection
 	config.MaxConns = int32(cmp.Or(size, DefaultPoolSize))
-	config.MaxConnIdleTime = time.Minute
 	return config, TakeSchema(connection), nil
 }
 
-// Open returns a DB with a pool of its own, without connecting. Close that through Pool.
+// Open returns a DB with a pool of its own, without connecting. The caller closes it.
 func Open(url string) (*DB, error) {
 	config, schema, err := PoolConfig(url)
 	if err != nil {
 		return nil, err
 	}
-	pool, err := pgxpool.NewWithConfig(context.Background(), config)
+	return OpenConfig(config, schema)
+}
+
+// OpenConfig is Open for a config, which it does not change. The DB opens at most config.MaxConns
+// connections, including that of Listen.
+func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
+	config = config.Copy()
+	config.MinConns = 0
+	config.MinIdleConns = 0
+	config.MaxConnIdleTime = idleTime
+	config.HealthCheckPeriod = idleTime / 2
+	config.ConnConfig.OnNotification = nil // An application's callback would take our notifications.
+	if config.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement && config.ConnConfig.DescriptionCacheCapacity > 0 {
+		config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // Named statements collide behind a pooler.
+	}
+	s := &source{schema: schema, budget: &budget{size: int(config.MaxConns)}}
+	if config.MaxConns == DefaultPoolSize {
+		s.budget.size = MinPoolSize
+		s.needsShare.Store(true)
+	}
+	s.servers = newServerList(config, func() { s.pool.Reset() })
+	var err error
+	s.pool, err = pgxpool.NewWithConfig(context.Background(), config)
 	if err != nil {
 		return nil, err
 	}
-	return New(pool, schema), nil
+	s.watchdog = newWatchdog(&DB{source: s, use: Urgent})
+	return &DB{source: s}, nil
+}
+
+// For returns a view of db whose connections count towards another use.
+func (db *DB) For(use Use) *DB { return &DB{source: db.source, use: use} }
+
+// Close waits for the connections that are in use, and closes a pool of the DB's own.
+func (db *DB) Close() {
+	if db.budget == nil {
+		return
+	}
+	db.watchdog.close()
+	db.servers.close()
+	db.pool.Close()
 }
 
 // Pool returns the connection pool.
@@ -77,7 +130,7 @@ func (db *DB) Address() string {
 
 // Qualify replaces pgsql.SchemaPrefix in a statement.
 func (db *DB) Qualify(sql string) string {
-	return strings.ReplaceAll(sql, pgsql.SchemaPrefix, pgsql.Qualify(db.schema, ""))
+	return pgsql.InSchema(db.schema, sql)
 }
 
 // qualifyCached is Qualify for a text that recurs.
@@ -91,7 +144,51 @@ func (db *DB) qualifyCached(sql string) string {
 }
 
 // Acquire implements pgsql.DB.
-func (db *DB) Acquire(ctx context.Context) (pgsql.Conn, error) {
+func (db *DB) Acquire(ctx context.Context) (pgsql.Conn, error) { return db.acquire(ctx) }
+
+// WithConn calls use with a connection of the budget. direct is the result of IsDirect.
+func (db *DB) WithConn(ctx context.Context, use func(conn *pgx.Conn, direct bool)) error {
+	c, err := db.acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Release()
+	use(c.pooled.Conn(), c.prepares)
+	return nil
+}
+
+func (db *DB) acquire(ctx context.Context) (*conn, error) {
+	defer db.watchdog.watch()()
+	for {
+		err := db.budget.take(ctx, db.use)
+		if err != nil {
+			return nil, err
+		}
+		c, err := db.connect(ctx)
+		if err == nil {
+			return c, nil
+		}
+		tryAgain := ctx.Err() == nil && db.recoverFrom(ctx, err)
+		db.budget.give(db.use)
+		if !tryAgain {
+			return nil, err
+		}
+	}
+}
+
+// recoverFrom reports whether another attempt to get a connection can succeed.
+func (db *DB) recoverFrom(ctx context.Context, err error) bool {
+	if db.budget == nil {
+		return false
+	}
+	if pgsql.Code(err) == pgsql.CodeTooManyConnections {
+		stat := db.pool.Stat()
+		return db.budget.refused(int(stat.IdleConns()+stat.AcquiredConns()), int(stat.ConstructingConns()))
+	}
+	return db.servers.findAnother(ctx, err)
+}
+
+func (db *DB) connect(ctx context.Context) (*conn, error) {
 	pooled, err := db.pool.Acquire(ctx)
 	if err != nil {
 		return nil, err
@@ -101,7 +198,9 @@ func (db *DB) Acquire(ctx context.Context) (pgsql.Conn, error) {
 		pooled.Release()
 		return nil, err
 	}
-	return &conn{db: db, pooled: pooled, prepares: direct}, nil
+	c := &conn{db: db, pooled: pooled, prepares: direct}
+	db.learnShare(ctx, c)
+	return c, nil
 }
 
 const directKey = "consumer.direct"

@@ -26,6 +26,9 @@ const (
 	Pass Action = iota // forward it
 	Drop               // discard it
 	Cut                // discard it and close the connection
+	// Vanish forwards all but the end of it. From then on, the proxy forwards nothing and closes nothing,
+	// as if the network were gone.
+	Vanish
 )
 
 // Chunk is the result of one read. A large message may span several.
@@ -45,12 +48,13 @@ type Proxy struct {
 	connections atomic.Int64
 	bytes       [2]atomic.Int64
 
-	mu      sync.Mutex
-	refuse  bool
-	ended   bool
-	stalled [2]chan struct{} // nil = flowing; closed when it flows again
-	filter  func(Chunk) Action
-	pairs   map[*pair]struct{}
+	mu       sync.Mutex
+	refuse   bool
+	ended    bool
+	vanished bool
+	stalled  [2]chan struct{} // nil = flowing; closed when it flows again
+	filter   func(Chunk) Action
+	pairs    map[*pair]struct{}
 }
 
 type pair struct {
@@ -189,12 +193,41 @@ func (p *Proxy) pump(c *pair, d Direction, to io.Writer, from io.Reader) {
 				}
 			case Cut:
 				return
+			case Vanish:
+				p.Vanish()
+				_, _ = to.Write(buffer[:max(n-lostTail, 0)])
 			case Drop:
 			}
 		}
 		if err != nil {
+			p.awaitEndIfVanished()
 			return
 		}
+	}
+}
+
+// lostTail is the size of the last two messages of a PostgreSQL request: an Execute and the Sync.
+const lostTail = 15
+
+// Vanish stalls both directions, and keeps the end of a connection from the other side.
+func (p *Proxy) Vanish() {
+	p.mu.Lock()
+	p.vanished = true
+	p.mu.Unlock()
+	p.Stall(ToServer)
+	p.Stall(ToClient)
+}
+
+// HasVanished reports whether Vanish was called, or returned by a filter.
+func (p *Proxy) HasVanished() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.vanished
+}
+
+func (p *Proxy) awaitEndIfVanished() {
+	if p.HasVanished() {
+		<-p.done
 	}
 }
 

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // The pool is small and rotates, so that clients meet each other's session state.
@@ -16,6 +19,7 @@ unix_socket_dir =
 auth_type = trust
 auth_file = %s
 auth_user = test
+admin_users = test
 pool_mode = transaction
 default_pool_size = 4
 server_round_robin = 1
@@ -45,4 +49,18 @@ func (s *Server) startPgBouncer(port string) error {
 	}
 	defer db.Close()
 	return s.programs.Await(s.pooler, "pgbouncer", db.Pool.PingContext)
+}
+
+// LimitPool gives a server of the kind PgBouncer one connection for each database and user.
+func (s *Server) LimitPool(t testing.TB) {
+	t.Helper()
+	admin, err := pgconn.Connect(t.Context(), s.url("pgbouncer"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close(t.Context())
+	err = admin.Exec(t.Context(), "SET default_pool_size = 1").Close()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

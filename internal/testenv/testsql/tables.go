@@ -3,7 +3,7 @@ package testsql
 import (
 	"testing"
 
-	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 )
 
@@ -28,8 +28,8 @@ func (s *Server) TransportURL(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer db.Pool().Close()
-	_, err = pgsql.Migrate(t.Context(), db)
+	defer db.Close()
+	_, err = pgmigrate.Migrate(t.Context(), db)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,6 +49,6 @@ func OpenTables(t testing.TB, url string) *pgxdb.DB {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(db.Pool().Close)
+	t.Cleanup(db.Close)
 	return db
 }

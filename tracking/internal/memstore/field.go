@@ -134,3 +134,9 @@ func (*Store) Sample(context.Context, string, int) ([]storage.Listed, error) { r
 
 // Unlist has nothing to do.
 func (*Store) Unlist(context.Context, string, []storage.Listed) error { return nil }
+
+// FieldIndexes implements storage.Backend.
+func (s *Store) FieldIndexes() storage.FieldIndexes { return s }
+
+// Database implements storage.Backend.
+func (*Store) Database() storage.Database { return nil }

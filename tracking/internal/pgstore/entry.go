@@ -2,9 +2,9 @@ package pgstore
 
 import (
 	"context"
-	"encoding/binary"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/pgrecord"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -12,34 +12,8 @@ import (
 // claimTime is how long Due keeps an id from other sweepers. It covers two calls that time out.
 const claimTime = 4 * time.Second
 
-// storedEntry is an entry as its write has sent it: without the sequence numbers of its new records,
-// which the server chose afterwards.
-type storedEntry struct {
-	data       []byte
-	seqOffsets []byte // varints
-	firstSeq   int64
-}
-
-// entryColumns are scanned into a storedEntry.
-const entryColumns = "entry, seq_offsets, coalesce(first_seq, 0) AS first_seq"
-
-// numbered puts the numbers in.
-func (e *storedEntry) numbered() string {
-	if len(e.seqOffsets) == 0 {
-		return string(e.data)
-	}
-	entry := make([]byte, 0, len(e.data)+binary.MaxVarintLen64)
-	copied, seq := 0, e.firstSeq
-	for offsets := e.seqOffsets; len(offsets) > 0; seq++ {
-		at, size := binary.Uvarint(offsets)
-		if size <= 0 || at < uint64(copied) || at >= uint64(len(e.data)) {
-			return "\x00" // no format has this version, so the entry is reported as unreadable
-		}
-		entry = binary.AppendVarint(append(entry, e.data[copied:at]...), seq)
-		copied, offsets = int(at)+1, offsets[size:]
-	}
-	return string(append(entry, e.data[copied:]...))
-}
+// unreadable stands for an entry whose JSON somebody has damaged. No format has its version.
+const unreadable = "\x00"
 
 // snapshot is what a writer takes to be stored under some ids.
 type snapshot struct {
@@ -47,27 +21,80 @@ type snapshot struct {
 	versions     []version
 }
 
-// version identifies what a writer has read. It is zero if there was no entry.
+// version identifies the first row of an entry as a writer has read it. It is zero if there was none.
 type version struct {
-	number int64
-	ctid   string // the place of the row, which saves the write two index lookups
+	// place is its ctid, which saves the write an index lookup.
+	place string
+	xmin  uint32
 }
+
+func (v version) exists() bool { return v.place != "" }
 
 func emptySnapshot(ids []string) snapshot {
 	return snapshot{ids: ids, entries: make([]string, len(ids)), versions: make([]version, len(ids))}
 }
 
-var selectEntries = "SELECT k.n, first.* FROM unnest($1::text[]) WITH ORDINALITY k(id, n), " + entryAt("version, ctid::text, "+entryColumns)
+// entryReader joins consecutive rows into entries.
+type entryReader struct {
+	// n is the position of the row's id among the wanted ones, from 1.
+	n   int64
+	row pgrecord.Row
+
+	entries []string
+	records []pgrecord.Record
+	current int64
+	damaged bool
+}
+
+// read returns a statement whose result has n, columns of its own, and pgrecord.RecordColumns. It calls
+// visit for each row. The caller calls finish afterwards.
+func (r *entryReader) read(query pgsql.Statement, own []any, visit func()) pgsql.Statement {
+	targets := append(append([]any{&r.n}, own...), r.row.Targets()...)
+	return eachRow(query, targets, func() {
+		if r.n != r.current {
+			r.finish()
+		}
+		record, err := r.row.Record()
+		r.current = r.n
+		r.damaged = r.damaged || err != nil
+		if len(r.records) == 0 && record.Slot != 0 { // Somebody has deleted the first row.
+			r.records = append(r.records, pgrecord.Record{})
+		}
+		r.records = append(r.records, record)
+		visit()
+	})
+}
+
+func (r *entryReader) finish() {
+	if r.damaged {
+		r.entries[r.current-1] = unreadable
+	} else if len(r.records) > 0 {
+		r.entries[r.current-1] = pgrecord.Join(r.records)
+	}
+	r.records = r.records[:0]
+	r.damaged = false
+}
+
+const (
+	rowsOfID = " FROM {schema}.consumer_tracking_records WHERE id = k.id ORDER BY slot OFFSET 0) found"
+
+	selectEntries = "SELECT k.n, found.* FROM unnest($1::text[]) WITH ORDINALITY k (id, n), LATERAL (SELECT ctid::text, xmin, " +
+		pgrecord.RecordColumns + rowsOfID
+
+	selectRecords = `SELECT k.n, found.* FROM unnest($1::text[], $2::int[]) WITH ORDINALITY k (id, wanted, n), LATERAL (SELECT
+		CASE WHEN slot = k.wanted THEN coalesce(exact_job, convert_to(job::text, 'UTF8')) END, ` + pgrecord.RecordColumns + rowsOfID
+)
 
 func (s *Store) readEntries(ctx context.Context, ids []string) (snapshot, error) {
 	known := emptySnapshot(ids)
-	var n int64
+	reader := entryReader{entries: known.entries}
 	var v version
-	var e storedEntry
-	dest := []any{&n, &v.number, &v.ctid, &e.data, &e.seqOffsets, &e.firstSeq}
-	err := pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectEntries, storedNames(ids)), dest, func() {
-		known.entries[n-1], known.versions[n-1] = e.numbered(), v
+	err := pgsql.Run(ctx, s.db, reader.read(pgsql.Exec(selectEntries, pgrecord.Names(ids)), []any{&v.place, &v.xmin}, func() {
+		if reader.row.Slot == 0 {
+			known.versions[reader.n-1] = v
+		}
 	}))
+	reader.finish()
 	return known, err
 }
 
@@ -77,59 +104,56 @@ func (s *Store) Read(ctx context.Context, id string) (string, error) {
 	return known.entries[0], err
 }
 
-var selectRecords = "SELECT k.n, found.*, first.* FROM unnest($1::text[], $2::int[]) WITH ORDINALITY k(id, slot, n), " +
-	jobAt("coalesce(job, '')") + ", " + entryAt(entryColumns)
-
 // Load implements storage.Backend.
 func (s *Store) Load(ctx context.Context, keys []string) ([]storage.Loaded, error) {
-	var rows rowKeys
-	for _, key := range keys {
-		rows.addKey(key)
+	ids := make([]string, len(keys))
+	slots := make([]int32, len(keys))
+	for i, key := range keys {
+		ids[i] = pgrecord.Name(storage.IDOf(key))
+		slots[i] = slotOf(key)
 	}
 	loaded := make([]storage.Loaded, len(keys))
-	var n int64
-	var job string
-	var e storedEntry
-	dest := []any{&n, &job, &e.data, &e.seqOffsets, &e.firstSeq}
-	err := pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectRecords, rows.ids, rows.slots), dest, func() {
-		loaded[n-1] = storage.Loaded{Entry: e.numbered(), Envelope: pgsql.FromText(job)}
+	reader := entryReader{entries: make([]string, len(keys))}
+	var envelope []byte
+	err := pgsql.Run(ctx, s.db, reader.read(pgsql.Exec(selectRecords, ids, slots), []any{&envelope}, func() {
+		if envelope != nil {
+			loaded[reader.n-1].Envelope = string(envelope)
+		}
 	}))
+	reader.finish()
+	for i, entry := range reader.entries {
+		loaded[i].Entry = entry
+	}
 	return loaded, err
 }
 
 const selectMarkers = `SELECT k.n, found.marker FROM unnest($1::text[]) WITH ORDINALITY k(id, n),
-	LATERAL (SELECT marker FROM {schema}.consumer_tracking_jobs WHERE id = k.id AND marker IS NOT NULL LIMIT 1) found`
+	LATERAL (SELECT marker FROM {schema}.consumer_tracking_records WHERE id = k.id AND marker IS NOT NULL LIMIT 1) found`
 
 // Markers implements storage.Backend.
 func (s *Store) Markers(ctx context.Context, ids []string) ([]string, error) {
 	markers := make([]string, len(ids))
 	var n int64
 	var marker []byte
-	err := pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectMarkers, storedNames(ids)), []any{&n, &marker}, func() {
+	err := pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectMarkers, pgrecord.Names(ids)), []any{&n, &marker}, func() {
 		markers[n-1] = string(marker)
 	}))
 	return markers, err
 }
 
-const (
-	selectDue = "SELECT ctid FROM {schema}.consumer_tracking_jobs WHERE due_at <= $1 ORDER BY due_at LIMIT $2"
-	claimDue  = "UPDATE {schema}.consumer_tracking_jobs SET due_at = $3 WHERE ctid = ANY (ARRAY(" + selectDue + ")) RETURNING coalesce(long_id, id)"
-)
+const claimDue = `UPDATE {schema}.consumer_tracking_records SET sweep_at = $3 WHERE ctid = ANY (ARRAY(
+		SELECT ctid FROM {schema}.consumer_tracking_records WHERE sweep_at <= $1 ORDER BY sweep_at LIMIT $2 FOR UPDATE SKIP LOCKED))
+	RETURNING coalesce(long_id, id)`
 
-// Due postpones the ids that it returns, so that sweepers on several hosts share the work.
+// Due postpones the ids that it returns, so that sweepers on several hosts share the work. Every tracker
+// calls it regularly, so it also collects the changes.
 func (s *Store) Due(ctx context.Context, now time.Time, limit int) (ids []string, err error) {
-	var due int64
-	err = pgsql.Run(ctx, s.db, pgsql.Statement{SQL: selectDue, Args: []any{now, int64(1)}, Affected: &due})
-	if err != nil || due == 0 { // usually nothing is due, and that needs no lock
+	hasMore, err := s.collect(ctx, pgsql.Column(&ids, claimDue, now, int64(limit), now.Add(claimTime)))
+	if err != nil {
 		return nil, err
 	}
-	err = s.runLocked(ctx, pgsql.Column(&ids, claimDue, now, int64(limit), now.Add(claimTime)))
-	return fromTexts(ids), err
-}
-
-func fromTexts(stored []string) []string {
-	for i, text := range stored {
-		stored[i] = pgsql.FromText(text)
+	for began := time.Now(); hasMore && time.Since(began) < collectTime; {
+		hasMore, _ = s.collect(ctx) // The next call makes up for it.
 	}
-	return stored
+	return fromTexts(ids), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/pgrecord"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -20,49 +21,55 @@ type logChanges struct {
 	texts    []string
 }
 
-func (c *logChanges) add(id string, slot int32, record *storage.Row) {
-	switch {
-	case isGone(record) && record.HasLogs:
-		c.cleared.add(id, slot)
-	case !isGone(record) && len(record.Logs) > 0:
-		c.extended.add(id, slot)
-		lines := record.Logs[max(len(record.Logs)-storage.MaxLogLines, 0):]
-		for i := range lines {
-			c.records, c.numbers = append(c.records, int32(len(c.extended.ids))), append(c.numbers, int32(i+1))
-			c.times, c.attempts = append(c.times, orNull(&lines[i].Time)), append(c.attempts, int64(lines[i].Attempt))
-			c.texts = append(c.texts, pgsql.Text(lines[i].Text))
-		}
+func (c *logChanges) add(entry int32, id string, record *storage.Row) {
+	if isGone(record) && record.HasLogs {
+		c.cleared.add(entry, id, slotOf(record.Key))
+	}
+	if isGone(record) || len(record.Logs) == 0 {
+		return
+	}
+	c.extended.add(entry, id, slotOf(record.Key))
+	for i, line := range record.Logs[max(len(record.Logs)-storage.MaxLogLines, 0):] {
+		c.records = append(c.records, int32(len(c.extended.ids)))
+		c.numbers = append(c.numbers, int32(i+1))
+		c.times = append(c.times, orNull(line.Time))
+		c.attempts = append(c.attempts, int64(line.Attempt))
+		c.texts = append(c.texts, pgsql.Text(line.Text))
 	}
 }
 
+func orNull(at time.Time) *time.Time {
+	if at.IsZero() {
+		return nil
+	}
+	return &at
+}
+
 const (
-	// lastLines is a FROM item with the number of the last line in each of some logs, or 0.
-	lastLines = `(SELECT k.id, k.slot, coalesce((SELECT line FROM {schema}.consumer_tracking_logs
-			WHERE id = k.id AND slot = k.slot ORDER BY line DESC LIMIT 1), 0) AS line
-		FROM unnest($1::text[], $2::int[]) k(id, slot)) last`
+	// lastLines has the number of the last line in each of some logs, or 0.
+	lastLines = `WITH last AS MATERIALIZED (SELECT k.*, coalesce((SELECT line FROM {schema}.consumer_tracking_logs
+		WHERE id = k.id AND slot = k.slot ORDER BY line DESC LIMIT 1), 0) AS line FROM ` + acceptedKeys + `) `
 
-	// insertLines looks up the last lines once, before it adds any.
-	insertLines = `INSERT INTO {schema}.consumer_tracking_logs (id, slot, line, logged_at, attempt, text)
-		SELECT ($1::text[])[record], ($2::int[])[record], (ARRAY(SELECT line FROM ` + lastLines + `))[record] + number, logged_at, attempt, text
-		FROM unnest($3::int[], $4::int[], $5::timestamptz[], $6::bigint[], $7::text[]) l(record, number, logged_at, attempt, text)
-		WHERE ` + accepted
+	insertLines = lastLines + `INSERT INTO {schema}.consumer_tracking_logs (id, slot, line, logged_at, attempt, text)
+		SELECT id, slot, line + number, logged_at, attempt, text
+		FROM unnest($4::int[], $5::int[], $6::timestamptz[], $7::bigint[], $8::text[]) added (n, number, logged_at, attempt, text) JOIN last USING (n)`
 
-	// trimLogs keeps $3 lines. OFFSET 0 forces an index scan for each log.
-	trimLogs = `DELETE FROM {schema}.consumer_tracking_logs WHERE ` + accepted + ` AND ctid = ANY (ARRAY(
-		SELECT old.ctid FROM ` + lastLines + `, LATERAL (SELECT ctid FROM {schema}.consumer_tracking_logs
-			WHERE id = last.id AND slot = last.slot AND line <= last.line - $3::bigint OFFSET 0) old))`
+	// trimLogs keeps $4 lines. OFFSET 0 forces an index scan for each log.
+	trimLogs = lastLines + `DELETE FROM {schema}.consumer_tracking_logs WHERE ctid = ANY (ARRAY(
+		SELECT old.ctid FROM last, LATERAL (SELECT ctid FROM {schema}.consumer_tracking_logs
+			WHERE id = last.id AND slot = last.slot AND line <= last.line - $4::bigint OFFSET 0) old))`
 
 	selectLines = "SELECT logged_at, attempt, text FROM {schema}.consumer_tracking_logs WHERE id = $1 AND slot = $2 ORDER BY line"
 )
 
 func (c *logChanges) statements() (statements []pgsql.Statement) {
-	if len(c.cleared.ids) > 0 {
-		statements = append(statements, pgsql.Exec(trimLogs, c.cleared.ids, c.cleared.slots, int64(0)))
+	if !c.cleared.isEmpty() {
+		statements = append(statements, c.cleared.statement(trimLogs, int64(0)))
 	}
-	if len(c.extended.ids) > 0 {
+	if !c.extended.isEmpty() {
 		statements = append(statements,
-			pgsql.Exec(insertLines, c.extended.ids, c.extended.slots, c.records, c.numbers, c.times, c.attempts, c.texts),
-			pgsql.Exec(trimLogs, c.extended.ids, c.extended.slots, int64(storage.MaxLogLines)))
+			c.extended.statement(insertLines, c.records, c.numbers, c.times, c.attempts, c.texts),
+			c.extended.statement(trimLogs, int64(storage.MaxLogLines)))
 	}
 	return statements
 }
@@ -73,7 +80,7 @@ func (s *Store) Logs(ctx context.Context, key string) (lines []storage.LogLine, 
 	var at *time.Time
 	var attempt int
 	var text string
-	err = pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectLines, storedName(id), slotOf(id, key)), []any{&at, &attempt, &text}, func() {
+	err = pgsql.Run(ctx, s.db, eachRow(pgsql.Exec(selectLines, pgrecord.Name(id), slotOf(key)), []any{&at, &attempt, &text}, func() {
 		line := storage.LogLine{Attempt: attempt, Text: pgsql.FromText(text)}
 		if at != nil {
 			line.Time = at.UTC()

@@ -1,48 +1,17 @@
 package pgstore
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
-// maxNameBytes lets two names fit into an index entry of 2,700 bytes, even if each of their bytes is escaped.
-const maxNameBytes = 300
-
-// storedName returns what stands for an id, process or other name in an indexed column. A long name is
-// cut, and ends with its hash. That form stands for itself, so a caller can pass it back.
-func storedName(name string) string {
-	if len(name) > maxNameBytes {
-		hash := sha256.Sum256([]byte(name))
-		name = strings.ToValidUTF8(name[:maxNameBytes/2], "") + "…" + hex.EncodeToString(hash[:])
-	}
-	return pgsql.Text(name)
-}
-
-func storedNames(names []string) []string {
-	stored := make([]string, len(names))
-	for i, name := range names {
-		stored[i] = storedName(name)
-	}
-	return stored
-}
-
-// longID returns the column long_id, which is empty unless storedName has cut the id.
-func longID(id string) string {
-	if len(id) <= maxNameBytes {
-		return ""
-	}
-	return pgsql.Text(id)
-}
-
-// slotOf returns the slot in the key of one of an id's records.
-func slotOf(id, key string) int32 {
-	slot, _ := strconv.ParseInt(strings.TrimPrefix(key[len(id):], storage.SlotSeparator), 10, 32) // the first has none
+// slotOf returns the slot in a record's key.
+func slotOf(key string) int32 {
+	_, suffix, _ := strings.Cut(key, storage.SlotSeparator)
+	slot, _ := strconv.ParseInt(suffix, 10, 32) // The first record of an id has none.
 	return int32(slot)
 }
 
@@ -55,36 +24,31 @@ func keyOf(storedID string, slot int32) string {
 	return id + storage.SlotSeparator + strconv.Itoa(int(slot))
 }
 
-// rowKeys are primary keys of consumer_tracking_jobs, as the arguments of a statement.
+// rowKeys are primary keys of the records, as the arguments of a statement. Each belongs to an entry of a write.
 type rowKeys struct {
-	ids   []string
-	slots []int32
+	entries []int32
+	ids     []string
+	slots   []int32
 }
 
-func (k *rowKeys) add(storedID string, slot int32) {
-	k.ids, k.slots = append(k.ids, storedID), append(k.slots, slot)
+func (k *rowKeys) add(entry int32, storedID string, slot int32) {
+	k.entries = append(k.entries, entry)
+	k.ids = append(k.ids, storedID)
+	k.slots = append(k.slots, slot)
 }
 
-func (k *rowKeys) addKey(key string) {
-	id := storage.IDOf(key)
-	k.add(storedName(id), slotOf(id, key))
+func (k *rowKeys) isEmpty() bool { return len(k.ids) == 0 }
+
+// acceptedKeys is a FROM item named k with the rowKeys in $1 to $3.
+const acceptedKeys = "(SELECT * FROM unnest($1::int[], $2::text[], $3::int[]) WITH ORDINALITY keys (entry, id, slot, n) WHERE " + accepted + ") k"
+
+func (k *rowKeys) statement(sql string, more ...any) pgsql.Statement {
+	return pgsql.Exec(sql, append([]any{k.entries, k.ids, k.slots}, more...)...)
 }
 
-// jobAt is a FROM item named found, with some columns of the row with the key (k.id, k.slot). Its LIMIT
-// forces one index lookup for each key. A join could read the whole table instead.
-func jobAt(columns string) string {
-	return "LATERAL (SELECT " + columns + " FROM {schema}.consumer_tracking_jobs WHERE id = k.id AND slot = k.slot LIMIT 1) found"
-}
-
-// entryAt is jobAt for the row that has the entry of k.id. It is named first.
-func entryAt(columns string) string {
-	return "LATERAL (SELECT " + columns + " FROM {schema}.consumer_tracking_jobs WHERE id = k.id AND slot = 0 LIMIT 1) first"
-}
-
-// orNull returns nil for the zero time.
-func orNull(at *time.Time) *time.Time {
-	if at.IsZero() {
-		return nil
+func fromTexts(stored []string) []string {
+	for i, text := range stored {
+		stored[i] = pgsql.FromText(text)
 	}
-	return at
+	return stored
 }

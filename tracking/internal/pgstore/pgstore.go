@@ -1,16 +1,10 @@
-// Package pgstore keeps tracked jobs in the PostgreSQL tables of migration 006_tracking.sql.
+// Package pgstore keeps tracked jobs in PostgreSQL, one row for each record; see package pgrecord.
 //
-// A writer reads entries without a lock, edits them in Go, and sends one transaction in one round trip:
+// A writer reads entries without a lock, edits them in Go, and sends one transaction in one round trip.
+// That changes the rows which are still as they were read, and appends one row with their events and the
+// changes to the counts. So writers share no lock, and wait only for a writer of the same job.
 //
-//	take the write lock
-//	append a row to consumer_tracking_writes, unless an entry has changed since the read
-//	if it was appended, change the jobs, logs, terms and stale messages
-//	commit, which frees the lock
-//	wait for the disk
-//
-// There is one write lock, so writers cannot deadlock, and they commit in the order of their sequence
-// numbers and event positions. A reader therefore never passes a row that commits later. No writer
-// holds the lock while it edits or waits for the disk, and readers do not take it.
+// Readers of events and the sweep of each host collect the appended rows; see collect.sql.
 package pgstore
 
 import (
@@ -24,8 +18,10 @@ import (
 
 // Store is a storage.Backend.
 type Store struct {
-	db          pgsql.DB
-	writeFailed atomic.Bool // see endStalledWriter
+	db  pgsql.DB
+	log logBounds
+	// needsTrim says that the log has grown.
+	needsTrim atomic.Bool
 }
 
 var _ storage.Backend = (*Store)(nil)
@@ -44,8 +40,14 @@ func (s *Store) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return pgsql.Run(ctx, s.db, pgsql.Exec("DELETE FROM {schema}.consumer_tracking_jobs WHERE false")) // a standby refuses it
+	return pgsql.Run(ctx, s.db, pgsql.Exec("DELETE FROM {schema}.consumer_tracking_records WHERE false")) // a standby refuses it
 }
+
+// FieldIndexes is nil, because the server keeps its own.
+func (*Store) FieldIndexes() storage.FieldIndexes { return nil }
+
+// Database implements storage.Backend.
+func (s *Store) Database() storage.Database { return s }
 
 // Addresses implements storage.Backend.
 func (s *Store) Addresses() []string { return []string{AddressOf(s.db)} }

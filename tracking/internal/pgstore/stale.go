@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/pgrecord"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
@@ -15,58 +16,70 @@ type staleKey struct{ process, name string }
 
 // staleChanges are those of one write. A message is listed once, with its last state.
 type staleChanges struct {
-	due map[staleKey]*time.Time // nil for a removed message
+	messages map[staleKey]staleChange
 }
 
-func (c *staleChanges) add(change *storage.Change) {
+type staleChange struct {
+	entry int32
+	id    string
+	due   *time.Time // It is nil for a removed message.
+}
+
+func (c *staleChanges) add(entry int32, change *storage.Change) {
 	for _, m := range change.StaleRemoved {
-		c.set(m, nil)
+		c.set(m, staleChange{entry: entry})
 	}
 	for _, m := range change.StaleAdded {
-		c.set(m, new(time.UnixMilli(m.Due)))
+		c.set(m, staleChange{entry: entry, id: pgrecord.Name(change.ID), due: new(time.UnixMilli(m.Due))})
 	}
 }
 
-func (c *staleChanges) set(m storage.StaleMessage, due *time.Time) {
-	if c.due == nil {
-		c.due = map[staleKey]*time.Time{}
+func (c *staleChanges) set(m storage.StaleMessage, change staleChange) {
+	if c.messages == nil {
+		c.messages = map[staleKey]staleChange{}
 	}
-	c.due[staleKey{process: storedName(m.Process), name: storedName(m.Name)}] = due
+	c.messages[staleKey{process: pgrecord.Name(m.Process), name: pgrecord.Name(m.Name)}] = change
 }
 
 const (
-	deleteStale = `DELETE FROM {schema}.consumer_tracking_stale WHERE ` + accepted + ` AND ctid = ANY (ARRAY(
-		SELECT found.ctid FROM unnest($1::text[], $2::text[]) k(process, name),
-		LATERAL (SELECT ctid FROM {schema}.consumer_tracking_stale WHERE name = k.name AND process = k.process LIMIT 1) found))`
-	insertStale = `INSERT INTO {schema}.consumer_tracking_stale (process, name, due_at)
-		SELECT * FROM unnest($1::text[], $2::text[], $3::timestamptz[]) k(process, name, due_at) WHERE due_at IS NOT NULL AND ` + accepted
+	deleteStale = `DELETE FROM {schema}.consumer_tracking_stale WHERE ctid = ANY (ARRAY(
+		SELECT found.ctid FROM unnest($1::int[], $2::text[], $3::text[]) k (entry, process, name),
+		LATERAL (SELECT ctid FROM {schema}.consumer_tracking_stale WHERE name = k.name AND process = k.process LIMIT 1) found
+		WHERE ` + accepted + `))`
+	insertStale = `INSERT INTO {schema}.consumer_tracking_stale (process, name, due_at, id)
+		SELECT process, name, due_at, id FROM unnest($1::int[], $2::text[], $3::text[], $4::timestamptz[], $5::text[]) k (entry, process, name, due_at, id)
+		WHERE due_at IS NOT NULL AND ` + accepted
 
 	countStale = `SELECT count(*) FILTER (WHERE due_at <= $2), count(*) FILTER (WHERE due_at > $2)
 		FROM {schema}.consumer_tracking_stale WHERE process = $1 AND isfinite(due_at)`
-	// forgetStale waits for no row, so it needs no write lock.
 	forgetStale = `DELETE FROM {schema}.consumer_tracking_stale WHERE ctid = ANY (ARRAY(SELECT ctid FROM {schema}.consumer_tracking_stale
 		WHERE process = $1 AND due_at <= $2 AND isfinite(due_at) ORDER BY due_at LIMIT $3 FOR UPDATE SKIP LOCKED))`
 )
 
 func (c *staleChanges) statements() []pgsql.Statement {
-	if len(c.due) == 0 {
+	if len(c.messages) == 0 {
 		return nil
 	}
-	var processes, names []string
+	var entries []int32
+	var processes, names, ids []string
 	var dueTimes []*time.Time
-	for key, due := range c.due {
-		processes, names, dueTimes = append(processes, key.process), append(names, key.name), append(dueTimes, due)
+	for key, change := range c.messages {
+		entries = append(entries, change.entry)
+		processes = append(processes, key.process)
+		names = append(names, key.name)
+		ids = append(ids, change.id)
+		dueTimes = append(dueTimes, change.due)
 	}
-	return []pgsql.Statement{pgsql.Exec(deleteStale, processes, names), pgsql.Exec(insertStale, processes, names, dueTimes)}
+	return []pgsql.Statement{pgsql.Exec(deleteStale, entries, processes, names), pgsql.Exec(insertStale, entries, processes, names, dueTimes, ids)}
 }
 
 // CountStale implements storage.Backend.
 func (s *Store) CountStale(ctx context.Context, process string, now time.Time) (due, delayed int64, err error) {
-	err = pgsql.Run(ctx, s.db, pgsql.Exec(countStale, storedName(process), now).Into(&due, &delayed))
+	err = pgsql.Run(ctx, s.db, pgsql.Exec(countStale, pgrecord.Name(process), now).Into(&due, &delayed))
 	return due, delayed, err
 }
 
 // ForgetStale implements storage.Backend.
 func (s *Store) ForgetStale(ctx context.Context, process string, before time.Time) error {
-	return pgsql.Run(ctx, s.db, pgsql.Exec(forgetStale, storedName(process), before, int64(forgetBatch)))
+	return pgsql.Run(ctx, s.db, pgsql.Exec(forgetStale, pgrecord.Name(process), before, int64(forgetBatch)))
 }

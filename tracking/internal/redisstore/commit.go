@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/codec"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/tracking/internal/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

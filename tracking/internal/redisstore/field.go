@@ -15,8 +15,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/internal/codec"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/tracking/internal/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
@@ -155,3 +155,7 @@ func (c *commit) addFields(fields []string, rows []row) {
 		c.add("ZREM", keyField+field, leaving...)
 	}
 }
+
+func (s *store) FieldIndexes() storage.FieldIndexes { return s }
+
+func (*store) Database() storage.Database { return nil }

@@ -11,15 +11,22 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/goconsumer/consumer/internal/codec"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/tracking/internal/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
+// Store is a storage.Backend.
+type Store struct {
+	storage.Backend
+	direct *store
+}
+
 // New returns a store whose keys start with "{prefix}:". The caller closes the client.
-func New(client redis.UniversalClient, prefix string) storage.Backend {
+func New(client redis.UniversalClient, prefix string) *Store {
 	s := &store{client: client, prefix: "{" + cmp.Or(prefix, "tracking") + "}:"}
-	return storage.Intercept(s, func(ctx context.Context, call func() error) error { return state.RefreshSlots(ctx, client, call()) })
+	refreshing := storage.Intercept(s, func(ctx context.Context, call func() error) error { return state.RefreshSlots(ctx, client, call()) })
+	return &Store{Backend: refreshing, direct: s}
 }
 
 // claimTime is how long Due keeps an id from other sweepers. It covers two calls that time out.

@@ -1,26 +1,28 @@
 // Package storage is the contract between the rules of tracking and its stores.
 //
-// A store keeps one entry for each job id. The entry is opaque: a store never decodes it and knows
-// no state transition. With each new entry the rules pass a Change, which says how the store must
-// update its indexes.
+// A store keeps one entry for each job id, and knows no state transition. With each new entry the rules
+// pass a Change, which says how the store must update its indexes.
 package storage
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
 // Backend is a store. Its methods may block and may be called concurrently. They do not retry
 // after an error.
 type Backend interface {
-	FieldIndexes
+	// A store has exactly one of these two ways to search. The other is nil.
+	FieldIndexes() FieldIndexes
+	Database() Database
 
 	// Modify passes the entries of distinct ids to edit, and applies each Change atomically. If
 	// another writer has changed an entry meanwhile, Modify edits the newer entry. The calls of edit
 	// do not overlap. After an error any of the changes may have been applied, and the store may
 	// still be reading them. likelyNew lets it pass "" for each entry first, in place of a read. edit
-	// must then change every entry that is "".
+	// must then change every entry that is "". The error can be a *LockedError.
 	Modify(ctx context.Context, ids []string, likelyNew bool, edit Editor) error
 	// Read returns the entry of an id, or "".
 	Read(ctx context.Context, id string) (string, error)
@@ -62,6 +64,14 @@ type Backend interface {
 
 // ErrBadPosition is returned by Backend.Events for a position that is no event id.
 var ErrBadPosition = errors.New("not an event id")
+
+// LockedError means that Modify has applied all changes, except to some entries that another program's
+// transaction keeps locked.
+type LockedError struct{ IDs []string }
+
+func (e *LockedError) Error() string {
+	return fmt.Sprintf("an open transaction has locked the record of job %q", e.IDs[0])
+}
 
 // Editor returns the changes to some entries, in their order. An unknown id has the entry "".
 type Editor func(ids, entries []string) []Change

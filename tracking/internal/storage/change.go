@@ -57,14 +57,6 @@ type Row struct {
 	Logs     []LogLine
 	Events   []Event
 	Worked   time.Duration
-	Summary  Summary
-}
-
-// Summary repeats facts from a record, for people who query a store directly. The rules never read it.
-type Summary struct {
-	Attempt, MaxAttempts                               int
-	Error, Reason                                      string
-	CreatedAt, RunAt, StartedAt, FinishedAt, UpdatedAt time.Time
 }
 
 // IsNew reports whether the store must number the record.

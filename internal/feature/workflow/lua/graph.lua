@@ -132,7 +132,8 @@ local function laterRevision(s) return math.max(math.floor(now() / 1000), s.rev 
 
 -- start gives a step whose needs are complete a new job.
 local function start(w, s)
-  setRevision(w, s, s.rev == 0 and 1 or laterRevision(s))
+  -- Only a job with a later revision waits for a cleanup step that was running when the workflow was resumed.
+  setRevision(w, s, s.rev == 0 and w.cleaning == '' and 1 or laterRevision(s))
   release(w, s)
   if early and early.process == s.process and s.rev == 1 then
     setState(w, s, 'A')

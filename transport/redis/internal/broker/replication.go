@@ -56,16 +56,22 @@ func (q *Queue) Eval(ctx context.Context, s *goredis.Script, keys []string, args
 	if q.WaitReplicas == 0 {
 		return s.Run(ctx, q.Client(), keys, args...).Result()
 	}
+	return q.EvalBefore(ctx, func(goredis.Pipeliner) {}, s, keys, args...)
+}
+
+// EvalBefore is Eval with further commands in the same round trip. It calls then once, to queue them.
+func (q *Queue) EvalBefore(ctx context.Context, then func(goredis.Pipeliner), s *goredis.Script, keys []string, args ...any) (any, error) {
 	var cmd *goredis.Cmd
-	eval := s.EvalSha
-	send := func(pipe goredis.Pipeliner) goredis.Cmder {
-		cmd = eval(ctx, pipe, keys, args...)
+	err := q.Write(ctx, func(pipe goredis.Pipeliner) goredis.Cmder {
+		cmd = s.EvalSha(ctx, pipe, keys, args...)
+		then(pipe)
 		return cmd
-	}
-	err := q.Write(ctx, send)
+	})
 	if goredis.HasErrorPrefix(err, "NOSCRIPT") {
-		eval = s.Eval
-		err = q.Write(ctx, send)
+		err = q.Write(ctx, func(pipe goredis.Pipeliner) goredis.Cmder {
+			cmd = s.Eval(ctx, pipe, keys, args...)
+			return cmd
+		})
 	}
 	return cmd.Val(), err
 }

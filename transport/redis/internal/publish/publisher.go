@@ -49,20 +49,24 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 		}
 	}
 	for list, indexes := range ready {
-		p.inChunks(msgs, indexes, errs, func(chunk []int) error {
+		p.inChunks(ctx, msgs, indexes, errs, func(chunk []int, addRecords func(goredis.Pipeliner)) error {
 			args := make([]any, len(chunk))
 			for i, at := range chunk {
 				args[i] = k.WithPHPFields(msgs[at].Body, 0)
 			}
-			return p.Queue.Write(ctx, func(pipe goredis.Pipeliner) goredis.Cmder { return pipe.LPush(ctx, k.Lists[list], args...) })
+			return p.Queue.Write(ctx, func(pipe goredis.Pipeliner) goredis.Cmder {
+				push := pipe.LPush(ctx, k.Lists[list], args...)
+				addRecords(pipe)
+				return push
+			})
 		})
 	}
-	p.inChunks(msgs, delayed, errs, func(chunk []int) error {
+	p.inChunks(ctx, msgs, delayed, errs, func(chunk []int, addRecords func(goredis.Pipeliner)) error {
 		args := append(make([]any, 0, 1+2*len(chunk)), k.ScoreUnit)
 		for _, at := range chunk {
 			args = append(args, k.WithPHPFields(msgs[at].Body, 0), script.Micros(msgs[at].Delay))
 		}
-		_, err := p.Queue.Eval(ctx, script.Schedule, []string{k.Delay, k.Wakeup}, args...)
+		_, err := p.Queue.EvalBefore(ctx, addRecords, script.Schedule, []string{k.Delay, k.Wakeup}, args...)
 		return err
 	})
 	if cmp.Or(errs...) == nil {
@@ -73,7 +77,7 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 
 // inChunks stores the messages at indexes in chunks of bounded size. After an error it
 // fails the remaining messages too, to keep their order.
-func (p *Publisher) inChunks(msgs []core.Message, indexes []int, errs []error, store func(chunk []int) error) {
+func (p *Publisher) inChunks(ctx context.Context, msgs []core.Message, indexes []int, errs []error, store storeFunc) {
 	for len(indexes) > 0 {
 		n, size := 0, 0
 		for ; n < min(len(indexes), script.MaxBatch); n++ {
@@ -83,7 +87,7 @@ func (p *Publisher) inChunks(msgs []core.Message, indexes []int, errs []error, s
 		}
 		err := fault.At(fault.RedisPublishAsked)
 		if err == nil {
-			err = store(indexes[:n])
+			err = p.storeWithRecords(ctx, msgs, indexes[:n], store)
 		}
 		if err == nil {
 			err = fault.At(fault.RedisPublished)

@@ -1,0 +1,154 @@
+// Package codec reads and writes the values that tracking stores. A value is a version byte
+// followed by its fields in a fixed order, as varints and length-prefixed strings. Every job is
+// decoded and encoded on each write, so the format avoids reflection.
+package codec
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+const formatVersion = 1
+
+// Header starts every value.
+const Header = string(rune(formatVersion))
+
+// ErrUnreadable means that a value is damaged or has another format version.
+var ErrUnreadable = errors.New("unreadable value")
+
+// Codec reads or writes fields, so that one function defines both directions of a layout.
+type Codec struct {
+	reading bool
+	in      string
+	pos     int // of the next field; reslicing would cost a write barrier per field
+	out     []byte
+	corrupt bool
+}
+
+// Encode appends a value to dst.
+func Encode[T any](dst []byte, value *T, layout func(*Codec, *T)) []byte {
+	c := Codec{out: append(dst, formatVersion)}
+	layout(&c, value)
+	return c.out
+}
+
+// Decode fills a zero value. It ignores data after the last field of the layout.
+func Decode[T any](data string, value *T, layout func(*Codec, *T)) error {
+	if data == "" {
+		return ErrUnreadable
+	}
+	if data[0] != formatVersion {
+		return fmt.Errorf("%w: it has format version %d, this program reads version %d", ErrUnreadable, data[0], formatVersion)
+	}
+	c := Codec{reading: true, in: data[1:]}
+	layout(&c, value)
+	if c.corrupt {
+		return ErrUnreadable
+	}
+	return nil
+}
+
+// Reading reports whether the layout is called by Decode.
+func (c *Codec) Reading() bool { return c.reading }
+
+// Written returns the length of the output so far.
+func (c *Codec) Written() int { return len(c.out) }
+
+// AtEnd reports whether a value that is being read has no further fields.
+func (c *Codec) AtEnd() bool { return c.reading && c.pos == len(c.in) }
+
+// Corrupt reports whether the input has turned out to be damaged.
+func (c *Codec) Corrupt() bool { return c.corrupt }
+
+// Length writes n, or reads a length that the remaining input can hold.
+func (c *Codec) Length(n int) int {
+	Ints(c, &n)
+	if c.reading && (n < 0 || n > len(c.in)-c.pos) {
+		c.corrupt = true
+		return 0
+	}
+	return n
+}
+
+// Ints are varints.
+func Ints[T ~int | ~int64](c *Codec, fields ...*T) {
+	for _, field := range fields {
+		if c.reading {
+			*field = T(c.readVarint())
+		} else {
+			c.out = binary.AppendVarint(c.out, int64(*field))
+		}
+	}
+}
+
+// readVarint is binary.Varint on the input, without a copy of it.
+func (c *Codec) readVarint() int64 {
+	var n uint64
+	for shift := 0; c.pos < len(c.in) && shift < 64; shift += 7 {
+		b := c.in[c.pos]
+		c.pos++
+		n |= uint64(b&0x7f) << shift
+		if b < 0x80 {
+			c.corrupt = c.corrupt || shift == 63 && b > 1
+			return int64(n>>1) ^ -int64(n&1)
+		}
+	}
+	c.corrupt = true
+	return 0
+}
+
+// Texts are bytes after their length. Empty JSON is read as nil.
+func Texts[T ~string | json.RawMessage](c *Codec, fields ...*T) {
+	for _, field := range fields {
+		n := c.Length(len(*field))
+		switch {
+		case n == 0:
+		case c.reading:
+			*field, c.pos = T(c.in[c.pos:c.pos+n]), c.pos+n
+		default:
+			c.out = append(c.out, *field...)
+		}
+	}
+}
+
+// Times are Unix microseconds, with 0 for the zero time.
+func Times(c *Codec, fields ...*time.Time) {
+	for _, field := range fields {
+		var micros int64
+		if !field.IsZero() {
+			micros = field.UnixMicro()
+		}
+		Ints(c, &micros)
+		if c.reading && micros != 0 {
+			*field = time.UnixMicro(micros).UTC()
+		}
+	}
+}
+
+// Flags are the bits of one varint.
+func Flags(c *Codec, fields ...*bool) {
+	bits := 0
+	for i, field := range fields {
+		if *field {
+			bits |= 1 << i
+		}
+	}
+	Ints(c, &bits)
+	for i, field := range fields {
+		*field = bits&(1<<i) != 0
+	}
+}
+
+// Items are the elements of a list after their number.
+func Items[T any](c *Codec, list *[]T, layout func(*Codec, *T)) {
+	n := c.Length(len(*list))
+	if c.reading && n > 0 {
+		*list = make([]T, n)
+	}
+	for i := range *list {
+		layout(c, &(*list)[i])
+	}
+}

@@ -1,0 +1,51 @@
+package inserts
+
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/tracking"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// findTimeout bounds the search among very many jobs whose ids are derived.
+const findTimeout = 3 * time.Second
+
+// ReviewJobs does now what a host would do later for the inserted jobs with some ids, of one process or of all.
+// So they have their records even if no host runs. It reports whether there was such a job. An error leaves
+// the job to the hosts.
+func ReviewJobs(ctx context.Context, s *host.Service, tracker *tracking.Tracker, only string, ids ...string) (found bool) {
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	for _, process := range s.Config().Processes {
+		if only != "" && only != process.Name || s.InserterOf(process) == nil {
+			continue
+		}
+		for _, id := range ids {
+			for _, held := range []bool{true, false} {
+				selection := transport.Selection{Binding: s.Binding(process), Held: held, JobID: id}
+				found = id != "" && reviewUntilFound(ctx, s, tracker, process, selection) || found
+			}
+		}
+	}
+	return found
+}
+
+func reviewUntilFound(ctx context.Context, s *host.Service, tracker *tracking.Tracker, process *config.Process, selection transport.Selection) (found bool) {
+	for hasMore := true; hasMore && !found; {
+		hasMore = false
+		err := s.InserterOf(process).Review(ctx, selection, func(batch transport.Review) error {
+			r := &review{service: s, tracker: tracker, process: process, batch: batch, held: selection.Held}
+			err := r.run(ctx)
+			found = r.ids[selection.JobID]
+			hasMore = true
+			return err
+		})
+		if err != nil {
+			break
+		}
+	}
+	return found
+}

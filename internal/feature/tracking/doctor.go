@@ -1,0 +1,28 @@
+package tracking
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/internal/pgrecord"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// diagnoseIndexes names the fields of tracking.index that PostgreSQL has no index for.
+func diagnoseIndexes(ctx context.Context, s *host.Service, c *host.Checkup) {
+	cfg := s.StartupConfig()
+	db := s.StoreDB(cfg, cfg.Tracking.Transport)
+	if db == nil {
+		return
+	}
+	var fields []jobmatch.Field
+	for _, name := range cfg.Tracking.Options.Index {
+		field, _ := jobmatch.ParseField(name) // The config has checked it.
+		fields = append(fields, field)
+	}
+	missing, _ := pgrecord.MissingIndexes(ctx, db, fields) // The check of the store reports an error.
+	for _, index := range missing {
+		c.Add("tracking", transport.SeverityWarning, index.Field.Name+" has no index", "filters on it read every record", "run consumer db migrate")
+	}
+}

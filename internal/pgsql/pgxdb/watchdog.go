@@ -1,0 +1,79 @@
+package pgxdb
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+const (
+	// stallTime is how long a call may take before the watchdog looks for a cause.
+	stallTime = time.Second
+	// patrolInterval is for the silent sessions that stall no call: a claim skips their rows.
+	patrolInterval = 5 * time.Second
+	patrolTimeout  = 3 * time.Second
+)
+
+// watchdog removes the two causes for which a call can hang until TCP gives up: a server that has been
+// replaced, and the silent session of another host. It runs only while its pool is in use. A nil
+// watchdog does nothing.
+type watchdog struct {
+	db    *DB
+	ctx   context.Context
+	close context.CancelFunc
+
+	patrolling  atomic.Bool
+	patrolledAt atomic.Pointer[time.Time]
+}
+
+func newWatchdog(db *DB) *watchdog {
+	w := &watchdog{db: db}
+	w.ctx, w.close = context.WithCancel(context.Background())
+	w.patrolledAt.Store(new(time.Now()))
+	return w
+}
+
+// watch observes a call until the caller calls done.
+func (w *watchdog) watch() (done func()) {
+	if w == nil {
+		return func() {}
+	}
+	w.patrolAfter(patrolInterval)
+	ended := make(chan struct{})
+	timer := time.AfterFunc(stallTime, func() { w.assist(ended) })
+	return func() {
+		timer.Stop()
+		close(ended)
+	}
+}
+
+// assist repeats both remedies until a stalled call has ended.
+func (w *watchdog) assist(ended <-chan struct{}) {
+	for {
+		w.patrolAfter(stallTime / 2)
+		w.db.servers.startSearch()
+		select {
+		case <-time.After(stallTime):
+		case <-ended:
+			return
+		case <-w.ctx.Done():
+			return
+		}
+	}
+}
+
+// patrolAfter ends silent sessions in the background, unless it has done so within a time.
+func (w *watchdog) patrolAfter(interval time.Duration) {
+	if time.Since(*w.patrolledAt.Load()) < interval || !w.patrolling.CompareAndSwap(false, true) {
+		return
+	}
+	w.patrolledAt.Store(new(time.Now()))
+	go func() {
+		defer w.patrolling.Store(false)
+		ctx, cancel := context.WithTimeout(w.ctx, patrolTimeout)
+		defer cancel()
+		_ = pgsql.EndSilentSessions(ctx, w.db) // Other calls report an outage, and doctor names what is left.
+	}()
+}

@@ -1,0 +1,91 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"slices"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/table"
+)
+
+// Every job with idempotency takes a key and marks it done. On PostgreSQL, each of those is one upsert
+// in one round trip.
+var (
+	//go:embed sql/acquire_keys.sql
+	acquireKeys string
+	//go:embed sql/mark_keys_done.sql
+	markKeysDone string
+)
+
+const selectRefusedKeys = `SELECT wanted.key, stored.done, stored.job_id FROM unnest($1::text[], $2::text[]) wanted (key, owner),
+	LATERAL (SELECT done, owner, job_id FROM {schema}.consumer_keys WHERE key = wanted.key LIMIT 1) stored
+	WHERE stored.done OR stored.owner <> wanted.owner`
+
+// fitsOneStatement is false if a key occurs twice, because an upsert changes a row only once.
+func (s claimTables) fitsOneStatement(claims []Claim) bool {
+	if !s.store.HasSQL() || len(claims) == 0 {
+		return false
+	}
+	seen := make(map[string]bool, len(claims))
+	for _, c := range claims {
+		seen[c.Key] = true
+	}
+	return len(seen) == len(claims)
+}
+
+// inLockOrder returns claims with their texts as stored, in the order of Table.LockRows.
+func inLockOrder(claims []Claim) []Claim {
+	stored := make([]Claim, len(claims))
+	for i, c := range claims {
+		stored[i] = Claim{Key: pgsql.Text(c.Key), Owner: pgsql.Text(c.Owner), JobID: pgsql.Text(c.JobID), TTL: c.TTL}
+	}
+	slices.SortFunc(stored, func(a, b Claim) int { return cmp.Compare(a.Key, b.Key) })
+	return stored
+}
+
+func (s claimTables) acquireInSQL(ctx context.Context, lease time.Duration, claims []Claim) ([]Status, error) {
+	keys := make([]string, len(claims))
+	owners := make([]string, len(claims))
+	for i, c := range inLockOrder(claims) {
+		keys[i] = c.Key
+		owners[i] = c.Owner
+	}
+	refused, err := Query(ctx, s.store, func(tx *table.Tx) map[string]Status {
+		refused := map[string]Status{}
+		read := pgsql.Exec(selectRefusedKeys, keys, owners)
+		read.Each = func(row pgsql.Row) error {
+			var key, jobID string
+			var done bool
+			err := row.Scan(&key, &done, &jobID)
+			refused[pgsql.FromText(key)] = Status{Done: done, JobID: pgsql.FromText(jobID)}
+			return err
+		}
+		tx.Queue(pgsql.Exec(acquireKeys, keys, owners, lease), read)
+		return refused
+	})
+	if err != nil {
+		return nil, err
+	}
+	statuses := make([]Status, len(claims))
+	for i, c := range claims {
+		status, isRefused := refused[c.Key]
+		status.Acquired = !isRefused
+		statuses[i] = status
+	}
+	return statuses, nil
+}
+
+func (s claimTables) markDoneInSQL(ctx context.Context, claims []Claim) error {
+	keys := make([]string, len(claims))
+	jobIDs := make([]string, len(claims))
+	lifetimes := make([]time.Duration, len(claims))
+	for i, c := range inLockOrder(claims) {
+		keys[i] = c.Key
+		jobIDs[i] = c.JobID
+		lifetimes[i] = c.TTL
+	}
+	return s.store.Update(ctx, func(tx *table.Tx) { tx.Queue(pgsql.Exec(markKeysDone, keys, jobIDs, lifetimes)) })
+}

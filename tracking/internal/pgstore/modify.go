@@ -1,0 +1,109 @@
+package pgstore
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+const (
+	// commitBatch bounds the time for which a writer keeps rows locked.
+	commitBatch = 256
+	// lockWait is how long a write waits for a row of another transaction. It is below deadlock_timeout.
+	lockWait = 250 * time.Millisecond
+	// shortLockWait is for the search for that row.
+	shortLockWait = 10 * time.Millisecond
+)
+
+// Modify uses optimistic locking: an entry is written only if its first row is still the one that was read.
+func (s *Store) Modify(ctx context.Context, ids []string, likelyNew bool, edit storage.Editor) error {
+	var editing sync.Mutex
+	editAlone := func(ids, entries []string) []storage.Change {
+		editing.Lock()
+		defer editing.Unlock()
+		return edit(ids, entries)
+	}
+	// Two parts at a time let client and server work at once. New records are numbered in their order.
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(2)
+	if likelyNew {
+		group.SetLimit(1)
+	}
+	var parts []*modification
+	for part := range slices.Chunk(ids, commitBatch) {
+		m := &modification{store: s, edit: editAlone}
+		parts = append(parts, m)
+		group.Go(func() error { return m.apply(ctx, part, likelyNew) })
+	}
+	err := group.Wait()
+	var locked []string
+	for _, m := range parts {
+		locked = append(locked, m.locked...)
+	}
+	if err == nil && len(locked) > 0 {
+		return &storage.LockedError{IDs: locked}
+	}
+	return err
+}
+
+// modification is one part of a call of Modify.
+type modification struct {
+	store *Store
+	edit  storage.Editor
+	// conflicts are the ids to read again. locked are those that another transaction keeps.
+	conflicts, locked []string
+}
+
+func (m *modification) apply(ctx context.Context, ids []string, likelyNew bool) (err error) {
+	for ; len(ids) > 0; likelyNew = false {
+		known := emptySnapshot(ids)
+		if !likelyNew {
+			known, err = m.store.readEntries(ctx, ids)
+		}
+		if err != nil {
+			return err
+		}
+		m.conflicts = nil
+		err = m.commit(ctx, m.edit(known.ids, known.entries), known.versions, lockWait)
+		if err != nil {
+			return err
+		}
+		ids = m.conflicts
+	}
+	return nil
+}
+
+// commit halves a batch that meets a locked row, so that only the job of that row has to wait.
+func (m *modification) commit(ctx context.Context, changes []storage.Change, versions []version, wait time.Duration) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	w, err := newWrite(changes, versions)
+	if err != nil {
+		return err
+	}
+	err = pgsql.Run(ctx, m.store.db, w.statements(wait)...)
+	if err == nil {
+		m.conflicts = append(m.conflicts, w.conflictingIDs()...)
+		return nil
+	}
+	if pgsql.Code(err) != pgsql.CodeLockTimeout && pgsql.Code(err) != pgsql.CodeDeadlock {
+		return err
+	}
+	if len(changes) == 1 {
+		m.locked = append(m.locked, changes[0].ID)
+		return nil
+	}
+	half := len(changes) / 2
+	err = m.commit(ctx, changes[:half], versions, shortLockWait)
+	if err != nil {
+		return err
+	}
+	return m.commit(ctx, changes[half:], versions, shortLockWait)
+}

@@ -1,0 +1,76 @@
+package pgstore
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/pgrecord"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+// Uses reports whether the store is on this very pool.
+func (s *Store) Uses(db pgsql.DB) bool { return s.db == db }
+
+// Insert returns the statements that store new entries in a publisher's transaction. After its commit,
+// conflicts returns the ids that were not new.
+func Insert(changes []storage.Change) (statements []pgsql.Statement, conflicts func() []string, err error) {
+	w, err := newWrite(changes, make([]version, len(changes)))
+	if err != nil {
+		return nil, nil, err
+	}
+	return w.statements(lockWait), w.conflictingIDs, nil
+}
+
+// newRecord is an element of the argument of consumer_add_records. It has what a publish can set.
+type newRecord struct {
+	ID          string     `json:"id"`
+	LongID      string     `json:"long_id,omitempty"`
+	Process     string     `json:"process"`
+	Type        string     `json:"type"`
+	State       string     `json:"state"`
+	Priority    int32      `json:"priority"`
+	Attempt     int64      `json:"attempt"`
+	MaxAttempts int64      `json:"max_attempts"`
+	Job         string     `json:"job"`
+	ExactJob    []byte     `json:"exact_job"`
+	HasPayload  bool       `json:"has_payload"`
+	HasMeta     bool       `json:"has_meta"`
+	CreatedAt   time.Time  `json:"created_at"`
+	UpdatedAt   time.Time  `json:"updated_at"`
+	RunAt       *time.Time `json:"run_at"`
+	DueAt       time.Time  `json:"due_at"`
+	SweepAt     *time.Time `json:"sweep_at"`
+	Revision    int64      `json:"revision"`
+	Control     string     `json:"control,omitempty"`
+	Events      []byte     `json:"events"`
+}
+
+// InsertJSON is Insert for an application's transaction; see pgsql.JobRecords.
+func InsertJSON(changes []storage.Change) ([]byte, error) {
+	records := make([]newRecord, len(changes))
+	for i := range changes {
+		rows, err := appendRows(nil, &changes[i])
+		if err != nil {
+			return nil, err
+		}
+		records[i] = newRecordOf(&rows[0])
+		records[i].Events = encodeEvents(&changes[i])
+	}
+	return json.Marshal(records)
+}
+
+func newRecordOf(row *pgrecord.Row) newRecord {
+	unlessEpoch := func(at time.Time) *time.Time {
+		if at.Unix() == 0 {
+			return nil
+		}
+		return new(at.Truncate(time.Microsecond))
+	}
+	return newRecord{
+		ID: row.ID, LongID: row.LongID, Process: row.Process, Type: row.Type, State: row.State, Priority: row.Priority,
+		Attempt: row.Attempt, MaxAttempts: row.MaxAttempts, Job: row.Job, ExactJob: row.ExactJob, HasPayload: row.HasPayload, HasMeta: row.HasMeta,
+		CreatedAt: row.CreatedAt, UpdatedAt: row.UpdatedAt, RunAt: unlessEpoch(row.RunAt), DueAt: row.DueAt, SweepAt: unlessEpoch(row.SweepAt),
+		Revision: row.Revision, Control: row.Control,
+	}
+}

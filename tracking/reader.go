@@ -1,0 +1,75 @@
+package tracking
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/tracking/internal/storage"
+)
+
+// reader loads the records that a query must examine, in the order of their sequence numbers. A database
+// finds them itself. On other stores it uses the index of a field while that is known to be complete, and
+// otherwise scans.
+type reader struct {
+	*Tracker
+	where   conditions
+	indexed *jobmatch.Condition // nil for a scan
+}
+
+// readerFor chooses the indexed condition with the fewest records.
+func (t *Tracker) readerFor(ctx context.Context, where conditions) *reader {
+	const enough = 1000
+	chosen, fewest := &reader{Tracker: t, where: where}, enough+1
+	for _, c := range where {
+		if !slices.Contains(t.options.Index, c.Name) || t.indexer == nil {
+			continue
+		}
+		_, err := t.indexer.catchUp(ctx, c.Field)
+		if err != nil {
+			continue // a scan needs fewer permissions and no free memory, and reports an outage
+		}
+		found, err := t.store.FieldIndexes().Find(ctx, c.Name, termOf(c.Key()), storage.Range{Ascending: true, Limit: enough})
+		if err == nil && len(found) < fewest {
+			chosen.indexed, fewest = &c, len(found)
+		}
+	}
+	return chosen
+}
+
+// next returns up to q.Limit candidates after the sequence number from, and their records.
+func (r *reader) next(ctx context.Context, q Query, from int64) (storage.Candidates, []*record, error) {
+	found, err := r.find(ctx, q, from)
+	if err != nil || len(found.Listed) == 0 {
+		return found, nil, err
+	}
+	if r.indexed == nil {
+		records, err := r.store.load(ctx, keysOf(found.Listed))
+		return found, records, err
+	}
+	records, err := r.loadListed(ctx, found.Listed)
+	filter := q.filter()
+	return found, slices.DeleteFunc(records, func(r *record) bool { return !filter.Covers(r.index()) }), err
+}
+
+func (r *reader) find(ctx context.Context, q Query, from int64) (found storage.Candidates, err error) {
+	wanted := storage.Range{Filter: q.filter(), Ascending: q.Ascending, From: from, Offset: q.Offset, Limit: q.Limit}
+	if q.searches() && r.store.Database() != nil {
+		return r.store.Database().Search(ctx, wanted, storage.Match{Where: r.where, Text: q.Text, Priority: q.Priority, HasError: q.Cause != ""})
+	}
+	if r.indexed != nil {
+		found.Listed, err = r.store.FieldIndexes().Find(ctx, r.indexed.Name, termOf(r.indexed.Key()), wanted)
+	}
+	if errors.Is(err, storage.ErrNotCovered) { // A new build has begun.
+		r.indexed = nil
+	}
+	if r.indexed == nil {
+		found.Listed, err = r.store.Scan(ctx, wanted)
+	}
+	found.More = len(found.Listed) == q.Limit
+	if found.More {
+		found.Last = found.Listed[q.Limit-1].Seq
+	}
+	return found, err
+}
