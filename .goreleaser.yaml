@@ -37,6 +37,7 @@ archives:
       - integration/example
       - integration/producers/README.md
       - internal/pgsql/migrations
+      - internal/pgsql/sql
       - internal/table/doc.go
       - internal/web/dashboard/assets/third_party/LICENSE.*
 
