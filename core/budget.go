@@ -59,8 +59,8 @@ type engineLoad struct {
 	queued      int           // jobs and batches that wait for a slot
 	requeuing   bool          // ordered jobs are on their way back to the broker
 	uncommitted int           // jobs whose Stage.Commit has failed
-	staged      bool          // decisions go through the stages
-	completing  int           // decisions that wait for them
+	staged      bool          // Decisions go through the stages.
+	completing  int           // This many decisions wait for the stages.
 	waits       waitLoad
 	batches     batchLoad
 }

@@ -15,7 +15,7 @@ import (
 type reader struct {
 	*Tracker
 	where   conditions
-	indexed *jobmatch.Condition // nil for a scan
+	indexed *jobmatch.Condition // It is nil for a scan.
 }
 
 // readerFor chooses the indexed condition with the fewest records.
@@ -28,7 +28,7 @@ func (t *Tracker) readerFor(ctx context.Context, where conditions) *reader {
 		}
 		_, err := t.indexer.catchUp(ctx, c.Field)
 		if err != nil {
-			continue // a scan needs fewer permissions and no free memory, and reports an outage
+			continue // A scan needs fewer permissions and no free memory, and reports an outage.
 		}
 		found, err := t.store.FieldIndexes().Find(ctx, c.Name, termOf(c.Key()), storage.Range{Ascending: true, Limit: enough})
 		if err == nil && len(found) < fewest {

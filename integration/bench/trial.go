@@ -14,7 +14,7 @@ type trial struct {
 	Kind         string        `json:"kind"` // a key of measurements
 	Jobs         int           `json:"jobs"`
 	Concurrency  int           `json:"concurrency"`
-	Hosts        int           `json:"hosts,omitempty"`         // consumers with connections of their own, in one OS process; 0 = 1
+	Hosts        int           `json:"hosts,omitempty"`         // Each has its own connections, in one OS process. The default is 1.
 	Queue        string        `json:"queue,omitempty"`         // its type, where the broker has several
 	Partitions   int           `json:"partitions,omitempty"`    // of the topic, where there are topics
 	Shape        string        `json:"shape,omitempty"`         // of a workflow

@@ -24,7 +24,7 @@ const (
 // After an error, only Close may be called.
 type Tx struct {
 	db      DB
-	conn    Conn // nil until the first batch
+	conn    Conn // It is nil until the first batch.
 	queued  []Statement
 	async   bool
 	silence time.Duration

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	sweepRows    = 2000 // of a table in one transaction
+	sweepRows    = 2000 // One transaction deletes at most this many rows of a table.
 	sweepTimeout = 10 * time.Second
 )
 

@@ -73,7 +73,7 @@ type queueFinder struct {
 
 	// cursors has the SCAN position of each node that this pass has yet to finish.
 	cursors   map[*goredis.Client]uint64
-	pages     int // read in this pass
+	pages     int // This pass has read so many.
 	restUntil time.Time
 	refused   bool              // the latest pass could not use SCAN
 	pending   []keyspace.Naming // seen in this pass, and not yet examined

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	eventPage = 4 // rows of the log
+	eventPage = 4 // One read takes this many rows of the log.
 	// endOfRow is the offset that follows all events of a row.
 	endOfRow = 999_999_999
 )

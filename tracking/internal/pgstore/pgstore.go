@@ -40,7 +40,7 @@ func (s *Store) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return pgsql.Run(ctx, s.db, pgsql.Exec("DELETE FROM {schema}.consumer_tracking_records WHERE false")) // a standby refuses it
+	return pgsql.Run(ctx, s.db, pgsql.Exec("DELETE FROM {schema}.consumer_tracking_records WHERE false")) // A standby refuses it.
 }
 
 // FieldIndexes is nil, because the server keeps its own.
