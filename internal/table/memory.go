@@ -127,11 +127,12 @@ func (s memorySession) rowsOf(t *definition) *memoryTable {
 	return rows
 }
 
-func (s memorySession) now() time.Time            { return s.clock }
-func (memorySession) commitAsync()                {}
-func (memorySession) lock(*definition, []string)  {}
-func (memorySession) lockRows(*definition, []any) {}
-func (memorySession) load(*definition, any)       {}
+func (s memorySession) now() time.Time                 { return s.clock }
+func (memorySession) commitAsync()                     {}
+func (memorySession) lock(*definition, []string)       {}
+func (memorySession) tryLock(*definition, string) bool { return true }
+func (memorySession) lockRows(*definition, []any)      {}
+func (memorySession) load(*definition, any)            {}
 
 func (s memorySession) get(t *definition, key any) (any, bool) {
 	row, found := s.rowsOf(t).indexes[0].Get(t.keyOf(key))

@@ -100,11 +100,19 @@ func (s *postgresSession) commitAsync() { s.tx.CommitAsync() }
 func (s *postgresSession) lock(t *definition, names []string) {
 	hashes := make([]int32, len(names))
 	for i, name := range names {
-		hashes[i] = int32(crc32.ChecksumIEEE([]byte(name)))
+		hashes[i] = lockNumber(name)
 	}
 	slices.Sort(hashes)
 	s.queueLock(pgsql.Exec(t.sql.lock, pgsql.Qualify(s.schema, t.name), slices.Compact(hashes)))
 }
+
+func (s *postgresSession) tryLock(t *definition, name string) (locked bool) {
+	s.queueLock(pgsql.Exec(t.sql.tryLock, pgsql.Qualify(s.schema, t.name), lockNumber(name)).Into(&locked))
+	s.send()
+	return locked
+}
+
+func lockNumber(name string) int32 { return int32(crc32.ChecksumIEEE([]byte(name))) }
 
 func (s *postgresSession) lockRows(t *definition, keys []any) {
 	byPosition := make(map[string]any, len(keys))

@@ -9,7 +9,7 @@ import (
 )
 
 // rowStatements take an array for each column of the key, or of the table.
-type rowStatements struct{ lock, lockRows, get, put, remove string }
+type rowStatements struct{ lock, tryLock, lockRows, get, put, remove string }
 
 func newRowStatements(t *definition) rowStatements {
 	name := pgsql.SchemaPrefix + t.name
@@ -37,6 +37,7 @@ func newRowStatements(t *definition) rowStatements {
 	}
 	return rowStatements{
 		lock:     "SELECT count(pg_advisory_xact_lock($1::text::regclass::oid::int, hash)) FROM unnest($2::int[]) hash",
+		tryLock:  "SELECT pg_try_advisory_xact_lock($1::text::regclass::oid::int, $2::int)",
 		lockRows: lockRows,
 		get:      lookup(names(t.columns, ""), ""),
 		remove:   "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(" + lookup("ctid", "") + "))",

@@ -21,6 +21,7 @@ type session interface {
 	now() time.Time
 	commitAsync()
 	lock(t *definition, names []string)
+	tryLock(t *definition, name string) bool
 	lockRows(t *definition, keys []any)
 	load(t *definition, key any)
 	get(t *definition, key any) (row any, found bool)
@@ -58,6 +59,10 @@ func (t Table[R]) By(columns ...string) Index[R] { return Index[R]{t.index.table
 // The server has room for only a few thousand such locks, so use LockRows for the keys of a batch. To
 // rule out a deadlock, lock once for a table, and lock tables in the same order everywhere.
 func (t Table[R]) Lock(tx *Tx, names ...string) { tx.session.lock(t.index.table, names) }
+
+// TryLock is Lock that does not wait, and reports whether it has the lock. Its round trip also reads the
+// announced rows.
+func (t Table[R]) TryLock(tx *Tx, name string) bool { return tx.session.tryLock(t.index.table, name) }
 
 // LockRows is Lock and Load for any number of rows. Only the key of each row counts. If the table has
 // the column expires_at, it also locks the keys that have no row.

@@ -137,6 +137,7 @@ func TestPostgres(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, table.Postgres){
 			"locks lose no update": testLocks, "a failure undoes the writes": testFailure,
 			"a batch takes two round trips": testRoundTrips, "a frozen holder loses its lock": testFrozenHolder, "only equal keys wait": testOnlyEqualKeysWait, "sweep": testSweep,
+			"a try does not wait": testTryLock,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, newPostgres(t, server)) })
 		}
@@ -187,6 +188,26 @@ func testLocks(t *testing.T, db table.Postgres) {
 	hosts.Wait()
 	if sum := total(t, db); sum != 300 {
 		t.Errorf("300 increments give %d", sum)
+	}
+}
+
+func testTryLock(t *testing.T, db table.Postgres) {
+	tryInAnother := func(name string) (locked bool) {
+		err := db.Transact(t.Context(), func(tx *table.Tx) { locked = items.TryLock(tx, name) })
+		if err != nil {
+			t.Error(err)
+		}
+		return locked
+	}
+	err := db.Transact(t.Context(), func(tx *table.Tx) {
+		items.Lock(tx, "a")
+		tx.Now()
+		if tryInAnother("a") || !tryInAnother("b") {
+			t.Error("while a is locked, a try must fail for a and succeed for b")
+		}
+	})
+	if err != nil || !tryInAnother("a") {
+		t.Errorf("the lock is not free after its transaction: %v", err)
 	}
 }
 

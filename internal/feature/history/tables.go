@@ -3,35 +3,64 @@ package history
 import (
 	"cmp"
 	"context"
+	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // maxReadRows is the most rows in one call. It exceeds the buckets that one series has in a resolution.
 const maxReadRows = 500
 
+// A write tries for about two seconds to get the lock of its process. It then stays in the buffer.
+const (
+	lockTries    = 40
+	maxLockPause = 100 * time.Millisecond
+)
+
+var errBusy = errors.New("other hosts keep the history locked")
+
 // tables is the store on PostgreSQL or in memory. A lock on a table stands for all rows of a process.
 type tables struct{ *state.Store }
 
-// add applies the write's age to the store's clock.
+// add does not queue for the lock at the server. Every host writes each second, so one slow host would
+// keep a connection of all the others.
 func (s tables) add(ctx context.Context, process, writer string, w write) error {
+	for range lockTries {
+		added, err := state.Query(ctx, s.Store, func(tx *table.Tx) bool { return tryToAdd(tx, process, writer, w) })
+		if added || err != nil {
+			return err
+		}
+		if !wait.Sleep(ctx, rand.N(maxLockPause)) {
+			return ctx.Err()
+		}
+	}
+	return errBusy
+}
+
+// tryToAdd applies the write's age to the store's clock. It reports false if another host has the lock.
+func tryToAdd(tx *table.Tx, process, writer string, w write) bool {
 	age := time.Since(w.at)
-	return s.Update(ctx, func(tx *table.Tx) {
-		tx.CommitAsync()
-		seriesRows.Lock(tx, process)
-		loadSeries(tx, periodsAt(process, w.at, time.Now()), w) // saves a round trip if the clocks agree
-		if !admitWrite(tx, writerRow{Process: process, Writer: writer, Sequence: w.sequence}) {
-			return
-		}
-		periods := periodsAt(process, tx.Now().Add(-age), tx.Now())
-		loadSeries(tx, periods, w)
-		for _, p := range periods {
-			addToPeriod(tx, p, w)
-		}
-	})
+	own := writerRow{Process: process, Writer: writer, Sequence: w.sequence}
+	tx.CommitAsync()
+	writerRows.Load(tx, own)
+	loadSeries(tx, periodsAt(process, w.at, time.Now()), w) // This saves a round trip if the clocks agree.
+	if !seriesRows.TryLock(tx, process) {
+		return false
+	}
+	if !admitWrite(tx, own) {
+		return true
+	}
+	periods := periodsAt(process, tx.Now().Add(-age), tx.Now())
+	loadSeries(tx, periods, w)
+	for _, p := range periods {
+		addToPeriod(tx, p, w)
+	}
+	return true
 }
 
 func loadSeries(tx *table.Tx, periods []period, w write) {
