@@ -17,6 +17,15 @@ type Field struct {
 	path   []string
 }
 
+// ValidFields is ParseField for names that the config has checked.
+func ValidFields(names []string) []Field {
+	fields := make([]Field, len(names))
+	for i, name := range names {
+		fields[i], _ = ParseField(name)
+	}
+	return fields
+}
+
 // ParseField reads the name of a field. Its path has the syntax of a format's mapping.
 func ParseField(name string) (Field, error) {
 	root, rest, hasPath := strings.Cut(name, ".")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,9 @@ import (
 	"github.com/goconsumer/consumer/internal/jobmatch"
 	"github.com/goconsumer/consumer/internal/pgmigrate"
 )
+
+// slowMigration is the time after which a migration says that it is still working.
+const slowMigration = 5 * time.Second
 
 func (p *program) dbCommand() *cobra.Command {
 	return group(&cobra.Command{
@@ -99,15 +103,11 @@ func migrationTargets(service *host.Service) (targets []migrationTarget, err err
 }
 
 // indexedFields returns those of tracking.index, if the transport has the tracking store.
-func indexedFields(cfg *config.Config, transport string) (fields []jobmatch.Field) {
+func indexedFields(cfg *config.Config, transport string) []jobmatch.Field {
 	if cfg.Tracking == nil || cfg.Tracking.Transport != transport {
 		return nil
 	}
-	for _, name := range cfg.Tracking.Options.Index {
-		field, _ := jobmatch.ParseField(name) // The config has checked it.
-		fields = append(fields, field)
-	}
-	return fields
+	return jobmatch.ValidFields(cfg.Tracking.Options.Index)
 }
 
 // targetsNamed returns two targets if a database and a transport have the name.
@@ -142,7 +142,15 @@ func printMigrations(cmd *cobra.Command, targets []migrationTarget) error {
 }
 
 func migrate(cmd *cobra.Command, target migrationTarget) error {
+	noted := make(chan struct{})
+	note := time.AfterFunc(slowMigration, func() {
+		defer close(noted)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: still migrating; it converts data, builds an index or waits for a lock. You can interrupt and repeat it.\n", target.name)
+	})
 	applied, err := target.apply(cmd.Context())
+	if !note.Stop() {
+		<-noted
+	}
 	for _, migration := range applied {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s: applied %s\n", target.name, migration)
 	}

@@ -16,11 +16,7 @@ func diagnoseIndexes(ctx context.Context, s *host.Service, c *host.Checkup) {
 	if db == nil {
 		return
 	}
-	var fields []jobmatch.Field
-	for _, name := range cfg.Tracking.Options.Index {
-		field, _ := jobmatch.ParseField(name) // The config has checked it.
-		fields = append(fields, field)
-	}
+	fields := jobmatch.ValidFields(cfg.Tracking.Options.Index)
 	missing, _ := pgrecord.MissingIndexes(ctx, db, fields) // The check of the store reports an error.
 	for _, index := range missing {
 		c.Add("tracking", transport.SeverityWarning, index.Field.Name+" has no index", "filters on it read every record", "run consumer db migrate")
