@@ -76,6 +76,9 @@ func play(t *testing.T, run runner, played ...incident) {
 
 		var ends []func()
 		for n, i := range played {
+			if i.shared {
+				sim.Advance(15 * time.Second) // The other hosts learn what has been announced so far.
+			}
 			active[n].Store(true)
 			if i.begin != nil {
 				ends = append(ends, i.begin(s))

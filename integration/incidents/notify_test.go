@@ -1,12 +1,16 @@
 package incidents
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/breaker"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -121,5 +125,33 @@ func TestFullStoreIsOneProblem(t *testing.T) {
 		sim.Advance(2 * time.Minute)
 		s.expectOnly()
 		s.expectMessages([]incident{full})
+	})
+}
+
+func TestNextSenderKnowsWhatAnotherProblemHasExplained(t *testing.T) {
+	t.Parallel()
+	guarded := incidents[slices.IndexFunc(incidents, func(i incident) bool { return i.name == "guarded" })]
+	var isFixed atomic.Bool
+	prepare := func(s *site) {
+		s.handlers[guarded.name] = func(ctx context.Context, job *core.Job) error {
+			if isFixed.Load() {
+				return nil
+			}
+			return guarded.fault(ctx, job)
+		}
+	}
+	onSite(t, onTables, []process{guarded.process}, prepare, func(s *site) {
+		s.publish(guarded.name, guarded.name, 30)
+		s.awaitProblem(guarded)
+		sim.Advance(30 * time.Second)
+		for _, old := range s.hosts {
+			old.Stop()
+		}
+		isFixed.Store(true)
+		_, err := breaker.Of(s.operator).Close(s.ctx, breaker.Change{Process: guarded.name, Key: &guarded.name})
+		s.must(err)
+		s.start(s.usual...)
+		sim.Advance(10 * time.Minute)
+		s.expectChat("open breaker_open:guarded", "ended breaker_open:guarded")
 	})
 }

@@ -234,7 +234,7 @@ var incidents = []incident{
 		threshold: 25 * time.Second,
 	},
 	{
-		process: process{name: "nightly", schedule: "{every: 30s, process: nightly, type: nightly}"}, fault: failWith(errTable),
+		process: process{name: "nightly", schedule: "{every: 30s, process: nightly, type: nightly, missed: all}"}, fault: failWith(errTable),
 		id: "schedule_failing:nightly", says: []string{"no such table"},
 		threshold: 30 * time.Second, lingers: 30 * time.Second,
 	},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -215,4 +216,28 @@ func TestQueueOfAnotherProjectIsNotUnknown(t *testing.T) {
 			t.Errorf("%s: got %t", queue, got)
 		}
 	}
+}
+
+func TestFailedWorkflowsAreCountedForAWhile(t *testing.T) {
+	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
+		s.start()
+		s.dying.Store(true)
+		workflows, err := workflow.Of(s.operator)
+		s.must(err)
+		fail := func(name string) {
+			job, err := core.NewJob("flaky", nil)
+			s.must(err)
+			steps := []workflow.Step{{Name: "a", Process: "report", Outgoing: core.Outgoing{Job: job}}}
+			_, _, err = workflows.Submit(t.Context(), workflow.Definition{Name: name, Steps: steps})
+			s.must(err)
+			sim.Advance(10 * time.Second)
+		}
+		fail("import")
+		sim.Advance(outcome.DeathWindow)
+		s.expect()
+		fail("export")
+		fail("export")
+		summary := s.expect("warning workflows_failed export")
+		s.contains(summary.Problems[0].Message, "2 workflows")
+	})
 }

@@ -115,7 +115,7 @@ func droppedTicks(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: drop.Schedule, Processes: []string{drop.Process},
 			Message: fmt.Sprintf("schedule %s has dropped %s, the last one %s ago: %s", drop.Schedule, ticks, span(time.Since(drop.Last)), shorten(drop.Cause)),
-			Remedy:  "run the schedule if that work is still needed; catch_up publishes late ticks",
+			Remedy:  "run the schedule if that work is still needed; with missed: all, late ticks are published",
 			Page:    page("schedules", "q", drop.Schedule),
 			Command: command("schedules", "show", drop.Schedule),
 			key:     drop.Process,

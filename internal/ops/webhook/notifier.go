@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 )
@@ -20,9 +19,6 @@ const (
 	openAfter = 2*checkInterval - time.Second
 	// endAfter keeps a problem that comes and goes from being announced again and again.
 	endAfter = time.Minute
-	// aftermath is how long a problem must outlast the one that has explained it. A failure rate, for
-	// example, stays high for a while after a circuit breaker has closed.
-	aftermath = outcome.RetryWindow + time.Minute
 
 	// maxOpen bounds the stored problems. Further ones are announced when others have ended.
 	maxOpen = 200
@@ -34,10 +30,10 @@ type notifier struct {
 	poster  poster
 	ledger  *ledger
 
-	// These maps have a time for each problem id, and start empty when a host takes the lease.
+	// These have a time for each problem id, and start empty when a host takes the lease.
 	listedSince map[string]time.Time
 	absentSince map[string]time.Time
-	hiddenAt    map[string]time.Time
+	hidden      hiddenProblems
 
 	failing bool
 }
@@ -73,7 +69,7 @@ func run(ctx context.Context, s *host.Service, client *http.Client) error {
 func (n *notifier) forget() {
 	n.listedSince = map[string]time.Time{}
 	n.absentSince = map[string]time.Time{}
-	n.hiddenAt = map[string]time.Time{}
+	n.hidden = hiddenProblems{lastAt: map[string]time.Time{}}
 }
 
 func (n *notifier) close(ctx context.Context) {
@@ -92,6 +88,7 @@ func (n *notifier) round(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
+	n.hidden.update(ctx, n.ledger, status.Hidden(summary), now)
 	n.open(summary, now)
 	n.end(summary, now)
 	n.ledger.save(ctx)
@@ -101,11 +98,6 @@ func (n *notifier) round(ctx context.Context) {
 
 // open adds the problems that have lasted long enough to the ledger.
 func (n *notifier) open(summary status.Summary, now time.Time) {
-	for _, id := range status.Hidden(summary) {
-		n.hiddenAt[id] = now
-	}
-	maps.DeleteFunc(n.hiddenAt, func(_ string, at time.Time) bool { return now.Sub(at) >= aftermath })
-
 	before := n.listedSince
 	n.listedSince = map[string]time.Time{}
 	for _, problem := range summary.Problems {
@@ -114,7 +106,7 @@ func (n *notifier) open(summary status.Summary, now time.Time) {
 			since = now
 		}
 		n.listedSince[problem.ID] = since
-		_, wasHidden := n.hiddenAt[problem.ID]
+		_, wasHidden := n.hidden.lastAt[problem.ID]
 		_, isOpen := n.ledger.entries[problem.ID]
 		isNew := !isOpen && !wasHidden && now.Sub(since) >= openAfter
 		if isNew && problem.Kind != status.KindNotifyFailing && len(n.ledger.entries) < maxOpen {
@@ -129,7 +121,7 @@ func (n *notifier) end(summary status.Summary, now time.Time) {
 	n.absentSince = map[string]time.Time{}
 	for id, e := range n.ledger.entries {
 		_, listed := n.listedSince[id]
-		if listed || n.hiddenAt[id].Equal(now) || status.MayHaveMissed(summary, e.Kind) || !e.EndedAt.IsZero() {
+		if listed || n.hidden.lastAt[id].Equal(now) || status.MayHaveMissed(summary, e.Kind) || !e.EndedAt.IsZero() {
 			continue
 		}
 		since, absent := before[id]
