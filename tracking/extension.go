@@ -78,6 +78,8 @@ func (h *hooks) publish(next core.PublishFunc) core.PublishFunc {
 		}
 		h.setRevisions(jobs)
 		records := &travellingRecords{hooks: h, jobs: jobs}
+		h.publishing.Add(1)
+		defer h.publishing.Add(-1)
 		errs := next(records.attachTo(ctx), jobs)
 		records.finish(ctx)
 		updates := make([]*update, 0, len(jobs)-len(records.stored))

@@ -45,11 +45,13 @@ type shared struct {
 	dropped     atomic.Int64
 	slowLookups atomic.Int64 // consecutive
 	wrote       atomic.Bool  // since the last sweep
-	hasSwept    atomic.Bool
-	checkedAt   atomic.Int64 // Unix milliseconds; see isCheckDue
-	lookups     health
-	writes      health
-	space       space
+	// publishing counts the publishes in progress.
+	publishing atomic.Int64
+	hasSwept   atomic.Bool
+	checkedAt  atomic.Int64 // Unix milliseconds; see isCheckDue
+	lookups    health
+	writes     health
+	space      space
 
 	sweeping sync.Mutex // guards scans
 	scans    map[retentionScan]scanState

@@ -109,11 +109,15 @@ func (r *travellingRecords) JSON(msgs []core.Message) []byte {
 	return records
 }
 
+// fewPublishes is the most concurrent publishes that carry their records to Redis. More of them are faster
+// with a second round trip, because they share its script.
+const fewPublishes = 4
+
 // AddTo queues the records behind their jobs, if the store is on the server of client. The driver calls
 // sent once it knows whether the jobs are stored.
 func (r *travellingRecords) AddTo(ctx context.Context, client redis.UniversalClient, pipe redis.Pipeliner, msgs []core.Message) (sent func(published bool)) {
 	store, isRedis := r.backend.(*redisstore.Store)
-	if !isRedis || !store.SharesServerWith(client) {
+	if !isRedis || !store.SharesServerWith(client) || r.publishing.Load() > fewPublishes {
 		return func(bool) {}
 	}
 	inserted := store.Insert(ctx, pipe, r.changesFor(msgs))
