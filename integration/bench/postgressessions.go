@@ -54,7 +54,8 @@ func drainAndSampleLocks(ctx context.Context, env environment, t trial, c conten
 // idleOnTables counts the transactions and connections of a consumer that has run a few jobs, and has had
 // none for a while.
 func idleOnTables(ctx context.Context, env environment, t trial, c contender) (values, error) {
-	const settleTime = 15 * time.Second
+	// An idle session reports its transactions up to 10 s late.
+	const settleTime = 30 * time.Second
 	p := env.probe.(*postgresProbe)
 	count := newCounter(t)
 	err := loadReady(ctx, env.addr, t, c)
@@ -65,7 +66,7 @@ func idleOnTables(ctx context.Context, env environment, t trial, c contender) (v
 	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(await(ctx, count.all, count.n.Load, t), sleep(ctx, min(settleTime, t.Over)))
+	err = errors.Join(await(ctx, count.all, count.n.Load, t), sleep(ctx, min(settleTime, 3*t.Over)))
 	const transactions = "SELECT xact_commit + xact_rollback FROM pg_stat_database WHERE datname = current_database()"
 	before, beforeErr := p.count(ctx, transactions)
 	err = errors.Join(err, beforeErr, sleep(ctx, t.Over))
