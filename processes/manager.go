@@ -35,6 +35,9 @@ type Options struct {
 	GiveUpAfter time.Duration // Run fails with a *GiveUpError if a process is not ready for this long; 0 = never
 	Logger      *slog.Logger  // default slog.Default()
 
+	// Registries replace Registry for some processes, by name.
+	Registries map[string]*core.Registry
+
 	Child        ChildFunc       // required for IsolationOS
 	Relayed      []core.Listener // receive the events of child processes, without Event.Job
 	FirstReplica int             // in a child process, the index of its replica
@@ -91,7 +94,7 @@ func New(specs []Spec, opts Options) (*Manager, error) {
 	}
 	m.overrides.Store(&overrides{})
 	m.stopping, m.stop = context.WithCancel(context.Background())
-	m.setup = Setup{Specs: specs, Endpoints: opts.Endpoints, Registry: opts.Registry, Child: opts.Child}
+	m.setup = Setup{Specs: specs, Endpoints: opts.Endpoints, Registry: opts.Registry, Registries: opts.Registries, Child: opts.Child}
 	created, err := m.newProcesses(m.setup)
 	for _, p := range created {
 		m.slots = append(m.slots, &slot{process: p})

@@ -49,7 +49,7 @@ func newProcess(m *Manager, setup Setup, spec Spec) (*process, error) {
 	if spec.Name == "" || spec.Queue == "" {
 		return nil, core.Setupf("a process needs a name and a queue")
 	}
-	view, err := setup.Registry.View(spec.Types)
+	view, err := setup.RegistryOf(spec.Name).View(spec.Types)
 	if err != nil {
 		return nil, &ProcessError{spec.Name, &core.SetupError{Sentence: err.Error(), Err: err}}
 	}

@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"sync"
@@ -14,6 +15,13 @@ type Setup struct {
 	Endpoints []Endpoint
 	Registry  *core.Registry
 	Child     ChildFunc
+	// Registries replace Registry for some processes, by name.
+	Registries map[string]*core.Registry
+}
+
+// RegistryOf returns the registry of a process.
+func (s Setup) RegistryOf(process string) *core.Registry {
+	return cmp.Or(s.Registries[process], s.Registry)
 }
 
 // Changes lists the processes that a Reload affected.

@@ -19,12 +19,37 @@ import (
 // Handler is one entry of the handlers section. Exactly one kind is set.
 type Handler struct {
 	Pattern string
+	// Process is empty for an entry of the top-level section.
+	Process string
 	HTTP    *HTTPHandler
 	Exec    *ExecHandler
 	Worker  *builtin.WorkerConfig // without a Logger
 	Log     bool
 
 	WorkerBulk *core.BulkOptions // nil: one job per call
+	// WorkerOrder has the processes that get a free worker before the others, the first one first.
+	WorkerOrder []string
+}
+
+// String names the entry in messages.
+func (h Handler) String() string {
+	if h.Process == "" {
+		return h.Pattern
+	}
+	return h.Pattern + " of process " + h.Process
+}
+
+// HandlersOf returns the entries that a process has: its own, or else those of the top-level section.
+func (c *Config) HandlersOf(process string) []Handler {
+	if !c.HasOwnHandlers(process) {
+		process = ""
+	}
+	return slices.DeleteFunc(slices.Clone(c.Handlers), func(h Handler) bool { return h.Process != process })
+}
+
+// HasOwnHandlers reports whether a process has a handlers section.
+func (c *Config) HasOwnHandlers(process string) bool {
+	return process != "" && slices.ContainsFunc(c.Handlers, func(h Handler) bool { return h.Process == process })
 }
 
 // HTTPHandler posts the envelope to URL.
@@ -63,6 +88,7 @@ func handlersKey() schema.Key {
 			command,
 			{Name: "count", Type: schema.Int(1, 1024), Default: 4, Doc: "Child processes."},
 			{Name: "concurrency", Type: schema.Int(1, 10_000), Default: 1, Doc: "Jobs or bulk calls at once in each worker. Needs the Node or Python library."},
+			{Name: "order", List: schema.Name(), Doc: "Processes that get a free worker before the others, the first one first. By default they take turns."},
 			bulkKey("Send several jobs in one call.", "call"),
 			{Name: "max_jobs", Type: schema.Int(0, 1<<31-1), Default: 0, Doc: "Jobs after which a worker is replaced; 0 means never. Above 1, it works on until its replacement is ready."},
 			{Name: "max_failures", Type: schema.Int(0, 1000), Default: 5, Doc: "Different jobs that fail in a row before their worker is replaced; 0 means never."},
@@ -73,6 +99,13 @@ func handlersKey() schema.Key {
 	}
 	return schema.Key{Name: "handlers", Doc: "Handlers by job type or pattern, in addition to those registered in Go.",
 		Each: &schema.Key{Name: "handler", NameType: schema.NonEmpty(), Keys: kinds}}
+}
+
+// ownHandlersKey is handlersKey inside a process.
+func ownHandlersKey() schema.Key {
+	key := handlersKey()
+	key.Doc = "Handlers for this process only, in place of the top-level section. Its entries have the same keys."
+	return key
 }
 
 func bulkKey(doc, unit string) schema.Key {
@@ -95,22 +128,54 @@ func loadBulk(s section) *core.BulkOptions {
 	return options
 }
 
-func (l *loader) loadHandlers() {
-	for _, s := range l.root.at("handlers").children() {
+// loadHandlers adds the entries of a section to the config, and their patterns to registry.
+func (l *loader) loadHandlers(handlers section, process string, registry *core.Registry) {
+	for _, s := range handlers.children() {
 		checkHandlerKind(s)
-		checkPattern(l.registry, "handlers", s)
-		handler := Handler{Pattern: s.name, Log: s.at("log").exists()}
+		checkPattern(registry, handlers.path, s)
+		handler := Handler{Pattern: s.name, Process: process, Log: s.at("log").exists()}
 		if s.at("http").exists() {
 			handler.HTTP = loadHTTPHandler(s.at("http"))
 		}
 		if s.at("worker").exists() {
 			handler.Worker = loadWorker(s.at("worker"))
 			handler.WorkerBulk = loadBulk(s.at("worker").at("bulk"))
+			handler.WorkerOrder = getStrings(s, "worker.order")
+			l.checkOrder(s.at("worker"), handler)
 		}
 		if exec := s.at("exec"); exec.exists() {
 			handler.Exec = &ExecHandler{Command: loadCommand(exec)}
 		}
 		l.config.Handlers = append(l.config.Handlers, handler)
+	}
+}
+
+// checkOrder requires processes that can share the pool.
+func (l *loader) checkOrder(worker section, h Handler) {
+	if len(h.WorkerOrder) == 0 || l.root.isInvalid("processes") {
+		return
+	}
+	if h.Process != "" {
+		worker.errorf("order", "is for a pool that several processes share; move this entry to the top-level handlers")
+		return
+	}
+	if h.WorkerBulk != nil {
+		worker.errorf("order", "does not go with bulk; leave one of them out")
+	}
+	all := l.root.at("processes")
+	for i, name := range h.WorkerOrder {
+		process := all.child(name)
+		process.defaults = l.root.at("defaults").own
+		switch {
+		case slices.Index(h.WorkerOrder, name) < i:
+			worker.errorf("order", "names process %s twice", name)
+		case !all.has(name):
+			worker.errorf("order", "names an unknown process %q; %s", name, all.hintFor(name))
+		case len(process.at("handlers").children()) > 0:
+			worker.errorf("order", "names process %s, which has handlers of its own", name)
+		case get[string](process, "isolation") == string(processes.IsolationOS):
+			worker.errorf("order", "names process %s, whose replicas have pools of their own; leave out isolation: os", name)
+		}
 	}
 }
 
@@ -174,9 +239,10 @@ func checkPattern(registry *core.Registry, sectionName string, s section) {
 	}
 }
 
-// handlersOf returns the config's handlers that serve any of the types. No types means every type.
-func (l *loader) handlersOf(types []string) []Handler {
-	return slices.DeleteFunc(slices.Clone(l.config.Handlers), func(h Handler) bool {
+// handlersOf returns the config's handlers that serve any of a process's types. No types means every type.
+func (l *loader) handlersOf(p *Process) []Handler {
+	types := p.Types
+	return slices.DeleteFunc(l.config.HandlersOf(p.Name), func(h Handler) bool {
 		own := core.NewRegistry()
 		if err := own.Handle(h.Pattern, noopHandler); err != nil {
 			return true

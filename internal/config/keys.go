@@ -1,6 +1,8 @@
 package config
 
 import (
+	"slices"
+
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
@@ -18,7 +20,7 @@ func fileKeys(opts Options) []schema.Key {
 	return []schema.Key{
 		endpointsKey(opts),
 		{Name: "defaults", Keys: process, Doc: "Values for every process that does not set them."},
-		{Name: "processes", Each: &schema.Key{Name: "process", Keys: process}, Doc: "Named consumers. Each reads one queue on one transport."},
+		{Name: "processes", Each: &schema.Key{Name: "process", Keys: append(slices.Clip(process), ownHandlersKey())}, Doc: "Named consumers. Each reads one queue on one transport."},
 		handlersKey(),
 		adminKey(),
 		notifyKey(),

@@ -25,12 +25,10 @@ func load(path string, body []byte, opts Options, readFile func(string) ([]byte,
 	c := &Config{Path: path, snapshot: Snapshot{Path: path, Body: body, Embedded: opts.Embedded}}
 	l := &loader{
 		reader: reader{file: path, inputs: c.snapshot.record(inputs{opts.LookupEnv, readFile})},
-		opts:   opts, config: c, registry: core.NewRegistry(),
+		opts:   opts, config: c,
 		computedDefaults: map[string]any{}, endpointErrors: map[string]Errors{},
 	}
-	if opts.Registry != nil {
-		l.registry = opts.Registry.Clone()
-	}
+	l.registry = l.goHandlers()
 	keys := fileKeys(opts)
 	l.root = section{loader: l, key: schema.Key{Keys: keys}, parent: fileStart, own: l.read(body, keys)}
 	if l.root.exists() {
@@ -45,10 +43,18 @@ func load(path string, body []byte, opts Options, readFile func(string) ([]byte,
 	return c, nil
 }
 
+// goHandlers returns a copy of the program's registry.
+func (l *loader) goHandlers() *core.Registry {
+	if l.opts.Registry == nil {
+		return core.NewRegistry()
+	}
+	return l.opts.Registry.Clone()
+}
+
 // loadSections loads each section after those that it refers to.
 func (l *loader) loadSections() {
 	l.loadEndpoints()
-	l.loadHandlers()
+	l.loadHandlers(l.root.at("handlers"), "", l.registry)
 	l.loadProcesses()
 	l.loadAdmin()
 	l.loadNotify()
@@ -74,14 +80,18 @@ func (s section) reference(key, target string) (name string, ok bool) {
 	if name == "" || targets.has(name) || s.loader.root.isInvalid(target) {
 		return name, targets.child(name).exists()
 	}
+	s.errorf(key, "names an unknown %s %q; %s", targets.key.Each.Name, name, targets.hintFor(name))
+	return name, false
+}
+
+// hintFor says what to do about a name that is not among the entries of s.
+func (s section) hintFor(name string) string {
 	var names []string
-	for _, child := range targets.children() {
+	for _, child := range s.children() {
 		names = append(names, child.name)
 	}
-	hint := fmt.Sprintf("name it under %s:", target)
 	if best, near := nearest.Of(name, names); near {
-		hint = fmt.Sprintf("did you mean %q?", best)
+		return fmt.Sprintf("did you mean %q?", best)
 	}
-	s.errorf(key, "names an unknown %s %q; %s", targets.key.Each.Name, name, hint)
-	return name, false
+	return fmt.Sprintf("name it under %s:", s.path)
 }

@@ -70,7 +70,13 @@ func (l *loader) loadProcess(s section) *Process {
 	if configured {
 		l.loadDeadLetter(p, t)
 	}
-	handlers := l.handlersOf(p.Types)
+	own := s.at("handlers")
+	registry := l.registry
+	if len(own.children()) > 0 {
+		registry = l.goHandlers()
+		l.loadHandlers(own, p.Name, registry)
+	}
+	handlers := l.handlersOf(p)
 	if slices.ContainsFunc(handlers, Handler.startsCommands) {
 		p.Grace = builtin.KillAfter + 500*time.Millisecond
 	}
@@ -79,7 +85,7 @@ func (l *loader) loadProcess(s section) *Process {
 		l.computedDefaults[s.at("concurrency").path] = calls
 	}
 	p.checkCombinations(s)
-	l.checkTypes(p)
+	l.checkTypes(p, registry)
 	return p
 }
 
@@ -134,14 +140,18 @@ func (p *Process) checkCombinations(s section) {
 
 // checkTypes requires a handler for each of the process's types, unless an invalid
 // handler entry may have been the missing one.
-func (l *loader) checkTypes(p *Process) {
-	handlers := l.root.at("handlers")
-	if l.opts.Registry == nil || l.root.isInvalid("handlers") || handlers.exists() && len(handlers.own.invalid) > 0 {
+func (l *loader) checkTypes(p *Process, registry *core.Registry) {
+	if l.opts.Registry == nil || hasInvalidHandlers(l.root) || hasInvalidHandlers(p.section) {
 		return
 	}
 	for _, filter := range p.Types {
-		if _, err := l.registry.View([]string{filter}); err != nil {
+		if _, err := registry.View([]string{filter}); err != nil {
 			l.addProblem(p.Name, l.errorAt(p.section.at("types").position(), "%s.%s", p.section.path, err))
 		}
 	}
+}
+
+func hasInvalidHandlers(parent section) bool {
+	handlers := parent.at("handlers")
+	return parent.isInvalid("handlers") || handlers.exists() && len(handlers.own.invalid) > 0
 }

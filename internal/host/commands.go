@@ -18,7 +18,7 @@ func WarnMissingCommands(cfg *config.Config, logger *slog.Logger) {
 	for _, entry := range cfg.Handlers {
 		_, command := HandlerKind(entry)
 		if problem, fix := CheckCommand(command); problem != "" {
-			logger.Warn("config.warning", "fault", fmt.Sprintf("%s: handler %s: %s; %s", cfg.Path, entry.Pattern, problem, fix))
+			logger.Warn("config.warning", "fault", fmt.Sprintf("%s: handler %s: %s; %s", cfg.Path, entry, problem, fix))
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // engine. It has its middleware, but no time limit and no stages. A command, if there is one,
 // replaces that of the config.
 func (s *Service) ForegroundHandler(process *config.Process, jobType string, command []string, terminal builtin.Terminal) (core.Handler, error) {
-	registry, err := s.registry(s.Config(), func(r *core.Registry, _ *config.Config, entry config.Handler) error {
+	registry, err := s.registry(s.Config(), process.Name, func(r *core.Registry, entry config.Handler) error {
 		return s.registerForeground(r, entry, command, terminal)
 	})
 	if err != nil {
@@ -28,7 +28,7 @@ func (s *Service) ForegroundHandler(process *config.Process, jobType string, com
 	if handler == nil {
 		return nil, Errorf(ErrInvalid, "process %s has no handler for job type %q", process.Name, jobType)
 	}
-	entry, _ := FindHandler(s.Config(), pattern)
+	entry, _ := FindHandler(s.Config(), process.Name, pattern)
 	if len(command) > 0 && entry.Worker == nil && entry.Exec == nil {
 		return nil, Errorf(ErrInvalid, "the handler for %q is not a worker or exec handler, so it has no command to replace", pattern)
 	}

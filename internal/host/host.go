@@ -130,6 +130,7 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 	options := processes.Options{
 		Endpoints:   setup.Endpoints,
 		Registry:    setup.Registry,
+		Registries:  setup.Registries,
 		Child:       setup.Child,
 		Resources:   s.Resources(),
 		Listeners:   h.listeners,

@@ -1,19 +1,26 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
 	"slices"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
-// workerPools are the resident workers of one config, by handler pattern.
-type workerPools map[string]*workerPool
+// workerPools are the resident workers of one config.
+type workerPools map[poolKey]*workerPool
+
+// poolKey identifies an entry of a handlers section.
+type poolKey struct{ process, pattern string }
+
+func keyOf(entry config.Handler) poolKey {
+	return poolKey{process: entry.Process, pattern: entry.Pattern}
+}
 
 type workerPool struct {
 	*builtin.WorkerPool
@@ -21,41 +28,49 @@ type workerPool struct {
 }
 
 // usedBy returns the pools that run jobs of a process.
-func (all workerPools) usedBy(registry *core.Registry, spec processes.Spec) workerPools {
-	view, err := registry.View(spec.Types)
+func (all workerPools) usedBy(cfg *config.Config, setup processes.Setup, spec processes.Spec) workerPools {
+	view, err := setup.RegistryOf(spec.Name).View(spec.Types)
 	if err != nil {
 		return nil
 	}
 	used := workerPools{}
 	for _, pattern := range view.Types() {
-		if pool := all[pattern]; pool != nil {
-			used[pattern] = pool
+		entry, _ := FindHandler(cfg, spec.Name, pattern)
+		if entry.Worker != nil {
+			used[keyOf(entry)] = all[keyOf(entry)]
 		}
 	}
 	return used
 }
 
-// poolFor returns the running pool of a handler if its settings are the same, so that a reload
-// can replace its workers without restarting its processes.
-func (h *Host) poolFor(entry config.Handler) (*workerPool, error) {
-	if old := h.pools[entry.Pattern]; old != nil && reflect.DeepEqual(old.entry, entry) {
-		return old, nil
+// poolFor returns the pool of a handler, which it adds to pools. That is the running pool if its
+// settings are the same, so that a reload can replace its workers without restarting its processes.
+func (h *Host) poolFor(entry config.Handler, pools workerPools) (*workerPool, error) {
+	key := keyOf(entry)
+	known := cmp.Or(pools[key], h.pools[key])
+	if known != nil && reflect.DeepEqual(known.entry, entry) {
+		pools[key] = known
+		return known, nil
 	}
-	pool, err := h.newPool(entry.Pattern, *entry.Worker)
-	return &workerPool{WorkerPool: pool, entry: entry}, err
+	pool, err := h.newPool(entry, *entry.Worker)
+	pools[key] = &workerPool{WorkerPool: pool, entry: entry}
+	return pools[key], err
 }
 
-func (h *Host) newPool(pattern string, cfg builtin.WorkerConfig) (*builtin.WorkerPool, error) {
-	cfg.Logger = h.service.Logger().With("handler", pattern)
+func (h *Host) newPool(entry config.Handler, cfg builtin.WorkerConfig) (*builtin.WorkerPool, error) {
+	cfg.Logger = h.service.Logger().With("handler", entry.Pattern)
+	if entry.Process != "" {
+		cfg.Logger = cfg.Logger.With("process", entry.Process)
+	}
 	return h.commands.WorkerPool(cfg)
 }
 
 // rollout is the new workers of one handler.
 type rollout struct {
 	*builtin.Rollout
-	pattern string
-	trial   bool // it only tests the code for child processes, which start their own workers
-	guards  bool // the old workers are running, so a failure rejects the reload
+	entry  config.Handler
+	trial  bool // it only tests the code for child processes, which start their own workers
+	guards bool // the old workers are running, so a failure rejects the reload
 }
 
 // StartWorkers starts the resident workers of the new config in dir, or in the working directory
@@ -64,8 +79,8 @@ type rollout struct {
 // afterwards in either case.
 func (r *Reload) StartWorkers(ctx context.Context, dir string) error {
 	r.dir = dir
-	for pattern, pool := range r.pools {
-		if err := r.startRollout(pattern, pool, dir); err != nil {
+	for _, pool := range r.pools {
+		if err := r.startRollout(pool, dir); err != nil {
 			return err
 		}
 	}
@@ -76,7 +91,7 @@ func awaitRollouts(ctx context.Context, rollouts []rollout) error {
 	for _, next := range rollouts {
 		err := next.Wait(ctx)
 		if err != nil && (next.guards || ctx.Err() != nil) {
-			return fmt.Errorf("handler for %s: %w", next.pattern, err)
+			return fmt.Errorf("handler for %s: %w", next.entry, err)
 		}
 	}
 	return nil
@@ -90,21 +105,22 @@ func commitRollouts(rollouts []rollout) {
 	}
 }
 
-func (r *Reload) startRollout(pattern string, pool *workerPool, dir string) error {
+func (r *Reload) startRollout(pool *workerPool, dir string) error {
+	key := keyOf(pool.entry)
 	users := slices.DeleteFunc(slices.Clone(r.setup.Specs), func(spec processes.Spec) bool {
-		return r.pools.usedBy(r.setup.Registry, spec)[pattern] == nil
+		return r.pools.usedBy(r.config, r.setup, spec)[key] == nil
 	})
 	if len(users) == 0 {
 		return nil
 	}
-	next := rollout{pattern: pattern, guards: r.host.isServing(pattern, users)}
+	next := rollout{entry: pool.entry, guards: r.host.isServing(key, users)}
 	next.trial = !slices.ContainsFunc(users, func(spec processes.Spec) bool { return spec.Isolation != processes.IsolationOS })
 	target := pool.WorkerPool
 	if next.trial {
 		single := *pool.entry.Worker
 		single.Count = 1
 		var err error
-		if target, err = r.host.newPool(pattern, single); err != nil {
+		if target, err = r.host.newPool(pool.entry, single); err != nil {
 			return err
 		}
 	}
@@ -114,8 +130,8 @@ func (r *Reload) startRollout(pattern string, pool *workerPool, dir string) erro
 }
 
 // isServing reports whether a handler has workers, or one of the processes that use it is ready.
-func (h *Host) isServing(pattern string, users []processes.Spec) bool {
-	if old := h.pools[pattern]; old != nil && old.Available() {
+func (h *Host) isServing(key poolKey, users []processes.Spec) bool {
+	if old := h.pools[key]; old != nil && old.Available() {
 		return true
 	}
 	return slices.ContainsFunc(h.manager.Status(), func(status processes.ProcessStatus) bool {

@@ -18,7 +18,7 @@ func (r *Reload) replaceWorkersOfChildren(changes processes.Changes) {
 	fresh := slices.Concat(changes.Started, changes.Restarted)
 	var all sync.WaitGroup
 	for _, spec := range r.setup.Specs {
-		pools := r.pools.usedBy(r.setup.Registry, spec)
+		pools := r.pools.usedBy(r.config, r.setup, spec)
 		if len(pools) == 0 || spec.Isolation != processes.IsolationOS || slices.Contains(fresh, spec.Name) {
 			continue
 		}
@@ -39,8 +39,8 @@ func (r *Reload) replaceWorkersOfChildren(changes processes.Changes) {
 // new ones are ready, and stay if one cannot start.
 func (h *Host) replaceOwnWorkers(ctx context.Context, dir string) {
 	var rollouts []rollout
-	for pattern, pool := range h.pools {
-		next := rollout{pattern: pattern, guards: pool.Available(), Rollout: pool.Rollout(dir)}
+	for _, pool := range h.pools {
+		next := rollout{entry: pool.entry, guards: pool.Available(), Rollout: pool.Rollout(dir)}
 		defer next.Close()
 		rollouts = append(rollouts, next)
 	}

@@ -12,22 +12,36 @@ import (
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
-// registry combines the program's Go handlers with those of cfg, which register adds.
-func (s *Service) registry(cfg *config.Config, register func(*core.Registry, *config.Config, config.Handler) error) (*core.Registry, error) {
+// registry combines the program's Go handlers with those that cfg has for a process, which register adds.
+// The empty name stands for the processes that have no handlers of their own.
+func (s *Service) registry(cfg *config.Config, process string, register func(*core.Registry, config.Handler) error) (*core.Registry, error) {
 	registry := core.NewRegistry()
 	if s.opts.Registry != nil {
 		registry = s.opts.Registry.Clone()
 	}
-	for _, entry := range cfg.Handlers {
-		if err := register(registry, cfg, entry); err != nil {
+	for _, entry := range cfg.HandlersOf(process) {
+		if err := register(registry, entry); err != nil {
 			return nil, core.Setupf("%s: handlers: %s", cfg.Path, err)
 		}
 	}
 	return registry, nil
 }
 
-// register adds one of the config's handlers to r, and its resident workers to pools.
-func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handler, pools workerPools) error {
+// needsOwnRegistry reports whether a process has other handlers than the rest, or a place in their order.
+func needsOwnRegistry(cfg *config.Config, process string) bool {
+	return slices.ContainsFunc(cfg.Handlers, func(h config.Handler) bool {
+		return h.Process == process || slices.Contains(h.WorkerOrder, process)
+	})
+}
+
+// registryOf returns the runnable handlers of a process, and adds their resident workers to pools.
+func (h *Host) registryOf(cfg *config.Config, process string, pools workerPools) (*core.Registry, error) {
+	return h.service.registry(cfg, process, func(r *core.Registry, entry config.Handler) error {
+		return h.register(r, cfg, process, entry, pools)
+	})
+}
+
+func (h *Host) register(r *core.Registry, cfg *config.Config, process string, entry config.Handler, pools workerPools) error {
 	switch {
 	case entry.HTTP != nil:
 		endpoint, err := httpConfig(entry.HTTP, slots(cfg))
@@ -38,13 +52,16 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, entry config.Handl
 	case entry.Exec != nil:
 		return r.Handle(entry.Pattern, h.commands.Exec(entry.Exec.Command...))
 	case entry.Worker != nil:
-		pool, err := h.poolFor(entry)
+		pool, err := h.poolFor(entry, pools)
 		if err != nil {
 			return err
 		}
-		pools[entry.Pattern] = pool
 		if entry.WorkerBulk != nil {
 			return r.HandleBulkPool(entry.Pattern, *entry.WorkerBulk, pool)
+		}
+		place := slices.Index(entry.WorkerOrder, process)
+		if place >= 0 {
+			return r.HandlePool(entry.Pattern, pool.WithPrecedence(len(entry.WorkerOrder)-place))
 		}
 		return r.HandlePool(entry.Pattern, pool)
 	}
@@ -93,17 +110,19 @@ func slots(cfg *config.Config) int {
 	return n
 }
 
-// FindHandler returns the config's handler for a pattern. ok is false for a Go handler.
-func FindHandler(cfg *config.Config, pattern string) (entry config.Handler, ok bool) {
-	if i := slices.IndexFunc(cfg.Handlers, func(h config.Handler) bool { return h.Pattern == pattern }); i >= 0 {
-		return cfg.Handlers[i], true
+// FindHandler returns the config's handler for a pattern of a process. ok is false for a Go handler.
+func FindHandler(cfg *config.Config, process, pattern string) (entry config.Handler, ok bool) {
+	for _, entry := range cfg.HandlersOf(process) {
+		if entry.Pattern == pattern {
+			return entry, true
+		}
 	}
 	return config.Handler{Pattern: pattern}, false
 }
 
-// Patterns returns a registry for looking up types. Its config handlers cannot run.
-func (s *Service) Patterns() (*core.Registry, error) {
-	return s.registry(s.Config(), func(r *core.Registry, _ *config.Config, entry config.Handler) error {
+// Patterns returns a registry for looking up the types of a process. Its config handlers cannot run.
+func (s *Service) Patterns(process string) (*core.Registry, error) {
+	return s.registry(s.Config(), process, func(r *core.Registry, entry config.Handler) error {
 		return r.Handle(entry.Pattern, func(context.Context, *core.Job) error { return errors.ErrUnsupported })
 	})
 }

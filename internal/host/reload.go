@@ -38,7 +38,7 @@ func (h *Host) PrepareReload(cfg *config.Config, picked []*config.Process) (*Rel
 		return nil, err
 	}
 	restartChildren(cfg, setup, reroutes)
-	restarts := h.restartForWorkers(setup, pools)
+	restarts := h.restartForWorkers(cfg, setup, pools)
 	if _, err := processes.New(setup.Specs, h.managerOptions(setup)); err != nil {
 		return nil, err
 	}
@@ -113,15 +113,16 @@ func rerouted(a, b *config.Config) bool {
 // restartChildren makes the manager restart child processes with Go handlers after each
 // reroute. They hold a snapshot of the config and would keep publishing to the old queue.
 func restartChildren(cfg *config.Config, setup processes.Setup, reroutes int) {
-	inGo := func(pattern string) bool {
-		_, configured := FindHandler(cfg, pattern)
-		return !configured
-	}
 	for i, spec := range setup.Specs {
 		if reroutes == 0 || spec.Isolation != processes.IsolationOS {
 			continue
 		}
-		if view, err := setup.Registry.View(spec.Types); err == nil && slices.ContainsFunc(view.Types(), inGo) {
+		inGo := func(pattern string) bool {
+			_, configured := FindHandler(cfg, spec.Name, pattern)
+			return !configured
+		}
+		view, err := setup.RegistryOf(spec.Name).View(spec.Types)
+		if err == nil && slices.ContainsFunc(view.Types(), inGo) {
 			setup.Specs[i].Revision += "/" + strconv.Itoa(reroutes)
 		}
 	}
@@ -129,14 +130,14 @@ func restartChildren(cfg *config.Config, setup processes.Setup, reroutes int) {
 
 // restartForWorkers makes the manager restart the failed processes that have resident workers,
 // because new code may repair them. It returns the new counts.
-func (h *Host) restartForWorkers(setup processes.Setup, pools workerPools) map[string]int {
+func (h *Host) restartForWorkers(cfg *config.Config, setup processes.Setup, pools workerPools) map[string]int {
 	failed := map[string]bool{}
 	for _, status := range h.manager.Status() {
 		failed[status.Name] = status.State == processes.StateFailed
 	}
 	restarts := map[string]int{}
 	for i, spec := range setup.Specs {
-		if len(pools.usedBy(setup.Registry, spec)) == 0 {
+		if len(pools.usedBy(cfg, setup, spec)) == 0 {
 			continue
 		}
 		n := h.restarts[spec.Name]
@@ -163,15 +164,19 @@ func sameQueue(a, b *config.Config, name string) bool {
 
 // setup translates a config for the process manager. It adds the resident workers to pools.
 func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerPools) (processes.Setup, error) {
-	registry, err := h.service.registry(cfg, func(r *core.Registry, cfg *config.Config, entry config.Handler) error {
-		return h.register(r, cfg, entry, pools)
-	})
+	registry, err := h.registryOf(cfg, "", pools)
 	if err != nil {
 		return processes.Setup{}, err
 	}
-	setup := processes.Setup{Endpoints: cfg.Transports, Registry: registry, Child: h.child(cfg)}
+	setup := processes.Setup{Endpoints: cfg.Transports, Registry: registry, Registries: map[string]*core.Registry{}, Child: h.child(cfg)}
 	for _, process := range picked {
-		view, err := registry.View(process.Types)
+		if needsOwnRegistry(cfg, process.Name) {
+			setup.Registries[process.Name], err = h.registryOf(cfg, process.Name, pools)
+			if err != nil {
+				return setup, err
+			}
+		}
+		view, err := setup.RegistryOf(process.Name).View(process.Types)
 		if err != nil {
 			return setup, core.Setupf("process %s: %s", process.Name, err)
 		}
@@ -197,8 +202,9 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerP
 // revision covers the settings that the manager does not compare itself: the process's
 // handlers and its feature keys. It is a hash because handlers may hold secrets.
 func revision(cfg *config.Config, process config.Process, patterns []string) (string, error) {
+	name := process.Name
 	hasWorkers := slices.ContainsFunc(patterns, func(pattern string) bool {
-		entry, _ := FindHandler(cfg, pattern)
+		entry, _ := FindHandler(cfg, name, pattern)
 		return entry.Worker != nil
 	})
 	var workDir string
@@ -208,7 +214,7 @@ func revision(cfg *config.Config, process config.Process, patterns []string) (st
 	process.Spec, process.Enabled = processes.Spec{}, true
 	parts := []any{process, workDir, cfg.State != nil} // a new state store adds stages to every process
 	for _, pattern := range patterns {
-		entry, _ := FindHandler(cfg, pattern)
+		entry, _ := FindHandler(cfg, name, pattern)
 		parts = append(parts, entry)
 	}
 	text, err := json.Marshal(parts)

@@ -125,7 +125,7 @@ func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hoo
 	if err != nil {
 		return nil, err
 	}
-	h.pools = h.pools.usedBy(setup.Registry, setup.Specs[0])
+	h.pools = h.pools.usedBy(s.Config(), setup, setup.Specs[0])
 	options := h.managerOptions(setup)
 	options.FirstReplica = replica.Replica
 	if h.manager, err = processes.New(setup.Specs, options); err != nil {

@@ -44,19 +44,23 @@ type Capabilities struct {
 // Describe lists all processes without contacting a broker. A misconfigured process is
 // listed without handlers or capabilities.
 func Describe(s *host.Service) ([]ProcessInfo, error) {
-	registry, err := s.Patterns()
-	if err != nil {
-		return nil, err
-	}
 	infos := []ProcessInfo{}
 	for _, process := range s.Config().Processes {
-		infos = append(infos, DescribeProcess(s, process, registry))
+		info, err := DescribeProcess(s, process)
+		if err != nil {
+			return nil, err
+		}
+		infos = append(infos, info)
 	}
 	return infos, nil
 }
 
-// DescribeProcess describes one process with its handlers in registry.
-func DescribeProcess(s *host.Service, process *config.Process, registry *core.Registry) ProcessInfo {
+// DescribeProcess describes one process with its handlers.
+func DescribeProcess(s *host.Service, process *config.Process) (ProcessInfo, error) {
+	registry, err := s.Patterns(process.Name)
+	if err != nil {
+		return ProcessInfo{}, err
+	}
 	endpoint, _ := host.FindEndpoint(s.Config(), process.Transport)
 	info := ProcessInfo{
 		Process: process.Name, Enabled: process.Enabled, Transport: process.Transport, URL: processes.MaskURL(endpoint.URL),
@@ -66,7 +70,7 @@ func DescribeProcess(s *host.Service, process *config.Process, registry *core.Re
 	if view, err := registry.View(process.Types); err == nil {
 		for _, pattern := range view.Types() {
 			kind := "go"
-			if entry, ok := host.FindHandler(s.Config(), pattern); ok {
+			if entry, ok := host.FindHandler(s.Config(), process.Name, pattern); ok {
 				kind, _ = host.HandlerKind(entry)
 			}
 			info.Handlers = append(info.Handlers, HandlerInfo{pattern, kind})
@@ -79,7 +83,7 @@ func DescribeProcess(s *host.Service, process *config.Process, registry *core.Re
 			OrderQueue: label[c.OrderQueue], CrashCount: label[c.CrashCount], AtomicSettle: label[c.AtomicSettle], Notes: c.Notes,
 		}
 	}
-	return info
+	return info, nil
 }
 
 // CapabilitiesOf returns the capabilities that a process's driver declares without connecting, or

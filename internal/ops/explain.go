@@ -57,7 +57,7 @@ type Outcome struct {
 
 // Explain describes a process without contacting its broker.
 func Explain(s *host.Service, process *config.Process) (Explanation, error) {
-	registry, err := s.Patterns()
+	info, err := DescribeProcess(s, process)
 	if err != nil {
 		return Explanation{}, err
 	}
@@ -66,7 +66,7 @@ func Explain(s *host.Service, process *config.Process) (Explanation, error) {
 		return Explanation{}, err
 	}
 	e := Explanation{
-		ProcessInfo: DescribeProcess(s, process, registry), Ordering: process.Ordering, Priority: process.Priority,
+		ProcessInfo: info, Ordering: process.Ordering, Priority: process.Priority,
 		Topology: append([]transport.Object{}, objects...), Outcomes: outcomes(process),
 		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(s.Config(), process),
 	}

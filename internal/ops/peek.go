@@ -65,7 +65,7 @@ func Peek(ctx context.Context, s *host.Service, name string, limit int) ([]Peeke
 	if err != nil {
 		return nil, err
 	}
-	registry, err := s.Patterns()
+	registry, err := s.Patterns(process.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -164,12 +164,14 @@ func (p *WorkerPool) reportLocked(err error) {
 }
 
 // Handle implements [core.Pool].
-func (p *WorkerPool) Handle(ctx context.Context, job *core.Job) error {
+func (p *WorkerPool) Handle(ctx context.Context, job *core.Job) error { return p.handle(ctx, job, 0) }
+
+func (p *WorkerPool) handle(ctx context.Context, job *core.Job, precedence int) error {
 	job, err := stepctx.Describe(ctx, job)
 	if err != nil {
 		return err
 	}
-	return p.run(ctx, task{jobs: []taskJob{newTaskJob(ctx, job)}})
+	return p.run(ctx, task{jobs: []taskJob{newTaskJob(ctx, job)}, precedence: precedence})
 }
 
 // HandleBulk implements [core.BulkPool].

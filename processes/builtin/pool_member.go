@@ -83,6 +83,7 @@ func (p *WorkerPool) release(m *member, t task, end callEnd) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer p.dispatchLocked()
+	p.queue.kept.add(t.precedence)
 	m.calls--
 	m.alone = false
 	if tooLarge {

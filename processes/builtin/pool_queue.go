@@ -11,10 +11,19 @@ import (
 // queue holds those who wait for a worker. A reservation is a claim on the pool's capacity and
 // not on one worker, so it survives the replacement of a worker.
 type queue struct {
-	requests  []*request      // tasks that have an engine's slot; served first
-	reservers []chan struct{} // each is closed when it gets a reservation
+	requests  []*request // These tasks have an engine's slot, and are served first.
+	reservers []reserver // They are in the order of their precedence, and then of their arrival.
 	reserved  int
-	turn      int64 // counts the calls, to rotate among idle workers
+	turn      int64 // It counts the calls, to rotate among idle workers.
+
+	kept         keptWorkers
+	awaitsExpiry bool
+}
+
+// reserver is a call of Reserve.
+type reserver struct {
+	precedence int
+	granted    chan struct{} // It is closed when the call gets a reservation.
 }
 
 // request is a task that needs a worker.
@@ -38,10 +47,13 @@ func (r reservation) Release() {
 }
 
 // Reserve implements [core.Reserver].
-func (p *WorkerPool) Reserve(ctx context.Context) core.Reservation {
+func (p *WorkerPool) Reserve(ctx context.Context) core.Reservation { return p.reserve(ctx, 0) }
+
+func (p *WorkerPool) reserve(ctx context.Context, precedence int) core.Reservation {
 	granted := make(chan struct{})
 	p.mu.Lock()
-	p.queue.reservers = append(p.queue.reservers, granted)
+	p.queue.reservers = append(p.queue.reservers, reserver{precedence: precedence, granted: granted})
+	slices.SortStableFunc(p.queue.reservers, func(a, b reserver) int { return cmp.Compare(b.precedence, a.precedence) })
 	p.dispatchLocked()
 	p.mu.Unlock()
 	select {
@@ -54,26 +66,32 @@ func (p *WorkerPool) Reserve(ctx context.Context) core.Reservation {
 	if isClosed(granted) {
 		return reservation{p}
 	}
-	p.queue.reservers = slices.DeleteFunc(p.queue.reservers, func(c chan struct{}) bool { return c == granted })
+	p.queue.reservers = slices.DeleteFunc(p.queue.reservers, func(r reserver) bool { return r.granted == granted })
 	return nil
 }
 
 // TryReserve implements [core.Reserver].
-func (p *WorkerPool) TryReserve() core.Reservation {
+func (p *WorkerPool) TryReserve() core.Reservation { return p.tryReserve(0) }
+
+func (p *WorkerPool) tryReserve(precedence int) core.Reservation {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.hasRoomLocked() {
+	q := &p.queue
+	mustQueue := len(q.reservers) > 0 && q.reservers[0].precedence >= precedence
+	if mustQueue || !p.hasRoomLocked(precedence) {
 		return nil
 	}
-	p.queue.reserved++
+	q.reserved++
+	q.kept.use(precedence)
 	return reservation{p}
 }
 
-func (p *WorkerPool) hasRoomLocked() bool {
+func (p *WorkerPool) hasRoomLocked(precedence int) bool {
+	taken := p.queue.reserved + p.queue.kept.countAbove(precedence)
 	room := 0
 	for _, m := range p.membersLocked() {
 		room += m.room()
-		if room > p.queue.reserved {
+		if room > taken {
 			return true
 		}
 	}
@@ -137,11 +155,16 @@ func (p *WorkerPool) await(ctx context.Context, r *request) (*member, error) {
 func (p *WorkerPool) dispatchLocked() {
 	q := &p.queue
 	q.requests = slices.DeleteFunc(q.requests, p.serveLocked)
-	for len(q.reservers) > 0 && p.hasRoomLocked() {
+	for len(q.reservers) > 0 && p.hasRoomLocked(q.reservers[0].precedence) {
+		first := q.reservers[0]
 		q.reserved++
-		close(q.reservers[0])
+		// An engine reserves for one job at a time, so it may be about to ask again.
+		q.kept.use(first.precedence)
+		q.kept.add(first.precedence)
+		close(first.granted)
 		q.reservers = slices.Delete(q.reservers, 0, 1)
 	}
+	p.dispatchAtExpiryLocked()
 }
 
 // serveLocked gives r a worker or an error, and reports false if r has to wait.

@@ -14,6 +14,8 @@ import (
 type task struct {
 	jobs []taskJob
 	bulk bool
+	// precedence is that of the process; see WithPrecedence.
+	precedence int
 }
 
 // taskJob is a job with the context that takes its reports.

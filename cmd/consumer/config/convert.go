@@ -15,7 +15,7 @@ func convert(loaded *config.Config) *Config {
 	for _, p := range loaded.Processes {
 		c.Processes = append(c.Processes, convertProcess(p))
 	}
-	for _, h := range loaded.Handlers {
+	for _, h := range loaded.HandlersOf("") {
 		handler := Handler{Pattern: h.Pattern, Log: h.Log}
 		if h.HTTP != nil {
 			handler.HTTP = &HTTPHandler{URL: h.HTTP.URL, Timeout: h.HTTP.Timeout}

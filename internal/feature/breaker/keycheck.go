@@ -49,7 +49,7 @@ func (b *Breakers) patternsOf(p *config.Process) []string {
 	if len(p.Types) > 0 && !slices.Contains(p.Types, "*") {
 		return p.Types
 	}
-	registry, err := b.service.Patterns()
+	registry, err := b.service.Patterns(p.Name)
 	if err != nil {
 		return nil
 	}

@@ -27,9 +27,13 @@ const searchPatience = 20 * time.Second
 
 // Run checks the settings and brokers of the given processes. It changes nothing.
 func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host.Finding, error) {
-	registry, err := s.Patterns()
-	if err != nil {
-		return nil, err
+	described := make([]ops.ProcessInfo, len(picked))
+	for i, process := range picked {
+		info, err := ops.DescribeProcess(s, process)
+		if err != nil {
+			return nil, err
+		}
+		described[i] = info
 	}
 	bounded, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
@@ -48,7 +52,7 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 			c.deadLetterPolicy()
 			c.retries()
 			s.DiagnoseFeatures(bounded, &c.Checkup)
-			c.handlers(ops.DescribeProcess(s, process, registry).Handlers)
+			c.handlers(described[i].Handlers)
 			c.shutdownTimeout()
 			results[i] = c.Findings
 		})
@@ -178,7 +182,7 @@ func (c *checkup) handlers(handlers []ops.HandlerInfo) {
 			"run refuses to start it", "add a handlers section, or use the program that has the Go handlers")
 	}
 	for _, handler := range handlers {
-		entry, _ := host.FindHandler(c.service.Config(), handler.Type)
+		entry, _ := host.FindHandler(c.service.Config(), c.Process.Name, handler.Type)
 		_, command := host.HandlerKind(entry)
 		if problem, fix := host.CheckCommand(command); problem != "" {
 			c.Add("handlers", transport.SeverityError, "handler "+handler.Type+": "+problem, "jobs of this type cannot run", fix)

@@ -67,7 +67,7 @@ func (a *API) handlers(context.Context, *none) ([]handler, error) {
 	all := []handler{}
 	for _, process := range described {
 		for _, used := range process.Handlers {
-			i := slices.IndexFunc(all, func(h handler) bool { return h.Type == used.Type })
+			i := slices.IndexFunc(all, func(h handler) bool { return h.HandlerInfo == used })
 			if i < 0 {
 				i, all = len(all), append(all, handler{HandlerInfo: used})
 			}

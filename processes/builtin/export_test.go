@@ -1,0 +1,10 @@
+package builtin
+
+const KeepTime = keepTime
+
+// Reservers counts the calls of Reserve that wait.
+func (p *WorkerPool) Reservers() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.queue.reservers)
+}
