@@ -16,12 +16,15 @@ type django struct {
 	onPostgres         bool
 }
 
+// backport has Django 5.2 with django-tasks, and Celery.
+var backport = django{dependency: "python-packages", python: "python-with-packages"}
+
 func eachDjango(t *testing.T, test func(*testing.T, django)) {
 	testenv.Full(t)
 	t.Parallel()
 	for name, d := range map[string]django{
 		"OwnTasks": {dependency: "django6", python: "python-with-django6"},
-		"Backport": {dependency: "python-packages", python: "python-with-packages"},
+		"Backport": backport,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

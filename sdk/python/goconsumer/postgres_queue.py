@@ -82,14 +82,17 @@ class PostgresQueue:
 
 
 def jobs_table(schema: str | None) -> str:
-    """Return the table's name in SQL.
+    """Return the name of the queues' table in SQL."""
+    return f"{quoted(schema)}.consumer_jobs" if schema else "consumer_jobs"
 
-    With Unicode escapes, neither client_encoding nor placeholders change the schema.
+
+def quoted(schema: str) -> str:
+    """Return a schema's name in SQL.
+
+    With Unicode escapes, neither client_encoding nor placeholders change it.
     """
-    if not schema:
-        return "consumer_jobs"
     escaped = re.sub(r"[^A-Za-z0-9_]", lambda c: f"\\+{ord(c[0]):06x}", schema)
-    return f'U&"{escaped}".consumer_jobs'
+    return f'U&"{escaped}"'
 
 
 def _is_missing_table(error: BaseException) -> bool:

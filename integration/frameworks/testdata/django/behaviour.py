@@ -97,7 +97,7 @@ class WithoutHostTest(unittest.TestCase):
             with self.assertRaisesRegex(ImproperlyConfigured, cause):
                 ConsumerBackend("alias", {"OPTIONS": options})
         with self.assertRaisesRegex(exceptions.TaskException, "priority"):
-            tasks.echo.using(backend="rest", priority=1)
+            tasks.echo.using(backend="redis", priority=1)
 
 
 class PostgresTest(unittest.TestCase):
@@ -184,9 +184,12 @@ class BackendTest(unittest.TestCase):
         self.assertTrue(result.errors[0].traceback.startswith("Traceback"))
 
     def test_fail_and_a_return_value_that_is_not_json_are_not_retried(self) -> None:
-        for task, text in ((tasks.refuse, "refused"), (tasks.not_json, "not JSON")):
+        for task, error, text in (
+            (tasks.refuse, Fail, "refused"),
+            (tasks.not_json, TypeError, "not JSON"),
+        ):
             result = finished(task.enqueue())
-            self.assertEqual([e.exception_class for e in result.errors], [Fail])
+            self.assertEqual([e.exception_class for e in result.errors], [error])
             self.assertIn(text, result.errors[0].traceback)
             self.assertNotIn(text, EVENTS.read_text() if EVENTS.exists() else "")
 

@@ -18,15 +18,17 @@ _META = "djangoTask"
 _MEDIUM, _HIGH, _CRITICAL = 1, 34, 67  # the lowest of Django's priorities in each level
 
 
-def job_of(task: AnyTask, id: str, args: object, kwargs: object) -> NewJob:
-    """Return the job for a task that is enqueued now."""
+def job_of(
+    task: AnyTask, id: str, args: object, kwargs: object, enqueued_at: datetime
+) -> NewJob:
+    """Return the job for a task. Its delay counts from now."""
     now = timezone.now()
     options = {
         "backend": task.backend,
         "queue_name": task.queue_name,
         "priority": task.priority,
         "run_after": task.run_after,
-        "enqueued_at": now,
+        "enqueued_at": enqueued_at,
     }
     delay_s = task.run_after.timestamp() - now.timestamp() if task.run_after else 0
     return NewJob(

@@ -122,7 +122,8 @@ def _errors(record: dict[str, Any], attempts: list[dict[str, Any]]) -> list[Task
 def _error(outcome: str, text: str) -> TaskError:
     line = _CLASS_LINE.match(text)
     if line:
-        return TaskError(exception_class_path=line[1], traceback=text[line.end() :])
+        trace = text[line.end() :] + "\n"
+        return TaskError(exception_class_path=line[1], traceback=trace)
     if text.startswith("timed out after "):
         return TaskError(exception_class_path="builtins.TimeoutError", traceback=text)
     return TaskError(exception_class_path=_CLASSES[outcome], traceback=text)

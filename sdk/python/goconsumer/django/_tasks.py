@@ -10,7 +10,7 @@ _HAS_BACKPORT = any(
 )
 
 if TYPE_CHECKING or _HAS_BACKPORT or django.VERSION < (6, 0):
-    from django_tasks import signals
+    from django_tasks import signals, task_backends
     from django_tasks.backends.base import BaseTaskBackend
     from django_tasks.base import (
         Task,
@@ -22,7 +22,7 @@ if TYPE_CHECKING or _HAS_BACKPORT or django.VERSION < (6, 0):
     from django_tasks.exceptions import TaskResultDoesNotExist
     from django_tasks.utils import normalize_json
 else:
-    from django.tasks import signals
+    from django.tasks import signals, task_backends
     from django.tasks.backends.base import BaseTaskBackend
     from django.tasks.base import (
         Task,
@@ -52,4 +52,5 @@ __all__ = [
     "TaskResultStatus",
     "normalize_json",
     "signals",
+    "task_backends",
 ]

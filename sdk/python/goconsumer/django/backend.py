@@ -6,6 +6,7 @@ from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, ProgrammingError, connections, transaction
+from django.utils import timezone
 from django.utils.module_loading import import_string
 
 from .._envelope import Envelope, is_addressable, new_id, prefix
@@ -16,7 +17,9 @@ from ..postgres_queue import PostgresQueue, jobs_table
 from ..publisher import JobRef, NewJob, Publisher
 from ..redis_queue import RedisQueue
 from ._job import find_task, job_of
+from ._records import Records
 from ._result import Result, ready_result, reject, tracked_result
+from ._schema import migrate_outbox, migrate_queues
 from ._tasks import (
     AnyResult,
     AnyTask,
@@ -33,11 +36,11 @@ _DEFAULTS: dict[str, Any] = {
     "URL": "http://127.0.0.1:9090",
     "TOKEN": "",
     "REDIS": None,
-    "PRIORITIES": False,
+    "PRIORITIES": None,
 }
 _OUTBOX_HINT = (
-    "If the outbox's table is missing, run `consumer db migrate`. "
-    "In tests, use Django's ImmediateBackend or DummyBackend."
+    "If the outbox's table is missing, run `manage.py migrate` or "
+    "`consumer db migrate`."
 )
 
 
@@ -51,14 +54,30 @@ class ConsumerBackend(BaseTaskBackend):
     def __init__(self, alias: str, params: dict[str, Any]) -> None:
         super().__init__(alias, params)
         self._settings = _checked(f"TASKS[{alias!r}]['OPTIONS']", self.options)
-        self.supports_priority = bool(self._settings["PRIORITIES"])
+        priorities = self._settings["PRIORITIES"]
+        if priorities is None:
+            # With Redis, a process without levels would never read the task's list.
+            priorities = self._settings["PUBLISH"] != "redis"
+        self.supports_priority = bool(priorities)
         self.client = Client(self._settings["URL"], self._settings["TOKEN"])
+
+    def migrate(self, database: str) -> list[str]:
+        """Create or upgrade the tables that this backend uses in one of the databases.
+
+        Return the names of the applied migrations.
+        """
+        if database != self._settings["DATABASE"]:
+            return []
+        if self._settings["PUBLISH"] == "postgres":
+            return migrate_queues(connections[database], self._settings["SCHEMA"])
+        if self._settings["PUBLISH"] == "outbox":
+            return migrate_outbox(connections[database])
+        return []
 
     def enqueue(self, task: AnyTask, args: Any, kwargs: Any) -> AnyResult:  # noqa: ANN401
         self.validate_task(task)
-        new_job = partial(
-            job_of, task, new_id(), normalize_json(args), normalize_json(kwargs)
-        )
+        arguments = normalize_json(args), normalize_json(kwargs)
+        new_job = partial(job_of, task, new_id(), *arguments, timezone.now())
         checked = Envelope.of(new_job())  # fails now, and not after the commit
         result = ready_result(task, checked.id, checked.payload, checked.meta)
 
@@ -79,22 +98,42 @@ class ConsumerBackend(BaseTaskBackend):
         return result
 
     def get_result(self, result_id: str) -> AnyResult:
-        if not is_addressable(result_id):
+        if not is_addressable(result_id) or "\0" in result_id:
             raise TaskResultDoesNotExist(result_id)
         # A relay records a job before it deletes the row, so this order misses none.
         waiting = self._find("job FROM consumer_outbox", result_id)
         if waiting:
             return _result_of(result_id, waiting[0])
-        result = self._tracked(result_id)
-        if not result and self._settings["PUBLISH"] == "postgres":
-            # The job may have got its record, and have ended, since the host answered.
-            result = self._queued(result_id) or self._tracked(result_id)
+        if self._settings["PUBLISH"] == "postgres":
+            result = self._from_postgres(result_id)
+        else:
+            result = self._tracked(result_id)
         if result:
             return result
         rejected = self._find("job, error FROM consumer_outbox_rejected", result_id)
         if not rejected:
             raise TaskResultDoesNotExist(result_id)
         return reject(_result_of(result_id, rejected[0]), rejected[1])
+
+    def _from_postgres(self, result_id: str) -> Result | None:
+        connection = connections[self._settings["DATABASE"]]
+        records = Records(connection, self._settings["SCHEMA"])
+        record = records.get(result_id)
+        if not record:
+            queued = self._queued(result_id)
+            if queued:
+                return queued
+            # The job may have got its record since the first look.
+            record = records.get(result_id)
+        if record:
+            return tracked_result(_task(result_id, record["type"]), record)
+        # Only the host can read a tracking store that is on another server.
+        try:
+            return self._tracked(result_id)
+        except ApiError:
+            if "URL" in self.options and records.is_empty():
+                raise
+            return None
 
     def _tracked(self, result_id: str) -> Result | None:
         try:

@@ -16,11 +16,13 @@ from asgiref.sync import ThreadSensitiveContext, async_to_sync, sync_to_async
 from django.db import connections, reset_queries
 from django.utils import timezone, translation
 
+from .._arguments import check_arguments
 from .._chain import Bridge, Layer, awaited
 from .._registry import Registry, Route
+from .._reply import describe
 from .._trial import Trial
 from ..job import Job
-from ..outcome import Cancelled, Defer, Fail
+from ..outcome import Cancelled, Defer, Fail, Retry
 from ..worker import Worker
 from ._job import find_task
 from ._result import class_path, ready_result, update, with_class
@@ -38,14 +40,14 @@ class _Attempt:
     """One run of a task, with the signals of the Tasks framework."""
 
     def __init__(self, task: AnyTask, job: Job) -> None:
-        _check_payload(job.payload)
+        check_arguments(job.payload)
         self.result = ready_result(task, job.id, job.payload, job.meta)
         context = [TaskContext(task_result=self.result)] if task.takes_context else []
         self.call = partial(
             task.func, *context, *self.result.args, **self.result.kwargs
         )
         self._sender = type(self.result.task.get_backend())
-        self._number = job.attempt
+        self._job = job
 
     def start(self) -> None:
         now = timezone.now()
@@ -55,13 +57,21 @@ class _Attempt:
             started_at=now,
             last_attempted_at=now,
             # Django counts attempts by these. A job does not name its earlier workers.
-            worker_ids=[f"{socket.gethostname()}:{os.getpid()}"] * self._number,
+            worker_ids=[f"{socket.gethostname()}:{os.getpid()}"] * self._job.attempt,
         )
         signals.task_started.send(self._sender, task_result=self.result)
 
-    def succeed(self, value: object) -> None:
+    def succeed(self, returned: object) -> object:
+        """Return the job's result. A value that is not JSON fails without a retry."""
+        try:
+            value = normalize_json(returned)
+        except (TypeError, ValueError, RecursionError) as error:
+            self.fail(error)
+            text = f"the task's return value is not JSON serializable\n{describe(error)}"
+            raise Fail(with_class(text, error)) from error
         update(self.result, _return_value=value)
         self._finish("SUCCESSFUL")
+        return value
 
     def fail(self, error: BaseException) -> None:
         if isinstance(error, Defer):  # the attempt does not count
@@ -72,25 +82,17 @@ class _Attempt:
         )
         self._finish("FAILED")
 
+    def keep_worker_from_exiting(self, error: BaseException) -> None:
+        """Raise Retry for sys.exit() in a task, which Django counts as an error."""
+        is_exit = isinstance(error, SystemExit | KeyboardInterrupt)
+        if is_exit and not self._job.cancelled:
+            self._job.retire(f"a task raised {type(error).__name__}")
+            raise Retry(with_class(describe(error), error)) from error
+
     def _finish(self, status: str) -> None:
         update(self.result, status=TaskResultStatus(status), finished_at=timezone.now())
         # A failing receiver is logged. It must not repeat work that is done.
         signals.task_finished.send_robust(self._sender, task_result=self.result)
-
-
-def _check_payload(payload: object) -> None:
-    kinds = {"args": list, "kwargs": dict}
-    if not isinstance(payload, dict) or not all(
-        isinstance(value, kinds.get(key, ())) for key, value in payload.items()
-    ):
-        raise Fail('the payload of a task must be like {"args": [], "kwargs": {}}')
-
-
-def _return_value(value: object) -> object:
-    try:
-        return normalize_json(value)
-    except (TypeError, ValueError, RecursionError) as error:
-        raise Fail(f"the task's return value is not JSON: {error}") from error
 
 
 def _run(task: AnyTask, job: Job) -> object:
@@ -98,12 +100,12 @@ def _run(task: AnyTask, job: Job) -> object:
         attempt = _Attempt(task, job)
         attempt.start()
         try:
-            value = _return_value(attempt.call())
+            returned = attempt.call()
         except BaseException as error:
             attempt.fail(error)
+            attempt.keep_worker_from_exiting(error)
             raise
-        attempt.succeed(value)
-        return value
+        return attempt.succeed(returned)
 
 
 async def _run_async(task: AnyTask, job: Job) -> object:
@@ -122,12 +124,12 @@ async def _attempt_async(task: AnyTask, job: Job) -> object:
         attempt = _Attempt(task, job)
         await sync_to_async(attempt.start)()
         try:
-            value = _return_value(await attempt.call())
+            returned = await attempt.call()
         except BaseException as error:
             await sync_to_async(attempt.fail)(error)
+            attempt.keep_worker_from_exiting(error)
             raise
-        await sync_to_async(attempt.succeed)(value)
-        return value
+        return await sync_to_async(attempt.succeed)(returned)
 
 
 @contextmanager

@@ -27,7 +27,7 @@ if "POOL" in os.environ:
     DATABASES["default"] |= {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 1}}}
 
 BACKENDS: dict[str, dict[str, object]] = {
-    "default": {"PRIORITIES": True},
+    "default": {},
     "rest": {"PUBLISH": "rest"},
 }
 if "REDIS_URL" in os.environ:
