@@ -89,6 +89,7 @@ var otherKeys = map[string]any{
 	"processes.mapping":              QueueConfig{}.Mapping,
 	"processes.schema_registry":      QueueConfig{}.Decoder,
 	"handlers":                       Handle[any],
+	"processes.handlers":             "a process with handlers of its own is a Worker of its own",
 	"processes.enabled":              Consume,
 	"processes.transport":            NewWorker,
 	"processes.queue":                NewWorker,
