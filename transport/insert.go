@@ -29,6 +29,8 @@ type Selection struct {
 	// JobID makes Review select the jobs that may have this id, even if they are about to run or another
 	// host has the turn.
 	JobID string
+	// Now is like a JobID that every job has.
+	Now bool
 }
 
 // Review is a batch of inserted jobs. Its methods take positions in Jobs, and change only jobs that are

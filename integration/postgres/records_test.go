@@ -163,6 +163,16 @@ func TestEveryOperationOnAnIDFindsAnInsertedJob(t *testing.T) {
 	})
 }
 
+func TestAFilterFindsAnInsertedJobWithNoHostRunning(t *testing.T) {
+	each(t, func(t *testing.T, l lab) {
+		l.insert(keyed("due", ""), 0)
+		l.insert(keyed("delayed", ""), time.Hour)
+		if out := l.Command("jobs", "cancel", "--process=play", "--yes"); !strings.Contains(out, "2 jobs cancelled") {
+			t.Errorf("got %q", out)
+		}
+	})
+}
+
 func TestACancelledJobCountsAgainOnceItsRecordIsDeleted(t *testing.T) {
 	each(t, func(t *testing.T, l lab) {
 		l.Command("jobs", "cancel", l.Publish("--delay=1h"))

@@ -69,6 +69,10 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 		return tracking.ActionReport{}, host.Errorf(tracking.ErrInvalid, "%s does not apply to %s jobs, only to %v", action, q.State, action.states())
 	}
 	inserts.ReviewJobs(ctx, j.service, j.Tracker, s.Process, s.IDs...)
+	selectsWaiting := slices.Contains([]tracking.State{"", tracking.StateInactive, tracking.StateDelayed}, q.State)
+	if s.IDs == nil && selectsWaiting && action != ActionRetry {
+		inserts.ReviewAll(ctx, j.service, j.Tracker, s.Process)
+	}
 	b := &bulk{Jobs: j, action: action, opts: opts}
 	if opts.DryRun {
 		err = b.count(ctx, s, q)

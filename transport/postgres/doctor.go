@@ -90,6 +90,7 @@ func (c *diagnosis) server(ctx context.Context) {
 	c.check(ctx, "sessions", c.silentSessions)
 	c.check(ctx, "connections", c.connectionLimit)
 	c.check(ctx, "vacuum", c.vacuum)
+	c.check(ctx, "indexes", c.invalidIndexes)
 	c.check(ctx, "snapshot", c.snapshots)
 }
 

@@ -65,6 +65,10 @@ func TestDoctorNamesWhatIsWrongWithTheTables(t *testing.T) {
 		await(t, "the dead row is reported", func() bool { return strings.Contains(f.diagnose(d), "consumer_dead_jobs has 1 dead rows") })
 		checkLines(t, f.diagnose(d), "data_loss durability: the table", "consumer_dead_jobs SET LOGGED", "warning vacuum: autovacuum is off for")
 
+		f.exec(`CREATE INDEX half_built ON {schema}.consumer_jobs (priority)`)
+		f.exec(`UPDATE pg_index SET indisvalid = false WHERE indexrelid = '{schema}.half_built'::regclass`)
+		checkLines(t, f.diagnose(d), "half_built is invalid")
+
 		reader, _ := admin.NewUser("SELECT ON consumer_transport_migrations")
 		checkLines(t, f.diagnose(openURL(t, reader.URL, steady)), "error permissions", "GRANT", "ok locks")
 		checkLines(t, f.diagnose(openURL(t, f.server.Empty(t).URL, steady)), "error permissions", "consumer db migrate")

@@ -59,6 +59,21 @@ func (c *diagnosis) vacuum(ctx context.Context) error {
 	return nil
 }
 
+// selectInvalidIndexes leaves out the tables for which a build is running.
+const selectInvalidIndexes = `SELECT indexrelid::regclass::text FROM pg_index JOIN pg_class c ON c.oid = indrelid
+	WHERE NOT indisvalid AND ` + isOurs + ` AND NOT EXISTS (SELECT FROM pg_stat_progress_create_index WHERE relid = c.oid) ORDER BY 1`
+
+// invalidIndexes finds what an interrupted REINDEX CONCURRENTLY has left behind.
+func (c *diagnosis) invalidIndexes(ctx context.Context) error {
+	var names []string
+	err := c.read(ctx, pgsql.Column(&names, selectInvalidIndexes, c.driver.options.Schema, c.tables))
+	for _, name := range names {
+		c.add("indexes", transport.SeverityWarning, "the index "+name+" is invalid", "it can slow down writes, and no query uses it",
+			"DROP INDEX CONCURRENTLY "+name+", then run consumer db migrate")
+	}
+	return err
+}
+
 // describeSession names the row a of pg_stat_activity. It leaves out the query, which can hold secrets.
 const describeSession = `format('process %s (%s)', a.pid, concat_ws(', ', 'user ' || a.usename, 'application ' || nullif(a.application_name, ''), a.state))`
 

@@ -57,7 +57,7 @@ func reviewStatement(rows string) string {
 func (d *Driver) Review(ctx context.Context, s transport.Selection, review func(transport.Review) error) error {
 	b := &reviewBatch{driver: d, queue: s.Binding.Queue}
 	read := readRows(&b.rows, readUnreviewed, b.queue, s.Held, maxReviewed, maxBatchBytes)
-	if s.JobID != "" {
+	if s.JobID != "" || s.Now {
 		read = readRows(&b.rows, readNamed, b.queue, s.Held, maxReviewed, maxBatchBytes, []byte(rawjson.LongestWord(s.JobID)))
 	} else {
 		// The turn only saves work, so it needs no renewal.

@@ -191,11 +191,12 @@ func TestAHostWorksWithTheConnectionsThatItGets(t *testing.T) {
 	})
 }
 
-func TestAHostLeavesHalfOfALowLimitToTheApplication(t *testing.T) {
+func TestAHostTakesAQuarterOfALowLimit(t *testing.T) {
 	onServers(t, directKinds, func(t *testing.T, f *fixture) {
-		for limit, share := range map[int]int64{6: 4, 10: 5} {
+		for limit, share := range map[int]int64{6: 2, 10: 2, 20: 5} {
 			url, user := f.limitedUser(limit)
 			d := openURL(t, url, steady)
+			must(t, run(t.Context(), d.work, pgsql.Exec("SELECT 1"))) // The first connection reads the limit.
 			f.worker(d)
 			keepBusy(t, d)
 			if n := f.number("SELECT count(*) FROM pg_stat_activity WHERE usename = $1", user); n > share {
@@ -208,7 +209,7 @@ func TestAHostLeavesHalfOfALowLimitToTheApplication(t *testing.T) {
 
 func TestAHostStaysWithinItsBudgetAndGivesConnectionsBack(t *testing.T) {
 	onServers(t, directKinds, func(t *testing.T, f *fixture) {
-		url, user := f.limitedUser(20)
+		url, user := f.limitedUser(40)
 		sessions := func() int64 { return f.number("SELECT count(*) FROM pg_stat_activity WHERE usename = $1", user) }
 		d := openURL(t, url, steady)
 		f.worker(d)
@@ -216,7 +217,7 @@ func TestAHostStaysWithinItsBudgetAndGivesConnectionsBack(t *testing.T) {
 		if n := sessions(); n < 5 || n > 8 {
 			t.Errorf("a busy host has %d connections, want 5 to 8", n)
 		}
-		checkLines(t, f.diagnose(d), "allows 20 connections")
+		checkLines(t, f.diagnose(d), "allows 40 connections")
 		testenv.Full(t)
 		await(t, "an idle host has at most 4", func() bool { return sessions() <= 4 })
 	})

@@ -33,6 +33,23 @@ func ReviewJobs(ctx context.Context, s *host.Service, tracker *tracking.Tracker,
 	return found
 }
 
+// reviewAllTimeout ends ReviewAll while applications insert faster than it reviews.
+const reviewAllTimeout = time.Minute
+
+// ReviewAll is ReviewJobs for every inserted job, so that a filter finds them.
+func ReviewAll(ctx context.Context, s *host.Service, tracker *tracking.Tracker, only string) {
+	ctx, cancel := context.WithTimeout(ctx, reviewAllTimeout)
+	defer cancel()
+	for _, process := range s.Config().Processes {
+		if only != "" && only != process.Name || s.InserterOf(process) == nil {
+			continue
+		}
+		for _, held := range []bool{true, false} {
+			reviewUntilFound(ctx, s, tracker, process, transport.Selection{Binding: s.Binding(process), Held: held, Now: true})
+		}
+	}
+}
+
 func reviewUntilFound(ctx context.Context, s *host.Service, tracker *tracking.Tracker, process *config.Process, selection transport.Selection) (found bool) {
 	for hasMore := true; hasMore && !found; {
 		hasMore = false

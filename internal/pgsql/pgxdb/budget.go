@@ -141,7 +141,7 @@ func (b *budget) refused(open, opening int) bool {
 func (b *budget) startListening(stop context.CancelFunc) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.allowed > 0 || b.size < 2 {
+	if b.allowed > 0 || b.size < minListeningSize {
 		return false
 	}
 	b.stopListening = stop
@@ -150,7 +150,14 @@ func (b *budget) startListening(stop context.CancelFunc) bool {
 
 func (b *budget) endListening() { b.change(func() { b.stopListening = nil }) }
 
-func (b *budget) resize(size int) { b.change(func() { b.size = size }) }
+func (b *budget) resize(size int) {
+	b.change(func() {
+		b.size = size
+		if size < minListeningSize && b.stopListening != nil {
+			b.stopListening()
+		}
+	})
+}
 
 func (b *budget) currentSize() int {
 	b.mu.Lock()

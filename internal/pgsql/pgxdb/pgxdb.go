@@ -90,7 +90,7 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 	}
 	s := &source{schema: schema, budget: &budget{size: int(config.MaxConns)}}
 	if config.MaxConns == DefaultPoolSize {
-		s.budget.size = MinPoolSize
+		s.budget.size = minListeningSize
 		s.needsShare.Store(true)
 	}
 	s.servers = newServerList(config, func() { s.pool.Reset() })
