@@ -67,7 +67,7 @@ class _Attempt:
             value = normalize_json(returned)
         except (TypeError, ValueError, RecursionError) as error:
             self.fail(error)
-            text = f"the task's return value is not JSON serializable\n{describe(error)}"
+            text = f"the return value is not JSON serializable\n{describe(error)}"
             raise Fail(with_class(text, error)) from error
         update(self.result, _return_value=value)
         self._finish("SUCCESSFUL")
