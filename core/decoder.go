@@ -36,7 +36,8 @@ type QueueSplitter interface {
 }
 
 // ErrDecodeLater is wrapped by a [Decoder] that needs a service which is down. The process is not
-// ready, and its messages wait without using an attempt.
+// ready, and the message waits without using an attempt. So do the later ones of its partition, or
+// else of its queue.
 var ErrDecodeLater = errors.New("cannot decode now")
 
 // Content says what a queue holds, and so where a driver may write envelopes.

@@ -190,6 +190,8 @@ type Identifier interface{ JobID() string }
 type Header struct {
 	Name  string
 	Value any
+	// ByBroker marks the history that a broker has added. It is no part of the message's identity.
+	ByBroker bool
 }
 
 // Count is an exact count or an upper bound.
@@ -383,6 +385,8 @@ type QueueStats struct {
 	OldestSeconds *float64 // time since the oldest ready job became due; see Job.DueAt
 	Lag           *int64
 	Paused        *bool // see QueuePauser
+	// Blocked says why no worker can receive some of the ready jobs, if the broker is the cause.
+	Blocked string
 	// InFlightIsLocal means that the jobs which other OS processes hold are in none of the counts.
 	InFlightIsLocal bool
 	// Waiting describes those of the ready and in-flight jobs that a limit or circuit breaker holds

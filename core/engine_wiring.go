@@ -58,6 +58,7 @@ func (e *Engine) linkStartingParts() {
 		isHalted:          e.health.isHalted,
 		beginReceive:      e.beginReceive,
 		endReceive:        e.register,
+		pauseLane:         e.lanes.pauseFor,
 		assignBulk:        func(t *task) { e.batcher.assign(t, e.subscription.Load().caps.InPlace) },
 		dispatch:          e.order,
 		decide:            e.decide,

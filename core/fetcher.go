@@ -29,6 +29,8 @@ type fetcher struct {
 	arrivals int64         // deliveries so far; owned by run
 	// undecoded is set while the latest batch ended with ErrDecodeLater; owned by run.
 	undecoded bool
+	// held is owned by run.
+	held heldLanes
 
 	// handover is held while a batch is passed on, so that withdraw finds all of it or none. It is
 	// taken before the engine's other locks.
@@ -46,6 +48,7 @@ type fetcherLinks struct {
 
 	beginReceive func() bool   // reports false if the gate is closed, or jobs are being requeued
 	endReceive   func([]*task) // registers the deliveries
+	pauseLane    func(Lane, time.Duration) bool
 	assignBulk   func(*task)
 	dispatch     func([]*task)
 	decide       func(*task, Decision)
@@ -76,7 +79,7 @@ func (f *fetcher) run(ctx context.Context, source Source) {
 			f.fail(err)
 			return
 		}
-		f.report(err)
+		f.report(cmp.Or(err, f.held.err()))
 		if err == nil {
 			failures = 0
 			continue
@@ -149,7 +152,7 @@ const undecodedWait = 5 * time.Second
 
 // receive makes one Receive call.
 func (f *fetcher) receive(ctx context.Context, source Source, room int) ([]*Delivery, error) {
-	if f.undecoded {
+	if f.undecoded || len(f.held) > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, undecodedWait)
 		defer cancel()

@@ -9,23 +9,34 @@ import (
 )
 
 // prepareAll decodes tasks, decides those that need no slot and returns the others. If one cannot be
-// decoded now, it requeues that task and all later ones, which keeps their order, and returns why.
+// decoded now, it requeues that task and the later ones of its lane, which keeps their order. If the source
+// cannot pause that lane, it requeues all later ones and returns why.
 func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*task, err error) {
 	runnable = tasks[:0]
 	growth := 0 // of the batch by decoding, which the budget could not foresee
-	for i, t := range tasks {
+	for len(tasks) > 0 {
+		t := tasks[0]
 		if growth > f.settings.MaxSize {
-			f.requeueUndecoded(tasks[i:])
+			f.requeueUndecoded(tasks)
 			break
 		}
 		job, isNew, err := f.settings.jobOf(ctx, t.delivery)
-		if errors.Is(err, ErrDecodeLater) {
-			f.requeueUndecoded(tasks[i:])
-			if ctx.Err() != nil { // an interrupt says nothing about the decoder
-				return runnable, nil
-			}
-			return runnable, err
+		isLater := errors.Is(err, ErrDecodeLater)
+		if isLater && ctx.Err() != nil { // An interrupt says nothing about the decoder.
+			f.requeueUndecoded(tasks)
+			break
 		}
+		if isLater {
+			others, isHeld := f.holdLaneOf(tasks, err)
+			if !isHeld {
+				f.requeueUndecoded(tasks)
+				return runnable, err
+			}
+			tasks = others
+			continue
+		}
+		tasks = tasks[1:]
+		delete(f.held, t.delivery.Lane)
 		t.job = job
 		if size := t.size(); size > len(t.delivery.Body) {
 			growth += size - len(t.delivery.Body)

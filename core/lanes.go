@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/notify"
 )
@@ -39,6 +40,7 @@ type lane struct {
 	total    atomic.Int64 // written under the control's mu
 	runnable atomic.Int64
 	paused   atomic.Bool // written under the control's mu
+	held     atomic.Bool // It stays paused although it has room.
 }
 
 // laneWaiter is notified when its lanes have nothing in flight.
@@ -83,6 +85,28 @@ func (c *laneControl) add(tasks []*task) {
 	if len(full) > 0 {
 		c.pauser.PauseLanes(full)
 	}
+}
+
+// pauseFor pauses a lane that has deliveries for a while. It reports false if the source cannot.
+func (c *laneControl) pauseFor(name Lane, d time.Duration) bool {
+	c.pausing.Lock()
+	defer c.pausing.Unlock()
+	c.mu.Lock()
+	pauser := c.pauser
+	l := c.lanes[name]
+	if pauser == nil || l == nil {
+		c.mu.Unlock()
+		return false
+	}
+	l.held.Store(true)
+	l.paused.Store(true)
+	c.mu.Unlock()
+	pauser.PauseLanes([]Lane{name})
+	time.AfterFunc(d, func() {
+		l.held.Store(false)
+		l.reportRoom()
+	})
+	return true
 }
 
 func (c *laneControl) laneLocked(name Lane) *lane {
@@ -200,7 +224,7 @@ func (l *lane) reportRoom() {
 // mayResume reports whether the lane is paused and has a quarter of both limits free.
 func (l *lane) mayResume() bool {
 	hasRoom := func(n, limit int64) bool { return n <= limit-max(limit/4, 1) }
-	return l.paused.Load() &&
+	return l.paused.Load() && !l.held.Load() &&
 		hasRoom(l.total.Load(), l.control.totalLimit.Load()) &&
 		hasRoom(l.runnable.Load(), l.control.runnableLimit.Load())
 }

@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
@@ -148,24 +146,10 @@ func payloadOf(body []byte) []byte {
 	if text, ok := rawjson.Trimmed(body); ok && isContainer(text) {
 		return text
 	}
-	payload := []byte{'{'}
-	if isText(body) {
-		payload = append(payload, `"value":`...)
-		payload = rawjson.AppendString(payload, string(body))
-		payload = append(payload, ',')
-	}
-	payload = append(payload, `"base64":"`...)
-	payload = base64.StdEncoding.AppendEncode(payload, body)
-	return append(payload, `"}`...)
+	return rawjson.Opaque(body)
 }
 
 func isContainer(text []byte) bool { return len(text) > 0 && (text[0] == '{' || text[0] == '[') }
-
-// isText reports whether body is UTF-8 without control characters other than white space.
-func isText(body []byte) bool {
-	isControl := func(c byte) bool { return c < ' ' && c != '\t' && c != '\n' && c != '\r' }
-	return utf8.Valid(body) && !slices.ContainsFunc(body, isControl)
-}
 
 // deriveID returns the ID of a message that has none. It is the same for a redelivery, and differs
 // between messages that differ in any way.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/rawjson"
@@ -96,13 +97,30 @@ func isEnvelope(body []byte) bool {
 func (p *Parser) originOf(d *Delivery) *Origin {
 	m := d.Origin()
 	m.Route = cmp.Or(m.Route, p.Queue)
+	m.Timestamp = plausibleTime(m.Timestamp)
 	return m
+}
+
+// plausibleTime corrects a time whose producer has put a smaller unit into a field for seconds.
+func plausibleTime(at time.Time) time.Time {
+	const year5000 = 95_617_584_000
+	count := at.Unix()
+	for perSecond := int64(1000); at.Unix() >= year5000; perSecond *= 1000 {
+		at = time.Unix(count/perSecond, count%perSecond*(int64(time.Second)/perSecond))
+	}
+	return at
 }
 
 // idOf returns the ID of a job whose message names none.
 func (p *Parser) idOf(d *Delivery) string {
 	if id := d.brokerID(); id != "" {
 		return id
+	}
+	isHistory := func(h Header) bool { return h.ByBroker }
+	if slices.ContainsFunc(d.Headers, isHistory) {
+		published := *d
+		published.Headers = slices.DeleteFunc(slices.Clone(d.Headers), isHistory)
+		d = &published
 	}
 	return d.Origin().deriveID(p.Queue)
 }
