@@ -11,6 +11,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/format/internal/content"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -46,4 +47,16 @@ type raw struct{}
 
 func (raw) Decode(_ context.Context, m *core.Origin) (*core.Job, error) {
 	return &core.Job{Payload: m.Payload()}, nil
+}
+
+// typed is raw for a body whose content type is known.
+type typed struct{ contentType source }
+
+func (t typed) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
+	contentType := textOf(t.contentType(m, &core.Job{}))
+	if contentType == "" || len(m.Body) == 0 {
+		return raw{}.Decode(ctx, m)
+	}
+	payload, err := content.Payload(ctx, m, contentType)
+	return &core.Job{Payload: payload}, err
 }

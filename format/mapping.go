@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
@@ -37,6 +38,11 @@ type Mapping struct {
 	Payload string
 	// Meta has the source of each meta member. A member whose source has no value is left out.
 	Meta map[string]string
+	// Retries is the source of the most retries that the producer allows: a number, or false for none.
+	Retries string
+	// ContentType is the source of a raw body's content type. If it has a value, only a type of JSON makes
+	// the body JSON, and a broken one cannot be decoded.
+	ContentType string
 }
 
 // Decoder returns a decoder that applies m to the jobs of inner, which is [Raw] if it is nil.
@@ -57,6 +63,11 @@ func (m Mapping) Decoder(inner core.Decoder, defaultType string) (core.Decoder, 
 	d.typ = parse("Type", m.Type)
 	d.id = parse("ID", m.ID)
 	d.payload = parse("Payload", m.Payload)
+	d.retries = parse("Retries", m.Retries)
+	d.contentType = parse("ContentType", m.ContentType)
+	if d.contentType != nil && d.inner != Raw() {
+		errs = append(errs, errors.New("mapping ContentType needs raw messages"))
+	}
 	for _, name := range slices.Sorted(maps.Keys(m.Meta)) {
 		field := fmt.Sprintf("Meta[%q]", name)
 		if err := CheckMetaName(name); err != nil {
@@ -92,11 +103,12 @@ func CheckMetaName(name string) error {
 
 // mapper is the decoder of a Mapping. A source that is not mapped is nil.
 type mapper struct {
-	inner            core.Decoder
-	typ, id, payload source
-	meta             []metaSource
-	mapping          Mapping // for messages
-	defaultType      string
+	inner                core.Decoder
+	typ, id, payload     source
+	retries, contentType source
+	meta                 []metaSource
+	mapping              Mapping // for messages
+	defaultType          string
 }
 
 type metaSource struct {
@@ -106,6 +118,9 @@ type metaSource struct {
 
 // encode returns a value as JSON. The engine ignores some members if they have another type.
 func (s metaSource) encode(value core.Field) []byte {
+	if s.name != "idempotencyKey" { // Stored keys must stay valid.
+		value = unquoted(value)
+	}
 	switch s.name {
 	case "partitionKey":
 		return rawjson.AppendString(nil, textOf(value))
@@ -125,13 +140,21 @@ var _ core.QueueSplitter = (*mapper)(nil)
 
 // Decode implements core.Decoder. Every source reads the job as the format has returned it.
 func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
-	job, err := decodeInflated(ctx, d.inner, m)
+	inner := d.inner
+	if d.contentType != nil {
+		inner = typed{contentType: d.contentType}
+	}
+	job, err := decodeInflated(ctx, inner, m)
 	if err != nil || job == nil {
 		return nil, err
 	}
-	jobType := cmp.Or(d.text(d.typ, m, job), job.Type, d.defaultType)
+	jobType := cmp.Or(d.typeOf(m, job), job.Type, d.defaultType)
 	if d.typ == nil {
 		jobType = cmp.Or(jobType, m.Route)
+	}
+	if m.Body == nil && job.Type == "" {
+		jobType = cmp.Or(jobType, typeTombstone)
+		job.Optional = true
 	}
 	if jobType == "" {
 		return nil, fmt.Errorf("the message has no %s, which mapping.type names", d.mapping.Type)
@@ -154,6 +177,7 @@ func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) 
 			return nil, err
 		}
 	}
+	job.MaxAttempts = cmp.Or(attemptsAfter(d.text(d.retries, m, job)), job.MaxAttempts)
 	if d.payload != nil {
 		value := d.payload(m, job)
 		if value.Value == nil && !value.JSON && m.Body != nil {
@@ -163,6 +187,31 @@ func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) 
 	}
 	job.Type, job.ID, job.Meta = jobType, cmp.Or(id, job.ID), meta
 	return job, nil
+}
+
+// typeTombstone is the type of a message with a null body, if nothing else gives it one.
+const typeTombstone = "tombstone"
+
+func (d *mapper) typeOf(m *core.Origin, job *core.Job) string {
+	if d.typ == nil {
+		return ""
+	}
+	return textOf(unquoted(d.typ(m, job)))
+}
+
+// attemptsAfter returns the limit of attempts for a number of retries, or 0 to leave it to the retry policy.
+func attemptsAfter(retries string) int {
+	if retries == "" {
+		return 0
+	}
+	if retries == "false" {
+		return 1
+	}
+	n, err := strconv.ParseUint(retries, 10, 30)
+	if err != nil {
+		return 0
+	}
+	return int(n) + 1
 }
 
 func (*mapper) text(read source, m *core.Origin, job *core.Job) string {

@@ -161,3 +161,11 @@ func textOf(value core.Field) string {
 	}
 	return string(value.Value)
 }
+
+// unquoted reads a header that holds a JSON string, as those of Kafka Connect's JSON converter do.
+func unquoted(value core.Field) core.Field {
+	if bytes.HasPrefix(value.Value, []byte(`"`)) && rawjson.Valid(value.Value) {
+		value.JSON = true
+	}
+	return value
+}

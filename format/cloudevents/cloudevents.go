@@ -6,6 +6,7 @@ package cloudevents
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/format/internal/content"
 	"github.com/goconsumer/consumer/internal/rawjson"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -33,8 +35,8 @@ type event struct {
 	payload    []byte // nil without data
 }
 
-func decode(_ context.Context, m *core.Origin) (*core.Job, error) {
-	e, err := read(m)
+func decode(ctx context.Context, m *core.Origin) (*core.Job, error) {
+	e, err := read(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +67,7 @@ func decode(_ context.Context, m *core.Origin) (*core.Job, error) {
 }
 
 // read tells the modes apart. Not every producer gives a structured event its content type.
-func read(m *core.Origin) (event, error) {
+func read(ctx context.Context, m *core.Origin) (event, error) {
 	contentType := contentTypeOf(m)
 	media := strings.ToLower(contentType)
 	attributes := headerAttributes(m.Headers)
@@ -78,7 +80,8 @@ func read(m *core.Origin) (event, error) {
 	if contentType != "" {
 		attributes = append(attributes, core.Field{Name: "datacontenttype", Value: []byte(contentType)})
 	}
-	return event{attributes: attributes, payload: payloadOf(m, contentType)}, nil
+	payload, err := payloadOf(ctx, m, contentType)
+	return event{attributes: attributes, payload: payload}, err
 }
 
 func contentTypeOf(m *core.Origin) string {
@@ -105,23 +108,20 @@ func headerAttributes(headers core.Fields) core.Fields {
 	return attributes
 }
 
-// payloadOf returns the data of binary mode as a payload.
-func payloadOf(data *core.Origin, contentType string) []byte {
+// payloadOf returns the data of binary mode as a payload. Without a content type, it is JSON if it can be.
+func payloadOf(ctx context.Context, data *core.Origin, contentType string) ([]byte, error) {
 	if len(data.Body) == 0 {
-		return nil
+		return nil, nil
 	}
-	if isJSON(contentType) && !bytes.HasPrefix(data.Body, []byte("{")) { // Payload checks an object
+	if contentType != "" {
+		return content.Payload(ctx, data, contentType)
+	}
+	if !bytes.HasPrefix(data.Body, []byte("{")) { // Payload checks an object.
 		if value, ok := rawjson.Trimmed(data.Body); ok {
-			return rawjson.Container(value)
+			return rawjson.Container(value), nil
 		}
 	}
-	return data.Payload()
-}
-
-// isJSON reports whether a content type means JSON, which is the default.
-func isJSON(contentType string) bool {
-	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
-	return media == "" || strings.HasSuffix(strings.TrimSpace(media), "json")
+	return data.Payload(), nil
 }
 
 func readStructured(body []byte) (event, error) {
@@ -143,18 +143,21 @@ func readStructured(body []byte) (event, error) {
 	}
 	e := event{attributes: core.FieldsOf(append(attributes, '}'))}
 	contentType := e.attributes.Text("datacontenttype")
+	// Nothing has converted the data inside the event.
+	unconverted := context.Background()
+	var err error
 	switch {
 	case !rawjson.IsNull(encoded):
-		decoded, err := base64.StdEncoding.DecodeString(rawjson.Text(encoded))
-		if err != nil || encoded[0] != '"' {
+		decoded, invalid := base64.StdEncoding.DecodeString(rawjson.Text(encoded))
+		if invalid != nil || encoded[0] != '"' {
 			return event{}, errors.New("the CloudEvent's data_base64 is not base64")
 		}
-		e.payload = payloadOf(&core.Origin{Body: decoded}, contentType)
+		e.payload, err = payloadOf(unconverted, &core.Origin{Body: decoded}, cmp.Or(contentType, "application/octet-stream"))
 	case rawjson.IsNull(data):
-	case data[0] == '"' && !isJSON(contentType):
-		e.payload = payloadOf(&core.Origin{Body: []byte(rawjson.Unquote(data))}, contentType)
+	case data[0] == '"' && contentType != "" && !content.IsJSON(contentType):
+		e.payload, err = payloadOf(unconverted, &core.Origin{Body: []byte(rawjson.Unquote(data))}, contentType)
 	default:
 		e.payload = rawjson.Container(data)
 	}
-	return e, nil
+	return e, err
 }

@@ -4,11 +4,15 @@
 // A job's type is TABLE.create, TABLE.update, TABLE.delete, TABLE.read for a snapshot, or
 // TABLE.truncate. Its payload is the event, with before, after, source and op, plus the member key.
 //
+// A row that ExtractNewRecordState has flattened is the payload itself, and so is an event of the outbox
+// router. Their key is in meta.key.
+//
 // Other records are optional jobs, which are skipped unless they have a handler: TABLE.tombstone,
 // debezium.heartbeat, debezium.transaction, debezium.schema_change and debezium.message.
 package debezium
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -43,8 +47,8 @@ func decode(_ context.Context, m *core.Origin) (*core.Job, error) {
 	if event == nil {
 		event = []byte(`{"before":null,"after":null}`)
 		job.Type, job.Optional = tableOfTopic(m.Route)+".tombstone", true
-	} else if err := classify(job, event, m.Route); err != nil {
-		return nil, err
+	} else if !classify(job, event, m.Route) {
+		return unwrapped(m, key, event)
 	}
 	job.Payload = slices.Concat([]byte(`{"key":`), key, []byte(","), event[1:])
 	return job, nil
@@ -62,7 +66,9 @@ func readKey(key string) ([]byte, error) {
 	return withoutSchema(value)
 }
 
-// readEvent returns the event as a JSON object, or nil for a tombstone.
+var errNoEvent = errors.New("not a Debezium event: the body is not a JSON object")
+
+// readEvent returns the value without its schema, or nil for a tombstone.
 func readEvent(body []byte) ([]byte, error) {
 	if len(body) == 0 {
 		return nil, nil
@@ -77,14 +83,15 @@ func readEvent(body []byte) ([]byte, error) {
 		return nil, fmt.Errorf("read the change event: %w", err)
 	case rawjson.IsNull(event):
 		return nil, nil
-	case event[0] != '{':
-		return nil, errors.New("not a Debezium event: the body is not a JSON object")
 	}
 	return event, nil
 }
 
-// classify sets the job's type.
-func classify(job *core.Job, event []byte, topic string) error {
+// classify sets the job's type, or reports false if the value is not in the form of Debezium's events.
+func classify(job *core.Job, event []byte, topic string) bool {
+	if event[0] != '{' {
+		return false
+	}
 	var op, source []byte
 	var names []string
 	for name, value := range rawjson.Members(event) {
@@ -97,17 +104,17 @@ func classify(job *core.Job, event []byte, topic string) error {
 		names = append(names, name)
 	}
 	operation := operationOf(rawjson.Text(op))
-	if operation != "" && source != nil {
+	if operation != "" && bytes.HasPrefix(source, []byte("{")) { // A flattened row may have such columns.
 		table := cmp.Or(rawjson.Text(rawjson.At(source, "table")), rawjson.Text(rawjson.At(source, "collection")), tableOfTopic(topic))
 		job.Type = table + "." + operation
-		return nil
+		return true
 	}
 	kind := kindOf(rawjson.Text(op), names)
 	if kind == "" {
-		return errors.New("not a Debezium event: it has no op and source; read flattened events with format: raw")
+		return false
 	}
 	job.Type, job.Optional = "debezium."+kind, true
-	return nil
+	return true
 }
 
 func operationOf(op string) string {

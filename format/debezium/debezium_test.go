@@ -95,9 +95,6 @@ func TestOtherMessagesAreErrors(t *testing.T) {
 	for want, d := range map[string]core.Delivery{
 		"need a schema_registry": record("", "\x00\x00\x00\x00\x01"),
 		"not a JSON object":      record("", "[]"),
-		"format: raw":            record("", `{"id":7,"op":"c"}`),
-		"no op and source":       record("", `{"ts_ms":1,"id":7}`),
-		"has no op":              record("", `{"schema":"public","payload":{"op":"c","source":{}},"id":7}`),
 		"too many digits":        row(fixed(1<<20), `"AQ=="`),
 		"has no scale":           row(fixed("x"), `"AQ=="`),
 		"decimal is not base64":  row(variable, `{"scale":1}`),

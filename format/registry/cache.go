@@ -28,8 +28,9 @@ const (
 
 // cache holds compiled schemas. They never expire, because the schema of an id does not change.
 type cache struct {
-	client  *client
-	schemas atomic.Pointer[map[schemaID]*schema] // replaced, never modified; writers hold mu
+	client    *client
+	useLatest bool
+	schemas   atomic.Pointer[map[schemaID]*schema] // replaced, never modified; writers hold mu
 
 	mu      sync.Mutex
 	fetches map[schemaID]*fetch
@@ -134,6 +135,12 @@ func (c *cache) run(id schemaID, f *fetch) {
 	source, err := c.client.fetchSource(ctx, id)
 	if err == nil {
 		s, err = compile(context.WithoutCancel(ctx), id, source)
+	}
+	if err == nil && c.useLatest && !id.isKey {
+		err = c.client.withLatest(ctx, id, source, s)
+	}
+	if err != nil {
+		s = nil
 	}
 
 	c.mu.Lock()

@@ -5,15 +5,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -32,35 +34,27 @@ var (
 
 // client reads the registry's REST API.
 type client struct {
-	address       string // the base URL, without credentials
-	authorization string
-	http          *http.Client
+	servers []server
+	// current is the index of the server that has answered last.
+	current atomic.Int64
+	// address names the servers in messages.
+	address   string
+	header    http.Header
+	tokenFile string
+	http      *http.Client
 }
 
-// optionProblem is an invalid option. text continues a sentence that starts with the option's YAML key,
-// and never quotes the value.
-type optionProblem struct{ key, text string }
-
 func newClient(options Options) (*client, *optionProblem) {
-	base, err := url.Parse(options.URL)
-	switch {
-	case options.URL == "":
-		return nil, &optionProblem{"url", "is required"}
-	case err != nil || base.Scheme != "http" && base.Scheme != "https" || base.Hostname() == "":
-		return nil, &optionProblem{"url", "must be an http:// or https:// URL with a host"}
-	case strings.ContainsAny(options.URL, "?#") || strings.Contains(base.Path, "@"): // may be the rest of a password
-		return nil, &optionProblem{"url", "must have no query or fragment; percent-encode special characters in a password"}
-	case options.TLS != nil && base.Scheme == "http":
-		return nil, &optionProblem{"tls", "needs an https:// URL"}
-	}
-	authorization, problem := authorizationOf(options, base.User)
+	servers, problem := serversOf(options)
 	if problem != nil {
 		return nil, problem
 	}
-	base.User = nil
+	addresses := make([]string, len(servers))
+	for i, s := range servers {
+		addresses[i] = s.address
+	}
 	return &client{
-		address:       strings.TrimRight(base.String(), "/"),
-		authorization: authorization,
+		servers: servers, address: strings.Join(addresses, ", "), header: options.Header.Clone(), tokenFile: options.TokenFile,
 		http: &http.Client{
 			// Requests are rare, and an idle connection would outlive a process that a reload replaces.
 			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: options.TLS.Clone(), DisableKeepAlives: true},
@@ -70,31 +64,14 @@ func newClient(options Options) (*client, *optionProblem) {
 	}, nil
 }
 
-func authorizationOf(options Options, inURL *url.Userinfo) (string, *optionProblem) {
-	urlPassword, _ := inURL.Password()
-	username, password := cmp.Or(options.Username, inURL.Username()), cmp.Or(options.Password, urlPassword)
-	token := strings.TrimSpace(options.Token)
-	switch {
-	case token != "" && username+password != "":
-		return "", &optionProblem{"token", "excludes a username and password"}
-	case strings.ContainsFunc(token, unicode.IsControl):
-		return "", &optionProblem{"token", "must be one line of text"}
-	case token != "":
-		return "Bearer " + token, nil
-	case username != "":
-		return "Basic " + base64.StdEncoding.EncodeToString([]byte(username+":"+password)), nil
-	case password != "":
-		return "", &optionProblem{"password", "needs a username"}
-	}
-	return "", nil
-}
-
 // document is the registry's reply: a schema or an error.
 type document struct {
 	Text       string      `json:"schema"`
 	Type       string      `json:"schemaType"` // "" = AVRO
 	References []reference `json:"references"`
 	ErrorCode  int         `json:"error_code"`
+	// Subject starts with ":.CONTEXT:" outside the default context. Older registries leave it out for an id.
+	Subject string `json:"subject"`
 }
 
 type reference struct {
@@ -105,8 +82,21 @@ type reference struct {
 
 // get fetches one schema. Its error is errNotFound, errTooLarge or an [*outage]. It never holds text of
 // the reply, which might repeat the credentials.
-func (c *client) get(ctx context.Context, path string) (document, error) {
-	response, body, err := c.read(ctx, path)
+func (c *client) get(ctx context.Context, path string) (found document, err error) {
+	first := int(c.current.Load())
+	for try := range len(c.servers) {
+		i := (first + try) % len(c.servers)
+		found, err = c.getFrom(ctx, c.servers[i], path)
+		if !isOutage(err) {
+			c.current.Store(int64(i))
+			break
+		}
+	}
+	return found, err
+}
+
+func (c *client) getFrom(ctx context.Context, from server, path string) (document, error) {
+	response, body, err := c.read(ctx, from, path)
 	if err != nil {
 		return document{}, c.unreachable(err)
 	}
@@ -129,16 +119,18 @@ func (c *client) get(ctx context.Context, path string) (document, error) {
 // meansNotFound recognizes the codes for an unknown subject, version and schema, and an invalid version.
 func meansNotFound(code int) bool { return 40401 <= code && code <= 40403 || code == 42202 }
 
-func (c *client) read(ctx context.Context, path string) (*http.Response, []byte, error) {
+func (c *client) read(ctx context.Context, from server, path string) (*http.Response, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.address+path, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, from.address+path, nil)
 	if err != nil {
 		return nil, nil, err
 	}
 	request.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
-	if c.authorization != "" {
-		request.Header.Set("Authorization", c.authorization)
+	maps.Copy(request.Header, c.header)
+	authorization := cmp.Or(c.currentToken(), from.authorization)
+	if authorization != "" {
+		request.Header.Set("Authorization", authorization)
 	}
 	response, err := c.http.Do(request)
 	if err != nil {
@@ -147,6 +139,19 @@ func (c *client) read(ctx context.Context, path string) (*http.Response, []byte,
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxSourceBytes+1))
 	return response, body, err
+}
+
+// currentToken returns "" if there is no token file, or if it is being replaced.
+func (c *client) currentToken() string {
+	if c.tokenFile == "" {
+		return ""
+	}
+	text, err := os.ReadFile(c.tokenFile)
+	token := strings.TrimSpace(string(text))
+	if err != nil || token == "" || strings.ContainsFunc(token, unicode.IsControl) {
+		return ""
+	}
+	return "Bearer " + token
 }
 
 // outage says why the registry is unavailable. It wraps [core.ErrDecodeLater].

@@ -22,6 +22,8 @@ func (p *process) Value(key string) any { return p.values[key] }
 
 func (p *process) TLS(key string) *tls.Config { return transport.Get[*tls.Config](p, key) }
 
+func (p *process) File(key string) string { return transport.Get[string](p, key+" file") }
+
 func (p *process) Errorf(key, format string, args ...any) {
 	p.errors = append(p.errors, key+" "+fmt.Sprintf(format, args...))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
+	"github.com/goconsumer/consumer/format/internal/content"
 	"github.com/goconsumer/consumer/internal/rawjson"
 )
 
@@ -38,7 +39,6 @@ func (d *decoder) Decode(ctx context.Context, m *core.Origin) (*core.Job, error)
 	return job, err
 }
 
-// decodeBody returns a JSON object or array, or the zero value for a null body.
 // Check implements format.Checker. It asks for an id that is unlikely to exist, which needs no more
 // permission than decoding does.
 func (d *decoder) Check(ctx context.Context) (service string, err error) {
@@ -50,15 +50,19 @@ func (d *decoder) Check(ctx context.Context) (service string, err error) {
 	return "the schema registry", err
 }
 
+// decodeBody returns a JSON object or array, or the zero value for a null body.
 func (d *decoder) decodeBody(ctx context.Context, m *core.Origin) (value, error) {
 	if m.Body == nil {
 		return value{}, nil
 	}
-	f, err := readFrame(m.Body, m.Headers, valueHeader)
+	f, err := readFrame(m, m.Body, valueHeader)
 	if err != nil {
 		return value{}, err
 	}
 	body, err := d.schemas.convert(ctx, f)
+	if isOutage(err) && f.id.topic != "" {
+		return value{}, fmt.Errorf("schema %s: %w", f.id, err)
+	}
 	if err != nil {
 		return value{}, err
 	}
@@ -76,12 +80,16 @@ func (d *decoder) callInner(ctx context.Context, m *core.Origin, body, key []byt
 	if key != nil {
 		converted.Key = string(key)
 	}
-	job, err := d.inner.Decode(ctx, &converted)
+	job, err := d.inner.Decode(content.Converted(ctx), &converted)
 	m.Headers, m.Properties = converted.Headers, converted.Properties // inner may add some
 	return job, err
 }
 
 func setSchema(meta *core.Meta, body value, bodySize int) error {
+	if body.unions != nil {
+		text := fmt.Appendf(nil, `{"id":%s,"name":%s,"unions":%s}`, body.schema.idJSON, rawjson.AppendString(nil, body.name), body.unions)
+		return meta.Set("schema", json.RawMessage(text))
+	}
 	described, err := body.schema.metaOf(body.name)
 	switch {
 	case err != nil:

@@ -23,11 +23,26 @@ const (
 	guidPrefixSize = 17
 )
 
-// schemaID is a number or a GUID.
+// schemaID is a number or a GUID. A number is unique only within a context of the registry, which finds
+// the context by the subject.
 type schemaID struct {
 	number uint32
 	guid   [16]byte
 	isGUID bool
+	// topic is empty for a message that is not from Kafka.
+	topic string
+	isKey bool
+}
+
+// subject returns the name that Confluent's serializers use by default, or "".
+func (id schemaID) subject() string {
+	switch {
+	case id.topic == "":
+		return ""
+	case id.isKey:
+		return id.topic + "-key"
+	}
+	return id.topic + "-value"
 }
 
 func (id schemaID) String() string {
@@ -47,8 +62,17 @@ type frame struct {
 
 var errNoPrefix = errors.New("the body has no schema id: its first byte is not 0, and there is no " + valueHeader + " header")
 
-// readFrame splits data. header is the name of the header that may hold its prefix.
-func readFrame(data []byte, headers core.Fields, header string) (frame, error) {
+// readFrame splits the body or key of m. header is the name of the header that may hold its prefix.
+func readFrame(m *core.Origin, data []byte, header string) (frame, error) {
+	f, err := splitFrame(data, m.Headers, header)
+	f.id.isKey = header == keyHeader
+	if _, isRecord := m.Properties.Find("offset"); isRecord {
+		f.id.topic = m.Route
+	}
+	return f, err
+}
+
+func splitFrame(data []byte, headers core.Fields, header string) (frame, error) {
 	if field, ok := headers.Find(header); ok {
 		return readHeader(field, data)
 	}

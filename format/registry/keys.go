@@ -48,7 +48,7 @@ func (k *keyDecoder) decode(ctx context.Context, m *core.Origin) ([]byte, error)
 	if !hasHeader && (m.Key[0] != 0 || len(m.Key) < idPrefixSize) {
 		return nil, nil
 	}
-	f, err := readFrame([]byte(m.Key), m.Headers, keyHeader)
+	f, err := readFrame(m, []byte(m.Key), keyHeader)
 	if err != nil {
 		return nil, err
 	}

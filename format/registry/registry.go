@@ -12,6 +12,7 @@ package registry
 import (
 	"crypto/tls"
 	"fmt"
+	"net/http"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
@@ -20,12 +21,18 @@ import (
 // Options say how to reach a registry.
 type Options struct {
 	// URL is the base of the REST API, to which /schemas/ids/1 can be appended. It may hold a username
-	// and password.
+	// and password. Several URLs between commas are tried in turn.
 	URL string
 	// Username and Password are for basic authentication. Each replaces its part of the URL.
 	Username, Password string
 	// Token is a bearer token. It excludes basic authentication.
 	Token string
+	// TokenFile holds such a token, and is read for each request. Token applies while it cannot be read.
+	TokenFile string
+	// Header has further headers for each request.
+	Header http.Header
+	// UseLatest reads each body with the latest schema of its topic, which adds the defaults of newer fields.
+	UseLatest bool
 	// TLS configures an https:// URL. Nil trusts the system's certificate authorities.
 	TLS *tls.Config
 	// RawKeys leaves all keys as they are. Set it for binary keys, which can pass for encoded ones.
@@ -54,6 +61,7 @@ func open(options Options) (*Registry, *optionProblem) {
 		return nil, problem
 	}
 	r := &Registry{schemas: newCache(client)}
+	r.schemas.useLatest = options.UseLatest
 	if !options.RawKeys {
 		r.keys = &keyDecoder{schemas: r.schemas}
 	}

@@ -23,6 +23,10 @@ type schema struct {
 	proto  *protofile.File
 	title  string   // of a JSON Schema
 	metas  sync.Map // of type name to *core.Meta
+
+	// reader is the latest schema of the subject, or nil. resolver is set with it for Avro.
+	reader   *schema
+	resolver *avrojson.Resolver
 }
 
 // value is a converted body or key.
@@ -31,6 +35,8 @@ type value struct {
 	schema       *schema
 	name         string // of its type
 	protobufSize int    // of the message without its prefix
+	// unions is a JSON object with the types in Avro unions, or nil.
+	unions []byte
 }
 
 func compile(ctx context.Context, id schemaID, source *source) (s *schema, err error) {
@@ -48,11 +54,7 @@ func compile(ctx context.Context, id schemaID, source *source) (s *schema, err e
 	}
 	switch source.Type {
 	case "", "AVRO":
-		var references []string
-		for _, imported := range source.imports {
-			references = append(references, imported.text)
-		}
-		s.avro, err = avrojson.Compile(source.Text, references)
+		s.avro, err = avrojson.Compile(source.Text, source.avro().References)
 	case "PROTOBUF":
 		imports := map[string]string{}
 		for _, imported := range source.imports {
@@ -84,7 +86,7 @@ func titleOf(jsonSchema string) string {
 func (s *schema) convert(f frame) (v value, err error) {
 	switch {
 	case s.avro != nil:
-		v.json, v.name, err = s.avro.Convert(f.data)
+		v, err = s.convertAvro(f.data)
 	case s.proto != nil:
 		v, err = s.convertProtobuf(f)
 	default:
@@ -96,6 +98,18 @@ func (s *schema) convert(f frame) (v value, err error) {
 	}
 	v.schema = s
 	return v, nil
+}
+
+func (s *schema) convertAvro(data []byte) (value, error) {
+	converted, err := s.avro.Convert(data)
+	if err != nil || s.resolver == nil || s.avro.IsBytes() {
+		return value{json: converted.JSON, name: converted.Name, unions: converted.Unions}, err
+	}
+	data, err = s.resolver.Resolve(data)
+	if err != nil {
+		return value{}, err
+	}
+	return s.reader.convertAvro(data)
 }
 
 func (s *schema) convertProtobuf(f frame) (value, error) {
@@ -110,7 +124,15 @@ func (s *schema) convertProtobuf(f frame) (value, error) {
 	if f.inHeader {
 		data = f.data
 	}
-	text, err := s.proto.Convert(message, data)
+	file := s.proto
+	if s.reader != nil {
+		file = s.reader.proto
+		message, err = file.Named(message.FullName())
+	}
+	if err != nil {
+		return value{}, err
+	}
+	text, err := file.Convert(message, data)
 	return value{json: text, name: string(message.FullName()), protobufSize: len(data)}, err
 }
 

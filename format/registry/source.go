@@ -6,7 +6,11 @@ import (
 	"fmt"
 	"math"
 	"net/url"
+	"regexp"
 	"slices"
+	"strings"
+
+	"github.com/goconsumer/consumer/format/registry/internal/avrojson"
 )
 
 // Limits on one schema together with its references.
@@ -45,7 +49,7 @@ func (c *client) fetchSource(ctx context.Context, id schemaID) (*source, error) 
 	if s.Type == "JSON" { // only its title is read
 		return s, nil
 	}
-	err = c.addImports(ctx, s, root.References, nil)
+	err = c.addImports(ctx, s, root, nil)
 	if err != nil && !isOutage(err) {
 		return nil, unusable(id, err.Error())
 	}
@@ -59,7 +63,15 @@ func (c *client) getByID(ctx context.Context, id schemaID) (document, error) {
 	case id.number > math.MaxInt32: // a registry would answer as it does for a wrong path
 		return document{}, errNotFound
 	}
-	return c.get(ctx, "/schemas/ids/"+id.String())
+	path := "/schemas/ids/" + id.String()
+	if id.topic == "" {
+		return c.get(ctx, path)
+	}
+	found, err := c.get(ctx, path+"?subject="+url.QueryEscape(id.subject()))
+	if errors.Is(err, errNotFound) { // Some registries take the subject as a filter, and a producer may use another.
+		return c.get(ctx, path)
+	}
+	return found, err
 }
 
 // getByGUID tells a wrong base path from a registry that has no GUIDs. Waiting does not help with the latter.
@@ -77,8 +89,9 @@ func (c *client) getByGUID(ctx context.Context, id schemaID) (document, error) {
 }
 
 // addImports fetches references depth first. path holds the schemas that lead to them.
-func (c *client) addImports(ctx context.Context, s *source, references []reference, path []*imported) error {
-	for _, r := range references {
+func (c *client) addImports(ctx context.Context, s *source, parent document, path []*imported) error {
+	for _, r := range parent.References {
+		r.Subject = inContextOf(parent.Subject, r.Subject)
 		matches := func(i *imported) bool { return i.subject == r.Subject && i.version == r.Version }
 		known := slices.IndexFunc(s.imports, matches)
 		switch {
@@ -105,10 +118,29 @@ func (c *client) addImports(ctx context.Context, s *source, references []referen
 			return errTooLarge
 		}
 		next := &imported{subject: r.Subject, version: r.Version, names: []string{r.Name}, text: found.Text}
-		if err := c.addImports(ctx, s, found.References, append(path, next)); err != nil {
+		found.Subject = r.Subject
+		if err := c.addImports(ctx, s, found, append(path, next)); err != nil {
 			return err
 		}
 		s.imports = append(s.imports, next)
 	}
 	return nil
+}
+
+// inContextOf puts a subject that names no context into that of the schema which refers to it.
+func inContextOf(parent, subject string) string {
+	if strings.HasPrefix(subject, ":.") {
+		return subject
+	}
+	return contextPrefix.FindString(parent) + subject
+}
+
+var contextPrefix = regexp.MustCompile(`^:\.[^:]*:`)
+
+func (s *source) avro() avrojson.Source {
+	references := make([]string, len(s.imports))
+	for i, imported := range s.imports {
+		references[i] = imported.text
+	}
+	return avrojson.Source{Text: s.Text, References: references}
 }

@@ -53,6 +53,8 @@ func formatKeys(opts Options) []schema.Key {
 			{Name: "id", Type: source, Doc: "Source of the job id. The default is the format's own, or derived from the message."},
 			{Name: "payload", Type: source, Doc: "Source of the payload. The default is the whole body."},
 			{Name: "meta", Each: &schema.Key{Name: "meta member", Type: source, NameType: schema.Checked(format.CheckMetaName)}, Doc: "Source of each meta member."},
+			{Name: "retries", Type: source, Doc: "Source of the most retries that the producer allows: a number, or false for none."},
+			{Name: "content_type", Type: source, Doc: "Source of a raw body's content type, which then decides whether it is JSON."},
 		}},
 	}, keys...)
 }
@@ -125,6 +127,9 @@ func (l *loader) loadFormat(p *Process) {
 	if s.at(registryKey).exists() && !slices.Contains(used, registryKey) {
 		view.Unsupportedf(registryKey, "%s", linkHint)
 	}
+	if s.at("mapping.content_type").exists() && decoder != format.Raw() {
+		s.errorf("mapping.content_type", "is only for format: raw without a schema_registry")
+	}
 	p.Decoder, _ = mappingOf(s.at("mapping")).Decoder(decoder, p.DefaultJobType) // the reader has checked its fields
 	checkLimitKey(s, "rate_limit.by")
 	checkLimitKey(s, "concurrency_limit.by")
@@ -180,6 +185,8 @@ func keyNames(keys []schema.Key) []string {
 
 func mappingOf(s section) format.Mapping {
 	m := format.Mapping{Type: get[string](s, "type"), ID: get[string](s, "id"), Payload: get[string](s, "payload"), Meta: map[string]string{}}
+	m.Retries = get[string](s, "retries")
+	m.ContentType = get[string](s, "content_type")
 	for _, member := range s.at("meta").children() {
 		m.Meta[member.name] = get[string](member, "")
 	}

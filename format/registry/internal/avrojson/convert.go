@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/internal/decimal"
@@ -22,10 +23,24 @@ var (
 	errIndex     = errors.New("an enum symbol or union branch is not in the schema")
 )
 
-// Convert returns data as JSON, and the full name of its type, which is "" for a type without one.
-// Errors do not quote the data.
-func (s *Schema) Convert(data []byte) (json []byte, name string, err error) {
-	c := converter{in: data, out: make([]byte, 0, s.keyBytes+len(data)*3/2+64), limit: plain.Limit(len(data))}
+// Value is converted data.
+type Value struct {
+	JSON []byte
+	// Name is the full name of its type, or "" for a type without one.
+	Name string
+	// Unions is a JSON object with the type at each path that may have several named types, or nil.
+	Unions []byte
+}
+
+// IsBytes reports whether the whole schema is the type bytes. Confluent's serializers write that without a length.
+func (s *Schema) IsBytes() bool { return s.root.kind == kindBytes && !s.root.isFixed }
+
+// Convert returns data as JSON. Errors do not quote the data.
+func (s *Schema) Convert(data []byte) (Value, error) {
+	if s.IsBytes() {
+		return Value{JSON: plain.AppendBytes(nil, data)}, nil
+	}
+	c := converter{in: data, out: make([]byte, 0, s.keyBytes+len(data)*3/2+64), limit: plain.Limit(len(data)), tracksPath: s.hasAmbiguousUnion}
 	root := s.root
 	if root.kind == kindUnion { // a topic with several record types
 		root = c.branch(root)
@@ -35,9 +50,12 @@ func (s *Schema) Convert(data []byte) (json []byte, name string, err error) {
 		c.fail(errTrailing)
 	}
 	if c.err != nil {
-		return nil, "", c.err
+		return Value{}, c.err
 	}
-	return c.out, root.name, nil
+	if c.unions != nil {
+		c.unions = append(c.unions, '}')
+	}
+	return Value{JSON: c.out, Name: root.name, Unions: c.unions}, nil
 }
 
 // converter holds one conversion. After the first error, reads return zero values and loops end.
@@ -46,6 +64,11 @@ type converter struct {
 	out   []byte
 	limit int // every value writes a byte, so this also bounds the time for values that read none
 	err   error
+
+	// These are for unions.go.
+	tracksPath bool
+	path       []pathStep
+	unions     []byte
 }
 
 func (c *converter) fail(err error) {
@@ -59,7 +82,11 @@ func (c *converter) fail(err error) {
 func (c *converter) value(n *node, depth int) {
 	switch n.kind {
 	case kindUnion:
-		c.value(c.branch(n), depth)
+		branch := c.branch(n)
+		if n.isAmbiguous {
+			c.noteBranch(branch)
+		}
+		c.value(branch, depth)
 	case kindRecord, kindArray, kindMap:
 		c.container(n, depth+1)
 	default:
@@ -94,7 +121,11 @@ func (c *converter) record(n *node, depth int) {
 			c.out = append(c.out, ',')
 		}
 		c.out = append(c.out, n.labels[i]...)
-		c.value(n.children[i], depth)
+		if c.tracksPath {
+			c.child(n.children[i], depth, pathStep{quoted: strings.TrimSuffix(n.labels[i], ":")})
+		} else {
+			c.value(n.children[i], depth)
+		}
 	}
 	c.out = append(c.out, '}')
 }
@@ -102,15 +133,25 @@ func (c *converter) record(n *node, depth int) {
 // items converts the blocks of an array or map. Nothing is allocated for a block's count.
 func (c *converter) items(n *node, depth int) {
 	start := len(c.out)
+	var step pathStep
 	for left := c.blockCount(); left > 0 && c.err == nil; {
 		if len(c.out) > start {
 			c.out = append(c.out, ',')
 		}
 		if n.kind == kindMap {
+			keyAt := len(c.out)
 			c.text()
+			if c.tracksPath {
+				step.quoted = string(c.out[keyAt:])
+			}
 			c.out = append(c.out, ':')
 		}
-		c.value(n.children[0], depth)
+		if c.tracksPath {
+			c.child(n.children[0], depth, step)
+		} else {
+			c.value(n.children[0], depth)
+		}
+		step.index++
 		left--
 		if left == 0 {
 			left = c.blockCount()

@@ -100,7 +100,8 @@ func TestJSONFormOfEachType(t *testing.T) {
 			t.Errorf("%s: %v", c.schema, err)
 			continue
 		}
-		got, _, err := s.Convert([]byte(c.data))
+		converted, err := s.Convert([]byte(c.data))
+		got := converted.JSON
 		if err != nil || string(got) != c.want {
 			t.Errorf("%s: got %s, %v, want %s", c.schema, got, err, c.want)
 		}
@@ -120,8 +121,8 @@ func TestBadDataIsRefused(t *testing.T) {
 		{`"int"`, long(1 << 31), errInteger},
 		{`"long"`, strings.Repeat("\xff", 11), errInteger},
 		{`"boolean"`, "\x02", errBoolean},
-		{`"bytes"`, long(-1), errLength},
-		{`"bytes"`, long(math.MaxInt64), errTruncated},
+		{`"string"`, long(-1), errLength},
+		{`"string"`, long(math.MaxInt64), errTruncated},
 		{colors, long(2), errIndex},
 		{`["null","int"]`, long(-1), errIndex},
 		{`{"type":"array","items":"int"}`, long(math.MaxInt64), errTruncated},
@@ -134,7 +135,7 @@ func TestBadDataIsRefused(t *testing.T) {
 		{linkedList, strings.Repeat(long(1), core.MaxNesting-1) + long(0), nil},
 		{variableDecimal, long(math.MaxInt32) + sized("\x01"), decimal.ErrTooLong},
 	} {
-		_, _, err := mustCompile(t, c.schema).Convert([]byte(c.data))
+		_, err := mustCompile(t, c.schema).Convert([]byte(c.data))
 		if !errors.Is(err, c.want) {
 			t.Errorf("case %d: got %v, want %v", i, err, c.want)
 		}
@@ -207,18 +208,22 @@ func TestRandomValuesOfAnotherEncoderKeepTheirValue(t *testing.T) {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		s := mustCompile(t, text)
-		got, _, err := s.Convert(data)
+		if s.IsBytes() { // That encoder writes a length, which Confluent's do not.
+			continue
+		}
+		converted, err := s.Convert(data)
+		got := converted.JSON
 		want, _ := json.Marshal(value)
 		if err != nil || !reflect.DeepEqual(parseJSON(t, got), parseJSON(t, want)) {
 			t.Fatalf("seed %d: got %s, %v, want %s", seed, got, err, want)
 		}
 		for size := range len(data) {
-			_, _, err = s.Convert(data[:size])
+			_, err = s.Convert(data[:size])
 			if !errors.Is(err, errTruncated) {
 				t.Fatalf("seed %d, cut to %d bytes: got %v", seed, size, err)
 			}
 		}
-		_, _, err = s.Convert(append(data, 0))
+		_, err = s.Convert(append(data, 0))
 		if !errors.Is(err, errTrailing) {
 			t.Fatalf("seed %d, with another byte: got %v", seed, err)
 		}
@@ -234,7 +239,8 @@ func FuzzConvert(f *testing.F) {
 		if err != nil {
 			return
 		}
-		got, _, err := s.Convert(data)
+		converted, err := s.Convert(data)
+		got := converted.JSON
 		if err == nil && (!rawjson.Valid(got) || len(got) > plain.Limit(len(data)) || rawjson.DeeperThan(got, core.MaxNesting)) {
 			t.Fatalf("got %.200s", got)
 		}

@@ -18,8 +18,9 @@ import (
 
 // Schema is a compiled schema. It is safe for concurrent use.
 type Schema struct {
-	root     *node
-	keyBytes int // of all field names, to size the output
+	root              *node
+	keyBytes          int // of all field names, to size the output
+	hasAmbiguousUnion bool
 }
 
 type kind uint8
@@ -61,6 +62,8 @@ type node struct {
 	size     int
 	scale    int
 	time     timeFormat
+	// isAmbiguous marks a union with several named types.
+	isAmbiguous bool
 }
 
 // Compile parses a schema. references are the schemas whose named types it uses, each after its own
@@ -76,7 +79,7 @@ func Compile(text string, references []string) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Schema{root: root, keyBytes: min(c.keyBytes, 4096)}, nil
+	return &Schema{root: root, keyBytes: min(c.keyBytes, 4096), hasAmbiguousUnion: c.hasAmbiguousUnion}, nil
 }
 
 type compiler struct {
@@ -84,6 +87,8 @@ type compiler struct {
 	named    map[string]*node
 	keyBytes int
 	err      error
+
+	hasAmbiguousUnion bool
 }
 
 func (c *compiler) parse(text string) (*node, error) {
@@ -147,6 +152,8 @@ func (c *compiler) compile(s *avro.SchemaNode, namespace string) *node {
 		for i := range s.Branches {
 			n.children = append(n.children, c.compile(&s.Branches[i], namespace))
 		}
+		n.isAmbiguous = isAmbiguous(n)
+		c.hasAmbiguousUnion = c.hasAmbiguousUnion || n.isAmbiguous
 		return n
 	case s.Name != "" && (s.Type == "record" || s.Type == "error" || s.Type == "enum" || s.Type == "fixed"):
 		return c.define(s)

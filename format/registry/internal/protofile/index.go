@@ -3,6 +3,7 @@ package protofile
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -38,4 +39,14 @@ func (f *File) Find(data []byte) (message protoreflect.MessageDescriptor, rest [
 		candidates = message.Messages()
 	}
 	return message, rest, nil
+}
+
+// Named returns a message type of the file or of its imports.
+func (f *File) Named(name protoreflect.FullName) (protoreflect.MessageDescriptor, error) {
+	found, _ := f.files.FindDescriptorByName(name)
+	message, ok := found.(protoreflect.MessageDescriptor)
+	if !ok {
+		return nil, fmt.Errorf("the latest schema has no message %s", name)
+	}
+	return message, nil
 }

@@ -16,6 +16,7 @@ type Schema struct {
 	Text       string      `json:"schema"`
 	Type       string      `json:"schemaType,omitempty"`
 	References []Reference `json:"references,omitempty"`
+	Subject    string      `json:"subject,omitempty"`
 }
 
 // Reference names a subject's version.
@@ -34,6 +35,16 @@ type Registry struct {
 
 // Add serves a schema under an id.
 func (r *Registry) Add(id int, s Schema) { r.schemas.Store(fmt.Sprintf("/schemas/ids/%d", id), s) }
+
+// AddInContext serves a schema under an id for one subject, as a registry with several contexts does.
+func (r *Registry) AddInContext(id int, subject string, s Schema) {
+	r.schemas.Store(fmt.Sprintf("/schemas/ids/%d?%s", id, subject), s)
+}
+
+// AddLatest serves a schema as the latest version of a subject.
+func (r *Registry) AddLatest(subject string, s Schema) {
+	r.schemas.Store("/subjects/"+subject+"/versions/latest", s)
+}
 
 // AddGUID serves a schema under a GUID.
 func (r *Registry) AddGUID(guid string, s Schema) { r.schemas.Store("/schemas/guids/"+guid, s) }
@@ -61,9 +72,11 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 // Answer answers as a working registry does.
 func (r *Registry) Answer(w http.ResponseWriter, request *http.Request) {
 	path := request.URL.Path
-	if s, ok := r.schemas.Load(path); ok {
-		_ = json.NewEncoder(w).Encode(s)
-		return
+	for _, key := range []string{path + "?" + request.URL.Query().Get("subject"), path} {
+		if s, ok := r.schemas.Load(key); ok {
+			_ = json.NewEncoder(w).Encode(s)
+			return
+		}
 	}
 	code := http.StatusNotFound
 	switch {
