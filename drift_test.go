@@ -94,6 +94,7 @@ var otherKeys = map[string]any{
 	"processes.transport":            NewWorker,
 	"processes.queue":                NewWorker,
 	"processes.dead_letter.database": WithSQLDeadLetters,
+	"processes.own_prefix":           []any{amqp.Options{}.OwnPrefix, kafka.Options{}.OwnPrefix},
 	"processes.delay_tiers":          []any{amqp.Options{}.DelayTiers, kafka.Options{}.DelayTiers},
 	"tracking.store":                 WithTracking,
 	"tracking.transport":             tracking.NewRedisStore,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
@@ -202,9 +201,7 @@ func fromRabbitMQ(d amqp.Delivery) message {
 	}}
 	maps.DeleteFunc(m.properties, func(_ string, value any) bool { return value == "" })
 	maps.Copy(m.headers, d.Headers)
-	maps.DeleteFunc(m.headers, func(name string, _ any) bool { // the driver drops the broker's own headers
-		return name == "CC" || strings.HasPrefix(name, "x-") && strings.Contains(name, "-death")
-	})
+	delete(m.headers, "CC") // The broker has routed by it.
 	if !d.Timestamp.IsZero() {
 		m.timestamp = d.Timestamp.UnixMilli()
 	}

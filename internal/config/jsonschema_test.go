@@ -31,7 +31,7 @@ func TestJSONSchemaAgreesWithTheLoader(t *testing.T) {
 		oneProcess("concurency: 4"):           false,
 		oneProcess("concurrency: 0"):          false,
 		oneProcess("handler_timeout: 30"):     false,
-		oneProcess("kafka: {start: newest}"):  false,
+		oneProcess("kafka: {mode: newest}"):   false,
 		oneProcess("types: order.paid.email"): false,
 	} {
 		_, loaderErr := parseText(file)

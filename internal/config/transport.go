@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -124,5 +125,36 @@ func (s settings) Unsupportedf(key, format string, args ...any) {
 func (s settings) Warnf(key, format string, args ...any) {
 	if s.section.at(key).own != nil {
 		s.section.warnf(key, format, args...)
+	}
+}
+
+// File returns the path of a value that is written as file:PATH, or "".
+func (s settings) File(key string) string {
+	e := s.section.at(key).entry()
+	if e == nil {
+		return ""
+	}
+	written, _ := s.section.loader.expandVariables(e.written) // The reader has reported an error.
+	if !strings.HasPrefix(written, "file:/") {
+		return ""
+	}
+	return strings.TrimPrefix(written, "file:")
+}
+
+// checkOwnPrefixes keeps the retries of one process from running in another that reads other messages.
+func (l *loader) checkOwnPrefixes() {
+	type objects struct{ transport, prefix string }
+	first := map[objects]*Process{}
+	readerOf := func(p *Process) [2]string { return [2]string{p.Queue, get[string](p.section, "kafka.group")} }
+	for _, p := range l.config.Processes {
+		key := objects{transport: p.Transport, prefix: get[string](p.section, "own_prefix")}
+		if key.prefix == "" || l.isForeignKey(p, "own_prefix") {
+			continue
+		}
+		other := cmp.Or(first[key], p)
+		first[key] = other
+		if readerOf(other) != readerOf(p) {
+			p.section.errorf("own_prefix", "is also that of process %s, so the two would run each other's retries: choose another", other.Name)
+		}
 	}
 }

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,20 +21,8 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if age, err := units.ParseDuration(text); err == nil && age >= 0 {
-		return now.Add(-age), nil
-	}
-	const unixDigits = 10 // shorter numbers are more likely an age without its unit
-	if seconds, err := strconv.ParseUint(text, 10, 63); err == nil && len(text) == unixDigits {
-		return time.Unix(int64(seconds), 0), nil
-	}
-	stamp := strings.Replace(strings.ToUpper(text), " ", "T", 1)
-	for _, clock := range []string{"", "T15:04", "T15:04:05"} {
-		for _, zone := range []string{"", "Z07:00", "Z0700", " Z07:00", " Z0700", " UTC"} {
-			if at, err := time.Parse(time.DateOnly+clock+zone, stamp); err == nil {
-				return at, nil
-			}
-		}
+	if at, ok := units.ParseTime(text, now); ok {
+		return at, nil
 	}
 	return time.Time{}, host.Errorf(host.ErrInvalid, "%q is not a time: write an age like 1h or 7d, a date like 2026-07-12, or an RFC 3339 time like 2026-07-12T15:30:00Z", text)
 }

@@ -56,12 +56,20 @@ type PeekedJob struct {
 	Meta    json.RawMessage `json:"meta"`
 }
 
-// Peek decodes up to limit of the messages that wait for a process, and leaves them at the broker.
-func Peek(ctx context.Context, s *host.Service, name string, limit int) ([]PeekedMessage, error) {
-	if limit < 1 || limit > MaxPeek {
-		return nil, host.Errorf(host.ErrInvalid, "the limit is %d: it must be from 1 to %d", limit, MaxPeek)
+// PeekQuery selects messages. By default they are those that wait.
+type PeekQuery struct {
+	Limit int
+	// Since and Newest also select finished messages. They need a broker that keeps those.
+	Since  time.Time
+	Newest bool
+}
+
+// Peek decodes some messages of a process, and leaves them at the broker.
+func Peek(ctx context.Context, s *host.Service, name string, query PeekQuery) ([]PeekedMessage, error) {
+	if query.Limit < 1 || query.Limit > MaxPeek {
+		return nil, host.Errorf(host.ErrInvalid, "the limit is %d: it must be from 1 to %d", query.Limit, MaxPeek)
 	}
-	process, peeker, err := host.DriverAs[transport.Peeker](s, name, "peek")
+	process, stored, err := readMessages(ctx, s, name, query)
 	if err != nil {
 		return nil, err
 	}
@@ -73,15 +81,34 @@ func Peek(ctx context.Context, s *host.Service, name string, limit int) ([]Peeke
 	if err != nil { // another program has the process's handlers
 		handlers, _ = core.NewRegistry().View(nil)
 	}
-	stored, err := peeker.Peek(ctx, s.Binding(process), limit)
-	if err != nil {
-		return nil, err
-	}
 	messages := make([]PeekedMessage, len(stored))
 	for i, message := range stored {
 		messages[i] = peek(ctx, process, handlers, message.Delivery())
 	}
 	return messages, ctx.Err()
+}
+
+func readMessages(ctx context.Context, s *host.Service, name string, query PeekQuery) (*config.Process, []transport.StoredJob, error) {
+	if query.Newest || !query.Since.IsZero() {
+		process, log, err := host.DriverAs[transport.Log](s, name, "peek at finished messages")
+		if err != nil {
+			return nil, nil, err
+		}
+		stored, err := log.PeekSince(ctx, s.Binding(process), query.Since, query.Limit)
+		return process, stored, err
+	}
+	process, peeker, err := host.DriverAs[transport.Peeker](s, name, "peek")
+	if err != nil {
+		return nil, nil, err
+	}
+	stored, err := peeker.Peek(ctx, s.Binding(process), query.Limit)
+	return process, stored, err
+}
+
+// Blocked says why a process cannot receive its waiting messages, or returns "".
+func Blocked(ctx context.Context, s *host.Service, name string) string {
+	stats, _ := s.Stats(ctx, name) // It is only a hint.
+	return stats.Blocked
 }
 
 func peek(ctx context.Context, process *config.Process, handlers *core.RegistryView, d *core.Delivery) PeekedMessage {

@@ -23,6 +23,7 @@ type ProcessStats struct {
 	Dead          *int64        `json:"dead"`
 	OldestSeconds *float64      `json:"oldest_seconds"`
 	Lag           *int64        `json:"lag"`
+	Blocked       string        `json:"blocked,omitempty" doc:"Why no worker can receive some of the ready jobs, if the broker is the cause."`
 	Waiting       *core.Waiting `json:"waiting,omitempty" doc:"The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown."`
 	Scope         string        `json:"scope,omitempty" enum:"fleet,host" doc:"Whose jobs the rates and times cover. Absent if no host reports them."`
 	Activity

@@ -96,6 +96,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			s.Ready, s.Delayed, s.InFlight, s.Dead = stats.Ready, stats.Delayed, stats.InFlight, stats.Dead
 			s.OldestSeconds, s.Lag, s.Paused = stats.OldestSeconds, stats.Lag, stats.Paused
 			s.Waiting = stats.Waiting
+			s.Blocked = stats.Blocked
 			all[i] = s
 		})
 	}

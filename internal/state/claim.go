@@ -38,14 +38,14 @@ type claimStore interface {
 	FreeDone(ctx context.Context, claims ...Claim) ([]Claim, error)
 	// extend renews the leases that the owners still hold.
 	extend(ctx context.Context, lease time.Duration, claims ...Claim) error
-	// forget frees a key if the given job marked it done.
-	forget(ctx context.Context, key, jobID string) error
+	// forget frees each key that its claim's job has marked done.
+	forget(ctx context.Context, claims ...Claim) error
 }
 
-// Forget frees a key if the given job marked it done.
-func (s *Store) Forget(ctx context.Context, key, jobID string) error {
+// Forget frees each key that its claim's job has marked done.
+func (s *Store) Forget(ctx context.Context, claims ...Claim) error {
 	if err := s.flushOutcomes(ctx); err != nil { // one of them may be about to mark it
 		return err
 	}
-	return s.forget(ctx, key, jobID)
+	return s.forget(ctx, claims...)
 }

@@ -109,7 +109,12 @@ func (s claimScripts) extend(ctx context.Context, lease time.Duration, claims ..
 	return err
 }
 
-func (s claimScripts) forget(ctx context.Context, key, jobID string) error {
-	_, err := s.store.Run(ctx, forgetScript, Call{Key: key, Args: []string{donePrefix + jobID, donePrefix + jobID + ownerSeparator}})
+func (s claimScripts) forget(ctx context.Context, claims ...Claim) error {
+	calls := make([]Call, len(claims))
+	for i, c := range claims {
+		done := donePrefix + c.JobID
+		calls[i] = Call{Key: c.Key, Args: []string{done, done + ownerSeparator}}
+	}
+	_, err := s.store.Run(ctx, forgetScript, calls...)
 	return err
 }

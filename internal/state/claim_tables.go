@@ -180,11 +180,13 @@ func (s claimTables) extend(ctx context.Context, lease time.Duration, claims ...
 	})
 }
 
-func (s claimTables) forget(ctx context.Context, key, jobID string) error {
-	return s.update(ctx, []Claim{{Key: key}}, func(keys Keys) {
-		row, _ := keyRows.Get(keys.tx, keyRow{Key: key})
-		if row.Done && row.JobID == jobID {
-			keyRows.Delete(keys.tx, row)
+func (s claimTables) forget(ctx context.Context, claims ...Claim) error {
+	return s.update(ctx, claims, func(keys Keys) {
+		for _, c := range claims {
+			row, _ := keyRows.Get(keys.tx, keyRow{Key: c.Key})
+			if row.Done && row.JobID == c.JobID {
+				keyRows.Delete(keys.tx, row)
+			}
 		}
 	})
 }

@@ -29,7 +29,7 @@ func TestKeysInTablesAnswerLikeScripts(t *testing.T) {
 				freed, err := s.FreeDone(t.Context(), claims...)
 				return "free" + call, freed, err
 			case 3:
-				return "forget" + call, nil, s.Forget(t.Context(), claims[0].Key, claims[0].JobID)
+				return "forget" + call, nil, s.Forget(t.Context(), claims...)
 			}
 			statuses, err := s.Acquire(t.Context(), 3*time.Second, claims...)
 			return "acquire" + call, statuses, err

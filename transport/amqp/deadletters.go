@@ -58,6 +58,9 @@ func (l *DeadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 		return nil
 	}
 	return l.driver.dialer.Do(ctx, nameOf(l.binding, "dead letters"), func(c *broker.Conn) error {
+		if err := l.topology.CheckOwnership(c); err != nil {
+			return err
+		}
 		q, err := l.lock(ctx, c)
 		if err != nil || q.Name == "" {
 			return err

@@ -30,6 +30,10 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 		doc.pass("connection", fmt.Sprintf("logged in to vhost %q at %s", d.dialer.Endpoint.Vhost, c.Host))
 		doc.checkVersion()
 		doc.checkManagement(ctx)
+		if !doc.checkNames() {
+			return nil
+		}
+		doc.run(ctx, "retries", doc.checkStranded)
 		doc.run(ctx, "topology", doc.checkTopology)
 		doc.run(ctx, "bindings", doc.checkBindings)
 		doc.run(ctx, "policies", doc.checkPolicies)

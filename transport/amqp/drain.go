@@ -29,6 +29,9 @@ const (
 // in the plugin's exchange or in amqp.delay_queue. It logs a warning for those.
 func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store func([]transport.StoredJob) error) error {
 	return d.connected(ctx, b, "move", func(c *broker.Conn, t topology.Topology) error {
+		if err := t.CheckOwnership(c); err != nil {
+			return err
+		}
 		warnOfUnreachableJobs(c, t, b.Logger)
 		queues := t.ReadyQueues()
 		for _, o := range slices.Backward(t.DelayQueues()) { // the direction in which jobs expire

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -101,6 +102,9 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 	o = o.withDefaults()
 	if b.Content == core.ContentForeign && o.Delay == DelayTTL {
 		return o, core.Setupf("process %s: amqp.delay: ttl would return retries to queue %q, which holds other programs' messages: use amqp.delay: tiers", b.Process, b.Queue)
+	}
+	if o.OwnPrefix != "" && slices.ContainsFunc([]string{".retry", ".dead", ".delay"}, func(suffix string) bool { return b.Queue == o.OwnPrefix+suffix }) {
+		return o, core.Setupf("process %s: own_prefix would make queue %q one of the process's own: choose another", b.Process, b.Queue)
 	}
 	return o, o.check()
 }

@@ -24,6 +24,9 @@ func (d *Driver) Peek(ctx context.Context, b core.Binding, limit int) (jobs []tr
 		return nil, core.Setupf("process %s: peek redelivers jobs on RabbitMQ, which could change the order that ordering: queue promises", b.Process)
 	}
 	err = d.connected(ctx, b, "peek", func(c *broker.Conn, t topology.Topology) error {
+		if err := t.CheckOwnership(c); err != nil {
+			return err
+		}
 		p := peeker{driver: d, binding: b, conn: c, topology: t}
 		for _, queue := range t.ReadyObjects() {
 			more, err := p.peek(ctx, queue, limit-len(jobs))

@@ -24,7 +24,7 @@ func Transport() transport.Transport {
 		Schemes:    []string{"amqp", "amqps"},
 		TLSSchemes: map[string]string{"amqp": "amqps"},
 		CheckURL:   CheckURL,
-		Keys:       []schema.Key{transport.DelayTiersKey(), {Name: "amqp", Keys: configKeys(), Doc: "Options of a process on RabbitMQ."}},
+		Keys:       []schema.Key{transport.DelayTiersKey(), transport.OwnPrefixKey(), {Name: "amqp", Keys: configKeys(), Doc: "Options of a process on RabbitMQ."}},
 		Configure:  configure,
 		QueueName:  queueName(maxQueueName),
 		Management: true,
@@ -64,7 +64,7 @@ func configKeys() []schema.Key {
 		bindingsKey(),
 		{Name: "dead_exchange", Type: schema.NonEmpty(), Doc: "Exchange for dead letters."},
 		{Name: "dead_routing_key", Type: schema.String(), Doc: "Routing key in dead_exchange. The default is dead_queue."},
-		{Name: "dead_queue", Type: queueName(maxQueueName), Doc: "Dead-letter queue. The default is QUEUE.dead."},
+		{Name: "dead_queue", Type: queueName(maxQueueName), Doc: "Dead-letter queue. The default is own_prefix, or else the queue, and .dead."},
 	}
 }
 
@@ -87,6 +87,7 @@ func configure(p transport.Process) any {
 		DeadExchange:   transport.Get[string](p, "amqp.dead_exchange"),
 		DeadRoutingKey: transport.Get[string](p, "amqp.dead_routing_key"),
 		DeadQueue:      transport.Get[string](p, "amqp.dead_queue"),
+		OwnPrefix:      transport.Get[string](p, "own_prefix"),
 	}
 	validateRouting(p, o)
 	validateDelay(p, o)

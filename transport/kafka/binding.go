@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -24,12 +23,12 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 	cfg := &queue.Config{
 		Set: topics.Set{
 			Topic: b.Queue, Group: cmp.Or(o.Group, b.Process), Ladder: ladder, Accept: b.Accept,
-			Topics: o.Topics, Foreign: b.Content == core.ContentForeign,
+			OwnPrefix: o.OwnPrefix, Topics: o.Topics, Foreign: b.Content == core.ContentForeign,
 			Declare: string(o.Declare), Partitions: o.Partitions, Replication: o.Replication,
 		},
 		Cluster: d.clusterOf(o), Binding: b,
 		Share: o.Mode == ModeShare, NextProtocol: o.Protocol == ProtocolNext,
-		StartLatest: o.Start == StartLatest, StrictOrder: o.RetryOrder == RetryStrict,
+		StartLatest: o.Start == StartLatest, StartTime: o.Start.time(), StrictOrder: o.RetryOrder == RetryStrict,
 		Window: o.Window, SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RiskInterval: d.riskInterval,
 	}
 	cfg.Shared = d.logins.of(b, o, cfg.Cluster)
@@ -39,19 +38,13 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 	if o.StaticID != "" {
 		cfg.InstanceID = fmt.Sprintf("%s-%d", o.StaticID, b.Replica)
 	}
-	switch length := len(cfg.Topic) + len(cfg.Group); {
-	case cfg.Topic == "." || cfg.Topic == "..":
-		err = core.Setupf("process %s: queue %s is not a valid Kafka topic name: choose another", b.Process, cfg.Topic)
-	case cfg.Share && b.Ordering != "" && b.Ordering != core.OrderingNone:
-		err = core.Setupf("process %s: ordering cannot be %s with kafka.mode: share, which keeps no order: set ordering: none, or use kafka.mode: group", b.Process, b.Ordering)
-	case !groupName.MatchString(cfg.Group):
-		err = core.Setupf("process %s: its name is not a valid group id (letters, digits, _ and -, without a dot): set kafka.group", b.Process)
-	case length > maxNameLength:
-		err = core.Setupf("process %s: topic %s and group %s have %d characters together: shorten them to %d", b.Process, cfg.Topic, cfg.Group, length, maxNameLength)
-	case slices.ContainsFunc(o.Topics, func(name string) bool { return isOwnTopic(name, cfg.Topic, cfg.Group) }):
-		err = core.Setupf("process %s: kafka.topics %s", b.Process, ownTopicProblem)
+	if key, problem, found := namesProblem(cfg.Set); found {
+		return cfg, core.Setupf("process %s: %s %s", b.Process, key, problem)
 	}
-	return cfg, err
+	if cfg.Share && b.Ordering != "" && b.Ordering != core.OrderingNone {
+		return cfg, core.Setupf("process %s: ordering cannot be %s with kafka.mode: share, which keeps no order: set ordering: none, or use kafka.mode: group", b.Process, b.Ordering)
+	}
+	return cfg, nil
 }
 
 // consumerConfigOf is configOf with the check that only a source needs.

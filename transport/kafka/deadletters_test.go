@@ -241,7 +241,7 @@ func TestReplayGoesOnlyToItsOwnGroup(t *testing.T) {
 		switch {
 		case i%10 == 3:
 			body = "unreadable"
-			others = append(others, message.ID(fmt.Sprintf("%s/1/%d", c.topic, i)))
+			others = append(others, message.ID(&kgo.Record{Topic: c.topic, Partition: 1, Offset: int64(i)}))
 		case i%4 == 2:
 			body = strings.Replace(body, `"meta":{}`, `"meta":{"crashes":2,"deferred":3,"lastError":"x","replayed":1,"own":9007199254740993}`, 1)
 			chosen = append(chosen, id)

@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
 
@@ -19,14 +21,10 @@ func (d *Driver) CheckDrain(ctx context.Context, b core.Binding) error {
 		if cfg.Share {
 			return core.Setupf("the jobs of process %s cannot be read: with kafka.mode: share, Kafka does not report which records are finished", b.Process)
 		}
-		classic, err := cluster.DescribeGroup(ctx, adm, cfg.Group)
-		if err != nil {
-			return err
+		err := group.RequireEmpty(ctx, cfg, adm)
+		if errors.Is(err, transport.ErrQueueInUse) {
+			return fmt.Errorf("%w; or cancel its tracked jobs instead", err)
 		}
-		next, _ := adm.DescribeConsumerGroups(ctx, cfg.Group) // older brokers have no such groups
-		if len(classic.Members)+len(next[cfg.Group].Members) > 0 {
-			return fmt.Errorf("%w: Kafka group %s has members; stop its workers first, or cancel its tracked jobs instead", transport.ErrQueueInUse, cfg.Group)
-		}
-		return nil
+		return err
 	})
 }

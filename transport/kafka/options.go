@@ -3,13 +3,16 @@ package kafka
 import (
 	"cmp"
 	"crypto/tls"
+	"math"
 	"regexp"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/internal/units"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
@@ -27,7 +30,8 @@ const (
 	DeclareNone Declare = "none"
 )
 
-// Start selects where a group without committed offsets starts.
+// Start selects where a group without committed offsets starts. It may also be an age such as "24h", a
+// date or an RFC 3339 time.
 type Start string
 
 // Start positions in a job topic. Retry topics are always read from their earliest offset.
@@ -35,6 +39,21 @@ const (
 	StartEarliest Start = "earliest"
 	StartLatest   Start = "latest"
 )
+
+// time returns nil unless the start is a time or an age.
+func (s Start) time() func() time.Time {
+	if _, ok := units.ParseTime(string(s), time.Now()); !ok {
+		return nil
+	}
+	return func() time.Time {
+		at, _ := units.ParseTime(string(s), time.Now())
+		return at
+	}
+}
+
+const startChoices = "earliest, latest, an age such as 24h or a time such as 2026-07-12T15:30:00Z"
+
+func (s Start) isValid() bool { return s == StartEarliest || s == StartLatest || s.time() != nil }
 
 // RetryOrder selects how a retry affects later records with the same key.
 type RetryOrder string
@@ -69,7 +88,9 @@ const (
 
 // Options of a process on Kafka. Zero fields take the stated defaults.
 type Options struct {
-	Group string // default: the process name; must not contain a dot
+	Group string // default: the process name
+	// OwnPrefix starts the names of the retry and dead-letter topics. The default is QUEUE.GROUP.
+	OwnPrefix string
 	// Topics are read instead of the queue's topic. The queue then only names the group's retry and
 	// dead-letter topics, which also receive published jobs. The driver never creates or writes Topics.
 	Topics []string
@@ -128,15 +149,14 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// maxNameLength limits the combined length of topic and group. A topic name has at most 249
-// characters, and a retry topic adds ".retry." and the name of its tier.
-const maxNameLength = 230
+// maxPrefixLength leaves room in a topic's 249 characters for ".retry." and the name of a tier.
+const maxPrefixLength = 231
 
 // maxSmallestTier limits the smallest delay tier, because shorter delays wait in memory.
 const maxSmallestTier = 10 * time.Minute
 
 var (
-	groupName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,120}$`)
+	ownPrefix = regexp.MustCompile(`^[A-Za-z0-9._-]{0,120}$`)
 	staticID  = regexp.MustCompile(`^[A-Za-z0-9._-]{1,200}$`)
 )
 
@@ -146,10 +166,12 @@ func (o Options) validate() error {
 		return core.Setupf("kafka.compression %q is unknown: use none, gzip, snappy, lz4 or zstd", o.Compression)
 	case o.OAuth.TokenFile != "" && len(o.OAuth.TokenCommand) > 0:
 		return core.Setupf("kafka.oauth has both token_file and token_command: remove one")
-	case o.Group != "" && !groupName.MatchString(o.Group):
-		return core.Setupf("kafka.group %q is not a valid group id: use 1 to 120 letters, digits, _ and -, without a dot", o.Group)
-	case o.Start != StartEarliest && o.Start != StartLatest:
-		return core.Setupf("kafka.start %q is unknown: use earliest or latest", o.Start)
+	case len(o.Group) > math.MaxInt16 || !utf8.ValidString(o.Group):
+		return core.Setupf("kafka.group is not a valid group id: use up to %d bytes of UTF-8", math.MaxInt16)
+	case !ownPrefix.MatchString(o.OwnPrefix):
+		return core.Setupf("own_prefix %q cannot start a topic's name: use up to 120 letters, digits, dots, _ and -", o.OwnPrefix)
+	case !o.Start.isValid():
+		return core.Setupf("kafka.start %q is unknown: use %s", o.Start, startChoices)
 	case o.Declare != DeclareAuto && o.Declare != DeclarePassive && o.Declare != DeclareNone:
 		return core.Setupf("kafka.declare %q is unknown: use auto, passive or none", o.Declare)
 	case o.Partitions < 0 || o.Partitions > 10_000:
@@ -188,6 +210,8 @@ func (o Options) validateShare() error {
 	case o.Mode != ModeShare:
 	case o.RetryOrder == RetryStrict:
 		return core.Setupf("kafka.retry_order cannot be strict with mode: share, which keeps no order: leave it out, or use mode: group")
+	case o.Start.time() != nil:
+		return core.Setupf("kafka.start cannot be a time with mode: share: use earliest or latest, or use mode: group")
 	case o.Protocol == ProtocolNext:
 		return core.Setupf("kafka.protocol applies only to consumer groups: leave it out with mode: share, or use mode: group")
 	case o.StaticID != "":

@@ -18,18 +18,20 @@ import (
 func TestInvalidOptionsAreNamed(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]kafka.Options{
-		"kafka.group":             {Group: "a.b"},
-		"kafka.start":             {Start: "middle"},
-		"kafka.declare":           {Declare: "maybe"},
-		"kafka.partitions":        {Partitions: -1},
-		"kafka.replication":       {Replication: 1000},
-		"kafka.retry_order":       {RetryOrder: "loose"},
-		"kafka.window":            {Window: group.MaxWindow + 1},
-		"kafka.protocol":          {Protocol: "old"},
-		"kafka.mode":              {Mode: "queue"},
-		"kafka.static_id":         {StaticID: "a b"},
-		"kafka.session_timeout":   {SessionTimeout: -time.Second},
-		"kafka.rebalance_timeout": {RebalanceTimeout: time.Nanosecond},
+		"kafka.group":                  {Group: "\xff"},
+		"own_prefix":                   {OwnPrefix: "a b"},
+		"kafka.start cannot be a time": {Start: "2h", Mode: kafka.ModeShare},
+		"kafka.start":                  {Start: "middle"},
+		"kafka.declare":                {Declare: "maybe"},
+		"kafka.partitions":             {Partitions: -1},
+		"kafka.replication":            {Replication: 1000},
+		"kafka.retry_order":            {RetryOrder: "loose"},
+		"kafka.window":                 {Window: group.MaxWindow + 1},
+		"kafka.protocol":               {Protocol: "old"},
+		"kafka.mode":                   {Mode: "queue"},
+		"kafka.static_id":              {StaticID: "a b"},
+		"kafka.session_timeout":        {SessionTimeout: -time.Second},
+		"kafka.rebalance_timeout":      {RebalanceTimeout: time.Nanosecond},
 		"kafka.retry_order cannot be strict with mode: share": {Mode: kafka.ModeShare, RetryOrder: kafka.RetryStrict},
 		"kafka.protocol applies only to consumer groups":      {Mode: kafka.ModeShare, Protocol: kafka.ProtocolNext},
 		"kafka.static_id applies only to consumer groups":     {Mode: kafka.ModeShare, StaticID: "a"},
@@ -52,7 +54,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 	}
 	for want, b := range map[string]core.Binding{
 		"cannot be key with kafka.mode: share": {Process: "p", Queue: "orders", Ordering: core.OrderingKey, Options: kafka.Options{Mode: kafka.ModeShare}},
-		"set kafka.group":                      {Process: "a.b", Queue: "orders"},
+		"one of the process's own topics":      {Process: "p", Queue: "a.dead", Options: kafka.Options{OwnPrefix: "a"}},
 		"has a retry or dead-letter topic":     {Process: "p", Queue: "orders", Options: kafka.Options{Topics: []string{"orders.p.dead"}}},
 		"shorten them":                         {Process: strings.Repeat("p", 100), Queue: strings.Repeat("q", 131)},
 	} {

@@ -38,7 +38,18 @@ func (o Options) topicsProblem() (key, problem string, found bool) {
 
 const ownTopicProblem = "has a retry or dead-letter topic of this process: remove it"
 
-func isOwnTopic(name, queue, group string) bool {
-	set := topics.Set{Topic: queue, Group: group}
-	return set.IsRetry(name) || name == set.Dead() || name == set.DeadState()
+// namesProblem is topicsProblem for the names of the process's own topics.
+func namesProblem(t topics.Set) (key, problem string, found bool) {
+	switch {
+	case t.Topic == "." || t.Topic == "..":
+		return "queue", "cannot be . or .., which are not valid Kafka topic names: choose another", true
+	case len(t.Prefix()) > maxPrefixLength:
+		const text = "and kafka.group %s have %d characters together: shorten them to %d or set own_prefix, since topics are named after both"
+		return "queue", fmt.Sprintf(text, t.Group, len(t.Prefix())-1, maxPrefixLength-1), true
+	case slices.ContainsFunc(t.Topics, t.IsOwn):
+		return "kafka.topics", ownTopicProblem, true
+	case !t.HasSeveral() && t.IsOwn(t.Topic):
+		return "own_prefix", "would make the queue one of the process's own topics: choose another", true
+	}
+	return "", "", false
 }

@@ -66,6 +66,7 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 	}
 	o.Group, o.Declare, o.Start, o.StaticID = strings.ReplaceAll(name, ".", "-"), DeclareAuto, StartEarliest, ""
 	o.Topics, o.TopicPattern = nil, ""
+	o.OwnPrefix = ""
 	b.Queue, b.Options, b.Content = name, o, core.ContentEnvelopes
 	if _, err := d.configOf(b); err != nil {
 		return b, nil, err

@@ -1,13 +1,14 @@
 package kafka
 
 import (
-	"slices"
+	"errors"
 	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -20,7 +21,7 @@ func Transport() transport.Transport {
 		QueueName:  topicNameType(),
 		TLSSchemes: map[string]string{"kafka": "kafka+tls"},
 		CheckURL:   CheckURL,
-		Keys:       []schema.Key{transport.DelayTiersKey(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
+		Keys:       []schema.Key{transport.DelayTiersKey(), transport.OwnPrefixKey(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
 		Configure:  configure,
 		Traits:     transport.Traits{BacklogPerProcess: true, ReadyIncludesInFlight: true},
 		Open:       func(e transport.Endpoint) (core.Driver, error) { return New(e.URL, Options{TLS: e.TLS}) },
@@ -31,13 +32,27 @@ func topicNameType() *schema.Type {
 	return schema.Pattern(`^[A-Za-z0-9._-]+$`, "must be a Kafka topic name, made of the characters A-Z a-z 0-9 . _ -")
 }
 
+// startType takes its two words in any case, as other keys do.
+func startType() *schema.Type {
+	words := schema.Enum(string(StartEarliest), string(StartLatest))
+	return &schema.Type{Kind: schema.KindString, Parse: func(text string) (any, error) {
+		if word, err := words.Parse(text); err == nil {
+			return word, nil
+		}
+		if !Start(text).isValid() {
+			return nil, errors.New("must be " + startChoices)
+		}
+		return text, nil
+	}}
+}
+
 func configKeys() []schema.Key {
 	d := Options{}.withDefaults()
 	return []schema.Key{
-		{Name: "group", Type: schema.Name(), Doc: "Consumer group, without a dot. The default is the process name."},
+		{Name: "group", Type: schema.NonEmpty(), Doc: "Consumer group. The default is the process name."},
 		{Name: "topics", List: topicNameType(), Doc: "Topics to read. queue then only names the retry and dead-letter topics."},
 		{Name: "topic_pattern", Type: schema.NonEmpty(), Doc: "Like topics, for all topics whose whole name matches this regular expression."},
-		{Name: "start", Type: schema.Enum("earliest", "latest"), Default: string(d.Start), Doc: "Where a group without committed offsets starts."},
+		{Name: "start", Type: startType(), Default: string(d.Start), Doc: "Where a group without committed offsets starts: " + startChoices + "."},
 		{Name: "declare", Type: schema.Enum("auto", "passive", "none"), Default: string(d.Declare),
 			Doc: "auto creates missing topics, passive checks that they exist, none does neither."},
 		{Name: "partitions", Type: schema.Int(1, 10_000), Doc: "Partitions of created topics. The default is the broker's."},
@@ -64,6 +79,7 @@ func configure(p transport.Process) any {
 	p.SetDefault("kafka.group", p.Name())
 	o := Options{
 		Group:            transport.Get[string](p, "kafka.group"),
+		OwnPrefix:        transport.Get[string](p, "own_prefix"),
 		Topics:           transport.List[string](p, "kafka.topics"),
 		TopicPattern:     transport.Get[string](p, "kafka.topic_pattern"),
 		Start:            Start(transport.Get[string](p, "kafka.start")),
@@ -89,7 +105,6 @@ func configure(p transport.Process) any {
 	} else {
 		p.SetDefault("ordering", string(core.OrderingKey))
 	}
-	validateNames(p, o)
 	validateTopics(p, o)
 	validateOrdering(p, o)
 	return o
@@ -113,25 +128,13 @@ func configureOAuth(p transport.Process) OAuth {
 	return o
 }
 
-func validateNames(p transport.Process, o Options) {
-	switch queue := transport.Get[string](p, "queue"); {
-	case queue == "." || queue == "..":
-		p.Errorf("queue", "cannot be . or .., which are not valid Kafka topic names: choose another")
-	case strings.Contains(o.Group, ".") && o.Group == p.Name():
-		p.Errorf("kafka.group", "is the process's name, which has a dot: set a group without one, since topics are named after it")
-	case strings.Contains(o.Group, "."):
-		p.Errorf("kafka.group", "has a dot: choose a name without one, since topics are named after it")
-	case len(queue)+len(o.Group) > maxNameLength:
-		p.Errorf("queue", "and kafka.group %s have %d characters together: shorten them to %d, since topics are named after both", o.Group, len(queue)+len(o.Group), maxNameLength)
-	}
-}
-
 func validateTopics(p transport.Process, o Options) {
-	isOwn := func(name string) bool { return isOwnTopic(name, transport.Get[string](p, "queue"), o.Group) }
-	if key, problem, ok := o.topicsProblem(); ok {
+	key, problem, found := o.topicsProblem()
+	if !found {
+		key, problem, found = namesProblem(topics.Set{Topic: transport.Get[string](p, "queue"), Topics: o.Topics, Group: o.Group, OwnPrefix: o.OwnPrefix})
+	}
+	if found {
 		p.Errorf(key, "%s", problem)
-	} else if slices.ContainsFunc(o.Topics, isOwn) {
-		p.Errorf("kafka.topics", ownTopicProblem)
 	}
 }
 
@@ -152,6 +155,9 @@ func validateOrdering(p transport.Process, o Options) {
 func validateShareMode(p transport.Process, o Options) {
 	if o.RetryOrder == RetryStrict {
 		p.Errorf("kafka.retry_order", "cannot be strict with kafka.mode: share, which keeps no order: leave it out, or use mode: group")
+	}
+	if o.Start.time() != nil {
+		p.Errorf("kafka.start", "cannot be a time with kafka.mode: share: use earliest or latest, or use mode: group")
 	}
 	if o.Protocol == ProtocolNext {
 		p.Errorf("kafka.protocol", "applies only to consumer groups: leave it out with kafka.mode: share, or use mode: group")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -18,37 +19,54 @@ func (p *program) peekCommand() *cobra.Command {
 		Short: "Show waiting messages and how they decode",
 		Long: `Show the next messages of a process, the jobs that they become and what a worker would do with them.
 The messages stay at the broker, so a format and a mapping can be tried before a worker runs.`,
-		Example: "  consumer peek --process=events\n  consumer peek --process=events --limit=100 --output=json",
+		Example: "  consumer peek --process=events\n  consumer peek --process=events --since=1h --limit=100 --output=json",
 		Args:    noArgs,
 	}
 	name := cmd.Flags().String("process", "", "the process whose queue to read")
 	limit := cmd.Flags().Int("limit", 5, "the most messages to show")
+	newest := cmd.Flags().Bool("newest", false, "on Kafka, show the newest records, finished or not")
+	sinceText := cmd.Flags().String("since", "", "on Kafka, show the records from this time on: an age such as 2h, a date (UTC) or RFC 3339")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *limit < 1 || *limit > ops.MaxPeek {
 			return usageErrorf("--limit=%d must be from 1 to %d", *limit, ops.MaxPeek)
+		}
+		since, err := parseTime("since", *sinceText, time.Now())
+		if err != nil {
+			return err
+		}
+		if *newest && !since.IsZero() {
+			return usageErrorf("--newest and --since cannot be combined")
 		}
 		service, process, err := p.openProcess(*name)
 		if err != nil {
 			return err
 		}
 		defer service.Close()
-		messages, err := ops.Peek(cmd.Context(), service, process.Name, *limit)
+		messages, err := ops.Peek(cmd.Context(), service, process.Name, ops.PeekQuery{Limit: *limit, Since: since, Newest: *newest})
 		if err != nil {
 			return brokerError(err)
 		}
-		return render(cmd, *output, messages, printPeeked)
+		return render(cmd, *output, messages, func(w io.Writer, messages []ops.PeekedMessage) {
+			switch {
+			case len(messages) > 0:
+				printPeeked(w, messages)
+			case *newest || !since.IsZero():
+				fmt.Fprintln(w, "there is no such record")
+			default:
+				fmt.Fprintln(w, cmp.Or(ops.Blocked(cmd.Context(), service, process.Name), nothingWaits))
+			}
+		})
 	}
 	return cmd
 }
+
+const nothingWaits = "no message is waiting; if you expect one, run consumer doctor. On Kafka, --newest shows finished ones"
 
 // peekWidth is where a value is cut. The JSON output is complete.
 const peekWidth = 2000
 
 func printPeeked(w io.Writer, messages []ops.PeekedMessage) {
-	if len(messages) == 0 {
-		fmt.Fprintln(w, "no message is waiting; if you expect one, run consumer doctor")
-	}
 	row := func(name, value string) {
 		if value != "" && value != "{}" {
 			fmt.Fprintf(w, "  %-10s  %s\n", name, oneLine(value, peekWidth))

@@ -121,6 +121,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.failuresCommand(),
 		p.inferringProcess(p.peekCommand()),
 		p.emptyCommand(),
+		p.rewindCommand(),
 		p.limitsCommand(),
 		p.breakersCommand(),
 		p.dbCommand(),

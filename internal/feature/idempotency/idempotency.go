@@ -31,6 +31,20 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	}}, nil
 }
 
+// Forget frees the keys that jobs of a process have marked done, so that those jobs can run again.
+func Forget(ctx context.Context, s *host.Service, process string, jobs []*core.Job) error {
+	store, err := s.State()
+	if err != nil || len(jobs) == 0 {
+		return err
+	}
+	k := keys{process: process}
+	claims := make([]state.Claim, len(jobs))
+	for i, job := range jobs {
+		claims[i] = k.claim(job)
+	}
+	return store.Forget(ctx, claims...)
+}
+
 // keys are the idempotency keys of one process. A ticket's value is the *state.Claim that it holds.
 type keys struct {
 	store   *state.Store

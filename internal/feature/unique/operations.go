@@ -34,7 +34,7 @@ func (w *watcher) removed(ctx context.Context, process string, jobs []*core.Job)
 			if claim, _, ok := claimOf(job); ok {
 				owned = append(owned, claim)
 			} else {
-				calls.Go(func() { errs[i] = shared.Forget(ctx, storeKey(process, duplicate.UniqueKey(job)), job.ID) })
+				calls.Go(func() { errs[i] = shared.Forget(ctx, state.Claim{Key: storeKey(process, duplicate.UniqueKey(job)), JobID: job.ID}) })
 			}
 		}
 		calls.Wait()

@@ -28,7 +28,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			if err != nil {
 				return err
 			}
-			return store.Forget(ctx, storeKey(process, key), jobID)
+			return store.Forget(ctx, state.Claim{Key: storeKey(process, key), JobID: jobID})
 		})
 	}
 	var warn sync.Once

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -48,6 +47,7 @@ func Run(ctx context.Context, s *host.Service, picked []*config.Process) ([]host
 				c.unservedQueues(bounded)
 			}
 			c.decoder(bounded)
+			c.changeOrder()
 			c.deadLetterStore(bounded)
 			c.deadLetterPolicy()
 			c.retries()
@@ -126,20 +126,6 @@ func (c *checkup) unservedQueues(ctx context.Context) {
 }
 
 // decoder checks the service that the process's format needs, if any.
-func (c *checkup) decoder(ctx context.Context) {
-	checker, ok := c.Process.Decoder.(format.Checker)
-	if !ok {
-		return
-	}
-	service, err := checker.Check(ctx)
-	switch {
-	case err != nil:
-		c.Add("format", transport.SeverityError, err.Error(), "messages wait at the broker", "start "+service+", or correct its settings in the config")
-	case service != "":
-		c.Add("format", transport.SeverityOK, service+" answers", "", "")
-	}
-}
-
 // deadLetterStore checks a store outside the process's own transport.
 func (c *checkup) deadLetterStore(ctx context.Context) {
 	if c.Process.DeadLetter.Driver == config.DeadSQL { // the databases feature checks it

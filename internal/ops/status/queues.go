@@ -38,6 +38,9 @@ func (q queue) backlog() string {
 	if orZero(q.Ready) > 0 && q.OldestSeconds != nil {
 		text += ", the oldest due for " + span(seconds(*q.OldestSeconds))
 	}
+	if q.Blocked != "" {
+		text += "; " + q.Blocked
+	}
 	if q.isHeldBack() {
 		text += "; " + ops.DescribeWaiting(q.Waiting.Reasons[0], strconv.Quote)
 	}
@@ -49,6 +52,8 @@ func (q queue) isHeldBack() bool { return q.Waiting != nil && q.Waiting.Jobs > 0
 // backlogRemedy fits the cause: more hosts do not help jobs that a limit holds back.
 func backlogRemedy(q queue) string {
 	switch {
+	case q.Blocked != "":
+		return "make that producer commit or abort its transaction"
 	case !q.isHeldBack():
 		return "add hosts or raise its concurrency"
 	case q.Waiting.Reasons[0].Reason == breaker.Reason:

@@ -48,7 +48,7 @@ func amqpMutants() []mutant {
 		},
 		{
 			bug: "AMQP: x-death is copied into retries", file: "transport/amqp/internal/message/headers.go", pkg: pkg, test: "TestRetriesThroughDelayQueuesCarryNoDeathHeaders|TestDelayedJobPassesItsTiersWithoutBrokerHeaders" + one,
-			old: "	case \"x-death\", ", new: "	case ",
+			old: `name == "x-death" || `, new: ``,
 		},
 		{
 			bug: "AMQP: a redelivery after a disconnect counts as a crash", file: "transport/amqp/internal/redelivery/tracker.go", pkg: pkg, test: "TestStaleSettlementChangesNothing" + one,

@@ -36,7 +36,7 @@ func amqpDelayMutants() []mutant {
 		},
 		{
 			bug: "RabbitMQ: x-death headers copied", file: "transport/amqp/internal/message/headers.go", pkg: pkg, test: "TestDelayedJobPassesItsTiersWithoutBrokerHeaders/amqp-classic",
-			old: `	case "x-death", "x-delivery-count",`, new: `	case "x-delivery-count",`,
+			old: `name == "x-death" || `, new: ``,
 		},
 		{
 			bug: "RabbitMQ: tiers dead-letter at most once", file: "transport/amqp/internal/topology/topology.go", pkg: pkg, test: "TestTiersOfQuorumQueuesDeadLetterAtLeastOnce",

@@ -35,10 +35,15 @@ const (
 // republished x-death makes RabbitMQ 3 drop the message as a dead-letter cycle.
 func BrokerOwned(name string) bool {
 	switch name {
-	case "x-death", "x-delivery-count", "x-acquired-count", "CC", "BCC", "x-delay":
+	case "x-delivery-count", "x-acquired-count", "CC", "BCC", "x-delay":
 		return true
 	}
-	return strings.HasPrefix(name, "x-first-death-") || strings.HasPrefix(name, "x-last-death-")
+	return isHistory(name)
+}
+
+// isHistory reports whether a header tells how the broker has dead-lettered a message.
+func isHistory(name string) bool {
+	return name == "x-death" || strings.HasPrefix(name, "x-first-death-") || strings.HasPrefix(name, "x-last-death-")
 }
 
 func isOwn(name string) bool {

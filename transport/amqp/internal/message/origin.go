@@ -48,11 +48,11 @@ func HasRoute(m *amqp091.Delivery) bool {
 }
 
 // Distrust is KeepRoute for a message of a queue that only other programs write. It first renames
-// the headers that would pass for the driver's. counts says whether the queue counts redeliveries;
+// the headers that would pass for the driver's, and those that the broker would take for a copy's history. counts says whether the queue counts redeliveries;
 // any other count is the producer's.
 func Distrust(m *amqp091.Delivery, counts bool) {
 	for name, value := range m.Headers {
-		if isOwn(name) {
+		if isOwn(name) || isHistory(name) {
 			delete(m.Headers, name)
 			m.Headers[sentPrefix+name] = value
 		}
@@ -84,8 +84,9 @@ func Read(m *amqp091.Delivery, queue string, content core.Content) core.Delivery
 		return d
 	}
 	for i, h := range d.Headers {
-		if name, renamed := strings.CutPrefix(h.Name, sentPrefix); renamed && isOwn(name) {
+		if name, renamed := strings.CutPrefix(h.Name, sentPrefix); renamed && (isOwn(name) || isHistory(name)) {
 			h.Name = name
+			h.ByBroker = isHistory(name)
 		}
 		if content == core.ContentForeign { // with a default job type, core.HeadersFrom promises the native types
 			h.Value = plainValue(h.Value)

@@ -15,6 +15,9 @@ import (
 // Declare declares or checks the job queue, the dead-letter queue and their routes, as
 // Mode says. A permanent failure is a *core.SetupError.
 func (t Topology) Declare(c *broker.Conn) error {
+	if err := t.CheckOwnership(c); err != nil {
+		return err
+	}
 	if t.Mode != Passive {
 		return t.declareAll(c, t.jobObjects())
 	}
@@ -29,7 +32,8 @@ func (t Topology) Declare(c *broker.Conn) error {
 // DeclareDelays is Declare for the objects that hold delayed jobs. They belong to the
 // driver, so Passive creates the missing ones.
 func (t Topology) DeclareDelays(c *broker.Conn) error {
-	if t.Delay == DelayPlugin { // its exchange is bound to the job queue
+	// The plugin's exchange is bound to the job queue. Beside other programs, the names must be checked first.
+	if t.Delay == DelayPlugin || t.Foreign {
 		if err := t.Declare(c); err != nil {
 			return err
 		}
@@ -49,6 +53,9 @@ func (t Topology) Creates(o Object) bool {
 
 // Apply creates the missing objects, regardless of Mode.
 func (t Topology) Apply(c *broker.Conn) error {
+	if err := t.CheckOwnership(c); err != nil {
+		return err
+	}
 	t.Mode = Missing
 	return t.declareAll(c, t.Objects())
 }

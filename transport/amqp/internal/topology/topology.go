@@ -49,6 +49,7 @@ type Topology struct {
 	Mode      string
 	QueueType string
 
+	OwnPrefix    string        // It is optional; see Prefix.
 	Queue        string        // the job queue
 	Route        Route         // to Queue
 	Arguments    amqp091.Table // override the job queue's defaults
@@ -95,10 +96,13 @@ type Object struct {
 // MayDiffer reports whether an existing o is used as it is in every mode.
 func (o Object) MayDiffer() bool { return o.External || o.AsIs }
 
+// Prefix starts the names of the objects that the driver adds to the job queue.
+func (t Topology) Prefix() string { return cmp.Or(t.OwnPrefix, t.Queue) }
+
 // Jobs is the queue to which the driver writes ready jobs.
 func (t Topology) Jobs() string {
 	if t.Foreign {
-		return t.Queue + ".retry"
+		return t.Prefix() + ".retry"
 	}
 	return t.Queue
 }
@@ -115,16 +119,16 @@ func (t Topology) Entry() Route {
 func (t Topology) ReadyQueues() []string { return slices.Compact([]string{t.Queue, t.Jobs()}) }
 
 // LockQueue is held by the one active worker with Foreign and SingleActive.
-func (t Topology) LockQueue() string { return t.Queue + ".lock" }
+func (t Topology) LockQueue() string { return t.Prefix() + ".lock" }
 
 // DelayQueue is the queue of the jobs that are due soon.
-func (t Topology) DelayQueue() string { return t.Queue + ".delay" }
+func (t Topology) DelayQueue() string { return t.Prefix() + ".delay" }
 
 // TierQueue is the TTL queue in which jobs wait for step.
 func (t Topology) TierQueue(step time.Duration) string { return t.DelayQueue() + "." + tier.Name(step) }
 
 // PluginExchange is the exchange that holds delayed jobs with DelayPlugin.
-func (t Topology) PluginExchange() string { return t.Queue + ".delayed" }
+func (t Topology) PluginExchange() string { return t.Prefix() + ".delayed" }
 
 // Objects lists all objects in declaration order.
 func (t Topology) Objects() []Object {
@@ -149,14 +153,16 @@ func (t Topology) DeadQueue() Object {
 func (t Topology) jobObjects() []Object {
 	const purpose = "routes the broker's own dead letters"
 	dlx := t.deadExchange()
-	return slices.Concat([]Object{
+	ready := t.ReadyObjects()
+	// A queue for retries comes first, because it proves to CheckOwnership that the others are the driver's.
+	return slices.Concat(ready[1:], []Object{
 		{Kind: KindExchange, Name: dlx, Purpose: purpose, Type: amqp091.ExchangeFanout},
 		t.DeadQueue(),
 		{Kind: KindBinding, Name: t.Dead, Purpose: purpose, Route: Route{Exchange: dlx}},
-	}, t.ReadyObjects(), t.routeObjects(t.Route, t.Queue, "routes new jobs"), t.routeObjects(t.DeadRoute, t.Dead, "routes dead letters"))
+	}, ready[:1], t.routeObjects(t.Route, t.Queue, "routes new jobs"), t.routeObjects(t.DeadRoute, t.Dead, "routes dead letters"))
 }
 
-func (t Topology) deadExchange() string { return t.Queue + ".dlx" }
+func (t Topology) deadExchange() string { return t.Prefix() + ".dlx" }
 
 // ReadyObjects describes ReadyQueues.
 func (t Topology) ReadyObjects() []Object {

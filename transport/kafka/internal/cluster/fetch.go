@@ -23,7 +23,8 @@ const (
 	fetchPartitionBytes = 64 << 10
 )
 
-var decompressor = kgo.DefaultDecompressor()
+// NewDecompressor returns the one for a response to such a request.
+func NewDecompressor() *Decompressor { return &Decompressor{Limit: 16 * fetchBytes} }
 
 // NewFetch returns a request for committed records that does not wait for any.
 func NewFetch(positions []Position) *kmsg.FetchRequest {
@@ -50,7 +51,7 @@ func NewFetch(positions []Position) *kmsg.FetchRequest {
 }
 
 // Decode returns the records from at on, control records included, and the offset to fetch next.
-func (at Position) Decode(fetched *kmsg.FetchResponseTopicPartition) (records []*kgo.Record, next int64, err error) {
+func (at Position) Decode(fetched *kmsg.FetchResponseTopicPartition, decompressor *Decompressor) (records []*kgo.Record, next int64, err error) {
 	options := kgo.ProcessFetchPartitionOpts{
 		Topic: at.Topic, Partition: at.Partition, Offset: at.Offset,
 		IsolationLevel: kgo.ReadCommitted(), KeepControlRecords: true,

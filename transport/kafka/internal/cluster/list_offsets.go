@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -43,4 +45,15 @@ func (a *Admin) listOffsets(ctx context.Context, list offsetLister, topics []str
 		failed[name] = map[int32]kadm.ListedOffset{-1: {Topic: name, Partition: -1, Err: topic.Err}}
 	}
 	return failed, nil
+}
+
+// OffsetsAt returns the first offset of each partition whose record is not older than a time, or else its end.
+func OffsetsAt(ctx context.Context, adm *Admin, at time.Time, topics ...string) (kadm.ListedOffsets, error) {
+	ctx, cancel := WithTimeout(ctx)
+	defer cancel()
+	list := func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		return adm.ListOffsetsAfterMilli(ctx, max(at.UnixMilli(), 0), topics...) // Negative times are special values.
+	}
+	listed, err := adm.listOffsets(ctx, list, topics)
+	return listed, Wrap("find the offsets of "+at.UTC().Format(time.RFC3339), cmp.Or(err, listed.Error()))
 }

@@ -128,19 +128,20 @@ func (s *Reader) fetchFrom(ctx context.Context, leader int32, positions []Positi
 		return fmt.Errorf("%w: %w", errNoResponse, err)
 	}
 	err = kerr.ErrorForCode(resp.ErrorCode)
+	decompressor := NewDecompressor()
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
-			err = cmp.Or(s.keep(ctx, &topic.Partitions[i]), err)
+			err = cmp.Or(s.keep(ctx, &topic.Partitions[i], decompressor), err)
 		}
 	}
 	return err
 }
 
 // keep stores what a broker has returned for a partition, if that is any progress.
-func (s *Reader) keep(ctx context.Context, fetched *kmsg.FetchResponseTopicPartition) error {
+func (s *Reader) keep(ctx context.Context, fetched *kmsg.FetchResponseTopicPartition, decompressor *Decompressor) error {
 	number := fetched.Partition
 	offset, open := s.Next[number]
-	records, next, err := Position{Topic: s.topic, Partition: number, Offset: offset}.Decode(fetched)
+	records, next, err := Position{Topic: s.topic, Partition: number, Offset: offset}.Decode(fetched, decompressor)
 	if errors.Is(err, kerr.OffsetOutOfRange) { // retention may have deleted the records meanwhile
 		starts, _ := s.adm.ListStartOffsets(ctx, s.topic)
 		next = starts[s.topic][number].Offset

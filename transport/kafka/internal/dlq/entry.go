@@ -22,7 +22,7 @@ func entryOf(letter *Letter) *deadletter.Entry {
 	}
 	e := deadletter.Read(deadletter.Append(nil, &r))
 	if r.Job == nil {
-		e.ID = message.ID(message.Origin(letter.Record))
+		e.ID = message.ID(letter.Record)
 	}
 	e.Native = letter
 	return e
@@ -60,7 +60,7 @@ func jobOf(m *kgo.Record) *core.Job {
 		return nil
 	}
 	if job.ID == "" {
-		job.ID = message.ID(message.Origin(m))
+		job.ID = message.ID(m)
 	}
 	return job
 }

@@ -50,7 +50,7 @@ func TestUserHeadersCannotForgeOrDisplaceDeadLetterHeaders(t *testing.T) {
 		if e.Record.Source != "orders/1/7" || e.Record.Reason != "failed" || e.Record.Queue != "orders" || len(e.Record.Error) < 255 || message.IntHeader(dead, message.HeaderTimestamp) != created.UnixMilli() {
 			t.Errorf("%s: the dead letter says %+v", name, e.Record)
 		}
-		if e.ID != message.ID("orders/1/7") || e.Record.Job.Type != c.jobType || string(e.Record.Job.Payload) != "{}" {
+		if e.ID != message.ID(r) || e.Record.Job.Type != c.jobType || string(e.Record.Job.Payload) != "{}" {
 			t.Errorf("%s: the job is %s of type %.10s with %s", name, e.ID, e.Record.Job.Type, e.Record.Job.Payload)
 		}
 	}

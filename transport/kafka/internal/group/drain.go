@@ -3,7 +3,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -24,12 +23,12 @@ func Drain(ctx context.Context, cfg *queue.Config, limit int, store func([]trans
 	defer release()
 	o := newOffline(cfg, adm)
 	run := &drain{offline: o, store: store, left: cmp.Or(limit, math.MaxInt)}
-	if err := run.requireEmptyGroup(ctx); err != nil { // first, or a worker that is stopping could still commit
+	if err := RequireEmpty(ctx, cfg, adm); err != nil { // first, or a worker that is stopping could still commit
 		return err
 	}
 	err = run.describe(ctx)
 	for _, name := range cfg.Consumed(o.existing) {
-		if err == nil && run.left > 0 && !cfg.StartsAtEnd(name, o.positions) { // a worker would skip those records too
+		if err == nil && run.left > 0 {
 			err = run.drainTopic(ctx, name)
 		}
 	}
@@ -42,22 +41,6 @@ type drain struct {
 	*offline
 	store func([]transport.StoredJob) error
 	left  int
-}
-
-func (d *drain) requireEmptyGroup(ctx context.Context) error {
-	ctx, cancel := cluster.WithTimeout(ctx)
-	defer cancel()
-	name := d.source.cfg.Group
-	classic, err := cluster.DescribeGroup(ctx, d.adm, name)
-	if err != nil {
-		return err
-	}
-	// Older brokers fail this request; they have no groups of protocol next.
-	next, _ := d.adm.DescribeConsumerGroups(ctx, name)
-	if len(classic.Members)+len(next[name].Members) > 0 {
-		return fmt.Errorf("group %s has members: stop its workers first; a crashed or static member stays until kafka.session_timeout has passed", name)
-	}
-	return nil
 }
 
 // drainTopic moves the unfinished records that a topic has now.

@@ -75,7 +75,7 @@ func (e *entry) due() time.Time {
 }
 
 // JobID implements core.Identifier. A copy in the due topic has the id of its original.
-func (e *entry) JobID() string { return message.ID(message.Origin(e.record)) }
+func (e *entry) JobID() string { return message.ID(e.record) }
 
 // delivery converts e for the engine. Found is its crash count, and Charged means that a crash
 // of this run is already counted.

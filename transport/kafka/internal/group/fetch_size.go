@@ -8,13 +8,16 @@ import (
 )
 
 // A broker limits a fetch by its compressed size. Small records take up to 30 times that once they are
-// decoded, and a member holds two fetches: the one that it dispatches, and the client's next one.
+// decoded, and a member holds two fetches: the one that it dispatches, and the client's next one. A
+// cluster.Decompressor is the hard limit, for records that grow more than those before them.
 
 const (
 	// fetchMemory is what the records of one fetch should occupy.
 	fetchMemory = 8 << 20
 	// firstFetchBytes applies until a fetch has shown how much the records grow.
 	firstFetchBytes = 512 << 10
+	// minFetchBytes is below any batch that matters. A broker always returns the first batch whole.
+	minFetchBytes = 1 << 10
 	// minPartitionBytes keeps a member with many partitions from fetching parts of batches.
 	minPartitionBytes = 64 << 10
 )
@@ -31,6 +34,9 @@ var _ kgo.HookFetchBatchRead = (*fetchSizer)(nil)
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
 func (f *fetchSizer) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, batch kgo.FetchBatchMetrics) {
 	const batchHeader, perRecord = 61, int64(unsafe.Sizeof(kgo.Record{}))
+	if batch.NumRecords == 0 { // It may not have been decompressed.
+		return
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.batches++
@@ -50,7 +56,8 @@ func (f *fetchSizer) limits(partitions int) (total, perPartition int32, ok bool)
 	// Only the first partition of a response gets a batch that exceeds its limit.
 	share := max(bytes/int64(max(partitions, 1)), 2*f.fetched/f.batches, minPartitionBytes)
 	f.fetched, f.decoded, f.batches = 0, 0, 0
-	return int32(max(bytes, minPartitionBytes)), int32(min(share, max(bytes, minPartitionBytes), FetchMaxPartitionBytes)), true
+	bytes = max(bytes, minFetchBytes)
+	return int32(bytes), int32(min(share, bytes, FetchMaxPartitionBytes)), true
 }
 
 // resizeFetches applies the sizer's limits.

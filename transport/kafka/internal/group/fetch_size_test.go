@@ -21,7 +21,7 @@ func TestFetchLimitsFollowTheDecodedSize(t *testing.T) {
 		"small records, many partitions": {small, 100, 410_000, minPartitionBytes},
 		"large records, few partitions":  {large, 4, FetchMaxBytes, FetchMaxPartitionBytes},
 		"large records, many partitions": {large, 1000, FetchMaxBytes, 200_000},
-		"extreme compression":            {packed, 0, minPartitionBytes, minPartitionBytes},
+		"extreme compression":            {packed, 0, minFetchBytes, minFetchBytes},
 	} {
 		var sizer fetchSizer
 		sizer.OnFetchBatchRead(kgo.BrokerMetadata{}, "q", 0, test.batch)

@@ -56,8 +56,9 @@ func (m *member) pollIdle(ctx context.Context) kgo.Fetches {
 	if !endedBy(ctx, fetches) {
 		return fetches
 	}
+	decompressor := cluster.NewDecompressor()
 	for _, result := range results {
-		records, _, err := result.Decode(result.Fetched)
+		records, _, err := result.Decode(result.Fetched, decompressor)
 		if err == nil && len(records) > 0 { // the client gets an error too, and handles it
 			m.bufferIdle(result.Position, records)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
 	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
@@ -76,6 +77,7 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		purpose, suffix = "retries", "-retries"
 	}
 	ctx, abort := context.WithCancel(context.Background())
+	decompressor := &cluster.Decompressor{Limit: 2 * fetchMemory}
 	opts := append(producer.Options(info.MaxBytes, producer.SettleTimeout),
 		kgo.WithContext(ctx),
 		kgo.MaxBufferedRecords(1<<20), // the partition windows are the real limit
@@ -97,7 +99,8 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		kgo.OnPartitionsLost(m.onLost),
 		kgo.OnOffsetsFetched(m.onOffsetsFetched),
 		kgo.AdjustFetchOffsetsFn(m.adjustFetchOffsets),
-		kgo.WithHooks(m.health, m, &m.sizer),
+		kgo.WithDecompressor(decompressor),
+		kgo.WithHooks(m.health, m, &m.sizer, decompressor),
 	)
 	if cfg.InstanceID != "" {
 		m.instanceID = cfg.InstanceID + suffix

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
+	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
@@ -48,6 +50,8 @@ type backlog struct {
 	topic          string
 	parts          map[int32]*partition
 	cluster.Bounds // Start is where each partition's unfinished records begin
+	// newest makes peek show the last records instead of the first.
+	newest bool
 }
 
 // backlogOf restores the state of a topic's partitions from their commits. An empty topic has none.
@@ -70,7 +74,39 @@ func (o *offline) backlogOf(ctx context.Context, topic string) (*backlog, error)
 		b.Start[tp.number] = p.next
 		b.parts[tp.number] = p
 	}
+	cfg := o.source.cfg
+	if err != nil || !cfg.StartsLate(topic, o.positions) {
+		return b, err
+	}
+	starts, err := cfg.StartOffsets(ctx, o.adm, topic)
+	b.moveTo(starts[topic])
 	return b, err
+}
+
+// moveTo takes the records before the offsets as finished, and all later ones as new.
+func (b *backlog) moveTo(starts map[int32]kadm.ListedOffset) {
+	for number, p := range b.parts {
+		p.progress = offsets.Progress{Base: starts[number].Offset}
+		p.retries = nil
+		p.next = p.progress.Base
+		b.Start[number] = p.next
+	}
+}
+
+// RequireEmpty returns an error that wraps transport.ErrQueueInUse if the group has members.
+func RequireEmpty(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
+	ctx, cancel := cluster.WithTimeout(ctx)
+	defer cancel()
+	classic, err := cluster.DescribeGroup(ctx, adm, cfg.Group)
+	if err != nil {
+		return err
+	}
+	next, _ := adm.DescribeConsumerGroups(ctx, cfg.Group) // Older brokers have no groups of protocol next.
+	if len(classic.Members)+len(next[cfg.Group].Members) > 0 {
+		return fmt.Errorf("%w: Kafka group %s has members: stop its workers first; a crashed or static member stays until kafka.session_timeout has passed",
+			transport.ErrQueueInUse, cfg.Group)
+	}
+	return nil
 }
 
 func (o *offline) newReader(b *backlog) *cluster.Reader {

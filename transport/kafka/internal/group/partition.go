@@ -42,6 +42,10 @@ type partition struct {
 	inFlight        int
 	crashedInFlight int // entries in flight that have a crash count
 
+	// positionIDs is set if release 0.4.0 has begun to read this log. Its keys and records then stay valid.
+	positionIDs bool
+	marker      message.LogMarker
+
 	// See commit.go.
 	progress     offsets.Progress
 	crashes      offsets.Crashes
@@ -91,6 +95,7 @@ func newPartition(m *member, tp topicPartition, topicID [16]byte) *partition {
 	p := &partition{
 		topicPartition: tp, source: s, member: m, topicID: topicID, leaderEpoch: -1, lost: make(chan struct{}),
 		lane: core.Lane(tp.topic + "/" + strconv.Itoa(int(tp.number))), lookahead: s.minLookahead(),
+		marker: message.LogMarker{TopicID: topicID},
 	}
 	switch delay, isTier := s.cfg.TierDelay(tp.topic); {
 	case isTier:
@@ -149,11 +154,12 @@ func (p *partition) load(r *kgo.Record) *entry {
 		return nil
 	}
 	p.unfinished++
-	e := &entry{part: p, record: r, retry: p.retries.Of(r.Offset), crashes: p.crashes.RecordCount(r.Offset)}
+	e := &entry{part: p, record: r}
 	if p.kind == jobTopic {
-		message.Admit(r, p.source.cfg.Binding.Content)
-		e.foreign = p.source.cfg.Foreign
+		p.admit(e)
 	}
+	e.retry = p.retries.Of(r.Offset)
+	e.crashes = p.crashes.RecordCount(r.Offset)
 	if p.kind != jobTopic || p.strict { // it may wait for a long time
 		e.detach()
 	}
@@ -166,6 +172,23 @@ func (p *partition) load(r *kgo.Record) *entry {
 		e.crashes = max(e.crashes, p.crashes.RangeCount(r.Offset))
 	}
 	return e
+}
+
+// admit prepares the entry of a job topic's record.
+func (p *partition) admit(e *entry) {
+	message.Admit(e.record, p.source.cfg.Binding.Content)
+	e.foreign = p.source.cfg.Foreign
+	if !p.positionIDs {
+		p.marker.Mark(e.record)
+	}
+}
+
+// owner returns the id with which this assignment commits.
+func (p *partition) owner() [8]byte {
+	if p.positionIDs {
+		return p.source.id
+	}
+	return offsets.WithLogIDs(p.source.id)
 }
 
 // finish marks the offsets [from, to) as finished.

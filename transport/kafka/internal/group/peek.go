@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
 
@@ -15,6 +16,40 @@ import (
 // partitions. For a topic that a worker would start to read at its end, it returns the newest ones.
 // It neither joins the group nor commits.
 func Peek(ctx context.Context, cfg *queue.Config, limit int) ([]transport.StoredJob, error) {
+	return peek(ctx, cfg, limit, func(o *offline, b *backlog) error {
+		if cfg.StartLatest && cfg.StartsLate(b.topic, o.positions) {
+			return o.showNewest(ctx, b)
+		}
+		return nil
+	})
+}
+
+// PeekSince is Peek for the first records of the job topics from a time on, whether or not they are finished.
+// With the zero time it returns the newest ones.
+func PeekSince(ctx context.Context, cfg *queue.Config, since time.Time, limit int) ([]transport.StoredJob, error) {
+	return peek(ctx, cfg, limit, func(o *offline, b *backlog) error {
+		if b.topic == cfg.Due() || len(b.parts) == 0 {
+			clear(b.parts)
+			return nil
+		}
+		if since.IsZero() {
+			return o.showNewest(ctx, b)
+		}
+		starts, err := cluster.OffsetsAt(ctx, o.adm, since, b.topic)
+		b.moveTo(starts[b.topic])
+		return err
+	})
+}
+
+func (o *offline) showNewest(ctx context.Context, b *backlog) error {
+	starts, err := o.adm.ListStartOffsets(ctx, b.topic)
+	b.moveTo(starts[b.topic])
+	b.newest = true
+	return cluster.Wrap("list the start offsets of topic "+b.topic, err)
+}
+
+// peek lets position change where each topic is read.
+func peek(ctx context.Context, cfg *queue.Config, limit int, position func(*offline, *backlog) error) ([]transport.StoredJob, error) {
 	adm, release, err := cfg.Shared.Admin.Use()
 	if err != nil {
 		return nil, err
@@ -27,6 +62,9 @@ func Peek(ctx context.Context, cfg *queue.Config, limit int) ([]transport.Stored
 	var backlogs []*backlog
 	for _, name := range append(cfg.JobTopics(o.existing), cfg.Due()) {
 		b, err := o.backlogOf(ctx, name)
+		if err == nil {
+			err = position(o, b)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -70,7 +108,7 @@ const newestSlack = 64
 // peekTopic returns up to n jobs, taking equally many from each partition that has enough.
 func (o *offline) peekTopic(ctx context.Context, b *backlog, n int) ([]transport.StoredJob, error) {
 	n = int(min(int64(n), b.size()))
-	newest := o.source.cfg.StartsAtEnd(b.topic, o.positions)
+	newest := b.newest
 	if newest {
 		for number := range b.parts {
 			b.Start[number] = max(b.Start[number], b.End[number]-2*int64(n)-newestSlack)

@@ -79,7 +79,7 @@ func (p *partition) buffer(records []*kgo.Record) {
 func (m *member) onPollError(topic string, number int32, err error) {
 	var truncation *kgo.ErrDataLoss
 	switch {
-	case cluster.IsAny(err, context.Canceled, kgo.ErrClientClosed):
+	case cluster.IsAny(err, context.Canceled, kgo.ErrClientClosed, cluster.ErrDecodeBudget):
 	case errors.As(err, &truncation):
 		m.startOffsetReset(topic, number, truncation.ResetTo, err)
 	case errors.Is(err, kerr.OffsetOutOfRange):

@@ -43,18 +43,20 @@ func (p *partition) restore(c kadm.Offset, log logState) {
 		return
 	}
 	p.progress.Finished = meta.Finished
+	p.positionIDs = meta.HasPositionIDs()
 	end := min(log.epochEnd, log.end)
 	p.retries = meta.Retries.Below(end)
 	switch known := max(p.progress.Top(), meta.Retries.End()); {
 	case end < known:
 		logError("the log was truncated at offset %d after the group had reached %d: all records from %[1]d on will run", end, known)
 		p.progress.Truncate(end)
+		p.positionIDs = false
 		p.dirty = true
 	case p.progress.Base < log.start:
 		logError("retention deleted %d records before they were finished: "+retentionFix, log.start-p.progress.Base)
 		p.finish(p.progress.Base, log.start)
 	}
-	if meta.Owner == p.source.id {
+	if meta.Owner == p.owner() {
 		p.crashes = offsets.AfterHandover(meta)
 	} else {
 		p.crashes = offsets.AfterCrash(meta, c.At, log.end)

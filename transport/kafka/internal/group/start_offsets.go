@@ -23,13 +23,13 @@ type startOffset struct {
 	at      int64
 }
 
-// commitStartOffsets implements start: latest. It commits the end offsets of the topics that are new
+// commitStartOffsets implements kafka.start. It commits the start offsets of the topics that are new
 // to the group before this source joins. A partition without a commit is then newer than the group
 // and must be read from its start.
 //
 // Only members may commit while the group has any. The offsets are then returned instead.
 func commitStartOffsets(ctx context.Context, cfg *queue.Config, jobTopics []string) (uncommitted startOffsets, err error) {
-	if !cfg.StartLatest {
+	if !cfg.SkipsPast() {
 		return nil, nil
 	}
 	err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *cluster.Admin) error {
@@ -40,7 +40,7 @@ func commitStartOffsets(ctx context.Context, cfg *queue.Config, jobTopics []stri
 		if err != nil || len(names) == 0 {
 			return err
 		}
-		ends, err := endOffsets(ctx, adm, cfg, names)
+		ends, err := skippingCommits(ctx, adm, cfg, names)
 		if err != nil {
 			return err
 		}
@@ -58,24 +58,27 @@ func commitStartOffsets(ctx context.Context, cfg *queue.Config, jobTopics []stri
 	return uncommitted, cluster.Wrap("commit the start offsets of group "+cfg.Group, err)
 }
 
-// topicsToSkip returns those of the job topics that the group starts to read at their end.
+// topicsToSkip returns those of the job topics that the group does not read from their beginning.
 func topicsToSkip(ctx context.Context, adm *cluster.Admin, cfg *queue.Config, jobTopics []string) ([]string, error) {
 	positions, err := cfg.Positions(ctx, adm)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(jobTopics), func(name string) bool { return !cfg.StartsAtEnd(name, positions) }), nil
+	return slices.DeleteFunc(slices.Clone(jobTopics), func(name string) bool { return !cfg.StartsLate(name, positions) }), nil
 }
 
-// endOffsets returns commits that skip all records of the topics, and logs how many those are.
-func endOffsets(ctx context.Context, adm *cluster.Admin, cfg *queue.Config, names []string) (kadm.Offsets, error) {
-	ends, err := adm.ListEndOffsets(ctx, names...)
-	if err = cmp.Or(err, ends.Error()); err != nil {
+// skippingCommits returns the commits for kafka.start, and logs how many records they skip.
+func skippingCommits(ctx context.Context, adm *cluster.Admin, cfg *queue.Config, names []string) (kadm.Offsets, error) {
+	ends, err := cfg.StartOffsets(ctx, adm, names...)
+	if err != nil {
 		return nil, err
 	}
 	commits := kadm.Offsets{}
 	ends.Each(func(end kadm.ListedOffset) {
 		metadata, _ := (&offsets.Metadata{}).Encode(end.Offset)
+		if cfg.StartTime != nil { // The epoch is that of the record, which a reader has yet to see.
+			end.LeaderEpoch = -1
+		}
 		commits.Add(kadm.Offset{Topic: end.Topic, Partition: end.Partition, At: end.Offset, LeaderEpoch: end.LeaderEpoch, Metadata: metadata})
 	})
 	return commits, cfg.WarnSkipped(ctx, adm, commits)

@@ -154,7 +154,7 @@ func (f *fixture) expect(m member, value string) {
 	if len(results) != 1 {
 		f.Fatalf("got %d results, want 1", len(results))
 	}
-	records, _, err := results[0].Decode(results[0].Fetched)
+	records, _, err := results[0].Decode(results[0].Fetched, cluster.NewDecompressor())
 	if err != nil || len(records) != 1 || string(records[0].Value) != value {
 		f.Fatalf("got %v, %v, want the record %s", records, err, value)
 	}

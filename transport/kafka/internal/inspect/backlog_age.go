@@ -36,7 +36,7 @@ func backlogAges(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, nam
 	}
 	ages := map[string]backlogAge{}
 	for _, name := range names {
-		if cfg.StartsAtEnd(name, positions) {
+		if cfg.StartsLate(name, positions) {
 			continue
 		}
 		age, err := oldestUnfinished(ctx, adm, name, positions[name])

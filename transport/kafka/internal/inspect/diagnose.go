@@ -86,6 +86,7 @@ func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) 
 	state, err := cfg.Describe(ctx, adm, topics.Search{Tiers: true})
 	if state.Details != nil {
 		findings = append(findings, diagnoseExistence(cfg, state.Details)...)
+		findings = append(findings, diagnoseNeighbours(ctx, cfg, adm, state.Details)...)
 	}
 	var problems []topics.Problem
 	if err == nil {
@@ -177,9 +178,9 @@ func diagnoseOptions(cfg *queue.Config) []transport.Finding {
 			Consequence: fmt.Sprintf("after a crash, a restarted worker waits up to %s, because the old member keeps its partitions until its session expires", cfg.SessionTimeout),
 			Fix:         "set kafka.static_id to a stable name per host (with protocol: classic), or lower kafka.session_timeout"})
 	}
-	if cfg.StartLatest {
-		findings = append(findings, transport.Finding{Check: "start", Severity: transport.SeverityWarning, Message: "kafka.start is latest",
-			Consequence: "if the group has no members for offsets.retention.minutes (7 days by default), waiting jobs are skipped",
+	if cfg.SkipsPast() {
+		findings = append(findings, transport.Finding{Check: "start", Severity: transport.SeverityWarning, Message: "kafka.start is not earliest",
+			Consequence: "if the group has no members for offsets.retention.minutes (7 days by default), it applies again and can skip waiting jobs",
 			Fix:         "remove kafka.start once the group has run"})
 	}
 	return findings

@@ -5,6 +5,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -52,6 +53,7 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 	ready += due.count
 	stats.Delayed = new(lag.retries - lag.taken - due.count + lag.inPlace)
 	stats.Dead = &dead
+	stats.Blocked = lag.openTransaction
 	if !lag.jobsUnknown {
 		stats.Ready, stats.Lag = &ready, &lag.jobs
 	}
@@ -71,6 +73,9 @@ type groupLag struct {
 	inPlace       int64    // the part of jobs that waits for an in-place retry
 	taken         int64    // the part of retries that is due, and that a worker has taken
 	jobsUnknown   bool     // the broker or the user's ACLs do not reveal the share group's offsets
+
+	// openTransaction describes the records that the group has reached and cannot read yet, or is "".
+	openTransaction string
 
 	retriesBehind []string // the retry topics that have any
 	commits       kadm.OffsetResponses
@@ -137,7 +142,21 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag gr
 			lag.behind = append(lag.behind, start.Topic)
 		}
 	})
+	lag.openTransaction = describeOpenTransaction(ctx, adm, lag, ends)
 	return lag, nil
+}
+
+// describeOpenTransaction finds a partition in which the group has read all that precedes an open transaction.
+func describeOpenTransaction(ctx context.Context, adm *cluster.Admin, lag groupLag, ends kadm.ListedOffsets) (text string) {
+	stable, _ := adm.ListCommittedOffsets(ctx, lag.behind...) // The counts are right without it.
+	stable.Each(func(last kadm.ListedOffset) {
+		end, _ := ends.Lookup(last.Topic, last.Partition)
+		commit, _ := lag.commits.Lookup(last.Topic, last.Partition)
+		if last.Err == nil && last.Offset < end.Offset && max(commit.At, 0) >= last.Offset {
+			text = max(text, fmt.Sprintf("a producer's open transaction holds back the records of %s/%d from offset %d", last.Topic, last.Partition, last.Offset))
+		}
+	})
+	return text
 }
 
 func countInFlight(records []offsets.CrashRecord) (n int64) {

@@ -50,6 +50,8 @@ func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Rec
 	add(HeaderAt, strconv.FormatInt(dead.At.Unix(), 10))
 	add(HeaderTimestamp, strconv.FormatInt(timestampOf(r), 10))
 	add(HeaderOrigin, Origin(r))
+	log, _ := Header(r, HeaderLog)
+	add(HeaderLog, log)
 	add(HeaderReason, dead.Reason)
 	add(HeaderQueue, dead.Queue)
 	add(HeaderProcess, dead.Process)

@@ -4,6 +4,8 @@ package message
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -22,6 +24,7 @@ const (
 	HeaderUndecoded    = "x-job-undecoded" // the value is still another program's message
 	HeaderOrigin       = "x-job-source"    // topic/partition/offset of the original record
 	HeaderTimestamp    = "x-job-timestamp" // unix ms of that record
+	HeaderLog          = "x-job-log"       // tells apart the records that have had its position
 	HeaderError        = "x-job-error"
 	HeaderAt           = "x-job-at" // unix seconds
 	HeaderReason       = "x-job-reason"
@@ -34,7 +37,7 @@ const (
 
 func isReserved(h kgo.RecordHeader) bool {
 	switch h.Key {
-	case HeaderDue, HeaderAttempt, HeaderIsolated, HeaderRedeliveries, HeaderUndecoded, HeaderOrigin, HeaderTimestamp,
+	case HeaderDue, HeaderAttempt, HeaderIsolated, HeaderRedeliveries, HeaderUndecoded, HeaderOrigin, HeaderTimestamp, HeaderLog,
 		HeaderError, HeaderAt, HeaderReason, HeaderQueue, HeaderProcess, HeaderTransport, HeaderType, HeaderState:
 		return true
 	}
@@ -79,10 +82,40 @@ func Ref(r *kgo.Record) string {
 	return string(strconv.AppendInt(append(b, '/'), r.Offset, 10))
 }
 
-// ID derives the id of a job that has none from its position.
-func ID(ref string) string {
-	sum := sha256.Sum256([]byte(ref))
+// ID derives the id of a job that has none from its original record. A position alone is used again after a
+// topic is recreated or truncated, but it is all that release 0.4.0 knew.
+func ID(r *kgo.Record) string {
+	identity := append(make([]byte, 0, 192), Origin(r)...)
+	for _, h := range r.Headers {
+		if h.Key == HeaderLog {
+			identity = append(append(identity, ' '), h.Value...)
+			identity = strconv.AppendInt(append(identity, ' '), timestampOf(r), 10)
+			break
+		}
+	}
+	sum := sha256.Sum256(identity)
 	return "job_" + hex.EncodeToString(sum[:12])
+}
+
+// LogMarker gives the records of one partition their HeaderLog. The zero value knows no topic id.
+type LogMarker struct {
+	TopicID [16]byte
+	epoch   int32
+	// header is shared by the records of that epoch.
+	header []kgo.RecordHeader
+}
+
+// Mark takes a record that Admit has prepared. An offset is written only once within a leader epoch.
+func (m *LogMarker) Mark(r *kgo.Record) {
+	if m.header == nil || m.epoch != r.LeaderEpoch {
+		m.epoch = r.LeaderEpoch
+		m.header = []kgo.RecordHeader{{Key: HeaderLog, Value: fmt.Appendf(nil, "%x/%d", m.TopicID, m.epoch)}}
+	}
+	if len(r.Headers) == 0 {
+		r.Headers = m.header
+		return
+	}
+	r.Headers = slices.Concat(r.Headers, m.header)
 }
 
 // Origin returns the position of a job's original record.
@@ -95,8 +128,8 @@ func Origin(r *kgo.Record) string {
 
 // timestampOf is when a job was first produced.
 func timestampOf(r *kgo.Record) int64 {
-	if ms := IntHeader(r, HeaderTimestamp); ms != 0 {
-		return ms
+	if _, isCopy := Header(r, HeaderTimestamp); isCopy {
+		return IntHeader(r, HeaderTimestamp)
 	}
 	return r.Timestamp.UnixMilli()
 }
@@ -141,6 +174,9 @@ func Copy(r *kgo.Record, body []byte) *kgo.Record {
 	c := &kgo.Record{Key: r.Key, Value: body, Headers: UserHeaders(r.Headers)}
 	AddHeader(c, HeaderOrigin, Origin(r))
 	AddHeader(c, HeaderTimestamp, strconv.FormatInt(timestampOf(r), 10))
+	if log, ok := Header(r, HeaderLog); ok {
+		AddHeader(c, HeaderLog, log)
+	}
 	return c
 }
 

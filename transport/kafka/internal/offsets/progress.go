@@ -81,3 +81,12 @@ func (p *Progress) Truncate(end int64) {
 		p.Finished = p.Finished[:len(p.Finished)-1]
 	}
 }
+
+// CountFrom returns the number of finished offsets from a position on.
+func (p *Progress) CountFrom(offset int64) int64 {
+	n := max(p.Base-offset, 0)
+	for _, r := range p.Finished {
+		n += max(r.To-max(r.From, offset), 0)
+	}
+	return n
+}

@@ -22,10 +22,11 @@ type Config struct {
 	Shared  *Shared
 	Binding core.Binding
 
-	Share            bool // mode: share
-	NextProtocol     bool // protocol: next (KIP-848)
-	StartLatest      bool // start: latest
-	StrictOrder      bool // retry_order: strict
+	Share            bool             // mode: share
+	NextProtocol     bool             // protocol: next (KIP-848)
+	StartLatest      bool             // start: latest
+	StartTime        func() time.Time // It is set if start is a time or an age.
+	StrictOrder      bool             // retry_order: strict
 	Window           int
 	InstanceID       string // group.instance.id of this replica; empty for a dynamic member
 	SessionTimeout   time.Duration
@@ -37,7 +38,7 @@ type Config struct {
 // retry topics. Its id then has dots, so it cannot collide with the group of another process.
 func (c *Config) ConsumerGroup() string {
 	if c.Share {
-		return c.Topic + "." + c.Group + ".retry"
+		return c.Prefix() + ".retry"
 	}
 	return c.Group
 }

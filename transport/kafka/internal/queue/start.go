@@ -31,13 +31,25 @@ func (c *Config) Positions(ctx context.Context, adm *cluster.Admin) (kadm.Offset
 	return positions, nil
 }
 
-// StartsAtEnd reports whether a worker that starts now skips the records of a topic, given the
-// group's Positions. start: latest applies to each named topic that has no offset. With a pattern it
+// SkipsPast reports whether kafka.start is later than the beginning.
+func (c *Config) SkipsPast() bool { return c.StartLatest || c.StartTime != nil }
+
+// StartOffsets returns the positions of kafka.start. SkipsPast must be true.
+func (c *Config) StartOffsets(ctx context.Context, adm *cluster.Admin, names ...string) (kadm.ListedOffsets, error) {
+	if c.StartTime != nil {
+		return cluster.OffsetsAt(ctx, adm, c.StartTime(), names...)
+	}
+	ends, err := adm.ListEndOffsets(ctx, names...)
+	return ends, cmp.Or(err, ends.Error())
+}
+
+// StartsLate reports whether a worker that starts now skips the first records of a topic, given the
+// group's Positions. kafka.start applies to each named topic that has no offset. With a pattern it
 // applies only to a new group, because a topic may have been created while no worker ran. So it does
 // with a share group, which has one setting for all topics.
-func (c *Config) StartsAtEnd(topic string, positions kadm.Offsets) bool {
+func (c *Config) StartsLate(topic string, positions kadm.Offsets) bool {
 	switch {
-	case !c.StartLatest || !c.IsJobTopic(topic):
+	case !c.SkipsPast() || !c.IsJobTopic(topic):
 		return false
 	case c.Pattern != nil || c.Share:
 		return len(positions) == 0
@@ -59,7 +71,7 @@ func (c *Config) WarnSkipped(ctx context.Context, adm *cluster.Admin, ends kadm.
 		}
 		if skipped > 0 {
 			c.Binding.Logger.Warn("kafka.skipped", "topic", topic, "group", c.Group, "skipped", skipped,
-				"hint", "the group is new to the topic or its offsets have expired, and kafka.start is latest; to run these records, stop the group and reset its offsets")
+				"hint", "the group is new to the topic or its offsets have expired, and kafka.start skips these records; to run them, use consumer rewind")
 		}
 	}
 	return nil

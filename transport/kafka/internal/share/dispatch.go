@@ -62,7 +62,7 @@ func (s *Source) takeLocked(limit int) ([]*core.Delivery, error) {
 		s.retries.BeginFlightLocked()
 		d := message.Delivery(a.record, s.cfg.Binding.Content)
 		d.Foreign = s.cfg.Foreign
-		d.ID, d.Found, d.Lost, d.Native = message.ID(d.Ref), core.Count{N: a.redeliveries}, a.lost, a
+		d.ID, d.Found, d.Lost, d.Native = message.ID(a.record), core.Count{N: a.redeliveries}, a.lost, a
 		ds = append(ds, d)
 	}
 	return ds, err

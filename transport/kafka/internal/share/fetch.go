@@ -60,10 +60,12 @@ func (s *Source) acquire(fetches kgo.Fetches) {
 	}
 	now := time.Now()
 	var redelivered []*acquired
+	var marker message.LogMarker
 	s.mu.Lock()
 	fetches.EachRecord(func(r *kgo.Record) {
 		r.Context = r.Context.(hiddenContext).original
 		message.Admit(r, s.cfg.Binding.Content)
+		marker.Mark(r)
 		a := &acquired{record: r, lost: make(chan struct{}), redeliveries: int(r.DeliveryCount()) - 1, lockDuration: r.AcquisitionDeadline().Sub(now), lockedAt: now}
 		s.acquired[a] = struct{}{}
 		if a.redeliveries > 0 {

@@ -103,8 +103,8 @@ func TestDerivedJobIDSurvivesARequeue(t *testing.T) {
 	q.Close(s) // requeues the job
 	s, _ = q.OpenSource(&testqueue.Notices{})
 	again := q.Receive(s, 1)[0]
-	if got, want := again.Native.(core.Identifier).JobID(), message.ID(q.Topic+"/0/0"); got != want || first.ID != want {
-		t.Errorf("job ids %s and %s, want %s", first.ID, got, want)
+	if got := again.Native.(core.Identifier).JobID(); got != first.ID || got == "" {
+		t.Errorf("the job id is %q, then %q", first.ID, got)
 	}
 	q.Done(s, again)
 }

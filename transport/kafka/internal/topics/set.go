@@ -2,10 +2,14 @@
 package topics
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -26,6 +30,7 @@ type Set struct {
 	Pattern     *regexp.Regexp // matches the job topics, instead of Topic; see CompilePattern
 	Foreign     bool           // the job topics hold other programs' messages
 	Group       string
+	OwnPrefix   string // It is optional; see Prefix.
 	Ladder      tier.Ladder
 	Accept      []string // the process's accept list
 	Declare     string   // auto, passive or none
@@ -33,7 +38,29 @@ type Set struct {
 	Replication int      // of new topics; 0 selects up to 3
 }
 
-func (t Set) retryPrefix() string { return t.Topic + "." + t.Group + ".retry." }
+// Prefix starts the names of the process's own topics. By default it has the queue and the group.
+func (t Set) Prefix() string {
+	if t.OwnPrefix != "" {
+		return t.OwnPrefix
+	}
+	return t.Topic + "." + groupInName(t.Group)
+}
+
+// groupInName returns any group id as one part of a topic's name. A hash keeps different ids apart.
+func groupInName(group string) string {
+	const maxPlain, maxReadable = 120, 40
+	isPlain := func(r rune) bool {
+		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_' || r == '-')
+	}
+	if len(group) <= maxPlain && !strings.ContainsFunc(group, func(r rune) bool { return !isPlain(r) }) {
+		return group
+	}
+	readable := strings.Join(strings.FieldsFunc(group, func(r rune) bool { return !isPlain(r) }), "-")
+	sum := sha256.Sum256([]byte(group))
+	return readable[:min(len(readable), maxReadable)] + "-" + hex.EncodeToString(sum[:4])
+}
+
+func (t Set) retryPrefix() string { return t.Prefix() + ".retry." }
 
 // Due is the topic of jobs that are due within the smallest tier. They run from there.
 func (t Set) Due() string { return t.retryPrefix() + "due" }
@@ -42,7 +69,7 @@ func (t Set) Due() string { return t.retryPrefix() + "due" }
 func (t Set) Tier(step time.Duration) string { return t.retryPrefix() + tier.Name(step) }
 
 // Dead is the dead-letter topic.
-func (t Set) Dead() string { return t.Topic + "." + t.Group + ".dead" }
+func (t Set) Dead() string { return t.Prefix() + ".dead" }
 
 // DeadState is the compacted topic that records replayed and purged dead letters.
 func (t Set) DeadState() string { return t.Dead() + ".state" }
@@ -69,6 +96,11 @@ func (t Set) TierDelay(topic string) (step time.Duration, ok bool) {
 func (t Set) IsRetry(topic string) bool {
 	_, isTier := t.TierDelay(topic)
 	return isTier || topic == t.Due()
+}
+
+// IsOwn reports whether a topic is one for the process's retries or dead letters.
+func (t Set) IsOwn(topic string) bool {
+	return t.IsRetry(topic) || topic == t.Dead() || topic == t.DeadState()
 }
 
 // Consumes reports whether the group consumes a topic.

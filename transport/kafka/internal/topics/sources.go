@@ -61,7 +61,7 @@ func (t Set) Named() []string {
 func (t Set) IsJobTopic(name string) bool {
 	switch {
 	case t.Pattern != nil:
-		return t.Pattern.MatchString(name) && !strings.HasPrefix(name, "_") && !ownTopic.MatchString(name)
+		return t.Pattern.MatchString(name) && !strings.HasPrefix(name, "_") && !ownTopic.MatchString(name) && !t.IsOwn(name)
 	case len(t.Topics) > 0:
 		return slices.Contains(t.Topics, name)
 	}

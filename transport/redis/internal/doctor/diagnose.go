@@ -41,6 +41,7 @@ func Diagnose(ctx context.Context, q *broker.Queue, objects []transport.Object) 
 	c.keyTypes(objects)
 	c.expiry(ctx)
 	c.listOfTheQueuesName(ctx)
+	c.stranded(ctx)
 	err = c.priorityLists(ctx)
 	return c.findings, err
 }
@@ -228,7 +229,8 @@ func (c *diagnosis) listOfTheQueuesName(ctx context.Context) {
 
 func (c *diagnosis) priorityLists(ctx context.Context) error {
 	counts, err := c.q.CountUnread(ctx)
-	if err == nil && len(counts) == 0 {
+	hasUnreadSteps := c.unreadSteps(ctx)
+	if err == nil && len(counts) == 0 && !hasUnreadSteps {
 		c.pass("priority", "no jobs wait in unread priority lists")
 	}
 	for _, list := range slices.Sorted(maps.Keys(counts)) {

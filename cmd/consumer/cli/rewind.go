@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/internal/ops"
+)
+
+// rewound is the result of the rewind command.
+type rewound struct {
+	Process string    `json:"process"`
+	To      time.Time `json:"to"`
+	Records int64     `json:"records"`
+	DryRun  bool      `json:"dry_run"`
+}
+
+func (p *program) rewindCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "rewind --process=NAME --to=TIME",
+		Short: "Run the Kafka records from a time on again",
+		Long: `Make the finished records of a process from a time on run again, also with idempotency.
+The command shows their number and asks first. Stop the workers of the process before.`,
+		Example: "  consumer rewind --process=events --to=2h --dry-run\n  consumer rewind --process=events --to=2026-07-12T15:30:00Z",
+		Args:    noArgs,
+	}
+	name := cmd.Flags().String("process", "", "the process whose group to rewind")
+	timeText := cmd.Flags().String("to", "", "the time of the first record: an age such as 2h, a date (UTC) or RFC 3339")
+	dryRun := cmd.Flags().Bool("dry-run", false, "count without changing anything")
+	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		to, err := parseTime("to", *timeText, time.Now())
+		if err != nil {
+			return err
+		}
+		if *name == "" || to.IsZero() {
+			return usageErrorf("rewind needs --process=NAME and --to=TIME")
+		}
+		service, process, err := p.openProcess(*name)
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		result := rewound{Process: process.Name, To: to.UTC().Truncate(time.Millisecond), DryRun: *dryRun}
+		result.Records, err = ops.CountRewind(cmd.Context(), service, process.Name, to)
+		if err != nil {
+			return brokerError(err)
+		}
+		if result.Records > 0 && !*dryRun {
+			err = p.confirmAction(cmd, *yes, "Run "+result.describe()+" again")
+			if err != nil {
+				return err
+			}
+			result.Records, err = ops.Rewind(cmd.Context(), service, process.Name, to)
+		}
+		if err != nil {
+			return brokerError(err)
+		}
+		p.change().Report(int(result.Records), 0, 0, nil)
+		return render(cmd, *output, result, printRewound)
+	}
+	return cmd
+}
+
+func (r rewound) describe() string {
+	return fmt.Sprintf("up to %s of %s since %s", counted(int(r.Records), "record", "records"), r.Process, r.To.Format(time.RFC3339))
+}
+
+func printRewound(w io.Writer, r rewound) {
+	switch {
+	case r.Records == 0:
+		fmt.Fprintf(w, "%s has finished no record since %s\n", r.Process, r.To.Format(time.RFC3339))
+	case r.DryRun:
+		fmt.Fprintf(w, "%s would run again\n", r.describe())
+	default:
+		fmt.Fprintf(w, "%s will run again\n", r.describe())
+	}
+}

@@ -1,0 +1,49 @@
+package inspect
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
+	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+)
+
+// diagnoseNeighbours checks a process that shares its topics with other programs.
+func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, existing kadm.TopicDetails) (findings []transport.Finding) {
+	if err := cfg.CheckOwnership(existing); err != nil {
+		return []transport.Finding{cannotRun("names", err.Error(), "set own_prefix")}
+	}
+	if producer := cfg.ProducerAbove(existing); producer != "" {
+		findings = append(findings, transport.UnderProducerFinding(cfg.Dead(), producer))
+	}
+	lag, err := readLag(ctx, cfg, adm)
+	if err != nil { // The other checks report it.
+		return findings
+	}
+	if lag.openTransaction != "" {
+		findings = append(findings, transport.Finding{Check: "transactions", Severity: transport.SeverityInfo,
+			Message: lag.openTransaction, Consequence: "they cannot run until it ends", Fix: "if this lasts, check that producer"})
+	}
+	if cfg.Foreign && lag.retries > 0 && !hasWorker(ctx, cfg, adm) {
+		slices.Sort(lag.retriesBehind)
+		findings = append(findings, transport.StrandedFinding(lag.retries, strings.Join(lag.retriesBehind, ", ")))
+	}
+	return findings
+}
+
+// hasWorker reports whether a member of the group reads the due topic, as no other program's consumer does.
+func hasWorker(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) bool {
+	name := cfg.ConsumerGroup()
+	classic, _ := cluster.DescribeGroup(ctx, adm, name) // The check of permissions reports an error.
+	if slices.Contains(classic.JoinTopics(), cfg.Due()) {
+		return true
+	}
+	next, _ := adm.DescribeConsumerGroups(ctx, name) // Older brokers have no such groups.
+	return slices.ContainsFunc(next[name].Members, func(m kadm.ConsumerGroupMember) bool {
+		return slices.Contains(m.SubscribedTopics, cfg.Due())
+	})
+}

@@ -1,0 +1,34 @@
+package transport
+
+import (
+	"fmt"
+
+	"github.com/goconsumer/consumer/transport/schema"
+)
+
+// OwnPrefixKey is the own_prefix key, shared by transports that name further queues or topics for a process.
+func OwnPrefixKey() schema.Key {
+	return schema.Key{Name: "own_prefix", Type: schema.Name(),
+		Doc: "Start of the names of the process's own queues or topics, such as those for retries and dead letters. The default is named after the queue."}
+}
+
+// UnderProducerFinding is for a process whose own objects, such as example, are named like another program's.
+func UnderProducerFinding(example, producer string) Finding {
+	return Finding{
+		Check: "names", Severity: SeverityWarning,
+		Message:     fmt.Sprintf("the process's own names, such as %s, lie under the producer's %s", example, producer),
+		Consequence: "the patterns, policies and permissions of others can match them",
+		Fix:         "set own_prefix to a name of your own, once no retry or dead letter waits",
+	}
+}
+
+// StrandedFinding is for jobs that wait in a process's own objects while it does not run. Another program
+// may have taken its queue back.
+func StrandedFinding(jobs int64, where string) Finding {
+	return Finding{
+		Check: "retries", Severity: SeverityWarning,
+		Message:     fmt.Sprintf("%d retries and published jobs wait in %s, and no worker of this process runs", jobs, where),
+		Consequence: "another program's consumer never gets them",
+		Fix:         "run the process until consumer stats shows no delayed job",
+	}
+}
