@@ -21,6 +21,26 @@ func (m *Manager) Resume(ctx context.Context, name string) error {
 	return m.setPaused(ctx, name, false)
 }
 
+// SetWorkerPause pauses or resumes a process for its resident workers, independently of Pause and of an
+// Override. It lasts until the process restarts. An unknown name is ignored.
+func (m *Manager) SetWorkerPause(name string, paused bool) {
+	p, err := m.find(name)
+	if err != nil {
+		return
+	}
+	p.mu.Lock()
+	before := p.workerPause
+	p.workerPause = paused
+	p.mu.Unlock()
+	if paused == before {
+		return
+	}
+	p.logger.Info("worker.pause_changed", "paused", paused)
+	for _, r := range p.replicas {
+		r.applyControls()
+	}
+}
+
 func (m *Manager) setPaused(ctx context.Context, name string, paused bool) error {
 	p, err := m.find(name)
 	if err != nil {

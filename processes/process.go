@@ -28,13 +28,14 @@ type process struct {
 	windDown context.CancelFunc // stops after the running jobs, with no time limit
 	ended    chan struct{}      // closed when run returns
 
-	mu        sync.Mutex
-	state     State // starting, stopping, stopped or failed; status derives the others
-	err       error // why it failed
-	paused    bool
-	aborted   bool
-	unsettled []error       // reports of jobs left unsettled by the replicas
-	sink      core.DeadSink // created lazily by deadSink
+	mu          sync.Mutex
+	state       State // starting, stopping, stopped or failed; status derives the others
+	err         error // why it failed
+	paused      bool
+	workerPause bool // It is set by Manager.SetWorkerPause, and is not inherited.
+	aborted     bool
+	unsettled   []error       // reports of jobs left unsettled by the replicas
+	sink        core.DeadSink // created lazily by deadSink
 }
 
 func newProcess(m *Manager, setup Setup, spec Spec) (*process, error) {
@@ -221,7 +222,7 @@ func (p *process) setPaused(paused bool) {
 func (p *process) flags() (paused, aborted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.paused, p.aborted
+	return p.paused || p.workerPause, p.aborted
 }
 
 // recordUnsettled records that a replica stopped with unsettled jobs.

@@ -81,7 +81,7 @@ func (t *Tracker) Cancel(ctx context.Context, id string) error {
 		return err
 	}
 	t.announceCancelled(ctx, e)
-	return t.freeKeys(ctx, e)
+	return t.release(ctx, e)
 }
 
 func (t *Tracker) cancel(e *edit, now time.Time) error {
@@ -94,6 +94,7 @@ func (t *Tracker) cancel(e *edit, now time.Time) error {
 			t.options.cancelPublish(e, p, now)
 		}
 	}
+	e.withdrawn = !e.State.Finished() && e.State != StateActive
 	e.markCancelled(now)
 	return nil
 }
@@ -151,7 +152,7 @@ func (t *Tracker) Remove(ctx context.Context, id string) error {
 	for freed := false; ; freed = true {
 		e, err := t.change(ctx, id, anyRecord, func(e *edit, now time.Time) error {
 			err := t.cancel(e, now)
-			if err == nil && (freed || !slices.ContainsFunc(e.publishes, e.mayOwnKey)) {
+			if err == nil && (freed || !t.needsRelease(e)) {
 				e.remove(now)
 			}
 			return err
@@ -163,7 +164,7 @@ func (t *Tracker) Remove(ctx context.Context, id string) error {
 		if e.removed {
 			return nil
 		}
-		if err := t.freeKeys(ctx, e); err != nil {
+		if err := t.release(ctx, e); err != nil {
 			return err
 		}
 	}
@@ -197,6 +198,15 @@ func (e *edit) mayOwnKey(p publish) bool {
 		return p.cancelled || p.current && e.Reason == core.ReasonCancelled
 	}
 	return p.cancelled && p.uniqueKey != ""
+}
+
+func (t *Tracker) needsRelease(e *edit) bool {
+	return t.owesNotice(e) || slices.ContainsFunc(e.publishes, e.mayOwnKey)
+}
+
+// release frees what a cancelled job holds: its unique keys, and whatever its handler keeps for it.
+func (t *Tracker) release(ctx context.Context, e *edit) error {
+	return errors.Join(t.sendNotice(ctx, e), t.freeKeys(ctx, e))
 }
 
 func (t *Tracker) freeKeys(ctx context.Context, e *edit) (err error) {

@@ -31,7 +31,7 @@ func (t *Tracker) changeAll(ctx context.Context, refs []Ref, fn func(*edit, Ref,
 			}
 			if errs[i] == nil {
 				t.options.touch(e, now)
-				edits[i] = &edit{record: e.record}
+				edits[i] = &edit{record: e.record, withdrawn: e.withdrawn}
 			}
 		}
 		markers[n.id] = n.marker()
@@ -80,7 +80,7 @@ func (t *Tracker) RemoveAll(ctx context.Context, refs []Ref) ([]error, error) {
 			return wrongState(&e.record)
 		}
 		err := t.cancel(e, now)
-		if err == nil && !slices.ContainsFunc(e.publishes, e.mayOwnKey) {
+		if err == nil && !t.needsRelease(e) {
 			e.remove(now)
 		}
 		return err
@@ -113,13 +113,13 @@ func (t *Tracker) freeAllKeys(ctx context.Context, edits []*edit, errs []error) 
 	var calls sync.WaitGroup
 	slots, failures := make(chan struct{}, keyWorkers), make([]error, len(edits))
 	for i, e := range edits {
-		if e == nil || !slices.ContainsFunc(e.publishes, e.mayOwnKey) {
+		if e == nil || !t.needsRelease(e) {
 			continue
 		}
 		slots <- struct{}{}
 		calls.Go(func() {
 			defer func() { <-slots }()
-			failures[i] = t.freeKeys(ctx, e)
+			failures[i] = t.release(ctx, e)
 			errs[i] = failures[i]
 		})
 	}

@@ -135,6 +135,8 @@ type edit struct {
 	// These change the index of stale messages for publishes that were dropped from the record.
 	forgottenStale []publish
 	goneStale      []storage.StaleMessage
+
+	withdrawn bool // This change has cancelled the job while it was waiting.
 }
 
 func (e *edit) emit(name EventName, at time.Time) {

@@ -35,6 +35,7 @@ type shared struct {
 	indexer    *indexer // nil if no field is indexed
 	freeUnique func(ctx context.Context, process, key, jobID string) error
 	onCancel   func(ctx context.Context, jobIDs []string)
+	notifier   CancelNotifier
 
 	running context.Context // ends at Close
 	stop    context.CancelFunc

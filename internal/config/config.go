@@ -55,6 +55,8 @@ type Options struct {
 	Partial bool
 	// Databases check the database URLs of their dialects.
 	Databases []database.Driver
+	// Application is a config that an application has derived from its own. The file only adds to it.
+	Application []byte
 }
 
 // FindPath returns flag, else $CONSUMER_CONFIG, else the file in the working directory.
@@ -123,6 +125,9 @@ func (c *Config) Select(names []string) (errs, warnings Errors) {
 	}
 	return errs.sorted(), warnings.sorted()
 }
+
+// HasApplication reports whether c was loaded with Options.Application.
+func (c *Config) HasApplication() bool { return c.snapshot.Application != nil }
 
 // Values lists every effective value.
 func (c *Config) Values() []Value { return c.values }

@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/yamldoc"
 )
 
-var fileStart = position{1, 1}
+var fileStart = position{line: 1, column: 1}
 
 // parse reads the file's only YAML document. It returns nil for an empty file and
 // for one that cannot be parsed.

@@ -1,7 +1,10 @@
 package config
 
 // position is a place in the file. Its zero value is outside the file.
-type position struct{ line, column int }
+type position struct {
+	line, column int
+	derived      bool // The place is in Options.Application.
+}
 
 // entry is one valid value from the file or the environment. Reading methods accept nil.
 type entry struct {

@@ -22,7 +22,7 @@ type loader struct {
 
 // load continues after errors, so that one run shows them all.
 func load(path string, body []byte, opts Options, readFile func(string) ([]byte, error)) (*Config, error) {
-	c := &Config{Path: path, snapshot: Snapshot{Path: path, Body: body, Embedded: opts.Embedded}}
+	c := &Config{Path: path, snapshot: Snapshot{Path: path, Body: body, Embedded: opts.Embedded, Application: opts.Application}}
 	l := &loader{
 		reader: reader{file: path, inputs: c.snapshot.record(inputs{opts.LookupEnv, readFile})},
 		opts:   opts, config: c,
@@ -30,7 +30,7 @@ func load(path string, body []byte, opts Options, readFile func(string) ([]byte,
 	}
 	l.registry = l.goHandlers()
 	keys := fileKeys(opts)
-	l.root = section{loader: l, key: schema.Key{Keys: keys}, parent: fileStart, own: l.read(body, keys)}
+	l.root = section{loader: l, key: schema.Key{Keys: keys}, parent: fileStart, own: l.readRoot(body, keys)}
 	if l.root.exists() {
 		l.loadSections()
 	}

@@ -22,7 +22,7 @@ func (r *reader) report(err *yamldoc.Error) {
 	if exhausted {
 		r.errs = nil
 	}
-	r.errorf(position{err.Line, err.Column}, "%s", err.Text)
+	r.errorf(position{line: err.Line, column: err.Column}, "%s", err.Text)
 	r.aborted = exhausted
 }
 
@@ -31,5 +31,5 @@ func positionOf(n ast.Node) position {
 		return fileStart
 	}
 	p := yamldoc.FirstToken(n).Position
-	return position{p.Line, p.Column}
+	return position{line: p.Line, column: p.Column}
 }

@@ -30,6 +30,8 @@ type Process struct {
 	ConcurrencyLimit    ConcurrencyLimit
 	DeadDatabase        Database // for DeadSQL
 
+	CancelNotices bool `json:",omitempty"`
+
 	BacklogWarning time.Duration `json:"-"` // 0 = never; left out of the fingerprint, as Traits is
 
 	// RetryIsAssumed is set if Retry is only this program's default. The queue's workers may allow more
@@ -109,6 +111,7 @@ func (p *Process) loadSpec(s section) {
 	p.SkipUnregistered = get[string](s, "unregistered") == "skip"
 	p.LogSuccess = get[bool](s, "log_success")
 	p.BacklogWarning = get[time.Duration](s, "backlog_warning")
+	p.CancelNotices = get[bool](s, "cancel_notices")
 	p.Accept = getStrings(s, "accept")
 	p.Isolation = processes.Isolation(get[string](s, "isolation"))
 	p.MemoryLimit = int64(get[int](s, "memory_limit"))

@@ -25,6 +25,9 @@ type reader struct {
 }
 
 func (r *reader) errorAt(at position, format string, args ...any) Error {
+	if at.derived {
+		return Error{File: applicationSource, Text: fmt.Sprintf(format, args...)}
+	}
 	return Error{File: r.file, Line: at.line, Column: at.column, Text: fmt.Sprintf(format, args...)}
 }
 
@@ -89,7 +92,7 @@ func (r *reader) json(t *schema.Type, n ast.Node, keyAt position, path string) *
 	case r.yaml.Exhausted():
 		r.report(err)
 	default:
-		r.errorf(position{err.Line, err.Column}, "%s %s", path, err.Text)
+		r.errorf(position{line: err.Line, column: err.Column}, "%s %s", path, err.Text)
 	}
 	return nil
 }

@@ -11,6 +11,8 @@ type Snapshot struct {
 	Env      map[string][]byte
 	Files    map[string][]byte
 	Embedded bool
+
+	Application []byte `json:",omitempty"`
 }
 
 // Snapshot returns the inputs of c.
@@ -19,6 +21,7 @@ func (c *Config) Snapshot() Snapshot { return c.snapshot }
 // Restore loads a config from its snapshot, without reading any file or variable.
 func Restore(s Snapshot, opts Options) (*Config, error) {
 	opts.Embedded = s.Embedded
+	opts.Application = s.Application
 	opts.LookupEnv = func(name string) (string, bool) {
 		value, ok := s.Env[name]
 		return string(value), ok

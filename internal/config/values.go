@@ -20,6 +20,11 @@ type Value struct {
 	Source string // consumer.yaml:12, JOB_MAX_ATTEMPTS, defaults (consumer.yaml:5) or built-in
 }
 
+// IsDerived reports whether the value comes from Options.Application.
+func (v Value) IsDerived() bool {
+	return v.Source == applicationSource || v.Source == "defaults ("+applicationSource+")"
+}
+
 func (l *loader) collectValues() {
 	for _, key := range l.root.key.Keys {
 		s := l.root.child(key.Name)

@@ -25,6 +25,8 @@ type RunOptions struct {
 	// Child returns the command that calls ServeReplica; the Host fills in its Setup.
 	// If it is nil, isolation: os is an error.
 	Child processes.ChildFunc
+	// Reload and Stop serve the requests of resident workers, and must not block. They may be nil.
+	Reload, Stop func()
 }
 
 // Host runs processes with their logs, metrics and features.
@@ -39,7 +41,8 @@ type Host struct {
 	restarts  map[string]int // by process: reloads that must restart it to load new worker code
 	reroutes  int            // reloads that gave a process another queue or broker
 
-	reloadError atomic.Pointer[string]
+	reloadError       atomic.Pointer[string]
+	reloadRequestedAt atomic.Pointer[time.Time] // It is the latest time at which a worker asked for a reload.
 }
 
 // NewHost prepares to run the given processes. A Service has at most one Host.

@@ -62,6 +62,7 @@ func (h *Host) newPool(entry config.Handler, cfg builtin.WorkerConfig) (*builtin
 	if entry.Process != "" {
 		cfg.Logger = cfg.Logger.With("process", entry.Process)
 	}
+	cfg.Requests = workerRequests{host: h, entry: entry}
 	return h.commands.WorkerPool(cfg)
 }
 

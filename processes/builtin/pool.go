@@ -29,6 +29,7 @@ type WorkerConfig struct {
 	BootTimeout time.Duration // from a worker's start until it is ready for a job; default 1 minute
 	Bulk        bool          // the pool is for [core.Registry.HandleBulkPool], so its workers must support bulk calls
 	Logger      *slog.Logger  // default slog.Default()
+	Requests    Requests      `json:"-"` // If it is nil, the requests of workers are ignored.
 }
 
 // WorkerPool is a supervised pool of long-lived child processes, which run while at least one

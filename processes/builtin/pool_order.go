@@ -25,7 +25,9 @@ type rankedPool struct {
 
 var _ core.Reserver = rankedPool{}
 
-func (r rankedPool) Size() int { return r.pool.Size() }
+// Size has room for one job that waits for a worker. Its engine then has the next job in line when a worker
+// becomes free, even if a fetch takes longer than keepTime.
+func (r rankedPool) Size() int { return r.pool.Size() + 1 }
 
 func (r rankedPool) Attach(report func(error)) (detach func()) { return r.pool.Attach(report) }
 

@@ -256,6 +256,16 @@ func TestWorkerThatRetiresAtOnceCannotStart(t *testing.T) {
 	attachPool(t, builtin.WorkerConfig{}, script).await("retired before its first job: no licence")
 }
 
+func TestIdleWorkerMayRetireLater(t *testing.T) {
+	t.Parallel()
+	script := strings.Replace(multiplexed(""), "while", `sleep 2; say '"retire":"restart"'; while`, 1)
+	p := startPool(t, builtin.WorkerConfig{}, script)
+	p.awaitLog(2, "worker.started")
+	if p.log.count("worker.boot_failed") > 0 {
+		t.Error("the retirement counts as a failed start")
+	}
+}
+
 func TestHelloAfterTheFirstJobCostsNoAttempt(t *testing.T) {
 	t.Parallel()
 	// The wrapper reads stdin at once, and the worker is slow to start.

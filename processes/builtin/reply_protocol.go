@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"bytes"
+	"encoding/json"
 	"math"
 )
 
@@ -11,6 +12,7 @@ type protocolMembers struct {
 	protocol    int
 	concurrency int
 	cancels     bool
+	stopSignal  bool
 
 	run      int64
 	index    int // of a job in a bulk call
@@ -25,6 +27,10 @@ type protocolMembers struct {
 
 	retireReason string
 	retires      bool
+
+	pause       []string
+	hasPause    bool
+	hostRequest string
 }
 
 func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) {
@@ -35,6 +41,15 @@ func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) 
 		m.concurrency = intOf(value)
 	case `"cancel"`:
 		m.cancels = string(value) == "true"
+	case `"stopsignal"`:
+		m.stopSignal = string(value) == "true"
+	case `"pause"`:
+		var names []string
+		err := json.Unmarshal(value, &names)
+		m.pause = names
+		m.hasPause = err == nil
+	case `"host"`:
+		m.hostRequest = stringOf(value, truncated)
 	case `"run"`:
 		m.run = int64(numberOf(value))
 	case `"index"`:

@@ -16,6 +16,9 @@ import (
 	"github.com/goconsumer/consumer/internal/notify"
 )
 
+// minWorkerLife is the time after its hello from which a worker may retire without having run a job.
+const minWorkerLife = time.Second
+
 // worker is one resident child process.
 //
 // Jobs go to stdin and replies come from stdout, until the worker writes a message to
@@ -30,6 +33,8 @@ type worker struct {
 	changed                   chan struct{} // capacity 1: the result of capacity or isUsable has changed
 
 	logger       *slog.Logger
+	requests     Requests
+	startedAt    time.Time
 	concurrency  int                // that the host offers
 	terminate    context.CancelFunc // SIGTERM, then SIGKILL after KillAfter
 	process      *os.Process        // set before started is closed
@@ -37,6 +42,7 @@ type worker struct {
 	hello        atomic.Pointer[hello] // nil for protocol 1
 	helloWasLate atomic.Bool
 	jobs         atomic.Int64           // sent to it
+	retiredEarly atomic.Bool            // It is set before retirement.
 	retirement   atomic.Pointer[string] // the reason, if it has asked to be replaced
 	exitExpected atomic.Bool            // the host has ended it, or it has retired
 	stopOnce     sync.Once
@@ -58,6 +64,8 @@ type hello struct {
 	multiplexed bool // protocol 3
 	concurrency int
 	cancels     bool
+	stopSignal  bool
+	at          time.Time
 }
 
 // startWorker starts the command in the background; a failure to start closes exited.
@@ -65,13 +73,14 @@ func startWorker(commands *Commands, cfg WorkerConfig, dir string) (*worker, err
 	ctx, terminate := context.WithCancel(context.Background())
 	w := &worker{
 		logger: cfg.Logger, concurrency: cfg.Concurrency, terminate: terminate, calls: map[int64]*call{},
+		requests: cfg.Requests, startedAt: time.Now(),
 		started: make(chan struct{}), exited: make(chan struct{}), switched: make(chan struct{}), changed: make(chan struct{}, 1),
 	}
 	w.stdout.lines = scanner{emit: w.onStdout, bulk: cfg.Bulk}
 	w.replyPipe.lines = scanner{emit: w.onReplyPipe, bulk: cfg.Bulk}
 	w.stderr.lines = scanner{emit: w.onStderr}
 	cmd := exec.CommandContext(ctx, cfg.Command[0], cfg.Command[1:]...)
-	cmd.Dir = dir
+	cmd.Dir = existingDir(dir)
 	cmd.Env = append(os.Environ(), "CONSUMER_PROTOCOL=3", "CONSUMER_CONCURRENCY="+strconv.Itoa(cfg.Concurrency))
 	err := errors.Join(w.stdin.open(), w.connect(cmd))
 	if err == nil {
@@ -84,6 +93,15 @@ func startWorker(commands *Commands, cfg WorkerConfig, dir string) (*worker, err
 	}
 	go w.execute(commands, cmd)
 	return w, nil
+}
+
+// existingDir returns "" for a release that a deploy has deleted. A command with an absolute path can still start.
+func existingDir(dir string) string {
+	_, err := os.Stat(dir)
+	if err != nil {
+		return ""
+	}
+	return dir
 }
 
 // execute runs the process until it exits.
@@ -176,10 +194,10 @@ func (w *worker) hasBooted(needHello bool) bool {
 	return !needHello || w.hello.Load() != nil
 }
 
-// falseStart returns an error if the worker has retired or exited before it read a job.
+// falseStart returns an error if the worker has retired at its start, or exited before it read a job.
 func (w *worker) falseStart() error {
 	unused := w.jobs.Load() == 0
-	if reason := w.retirement.Load(); reason != nil && unused {
+	if reason := w.retirement.Load(); reason != nil && unused && w.retiredEarly.Load() {
 		return fmt.Errorf("retired before its first job: %s", *reason)
 	}
 	if !isClosed(w.exited) || w.exitExpected.Load() {

@@ -45,10 +45,20 @@ func (w *worker) run(ctx context.Context, t task) callEnd {
 	} else {
 		c.input.flushSoon() // one write then carries the lines of many calls
 	}
-	select {
-	case end := <-c.ended:
-		return end
-	case <-w.exited:
+	var stopping <-chan struct{}
+	if w.wantsStopSignal() {
+		stopping = core.Stopping(ctx)
+	}
+	for exited := false; !exited; {
+		select {
+		case end := <-c.ended:
+			return end
+		case <-stopping:
+			stopping = nil
+			w.sendStopSignal()
+		case <-w.exited:
+			exited = true
+		}
 	}
 	if len(c.ended) > 0 {
 		return <-c.ended

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/notify"
@@ -71,9 +72,10 @@ func (w *worker) greetOnStdoutLocked(l *line) {
 }
 
 func (w *worker) greetLocked(l *line) {
-	h := &hello{concurrency: 1}
+	h := &hello{concurrency: 1, at: time.Now()}
 	if l.protocol == 3 {
 		h.multiplexed, h.cancels = true, l.cancels
+		h.stopSignal = l.stopSignal
 		h.concurrency = min(max(l.concurrency, 1), w.concurrency)
 	}
 	w.hello.Store(h)
@@ -94,6 +96,7 @@ func (w *worker) onMessageLocked(l *line) bool {
 	if l.hasOutput {
 		w.logOutputLocked(l, c)
 	}
+	w.passOnRequests(l)
 	if l.retires { // before the reply frees the worker for another job
 		w.retireLocked(l.retireReason)
 	}
@@ -132,6 +135,9 @@ func (w *worker) onPlainMessageLocked(l *line) bool {
 }
 
 func (w *worker) retireLocked(reason string) {
+	if w.retirement.Load() == nil {
+		w.retiredEarly.Store(time.Since(w.hello.Load().at) < minWorkerLife)
+	}
 	if w.retirement.CompareAndSwap(nil, &reason) {
 		w.logger.Info("worker.retired", "pid", w.pid.Load(), "reason", logText(reason), "jobs", w.jobs.Load())
 		w.withdraw()

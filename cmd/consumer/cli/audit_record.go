@@ -22,7 +22,7 @@ import (
 // unaudited lists the commands that change no shared data, and those that publish, which is
 // traffic. Every other command is audited.
 var unaudited = []string{
-	"audit", "breakers ls", "completion", "config", "debug", "demo", "dlq export", "dlq ls", "dlq show", "doctor", "explain",
+	"audit", "breakers ls", "completion", "config", "app-config", "debug", "demo", "dlq export", "dlq ls", "dlq show", "doctor", "explain",
 	"failures", "help", "history", "init", "jobs logs", "jobs ls", "jobs show", "limits", "list", "peek",
 	"run", "schedules ls", "schedules show", "serve", "stats", "status", "topology diff", "version", "workflows ls", "workflows show",
 	"bench", "publish", "workflows submit",

@@ -32,6 +32,7 @@ type program struct {
 	infersProcess bool
 
 	configPath string
+	appConfig  string
 	logFormat  string
 	logLevel   string
 	logWriter  io.Writer    // one line per Write; set by openLog
@@ -98,6 +99,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 	root.SetFlagErrorFunc(flagError)
 	flags := root.PersistentFlags()
 	flags.StringVar(&p.configPath, "config", "", "config file (default $CONSUMER_CONFIG, else ./consumer.yaml)")
+	flags.StringVar(&p.appConfig, "app-config", "", "command that prints the config to which the file adds, as a JSON list")
 	flags.StringVar(&p.logFormat, "log-format", "auto", "json, text, or auto: json unless stderr is a terminal")
 	flags.StringVar(&p.logLevel, "log-level", "info", "debug, info, warn or error")
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/notify"
 	"github.com/goconsumer/consumer/internal/workdir"
 )
 
@@ -28,12 +29,22 @@ func (h *hostRunner) reloadOnSignal(ctx context.Context) {
 	}
 }
 
+// requestReload has the effect of SIGHUP.
+func (h *hostRunner) requestReload() {
+	// A reload that is pending covers this request too.
+	notify.Wake(h.program.reload)
+}
+
 // reload loads and applies the config, and replaces the resident workers. An invalid config, or
 // new workers that cannot start, change nothing.
 func (h *hostRunner) reload(ctx context.Context) error {
+	application, err := h.program.readAppConfig(h.workDir)
+	if err != nil {
+		return err
+	}
 	var next *host.Reload
 	release, err := workdir.Visit(h.workDir, func() (err error) {
-		next, err = h.prepareReload()
+		next, err = h.prepareReload(application)
 		return err
 	})
 	if err != nil {
@@ -56,8 +67,8 @@ func (h *hostRunner) reload(ctx context.Context) error {
 }
 
 // prepareReload reads and checks the config.
-func (h *hostRunner) prepareReload() (*host.Reload, error) {
-	cfg, err := h.program.loadHosted(h.flags.embedded)
+func (h *hostRunner) prepareReload(application []byte) (*host.Reload, error) {
+	cfg, err := h.program.loadHostedWith(application, h.flags.embedded)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,12 @@ type hostRunner struct {
 func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 	p := h.program
 	h.workDir = workdir.Linked(h.service.Config().Path)
-	running, err := h.service.NewHost(picked, host.RunOptions{Hooks: p.opts.Hooks, GiveUpAfter: h.flags.giveUpAfter, Child: p.child, Version: p.opts.Version})
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	running, err := h.service.NewHost(picked, host.RunOptions{
+		Hooks: p.opts.Hooks, GiveUpAfter: h.flags.giveUpAfter, Child: p.child, Version: p.opts.Version,
+		Reload: h.requestReload, Stop: stop,
+	})
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,10 @@ func newWatcher(cfg *config.Config, flags runFlags) (*sourcewatch.Watcher, error
 	if !flags.watch && len(flags.watchPaths) == 0 {
 		return nil, nil
 	}
-	roots := []string{cfg.Path}
+	var roots []string
+	if !isMissing(cfg.Path) {
+		roots = append(roots, cfg.Path)
+	}
 	if flags.watch {
 		roots = append(roots, ".")
 	}
@@ -33,9 +36,6 @@ func (h *hostRunner) reloadOnChange(ctx context.Context) {
 			return
 		}
 		logger.Info("watch.changed", "file", changed[0], "files", len(changed))
-		select {
-		case h.program.reload <- struct{}{}:
-		default: // the pending reload covers this change too
-		}
+		h.requestReload()
 	}
 }

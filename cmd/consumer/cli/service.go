@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
@@ -24,27 +26,56 @@ func (p *program) lookupEnv(key string) (string, bool) {
 
 // loadConfig reads the config file. Its errors have ExitConfig.
 func (p *program) loadConfig() (*config.Config, error) {
-	return p.loadConfigWith(config.Options{})
+	application, err := p.readAppConfig("")
+	if err != nil {
+		return nil, err
+	}
+	return p.loadConfigWith(config.Options{Application: application})
 }
 
 // loadHosted is loadConfig plus a check that this program has handlers for the configured
 // types. Other commands skip the check, because another program may run the processes.
 func (p *program) loadHosted(embedded bool) (*config.Config, error) {
+	application, err := p.readAppConfig("")
+	if err != nil {
+		return nil, err
+	}
+	return p.loadHostedWith(application, embedded)
+}
+
+// loadHostedWith is loadHosted for the result of readAppConfig.
+func (p *program) loadHostedWith(application []byte, embedded bool) (*config.Config, error) {
 	registry := p.opts.Registry
 	if registry == nil {
 		registry = core.NewRegistry()
 	}
-	return p.loadConfigWith(config.Options{Embedded: embedded, Registry: registry})
+	return p.loadConfigWith(config.Options{Embedded: embedded, Registry: registry, Application: application})
 }
 
 func (p *program) loadConfigWith(options config.Options) (*config.Config, error) {
 	options.LookupEnv, options.Transports, options.Databases = p.lookupEnv, p.transports(), p.opts.Databases
 	options.Formats = p.formats()
-	cfg, err := config.Load(config.FindPath(p.configPath, p.lookupEnv), options)
+	cfg, err := p.loadFile(options)
 	if err != nil {
 		return nil, &exitError{ExitConfig, err}
 	}
 	return cfg, nil
+}
+
+// loadFile loads the config file. Beside an application's config, a file that nobody has named may be missing.
+func (p *program) loadFile(options config.Options) (*config.Config, error) {
+	path := config.FindPath(p.configPath, p.lookupEnv)
+	variable, _ := p.lookupEnv("CONSUMER_CONFIG")
+	isOptional := options.Application != nil && p.configPath == "" && variable == ""
+	if isOptional && isMissing(path) {
+		return config.Parse(path, nil, options)
+	}
+	return config.Load(path, options)
+}
+
+func isMissing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // pick returns the named processes, or all enabled ones if names is nil. An unsupported

@@ -35,9 +35,15 @@ func configParts(cfg *config.Config, hosted []processes.ProcessStatus) map[strin
 	positions := map[string]int{}
 	for i, p := range cfg.Processes {
 		positions[p.Name] = i
-		lines["processes"] = append(lines["processes"], p.Name)
+		if !cfg.HasApplication() {
+			lines["processes"] = append(lines["processes"], p.Name)
+		}
 	}
 	for _, value := range cfg.Values() {
+		// An application starts each host with queues and options of its own.
+		if value.IsDerived() {
+			continue
+		}
 		if part := partOf(positions, value.Key); part != "" {
 			lines[part] = append(lines[part], value.Key+"="+value.Text)
 		}

@@ -48,6 +48,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	options := cfg.Options
 	options.Logger = cmp.Or(options.Logger, s.Logger())
 	tracker = tracking.New(store, options)
+	tracker.NotifyCancelledWith(notifier{service: s})
 	a.Value = tracker
 	a.Run = func(ctx context.Context) error {
 		if cfg.Store != nil {

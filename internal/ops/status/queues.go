@@ -164,7 +164,7 @@ func pausedProcesses(_ context.Context, f *facts) (problems []Problem, _ error) 
 		problems = append(problems, Problem{
 			Severity: Warning, Subject: q.Process, Processes: []string{q.Process},
 			Message: fmt.Sprintf("process %s is paused on %s, with %s", q.Process, scope, q.backlog()),
-			Remedy:  "resume it when its jobs may run", Page: page("processes"), Command: resume[q.Process],
+			Remedy:  "resume it when its jobs may run; if the application has paused it, as in maintenance mode, resume it there", Page: page("processes"), Command: resume[q.Process],
 		})
 	}
 	return problems, err

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/errtext"
+)
+
+const (
+	// appConfigTimeout limits the command of --app-config, which has to load the application.
+	appConfigTimeout = time.Minute
+	maxAppOutput     = 2000
+)
+
+// readAppConfig runs the command of --app-config in dir, and returns the last line of its output that starts
+// a JSON object. The application may print other lines while it loads. The result is nil without that flag.
+func (p *program) readAppConfig(dir string) ([]byte, error) {
+	if p.appConfig == "" {
+		return nil, nil
+	}
+	var command []string
+	err := json.Unmarshal([]byte(p.appConfig), &command)
+	if err != nil || len(command) == 0 {
+		return nil, usageErrorf(`--app-config must be a command as a JSON list, such as ["./print-config"]`)
+	}
+	ctx, cancel := context.WithTimeout(p.halt, appConfigTimeout)
+	defer cancel()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Dir = dir
+	cmd.Env = p.process.Env
+	cmd.Stderr = &stderr
+	cmd.WaitDelay = time.Second
+	stdout, err := cmd.Output()
+
+	var settings []byte
+	lines := strings.Split(string(stdout), "\n")
+	for _, line := range lines {
+		if isJSONObject(line) {
+			settings = []byte(line)
+		}
+	}
+	if err == nil && settings != nil {
+		return settings, nil
+	}
+	problem := "it printed no JSON object"
+	if err != nil {
+		problem = err.Error()
+	}
+	// The settings hold secrets, so they stay out of the error.
+	output := strings.Join(slices.DeleteFunc(lines, isJSONObject), " ") + " " + stderr.String()
+	output = errtext.Cut(strings.Join(strings.Fields(output), " "), maxAppOutput)
+	return nil, &exitError{ExitConfig, fmt.Errorf("read the application's config: %s: %s", problem, output)}
+}
+
+func isJSONObject(line string) bool { return strings.HasPrefix(line, "{") }

@@ -1,0 +1,31 @@
+package tracking
+
+import (
+	"context"
+	"errors"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// noticeType is the type of the job whose payload is the envelope of a cancelled one.
+const noticeType = "consumer.cancelled"
+
+// notifier implements the process key cancel_notices.
+type notifier struct{ service *host.Service }
+
+func (n notifier) Wants(name string) bool {
+	process := n.service.Config().Process(name)
+	return process != nil && process.CancelNotices
+}
+
+func (n notifier) Notify(ctx context.Context, process string, cancelled *core.Job) error {
+	if cancelled.Type == noticeType {
+		return nil
+	}
+	notice, err := core.NewJob(noticeType, cancelled.Append(nil))
+	if err != nil {
+		return err
+	}
+	return errors.Join(n.service.Publish(ctx, process, []core.Outgoing{{Job: notice}})...)
+}
