@@ -20,14 +20,19 @@ import (
 // laravel is a site whose jobs write notes on what they do.
 type laravel struct{ *Site }
 
-// eachLaravelDriver installs the application once per queue connection. QUEUE_CONNECTION is its only setting.
-func eachLaravelDriver(t *testing.T, test func(t *testing.T, site laravel, connection string)) {
+// requireLaravel also makes the test parallel.
+func requireLaravel(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	err := exec.CommandContext(t.Context(), "php", "-r", `require "Illuminate/autoload.php";`).Run()
 	if err != nil {
 		testserver.Missing(t, "php-frameworks", "Laravel is not installed: run scripts/brokers.sh php-frameworks")
 	}
+}
+
+// eachLaravelDriver installs the application once per queue connection, for a host with a config file.
+func eachLaravelDriver(t *testing.T, test func(t *testing.T, site laravel, connection string)) {
+	requireLaravel(t)
 	for _, connection := range []string{"consumer", "consumer-outbox", "consumer-postgres"} {
 		t.Run(connection, func(t *testing.T) {
 			t.Parallel()
@@ -52,7 +57,10 @@ func installLaravel(s *Site, connection string) {
 	schema, err := os.ReadFile(filepath.Join(s.Dir, "schema.sql"))
 	s.must(err)
 	s.DB.Exec(string(schema))
-	s.Env = append(s.Env, "QUEUE_CONNECTION="+connection)
+	s.Env = append(s.Env, "QUEUE_CONNECTION="+connection, "JOBS_SCHEMA=Jobs")
+	if !s.app.OnPostgres {
+		s.Env = append(s.Env, "CACHE_DRIVER=redis")
+	}
 	s.Run("composer", "config", "repositories.consumer", fmt.Sprintf(`{"type":"path","url":%q,"options":{"symlink":false}}`, s.Library("php")))
 	s.Run("composer", "require", "--no-interaction", "--no-audit", "goconsumer/consumer")
 	s.t.Log(s.Run("php", "artisan", "--version"))

@@ -18,7 +18,8 @@ final class Channel
     /** Starts a message. On stdout, its newline ends a line that the application left open. */
     private readonly string $prefix;
 
-    public function __construct(bool $wantsCancellations = false)
+    /** @param bool $wantsStopSignal asks for SIGTERM if the host begins to stop during a job */
+    public function __construct(bool $wantsCancellations = false, bool $wantsStopSignal = false)
     {
         $this->protocol = (int) getenv('CONSUMER_PROTOCOL') >= 3 ? 3 : 2;
         foreach (['CONSUMER_PROTOCOL', 'CONSUMER_CONCURRENCY'] as $name) { // not offered to child processes
@@ -31,6 +32,7 @@ final class Channel
         $this->prefix = $pipes ? "$tag," : "\n$tag,";
         $this->cancels = $wantsCancellations && $pipes && $this->protocol === 3;
         $abilities = ($this->protocol === 3 ? ',"concurrency":1' : '') . ($this->cancels ? ',"cancel":true' : '');
+        $abilities .= $wantsStopSignal ? ',"stopSignal":true' : '';
         fwrite($this->replies, "\n$tag$abilities}\n");
     }
 

@@ -17,7 +17,7 @@ final class PostgresQueue implements Publisher
     private const UNDEFINED_TABLE = '42P01';
 
     private readonly SqlConnection $connection;
-    private readonly string $table;
+    private readonly string $qualifier;
 
     /**
      * @param object $connection to PostgreSQL: a PDO, or a connection of Doctrine DBAL or Laravel
@@ -32,7 +32,7 @@ final class PostgresQueue implements Publisher
     ) {
         Envelope::checkQueue($queue);
         $this->connection = new SqlConnection($connection, 'PostgresQueue');
-        $this->table = (($schema ?? '') === '' ? '' : self::identifier($schema) . '.') . 'consumer_jobs';
+        $this->qualifier = ($schema ?? '') === '' ? '' : self::identifier($schema) . '.';
     }
 
     public function publish(NewJob $job): JobRef
@@ -58,6 +58,12 @@ final class PostgresQueue implements Publisher
         return array_map(fn (Envelope $envelope): JobRef => new JobRef($envelope->id, $this->process), $envelopes);
     }
 
+    /** @internal Returns the name of one of the transport's tables for a statement. */
+    public function table(string $name): string
+    {
+        return $this->qualifier . $name;
+    }
+
     /** @param array<Envelope> $chunk */
     private function insert(array $chunk): void
     {
@@ -71,7 +77,7 @@ final class PostgresQueue implements Publisher
         $rows = implode(', ', array_fill(0, count($chunk), self::ROW));
         try {
             $this->connection->execute(
-                "INSERT INTO $this->table (queue, body, priority, due_at) VALUES $rows",
+                "INSERT INTO {$this->table('consumer_jobs')} (queue, body, priority, due_at) VALUES $rows",
                 $values,
             );
         } catch (\PDOException | \Doctrine\DBAL\Exception\DriverException $error) {

@@ -14,11 +14,22 @@ final class Session
     {
     }
 
-    /** Returns when the host closes the input. */
-    public function serve(Channel $channel): void
+    /**
+     * Returns when the host closes the input.
+     *
+     * @param ?\Closure(): void $awaitCall is called before each read
+     */
+    public function serve(Channel $channel, ?\Closure $awaitCall = null): void
     {
         // The usual path is inline, because each call is a measurable part of a short job.
-        while (($line = \fgets($channel->calls)) !== false) {
+        while (true) {
+            if ($awaitCall !== null) {
+                $awaitCall();
+            }
+            $line = \fgets($channel->calls);
+            if ($line === false) {
+                return;
+            }
             $call = \json_decode($line, true, Json::DECODE_DEPTH, \JSON_BIGINT_AS_STRING);
             if ($channel->protocol === 2 || !isset($call['job'])) {
                 $this->serveOther($line, $call, $channel);

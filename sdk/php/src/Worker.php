@@ -89,9 +89,9 @@ final class Worker
     }
 
     /** @internal Is run() on a given channel. */
-    public function serve(Channel $channel): void
+    public function serve(Channel $channel, ?\Closure $awaitCall = null): void
     {
-        $this->session->serve($channel);
+        $this->session->serve($channel, $awaitCall);
     }
 
     /** Runs one job without a host, for a unit test. */

@@ -6,3 +6,7 @@ CREATE TABLE job_batches (
     id text PRIMARY KEY, name text, total_jobs integer, pending_jobs integer, failed_jobs integer,
     failed_job_ids text, options text, cancelled_at integer, created_at integer, finished_at integer
 );
+CREATE TABLE jobs (
+    id bigserial PRIMARY KEY, queue text, payload text, attempts smallint,
+    reserved_at integer, available_at integer, created_at integer
+);

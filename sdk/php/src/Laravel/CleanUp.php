@@ -13,9 +13,9 @@ use Illuminate\Queue\Middleware\WithoutOverlapping;
 final class CleanUp extends CallQueuedHandler
 {
     /** @param array{job: array<string, mixed>, cancel: string, holdsLocks?: true, hasFailed?: true} $notes */
-    public function after(array $notes): void
+    public function after(array $notes, ?string $connection): void
     {
-        $job = new QueuedJob($this->container, new Job(...$notes['job']));
+        $job = new QueuedJob($this->container, new Job(...$notes['job']), connection: $connection);
         try {
             if (isset($notes['holdsLocks'])) {
                 $this->releaseOverlapLocks($job);

@@ -15,6 +15,7 @@ final class Connector implements ConnectorInterface
         return match ($config['driver']) {
             'consumer-outbox' => new OutboxQueue($config),
             'consumer-postgres' => new PostgresQueue($config),
+            'consumer-redis' => new PrefixedRedisQueue($config),
             default => new RedisQueue($config),
         };
     }

@@ -10,8 +10,40 @@ use GoConsumer\Outbox;
 /** The driver consumer-outbox: inserts through one of the application's database connections. */
 final class OutboxQueue extends SqlQueue
 {
+    public function size($queue = null): never
+    {
+        throw $this->unknown();
+    }
+
+    public function pendingSize($queue = null): never
+    {
+        throw $this->unknown();
+    }
+
+    public function delayedSize($queue = null): never
+    {
+        throw $this->unknown();
+    }
+
+    public function reservedSize($queue = null): never
+    {
+        throw $this->unknown();
+    }
+
+    public function creationTimeOfOldestPendingJob($queue = null): never
+    {
+        throw $this->unknown();
+    }
+
     protected function publish(NewJob $job): void
     {
         (new Outbox($this->connection()))->publish($job);
+    }
+
+    private function unknown(): \LogicException
+    {
+        return new \LogicException(
+            "the connection {$this->getConnectionName()} only inserts jobs and cannot count them: use `consumer stats`",
+        );
     }
 }

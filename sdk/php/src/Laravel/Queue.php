@@ -6,6 +6,7 @@ namespace GoConsumer\Laravel;
 
 use GoConsumer\NewJob;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
+use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\InvalidPayloadException;
 
 /**
@@ -15,7 +16,7 @@ use Illuminate\Queue\InvalidPayloadException;
 abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
 {
     /** The host's time limit is longer than the job's, so that Laravel handles a timeout first. */
-    private const TIMEOUT_MARGIN_S = 10;
+    public const TIMEOUT_MARGIN_S = 10;
     /** Stands for $timeout = 0, which means no limit. */
     private const YEAR_S = 365 * 24 * 3600;
 
@@ -44,8 +45,9 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
     public function bulk($jobs, $data = '', $queue = null): void
     {
         foreach ((array) $jobs as $job) {
-            if (isset($job->delay)) {
-                $this->later($job->delay, $job, $data, $queue);
+            $delay = $this->delayOf($job);
+            if ($delay !== null) {
+                $this->later($delay, $job, $data, $queue);
             } else {
                 $this->push($job, $data, $queue);
             }
@@ -89,7 +91,7 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
     {
         throw new \LogicException(
             "the jobs of the connection {$this->getConnectionName()} come from a host: "
-            . 'use `consumer run` with the worker `php artisan consumer:work` in place of queue:work',
+            . 'use `php artisan consumer:run` or `consumer run` in place of queue:work',
         );
     }
 
@@ -100,6 +102,17 @@ abstract class Queue extends \Illuminate\Queue\Queue implements QueueContract
             $queue instanceof \UnitEnum => $queue->name,
             default => $queue,
         };
-        return (string) ($name ?: $this->settings['queue'] ?? 'default');
+        $name = (string) ($name ?: $this->settings['queue'] ?? 'default');
+        // Laravel 13 can forward a queue to another.
+        return method_exists($this, 'resolveQueue') ? $this->resolveQueue($name) : $name;
+    }
+
+    /** Laravel 13 also takes the delay from an attribute. */
+    private function delayOf(mixed $job): mixed
+    {
+        if (is_object($job) && method_exists($this, 'getAttributeValue') && class_exists(Delay::class)) {
+            return $this->getAttributeValue($job, Delay::class, 'delay');
+        }
+        return $job->delay ?? null;
     }
 }

@@ -12,6 +12,7 @@ use GoConsumer\Outcome;
 use GoConsumer\Retry;
 use Illuminate\Contracts\Cache\Repository;
 use Illuminate\Queue\Events\JobExceptionOccurred;
+use Illuminate\Queue\Events\WorkerIdle;
 use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Queue\WorkerOptions;
@@ -24,6 +25,9 @@ final class QueueWorker extends Worker
 {
     private const MAX_PAUSE_DELAY_S = 30;
 
+    /** It is null unless the worker knows its queues. */
+    public ?WorkLoop $loop = null;
+
     private readonly mixed $restartAtBoot;
     private ?QueuedJob $running = null;
 
@@ -34,8 +38,9 @@ final class QueueWorker extends Worker
     public function __construct(
         Worker $stock,
         Repository $cache,
-        private readonly WorkerOptions $workerOptions,
+        public readonly WorkerOptions $workerOptions,
         private readonly bool $foreground,
+        private readonly string $basePath,
     ) {
         parent::__construct(
             $stock->manager,
@@ -55,13 +60,73 @@ final class QueueWorker extends Worker
     }
 
     /**
-     * Runs one attempt.
+     * Makes SIGTERM let the job finish, and reach a job that is Interruptible. Returns whether PHP can do that.
+     *
+     * @param list<string> $queues
+     */
+    public function trapSignals(string $connection, array $queues): bool
+    {
+        if (!$this->supportsAsyncSignals()) {
+            return false;
+        }
+        $this->listenForSignals($connection, implode(',', $queues), $this->workerOptions);
+        return true;
+    }
+
+    /** @param list<string> $queues */
+    public function announceStart(string $connection, array $queues): void
+    {
+        if (method_exists($this, 'raiseWorkerStartingEvent')) {
+            $this->raiseWorkerStartingEvent($connection, implode(',', $queues), $this->workerOptions);
+        }
+    }
+
+    /** @param list<string> $queues */
+    public function announceIdle(string $connection, array $queues): void
+    {
+        if (class_exists(WorkerIdle::class)) {
+            $this->events->dispatch(new WorkerIdle($connection, implode(',', $queues), $this->workerOptions));
+        }
+    }
+
+    /** A deleted release counts too, because its path to a file cache is gone. */
+    public function mustRestart(): bool
+    {
+        clearstatcache();
+        return !is_dir($this->basePath) || $this->queueShouldRestart($this->restartAtBoot);
+    }
+
+    /**
+     * Returns the queues whose jobs must not start. In maintenance mode that is all of them.
+     *
+     * @param list<string> $queues
+     * @return list<string>
+     */
+    public function pausedAmong(string $connection, array $queues): array
+    {
+        if (!$this->daemonShouldRun($this->workerOptions, $connection, implode(',', $queues))) {
+            return $queues;
+        }
+        // Laravel 12 has added the pause of a queue.
+        if (!(static::$pausable ?? false)) {
+            return [];
+        }
+        $isPaused = fn (string $queue): bool => $this->manager->isPaused($connection, $queue);
+        return array_values(array_filter($queues, $isPaused));
+    }
+
+    public function report(\Throwable $error): void
+    {
+        $this->exceptions->report($error);
+    }
+
+    /**
+     * Runs one attempt of a job that admit() has accepted.
      *
      * @throws Outcome unless the job is done
      */
     public function attempt(QueuedJob $job): void
     {
-        $this->admit($job);
         $timed = $this->supportsAsyncSignals() && !$this->foreground;
         $this->running = $job;
         if ($timed) {
@@ -78,6 +143,7 @@ final class QueueWorker extends Worker
         }
         $this->rollBackTransactions($job);
         $this->retireIfNeeded($job);
+        $this->loop?->jobEnded();
         $outcome = $this->outcome($job, timedOut: false);
         if ($outcome !== null) {
             throw $outcome;
@@ -113,13 +179,13 @@ final class QueueWorker extends Worker
      *
      * @throws Defer which uses none of the job's tries
      */
-    private function admit(QueuedJob $job): void
+    public function admit(QueuedJob $job): void
     {
         $deferrals = (int) ($job->consumerJob->meta['deferred'] ?? 0);
         $delayMs = min($deferrals + 1, self::MAX_PAUSE_DELAY_S) * 1000;
         try {
-            $restart = $this->queueShouldRestart($this->restartAtBoot);
-            $paused = !$restart && $this->isPausedFor($job);
+            $restart = $this->mustRestart();
+            $paused = !$restart && $this->pausedAmong($job->getConnectionName(), [$job->getQueue()]) !== [];
             if ($this->resetScope !== null) {
                 ($this->resetScope)();
             }
@@ -128,24 +194,20 @@ final class QueueWorker extends Worker
             $job->consumerJob->retire('the checks before a job failed');
             throw new Defer(Errors::describe($error), $delayMs);
         }
+        if ($restart || $paused) {
+            $this->loop?->check();
+        }
         if ($restart) {
             $job->consumerJob->retire('queue:restart');
             throw new Defer('the worker restarts', 1);
         }
+        if ($paused && $this->loop === null) {
+            // The host goes on fetching, so the worker would defer the whole backlog at full speed.
+            $this->sleep(1);
+        }
         if ($paused) {
-            $this->sleep(1); // or the worker would defer the whole backlog at full speed
             throw new Defer('the application is in maintenance mode, or its queue is paused', $delayMs);
         }
-    }
-
-    private function isPausedFor(QueuedJob $job): bool
-    {
-        [$connection, $queue] = [$job->getConnectionName(), $job->getQueue()];
-        if (!$this->daemonShouldRun($this->workerOptions, $connection, $queue)) {
-            return true;
-        }
-        $pausable = static::$pausable ?? false; // from Laravel 12
-        return $pausable && $this->manager->isPaused($connection, $queue);
     }
 
     /** A transaction that a job has left open would keep the writes of all later jobs from being committed. */
@@ -170,7 +232,7 @@ final class QueueWorker extends Worker
     {
         $memory = (int) $this->workerOptions->memory;
         if ($this->shouldQuit || ($this->lostConnection ?? false)) {
-            $job->consumerJob->retire('Laravel stopped the worker, as it does after a lost connection');
+            $job->consumerJob->retire('Laravel stopped the worker, as it does after a signal or a lost connection');
         } elseif ($memory > 0 && $this->memoryExceeded($memory)) {
             $job->consumerJob->retire("the worker uses more than --memory=$memory");
         }

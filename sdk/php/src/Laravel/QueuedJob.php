@@ -18,15 +18,19 @@ final class QueuedJob extends \Illuminate\Queue\Jobs\Job implements JobContract
 
     private readonly string $rawBody;
 
-    /** @param Job $consumerJob has progress() and log() */
+    /**
+     * @param Job $consumerJob has progress() and log()
+     * @param ?string $connection replaces the one that the job was dispatched to, because it may have been moved
+     */
     public function __construct(
         Container $container,
         public readonly Job $consumerJob,
         private readonly bool $foreground = false,
         private readonly ?Sentinel $sentinel = null,
+        ?string $connection = null,
     ) {
         $this->container = $container;
-        $this->connectionName = $consumerJob->meta['laravelConnection']
+        $this->connectionName = $connection ?? $consumerJob->meta['laravelConnection']
             ?? $container->make('config')->get('queue.default');
         $this->queue = $consumerJob->meta['laravelQueue'] ?? 'default';
         $this->rawBody = json_encode($consumerJob->payload, \GoConsumer\Json::FLAGS);

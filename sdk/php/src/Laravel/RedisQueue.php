@@ -10,8 +10,10 @@ use GoConsumer\RedisCommands;
 use Illuminate\Contracts\Queue\ClearableQueue;
 
 /** The driver consumer: pushes through one of the application's Redis connections. */
-final class RedisQueue extends Queue implements ClearableQueue
+class RedisQueue extends Queue implements ClearableQueue
 {
+    use InspectsJobs;
+
     /** KEYS: ready list, delay set. */
     private const CLEAR = <<<'LUA'
         local count = redis.call('LLEN', KEYS[1]) + redis.call('ZCARD', KEYS[2])
@@ -33,28 +35,27 @@ final class RedisQueue extends Queue implements ClearableQueue
 
     public function pendingSize($queue = null): int
     {
-        return $this->read('LLEN', $this->key($queue, 'ready'));
+        return $this->call('LLEN', $this->key($queue, 'ready'));
     }
 
     public function delayedSize($queue = null): int
     {
-        return $this->read('ZCARD', $this->key($queue, 'delay'));
+        return $this->call('ZCARD', $this->key($queue, 'delay'));
     }
 
     public function reservedSize($queue = null): int
     {
         $size = 0;
-        foreach ($this->read('SMEMBERS', $this->key($queue, 'members')) as $worker) {
-            $size += $this->read('LLEN', $this->key($queue, 'processing') . ":$worker");
+        foreach ($this->call('SMEMBERS', $this->key($queue, 'members')) as $worker) {
+            $size += $this->call('LLEN', $this->key($queue, 'processing') . ":$worker");
         }
         return $size;
     }
 
     public function creationTimeOfOldestPendingJob($queue = null): ?int
     {
-        $oldest = $this->read('LRANGE', $this->key($queue, 'ready'), -1, -1)[0] ?? '';
-        $createdAt = json_decode($oldest, true)['createdAt'] ?? null;
-        return is_int($createdAt) ? $createdAt : null;
+        $oldest = $this->call('LRANGE', $this->key($queue, 'ready'), -1, -1)[0] ?? '';
+        return self::creationTime($oldest);
     }
 
     protected function publish(NewJob $job): void
@@ -68,12 +69,45 @@ final class RedisQueue extends Queue implements ClearableQueue
         }
     }
 
+    protected function prefix(): string
+    {
+        return $this->settings['prefix'] ?? 'dq';
+    }
+
+    protected function envelopes(string $queue, string $state): array
+    {
+        $target = $this->target($queue);
+        if ($state === 'delayed') {
+            return $this->call('ZRANGE', $target->key('delay'), 0, -1);
+        }
+        if ($state === 'pending') {
+            return array_reverse($this->call('LRANGE', $target->key('ready'), 0, -1));
+        }
+        $envelopes = [];
+        foreach ($this->call('SMEMBERS', $target->key('members')) as $worker) {
+            array_push($envelopes, ...$this->call('LRANGE', $target->key('processing') . ":$worker", 0, -1));
+        }
+        return $envelopes;
+    }
+
+    protected function queuesWithJobs(): array
+    {
+        $queues = [];
+        foreach (['ready', 'delay', 'members'] as $part) {
+            $start = "{$this->prefix()}:$part:";
+            foreach ($this->call('KEYS', addcslashes($start, '*?[]\\') . '*') as $key) {
+                $queues[] = preg_replace('/^\{(.*)\}$/D', '$1', substr($key, strlen($start)));
+            }
+        }
+        return array_values(array_unique($queues));
+    }
+
     private function key(mixed $queue, string $part): string
     {
         return $this->target($this->queueName($queue))->key($part);
     }
 
-    private function read(string $command, string $key, int ...$arguments): mixed
+    protected function call(string $command, string $key, int|string ...$arguments): mixed
     {
         return (new RedisCommands($this->client()))->call($key, [$command, $key, ...$arguments]);
     }
@@ -83,7 +117,7 @@ final class RedisQueue extends Queue implements ClearableQueue
         return new \GoConsumer\RedisQueue(
             $this->client(),
             $queue,
-            prefix: $this->settings['prefix'] ?? 'dq',
+            prefix: $this->prefix(),
             keyStyle: $this->settings['key_style'] ?? 'hashtag',
         );
     }

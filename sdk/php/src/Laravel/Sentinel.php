@@ -25,8 +25,11 @@ final class Sentinel
         return function_exists('proc_open') && function_exists('posix_setsid') && function_exists('posix_kill');
     }
 
-    /** @param list<string> $cleanUp the command that gets the notes on a stopped job */
-    public function __construct(private readonly Channel $channel, array $cleanUp)
+    /**
+     * @param list<string> $cleanUp the command that gets the notes on a stopped job
+     * @param bool $trapsSignals whether the worker finishes its job after SIGTERM
+     */
+    public function __construct(private readonly Channel $channel, array $cleanUp, private readonly bool $trapsSignals)
     {
         $code = 'require $argv[1]; (new ' . SentinelProcess::class . '(array_slice($argv, 2)))->run();';
         $command = [PHP_BINARY, '-r', $code, '--', __DIR__ . '/SentinelProcess.php', ...$cleanUp];
@@ -41,7 +44,10 @@ final class Sentinel
         $this->watched = $job;
         $members = ['id' => $job->id, 'type' => $job->type, 'meta' => $job->meta, 'attempt' => $job->attempt];
         $isLaravels = is_string($job->payload['job'] ?? null);
-        $this->note(['job' => $isLaravels ? $members + ['payload' => $job->payload] : null]);
+        $this->note([
+            'job' => $isLaravels ? $members + ['payload' => $job->payload] : null,
+            'kill' => $this->trapsSignals ? getmypid() : null,
+        ]);
         $calls = $this->channel->calls;
         if (stream_get_meta_data($calls)['unread_bytes'] > 0) { // a cancellation was read together with the job
             $this->note(Json::decode(fgets($calls)));

@@ -15,6 +15,7 @@ final class SentinelProcess
     public const VARIABLE = 'CONSUMER_CLEAN_UP';
     public const ANSWER = "resting\n";
 
+    private const SIGKILL = 9;
     private const SIGTERM = 15;
 
     /** @param list<string> $cleanUp */
@@ -38,7 +39,7 @@ final class SentinelProcess
                 $notes = json_decode($line, true) + ($notes ?? []);
             }
         }
-        $this->endWorker($notes['cancel']);
+        $this->endWorker($notes['cancel'], $notes['kill'] ?? null);
         while (($line = fgets(STDIN)) !== false) { // until the worker has exited
             $notes = (json_decode($line, true) ?? []) + $notes;
         }
@@ -60,12 +61,16 @@ final class SentinelProcess
         return reset($readable);
     }
 
-    private function endWorker(string $reason): void
+    /** @param ?int $pid of a worker that SIGTERM would not end */
+    private function endWorker(string $reason, ?int $pid): void
     {
         $retirement = json_encode(['consumerProtocol' => 3, 'retire' => "its job is stopped: $reason"]);
         file_put_contents('php://fd/4', "\n$retirement\n");
         $group = posix_getpgrp();
         posix_setsid(); // the host kills the worker's group
+        if ($pid !== null) {
+            posix_kill($pid, self::SIGKILL);
+        }
         posix_kill(-$group, self::SIGTERM);
     }
 

@@ -5,7 +5,9 @@ declare(strict_types=1);
 namespace GoConsumer\Laravel;
 
 use GoConsumer\Channel;
+use GoConsumer\Defer;
 use GoConsumer\Errors;
+use GoConsumer\Fail;
 use GoConsumer\Job;
 use GoConsumer\Json;
 use GoConsumer\Unregistered;
@@ -14,95 +16,137 @@ use Illuminate\Console\Command;
 use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\Events\JobFailed;
 use Illuminate\Queue\Events\JobProcessing;
+use Illuminate\Queue\Events\WorkerStopping;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
-use Illuminate\Queue\WorkerOptions;
 
 /** The resident worker that a host starts. Its options are those of queue:work. */
 final class WorkCommand extends Command
 {
+    use ReportsSetupErrors;
+
+    /** The host's job type for a waiting job that was cancelled. */
+    private const CANCEL_NOTICE = 'consumer.cancelled';
+    /** A worker needs these to hand a job back and exit, also after a deploy has deleted its release. */
+    private const PRELOADED = [Job::class, Json::class, QueuedJob::class, Defer::class, WorkerStopping::class];
+
     /** @var string */
-    protected $signature = 'consumer:work
-        {--name=default : Name of the worker}
-        {--tries=1 : Attempts of a job that sets none; 0 for no limit}
-        {--backoff=0 : Seconds before the retry of a job that sets none, or a list such as 1,5,10}
-        {--timeout=60 : Seconds that a job may run if it sets none; 0 for no limit}
-        {--memory=128 : MiB above which the worker is replaced; 0 for no limit}
-        {--force : Run jobs in maintenance mode too}';
+    protected $signature = 'consumer:work' . WorkOptions::SIGNATURE;
 
     /** @var string */
     protected $description = 'Run queued jobs as a worker of a consumer host';
 
     private ?Sentinel $sentinel = null;
+    private QueueWorker $queueWorker;
+    /** Whether `consumer debug` runs the job. */
+    private bool $foreground = false;
 
     public function handle(Worker $worker): int
     {
         if (getenv(SentinelProcess::VARIABLE) !== false) {
-            $this->laravel->make('events')->listen(JobFailed::class, $this->recordFailure(...));
-            $this->laravel->make(CleanUp::class)->after(Json::decode(stream_get_contents(STDIN)));
+            $this->cleanUp(Json::decode(stream_get_contents(STDIN)));
             return 0;
         }
-        $problem = $this->usageProblem();
-        if ($problem !== null) {
-            $this->error($problem);
-            return 2;
+        $options = new WorkOptions($this);
+        if (getenv('CONSUMER_PIPES') === false && stream_isatty(STDIN)) {
+            throw new SetupError('A host starts this command. Use `php artisan consumer:run`.');
         }
-        $foreground = getenv('CONSUMER_FOREGROUND') !== false;
-        $queueWorker = new QueueWorker(
+        $this->foreground = getenv('CONSUMER_FOREGROUND') !== false;
+        $this->queueWorker = new QueueWorker(
             $this->laravel->make('queue.worker'),
             $this->laravel->make('cache.store'),
-            $this->workerOptions(),
-            $foreground,
+            $options->forLaravel(),
+            $this->foreground,
+            $this->laravel->basePath(),
         );
-        if ($foreground) {
+        if ($this->foreground) {
             $this->laravel->bind(CallQueuedHandler::class, ForegroundHandler::class);
         } else {
             $this->laravel->make('events')->listen(JobFailed::class, $this->recordFailure(...));
             $this->laravel->make('events')->listen(JobProcessing::class, $this->forgetReplayed(...));
         }
-        $worker->handle('*', function (Job $job) use ($queueWorker, $foreground): void {
-            self::requireClass($job);
-            $queueWorker->attempt(new QueuedJob($this->laravel, $job, $foreground, $this->sentinel));
-        });
-        $channel = new Channel(wantsCancellations: !$foreground && Sentinel::isAvailable());
-        if ($channel->cancels) {
-            $this->startSentinel($worker, $channel);
-        }
-        $worker->serve($channel);
-        return $queueWorker->stop(0, $this->workerOptions());
+        $worker->handle('*', $this->runJob(...));
+        $worker->handle(self::CANCEL_NOTICE, $this->failCancelled(...));
+        $this->serve($worker, $options);
+        return $this->queueWorker->stop(0, $this->queueWorker->workerOptions);
     }
 
-    private function startSentinel(Worker $worker, Channel $channel): void
+    /** @param array{job: array<string, mixed>, cancel: string} $notes on a job that the host has stopped */
+    private function cleanUp(array $notes): void
     {
-        $this->sentinel = new Sentinel($channel, [PHP_BINARY, ...$_SERVER['argv']]);
+        $this->laravel->make('events')->listen(JobFailed::class, $this->recordFailure(...));
+        // A job that is cancelled as it starts gets a notice too, which may have failed it already.
+        $mayHaveNotice = $notes['cancel'] === 'cancelled' && $this->option('queue') !== null;
+        if ($mayHaveNotice && $this->hasFailureRow($this->queued(new Job(...$notes['job'])))) {
+            $notes['hasFailed'] = true;
+        }
+        $this->laravel->make(CleanUp::class)->after($notes, $this->argument('connection'));
+    }
+
+    private function serve(Worker $worker, WorkOptions $options): void
+    {
+        array_map(class_exists(...), self::PRELOADED);
+        $loops = $options->queues !== [] && !$this->foreground;
+        if ($loops) {
+            // After a deploy, the host is in the old release until its reload has ended.
+            chdir($this->laravel->basePath());
+        }
+        $trapsSignals = $loops && $this->queueWorker->trapSignals($options->connection, $options->queues);
+        $this->queueWorker->announceStart($options->connection, $options->queues ?: [$options->defaultQueue]);
+        $channel = new Channel(!$this->foreground && Sentinel::isAvailable(), wantsStopSignal: $trapsSignals);
+        if ($channel->cancels) {
+            $this->startSentinel($worker, $channel, $trapsSignals);
+        }
+        if (!$loops) {
+            $worker->serve($channel);
+            return;
+        }
+        $connection = $this->laravel->make('queue')->connection($options->connection);
+        $this->queueWorker->loop = new WorkLoop($this->queueWorker, $connection, $channel, $options);
+        $worker->serve($channel, $this->queueWorker->loop->awaitCall(...));
+    }
+
+    private function startSentinel(Worker $worker, Channel $channel, bool $trapsSignals): void
+    {
+        $this->sentinel = new Sentinel($channel, [PHP_BINARY, ...$_SERVER['argv']], $trapsSignals);
         $this->laravel->instance(Sentinel::class, $this->sentinel);
         $this->laravel->bindIf(CallQueuedHandler::class, WatchedHandler::class);
         $worker->use($this->sentinel->watch(...));
     }
 
-    private function usageProblem(): ?string
+    private function runJob(Job $job): void
     {
-        foreach (['tries', 'backoff', 'timeout', 'memory'] as $name) {
-            $pattern = $name === 'backoff' ? '/^\d+(,\d+)*$/D' : '/^\d+$/D';
-            if (!preg_match($pattern, (string) $this->option($name))) {
-                return "--$name must be a whole number of 0 or more";
-            }
-        }
-        if (getenv('CONSUMER_PIPES') === false && stream_isatty(STDIN)) {
-            return 'A host starts this command: make it the worker in consumer.yaml, and use `consumer run --all`.';
-        }
-        return null;
+        $queued = $this->queued($job);
+        $this->queueWorker->admit($queued);
+        self::requireClass($job);
+        $this->queueWorker->attempt($queued);
     }
 
-    private function workerOptions(): WorkerOptions
+    /** Fails a job that was cancelled while it waited, which releases its unique lock and counts it in its batch. */
+    private function failCancelled(Job $notice): void
     {
-        $options = new WorkerOptions();
-        $options->name = $this->option('name');
-        $options->maxTries = (int) $this->option('tries');
-        $options->backoff = (string) $this->option('backoff');
-        $options->timeout = (int) $this->option('timeout');
-        $options->memory = (int) $this->option('memory');
-        $options->force = (bool) $this->option('force');
-        return $options;
+        $envelope = $notice->payload;
+        if (!is_string($envelope['payload']['job'] ?? null)) {
+            throw new Fail("tracking has no payload of Laravel for job {$envelope['jobId']}, so nothing is released");
+        }
+        $job = new Job($envelope['payload'], $envelope['jobId'], $envelope['jobType'], $envelope['meta'] ?? []);
+        $queued = $this->queued($job);
+        $this->queueWorker->admit($this->queued($notice));
+        self::requireClass($job);
+        // The notice may be a repeat, or the job may have been starting and has been failed by its worker.
+        if ($this->hasFailureRow($queued)) {
+            return;
+        }
+        try {
+            $queued->fail(new JobCancelled("{$queued->resolveName()} was cancelled."));
+        } catch (\Throwable $error) {
+            $this->queueWorker->report($error);
+            throw new Fail(Errors::describe($error));
+        }
+    }
+
+    private function queued(Job $job): QueuedJob
+    {
+        return new QueuedJob($this->laravel, $job, $this->foreground, $this->sentinel, $this->argument('connection'));
     }
 
     /** Leaves a job of a newer or broken release, or of another producer, to the process's `unregistered` setting. */
@@ -141,6 +185,12 @@ final class WorkCommand extends Command
         $this->forgetFailure($job); // a cancelled job may have been run again, and the table's uuid is unique
         $failer = $this->laravel->make('queue.failer');
         $failer->log($event->connectionName, $job->getQueue(), $job->getRawBody(), $event->exception);
+    }
+
+    private function hasFailureRow(QueuedJob $job): bool
+    {
+        $failer = $this->laravel->make('queue.failer');
+        return $failer instanceof DatabaseUuidFailedJobProvider && $failer->find($job->uuid()) !== null;
     }
 
     private function forgetFailure(QueuedJob $job): void

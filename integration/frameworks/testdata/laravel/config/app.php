@@ -3,7 +3,8 @@
 declare(strict_types=1);
 
 return [
-    'name' => 'Shop',
+    'name' => env('APP_NAME', 'Shop'),
+    'release' => env('APP_RELEASE'),
     'env' => 'production',
     'debug' => true,
     'key' => str_repeat('k', 32),

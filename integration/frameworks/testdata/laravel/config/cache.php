@@ -3,9 +3,9 @@
 declare(strict_types=1);
 
 return [
-    'default' => env('REDIS_URL') ? 'redis' : 'file',
+    'default' => env('CACHE_DRIVER', 'file'),
     'stores' => [
-        'redis' => ['driver' => 'redis'],
+        'redis' => ['driver' => 'redis', 'connection' => 'cache', 'lock_connection' => 'default'],
         'file' => ['driver' => 'file', 'path' => storage_path('framework/cache')],
     ],
     'prefix' => 'cache',

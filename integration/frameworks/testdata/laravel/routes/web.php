@@ -2,9 +2,9 @@
 
 declare(strict_types=1);
 
-use App\Jobs\{CloseOrder, Exclusive, Scripted, UniqueAndEncrypted};
+use App\Jobs\{CloseOrder, Exclusive, Interrupted, Postponed, Report, Scripted, UniqueAndEncrypted};
 use App\{Notes, Receipt};
-use Illuminate\Support\Facades\{Bus, DB, Mail, Queue, Route};
+use Illuminate\Support\Facades\{Bus, Cache, DB, Mail, Queue, Route};
 
 Route::get('/up', static fn (): string => 'up');
 
@@ -84,4 +84,41 @@ Route::post('/class/{name}', static function (string $name): string {
     return Queue::pushRaw(json_encode($payload));
 });
 
-Route::post('/sizes', static fn (): array => [Queue::size(), Queue::pendingSize(), Queue::delayedSize()]);
+Route::post('/sizes', static function (): array {
+    $queue = request('queue');
+    return [Queue::size($queue), Queue::pendingSize($queue), Queue::delayedSize($queue)];
+});
+
+Route::post('/reports/{subject}/{count}', static function (string $subject, string $count): void {
+    for ($n = 0; $n < (int) $count; $n++) {
+        Report::dispatch($subject)->onQueue(request('queue'))->delay((int) request('delay') ?: null);
+    }
+});
+
+Route::post('/cache/{key}', static function (string $key): void {
+    Cache::forever($key, 'value');
+});
+
+Route::post('/retrying-batch/{subject}', static function (string $subject): void {
+    Bus::batch([new Scripted($subject, ['throw'], ['tries' => 2, 'backoff' => [3600]])])
+        ->finally(static function () use ($subject): void {
+            Notes::add($subject, 'finally');
+        })
+        ->dispatch();
+});
+
+// The following routes need Laravel 13.
+Route::post('/forwarded/{subject}', static function (string $subject): void {
+    Queue::forward('former', 'default');
+    Scripted::dispatch($subject, ['queue'])->onQueue('former');
+});
+
+Route::post('/postponed-batch', static fn (): string => Bus::batch([new Postponed()])->onQueue('idle')->dispatch()->id);
+
+Route::post('/interruptible', static function (): void {
+    Interrupted::dispatch();
+});
+
+Route::post('/inspect/{list}/{queue?}', static function (string $list, ?string $queue = null): array {
+    return Queue::$list($queue)->map(static fn (object $job): string => "$job->queue $job->name $job->attempts")->all();
+});

@@ -10,6 +10,7 @@ use Illuminate\Bus\Queueable;
 use Illuminate\Contracts\Queue\ShouldQueue;
 use Illuminate\Foundation\Bus\Dispatchable;
 use Illuminate\Queue\InteractsWithQueue;
+use Illuminate\Support\Facades\Cache;
 use Illuminate\Support\Facades\DB;
 
 /** Takes one action of its script per attempt, and repeats the last. */
@@ -56,6 +57,11 @@ class Scripted implements ShouldQueue
             'exit' => exit(1),
             'pid' => Notes::add("$this->subject pid", (string) getmypid()),
             'queue' => Notes::add($this->subject, $this->job->getQueue()),
+            'long' => $this->workFor(seconds: 28),
+            'brief' => $this->workFor(seconds: 3),
+            'await' => $this->awaitNote("$this->subject gate"),
+            'forget' => Notes::add($this->subject, Cache::forget($this->subject) ? 'was cached' : 'was not cached'),
+            'flush' => Cache::flush(),
             default => null,
         };
     }
@@ -65,6 +71,22 @@ class Scripted implements ShouldQueue
         // Laravel 10 added a subclass for timeouts.
         $overLimit = $error instanceof \Illuminate\Queue\MaxAttemptsExceededException;
         Notes::add($this->subject, 'failed: ' . ($overLimit ? 'over the limit' : $error->getMessage()));
+    }
+
+    /** A signal ends one call of usleep, so this makes many. */
+    private function workFor(int $seconds): void
+    {
+        for ($end = microtime(true) + $seconds; microtime(true) < $end;) {
+            usleep(100_000);
+        }
+        Notes::add($this->subject, 'finished');
+    }
+
+    private function awaitNote(string $subject): void
+    {
+        while (!Notes::has($subject)) {
+            usleep(50_000);
+        }
     }
 
     private function releaseInOpenTransaction(): void
