@@ -90,6 +90,7 @@ var otherKeys = map[string]any{
 	"processes.schema_registry":      QueueConfig{}.Decoder,
 	"handlers":                       Handle[any],
 	"processes.handlers":             "a process with handlers of its own is a Worker of its own",
+	"processes.cancel_notices":       "it serves frameworks with locks of their own; a cancellation frees the unique key of a Go job",
 	"processes.enabled":              Consume,
 	"processes.transport":            NewWorker,
 	"processes.queue":                NewWorker,
