@@ -69,8 +69,16 @@ biome lint --error-on-warnings "$producers"/handlers/*.mjs
 # The templates and test programs import the library from where a project has it.
 project=$(mktemp -d)
 trap 'rm -rf "$project"' EXIT
-check_js --declaration --emitDeclarationOnly --outDir "$project/types" sdk/node/index.js
-rm "$project"/types/lib/{batch,call,channel,connection,context,dispatcher,envelope,json,output,reply,sentry,session,termination,trial}.d.cts # not exported
+# The NestJS module finds its peer dependencies in a parent directory.
+nest=integration/frameworks/testdata/bullmq
+mkdir "$project/nest"
+ln -s "$(scripts/node-packages.sh $nest/nest11)" "$project/nest/node_modules"
+cp -r sdk/node "$project/nest/library"
+check_js --declaration --emitDeclarationOnly --outDir "$project/types" "$project"/nest/library/{index.js,lib/nestjs/index.js}
+cp sdk/node/lib/nestjs/worker-host.d.cts "$project/types/lib/nestjs"
+# These files are not exported.
+rm "$project"/types/lib/{batch,call,channel,connection,context,dispatcher,envelope,json,output,reply,sentry,session,termination,trial}.d.cts
+rm "$project"/types/lib/nestjs/{host-config,timers,unsupported}.d.cts
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node
 diff -ru sdk/node/types "$project/types" || {
 	say "run scripts/lint/workers.sh --write"
@@ -95,6 +103,8 @@ done
 (cd "$project/examples/nestjs/source" && ../node_modules/.bin/tsc --noEmit &&
 	echo '{"javascript": {"parser": {"unsafeParameterDecoratorsEnabled": true}}}' >biome.json &&
 	biome lint --error-on-warnings --skip=style/useImportType src)
+cp -r "$nest/app" "$nest/module" "$project/nest"
+(cd "$project/nest" && cp ../examples/nestjs/source/biome.json . && biome lint --error-on-warnings --skip=style/useImportType app/src module)
 
 bullmq=$(scripts/bullmq.sh)
 (cd "$bullmq" && check_js --noEmit ./*.mjs && biome lint --error-on-warnings ./*.mjs)

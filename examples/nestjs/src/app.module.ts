@@ -1,7 +1,7 @@
 import { Module } from "@nestjs/common";
 import { TypeOrmModule } from "@nestjs/typeorm";
+import { JobsModule } from "goconsumer/nestjs";
 import { HealthController } from "./health.controller";
-import { JobsModule } from "./jobs/jobs.module";
 import { Ledger } from "./orders/ledger";
 import { OrdersController } from "./orders/orders.controller";
 import { OrderJobs } from "./orders/orders.jobs";

@@ -51,4 +51,13 @@ class Call {
   }
 }
 
+/**
+ * Reports whether the host has ended a job in order to requeue it.
+ * @param {AbortSignal} signal
+ */
+function isShutdown(signal) {
+  return signal.reason?.message === cancellations.shutdown[0];
+}
+
 exports.Call = Call;
+exports.isShutdown = isShutdown;

@@ -12,10 +12,16 @@ const { reportToSentry } = require("./sentry.cjs");
 /** @import { Reply } from "./reply.cjs" */
 /** @import { ErrorHook, Middleware } from "./worker.cjs" */
 /** @typedef {{pattern: string, rank: number, regexp: RegExp, bulk: boolean, handler: (argument: any) => unknown}} Route */
+/** @typedef {Pick<Route, "bulk" | "handler">} Target */
 
 class Dispatcher {
   /** @type {Route[]} */
   #routes = [];
+  /**
+   * A route that comes before those by type.
+   * @type {{accepts: (job: Job) => boolean, route: Target} | undefined}
+   */
+  first;
   /** @type {Middleware[]} */
   middleware = [];
   /** @type {ErrorHook[]} */
@@ -43,7 +49,7 @@ class Dispatcher {
   async run(call) {
     /** @type {Reply[]} */
     const replies = [];
-    const routes = call.jobs.map((job) => this.#routes.find(({ regexp }) => regexp.test(job.type)));
+    const routes = call.jobs.map((job) => this.#routeOf(job));
     for (const [index, job] of call.jobs.entries()) {
       const route = routes[index];
       if (replies[index]) continue;
@@ -54,11 +60,17 @@ class Dispatcher {
     return replies;
   }
 
+  /** @param {Job} job */
+  #routeOf(job) {
+    if (this.first?.accepts(job)) return this.first.route;
+    return this.#routes.find(({ regexp }) => regexp.test(job.type));
+  }
+
   /**
    * Fills in the replies of the jobs that have the route.
    * @param {Call} call
-   * @param {Route} route
-   * @param {(Route | undefined)[]} routes of all jobs
+   * @param {Target} route
+   * @param {(Target | undefined)[]} routes of all jobs
    * @param {Reply[]} replies
    */
   async #runBatch(call, route, routes, replies) {

@@ -54,6 +54,16 @@ class Worker {
   }
 
   /**
+   * Gives some jobs to one handler whatever their type. It is for the worker of a framework.
+   * @protected
+   * @param {(job: Job) => boolean} accepts
+   * @param {(job: Job) => unknown} handler
+   */
+  handleFirst(accepts, handler) {
+    this.#dispatcher.first = { accepts, route: { handler, bulk: false } };
+  }
+
+  /**
    * Adds middleware around every job; the first is the outermost. A value that it returns replaces the result or error of next().
    * @param {Middleware} middleware
    */

@@ -4,7 +4,7 @@ import { BadRequestException, Controller, Inject, Injectable, type Provider, Sco
 import { REQUEST } from "@nestjs/core";
 import { Test } from "@nestjs/testing";
 import { Job, Worker } from "goconsumer";
-import { JobHandler, JobsModule } from "../jobs/jobs.module";
+import { JobHandler, JobsModule } from "goconsumer/nestjs";
 import { Ledger } from "./ledger";
 import { OrderJobs } from "./orders.jobs";
 
@@ -66,4 +66,29 @@ test("transient providers, controllers, repeated decorators and bulk handlers wo
   const outcomes = await app.get(Worker).runBulk(["first", "second", "visit", "visit"].map((type) => ({ type })));
   const results = outcomes.map(({ result }) => result);
   deepEqual(results, ["injected", "injected", 2, 2]);
+});
+
+test("a handler survives a decorator that wraps it", async () => {
+  const Timed: MethodDecorator = (_target, _name, descriptor: PropertyDescriptor) => {
+    const method = descriptor.value;
+    descriptor.value = function (this: unknown, job: Job) {
+      return `timed ${method.call(this, job)}`;
+    };
+  };
+  @Injectable()
+  class WrappedJobs {
+    @Timed
+    @JobHandler("wrapped")
+    run(job: Job): string {
+      return job.type;
+    }
+  }
+  const worker = await workerWith(WrappedJobs);
+  equal((await worker.runJob({ type: "wrapped" })).result, "timed wrapped");
+});
+
+test("a provider from a factory has its handlers once, also with an alias", async () => {
+  const ledger = { record: async () => {} } as unknown as Ledger;
+  const worker = await workerWith({ provide: OrderJobs, useFactory: () => new OrderJobs(ledger) }, { provide: "alias", useExisting: OrderJobs });
+  equal((await worker.runJob({ type: "order.close", payload: { id: 7 } })).status, "SUCCESS");
 });

@@ -1,6 +1,6 @@
 import { Injectable, Logger } from "@nestjs/common";
 import { Fail, type Job } from "goconsumer";
-import { JobHandler } from "../jobs/jobs.module";
+import { JobHandler } from "goconsumer/nestjs";
 import { Ledger } from "./ledger";
 
 @Injectable()

@@ -77,6 +77,13 @@ declare class Worker {
      */
     handleBulk<Payload = any>(pattern: string, handler: (jobs: Job<Payload>[]) => unknown): void;
     /**
+     * Gives some jobs to one handler whatever their type. It is for the worker of a framework.
+     * @protected
+     * @param {(job: Job) => boolean} accepts
+     * @param {(job: Job) => unknown} handler
+     */
+    protected handleFirst(accepts: (job: Job) => boolean, handler: (job: Job) => unknown): void;
+    /**
      * Adds middleware around every job; the first is the outermost. A value that it returns replaces the result or error of next().
      * @param {Middleware} middleware
      */

@@ -1,0 +1,4 @@
+const { runWorker } = require("goconsumer/nestjs");
+const { newApplication } = require("./app");
+
+runWorker(newApplication().App);

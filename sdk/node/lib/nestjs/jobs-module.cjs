@@ -1,0 +1,210 @@
+// Finds the application's handlers and processors, and connects them to a Worker.
+"use strict";
+const { HttpException, Inject, Injectable, Module } = require("@nestjs/common");
+const { ContextIdFactory, DiscoveryModule, DiscoveryService, ModuleRef } = require("@nestjs/core");
+const { Worker } = require("../worker.cjs");
+const { getQueueToken, methodMarksOf, processorMarkOf } = require("./decorators.cjs");
+const { QueueWorker } = require("./queue-worker.cjs");
+const { muteScheduledMethods, stopRegisteredTimers } = require("./timers.cjs");
+const { workers } = require("./worker-host.cjs");
+
+/** @import { ProcessorMark } from "./decorators.cjs" */
+/** @import { QueueOptions } from "./options.cjs" */
+/** @typedef {ReturnType<DiscoveryService["getProviders"]>[number]} Provider */
+
+/** @param {string} [configKey] */
+function sharedOptionsToken(configKey) {
+  return `BULLMQ_CONFIG(${configKey || "default"})`;
+}
+
+/** The Worker that the application can inject. */
+class NestWorker extends Worker {
+  #discovery;
+  #modules;
+  /** @type {Map<unknown, QueueWorker>} */
+  #processors = new Map();
+  #isExplored = false;
+
+  /**
+   * @param {DiscoveryService} discovery
+   * @param {ModuleRef} modules
+   */
+  constructor(discovery, modules) {
+    super();
+    this.#discovery = discovery;
+    this.#modules = modules;
+  }
+
+  onModuleInit() {
+    this.explore();
+    if (isResident()) muteScheduledMethods(this.#discovery.getProviders());
+  }
+
+  async onApplicationShutdown() {
+    for (const processor of this.#processors.values()) await processor.store.close();
+  }
+
+  /** Registers the handlers and returns the workers of the processors. */
+  explore() {
+    if (!this.#isExplored) {
+      this.#isExplored = true;
+      for (const [provider, type] of this.#classes()) this.#register(provider, type);
+    }
+    return [...this.#processors.values()];
+  }
+
+  /**
+   * Returns the options of BullModule.forRoot.
+   * @param {string} [configKey]
+   * @returns {QueueOptions | undefined}
+   */
+  sharedOptions(configKey) {
+    return this.#find(sharedOptionsToken(configKey));
+  }
+
+  /**
+   * Leaves the shutdown hooks to the app.close() that follows. The listener of enableShutdownHooks() would
+   * run them a second time. With this one, SIGTERM makes the worker finish its jobs and return.
+   * @override
+   */
+  async run() {
+    process.removeAllListeners("SIGTERM").on("SIGTERM", () => {});
+    stopRegisteredTimers(this.#discovery.getProviders());
+    for (const processor of this.#processors.values()) processor.announce();
+    await super.run();
+    for (const processor of this.#processors.values()) await processor.end();
+  }
+
+  /**
+   * Yields each provider and controller with its class. Aliases of one instance count once.
+   * @returns {Generator<[Provider, Function], void>}
+   */
+  *#classes() {
+    const seen = new Set();
+    for (const provider of [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]) {
+      const isClassProvider = provider.metatype && !provider.inject;
+      const type = isClassProvider ? provider.metatype : provider.instance?.constructor;
+      const identity = isSingleton(provider) ? provider.instance : provider;
+      if (typeof type !== "function" || seen.has(identity)) continue;
+      seen.add(identity);
+      yield [provider, type];
+    }
+  }
+
+  /**
+   * @param {Provider} provider
+   * @param {Function} type
+   */
+  #register(provider, type) {
+    this.#refuseStrayProcessor(type);
+    const processorMark = processorMarkOf(type);
+    const processor = processorMark && this.#addProcessor(provider, type, processorMark);
+    for (const [method, mark] of methodMarksOf(type)) {
+      if ("pattern" in mark) {
+        const handler = (/** @type {unknown} */ argument) => this.#call(provider, method, [argument]);
+        if (mark.bulk) this.handleBulk(mark.pattern, handler);
+        else this.handle(mark.pattern, handler);
+        continue;
+      }
+      if (!processor) throw new Error(`${type.name}.${method} has @OnWorkerEvent, so its class needs @Processor`);
+      processor.on(mark.event, (...values) => this.#call(provider, method, values));
+    }
+  }
+
+  /**
+   * @param {Provider} provider
+   * @param {Function} type
+   * @param {ProcessorMark} mark
+   */
+  #addProcessor(provider, type, { queue, configKey, options }) {
+    const registered = this.#find(getQueueToken(queue));
+    /** @type {QueueOptions | undefined} */
+    const queueOptions = registered ? (registered.opts ?? {}) : this.sharedOptions(configKey);
+    if (!queueOptions) throw new Error(`${type.name} processes the queue ${queue}, which needs BullModule.registerQueue or BullModule.forRoot`);
+    if (this.#processors.has(queue)) {
+      throw new Error(`${type.name} is a second processor of the queue ${queue}: keep one, provide it in one module, and switch on job.name in it`);
+    }
+    const processor = new QueueWorker(queue, queueOptions, options, (...values) => this.#call(provider, "process", values));
+    this.#processors.set(queue, processor);
+    workers.set(isSingleton(provider) ? provider.instance : type, processor);
+    this.handleFirst(
+      (job) => this.#processors.has(job.meta.bullQueue),
+      (job) => this.#processors.get(job.meta.bullQueue)?.handle(job),
+    );
+    return processor;
+  }
+
+  /**
+   * Nothing would run a processor that still imports from @nestjs/bullmq, unless that module is in use as well.
+   * @param {Function} type
+   */
+  #refuseStrayProcessor(type) {
+    if (!Reflect.hasMetadata("bullmq:processor_metadata", type)) return;
+    const hasBullMQ = this.#discovery.getProviders().some((provider) => provider.name === "BullExplorer");
+    if (!hasBullMQ) throw new Error(`${type.name} has the @Processor of @nestjs/bullmq: import it from goconsumer/nestjs`);
+  }
+
+  /** @param {string} token */
+  #find(token) {
+    return this.#discovery.getProviders().find((provider) => provider.token === token)?.instance;
+  }
+
+  /**
+   * A scoped provider is created for the call, and has the first argument as its REQUEST.
+   * @param {Provider} provider
+   * @param {string} method
+   * @param {unknown[]} values
+   */
+  async #call(provider, method, values) {
+    const instance = isSingleton(provider) ? provider.instance : await this.#resolve(provider, values[0]);
+    try {
+      return await instance[method](...values);
+    } catch (error) {
+      explain(error);
+      throw error;
+    }
+  }
+
+  /**
+   * @param {Provider} provider
+   * @param {unknown} request
+   */
+  #resolve(provider, request) {
+    const context = ContextIdFactory.create();
+    this.#modules.registerRequestByContextId(request, context);
+    return this.#modules.resolve(provider.token, context, { strict: false });
+  }
+}
+
+/** Reports whether a host has started this process. It holds until the worker runs, which removes the variable. */
+function isResident() {
+  return "CONSUMER_PROTOCOL" in process.env || "CONSUMER_PIPES" in process.env;
+}
+
+/** @param {Provider} provider */
+function isSingleton(provider) {
+  return provider.isDependencyTreeStatic() && !provider.isTransient;
+}
+
+/**
+ * Adds the messages of a validation error, which its stack lacks, to the job's error.
+ * @param {unknown} error
+ */
+function explain(error) {
+  if (!(error instanceof HttpException)) return;
+  const { message } = /** @type {{message?: unknown}} */ (error.getResponse());
+  if (Array.isArray(message)) error.cause ??= message.join("; ");
+}
+
+/** Provides the Worker that runs the methods with @JobHandler and the classes with @Processor. BullModule imports it. */
+class JobsModule {}
+
+Injectable()(NestWorker);
+Inject(DiscoveryService)(NestWorker, undefined, 0);
+Inject(ModuleRef)(NestWorker, undefined, 1);
+Module({ imports: [DiscoveryModule], providers: [{ provide: Worker, useClass: NestWorker }], exports: [Worker] })(JobsModule);
+
+exports.isResident = isResident;
+exports.JobsModule = JobsModule;
+exports.NestWorker = NestWorker;
+exports.sharedOptionsToken = sharedOptionsToken;

@@ -1,0 +1,162 @@
+"use strict";
+const { isClient, openClient } = require("./connection.cjs");
+const { tokenOf } = require("./message.cjs");
+const { scripts } = require("./scripts.cjs");
+
+/** @import { QueueOptions } from "./options.cjs" */
+/** @import { ScriptName } from "./scripts.cjs" */
+/** @typedef {Record<string, string | undefined>} JobRecord */
+
+const pageSize = 500;
+
+/** The Redis keys of one queue, which scripts.cjs describes. */
+class Store {
+  #tag;
+  #ownsClient;
+  /** @type {Set<Promise<unknown>>} */
+  #pending = new Set();
+
+  /**
+   * @param {string} queue
+   * @param {QueueOptions} options
+   * @param {(error: Error) => void} onError gets the errors of the connection
+   * @param {object} [overrides] of the connection's options
+   */
+  constructor(queue, { connection = {}, prefix = "bull", priorities = [] }, onError, overrides) {
+    this.queue = queue;
+    // The suffix keeps the keys apart from those of BullMQ. The host adds its own hash tags, so it takes no braces.
+    this.prefix = `${prefix.replace(/[{}\s]/g, encodeURIComponent)}:consumer`;
+    this.priorities = [...new Set(priorities)].sort((a, b) => a - b);
+    this.client = openClient(connection, overrides);
+    this.#tag = `{${queue}}`;
+    this.#ownsClient = !isClient(connection);
+    if (this.#ownsClient) this.client.on("error", onError);
+    for (const { name, lua } of scripts) this.client.defineCommand(`goconsumer_${name}`, { lua, numberOfKeys: 1 });
+  }
+
+  /** @param {string} kind */
+  key(kind) {
+    return `${this.prefix}:${kind}:${this.#tag}`;
+  }
+
+  /**
+   * @param {ScriptName} script
+   * @param {object} args
+   * @returns {Promise<any>}
+   */
+  run(script, args) {
+    return this.client[`goconsumer_${script}`](this.key("ready"), this.prefix, this.#tag, JSON.stringify(args));
+  }
+
+  /**
+   * Makes close wait for an operation that has several steps.
+   * @template Result
+   * @param {Promise<Result>} operation
+   */
+  async keepOpenFor(operation) {
+    this.#pending.add(operation);
+    try {
+      return await operation;
+    } finally {
+      this.#pending.delete(operation);
+    }
+  }
+
+  /**
+   * Returns the first of some new ids. All queues of a prefix share the counter, so an id is enough to find a job.
+   * @param {number} count
+   */
+  async reserveIds(count) {
+    const last = await this.client.incrby(`${this.prefix}:last-id`, count);
+    return Number(last) - count + 1;
+  }
+
+  /**
+   * Returns the record of each id, or undefined. The state of a job that is not due yet is "delayed".
+   * @param {string[]} ids
+   * @returns {Promise<(JobRecord | undefined)[]>}
+   */
+  async read(ids) {
+    const records = [];
+    for (let first = 0; first < ids.length; first += pageSize) {
+      const [now, page] = await this.run("read", { ids: ids.slice(first, first + pageSize) });
+      for (const fields of page) {
+        const record = recordOf(fields);
+        if (record.state === "waiting" && Number(record.dueAt) > now) record.state = "delayed";
+        records.push(record.state ? record : undefined);
+      }
+    }
+    return records;
+  }
+
+  /**
+   * Removes jobs with their dead letters, unless they are running. Returns the state that each had.
+   * @param {string[]} ids
+   * @param {string} [state] spares the jobs in any other state
+   * @returns {Promise<string[]>}
+   */
+  async remove(ids, state) {
+    /** @type {[state: string, token: string][]} */
+    const found = [];
+    for (let first = 0; first < ids.length; first += pageSize) {
+      found.push(...(await this.run("remove", { ids: ids.slice(first, first + pageSize), state })));
+    }
+    const failed = found.filter(([had]) => had === "failed" && (state ?? had) === had);
+    await this.removeDeadLetters(failed.map(([, token]) => token));
+    return found.map(([had]) => had);
+  }
+
+  /**
+   * Searches the dead letters from the oldest on, until it has found all the publishes.
+   * @param {string[]} tokens
+   */
+  async removeDeadLetters(tokens) {
+    const wanted = new Set(tokens);
+    let passed = 0;
+    // The retention removes the oldest letter, so the first page is small.
+    for (let size = 4; wanted.size > 0; size = pageSize) {
+      /** @type {string[]} */
+      const letters = await this.client.lrange(this.key("dead"), -(passed + size), -(passed + 1));
+      for (const letter of letters.reverse()) {
+        const isWanted = wanted.delete(tokenOfLetter(letter));
+        if (isWanted) await this.client.lrem(this.key("dead"), -1, letter);
+        else passed++;
+      }
+      if (letters.length < size) return;
+    }
+  }
+
+  /** @param {boolean} [force] abandons the commands that wait for a reply */
+  async close(force = false) {
+    if (!force) await Promise.allSettled(this.#pending);
+    if (!this.#ownsClient) return;
+    if (force || this.client.status !== "ready") this.client.disconnect();
+    else await this.client.quit();
+  }
+}
+
+/**
+ * @param {string[]} fields names and values in turn
+ * @returns {JobRecord}
+ */
+function recordOf(fields) {
+  /** @type {JobRecord} */
+  const record = {};
+  for (let index = 0; index < fields.length; index += 2) record[fields[index]] = fields[index + 1];
+  return record;
+}
+
+/**
+ * Returns "" for an entry without a job, such as that of a malformed message.
+ * @param {string} letter
+ */
+function tokenOfLetter(letter) {
+  try {
+    return tokenOf(JSON.parse(letter).job);
+  } catch {
+    return "";
+  }
+}
+
+exports.recordOf = recordOf;
+exports.Store = Store;

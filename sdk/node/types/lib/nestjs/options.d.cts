@@ -1,0 +1,129 @@
+export { checkJobOptions };
+export { checkQueueOptions };
+export { checkWorkerOptions };
+export { retentionOf };
+import type { ConnectionOptions } from "./connection.cjs";
+import type { Job } from "./job.cjs";
+export type BackoffOptions = {
+    type: string;
+    delay?: number;
+    jitter?: number;
+};
+export type KeepJobs = {
+    age?: number;
+    count?: number;
+    limit?: number;
+};
+export type DefaultJobOptions = {
+    /**
+     * the default is one
+     */
+    attempts?: number;
+    /**
+     * the default is to retry at once
+     */
+    backoff?: number | BackoffOptions;
+    /**
+     * in milliseconds
+     */
+    delay?: number;
+    keepLogs?: number;
+    lifo?: boolean;
+    /**
+     * one of the queue's priorities; lower numbers run first, and jobs without one before them
+     */
+    priority?: number;
+    removeOnComplete?: boolean | number | KeepJobs;
+    /**
+     * also removes the dead letters
+     */
+    removeOnFail?: boolean | number | KeepJobs;
+    /**
+     * of the data, in bytes
+     */
+    sizeLimit?: number;
+    stackTraceLimit?: number;
+};
+export type JobsOptions = DefaultJobOptions & {
+    jobId?: string;
+    deduplication?: {
+        id: string;
+        ttl?: number;
+    };
+};
+export type QueueOptions = {
+    /**
+     * the default is 127.0.0.1:6379
+     */
+    connection?: ConnectionOptions;
+    defaultJobOptions?: DefaultJobOptions;
+    forceDisconnectOnShutdown?: boolean;
+    /**
+     * of the keys of the queues and stores; the default is "bull"
+     */
+    prefix?: string;
+    /**
+     * the values, up to four, that the priority of a job may have
+     */
+    priorities?: number[];
+};
+export type WorkerOptions = {
+    /**
+     * the default is 1
+     */
+    concurrency?: number;
+    /**
+     * the host's redis.block, in seconds
+     */
+    drainDelay?: number;
+    /**
+     * the host's rate_limit, which spaces the jobs evenly
+     */
+    limiter?: {
+        max: number;
+        duration: number;
+    };
+    /**
+     * the host's redis.lease, in milliseconds
+     */
+    lockDuration?: number;
+    /**
+     * how often a job runs again after its worker has died; the default is 1
+     */
+    maxStalledCount?: number;
+    /**
+     * becomes the processedBy of jobs
+     */
+    name?: string;
+    removeOnComplete?: KeepJobs;
+    removeOnFail?: KeepJobs;
+    settings?: {
+        backoffStrategy?: (attemptsMade: number, type: any, error: any, job: Job) => number | Promise<number>;
+    };
+    /**
+     * the host's redis.sweep, in milliseconds
+     */
+    stalledInterval?: number;
+};
+/**
+ * @param {JobsOptions} options
+ * @param {number[]} priorities of the queue
+ * @param {string} owner is named in errors
+ */
+declare function checkJobOptions(options: JobsOptions, priorities: number[], owner: string): void;
+/**
+ * @param {QueueOptions} options
+ * @param {string} owner
+ */
+declare function checkQueueOptions(options: QueueOptions, owner: string): void;
+/**
+ * @param {WorkerOptions} options
+ * @param {string} owner
+ */
+declare function checkWorkerOptions(options: WorkerOptions, owner: string): void;
+/**
+ * Gives removeOnComplete and removeOnFail one form.
+ * @param {boolean | number | KeepJobs | undefined} value
+ * @returns {KeepJobs}
+ */
+declare function retentionOf(value: boolean | number | KeepJobs | undefined): KeepJobs;
