@@ -22,7 +22,7 @@ import (
 // unaudited lists the commands that change no shared data, and those that publish, which is
 // traffic. Every other command is audited.
 var unaudited = []string{
-	"audit", "breakers ls", "completion", "config", "app-config", "debug", "demo", "dlq export", "dlq ls", "dlq show", "doctor", "explain",
+	"audit", "breakers ls", "completion", "config", "debug", "demo", "dlq export", "dlq ls", "dlq show", "doctor", "explain",
 	"failures", "help", "history", "init", "jobs logs", "jobs ls", "jobs show", "limits", "list", "peek",
 	"run", "schedules ls", "schedules show", "serve", "stats", "status", "topology diff", "version", "workflows ls", "workflows show",
 	"bench", "publish", "workflows submit",
@@ -32,7 +32,7 @@ var (
 	// previewFlags make a command change nothing.
 	previewFlags = []string{"dry-run", "stdout", "print"}
 	// unrecordedFlags hold users' data, or do not affect the change.
-	unrecordedFlags = []string{"payload", "meta", "config", "log-format", "log-level", "output", "yes"}
+	unrecordedFlags = []string{"payload", "meta", "config", "app-config", "log-format", "log-level", "output", "yes"}
 )
 
 // auditedCommand is a running command that changes something.
