@@ -10,6 +10,6 @@ import "embed"
 //go:embed php/composer.json php/autoload.php php/src
 //go:embed python/pyproject.toml python/goconsumer/*.py python/goconsumer/py.typed
 //go:embed python/goconsumer/django/*.py python/goconsumer/django/management/*.py python/goconsumer/django/management/commands/*.py
-//go:embed python/goconsumer/django/sql
+//go:embed python/goconsumer/celery/*.py python/goconsumer/django/sql
 //go:embed node/package.json node/index.js node/index.cjs node/lib node/types
 var Files embed.FS

@@ -1,9 +1,11 @@
-// Package celery reads the tasks of Celery's protocol 2 with the JSON serializer, from RabbitMQ and
-// Redis.
+// Package celery reads the tasks of Celery's protocol 2, from RabbitMQ and Redis.
 //
 // A job has the task's name and id, and the payload {"args": […], "kwargs": {…}}. eta, expires and the
 // time limit become its delay, deadline and timeout. No result is stored, and no other task is started,
-// so a task with a chain, chord or callback is an error.
+// so a task with a chain, chord or callback is an error. So is a serializer other than JSON.
+//
+// With the key celery.worker, the handler is the Python library's Celery worker, which does all of that
+// from the original message.
 package celery
 
 import (
@@ -15,28 +17,15 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/rawjson"
-	"github.com/goconsumer/consumer/transport"
 )
 
-// Format returns format: celery for config files.
-func Format() format.Format {
-	return format.Format{Name: "celery", Configure: func(transport.Process) core.Decoder { return Decoder() }}
-}
-
 // Decoder returns the decoder of Celery tasks.
-func Decoder() core.Decoder { return decoder{} }
+func Decoder() core.Decoder { return decoder{defaultLists()} }
 
-type decoder struct{}
+type decoder struct{ priorityLists }
 
 var _ core.QueueSplitter = decoder{}
-
-// LowerQueues returns the lists of Celery's default priority steps on Redis.
-func (decoder) LowerQueues(queue string) []string {
-	const separator = "\x06\x16"
-	return []string{queue + separator + "3", queue + separator + "6", queue + separator + "9"}
-}
 
 // Decode implements core.Decoder.
 func (decoder) Decode(_ context.Context, m *core.Origin) (*core.Job, error) {
@@ -67,28 +56,37 @@ func missingTask(body []byte) error {
 
 // payloadOf reads [args, kwargs, embed]. Its errors continue a sentence about the task.
 func payloadOf(m *core.Origin, body []byte) ([]byte, error) {
-	contentType := m.Properties.Text("content_type")
-	if contentType == "application/x-python-serialize" {
-		return nil, errors.New("has a pickle body, which only Python can read: set task_serializer = 'json' in its producer")
-	}
-	body, err := decompress(body, m.Headers.Text("compression"))
+	payload, embed, err := splitBody(m, body)
 	if err != nil {
 		return nil, err
-	}
-	parts, ok := rawjson.Trimmed(body)
-	if !ok {
-		return nil, fmt.Errorf("has a body of type %.100q that is not valid JSON: set task_serializer = 'json' in its producer, and send no NaN", contentType)
-	}
-	args, kwargs, embed := rawjson.At(parts, "0"), rawjson.At(parts, "1"), rawjson.At(parts, "2")
-	if parts[0] != '[' || !startsWith(args, '[') || !startsWith(kwargs, '{') {
-		return nil, errors.New("has a body that is not [args, kwargs, embed]")
 	}
 	for _, name := range [...]string{"chain", "chord", "callbacks", "errbacks"} {
 		if isSet(rawjson.At(embed, name)) {
 			return nil, fmt.Errorf("is not run, because it has %s, which only a Celery worker can continue", describe(name))
 		}
 	}
-	return slices.Concat([]byte(`{"args":`), args, []byte(`,"kwargs":`), kwargs, []byte("}")), nil
+	return payload, nil
+}
+
+// splitBody returns the arguments as a payload, and the tasks that follow. Its errors continue a sentence about the task.
+func splitBody(m *core.Origin, body []byte) (payload, embed []byte, err error) {
+	contentType := m.Properties.Text("content_type")
+	if contentType == "application/x-python-serialize" {
+		return nil, nil, errors.New("has a pickle body, which only Python can read: set task_serializer = 'json' in its producer")
+	}
+	body, err = decompress(body, m.Headers.Text("compression"))
+	if err != nil {
+		return nil, nil, err
+	}
+	parts, ok := rawjson.Trimmed(body)
+	if !ok {
+		return nil, nil, fmt.Errorf("has a body of type %.100q that is not valid JSON: set task_serializer = 'json' in its producer, and send no NaN", contentType)
+	}
+	args, kwargs, embed := rawjson.At(parts, "0"), rawjson.At(parts, "1"), rawjson.At(parts, "2")
+	if parts[0] != '[' || !startsWith(args, '[') || !startsWith(kwargs, '{') {
+		return nil, nil, errors.New("has a body that is not [args, kwargs, embed]")
+	}
+	return slices.Concat([]byte(`{"args":`), args, []byte(`,"kwargs":`), kwargs, []byte("}")), embed, nil
 }
 
 func startsWith(value []byte, c byte) bool { return len(value) > 0 && value[0] == c }
@@ -110,17 +108,9 @@ func describe(member string) string {
 
 // readTimes sets the meta members for eta, expires and timelimit.
 func readTimes(job *core.Job, headers core.Fields) error {
-	for _, header := range [...]struct{ name, member string }{{"eta", "dueAt"}, {"expires", "deadline"}} {
-		text := headers.Text(header.name)
-		if text == "" {
-			continue
-		}
-		at, ok := parseTime(text)
-		if !ok {
-			return fmt.Errorf("has an %s that is not an ISO 8601 time", header.name)
-		}
-		ms := at.Add(time.Millisecond - 1).UnixMilli() // never early
-		_ = job.Meta.Set(header.member, max(ms, 1))    // a number always encodes; 0 would mean none
+	err := cmp.Or(readTime(job, headers, "eta", "dueAt"), readTime(job, headers, "expires", "deadline"))
+	if err != nil {
+		return err
 	}
 	if limits, ok := headers.Find("timelimit"); ok && limits.JSON {
 		hard, soft := seconds(rawjson.At(limits.Value, "0")), seconds(rawjson.At(limits.Value, "1"))
@@ -129,6 +119,21 @@ func readTimes(job *core.Job, headers core.Fields) error {
 		}
 	}
 	return nil
+}
+
+// readTime sets a meta member to the time in a header, rounded up so that the job is never early.
+func readTime(job *core.Job, headers core.Fields, header, member string) error {
+	text := headers.Text(header)
+	if text == "" {
+		return nil
+	}
+	at, ok := parseTime(text)
+	if !ok {
+		return fmt.Errorf("has an %s that is not an ISO 8601 time", header)
+	}
+	ms := at.Add(time.Millisecond - 1).UnixMilli()
+	// The value 0 would mean that there is no such time.
+	return job.Meta.Set(member, max(ms, 1))
 }
 
 // parseTime reads Python's isoformat. Like Celery, it takes a time without a zone for UTC.

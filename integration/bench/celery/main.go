@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -57,8 +56,13 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	python := filepath.Join(programs, "python-with-packages")
+	err = os.CopyFS(dir, os.DirFS("."))
+	if err != nil {
+		return err
+	}
 	// The scripts import the library from their own directory.
-	err = errors.Join(os.CopyFS(dir, os.DirFS(".")), os.CopyFS(dir, os.DirFS(repository+"/sdk/python")))
+	_, err = output(exec.CommandContext(ctx, python, "-m", "pip", "install", "--disable-pip-version-check", "--target="+dir, repository+"/sdk/python"))
 	if err != nil {
 		return err
 	}
@@ -69,9 +73,9 @@ func run(ctx context.Context, o options) error {
 	defer stop()
 	client := redis.NewClient(&redis.Options{Addr: server.Addr})
 	defer client.Close()
-	python := filepath.Join(programs, "python-with-packages")
 	b := bench{dir: dir, python: python, redis: client, env: append(os.Environ(),
-		"REDIS_URL="+server.URL(), "PYTHON="+python, "PROCESSES="+strconv.Itoa(o.processes), "C_FORCE_ROOT=1")}
+		"REDIS_URL="+server.URL(), "PYTHON="+python, "PROCESSES="+strconv.Itoa(o.processes), "C_FORCE_ROOT=1",
+		"PATH="+dir+":"+os.Getenv("PATH"))}
 	return b.compare(ctx, contenders(host, python, o), o.reps)
 }
 
@@ -85,12 +89,16 @@ func contenders(host, python string, o options) []contender {
 			commands: [][]string{celery("--concurrency=" + strconv.Itoa(o.processes))},
 		},
 		{
+			name: "celery consumer", script: "theirs.py", queue: "celery", jobs: 4000 * o.seconds,
+			commands: [][]string{{python, "-m", "celery", "--app=theirs", "consumer", "--concurrency=" + strconv.Itoa(o.processes)}},
+		},
+		{
 			name: "consumer, async", script: "ours.py", queue: "dq:ready:{bench}", jobs: 20_000 * o.seconds,
-			commands: [][]string{{"env", "CONCURRENCY=16", host, "run", "--all"}},
+			commands: [][]string{{"env", "CONCURRENCY=16", host, "--config=ours.yaml", "run", "--all"}},
 		},
 		{
 			name: "consumer", script: "ours.py", queue: "dq:ready:{bench}", jobs: 20_000 * o.seconds,
-			commands: [][]string{{host, "run", "--all"}},
+			commands: [][]string{{host, "--config=ours.yaml", "run", "--all"}},
 		},
 		{
 			name: "Celery, solo", script: "theirs.py", queue: "celery", jobs: 2000 * o.seconds,

@@ -6,7 +6,7 @@ It keeps Celery's defaults: no results, and an acknowledgement before the task r
 import os
 import sys
 
-from celery import Celery  # type: ignore[import-untyped]
+from celery import Celery
 
 app = Celery(broker=os.environ["REDIS_URL"])
 

@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -19,12 +20,19 @@ const shortRetries = time.Hour
 func (c *checkup) retries() {
 	rules := c.Process.RetryTypes
 	coversAll := slices.ContainsFunc(rules, func(rule core.RetryRule) bool { return rule.Pattern == "*" })
-	if !coversAll {
+	if !coversAll && !c.applicationSetsRetries() {
 		c.retryPolicy(c.Process.Retry, "retries", "processes."+c.Process.Name, "retry")
 	}
 	for _, rule := range rules {
 		c.retryPolicy(rule.Policy, "retries of "+rule.Pattern, "retry_types", fmt.Sprintf("%q", rule.Pattern))
 	}
+}
+
+// applicationSetsRetries reports whether the policy is derived from a framework, which retries by its own rules.
+func (c *checkup) applicationSetsRetries() bool {
+	return slices.ContainsFunc(c.service.Config().Values(), func(value config.Value) bool {
+		return value.IsDerived() && strings.HasPrefix(value.Key, "processes."+c.Process.Name+".retry.")
+	})
 }
 
 // retryPolicy warns if a policy's retries end within minutes. The policy is at the given key of a section.
