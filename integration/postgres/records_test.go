@@ -166,6 +166,7 @@ func TestEveryOperationOnAnIDFindsAnInsertedJob(t *testing.T) {
 func TestAFilterFindsAnInsertedJobWithNoHostRunning(t *testing.T) {
 	each(t, func(t *testing.T, l lab) {
 		l.insert(keyed("due", ""), 0)
+		e2e.SameIDs(t, "listed", l.Tracked("inactive"), []string{"due"})
 		l.insert(keyed("delayed", ""), time.Hour)
 		if out := l.Command("jobs", "cancel", "--process=play", "--yes"); !strings.Contains(out, "2 jobs cancelled") {
 			t.Errorf("got %q", out)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/inserts"
@@ -54,4 +55,14 @@ func (j *Jobs) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) 
 func (j *Jobs) waitForRecord(ctx context.Context, id string) (tracking.Job, error) {
 	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
 	return j.Tracker.Wait(ctx, id)
+}
+
+// listingReviewTime keeps a listing quick beside a large backlog of inserted jobs.
+const listingReviewTime = 3 * time.Second
+
+// RecordInserted lets a listing find inserted jobs while no host runs. "" means all processes.
+func (j *Jobs) RecordInserted(ctx context.Context, process string) {
+	ctx, cancel := context.WithTimeout(ctx, listingReviewTime)
+	defer cancel()
+	inserts.ReviewAll(ctx, j.service, j.Tracker, process)
 }

@@ -37,7 +37,7 @@ func (c *diagnosis) silentSessions(ctx context.Context) error {
 //go:embed sql/connection_limit.sql
 var selectConnectionLimit string
 
-// connectionLimit asks for room for two hosts, as in a rolling deploy, and for one other client.
+// connectionLimit asks for room for two hosts, as in a rolling deploy, for a command and for one other client.
 func (c *diagnosis) connectionLimit(ctx context.Context) error {
 	var setting string
 	var limit, used int
@@ -47,7 +47,7 @@ func (c *diagnosis) connectionLimit(ctx context.Context) error {
 	}
 	budget := c.driver.work.Size()
 	message := fmt.Sprintf("%s allows %d connections, %d are open, and a host takes up to %d", setting, limit, used, budget)
-	if limit > 2*budget && limit-used >= budget {
+	if limit > 3*budget && limit-used >= budget {
 		c.pass("connections", message)
 		return nil
 	}
@@ -55,6 +55,6 @@ func (c *diagnosis) connectionLimit(ctx context.Context) error {
 	if budget > pgxdb.MinPoolSize {
 		fix += fmt.Sprintf(", or add pool_max_conns=%d to the URL", pgxdb.MinPoolSize)
 	}
-	c.add("connections", transport.SeverityWarning, message, "busy hosts work with fewer connections, and can leave none for other clients", fix)
+	c.add("connections", transport.SeverityWarning, message, "two hosts and a command can leave no connection for other clients", fix)
 	return nil
 }

@@ -78,6 +78,7 @@ func (p *program) jobsListCommand() *cobra.Command {
 			return usageErrorf("--limit=%d is negative", *limit)
 		}
 		return p.withJobs(cmd.Context(), func(service *host.Service, jobs *ops.Jobs) error {
+			jobs.RecordInserted(cmd.Context(), q.Process)
 			page, err := collectJobs(cmd.Context(), jobs, q, cmp.Or(*limit, math.MaxInt))
 			if err == nil && len(page.Jobs) == 0 && q.Process != "" {
 				_, err = service.Process(q.Process) // probably misspelt
