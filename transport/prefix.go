@@ -2,6 +2,7 @@ package transport
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -9,7 +10,15 @@ import (
 // OwnPrefixKey is the own_prefix key, shared by transports that name further queues or topics for a process.
 func OwnPrefixKey() schema.Key {
 	return schema.Key{Name: "own_prefix", Type: schema.Name(),
-		Doc: "Start of the names of the process's own queues or topics, such as those for retries and dead letters. The default is named after the queue."}
+		Doc: "Name to put before those of the process's own queues or topics, such as the ones for retries and dead letters."}
+}
+
+// OwnName applies own_prefix, which may be "", to a name. A name that starts with it already stays as it is.
+func OwnName(prefix, name string) string {
+	if prefix == "" || strings.HasPrefix(name+".", prefix+".") {
+		return name
+	}
+	return prefix + "." + name
 }
 
 // UnderProducerFinding is for a process whose own objects, such as example, are named like another program's.

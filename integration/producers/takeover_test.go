@@ -99,7 +99,7 @@ func TestAnotherTeamsConsumerIsTakenOverAndHandedBack(t *testing.T) {
 		s.set("retry: {max_attempts: 100, base_delay: 3s}")
 		switch b.(type) {
 		case *e2e.Kafka:
-			s.set(fmt.Sprintf("own_prefix: %s, kafka: {group: %s}", b.Queue("billing"), tm.group))
+			s.set(fmt.Sprintf("own_prefix: billing, kafka: {group: %s}", tm.group))
 		case *e2e.RabbitMQ:
 			s.set("own_prefix: billing")
 		case e2e.Redis:

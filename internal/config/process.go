@@ -57,7 +57,6 @@ func (l *loader) loadProcesses() {
 		s.environment, s.defaults = environment, defaults.own
 		l.config.Processes = append(l.config.Processes, l.loadProcess(s))
 	}
-	l.checkOwnPrefixes()
 	if len(l.config.Processes) == 0 && len(l.errs) == 0 {
 		l.errorf(fileStart, "there are no processes; name at least one under processes:")
 	}

@@ -140,21 +140,3 @@ func (s settings) File(key string) string {
 	}
 	return strings.TrimPrefix(written, "file:")
 }
-
-// checkOwnPrefixes keeps the retries of one process from running in another that reads other messages.
-func (l *loader) checkOwnPrefixes() {
-	type objects struct{ transport, prefix string }
-	first := map[objects]*Process{}
-	readerOf := func(p *Process) [2]string { return [2]string{p.Queue, get[string](p.section, "kafka.group")} }
-	for _, p := range l.config.Processes {
-		key := objects{transport: p.Transport, prefix: get[string](p.section, "own_prefix")}
-		if key.prefix == "" || l.isForeignKey(p, "own_prefix") {
-			continue
-		}
-		other := cmp.Or(first[key], p)
-		first[key] = other
-		if readerOf(other) != readerOf(p) {
-			p.section.errorf("own_prefix", "is also that of process %s, so the two would run each other's retries: choose another", other.Name)
-		}
-	}
-}

@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/confirm"
 	"github.com/goconsumer/consumer/transport/amqp/internal/management"
@@ -103,8 +103,8 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 	if b.Content == core.ContentForeign && o.Delay == DelayTTL {
 		return o, core.Setupf("process %s: amqp.delay: ttl would return retries to queue %q, which holds other programs' messages: use amqp.delay: tiers", b.Process, b.Queue)
 	}
-	if o.OwnPrefix != "" && slices.ContainsFunc([]string{".retry", ".dead", ".delay"}, func(suffix string) bool { return b.Queue == o.OwnPrefix+suffix }) {
-		return o, core.Setupf("process %s: own_prefix would make queue %q one of the process's own: choose another", b.Process, b.Queue)
+	if o.OwnPrefix != "" && len(transport.OwnName(o.OwnPrefix, b.Queue)) > maxQueueName {
+		return o, core.Setupf("process %s: own_prefix and the queue's name have more than %d bytes together: shorten them", b.Process, maxQueueName-1)
 	}
 	return o, o.check()
 }

@@ -28,8 +28,8 @@ var _ core.AloneMarker = (*source)(nil)
 
 // markerQueue returns the name of an isolated job's marker, or "" if the job uses none.
 func (s *source) markerQueue(h *consume.Delivery) string {
-	if token, _ := h.Headers[message.HeaderIsolated].(string); strings.HasPrefix(token, markerPrefix) && len(s.topology.Prefix())+len(token) < message.MaxShortString {
-		return s.topology.Prefix() + "." + token
+	if token, _ := h.Headers[message.HeaderIsolated].(string); strings.HasPrefix(token, markerPrefix) && len(s.topology.Prefix)+len(token) < message.MaxShortString {
+		return s.topology.Prefix + "." + token
 	}
 	return ""
 }

@@ -36,7 +36,7 @@ func TestAnotherTeamsQueueWithOneOfOurNamesIsNeverTouched(t *testing.T) {
 			retry := core.Settlement{D: w.receive(s, 1)[0], Verdict: core.VerdictRetry, Next: []byte(job("retried"))}
 			w.must(w.settle(s, retry)[0])
 			w.done(s, w.receive(s, 1)...)
-			if w.ready(name) != 3 || w.ready("billing.dead") != 0 {
+			if w.ready(name) != 3 || w.ready("billing.orders.dead") != 0 {
 				t.Errorf("%s has %d of its 3 messages", name, w.ready(name))
 			}
 		})
@@ -60,12 +60,25 @@ func TestDoctorWarnsOfOwnNamesUnderAProducersQueue(t *testing.T) {
 	}
 }
 
-func TestTheBrokersHistoryOfAMessageIsInItsOrigin(t *testing.T) {
+func TestAnotherConsumersRetryComesBackWithItsRouteAndHistory(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, testrabbit.V3, Options{OwnPrefix: "billing"})
-	s, _ := w.open(foreign)
+	w.declare(queue, amqp091.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue + ".retry"})
 	w.declare(queue+".retry", leadsBack(1))
-	w.pushTo(queue+".retry", amqp091.Publishing{Body: []byte("{}")})
-	headers := w.parse(w.receive(s, 1)[0]).Origin().Headers
-	w.contains(string(headers.AppendJSON(nil)), `"x-death":[`, `"reason":"expired"`, `"x-first-death-queue":"orders.retry"`)
+	w.subscribe(queue)
+	w.emit("order.paid", amqp091.Publishing{Body: []byte("{}")})
+	ch := w.channel()
+	for range 2 {
+		eventually(t, "the other consumer has rejected it", func() bool {
+			m, found, err := ch.Get(queue, false)
+			w.must(err)
+			return found && m.Reject(false) == nil
+		})
+	}
+	s, _ := w.open(foreign)
+	origin := w.parse(w.receive(s, 1)[0]).Origin()
+	w.contains(string(origin.Headers.AppendJSON(nil)), `"x-death":[`, `"reason":"expired"`, `"x-first-death-queue":"orders"`)
+	if origin.Route != "order.paid" {
+		t.Errorf("the route is %s", origin.Route)
+	}
 }

@@ -56,8 +56,8 @@ type Options struct {
 	Bindings       []Binding       // route messages from exchanges to the queue
 	DeadExchange   string          // dead letters are published to it; default: straight to DeadQueue
 	DeadRoutingKey string          // of dead letters in DeadExchange; default: DeadQueue
-	DeadQueue      string          // default: OwnPrefix and ".dead"
-	OwnPrefix      string          // starts the names of the queues and exchanges that the driver adds; default: the queue's name
+	DeadQueue      string          // default: the queue's name and ".dead"
+	OwnPrefix      string          // It is put before the names of the queues and exchanges that the driver adds.
 	Delay          DelayMode       // default tiers
 	DelayQueue     string          // for delay ttl: the existing queue that holds retries
 	DelayTiers     []time.Duration // for delay tiers; default 10s, 1m, 10m, 1h, 24h
@@ -107,8 +107,6 @@ func (o Options) check() error {
 		return core.Setupf("amqp.dead_routing_key needs amqp.dead_exchange")
 	case o.Delay == DelayTTL && o.DelayQueue == "":
 		return core.Setupf("amqp.delay: ttl needs amqp.delay_queue, the existing queue that holds retries")
-	case len(o.OwnPrefix) > maxQueueName:
-		return core.Setupf("own_prefix has %d bytes: shorten it to %d", len(o.OwnPrefix), maxQueueName)
 	case o.ConfirmTimeout < 0:
 		return core.Setupf("the confirm timeout is %s: set a positive one", o.ConfirmTimeout)
 	}

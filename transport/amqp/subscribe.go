@@ -97,7 +97,7 @@ func noteArrival(b core.Binding, queue string, m *amqp091.Delivery, counts bool)
 	switch {
 	case queue != b.Queue:
 	case b.Content == core.ContentForeign:
-		message.Distrust(m, counts)
+		message.Distrust(m, queue, counts)
 	case b.Content == core.ContentMixed:
 		message.KeepRoute(m)
 	}

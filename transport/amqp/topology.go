@@ -25,10 +25,12 @@ var (
 
 // newTopology requires validated options.
 func newTopology(b core.Binding, o Options) topology.Topology {
-	dead := cmp.Or(o.DeadQueue, cmp.Or(o.OwnPrefix, b.Queue)+".dead")
+	prefix := transport.OwnName(o.OwnPrefix, b.Queue)
+	dead := cmp.Or(o.DeadQueue, prefix+".dead")
 	t := topology.Topology{
 		Process: b.Process, Mode: string(cmp.Or(o.Declare, DeclareAuto)), QueueType: string(cmp.Or(o.QueueType, QueueQuorum)),
-		OwnPrefix: o.OwnPrefix, Queue: b.Queue, Route: topology.Route{Exchange: o.Exchange, Key: cmp.Or(o.RoutingKey, b.Queue)},
+		Prefix: prefix, NamesChosen: o.OwnPrefix != "",
+		Queue: b.Queue, Route: topology.Route{Exchange: o.Exchange, Key: cmp.Or(o.RoutingKey, b.Queue)},
 		Arguments: tableOf(o.Arguments), Bindings: topologyBindings(o.Bindings),
 		Priorities: b.Priority == core.PriorityLevels, SingleActive: b.Ordering == core.OrderingQueue,
 		Dead: dead, DeadRoute: topology.Route{Exchange: o.DeadExchange, Key: cmp.Or(o.DeadRoutingKey, dead)},

@@ -64,7 +64,7 @@ func configKeys() []schema.Key {
 		bindingsKey(),
 		{Name: "dead_exchange", Type: schema.NonEmpty(), Doc: "Exchange for dead letters."},
 		{Name: "dead_routing_key", Type: schema.String(), Doc: "Routing key in dead_exchange. The default is dead_queue."},
-		{Name: "dead_queue", Type: queueName(maxQueueName), Doc: "Dead-letter queue. The default is own_prefix, or else the queue, and .dead."},
+		{Name: "dead_queue", Type: queueName(maxQueueName), Doc: "Dead-letter queue. The default is QUEUE.dead, after own_prefix."},
 	}
 }
 

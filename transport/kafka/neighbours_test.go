@@ -32,7 +32,7 @@ func TestAnOwnPrefixKeepsEveryTopicAwayFromTheProducers(t *testing.T) {
 	if !strings.Contains(findings(q), warning) {
 		t.Errorf("without a prefix, doctor says %s", findings(q))
 	}
-	q.Options.OwnPrefix = "own-" + q.Options.Group
+	q.Options.OwnPrefix = "billing"
 	q.Options.Group = "com.acme billing/é:" + q.Options.Group
 	q.Produce(event(q.Topic, "k", []byte("{}")))
 	var runs journal
@@ -41,7 +41,8 @@ func TestAnOwnPrefixKeepsEveryTopicAwayFromTheProducers(t *testing.T) {
 	runs.await(t, 3)
 	existing, err := q.Admin.ListTopics(t.Context())
 	isUnderProducer := func(name string) bool { return strings.HasPrefix(name, q.Topic+".") }
-	if err != nil || slices.ContainsFunc(existing.Names(), isUnderProducer) || !existing.Has(q.Options.OwnPrefix+".dead") {
+	isOwn := func(name string) bool { return strings.HasPrefix(name, "billing."+q.Topic+".com-acme-billing-") }
+	if err != nil || slices.ContainsFunc(existing.Names(), isUnderProducer) || !slices.ContainsFunc(existing.Names(), isOwn) {
 		t.Errorf("the topics are %v: %v", existing.Names(), err)
 	}
 	if strings.Contains(findings(q), warning) {

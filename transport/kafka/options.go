@@ -89,7 +89,7 @@ const (
 // Options of a process on Kafka. Zero fields take the stated defaults.
 type Options struct {
 	Group string // default: the process name
-	// OwnPrefix starts the names of the retry and dead-letter topics. The default is QUEUE.GROUP.
+	// OwnPrefix is put before the names of the retry and dead-letter topics.
 	OwnPrefix string
 	// Topics are read instead of the queue's topic. The queue then only names the group's retry and
 	// dead-letter topics, which also receive published jobs. The driver never creates or writes Topics.

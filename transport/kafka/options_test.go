@@ -54,7 +54,6 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 	}
 	for want, b := range map[string]core.Binding{
 		"cannot be key with kafka.mode: share": {Process: "p", Queue: "orders", Ordering: core.OrderingKey, Options: kafka.Options{Mode: kafka.ModeShare}},
-		"one of the process's own topics":      {Process: "p", Queue: "a.dead", Options: kafka.Options{OwnPrefix: "a"}},
 		"has a retry or dead-letter topic":     {Process: "p", Queue: "orders", Options: kafka.Options{Topics: []string{"orders.p.dead"}}},
 		"shorten them":                         {Process: strings.Repeat("p", 100), Queue: strings.Repeat("q", 131)},
 	} {

@@ -44,12 +44,12 @@ func namesProblem(t topics.Set) (key, problem string, found bool) {
 	case t.Topic == "." || t.Topic == "..":
 		return "queue", "cannot be . or .., which are not valid Kafka topic names: choose another", true
 	case len(t.Prefix()) > maxPrefixLength:
-		const text = "and kafka.group %s have %d characters together: shorten them to %d or set own_prefix, since topics are named after both"
-		return "queue", fmt.Sprintf(text, t.Group, len(t.Prefix())-1, maxPrefixLength-1), true
+		const text = "and kafka.group %s have %d characters together: shorten them to %d, since topics are named after both"
+		excess := len(t.Prefix()) - maxPrefixLength
+		length := len(t.Topic) + len(t.Group)
+		return "queue", fmt.Sprintf(text, t.Group, length, length-excess), true
 	case slices.ContainsFunc(t.Topics, t.IsOwn):
 		return "kafka.topics", ownTopicProblem, true
-	case !t.HasSeveral() && t.IsOwn(t.Topic):
-		return "own_prefix", "would make the queue one of the process's own topics: choose another", true
 	}
 	return "", "", false
 }

@@ -92,8 +92,7 @@ func TestInvalidKafkaSettingsAreConfigErrors(t *testing.T) {
 	}{
 		"a typo":                  {onKafka("kafka: {gruop: g}"), `7: unknown key "gruop" in processes.p.kafka; did you mean "group"?`},
 		"a typo in a timeout":     {onKafka("kafka: {sesion_timeout: 5s}"), `7: unknown key "sesion_timeout" in processes.p.kafka; did you mean "session_timeout"?`},
-		"a shared own_prefix":     {onKafka("own_prefix: a") + "  p2: {transport: r, queue: q2, own_prefix: a}\n", `8: processes.p2.own_prefix is also that of process p, so the two would run each other's retries: choose another`},
-		"names that are too long": {strings.Replace(onKafka("kafka: {group: "+long+"}"), "queue: q", "queue: "+long[:111], 1), `6: processes.p.queue and kafka.group ` + long + ` have 231 characters together: shorten them to 230 or set own_prefix, since topics are named after both`},
+		"names that are too long": {strings.Replace(onKafka("kafka: {group: "+long+"}"), "queue: q", "queue: "+long[:111], 1), `6: processes.p.queue and kafka.group ` + long + ` have 231 characters together: shorten them to 230, since topics are named after both`},
 		"no topic's name":         {strings.Replace(onKafka(), "queue: q", `queue: ".."`, 1), `6: processes.p.queue cannot be . or .., which are not valid Kafka topic names: choose another`},
 		"an unknown start":        {onKafka("kafka: {start: newest}"), `7: processes.p.kafka.start must be earliest, latest, an age such as 24h or a time such as 2026-07-12T15:30:00Z`},
 		"an unknown declare":      {onKafka("kafka: {declare: yes}"), `7: processes.p.kafka.declare must be auto or passive or none, not "yes"`},

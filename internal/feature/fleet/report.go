@@ -16,9 +16,10 @@ import (
 
 // These limits bound the size of a heartbeat.
 const (
-	maxProcesses = 1000
-	maxLongest   = 5
-	maxTextBytes = 256
+	maxProcesses   = 1000
+	maxLongest     = 5
+	maxTextBytes   = 256
+	maxReasonBytes = 400
 )
 
 const maxStartTime = 30 * time.Second
@@ -92,10 +93,10 @@ func (a *agent) describeProcess(s processes.ProcessStatus) HostProcess {
 
 // shortReason drops the stack frames of a long reason, because a cut would drop the error between them.
 func shortReason(reason string) string {
-	if len(reason) > maxTextBytes && strings.Contains(reason, "\n") {
+	if len(reason) > maxReasonBytes && strings.Contains(reason, "\n") {
 		reason = errtext.Cause(reason)
 	}
-	return errtext.Cut(reason, maxTextBytes)
+	return errtext.Cut(reason, maxReasonBytes)
 }
 
 // failsToStart reports whether a process has taken longer than maxStartTime, as it does if its workers

@@ -47,10 +47,11 @@ func HasRoute(m *amqp091.Delivery) bool {
 	return kept
 }
 
-// Distrust is KeepRoute for a message of a queue that only other programs write. It first renames
-// the headers that would pass for the driver's, and those that the broker would take for a copy's history. counts says whether the queue counts redeliveries;
-// any other count is the producer's.
-func Distrust(m *amqp091.Delivery, counts bool) {
+// Distrust is KeepRoute for a message of a queue that only other programs write. It first renames the headers
+// that would pass for the driver's, and those that the broker would take for a copy's history. counts says
+// whether the queue counts redeliveries; any other count is the producer's.
+func Distrust(m *amqp091.Delivery, queue string, counts bool) {
+	exchange, key, hasReturned := firstRoute(m, queue)
 	for name, value := range m.Headers {
 		if isOwn(name) || isHistory(name) {
 			delete(m.Headers, name)
@@ -61,7 +62,24 @@ func Distrust(m *amqp091.Delivery, counts bool) {
 		delete(m.Headers, "x-delivery-count")
 		delete(m.Headers, "x-acquired-count")
 	}
+	if hasReturned {
+		setRoute(m.Headers, exchange, key, m.UserId)
+	}
 	KeepRoute(m)
+}
+
+// firstRoute returns the route by which a message first came to a queue, if the broker has dead-lettered it
+// from there. Another consumer's retry comes back that way, usually with the queue's name as its routing key.
+func firstRoute(m *amqp091.Delivery, queue string) (exchange, key string, found bool) {
+	deaths, _ := m.Headers["x-death"].([]any)
+	for _, entry := range slices.Backward(deaths) { // The oldest is last.
+		death, _ := entry.(amqp091.Table)
+		keys, _ := death["routing-keys"].([]any)
+		if Text(death["queue"]) == queue && len(keys) > 0 {
+			return Text(death["exchange"]), Text(keys[0]), true
+		}
+	}
+	return "", "", false
 }
 
 // Unchanged is Copy with the same body. It keeps the record of KeepRoute, and then adds no property.

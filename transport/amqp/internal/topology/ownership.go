@@ -28,7 +28,7 @@ func (t Topology) CheckOwnership(c *broker.Conn) error {
 		return t.notOurs(own[0])
 	}
 	var doubtful []Object
-	isProven := t.OwnPrefix != "" // The user has chosen these names.
+	isProven := t.NamesChosen
 	// The queue for retries is declared first. It is read again last, because another host may be starting.
 	for _, o := range append(own[1:], own[0]) {
 		found, err := t.owner(c, o)
@@ -52,7 +52,7 @@ func (t Topology) CheckOwnership(c *broker.Conn) error {
 // ownObjects returns the queues and exchanges that the driver has named, starting with that of Jobs.
 func (t Topology) ownObjects() []Object {
 	return slices.DeleteFunc(t.Objects(), func(o Object) bool {
-		isNamedByUser := o.External || o.Name == t.Queue || o.Name == t.Dead && t.Dead != t.Prefix()+".dead"
+		isNamedByUser := o.External || o.Name == t.Queue || o.Name == t.Dead && t.Dead != t.Prefix+".dead"
 		return o.Kind == KindBinding || isNamedByUser
 	})
 }
@@ -104,7 +104,7 @@ func ownerBy(has, want Arguments) ownership {
 
 func (t Topology) notOurs(o Object) error {
 	remedy := "set own_prefix to a name that nobody uses"
-	if t.OwnPrefix == "" {
+	if !t.NamesChosen {
 		remedy += "; if it was created for this process, set own_prefix: " + t.Queue
 	}
 	return core.Setupf("process %s: %s %q exists and may belong to somebody else: %s", t.Process, o.Kind, o.Name, remedy)

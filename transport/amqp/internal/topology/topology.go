@@ -49,7 +49,8 @@ type Topology struct {
 	Mode      string
 	QueueType string
 
-	OwnPrefix    string        // It is optional; see Prefix.
+	Prefix       string        // It starts the names of the objects that the driver adds to Queue.
+	NamesChosen  bool          // The user has set own_prefix.
 	Queue        string        // the job queue
 	Route        Route         // to Queue
 	Arguments    amqp091.Table // override the job queue's defaults
@@ -96,13 +97,10 @@ type Object struct {
 // MayDiffer reports whether an existing o is used as it is in every mode.
 func (o Object) MayDiffer() bool { return o.External || o.AsIs }
 
-// Prefix starts the names of the objects that the driver adds to the job queue.
-func (t Topology) Prefix() string { return cmp.Or(t.OwnPrefix, t.Queue) }
-
 // Jobs is the queue to which the driver writes ready jobs.
 func (t Topology) Jobs() string {
 	if t.Foreign {
-		return t.Prefix() + ".retry"
+		return t.Prefix + ".retry"
 	}
 	return t.Queue
 }
@@ -119,16 +117,16 @@ func (t Topology) Entry() Route {
 func (t Topology) ReadyQueues() []string { return slices.Compact([]string{t.Queue, t.Jobs()}) }
 
 // LockQueue is held by the one active worker with Foreign and SingleActive.
-func (t Topology) LockQueue() string { return t.Prefix() + ".lock" }
+func (t Topology) LockQueue() string { return t.Prefix + ".lock" }
 
 // DelayQueue is the queue of the jobs that are due soon.
-func (t Topology) DelayQueue() string { return t.Prefix() + ".delay" }
+func (t Topology) DelayQueue() string { return t.Prefix + ".delay" }
 
 // TierQueue is the TTL queue in which jobs wait for step.
 func (t Topology) TierQueue(step time.Duration) string { return t.DelayQueue() + "." + tier.Name(step) }
 
 // PluginExchange is the exchange that holds delayed jobs with DelayPlugin.
-func (t Topology) PluginExchange() string { return t.Prefix() + ".delayed" }
+func (t Topology) PluginExchange() string { return t.Prefix + ".delayed" }
 
 // Objects lists all objects in declaration order.
 func (t Topology) Objects() []Object {
@@ -162,7 +160,7 @@ func (t Topology) jobObjects() []Object {
 	}, ready[:1], t.routeObjects(t.Route, t.Queue, "routes new jobs"), t.routeObjects(t.DeadRoute, t.Dead, "routes dead letters"))
 }
 
-func (t Topology) deadExchange() string { return t.Prefix() + ".dlx" }
+func (t Topology) deadExchange() string { return t.Prefix + ".dlx" }
 
 // ReadyObjects describes ReadyQueues.
 func (t Topology) ReadyObjects() []Object {

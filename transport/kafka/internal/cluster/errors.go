@@ -38,7 +38,7 @@ func Wrap(op string, err error) error {
 	case errors.Is(err, kerr.InvalidSessionTimeout):
 		fix = "the broker does not allow this session_timeout: keep within its group.min.session.timeout.ms and group.max.session.timeout.ms"
 	case errors.Is(err, kerr.InconsistentGroupProtocol):
-		fix = "the group has members of another protocol: give all the same kafka.protocol, or another kafka.group"
+		fix = "the group has members of another protocol: stop the consumer that you take it over from, give all the same kafka.protocol, or set another kafka.group"
 	case errors.Is(err, kerr.UnreleasedInstanceID):
 		return fmt.Errorf("%s: another member still holds this static_id, and a crashed one keeps it until its session expires (the broker's group.consumer.session.timeout.ms): wait, or give each process a static_id of its own: %w: %w", op, core.ErrUnavailable, err)
 	case errors.Is(err, context.DeadlineExceeded):

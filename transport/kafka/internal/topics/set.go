@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/transport"
 )
 
 // The values of Set.Declare.
@@ -38,12 +39,9 @@ type Set struct {
 	Replication int      // of new topics; 0 selects up to 3
 }
 
-// Prefix starts the names of the process's own topics. By default it has the queue and the group.
+// Prefix starts the names of the process's own topics. It has the queue and the group, so no two processes share it.
 func (t Set) Prefix() string {
-	if t.OwnPrefix != "" {
-		return t.OwnPrefix
-	}
-	return t.Topic + "." + groupInName(t.Group)
+	return transport.OwnName(t.OwnPrefix, t.Topic+"."+groupInName(t.Group))
 }
 
 // groupInName returns any group id as one part of a topic's name. A hash keeps different ids apart.

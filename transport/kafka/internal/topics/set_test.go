@@ -21,3 +21,17 @@ func TestEveryGroupIDGivesLegalNamesOfItsOwn(t *testing.T) {
 		seen[prefix] = true
 	}
 }
+
+func TestProcessesCanShareAnOwnPrefix(t *testing.T) {
+	t.Parallel()
+	for want, set := range map[string]Set{
+		"billing.orders.g.dead":   {OwnPrefix: "billing", Topic: "orders", Group: "g"},
+		"billing.orders.h.dead":   {OwnPrefix: "billing", Topic: "orders", Group: "h"},
+		"billing.billings.g.dead": {OwnPrefix: "billing", Topic: "billings", Group: "g"},
+		"billing.jobs.g.dead":     {OwnPrefix: "billing", Topic: "billing.jobs", Group: "g"},
+	} {
+		if set.Dead() != want {
+			t.Errorf("got %s, want %s", set.Dead(), want)
+		}
+	}
+}
