@@ -52,6 +52,9 @@ type project struct {
 	release int
 	env     []string
 	db      testsql.DB
+
+	// throughShell makes start keep the PWD of a shell, which names the target of the link.
+	throughShell bool
 }
 
 func newProject(t *testing.T, servers laravelServers, name string, settings ...string) *project {
@@ -157,6 +160,9 @@ func (p *project) dispatch(subject, script, properties string) {
 func (p *project) start(arguments string) *e2e.Program {
 	lab := e2e.NewBareLab(p.t, nil)
 	lab.Dir = p.dir()
+	if p.throughShell {
+		return lab.StartShell(p.env, "exec php artisan "+arguments)
+	}
 	return lab.StartShell(p.env, "exec env -u PWD php artisan "+arguments)
 }
 

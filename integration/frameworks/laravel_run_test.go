@@ -244,6 +244,7 @@ func TestLaravelControlsItsHost(t *testing.T) {
 		})
 		t.Run("IdleHostFollowsDeploysThatDeleteTheOldRelease", func(t *testing.T) {
 			shop := shop.on(t)
+			shop.throughShell = true
 			host := shop.startHost("--workers=2")
 			for deploy := 1; deploy <= 2; deploy++ {
 				old := shop.switchRelease()

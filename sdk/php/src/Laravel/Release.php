@@ -16,12 +16,14 @@ final class Release
      */
     public static function directory(string $basePath, string $script, ?string $shellDirectory): string
     {
+        $isInLink = $shellDirectory !== null && $shellDirectory !== getcwd() && realpath($shellDirectory) === getcwd();
         if (str_starts_with($script, '/')) {
             $candidates = [dirname($script)];
-        } elseif ($shellDirectory !== null && realpath($shellDirectory) === getcwd()) {
+        } elseif ($isInLink) {
             $candidates = [dirname($script) === '.' ? $shellDirectory : "$shellDirectory/" . dirname($script)];
         } else {
-            // Supervisor and systemd enter a directory without setting PWD. Deploy tools use these two layouts.
+            // Supervisor and systemd enter a directory without setting PWD, and a shell that they start sets it to
+            // the link's target. Deploy tools use these two layouts.
             $candidates = [dirname($basePath) . '/current', dirname($basePath, 2) . '/current'];
         }
         foreach ($candidates as $candidate) {
