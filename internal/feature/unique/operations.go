@@ -34,7 +34,8 @@ func (w *watcher) removed(ctx context.Context, process string, jobs []*core.Job)
 			if claim, _, ok := claimOf(job); ok {
 				owned = append(owned, claim)
 			} else {
-				calls.Go(func() { errs[i] = shared.Forget(ctx, state.Claim{Key: storeKey(process, duplicate.UniqueKey(job)), JobID: job.ID}) })
+				done := state.Claim{Key: storeKey(process, duplicate.UniqueKey(job)), JobID: job.ID}
+				calls.Go(func() { errs[i] = shared.Forget(ctx, done) })
 			}
 		}
 		calls.Wait()
