@@ -61,3 +61,11 @@ func (p *program) readAppConfig(dir string) ([]byte, error) {
 }
 
 func isJSONObject(line string) bool { return strings.HasPrefix(line, "{") }
+
+// invocation returns the start of a shell command that has the same application.
+func (p *program) invocation() string {
+	if p.appConfig == "" {
+		return p.opts.Name
+	}
+	return p.opts.Name + " --app-config='" + strings.ReplaceAll(p.appConfig, "'", `'\''`) + "'"
+}

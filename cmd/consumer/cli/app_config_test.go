@@ -36,6 +36,15 @@ func TestAppConfigComesFromACommand(t *testing.T) {
 	}
 }
 
+func TestTheCommandsThatStatusAdvisesHaveTheApplication(t *testing.T) {
+	t.Parallel()
+	command := shellCommand(`echo '{"transports":{"app":{"url":"redis://127.0.0.1:1"}},"defaults":{"transport":"app"}}'`)
+	got := execute(t, "processes: {mail: {queue: mail}}", "--app-config="+command, "status")
+	if !strings.Contains(got.stdout, `run: consumer --app-config='["/bin/sh","-c","echo '\''{`) {
+		t.Errorf("status prints %s%s", got.stdout, got.stderr)
+	}
+}
+
 func TestWorkerPausesItsProcessAndAsksForAReload(t *testing.T) {
 	t.Parallel()
 	for message, logged := range map[string]string{

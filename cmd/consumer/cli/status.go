@@ -53,8 +53,8 @@ could not be checked.`,
 			return err
 		}
 		for i, problem := range summary.Problems {
-			summary.Problems[i].Command = p.opts.Name + strings.TrimPrefix(problem.Command, "consumer")
-			summary.Problems[i].Remedy = strings.Replace(problem.Remedy, "run: consumer ", "run: "+p.opts.Name+" ", 1)
+			summary.Problems[i].Command = p.invocation() + strings.TrimPrefix(problem.Command, "consumer")
+			summary.Problems[i].Remedy = strings.Replace(problem.Remedy, "run: consumer ", "run: "+p.invocation()+" ", 1)
 		}
 		if err := render(cmd, *output, summary, printStatus); err != nil {
 			return err

@@ -184,7 +184,10 @@ func (c *checkup) handlers(handlers []ops.HandlerInfo) {
 }
 
 func (c *checkup) shutdownTimeout() {
-	if p := c.Process; p.HandlerTimeout <= 0 || p.HandlerTimeout > p.ShutdownTimeout {
+	const longerThanAnySupervisor = 24 * time.Hour
+	p := c.Process
+	allowsLonger := p.HandlerTimeout <= 0 || p.HandlerTimeout > p.ShutdownTimeout
+	if allowsLonger && p.ShutdownTimeout < longerThanAnySupervisor {
 		c.Add("timeouts", transport.SeverityInfo, "handler_timeout allows jobs longer than shutdown_timeout ("+units.FormatDuration(p.ShutdownTimeout)+")",
 			"a shutdown interrupts such jobs, and they run again from the start", "if jobs take that long, raise shutdown_timeout and your supervisor's stop timeout")
 	}

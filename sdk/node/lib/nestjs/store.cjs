@@ -9,6 +9,9 @@ const { scripts } = require("./scripts.cjs");
 
 const pageSize = 500;
 
+// BullMQ counts from 1, and an application may have stored its ids.
+const idOffset = 1_000_000_000_000;
+
 /** The Redis keys of one queue, which scripts.cjs describes. */
 class Store {
   #tag;
@@ -68,7 +71,7 @@ class Store {
    */
   async reserveIds(count) {
     const last = await this.client.incrby(`${this.prefix}:last-id`, count);
-    return Number(last) - count + 1;
+    return idOffset + Number(last) - count + 1;
   }
 
   /**

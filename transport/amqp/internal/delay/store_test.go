@@ -12,7 +12,7 @@ import (
 
 func TestPluginDelayIsCapped(t *testing.T) {
 	t.Parallel()
-	s := &Store{topology: topology.Topology{Queue: "orders", Delay: topology.DelayPlugin}}
+	s := &Store{topology: topology.Topology{Queue: "orders", Prefix: "orders", Delay: topology.DelayPlugin}}
 	for _, c := range []struct {
 		left time.Duration
 		key  string
