@@ -287,7 +287,7 @@ func (m model) noKeyOutlivesItsJob() {
 
 // expiresUnused reports whether the keys of a feature belong to no job.
 func expiresUnused(feature string) bool {
-	return slices.Contains([]string{"fleet", "history", "breaker", "waiting", "outcomes", "notify"}, feature)
+	return slices.Contains([]string{"fleet", "history", "breaker", "waiting", "outcomes", "notify", "notify_hidden"}, feature)
 }
 
 // hasWindow reports whether a key is a unique key for a fixed time.

@@ -58,6 +58,12 @@ func (c *Commands) Kill() {
 	}
 }
 
+func (c *Commands) isKilled() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.killed
+}
+
 func (c *Commands) add(p *os.Process) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

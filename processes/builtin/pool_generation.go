@@ -55,6 +55,10 @@ func (g *generation) supervise() {
 			failures = 0
 			continue
 		}
+		if g.pool.commands.isKilled() { // The host has ended during a reload, and no worker can start again.
+			g.bootFailed(last, err)
+			return
+		}
 		failures++
 		delay := bootBackoff.Step(failures)
 		g.pool.cfg.Logger.Error("worker.boot_failed", "error", err.Error(), "tries", failures, "delay_ms", delay.Milliseconds())

@@ -88,7 +88,7 @@ func amqpMutants() []mutant {
 		},
 		{
 			bug: "AMQP: a producer's headers pass for the driver's", file: "transport/amqp/subscribe.go", pkg: pkg, test: "TestProducerCannotPassForTheDriver/^amqp$",
-			old: "message.Distrust(m, counts)", new: "message.KeepRoute(m)",
+			old: "message.Distrust(m, queue, counts)", new: "message.KeepRoute(m)",
 		},
 		{
 			bug: "AMQP: every host consumes an ordered shared queue", file: "transport/amqp/subscribe.go", pkg: pkg, test: "TestOrderedSharedQueueRunsOneJobAcrossHosts/^amqp$",
