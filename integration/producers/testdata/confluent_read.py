@@ -1,8 +1,9 @@
 """Reads a message of each kind of schema with Confluent's deserializers.
 
-It serves a registry in which each topic has a context of its own and every schema has the
-id 1. It prints the registry's URL, then {"topic", "body", "value"} for each message, then
-"ready". Values are in the JSON forms of docs/schema-registry.md, or else in Protobuf's.
+It serves a registry in which each topic has a context of its own, and every schema
+has the id 1. It prints the registry's URL, then {"topic", "body", "value"} for each
+message, then "ready". Values are in the JSON forms of docs/schema-registry.md, or
+else in Protobuf's.
 """
 
 import base64

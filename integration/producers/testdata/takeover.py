@@ -1,7 +1,8 @@
 """A team's own consumer: takeover.py URL QUEUE LEDGER COUNT [GROUP].
 
-It takes COUNT messages {"n": N} and stops. It appends N to LEDGER, except that it puts a
-multiple of 5 into its own retry object QUEUE.retry. Celery retries such a task itself.
+It takes COUNT messages {"n": N} and stops. It appends N to LEDGER, except that it
+puts a multiple of 5 into its own retry object QUEUE.retry. Celery retries such a
+task itself.
 """
 
 import json
