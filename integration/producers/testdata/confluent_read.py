@@ -179,7 +179,7 @@ def read_protobuf(client: SchemaRegistryClient) -> None:
     }
     scalars = {"u": 2**64 - 1, "s": -(2**63), "f": 1.5, "d": "NaN", "x": 7, "n": [1, 2]}
     packed = {"@type": "type.googleapis.com/shop.Money", "cents": 1}
-    cases = [
+    cases: list[tuple[str, Any, list[int], Any]] = [
         ("shop.proto", shop.Order, [0], order),
         ("shop.proto", shop.Order, [0], {}),
         ("shop.proto", shop.Order.Line, [0, 0], {"sku": "a"}),
