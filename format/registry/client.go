@@ -53,8 +53,9 @@ func newClient(options Options) (*client, *optionProblem) {
 	for i, s := range servers {
 		addresses[i] = s.address
 	}
+	header := cmp.Or(options.Header, &http.Header{}).Clone()
 	return &client{
-		servers: servers, address: strings.Join(addresses, ", "), header: options.Header.Clone(), tokenFile: options.TokenFile,
+		servers: servers, address: strings.Join(addresses, ", "), header: header, tokenFile: options.TokenFile,
 		http: &http.Client{
 			// Requests are rare, and an idle connection would outlive a process that a reload replaces.
 			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: options.TLS.Clone(), DisableKeepAlives: true},

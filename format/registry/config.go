@@ -54,7 +54,7 @@ func wrap(p transport.Process, inner core.Decoder) core.Decoder {
 		Token:     transport.Get[string](p, section+".token"),
 		RawKeys:   transport.Get[bool](p, section+".raw_keys"),
 		UseLatest: transport.Get[bool](p, section+".use_latest"),
-		Header:    http.Header{},
+		Header:    &http.Header{},
 	}
 	for name, value := range transport.Get[map[string]any](p, section+".headers") {
 		options.Header.Set(name, fmt.Sprint(value))

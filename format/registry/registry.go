@@ -29,8 +29,8 @@ type Options struct {
 	Token string
 	// TokenFile holds such a token, and is read for each request. Token applies while it cannot be read.
 	TokenFile string
-	// Header has further headers for each request.
-	Header http.Header
+	// Header has further headers for each request. It is a pointer so that Options can be compared.
+	Header *http.Header
 	// UseLatest reads each body with the latest schema of its topic, which adds the defaults of newer fields.
 	UseLatest bool
 	// TLS configures an https:// URL. Nil trusts the system's certificate authorities.
