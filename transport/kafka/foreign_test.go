@@ -390,6 +390,7 @@ func TestRawDeadLetterOfAPlainProcessHasItsOrigin(t *testing.T) {
 func TestDeadLetterDropsADecodedPayloadThatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	q := newForeignQueue(t, 1, kafka.Options{})
+	q.Options.OwnPrefix = q.Topic // That declares an existing topic the process's own.
 	q.Server.AddTopic(t, q.Topics().Dead(), 1, "retention.ms=-1", "max.message.bytes=120000")
 	r := event(q.Topic, "large", []byte(testqueue.RandomBytes(100_000)))
 	q.Produce(r)
@@ -434,7 +435,7 @@ func TestMissingForeignTopicIsAwaitedAndReadFromItsStart(t *testing.T) {
 
 func TestSettingsOfAForeignTopicAreNoWarning(t *testing.T) {
 	t.Parallel()
-	q := newForeignQueue(t, 1, kafka.Options{Partitions: 2})
+	q := newForeignQueue(t, 1, kafka.Options{Partitions: 2, OwnPrefix: "billing"})
 	q.Topic = q.Server.Topic(t, 1, "cleanup.policy=compact,delete", "retention.bytes=1000000")
 	q.Open()
 	findings, err := q.NewDriver().Diagnose(t.Context(), q.Binding())

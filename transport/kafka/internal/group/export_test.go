@@ -24,7 +24,7 @@ const (
 
 func RecordOf(d *core.Delivery) *kgo.Record { return d.Native.(*entry).record }
 
-func (s *Source) ID() [8]byte { return s.id }
+func (s *Source) ID() [8]byte { return offsets.WithLogIDs(s.id) }
 
 func (s *Source) MaxCrashedInFlight() int { return s.maxCrashedInFlight() }
 

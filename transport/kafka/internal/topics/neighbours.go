@@ -14,13 +14,14 @@ import (
 // CheckOwnership refuses an existing topic that has one of the process's own names, unless the process has
 // created its topics before. A topic names no owner, but only this driver has a due topic and a state topic.
 func (t Set) CheckOwnership(existing kadm.TopicDetails) error {
-	hasUsualNames := t.OwnsJobTopic() && t.OwnPrefix == ""
-	if hasUsualNames || t.Declare == DeclareNone || existing.Has(t.Due()) || existing.Has(t.DeadState()) {
+	hasOwnNames := t.OwnsJobTopic() || t.OwnPrefix != ""
+	if hasOwnNames || t.Declare == DeclareNone || existing.Has(t.Due()) || existing.Has(t.DeadState()) {
 		return nil
 	}
 	names := append(t.Retries(), t.Dead())
 	if i := slices.IndexFunc(names, existing.Has); i >= 0 {
-		return core.Setupf("topic %s exists and may belong to somebody else: set own_prefix to a name that nobody uses", names[i])
+		const remedy = "set own_prefix to a name that nobody uses; if it was created for this process, set own_prefix: "
+		return core.Setupf("topic %s exists and may belong to somebody else: %s%s", names[i], remedy, t.Topic)
 	}
 	return nil
 }
