@@ -91,8 +91,10 @@ func TestStoresInFlightSurviveTheMigration(t *testing.T) {
 			cancelled := old.Publish()
 			old.Command("jobs", "cancel", cancelled)
 			old.Publish("--count=4500", "--delay=2h")
+			// The jobs that are inserted during the migration come after these.
+			everyRecord := []string{"jobs", "ls", "--oldest-first", fmt.Sprint("--limit=", 120+2+4500)}
 			before := remember(old, []string{"jobs", "show", done}, []string{"jobs", "show", cancelled}, []string{"workflows", "show", "wide"},
-				[]string{"jobs", "ls", "--limit=0"}, []string{"jobs", "ls", "--where=payload.n=7"})
+				everyRecord, []string{"jobs", "ls", "--where=payload.n=7"})
 			worker, _ := db.NewUser("SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA " + db.Name())
 			current.Edit("index: [payload.n], ", "")
 
