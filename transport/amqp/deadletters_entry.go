@@ -54,6 +54,9 @@ func (l *DeadLetters) restoreArrival(m *amqp091.Delivery, queue string) {
 	m.RoutingKey = message.Text(keys[0]) // the others come from CC
 	b := l.binding
 	b.Content = cmp.Or(b.Content, core.ContentMixed) // the process may get a format later
+	if b.Content == core.ContentForeign && queue == b.Queue {
+		message.DropLatestDeath(m.Headers)
+	}
 	noteArrival(b, queue, m, false)
 }
 

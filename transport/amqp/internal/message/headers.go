@@ -46,6 +46,20 @@ func isHistory(name string) bool {
 	return name == "x-death" || strings.HasPrefix(name, "x-first-death-") || strings.HasPrefix(name, "x-last-death-")
 }
 
+// DropLatestDeath gives a message the history that it had before the broker last dead-lettered it.
+func DropLatestDeath(headers amqp091.Table) {
+	deaths, _ := headers["x-death"].([]any)
+	if len(deaths) > 1 {
+		headers["x-death"] = deaths[1:]
+		return
+	}
+	for name := range headers {
+		if isHistory(name) {
+			delete(headers, name)
+		}
+	}
+}
+
 func isOwn(name string) bool {
 	switch name {
 	case HeaderDue, HeaderIsolated, HeaderRedeliveries, HeaderPriority, HeaderState, HeaderRoute, HeaderExchange, HeaderUser,
