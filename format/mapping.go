@@ -107,7 +107,7 @@ type mapper struct {
 	typ, id, payload     source
 	retries, contentType source
 	meta                 []metaSource
-	mapping              Mapping // for messages
+	mapping              Mapping // Error messages quote its sources.
 	defaultType          string
 }
 

@@ -19,7 +19,7 @@ import (
 // Schema is a compiled schema. It is safe for concurrent use.
 type Schema struct {
 	root              *node
-	keyBytes          int // of all field names, to size the output
+	keyBytes          int // It is the length of all field names, which sizes the output.
 	hasAmbiguousUnion bool
 }
 
