@@ -38,7 +38,7 @@ archives:
       - integration/producers/README.md
       - internal/pgsql/migrations
       - internal/pgsql/sql
-      - internal/table/doc.go
+      - internal/state/table/doc.go
       - internal/web/dashboard/assets/third_party/LICENSE.*
 
 checksum:

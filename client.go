@@ -8,7 +8,7 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/testdriver"
+	"github.com/goconsumer/consumer/internal/shared/testdriver"
 	"github.com/goconsumer/consumer/transport"
 )
 

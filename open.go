@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/all"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
-	"github.com/goconsumer/consumer/internal/testdriver"
+	"github.com/goconsumer/consumer/internal/shared/testdriver"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )

@@ -4,7 +4,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/testdriver"
+	"github.com/goconsumer/consumer/internal/shared/testdriver"
 )
 
 // Recommended gives [NewWorker] and [NewClient] the settings of a project from consumer init. A failing

@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/scaffold"
+	"github.com/goconsumer/consumer/internal/ops/scaffold"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport/all"
 	"github.com/goconsumer/consumer/transport/redis"

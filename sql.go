@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/testdriver"
+	"github.com/goconsumer/consumer/internal/shared/testdriver"
 )
 
 // WithTx returns a client whose jobs are published if, and only if, tx commits. It inserts them

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // poolWaiter connects one engine's waiting tasks to a pool.

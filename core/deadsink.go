@@ -3,8 +3,8 @@ package core
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // DeadSink stores dead letters outside the transport. The engine acknowledges the original message

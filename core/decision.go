@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/internal/glob"
-	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 )
 
 // Decision is the action chosen for one delivery. The engine passes it to the transport as a

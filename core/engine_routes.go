@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/base/fault"
 )
 
 // The routes pass tasks from one part to the next, in the order of this file. They keep no state and

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/backoff"
-	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/internal/notify"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // fetcher receives deliveries whenever the budget has room, decodes them and passes them on. Its

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/base/fault"
 )
 
 // prepareAll decodes tasks, decides those that need no slot and returns the others. If one cannot be

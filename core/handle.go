@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Handle registers a typed handler, whose payload is unmarshalled into P. A payload that cannot be

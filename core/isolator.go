@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // isolationRetryDelay keeps the gate closed after a failed isolation. The job is redelivered at

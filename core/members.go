@@ -3,7 +3,7 @@ package core
 import (
 	"encoding/json"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Members returns the members of a JSON object, or nil if text is not one. The last duplicate

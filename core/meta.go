@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Meta is the envelope's meta object. It keeps the raw JSON, so unmodified members are

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // metaKnown caches the parsed members of meta that the engine uses.

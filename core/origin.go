@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Origin is a message as another program published it. A job that was decoded from one keeps it

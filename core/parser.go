@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Limits on the jobs that a Decoder returns.

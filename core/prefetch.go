@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/notify"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // Waiting is counted in ticks rather than by the clock, so that a suspended OS

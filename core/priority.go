@@ -3,7 +3,7 @@ package core
 import (
 	"strconv"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Priority is a level of meta.priority.

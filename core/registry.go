@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core/internal/glob"
-	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/base/nearest"
 )
 
 // Registry maps job types and patterns to handlers. Populate it from one goroutine at startup;

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // RetryType is a backoff strategy.

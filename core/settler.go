@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/backoff"
-	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // maxSettleBatch bounds one Settle call.

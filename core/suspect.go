@@ -3,7 +3,7 @@ package core
 import (
 	"time"
 
-	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/base/backoff"
 )
 
 // A broker counts a crash against every delivery that the crashed worker held, whether its job ran

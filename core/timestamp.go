@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Created returns the job's creation time. ok is false when the envelope has no

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // waitList holds the tasks that cannot start yet, in one queue for each thing that they wait

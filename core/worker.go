@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/internal/goroutine"
-	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/base/fault"
 )
 
 var errGoexit = errors.New("handler ended its goroutine (runtime.Goexit)")

@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 )
 
 // MaxError is the longest error text in a record, in bytes.

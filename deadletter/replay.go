@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // Target receives replayed jobs. Every core.PublishPort is a Target.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/jobmeta"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 )
 
 // Mapping takes the fields of a job from the parts of a message. Each field is a source:

@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/nearest"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/nearest"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // source reads one value of a message, or of the job that its format has decoded. A missing or null

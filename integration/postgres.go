@@ -3,7 +3,7 @@ package integration
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/internal/pgmigrate"
+	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )

@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/base/mask"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 

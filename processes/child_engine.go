@@ -2,7 +2,7 @@ package processes
 
 import (
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // Status returns the last reported health. The counters below also come from that report.

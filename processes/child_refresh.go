@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // RefreshChildren makes the running children of a process with isolation: os call the function

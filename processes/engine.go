@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/maxsize"
+	"github.com/goconsumer/consumer/internal/shared/maxsize"
 )
 
 // engine is the part of *core.Engine that a replica uses. child implements it too.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/procfs"
+	"github.com/goconsumer/consumer/internal/base/procfs"
 )
 
 // DriverFunc creates the driver for an endpoint. It must not wait for the broker. A

@@ -1,6 +1,6 @@
 package processes
 
-import "github.com/goconsumer/consumer/internal/mask"
+import "github.com/goconsumer/consumer/internal/base/mask"
 
 // MaskURL hides the passwords of every URL in a text and leaves hosts and ports
 // readable.

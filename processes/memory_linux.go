@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/procfs"
+	"github.com/goconsumer/consumer/internal/base/procfs"
 )
 
 // A memory limit has two parts. The Go runtime collects garbage more often as the

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/backoff"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // minStable is the minimum uptime that resets a replica's failure counts.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/codec"
+	"github.com/goconsumer/consumer/internal/base/codec"
 )
 
 // recordV1 is a stored record. Later releases must still read it.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/duplicate"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 // recordingGrace is how long a change waits for an unknown job. A foreign job that has just

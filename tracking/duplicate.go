@@ -2,7 +2,7 @@ package tracking
 
 import (
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/duplicate"
+	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 // reasonDuplicate marks a publish that completed without running, because an earlier

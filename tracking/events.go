@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

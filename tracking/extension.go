@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/copublish"
-	"github.com/goconsumer/consumer/internal/duplicate"
-	"github.com/goconsumer/consumer/internal/jobmeta"
+	"github.com/goconsumer/consumer/internal/shared/copublish"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
+	"github.com/goconsumer/consumer/internal/state/duplicate"
 )
 
 // Extension returns the hooks that track the jobs of a process. Give it to the process's

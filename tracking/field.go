@@ -7,7 +7,7 @@ import (
 	"hash/fnv"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

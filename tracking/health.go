@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/mask"
-	"github.com/goconsumer/consumer/internal/storehealth"
+	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 // Dropped is the number of updates that did not fit into the write buffer or a full store.

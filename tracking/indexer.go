@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/codec"
+	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/jobmeta"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

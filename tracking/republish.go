@@ -11,7 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/storehealth"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 // republishTimeout limits how long Republish locks a job.

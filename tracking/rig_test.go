@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/codec"
+	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/storehealth"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 // outageWait is how long into an outage jobs wait under OutageRun.

@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/copublish"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/tracking/internal/pgstore"
 	"github.com/goconsumer/consumer/tracking/internal/redisstore"
 	"github.com/goconsumer/consumer/tracking/internal/storage"

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/backoff"
-	"github.com/goconsumer/consumer/internal/codec"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/codec"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // unknownJobGrace is how long Wait gives a job to appear in the store.

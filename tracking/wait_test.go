@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/codec"
+	"github.com/goconsumer/consumer/internal/base/codec"
 )
 
 func TestWaitEndsWithItsContext(t *testing.T) {

@@ -3,7 +3,7 @@ package tracking
 import (
 	"fmt"
 
-	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
 // conditions are the parsed form of Query.Where.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/duplicate"
-	"github.com/goconsumer/consumer/internal/storehealth"
+	"github.com/goconsumer/consumer/internal/state/duplicate"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 // gate is a stage that keeps jobs waiting until it is opened.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
-	"github.com/goconsumer/consumer/internal/testdriver"
+	"github.com/goconsumer/consumer/internal/shared/testdriver"
 )
 
 // Config configures Run. The zero value uses the process defaults and a broker that settles

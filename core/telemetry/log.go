@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/base/mask"
 )
 
 // LogListener logs finished jobs and operational events. job.done is logged at debug level, or

@@ -10,7 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format/internal/decimal"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Kafka Connect's names of the types whose JSON is base64 of an unscaled integer.

@@ -5,7 +5,7 @@ import (
 	"cmp"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // This file reads the records that a transformation has taken out of their change event.

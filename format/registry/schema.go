@@ -11,8 +11,8 @@ import (
 	"github.com/goconsumer/consumer/format/registry/internal/avrojson"
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
 	"github.com/goconsumer/consumer/format/registry/internal/protofile"
-	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // schema is a compiled schema. With neither avro nor proto, it is a JSON Schema.

@@ -24,7 +24,7 @@ func TestShippedConfigMatchesTheComposeFile(t *testing.T) {
 			t.Errorf("compose.yaml lacks %s", want)
 		}
 	}
-	if !strings.Contains(read(t, "internal/scaffold/files/consumer.yaml.txt"), "postgres://consumer:consumer@127.0.0.1:5432/consumer") {
+	if !strings.Contains(read(t, "internal/ops/scaffold/files/consumer.yaml.txt"), "postgres://consumer:consumer@127.0.0.1:5432/consumer") {
 		t.Error("the default URL of PostgreSQL is not that of compose.yaml")
 	}
 	for _, e := range cfg.Transports {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/scaffold"
+	"github.com/goconsumer/consumer/internal/ops/scaffold"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -178,7 +178,7 @@ func TestATypoInTheFirstHandlerIsOneStepFromItsTraceback(t *testing.T) {
 	t.Parallel()
 	needProgram(t, "python3")
 	p := initProject(t, "--python")
-	p.write("worker.py", strings.Replace(read(t, "internal/scaffold/files/python/worker.py"), "job.log(", "job.lgo(", 1))
+	p.write("worker.py", strings.Replace(read(t, "internal/ops/scaffold/files/python/worker.py"), "job.log(", "job.lgo(", 1))
 	p.follow(p.terminals[0]...)
 	p.command(`consumer publish --process=job-redis --type=order.close --payload='{"id":7}' --count=2`)
 

@@ -22,9 +22,9 @@ import (
 	"github.com/goconsumer/consumer/database/mysql"
 	"github.com/goconsumer/consumer/database/postgres"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
-	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/transport/all"
 )
 

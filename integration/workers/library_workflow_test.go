@@ -12,7 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/scaffold"
+	"github.com/goconsumer/consumer/internal/ops/scaffold"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 

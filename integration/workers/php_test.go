@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/internal/scaffold"
+	"github.com/goconsumer/consumer/internal/ops/scaffold"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"github.com/goconsumer/consumer/internal/yamldoc"
+	"github.com/goconsumer/consumer/internal/base/yamldoc"
 )
 
 var fileStart = position{line: 1, column: 1}

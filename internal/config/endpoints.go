@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/format"
-	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 

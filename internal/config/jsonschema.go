@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/goconsumer/consumer/format"
-	"github.com/goconsumer/consumer/internal/yamldoc"
+	"github.com/goconsumer/consumer/internal/base/yamldoc"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )

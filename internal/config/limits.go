@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/goconsumer/consumer/internal/yamldoc"
+	"github.com/goconsumer/consumer/internal/base/yamldoc"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 

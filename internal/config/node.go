@@ -3,7 +3,7 @@ package config
 import (
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/goconsumer/consumer/internal/yamldoc"
+	"github.com/goconsumer/consumer/internal/base/yamldoc"
 )
 
 // resolve strips anchors and tags and follows an alias.

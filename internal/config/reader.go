@@ -9,9 +9,9 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
-	"github.com/goconsumer/consumer/internal/mask"
-	"github.com/goconsumer/consumer/internal/nearest"
-	"github.com/goconsumer/consumer/internal/yamldoc"
+	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/nearest"
+	"github.com/goconsumer/consumer/internal/base/yamldoc"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 

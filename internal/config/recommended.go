@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/units"
+	"github.com/goconsumer/consumer/internal/base/units"
 )
 
 // ProjectPrefix starts the name that init gives to the queue and the keys of a project.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/mask"
-	"github.com/goconsumer/consumer/internal/units"
+	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 

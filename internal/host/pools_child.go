@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/workdir"
+	"github.com/goconsumer/consumer/internal/base/workdir"
 	"github.com/goconsumer/consumer/processes"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/maxsize"
+	"github.com/goconsumer/consumer/internal/shared/maxsize"
 	"github.com/goconsumer/consumer/transport"
 )
 

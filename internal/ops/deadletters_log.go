@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/tracking"
 )
 

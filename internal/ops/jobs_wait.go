@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
-	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/tracking"
 )
 

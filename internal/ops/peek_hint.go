@@ -2,7 +2,7 @@ package ops
 
 import (
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // suggestFormat names the config that probably reads a message which is not an envelope.

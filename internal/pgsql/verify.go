@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/base/mask"
 )
 
 // obstacles describes what keeps this user from the tables $2, whose names follow

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // A blank line follows each statement of a migration. Every statement must be safe to

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // keyRow is a key that is leased to its owner, or done.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/storehealth"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
 const (

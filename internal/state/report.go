@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 var (

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/mask"
-	"github.com/goconsumer/consumer/internal/storehealth"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/state/storehealth"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // callTimeout bounds one batch.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // OnTables returns the Backend for the tables of PostgreSQL or of memory. The DB stays the caller's.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/access"
+	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/web/rest"
 	"github.com/goconsumer/consumer/processes"
 )

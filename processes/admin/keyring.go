@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/access"
+	"github.com/goconsumer/consumer/internal/shared/access"
 )
 
 // key is a token that is in force.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/access"
 )
 
 // Scope is a group of routes that a named token may use.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/workdir"
+	"github.com/goconsumer/consumer/internal/base/workdir"
 )
 
 // KillAfter is the time between SIGTERM and SIGKILL. An engine that runs commands needs

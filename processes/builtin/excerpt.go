@@ -3,7 +3,7 @@ package builtin
 import (
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 )
 
 const maxExcerpt = 2 << 10

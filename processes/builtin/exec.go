@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/stepctx"
+	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // Exec returns a handler that runs a command for each job, in its own process group, with

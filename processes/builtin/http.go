@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/stepctx"
+	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 const (

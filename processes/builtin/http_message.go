@@ -8,8 +8,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 const (

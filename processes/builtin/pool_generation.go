@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/backoff"
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // generation is the workers of one release of the application. It has Count supervisors, each

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/base/backoff"
 )
 
 // A resident application can break for good, for example by losing its database connection. It

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/procfs"
+	"github.com/goconsumer/consumer/internal/base/procfs"
 )
 
 // member is a booted worker as its pool sees it. The pool's mu guards its fields.

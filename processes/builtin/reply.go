@@ -16,8 +16,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/stepctx"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // maxError is the longest error text taken from a reply, in bytes.

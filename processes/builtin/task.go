@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/stepctx"
+	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // task is the jobs of one call: a single job, or those of a bulk call.

@@ -13,5 +13,5 @@ for module in . $(nested_modules); do
 	go -C "$module" vet -tags browser ./... || status=1
 	(cd "$module" && "$lint" run --build-tags browser ./...) || status=1
 done
-"$lint" run --build-tags faults ./internal/fault ./core || status=1
+"$lint" run --build-tags faults ./internal/base/fault ./core || status=1
 exit "$status"

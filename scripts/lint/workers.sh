@@ -26,7 +26,7 @@ if [ ! -e "$tools/installed" ]; then
 fi
 export PATH=$tools/python/bin:$tools/node_modules/.bin:$PATH PYTHONPATH=$tools/python
 
-sources=(sdk examples/workers internal/scaffold/files integration/workers/testdata)
+sources=(sdk examples/workers internal/ops/scaffold/files integration/workers/testdata)
 
 # Debian packages no PHP type checker. strict_types enforces the declared types in the tests.
 php_sources=("${sources[@]}" integration/frameworks/testdata/laravel)
@@ -42,7 +42,7 @@ mypy --strict --ignore-missing-imports --no-error-summary --cache-dir "$tools/my
 
 ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 integration/workers/testdata/8ab7b53
 python=$(scripts/brokers.sh python-packages)/python-with-packages
-for dir in sdk/python examples/workers internal/scaffold/files/python integration/workers/testdata/python \
+for dir in sdk/python examples/workers internal/ops/scaffold/files/python integration/workers/testdata/python \
 	integration/frameworks/testdata/{django,django-stock,celery} integration/bench/celery; do
 	ruff check --quiet --no-cache --isolated --select E,F,I,B,UP,ANN --target-version py310 "$dir"
 	MYPYPATH=sdk/python mypy --config-file scripts/lint/mypy.ini --strict --python-version 3.10 --python-executable "$python" --no-error-summary --cache-dir "$tools/mypy" "$dir"
@@ -87,7 +87,7 @@ diff -ru sdk/node/types "$project/types" || {
 mkdir "$project/node_modules"
 cp -r sdk/node "$project/node_modules/goconsumer"
 cp -r sdk/node "$project/goconsumer"
-cp -r internal/scaffold/files/node/* integration/workers/testdata/node "$project"
+cp -r internal/ops/scaffold/files/node/* integration/workers/testdata/node "$project"
 cp examples/workers/worker.mjs "$project/example.mjs"
 check_js --noEmit examples/workers/worker.mjs integration/node/testdata/wait.mjs "$project"/{worker,publish}.mjs "$project"/node/*.mjs
 (cd "$project" && biome lint --error-on-warnings ./*.mjs node goconsumer/index.* goconsumer/lib)

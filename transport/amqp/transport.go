@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/schema"

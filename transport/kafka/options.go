@@ -12,7 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
-	"github.com/goconsumer/consumer/internal/units"
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/copublish"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/transport"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // isolateTries bounds the repeats after an error, which leaves open whether the crash was counted.

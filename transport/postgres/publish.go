@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/copublish"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/copublish"
 )
 
 // maxBody leaves room below PostgreSQL's limit of 1 GB for a value, which also applies to the hexadecimal

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/units"
+	"github.com/goconsumer/consumer/internal/base/units"
 )
 
 // Type parses and describes a value.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/bench"
-	"github.com/goconsumer/consumer/internal/units"
 )
 
 func (p *program) benchCommand() *cobra.Command {

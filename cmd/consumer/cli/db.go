@@ -13,8 +13,8 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/jobmatch"
-	"github.com/goconsumer/consumer/internal/pgmigrate"
+	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
 // slowMigration is the time after which a migration says that it is still working.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Text from jobs and brokers must not control the terminal or reorder its output.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/goconsumer/consumer/internal/nearest"
-	"github.com/goconsumer/consumer/internal/units"
+	"github.com/goconsumer/consumer/internal/base/nearest"
+	"github.com/goconsumer/consumer/internal/base/units"
 )
 
 // durationValue is a duration flag that also accepts days and weeks.

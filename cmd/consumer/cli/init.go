@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/internal/scaffold"
+	"github.com/goconsumer/consumer/internal/ops/scaffold"
 )
 
 func (p *program) initCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // openLog creates the logger from --log-format and --log-level. It writes to stderr unless

@@ -10,10 +10,10 @@ import (
 	"os"
 	"strings"
 
+	"github.com/goconsumer/consumer/cmd/consumer/internal/jobfile"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/jobfile"
 	"github.com/goconsumer/consumer/tracking"
 )
 

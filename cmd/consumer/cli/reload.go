@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/workdir"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/notify"
-	"github.com/goconsumer/consumer/internal/workdir"
 )
 
 // reloadOnSignal reads the config again at every SIGHUP until ctx ends.

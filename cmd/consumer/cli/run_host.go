@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync"
 
+	"github.com/goconsumer/consumer/cmd/consumer/internal/sourcewatch"
+	"github.com/goconsumer/consumer/internal/base/workdir"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/sourcewatch"
-	"github.com/goconsumer/consumer/internal/workdir"
 	"github.com/goconsumer/consumer/processes"
 )
 

@@ -3,8 +3,8 @@ package cli
 import (
 	"context"
 
+	"github.com/goconsumer/consumer/cmd/consumer/internal/sourcewatch"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/sourcewatch"
 )
 
 // newWatcher returns the watcher of --watch and --watch-path, or nil without these flags.

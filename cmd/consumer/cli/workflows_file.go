@@ -11,10 +11,10 @@ import (
 	"regexp"
 	"runtime/debug"
 
+	"github.com/goconsumer/consumer/cmd/consumer/internal/jobfile"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/yamldoc"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/jobfile"
-	"github.com/goconsumer/consumer/internal/rawjson"
-	"github.com/goconsumer/consumer/internal/yamldoc"
 )
 
 const (

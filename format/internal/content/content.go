@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // IsJSON reports whether a content type names JSON, such as application/json or application/ld+json.

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/goconsumer/consumer"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Handle is [consumer.Handle] for a pointer to a generated type, which [Unmarshal] fills. A message that

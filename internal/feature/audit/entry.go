@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/mask"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/mask"
 )
 
 // These limits bound an entry to a few KiB.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/notify"
-	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // maxEntries bounds the keys that a board remembers. Half of them may merely count failures.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 type recordRow struct {

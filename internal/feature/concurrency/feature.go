@@ -13,10 +13,10 @@ package concurrency
 
 import (
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // Feature implements the concurrency_limit section of a process. List it before the rate limit,

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // keyRow is the stored form of places.

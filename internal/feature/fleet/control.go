@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wait"
 	"github.com/goconsumer/consumer/processes"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/errtext"
-	"github.com/goconsumer/consumer/internal/procfs"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/procfs"
 	"github.com/goconsumer/consumer/processes"
 )
 

@@ -3,7 +3,7 @@ package history
 import (
 	"time"
 
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 var (

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/table"
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // maxReadRows is the most rows in one call. It exceeds the buckets that one series has in a resolution.

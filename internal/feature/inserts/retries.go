@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/backoff"
+	"github.com/goconsumer/consumer/internal/base/backoff"
 	"github.com/goconsumer/consumer/internal/host"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/sqldb"
-	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const (

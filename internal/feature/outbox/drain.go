@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/sqldb"
-	"github.com/goconsumer/consumer/internal/wait"
 )
 
 // maxHeldPoll replaces a longer poll interval while rows are held, because notifications do

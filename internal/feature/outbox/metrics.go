@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/sqldb"
-	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const sampleInterval = 5 * time.Second

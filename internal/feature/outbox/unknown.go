@@ -4,8 +4,8 @@ import (
 	"maps"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/sqldb"
-	"github.com/goconsumer/consumer/internal/units"
 )
 
 // unknownProcesses records when a relay saw rows for processes that its config lacks. During a

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // positionRetention ends the rows of timings that no config has any more. It covers a schedule for 29 February.

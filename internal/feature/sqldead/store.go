@@ -11,8 +11,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/sqldb"
-	"github.com/goconsumer/consumer/internal/wait"
 )
 
 const (

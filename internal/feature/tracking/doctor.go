@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/jobmatch"
-	"github.com/goconsumer/consumer/internal/pgrecord"
+	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/transport"
 )
 

@@ -13,13 +13,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/duplicate"
-	"github.com/goconsumer/consumer/internal/errtext"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/jobmeta"
-	"github.com/goconsumer/consumer/internal/maxsize"
-	"github.com/goconsumer/consumer/internal/nearest"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
+	"github.com/goconsumer/consumer/internal/shared/maxsize"
+	"github.com/goconsumer/consumer/internal/state/duplicate"
 	"github.com/goconsumer/consumer/processes"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // A decoded list or map takes many times the size of its text, so the counts are checked on the text.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/stepctx"
+	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // Foreground returns the context for running a job outside an engine. A step can read its workflow

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // change is a transaction that reads each workflow and step once, changes it in memory, and writes it in save.

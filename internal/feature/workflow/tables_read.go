@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // One transaction reads at most this many names or steps, and about this many bytes of results and needs.

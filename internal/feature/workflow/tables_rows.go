@@ -3,7 +3,7 @@ package workflow
 import (
 	"time"
 
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // The migration 008_state_workflows.sql describes the columns.

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // blankStep returns a waiting step without any history.

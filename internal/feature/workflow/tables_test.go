@@ -12,7 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 

@@ -1,6 +1,6 @@
 package workflow
 
-import "github.com/goconsumer/consumer/internal/table"
+import "github.com/goconsumer/consumer/internal/state/table"
 
 // totalsDelta returns how the change of a workflow changes the totals.
 func (w *openWorkflow) totalsDelta() (delta totalsRow) {

@@ -3,7 +3,7 @@ package workflow
 import (
 	"time"
 
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // This file does the tasks that tables_graph.go creates, within a call's budget. A round takes the tasks of

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/units"
 )
 
 // bench runs no-op jobs on a private host. It measures, in this order, the latency on an idle

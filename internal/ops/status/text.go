@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/errtext"
+	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/host"
 )
 

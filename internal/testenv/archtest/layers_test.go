@@ -81,7 +81,7 @@ func TestImportsPointDownTheLayers(t *testing.T) {
 			continue
 		}
 		from := layerOf(layers, dir)
-		if from < 0 && !strings.HasPrefix(dir, "internal/") {
+		if from < 0 {
 			t.Errorf("%s is in no layer: add it to the table in DESIGN.md", dir)
 		}
 		for _, imported := range graph.reachable(dir) {

@@ -16,7 +16,7 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 )
 
 // Store is a state.Backend. It runs scripts in a Lua interpreter, and refuses those that break the

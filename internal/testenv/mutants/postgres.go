@@ -30,7 +30,7 @@ func postgresMutants() []mutant {
 			old: "if n.isLocked(time.Now())", new: "if n.isLocked(time.Now().Add(time.Hour))",
 		},
 		{
-			bug: "PostgreSQL: rules use a row that they read before their lock", file: "internal/table/postgres.go", pkg: "./internal/table", test: "TestPostgres",
+			bug: "PostgreSQL: rules use a row that they read before their lock", file: "internal/state/table/postgres.go", pkg: "./internal/state/table", test: "TestPostgres",
 			old: "	for _, c := range s.caches {\n		c.forgetReads()\n	}\n", new: "",
 		},
 	}

@@ -3,7 +3,7 @@ package testsql
 import (
 	"testing"
 
-	"github.com/goconsumer/consumer/internal/pgmigrate"
+	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing/fstest"
 
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/table"
+	"github.com/goconsumer/consumer/internal/state/table"
 	"github.com/goconsumer/consumer/internal/testenv/luastore"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/feature/audit"
+	"github.com/goconsumer/consumer/internal/shared/access"
 )
 
 // userData names the members of request bodies that never enter the audit trail.

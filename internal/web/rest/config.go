@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/processes"
 )
 

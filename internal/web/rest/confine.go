@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/config"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/jobrequest"
+	"github.com/goconsumer/consumer/internal/host/jobrequest"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/processes/schedule"
 	"github.com/goconsumer/consumer/tracking"
 )

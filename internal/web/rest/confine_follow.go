@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
-	"github.com/goconsumer/consumer/internal/jobmeta"
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/internal/shared/access"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking"
 )
 

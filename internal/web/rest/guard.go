@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/access"
 	"github.com/goconsumer/consumer/internal/feature/audit"
+	"github.com/goconsumer/consumer/internal/shared/access"
 )
 
 // OriginHeader holds the origin of the dashboard. A page of another origin cannot set it, because

@@ -6,7 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/goconsumer/consumer/internal/access"
+	"github.com/goconsumer/consumer/internal/shared/access"
 )
 
 // rule says who may use a route. Every route other than a GET is audited.

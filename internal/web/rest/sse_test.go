@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/access"
+	"github.com/goconsumer/consumer/internal/shared/access"
 )
 
 func streamAPI(fn func(context.Context, *eventWriter)) (api *API, get func(http.ResponseWriter)) {

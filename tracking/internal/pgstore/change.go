@@ -3,9 +3,9 @@ package pgstore
 import (
 	_ "embed"
 
-	"github.com/goconsumer/consumer/internal/codec"
-	"github.com/goconsumer/consumer/internal/pgrecord"
+	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

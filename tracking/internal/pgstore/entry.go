@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/pgrecord"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

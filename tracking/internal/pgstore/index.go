@@ -5,8 +5,8 @@ import (
 	_ "embed"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/pgrecord"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

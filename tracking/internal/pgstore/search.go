@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/jobmatch"
-	"github.com/goconsumer/consumer/internal/jobmeta"
-	"github.com/goconsumer/consumer/internal/pgrecord"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

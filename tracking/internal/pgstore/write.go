@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/pgrecord"
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

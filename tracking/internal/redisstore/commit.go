@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/codec"
+	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )

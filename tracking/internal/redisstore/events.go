@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strconv"
 
-	"github.com/goconsumer/consumer/internal/codec"
+	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

@@ -1,7 +1,7 @@
 package redisstore
 
 import (
-	"github.com/goconsumer/consumer/internal/codec"
+	"github.com/goconsumer/consumer/internal/base/codec"
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/jobmatch"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 )
 
 // Database is a store that understands its records, so it searches and expires them without sending each

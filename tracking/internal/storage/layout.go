@@ -1,6 +1,6 @@
 package storage
 
-import "github.com/goconsumer/consumer/internal/codec"
+import "github.com/goconsumer/consumer/internal/base/codec"
 
 // EventsLayout is the stored form of the events of one write, without their ids.
 func EventsLayout(c *codec.Codec, events *[]Event) {

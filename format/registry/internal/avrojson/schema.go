@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // Schema is a compiled schema. It is safe for concurrent use.

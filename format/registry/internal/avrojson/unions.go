@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/format/registry/internal/plain"
-	"github.com/goconsumer/consumer/internal/rawjson"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 )
 
 // The JSON of a union is only its value, so two named types with equal fields look the same. This file

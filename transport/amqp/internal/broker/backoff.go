@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/tlsdial"
+	"github.com/goconsumer/consumer/internal/base/tlsdial"
 	"github.com/goconsumer/consumer/transport/amqp/internal/frame"
 )
 

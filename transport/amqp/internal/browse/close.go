@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 

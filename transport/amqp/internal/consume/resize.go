@@ -5,7 +5,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // A consumer's prefetch is fixed, and quorum queues have no channel-wide limit, so resizing

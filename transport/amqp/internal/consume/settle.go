@@ -5,8 +5,8 @@ import (
 	"runtime"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/fault"
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/fault"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/tlsdial"
+	"github.com/goconsumer/consumer/internal/base/tlsdial"
 )
 
 // Wrap adds the failed operation to err. It returns a *core.SetupError with a fix if

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )

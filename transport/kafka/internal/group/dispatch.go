@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // Receive implements core.Source. It dispatches ready records round-robin across partitions.

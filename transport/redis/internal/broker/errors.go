@@ -10,7 +10,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/tlsdial"
+	"github.com/goconsumer/consumer/internal/base/tlsdial"
 )
 
 // IsReply reports whether err is an error reply of the server. After any other error, the

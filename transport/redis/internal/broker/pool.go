@@ -13,7 +13,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/goconsumer/consumer/internal/tlsdial"
+	"github.com/goconsumer/consumer/internal/base/tlsdial"
 )
 
 // Longer timeouts would put the lease at risk before a dead server is detected.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/notify"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // watchTimeout bounds how long a stalled tracking connection delays an owner's own read.

@@ -3,7 +3,7 @@ package delay
 import (
 	"context"
 
-	"github.com/goconsumer/consumer/internal/wait"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/redis/internal/health"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )

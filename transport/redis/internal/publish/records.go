@@ -7,7 +7,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/copublish"
+	"github.com/goconsumer/consumer/internal/shared/copublish"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 )
 

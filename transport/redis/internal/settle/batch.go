@@ -8,7 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"

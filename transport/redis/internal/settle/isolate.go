@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/fault"
+	"github.com/goconsumer/consumer/internal/base/fault"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
 	"github.com/goconsumer/consumer/transport/redis/internal/script"
 )

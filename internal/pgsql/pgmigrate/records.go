@@ -1,0 +1,132 @@
+package pgmigrate
+
+import (
+	"context"
+	_ "embed"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/pgsql/pgrecord"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
+)
+
+const (
+	recordsConverted = "011_tracking_changes"
+	oldRecords       = "consumer_tracking_unconverted"
+
+	recordsBatch      = 2000
+	recordsBatchBytes = 16 << 20
+)
+
+//go:embed sql/take_records.sql
+var takeRecords string
+
+var insertRecords = pgrecord.NewWrite("INSERT INTO {schema}."+pgrecord.Table+" (seq, {columns}) SELECT seq, {columns} FROM "+
+	"(SELECT {values} FROM (SELECT {arrays}) arguments) new", 0)
+
+// convertRecords moves the records batch by batch, and then gives the indexed fields their new indexes.
+func convertRecords(ctx context.Context, m *migrator) error {
+	from := ""
+	var names []string
+	err := m.inBatches(ctx, oldRecords, func(tx *pgsql.Tx) (hasMore bool, err error) {
+		entries, err := takeEntries(ctx, tx, from)
+		if err != nil || len(entries) == 0 {
+			tx.Queue(pgsql.Column(&names, "SELECT field FROM consumer_tracking_fields WHERE build <> ''"))
+			return false, err
+		}
+		var rows []pgrecord.Row
+		for storedID, entry := range entries {
+			from = max(from, storedID)
+			rows, err = entry.appendRows(rows)
+			if err != nil {
+				return false, fmt.Errorf("job %q: %w; delete its rows from %s to go on without it", entry.ID, err, oldRecords)
+			}
+		}
+		tx.Queue(insertRecords.Of(rows))
+		return true, nil
+	})
+	if err != nil {
+		return fmt.Errorf("convert the tracking records: %w", err)
+	}
+	var fields []jobmatch.Field
+	for _, name := range names {
+		field, unusable := jobmatch.ParseField(pgsql.FromText(name))
+		if unusable == nil {
+			fields = append(fields, field)
+		}
+	}
+	return m.buildIndexes(ctx, fields)
+}
+
+// oldEntry has the rows of one id in the table of release 0.4.0.
+type oldEntry struct {
+	pgrecord.Entry
+	// data lacks the sequence numbers of its new records, from firstSeq on. seqOffsets has their places as varints.
+	data, seqOffsets []byte
+	firstSeq         int64
+	// jobs has the envelopes by slot.
+	jobs map[int32]string
+}
+
+// takeEntries returns entries by the column id.
+func takeEntries(ctx context.Context, tx *pgsql.Tx, from string) (map[string]*oldEntry, error) {
+	entries := map[string]*oldEntry{}
+	take := pgsql.Exec(takeRecords, from, int64(recordsBatch), int64(recordsBatchBytes))
+	take.Each = func(row pgsql.Row) error {
+		var storedID, id, job string
+		var slot int32
+		var read oldEntry
+		var due time.Time
+		err := row.Scan(&storedID, &slot, &id, &job, &read.data, &read.seqOffsets, &read.firstSeq, &read.Marker, &due)
+		if entries[storedID] == nil {
+			entries[storedID] = &oldEntry{jobs: map[int32]string{}}
+		}
+		entry := entries[storedID]
+		if slot == 0 {
+			read.jobs = entry.jobs
+			read.SweepAt = due
+			*entry = read
+		}
+		entry.ID = pgsql.FromText(id)
+		entry.jobs[slot] = pgsql.FromText(job)
+		return err
+	}
+	return entries, tx.Send(ctx, take)
+}
+
+func (e *oldEntry) appendRows(rows []pgrecord.Row) ([]pgrecord.Row, error) {
+	data, err := e.numbered()
+	if err != nil {
+		return nil, err
+	}
+	records, err := pgrecord.Split(string(data))
+	if err != nil {
+		return nil, err
+	}
+	first := len(rows)
+	rows = e.AppendRows(rows, records)
+	for i := first; i < len(rows); i++ {
+		rows[i].SetJob([]byte(e.jobs[rows[i].Slot]))
+	}
+	return rows, nil
+}
+
+// numbered puts the sequence numbers in, each in place of one byte.
+func (e *oldEntry) numbered() (entry []byte, err error) {
+	copied := 0
+	seq := e.firstSeq
+	for offsets := e.seqOffsets; len(offsets) > 0; seq++ {
+		at, size := binary.Uvarint(offsets)
+		if size <= 0 || at < uint64(copied) || at >= uint64(len(e.data)) {
+			return nil, errors.New("the column seq_offsets is damaged")
+		}
+		entry = append(entry, e.data[copied:at]...)
+		entry = binary.AppendVarint(entry, seq)
+		copied = int(at) + 1
+		offsets = offsets[size:]
+	}
+	return append(entry, e.data[copied:]...), nil
+}

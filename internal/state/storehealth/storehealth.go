@@ -1,0 +1,62 @@
+// Package storehealth records the outages of the state and tracking stores, and repeats writes
+// through a short one.
+package storehealth
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
+)
+
+const (
+	// Patience is how long into an outage a job waits for a write that must survive a crash.
+	Patience = 5 * time.Second
+
+	retryInterval = 100 * time.Millisecond
+)
+
+// Status is the result of the latest calls to a store. The zero value is up. It is safe for
+// concurrent use.
+type Status struct {
+	downSince atomic.Pointer[time.Time]
+}
+
+// Observe records the result of a call. It reports whether that starts or ends an outage, which
+// the caller then logs. A new outage is counted from at.
+func (s *Status) Observe(err error, at time.Time) (changed bool) {
+	if err == nil {
+		return s.downSince.Swap(nil) != nil
+	}
+	return s.downSince.CompareAndSwap(nil, new(at))
+}
+
+// Down reports whether the latest call failed.
+func (s *Status) Down() bool { return s.downSince.Load() != nil }
+
+// Outage returns how long calls have been failing, or 0 if the store is up.
+func (s *Status) Outage() time.Duration {
+	since := s.downSince.Load()
+	if since == nil {
+		return 0
+	}
+	return time.Since(*since)
+}
+
+// Prolonged reports whether an outage has lasted for Patience.
+func (s *Status) Prolonged() bool { return s.Outage() >= Patience }
+
+// Retry repeats call until it succeeds, ctx ends or giveUp returns true, and returns the last
+// error. It makes at least one call. giveUp may be nil.
+func Retry(ctx context.Context, call func() error, giveUp func() bool) error {
+	for {
+		err := call()
+		if err == nil || giveUp != nil && giveUp() {
+			return err
+		}
+		if !wait.Sleep(ctx, retryInterval) {
+			return err
+		}
+	}
+}
