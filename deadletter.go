@@ -30,7 +30,8 @@ func deadLetterTransport(queue string) string { return "(dead letters of " + que
 
 func (d DeadLetterConfig) spec(queue string) processes.DeadLetter {
 	spec := processes.DefaultSpec().DeadLetter
-	spec.MaxLen, spec.Prefix = d.MaxLen, cmp.Or(d.Prefix, spec.Prefix)
+	spec.MaxLen = d.MaxLen
+	spec.Prefix = cmp.Or(d.Prefix, spec.Prefix)
 	if d.DropOldest {
 		spec.OnFull = core.OnFullDropOldest
 	}

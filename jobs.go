@@ -40,7 +40,8 @@ func RemoveOnComplete() PublishOption { return Meta("removeOnComplete", true) }
 // the same id, which is otherwise [tracking.ErrAmbiguous] for Wait and for changes. It needs no closing.
 func (c *Client) In(queue string) *Client {
 	scoped := *c
-	scoped.queue, scoped.owned = queue, false
+	scoped.queue = queue
+	scoped.owned = false
 	return &scoped
 }
 

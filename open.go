@@ -45,7 +45,8 @@ func (s *settings) openDriver(driver core.Driver, role host.Role) (*host.Service
 		Undeclared: func(name string) *config.Process {
 			process := s.queueProcess(name, driver)
 			if db := s.databases.Given[sqlDeadLettersOption]; db != nil && role == host.RoleClient {
-				process.DeadLetter.Driver, process.DeadDatabase = config.DeadSQL, config.Database{Name: sqlDeadLettersOption, Dialect: db.Dialect}
+				process.DeadLetter.Driver = config.DeadSQL
+				process.DeadDatabase = config.Database{Name: sqlDeadLettersOption, Dialect: db.Dialect}
 			}
 			return process
 		},
@@ -87,7 +88,8 @@ func (s *settings) open(cfg *config.Config, options host.Options) (*host.Service
 	if err := s.configureRecommendedTracking(cfg, options); err != nil {
 		return nil, err
 	}
-	options.Logger, options.Registry = s.logger, s.registry
+	options.Logger = s.logger
+	options.Registry = s.registry
 	options.Features = slices.Concat(s.features, all.Features(s.databases), []host.Feature{webhook.Feature(nil)})
 	return host.Open(cfg, options)
 }

@@ -143,7 +143,9 @@ func (q QueueConfig) process(name string, driver core.Driver, logger *slog.Logge
 
 func (q QueueConfig) spec(name string) processes.Spec {
 	spec := processes.DefaultSpec()
-	spec.Name, spec.Queue, spec.Transport = name, name, driverTransport
+	spec.Name = name
+	spec.Queue = name
+	spec.Transport = driverTransport
 	spec.Replicas = cmp.Or(q.Replicas, spec.Replicas)
 	spec.Concurrency = cmp.Or(q.Concurrency, spec.Concurrency)
 	spec.HandlerTimeout = cmp.Or(q.HandlerTimeout, spec.HandlerTimeout)
@@ -157,10 +159,14 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.Restart.Max = cmp.Or(q.Restart.Max, spec.Restart.Max)
 	spec.Restart.Limit = cmp.Or(q.Restart.Limit, spec.Restart.Limit)
 	spec.Recycle = processes.Recycle{Jobs: q.Recycle.Jobs, After: q.Recycle.After}
-	spec.Types, spec.DefaultJobType, spec.RetryUnregistered = q.Types, q.DefaultJobType, q.RetryUnregistered
+	spec.Types = q.Types
+	spec.DefaultJobType = q.DefaultJobType
+	spec.RetryUnregistered = q.RetryUnregistered
 	spec.SkipUnregistered = q.SkipUnregistered
 	spec.Decoder, _ = q.decoder() // validate has checked it
-	spec.Accept, spec.Options, spec.LogSuccess = q.Accept, q.DriverOptions, q.LogSuccess
+	spec.Accept = q.Accept
+	spec.Options = q.DriverOptions
+	spec.LogSuccess = q.LogSuccess
 	spec.Retry, spec.RetryTypes = q.retryPolicy(), q.retryRules()
 	spec.DeadLetter = q.DeadLetter.spec(name)
 	if q.Priorities {
@@ -180,7 +186,8 @@ func (q QueueConfig) decoder() (Decoder, error) {
 func (q QueueConfig) rateLimit() config.RateLimit {
 	limit := config.RateLimit(q.RateLimit)
 	if limit != (config.RateLimit{}) {
-		limit.Per, limit.Burst = cmp.Or(limit.Per, time.Second), cmp.Or(limit.Burst, 1)
+		limit.Per = cmp.Or(limit.Per, time.Second)
+		limit.Burst = cmp.Or(limit.Burst, 1)
 	}
 	return limit
 }

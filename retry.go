@@ -62,7 +62,8 @@ func inheritRetry(p, parent RetryPolicy) RetryPolicy {
 	p.MaxDelay = cmp.Or(p.MaxDelay, parent.MaxDelay)
 	switch p.BaseDelay {
 	case 0:
-		p.BaseDelay, p.Jitter = parent.BaseDelay, cmp.Or(p.Jitter, parent.Jitter)
+		p.BaseDelay = parent.BaseDelay
+		p.Jitter = cmp.Or(p.Jitter, parent.Jitter)
 	case NoDelay:
 		p.BaseDelay = 0
 	}

@@ -71,7 +71,8 @@ const sqlDeadLettersOption = "WithSQLDeadLetters"
 func WithSQLDeadLetters(db *database.DB) Option {
 	return withDatabase(sqlDeadLettersOption, db, func(cfg *config.Config, entry config.Database) {
 		for _, process := range cfg.Processes {
-			process.DeadLetter.Driver, process.DeadDatabase = config.DeadSQL, entry
+			process.DeadLetter.Driver = config.DeadSQL
+			process.DeadDatabase = entry
 		}
 	})
 }

@@ -55,7 +55,8 @@ const stateHint = "add consumer.WithState, consumer.WithMemoryState or a state s
 // [NewClient] and [NewWorker] use their own driver by default, if it is one of these.
 func WithState(driver core.Driver, prefix string) Option {
 	return func(s *settings) {
-		s.state, s.stateDriver = &config.State{Transport: stateTransport, Prefix: cmp.Or(prefix, config.DefaultStatePrefix)}, driver
+		s.state = &config.State{Transport: stateTransport, Prefix: cmp.Or(prefix, config.DefaultStatePrefix)}
+		s.stateDriver = driver
 	}
 }
 

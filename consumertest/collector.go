@@ -86,7 +86,9 @@ func (c *collector) finishLocked(r *Result, e *core.Event) {
 	if e.Outcome != Succeeded && e.Outcome != Dead && e.Outcome != Discarded {
 		return
 	}
-	r.Outcome, r.Reason, r.Err = e.Outcome, e.Reason, err
+	r.Outcome = e.Outcome
+	r.Reason = e.Reason
+	r.Err = err
 	c.left--
 	if c.left == 0 {
 		c.done()

@@ -49,7 +49,9 @@ type source struct{ core.Source }
 // Capabilities claims every ordering, so that the settings of production are accepted.
 func (s source) Capabilities() core.Capabilities {
 	c := s.Source.Capabilities()
-	c.OrderKey, c.OrderPartition, c.OrderQueue = core.SupportNative, core.SupportNative, core.SupportNative
+	c.OrderKey = core.SupportNative
+	c.OrderPartition = core.SupportNative
+	c.OrderQueue = core.SupportNative
 	return c
 }
 

@@ -101,7 +101,8 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 	handlers.Of(worker).AllowUnreachable = true
 	d.config = service.Config()
 	for _, process := range d.config.Processes { // no engine has started yet
-		process.RateLimit, process.ConcurrencyLimit = config.RateLimit{}, config.ConcurrencyLimit{}
+		process.RateLimit = config.RateLimit{}
+		process.ConcurrencyLimit = config.ConcurrencyLimit{}
 		process.CircuitBreaker = config.CircuitBreaker{}
 	}
 	return worker, d.recorder

@@ -43,7 +43,8 @@ func RunStep[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 	defer end()
 	run := &StepRun{Result: Result{Published: recorder}}
 	events := newCollector(worker, 1, end)
-	events.keyOf, events.results[stepUnderTest] = stepName, &run.Result
+	events.keyOf = stepName
+	events.results[stepUnderTest] = &run.Result
 	worker.Use(needs.answer) // before the user's middleware, which sees only the step
 	consumer.Handle(worker, neededType, func(context.Context, struct{}) error { return nil })
 	register(worker)

@@ -108,7 +108,8 @@ func awaitWorkflow(ctx context.Context, client *consumer.Client, workflow consum
 	}
 	steps, err := allSteps(ctx, client, id)
 	for _, step := range steps {
-		result.Steps[step.Name], result.order = step, append(result.order, step.Name)
+		result.Steps[step.Name] = step
+		result.order = append(result.order, step.Name)
 	}
 	return result, err
 }

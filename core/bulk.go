@@ -78,7 +78,8 @@ func (e splitError) Unwrap() error { return e.error }
 // around the call. The last attempt of a job that has failed before runs alone, so that the error
 // of another job cannot make it a dead letter.
 func HandleBulk[P any](r *Registry, pattern string, options BulkOptions, h func(context.Context, []BulkJob[P]) error, mw ...Middleware) error {
-	options.Size, options.Wait = cmp.Or(options.Size, 100), cmp.Or(options.Wait, 100*time.Millisecond)
+	options.Size = cmp.Or(options.Size, 100)
+	options.Wait = cmp.Or(options.Wait, 100*time.Millisecond)
 	options.MaxBytes = cmp.Or(options.MaxBytes, DefaultBulkBytes)
 	switch {
 	case h == nil:

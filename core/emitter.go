@@ -64,8 +64,12 @@ func (m *emitter) emitFinished(t *task) {
 	}
 	m.emitTask(EventFinished, t, func(ev *Event) {
 		d := &t.decision
-		ev.Outcome, ev.Reason, ev.ErrText = d.Outcome, d.Reason, d.Error
-		ev.Cost, ev.Wait, ev.Delay = t.cost, t.waited, d.Delay
+		ev.Outcome = d.Outcome
+		ev.Reason = d.Reason
+		ev.ErrText = d.Error
+		ev.Cost = t.cost
+		ev.Wait = t.waited
+		ev.Delay = d.Delay
 		if d.Spared {
 			ev.Outcome = OutcomeRequeued
 			ev.Reason = ReasonSpared

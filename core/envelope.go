@@ -56,7 +56,8 @@ func (f *fields) scan(body []byte) error {
 		end, ok = rawjson.ScanValue(body, start)
 	}
 	if ok {
-		f.top, f.value = body[start], rawjson.Span{Start: start, End: end}
+		f.top = body[start]
+		f.value = rawjson.Span{Start: start, End: end}
 		end = rawjson.SkipSpace(body, end)
 		ok = end == len(body)
 	}

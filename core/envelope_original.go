@@ -61,7 +61,8 @@ func (j *Job) readCreated(value []byte) {
 	case known:
 		j.CreatedAt = at.Unix()
 	case len(value) == 0 || value[0] == 'n':
-		j.CreatedAt, value = time.Now().Unix(), nil
+		j.CreatedAt = time.Now().Unix()
+		value = nil
 	case value[0] == '{' || value[0] == '[': // such as PHP's DateTime
 		j.CreatedAt = time.Now().Unix()
 	case value[0] == '"' && (bytes.ContainsAny(value, ":/") || bytes.Count(value, []byte("-")) > 1):
@@ -71,7 +72,9 @@ func (j *Job) readCreated(value []byte) {
 		return
 	}
 	o := j.keepOriginal()
-	o.hasCreated, o.createdText, o.createdAt = true, value, j.CreatedAt
+	o.hasCreated = true
+	o.createdText = value
+	o.createdAt = j.CreatedAt
 }
 
 func (j *Job) appendCreated(dst []byte) []byte {

@@ -94,7 +94,10 @@ func (d *Delivery) Origin() *Origin {
 		}
 	}
 	m := &block.Origin
-	m.Body, m.Route, m.Key, m.Timestamp = d.Body, d.Route, d.Key, d.Timestamp
+	m.Body = d.Body
+	m.Route = d.Route
+	m.Key = d.Key
+	m.Timestamp = d.Timestamp
 	m.Headers, m.Properties = slices.Clip(fields[:len(d.Headers)]), slices.Clip(fields[len(d.Headers):])
 	return m
 }

@@ -138,7 +138,8 @@ func (p *Parser) decode(ctx context.Context, m *Origin) (job *Job, err error) {
 	if p.MaxSize > 0 && len(m.Body) > p.MaxSize {
 		return nil, errors.New(tooLargeText(len(m.Body), p.MaxSize))
 	}
-	m.decoding, m.payload = true, nil
+	m.decoding = true
+	m.payload = nil
 	defer func() {
 		m.decoding = false
 		if v := recover(); v != nil {
@@ -190,7 +191,9 @@ func (p *Parser) checkDecoded(job *Job, m *Origin) error {
 
 // adopt makes m the origin of a new job, and fills the job's unset fields.
 func (j *Job) adopt(m *Origin) {
-	m.jobType, m.payload, m.isStored = j.Type, j.Payload, false
+	m.jobType = j.Type
+	m.payload = j.Payload
+	m.isStored = false
 	j.origin = m
 	j.V = cmp.Or(j.V, 1)
 	j.Attempt = max(j.Attempt, 1)
@@ -262,7 +265,8 @@ func (j *Job) inherit(stored *Job) {
 	}
 	j.Attempt = stored.Attempt
 	if stored.Type != TypeUndecoded {
-		j.CreatedAt, j.original = stored.CreatedAt, stored.original
+		j.CreatedAt = stored.CreatedAt
+		j.original = stored.original
 	}
 }
 

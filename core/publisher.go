@@ -161,7 +161,8 @@ func (p *Publisher) notify(msgs []Message, errs []error) {
 		return
 	}
 	event := p.event
-	event.Time, event.N = time.Now(), stored
+	event.Time = time.Now()
+	event.N = stored
 	for _, listen := range p.listeners {
 		callListener(listen, &event)
 	}

@@ -117,7 +117,8 @@ func (e *Entry) readJob(job, raw json.RawMessage) {
 	r := &e.Record
 	if len(job) == 0 || string(job) == "null" {
 		if json.Unmarshal(raw, &r.Raw) != nil || len(raw) == 0 {
-			e.ID, e.Err = core.DeriveID(r.Queue, e.Stored), errors.New("the record has no job")
+			e.ID = core.DeriveID(r.Queue, e.Stored)
+			e.Err = errors.New("the record has no job")
 			return
 		}
 		if _, err := core.DecodeAny(r.Raw); err != nil || r.Reason != core.ReasonTooLarge {
@@ -129,13 +130,15 @@ func (e *Entry) readJob(job, raw json.RawMessage) {
 	}
 	decoded, err := core.DecodeAny(job)
 	if err != nil {
-		e.ID, e.Err = core.DeriveID(r.Queue, e.Stored), fmt.Errorf("the record's job cannot be read: %w", err)
+		e.ID = core.DeriveID(r.Queue, e.Stored)
+		e.Err = fmt.Errorf("the record's job cannot be read: %w", err)
 		return
 	}
 	if decoded.ID == "" {
 		decoded.ID = core.DeriveID(r.Queue, job)
 	}
-	r.Job, e.ID = decoded, decoded.ID
+	r.Job = decoded
+	e.ID = decoded.ID
 }
 
 // appendString writes a JSON string; HTML characters are left alone.

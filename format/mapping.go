@@ -185,7 +185,9 @@ func (d *mapper) Decode(ctx context.Context, m *core.Origin) (*core.Job, error) 
 		}
 		job.Payload = rawjson.Container(value.AppendJSON(nil))
 	}
-	job.Type, job.ID, job.Meta = jobType, cmp.Or(id, job.ID), meta
+	job.Type = jobType
+	job.ID = cmp.Or(id, job.ID)
+	job.Meta = meta
 	return job, nil
 }
 

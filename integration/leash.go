@@ -44,7 +44,8 @@ var _ testcontainers.ContainerCustomizer = (*leash)(nil)
 
 // Customize implements testcontainers.ContainerCustomizer.
 func (l *leash) Customize(request *testcontainers.GenericContainerRequest) error {
-	request.Name, request.Reuse = l.name, l.shared
+	request.Name = l.name
+	request.Reuse = l.shared
 	if testcontainers.ReadConfig().Config.RyukDisabled {
 		request.LifecycleHooks = append(request.LifecycleHooks, testcontainers.ContainerLifecycleHooks{
 			PreCreates: []testcontainers.ContainerRequestHook{

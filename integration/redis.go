@@ -27,7 +27,8 @@ func redisVersion(ctx context.Context, url string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	options.MaxRetries, options.DialerRetries = -1, 1
+	options.MaxRetries = -1
+	options.DialerRetries = 1
 	client := redis.NewClient(options)
 	defer client.Close()
 	info, err := client.Info(ctx, "server").Result()

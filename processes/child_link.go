@@ -203,7 +203,8 @@ func (l *Link) changedLongest(m *Manager, process string) *childJobs {
 		return nil
 	}
 	before := l.longest
-	l.longest, l.longestAt = m.LongestRunning(process), time.Now()
+	l.longest = m.LongestRunning(process)
+	l.longestAt = time.Now()
 	if slices.Equal(before, l.longest) {
 		return nil
 	}

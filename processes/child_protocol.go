@@ -87,7 +87,8 @@ func newChildExit(err error) *childExit {
 	end := &childExit{Text: err.Error()}
 	end.Setup = core.IsSetup(err)
 	if unsettled, ok := errors.AsType[*core.UnsettledError](err); ok {
-		end.Unsettled, end.Left = unsettled.IDs, true
+		end.Unsettled = unsettled.IDs
+		end.Left = true
 		end.Text = unsettled.Err.Error()
 	}
 	return end

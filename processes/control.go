@@ -94,7 +94,8 @@ func (m *Manager) replace(s *slot, next *process) error {
 	}
 	m.unsettled = append(m.unsettled, old.unsettledErrors()...)
 	next.inherit(old)
-	s.process, s.manualStop = next, false
+	s.process = next
+	s.manualStop = false
 	m.launch(next)
 	return nil
 }

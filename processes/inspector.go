@@ -21,7 +21,10 @@ func NewInspector(specs []Spec, opts Options) (*Inspector, error) {
 	var plain []Spec
 	for _, s := range specs {
 		// This program need not have the handlers or support child processes.
-		s.Types, s.Isolation, s.MemoryLimit, s.Recycle = nil, IsolationGoroutine, 0, Recycle{}
+		s.Types = nil
+		s.Isolation = IsolationGoroutine
+		s.MemoryLimit = 0
+		s.Recycle = Recycle{}
 		plain = append(plain, s)
 	}
 	m, err := New(plain, opts)

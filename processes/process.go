@@ -190,7 +190,8 @@ func (p *process) fail(err error) {
 	if p.state == StateFailed {
 		return
 	}
-	p.state, p.err = StateFailed, err
+	p.state = StateFailed
+	p.err = err
 	p.stop()
 	p.logger.Error("process.failed", "error", MaskURL(err.Error()))
 }

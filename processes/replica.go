@@ -95,7 +95,10 @@ func (r *replica) runOnce(ctx context.Context) (up time.Duration, err error) {
 
 // relay passes a child's event to Options.Relayed.
 func (r *replica) relay(e *core.Event) {
-	e.Time, e.Process, e.Transport, e.Queue = time.Now(), r.process.spec.Name, r.process.spec.Transport, r.process.spec.Queue
+	e.Time = time.Now()
+	e.Process = r.process.spec.Name
+	e.Transport = r.process.spec.Transport
+	e.Queue = r.process.spec.Queue
 	for _, listener := range r.process.host.opts.Relayed {
 		listener(e)
 	}
@@ -104,7 +107,8 @@ func (r *replica) relay(e *core.Event) {
 func (r *replica) setEngine(e engine, lastError string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.engine, r.lastError = e, lastError
+	r.engine = e
+	r.lastError = lastError
 }
 
 // retire accumulates the count of an exited engine, and retains the engine if it has stuck

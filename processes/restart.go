@@ -68,9 +68,12 @@ func (s *failureCounts) add(stable, up bool, err error) {
 	crash, crashed := errors.AsType[*childCrashError](err)
 	switch {
 	case crashed && crash.hadWork:
-		s.exits, s.unreachable = s.exits+1, 0
+		s.exits = s.exits + 1
+		s.unreachable = 0
 	case up || crashed || panicked(err):
-		s.crashes, s.exits, s.unreachable = s.crashes+1, s.exits+1, 0
+		s.crashes = s.crashes + 1
+		s.exits = s.exits + 1
+		s.unreachable = 0
 	default:
 		s.unreachable++
 	}

@@ -127,7 +127,8 @@ func (t *Tracker) writeLoop() {
 			return
 		}
 		t.mu.Lock()
-		t.buffer.ageing, t.buffer.open = t.buffer.open, nil
+		t.buffer.ageing = t.buffer.open
+		t.buffer.open = nil
 		t.mu.Unlock()
 		wait.Sleep(t.running, writeDelay)
 		t.mu.Lock()

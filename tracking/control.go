@@ -218,7 +218,8 @@ func (t *Tracker) freeKeys(ctx context.Context, e *edit) (err error) {
 			var job *core.Job
 			job, err = t.storedJob(ctx, &e.record)
 			if err == nil {
-				p.uniqueKey, p.uniqueIn = duplicate.UniqueKey(job), e.Process
+				p.uniqueKey = duplicate.UniqueKey(job)
+				p.uniqueIn = e.Process
 			}
 		}
 		if err == nil {

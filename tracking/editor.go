@@ -54,7 +54,9 @@ func deleteRecord(key string) storage.Editor {
 	return func(ids, entries []string) []storage.Change {
 		return new(editBatch).edit(ids, entries, func(n *entry) {
 			e := n.at(key)
-			e.changed, e.removed, e.deleted = true, true, true
+			e.changed = true
+			e.removed = true
+			e.deleted = true
 		})
 	}
 }

@@ -80,7 +80,8 @@ func (n *entry) recordFor(process string) *edit {
 		return n.records[i]
 	}
 	e := &edit{}
-	e.ID, e.slot = n.id, n.records[len(n.records)-1].slot+1
+	e.ID = n.id
+	e.slot = n.records[len(n.records)-1].slot + 1
 	n.records = append(n.records, e)
 	return e
 }

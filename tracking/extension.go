@@ -177,7 +177,10 @@ func (t *Tracker) start(ctx context.Context) (r *run, cancelled bool) {
 		return nil, false
 	}
 	if !r.cancelled {
-		r.ctx, r.started, r.renewed, r.pending = ctx, now, now, nil
+		r.ctx = ctx
+		r.started = now
+		r.renewed = now
+		r.pending = nil
 		r.updateLocked()
 	}
 	return r, r.cancelled
@@ -191,10 +194,13 @@ func (t *Tracker) listen(ev *core.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.runs[ev.Job]; r != nil && r.ctx == nil {
-		r.started, r.pending = t.uniqueNow(), nil
+		r.started = t.uniqueNow()
+		r.pending = nil
 		u := r.updateLocked()
 		if u != nil {
-			u.attempt.Outcome, u.waiting, u.reason = core.OutcomeReleased, true, ev.Reason
+			u.attempt.Outcome = core.OutcomeReleased
+			u.waiting = true
+			u.reason = ev.Reason
 			t.buffer.queue(u) // or the outcome would be written first
 		}
 	}

@@ -44,7 +44,8 @@ func identityOf(job *core.Job) (id identity, repeatable bool) {
 	case bytes.Contains(job.Meta.JSON(), []byte(publishIDKey)) && state.MetaText(job, publishIDKey) != "":
 		hash, repeatable = xxhash.Sum64String(state.MetaText(job, publishIDKey)), true
 	case revision == nil:
-		hash, id.foreign = xxhash.Sum64(job.Payload)^xxhash.Sum64String(job.Type), true
+		hash = xxhash.Sum64(job.Payload) ^ xxhash.Sum64String(job.Type)
+		id.foreign = true
 	case job.Meta.Replayed() == 0:
 		return id, false
 	default:

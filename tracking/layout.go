@@ -25,8 +25,10 @@ type entryMemory struct {
 // decode is decodeEntry into m, which must be zero.
 func (m *entryMemory) decode(id, data string) (*entry, error) {
 	n := &m.entry
-	m.first.events, m.records[0] = m.events[:0], &m.first
-	n.id, n.records = id, m.records[:]
+	m.first.events = m.events[:0]
+	m.records[0] = &m.first
+	n.id = id
+	n.records = m.records[:]
 	if data != "" {
 		if err := codec.Decode(data, n, entryLayout); err != nil {
 			return nil, fmt.Errorf("job %q: %w", id, err)
@@ -79,7 +81,8 @@ func publishersLayout(c *codec.Codec, first *record, others []*edit) {
 // deriveExtension completes a record that has only the base layout, where a cancellation
 // covers all lower revisions.
 func (r *record) deriveExtension() {
-	r.floor, r.forgottenBelow = r.cancelBelow, r.revision
+	r.floor = r.cancelBelow
+	r.forgottenBelow = r.revision
 	foreign := r.revision%1000 == 0 || undated(r.revision) // createdAt has no microseconds
 	r.publishes = []publish{{
 		identity: identity{revision: r.revision, tag: unknownTag, foreign: foreign},

@@ -35,17 +35,23 @@ func (e *edit) conclude(outcome core.Outcome, reason, errText string, at time.Ti
 		state, event = StateDiscarded, EventDiscard
 		reason, errText = core.ReasonCancelled, core.ErrCancelled.Error()
 	}
-	e.State, e.Reason, e.Error, e.reports = state, reason, errText, 0
+	e.State = state
+	e.Reason = reason
+	e.Error = errText
+	e.reports = 0
 	switch state {
 	case StateComplete:
-		e.Progress.Done, e.Progress.Percent = e.Progress.Total, 100
+		e.Progress.Done = e.Progress.Total
+		e.Progress.Percent = 100
 	case StateFailed:
-		e.FailedAt, e.Result = at, nil
+		e.FailedAt = at
+		e.Result = nil
 	case StateDead:
 		e.FailedAt = at
 	}
 	if state.Finished() {
-		e.FinishedAt, e.stepAt = at, time.Time{}
+		e.FinishedAt = at
+		e.stepAt = time.Time{}
 	}
 	e.emit(event, at)
 	if state == StateComplete && e.removeOnComplete {
@@ -65,13 +71,16 @@ func (e *edit) promote(at time.Time) bool {
 
 // remove hides a record. Its state and result stay for callers of Wait.
 func (e *edit) remove(now time.Time) {
-	e.removed, e.Attempts, e.Progress.Data = true, nil, nil
+	e.removed = true
+	e.Attempts = nil
+	e.Progress.Data = nil
 	e.emit(EventRemove, now)
 }
 
 // touch marks a record as changed and schedules its next sweep.
 func (o *Options) touch(e *edit, now time.Time) {
-	e.changed, e.UpdatedAt = true, now
+	e.changed = true
+	e.UpdatedAt = now
 	e.publishes = slices.DeleteFunc(e.publishes, func(p publish) bool { return p.cancelled && !p.current && now.After(p.until) })
 	switch {
 	case e.removed:
@@ -107,7 +116,8 @@ func (o *Options) expire(e *edit, now time.Time) {
 		e.Job = Job{ID: e.ID, Seq: e.Seq, Process: process, State: StateInactive}
 		e.removed, e.due, e.earlierResult, e.origin = true, e.cancelledUntil(), nil, ""
 	default:
-		e.removed, e.deleted = true, true
+		e.removed = true
+		e.deleted = true
 	}
 }
 

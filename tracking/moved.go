@@ -13,7 +13,9 @@ func (t *Tracker) Moved(ctx context.Context, from, to string, ids []string) erro
 	return storeError(t.store.modify(ctx, distinct(ids), func(n *entry) {
 		for _, e := range n.records {
 			if e.belongsTo(from) {
-				e.Process, e.origin, e.changed = to, "", true
+				e.Process = to
+				e.origin = ""
+				e.changed = true
 				for i := range e.publishes {
 					e.publishes[i].queue = ""
 				}

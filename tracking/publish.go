@@ -132,7 +132,9 @@ func (e *edit) takeUniqueKey(p *publish, u *update) {
 			e.publishes[i].uniqueKey = ""
 		}
 	}
-	p.uniqueKey, p.uniqueIn, e.changed = key, u.process, true
+	p.uniqueKey = key
+	p.uniqueIn = u.process
+	e.changed = true
 }
 
 // adoptUniqueKey is takeUniqueKey for a publish that a worker reports first, for example because its
@@ -160,7 +162,8 @@ func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 	}
 	repeated := p.holder < 0 && p.holder == -u.holder // this run has already returned the job
 	if p.foreign && !p.finished && u.step >= p.step && !repeated {
-		p.step, p.holder = u.step, u.holder
+		p.step = u.step
+		p.holder = u.holder
 		returnsToBroker := u.attempt.Outcome != "" && !u.waiting && !state.Finished()
 		if returnsToBroker && !p.cancelled {
 			p.holder = -u.holder
@@ -213,7 +216,8 @@ func (n *entry) marker() *marker {
 		if e.deleted {
 			continue
 		}
-		m.reports, m.floor = m.reports+e.reports, max(m.floor, e.floor)
+		m.reports = m.reports + e.reports
+		m.floor = max(m.floor, e.floor)
 		if e.slot == 0 {
 			m.cancelBelow = e.cancelBelow
 		}

@@ -32,7 +32,8 @@ func (t *Tracker) readerFor(ctx context.Context, where conditions) *reader {
 		}
 		found, err := t.store.FieldIndexes().Find(ctx, c.Name, termOf(c.Key()), storage.Range{Ascending: true, Limit: enough})
 		if err == nil && len(found) < fewest {
-			chosen.indexed, fewest = &c, len(found)
+			chosen.indexed = &c
+			fewest = len(found)
 		}
 	}
 	return chosen

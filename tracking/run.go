@@ -62,7 +62,8 @@ func (r *run) finish(cancel bool) *update {
 	defer t.mu.Unlock()
 	defer func() { r.finished = true }()
 	if cancel {
-		r.cancelled, r.guessed = true, r.foreign && r.ctx == nil
+		r.cancelled = true
+		r.guessed = r.foreign && r.ctx == nil
 		r.ticket.Cancel()
 	}
 	switch {
@@ -71,7 +72,8 @@ func (r *run) finish(cancel bool) *update {
 	case r.cancelled && end.Outcome != core.OutcomeSuccess:
 		end.Decision = core.Decision{Outcome: core.OutcomeDiscarded, Reason: core.ReasonCancelled, Error: core.ErrCancelled.Error()}
 	case end.Outcome == core.OutcomeSuccess && r.resultError != "":
-		end.Reason, end.Error = ReasonResultNotStored, r.resultError
+		end.Reason = ReasonResultNotStored
+		end.Error = r.resultError
 	case skippedAsDone(r.job, end):
 		end.Decision = core.Decision{Outcome: core.OutcomeSuccess, Reason: reasonDuplicate}
 	}
@@ -80,7 +82,8 @@ func (r *run) finish(cancel bool) *update {
 		if end.Lost || end.Outcome == core.OutcomeReleased && r.version == 0 {
 			return nil // it is still waiting
 		}
-		r.started, r.pending = t.uniqueNow(), nil
+		r.started = t.uniqueNow()
+		r.pending = nil
 	}
 	u := r.updateLocked()
 	if r.guessed && end.Reason == core.ReasonCancelled {
@@ -155,7 +158,8 @@ func (r *run) Result(value json.RawMessage) {
 	r.ResultError("result not stored: the tracking buffer was full") // until the buffer takes it
 	r.amend(func(u *update) {
 		if r.tracker.reserveLocked(u, len(value)-len(u.result)) {
-			u.result, r.resultError = value, ""
+			u.result = value
+			r.resultError = ""
 		}
 	})
 }

@@ -182,7 +182,8 @@ func (w *selector) add(r *record) error {
 
 func (w *selector) flush() error {
 	batch := w.batch
-	w.batch, w.bytes = nil, 0
+	w.batch = nil
+	w.bytes = 0
 	if len(batch) == 0 {
 		return nil
 	}

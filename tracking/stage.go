@@ -34,7 +34,8 @@ func (h *hooks) runsOf(tickets []*core.Ticket) []*run {
 		runs[i], _ = ticket.Value.(*run)
 		if runs[i] == nil {
 			runs[i] = &run{tracker: h.Tracker, hooks: h, ticket: ticket, subject: h.deliveryOf(ticket)}
-			ticket.Value, added = runs[i], append(added, runs[i])
+			ticket.Value = runs[i]
+			added = append(added, runs[i])
 		}
 	}
 	h.mu.Lock()

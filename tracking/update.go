@@ -101,7 +101,8 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 	}
 	if u.isPublish() {
 		if p.current && e.visible() && !e.belongsTo(u.process) { // the worker was faster
-			e.origin, e.changed = u.process, true
+			e.origin = u.process
+			e.changed = true
 		}
 		return
 	}
@@ -173,11 +174,17 @@ func (e *edit) show(p *publish, u *update) {
 		Attempt: u.job.Attempt - 1, MaxAttempts: u.job.MaxAttempts,
 	}
 	e.Priority, _ = u.job.Meta.Priority()
-	e.revision, e.step, e.stepAt, e.removed = u.revision, 0, time.Time{}, false
-	e.envelope, e.hasPayload, e.metaOmitted = u.storedEnvelope(), u.hasPayload, u.metaOmitted
+	e.revision = u.revision
+	e.step = 0
+	e.stepAt = time.Time{}
+	e.removed = false
+	e.envelope = u.storedEnvelope()
+	e.hasPayload = u.hasPayload
+	e.metaOmitted = u.metaOmitted
 	e.removeOnComplete = strings.Trim(string(u.job.Meta.Get("removeOnComplete")), `"`) == "true" // publish --meta writes a string
 	if u.attempt.Outcome == "" && u.runAt.After(u.at) {
-		e.State, e.RunAt = StateDelayed, u.runAt
+		e.State = StateDelayed
+		e.RunAt = u.runAt
 	}
 	e.emit(EventEnqueue, u.at)
 }
@@ -229,12 +236,16 @@ func (e *edit) advance(u *update, now time.Time) {
 	if e.Process != u.process && (e.origin == "" || e.origin == u.process) {
 		e.origin = e.Process
 	}
-	e.Process, e.MaxAttempts = u.process, cmp.Or(u.maxAttempts, u.job.MaxAttempts)
-	e.step, e.stepAt = u.step, u.at
+	e.Process = u.process
+	e.MaxAttempts = cmp.Or(u.maxAttempts, u.job.MaxAttempts)
+	e.step = u.step
+	e.stepAt = u.at
 	e.closeLostAttempts(u.at)
 	if u.ran {
 		e.promote(u.at) // the worker was faster than the sweeper
-		e.State, e.Attempt, e.Reason = StateActive, u.attempt.Number, ""
+		e.State = StateActive
+		e.Attempt = u.attempt.Number
+		e.Reason = ""
 		if !e.StartedAt.Equal(u.at) {
 			e.StartedAt = u.at
 			e.emit(EventStart, u.at)
@@ -253,7 +264,8 @@ func (e *edit) advance(u *update, now time.Time) {
 	switch {
 	case u.waiting:
 		e.promote(u.at)
-		e.State, e.Reason = StateInactive, u.reason
+		e.State = StateInactive
+		e.Reason = u.reason
 	case u.heldBy != "" && u.ran:
 		e.conclude(core.OutcomeReleased, u.heldBy, u.attempt.Error, u.attempt.FinishedAt)
 	case u.heldBy != "":
@@ -284,7 +296,8 @@ func (e *edit) addReport(r report, now time.Time) {
 		e.Result = r.result
 	}
 	if len(r.logs) > 0 {
-		e.logs, e.hasLogs = append(e.logs, r.logs...), true
+		e.logs = append(e.logs, r.logs...)
+		e.hasLogs = true
 		e.emit(EventLog, now)
 	}
 }

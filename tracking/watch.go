@@ -78,7 +78,8 @@ func (t *Tracker) applyMarkers(markers map[string]*marker, runs []*run) {
 		if cancelled, guess := m.cancels(&r.subject); cancelled && !r.cancelled {
 			r.spared = guess != nil && t.isDroppingLocked(r.job.ID, guess)
 			if !r.spared {
-				r.cancelled, r.guessed = true, guess != nil
+				r.cancelled = true
+				r.guessed = guess != nil
 				r.ticket.Cancel()
 			}
 		}

@@ -80,7 +80,10 @@ func (r *recording) listen(ev *core.Event) {
 func (r *recording) finished(ev *core.Event) {
 	if r.running {
 		last := &r.Attempts[len(r.Attempts)-1]
-		last.Cost, last.Outcome, last.Error, last.Delay = ev.Cost, ev.Outcome, ev.ErrText, ev.Delay
+		last.Cost = ev.Cost
+		last.Outcome = ev.Outcome
+		last.Error = ev.ErrText
+		last.Delay = ev.Delay
 		r.running = false
 	}
 	switch ev.Outcome {
@@ -95,7 +98,8 @@ func (r *recording) died() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := &r.Attempts[len(r.Attempts)-1]
-	last.Cost, last.Crashed = time.Since(r.start)-last.At, true
+	last.Cost = time.Since(r.start) - last.At
+	last.Crashed = true
 	r.running = false
 }
 

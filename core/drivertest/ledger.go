@@ -60,7 +60,8 @@ func (l *ledger) begin(j *core.Job) (end func(success bool)) {
 	})
 	return func(success bool) {
 		l.change(func() {
-			l.runs[at].end, l.runs[at].success = time.Now(), success
+			l.runs[at].end = time.Now()
+			l.runs[at].success = success
 			l.running--
 		})
 	}

@@ -109,7 +109,8 @@ func (m *Memory) Capabilities() core.Capabilities {
 		c.Priority = core.SupportNative
 	}
 	if c.Lanes {
-		c.OrderKey, c.OrderPartition = core.SupportNative, core.SupportNative
+		c.OrderKey = core.SupportNative
+		c.OrderPartition = core.SupportNative
 	}
 	return c
 }

@@ -43,7 +43,8 @@ func newLane(q *queue, i int) *lane {
 
 // append writes a message at the end of the log.
 func (l *lane) append(msg *message) {
-	msg.lane, msg.offset = l, l.end
+	msg.lane = l
+	msg.offset = l.end
 	l.log[l.end] = msg
 	l.end++
 	heap.Push(&l.ready, msg)
@@ -61,7 +62,8 @@ func (l *lane) take(s *source) *claim {
 	l.inFlight++
 	c := &claim{msg: msg, source: s, lost: l.lost}
 	if lease := l.q.m.shape.Lease; lease > 0 {
-		c.expires, c.lost = time.Now().Add(lease), make(chan struct{})
+		c.expires = time.Now().Add(lease)
+		c.lost = make(chan struct{})
 	} else if l.name == "" {
 		c.lost = s.lost
 	}
@@ -83,7 +85,8 @@ func (l *lane) finish(msg *message) {
 
 // reload rebuilds the ready messages from the durable state.
 func (l *lane) reload() {
-	l.ready.items, l.inFlight = nil, 0
+	l.ready.items = nil
+	l.inFlight = 0
 	for offset := l.committed; offset < l.end; offset++ {
 		if msg := l.log[offset]; msg != nil && !l.finished[offset] {
 			msg.claim = nil
@@ -161,7 +164,8 @@ func (l *lane) assign(next *source) {
 	}
 	closeOnce(l.lost)
 	l.lost = make(chan struct{})
-	l.owner, l.revoking = next, false
+	l.owner = next
+	l.revoking = false
 	l.reload()
 }
 

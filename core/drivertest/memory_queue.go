@@ -63,7 +63,8 @@ func newQueue(m *Memory, name string) *queue {
 
 // add stores a new message, due after delay.
 func (q *queue) add(msg *message, delay time.Duration) {
-	msg.seq, msg.stored = q.m.nextSeq(), time.Now()
+	msg.seq = q.m.nextSeq()
+	msg.stored = time.Now()
 	msg.attempt = max(msg.attempt, 1)
 	q.schedule(msg, delay)
 }

@@ -69,7 +69,8 @@ func (s *source) settleLocked(item core.Settlement) (dropped []string, err error
 		dropped, err = s.deadLetter(c, item.Dead)
 	case core.VerdictRelease:
 		if item.Next != nil {
-			c.msg.body, c.msg.isolated = bytes.Clone(item.Next), false
+			c.msg.body = bytes.Clone(item.Next)
+			c.msg.isolated = false
 		}
 		c.settled = true
 		s.q.release(c)
@@ -89,7 +90,8 @@ func (s *source) retry(c *claim, item core.Settlement) {
 		}
 		msg.found = 0
 		if item.Next != nil { // a broker that cannot edit messages would republish here
-			msg.body, msg.isolated = bytes.Clone(item.Next), false
+			msg.body = bytes.Clone(item.Next)
+			msg.isolated = false
 		}
 		s.q.schedule(msg, item.Delay)
 		return

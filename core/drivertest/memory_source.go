@@ -171,7 +171,8 @@ func (s *source) reportLocked(st core.Status) {
 	s.m.mu.Lock()
 	st.Paused = st.Ready && s.q.paused
 	changed := !s.reported || s.status != st
-	s.status, s.reported = st, true
+	s.status = st
+	s.reported = true
 	s.m.mu.Unlock()
 	if changed {
 		s.notices.State(st)

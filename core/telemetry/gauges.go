@@ -180,7 +180,8 @@ func (q *queue) refresh() {
 		defer q.mu.Unlock()
 		q.pending = nil
 		if ok {
-			q.stats, q.updatedAt = stats, time.Now()
+			q.stats = stats
+			q.updatedAt = time.Now()
 		}
 	}()
 }

@@ -31,7 +31,8 @@ func configureTLS(config *mysql.Config, host string) error {
 	case "disabled", "disable", "false":
 		return nil
 	case "preferred", "prefer":
-		settings.InsecureSkipVerify, config.AllowFallbackToPlaintext = true, true
+		settings.InsecureSkipVerify = true
+		config.AllowFallbackToPlaintext = true
 	case "required", "require", "accept_invalid_certs", `{"rejectunauthorized":false}`:
 		settings.InsecureSkipVerify = true
 		if settings.RootCAs != nil {

@@ -29,7 +29,8 @@ func parseURL(text string) (config *mysql.Config, poolSize int, err error) {
 	if config, err = mysql.ParseDSN("tcp(" + address + ")/?" + strings.ReplaceAll(u.RawQuery, "/", "%2F")); err != nil {
 		return nil, 0, err
 	}
-	config.User, config.DBName = u.User.Username(), u.Path[1:]
+	config.User = u.User.Username()
+	config.DBName = u.Path[1:]
 	config.Passwd, _ = u.User.Password()
 	config.Logger = &mysql.NopLogger{} // it would write to stderr; callers log the returned errors
 	poolSize, err = translateParams(config, u.Hostname())

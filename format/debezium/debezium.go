@@ -46,7 +46,8 @@ func decode(_ context.Context, m *core.Origin) (*core.Job, error) {
 	job := &core.Job{}
 	if event == nil {
 		event = []byte(`{"before":null,"after":null}`)
-		job.Type, job.Optional = tableOfTopic(m.Route)+".tombstone", true
+		job.Type = tableOfTopic(m.Route) + ".tombstone"
+		job.Optional = true
 	} else if !classify(job, event, m.Route) {
 		return unwrapped(m, key, event)
 	}
@@ -113,7 +114,8 @@ func classify(job *core.Job, event []byte, topic string) bool {
 	if kind == "" {
 		return false
 	}
-	job.Type, job.Optional = "debezium."+kind, true
+	job.Type = "debezium." + kind
+	job.Optional = true
 	return true
 }
 

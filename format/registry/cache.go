@@ -146,7 +146,8 @@ func (c *cache) run(id schemaID, f *fetch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(f.done)
-	f.schema, f.err = s, err
+	f.schema = s
+	f.err = err
 	c.down, _ = errors.AsType[*outage](err)
 	switch {
 	case c.down != nil:

@@ -81,7 +81,8 @@ func (b *bench) trial(ctx context.Context, t trial, rep int) (values, error) {
 		child.Args = append(child.Args, "-profile", filepath.Join(b.profiles, name))
 	}
 	var out bytes.Buffer
-	child.Stdout, child.Stderr = &out, os.Stderr
+	child.Stdout = &out
+	child.Stderr = os.Stderr
 	if err := child.Run(); err != nil {
 		return nil, err
 	}

@@ -81,13 +81,15 @@ func (f featureSet) contender(name, about string) contender {
 	}
 	c.feeder = workerWith(name, about, enable).feeder
 	if f.debounced {
-		c.feeder, c.held = f.feeder, heldOrDelayed
+		c.feeder = f.feeder
+		c.held = heldOrDelayed
 	}
 	if f.steps {
 		c.feeder = f.feeder
 	}
 	if f.queue.Mapping != nil {
-		c.feeder, c.held = publishEvents, heldInSharedList
+		c.feeder = publishEvents
+		c.held = heldInSharedList
 	}
 	return c
 }

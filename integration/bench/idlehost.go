@@ -39,7 +39,8 @@ func startHost(addr string, processes int, more string) (*runningHost, error) {
 	h := &runningHost{dir: dir, admin: admin, exited: make(chan struct{})}
 	h.cmd = exec.Command(binaryOf(addr), "run", "--all")
 	h.cmd.Dir = dir
-	h.cmd.Stdout, h.cmd.Stderr = &h.output, &h.output
+	h.cmd.Stdout = &h.output
+	h.cmd.Stderr = &h.output
 	config := idleConfig(urlOf(addr), admin, processes) + more
 	if err := os.WriteFile(filepath.Join(dir, "consumer.yaml"), []byte(config), 0o600); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))

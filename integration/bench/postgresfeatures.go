@@ -29,7 +29,9 @@ func postgresFeatures() []contender {
 
 func postgresWorker(name, about string, settings consumer.QueueConfig, finishes bool) contender {
 	c := postgresEngine()
-	c.name, c.about, c.publisher = name, "consumer.Worker; "+about, nil
+	c.name = name
+	c.about = "consumer.Worker; " + about
+	c.publisher = nil
 	c.consume = func(ctx context.Context, addr string, w worker) (func() error, error) {
 		driver, err := postgres.Open(addr, postgres.Options{})
 		pool, poolErr := openHandlerPool(ctx, addr)

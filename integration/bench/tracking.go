@@ -34,7 +34,8 @@ func trackingContenders() []contender {
 	untraced.feeder = traced.feeder
 	managed, peer := oursFull(), asynqQueue()
 	managed.feeder = plain.feeder
-	peer.name, peer.lacks = asynqRetained, nil
+	peer.name = asynqRetained
+	peer.lacks = nil
 	peer.feeder = func(ctx context.Context, addr string) (publish, error) {
 		return asynqPublisherWith(ctx, addr, asynq.Retention(24*time.Hour))
 	}

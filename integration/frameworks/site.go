@@ -127,7 +127,8 @@ func (s *Site) StartWeb() {
 	}
 	var output e2e.Buffer
 	cmd := s.command(args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.Stdout = &output
+	cmd.Stderr = &output
 	s.must(startTethered(cmd))
 	s.t.Cleanup(func() {
 		_ = cmd.Wait() // killed by the end of the test's context

@@ -105,7 +105,8 @@ func (l *loader) loadFormat(p *Process) {
 		l.rejectDecoderKeys(s)
 		return
 	}
-	p.Format, p.DecoderName = core.FormatJob, name
+	p.Format = core.FormatJob
+	p.DecoderName = name
 	view := settings{section: s}
 	revision := sha256.New()
 	defer l.copyFilesTo(revision)() // such as a certificate, whose path may stay the same

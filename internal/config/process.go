@@ -54,7 +54,8 @@ func (l *loader) loadProcesses() {
 	l.config.positions = map[string]int{}
 	for i, s := range l.root.at("processes").children() {
 		l.config.positions[s.name] = i
-		s.environment, s.defaults = environment, defaults.own
+		s.environment = environment
+		s.defaults = defaults.own
 		l.config.Processes = append(l.config.Processes, l.loadProcess(s))
 	}
 	if len(l.config.Processes) == 0 && len(l.errs) == 0 {

@@ -184,7 +184,8 @@ func (r *reader) definition(parent schema.Key, e *entry, name string, at positio
 		hint = "; known are " + strings.Join(known, ", ")
 	}
 	err := r.errorAt(at, "unknown key %q%s%s", withoutValue(name), where, hint)
-	r.errs, e.unknown = append(r.errs, err), append(e.unknown, err)
+	r.errs = append(r.errs, err)
+	e.unknown = append(e.unknown, err)
 	return schema.Key{}, false
 }
 
@@ -222,7 +223,8 @@ func (r *reader) convert(t *schema.Type, written, text string, at position, path
 		return nil
 	}
 	e := r.newEntry(at)
-	e.data, e.written = data, written
+	e.data = data
+	e.written = written
 	return e
 }
 

@@ -42,7 +42,8 @@ type inputs struct {
 
 // record returns inputs that save everything they read in s.
 func (s *Snapshot) record(from inputs) inputs {
-	s.Env, s.Files = map[string][]byte{}, map[string][]byte{}
+	s.Env = map[string][]byte{}
+	s.Files = map[string][]byte{}
 	return inputs{
 		lookupEnv: func(name string) (string, bool) {
 			value, ok := from.lookupEnv(name)

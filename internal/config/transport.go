@@ -64,7 +64,8 @@ func (l *loader) configureTransport(p *Process) (transport.Transport, bool) {
 			t = embedded
 		}
 	}
-	p.Family, p.Traits = t.Name, t.Traits
+	p.Family = t.Name
+	p.Traits = t.Traits
 	for _, child := range s.children() {
 		if l.isForeignKey(p, child.name) {
 			child.warnf("", "has no effect: %s is not such a transport%s", e.Name, view.note)

@@ -62,7 +62,9 @@ func (r *Reload) Apply() (processes.Changes, error) {
 	if err != nil {
 		return changes, err
 	}
-	h.reroutes, h.restarts, h.pools = r.reroutes, r.restarts, r.pools
+	h.reroutes = r.reroutes
+	h.restarts = r.restarts
+	h.pools = r.pools
 	s.drivers.keep(cfg.Transports)
 	for _, name := range changes.Started {
 		h.watchQueue(name)
@@ -211,7 +213,8 @@ func revision(cfg *config.Config, process config.Process, patterns []string) (st
 	if process.Isolation == processes.IsolationOS && !hasWorkers { // such a child follows the host into a new release by a restart
 		workDir, _ = syscall.Getwd() // without symbolic links, unlike os.Getwd; "" if it was deleted
 	}
-	process.Spec, process.Enabled = processes.Spec{}, true
+	process.Spec = processes.Spec{}
+	process.Enabled = true
 	parts := []any{process, workDir, cfg.State != nil} // a new state store adds stages to every process
 	for _, pattern := range patterns {
 		entry, _ := FindHandler(cfg, name, pattern)

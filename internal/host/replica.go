@@ -102,7 +102,9 @@ func openChild(link *processes.Link, opts Options) (s *Service, setup replicaSet
 	if err != nil {
 		return nil, setup, err
 	}
-	opts.Role, opts.Embedded, opts.parentBrokers = RoleChild, setup.Config.Embedded, setup.Brokers
+	opts.Role = RoleChild
+	opts.Embedded = setup.Config.Embedded
+	opts.parentBrokers = setup.Brokers
 	s, err = Open(cfg, opts)
 	return s, setup, err
 }
@@ -119,7 +121,10 @@ func (s *Service) newReplicaHost(link *processes.Link, replica replicaSetup, hoo
 	h.listeners = []core.Listener{link.Listener(), telemetry.LogListener(s.Logger().With("replica", replica.Replica), h.logsSuccess)}
 	// The parent decides how many replicas run and when one is replaced.
 	single := *process
-	single.Isolation, single.Replicas, single.MemoryLimit, single.Recycle = processes.IsolationGoroutine, 1, 0, processes.Recycle{}
+	single.Isolation = processes.IsolationGoroutine
+	single.Replicas = 1
+	single.MemoryLimit = 0
+	single.Recycle = processes.Recycle{}
 	single.Restart.Limit = 1
 	setup, err := h.setup(s.Config(), []*config.Process{&single}, h.pools)
 	if err != nil {

@@ -110,7 +110,8 @@ func (b *bulk) count(ctx context.Context, s tracking.Selection, q tracking.Query
 	counts, err := b.Counts(ctx, q.Process, q.Type)
 	for _, state := range b.action.states() {
 		if n := int(counts[state]); n > 0 && (q.State == "" || q.State == state) {
-			b.report.States[state], b.report.Done = n, b.report.Done+n
+			b.report.States[state] = n
+			b.report.Done = b.report.Done + n
 		}
 	}
 	return err

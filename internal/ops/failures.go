@@ -80,7 +80,9 @@ func Failures(ctx context.Context, s *host.Service, q FailureQuery, limiter Scan
 	if q.Limit < 0 || q.MaxScan < 0 || q.Timeout < 0 {
 		return FailureReport{}, host.Errorf(host.ErrInvalid, "the limit, scan size and timeout must not be negative")
 	}
-	q.Limit, q.MaxScan, q.Timeout = cmp.Or(q.Limit, DefaultFailureGroups), cmp.Or(q.MaxScan, DefaultFailureScan), cmp.Or(q.Timeout, DefaultFailureTimeout)
+	q.Limit = cmp.Or(q.Limit, DefaultFailureGroups)
+	q.MaxScan = cmp.Or(q.MaxScan, DefaultFailureScan)
+	q.Timeout = cmp.Or(q.Timeout, DefaultFailureTimeout)
 	names := slices.Clone(q.Processes)
 	if len(names) == 0 {
 		picked := ProcessesInUse(ctx, s)

@@ -44,7 +44,8 @@ type scanBudget struct {
 func (b *scanBudget) take() bool {
 	b.spent = b.left == 0
 	if !b.spent {
-		b.left, b.read = b.left-1, b.read+1
+		b.left = b.left - 1
+		b.read = b.read + 1
 	}
 	return !b.spent
 }

@@ -136,9 +136,11 @@ func peek(ctx context.Context, process *config.Process, handlers *core.RegistryV
 	}
 	switch size := core.Size(d.Body); {
 	case size > process.MaxSize:
-		m.Action, m.Detail = PeekDead, fmt.Sprintf("%s: it has %d bytes, max_size is %d", core.ReasonTooLarge, size, process.MaxSize)
+		m.Action = PeekDead
+		m.Detail = fmt.Sprintf("%s: it has %d bytes, max_size is %d", core.ReasonTooLarge, size, process.MaxSize)
 	case errors.Is(err, core.ErrDecodeLater):
-		m.Action, m.Detail = PeekWait, host.Masked(err)
+		m.Action = PeekWait
+		m.Detail = host.Masked(err)
 	case err != nil:
 		m.Action, m.Detail = PeekDead, core.ReasonMalformed+": "+err.Error()
 	default:

@@ -33,7 +33,8 @@ func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config
 	if process.Traits.ReadyIncludesInFlight && broker.Ready != nil && s.Running != nil {
 		local := *cmp.Or(broker.InFlight, new(int64))
 		elsewhere := min(max(*s.Running-local, 0), *broker.Ready)
-		broker.Ready, broker.InFlight = new(*broker.Ready-elsewhere), new(local+elsewhere)
+		broker.Ready = new(*broker.Ready - elsewhere)
+		broker.InFlight = new(local + elsewhere)
 	}
 	countsAllHosts := broker.InFlight != nil && !broker.InFlightIsLocal && !process.Traits.LateCounts && !process.Traits.ReadyIncludesInFlight
 	switch {

@@ -93,8 +93,13 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 				}
 			}
 			o.addLoad(ctx, &s, process, reports(), &stats)
-			s.Ready, s.Delayed, s.InFlight, s.Dead = stats.Ready, stats.Delayed, stats.InFlight, stats.Dead
-			s.OldestSeconds, s.Lag, s.Paused = stats.OldestSeconds, stats.Lag, stats.Paused
+			s.Ready = stats.Ready
+			s.Delayed = stats.Delayed
+			s.InFlight = stats.InFlight
+			s.Dead = stats.Dead
+			s.OldestSeconds = stats.OldestSeconds
+			s.Lag = stats.Lag
+			s.Paused = stats.Paused
 			s.Waiting = stats.Waiting
 			s.Blocked = stats.Blocked
 			all[i] = s
@@ -104,7 +109,9 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 	for i := range all {
 		s := &all[i]
 		if f, ok := reports().fleet[s.Process]; ok {
-			s.Scope, s.Rate, s.Activity = history.ScopeFleet, &f.Rate, Activity{&f.FailureRate, f.WaitSeconds, f.RunSeconds}
+			s.Scope = history.ScopeFleet
+			s.Rate = &f.Rate
+			s.Activity = Activity{&f.FailureRate, f.WaitSeconds, f.RunSeconds}
 		} else if o.last != nil {
 			s.Rate, s.Activity = readings[i].since(o.last[i]), readings[i].activitySince(o.last[i])
 			if s.FailureRate != nil {

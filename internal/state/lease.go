@@ -60,7 +60,8 @@ func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]
 
 func (s *Store) startRenewalsLocked() {
 	if l := &s.leases; l.stop == nil {
-		l.held, l.stop = map[string]Claim{}, wait.Every(context.Background(), LeaseTime/3, s.renew)
+		l.held = map[string]Claim{}
+		l.stop = wait.Every(context.Background(), LeaseTime/3, s.renew)
 	}
 }
 

@@ -38,7 +38,8 @@ func execHandler(command []string, run func(*exec.Cmd) (terminated bool, err err
 		stdout, stderr := newOutput(ctx), &excerpt{}
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 		cmd.Stdin = bytes.NewReader(job.As(core.FormatJob).Append(nil))
-		cmd.Stdout, cmd.Stderr = stdout, stderr
+		cmd.Stdout = stdout
+		cmd.Stderr = stderr
 		cmd.Env = append(os.Environ(),
 			"JOB_ID="+printable(job.ID), "JOB_TYPE="+printable(job.Type), "JOB_ATTEMPT="+strconv.Itoa(job.Attempt))
 		start := time.Now()

@@ -36,7 +36,8 @@ func (o *output) addLine(l line) {
 	case l.decides() && !closes:
 		o.unclosed = &l
 	case closes && o.unclosed != nil:
-		o.lastLine, o.unclosed = *o.unclosed, nil
+		o.lastLine = *o.unclosed
+		o.unclosed = nil
 	}
 }
 

@@ -52,7 +52,8 @@ func (p *inputPipe) flush() {
 	defer p.writing.Unlock()
 	p.mu.Lock()
 	lines := p.pending
-	p.pending, p.flushDue = nil, false
+	p.pending = nil
+	p.flushDue = false
 	p.mu.Unlock()
 	n := p.writeSome(lines)
 	if n < len(lines) {

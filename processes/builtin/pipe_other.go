@@ -41,7 +41,8 @@ func (p *outputPipe) close() {
 
 // connect sets the command's output. This platform cannot pass further descriptors.
 func (w *worker) connect(cmd *exec.Cmd) error {
-	cmd.Stdout, cmd.Stderr = &w.stdout, &w.stderr
+	cmd.Stdout = &w.stdout
+	cmd.Stderr = &w.stderr
 	return nil
 }
 

@@ -20,7 +20,8 @@ func (w *worker) connect(cmd *exec.Cmd) error {
 	if err := errors.Join(w.stdout.open(), w.stderr.open(), w.jobPipe.open(), w.replyPipe.open()); err != nil {
 		return err
 	}
-	cmd.Stdout, cmd.Stderr = w.stdout.write, w.stderr.write
+	cmd.Stdout = w.stdout.write
+	cmd.Stderr = w.stderr.write
 	return passProtocolPipes(cmd, &w.jobPipe, &w.replyPipe)
 }
 

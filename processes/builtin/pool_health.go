@@ -123,7 +123,8 @@ func (p *WorkerPool) recordLocked(m *member, t task, result error, now time.Time
 	h := &m.health
 	switch {
 	case slices.Contains(results, nil):
-		h.provenAt, h.failed = now, h.failed[:0]
+		h.provenAt = now
+		h.failed = h.failed[:0]
 		if t.hasRetry() {
 			h.futile = 0
 		}

@@ -57,7 +57,8 @@ func (l *line) set(key, value []byte, truncated bool) {
 	case `"level"`, `"levelname"`, `"level_name"`, `"severity"`:
 		l.hasLogLevel = l.hasLogLevel || slices.Contains(logLevels, strings.ToLower(stringOf(value, false)))
 		if level, ok := levelOf(value); ok {
-			l.level, l.hasLevel = level, true
+			l.level = level
+			l.hasLevel = true
 		}
 	case `"jobid"`:
 		l.jobID = stringOf(value, false)

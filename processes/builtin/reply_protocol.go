@@ -53,7 +53,8 @@ func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) 
 	case `"run"`:
 		m.run = int64(numberOf(value))
 	case `"index"`:
-		m.index, m.hasIndex = intOf(value), string(value) != "null"
+		m.index = intOf(value)
+		m.hasIndex = string(value) != "null"
 	case `"results"`:
 		m.hasResults = string(value) != "null"
 		if !truncated {
@@ -65,7 +66,8 @@ func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) 
 		m.output = stringOf(value, truncated)
 		m.hasOutput = m.output != ""
 	case `"retire"`:
-		m.retireReason, m.retires = stringOf(value, truncated), bytes.HasPrefix(value, []byte(`"`))
+		m.retireReason = stringOf(value, truncated)
+		m.retires = bytes.HasPrefix(value, []byte(`"`))
 	}
 }
 

@@ -80,7 +80,8 @@ func (s *scanner) step(c byte) {
 		s.stepObject(c)
 	case s.state == inText || c <= ' ':
 	case s.state == beforeLine && c == '{':
-		s.state, s.depth = inObject, 1
+		s.state = inObject
+		s.depth = 1
 	case s.state == beforeLine && strings.IndexByte("\ufeff", c) >= 0: // a byte order mark
 	default:
 		s.state = inText
@@ -92,7 +93,8 @@ func (s *scanner) stepObject(c byte) {
 	case s.escaped:
 		s.escaped = false
 	case s.inString:
-		s.escaped, s.inString = c == '\\', c != '"'
+		s.escaped = c == '\\'
+		s.inString = c != '"'
 	case c == '\n':
 		s.line.spansLines = true
 	case c == '"':
@@ -111,7 +113,8 @@ func (s *scanner) stepObject(c byte) {
 	default:
 		s.member = append(s.member, c)
 		if len(s.member) >= maxMember && !s.mayGrow() {
-			s.member, s.truncated = keepEnds(s.member, memberEnd), true
+			s.member = keepEnds(s.member, memberEnd)
+			s.truncated = true
 		}
 	}
 }
@@ -124,7 +127,8 @@ func (s *scanner) endMember() {
 	if key, value, ok := bytes.Cut(s.member, []byte(":")); ok {
 		s.line.set(bytes.TrimSpace(key), bytes.TrimSpace(value), s.truncated)
 	}
-	s.member, s.truncated = s.member[:0], false
+	s.member = s.member[:0]
+	s.truncated = false
 }
 
 // flush ends the current line. Call it at the end of the output.

@@ -59,7 +59,9 @@ func (t Terminal) Worker(command ...string) core.Handler {
 		defer stop()
 		cmd := exec.CommandContext(running, command[0], command[1:]...)
 		cmd.Env = os.Environ()
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = t.Stdin, t.Stdout, t.Stderr
+		cmd.Stdin = t.Stdin
+		cmd.Stdout = t.Stdout
+		cmd.Stderr = t.Stderr
 
 		only := task{jobs: []taskJob{{Job: job, ctx: ctx}}}
 		call := &foregroundCall{ctx: ctx, jobID: job.ID, envelope: only.line(0), stop: stop}

@@ -56,13 +56,15 @@ func (w *watchdog) start() {
 	}
 	defer func() { _ = output.Close() }()
 	cmd := exec.Command("/bin/sh", "-c", watchdogScript, "consumer-watchdog") //nolint:noctx // it ends with this OS process
-	cmd.Stdin, cmd.Dir = output, "/"
+	cmd.Stdin = output
+	cmd.Dir = "/"
 	setProcessGroup(cmd)
 	if err := cmd.Start(); err != nil {
 		_ = input.Close()
 		return
 	}
-	w.shell, w.input = cmd.Process, input
+	w.shell = cmd.Process
+	w.input = input
 	for id := range w.groups {
 		w.send('+', id)
 	}

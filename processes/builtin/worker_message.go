@@ -74,7 +74,8 @@ func (w *worker) greetOnStdoutLocked(l *line) {
 func (w *worker) greetLocked(l *line) {
 	h := &hello{concurrency: 1, at: time.Now()}
 	if l.protocol == 3 {
-		h.multiplexed, h.cancels = true, l.cancels
+		h.multiplexed = true
+		h.cancels = l.cancels
 		h.stopSignal = l.stopSignal
 		h.concurrency = min(max(l.concurrency, 1), w.concurrency)
 	}

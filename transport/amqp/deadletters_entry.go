@@ -100,7 +100,8 @@ func deathOf(m *amqp091.Delivery) core.DeadRecord {
 	if last == nil {
 		return r
 	}
-	r.Reason, r.Queue = message.Text(last["reason"]), message.Text(last["queue"])
+	r.Reason = message.Text(last["reason"])
+	r.Queue = message.Text(last["queue"])
 	if at, ok := last["time"].(time.Time); ok {
 		r.At = at
 	}

@@ -26,7 +26,8 @@ const maxClockOffset = 3 * time.Second
 func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Finding, error) {
 	doc := &doctor{driver: d, binding: b}
 	err := d.connected(ctx, b, "doctor", func(c *broker.Conn, t topology.Topology) error {
-		doc.conn, doc.topology = c, t
+		doc.conn = c
+		doc.topology = t
 		doc.pass("connection", fmt.Sprintf("logged in to vhost %q at %s", d.dialer.Endpoint.Vhost, c.Host))
 		doc.checkVersion()
 		doc.checkManagement(ctx)

@@ -88,7 +88,8 @@ func (m *drainer) drain(ctx context.Context, queue string) error {
 		if err != nil {
 			return err
 		}
-		m.left, stalled = m.left-r.Removed, r.Removed == 0
+		m.left = m.left - r.Removed
+		stalled = r.Removed == 0
 		if q.Consumers == 0 { // Close may requeue the last jobs, which the next count must include
 			browse.AwaitRequeue(ctx, m.conn, queue, min(q.Messages-r.Removed, 1))
 		}

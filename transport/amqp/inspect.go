@@ -50,7 +50,8 @@ func (d *Driver) countPending(ctx context.Context, c *broker.Conn, t topology.To
 		inFlight, held, exchange = max(inFlight, seen.inFlight), max(held, seen.held), seen.exchange
 		stats.InFlight = &inFlight
 	case known:
-		stats.InFlight, stats.InFlightIsLocal = &inFlight, true
+		stats.InFlight = &inFlight
+		stats.InFlightIsLocal = true
 	default:
 		due, err := broker.QueueState(c, t.DelayQueue())
 		if err != nil || due.Name == "" || due.Consumers > 0 { // another host holds an unknown number

@@ -64,10 +64,16 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 	if err != nil {
 		return b, nil, err
 	}
-	o.Group, o.Declare, o.Start, o.StaticID = strings.ReplaceAll(name, ".", "-"), DeclareAuto, StartEarliest, ""
-	o.Topics, o.TopicPattern = nil, ""
+	o.Group = strings.ReplaceAll(name, ".", "-")
+	o.Declare = DeclareAuto
+	o.Start = StartEarliest
+	o.StaticID = ""
+	o.Topics = nil
+	o.TopicPattern = ""
 	o.OwnPrefix = ""
-	b.Queue, b.Options, b.Content = name, o, core.ContentEnvelopes
+	b.Queue = name
+	b.Options = o
+	b.Content = core.ContentEnvelopes
 	if _, err := d.configOf(b); err != nil {
 		return b, nil, err
 	}

@@ -98,7 +98,9 @@ func configure(p transport.Process) any {
 		OAuth:            configureOAuth(p),
 	}
 	if transport.IsEmbedded(p.URL()) { // a single node without topics or logins
-		o.Replication, o.Declare, o.OAuth = 0, DeclareAuto, OAuth{}
+		o.Replication = 0
+		o.Declare = DeclareAuto
+		o.OAuth = OAuth{}
 	}
 	if o.Mode == ModeShare {
 		validateShareMode(p, o)

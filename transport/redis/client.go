@@ -48,10 +48,13 @@ func NewFromOptions(client *goredis.UniversalOptions, options Options) (*Driver,
 	e := &broker.Endpoint{Hosts: client.Addrs, Options: connectionSettings(client.Simple())}
 	switch {
 	case client.MasterName != "":
-		e.Mode, e.Master = broker.Sentinel, client.MasterName
-		e.SentinelUsername, e.SentinelPassword = client.SentinelUsername, client.SentinelPassword
+		e.Mode = broker.Sentinel
+		e.Master = client.MasterName
+		e.SentinelUsername = client.SentinelUsername
+		e.SentinelPassword = client.SentinelPassword
 	case client.IsClusterMode || len(client.Addrs) > 1:
-		e.Mode, e.Options.DB = broker.Cluster, 0
+		e.Mode = broker.Cluster
+		e.Options.DB = 0
 	}
 	return newDriver(e, options)
 }

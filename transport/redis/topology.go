@@ -36,19 +36,22 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.
 		o := &objects[i]
 		const notAllowed = "the server does not allow TYPE"
 		if doctor.Permits(ctx, q, "GET", o.Name) && !doctor.Permits(ctx, q, "TYPE", o.Name) { // a key that is denied is an error
-			o.State, o.Detail = transport.ObjectUnknown, notAllowed
+			o.State = transport.ObjectUnknown
+			o.Detail = notAllowed
 			continue
 		}
 		kind, err := q.Client().Type(ctx, o.Name).Result()
 		switch {
 		case broker.IsUnavailableCommand(err):
-			o.State, o.Detail = transport.ObjectUnknown, notAllowed
+			o.State = transport.ObjectUnknown
+			o.Detail = notAllowed
 		case err != nil:
 			return nil, q.WrapSetup("read the type of "+o.Name, err)
 		case kind == o.Kind || kind == "none":
 			o.State = transport.ObjectOK
 		default:
-			o.State, o.Detail = transport.ObjectDifferent, fmt.Sprintf("is a %s, not a %s", kind, o.Kind)
+			o.State = transport.ObjectDifferent
+			o.Detail = fmt.Sprintf("is a %s, not a %s", kind, o.Kind)
 		}
 	}
 	return objects, nil
@@ -67,7 +70,8 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 		return b, nil, err
 	}
 	o.Keys = Keys{}
-	b.Queue, b.Options = name, o
+	b.Queue = name
+	b.Options = o
 	q, _, err := d.resolve(b)
 	if err != nil {
 		return b, nil, err

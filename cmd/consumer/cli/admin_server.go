@@ -55,7 +55,9 @@ func (a *adminServer) open(cfg *config.Admin) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	a.config, a.server, a.cancel = cfg, server, cancel
+	a.config = cfg
+	a.server = server
+	a.cancel = cancel
 	a.wg.Go(func() {
 		if err := server.Serve(ctx); err != nil {
 			a.service.Logger().Error("admin.failed", "error", err)

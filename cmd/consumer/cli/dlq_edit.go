@@ -52,7 +52,8 @@ The dead letter is removed only after the broker has confirmed the job.`,
 		if payload, err = readPayload(cmd.Context(), payload, cmd.InOrStdin(), inputLimit(target)); err != nil {
 			return err
 		}
-		edit.Payload, edit.To = []byte(payload), target.Name
+		edit.Payload = []byte(payload)
+		edit.To = target.Name
 		letters, err := ops.OpenDeadLetters(cmd.Context(), service, process.Name)
 		if err == nil {
 			err = letters.ReplayEdited(cmd.Context(), edit)

@@ -17,7 +17,8 @@ func (p *program) registerHandlers() error {
 		registry = p.opts.Registry.Clone()
 	}
 	worker := new(consumer.Worker)
-	p.handlers, p.opts.Registry = handlers.Attach(worker, registry), registry
+	p.handlers = handlers.Attach(worker, registry)
+	p.opts.Registry = registry
 	p.opts.Handlers(worker)
 	p.handlers.Seal()
 	if err := p.handlers.Err(); err != nil {

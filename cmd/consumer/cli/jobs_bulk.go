@@ -68,7 +68,8 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 	report, err := action.run(tracking.ActionOptions{Limit: limit, Progress: func(r tracking.ActionReport) { bar.at(r.Done+r.Skipped+r.Failed, r.Done) }})
 	bar.end()
 	if report.Skipped < expected.Skipped && report.Done == expected.Done { // the limit has ended the action before it reached them
-		report.Skipped, report.Detail = expected.Skipped, cmp.Or(report.Detail, expected.Detail)
+		report.Skipped = expected.Skipped
+		report.Detail = cmp.Or(report.Detail, expected.Detail)
 	}
 	return action.report(cmd, flags, report, err)
 }

@@ -108,7 +108,8 @@ func collectJobs(ctx context.Context, jobs *ops.Jobs, q tracking.Query, limit in
 	for {
 		q.Limit = min(limit-len(all), tracking.MaxPageSize)
 		page, err := jobs.List(ctx, q)
-		all, q.Cursor = append(all, page.Jobs...), page.Next
+		all = append(all, page.Jobs...)
+		q.Cursor = page.Next
 		unchecked += page.Unchecked
 		if err != nil || page.Next == "" || len(all) >= limit {
 			return tracking.Page{Jobs: all, Next: page.Next, Unchecked: unchecked}, err

@@ -151,7 +151,8 @@ func addCompletion(root *cobra.Command) {
 		if cmd.Name() == "completion" {
 			shells := slices.Clone(cmd.Commands())
 			cmd.RemoveCommand(shells...)
-			cmd.Args, cmd.Example = nil, "  source <(consumer completion bash)"
+			cmd.Args = nil
+			cmd.Example = "  source <(consumer completion bash)"
 			for _, shell := range shells {
 				shell.Example = "  consumer completion " + shell.Name()
 			}

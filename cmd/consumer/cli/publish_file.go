@@ -52,7 +52,8 @@ func openJobFile(ctx context.Context, name string, stdin io.Reader, process *con
 	}
 	if f.content == nil {
 		spool := jobfile.NewSpool()
-		f.content, source = spool, io.TeeReader(source, spool)
+		f.content = spool
+		source = io.TeeReader(source, spool)
 	}
 	var err error
 	if f.total, err = interruptible(ctx, func() (int, error) { return checkJobs(source, process, check) }); err != nil {

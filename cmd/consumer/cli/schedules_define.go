@@ -66,7 +66,8 @@ func (s *scheduleFlags) parse(ctx context.Context) error {
 func (s *scheduleFlags) apply(entry *schedule.Schedule) {
 	given := s.cmd.Flags().Changed
 	if given("cron") || given("every") {
-		entry.Cron, entry.Every = s.entry.Cron, s.entry.Every
+		entry.Cron = s.entry.Cron
+		entry.Every = s.entry.Every
 	}
 	if given("timezone") || given("every") {
 		entry.Timezone = s.entry.Timezone

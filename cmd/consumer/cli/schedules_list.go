@@ -69,7 +69,8 @@ func collectSchedules(ctx context.Context, service *host.Service, q schedule.Que
 	for {
 		q.Limit = min(limit-len(all), schedule.MaxPageSize)
 		page, err := scheduling.List(ctx, service, q)
-		all, q.Cursor = append(all, page.Schedules...), page.Next
+		all = append(all, page.Schedules...)
+		q.Cursor = page.Next
 		if err != nil || page.Next == "" || len(all) >= limit {
 			return schedule.Page{Schedules: all, Next: page.Next}, err
 		}

@@ -102,7 +102,8 @@ type board struct {
 
 func (b *board) add(all []ops.ProcessStats) {
 	if b.last == nil {
-		b.ready, b.rates = make([][]float64, len(all)), make([][]float64, len(all))
+		b.ready = make([][]float64, len(all))
+		b.rates = make([][]float64, len(all))
 	}
 	b.last = all
 	for i, s := range all {

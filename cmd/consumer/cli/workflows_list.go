@@ -31,11 +31,13 @@ func (p *program) workflowsListCommand() *cobra.Command {
 			return err
 		}
 		if q.State == stalledState {
-			q.State, q.Stalled = workflow.Running, true
+			q.State = workflow.Running
+			q.Stalled = true
 		}
 		return p.withWorkflows(func(workflows *workflow.Workflows) error {
 			all, more, err := collectPages(*limit, func(cursor string, size int) ([]workflow.Status, string, error) {
-				q.Cursor, q.Limit = cursor, size
+				q.Cursor = cursor
+				q.Limit = size
 				page, err := workflows.List(cmd.Context(), q)
 				return page.Workflows, page.Next, err
 			})

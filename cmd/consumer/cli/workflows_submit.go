@@ -71,7 +71,8 @@ func (p *program) submitWorkflow(cmd *cobra.Command, workflows *workflow.Workflo
 	if err != nil {
 		return usageErrorf("%s: %w", inputName(file), err)
 	}
-	definition.ID, definition.Timeout = cmp.Or(flags.id, definition.ID), cmp.Or(flags.timeout, definition.Timeout)
+	definition.ID = cmp.Or(flags.id, definition.ID)
+	definition.Timeout = cmp.Or(flags.timeout, definition.Timeout)
 	id, created, err := workflows.Submit(ctx, definition)
 	switch {
 	case errors.Is(err, host.ErrInvalid), errors.Is(err, host.ErrUnknownProcess), errors.Is(err, core.ErrTooLarge):

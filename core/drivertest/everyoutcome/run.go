@@ -25,7 +25,10 @@ type Driver interface {
 // statistics. It overrides the process, queue, concurrency and logger of b.
 func Run(t *testing.T, d Driver, b core.Binding) core.QueueStats {
 	t.Helper()
-	b.Process, b.Queue, b.Concurrency, b.Logger = "demo", "demo", 4, slog.New(slog.DiscardHandler)
+	b.Process = "demo"
+	b.Queue = "demo"
+	b.Concurrency = 4
+	b.Logger = slog.New(slog.DiscardHandler)
 	publish(t, d, b)
 	want := map[string]int{
 		"ok success": jobsPerType, "retry requeued": 2 * jobsPerType, "retry success": jobsPerType, "fail dead": jobsPerType,

@@ -60,7 +60,8 @@ func (b bench) measure(ctx context.Context, c contender) (rate float64, err erro
 func (b bench) work(ctx context.Context, command []string) error {
 	var log bytes.Buffer
 	cmd := b.command(ctx, command[0], command[1:]...)
-	cmd.Stdout, cmd.Stderr = &log, &log
+	cmd.Stdout = &log
+	cmd.Stderr = &log
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = time.Minute
 	err := cmd.Run()
@@ -96,6 +97,7 @@ func (b bench) awaitLength(ctx context.Context, queue string, limit int64) (int6
 
 func (b bench) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env = b.dir, b.env
+	cmd.Dir = b.dir
+	cmd.Env = b.env
 	return cmd
 }

@@ -49,7 +49,8 @@ func NewKafka(t *testing.T) *Kafka {
 func NewKafkaShare(t *testing.T, partitions int32) *Kafka {
 	t.Helper()
 	b := NewKafka(t)
-	b.share, b.Partitions = true, partitions
+	b.share = true
+	b.Partitions = partitions
 	return b
 }
 

@@ -50,7 +50,8 @@ func (l *Lab) launch(stdout io.Writer, binary Binary, env []string, args ...stri
 	if mutant := os.Getenv("CONSUMER_MUTANT"); mutant != "" {
 		p.Cmd.Env = append(p.Cmd.Env, "CONSUMER_MUTANT="+mutant)
 	}
-	p.Cmd.Stdout, p.Cmd.Stderr = &p.Stdout, &p.Stderr
+	p.Cmd.Stdout = &p.Stdout
+	p.Cmd.Stderr = &p.Stderr
 	if stdout != nil {
 		p.Cmd.Stdout = stdout
 	}

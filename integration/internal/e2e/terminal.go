@@ -40,7 +40,9 @@ func (l *Lab) StartTerminal(rows, cols uint16, stdout *os.File, args ...string) 
 	x.Resize(rows, cols)
 	x.Cmd = exec.Command(path, append([]string{"--config", l.ConfigFile}, args...)...)
 	x.Cmd.Env = []string{"TERM=xterm"}
-	x.Cmd.Stdin, x.Cmd.Stdout, x.Cmd.Stderr = own, own, own
+	x.Cmd.Stdin = own
+	x.Cmd.Stdout = own
+	x.Cmd.Stderr = own
 	if stdout != nil {
 		x.Cmd.Stdout = stdout
 	}

@@ -108,7 +108,8 @@ func (n *normalizer) value() {
 		return
 	}
 	n.out = append(n.out, Placeholder...)
-	n.valueEnd, n.previous = len(n.out), [2]string{Placeholder}
+	n.valueEnd = len(n.out)
+	n.previous = [2]string{Placeholder}
 }
 
 // quoted writes a text in quotes, which is a value unless it is a name or a nested message.

@@ -43,7 +43,8 @@ func (o *Object) Next(m *Member) bool {
 	b, i := o.b, SkipSpace(o.b, o.pos)
 	o.pos = i
 	if i < len(b) && b[i] == '}' {
-		o.pos, o.ok = i+1, true
+		o.pos = i + 1
+		o.ok = true
 		return false
 	}
 	if o.begun {

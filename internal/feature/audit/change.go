@@ -80,7 +80,8 @@ func (c *Change) Start() {
 	c.update(func() {
 		if c.entry.ID == "" {
 			c.counted = true
-			c.entry.ID, c.entry.Outcome = newID(), Started
+			c.entry.ID = newID()
+			c.entry.Outcome = Started
 			c.trail.record(c.entry)
 		}
 	})
@@ -96,8 +97,11 @@ func (c *Change) Count(done int) {
 // after a response whose status was sent early.
 func (c *Change) Report(done, skipped, failed int, err error) {
 	c.update(func() {
-		c.entry.Count, c.entry.Skipped, c.entry.Failed = done, skipped, failed
-		c.counted, c.err = true, err
+		c.entry.Count = done
+		c.entry.Skipped = skipped
+		c.entry.Failed = failed
+		c.counted = true
+		c.err = err
 	})
 }
 
@@ -116,7 +120,9 @@ func (c *Change) Discard() {
 func (c *Change) Refuse(reason string) {
 	c.update(func() {
 		c.ended = true
-		c.entry.Kind, c.entry.Outcome, c.entry.Error = KindRefused, Refused, reason
+		c.entry.Kind = KindRefused
+		c.entry.Outcome = Refused
+		c.entry.Error = reason
 		c.trail.sum(c.entry)
 	})
 }
@@ -140,7 +146,8 @@ func (c *Change) End(err error, cancelled bool) {
 		case c.counted:
 			e.Outcome = OK
 		default:
-			e.Outcome, e.Count = OK, 1
+			e.Outcome = OK
+			e.Count = 1
 		}
 		if c.summed {
 			c.trail.sum(e)

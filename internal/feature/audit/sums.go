@@ -48,7 +48,8 @@ func (s *sums) add(e Entry, endWindow func()) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {
-		s.open, s.timer = map[source]map[series]*Entry{}, time.AfterFunc(sumWindow, endWindow)
+		s.open = map[source]map[series]*Entry{}
+		s.timer = time.AfterFunc(sumWindow, endWindow)
 	}
 	from := source{e.Kind, e.Caller.Token}
 	if s.open[from] == nil {
@@ -74,7 +75,8 @@ func (s *sums) add(e Entry, endWindow func()) (first bool) {
 func (e *Entry) add(other Entry) {
 	if e.Requests == 0 {
 		*e = other
-		e.Requests, e.DurationMS = 1, 0
+		e.Requests = 1
+		e.DurationMS = 0
 		return
 	}
 	e.Requests++
@@ -116,7 +118,8 @@ func (s *sums) take() (entries []Entry) {
 	if s.timer != nil {
 		s.timer.Stop()
 	}
-	s.open, s.timer = nil, nil
+	s.open = nil
+	s.timer = nil
 	slices.SortFunc(entries, func(a, b Entry) int { return a.At.Compare(b.At) })
 	return entries
 }

@@ -214,7 +214,8 @@ func (r record) leased(prober string, now instant, lease time.Duration) record {
 // unleased lets another probe start at once.
 func (r record) unleased(prober string) record {
 	if r.Prober == prober {
-		r.Prober, r.LeaseEnd = "", 0
+		r.Prober = ""
+		r.LeaseEnd = 0
 	}
 	return r
 }
@@ -225,7 +226,8 @@ func (r record) probeFailed(prober string, opened instant, f failure, now instan
 		return r
 	}
 	r = r.unleased(prober)
-	r.Cause, r.Detail = ByFailures, f.text
+	r.Cause = ByFailures
+	r.Detail = f.text
 	r.JobID = f.jobID
 	r.FailedDue = max(r.FailedDue, f.due)
 	r.ProbeAt = max(r.ProbeAt, now.add(c.ProbeInterval))

@@ -115,7 +115,9 @@ func (b *board) prepare(reload bool) (cursor int64, writes []write, sent []int) 
 	for key, e := range b.entries {
 		b.tendLeaseLocked(key, e)
 		if e.revision == 0 && !e.view.restricts() && !e.view.counts() && !e.view.heldClosed() { // no other host knows the key
-			e.base, e.changes, e.unsaved = e.view, nil, false
+			e.base = e.view
+			e.changes = nil
+			e.unsaved = false
 		}
 		if (len(e.changes) > 0 || e.unsaved) && len(writes) < maxWrites {
 			writes = append(writes, write{key, e.revision, e.view})
@@ -157,7 +159,8 @@ func (b *board) takeOverLocked(reply changes, complete bool, writes []write, sen
 			e.changes = e.changes[sent[i]:]
 		case noRoom:
 			e.decideAlone()
-			e.unsaved, e.revision = false, 0
+			e.unsaved = false
+			e.revision = 0
 		case conflict:
 			b.cursor = min(b.cursor, e.revision) // so that the next reply has the record, if this one lacks it
 		}
@@ -181,7 +184,9 @@ func (b *board) takeOverLocked(reply changes, complete bool, writes []write, sen
 
 // rebaseLocked applies the changes of an entry to a record from the store.
 func (b *board) rebaseLocked(key string, e *entry, r stored) {
-	e.base, e.revision, e.unsaved = r.record, r.revision, false
+	e.base = r.record
+	e.revision = r.revision
+	e.unsaved = false
 	view := e.base
 	for _, c := range e.changes {
 		view = c(view)
@@ -191,7 +196,9 @@ func (b *board) rebaseLocked(key string, e *entry, r stored) {
 
 func (e *entry) decideAlone() {
 	if len(e.changes) > 0 {
-		e.base, e.changes, e.unsaved = e.view, nil, true
+		e.base = e.view
+		e.changes = nil
+		e.unsaved = true
 	}
 }
 

@@ -131,7 +131,8 @@ func (h *holder) sync(ctx context.Context, requests []*request) error {
 			if updates[i].running > 0 && h.syncedAt.Sub(k.renewedAt) >= state.LeaseTime {
 				k.lapsedAt = h.syncedAt
 			}
-			k.last, k.renewedAt = answers[i], began
+			k.last = answers[i]
+			k.renewedAt = began
 			if i < len(requests) {
 				h.answerLocked(requests[i], answers[i], k.frees != frees[i])
 			}
@@ -161,7 +162,9 @@ func (h *holder) beginCall(requests []*request, now time.Time) (keys []*key, upd
 		if k.running+want > 0 {
 			k.sentAt = now
 		}
-		k.inCall, k.ended, k.endedCost = true, 0, 0
+		k.inCall = true
+		k.ended = 0
+		k.endedCost = 0
 		keys, updates, frees = append(keys, k), append(updates, u), append(frees, k.frees)
 	}
 	for _, r := range requests {
@@ -185,9 +188,11 @@ func (h *holder) answerLocked(r *request, a answer, freedMeanwhile bool) {
 	k, now := r.key, h.syncedAt
 	r.answer = a
 	for _, p := range r.want[:a.granted] {
-		p.held, p.since = true, k.renewedAt
+		p.held = true
+		p.since = k.renewedAt
 	}
-	k.running, k.waiting = k.running+a.granted, k.waiting-a.granted
+	k.running = k.running + a.granted
+	k.waiting = k.waiting - a.granted
 	switch {
 	case k.waiting == 0:
 		k.waitingSince = time.Time{}

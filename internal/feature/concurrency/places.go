@@ -70,7 +70,8 @@ func (p *places) apply(from sender, u update, now float64) (_ answer, applied bo
 	taken := p.usage(now)
 
 	granted := max(min(u.want, from.limit-taken.Running-u.running-ahead), 0)
-	own.Running, own.Waiting = u.running+granted, u.waiting-granted
+	own.Running = u.running + granted
+	own.Waiting = u.waiting - granted
 	if granted > 0 {
 		own.WaitingSince = now
 	}
@@ -82,7 +83,8 @@ func (p *places) apply(from sender, u update, now float64) (_ answer, applied bo
 	p.enter(own, now)
 
 	a := p.postpone(u, from.limit, now)
-	a.granted, a.running = granted, taken.Running+own.Running
+	a.granted = granted
+	a.running = taken.Running + own.Running
 	a.backlog = taken.Waiting + own.Waiting + p.postponed(now)
 	return a, true
 }
@@ -115,7 +117,8 @@ func (p *places) countEnded(u update, now float64) {
 
 func (p *places) countRefusal(now float64) {
 	if now-p.refused > busyGap { // the jobs that were postponed left a gap
-		p.full, p.tail = now, 0
+		p.full = now
+		p.tail = 0
 	}
 	p.refused = now
 }
@@ -141,7 +144,8 @@ func (p *places) postpone(u update, limit int, now float64) answer {
 	last := max(p.tail, now+min(horizon, maxHorizon))
 	first := min(max(p.tail, now+max(estimate/2, minReturnDelay)), last)
 	spaced := min(float64(u.postpone), math.Floor((last-first)/pace))
-	p.tail, p.interval = first+spaced*pace, pace
+	p.tail = first + spaced*pace
+	p.interval = pace
 	return answer{cost: fromMicros(estimate), delay: fromMicros(first - now), spaced: int(spaced), interval: fromMicros(pace)}
 }
 

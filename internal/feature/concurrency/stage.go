@@ -69,7 +69,8 @@ func (all *requests) of(k *key) *request {
 			all.byKey = map[*key]*request{}
 		}
 		r = &request{key: k}
-		all.byKey[k], all.list = r, append(all.list, r)
+		all.byKey[k] = r
+		all.list = append(all.list, r)
 	}
 	return r
 }
@@ -143,7 +144,8 @@ func (h *holder) postpone(ctx context.Context, tickets []*core.Ticket) []time.Du
 		a := &r.answer
 		delays[i] = a.delay
 		if a.spaced > 0 {
-			a.delay, a.spaced = a.delay+a.interval, a.spaced-1
+			a.delay = a.delay + a.interval
+			a.spaced = a.spaced - 1
 		}
 	}
 	return delays
@@ -173,7 +175,8 @@ func (h *holder) complete(_ context.Context, tickets []*core.Ticket) {
 		case !ok, end.Abandoned: // see listen
 		case p.held:
 			if cost := now.Sub(p.since); end.Started {
-				p.key.ended, p.key.endedCost = p.key.ended+1, p.key.endedCost+cost
+				p.key.ended = p.key.ended + 1
+				p.key.endedCost = p.key.endedCost + cost
 				h.cost += (cost - h.cost) / 4
 			}
 			h.freeLocked(p.key)
@@ -196,7 +199,9 @@ func (h *holder) listen(ev *core.Event) {
 }
 
 func (h *holder) freeLocked(k *key) {
-	k.running, k.frees, k.retryAt = k.running-1, k.frees+1, time.Time{}
+	k.running = k.running - 1
+	k.frees = k.frees + 1
+	k.retryAt = time.Time{}
 	h.markLocked(k)
 	notify.Wake(h.changed)
 	if k.waiting > 0 {

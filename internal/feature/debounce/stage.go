@@ -78,7 +78,8 @@ func (e supersededError) Error() string { return "superseded by job " + e.latest
 func takeClaims(tickets ...*core.Ticket) (claims []state.Claim) {
 	for _, ticket := range tickets {
 		if l, held := ticket.Value.(*lease); held {
-			claims, ticket.Value = append(claims, l.Claim), nil
+			claims = append(claims, l.Claim)
+			ticket.Value = nil
 		}
 	}
 	return claims
@@ -106,7 +107,9 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		case end.Abandoned: // the next run must not start beside it at once
 			store.Abandon(takeClaims(ticket)...)
 		case held && changes:
-			described.owner, freed, ticket.Value = l.Owner, append(freed, l.Claim), nil
+			described.owner = l.Owner
+			freed = append(freed, l.Claim)
+			ticket.Value = nil
 		}
 		if changes {
 			ends = append(ends, described)

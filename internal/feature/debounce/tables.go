@@ -140,7 +140,8 @@ func (b *burst) number(job newJob) numbered {
 		case left > 0 || isRunning:
 			wait = min(wait, max(left, 0))
 		case b.Older == 0:
-			b.Older, b.Newer = b.Newer, b.Latest
+			b.Older = b.Newer
+			b.Newer = b.Latest
 		default:
 			b.Newer = b.Latest
 		}
@@ -157,7 +158,9 @@ func (b *burst) confirm(job storedJob) {
 	if !b.isOpen() {
 		b.First = job.sequence
 	}
-	b.Latest, b.Publish, b.LatestID = job.sequence, job.publish, job.id
+	b.Latest = job.sequence
+	b.Publish = job.publish
+	b.LatestID = job.id
 }
 
 func (b *burst) admit(job storedJob, token string) verdict {

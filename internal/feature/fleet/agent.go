@@ -125,7 +125,8 @@ func (a *agent) poll(ctx context.Context) {
 	defer a.mu.Unlock()
 	store, _, _ := openStore(a.service) // nil after an error
 	if store != a.store {               // this host's own overrides must not reach all hosts
-		a.store, a.beatAt = store, time.Time{}
+		a.store = store
+		a.beatAt = time.Time{}
 		a.watch.Close()
 		a.watch = a.service.WatchState(overridesKey)
 		a.apply(instructions{})
@@ -196,7 +197,8 @@ func (a *agent) report(ctx context.Context, force bool) {
 	if !force && !due && a.config == a.service.Config() && slices.EqualFunc(statuses, a.reported, sameState) {
 		return
 	}
-	a.beatAt, a.reported = time.Now(), statuses
+	a.beatAt = time.Now()
+	a.reported = statuses
 	beat := a.describe(statuses)
 	if err := a.store.writeHeartbeat(ctx, beat); err != nil {
 		a.beatAt = time.Time{}

@@ -90,7 +90,8 @@ func queueParts(cfg *config.Config, hosted []processes.ProcessStatus) map[string
 	for _, s := range hosted[:min(len(hosted), maxProcessParts)] {
 		if p := cfg.Process(s.Name); p != nil {
 			settings := *p
-			settings.Options, settings.DeadDatabase = nil, config.Database{}
+			settings.Options = nil
+			settings.DeadDatabase = config.Database{}
 			text, _ := json.Marshal(settings) // plain data
 			parts["queue "+s.Name] = fingerprint(text)
 		}

@@ -60,7 +60,9 @@ func (s tables) writeHeartbeat(ctx context.Context, beat heartbeat) error {
 			return
 		}
 		contact := nextContact(tx)
-		row.Name, row.Heartbeat, row.SeenAt = beat.Name, string(body), contact.CalledAt
+		row.Name = beat.Name
+		row.Heartbeat = string(body)
+		row.SeenAt = contact.CalledAt
 		row.ExpiresAt = row.SeenAt.Add(hostRetention + time.Millisecond) // the retention includes its end
 		hostRows.Put(tx, row)
 		contactRows.Put(tx, contact)
@@ -91,7 +93,8 @@ func nextContact(tx *table.Tx) contactRow {
 	}
 	now := tx.Now().Truncate(time.Millisecond)
 	if now.Sub(row.CalledAt) > maxGap {
-		row.GapFrom, row.GapTo = row.CalledAt, now
+		row.GapFrom = row.CalledAt
+		row.GapTo = now
 	}
 	row.CalledAt, row.ExpiresAt = now, now.Add(contactRetention)
 	return row

@@ -42,7 +42,8 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 		ReloadError: shortReason(running.ReloadError()),
 	}
 	for _, s := range statuses {
-		h.Slots, h.Busy = h.Slots+s.Slots, h.Busy+s.Running
+		h.Slots = h.Slots + s.Slots
+		h.Busy = h.Busy + s.Running
 		if s.Stuck > 0 || s.State == processes.StateRetrying || s.State == processes.StateFailed || a.failsToStart(s.Name) {
 			h.Health = HealthDegraded
 		}

@@ -138,7 +138,8 @@ func configWarning(live []heartbeat) (_ Warning, differs bool) {
 			}
 		}
 		if unusual {
-			warning.HostIDs, names = append(warning.HostIDs, h.ID), append(names, fmt.Sprintf("%s (pid %d)", h.Name, h.PID))
+			warning.HostIDs = append(warning.HostIDs, h.ID)
+			names = append(names, fmt.Sprintf("%s (pid %d)", h.Name, h.PID))
 		}
 	}
 	warning.Message = fmt.Sprintf("the config of %s differs from that of the other hosts in %s", enumerate(names), enumerate(slices.Sorted(maps.Keys(parts))))

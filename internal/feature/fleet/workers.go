@@ -56,7 +56,8 @@ func appendWorker(workers []Worker, p HostProcess) []Worker {
 	}
 	w := Worker{Process: p.Process, Transport: p.Transport, Queue: p.Queue, Fetching: p.State == string(processes.StateRunning)}
 	if p.Held == nil {
-		w.Held, w.Outdated = p.Busy, true
+		w.Held = p.Busy
+		w.Outdated = true
 	} else {
 		w.Held = *p.Held
 	}

@@ -55,7 +55,8 @@ func (s *Set) Expect(queue, jobType string) {
 func (s *Set) Seal() (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	first, s.sealed = !s.sealed, true
+	first = !s.sealed
+	s.sealed = true
 	return first
 }
 

@@ -89,7 +89,8 @@ func (c *counter) tallyOf(jobType string) *tally {
 func (c *counter) take() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lastType, c.last = "", nil
+	c.lastType = ""
+	c.last = nil
 	taken := map[string]string{}
 	for jobType, t := range c.types {
 		if text := t.encode(); text != "" {

@@ -84,8 +84,12 @@ func (r seriesRow) tally() *tally {
 func (r seriesRow) plus(encoded string) seriesRow {
 	t := r.tally()
 	t.addEncoded(encoded)
-	r.Completed, r.Discarded, r.Dead, r.Retried = int64(t[completed]), int64(t[discarded]), int64(t[dead]), int64(t[retried])
-	r.WaitSum, r.RunSum = t[waitSum], t[runSum]
+	r.Completed = int64(t[completed])
+	r.Discarded = int64(t[discarded])
+	r.Dead = int64(t[dead])
+	r.Retried = int64(t[retried])
+	r.WaitSum = t[waitSum]
+	r.RunSum = t[runSum]
 	clear(t[:waitBins])
 	r.Histograms = t.encode()
 	return r

@@ -114,7 +114,8 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 			k.store.Abandon(*claim)
 			continue
 		case end.Outcome == core.OutcomeSuccess:
-			claim.TTL, finish = k.ttl, k.store.Commit
+			claim.TTL = k.ttl
+			finish = k.store.Commit
 		}
 		claims = append(claims, *claim)
 	}

@@ -132,7 +132,8 @@ func (o *Observer) inspect(ctx context.Context, name string, q *queue, w workers
 	}
 	q.EmptyAt = began
 	if isIdle(stats, w) {
-		q.IdleAt, q.lastIdleAt = q.lastIdleAt, began
+		q.IdleAt = q.lastIdleAt
+		q.lastIdleAt = began
 	}
 }
 

@@ -89,7 +89,8 @@ func (d *drain) settle(ctx context.Context, tx *sqldb.Tx, batch []*row) error {
 	if err := d.copyToRejected(ctx, tx, invalid); err != nil {
 		// The published rows must still be deleted. An invalid row does not block its key.
 		for _, r := range invalid {
-			r.failed, r.key = sqldb.Wrap("insert into "+rejectedTable, err), noKey
+			r.failed = sqldb.Wrap("insert into "+rejectedTable, err)
+			r.key = noKey
 		}
 		if err := tx.Exec(ctx, "ROLLBACK TO SAVEPOINT claim"); err != nil {
 			return err

@@ -36,7 +36,8 @@ func (d *drain) run(ctx context.Context) {
 			if time.Since(start) > maxBatchTime { // a smaller batch may not time out
 				d.limit = max(d.limit/2, 1)
 			}
-			slots, d.held.queue = d.failing, nil
+			slots = d.failing
+			d.held.queue = nil
 			failures++
 			d.backOff(ctx, failures, err, "process", d.process)
 			continue

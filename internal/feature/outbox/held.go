@@ -37,11 +37,14 @@ func (h *heldRows) listSize() int { return 2*len(h.rows) + maxBatchRows }
 // batch of failed rows.
 func (h *heldRows) plan(ids []int64, now time.Time) {
 	previous, after, retries := h.rows, h.retryAfter, 0
-	h.rows, h.blocked, h.queue = make(map[int64]heldRow, len(previous)), map[partitionKey]int64{}, nil
+	h.rows = make(map[int64]heldRow, len(previous))
+	h.blocked = map[partitionKey]int64{}
+	h.queue = nil
 	due := !now.Before(h.retryAt)
 	if due {
 		h.failures++
-		h.retryAt, h.retryAfter = now.Add(retryDelay(h.failures)), 0
+		h.retryAt = now.Add(retryDelay(h.failures))
+		h.retryAfter = 0
 	}
 	for _, id := range ids {
 		held := previous[id]
@@ -72,7 +75,8 @@ func (h *heldRows) isBlocked(id int64, key partitionKey) bool {
 
 func (h *heldRows) hold(id int64, held heldRow) {
 	if h.rows == nil {
-		h.rows, h.blocked = map[int64]heldRow{}, map[partitionKey]int64{}
+		h.rows = map[int64]heldRow{}
+		h.blocked = map[partitionKey]int64{}
 		h.failures, h.retryAt = 1, time.Now().Add(retryDelay(1))
 	}
 	h.rows[id] = held
@@ -107,6 +111,7 @@ func (h *heldRows) record(batch []*row) {
 	if recovered && !failed {
 		*h = heldRows{}
 	} else if recovered {
-		h.failures, h.retryAt = 1, time.Time{}
+		h.failures = 1
+		h.retryAt = time.Time{}
 	}
 }

@@ -111,7 +111,8 @@ func (l *limiter) postpone(ctx context.Context, tickets []*core.Ticket) []time.D
 		// No job waits in the worker for a distant turn, so one returns for it. The jobs that
 		// were postponed earlier may be cancelled.
 		if first, ok := tickets[r.jobs[0]].Value.(refusal); ok && first.wait > distantTurn {
-			delays[r.jobs[0]], r.jobs = first.wait, r.jobs[1:]
+			delays[r.jobs[0]] = first.wait
+			r.jobs = r.jobs[1:]
 		}
 	}
 	if l.run(ctx, requests) != nil {

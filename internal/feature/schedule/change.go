@@ -61,7 +61,9 @@ func define(ctx context.Context, s *host.Service, name string, build func(old *r
 			return err
 		}
 		if old != nil {
-			r.Paused, r.position, r.lastRun = old.Paused, old.position, old.lastRun
+			r.Paused = old.Paused
+			r.position = old.position
+			r.lastRun = old.lastRun
 		} else if err := checkOtherConfigs(ctx, c, name, now); err != nil {
 			return err
 		}

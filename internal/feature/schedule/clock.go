@@ -40,7 +40,9 @@ func (r *runner) advance(ctx context.Context, key string, to int64) (reading, er
 		r.log.Warn("schedule.clock_differs", "host_ahead", skew.Round(time.Second).String(),
 			"detail", "the schedule follows the state store's clock", "fix", "synchronise this host and the store with NTP")
 	}
-	r.clock.skewed, r.clock.storeAt, r.clock.localAt = skewed, stored.now, time.Now()
+	r.clock.skewed = skewed
+	r.clock.storeAt = stored.now
+	r.clock.localAt = time.Now()
 	return stored, nil
 }
 

@@ -112,7 +112,8 @@ func (d *dispatcher) plan(leased []record, now time.Time) (batch []*attempt) {
 			tables[r.timing] = a.table
 		}
 		if d.shadowed(a.name) {
-			a.position, shadowed = now.UnixMilli(), append(shadowed, a.name)
+			a.position = now.UnixMilli()
+			shadowed = append(shadowed, a.name)
 			continue
 		}
 		line, stored := timeline{a.schedule(), a.table}, time.UnixMilli(a.position)
@@ -192,7 +193,8 @@ func (d *dispatcher) confirm(a *attempt, errs []error) {
 		a.position, a.lastRun = a.ticks[n-1].UnixMilli(), a.ticks[n-1].UnixMilli()
 		d.log.Debug("schedule.published", "schedule", a.name, "jobId", a.jobs[n-1].Job.ID, "ticks", n)
 	}
-	a.ticks, a.jobs = a.ticks[n:], a.jobs[n:]
+	a.ticks = a.ticks[n:]
+	a.jobs = a.jobs[n:]
 }
 
 // report logs an event for many schedules in one line that names the first.

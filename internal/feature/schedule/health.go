@@ -96,7 +96,8 @@ func addFailures(ctx context.Context, s *host.Service, statuses []schedule.Statu
 		}
 		for _, f := range ticks {
 			if status := running[f.name]; status.Source == schedule.SourceConfig && !f.at.Before(status.NextRun) {
-				status.Error, status.State = f.cause, schedule.StateFailing
+				status.Error = f.cause
+				status.State = schedule.StateFailing
 			}
 		}
 		for _, f := range jobs {

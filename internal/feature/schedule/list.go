@@ -53,7 +53,8 @@ func list(ctx context.Context, s *host.Service, q schedule.Query) (schedule.Page
 	if err != nil {
 		return page, err
 	}
-	q.Limit, q.Text = cmp.Or(q.Limit, len(entries)+defaultPageSize), strings.ToLower(q.Text)
+	q.Limit = cmp.Or(q.Limit, len(entries)+defaultPageSize)
+	q.Text = strings.ToLower(q.Text)
 	for ; index < len(entries) && number < 0 && q.Source != schedule.SourceRuntime; index++ {
 		entry := entries[index]
 		status, line, invalid := describe(entry)
@@ -193,7 +194,8 @@ func describe(entry schedule.Schedule) (schedule.Status, timeline, error) {
 		return schedule.Status{}, timeline{}, fmt.Errorf("schedule %s: %w", entry.Name, err)
 	}
 	status := r.definition(schedule.SourceConfig)
-	status.NextRun, status.State = table.Next(time.Now()), schedule.StateUnknown
+	status.NextRun = table.Next(time.Now())
+	status.State = schedule.StateUnknown
 	return status, timeline{entry, table}, nil
 }
 

@@ -34,7 +34,8 @@ func (m *metrics) collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if time.Since(m.readAt) >= metricsMaxAge {
-		m.counts, m.readAt = m.count(), time.Now()
+		m.counts = m.count()
+		m.readAt = time.Now()
 	}
 	for state, n := range m.counts {
 		out <- prometheus.MustNewConstMetric(unhealthyDesc, prometheus.GaugeValue, float64(n), string(state))

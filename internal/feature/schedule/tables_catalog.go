@@ -203,7 +203,9 @@ func saveDefinition(tx *table.Tx, r revision, all *catalogRow) {
 func saveProgress(tx *table.Tx, r revision, row progressRow, all *catalogRow) {
 	oldLane := row.Lane
 	if r.lane != oldLane {
-		row.Lane, row.LeaseOwner, row.DueAt = r.lane, "", time.Time{}
+		row.Lane = r.lane
+		row.LeaseOwner = ""
+		row.DueAt = time.Time{}
 	}
 	row.Revision, row.Position, row.Error = r.id, later(row.Position, fromMillis(toMillis(r.position))), ""
 	if r.lane != "" && row.LeaseOwner == "" {

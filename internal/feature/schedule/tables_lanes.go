@@ -149,7 +149,8 @@ func (t tables) rewind(ctx context.Context, lane string, names []string) error {
 				row.Position = nowOf(tx)
 			}
 			if row.Lane == lane && isAhead(tx, row.DueAt) {
-				row.DueAt, isDueEarlier = nowOf(tx), true
+				row.DueAt = nowOf(tx)
+				isDueEarlier = true
 			}
 			if row != stored {
 				progressRows.Put(tx, row)

@@ -113,7 +113,8 @@ func (s *Store) readPage(ctx context.Context, query string, args []any) (*page, 
 			return false, err
 		}
 		entry := deadletter.Read(record)
-		p.entries, p.ids[entry] = append(p.entries, entry), id
+		p.entries = append(p.entries, entry)
+		p.ids[entry] = id
 		size += len(record)
 		return size < maxPageBytes, nil
 	}

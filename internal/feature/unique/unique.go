@@ -34,7 +34,8 @@ func Feature(s *host.Service) (host.Attachment, error) {
 	var warn sync.Once
 	w := newWatcher(s)
 	a := host.FollowConfig(s, "unique", func(cfg *config.Config) bool { return cfg.State != nil }, w.run)
-	a.Value, a.Jobs = w, host.JobHooks{Removed: w.removed, Moved: w.moved}
+	a.Value = w
+	a.Jobs = host.JobHooks{Removed: w.removed, Moved: w.moved}
 	a.Close = w.close
 	a.Extend = func(p *config.Process) core.Extension {
 		var stage *core.Stage

@@ -56,7 +56,8 @@ func (w *watcher) open() (store, error) {
 // If they are lost too, a key expires by itself or is freed early.
 func (w *watcher) apply(ctx context.Context, changes ...change) error {
 	w.mu.Lock()
-	changes, w.pending = append(w.pending, changes...), nil
+	changes = append(w.pending, changes...)
+	w.pending = nil
 	w.mu.Unlock()
 	if len(changes) == 0 {
 		return nil

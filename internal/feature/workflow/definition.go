@@ -141,7 +141,8 @@ func (w *Workflows) prepareStep(h *header, step Step) (p prepared, err error) {
 }
 
 func (p prepared) withJob(h *header, process *config.Process, job *core.Job, delay time.Duration) (prepared, error) {
-	job.ID, job.Format = "", core.FormatJob
+	job.ID = ""
+	job.Format = core.FormatJob
 	job.Meta.Delete("replayed", "trackingRev", jobmeta.PublishedBy, needsMember, needsNextMember) // from a meta that a handler has copied
 	_ = job.Meta.Set(idMember, h.ID)                                                              // strings always encode
 	_ = job.Meta.Set(stepMember, p.name)

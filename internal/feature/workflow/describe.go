@@ -41,6 +41,10 @@ func (h *header) explainFailure(stoppedBy, step string, state StepState, last at
 
 func (s *storedStep) setAttempt(last attempt) {
 	if s.State != StepWaiting && s.State != StepSkipped { // otherwise any attempt is from before a retry
-		s.Attempt, s.Reason, s.Error, s.StartedAt, s.FinishedAt = last.number, last.reason, last.err, last.started, last.ended
+		s.Attempt = last.number
+		s.Reason = last.reason
+		s.Error = last.err
+		s.StartedAt = last.started
+		s.FinishedAt = last.ended
 	}
 }

@@ -55,7 +55,9 @@ func Feature(s *host.Service) (host.Attachment, error) {
 		tracker.OnCancel(w.recordCancelled)
 	}
 	a := host.FollowConfig(s, "workflows", func(cfg *config.Config) bool { return cfg.State != nil }, w.poll)
-	a.Value, a.Close, a.Stalls = w, w.close, w.stalls
+	a.Value = w
+	a.Close = w.close
+	a.Stalls = w.stalls
 	a.Jobs = host.JobHooks{Moved: w.moved, Recount: w.recount}
 	a.Collectors = []prometheus.Collector{s.WithHostLabel(prometheus.CollectorFunc(w.metrics.collect))}
 	a.Extend = func(p *config.Process) core.Extension {

@@ -154,7 +154,8 @@ func (w *Workflows) list(ctx context.Context, st store, q listing) (Page, error)
 	}
 	onlyStalled, limit := q.stalled, q.limit
 	if onlyStalled && noHost {
-		q.state, q.stalled = Running, false
+		q.state = Running
+		q.stalled = false
 	}
 	q.limit++
 	headers, _, err := st.headers(ctx, q)

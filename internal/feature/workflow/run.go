@@ -63,7 +63,8 @@ func (w *Workflows) middleware(next core.Handler) core.Handler {
 			return next(ctx, job)
 		}
 		r.mu.Lock()
-		r.ctx, r.started = ctx, time.Now()
+		r.ctx = ctx
+		r.started = time.Now()
 		r.mu.Unlock()
 		if err := next(core.WithReporter(context.WithValue(ctx, stepctx.Key{}, r), reporter{r, ctx}), job); err != nil {
 			return err

@@ -112,7 +112,8 @@ func parseHeader(f []string) (*header, error) {
 	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), now: timeOf(now), auditedAt: timeOf(audited)}
 	h.Status = Status{ID: id, Name: stored.Name, State: state, CreatedAt: timeOf(created), ExpiresAt: timeOf(timer)}
 	if state == Running {
-		h.Stopping, h.StalledProcess = stopped != "", stalled
+		h.Stopping = stopped != ""
+		h.StalledProcess = stalled
 	} else {
 		h.FinishedAt = timeOf(finished)
 	}

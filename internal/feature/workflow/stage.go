@@ -58,7 +58,8 @@ func (s stage) admit(ctx context.Context, tickets []*core.Ticket) error {
 	for _, ticket := range tickets {
 		r := s.runOf(ticket)
 		if owner, ok := s.early.use(s.process, r.jobRef); ok {
-			r.owner, r.mayOwn = owner, true
+			r.owner = owner
+			r.mayOwn = true
 			s.register([]*Run{r}, time.Now())
 		} else {
 			others = append(others, r)
@@ -83,7 +84,8 @@ func (s stage) admit(ctx context.Context, tickets []*core.Ticket) error {
 func (s stage) admitPart(ctx context.Context, st store, runs []*Run) error {
 	deliveries := make([]delivery, len(runs))
 	for i, r := range runs {
-		r.refusal, r.mayOwn = "", true
+		r.refusal = ""
+		r.mayOwn = true
 		redelivered := r.ticket.Redelivered()
 		deliveries[i] = delivery{jobRef: r.jobRef, owner: r.owner, replayed: r.job.Meta.Replayed() > 0, redelivered: redelivered}
 	}
@@ -241,7 +243,8 @@ func (r *Run) event(kind eventKind, end core.Completion) event {
 	}
 	switch kind {
 	case eventSucceeded:
-		e.value, last.err = r.result, ""
+		e.value = r.result
+		last.err = ""
 	case eventReturned:
 		if !end.Started || end.Lost {
 			return e

@@ -29,7 +29,8 @@ func (w *Workflows) explainStalls(ctx context.Context, headers ...*header) {
 	for _, h := range headers {
 		switch {
 		case noHost && h.isUnattended():
-			h.Stalled, h.StalledProcess = "no host is running", ""
+			h.Stalled = "no host is running"
+			h.StalledProcess = ""
 		case h.StalledProcess != "":
 			h.Stalled = "no live host runs process " + h.StalledProcess
 		}

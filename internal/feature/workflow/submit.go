@@ -162,12 +162,15 @@ func write(ctx context.Context, st store, a addition, steps []prepared, indexes 
 	for {
 		n := nextCall(steps, func(s prepared) int { return len(s.job) + 10*len(s.needs) })
 		isLast, own := n == len(steps), make(map[string]int, n)
-		a.maxSteps, a.steps = MaxSteps-(len(steps)-n), make([]addedStep, n)
+		a.maxSteps = MaxSteps - (len(steps) - n)
+		a.steps = make([]addedStep, n)
 		if a.submission != nil {
-			a.submission.stored, a.submission.isLast = len(indexes), isLast
+			a.submission.stored = len(indexes)
+			a.submission.isLast = isLast
 		}
 		for i, step := range steps[:n] {
-			step.parent, own[step.name] = a.parent, i+1
+			step.parent = a.parent
+			own[step.name] = i + 1
 			a.steps[i] = addedStep{plan: step.plan, job: step.job, storedNeeds: indexesIn(step.needs, indexes), newNeeds: indexesIn(step.needs, own)}
 		}
 		e, err := st.add(ctx, a)

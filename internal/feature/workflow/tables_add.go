@@ -135,9 +135,14 @@ func (w *openWorkflow) addSteps(parent *node, steps []addedStep) {
 	var needs, dependants []int
 	for i, step := range steps {
 		s := &node{stepRow: blankStep(w.Run, base+i+1)}
-		s.Name, s.Process, s.JobType, s.Condition, s.Parent = step.name, step.process, step.jobType, step.when, step.parent
+		s.Name = step.name
+		s.Process = step.process
+		s.JobType = step.jobType
+		s.Condition = step.when
+		s.Parent = step.parent
 		delay, envelope, _ := strings.Cut(step.job, " ")
-		s.Delay, s.JobBytes = time.Duration(number(delay))*time.Microsecond, len(step.job)
+		s.Delay = time.Duration(number(delay)) * time.Microsecond
+		s.JobBytes = len(step.job)
 		s.NeedCount = len(step.storedNeeds) + len(step.newNeeds)
 		s.OpenNeeds = s.NeedCount
 		needs = append(needs, step.storedNeeds...)

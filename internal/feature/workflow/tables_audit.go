@@ -131,7 +131,8 @@ func (a *auditor) auditAll(runs []string) bool {
 
 // savePosition keeps the turn with this host if its call goes on.
 func (a *auditor) savePosition(goesOn, endsRound bool) {
-	a.AuditedAt, a.effects.auditing = a.now(), !endsRound
+	a.AuditedAt = a.now()
+	a.effects.auditing = !endsRound
 	switch {
 	case endsRound:
 		for process, queue := range a.queues {
@@ -139,7 +140,9 @@ func (a *auditor) savePosition(goesOn, endsRound bool) {
 				queueRows.Delete(a.tx, *queue)
 			}
 		}
-		a.NextTurnAt, a.RoundAt, a.DoneUpTo = a.now().Add(roundPause), time.Time{}, time.Time{}
+		a.NextTurnAt = a.now().Add(roundPause)
+		a.RoundAt = time.Time{}
+		a.DoneUpTo = time.Time{}
 	case !goesOn:
 		a.NextTurnAt = a.now()
 	}
@@ -175,7 +178,8 @@ func (a *auditor) auditRun(w *openWorkflow) bool {
 		a.notify(noticeStalled, w.ID, w.AuditStalled)
 	}
 	w.setStalled(w.AuditStalled)
-	w.AuditStep, w.AuditStalled = 0, ""
+	w.AuditStep = 0
+	w.AuditStalled = ""
 	w.ownsWork = w.ownsWork || isFromWrongClock(w.WorkLeasedUntil, a.now())
 	return true
 }
@@ -226,7 +230,8 @@ func (a *auditor) watch(process string) *queueRow {
 	}
 	queue := a.queues[process]
 	if !a.isWatched[process] {
-		queue.WatchedAt, a.isWatched[process] = a.now(), true
+		queue.WatchedAt = a.now()
+		a.isWatched[process] = true
 		queueRows.Put(a.tx, *queue)
 	}
 	return queue

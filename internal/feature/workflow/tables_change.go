@@ -88,7 +88,8 @@ func (c *change) openAny(run string) *openWorkflow {
 
 func (c *change) adopt(row workflowRow) *openWorkflow {
 	w := &openWorkflow{workflowRow: row, change: c, nodes: map[int]*node{}, replayed: map[int]bool{}}
-	c.workflows[row.Run], c.opened = w, append(c.opened, w)
+	c.workflows[row.Run] = w
+	c.opened = append(c.opened, w)
 	return w
 }
 

@@ -69,7 +69,8 @@ func (w *openWorkflow) obey(cmd command, commandID string) refusalKind {
 
 func (w *openWorkflow) retry(cmd command) refusalKind {
 	if cmd.from == "" {
-		cmd.from, cmd.to = w.StalledProcess, w.StalledProcess
+		cmd.from = w.StalledProcess
+		cmd.to = w.StalledProcess
 	}
 	hasFailed, level := w.Failed+w.Cancelled+w.StopLevel > 0, withdrawCleanup
 	switch {
@@ -82,7 +83,10 @@ func (w *openWorkflow) retry(cmd command) refusalKind {
 	}
 	if hasFailed {
 		w.startTimeout()
-		w.StoppedBy, w.StopLevel, w.Retrying, w.ownsWork = "", 0, true, true
+		w.StoppedBy = ""
+		w.StopLevel = 0
+		w.Retrying = true
+		w.ownsWork = true
 		w.resume(level)
 	}
 	if cmd.from != "" {
@@ -95,7 +99,9 @@ func (w *openWorkflow) reassignSteps(from, to string) {
 	if w.StalledProcess == from && from != to {
 		w.setStalled("")
 	}
-	w.ReassignFrom, w.ReassignTo, w.ownsWork = from, to, true
+	w.ReassignFrom = from
+	w.ReassignTo = to
+	w.ownsWork = true
 	w.restart()
 }
 

@@ -10,7 +10,8 @@ var failedStates = map[eventKind]jobState{eventDead: jobDead, eventCrashed: jobD
 
 func (t *tables) record(ctx context.Context, process string, events []event, earlyOwner string) (effects, error) {
 	return t.change(ctx, func(c *change) {
-		c.earlyProcess, c.earlyOwner = process, earlyOwner
+		c.earlyProcess = process
+		c.earlyOwner = earlyOwner
 		c.lock(runsOf(events)...)
 		for _, e := range events {
 			c.announce(e.run, e.index, e.index)

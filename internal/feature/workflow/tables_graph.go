@@ -34,7 +34,8 @@ func (w *openWorkflow) setStalled(process string) {
 	if process == w.StalledProcess {
 		return
 	}
-	w.StalledProcess, w.StalledAt = process, time.Time{}
+	w.StalledProcess = process
+	w.StalledAt = time.Time{}
 	if process != "" {
 		w.StalledAt = w.now()
 	}
@@ -134,7 +135,8 @@ func (w *openWorkflow) start(s *node) {
 	}
 	w.setStepState(s, jobAdmitted)
 	s.lease(w.earlyOwner, w.now())
-	w.effects.early, w.earlyOwner = new(s.job()), ""
+	w.effects.early = new(s.job())
+	w.earlyOwner = ""
 }
 
 // evaluate releases or skips a step, if it is ready.

@@ -36,7 +36,8 @@ func (t *tables) poll(ctx context.Context) (*agenda, error) {
 		return nil, t.Update(ctx, clearIfUnused)
 	case turnIsDue:
 		turn, _ := state.Query(ctx, t.Store, takeTurn) // the store logs it, and a later poll takes the turn
-		a.hasTurn, a.audit = turn.hasTurn, turn.audit
+		a.hasTurn = turn.hasTurn
+		a.audit = turn.audit
 	}
 	return a, nil
 }
@@ -69,7 +70,8 @@ func takeTurn(tx *table.Tx) (a agenda) {
 	if !audit.isTurnDue(tx.Now()) || !found && !hasTotals(tx) {
 		return a
 	}
-	audit.NextTurnAt, a.hasTurn = tx.Now().Add(auditTurn), true
+	audit.NextTurnAt = tx.Now().Add(auditTurn)
+	a.hasTurn = true
 	auditRows.Put(tx, audit)
 	next := table.Range{Equal: []any{Running}, Limit: auditRuns}
 	if !audit.DoneUpTo.IsZero() {

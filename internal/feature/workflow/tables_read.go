@@ -32,7 +32,8 @@ func (t *tables) headers(ctx context.Context, q listing) (found []*header, count
 	if q.stalled {
 		index = stalledWorkflows
 	} else if q.state != "" {
-		index, page.Equal = workflowsByState, []any{q.state}
+		index = workflowsByState
+		page.Equal = []any{q.state}
 	}
 	if !q.oldest && !q.before.IsZero() {
 		page.Before = q.before
@@ -69,7 +70,8 @@ func (w *workflowRow) describe(tx *table.Tx) *header {
 		Succeeded: w.Succeeded, Failed: w.Failed, Cancelled: w.Cancelled, Skipped: w.Skipped,
 	}
 	if w.State == Running {
-		h.Stopping, h.StalledProcess = w.StoppedBy != "", w.StalledProcess
+		h.Stopping = w.StoppedBy != ""
+		h.StalledProcess = w.StalledProcess
 	}
 	var trace map[string]string
 	_ = json.Unmarshal([]byte(w.Trace), &trace) // it is empty without one

@@ -79,7 +79,9 @@ func (s *stepRow) lastAttempt() attempt {
 // setAttempt keeps milliseconds, as every store does.
 func (s *stepRow) setAttempt(a *attempt) {
 	if a != nil {
-		s.Attempt, s.Reason, s.Error = a.number, a.reason, a.err
+		s.Attempt = a.number
+		s.Reason = a.reason
+		s.Error = a.err
 		s.StartedAt, s.EndedAt = a.started.Truncate(time.Millisecond), a.ended.Truncate(time.Millisecond)
 	}
 }
@@ -100,8 +102,11 @@ func (s *stepRow) atBroker() (job brokerJob, known bool) {
 }
 
 func (s *stepRow) setAtBroker(job brokerJob) {
-	s.QueuedRevision, s.QueuedDueAt, s.QueuedAttempt = s.Revision, job.due, job.attempt
-	s.TimesLost, s.ReturnedBy = job.timesLost, job.returnedBy
+	s.QueuedRevision = s.Revision
+	s.QueuedDueAt = job.due
+	s.QueuedAttempt = job.attempt
+	s.TimesLost = job.timesLost
+	s.ReturnedBy = job.returnedBy
 }
 
 // leaseEnd is zero for a lease that is too far ahead, which comes from a clock that has gone back since.

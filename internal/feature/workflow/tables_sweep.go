@@ -38,7 +38,8 @@ func (w *openWorkflow) resend(s *node) {
 	if known {
 		job.due = later(job.due, w.now())
 		s.setAtBroker(job)
-		step.resent, step.lost = &queuedJob{attempt: job.attempt, delay: job.due.Sub(w.now())}, job.timesLost > 0
+		step.resent = &queuedJob{attempt: job.attempt, delay: job.due.Sub(w.now())}
+		step.lost = job.timesLost > 0
 	}
 }
 
@@ -59,7 +60,8 @@ func (w *openWorkflow) restart() {
 
 // resume is restart for failed steps that run again. Their cleanup steps must wait for the new outcome.
 func (w *openWorkflow) resume(level int) {
-	w.ResumeLevel, w.CleaningSteps = max(w.ResumeLevel, level), ""
+	w.ResumeLevel = max(w.ResumeLevel, level)
+	w.CleaningSteps = ""
 	w.restart()
 }
 
@@ -68,7 +70,10 @@ func (w *openWorkflow) stop(level int, why string) {
 	if w.StopLevel == 0 {
 		w.StoppedBy = why
 	}
-	w.StopLevel, w.Retrying, w.ResumeLevel, w.ownsWork = level, false, 0, true
+	w.StopLevel = level
+	w.Retrying = false
+	w.ResumeLevel = 0
+	w.ownsWork = true
 	w.restart()
 }
 
@@ -112,7 +117,11 @@ func (w *openWorkflow) sweepWithinBudget() {
 		w.countNeeds(first, w.SweepStep-1)
 	}
 	if w.SweepStep > w.Steps {
-		w.SweepStep, w.Retrying, w.ResumeLevel, w.ReassignFrom, w.ReassignTo = 0, false, 0, "", ""
+		w.SweepStep = 0
+		w.Retrying = false
+		w.ResumeLevel = 0
+		w.ReassignFrom = ""
+		w.ReassignTo = ""
 		w.conclude(w.step(0))
 	}
 }

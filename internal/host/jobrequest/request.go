@@ -52,7 +52,8 @@ func (r Request) Job() (*core.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	job.ID, job.MaxAttempts = cmp.Or(r.ID, job.ID), r.MaxAttempts
+	job.ID = cmp.Or(r.ID, job.ID)
+	job.MaxAttempts = r.MaxAttempts
 	for _, key := range slices.Sorted(maps.Keys(r.Meta)) {
 		if err := SetMeta(job, key, r.Meta[key]); err != nil {
 			return nil, err

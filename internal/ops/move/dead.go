@@ -75,7 +75,9 @@ func (m *deadMove) record(entry *deadletter.Entry) *core.DeadRecord {
 	if m.to.Decoder != nil { // only a job takes the message's headers to every store
 		record = entry.For(m.to.Parser()).Record
 	}
-	record.Process, record.Queue, record.Transport = m.to.Name, m.to.Queue, m.to.Transport
+	record.Process = m.to.Name
+	record.Queue = m.to.Queue
+	record.Transport = m.to.Transport
 	record.Source = "" // a position at the old broker, which the target might mistake for its own
 	if record.At.IsZero() {
 		record.At = time.Unix(0, 0)
@@ -84,7 +86,8 @@ func (m *deadMove) record(entry *deadletter.Entry) *core.DeadRecord {
 	case record.Job != nil:
 		record.Job = record.Job.As(m.to.Format)
 	case record.Raw == nil:
-		record.Raw, record.Reason = entry.Stored, core.ReasonMalformed
+		record.Raw = entry.Stored
+		record.Reason = core.ReasonMalformed
 	}
 	return &record
 }

@@ -117,7 +117,8 @@ func queuesWithoutWorker(_ context.Context, f *facts) (problems []Problem, _ err
 			Remedy:  "start a host with this process", Page: page("hosts"), Command: command("run", "--process="+q.Process),
 		}
 		if overview.Scope == fleet.ScopeHost { // another host may run it
-			problem.Severity, problem.Message = Warning, problem.Message+" on this host"
+			problem.Severity = Warning
+			problem.Message = problem.Message + " on this host"
 		}
 		problems = append(problems, problem)
 	}

@@ -156,7 +156,8 @@ func Check(ctx context.Context, s *host.Service, sample Sampler) Summary {
 func (s *Summary) addUnchecked(kind, reason string) {
 	i := slices.IndexFunc(s.Unchecked, func(u Unchecked) bool { return u.Reason == reason })
 	if i < 0 {
-		i, s.Unchecked = len(s.Unchecked), append(s.Unchecked, Unchecked{Reason: reason})
+		i = len(s.Unchecked)
+		s.Unchecked = append(s.Unchecked, Unchecked{Reason: reason})
 	}
 	s.Unchecked[i].Kinds = append(s.Unchecked[i].Kinds, kind)
 }

@@ -42,7 +42,8 @@ func (h storeHealth) judge(err error) storeHealth {
 	case strings.Contains(err.Error(), "OOM "):
 		h.full = true
 	case pgsql.Code(err) == pgsql.CodeDiskFull:
-		h.full, h.onDisk = true, true
+		h.full = true
+		h.onDisk = true
 	default:
 		h.down = err
 	}

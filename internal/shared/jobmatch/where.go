@@ -69,7 +69,8 @@ func (c *Condition) readValue(text string) (rest string, err error) {
 		if !ok {
 			return "", errors.New("starts with a quote but is not a JSON string")
 		}
-		c.value, c.onlyString = rawjson.Unquote([]byte(text[:end])), true
+		c.value = rawjson.Unquote([]byte(text[:end]))
+		c.onlyString = true
 		return strings.TrimSpace(text[end:]), nil
 	}
 	if nextCondition.MatchString(text) {

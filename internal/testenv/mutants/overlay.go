@@ -67,7 +67,8 @@ func (e *edit) findBranch() error {
 			call = fmt.Sprintf("return func() %s %s()", text(f.Type.Results), e.mutate(body))
 		}
 		e.branch = fmt.Sprintf("if activeMutant == %q { %s };", e.bug, call)
-		e.offset, e.packageName = int(f.Body.Lbrace-file.FileStart)+1, file.Name.Name
+		e.offset = int(f.Body.Lbrace-file.FileStart) + 1
+		e.packageName = file.Name.Name
 	}
 	return nil
 }

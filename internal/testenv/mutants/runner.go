@@ -84,7 +84,8 @@ func (r *runner) build(pkg string, files map[string]string) (binary, error) {
 
 func (r *runner) test(b binary, e edit, timeout time.Duration, env ...string) error {
 	cmd := exec.Command(b.path, "-test.failfast", "-test.timeout="+timeout.String(), "-test.run="+anchored(e.test))
-	cmd.Dir, cmd.Env = filepath.Join(r.root, e.pkg), append(os.Environ(), env...)
+	cmd.Dir = filepath.Join(r.root, e.pkg)
+	cmd.Env = append(os.Environ(), env...)
 	// Programs that the test builds get the switched sources too. Those of any other mutant would be
 	// built within its time limit, and a timeout counts as caught.
 	if e.branch != "" {

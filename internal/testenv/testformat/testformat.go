@@ -21,7 +21,8 @@ func Headers(pairs ...any) []core.Header {
 // Parse decodes a delivery of the queue "queue". A message without an id gets "derived".
 func Parse(t testing.TB, decoder core.Decoder, d core.Delivery) (*core.Job, error) {
 	t.Helper()
-	d.Foreign, d.ID = true, "derived"
+	d.Foreign = true
+	d.ID = "derived"
 	return core.Parser{Queue: "queue", Decoder: decoder}.Parse(t.Context(), &d)
 }
 

@@ -85,7 +85,8 @@ func newCluster(n int, dir string) (*Cluster, error) {
 	c := &Cluster{Access: newAccess()}
 	for _, p := range peers {
 		s := &Server{ID: p.id, Addr: net.JoinHostPort("127.0.0.1", p.clients), peers: peers, session: 3 * time.Second, commands: found}
-		s.Access, s.dir = c.Access, filepath.Join(dir, fmt.Sprint("node", p.id))
+		s.Access = c.Access
+		s.dir = filepath.Join(dir, fmt.Sprint("node", p.id))
 		if err := os.Mkdir(s.dir, 0o700); err != nil {
 			return nil, err
 		}

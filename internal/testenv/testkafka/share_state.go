@@ -58,11 +58,14 @@ func readShareState(ctx context.Context, client *kgo.Client, group, topic string
 	shared := ShareState{}
 	for _, p := range described.Topics[topic].Partitions {
 		part := kmsg.NewReadShareGroupStateRequestTopicPartition()
-		part.Partition, part.LeaderEpoch = p.Partition, p.LeaderEpoch
+		part.Partition = p.Partition
+		part.LeaderEpoch = p.LeaderEpoch
 		reqTopic := kmsg.NewReadShareGroupStateRequestTopic()
-		reqTopic.TopicID, reqTopic.Partitions = described.Topics[topic].ID, append(reqTopic.Partitions, part)
+		reqTopic.TopicID = described.Topics[topic].ID
+		reqTopic.Partitions = append(reqTopic.Partitions, part)
 		req := kmsg.NewPtrReadShareGroupStateRequest()
-		req.GroupID, req.Topics = group, append(req.Topics, reqTopic)
+		req.GroupID = group
+		req.Topics = append(req.Topics, reqTopic)
 		state, err := askCoordinator(ctx, client, described.Brokers, req)
 		if errors.Is(err, kerr.InvalidRequest) { // the partition is not initialized
 			continue

@@ -104,7 +104,8 @@ func newServer(c commands, dir string, seed *Server, more string) (*Server, erro
 	s.Addr = net.JoinHostPort("127.0.0.1", s.ports.amqp)
 	s.Node = "test" + s.ports.amqp + "@localhost"
 	if seed != nil {
-		s.seed, s.ports.mapper = seed.Node, seed.ports.mapper
+		s.seed = seed.Node
+		s.ports.mapper = seed.ports.mapper
 	}
 	return s, s.writeFiles(more)
 }

@@ -84,7 +84,8 @@ func StartTLS(t testing.TB, ca *testcert.CA, args ...string) *Server {
 func start(t testing.TB, kind Kind, trust *tls.Config, dir string, args []string) *Server {
 	t.Helper()
 	s := newServer(t, kind.find(t), dir)
-	s.tls, s.args = trust, args
+	s.tls = trust
+	s.args = args
 	s.Restart()
 	return s
 }

@@ -35,7 +35,8 @@ func startGroup(out io.Writer, env, args []string) (*Process, error) {
 }
 
 func (p *Process) start(out io.Writer) (*Process, error) {
-	p.cmd.Stdout, p.cmd.Stderr = out, out
+	p.cmd.Stdout = out
+	p.cmd.Stderr = out
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var err error
 	if p.watchdog, err = p.cmd.StdinPipe(); err != nil {

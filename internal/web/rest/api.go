@@ -57,7 +57,9 @@ type API struct {
 func New(opts Options) *API {
 	a := &API{opts: opts, service: opts.Service, trail: audit.Of(opts.Service, opts.Logger), actions: map[string]string{}}
 	a.mux = router{http.NewServeMux(), a}
-	a.jobLists, a.deadLists, a.largeBodies = make(slots, maxJobLists), make(slots, maxDeadLists), make(slots, maxLargeBodies)
+	a.jobLists = make(slots, maxJobLists)
+	a.deadLists = make(slots, maxDeadLists)
+	a.largeBodies = make(slots, maxLargeBodies)
 	a.hugeBodies = make(slots, maxHugeBodies)
 	a.huma = humago.New(a.mux, humaConfig(opts.Prefix))
 	a.huma.OpenAPI().OnAddOperation = append(a.huma.OpenAPI().OnAddOperation, a.documentRule)

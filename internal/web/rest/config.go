@@ -54,7 +54,8 @@ func (a *API) info(ctx context.Context, _ *none) (info, error) {
 	grant := grantOf(ctx)
 	body.Access = rights{Token: grant.Name, Scopes: grant.Scopes, Processes: grant.Processes, Types: grant.Types}
 	if store, shared, err := a.service.FleetStore(); err != nil {
-		body.Fleet, body.FleetReason = "off", host.Masked(err)
+		body.Fleet = "off"
+		body.FleetReason = host.Masked(err)
 	} else {
 		body.Fleet = fleet.ScopeOf(shared)
 		_, body.FleetDown = store.Outage()

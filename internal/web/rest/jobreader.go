@@ -28,12 +28,15 @@ type jobReader struct {
 func (r *jobReader) fill(ctx context.Context) error {
 	for len(r.chunk) == 0 && !r.done {
 		query := r.query
-		query.Limit, query.MaxBytes = min(query.Limit, chunkJobs), chunkBytes
+		query.Limit = min(query.Limit, chunkJobs)
+		query.MaxBytes = chunkBytes
 		found, err := r.jobs.List(ctx, query)
 		if err != nil {
 			return err
 		}
-		r.chunk, r.query.Cursor, r.query.Offset = found.Jobs, found.Next, 0
+		r.chunk = found.Jobs
+		r.query.Cursor = found.Next
+		r.query.Offset = 0
 		r.query.Limit -= len(found.Jobs)
 		r.unchecked += found.Unchecked
 		// A chunk below both limits means that a search has examined as many jobs as it may.

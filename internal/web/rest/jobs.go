@@ -171,7 +171,8 @@ func listJobs(ctx context.Context, jobs *ops.Jobs, in *listJobsInput, out *listW
 	}
 	reader := jobReader{jobs: jobs, query: query}
 	err = reader.each(ctx, func(job tracking.Job) error { return out.add(job) })
-	out.nextCursor, out.unchecked = reader.query.Cursor, reader.unchecked
+	out.nextCursor = reader.query.Cursor
+	out.unchecked = reader.unchecked
 	return err
 }
 

@@ -63,7 +63,8 @@ func narrowFleet(grant access.Grant, all fleet.Overview) fleet.Overview {
 	for _, h := range all.Hosts {
 		h.Processes = covered(grant, h.Processes, func(p fleet.HostProcess) string { return p.Process })
 		h.Longest = covered(grant, h.Longest, func(j fleet.HostJob) string { return j.Process })
-		h.Slots, h.Busy = 0, 0
+		h.Slots = 0
+		h.Busy = 0
 		healthy := true
 		for _, p := range h.Processes {
 			h.Slots += p.Slots

@@ -70,7 +70,8 @@ func explainProblem(_ huma.Context, _ string, body any) (any, error) {
 		p.Type = "about:blank"
 		p.Errors = p.Errors[:min(len(p.Errors), maxCauses)]
 		for i, cause := range p.Errors {
-			cause.Location, cause.Message = errtext.Cut(cause.Location, maxDetailBytes), errtext.Cut(cause.Message, maxDetailBytes)
+			cause.Location = errtext.Cut(cause.Location, maxDetailBytes)
+			cause.Message = errtext.Cut(cause.Message, maxDetailBytes)
 			cause.Value = nil
 			if i == 0 {
 				p.Detail = cause.Location + ": " + cause.Message

@@ -80,7 +80,9 @@ func (a *API) sample(ctx context.Context) stats {
 		return !p.Enabled && states[p.Name] == ""
 	})
 	if hosted := len(states) > 0; age > maxRateSpan || hosted != s.hosted || !slices.Equal(shown, s.observed) {
-		s.observer, s.observed, s.hosted = ops.NewObserver(a.service, shown), shown, hosted
+		s.observer = ops.NewObserver(a.service, shown)
+		s.observed = shown
+		s.hosted = hosted
 	}
 	sample := stats{Scope: history.ScopeFleet, Processes: []queueStats{}}
 	for _, numbers := range s.observer.Sample(ctx) {

@@ -60,7 +60,8 @@ func (a *API) addWorkflowDefinitions() {
 // definitionOperation describes a route whose body has steps.
 func definitionOperation(route, id, summary string) huma.Operation {
 	op := untimed(operation(route, id, summary))
-	op.MaxBodyBytes, op.SkipValidateBody = maxDefinitionBytes, true
+	op.MaxBodyBytes = maxDefinitionBytes
+	op.SkipValidateBody = true
 	op.Middlewares = append(op.Middlewares, requireJSON)
 	return op
 }

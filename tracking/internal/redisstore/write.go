@@ -35,7 +35,9 @@ type snapshot struct {
 // add appends an element of the reply of HMGET on keyJobs.
 func (s *snapshot) add(id string, reply any) {
 	entry, stamp := splitStamp(reply)
-	s.ids, s.entries, s.stamps = append(s.ids, id), append(s.entries, entry), append(s.stamps, stamp)
+	s.ids = append(s.ids, id)
+	s.entries = append(s.entries, entry)
+	s.stamps = append(s.stamps, stamp)
 }
 
 func (s *snapshot) slice(from, to int) snapshot {

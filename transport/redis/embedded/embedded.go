@@ -76,7 +76,8 @@ func adapted(b core.Binding) core.Binding {
 	case *redis.Options:
 		o = *own
 	}
-	o.Block, o.WaitReplicas = Block, 0
+	o.Block = Block
+	o.WaitReplicas = 0
 	b.Options = o
 	return b
 }

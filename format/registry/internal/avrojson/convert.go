@@ -294,7 +294,8 @@ func (c *converter) take(size int64) (taken []byte) {
 	case size > int64(len(c.in)):
 		c.fail(errTruncated)
 	default:
-		taken, c.in = c.in[:size], c.in[size:]
+		taken = c.in[:size]
+		c.in = c.in[size:]
 	}
 	return taken
 }

@@ -171,7 +171,9 @@ func (c *compiler) define(s *avro.SchemaNode) *node {
 	c.named[n.name] = n
 	switch s.Type {
 	case "fixed":
-		n.kind, n.isFixed, n.size = kindBytes, true, s.Size
+		n.kind = kindBytes
+		n.isFixed = true
+		n.size = s.Size
 		return withLogicalType(n, s)
 	case "enum":
 		n.kind = kindEnum
@@ -215,10 +217,12 @@ func withLogicalType(n *node, s *avro.SchemaNode) *node {
 	scale, err := strconv.Atoi(digits)
 	switch {
 	case isTime && n.kind == format.base:
-		n.kind, n.time = kindTime, format
+		n.kind = kindTime
+		n.time = format
 	case n.kind != kindBytes:
 	case isDecimal && err == nil:
-		n.kind, n.scale = kindDecimal, scale
+		n.kind = kindDecimal
+		n.scale = scale
 	case s.LogicalType == "big-decimal" && !n.isFixed:
 		n.kind = kindBigDecimal
 	case s.LogicalType == "uuid" && n.size == 16:

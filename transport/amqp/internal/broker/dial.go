@@ -37,7 +37,8 @@ func NewDialer(url string, config amqp091.Config) (*Dialer, error) {
 	e.Vhost = cmp.Or(config.Vhost, e.Vhost)
 	for _, login := range config.SASL {
 		if plain, ok := login.(*amqp091.PlainAuth); ok {
-			e.User, e.Password = plain.Username, plain.Password
+			e.User = plain.Username
+			e.Password = plain.Password
 		}
 	}
 	trust, err := e.tls.apply(config.TLSClientConfig)

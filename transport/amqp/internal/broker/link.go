@@ -85,7 +85,8 @@ func lostConnection(c *Conn) error {
 
 func (l *Link) set(c *Conn, err error) {
 	l.mu.Lock()
-	l.conn, l.err = c, err
+	l.conn = c
+	l.err = err
 	close(l.changed)
 	l.changed = make(chan struct{})
 	l.mu.Unlock()

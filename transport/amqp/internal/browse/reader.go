@@ -130,7 +130,8 @@ func (r *Reader) open(left int) error {
 		if err != nil {
 			return fmt.Errorf("read queue %q: %w", r.Queue, broker.Cause(err))
 		}
-		r.sessions, r.consumers = append(r.sessions, s), 0
+		r.sessions = append(r.sessions, s)
+		r.consumers = 0
 	}
 	w := &window{size: r.nextSize(left)}
 	r.channelFull = r.consumers == maxConsumers-1 || r.Removed > 0 && r.session().Unsettled() >= maxScattered

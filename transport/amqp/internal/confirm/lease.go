@@ -150,7 +150,8 @@ func (l *Lease) returnIfUnusedLocked(c *connection) {
 	if c != l.held || c.uses > 0 || c.BlockedBy() != "" && !c.Closed() {
 		return
 	}
-	l.held, c.holder = nil, nil
+	l.held = nil
+	c.holder = nil
 	if !c.Closed() {
 		l.pool.putLocked(c)
 	}
@@ -253,7 +254,8 @@ func (l *Lease) Close(ctx context.Context) {
 	if l.held != nil {
 		unused = append(unused, l.held)
 	}
-	l.held, l.closed = nil, true
+	l.held = nil
+	l.closed = true
 	l.end()
 	l.pool.mu.Unlock()
 	closeAll(ctx, unused)

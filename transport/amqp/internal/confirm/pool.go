@@ -91,7 +91,9 @@ func (p *Pool) leaveLocked() (unused []*connection) {
 	if p.sweeper != nil {
 		p.sweeper.Stop()
 	}
-	unused, p.idle, p.sweeper = p.idle, nil, nil
+	unused = p.idle
+	p.idle = nil
+	p.sweeper = nil
 	return unused
 }
 

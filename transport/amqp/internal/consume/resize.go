@@ -40,7 +40,8 @@ type window struct {
 // refill counts a replacement of a reduced consumer.
 func (w *window) refill() {
 	if time.Since(w.since) > time.Second {
-		w.refills, w.since = 0, time.Now()
+		w.refills = 0
+		w.since = time.Now()
 	}
 	w.refills++
 	w.reduced = w.refills <= maxRefills

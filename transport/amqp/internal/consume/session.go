@@ -171,7 +171,8 @@ func (s *Session) end(err error) {
 	if first {
 		s.err = err
 		late = slices.Concat(s.written, s.waiting)
-		s.written, s.waiting = nil, nil
+		s.written = nil
+		s.waiting = nil
 		close(s.Lost)
 	}
 	s.mu.Unlock()

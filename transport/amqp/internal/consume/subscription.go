@@ -82,7 +82,9 @@ func (s *Subscription) Start(ctx context.Context) error {
 	}
 	s.alive, s.shutDown = context.WithCancel(context.Background())
 	s.consuming, s.stopConsuming = context.WithCancel(s.alive)
-	s.idle, s.done, s.pauseChanged = make(chan struct{}), make(chan struct{}), make(chan struct{}, 1)
+	s.idle = make(chan struct{})
+	s.done = make(chan struct{})
+	s.pauseChanged = make(chan struct{}, 1)
 	s.resized = make(chan struct{}, 1)
 	go s.run(session, deliveries)
 	return nil

@@ -54,7 +54,8 @@ func (k *KeepAlive) Start(ctx context.Context) error {
 		return err
 	}
 	running, cancel := context.WithCancel(context.Background())
-	k.cancel, k.done = cancel, make(chan struct{})
+	k.cancel = cancel
+	k.done = make(chan struct{})
 	go k.run(running)
 	return nil
 }

@@ -53,7 +53,8 @@ func (s *Store) route(r *confirm.Request, left time.Duration) {
 	case topology.DelayPlugin:
 		r.Exchange, r.Key, r.NotMandatory = t.PluginExchange(), t.Jobs(), true
 		if left > maxPluginDelay {
-			r.Key, left = t.DelayQueue(), maxPluginDelay
+			r.Key = t.DelayQueue()
+			left = maxPluginDelay
 		}
 		r.Msg.Headers["x-delay"] = ceilMillis(left)
 	case topology.DelayTTL:

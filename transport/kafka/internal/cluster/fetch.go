@@ -30,7 +30,8 @@ func NewDecompressor() *Decompressor { return &Decompressor{Limit: 16 * fetchByt
 func NewFetch(positions []Position) *kmsg.FetchRequest {
 	const readCommitted = 1
 	req := kmsg.NewPtrFetchRequest()
-	req.IsolationLevel, req.MaxBytes = readCommitted, fetchBytes
+	req.IsolationLevel = readCommitted
+	req.MaxBytes = fetchBytes
 	type topic struct {
 		name string
 		id   [16]byte
@@ -38,7 +39,10 @@ func NewFetch(positions []Position) *kmsg.FetchRequest {
 	indexes := map[topic]int{}
 	for _, at := range positions {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = at.Partition, at.Epoch, at.Offset, fetchPartitionBytes
+		p.Partition = at.Partition
+		p.CurrentLeaderEpoch = at.Epoch
+		p.FetchOffset = at.Offset
+		p.PartitionMaxBytes = fetchPartitionBytes
 		i, ok := indexes[topic{at.Topic, at.TopicID}]
 		if !ok {
 			i = len(req.Topics)

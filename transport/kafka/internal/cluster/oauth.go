@@ -66,7 +66,9 @@ func (t *Tokens) run(ctx context.Context, command []string) ([]byte, error) {
 	defer cancel()
 	var output tokenOutput
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, os.Stderr, time.Second
+	cmd.Stdout = &output
+	cmd.Stderr = os.Stderr
+	cmd.WaitDelay = time.Second
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("run %s: %w", command[0], err)
 	}

@@ -76,7 +76,8 @@ func (s *Shared[T]) closeIfUnused() {
 	s.mu.Lock()
 	value, unused := s.value, s.isOpen && s.users == 0 && s.expiry == nil
 	if unused {
-		s.value, s.isOpen = *new(T), false
+		s.value = *new(T)
+		s.isOpen = false
 	}
 	s.mu.Unlock()
 	if unused {

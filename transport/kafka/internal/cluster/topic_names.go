@@ -38,7 +38,8 @@ func (a *Admin) AllTopics(ctx context.Context, maxAge time.Duration) ([]string, 
 	if err != nil {
 		return nil, err
 	}
-	l.asked, l.names = asked, nil
+	l.asked = asked
+	l.names = nil
 	for _, topic := range resp.Topics {
 		if topic.Topic != nil && !topic.IsInternal {
 			l.names = append(l.names, *topic.Topic)

@@ -57,7 +57,8 @@ func (m *marks) set(from, to int64, epoch int32) (changed []int64) {
 // the dropped blocks.
 func (m *marks) advance(start int64) (dropped []int64) {
 	if floor := start / BlockSize * BlockSize; floor > m.low {
-		m.low, m.moved = floor, true
+		m.low = floor
+		m.moved = true
 	}
 	for number, b := range m.blocks {
 		if number < m.low/BlockSize {
@@ -75,7 +76,8 @@ func (m *marks) advance(start int64) (dropped []int64) {
 		m.epoch = max(m.epoch, b.epoch)
 		delete(m.blocks, number)
 		dropped = append(dropped, number)
-		m.low, m.moved = m.low+BlockSize, true
+		m.low = m.low + BlockSize
+		m.moved = true
 	}
 }
 
@@ -129,7 +131,8 @@ func (m *marks) truncate(endOf func(epoch int32) int64) (lost int64) {
 	if end := endOf(m.epoch); end < m.low {
 		lost = m.low - end
 		top := end / BlockSize * BlockSize
-		m.low, m.moved = top, true
+		m.low = top
+		m.moved = true
 		m.set(top, end, m.epoch)
 	}
 	for number, b := range m.blocks {

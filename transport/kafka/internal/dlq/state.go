@@ -118,7 +118,8 @@ func (s *snapshot) apply(r *kgo.Record) error {
 	case isBlock && len(body) == BlockSize/8:
 		m.blocks[n] = &block{bits: [BlockSize / 8]byte(body), epoch: epoch}
 	case !isBlock && len(body) == 8:
-		m.low, m.epoch = int64(binary.BigEndian.Uint64(body)), epoch
+		m.low = int64(binary.BigEndian.Uint64(body))
+		m.epoch = epoch
 	}
 	return nil
 }

@@ -143,7 +143,9 @@ func (p *partition) snapshot(final bool) *snapshot {
 	var complete bool
 	snap.metadata, complete = meta.Encode(p.progress.Base)
 	p.metadataFull = !complete
-	p.dirty, p.reserved, p.callbacks = false, nil, nil
+	p.dirty = false
+	p.reserved = nil
+	p.callbacks = nil
 	return snap
 }
 
@@ -158,7 +160,8 @@ func (m *member) commitDirty() error {
 			snaps[p.topicPartition] = p.snapshot(false)
 		}
 	}
-	m.commitNow, m.lastCommit = false, time.Now()
+	m.commitNow = false
+	m.lastCommit = time.Now()
 	m.source.mu.Unlock()
 	return m.commit(m.source.ctx, snaps)
 }

@@ -49,8 +49,13 @@ func (m *member) commitClassic(ctx context.Context, snaps snapshots) error {
 		topic := kmsg.NewOffsetCommitRequestTopic()
 		for number, at := range parts {
 			snap, p := snaps[topicPartition{name, number}], kmsg.NewOffsetCommitRequestTopicPartition()
-			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = number, at.Offset, at.Epoch, &snap.metadata
-			topic.Topic, topic.TopicID, topic.Partitions = name, snap.part.topicID, append(topic.Partitions, p)
+			p.Partition = number
+			p.Offset = at.Offset
+			p.LeaderEpoch = at.Epoch
+			p.Metadata = &snap.metadata
+			topic.Topic = name
+			topic.TopicID = snap.part.topicID
+			topic.Partitions = append(topic.Partitions, p)
 		}
 		req.Topics = append(req.Topics, topic)
 	}

@@ -82,9 +82,15 @@ func (e *entry) JobID() string { return message.ID(e.record) }
 func (e *entry) delivery() *core.Delivery {
 	d := message.Delivery(e.record, e.part.source.cfg.Binding.Content)
 	d.Foreign = e.foreign
-	d.Lane, d.Found, d.Charged, d.Lost, d.Native = e.part.lane, core.Count{N: e.crashes}, e.isolated, e.part.lost, e
+	d.Lane = e.part.lane
+	d.Found = core.Count{N: e.crashes}
+	d.Charged = e.isolated
+	d.Lost = e.part.lost
+	d.Native = e
 	if r := e.retry; r != nil {
-		d.Attempt, d.Deferred, d.Crashes = r.Attempt, r.Deferred, r.Crashes
+		d.Attempt = r.Attempt
+		d.Deferred = r.Deferred
+		d.Crashes = r.Crashes
 	}
 	return d
 }

@@ -55,7 +55,9 @@ func (f *fetchSizer) limits(partitions int) (total, perPartition int32, ok bool)
 	bytes := min(fetchMemory*f.fetched/f.decoded, FetchMaxBytes)
 	// Only the first partition of a response gets a batch that exceeds its limit.
 	share := max(bytes/int64(max(partitions, 1)), 2*f.fetched/f.batches, minPartitionBytes)
-	f.fetched, f.decoded, f.batches = 0, 0, 0
+	f.fetched = 0
+	f.decoded = 0
+	f.batches = 0
 	bytes = max(bytes, minFetchBytes)
 	return int32(bytes), int32(min(share, bytes, FetchMaxPartitionBytes)), true
 }

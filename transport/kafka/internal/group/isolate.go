@@ -31,7 +31,8 @@ func (s *Source) isolateInPlace(d *core.Delivery, e *entry, body []byte) (*core.
 		return nil, err
 	}
 	set := func(retry *offsets.Retry, isolated *entry) {
-		e.retry, p.isolated = retry, isolated
+		e.retry = retry
+		p.isolated = isolated
 		p.retries.Set(e.record.Offset, retry)
 	}
 	if err := s.commitChange(p, func() { set(retry, e) }, func() { set(previous, nil) }); err != nil {
@@ -39,7 +40,10 @@ func (s *Source) isolateInPlace(d *core.Delivery, e *entry, body []byte) (*core.
 	}
 	next := *d
 	next.Foreign = false
-	next.Body, next.Attempt, next.Deferred, next.Crashes = body, retry.Attempt, retry.Deferred, retry.Crashes
+	next.Body = body
+	next.Attempt = retry.Attempt
+	next.Deferred = retry.Deferred
+	next.Crashes = retry.Crashes
 	return &next, nil
 }
 

@@ -117,7 +117,8 @@ func (s *Source) openMember(role health.Component, info topics.Info, names ...st
 		abort()
 		return nil, err
 	}
-	m.client, m.abort = client, abort
+	m.client = client
+	m.abort = abort
 	close(m.clientSet)
 	return m, nil
 }
@@ -154,7 +155,10 @@ func (m *member) close(ctx context.Context) {
 func (m *member) leaveStatic(ctx context.Context, memberID string) error {
 	const staticLeaveEpoch = -2
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Group, req.MemberID, req.InstanceID, req.MemberEpoch = m.source.cfg.ConsumerGroup(), memberID, &m.instanceID, staticLeaveEpoch
+	req.Group = m.source.cfg.ConsumerGroup()
+	req.MemberID = memberID
+	req.InstanceID = &m.instanceID
+	req.MemberEpoch = staticLeaveEpoch
 	resp, err := req.RequestWith(ctx, m.client)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)

@@ -93,7 +93,8 @@ func (p *partition) reassignTruncated(start, end int64) *partition {
 	p.uncountCrash()
 	delete(p.member.trimOffsets, p) // new records may reuse those offsets
 	q := newPartition(p.member, p.topicPartition, p.topicID)
-	q.resetting, q.dirty = true, true
+	q.resetting = true
+	q.dirty = true
 	q.progress, q.retries, q.crashes = p.progress, p.retries.Below(end), p.crashes.Below(end)
 	q.progress.Truncate(end)
 	q.progress.Finish(q.progress.Base, start)

@@ -99,7 +99,8 @@ func newPartition(m *member, tp topicPartition, topicID [16]byte) *partition {
 	}
 	switch delay, isTier := s.cfg.TierDelay(tp.topic); {
 	case isTier:
-		p.kind, p.tierDelay = tierTopic, delay
+		p.kind = tierTopic
+		p.tierDelay = delay
 	case tp.topic == s.cfg.Due():
 		p.kind = dueTopic
 	case s.cfg.StrictOrder:

@@ -40,7 +40,8 @@ func (m *member) endPoll() {
 	defer m.source.mu.Unlock()
 	m.cancelPoll()
 	close(m.pollDone)
-	m.cancelPoll, m.pollDone = nil, make(chan struct{})
+	m.cancelPoll = nil
+	m.pollDone = make(chan struct{})
 }
 
 // interruptPoll cancels the running poll and waits until its records are buffered. Otherwise

@@ -72,7 +72,8 @@ func (m *member) adjustFetchOffsets(ctx context.Context, assigned map[string]map
 		if commit, ok := committed[tp]; ok {
 			p.restore(commit, log)
 		} else {
-			p.progress.Base, p.dirty = s.starts.of(tp, log), true
+			p.progress.Base = s.starts.of(tp, log)
+			p.dirty = true
 		}
 		assigned[tp.topic][tp.number] = kgo.NewOffset().At(p.progress.Base)
 		s.mu.Lock()
@@ -180,7 +181,10 @@ func (m *member) lookupLocked(set map[string][]int32) (parts []*partition) {
 // earlier assignment of the same partition.
 func (p *partition) assign() {
 	m, base := p.member, p.progress.Base
-	p.next, p.dispatched, p.dispatchedAtResize, p.dispatchLimit = base, base, base, base
+	p.next = base
+	p.dispatched = base
+	p.dispatchedAtResize = base
+	p.dispatchLimit = base
 	if old := m.parts[p.topic][p.number]; old != nil {
 		old.unassign()
 	}
@@ -220,7 +224,9 @@ func (p *partition) unassign() {
 // discardBuffered drops the records that wait for dispatch or forwarding.
 func (p *partition) discardBuffered() {
 	s := p.source
-	p.ready, p.fetched, p.toForward = nil, nil, nil
+	p.ready = nil
+	p.fetched = nil
+	p.toForward = nil
 	s.delayed.Drop(func(e *entry) bool { return e.part == p })
 	if s.exclusive != nil && s.exclusive.part == p && !s.exclusive.inFlight {
 		s.exclusive = nil

@@ -31,7 +31,9 @@ func (p *partition) resizeLookahead(now time.Time) {
 	case !elapsed:
 		return
 	}
-	p.resizedAt, p.dispatchedAtResize, p.starved = now, p.dispatched, false
+	p.resizedAt = now
+	p.dispatchedAtResize = p.dispatched
+	p.starved = false
 }
 
 // raiseDispatchLimit requests a commit whose limit is above offset.

@@ -25,7 +25,8 @@ type logState struct {
 // it against the log. A recreated topic, a truncation or a loss to retention is logged as an
 // error. It needs no lock, because p is not shared yet.
 func (p *partition) restore(c kadm.Offset, log logState) {
-	p.progress.Base, p.leaderEpoch = c.At, c.LeaderEpoch
+	p.progress.Base = c.At
+	p.leaderEpoch = c.LeaderEpoch
 	logError := func(format string, args ...any) {
 		p.source.log.Error("kafka.offset", "topic", p.topic, "partition", p.number,
 			"committed", c.At, "log_start", log.start, "log_end", log.end, "error", fmt.Sprintf(format, args...))
@@ -39,7 +40,9 @@ func (p *partition) restore(c kadm.Offset, log logState) {
 	}
 	if meta.TopicID != log.topicID && meta.TopicID != [16]byte{} && log.topicID != [16]byte{} {
 		logError("the topic was deleted and recreated: consuming from its start at offset %d", log.start)
-		p.progress.Base, p.leaderEpoch, p.dirty = log.start, -1, true
+		p.progress.Base = log.start
+		p.leaderEpoch = -1
+		p.dirty = true
 		return
 	}
 	p.progress.Finished = meta.Finished

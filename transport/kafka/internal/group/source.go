@@ -147,7 +147,9 @@ func (s *Source) useShared() error {
 		releaseAdmin()
 		return err
 	}
-	s.adm, s.idle, s.releases = adm, fetcher, []func(){releaseAdmin, releaseFetcher}
+	s.adm = adm
+	s.idle = fetcher
+	s.releases = []func(){releaseAdmin, releaseFetcher}
 	return nil
 }
 
@@ -202,7 +204,8 @@ func (s *Source) Stop(context.Context) error {
 func (s *Source) Close(ctx context.Context) error {
 	s.mu.Lock()
 	wasClosed := s.closed
-	s.closed, s.stopped = true, true
+	s.closed = true
+	s.stopped = true
 	s.mu.Unlock()
 	if wasClosed {
 		return nil

@@ -75,7 +75,8 @@ func (f *Fetcher) Watch(positions []cluster.Position, covered, ended func()) *Wa
 	if slices.ContainsFunc(positions, f.conflictsLocked) {
 		return w
 	}
-	w.positions, w.uncovered = positions, len(positions)
+	w.positions = positions
+	w.uncovered = len(positions)
 	for _, at := range positions {
 		l := f.leaderLocked(at.Leader)
 		if l.wanted[keyOf(at)] == nil {

@@ -35,7 +35,9 @@ func (s *session) request(want map[key]*wanted, changed bool) *kmsg.FetchRequest
 		added, forgotten = s.add(want), s.forget(want)
 	}
 	req := cluster.NewFetch(added)
-	req.SessionID, req.SessionEpoch, req.ForgottenTopics = s.id, s.epoch, forgotten
+	req.SessionID = s.id
+	req.SessionEpoch = s.epoch
+	req.ForgottenTopics = forgotten
 	return req
 }
 
@@ -71,7 +73,8 @@ func (s *session) forget(want map[key]*wanted) (forgotten []kmsg.FetchRequestFor
 
 // advance follows a successful response. id is 0 if the broker has no room for a session.
 func (s *session) advance(id int32) {
-	s.id, s.epoch = id, s.epoch%math.MaxInt32+1
+	s.id = id
+	s.epoch = s.epoch%math.MaxInt32 + 1
 }
 
 // positionOf returns the position that a part of a response belongs to, or the zero value.

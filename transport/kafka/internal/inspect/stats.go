@@ -44,7 +44,8 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 	ready := lag.jobs - lag.inPlace + lag.taken
 	var due dueRecords
 	if n, ok := inFlight(cfg); ok {
-		ready, stats.InFlight = max(ready-n, 0), &n
+		ready = max(ready-n, 0)
+		stats.InFlight = &n
 	} else if !lag.jobsUnknown {
 		due = readDue(ctx, cfg, adm, lag)
 	}
@@ -55,7 +56,8 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 	stats.Dead = &dead
 	stats.Blocked = lag.openTransaction
 	if !lag.jobsUnknown {
-		stats.Ready, stats.Lag = &ready, &lag.jobs
+		stats.Ready = &ready
+		stats.Lag = &lag.jobs
 	}
 	if ready > 0 {
 		stats.OldestSeconds = oldestSeconds(ctx, cfg, adm, lag.behind)

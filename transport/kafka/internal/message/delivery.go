@@ -44,7 +44,8 @@ func Delivery(r *kgo.Record, content core.Content) *core.Delivery {
 	d := &core.Delivery{Body: r.Value, Key: string(r.Key), Ref: Ref(r)}
 	if content != core.ContentEnvelopes { // one allocation for properties and headers
 		both := make([]core.Header, 0, properties+len(r.Headers))
-		d.Properties, d.Headers = both[:0:properties], both[properties:properties]
+		d.Properties = both[:0:properties]
+		d.Headers = both[properties:properties]
 	}
 	for _, h := range r.Headers {
 		if isReserved(h) {

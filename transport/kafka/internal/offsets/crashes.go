@@ -34,7 +34,8 @@ func AfterCrash(m *Metadata, base, end int64) Crashes {
 	f := Crashes{Ranges: increment(m.Ranges, base, min(m.DispatchLimit, end)), Records: slices.Clone(m.Records)}
 	for i := range f.Records {
 		if c := &f.Records[i]; c.InFlight {
-			c.N, c.InFlight = c.N+1, false
+			c.N = c.N + 1
+			c.InFlight = false
 		}
 	}
 	return f

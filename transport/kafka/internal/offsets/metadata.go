@@ -212,7 +212,8 @@ type reader struct {
 func (r *reader) next() int64 {
 	n, size := binary.Uvarint(r.b)
 	if size <= 0 || n > 1<<62 {
-		r.invalid, r.b = true, nil
+		r.invalid = true
+		r.b = nil
 		return 0
 	}
 	r.b = r.b[size:]

@@ -61,7 +61,8 @@ func (s *Source) ackLoop() {
 func (s *Source) stopAcks() {
 	s.mu.Lock()
 	unsent := s.acks
-	s.acks, s.acksStopped = nil, true
+	s.acks = nil
+	s.acksStopped = true
 	s.mu.Unlock()
 	for _, a := range unsent {
 		a.done(core.ErrStale)

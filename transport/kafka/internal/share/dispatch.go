@@ -62,7 +62,10 @@ func (s *Source) takeLocked(limit int) ([]*core.Delivery, error) {
 		s.retries.BeginFlightLocked()
 		d := message.Delivery(a.record, s.cfg.Binding.Content)
 		d.Foreign = s.cfg.Foreign
-		d.ID, d.Found, d.Lost, d.Native = message.ID(a.record), core.Count{N: a.redeliveries}, a.lost, a
+		d.ID = message.ID(a.record)
+		d.Found = core.Count{N: a.redeliveries}
+		d.Lost = a.lost
+		d.Native = a
 		ds = append(ds, d)
 	}
 	return ds, err

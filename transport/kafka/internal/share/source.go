@@ -123,7 +123,8 @@ func (s *Source) openClient(jobTopics []string) error {
 		abort()
 		return err
 	}
-	s.client, s.abort = client, abort
+	s.client = client
+	s.abort = abort
 	return nil
 }
 

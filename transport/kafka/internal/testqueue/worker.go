@@ -36,7 +36,8 @@ func (q *Queue) StartWorker(h core.Handler, adjust ...func(*core.EngineConfig)) 
 	err := registry.Handle("*", func(ctx context.Context, j *core.Job) error {
 		run := Run{Start: time.Now()}
 		err := h(ctx, j)
-		run.End, run.Cause = time.Now(), context.Cause(ctx)
+		run.End = time.Now()
+		run.Cause = context.Cause(ctx)
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.runs[j.ID] = append(w.runs[j.ID], run)

@@ -80,13 +80,16 @@ func (t Set) Diff(state State) []transport.Object {
 		}
 		switch {
 		case !state.Details.Has(o.Name) && !owned:
-			o.State, o.Detail = transport.ObjectMissing, "workers wait for its producer to create it"
+			o.State = transport.ObjectMissing
+			o.Detail = "workers wait for its producer to create it"
 		case !state.Details.Has(o.Name):
 			o.State = transport.ObjectMissing
 		case len(details) > 0:
-			o.State, o.Detail = transport.ObjectDifferent, strings.Join(details, "; ")
+			o.State = transport.ObjectDifferent
+			o.Detail = strings.Join(details, "; ")
 		case owned && len(state.Configs[o.Name]) == 0:
-			o.State, o.Detail = transport.ObjectUnknown, "exists, but its configs cannot be read"
+			o.State = transport.ObjectUnknown
+			o.Detail = "exists, but its configs cannot be read"
 		default:
 			o.State = transport.ObjectOK
 		}

@@ -80,7 +80,9 @@ func (q *Queue) NewBlockingConn(timeout time.Duration, interrupt Interrupt, setu
 func (p *Pool) newBlockingConn(slot int, timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {
 	b := &BlockingConn{pool: p, slot: slot, timeout: timeout, interrupt: interrupt}
 	o := p.Endpoint.Options
-	o.PoolSize, o.ReadTimeout, o.Dialer = 1, timeout+CommandTimeout, b.dial
+	o.PoolSize = 1
+	o.ReadTimeout = timeout + CommandTimeout
+	o.Dialer = b.dial
 	if interrupt == ByUnblock {
 		onConnect(&o, b.readID)
 	}
@@ -152,7 +154,9 @@ func (b *BlockingConn) dial(ctx context.Context, _, _ string) (net.Conn, error) 
 	if b.master != "" && b.master != addr {
 		b.failover.Store(true)
 	}
-	b.conn, b.addr, b.master = conn, addr, addr
+	b.conn = conn
+	b.addr = addr
+	b.master = addr
 	return conn, nil
 }
 

@@ -171,7 +171,8 @@ func (c *cluster) loadSlots(ctx context.Context, conn *goredis.Conn, addr string
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ranges, c.known = ranges, slices.Collect(maps.Keys(known))
+	c.ranges = ranges
+	c.known = slices.Collect(maps.Keys(known))
 	clear(c.moved)
 	for node, client := range c.nodes {
 		if stats := client.PoolStats(); !known[node] && node != addr && stats.IdleConns == stats.TotalConns {

@@ -51,10 +51,14 @@ type Router interface {
 func NewPool(e *Endpoint, size int, tlsConfig *tls.Config) *Pool {
 	o := &e.Options
 	o.MaxRetries = -1 // a retry after a lost reply could run a command twice
-	o.DialerRetries, o.DialTimeout = 1, DialTimeout
-	o.ReadTimeout, o.WriteTimeout, o.PoolTimeout = CommandTimeout, CommandTimeout, CommandTimeout
+	o.DialerRetries = 1
+	o.DialTimeout = DialTimeout
+	o.ReadTimeout = CommandTimeout
+	o.WriteTimeout = CommandTimeout
+	o.PoolTimeout = CommandTimeout
 	o.ContextTimeoutEnabled = true
-	o.PoolSize, o.PipelinePoolSize = size, -1
+	o.PoolSize = size
+	o.PipelinePoolSize = -1
 	o.DisableIdentity = true
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	if tlsConfig != nil && o.TLSConfig != nil {

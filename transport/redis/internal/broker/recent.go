@@ -38,7 +38,8 @@ func Share[T any](ctx context.Context, p *Pool, client *goredis.Client, request 
 	if isNew {
 		defer close(reply.done)
 		value, err := ask()
-		reply.value, reply.err = value, err
+		reply.value = value
+		reply.err = err
 		return value, err
 	}
 	select {

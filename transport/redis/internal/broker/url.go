@@ -59,9 +59,12 @@ func ParseURL(text string) (*Endpoint, error) {
 	switch kind {
 	case "":
 	case "sentinel":
-		e.Mode, port, example = Sentinel, "26379", "redis+sentinel://h1:26379,h2:26379/0?master=mymaster"
+		e.Mode = Sentinel
+		port = "26379"
+		example = "redis+sentinel://h1:26379,h2:26379/0?master=mymaster"
 	case "cluster":
-		e.Mode, example = Cluster, "redis+cluster://h1:6379,h2:6379"
+		e.Mode = Cluster
+		example = "redis+cluster://h1:6379,h2:6379"
 	default:
 		base = ""
 	}

@@ -76,7 +76,9 @@ func (r *Receiver) Receive(ctx context.Context, limit int) ([]*core.Delivery, er
 			return nil, err
 		}
 		if c != r.consumer {
-			r.consumer, r.uncertain, r.checkedAt = c, false, time.Now()
+			r.consumer = c
+			r.uncertain = false
+			r.checkedAt = time.Now()
 			r.processing.Forget()
 		}
 		jobs, err := r.reconcile(ctx)
@@ -142,7 +144,8 @@ func (r *Receiver) reconcile(ctx context.Context) ([]*core.Delivery, error) {
 		}
 		return nil, r.q.Wrap("read "+r.consumer.Processing, err)
 	}
-	r.uncertain, r.checkedAt = false, time.Now()
+	r.uncertain = false
+	r.checkedAt = time.Now()
 	jobs, err := r.deliver(bodies, make([]int, len(bodies)), true)
 	if len(jobs) > 0 {
 		r.q.Binding.Logger.Info("jobs found in the own processing list whose claim had no reply", "queue", r.q.Binding.Queue, "jobs", len(jobs))

@@ -42,7 +42,8 @@ func Visit(ctx context.Context, q *broker.Queue, key string, n int64, visit func
 		for _, record := range records {
 			entry := deadletter.Read([]byte(record))
 			entry.Native = len(p.entries)
-			p.entries, total = append(p.entries, entry), total+len(record)
+			p.entries = append(p.entries, entry)
+			total = total + len(record)
 		}
 		if err := visit(p); err != nil {
 			return err

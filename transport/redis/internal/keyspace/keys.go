@@ -79,10 +79,15 @@ func New(n Naming) *Keys {
 		AnyProcessing: n.Prefix + ":processing:",
 	}
 	if n.Swoolefy {
-		k.Ready, k.Delay, k.Dead, k.ScoreUnit = n.Queue, n.Queue+":retry_queue_sort", n.DeadPrefix+n.Queue, 1_000_000
+		k.Ready = n.Queue
+		k.Delay = n.Queue + ":retry_queue_sort"
+		k.Dead = n.DeadPrefix + n.Queue
+		k.ScoreUnit = 1_000_000
 		n.Priority = cmp.Or(n.Priority, n.Queue+":priority_queue")
 	}
-	k.Ready, k.Delay, k.Dead = cmp.Or(n.Ready, k.Ready), cmp.Or(n.Delay, k.Delay), cmp.Or(n.Dead, k.Dead)
+	k.Ready = cmp.Or(n.Ready, k.Ready)
+	k.Delay = cmp.Or(n.Delay, k.Delay)
+	k.Dead = cmp.Or(n.Dead, k.Dead)
 	k.DeadRaw = k.Dead
 	if n.Plain || n.Swoolefy {
 		k.DeadRaw += ":raw"

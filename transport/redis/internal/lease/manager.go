@@ -179,7 +179,8 @@ type Clock struct {
 func (c *Clock) Set(micros int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.micros, c.at = micros, time.Now()
+	c.micros = micros
+	c.at = time.Now()
 }
 
 // Millis returns the server's time in Unix milliseconds.

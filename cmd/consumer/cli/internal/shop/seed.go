@@ -54,9 +54,11 @@ func pastOf(process string) func(time.Time, time.Duration) ([]history.SampleJobs
 				case core.StatusRetry:
 					some.Retried = failing
 				case core.StatusDiscard:
-					some.Completed, some.Discarded = n*(1-k.share), n*k.share
+					some.Completed = n * (1 - k.share)
+					some.Discarded = n * k.share
 				default:
-					some.Completed, some.Dead = n-failing, failing
+					some.Completed = n - failing
+					some.Dead = failing
 				}
 			}
 			jobs = append(jobs, some)
