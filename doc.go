@@ -3,7 +3,7 @@
 //
 // A [Client] publishes jobs:
 //
-//	driver, err := redis.New("redis://localhost:6379", redis.Options{})
+//	driver, err := redis.Open("redis://localhost:6379", redis.Options{})
 //	client := consumer.NewClient(driver, consumer.Recommended())
 //	id, err := client.Publish(ctx, "orders", "order.close", OrderClose{ID: 7}, consumer.Delay(30*time.Minute))
 //

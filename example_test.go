@@ -24,7 +24,7 @@ var (
 func Example() {
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
-	driver, err := embedded.New(redis.Options{}) // in production: redis.New(url, redis.Options{})
+	driver, err := embedded.New(redis.Options{}) // in production: redis.Open(url, redis.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}

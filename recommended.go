@@ -51,7 +51,7 @@ func (s *settings) configureRecommendedTracking(cfg *config.Config, options host
 	}
 	if !host.HostsStores(options.Drivers[server]) {
 		return core.Setupf(`consumer.Recommended keeps state and job records in Redis or PostgreSQL, and %T is neither: `+
-			`add consumer.WithState(driver, "") with a driver from redis.New or postgres.Open`, driver)
+			`add consumer.WithState(driver, "") with a driver from redis.Open or postgres.Open`, driver)
 	}
 	cfg.Tracking = &config.Tracking{Transport: server, Prefix: config.DefaultTrackingPrefix}
 	return nil

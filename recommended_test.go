@@ -18,7 +18,7 @@ import (
 
 // idleRedis returns a driver that no test connects with.
 func idleRedis(t *testing.T) core.Driver {
-	driver, err := redis.New("redis://127.0.0.1:1", redis.Options{})
+	driver, err := redis.Open("redis://127.0.0.1:1", redis.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func TestIdleHostFollowsTheStateStoreWithoutPolling(t *testing.T) {
 	t.Parallel()
 	server := testredis.Start(t)
 	open := func() *redis.Driver {
-		driver, err := redis.New(server.URL(), redis.Options{})
+		driver, err := redis.Open(server.URL(), redis.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

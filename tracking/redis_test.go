@@ -16,7 +16,7 @@ import (
 )
 
 func connect(t testing.TB, url string) redis.UniversalClient {
-	driver, err := redisdriver.New(url, redisdriver.Options{})
+	driver, err := redisdriver.Open(url, redisdriver.Options{})
 	must(t, err)
 	client := driver.NewClient()
 	t.Cleanup(func() {

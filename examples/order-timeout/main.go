@@ -41,7 +41,7 @@ func run(ctx context.Context, url string, timeout time.Duration, out io.Writer) 
 		defer func() { _ = server.Close(ctx) }()
 		url = server.URL()
 	}
-	driver, err := redis.New(url, redis.Options{})
+	driver, err := redis.Open(url, redis.Options{})
 	if err != nil {
 		return err
 	}

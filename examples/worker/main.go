@@ -14,7 +14,7 @@ import (
 type orderClose struct{ ID int }
 
 func main() {
-	driver, err := redis.New("redis://localhost:6379", redis.Options{})
+	driver, err := redis.Open("redis://localhost:6379", redis.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}

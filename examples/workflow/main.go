@@ -45,7 +45,7 @@ func run(ctx context.Context, url, text string, out io.Writer) error {
 		defer func() { _ = server.Close(ctx) }()
 		url = server.URL()
 	}
-	driver, err := redis.New(url, redis.Options{})
+	driver, err := redis.Open(url, redis.Options{})
 	if err != nil {
 		return err
 	}

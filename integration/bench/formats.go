@@ -54,7 +54,7 @@ type queueSetup func() (config consumer.QueueConfig, free func(), err error)
 func formatWorker(name, about string, record func(orderPaid) *kgo.Record, read queueSetup) contender {
 	c := contender{name: name, about: about, held: heldInTopic, feeder: publishRecords(record)}
 	c.consume = func(ctx context.Context, addr string, w worker) (func() error, error) {
-		driver, driverErr := kafka.New("kafka://"+urlOf(addr), kafka.Options{Group: group})
+		driver, driverErr := kafka.Open("kafka://"+urlOf(addr), kafka.Options{Group: group})
 		config, free, err := read()
 		if err = errors.Join(driverErr, err); err != nil {
 			return nil, err

@@ -27,7 +27,7 @@ func kafkaFamily() family {
 // kafkaOurs is this project as the engine over its driver, with its defaults.
 func kafkaOurs() contender {
 	open := func(addr string) (core.Driver, error) {
-		return kafka.New("kafka://"+urlOf(addr), kafka.Options{Group: group})
+		return kafka.Open("kafka://"+urlOf(addr), kafka.Options{Group: group})
 	}
 	return contender{
 		name:      bare,

@@ -40,7 +40,7 @@ func (s *kafkaServer) prepare(ctx context.Context, t trial) (addr string, err er
 	if err := forget(ctx, kadm.NewClient(client)); err != nil {
 		return "", err
 	}
-	driver, err := kafka.New("kafka://"+s.Addr, kafka.Options{Group: group, Partitions: t.Partitions})
+	driver, err := kafka.Open("kafka://"+s.Addr, kafka.Options{Group: group, Partitions: t.Partitions})
 	if err != nil {
 		return "", err
 	}

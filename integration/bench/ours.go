@@ -41,7 +41,7 @@ func oursFull() contender {
 type openDriver = func(addr string) (core.Driver, error)
 
 func redisDriver(addr string) (core.Driver, error) {
-	return redis.New("redis://"+addr+"/0", redis.Options{})
+	return redis.Open("redis://"+addr+"/0", redis.Options{})
 }
 
 const handlerTimeout = 2 * time.Minute

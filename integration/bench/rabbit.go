@@ -41,7 +41,7 @@ func rabbitOurs(name string, prefetch int) contender {
 	}
 	// A vhost is named after the type of its queues.
 	open := func(addr string) (core.Driver, error) {
-		return amqp.New(urlOf(addr), amqp.Options{QueueType: amqp.QueueType(path.Base(urlOf(addr))), Prefetch: prefetch})
+		return amqp.Open(urlOf(addr), amqp.Options{QueueType: amqp.QueueType(path.Base(urlOf(addr))), Prefetch: prefetch})
 	}
 	return contender{
 		name:      name,

@@ -44,7 +44,7 @@ func (s *rabbitServer) prepare(ctx context.Context, t trial) (addr string, err e
 	if err := errors.Join(err, conn.Close()); err != nil {
 		return "", err
 	}
-	driver, err := amqp.New(url, amqp.Options{QueueType: amqp.QueueType(t.Queue)})
+	driver, err := amqp.Open(url, amqp.Options{QueueType: amqp.QueueType(t.Queue)})
 	if err != nil {
 		return "", err
 	}

@@ -17,7 +17,7 @@ import (
 func TestDeadLetterLimitsApplyOnTheQueuesRedisAndOnAnother(t *testing.T) {
 	t.Parallel()
 	open := func() *redis.Driver {
-		driver, err := redis.New(testredis.Start(t).URL(), redis.Options{})
+		driver, err := redis.Open(testredis.Start(t).URL(), redis.Options{})
 		must(t, err)
 		t.Cleanup(func() { _ = driver.Close(context.Background()) })
 		return driver

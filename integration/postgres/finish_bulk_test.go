@@ -27,7 +27,7 @@ func runBulk(t *testing.T, around func(l lab, commit func() error) error) lab {
 	pool, err := pgxpool.New(t.Context(), l.URL())
 	must(t, err)
 	t.Cleanup(pool.Close)
-	driver, err := postgres.New(pool, postgres.Options{})
+	driver, err := postgres.NewFromPool(pool, postgres.Options{})
 	must(t, err)
 	worker := consumer.NewWorker(driver, "play", consumer.WithLogger(slog.New(slog.DiscardHandler)),
 		consumer.WithTracking(tracking.NewPostgresStore(driver), tracking.Options{}),

@@ -125,7 +125,7 @@ func (l lab) runHandler(timeout time.Duration, handler func(context.Context, *pg
 	pool, err := pgxpool.New(t.Context(), l.URL())
 	must(t, err)
 	t.Cleanup(pool.Close)
-	driver, err := postgres.New(pool, postgres.Options{})
+	driver, err := postgres.NewFromPool(pool, postgres.Options{})
 	must(t, err)
 	worker := consumer.NewWorker(driver, "play", consumer.WithLogger(slog.New(slog.DiscardHandler)),
 		consumer.WithQueue("play", consumer.QueueConfig{HandlerTimeout: timeout, Retry: consumer.RetryPolicy{MaxAttempts: 1}}))

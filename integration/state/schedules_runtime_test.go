@@ -216,7 +216,7 @@ func TestConfigSchedulesNeedOnlyStringCommands(t *testing.T) {
 
 func TestGoWorkerPublishesOnlyTheSchedulesOfItsQueues(t *testing.T) {
 	t.Parallel()
-	driver, err := redis.New(testredis.Start(t).URL(), redis.Options{})
+	driver, err := redis.Open(testredis.Start(t).URL(), redis.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

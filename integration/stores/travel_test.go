@@ -19,7 +19,7 @@ import (
 // trackedClient has published a job, so its scripts are loaded.
 func trackedClient(t *testing.T, address string) *consumer.Client {
 	t.Helper()
-	driver, err := redis.New("redis://"+address, redis.Options{})
+	driver, err := redis.Open("redis://"+address, redis.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,13 +28,13 @@ func BenchmarkHoarding(b *testing.B) {
 		b.Run("Redis/"+c.name, func(b *testing.B) {
 			url := testredis.Start(b).URL()
 			for b.Loop() {
-				scaleOut(b, c.quick, func() (core.Driver, error) { return redis.New(url, redis.Options{}) })
+				scaleOut(b, c.quick, func() (core.Driver, error) { return redis.Open(url, redis.Options{}) })
 			}
 		})
 		b.Run("RabbitMQ/"+c.name, func(b *testing.B) {
 			url := rabbit.Vhost(b).URL
 			for b.Loop() {
-				scaleOut(b, c.quick, func() (core.Driver, error) { return amqp.New(url, amqp.Options{}) })
+				scaleOut(b, c.quick, func() (core.Driver, error) { return amqp.Open(url, amqp.Options{}) })
 			}
 		})
 	}

@@ -122,7 +122,7 @@ func TestInvalidBindingsAreRefused(t *testing.T) {
 		"[0] has the argument a":               {{Exchange: "e", Arguments: map[string]any{"a": []int{1}}}},
 		`[2] gives exchange "e" a second type`: {{Exchange: "e", Type: "topic"}, {Exchange: "f", Type: "x-random"}, {Exchange: "e", Type: "direct"}},
 	} {
-		_, err := New("amqp://localhost", Options{Bindings: bindings})
+		_, err := Open("amqp://localhost", Options{Bindings: bindings})
 		if !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
@@ -131,7 +131,7 @@ func TestInvalidBindingsAreRefused(t *testing.T) {
 
 func TestTopologyListsEachBindingAndItsExchangeOnce(t *testing.T) {
 	t.Parallel()
-	d, err := New("amqp://localhost", Options{Bindings: everyBinding()[:3]})
+	d, err := Open("amqp://localhost", Options{Bindings: everyBinding()[:3]})
 	if err != nil {
 		t.Fatal(err)
 	}

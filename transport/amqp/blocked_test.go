@@ -34,10 +34,10 @@ func TestMemoryAlarmKeepsConnectionsAndDuplicatesARetryAtMostOnce(t *testing.T) 
 	eventually(t, "it says why it is not ready", func() bool {
 		return !k.engine.Status().Ready && strings.Contains(k.engine.Status().Reason, "blocks publishers")
 	})
-	direct, err := New(vhost.URL, w.options)
+	direct, err := Open(vhost.URL, w.options)
 	w.must(err)
 	w.contains(w.diagnose(direct), "error alarms: the broker blocks publishers: low on memory") // takes broker.CallTimeout
-	managed, err := New(vhost.URL, Options{Management: server.Management()})
+	managed, err := Open(vhost.URL, Options{Management: server.Management()})
 	w.must(err)
 	defer managed.Close(t.Context())
 	cause, err := managed.Full(t.Context(), nil)

@@ -81,7 +81,7 @@ func (h *harness) Binding(testing.TB) core.Binding {
 
 func (h *harness) Open(t testing.TB) core.Driver {
 	proxy := testproxy.Start(t, h.vhost.Server.Addr)
-	d, err := New(through(h.vhost, proxy), Options{QueueType: h.kind})
+	d, err := Open(through(h.vhost, proxy), Options{QueueType: h.kind})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,9 +45,9 @@ var (
 	_ core.Inspector = (*Driver)(nil)
 )
 
-// New returns a driver for an amqp:// or amqps:// URL without connecting. options apply to
+// Open returns a driver for an amqp:// or amqps:// URL without connecting. options apply to
 // bindings that have none of their own.
-func New(url string, options Options) (*Driver, error) {
+func Open(url string, options Options) (*Driver, error) {
 	config := *cmp.Or(options.Config, &amqp091.Config{})
 	config.TLSClientConfig = cmp.Or(options.TLS, config.TLSClientConfig)
 	dialer, err := broker.NewDialer(url, config)
@@ -71,6 +71,9 @@ func New(url string, options Options) (*Driver, error) {
 		isolationLock: make(chan struct{}, 1), management: api, riskInterval: core.RiskCheckInterval,
 	}, nil
 }
+
+// New is another name for [Open], which every transport has.
+func New(url string, options Options) (*Driver, error) { return Open(url, options) }
 
 // Close implements core.Driver. It closes the connections that statistics have left open. Sources and
 // publishers close theirs.

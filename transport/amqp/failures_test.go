@@ -358,7 +358,7 @@ func TestPoisonJobDoesNotUseUpOthersDeliveryLimit(t *testing.T) {
 		for range restarts {
 			kill := make(chan struct{}, 1)
 			proxy := testproxy.Start(t, w.vhost.Server.Addr)
-			d, err := New(through(w.vhost, proxy), w.options)
+			d, err := Open(through(w.vhost, proxy), w.options)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -259,7 +259,7 @@ func TestSharedQueueSuitsItsProducers(t *testing.T) {
 
 func TestSharedQueueIsCreatedAsConfigured(t *testing.T) {
 	t.Parallel()
-	d, err := New("amqp://localhost", Options{})
+	d, err := Open("amqp://localhost", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

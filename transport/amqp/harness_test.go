@@ -86,7 +86,7 @@ func through(vhost *testrabbit.Vhost, proxy *testproxy.Proxy) string {
 
 func (w *fixture) driver() *Driver {
 	w.Helper()
-	d, err := New(through(w.vhost, w.proxy), w.options)
+	d, err := Open(through(w.vhost, w.proxy), w.options)
 	if err != nil {
 		w.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func TestCrashCountsOnlyIfTheIsolatedJobHadStarted(t *testing.T) {
 		// Each worker has its own driver, and so its own redelivery tracker.
 		worker := func() (*source, *core.Delivery, *testproxy.Proxy) {
 			proxy := testproxy.Start(t, w.vhost.Server.Addr)
-			d, err := New(through(w.vhost, proxy), w.options)
+			d, err := Open(through(w.vhost, proxy), w.options)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -18,7 +18,7 @@ func (w *fixture) as(configure, write, read string) *Driver {
 	w.Helper()
 	limited := *w.vhost
 	limited.URL = w.vhost.Limited(w.T, configure, write, read)
-	d, err := New(through(&limited, w.proxy), w.options)
+	d, err := Open(through(&limited, w.proxy), w.options)
 	if err != nil {
 		w.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func TestReturnFromTheDelayedExchangeIsIgnored(t *testing.T) {
 			t.Fatal(err)
 		}
 		fake := startFakePlugin(t, w.vhost.Server.Addr, "pending")
-		d, err := New(strings.Replace(w.vhost.URL, w.vhost.Server.Addr, fake.listener.Addr().String(), 1), w.options)
+		d, err := Open(strings.Replace(w.vhost.URL, w.vhost.Server.Addr, fake.listener.Addr().String(), 1), w.options)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,7 @@ func TestRedeliveryAfterACrashIsReportedOnce(t *testing.T) {
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
 		w := newFixture(t, release, Options{QueueType: kind})
 		proxy := testproxy.Start(t, w.vhost.Server.Addr)
-		d, err := New(through(w.vhost, proxy), w.options)
+		d, err := Open(through(w.vhost, proxy), w.options)
 		if err != nil {
 			t.Fatal(err)
 		}

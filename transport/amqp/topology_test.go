@@ -130,7 +130,7 @@ func TestAWrongPasswordOrVhostIsASetupErrorAndACutHandshakeIsNot(t *testing.T) {
 		} {
 			u := *parsed
 			change(&u)
-			d, err := New(u.String(), Options{})
+			d, err := Open(u.String(), Options{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -30,7 +30,7 @@ func Transport() transport.Transport {
 		Management: true,
 		Traits:     transport.Traits{LateCounts: true, NoCountIfMissing: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
-			return New(e.URL, Options{TLS: e.TLS, Management: e.Management})
+			return Open(e.URL, Options{TLS: e.TLS, Management: e.Management})
 		},
 	}
 }

@@ -90,7 +90,7 @@ func TestATTLQueueNeedsAQueueThatExistsAndAccept(t *testing.T) {
 	if notes := strings.Join(s.Capabilities().Notes, "\n"); strings.Count(notes, "delay: ttl: ") != 3 {
 		t.Errorf("the weaknesses are not stated: %s", notes)
 	}
-	if _, err := New("amqp://localhost/", Options{Delay: DelayTTL}); err == nil || !strings.Contains(err.Error(), "delay_queue") {
+	if _, err := Open("amqp://localhost/", Options{Delay: DelayTTL}); err == nil || !strings.Contains(err.Error(), "delay_queue") {
 		t.Errorf("ttl without a queue: error is %v", err)
 	}
 }

@@ -19,7 +19,7 @@ func TestInvalidURLErrorHidesThePassword(t *testing.T) {
 		"amqp://u:secret@h?auth_mechanism=external", "amqp://u:secret@h?verify=no",
 		"amqp://u:secret@h?cacertfile=ca.pem", "amqps://u:secret@h?cacertfile=missing.pem", "amqps://u:secret@h?certfile=missing.pem", "amqp://h?secret=1",
 	} {
-		_, err := New(url, Options{})
+		_, err := Open(url, Options{})
 		if !core.IsSetup(err) {
 			t.Errorf("%s: error %v, want a setup error", url, err)
 			continue
@@ -39,7 +39,7 @@ func TestExistingClientConfigIsUsedForEveryConnection(t *testing.T) {
 			return amqp091.DefaultDial(waitTimeout)(network, w.proxy.Addr())
 		},
 	}
-	d, err := New("amqp://wrong:wrong@"+w.vhost.Server.Addr+"/wrong", w.options)
+	d, err := Open("amqp://wrong:wrong@"+w.vhost.Server.Addr+"/wrong", w.options)
 	w.must(err)
 	s, _ := w.openOn(d)
 	before := w.proxy.Connections()

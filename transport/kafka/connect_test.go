@@ -78,7 +78,7 @@ func TestConnectionMistakesFailWithAFix(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d, err := kafka.New(test.url, kafka.Options{TLS: &tls.Config{RootCAs: trust, MinVersion: tls.VersionTLS12}})
+			d, err := kafka.Open(test.url, kafka.Options{TLS: &tls.Config{RootCAs: trust, MinVersion: tls.VersionTLS12}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -115,7 +115,7 @@ func TestInvalidURLErrorsOmitThePassword(t *testing.T) {
 		if err == nil || strings.Contains(err.Error(), "canary") {
 			t.Errorf("%s: %v, want an error without the password", text, err)
 		}
-		if _, err := kafka.New(text, kafka.Options{}); !core.IsSetup(err) || strings.Contains(err.Error(), "canary") {
+		if _, err := kafka.Open(text, kafka.Options{}); !core.IsSetup(err) || strings.Contains(err.Error(), "canary") {
 			t.Errorf("New(%s): %v, want a *core.SetupError without the password", text, err)
 		}
 	}

@@ -2,7 +2,7 @@
 // a consumer group with its own retry and dead-letter topics. It can read several topics
 // instead; see [Options].
 //
-// Create a driver with [New] or [NewFromOptions], or add [Transport] to a program that
+// Create a driver with [Open] or [NewFromOptions], or add [Transport] to a program that
 // reads a config file. Delivery is at least once, optionally ordered by key or partition.
 // Priorities are not supported.
 //

@@ -25,15 +25,18 @@ type Driver struct {
 
 var _ core.Driver = (*Driver)(nil)
 
-// New returns a driver for a kafka:// or kafka+tls:// URL without connecting. options apply to
+// Open returns a driver for a kafka:// or kafka+tls:// URL without connecting. options apply to
 // bindings that have none.
-func New(url string, options Options) (*Driver, error) {
+func Open(url string, options Options) (*Driver, error) {
 	address, err := cluster.ParseURL(url)
 	if err != nil {
 		return nil, core.Setupf("the URL of the kafka transport %v", err)
 	}
 	return newDriver(cluster.Config{Address: address, TLS: options.TLS}, options)
 }
+
+// New is another name for [Open], which every transport has.
+func New(url string, options Options) (*Driver, error) { return Open(url, options) }
 
 // NewFromOptions returns a driver that connects with franz-go options, such as those
 // that (*kgo.Client).Opts returns: seed brokers, TLS, dialer, SASL, hooks and logger.

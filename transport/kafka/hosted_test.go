@@ -27,7 +27,7 @@ func ordersBinding() core.Binding {
 
 func driverAt(t *testing.T, url string, o kafka.Options) *kafka.Driver {
 	t.Helper()
-	d, err := kafka.New(url, o)
+	d, err := kafka.Open(url, o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,11 +44,11 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 		"delay_tiers":                                         {DelayTiers: []time.Duration{time.Hour}},
 		"delay tier":                                          {DelayTiers: []time.Duration{time.Nanosecond}},
 	} {
-		if _, err := kafka.New("kafka://a", o); !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
+		if _, err := kafka.Open("kafka://a", o); !core.IsSetup(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want a *core.SetupError that names %s", o, err, want)
 		}
 	}
-	d, err := kafka.New("kafka://a", kafka.Options{})
+	d, err := kafka.Open("kafka://a", kafka.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 
 func TestGroupRecognizesItsTopics(t *testing.T) {
 	t.Parallel()
-	d, err := kafka.New("kafka://a", kafka.Options{})
+	d, err := kafka.Open("kafka://a", kafka.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func TestHostedSettingsFromYAML(t *testing.T) {
 
 func TestStrictOrderRequiresAnOrdering(t *testing.T) {
 	t.Parallel()
-	d, err := kafka.New("kafka://127.0.0.1:1", kafka.Options{RetryOrder: kafka.RetryStrict})
+	d, err := kafka.Open("kafka://127.0.0.1:1", kafka.Options{RetryOrder: kafka.RetryStrict})
 	if err != nil {
 		t.Fatal(err)
 	}

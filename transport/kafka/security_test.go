@@ -40,7 +40,7 @@ func inShareMode(b core.Binding) core.Binding {
 
 func openDriver(t *testing.T, url string, trust *tls.Config) *kafka.Driver {
 	t.Helper()
-	d, err := kafka.New(url, kafka.Options{TLS: trust})
+	d, err := kafka.Open(url, kafka.Options{TLS: trust})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func oauthLogin(t *testing.T, s *testkafka.Secured) {
 	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	for lifetime, valid := range map[time.Duration]bool{time.Hour: true, -time.Hour: false} {
 		token := encode(`{"alg":"none"}`) + "." + encode(fmt.Sprintf(`{"sub":"worker","exp":%d}`, time.Now().Add(lifetime).Unix())) + "."
-		d, err := kafka.New("kafka://"+s.SASL, kafka.Options{OAuth: kafka.OAuth{TokenCommand: []string{"echo", token}}})
+		d, err := kafka.Open("kafka://"+s.SASL, kafka.Options{OAuth: kafka.OAuth{TokenCommand: []string{"echo", token}}})
 		if err != nil {
 			t.Fatal(err)
 		}

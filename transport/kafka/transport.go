@@ -24,7 +24,7 @@ func Transport() transport.Transport {
 		Keys:       []schema.Key{transport.DelayTiersKey(), transport.OwnPrefixKey(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
 		Configure:  configure,
 		Traits:     transport.Traits{BacklogPerProcess: true, ReadyIncludesInFlight: true},
-		Open:       func(e transport.Endpoint) (core.Driver, error) { return New(e.URL, Options{TLS: e.TLS}) },
+		Open:       func(e transport.Endpoint) (core.Driver, error) { return Open(e.URL, Options{TLS: e.TLS}) },
 	}
 }
 

@@ -66,16 +66,19 @@ func Open(url string, options Options) (*Driver, error) {
 	return newDriver(config, nil, options)
 }
 
-// New returns a driver for an application's pool, which stays the caller's. Publishers and commands use
+// NewFromPool returns a driver for an application's pool, which stays the caller's. Publishers and commands use
 // that pool. Workers and stores open a few connections with the same settings, so that handlers which
 // use up the pool cannot stall them.
-func New(pool *pgxpool.Pool, options Options) (*Driver, error) {
+func NewFromPool(pool *pgxpool.Pool, options Options) (*Driver, error) {
 	if pool == nil {
 		return nil, core.Setupf("the pool of a postgres transport is nil")
 	}
 	options.Pool = cmp.Or(max(options.Pool, 0), pgxdb.DefaultPoolSize)
 	return newDriver(pool.Config(), pool, options)
 }
+
+// New is another name for [NewFromPool]. For a URL, use [Open], as with every transport.
+func New(pool *pgxpool.Pool, options Options) (*Driver, error) { return NewFromPool(pool, options) }
 
 func newDriver(config *pgxpool.Config, application *pgxpool.Pool, options Options) (*Driver, error) {
 	options = options.withDefaults()

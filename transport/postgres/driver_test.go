@@ -23,7 +23,7 @@ func TestInvalidSettingsAreRefusedWithoutTheirPassword(t *testing.T) {
 	const invalid = "postgres://app:hunter2@localhost:port/shop"
 	_, badURL := Open(invalid, Options{})
 	_, shortLease := Open("postgres://localhost/shop", Options{Lease: time.Millisecond})
-	_, noPool := New(nil, Options{})
+	_, noPool := NewFromPool(nil, Options{})
 	_, noQueue := openURL(t, "postgres://localhost/shop", Options{}).OpenPublisher(t.Context(), core.Binding{})
 	for _, err := range []error{badURL, shortLease, noPool, noQueue} {
 		if !core.IsSetup(err) || strings.Contains(err.Error(), "hunter2") {
@@ -120,7 +120,7 @@ func TestOwnPoolsPrepareNothingBehindAPooler(t *testing.T) {
 		must(t, err)
 		defer pool.Close()
 		for range 3 { // each driver would prepare the same names in the pooler's sessions
-			d, err := New(pool, Options{Schema: schema, Lease: time.Hour})
+			d, err := NewFromPool(pool, Options{Schema: schema, Lease: time.Hour})
 			must(t, err)
 			closeAtEnd(t, d)
 			f.insert("now()", "job")
@@ -139,7 +139,7 @@ func TestAnExhaustedApplicationPoolStallsNoWorker(t *testing.T) {
 		pool, err := pgxpool.NewWithConfig(t.Context(), config)
 		must(t, err)
 		defer pool.Close()
-		d, err := New(pool, Options{Schema: schema, Lease: time.Hour})
+		d, err := NewFromPool(pool, Options{Schema: schema, Lease: time.Hour})
 		must(t, err)
 		closeAtEnd(t, d)
 		publish(t, d, f.binding, core.Message{Body: []byte("job")})

@@ -95,7 +95,7 @@ func checkEachDenialIsNamed(t *testing.T, server *testredis.Server) {
 	open := func(user string, rules ...string) error {
 		grant(t, raw, user, rules...)
 		raw.ScriptFlush(t.Context()) // forces EVAL
-		d, err := New(as(user, server), quick)
+		d, err := Open(as(user, server), quick)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func TestDocumentedPublisherACL(t *testing.T) {
 	server := testredis.Start(t)
 	raw := server.Client()
 	grant(t, raw, "publisher", documentedACL(t, "publisher")...)
-	d, err := New(as("publisher", server), Options{})
+	d, err := Open(as("publisher", server), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func TestDocumentedOperatorACL(t *testing.T) {
 	server := testredis.Start(t)
 	raw := server.Client()
 	grant(t, raw, "operator", documentedACL(t, "operator")...)
-	d, err := New(as("operator", server), Options{})
+	d, err := Open(as("operator", server), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func TestDocumentedSentinelACL(t *testing.T) {
 		grant(t, raw, "stranger", "on", ">secret")
 	}
 	inspect := func(login string) error {
-		d, err := New(sentinels.URL()+login, Options{})
+		d, err := Open(sentinels.URL()+login, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -217,7 +217,7 @@ func TestDeadLettersMoveToAQueueOfAnotherSlot(t *testing.T) {
 
 func TestCrossSlotKeysAreRejected(t *testing.T) {
 	t.Parallel()
-	d, err := New("redis+cluster://127.0.0.1:1", quick)
+	d, err := Open("redis+cluster://127.0.0.1:1", quick)
 	if err != nil {
 		t.Fatal(err)
 	}

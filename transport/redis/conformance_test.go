@@ -230,7 +230,7 @@ func (h *redisHarness) LoseReply(_ testing.TB, d core.Driver) {
 
 // Expire expires and recovers the driver's leases, as another worker would.
 func (h *redisHarness) Expire(t testing.TB, d core.Driver) {
-	other, err := New(h.url, quick)
+	other, err := Open(h.url, quick)
 	if err != nil {
 		t.Fatal(err)
 	}

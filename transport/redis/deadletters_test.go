@@ -40,7 +40,7 @@ func TestReplayProcess(t *testing.T) {
 	if url == "" {
 		return
 	}
-	d, err := New(url, Options{})
+	d, err := Open(url, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -110,7 +110,7 @@ func TestDiagnoseCausesNoDenials(t *testing.T) {
 		server := testredis.Start(t)
 		raw := server.Client()
 		grant(t, raw, "consumer", append(documentedACL(t, "consumer"), extra)...)
-		d, err := New(as("consumer", server), Options{})
+		d, err := Open(as("consumer", server), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

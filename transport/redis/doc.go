@@ -1,6 +1,6 @@
 // Package redis is the transport for Redis and Valkey: standalone, Sentinel or Cluster.
 //
-// Create a driver with [New], [NewFromClient] or [NewFromOptions], or add [Transport] to
+// Create a driver with [Open], [NewFromClient] or [NewFromOptions], or add [Transport] to
 // a program that reads a config file. Delivery is at least once and unordered. Delays,
 // priorities and dead letters are supported.
 //

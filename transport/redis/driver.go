@@ -36,15 +36,18 @@ var (
 	_ transport.Diagnoser = (*Driver)(nil)
 )
 
-// New returns a driver for a URL such as redis://host:6379/0. It connects on first use.
+// Open returns a driver for a URL such as redis://host:6379/0. It connects on first use.
 // options apply to bindings that have none of their own.
-func New(url string, options Options) (*Driver, error) {
+func Open(url string, options Options) (*Driver, error) {
 	e, err := broker.ParseURL(url)
 	if err != nil {
 		return nil, &core.SetupError{Sentence: "the URL of a redis transport " + err.Error()}
 	}
 	return newDriver(e, options)
 }
+
+// New is another name for [Open], which every transport has.
+func New(url string, options Options) (*Driver, error) { return Open(url, options) }
 
 func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	options = options.withDefaults()

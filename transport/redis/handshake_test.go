@@ -26,7 +26,7 @@ func TestPublishFailsWhenTheHandshakeFails(t *testing.T) {
 		{"a wrong password on a Cluster", strings.Replace(cluster.URL(), "://", "://app:wrong@", 1), "WRONGPASS"},
 	} {
 		for _, replicas := range []int{0, 1} {
-			d, err := New(tt.url, Options{WaitReplicas: replicas})
+			d, err := Open(tt.url, Options{WaitReplicas: replicas})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -48,7 +48,7 @@ func TestPublishFailsWhenTheHandshakeFails(t *testing.T) {
 func TestPublishFailsWhenSelectReturnsBusy(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	d, err := New("redis://"+w.server.Addr+"/1", Options{})
+	d, err := Open("redis://"+w.server.Addr+"/1", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

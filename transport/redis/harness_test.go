@@ -54,7 +54,7 @@ func fixtureOn(t *testing.T, server *testredis.Server) *fixture {
 
 func (w *fixture) driver(o Options) *Driver {
 	w.Helper()
-	d, err := New(w.url, o)
+	d, err := Open(w.url, o)
 	if err != nil {
 		w.Fatal(err)
 	}

@@ -182,7 +182,7 @@ func TestKeyClashIsRejected(t *testing.T) {
 		{Options{DeadPrefix: "dq:delay:"}, "dq:delay:{orders}"},
 		{Options{KeyStyle: KeyStyleSwoolefy, Keys: Keys{Delay: "orders"}}, "orders"},
 	} {
-		d, err := New("redis://127.0.0.1:1", Options{})
+		d, err := Open("redis://127.0.0.1:1", Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

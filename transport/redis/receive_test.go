@@ -216,7 +216,7 @@ func TestOpenSourceReturnsSetupErrors(t *testing.T) {
 	setup("replicas", "wait_replicas", w.driver(quick), func(b *core.Binding) { b.Options = &Options{WaitReplicas: -1} })
 	setup("foreign options", "", w.driver(quick), func(b *core.Binding) { b.Options = 1 })
 	for _, url := range []string{"redis://user:canary@host:port/x", "http://user:canary@host/", "redis://u:can#ary@h:1", "canary"} {
-		_, err := New(url, Options{})
+		_, err := Open(url, Options{})
 		var setup *core.SetupError
 		if !errors.As(err, &setup) || contains(err.Error(), "canary") || contains(err.Error(), "ary@") {
 			t.Errorf("%s: %v", url, err)

@@ -36,7 +36,7 @@ func Transport() transport.Transport {
 		DeadLetterCap: true,
 		Traits:        transport.Traits{HostsStores: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
-			return New(e.URL, Options{TLS: e.TLS, Pool: e.Pool})
+			return Open(e.URL, Options{TLS: e.TLS, Pool: e.Pool})
 		},
 	}
 }

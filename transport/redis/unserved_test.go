@@ -110,7 +110,7 @@ func TestSearchStaysWithinTheACL(t *testing.T) {
 	w.raw.ZAdd(t.Context(), "dq:delay:{ordrs}", z(1e12, job("due")))
 	open := func(role string, rules ...string) *Driver {
 		grant(t, w.raw, role, append(documentedACL(t, role), rules...)...)
-		d, err := New(as(role, w.server), Options{})
+		d, err := Open(as(role, w.server), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -76,7 +76,7 @@ func run(ctx context.Context, jobs, reps int) error {
 		return err
 	}
 	defer stop()
-	driver, err := redis.New(server.URL(), redis.Options{})
+	driver, err := redis.Open(server.URL(), redis.Options{})
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func isEmpty(ctx context.Context, pool *pgxpool.Pool, rows string) (empty bool, 
 
 // openOutbox uses the default settings.
 func (b *bench) openOutbox(ctx context.Context, pool *pgxpool.Pool, handled func()) (contender, error) {
-	driver, err := redis.New(b.redisURL, redis.Options{})
+	driver, err := redis.Open(b.redisURL, redis.Options{})
 	if err != nil {
 		return contender{}, err
 	}

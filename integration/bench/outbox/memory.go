@@ -61,7 +61,7 @@ func (b *bench) relayPeak(ctx context.Context, t *trial) (mib float64, err error
 // relayOnly runs a worker on a queue that stays empty.
 func relayOnly(ctx context.Context, databaseURL, redisURL string) error {
 	db, dbErr := postgres.Open(databaseURL)
-	driver, err := redis.New(redisURL, redis.Options{})
+	driver, err := redis.Open(redisURL, redis.Options{})
 	if err = errors.Join(dbErr, err); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func New(o kafka.Options) (*Driver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the embedded kafka: %w", err)
 	}
-	driver, err := kafka.New(url(server), o)
+	driver, err := kafka.Open(url(server), o)
 	if err != nil {
 		server.Close()
 		return nil, err

@@ -49,7 +49,7 @@ func TestAClusterWithoutShareGroupsIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(server.Close)
-		d, err := kafka.New(url(server), kafka.Options{Mode: kafka.ModeShare})
+		d, err := kafka.Open(url(server), kafka.Options{Mode: kafka.ModeShare})
 		if err != nil {
 			t.Fatal(err)
 		}

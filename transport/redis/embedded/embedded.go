@@ -34,7 +34,7 @@ func New(o redis.Options) (*Driver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the embedded redis: %w", err)
 	}
-	driver, err := redis.New(url(server), o)
+	driver, err := redis.Open(url(server), o)
 	if err != nil {
 		server.Close()
 		return nil, err

@@ -40,7 +40,7 @@ const ShortSession = 5 * time.Second
 func NewDriver(t testing.TB, server *testkafka.Server, o kafka.Options) (*kafka.Driver, *testkafka.Proxy) {
 	t.Helper()
 	proxy := server.Proxy(t)
-	d, err := kafka.New(proxy.URL(), o)
+	d, err := kafka.Open(proxy.URL(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
