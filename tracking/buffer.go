@@ -22,9 +22,10 @@ const (
 
 	// Above bufferHigh, completion and publishing wait for a healthy store to catch up.
 	// Above bufferMax, updates are dropped.
-	bufferHigh     = 2 << 20
-	bufferMax      = 16 << 20
-	updateOverhead = 768 // the update and its decoded job, in bytes
+	bufferHigh = 2 << 20
+	bufferMax  = 16 << 20
+	// updateOverhead is the memory of an update and its decoded job, in bytes.
+	updateOverhead = 768
 )
 
 // buffer holds the updates that are not stored yet.
@@ -35,8 +36,10 @@ const (
 // so the updates of one tracker reach the store in order.
 type buffer struct {
 	// An update is queued by its job's completion, by Flush, or after writeDelay in ageing.
-	open    []*update // added since writeLoop last woke
-	ageing  []*update // added before that
+	// open has the updates that were added since writeLoop last woke.
+	open []*update
+	// ageing has the updates that were added before writeLoop last woke.
+	ageing  []*update
 	updates []*update // queued for writing, oldest first
 	bytes   int
 	written int // updates stored so far

@@ -194,7 +194,8 @@ func (t *Tracker) announceCancelled(ctx context.Context, edits ...*edit) {
 
 // mayOwnKey reports whether p is cancelled and may still hold a unique key.
 func (e *edit) mayOwnKey(p publish) bool {
-	if p.tag == unknownTag { // the base layout has neither the key nor the flag
+	if p.tag == unknownTag {
+		// The base layout stores neither the key nor the flag.
 		return p.cancelled || p.current && e.Reason == core.ReasonCancelled
 	}
 	return p.cancelled && p.uniqueKey != ""

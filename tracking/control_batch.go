@@ -171,7 +171,8 @@ func (t *Tracker) Emptied(ctx context.Context, process string, jobs []*core.Job)
 			e, p := n.find(u)
 			if p == nil {
 				n.noteForgottenGone(&u.subject)
-			} else if !p.current || e.State != StateActive { // or a copy is running
+			} else if !p.current || e.State != StateActive {
+				// An active record of this publish is left alone, because a copy of the message is running.
 				u.maxAttempts = e.MaxAttempts
 				t.options.apply(n, u, now)
 			}

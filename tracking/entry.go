@@ -15,8 +15,9 @@ import (
 // record for each process that the id was published to, so nearly always just one.
 type entry struct {
 	id      string
-	records []*edit // the first is blank if unused
-	hadDue  bool    // before the edit, the store listed it as due at some time
+	records []*edit // the first record is blank if it is unused
+	// hadDue reports that the store had a due time for the entry before the edit.
+	hadDue bool
 }
 
 // key names a record in indexes and in the keys of its envelope and log.

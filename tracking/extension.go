@@ -52,7 +52,8 @@ func (t *Tracker) subjectOf(process string, job *core.Job) subject {
 	s.metaOmitted = !metaFits
 	if metaFits {
 		s.job.Meta = job.Meta
-		setRevision(s.job, s.revision) // makes a copy; the original keeps the whole body in memory
+		// This gives the job its own copy of the meta. The original would keep the whole body in memory.
+		setRevision(s.job, s.revision)
 	}
 	return s
 }
@@ -201,7 +202,8 @@ func (t *Tracker) listen(ev *core.Event) {
 			u.attempt.Outcome = core.OutcomeReleased
 			u.waiting = true
 			u.reason = ev.Reason
-			t.buffer.queue(u) // or the outcome would be written first
+			// The update is queued now, because the job's outcome would otherwise be written first.
+			t.buffer.queue(u)
 		}
 	}
 }

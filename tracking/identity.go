@@ -27,12 +27,14 @@ type identity struct {
 	tag      int64 // revisionTag, unknownTag or a hash
 	// A foreign job has neither member, so its content and queue stand in for an identity.
 	foreign bool
-	queue   string // "" = any
+	queue   string // empty matches any queue
 }
 
 const (
-	revisionTag = 0 // the revision alone is the identity
-	unknownTag  = 1 // from a record without a publish list
+	// revisionTag marks a publish that is identified by its revision alone.
+	revisionTag = 0
+	// unknownTag marks a publish that was read from a record without a publish list.
+	unknownTag = 1
 )
 
 // identityOf also reports whether the sender may repeat the publish.

@@ -16,7 +16,7 @@ type State string
 // The states of a job. The package comment lists the transitions.
 const (
 	StateInactive  State = "inactive"  // waiting for a worker
-	StateDelayed   State = "delayed"   // not due yet
+	StateDelayed   State = "delayed"   // the job is not due yet
 	StateActive    State = "active"    // a handler is running
 	StateFailed    State = "failed"    // the last attempt failed; the retry is not due yet
 	StateComplete  State = "complete"  // succeeded
@@ -64,9 +64,10 @@ type Job struct {
 	Priority core.Priority `json:"priority"`
 
 	// Payload is nil if payloads are not stored or this one is too large.
-	Payload  json.RawMessage `json:"payload,omitempty"`
-	Meta     json.RawMessage `json:"meta,omitempty"`
-	Origin   json.RawMessage `json:"origin,omitempty"` // of another program's message, if the payload is stored
+	Payload json.RawMessage `json:"payload,omitempty"`
+	Meta    json.RawMessage `json:"meta,omitempty"`
+	// Origin describes the message of another program that the job came from. It is set only if the payload is stored.
+	Origin   json.RawMessage `json:"origin,omitempty"`
 	Result   json.RawMessage `json:"result,omitempty"`
 	Progress JobProgress     `json:"progress"`
 
@@ -77,9 +78,10 @@ type Job struct {
 	Reason      string    `json:"reason,omitempty"`    // why it waits, is dead or discarded, or is complete without a run or result
 	Cancelled   bool      `json:"cancelled,omitempty"` // cancellation was requested
 
-	CreatedAt  time.Time `json:"created_at"`
-	UpdatedAt  time.Time `json:"updated_at"`
-	RunAt      time.Time `json:"run_at,omitzero"` // when its latest delay ends
+	CreatedAt time.Time `json:"created_at"`
+	UpdatedAt time.Time `json:"updated_at"`
+	// RunAt is the end of the job's latest delay.
+	RunAt      time.Time `json:"run_at,omitzero"`
 	StartedAt  time.Time `json:"started_at,omitzero"`
 	FailedAt   time.Time `json:"failed_at,omitzero"`
 	FinishedAt time.Time `json:"finished_at,omitzero"`
@@ -111,7 +113,8 @@ type Attempt struct {
 	Outcome    core.Outcome `json:"outcome,omitempty"` // empty while it runs
 	Error      string       `json:"error,omitempty"`
 
-	version int // of the last update applied, to recognise duplicates
+	// version numbers the last update that was applied to the attempt, so that a duplicate is recognised.
+	version int
 }
 
 // Duration is the run time of a finished attempt, and 0 for a running one.

@@ -19,7 +19,8 @@ type entryMemory struct {
 	entry   entry
 	records [1]*edit
 	first   edit
-	events  [2]storage.Event // a start and an outcome
+	// events has room for the events of a start and an outcome.
+	events [2]storage.Event
 }
 
 // decode is decodeEntry into m, which must be zero.

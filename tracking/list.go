@@ -179,7 +179,8 @@ type pageBuilder struct {
 	Page
 	query *Query
 	where conditions
-	exact []Job // see exactMatch
+	// exact has the result of exactMatch.
+	exact []Job
 	size  int
 }
 

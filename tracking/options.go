@@ -40,8 +40,9 @@ const (
 
 // Limits of one record.
 const (
-	maxAttempts  = 25
-	maxTextBytes = 2048 // of a log line or an error
+	maxAttempts = 25
+	// maxTextBytes limits a log line or an error.
+	maxTextBytes = 2048
 	maxTypeBytes = 256
 )
 

@@ -24,10 +24,13 @@ type publish struct {
 	finished  bool // a worker has given it a final outcome
 	cancelled bool
 
-	runAt time.Time // end of its latest delay
-	until time.Time // of its cancellation
+	// runAt is the end of the latest delay.
+	runAt time.Time
+	// until is the time at which the cancellation ends.
+	until time.Time
 
-	uniqueKey, uniqueIn string // the key that it owns, and the process that it took it in
+	// uniqueKey is the unique key that the publish owns. uniqueIn is the process in which it took the key.
+	uniqueKey, uniqueIn string
 
 	// The remaining fields tell a foreign job from a later one with the same content.
 
@@ -52,7 +55,8 @@ func (p *publish) covers(s *subject) bool {
 		return false
 	case !p.foreign:
 		return true
-	case p.holder == s.holder || p.holder == -s.holder: // the run that has the job, or had it last
+	case p.holder == s.holder || p.holder == -s.holder:
+		// This run has the job, or had it last.
 		return true
 	case p.finished || s.spared: // the cancellation has been used up by another message
 		return false
@@ -167,7 +171,8 @@ func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 		returnsToBroker := u.attempt.Outcome != "" && !u.waiting && !state.Finished()
 		if returnsToBroker && !p.cancelled {
 			p.holder = -u.holder
-			if !u.runAt.IsZero() && u.reason != core.ReasonPostponed { // a retry or a deferral
+			if !u.runAt.IsZero() && u.reason != core.ReasonPostponed {
+				// A retry or a deferral comes back at the next step.
 				p.step++
 			}
 		}

@@ -16,16 +16,23 @@ import (
 // record is a job with its bookkeeping.
 type record struct {
 	Job
-	slot      int       // tells apart the records of an entry
-	seqAt     int       // where Seq is in the entry, after that has been encoded
+	// slot tells apart the records of an entry.
+	slot int
+	// seqAt is the offset of Seq in the encoded entry. Encoding sets it.
+	seqAt     int
 	origin    string    // the publisher's name for Process, if that differs
 	publishes []publish // oldest first
 	reports   int64     // progress reports made by id; each restarts the handler's time limit
 
-	revision int64     // of the current publish
-	step     int       // with stepAt, orders the runs of a revision
-	stepAt   time.Time // start of the run that set the state
-	due      time.Time // when the sweeper next handles the record
+	// revision is the revision of the current publish.
+	revision int64
+	// step is the attempts plus deferrals of the run that set the state. The runs of a revision are ordered by step and then
+	// by stepAt.
+	step int
+	// stepAt is the start of the run that set the state.
+	stepAt time.Time
+	// due is the time at which maintenance next handles the record.
+	due time.Time
 
 	// A removed record is invisible. It stays for its marker, and so that a late update
 	// does not recreate the job.
@@ -33,25 +40,28 @@ type record struct {
 	removeOnComplete bool
 	hasPayload       bool
 	hasLogs          bool
-	metaOmitted      bool // it was too large
+	metaOmitted      bool // the meta was too large to store
 
 	// Publishes that are missing from the list are cancelled by revision.
 	forgottenBelow int64     // lower revisions may be missing
 	floor          int64     // lower revisions are cancelled
-	markerUntil    time.Time // end of that cancellation
+	markerUntil    time.Time // the cancellation by floor ends at this time
 
 	// Hosts that do not know the publish list cancel by these.
 	cancelBelow int64
 	outstanding []int64 // cancelled revisions that are still at the broker
 
-	lockedUntil time.Time // a new revision is being published
+	// lockedUntil is set while Republish publishes a new revision. Cancels and other republishes are refused until then.
+	lockedUntil time.Time
 
-	earlierResult json.RawMessage // of an earlier revision; see inheritResult
+	// earlierResult is the result of an earlier revision; see inheritResult.
+	earlierResult json.RawMessage
 
 	// publisher is meta.publishedBy. The record has it too, because it can outlive the envelope.
 	publisher string
 
-	envelope []byte // stored apart from the record: load fills it, modify does not
+	// envelope is stored apart from the record. load fills it, and modify does not.
+	envelope []byte
 }
 
 func (r *record) visible() bool { return r.State != "" && !r.removed }
@@ -125,12 +135,15 @@ func encodable(raw json.RawMessage) json.RawMessage {
 // give a record without Seq the next number.
 type edit struct {
 	record
-	listedIn storage.Index // before the edit
-	changed  bool          // store the edit
-	deleted  bool          // with changed: delete the record
-	logs     []storage.LogLine
-	events   []storage.Event
-	worked   time.Duration
+	// listedIn is the index that listed the record before the edit.
+	listedIn storage.Index
+	// changed tells the store to write the edit.
+	changed bool
+	// deleted tells the store to delete the record. It counts only if changed is set.
+	deleted bool
+	logs    []storage.LogLine
+	events  []storage.Event
+	worked  time.Duration
 
 	// These change the index of stale messages for publishes that were dropped from the record.
 	forgottenStale []publish

@@ -47,8 +47,10 @@ func (t *Tracker) Republish(ctx context.Context, id string, publish func(context
 
 // Replacement is one job of RepublishAll.
 type Replacement struct {
-	Current Job       // without payload and meta
-	Next    *core.Job // the envelope to publish
+	// Current is the job's record, without its payload and meta.
+	Current Job
+	// Next is the envelope to publish.
+	Next *core.Job
 }
 
 // RepublishAll is Republish for a batch of selected jobs whose state has not changed since. publish

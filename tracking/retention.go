@@ -71,9 +71,10 @@ type retentionScan struct {
 }
 
 type scanState struct {
-	after    int64 // sequence number reached in the current pass
-	kept     int
-	earliest time.Time // expiry among the records kept
+	after int64 // sequence number reached in the current pass
+	kept  int
+	// earliest is the first expiry among the records that this pass has kept.
+	earliest time.Time
 	resumeAt time.Time
 }
 

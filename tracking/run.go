@@ -14,17 +14,20 @@ import (
 // run is one delivery, from its admission to its completion.
 type run struct {
 	tracker *Tracker
-	hooks   *hooks // of its process
+	// hooks belongs to the process that received the job.
+	hooks *hooks
 	subject
 	ticket *core.Ticket
 
 	// Guarded by tracker.mu.
-	ctx       context.Context // the handler's; nil until it starts
-	started   time.Time
-	renewed   time.Time // start or last heartbeat
-	pending   *update
-	version   int
-	reports   int64 // last seen marker.reports
+	ctx     context.Context // the handler's; nil until it starts
+	started time.Time
+	// renewed is the time of the start or of the last heartbeat.
+	renewed time.Time
+	pending *update
+	version int
+	// reports is the last value of marker.reports that the run has seen.
+	reports   int64
 	cancelled bool
 	guessed   bool // cancelled because its content equals that of a cancelled foreign job
 	confirmed bool // see confirm
@@ -155,7 +158,8 @@ func (r *run) Result(value json.RawMessage) {
 		return
 	}
 	value = bytes.Clone(value)
-	r.ResultError("result not stored: the tracking buffer was full") // until the buffer takes it
+	// This error stays unless the buffer has room for the result.
+	r.ResultError("result not stored: the tracking buffer was full")
 	r.amend(func(u *update) {
 		if r.tracker.reserveLocked(u, len(value)-len(u.result)) {
 			u.result = value

@@ -19,7 +19,8 @@ const (
 
 // space keeps finished records from filling a store, which may also be the broker.
 type space struct {
-	headroom  atomic.Int64 // at the last check
+	// headroom is the free memory of the store at the last check, in bytes.
+	headroom  atomic.Int64
 	allowance atomic.Int64 // bytes that may be written before the next check
 	full      atomic.Bool  // the store is full and has nothing to evict
 

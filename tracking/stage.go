@@ -17,7 +17,8 @@ const outageWait = 10 * time.Second
 func (h *hooks) deliveryOf(ticket *core.Ticket) subject {
 	s, d := h.subjectOf(h.process, ticket.Job()), ticket.Delivery()
 	s.holder, s.redelivered = rand.Int64()|1, ticket.Redelivered()
-	s.repeatable = s.repeatable || d.Lane != "" || d.Ref != "" // a log keeps it for other readers
+	// A broker that is a log keeps the message for other readers.
+	s.repeatable = s.repeatable || d.Lane != "" || d.Ref != ""
 	s.maxAttempts = ticket.MaxAttempts()
 	if s.foreign {
 		transport, queue := ticket.Queue()

@@ -16,8 +16,9 @@ import (
 // forgets the publish. A message that leaves the broker unseen, or
 // through a host that does not know the index, stays in it until Reconcile finds the queue idle.
 type staleMessage struct {
-	storage.StaleMessage       // Due is runAt, or the time of the write if that is later
-	runAt                int64 // Unix milliseconds
+	// The Due of the message is runAt, or the time of the write if that is later.
+	storage.StaleMessage
+	runAt int64 // Unix milliseconds
 }
 
 // goneAfter is how long past its due time a stale message may be missing from the broker's counts.
@@ -98,7 +99,7 @@ func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.Que
 	if stats.Ready != nil {
 		missing := counts[StateInactive] - *stats.Ready
 		if stats.InFlight != nil {
-			missing -= max(*stats.InFlight-counts[StateActive], 0) // prefetched
+			missing -= max(*stats.InFlight-counts[StateActive], 0) // these messages are prefetched
 		}
 		if missing > 0 {
 			stats.Ready = new(*stats.Ready + missing - subtract(&stats.Delayed, missing, delayed))

@@ -76,7 +76,8 @@ func (t *Tracker) sweepBatch(ctx context.Context, now time.Time) (int, error) {
 		return 0, err
 	}
 	return len(ids), t.store.modify(ctx, ids, func(n *entry) {
-		n.hadDue = true // whatever its records say
+		// The store has listed the id as due, even if none of its records has a due time.
+		n.hadDue = true
 		for _, e := range n.records {
 			t.options.expire(e, now)
 		}

@@ -42,10 +42,12 @@ type shared struct {
 	loops   sync.WaitGroup
 	wake    chan struct{} // capacity 1: the buffer has updates
 
-	clock       atomic.Int64
-	dropped     atomic.Int64
-	slowLookups atomic.Int64 // consecutive
-	wrote       atomic.Bool  // since the last sweep
+	clock   atomic.Int64
+	dropped atomic.Int64
+	// slowLookups counts the consecutive lookups that were slow.
+	slowLookups atomic.Int64
+	// wrote reports a write since the last round of maintenance, which clears it.
+	wrote atomic.Bool
 	// publishing counts the publishes in progress.
 	publishing atomic.Int64
 	hasSwept   atomic.Bool
@@ -65,7 +67,8 @@ type shared struct {
 
 // New starts a tracker. It does not wait for the store. Call Close when done.
 func New(store Store, options Options) *Tracker {
-	host, _ := os.Hostname() // only a label
+	// The host name is only a label, so an error does not matter.
+	host, _ := os.Hostname()
 	t := &Tracker{shared: &shared{
 		store: entryStore{store.backend()}, backend: store.backend(), options: options.withDefaults(), worker: fmt.Sprintf("%s:%d", host, os.Getpid()),
 		wake: make(chan struct{}, 1), runs: map[*core.Job]*run{},

@@ -23,10 +23,13 @@ type subject struct {
 	identity
 	repeatable bool // it can be delivered again long after it has finished
 
-	holder      int64 // identifies the run; 0 for a publish
-	maxAttempts int   // under the worker's retry policy
+	// holder identifies the run. It is 0 for a publish.
+	holder int64
+	// maxAttempts is the limit that the worker's retry policy gives the job.
+	maxAttempts int
 	redelivered bool
-	spared      bool // an identical foreign job is dropped in its place
+	// spared reports that an identical foreign job is dropped instead of this one.
+	spared bool
 }
 
 // report is what a handler has reported since the last update.
@@ -40,20 +43,23 @@ type report struct {
 type update struct {
 	subject
 	report
-	at      time.Time // of the publish, the handler's start, or a decision without a handler
-	ran     bool      // a handler started
-	waiting bool      // its worker holds it in admission
-	attempt Attempt   // zero for a publish
+	// at is the time of the publish, of the handler's start, or of a decision that was made without a handler.
+	at      time.Time
+	ran     bool    // a handler started
+	waiting bool    // its worker holds it in admission
+	attempt Attempt // zero for a publish
 	reason  string
 	heldBy  string    // why the job was postponed although it is due
 	failed  bool      // the run has failed, although the job keeps its attempt
 	runAt   time.Time // end of the delay that follows
 
-	handler context.Context // of the job's run; nil without one
+	// handler is the context of the job's run. It is nil if no handler has started.
+	handler context.Context
 
-	size           int // bytes counted against the buffer
-	queued         bool
-	foundCancelled bool // set by the write
+	size   int // bytes counted against the buffer
+	queued bool
+	// foundCancelled reports that the job is cancelled. The write sets it, and complete reads it afterwards.
+	foundCancelled bool
 	taken          bool // the writer has it, so it must not change
 }
 
@@ -133,7 +139,8 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 func (e *edit) settleOutstanding(revision int64) {
 	e.outstanding = slices.DeleteFunc(e.outstanding, func(r int64) bool { return r == revision })
 	if len(e.outstanding) == 0 && undated(e.cancelBelow) {
-		e.cancelBelow, e.floor = 0, 0 // later jobs with this id have the same revision, and must run
+		// Later jobs with this id have the same revision, and must run.
+		e.cancelBelow, e.floor = 0, 0
 	}
 }
 

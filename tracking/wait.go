@@ -23,7 +23,8 @@ func (t *Tracker) Wait(ctx context.Context, id string) (Job, error) {
 	since, key := time.Now(), ""
 	pauses := backoff.Policy{First: 10 * time.Millisecond, Limit: watchInterval}
 	for polls := 1; ; polls++ {
-		asked, buffering := time.Now(), t.writes.Down() // before the read, which may outlast an outage
+		// Both are noted before the read, which may outlast an outage.
+		asked, buffering := time.Now(), t.writes.Down()
 		r, err := t.awaited(ctx, id, &key)
 		switch {
 		case t.running.Err() != nil:

@@ -79,8 +79,9 @@ func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.F
 
 // DeadEdit names one dead letter and its new payload.
 type DeadEdit struct {
-	ID      string
-	At      time.Time // when it failed; zero = the oldest one with the id
+	ID string
+	// At is the time at which the job failed. Zero selects the oldest dead letter with the id.
+	At      time.Time
 	Payload []byte
 	To      string // the process that gets the job; "" = its own
 }

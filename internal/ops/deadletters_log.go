@@ -12,7 +12,8 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-const maxLoggedFilterBytes = 1 << 10 // of each condition
+// maxLoggedFilterBytes limits each condition of a filter in the log.
+const maxLoggedFilterBytes = 1 << 10
 
 // logAction logs the start of a replay or purge, and returns a function that logs its end.
 func (d *DeadLetters) logAction(ctx context.Context, action, to string, filter deadletter.Filter, dryRun bool) (finished func(done, skipped int, err error)) {

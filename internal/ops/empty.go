@@ -40,7 +40,8 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 	e := &emptying{service: s, process: process, steps: workflow.NewEmptying(s, name), opts: opts}
 	if jobs, err := JobsOf(s); err == nil {
 		e.tracker = jobs.Tracker
-	} else if s.Config().Tracking != nil { // its records would stay waiting
+	} else if s.Config().Tracking != nil {
+		// Without the tracker, the records of the deleted jobs would stay in a waiting state.
 		return e.report, host.Errorf(host.ErrEmbedded, "%w", err)
 	}
 	checker, exclusive := drainer.(transport.DrainChecker)
@@ -64,7 +65,8 @@ func Empty(ctx context.Context, s *host.Service, name string, opts tracking.Acti
 	e.steps.Finish(context.WithoutCancel(ctx))
 	finished(e.report, err)
 	if err == nil {
-		e.report.Left, _, _, _ = e.count(ctx) // only a hint
+		// The count is only a hint, so an error is ignored.
+		e.report.Left, _, _, _ = e.count(ctx)
 	}
 	return e.report, err
 }

@@ -33,14 +33,16 @@ type RetrySchedule struct {
 	Types       string      `json:"types"` // a pattern; * is the default policy
 	MaxAttempts int         `json:"max_attempts"`
 	Steps       []RetryStep `json:"steps"` // the first 25 retries
-	Total       Span        `json:"total"` // of all retries
+	// Total is the sum of the waits before all retries.
+	Total Span `json:"total"`
 }
 
 // RetryStep is the wait before one attempt.
 type RetryStep struct {
 	Attempt int  `json:"attempt"`
 	Wait    Span `json:"wait"`
-	Elapsed Span `json:"elapsed"` // since the first failure
+	// Elapsed is the time since the first failure.
+	Elapsed Span `json:"elapsed"`
 }
 
 // Span is a duration without jitter and with the most jitter.

@@ -26,13 +26,15 @@ const (
 
 // FailureQuery selects the failures to group. The zero value selects all.
 type FailureQuery struct {
-	Processes []string  // default: the enabled ones, and others that a host runs
-	Type      string    // job type; * stands for any run of characters
-	Since     time.Time // only failures from this time on
+	Processes []string // default: the enabled ones, and others that a host runs
+	Type      string   // job type; * stands for any run of characters
+	// Since leaves out the failures before this time.
+	Since time.Time
 
-	Limit   int           // groups to return, the largest first; default 100
-	MaxScan int           // dead letters to read per process, and as many failing jobs; default 100,000
-	Timeout time.Duration // for reading; what has been read by then is returned; default 30 s
+	Limit   int // groups to return, the largest first; default 100
+	MaxScan int // dead letters to read per process, and as many failing jobs; default 100,000
+	// Timeout limits the reading. The failures that have been read by then are returned. The default is 30 s.
+	Timeout time.Duration
 }
 
 // FailureReport holds the groups of failures and says how complete they are.

@@ -37,7 +37,7 @@ type scanBudget struct {
 	until time.Time
 	left  int
 	read  int
-	spent bool // a record was left unread
+	spent bool // the limit was reached, and a record was left unread
 }
 
 // take reports whether one more record may be read.
@@ -118,7 +118,8 @@ func (s *failureScan) readEach(ctx context.Context, deadline time.Time, tallies 
 // budget too, because the broker has to deliver them.
 func (s *failureScan) readDead(ctx context.Context, tally *failureTally, budget *scanBudget) error {
 	letters, err := OpenDeadLetters(ctx, s.service, tally.process.Name)
-	if errors.Is(err, errors.ErrUnsupported) { // it keeps none
+	if errors.Is(err, errors.ErrUnsupported) {
+		// The process keeps no dead letters.
 		return nil
 	} else if err != nil {
 		return err

@@ -82,7 +82,8 @@ func (g *FailureGroup) add(f failure) {
 	if f.at.Unix() <= 0 || f.at.Unix() > maxUnixTime {
 		return
 	}
-	at := f.at.Truncate(time.Second).UTC() // as precise as a dead letter
+	// A dead letter has its time in whole seconds, so all failures do.
+	at := f.at.Truncate(time.Second).UTC()
 	if g.FirstAt.IsZero() || at.Before(g.FirstAt) {
 		g.FirstAt = at
 	}

@@ -16,7 +16,8 @@ import (
 // route says where a replacement is published.
 type route struct {
 	process string
-	revived bool // to this process only, and not to the other subscribers of its topic
+	// revived sends the job to this process only, and not to the other subscribers of its topic.
+	revived bool
 }
 
 func routeOf(current tracking.Job, delay time.Duration) route {

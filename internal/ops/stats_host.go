@@ -45,7 +45,8 @@ type hostMetrics struct {
 	settled  float64 // jobs that succeeded, were discarded or were dead-lettered since the host started
 	inFlight *int64  // prefetched or running; nil = not reported
 	delayed  *int64
-	running  *int64 // handlers
+	// running counts the handlers that are running.
+	running  *int64
 	activity activityTotals
 }
 

@@ -17,8 +17,10 @@ import (
 )
 
 const (
-	statsTimeout = 5 * time.Second        // for a broker's answer
-	rateSpan     = 500 * time.Millisecond // between the two samples of SampleWithRate
+	// statsTimeout limits the wait for a broker's answer.
+	statsTimeout = 5 * time.Second
+	// rateSpan is the time between the two samples of SampleWithRate.
+	rateSpan = 500 * time.Millisecond
 )
 
 // Observer samples processes repeatedly. Their rates come from the history that all hosts
@@ -127,9 +129,11 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 type hostReports struct {
 	fleet    map[string]history.Figures
 	fleetErr error
-	load     *fleet.Load             // nil if unknown
-	metrics  map[string]*hostMetrics // of one host
-	at       time.Time               // of the metrics
+	load     *fleet.Load // nil if unknown
+	// metrics has the metrics of one host, by process.
+	metrics map[string]*hostMetrics
+	// at is the time at which the metrics were read.
+	at time.Time
 }
 
 // readReports scrapes a host only for rates that the fleet lacks, or counts that a broker lacks.

@@ -24,15 +24,18 @@ const (
 	benchType       = "consumer.bench"
 	benchBatch      = 256
 	benchBatchBytes = 4 << 20
-	benchTimeout    = time.Minute // without progress, and for removing the queue
+	// benchTimeout limits the time without progress, and the time to remove the queue.
+	benchTimeout = time.Minute
 )
 
 // Options configure Run.
 type Options struct {
-	Jobs        int // for measuring rates
-	Samples     int // for measuring latency
-	PayloadSize int // in bytes
-	Concurrency int // 0 = the process's
+	// Jobs is the number of jobs with which the rates are measured.
+	Jobs int
+	// Samples is the number of jobs with which the latency is measured.
+	Samples     int
+	PayloadSize int // bytes
+	Concurrency int // 0 means the concurrency of the process
 	// Progress is called with the number of steps done, up to Steps. It may be nil.
 	Progress func(done int)
 }
@@ -42,14 +45,16 @@ func (o Options) Steps() int { return o.Samples + 2*o.Jobs }
 
 // Report holds the results of Run. Rates are jobs per second.
 type Report struct {
-	Process     string      `json:"process"`
-	Queue       string      `json:"queue"` // the temporary one
-	Jobs        int         `json:"jobs"`
-	PayloadSize int         `json:"payload_bytes"`
-	Concurrency int         `json:"concurrency"`
-	PublishRate float64     `json:"publish_rate"`
-	ConsumeRate float64     `json:"consume_rate"`
-	Latency     Percentiles `json:"latency_ms"` // from publish to handler on an idle queue
+	Process string `json:"process"`
+	// Queue names the temporary queue.
+	Queue       string  `json:"queue"`
+	Jobs        int     `json:"jobs"`
+	PayloadSize int     `json:"payload_bytes"`
+	Concurrency int     `json:"concurrency"`
+	PublishRate float64 `json:"publish_rate"`
+	ConsumeRate float64 `json:"consume_rate"`
+	// Latency is the time from a publish to the start of its handler, on an idle queue.
+	Latency Percentiles `json:"latency_ms"`
 }
 
 // Percentiles summarise a sample.

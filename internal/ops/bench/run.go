@@ -27,7 +27,8 @@ type bench struct {
 
 	started  chan time.Time // holds the first handler start since the last receive
 	finished atomic.Int64   // settled jobs
-	lastEnd  atomic.Int64   // when the latest was settled, in Unix nanoseconds
+	// lastEnd is the time at which the latest job was settled, in Unix nanoseconds.
+	lastEnd atomic.Int64
 }
 
 func (b *bench) handle(context.Context, *core.Job) error {

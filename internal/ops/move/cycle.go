@@ -33,8 +33,9 @@ const cycleRounds = 3
 // cycleDetector notices that moved jobs return to the source, which happens when two URLs
 // name one server. A nil detector notices nothing.
 type cycleDetector struct {
-	backlog int            // jobs that were waiting at the start and are not moved yet
-	returns map[string]int // by the first job id of each batch beyond the backlog
+	backlog int // jobs that were waiting at the start and are not moved yet
+	// returns counts how often a job id was the first of a batch beyond the backlog.
+	returns map[string]int
 }
 
 // newCycleDetector returns nil if the source and the target cannot be one queue.
@@ -43,7 +44,8 @@ func (m *move) newCycleDetector(ctx context.Context) *cycleDetector {
 		return nil
 	}
 	dryRun := move{service: m.service, from: m.from}
-	_ = dryRun.count(ctx) // without counts, every batch is checked
+	// If the count fails, the backlog is 0 and every batch is checked.
+	_ = dryRun.count(ctx)
 	return &cycleDetector{backlog: dryRun.report.Total(), returns: map[string]int{}}
 }
 

@@ -72,7 +72,8 @@ func (m *deadMove) page(ctx context.Context, page deadletter.Page) error {
 // record readdresses a dead letter to the target and keeps its time, reason and error.
 func (m *deadMove) record(entry *deadletter.Entry) *core.DeadRecord {
 	record := entry.Record
-	if m.to.Decoder != nil { // only a job takes the message's headers to every store
+	if m.to.Decoder != nil {
+		// The message is decoded, because only a job carries its headers to every kind of store.
 		record = entry.For(m.to.Parser()).Record
 	}
 	record.Process = m.to.Name

@@ -45,7 +45,8 @@ func (m *move) message(stored transport.StoredJob, job *core.Job) core.Message {
 	if changed || m.from.Format != m.to.Format {
 		message.Body = job.As(m.to.Format).Append(nil)
 	}
-	if job.Origin() != nil && job.Meta.Get("dueAt") != nil { // such as Celery's eta, of which the broker knows nothing
+	if job.Origin() != nil && job.Meta.Get("dueAt") != nil {
+		// The broker does not know a due time inside another program's message, such as Celery's eta.
 		due, _ := job.DueAt()
 		message.Delay = max(message.Delay, delayUntil(due))
 	}

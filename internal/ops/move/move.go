@@ -24,8 +24,9 @@ const moveGrace = 10 * time.Second
 
 // Options configure Run.
 type Options struct {
-	Limit    int          // jobs and dead letters together; 0 = all
-	Dead     bool         // also move dead letters, which stay dead letters
+	Limit int // jobs and dead letters together; 0 = all
+	// Dead also moves the dead letters, which stay dead letters.
+	Dead     bool
 	DryRun   bool         // report the broker's counts and move nothing
 	Progress func(Report) // called after each batch; may be nil
 }

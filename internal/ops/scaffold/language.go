@@ -9,7 +9,8 @@ import (
 
 // Language is a language with a library in sdk/.
 type Language struct {
-	Name      string // of its flag, and of its directories in sdk/ and files/
+	// Name is the name of the language's flag, and of its directories in sdk/ and files/.
+	Name      string
 	Title     string
 	Program   string // the interpreter
 	Extension string

@@ -24,7 +24,8 @@ func moduleFiles(dir, checkout string) ([]file, error) {
 	}
 	_, source, _, _ := runtime.Caller(0)
 	binary, _ := os.Executable()
-	working, _ := os.Getwd() // with go run -trimpath, only this leads to the clone
+	// With go run -trimpath, only the working directory leads to the clone.
+	working, _ := os.Getwd()
 	for _, path := range []string{source, binary, working} {
 		// A path with @v is in the module cache, where go mod tidy finds the release.
 		if root := moduleRoot(path); root != "" && filepath.IsAbs(path) && !strings.Contains(root, "@v") {

@@ -49,7 +49,8 @@ type file struct {
 	name    string
 	content []byte
 	aliases []string // existing files that the new one would shadow
-	tree    fs.FS    // if set, the file is a directory with this content
+	// If tree is set, the file is a directory with this content.
+	tree fs.FS
 }
 
 // Write creates the files that dir lacks. It never changes an existing one.

@@ -52,7 +52,8 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			case q.Process != problem.Subject:
 			case f.explainsBacklog(q):
 				problem.Message += fmt.Sprintf("; %s, the oldest for %s", count(q.Waiting.Reasons[0].Jobs, "job waits", "jobs wait"), span(seconds(q.Waiting.OldestSeconds)))
-			case q.isEmpty(): // so no work has stopped
+			case q.isEmpty():
+				// The queue is empty, so no work has stopped.
 				problem.Severity = Warning
 			}
 		}

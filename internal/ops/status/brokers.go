@@ -51,7 +51,8 @@ func brokersDown(_ context.Context, f *facts) (problems []Problem, unknown error
 		}
 		if b.isDown() {
 			problem.outage = f.outageOf(b.name, rootCause(first.Err))
-		} else { // for example one node of a cluster, or the store of the dead letters
+		} else {
+			// Only a part has failed, for example one node of a cluster or the store of the dead letters.
 			problem.Severity = Warning
 			problem.hidden = !slices.ContainsFunc(failed, func(q queue) bool { return !f.isDeadLetterStoreDown(q) })
 			problem.Message = fmt.Sprintf("transport %s answers, but counting the jobs of %s fails: %s", b.name, processNames(failed), describe(first.Err))
@@ -103,7 +104,8 @@ func brokersFull(ctx context.Context, f *facts) (problems []Problem, unknown err
 // whyFull asks the broker that the bindings share.
 func whyFull(ctx context.Context, s *host.Service, bindings []core.Binding) (cause string, err error) {
 	_, checker, err := host.DriverAs[transport.CapacityChecker](s, bindings[0].Process, "status")
-	if errors.Is(err, errors.ErrUnsupported) { // such a broker goes down instead
+	if errors.Is(err, errors.ErrUnsupported) {
+		// A broker that cannot report this stops answering instead.
 		return "", nil
 	} else if err != nil {
 		return "", err

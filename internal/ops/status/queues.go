@@ -173,7 +173,8 @@ func pausedProcesses(_ context.Context, f *facts) (problems []Problem, _ error) 
 
 func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	queues, queuesErr := f.countedQueues()
-	unserved, _ := f.withoutWorker() // without hosts, every old backlog is listed here
+	// If the hosts are unknown, every old backlog is listed here.
+	unserved, _ := f.withoutWorker()
 	resume, _ := f.pauses()
 	var ageless []queue
 	for _, q := range queues {

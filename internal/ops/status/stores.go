@@ -22,10 +22,12 @@ const probeTimeout = 3 * time.Second
 
 // storeHealth is the result of probing one store. The zero value is a healthy store, or none.
 type storeHealth struct {
-	subject string // as in the config
+	// subject is the name of the store in the config.
+	subject string
 	title   string
-	effect  string // of an outage
-	server  string
+	// effect says what an outage of the store does to jobs.
+	effect string
+	server string
 
 	down    error
 	full    bool

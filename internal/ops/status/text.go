@@ -15,7 +15,8 @@ import (
 
 const (
 	maxCauseBytes = 200
-	maxNamed      = 3 // processes in one message
+	// maxNamed limits the processes that one message names.
+	maxNamed = 3
 )
 
 // page returns a link within the dashboard. query has pairs of name and value.

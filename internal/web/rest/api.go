@@ -32,7 +32,8 @@ type Options struct {
 	Host     Host          // nil: the Service's host, if it has one
 	Prefix   string        // where the API is mounted, for the OpenAPI document
 	ReadOnly func() bool   // reported to clients, not enforced here
-	Logger   *slog.Logger  // for the audit trail if there is no Service
+	// Logger receives the audit trail if there is no Service.
+	Logger *slog.Logger
 }
 
 // API is the HTTP handler. It does no work between requests.
@@ -42,10 +43,12 @@ type API struct {
 	mux     router
 	huma    huma.API
 	streams streams
-	waits   streams // long polls
+	// waits has the open long polls.
+	waits   streams
 	sampler sampler
 	trail   *audit.Trail
-	routes  []string          // as in rules
+	// routes has the patterns of the routes, written like the keys of rules.
+	routes  []string
 	actions map[string]string // operation ids by route
 
 	jobLists, deadLists, largeBodies slots
@@ -102,8 +105,9 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func humaConfig(prefix string) huma.Config {
 	cfg := huma.DefaultConfig("consumer", "1")
 	cfg.OpenAPIPath = basePath + "/openapi"
-	cfg.DocsPath = ""                          // huma's viewer loads scripts from a CDN
-	cfg.SchemasPath, cfg.CreateHooks = "", nil // no $schema member in responses
+	cfg.DocsPath = "" // huma's viewer loads scripts from a CDN
+	// These two settings keep the $schema member out of responses.
+	cfg.SchemasPath, cfg.CreateHooks = "", nil
 	format := huma.Format{Marshal: marshalBody, Unmarshal: unmarshalBody}
 	cfg.Formats = map[string]huma.Format{"application/json": format, "json": format}
 	cfg.Transformers = []huma.Transformer{explainProblem}
@@ -141,7 +145,8 @@ func operation(route, id, summary string) huma.Operation {
 func untimed(op huma.Operation) huma.Operation {
 	op.Middlewares = huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) {
 		_, w := humago.Unwrap(ctx)
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // at worst the response is lost
+		// If the deadline cannot be removed, the response is lost at worst.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
 		next(ctx)
 	}}
 	return op

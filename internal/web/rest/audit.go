@@ -43,7 +43,8 @@ func (a *API) Refused(r *http.Request, reason string) {
 func (a *API) audited(w http.ResponseWriter, r *http.Request, route string, changes bool, serve http.HandlerFunc) {
 	change := a.beginChange(r, route)
 	response := &observedResponse{ResponseWriter: w}
-	err := errors.New("the server could not answer") // after a panic
+	// This error is recorded if the handler panics.
+	err := errors.New("the server could not answer")
 	defer func() {
 		switch {
 		case response.status == http.StatusForbidden:

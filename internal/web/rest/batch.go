@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	maxBatchJobs = 1000 // as in the tag of newBatch.Jobs
-	maxItemError = 512  // bytes; bounds the reply when a whole batch fails with a long error
+	// maxBatchJobs must equal the limit in the tag of newBatch.Jobs.
+	maxBatchJobs = 1000
+	maxItemError = 512 // bytes; bounds the reply when a whole batch fails with a long error
 )
 
 type newBatch struct {

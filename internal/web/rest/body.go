@@ -19,7 +19,8 @@ import (
 // These limits bound the memory of validation, which may create an error for each value.
 const (
 	maxBodyValues = 50_000
-	maxElements   = 2000 // of one array or object; above the limit of any route, except for ids
+	// maxElements limits one array or object. It is above the limit of every route, except for lists of ids.
+	maxElements = 2000
 )
 
 // marshalBody writes a response, which curl may print to a terminal.
@@ -31,7 +32,8 @@ func marshalBody(w io.Writer, body any) error {
 // meta, as Python and PHP write them. Users' data keeps its bytes.
 func unmarshalBody(data []byte, into any) error {
 	if !json.Valid(data) {
-		return json.Unmarshal(data, into) // for its error
+		// Unmarshal describes the syntax error.
+		return json.Unmarshal(data, into)
 	}
 	_, validating := into.(*any) // huma decodes twice, and validates the first result
 	n := normalizer{in: data, decoder: json.NewDecoder(bytes.NewReader(data)), omitData: validating}
@@ -47,11 +49,12 @@ func unmarshalBody(data []byte, into any) error {
 
 // normalizer replaces single values in a valid JSON text.
 type normalizer struct {
-	in, out  []byte
-	copied   int // out replaces in[:copied]
-	decoder  *json.Decoder
-	values   int
-	omitData bool // decoded into maps, users' data can take 50 times its size
+	in, out []byte
+	copied  int // out replaces in[:copied]
+	decoder *json.Decoder
+	values  int
+	// omitData leaves out users' data, which can take 50 times its size when it is decoded into maps.
+	omitData bool
 }
 
 // value reads the next value. name is its lower-case key, or empty in an array.

@@ -73,7 +73,8 @@ func (o *actionWriter) finish(report tracking.ActionReport, err error) {
 	case o.streams:
 		line.Error = problemOf(err).Detail
 		o.send(line)
-	default: // not a 4xx, because jobs have changed
+	default:
+		// The status is not a 4xx, because some jobs have changed.
 		counts := fmt.Sprintf("%s%d done, %d skipped and %d failed", atLeast(report.Incomplete), report.Done, report.Skipped, report.Failed)
 		WriteProblem(o.w, http.StatusBadGateway, fmt.Sprintf("stopped after %s: %s", counts, err))
 	}

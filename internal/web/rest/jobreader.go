@@ -15,12 +15,14 @@ const (
 
 // jobReader reads the result of a query a chunk at a time.
 type jobReader struct {
-	jobs  *ops.Jobs
-	query tracking.Query // for the jobs after chunk
+	jobs *ops.Jobs
+	// query selects the jobs that follow chunk.
+	query tracking.Query
 	chunk []tracking.Job
 	done  bool
 
-	toTheEnd  bool // it goes on after a search has examined as many jobs as one page may
+	// toTheEnd continues a search after it has examined as many jobs as one page may.
+	toTheEnd  bool
 	unchecked int
 }
 

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	maxKueBatch  = 1000
-	kueIDTimeout = 3 * time.Second // for reading numeric ids after a publish
+	maxKueBatch = 1000
+	// kueIDTimeout limits the reading of numeric ids after a publish.
+	kueIDTimeout = 3 * time.Second
 )
 
 // kueOptions are nested under "options" in Kue, and flat in Vert.x Kue.

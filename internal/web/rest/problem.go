@@ -66,7 +66,8 @@ func statusOf(err error) int {
 // explainProblem names the first cause in the detail of huma's validation errors, and
 // keeps them from echoing the request body.
 func explainProblem(_ huma.Context, _ string, body any) (any, error) {
-	if p, ok := body.(*huma.ErrorModel); ok && p.Type == "" { // ours have a type
+	if p, ok := body.(*huma.ErrorModel); ok && p.Type == "" {
+		// Only huma's own errors lack a type.
 		p.Type = "about:blank"
 		p.Errors = p.Errors[:min(len(p.Errors), maxCauses)]
 		for i, cause := range p.Errors {

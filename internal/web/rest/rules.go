@@ -13,8 +13,10 @@ import (
 type rule struct {
 	scopes []access.Scope // a token needs one of them
 	limit  limit
-	action string // in the audit trail, for a route that has no operation id
-	summed bool   // the route is traffic, which the audit trail sums up
+	// action names the route in the audit trail if the route has no operation id.
+	action string
+	// summed marks a route that applications call often. The audit trail sums up its requests.
+	summed bool
 }
 
 // limit is the way in which a route is kept to the processes of a token.

@@ -14,7 +14,8 @@ const (
 	maxJobLists    = 8
 	maxDeadLists   = 4 // each holds a page of several MiB
 	maxLargeBodies = 8
-	maxHugeBodies  = 2 // above maxBodyBytes
+	// maxHugeBodies limits the concurrent requests whose bodies exceed maxBodyBytes.
+	maxHugeBodies  = 2
 	largeBodyBytes = 64 << 10
 )
 

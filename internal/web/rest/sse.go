@@ -23,10 +23,11 @@ const (
 
 // streams tracks the open event streams.
 type streams struct {
-	limit   int // 0 = maxStreams
-	mu      sync.Mutex
-	open    map[*http.Request]context.CancelFunc
-	servers map[*http.Server]bool // those with a shutdown hook; true once it has run
+	limit int // 0 = maxStreams
+	mu    sync.Mutex
+	open  map[*http.Request]context.CancelFunc
+	// servers has the servers that have a shutdown hook. The value is true once the hook has run.
+	servers map[*http.Server]bool
 }
 
 // add reports false if too many streams are open.
@@ -102,7 +103,8 @@ func handleStream[Data, In any](a *API, op huma.Operation, fn func(context.Conte
 			}
 			defer a.streams.remove(r)
 			w.Header().Set("Content-Type", "text/event-stream")
-			w.Header().Set("X-Accel-Buffering", "no") // for nginx
+			// This keeps nginx from buffering the stream.
+			w.Header().Set("X-Accel-Buffering", "no")
 			if r.Method == http.MethodHead {
 				return
 			}

@@ -101,7 +101,8 @@ func (a *API) sample(ctx context.Context) stats {
 func newQueueStats(numbers ops.ProcessStats, state string) queueStats {
 	s := queueStats{ProcessStats: numbers, State: state}
 	if s.FailureRate == nil {
-		s.Rate = nil // without a host's counters it is only a lower bound
+		// Without a host's counters, the rate is only a lower bound.
+		s.Rate = nil
 	}
 	if numbers.Err != nil {
 		s.Error = processes.MaskURL(numbers.Err.Error())

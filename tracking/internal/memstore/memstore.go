@@ -23,13 +23,17 @@ type Store struct {
 	maxBytes     int
 	deleteRecord func(key string) storage.Editor
 
-	mu        sync.Mutex
-	entries   map[string]entry // by id
-	rows      map[string]*row  // by record key
-	order     []*row           // by sequence number; includes blank rows until the next compaction
-	fields    map[string]*fieldIndex
-	sizes     map[storage.Index]int64
-	stale     map[string]map[string]int64 // by process and name: due time in Unix milliseconds
+	mu sync.Mutex
+	// entries is keyed by job id.
+	entries map[string]entry
+	// rows is keyed by record key.
+	rows map[string]*row
+	// order is sorted by sequence number. It includes blank rows until the next compaction.
+	order  []*row
+	fields map[string]*fieldIndex
+	sizes  map[storage.Index]int64
+	// stale maps a process and the name of a stale message to its due time in Unix milliseconds.
+	stale     map[string]map[string]int64
 	bytes     int
 	seq       int64
 	worked    time.Duration
@@ -47,8 +51,9 @@ type entry struct {
 // row lists one record and holds its contents.
 type row struct {
 	storage.Listed
-	index    storage.Index
-	finished bool // or removed
+	index storage.Index
+	// finished reports that the record is finished or removed.
+	finished bool
 	envelope string
 	logs     []storage.LogLine
 	size     int

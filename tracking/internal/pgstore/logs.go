@@ -14,8 +14,10 @@ type logChanges struct {
 	cleared, extended rowKeys
 
 	// These have an element for each new line.
-	records  []int32 // its place in extended, from 1
-	numbers  []int32 // its place among the record's new lines, from 1
+	// records has the position of the line's record in extended, counted from 1.
+	records []int32
+	// numbers has the position of the line among its record's new lines, counted from 1.
+	numbers  []int32
 	times    []*time.Time
 	attempts []int64
 	texts    []string

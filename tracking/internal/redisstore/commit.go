@@ -134,7 +134,8 @@ func (c *commit) addEntries(changes []storage.Change, stamp []byte) (positions [
 			unmarked = append(unmarked, id)
 		}
 	}
-	c.add("HSET", keyJobs, values...) // first, for positions
+	// This command comes first, because the positions of the entries are counted from it.
+	c.add("HSET", keyJobs, values...)
 	c.add("HDEL", keyJobs, deleted...)
 	c.add("ZREM", keyDue, notDue...)
 	c.add("ZADD", keyDue, due...)
@@ -204,7 +205,8 @@ func (c *commit) addEvents(rows []row) {
 		count, worked = count+len(r.Events), worked+r.Worked
 	}
 	if count > 0 {
-		data := codec.Encode(make([]byte, 0, 96*count), &rows, func(c *codec.Codec, rows *[]row) { // as storage.EventsLayout
+		// This writes the same bytes as storage.EventsLayout.
+		data := codec.Encode(make([]byte, 0, 96*count), &rows, func(c *codec.Codec, rows *[]row) {
 			c.Length(count)
 			for _, r := range *rows {
 				for i := range r.Events {

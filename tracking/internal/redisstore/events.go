@@ -36,7 +36,7 @@ func (s *store) Events(ctx context.Context, after string) (events []storage.Even
 		return nil, "", storage.ErrBadPosition
 	}
 	from := parts[1]
-	offset, _ := strconv.Atoi(parts[2]) // digits
+	offset, _ := strconv.Atoi(parts[2]) // the pattern allows only digits
 	entries, err := s.client.XRangeN(ctx, s.prefix+keyEvents, from, "+", streamPage).Result()
 	if len(entries) == 0 {
 		return nil, after, err

@@ -77,7 +77,8 @@ func (s *store) Missed(ctx context.Context, c storage.Coverage) (ids []string, e
 		if err != nil {
 			return nil, err
 		}
-		if len(entries) < 2 || entries[0].ID != from { // trimmed
+		if len(entries) < 2 || entries[0].ID != from {
+			// The stream has been trimmed.
 			return nil, storage.ErrNotCovered
 		}
 		for _, entry := range entries[1:] {

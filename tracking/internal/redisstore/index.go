@@ -29,7 +29,7 @@ func (i index) name() string {
 func parseIndex(name string) index {
 	state, rest, _ := strings.Cut(name, ":")
 	process, jobType, _ := strings.Cut(rest, ":")
-	process, _ = url.QueryUnescape(process) // escaped by name
+	process, _ = url.QueryUnescape(process) // the name of an index is always escaped correctly
 	return index{Process: process, Type: jobType, State: state}
 }
 

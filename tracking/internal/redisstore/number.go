@@ -11,8 +11,10 @@ type createdRecord struct {
 
 // pending is an argument that needs the sequence number of a new record. The script completes it.
 type pending struct {
-	command string // of the script
-	value   any    // with the record's ordinal in place of its number
+	// command names the command of the script that completes the argument.
+	command string
+	// value has the record's ordinal in place of its sequence number.
+	value any
 }
 
 // argument returns a value that contains r.number, for a command of the script that completes it.

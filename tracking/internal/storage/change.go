@@ -20,19 +20,22 @@ func IDOf(key string) string {
 
 // Change replaces the entry of one job id. A store copies what it keeps, except for strings.
 type Change struct {
-	ID       string
-	Position int    // of ID in the arguments of the Editor
+	ID string
+	// Position is the index of ID in the arguments of the Editor.
+	Position int
 	Entry    []byte // nil deletes the entry; the store may append to it
 
 	// A marker is the part of an entry that workers look up. Few entries have one.
 	Marker    []byte
 	HadMarker bool
 
-	Due    time.Time // from when Backend.Due returns the id; zero = never
+	// Due is the time from which Backend.Due returns the id. Zero means never.
+	Due    time.Time
 	HadDue bool
 	Rows   []Row // the records that have changed, in the order of the entry
 
-	Fields []string // whose indexes the writer updates; the same in all its changes
+	// Fields names the fields whose indexes the writer updates. It is the same in all changes of a writer.
+	Fields []string
 
 	StaleRemoved, StaleAdded []StaleMessage // removals apply first
 }
@@ -46,17 +49,18 @@ type Row struct {
 	SeqAt    int
 	From, To Index // the zero Index if it is not listed
 
-	Finished bool // a full store gives it up first
+	Finished bool // a full store evicts finished records first
 	Removed  bool // its envelope and log are deleted
 	Deleted  bool // it is not part of the entry any more
-	HasLogs  bool // now or earlier
+	HasLogs  bool // the record has log lines, or had some earlier
 
 	Envelope []byte // replaces the stored one, unless it is nil
 	Omitted  Omitted
-	Terms    []Term // in Envelope, for each of Change.Fields
-	Logs     []LogLine
-	Events   []Event
-	Worked   time.Duration
+	// Terms has the term of Envelope for each of Change.Fields.
+	Terms  []Term
+	Logs   []LogLine
+	Events []Event
+	Worked time.Duration
 }
 
 // IsNew reports whether the store must number the record.
