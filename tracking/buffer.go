@@ -69,7 +69,8 @@ func (t *Tracker) openLocked(u *update) bool {
 // queue makes an open update part of the next write.
 func (b *buffer) queue(u *update) {
 	if !u.queued {
-		u.queued, b.updates = true, append(b.updates, u)
+		u.queued = true
+		b.updates = append(b.updates, u)
 	}
 }
 

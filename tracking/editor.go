@@ -111,9 +111,12 @@ func (s *editSlot) describe(change *storage.Change) {
 	if m != nil {
 		change.Marker = codec.Encode(nil, m, markerLayout)
 	}
-	change.HadMarker, change.HadDue, change.Due = s.hadMarker, n.hadDue, n.due()
+	change.HadMarker = s.hadMarker
+	change.HadDue = n.hadDue
+	change.Due = n.due()
 	stale := n.staleMessages()
-	change.StaleRemoved, change.StaleAdded = staleOnlyIn(s.stale, stale), staleOnlyIn(stale, s.stale)
+	change.StaleRemoved = staleOnlyIn(s.stale, stale)
+	change.StaleAdded = staleOnlyIn(stale, s.stale)
 	change.Rows = s.rows[:0]
 	for _, e := range n.records {
 		for _, gone := range e.goneStale {

@@ -36,7 +36,8 @@ func (m *entryMemory) decode(id, data string) (*entry, error) {
 		}
 	}
 	for _, e := range n.records {
-		e.ID, e.listedIn = id, e.index()
+		e.ID = id
+		e.listedIn = e.index()
 	}
 	return n, nil
 }

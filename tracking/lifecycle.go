@@ -114,7 +114,10 @@ func (o *Options) expire(e *edit, now time.Time) {
 			process = e.Process
 		}
 		e.Job = Job{ID: e.ID, Seq: e.Seq, Process: process, State: StateInactive}
-		e.removed, e.due, e.earlierResult, e.origin = true, e.cancelledUntil(), nil, ""
+		e.removed = true
+		e.due = e.cancelledUntil()
+		e.earlierResult = nil
+		e.origin = ""
 	default:
 		e.removed = true
 		e.deleted = true

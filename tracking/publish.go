@@ -188,8 +188,10 @@ func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 
 // cancelPublish stops one publish from starting.
 func (o *Options) cancelPublish(e *edit, p *publish, now time.Time) {
-	p.cancelled, p.until = true, later(p.runAt, now).Add(o.retention(StateInactive))
-	e.cancelBelow, e.markerUntil = max(e.cancelBelow, p.revision+1), later(e.markerUntil, p.until)
+	p.cancelled = true
+	p.until = later(p.runAt, now).Add(o.retention(StateInactive))
+	e.cancelBelow = max(e.cancelBelow, p.revision+1)
+	e.markerUntil = later(e.markerUntil, p.until)
 	if !slices.Contains(e.outstanding, p.revision) {
 		e.outstanding = append(e.outstanding[max(len(e.outstanding)-maxPublishes, 0):], p.revision)
 	}

@@ -96,7 +96,10 @@ func (r *run) finish(cancel bool) *update {
 		return nil
 	}
 	a := &u.attempt
-	a.Outcome, a.Error, a.FinishedAt, u.reason = end.Outcome, errtext.Cut(end.Error, maxTextBytes), r.started.Add(end.Cost), end.Reason
+	a.Outcome = end.Outcome
+	a.Error = errtext.Cut(end.Error, maxTextBytes)
+	a.FinishedAt = r.started.Add(end.Cost)
+	u.reason = end.Reason
 	u.failed = end.Spared
 	if end.Wait != nil {
 		u.heldBy = end.Wait.Reason

@@ -61,7 +61,8 @@ func (w *selector) byIndex(ctx context.Context, skip func(error)) error {
 		return storeError(err)
 	}
 	q, source := w.query, w.readerFor(ctx, w.where)
-	q.Ascending, q.Limit = true, w.options.loadBatch()
+	q.Ascending = true
+	q.Limit = w.options.loadBatch()
 	for from := int64(0); from < newest[0].Seq && ctx.Err() == nil; {
 		found, records, err := source.next(ctx, q, from)
 		if err != nil {

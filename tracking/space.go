@@ -64,7 +64,10 @@ func (t *Tracker) evict(ctx context.Context) (evicted bool) {
 	slices.SortFunc(oldest, func(a, b storage.Listed) int { return cmp.Compare(a.Seq, b.Seq) })
 	now := time.Now()
 	err := t.modifyListed(ctx, oldest[:min(len(oldest), evictBatch)], State.Finished, func(e *edit) {
-		e.removed, e.Attempts, e.due, evicted = true, nil, e.FinishedAt.Add(evictedResultTime), true
+		e.removed = true
+		e.Attempts = nil
+		e.due = e.FinishedAt.Add(evictedResultTime)
+		evicted = true
 		t.options.expire(e, now)
 	})
 	return evicted && err == nil

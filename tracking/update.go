@@ -140,7 +140,8 @@ func (e *edit) settleOutstanding(revision int64) {
 	e.outstanding = slices.DeleteFunc(e.outstanding, func(r int64) bool { return r == revision })
 	if len(e.outstanding) == 0 && undated(e.cancelBelow) {
 		// Later jobs with this id have the same revision, and must run.
-		e.cancelBelow, e.floor = 0, 0
+		e.cancelBelow = 0
+		e.floor = 0
 	}
 }
 

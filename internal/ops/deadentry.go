@@ -29,7 +29,9 @@ func (d *DeadLetters) Entry(e *deadletter.Entry) DeadEntry {
 		Queue: r.Queue, Process: r.Process, Transport: r.Transport,
 	}
 	if r.Job != nil {
-		entry.Type, entry.Attempt, entry.Replayed = r.Job.Type, r.Job.Attempt, r.Job.Meta.Replayed()
+		entry.Type = r.Job.Type
+		entry.Attempt = r.Job.Attempt
+		entry.Replayed = r.Job.Meta.Replayed()
 	}
 	if err := e.For(d.Process.Parser()).Err; err != nil {
 		entry.Unreadable = err.Error()

@@ -69,7 +69,9 @@ func (t *failureTally) fail(source string, err error) {
 func (g *FailureGroup) add(f failure) {
 	// A dead letter is the better example, because it stays until someone has looked at it.
 	if isLatest := !f.at.Before(g.exampleAt); f.dead && (g.Dead == 0 || isLatest) || g.Dead == 0 && isLatest {
-		g.ExampleID, g.ExampleError, g.exampleAt = excerpt(f.id), excerpt(f.err), f.at
+		g.ExampleID = excerpt(f.id)
+		g.ExampleError = excerpt(f.err)
+		g.exampleAt = f.at
 	}
 	if f.dead {
 		g.Dead++

@@ -142,7 +142,8 @@ func peek(ctx context.Context, process *config.Process, handlers *core.RegistryV
 		m.Action = PeekWait
 		m.Detail = host.Masked(err)
 	case err != nil:
-		m.Action, m.Detail = PeekDead, core.ReasonMalformed+": "+err.Error()
+		m.Action = PeekDead
+		m.Detail = core.ReasonMalformed + ": " + err.Error()
 	default:
 		m.Job = &PeekedJob{ID: job.ID, Type: job.Type, Payload: job.Payload, Meta: job.Meta.JSON()}
 		m.Action, m.Detail = predict(process, handlers, job)

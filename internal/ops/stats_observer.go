@@ -89,7 +89,9 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 				s.Retrying = o.service.Recount(ctx, process.Name, &stats)
 			}
 			if view := reports().metrics[process.Name]; view != nil {
-				readings[i].at, readings[i].settled, readings[i].activity = reports().at, &view.settled, &view.activity
+				readings[i].at = reports().at
+				readings[i].settled = &view.settled
+				readings[i].activity = &view.activity
 				if err == nil {
 					view.complete(process.Traits, &stats) // the host has recounted its own
 				}
@@ -115,13 +117,15 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			s.Rate = &f.Rate
 			s.Activity = Activity{&f.FailureRate, f.WaitSeconds, f.RunSeconds}
 		} else if o.last != nil {
-			s.Rate, s.Activity = readings[i].since(o.last[i]), readings[i].activitySince(o.last[i])
+			s.Rate = readings[i].since(o.last[i])
+			s.Activity = readings[i].activitySince(o.last[i])
 			if s.FailureRate != nil {
 				s.Scope = history.ScopeHost
 			}
 		}
 	}
-	o.last, o.fleetErr = readings, reports().fleetErr
+	o.fleetErr = reports().fleetErr
+	o.last = readings
 	return all
 }
 

@@ -50,7 +50,9 @@ func (m *move) message(stored transport.StoredJob, job *core.Job) core.Message {
 		due, _ := job.DueAt()
 		message.Delay = max(message.Delay, delayUntil(due))
 	}
-	message.ID, message.Type, message.Key = job.ID, job.Type, cmp.Or(stored.Key, job.OrderingKey())
+	message.ID = job.ID
+	message.Type = job.Type
+	message.Key = cmp.Or(stored.Key, job.OrderingKey())
 	message.Priority, _ = job.Meta.Priority()
 	return message
 }

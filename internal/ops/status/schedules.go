@@ -43,7 +43,8 @@ func scheduleProblems(f *facts, state schedule.State, explain func(schedule.Stat
 	for _, process := range order {
 		first, others := byProcess[process][0], int64(len(byProcess[process])-1)
 		problem := explain(first)
-		problem.Subject, problem.Page = first.Name, page("schedules", "q", first.Name)
+		problem.Subject = first.Name
+		problem.Page = page("schedules", "q", first.Name)
 		problem.Processes = []string{process}
 		problem.key = process
 		// A schedule that fails for another reason must not be hidden with the first.
@@ -52,7 +53,8 @@ func scheduleProblems(f *facts, state schedule.State, explain func(schedule.Stat
 		}
 		if others > 0 {
 			problem.Message = fmt.Sprintf("%d schedules of process %s are %s; for example, %s", others+1, process, state, problem.Message)
-			problem.Subject, problem.Page = process, page("schedules", "process", process)
+			problem.Subject = process
+			problem.Page = page("schedules", "process", process)
 			problem.Command = command("schedules", "ls", "--process="+process)
 		}
 		problems = append(problems, problem)

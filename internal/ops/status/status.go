@@ -149,7 +149,8 @@ func Check(ctx context.Context, s *host.Service, sample Sampler) Summary {
 	}
 	summary.Problems, summary.hidden = separate(summary.Problems)
 	slices.SortStableFunc(summary.Problems, func(a, b Problem) int { return cmp.Compare(a.Severity, b.Severity) }) // critical < warning
-	summary.At, summary.Status = time.Now(), summary.highestSeverity()
+	summary.At = time.Now()
+	summary.Status = summary.highestSeverity()
 	return summary
 }
 
@@ -185,7 +186,8 @@ func Narrow(s Summary, covers func(process string) bool) Summary {
 			if len(known) == 0 {
 				continue
 			}
-			problem.Processes, problem.Command = known, command("status")
+			problem.Processes = known
+			problem.Command = command("status")
 			problem.ID = problem.Kind
 			if problem.Kind == "workflows_failed" {
 				problem.Subject = ""

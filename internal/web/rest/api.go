@@ -107,7 +107,8 @@ func humaConfig(prefix string) huma.Config {
 	cfg.OpenAPIPath = basePath + "/openapi"
 	cfg.DocsPath = "" // huma's viewer loads scripts from a CDN
 	// These two settings keep the $schema member out of responses.
-	cfg.SchemasPath, cfg.CreateHooks = "", nil
+	cfg.SchemasPath = ""
+	cfg.CreateHooks = nil
 	format := huma.Format{Marshal: marshalBody, Unmarshal: unmarshalBody}
 	cfg.Formats = map[string]huma.Format{"application/json": format, "json": format}
 	cfg.Transformers = []huma.Transformer{explainProblem}

@@ -35,7 +35,8 @@ func (s *streams) add(r *http.Request, cancel context.CancelFunc) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {
-		s.open, s.servers = map[*http.Request]context.CancelFunc{}, map[*http.Server]bool{}
+		s.open = map[*http.Request]context.CancelFunc{}
+		s.servers = map[*http.Server]bool{}
 	}
 	if len(s.open) >= cmp.Or(s.limit, maxStreams) {
 		return false

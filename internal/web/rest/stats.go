@@ -89,7 +89,8 @@ func (a *API) sample(ctx context.Context) stats {
 		sample.Processes = append(sample.Processes, newQueueStats(numbers, states[numbers.Process]))
 	}
 	if err := s.observer.FleetErr(); err != nil {
-		sample.Scope, sample.ScopeReason = history.ScopeHost, processes.MaskURL(err.Error())
+		sample.Scope = history.ScopeHost
+		sample.ScopeReason = processes.MaskURL(err.Error())
 	}
 	sample.At = time.Now()
 	if ctx.Err() == nil { // a client that left must not spoil the sample of others

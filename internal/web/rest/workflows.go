@@ -74,7 +74,8 @@ func (a *API) addWorkflows() {
 	onWorkflows(a, a.jobLists.limit(operation("GET /workflows/{id}/graph", "get-workflow-graph", "Get a workflow's graph, with like steps folded")),
 		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Graph, error) {
 			graph, err := w.Graph(ctx, in.ID)
-			graph.Nodes, graph.Edges = list(graph.Nodes), list(graph.Edges)
+			graph.Nodes = list(graph.Nodes)
+			graph.Edges = list(graph.Edges)
 			return graph, err
 		})
 	onWorkflows(a, untimed(operation("POST /workflows/{id}/cancel", "cancel-workflow", "Cancel a running workflow")),
