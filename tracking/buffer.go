@@ -283,11 +283,13 @@ func (t *Tracker) write(ctx context.Context, batch []*update) error {
 		err = nil
 	}
 	waiting := t.backlog()
-	switch {
-	case ctx.Err() != nil: // says nothing about the store
-	case err == nil && waiting > len(batch) && time.Since(now) > storeTimeout/2:
+	if ctx.Err() != nil {
+		// The end of the caller's context says nothing about the store.
+		return err
+	}
+	if err == nil && waiting > len(batch) && time.Since(now) > storeTimeout/2 {
 		t.observe(&t.writes, errSlow, now)
-	default:
+	} else {
 		t.observe(&t.writes, err, now)
 	}
 	return err

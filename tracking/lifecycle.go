@@ -59,9 +59,12 @@ func (e *edit) conclude(outcome core.Outcome, reason, errText string, at time.Ti
 	}
 }
 
+// isDelayed reports whether the job waits for the end of a delay, which may be that of a retry.
+func (r *record) isDelayed() bool { return r.State == StateDelayed || r.State == StateFailed }
+
 // promote ends the delay of a job and reports whether it had one.
 func (e *edit) promote(at time.Time) bool {
-	if e.State != StateDelayed && e.State != StateFailed {
+	if !e.isDelayed() {
 		return false
 	}
 	e.State = StateInactive
@@ -100,13 +103,17 @@ func (o *Options) touch(e *edit, now time.Time) {
 // retention has ended.
 func (o *Options) expire(e *edit, now time.Time) {
 	e.changed = true
+	if e.due.After(now) {
+		// The record has changed since the store listed it.
+		return
+	}
 	switch {
-	case e.due.After(now): // changed since it was listed
 	case e.visible() && e.State == StateActive:
 		e.closeLostAttempts(time.Time{})
 		e.conclude(OutcomeLost, "", "the worker stopped reporting", now)
 		o.touch(e, now)
-	case e.visible() && e.promote(now):
+	case e.visible() && e.isDelayed():
+		e.promote(now)
 		o.touch(e, now)
 	case e.cancelledUntil().After(now):
 		process := ""

@@ -73,13 +73,16 @@ func (n *entry) find(u *update) (record *edit, found *publish) {
 	for _, e := range n.records {
 		for i := range e.publishes {
 			p := &e.publishes[i]
-			switch {
-			case p.covers(&u.subject):
+			if p.covers(&u.subject) {
 				return e, p
-			case p.cancelled || !p.matches(&u.identity):
-			case p.foreign && p.finished && u.holder != 0 && u.holder != p.holder && !u.redelivered && !u.at.Before(p.seenAt):
-				// The producer has sent the same content again.
-			default:
+			}
+			if p.cancelled || !p.matches(&u.identity) {
+				continue
+			}
+			// A new run after the end of a foreign job means that the producer has sent the same content again.
+			isNewRun := u.holder != 0 && u.holder != p.holder && !u.redelivered && !u.at.Before(p.seenAt)
+			isSentAgain := p.foreign && p.finished && isNewRun
+			if !isSentAgain {
 				record, found = e, p
 			}
 		}

@@ -70,8 +70,10 @@ func (w *selector) byIndex(ctx context.Context, skip func(error)) error {
 		}
 		for _, r := range records {
 			reason := w.check(r)
+			if r.Seq > newest[0].Seq {
+				continue
+			}
 			switch {
-			case r.Seq > newest[0].Seq:
 			case reason == nil:
 				err = w.add(r)
 			case errors.Is(reason, errUnchecked):

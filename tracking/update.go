@@ -121,18 +121,31 @@ func (o *Options) apply(n *entry, u *update, now time.Time) {
 	if state.Finished() {
 		e.settleOutstanding(p.revision)
 	}
+	if !e.removed {
+		e.mergeRun(p, u, dropped, now)
+	}
+	e.inheritResult(u, p.current)
+	o.touch(e, now)
+}
+
+// mergeRun records the attempt in a worker's update of p, and then its state or only its log lines.
+// dropped reports that p was cancelled and unfinished before the update.
+func (e *edit) mergeRun(p *publish, u *update, dropped bool, now time.Time) {
+	state, _ := transition(u.attempt.Outcome)
 	// Two runs with the same worker name and start time look like one, but a final outcome counts.
 	concludes := p.current && state.rank() > e.State.rank()
+	if u.ran {
+		isNew := e.recordAttempt(u.attempt)
+		if !isNew && !concludes {
+			return
+		}
+	}
 	switch {
-	case e.removed:
-	case u.ran && !e.recordAttempt(u.attempt) && !concludes:
 	case p.current && e.accepts(u, state):
 		e.advance(u, now)
 	case u.ran || dropped:
 		e.addReport(report{logs: u.logs}, now)
 	}
-	e.inheritResult(u, p.current)
-	o.touch(e, now)
 }
 
 // settleOutstanding notes that a revision has left the broker.

@@ -83,8 +83,10 @@ func (t *Tracker) applyMarkers(markers map[string]*marker, runs []*run) {
 				r.ticket.Cancel()
 			}
 		}
+		if r.ctx == nil {
+			continue
+		}
 		switch {
-		case r.ctx == nil:
 		case r.cancelled:
 			cancel = append(cancel, r.ctx)
 		case m.reports != 0 && m.reports != r.reports:

@@ -37,8 +37,10 @@ func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config
 		broker.InFlight = new(local + elsewhere)
 	}
 	countsAllHosts := broker.InFlight != nil && !broker.InFlightIsLocal && !process.Traits.LateCounts && !process.Traits.ReadyIncludesInFlight
+	if !countsAllHosts {
+		return
+	}
 	switch {
-	case !countsAllHosts:
 	case s.Running != nil:
 		s.Running = new(min(*s.Running, *broker.InFlight)) // a heartbeat is older than the broker's count
 	case *broker.InFlight == 0:

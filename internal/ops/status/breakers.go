@@ -48,8 +48,10 @@ func openBreakers(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			}
 		}
 		for _, q := range f.queues() {
+			if q.Process != problem.Subject {
+				continue
+			}
 			switch {
-			case q.Process != problem.Subject:
 			case f.explainsBacklog(q):
 				problem.Message += fmt.Sprintf("; %s, the oldest for %s", count(q.Waiting.Reasons[0].Jobs, "job waits", "jobs wait"), span(seconds(q.Waiting.OldestSeconds)))
 			case q.isEmpty():

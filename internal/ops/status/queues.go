@@ -246,6 +246,7 @@ func ageFrom(timeline history.Timeline) (age time.Duration, known, found bool) {
 		case point.Rate > 0: // jobs without a time of creation have finished
 			return 0, false, true
 		case point.Ready == nil:
+			continue
 		case *point.Ready == 0:
 			return age, true, true
 		default:

@@ -37,8 +37,10 @@ type storeHealth struct {
 
 // judge classifies the error of a probe.
 func (h storeHealth) judge(err error) storeHealth {
+	if err == nil {
+		return h
+	}
 	switch {
-	case err == nil:
 	case errors.Is(err, host.ErrEmbedded):
 		h.unknown = fmt.Errorf("%s is inside a host: use that host's dashboard or REST API", h.title)
 	case strings.Contains(err.Error(), "OOM "):

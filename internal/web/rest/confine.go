@@ -214,8 +214,10 @@ func findJob(ctx context.Context, jobs *ops.Jobs, id string, candidates []string
 	var moved tracking.Job
 	for _, process := range candidates {
 		job, err := jobs.In(process).Get(ctx, id)
+		if errors.Is(err, tracking.ErrNotFound) {
+			continue
+		}
 		switch {
-		case errors.Is(err, tracking.ErrNotFound):
 		case err != nil:
 			return tracking.Job{}, err
 		case !grantOf(ctx).Covers(job.Process):

@@ -93,15 +93,17 @@ func (s *Store) Scan(_ context.Context, selected storage.Range) (found []storage
 		rows, direction = slices.All(s.order), 1
 	}
 	for _, r := range rows {
-		switch {
-		case len(found) == selected.Limit:
+		if len(found) == selected.Limit {
 			return found, nil
-		case cmp.Compare(r.Seq, selected.From) != direction || !selected.Covers(r.index):
-		case selected.Offset > 0:
-			selected.Offset--
-		default:
-			found = append(found, r.Listed)
 		}
+		if cmp.Compare(r.Seq, selected.From) != direction || !selected.Covers(r.index) {
+			continue
+		}
+		if selected.Offset > 0 {
+			selected.Offset--
+			continue
+		}
+		found = append(found, r.Listed)
 	}
 	return found, nil
 }
