@@ -59,12 +59,12 @@ func testStaleMessagesAreCounted(t *testing.T, f *fixture) {
 	_, err = f.Get(f.ctx, "unknown")
 	wantError(t, err, ErrNotFound)
 
-	f.sweepAfter(2 * time.Minute) // reduces the removed record to its marker, and ends the lease of the running job
+	f.maintainAfter(2 * time.Minute) // reduces the removed record to its marker, and ends the lease of the running job
 	due, delayed, err := f.store.CountStale(f.ctx, "p", time.Now())
 	must(t, err)
 	equal(t, "stale messages", due+delayed, 3)
-	f.sweepAfter(100 * 24 * time.Hour)
-	f.sweepAfter(200 * 24 * time.Hour)
+	f.maintainAfter(100 * 24 * time.Hour)
+	f.maintainAfter(200 * 24 * time.Hour)
 	equal(t, "after the retention", f.reconciled(10, 10), [3]int64{10, 10, 0})
 }
 

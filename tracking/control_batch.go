@@ -149,7 +149,7 @@ func (t *Tracker) AreCancelled(ctx context.Context, process string, jobs []*core
 // undelivered is subjectOf for a message that no worker holds.
 func (t *Tracker) undelivered(process string, job *core.Job) subject {
 	s := t.subjectOf(process, job)
-	s.holder = t.uniqueNow().UnixMicro()
+	s.runID = t.uniqueNow().UnixMicro()
 	return s
 }
 

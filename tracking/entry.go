@@ -57,7 +57,7 @@ func (e *edit) stored() bool { return e.State != "" && !e.deleted }
 
 func (n *entry) empty() bool { return !slices.ContainsFunc(n.records, (*edit).stored) }
 
-// due returns when the sweeper next handles the entry, or the zero time. Listed records that
+// due returns when maintenance next handles the entry, or the zero time. Listed records that
 // can only expire need no such time: retention finds them through their index.
 func (n *entry) due() (due time.Time) {
 	for _, e := range n.records {

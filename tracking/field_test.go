@@ -207,7 +207,7 @@ func testIndexEntriesGoWithTheirRecords(t *testing.T, f *fixture) {
 	must(t, x.Remove(x.ctx, "removed"))
 	must(t, x.Purged(x.ctx, []*core.Job{purged}))
 	must(t, x.Moved(x.ctx, "p", "q", []string{"stays"}))
-	x.sweepAfter(2 * x.options.Retention)
+	x.maintainAfter(2 * x.options.Retention)
 	entries := func() []string {
 		found, err := x.store.FieldIndexes().Find(x.ctx, "payload.orderId", termOf("1e0"), storage.Range{Ascending: true, Limit: 10})
 		must(t, err)
@@ -262,7 +262,7 @@ func TestRedisScansWhileTheIndexHasLostTrack(t *testing.T) {
 	x.enqueue("p", x.order("d", "1"))
 	x.wantLookup("payload.orderId=1", false, "a", "b", "c", "d")
 	x.finishBuild()
-	x.sweepAfter(2 * inactiveRetention)
+	x.maintainAfter(2 * inactiveRetention)
 	equal(t, "keys", client.Keys(f.ctx, "*").Val(), []string{"{tracking}:counters"})
 }
 

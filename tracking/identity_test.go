@@ -137,7 +137,7 @@ func TestCancellationOutlivesItsPlaceInTheList(t *testing.T) {
 			latest = r.enqueue("p", r.newPublish("j"))
 		}
 		r.ran("p", latest, core.OutcomeSuccess)
-		r.sweepAfter(day)
+		r.maintainAfter(day)
 		r.wantGone("j")
 		r.wantDropped([]*core.Job{cancelled, latest}, true, false)
 	})
@@ -151,7 +151,7 @@ func TestDropShortensACancellationUnlessThePublishCanBeRepeated(t *testing.T) {
 			must(t, r.Cancel(r.ctx, job.ID))
 			r.ran("p", job, core.OutcomeDiscarded)
 		}
-		r.sweepAfter(2 * redeliveryWindow)
+		r.maintainAfter(2 * redeliveryWindow)
 		r.wantDropped(jobs, false, true)
 	})
 }
@@ -163,7 +163,7 @@ func TestCancellationLastsUntilARetryThatWasScheduledAfterIt(t *testing.T) {
 		retry := r.runUpdate("p", job, core.OutcomeRequeued)
 		retry.runAt = time.Now().Add(60 * day)
 		r.send(retry)
-		r.sweepAfter(61 * day)
+		r.maintainAfter(61 * day)
 		r.wantDropped([]*core.Job{job}, true)
 	})
 }
@@ -265,7 +265,7 @@ func TestCancellationExpiresWhileAnotherProcessKeepsTheID(t *testing.T) {
 		must(t, r.Cancel(r.ctx, "j"))
 		r.Published(r.ctx, "b", core.Outgoing{Job: r.newPublish("j"), Delay: 90 * day})
 		must(t, r.Flush(r.ctx))
-		r.sweepAfter(40 * day)
+		r.maintainAfter(40 * day)
 		markers, err := r.store.markers(r.ctx, []string{"j"})
 		must(t, err)
 		equal(t, "markers", len(markers), 0)

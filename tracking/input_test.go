@@ -33,14 +33,14 @@ func TestCancelSparesLaterMessagesWithoutATimestamp(t *testing.T) {
 func TestCancelCoversAForeignJobWhoseRetryWasNeverStored(t *testing.T) {
 	f := newFixture(t, NewMemoryStore(), Options{})
 	start, end := f.runOf("j", 1, core.OutcomeRequeued)
-	start.holder, end.holder = 1, 1
+	start.runID, end.runID = 1, 1
 	f.send(start, end)
 	must(t, f.Cancel(f.ctx, "j"))
 	markers, err := f.store.markers(f.ctx, []string{"j"})
 	must(t, err)
 	for _, redelivered := range []bool{true, false} {
 		delivery := start.subject
-		delivery.holder, delivery.redelivered = 2, redelivered
+		delivery.runID, delivery.redelivered = 2, redelivered
 		cancelled, _ := markers["j"].cancels(&delivery)
 		equal(t, "cancelled", cancelled, redelivered)
 	}
@@ -49,7 +49,7 @@ func TestCancelCoversAForeignJobWhoseRetryWasNeverStored(t *testing.T) {
 func TestRepeatedWriteDoesNotReviveACancelledForeignJob(t *testing.T) {
 	f := newFixture(t, NewMemoryStore(), Options{})
 	_, end := f.runOf("j", 1, core.OutcomeRequeued)
-	end.holder = 1
+	end.runID = 1
 	f.send(end)
 	must(t, f.Cancel(f.ctx, "j"))
 	f.send(end)
@@ -58,9 +58,9 @@ func TestRepeatedWriteDoesNotReviveACancelledForeignJob(t *testing.T) {
 
 // During an outage each host buffers its updates, so they can arrive in any order.
 func TestLateUpdateDoesNotReviveAFinishedForeignJob(t *testing.T) {
-	run := func(f *fixture, holder int64, attempt int, outcome core.Outcome) (start, end *update) {
+	run := func(f *fixture, runID int64, attempt int, outcome core.Outcome) (start, end *update) {
 		start, end = f.runOf("j", attempt, outcome)
-		start.holder, end.holder, end.attempt.FinishedAt = holder, holder, end.at
+		start.runID, end.runID, end.attempt.FinishedAt = runID, runID, end.at
 		return start, end
 	}
 	t.Run("cancelled", func(t *testing.T) {

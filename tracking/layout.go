@@ -126,7 +126,7 @@ func publishLayout(c *codec.Codec, p *publish, base int64) {
 	if p.foreign {
 		codec.Texts(c, &p.queue)
 		codec.Ints(c, &p.step)
-		codec.Ints(c, &p.holder)
+		codec.Ints(c, &p.owner)
 		codec.Times(c, &p.seenAt)
 	}
 	if !p.finished || p.cancelled {

@@ -80,7 +80,7 @@ func (e *edit) remove(now time.Time) {
 	e.emit(EventRemove, now)
 }
 
-// touch marks a record as changed and schedules its next sweep.
+// touch marks a record as changed and sets the time at which it is next due.
 func (o *Options) touch(e *edit, now time.Time) {
 	e.changed = true
 	e.UpdatedAt = now

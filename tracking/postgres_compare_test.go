@@ -104,7 +104,7 @@ func changeAtRandom(f *fixture, r *rand.Rand, latest map[string]*core.Job) {
 		must(f.t, f.Moved(f.ctx, process, "q", []string{id}))
 	case 4:
 		clear(f.scans)
-		f.sweepAfter(pick(r, time.Minute, 2*time.Hour, 2*day, 100*day))
+		f.maintainAfter(pick(r, time.Minute, 2*time.Hour, 2*day, 100*day))
 	case 5:
 		must(f.t, f.store.ForgetStale(f.ctx, process, time.Now().Add(time.Minute)))
 	default:

@@ -82,7 +82,7 @@ func testCountsFollowSQL(t *testing.T, db database) {
 	db.exec(t, "DELETE FROM {schema}.consumer_tracking_records WHERE id < '3'")
 	equal(t, "after a DELETE", []int{int(countOf(f, StateInactive)), db.count(t, "logs")}, []int{3, 3})
 
-	f.sweepAfter(0)
+	f.maintainAfter(0)
 	db.exec(t, "UPDATE {schema}.consumer_tracking_records SET state = 'delayed' WHERE id = '3'")
 	db.exec(t, "UPDATE {schema}.consumer_tracking_counts SET jobs = 100")
 	db.exec(t, "SELECT {schema}.consumer_count_records('{schema}.consumer_tracking_records')")
@@ -92,7 +92,7 @@ func testCountsFollowSQL(t *testing.T, db database) {
 	db.exec(t, "TRUNCATE {schema}.consumer_tracking_records")
 	equal(t, "after a TRUNCATE", []int{int(countOf(f, StateInactive)), int(countOf(f, StateDelayed)), db.count(t, "logs")}, []int{0, 0, 0})
 	f.record("new", 0)
-	f.sweepAfter(0)
+	f.maintainAfter(0)
 	equal(t, "with a new job", countOf(f, StateInactive), 1)
 }
 
@@ -204,7 +204,7 @@ func testOneHostExpiresInLargeBatches(t *testing.T, db database) {
 	must(t, other.Send(f.ctx, pgsql.Exec("SELECT pg_advisory_xact_lock($1::text::regclass::oid::int, 0)", db.Qualify("{schema}.consumer_tracking_records"))))
 	result, err := f.store.Database().Expire(f.ctx, expiry)
 	must(t, err)
-	equal(t, "beside another host", []any{result.HadTurn, db.count(t, "records")}, []any{false, records})
+	equal(t, "beside another host", []any{result.GotLock, db.count(t, "records")}, []any{false, records})
 	must(t, other.Commit(f.ctx))
 
 	before := counted.transactions.Load()

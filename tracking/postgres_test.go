@@ -96,7 +96,7 @@ func TestPostgresStore(t *testing.T) {
 				"ReadersMissNothingOfManyWriters":  testReadersMissNothingOfManyWriters,
 				"JobsCanBeReadWithSQL":             testJobsCanBeReadWithSQL,
 				"AnyTextIsStored":                  testAnyTextIsStored,
-				"DueJobsGoToOneSweeper":            testDueJobsGoToOneSweeper,
+				"DueJobsGoToOneHost":               testDueJobsGoToOneHost,
 				"OldEventsAreDeleted":              testOldEventsAreDeleted,
 				"LateCommitIsNotMissed":            testLateCommitIsNotMissed,
 				"ColumnsAreTheTruth":               testColumnsAreTheTruth,
@@ -208,7 +208,7 @@ func testAnyTextIsStored(t *testing.T, db database) {
 		equal(t, "record", []string{got.ID, got.Process, got.Error, x.logTexts(text)[0]}, []string{text, text, text, text})
 		equal(t, "list", x.matches(Query{Process: text, Type: got.Type}), []string{text})
 		x.wantLookup("payload.orderId=1", true, text)
-		x.sweepAfter(2 * time.Hour)
+		x.maintainAfter(2 * time.Hour)
 		x.wantState(text, StateInactive)
 
 		must(t, x.Cancel(x.ctx, text))
@@ -216,8 +216,8 @@ func testAnyTextIsStored(t *testing.T, db database) {
 		due, delayed, err := x.store.CountStale(x.ctx, text, time.Now())
 		must(t, err)
 		equal(t, "stale messages", due+delayed, 1)
-		x.sweepAfter(100 * day)
-		x.sweepAfter(200 * day)
+		x.maintainAfter(100 * day)
+		x.maintainAfter(200 * day)
 		clear(x.scans)
 		for _, table := range []string{"records", "logs", "stale"} {
 			equal(t, "rows in "+table, db.count(t, table), 0)
@@ -225,7 +225,7 @@ func testAnyTextIsStored(t *testing.T, db database) {
 	}
 }
 
-func testDueJobsGoToOneSweeper(t *testing.T, db database) {
+func testDueJobsGoToOneHost(t *testing.T, db database) {
 	f := withoutLoops(t, NewPostgresStore(db), Options{})
 	f.record("first", time.Hour)
 	f.record("second", 2*time.Hour)

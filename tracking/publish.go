@@ -36,10 +36,10 @@ type publish struct {
 
 	// step is the least number of attempts plus deferrals that its next delivery can have.
 	step int
-	// holder says where the job is. It is the positive id of a run while a worker has the job, and
+	// owner says where the job is. It is the positive id of a run while a worker has the job, and
 	// the negated id after that run has returned it to the broker. It is 0 before the first run.
 	// Keeping the id lets a repeated update of that run be recognised.
-	holder int64
+	owner int64
 	// seenAt is the latest start or end of its runs. A run that began earlier cannot be a later job.
 	seenAt time.Time
 }
@@ -55,7 +55,7 @@ func (p *publish) covers(s *subject) bool {
 		return false
 	case !p.foreign:
 		return true
-	case p.holder == s.holder || p.holder == -s.holder:
+	case p.owner == s.runID || p.owner == -s.runID:
 		// This run has the job, or had it last.
 		return true
 	case p.finished || s.spared: // the cancellation has been used up by another message
@@ -64,7 +64,7 @@ func (p *publish) covers(s *subject) bool {
 		return s.redelivered && s.step == p.step-1
 	}
 	// While a worker holds the job, the same step arrives again only if the broker has taken it back.
-	atBroker := p.holder <= 0
+	atBroker := p.owner <= 0
 	return atBroker || s.step > p.step || s.redelivered
 }
 
@@ -80,7 +80,7 @@ func (n *entry) find(u *update) (record *edit, found *publish) {
 				continue
 			}
 			// A new run after the end of a foreign job means that the producer has sent the same content again.
-			isNewRun := u.holder != 0 && u.holder != p.holder && !u.redelivered && !u.at.Before(p.seenAt)
+			isNewRun := u.runID != 0 && u.runID != p.owner && !u.redelivered && !u.at.Before(p.seenAt)
 			isSentAgain := p.foreign && p.finished && isNewRun
 			if !isSentAgain {
 				record, found = e, p
@@ -167,13 +167,13 @@ func (o *Options) follow(p *publish, u *update, state State, now time.Time) {
 	if p.foreign && !p.finished {
 		p.seenAt = later(p.seenAt, later(u.at, u.attempt.FinishedAt))
 	}
-	repeated := p.holder < 0 && p.holder == -u.holder // this run has already returned the job
+	repeated := p.owner < 0 && p.owner == -u.runID // this run has already returned the job
 	if p.foreign && !p.finished && u.step >= p.step && !repeated {
 		p.step = u.step
-		p.holder = u.holder
+		p.owner = u.runID
 		returnsToBroker := u.attempt.Outcome != "" && !u.waiting && !state.Finished()
 		if returnsToBroker && !p.cancelled {
-			p.holder = -u.holder
+			p.owner = -u.runID
 			if !u.runAt.IsZero() && u.reason != core.ReasonPostponed {
 				// A retry or a deferral comes back at the next step.
 				p.step++
@@ -251,7 +251,7 @@ func (m *marker) cancels(s *subject) (cancelled bool, guess *publish) {
 	}
 	for i := range m.cancelled {
 		if p := &m.cancelled[i]; p.covers(s) {
-			if p.foreign && p.holder != s.holder {
+			if p.foreign && p.owner != s.runID {
 				guess = p
 			}
 			return true, guess

@@ -52,7 +52,7 @@ func TestRedisKeepsOnlyCountersAfterRetention(t *testing.T) {
 
 	// Expiry must work on a full server, or it would stay full.
 	must(t, client.ConfigSet(f.ctx, "maxmemory", "1").Err())
-	f.sweepAfter(2 * f.options.Retention)
+	f.maintainAfter(2 * f.options.Retention)
 	equal(t, "keys", client.Keys(f.ctx, "*").Val(), []string{"{tracking}:counters"})
 }
 

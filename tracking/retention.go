@@ -17,8 +17,8 @@ const (
 	// A database handles this many records in a statement, and passes over keptPerPause in one skipPause.
 	firstExpireBatch, expireBatch = 64, 5000
 	keptPerPause                  = 50
-	// turnPause is how long a host leaves the expiry to another one that it has found at work.
-	turnPause = 2 * time.Second
+	// lockedPause is how long a host leaves the expiry to another one that it has found at work.
+	lockedPause = 2 * time.Second
 )
 
 var (
@@ -39,8 +39,8 @@ func (r *record) retainedSince() time.Time {
 
 // expireRecords deletes the records whose retention has ended.
 func (t *Tracker) expireRecords(now time.Time) {
-	t.sweeping.Lock()
-	defer t.sweeping.Unlock()
+	t.maintenanceMu.Lock()
+	defer t.maintenanceMu.Unlock()
 	ctx, cancel := context.WithTimeout(t.running, storeTimeout)
 	defer cancel()
 	processes, _ := t.store.Processes(ctx)
@@ -150,11 +150,11 @@ func (t *Tracker) expireInDatabase(ctx context.Context, scan retentionScan, s *s
 	if err != nil {
 		return false, err
 	}
-	if !result.HadTurn {
-		s.earliest = now.Add(turnPause)
+	if !result.GotLock {
+		s.earliest = now.Add(lockedPause)
 		return true, nil
 	}
-	for part := range slices.Chunk(result.Left, sweepBatch) {
+	for part := range slices.Chunk(result.Left, dueBatch) {
 		_, err = t.expireEach(ctx, scan, s, now, part)
 		if err != nil {
 			return false, err

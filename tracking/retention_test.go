@@ -39,7 +39,7 @@ func TestRetentionScanStopsAtTheFirstYoungRecord(t *testing.T) {
 		for i := range 5 * r.options.loadBatch() {
 			r.ran("p", r.newPublish(strconv.Itoa(i)), core.OutcomeSuccess)
 		}
-		r.sweepAfter(0)
+		r.maintainAfter(0)
 		equal(t, "scans", r.backend.count("Scan"), len(expiringStates))
 	})
 }
@@ -97,7 +97,7 @@ func TestFullStoreEvictsTheOldestFinishedRecordsAndWarnsOnce(t *testing.T) {
 			r.ran("p", r.newPublish(strconv.Itoa(i)), core.OutcomeSuccess)
 		}
 		r.holdsAtMost(evictBatch + 1)
-		r.enqueue("p", r.newPublish("waiting")) // this write checks the space, before any sweep
+		r.enqueue("p", r.newPublish("waiting")) // this write checks the space, before any maintenance
 		r.wantGone(strconv.Itoa(2*evictBatch - 1))
 		r.wantState(strconv.Itoa(2*evictBatch), StateComplete)
 		r.wantState("waiting", StateInactive)

@@ -148,7 +148,7 @@ func (f *fixture) enqueue(process string, job *core.Job) *core.Job {
 func (f *fixture) runUpdate(process string, job *core.Job, outcome core.Outcome) *update {
 	now := f.uniqueNow()
 	u := &update{subject: f.subjectOf(process, job), at: now, ran: true, attempt: Attempt{Number: job.Attempt, StartedAt: now, version: 1}}
-	u.holder = now.UnixMicro()
+	u.runID = now.UnixMicro()
 	if outcome != "" {
 		u.attempt.Outcome, u.attempt.FinishedAt = outcome, now
 	}
@@ -240,9 +240,9 @@ func (f *fixture) publishThrough(jobs ...*core.Job) {
 	f.Extension("p").Publish(confirm)(f.ctx, outgoing)
 }
 
-// sweepAt is a whole sweep at another time.
-func (t *Tracker) sweepAt(now time.Time) {
-	if _, err := t.sweepDue(now); err == nil {
+// maintainAt is a whole round of maintenance at another time.
+func (t *Tracker) maintainAt(now time.Time) {
+	if _, err := t.handleDue(now); err == nil {
 		t.expireRecords(now)
 	}
 }

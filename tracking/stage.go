@@ -16,7 +16,7 @@ const outageWait = 10 * time.Second
 // deliveryOf is subjectOf for a job that a worker holds.
 func (h *hooks) deliveryOf(ticket *core.Ticket) subject {
 	s, d := h.subjectOf(h.process, ticket.Job()), ticket.Delivery()
-	s.holder = rand.Int64() | 1
+	s.runID = rand.Int64() | 1
 	s.redelivered = ticket.Redelivered()
 	// A broker that is a log keeps the message for other readers.
 	s.repeatable = s.repeatable || d.Lane != "" || d.Ref != ""

@@ -76,9 +76,9 @@ func staleOnlyIn(list, other []staleMessage) (only []storage.StaleMessage) {
 // many of the delayed jobs wait for a retry. After an error, stats is unchanged.
 func (t *Tracker) Reconcile(ctx context.Context, process string, stats *core.QueueStats) (retrying int64, err error) {
 	now := time.Now()
-	// A command ends before its first sweep. Unless a host runs, its due jobs would still be recorded as delayed.
-	if !t.hasSwept.Load() {
-		_, _ = t.sweepBatch(ctx, now)
+	// A command ends before its first round of maintenance. Unless a host runs, its due jobs would still be recorded as delayed.
+	if !t.hasHandledDue.Load() {
+		_, _ = t.handleDueBatch(ctx, now)
 	}
 	due, notDue, err := t.store.CountStale(ctx, process, now)
 	if err != nil {

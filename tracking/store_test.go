@@ -90,9 +90,9 @@ func (f *fixture) runOf(id string, attempt int, outcome core.Outcome) (start, en
 
 func (f *fixture) send(updates ...*update) { must(f.t, f.write(f.ctx, updates)) }
 
-// sweepAfter sweeps as if d had passed.
-func (f *fixture) sweepAfter(d time.Duration) {
-	f.sweepAt(time.Now().Add(d))
+// maintainAfter runs maintenance as if d had passed.
+func (f *fixture) maintainAfter(d time.Duration) {
+	f.maintainAt(time.Now().Add(d))
 }
 
 func testWaitingRecordsExpire(t *testing.T, f *fixture) {
@@ -107,7 +107,7 @@ func testWaitingRecordsExpire(t *testing.T, f *fixture) {
 		{31 * day, []string{"delayed"}},
 		{41 * day, nil},
 	} {
-		f.sweepAfter(step.after)
+		f.maintainAfter(step.after)
 		left, _ := f.ids(Query{Ascending: true})
 		equal(t, fmt.Sprint("records after ", step.after), left, step.left)
 	}
@@ -157,7 +157,7 @@ func testRecordsOfOneID(t *testing.T, f *fixture) {
 	equal(t, "logs", [][]string{f.in("a").logTexts("j"), f.in("b").logTexts("j")}, [][]string{nil, {"line"}})
 	wantError(t, errorOf(f.Resolve(f.ctx, "j")), ErrAmbiguous)
 
-	f.sweepAfter(2 * day)
+	f.maintainAfter(2 * day)
 	page, err := f.List(f.ctx, Query{})
 	must(t, err)
 	equal(t, "jobs after the first has expired", []any{len(page.Jobs), page.Jobs[0].Process}, []any{1, "b"})
@@ -169,7 +169,7 @@ func testRecordsOfOneID(t *testing.T, f *fixture) {
 	equal(t, "state of the first record", n.records[0].State, "")
 
 	f.ran("b", waiting, core.OutcomeSuccess)
-	f.sweepAfter(4 * day)
+	f.maintainAfter(4 * day)
 	f.wantGone("j")
 }
 
@@ -287,8 +287,8 @@ func testEventsResume(t *testing.T, f *fixture) {
 	ofJob, ofProcess := f.subscribe(EventFilter{JobID: "j"}), f.subscribe(EventFilter{Process: "other"})
 	f.record("j", time.Hour)
 	f.Published(f.ctx, "other", core.Outgoing{Job: newJob("k", "t", "{}")})
-	f.sweepAfter(2 * time.Hour)
-	f.sweepAfter(2 * time.Hour) // a second host must not promote it again
+	f.maintainAfter(2 * time.Hour)
+	f.maintainAfter(2 * time.Hour) // a second host must not promote it again
 	f.send(f.runOf("j", 1, core.OutcomeDead))
 	must(t, f.Remove(f.ctx, "j"))
 	start := f.expect(ofJob, EventEnqueue, EventPromotion, EventStart)
@@ -341,7 +341,7 @@ func testLeaseExpiry(t *testing.T, f *fixture) {
 	events := f.subscribe(EventFilter{})
 	start, end := f.runOf("j", 1, core.OutcomeSuccess)
 	f.send(start)
-	f.sweepAfter(2 * activeLease)
+	f.maintainAfter(2 * activeLease)
 	equal(t, "state", f.expect(events, EventEnqueue, EventStart, EventError).State, StateInactive)
 	equal(t, "outcomes", outcomes(f.get("j")), []core.Outcome{OutcomeLost})
 	f.send(end) // the worker was only cut off
@@ -365,7 +365,7 @@ func testRetentionAndMarkers(t *testing.T, f *fixture) {
 		{100 * day, nil, 1},
 		{121 * day, nil, 0},
 	} {
-		f.sweepAfter(step.after)
+		f.maintainAfter(step.after)
 		ids, _ := f.ids(Query{})
 		equal(t, "jobs after "+step.after.String(), ids, step.jobs)
 		markers, err := f.store.markers(f.ctx, []string{"cancelled", "waiting"})

@@ -49,15 +49,15 @@ type shared struct {
 	// wrote reports a write since the last round of maintenance, which clears it.
 	wrote atomic.Bool
 	// publishing counts the publishes in progress.
-	publishing atomic.Int64
-	hasSwept   atomic.Bool
-	checkedAt  atomic.Int64 // Unix milliseconds; see isCheckDue
-	lookups    health
-	writes     health
-	space      space
+	publishing    atomic.Int64
+	hasHandledDue atomic.Bool
+	checkedAt     atomic.Int64 // Unix milliseconds; see isCheckDue
+	lookups       health
+	writes        health
+	space         space
 
-	sweeping sync.Mutex // guards scans
-	scans    map[retentionScan]scanState
+	maintenanceMu sync.Mutex // guards scans
+	scans         map[retentionScan]scanState
 
 	mu     sync.Mutex // guards the fields below and those of each run
 	buffer buffer
@@ -79,8 +79,8 @@ func New(store Store, options Options) *Tracker {
 	t.loops.Go(t.writeLoop)
 	t.every(watchInterval, t.watch)
 	t.every(writeRetryDelay, func() { t.writeParked(t.running) })
-	times := &sweeper{activeAt: time.Now()}
-	t.every(sweepInterval, func() { t.sweep(times) })
+	times := &maintenanceTimes{activeAt: time.Now()}
+	t.every(maintenanceInterval, func() { t.maintain(times) })
 	return t
 }
 

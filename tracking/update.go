@@ -23,8 +23,8 @@ type subject struct {
 	identity
 	repeatable bool // it can be delivered again long after it has finished
 
-	// holder identifies the run. It is 0 for a publish.
-	holder int64
+	// runID identifies the run. It is 0 for a publish.
+	runID int64
 	// maxAttempts is the limit that the worker's retry policy gives the job.
 	maxAttempts int
 	redelivered bool
@@ -263,7 +263,7 @@ func (e *edit) advance(u *update, now time.Time) {
 	e.stepAt = u.at
 	e.closeLostAttempts(u.at)
 	if u.ran {
-		e.promote(u.at) // the worker was faster than the sweeper
+		e.promote(u.at) // the worker was faster than maintenance
 		e.State = StateActive
 		e.Attempt = u.attempt.Number
 		e.Reason = ""

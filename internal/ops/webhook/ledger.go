@@ -38,8 +38,8 @@ type ledger struct {
 	entries map[string]entry
 	// unsaved has the ids of the entries that this host has changed or removed, and not stored yet.
 	unsaved map[string]bool
-	// hadTurn is the result of the previous takeTurn.
-	hadTurn bool
+	// wasSender is the result of the previous takeLease.
+	wasSender bool
 }
 
 func newLedger(s *host.Service, url string) *ledger {
@@ -81,22 +81,22 @@ func (l *ledger) leaseStore() *state.Store {
 	return l.fallback
 }
 
-// takeTurn reports whether this host sends in this round, and brings its entries up to date.
-func (l *ledger) takeTurn(ctx context.Context) bool {
+// takeLease reports whether this host sends in this round, and brings its entries up to date.
+func (l *ledger) takeLease(ctx context.Context) bool {
 	l.save(ctx)
 	statuses, err := l.leaseStore().Acquire(ctx, leaseTime, l.lease)
-	hasTurn := err != nil || statuses[0].Acquired
+	isSender := err != nil || statuses[0].Acquired
 	stored, err := state.ReadReports[entry](ctx, l.store(), l.topic)
 	if err == nil {
-		l.load(stored, hasTurn && l.hadTurn)
+		l.load(stored, isSender && l.wasSender)
 	}
-	l.hadTurn = hasTurn
-	return hasTurn
+	l.wasSender = isSender
+	return isSender
 }
 
-// load takes over the stored entries. A host that keeps its turn knows that nobody else has removed
+// load takes over the stored entries. A host that keeps the lease knows that nobody else has removed
 // one, so it restores those that the store has lost.
-func (l *ledger) load(stored []state.Report[entry], keepsTurn bool) {
+func (l *ledger) load(stored []state.Report[entry], keepsLease bool) {
 	current := map[string]entry{}
 	for _, report := range stored {
 		if !l.unsaved[report.Value.ID] {
@@ -105,7 +105,7 @@ func (l *ledger) load(stored []state.Report[entry], keepsTurn bool) {
 	}
 	for id, own := range l.entries {
 		_, isStored := current[id]
-		if l.unsaved[id] || keepsTurn && !isStored {
+		if l.unsaved[id] || keepsLease && !isStored {
 			current[id] = own
 			l.unsaved[id] = true
 		}
@@ -143,7 +143,7 @@ func (l *ledger) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	l.save(ctx)
-	if l.hadTurn {
+	if l.wasSender {
 		_ = l.leaseStore().Finish(ctx, l.lease)
 	}
 }

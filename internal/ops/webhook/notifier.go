@@ -79,7 +79,7 @@ func (n *notifier) close(ctx context.Context) {
 }
 
 func (n *notifier) round(ctx context.Context) {
-	if !n.ledger.takeTurn(ctx) {
+	if !n.ledger.takeLease(ctx) {
 		n.forget()
 		return
 	}

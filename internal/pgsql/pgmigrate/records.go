@@ -87,7 +87,7 @@ func takeEntries(ctx context.Context, tx *pgsql.Tx, from string) (map[string]*ol
 		entry := entries[storedID]
 		if slot == 0 {
 			read.jobs = entry.jobs
-			read.SweepAt = due
+			read.RecheckAt = due
 			*entry = read
 		}
 		entry.ID = pgsql.FromText(id)

@@ -58,9 +58,9 @@ type Row struct {
 	Control  string
 
 	// These are about all rows of the id.
-	Shared  bool
-	Marker  []byte
-	SweepAt time.Time
+	Shared    bool
+	Marker    []byte
+	RecheckAt time.Time
 }
 
 var epoch = time.Unix(0, 0).UTC()
@@ -74,9 +74,9 @@ func orEpoch(at time.Time) time.Time {
 
 // Entry is what the rows of one id have in common.
 type Entry struct {
-	ID      string
-	Marker  []byte
-	SweepAt time.Time
+	ID        string
+	Marker    []byte
+	RecheckAt time.Time
 }
 
 // AppendRows adds a row without a job for each record. It changes the records.
@@ -86,10 +86,10 @@ func (e Entry) AppendRows(rows []Row, records []Record) []Row {
 		row.ID = Name(e.ID)
 		row.LongID = pgsql.Text(ifCut(e.ID))
 		row.Shared = len(records) > 1
-		row.SweepAt = epoch
+		row.RecheckAt = epoch
 		if i == 0 {
 			row.Marker = e.Marker
-			row.SweepAt = orEpoch(e.SweepAt)
+			row.RecheckAt = orEpoch(e.RecheckAt)
 		}
 		rows = append(rows, row)
 	}

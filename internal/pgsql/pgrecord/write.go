@@ -78,7 +78,7 @@ var columns = []column{
 	columnOf("control", jsonOrNil, func(r *Row) string { return r.Control }),
 	columnOf("shared", asBool, func(r *Row) bool { return r.Shared }),
 	columnOf("marker", asBytes, func(r *Row) []byte { return r.Marker }),
-	columnOf("sweep_at", timeOrNil, func(r *Row) time.Time { return r.SweepAt }),
+	columnOf("sweep_at", timeOrNil, func(r *Row) time.Time { return r.RecheckAt }),
 }
 
 func columnOf[T any](name string, k kind, value func(*Row) T) column {

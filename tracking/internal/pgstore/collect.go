@@ -14,11 +14,11 @@ const (
 	// collectBatch bounds the changes and about the events of one row of the log.
 	collectBatch = 2000
 	keptEvents   = 20_000
-	// collectTime is how long a sweep goes on collecting.
+	// collectTime is how long a call of Due goes on collecting.
 	collectTime = 500 * time.Millisecond
 	// boundsLifetime ends the bounds that a failover or a restore has made wrong.
 	boundsLifetime = time.Minute
-	// collectorSilence frees the turn of a frozen host soon, because events wait meanwhile.
+	// collectorSilence frees the lock of a frozen host soon, because events wait meanwhile.
 	collectorSilence = time.Second
 )
 
@@ -29,8 +29,8 @@ var (
 	trimLog string
 )
 
-// takeCollectorTurn precedes collectChanges, whose snapshot must be younger than the turn.
-const takeCollectorTurn = "SELECT pg_try_advisory_xact_lock($1::text::regclass::oid::int, 0)"
+// takeCollectorLock precedes collectChanges, whose snapshot must be younger than the lock.
+const takeCollectorLock = "SELECT pg_try_advisory_xact_lock($1::text::regclass::oid::int, 0)"
 
 // bounds let statements pass over the dead rows that an old snapshot keeps. Zero is always right.
 type bounds struct {
@@ -75,28 +75,28 @@ func (s *Store) collect(ctx context.Context, then ...pgsql.Statement) (hasMore b
 	defer tx.Close()
 	tx.CommitAsync() // After a crash, the changes are there again.
 	tx.AllowSilence(collectorSilence)
-	turn := pgsql.Qualify(s.db.Schema(), "consumer_tracking_events")
+	lockedTable := pgsql.Qualify(s.db.Schema(), "consumer_tracking_events")
 	from := s.log.get()
 	to := from
-	var hasTurn bool
+	var hasLock bool
 	var collected, oldestOpen int64
 	tx.Queue(
-		pgsql.Exec(takeCollectorTurn, turn).Into(&hasTurn),
-		pgsql.Exec(collectChanges, turn, from.xidText(), int64(collectBatch)).Into(&collected, &hasMore, &oldestOpen),
+		pgsql.Exec(takeCollectorLock, lockedTable).Into(&hasLock),
+		pgsql.Exec(collectChanges, lockedTable, from.xidText(), int64(collectBatch)).Into(&collected, &hasMore, &oldestOpen),
 	)
 	trims := s.needsTrim.Swap(false)
 	if trims {
-		tx.Queue(pgsql.Exec(trimLog, turn, from.position, int64(keptEvents)).Into(&to.position))
+		tx.Queue(pgsql.Exec(trimLog, lockedTable, from.position, int64(keptEvents)).Into(&to.position))
 	}
 	err = tx.Commit(ctx, then...)
 	if err != nil || oldestOpen < from.xid { // The server may have lost its latest transactions.
 		s.log.advance(from, bounds{})
 		return false, err
 	}
-	if collected > 0 || trims && !hasTurn {
+	if collected > 0 || trims && !hasLock {
 		s.needsTrim.Store(true)
 	}
-	if hasTurn && !hasMore {
+	if hasLock && !hasMore {
 		to.xid = oldestOpen
 	}
 	s.log.advance(from, to)

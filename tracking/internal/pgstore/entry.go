@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/tracking/internal/storage"
 )
 
-// claimTime is how long Due keeps an id from other sweepers. It covers two calls that time out.
+// claimTime is how long Due keeps an id from other hosts. It covers two calls that time out.
 const claimTime = 4 * time.Second
 
 // unreadable stands for an entry whose JSON somebody has damaged. No format has its version.
@@ -23,12 +23,12 @@ type snapshot struct {
 
 // version identifies the first row of an entry as a writer has read it. It is zero if there was none.
 type version struct {
-	// place is its ctid, which saves the write an index lookup.
-	place string
-	xmin  uint32
+	// ctid is the physical location of the row, which saves the write an index lookup.
+	ctid string
+	xmin uint32
 }
 
-func (v version) exists() bool { return v.place != "" }
+func (v version) exists() bool { return v.ctid != "" }
 
 func emptySnapshot(ids []string) snapshot {
 	return snapshot{ids: ids, entries: make([]string, len(ids)), versions: make([]version, len(ids))}
@@ -89,7 +89,7 @@ func (s *Store) readEntries(ctx context.Context, ids []string) (snapshot, error)
 	known := emptySnapshot(ids)
 	reader := entryReader{entries: known.entries}
 	var v version
-	err := pgsql.Run(ctx, s.db, reader.read(pgsql.Exec(selectEntries, pgrecord.Names(ids)), []any{&v.place, &v.xmin}, func() {
+	err := pgsql.Run(ctx, s.db, reader.read(pgsql.Exec(selectEntries, pgrecord.Names(ids)), []any{&v.ctid, &v.xmin}, func() {
 		if reader.row.Slot == 0 {
 			known.versions[reader.n-1] = v
 		}
@@ -145,7 +145,7 @@ const claimDue = `UPDATE {schema}.consumer_tracking_records SET sweep_at = $3 WH
 		SELECT ctid FROM {schema}.consumer_tracking_records WHERE sweep_at <= $1 ORDER BY sweep_at LIMIT $2 FOR UPDATE SKIP LOCKED))
 	RETURNING coalesce(long_id, id)`
 
-// Due postpones the ids that it returns, so that sweepers on several hosts share the work. Every tracker
+// Due postpones the ids that it returns, so that several hosts share the work. Every tracker
 // calls it regularly, so it also collects the changes.
 func (s *Store) Due(ctx context.Context, now time.Time, limit int) (ids []string, err error) {
 	hasMore, err := s.collect(ctx, pgsql.Column(&ids, claimDue, now, int64(limit), now.Add(claimTime)))

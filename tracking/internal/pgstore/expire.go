@@ -26,7 +26,7 @@ func (s *Store) Expire(ctx context.Context, e storage.Expiry) (result storage.Ex
 	var slots []int32
 	expire := pgsql.Exec(expireRecords, pgrecord.Name(e.Process), e.State, e.After, int64(e.Limit), int64(expireBytes),
 		e.Now, e.Retention, pgsql.Qualify(s.db.Schema(), pgrecord.Table))
-	err = tx.Commit(ctx, expire.Into(&result.HadTurn, &result.Last, &result.IsLast, &result.Kept, &earliest, &ids, &slots))
+	err = tx.Commit(ctx, expire.Into(&result.GotLock, &result.Last, &result.IsLast, &result.Kept, &earliest, &ids, &slots))
 	if earliest != nil {
 		result.Earliest = *earliest
 	}

@@ -4,7 +4,7 @@
 // That changes the rows which are still as they were read, and appends one row with their events and the
 // changes to the counts. So writers share no lock, and wait only for a writer of the same job.
 //
-// Readers of events and the sweep of each host collect the appended rows; see collect.sql.
+// Readers of events and the maintenance loop of each host collect the appended rows; see collect.sql.
 package pgstore
 
 import (

@@ -40,10 +40,11 @@ type newRecord struct {
 	UpdatedAt   time.Time  `json:"updated_at"`
 	RunAt       *time.Time `json:"run_at"`
 	DueAt       time.Time  `json:"due_at"`
-	SweepAt     *time.Time `json:"sweep_at"`
-	Revision    int64      `json:"revision"`
-	Control     string     `json:"control,omitempty"`
-	Events      []byte     `json:"events"`
+	// RecheckAt is the time at which a host next looks at the rows of the id. Its column is sweep_at.
+	RecheckAt *time.Time `json:"sweep_at"`
+	Revision  int64      `json:"revision"`
+	Control   string     `json:"control,omitempty"`
+	Events    []byte     `json:"events"`
 }
 
 // InsertJSON is Insert for an application's transaction; see pgsql.JobRecords.
@@ -70,7 +71,7 @@ func newRecordOf(row *pgrecord.Row) newRecord {
 	return newRecord{
 		ID: row.ID, LongID: row.LongID, Process: row.Process, Type: row.Type, State: row.State, Priority: row.Priority,
 		Attempt: row.Attempt, MaxAttempts: row.MaxAttempts, Job: row.Job, ExactJob: row.ExactJob, HasPayload: row.HasPayload, HasMeta: row.HasMeta,
-		CreatedAt: row.CreatedAt, UpdatedAt: row.UpdatedAt, RunAt: unlessEpoch(row.RunAt), DueAt: row.DueAt, SweepAt: unlessEpoch(row.SweepAt),
+		CreatedAt: row.CreatedAt, UpdatedAt: row.UpdatedAt, RunAt: unlessEpoch(row.RunAt), DueAt: row.DueAt, RecheckAt: unlessEpoch(row.RecheckAt),
 		Revision: row.Revision, Control: row.Control,
 	}
 }

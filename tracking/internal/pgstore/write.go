@@ -64,7 +64,7 @@ type write struct {
 type rowGroup struct {
 	entries  []int32
 	rows     []pgrecord.Row
-	places   []string
+	ctids    []string
 	versions []uint32
 }
 
@@ -115,7 +115,7 @@ func appendRows(rows []pgrecord.Row, change *storage.Change) ([]pgrecord.Row, er
 			return nil, fmt.Errorf("job %q: %w", change.ID, err)
 		}
 	}
-	entry := pgrecord.Entry{ID: change.ID, Marker: change.Marker, SweepAt: change.Due}
+	entry := pgrecord.Entry{ID: change.ID, Marker: change.Marker, RecheckAt: change.Due}
 	rows = entry.AppendRows(rows, records)
 	for i := range change.Rows {
 		changed := &change.Rows[i]
@@ -140,7 +140,7 @@ func (w *write) add(entry int32, rows []pgrecord.Row, read version) {
 			w.inserted.add(entry, row)
 		case i == 0:
 			w.updated.add(entry, row)
-			w.updated.places = append(w.updated.places, read.place)
+			w.updated.ctids = append(w.updated.ctids, read.ctid)
 			w.updated.versions = append(w.updated.versions, read.xmin)
 		default:
 			w.others.add(entry, row)
@@ -164,7 +164,7 @@ func (w *write) add(entry int32, rows []pgrecord.Row, read version) {
 func (w *write) statements(lockWait time.Duration) []pgsql.Statement {
 	statements := []pgsql.Statement{pgsql.LimitLockWait(lockWait)}
 	if len(w.updated.rows) > 0 {
-		statements = append(statements, updateFirsts.Of(w.updated.rows, w.updated.entries, w.updated.places, w.updated.versions).Into(&w.conflicts))
+		statements = append(statements, updateFirsts.Of(w.updated.rows, w.updated.entries, w.updated.ctids, w.updated.versions).Into(&w.conflicts))
 	}
 	if len(w.inserted.rows) > 0 {
 		statements = append(statements, insertFirsts.Of(w.inserted.rows, w.inserted.entries).Into(&w.conflicts))

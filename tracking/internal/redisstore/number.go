@@ -44,13 +44,13 @@ func (c *commit) addNumbering(created []createdRecord, entries []int) {
 		}
 		c.args[i] = p.value
 	}
-	places := make([]any, 0, 2*len(created))
+	positions := make([]any, 0, 2*len(created))
 	for _, r := range created {
-		places = append(places, entries[r.change]+1, r.seqAt)
+		positions = append(positions, entries[r.change]+1, r.seqAt)
 	}
 	writes := c.commands
 	c.commands = nil
-	c.add("NUMBER", keyCounters, places...)
+	c.add("NUMBER", keyCounters, positions...)
 	c.add("SCORES", keyCounters, scores...)
 	c.add("MEMBERS", keyCounters, members...)
 	c.commands = append(c.commands, writes...)

@@ -29,7 +29,7 @@ func New(client redis.UniversalClient, prefix string) *Store {
 	return &Store{Backend: refreshing, direct: s}
 }
 
-// claimTime is how long Due keeps an id from other sweepers. It covers two calls that time out.
+// claimTime is how long Due keeps an id from other hosts. It covers two calls that time out.
 const claimTime = 4 * time.Second
 
 // Key names, after the prefix.

@@ -47,8 +47,8 @@ type Expiry struct {
 
 // Expired describes the records that Expire has read.
 type Expired struct {
-	// HadTurn is false if another host is expiring records. Nothing was read then.
-	HadTurn bool
+	// GotLock is false if another host is expiring records. Nothing was read then.
+	GotLock bool
 	Last    int64
 	// IsLast says that no later record can have expired.
 	IsLast bool

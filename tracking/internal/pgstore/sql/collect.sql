@@ -1,14 +1,14 @@
--- Moves committed changes into the counts and the log of events. Only the holder of the lock $1 does so, which
+-- Moves committed changes into the counts and the log of events. Only the owner of the lock $1 does so, which
 -- gives the log one order. A change that commits late is simply collected later.
 --
 -- No change of a transaction below $2 is left. That bound passes over the dead rows that an old snapshot keeps.
 -- The statement takes up to $3 changes, and stops after the one that reaches $3 events.
-WITH turn AS MATERIALIZED (
+WITH advisory_lock AS MATERIALIZED (
     SELECT pg_try_advisory_xact_lock($1::text::regclass::oid::int, 0) AS taken
 ), pending AS MATERIALIZED (
     SELECT ctid, xid, sum(event_count) OVER (ROWS UNBOUNDED PRECEDING) - event_count < $3::bigint AS fits
     FROM (SELECT ctid, xid, event_count FROM {schema}.consumer_tracking_changes
-        WHERE xid >= $2::text::xid8 AND (SELECT taken FROM turn) ORDER BY xid, id LIMIT $3::bigint) oldest
+        WHERE xid >= $2::text::xid8 AND (SELECT taken FROM advisory_lock) ORDER BY xid, id LIMIT $3::bigint) oldest
 ), collected AS (
     DELETE FROM {schema}.consumer_tracking_changes WHERE ctid = ANY (ARRAY(SELECT ctid FROM pending WHERE fits))
     RETURNING *

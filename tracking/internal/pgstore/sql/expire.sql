@@ -1,6 +1,6 @@
 -- Deletes the expired ones among the next records of the process $1 in the state $2. It reads up to $4 records after
 -- the number $3, and stops after $5 bytes. The time is $6, and the retention $7. Without one, each record has its own.
-WITH turn AS MATERIALIZED (
+WITH advisory_lock AS MATERIALIZED (
     SELECT pg_try_advisory_xact_lock($8::text::regclass::oid::int, 0) AS taken
 ), oldest AS (
     SELECT ctid, seq, slot, coalesce(long_id, id) AS id, created_at, due_at,
@@ -9,7 +9,7 @@ WITH turn AS MATERIALIZED (
         shared OR marker IS NOT NULL AS is_special,
         coalesce(pg_column_size(job), 0) + coalesce(pg_column_size(result), 0) + CASE WHEN has_logs THEN 8192 ELSE 0 END AS size
     FROM {schema}.consumer_tracking_records
-    WHERE process = $1 AND state = $2 AND NOT removed AND seq > $3 AND (SELECT taken FROM turn)
+    WHERE process = $1 AND state = $2 AND NOT removed AND seq > $3 AND (SELECT taken FROM advisory_lock)
     ORDER BY seq LIMIT $4
 ), sized AS MATERIALIZED (
     SELECT *, retained_since + retention <= $6 AS has_expired, sum(size) OVER (ROWS UNBOUNDED PRECEDING) - size < $5::bigint AS fits
@@ -21,7 +21,7 @@ WITH turn AS MATERIALIZED (
         WHERE ctid = ANY (ARRAY(SELECT ctid FROM sized WHERE fits AND has_expired AND NOT is_special))
         FOR UPDATE SKIP LOCKED))
 )
-SELECT (SELECT taken FROM turn),
+SELECT (SELECT taken FROM advisory_lock),
     coalesce(max(seq), 0),
     -- No record after a young one can have expired.
     (SELECT count(*) < $4 AND bool_and(fits) IS NOT FALSE FROM sized) OR bool_or(NOT has_expired AND created_at + retention > $6) IS TRUE,

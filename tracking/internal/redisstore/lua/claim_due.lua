@@ -1,4 +1,4 @@
--- Lists due ids and postpones them, so that sweepers on several hosts share the work.
+-- Lists due ids and postpones them, so that several hosts share the work.
 local due = KEYS[1]
 local now, retryAt, limit = unpack(ARGV)
 

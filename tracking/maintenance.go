@@ -6,43 +6,43 @@ import (
 )
 
 const (
-	sweepInterval = 500 * time.Millisecond
-	sweepBatch    = 512
+	maintenanceInterval = 500 * time.Millisecond
+	dueBatch            = 512
 
 	// A tracker that has written nothing for idleAfter sends fewer commands, which hosted plans bill.
-	idleAfter         = 5 * time.Second
-	idleSweepInterval = 2 * sweepInterval
+	idleAfter               = 5 * time.Second
+	idleMaintenanceInterval = 2 * maintenanceInterval
 	// It then looks for new processes, and at least so often for free memory.
 	idleCheckInterval = 8 * time.Second
 	// fillRate is the assumed speed at which other programs fill the store, in bytes a second.
 	fillRate = 8 << 20
 )
 
-// sweeper has the times of the sweep loop.
-type sweeper struct {
-	activeAt, sweptAt, checkedAt, listedAt time.Time
+// maintenanceTimes has the times at which maintain last did each of its tasks.
+type maintenanceTimes struct {
+	activeAt, ranAt, checkedAt, listedAt time.Time
 }
 
-// sweep promotes, recovers and deletes records. After an error they are still due, so a later
-// sweep handles them.
-func (t *Tracker) sweep(s *sweeper) {
+// maintain is one round of maintenance: it promotes due records, reclaims those whose lease has
+// expired, and expires old ones. After an error they are still due, so a later round handles them.
+func (t *Tracker) maintain(s *maintenanceTimes) {
 	now := time.Now()
 	if t.wrote.Swap(false) {
 		s.activeAt = now
 	}
 	active := now.Sub(s.activeAt) < idleAfter
 	scanDue := t.hasScanDue(now)
-	if !active && !scanDue && now.Sub(s.sweptAt) < idleSweepInterval {
+	if !active && !scanDue && now.Sub(s.ranAt) < idleMaintenanceInterval {
 		return
 	}
-	s.sweptAt = now
+	s.ranAt = now
 
 	untilFull := time.Duration(t.space.headroom.Load()/fillRate) * time.Second
-	if active || now.Sub(s.checkedAt) >= min(max(untilFull, 2*idleSweepInterval), idleCheckInterval) {
+	if active || now.Sub(s.checkedAt) >= min(max(untilFull, 2*idleMaintenanceInterval), idleCheckInterval) {
 		s.checkedAt = now
 		t.makeSpace(t.running)
 	}
-	found, err := t.sweepDue(now)
+	found, err := t.handleDue(now)
 	if found {
 		s.activeAt = now
 	}
@@ -55,23 +55,23 @@ func (t *Tracker) sweep(s *sweeper) {
 	}
 }
 
-// sweepDue handles the records whose delay, lease or time as a marker has ended.
-func (t *Tracker) sweepDue(now time.Time) (found bool, err error) {
-	t.sweeping.Lock()
-	defer t.sweeping.Unlock()
+// handleDue handles the records whose delay, lease or time as a marker has ended.
+func (t *Tracker) handleDue(now time.Time) (found bool, err error) {
+	t.maintenanceMu.Lock()
+	defer t.maintenanceMu.Unlock()
 	for more := true; more && err == nil; {
 		var n int
-		n, err = t.sweepBatch(t.running, now)
-		found, more = found || n > 0, n == sweepBatch
+		n, err = t.handleDueBatch(t.running, now)
+		found, more = found || n > 0, n == dueBatch
 	}
 	return found, err
 }
 
-func (t *Tracker) sweepBatch(ctx context.Context, now time.Time) (int, error) {
-	t.hasSwept.Store(true)
+func (t *Tracker) handleDueBatch(ctx context.Context, now time.Time) (int, error) {
+	t.hasHandledDue.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	ids, err := t.store.Due(ctx, now, sweepBatch)
+	ids, err := t.store.Due(ctx, now, dueBatch)
 	if err != nil {
 		return 0, err
 	}
@@ -85,8 +85,8 @@ func (t *Tracker) sweepBatch(ctx context.Context, now time.Time) (int, error) {
 }
 
 func (t *Tracker) hasScanDue(now time.Time) bool {
-	t.sweeping.Lock()
-	defer t.sweeping.Unlock()
+	t.maintenanceMu.Lock()
+	defer t.maintenanceMu.Unlock()
 	for _, scan := range t.scans {
 		if !scan.resumeAt.After(now) {
 			return true

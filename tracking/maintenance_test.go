@@ -17,8 +17,8 @@ func TestIdleTrackerCallsItsStoreLess(t *testing.T) {
 			return 1 << 30, false, nil
 		})
 		engines := []*core.Stage{r.Extension("a").Stage, r.ExtensionWith("b", OutageWait).Stage, r.ExtensionWith("c", OutageWait).Stage}
-		time.Sleep(idleAfter + sweepInterval/2)
-		sweeps := r.backend.count("Due")
+		time.Sleep(idleAfter + maintenanceInterval/2)
+		dueReads := r.backend.count("Due")
 		checks.Store(0)
 		for range 40 {
 			for _, stage := range engines {
@@ -26,7 +26,7 @@ func TestIdleTrackerCallsItsStoreLess(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 		}
-		equal(t, "sweeps, lookups and memory checks in 80 s", []int{r.backend.count("Due") - sweeps, r.backend.count("Markers"), int(checks.Load())}, []int{80, 1, 10})
+		equal(t, "reads of due ids, lookups and memory checks in 80 s", []int{r.backend.count("Due") - dueReads, r.backend.count("Markers"), int(checks.Load())}, []int{80, 1, 10})
 
 		r.backend.fail("Due", "Markers")
 		time.Sleep(2 * time.Second)
