@@ -36,6 +36,7 @@ const (
 // so the updates of one tracker reach the store in order.
 type buffer struct {
 	// An update is queued by its job's completion, by Flush, or after writeDelay in ageing.
+
 	// open has the updates that were added since writeLoop last woke.
 	open []*update
 	// ageing has the updates that were added before writeLoop last woke.

@@ -62,14 +62,13 @@ func (e *edit) conclude(outcome core.Outcome, reason, errText string, at time.Ti
 // isDelayed reports whether the job waits for the end of a delay, which may be that of a retry.
 func (r *record) isDelayed() bool { return r.State == StateDelayed || r.State == StateFailed }
 
-// promote ends the delay of a job and reports whether it had one.
-func (e *edit) promote(at time.Time) bool {
+// promote ends the delay of a job, if it has one.
+func (e *edit) promote(at time.Time) {
 	if !e.isDelayed() {
-		return false
+		return
 	}
 	e.State = StateInactive
 	e.emit(EventPromotion, at)
-	return true
 }
 
 // remove hides a record. Its state and result stay for callers of Wait.

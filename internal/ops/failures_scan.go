@@ -37,7 +37,7 @@ type scanBudget struct {
 	until time.Time
 	left  int
 	read  int
-	spent bool // the limit was reached, and a record was left unread
+	spent bool // the budget has run out, and a record was left unread
 }
 
 // take reports whether one more record may be read.

@@ -34,7 +34,7 @@ const cycleRounds = 3
 // name one server. A nil detector notices nothing.
 type cycleDetector struct {
 	backlog int // jobs that were waiting at the start and are not moved yet
-	// returns counts how often a job id was the first of a batch beyond the backlog.
+	// returns watches the first job id of each batch beyond the backlog, and counts the batches that have it.
 	returns map[string]int
 }
 

@@ -105,7 +105,7 @@ func brokersFull(ctx context.Context, f *facts) (problems []Problem, unknown err
 func whyFull(ctx context.Context, s *host.Service, bindings []core.Binding) (cause string, err error) {
 	_, checker, err := host.DriverAs[transport.CapacityChecker](s, bindings[0].Process, "status")
 	if errors.Is(err, errors.ErrUnsupported) {
-		// A broker that cannot report this stops answering instead.
+		// A broker without this check goes down when it is full.
 		return "", nil
 	} else if err != nil {
 		return "", err

@@ -14,6 +14,7 @@ type logChanges struct {
 	cleared, extended rowKeys
 
 	// These have an element for each new line.
+
 	// records has the position of the line's record in extended, counted from 1.
 	records []int32
 	// numbers has the position of the line among its record's new lines, counted from 1.

@@ -134,7 +134,7 @@ func (c *commit) addEntries(changes []storage.Change, stamp []byte) (positions [
 			unmarked = append(unmarked, id)
 		}
 	}
-	// This command comes first, because the positions of the entries are counted from it.
+	// This command comes first, so that the position of each entry in the arguments is known.
 	c.add("HSET", keyJobs, values...)
 	c.add("HDEL", keyJobs, deleted...)
 	c.add("ZREM", keyDue, notDue...)
