@@ -87,7 +87,8 @@ func CheckMetaName(name string) error {
 	switch name {
 	case "":
 		return errors.New("must not be empty")
-	case "dueAt": // A mapped one delays the job.
+	case "dueAt":
+		// A mapped dueAt delays the job.
 		return nil
 	case "uniqueKey", "uniqueForMs", "uniqueUntil", "debounceKey", "debounceMs", "debounceMaxMs":
 		return fmt.Errorf("must not be %s, which only works when consumer publishes a job; use idempotencyKey to drop duplicates", name)

@@ -23,7 +23,7 @@ const startLimit = 2 * time.Minute
 
 // contain runs the image in a container, or finds the one that is shared.
 func (s spec) contain(ctx context.Context, image string, shared bool) (*Broker, error) {
-	quiet := testcontainers.WithLogger(log.NewNoopLogger()) // no line on each step
+	quiet := testcontainers.WithLogger(log.NewNoopLogger()) // it would log each step
 	docker, err := testcontainers.NewDockerProvider(quiet)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (s spec) contain(ctx context.Context, image string, shared bool) (*Broker, 
 			return nil
 		}
 		err := testcontainers.TerminateContainer(c, testcontainers.StopTimeout(0))
-		if err == nil { // else the leash is what is left to remove it
+		if err == nil { // after an error, the leash still has to remove the container
 			tie.release()
 		}
 		return err
@@ -59,7 +59,8 @@ func (s spec) contain(ctx context.Context, image string, shared bool) (*Broker, 
 	if err != nil {
 		return nil, errors.Join(err, end())
 	}
-	port, err := c.MappedPort(ctx, s.port) // of a shared one somebody else has chosen it
+	// The port is looked up, because another program may have chosen that of a shared container.
+	port, err := c.MappedPort(ctx, s.port)
 	if err != nil {
 		return nil, errors.Join(err, end())
 	}

@@ -21,7 +21,8 @@ for pause in 0 5; do sleep $pause; "$0" rm --force --volumes "$1"; done`
 
 // leash is the tie of a container to the process that it ends with.
 type leash struct {
-	name   string // the container's
+	// name is the name of the container.
+	name   string
 	shared bool
 	owner  int
 	cmd    *exec.Cmd // the remover, if there is one

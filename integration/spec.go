@@ -12,11 +12,16 @@ import (
 
 // spec is what is different from one kind of broker to the next.
 type spec struct {
-	name    string // as people write it
-	word    string // in CONSUMER_REQUIRE_BROKERS
-	image   string // the public one
-	port    string // for clients, inside the container
-	program string // of an installed server
+	// name is the broker's name as people write it.
+	name string
+	// word names the broker in CONSUMER_REQUIRE_BROKERS.
+	word string
+	// image is the public container image.
+	image string
+	// port is the port for clients, inside the container.
+	port string
+	// program is the executable of an installed server.
+	program string
 
 	// settings are the container's environment; clients reach it at address.
 	settings func(address string) map[string]string

@@ -28,10 +28,13 @@ var ErrNone = errors.New("no broker")
 
 // Broker is a broker that runs.
 type Broker struct {
-	URL  string // as a transport's url in the YAML
-	Used string // what it is, for a line of a log
+	// URL is written like the url of a transport in the YAML.
+	URL string
+	// Used describes the broker for a log line.
+	Used string
 
-	end func() error // nil = it is not ours
+	// end stops the broker. It is nil if this package did not start it.
+	end func() error
 }
 
 // Close ends the broker and removes what it has stored, unless it is shared with other

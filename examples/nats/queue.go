@@ -26,9 +26,10 @@ const (
 
 // queue is the stream of one binding. It implements core.PublishPort.
 type queue struct {
-	js      jetstream.JetStream
-	stream  jetstream.Stream
-	prefix  string // of its subjects
+	js     jetstream.JetStream
+	stream jetstream.Stream
+	// prefix starts each subject of the stream.
+	prefix  string
 	options Options
 }
 
@@ -136,6 +137,7 @@ func (q *queue) promote(m jetstream.Msg) error {
 }
 
 func dueOf(m jetstream.Msg) time.Time {
-	due, _ := time.Parse(time.RFC3339Nano, m.Headers().Get(dueHeader)) // without the header it is due now
+	// A job without the header is due now.
+	due, _ := time.Parse(time.RFC3339Nano, m.Headers().Get(dueHeader))
 	return due
 }

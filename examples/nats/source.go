@@ -29,8 +29,9 @@ type source struct {
 	stopped  atomic.Bool
 	settling sync.WaitGroup
 
-	mu        sync.Mutex
-	unsettled map[uint64]*lease // by stream sequence
+	mu sync.Mutex
+	// unsettled is keyed by stream sequence number.
+	unsettled map[uint64]*lease
 }
 
 // OpenSource implements core.Driver.

@@ -20,8 +20,9 @@ import (
 
 // Options are the settings of one process.
 type Options struct {
-	AckWait  time.Duration // how long a crashed worker keeps its jobs
-	Replicas int           // of a stream that the driver creates
+	AckWait time.Duration // how long a crashed worker keeps its jobs
+	// Replicas is the number of replicas of a stream that the driver creates.
+	Replicas int
 }
 
 func defaultOptions() Options { return Options{AckWait: 30 * time.Second, Replicas: 1} }

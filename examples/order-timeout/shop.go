@@ -23,18 +23,19 @@ type shop struct {
 	jobs    *consumer.Client
 	timeout time.Duration
 	log     *log.Logger
-	status  sync.Map // by order id; stands in for a database
+	// statusByOrder stands in for a database.
+	statusByOrder sync.Map
 }
 
 func (s *shop) place(ctx context.Context, o order) error {
-	s.status.Store(o.ID, "open")
+	s.statusByOrder.Store(o.ID, "open")
 	s.log.Printf("order %d placed, payment due in %s", o.ID, s.timeout)
 	_, err := closeOrder.Publish(ctx, s.jobs, o, consumer.ID(o.jobID()), consumer.Delay(s.timeout))
 	return err
 }
 
 func (s *shop) pay(ctx context.Context, o order) error {
-	if !s.status.CompareAndSwap(o.ID, "open", "paid") {
+	if !s.statusByOrder.CompareAndSwap(o.ID, "open", "paid") {
 		return fmt.Errorf("order %d is not open", o.ID)
 	}
 	s.log.Printf("order %d paid", o.ID)
@@ -46,7 +47,7 @@ func (s *shop) pay(ctx context.Context, o order) error {
 
 // closeUnpaid checks the status, because a payment can arrive just as the job starts.
 func (s *shop) closeUnpaid(_ context.Context, o order) error {
-	if s.status.CompareAndSwap(o.ID, "open", "closed") {
+	if s.statusByOrder.CompareAndSwap(o.ID, "open", "closed") {
 		s.log.Printf("order %d closed", o.ID)
 	}
 	return nil

@@ -50,10 +50,14 @@ func hasDecimals(schema []byte) bool { return bytes.Contains(schema, []byte(`Dec
 
 // valueType is the part of a schema that leads to decimals. It is nil for a value without any.
 type valueType struct {
-	name   string                // of a decimal type
-	scale  string                // of a fixedDecimal
-	fields map[string]*valueType // of a struct
-	items  *valueType            // of an array, or the values of a map
+	// name is set for a decimal type. It is fixedDecimal or variableDecimal.
+	name string
+	// scale is the number of decimal places of a fixedDecimal.
+	scale string
+	// fields has the types of a struct's fields.
+	fields map[string]*valueType
+	// items is the type of an array's elements or of a map's values.
+	items *valueType
 }
 
 func typeOf(schema []byte) *valueType {
@@ -92,7 +96,8 @@ func (w *writer) write(t *valueType, value []byte) error {
 	case len(w.out) > w.limit:
 		return errors.New("its decimals are too long")
 	case t == nil:
-	case t.name == fixedDecimal && value[0] == '"': // with decimal.format=NUMERIC it is a number
+	case t.name == fixedDecimal && value[0] == '"':
+		// With decimal.format=NUMERIC the value is a number instead, and needs no conversion.
 		return w.writeDecimal(value, t.scale)
 	case t.name == variableDecimal && value[0] == '{':
 		return w.writeDecimal(rawjson.At(value, "value"), rawjson.Text(rawjson.At(value, "scale")))
@@ -137,7 +142,8 @@ func (w *writer) writeDecimal(encoded []byte, scaleText string) error {
 	if err != nil {
 		return errors.New("a decimal has no scale")
 	}
-	if !rawjson.IsNull(encoded) && encoded[0] != '"' { // a number, as above
+	if !rawjson.IsNull(encoded) && encoded[0] != '"' {
+		// The value is already a number.
 		w.out = append(w.out, encoded...)
 		return nil
 	}

@@ -11,18 +11,22 @@ import (
 )
 
 const (
-	maxSchemas     = 4096
-	maxCachedBytes = 64 << 20 // of schema text
-	maxFetches     = 256      // running, or remembered for their error
+	maxSchemas = 4096
+	// maxCachedBytes limits the text of all cached schemas.
+	maxCachedBytes = 64 << 20
+	// maxFetches limits the fetches that are running or are remembered for their error.
+	maxFetches = 256
 
-	fetchTimeout = time.Minute // for a schema with all its references
+	// fetchTimeout limits the fetch of a schema with all its references.
+	fetchTimeout = time.Minute
 
 	// How long after the start of a fetch its callers give up. The fetch goes on without them.
 	patience         = 3 * time.Second
 	patienceWhenDown = 100 * time.Millisecond
 
 	// How long an error is remembered.
-	outageLifetime  = 500 * time.Millisecond // below the engine's interval, so that each of its tries counts
+	// outageLifetime is below the engine's retry interval, so that each of its tries reaches the registry.
+	outageLifetime  = 500 * time.Millisecond
 	failureLifetime = 3 * time.Second
 )
 
@@ -34,7 +38,8 @@ type cache struct {
 
 	mu      sync.Mutex
 	fetches map[schemaID]*fetch
-	down    *outage // the result of the latest request, if that was one
+	// down is set if the latest request met an outage.
+	down *outage
 }
 
 // fetch is one attempt to get a schema, which all callers share.
@@ -43,7 +48,8 @@ type fetch struct {
 	done    chan struct{} // closed by run, after it has set the other fields under cache.mu
 	schema  *schema
 	err     error
-	expires time.Time // of err; zero while it runs
+	// expires is the time at which err is forgotten. It is zero while the fetch runs.
+	expires time.Time
 }
 
 func newCache(client *client) *cache {

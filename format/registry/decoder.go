@@ -81,7 +81,8 @@ func (d *decoder) callInner(ctx context.Context, m *core.Origin, body, key []byt
 		converted.Key = string(key)
 	}
 	job, err := d.inner.Decode(content.Converted(ctx), &converted)
-	m.Headers, m.Properties = converted.Headers, converted.Properties // inner may add some
+	// The inner decoder may have added headers and properties.
+	m.Headers, m.Properties = converted.Headers, converted.Properties
 	return job, err
 }
 
@@ -101,7 +102,8 @@ func setSchema(meta *core.Meta, body value, bodySize int) error {
 	if err != nil || body.schema.proto == nil {
 		return err
 	}
-	return meta.Set("protobufOffset", bodySize-body.protobufSize) // for package protobuf
+	// Package protobuf reads this offset to find the message in the original body.
+	return meta.Set("protobufOffset", bodySize-body.protobufSize)
 }
 
 // metaOf returns a meta with only the member schema, for one of the schema's types. It is kept, because

@@ -18,8 +18,9 @@ import (
 // the same route and length.
 type keyDecoder struct {
 	schemas *cache
-	groups  sync.Map // of groupID to *keyGroup
-	count   atomic.Int64
+	// groups maps a groupID to its *keyGroup.
+	groups sync.Map
+	count  atomic.Int64
 }
 
 const (
@@ -117,7 +118,8 @@ type keyGroup struct {
 	mu        sync.Mutex // a real key with a cached schema takes it only if hasLookalikes is set
 	misses    int
 	windowEnd time.Time
-	rejected  map[string]time.Time // by schema id, until when
+	// rejectedUntil is keyed by schema id.
+	rejectedUntil map[string]time.Time
 }
 
 // isIntegerSize reports whether a key has the size of a 64-bit integer or of a binary UUID.
@@ -157,10 +159,10 @@ func (g *keyGroup) reject(s *schema, size int) {
 	g.hasLookalikes.Store(true)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.rejected == nil || len(g.rejected) >= maxSchemas {
-		g.rejected = map[string]time.Time{}
+	if g.rejectedUntil == nil || len(g.rejectedUntil) >= maxSchemas {
+		g.rejectedUntil = map[string]time.Time{}
 	}
-	g.rejected[s.idJSON] = time.Now().Add(rejectionLifetime)
+	g.rejectedUntil[s.idJSON] = time.Now().Add(rejectionLifetime)
 }
 
 func (g *keyGroup) isRejected(s *schema) bool {
@@ -169,5 +171,5 @@ func (g *keyGroup) isRejected(s *schema) bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return time.Now().Before(g.rejected[s.idJSON])
+	return time.Now().Before(g.rejectedUntil[s.idJSON])
 }

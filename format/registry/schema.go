@@ -18,11 +18,14 @@ import (
 // schema is a compiled schema. With neither avro nor proto, it is a JSON Schema.
 type schema struct {
 	idJSON string
-	size   int // of its text and references
-	avro   *avrojson.Schema
-	proto  *protofile.File
-	title  string   // of a JSON Schema
-	metas  sync.Map // of type name to *core.Meta
+	// size is the length of the schema's text and of its references, in bytes.
+	size  int
+	avro  *avrojson.Schema
+	proto *protofile.File
+	// title is set only for a JSON Schema.
+	title string
+	// metas maps a type name to its *core.Meta; see metaOf.
+	metas sync.Map
 
 	// reader is the latest schema of the subject, or nil. resolver is set with it for Avro.
 	reader   *schema
@@ -31,10 +34,12 @@ type schema struct {
 
 // value is a converted body or key.
 type value struct {
-	json         []byte
-	schema       *schema
-	name         string // of its type
-	protobufSize int    // of the message without its prefix
+	json   []byte
+	schema *schema
+	// name is the name of the value's type.
+	name string
+	// protobufSize is the size of the Protobuf message without its prefix.
+	protobufSize int
 	// unions is a JSON object with the types in Avro unions, or nil.
 	unions []byte
 }

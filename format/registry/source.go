@@ -23,15 +23,17 @@ const (
 // source is the text of a schema and of all that it refers to.
 type source struct {
 	document
-	imports []*imported // each after its own references
+	// imports is ordered so that each schema follows its own references.
+	imports []*imported
 	size    int
 }
 
 type imported struct {
 	subject string
 	version int
-	names   []string // that other schemas use for it
-	text    string
+	// names has the names by which other schemas refer to this one.
+	names []string
+	text  string
 }
 
 // fetchSource returns an [*outage] if the registry is unavailable.
@@ -46,7 +48,8 @@ func (c *client) fetchSource(ctx context.Context, id schemaID) (*source, error) 
 		return nil, err
 	}
 	s := &source{document: root, size: len(root.Text)}
-	if s.Type == "JSON" { // only its title is read
+	if s.Type == "JSON" {
+		// Only the title of a JSON Schema is read, so its references are not needed.
 		return s, nil
 	}
 	err = c.addImports(ctx, s, root, nil)

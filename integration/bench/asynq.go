@@ -33,7 +33,8 @@ func asynqRedis(addr string, connections int) asynq.RedisClientOpt {
 }
 
 func consumeAsynq(ctx context.Context, addr string, w worker) (func() error, error) {
-	const ownLoops = 10 // heartbeat, forwarder and their like
+	// ownLoops counts asynq's own loops, such as its heartbeat and its forwarder.
+	const ownLoops = 10
 	server := asynq.NewServer(asynqRedis(addr, w.concurrency+ownLoops), asynq.Config{
 		BaseContext:    func() context.Context { return ctx },
 		Concurrency:    w.concurrency,

@@ -35,7 +35,9 @@ type connectPublisher = func(ctx context.Context, addr string) (publish, error)
 type worker struct {
 	storeLatency time.Duration
 	concurrency  int
-	jobs         int           // that there are
-	retryDelay   time.Duration // before a failed job is tried again
-	handle       func(ctx context.Context, p orderPaid) error
+	// jobs is the total number of jobs.
+	jobs int
+	// retryDelay is the wait before a failed job is tried again.
+	retryDelay time.Duration
+	handle     func(ctx context.Context, p orderPaid) error
 }

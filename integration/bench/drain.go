@@ -120,7 +120,8 @@ func drain(ctx context.Context, env environment, t trial, c contender) (values, 
 
 // nothingLeft says whether the consumer, which has stopped, left a job behind.
 func nothingLeft(ctx context.Context, p probe, c contender) error {
-	const givenBack = 100 * time.Millisecond // what the broker may take to notice its end
+	// givenBack is the time that the broker may take to notice that the consumer has stopped.
+	const givenBack = 100 * time.Millisecond
 	if err := sleep(ctx, givenBack); err != nil {
 		return err
 	}

@@ -15,7 +15,8 @@ func enqueue(ctx context.Context, env environment, t trial, c contender) (values
 	if err != nil {
 		return nil, err
 	}
-	if err := publish([]orderPaid{{OrderID: -1}}); err != nil { // connects
+	// The first publish opens the connection.
+	if err := publish([]orderPaid{{OrderID: -1}}); err != nil {
 		return nil, err
 	}
 	beginCPU, begin := ownCPU(), time.Now()

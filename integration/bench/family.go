@@ -22,7 +22,8 @@ type family struct {
 	contenders  []contender
 	rows        []row
 	targets     []target
-	summary     []headline // for docs/benchmarks.md
+	// summary has the figures that docs/benchmarks.md shows.
+	summary []headline
 }
 
 // broker is a running server that belongs to the parent.
@@ -37,7 +38,8 @@ type broker interface {
 // hosted is a server that runs in a directory of its own.
 type hosted struct {
 	dir string
-	end func() // of the server
+	// end stops the server.
+	end func()
 }
 
 // host runs a server of that name.

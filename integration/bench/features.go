@@ -206,7 +206,8 @@ func drainAndWeigh(ctx context.Context, env environment, t trial, c contender) (
 	with, withErr := used()
 	flushErr := rdb.Do(ctx, "FLUSHALL", "SYNC").Err()
 	without, err := used()
-	if perJob := (with - without) / float64(t.Jobs); perJob >= 10 { // less is connection buffers
+	if perJob := (with - without) / float64(t.Jobs); perJob >= 10 {
+		// A smaller difference comes from connection buffers.
 		v["store_bytes_per_job"] = perJob
 	}
 	return v, errors.Join(withErr, flushErr, err)

@@ -16,7 +16,8 @@ import (
 type kafkaServer struct {
 	*testkafka.Server
 	hosted
-	topics int // that were made
+	// topics counts the topics that were created.
+	topics int
 }
 
 func startKafka(context.Context) (broker, error) {

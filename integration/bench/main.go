@@ -29,7 +29,8 @@ type options struct {
 	markdown bool
 	profiles string
 
-	child   string // of a child process only
+	// These options are set only in a child process.
+	child   string
 	addr    string
 	profile string
 }

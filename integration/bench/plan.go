@@ -51,15 +51,18 @@ func shrink[T int | time.Duration](n, least T, scale float64) T {
 
 // target is what a measured value should reach.
 type target struct {
-	what   string
-	row    string
-	who    string
-	value  string
-	over   *divisor // nil: the value itself counts
-	above  *divisor // not nil: what the value is above this one counts
-	atMost bool     // smaller is better
-	least  float64  // what lands; infinite: only the goal counts
-	goal   float64
+	what  string
+	row   string
+	who   string
+	value string
+	// If over is set, the value is divided by it.
+	over *divisor
+	// If above is set, it is subtracted from the value.
+	above  *divisor
+	atMost bool // smaller is better
+	// least is the bound that a change must meet. If it is infinite, only the goal counts.
+	least float64
+	goal  float64
 }
 
 // divisor is the value of the same repetition that a target's value is divided by, or

@@ -143,7 +143,7 @@ func publishRaw(_ context.Context, addr string) (publish, error) {
 	var unroutable atomic.Int64
 	returns := ch.NotifyReturn(make(chan amqp091.Return))
 	go func() {
-		for range returns { // each before its confirm
+		for range returns { // each return arrives before its confirm
 			unroutable.Add(1)
 		}
 	}()

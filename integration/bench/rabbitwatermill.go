@@ -42,7 +42,7 @@ func (declared) ExchangeDeclare(*amqp091.Channel, string, wamqp.Config) error { 
 
 func consumeWatermillAMQP(ctx context.Context, addr string, w worker) (func() error, error) {
 	config := watermillConfig(addr)
-	config.Consume.Qos.PrefetchCount = max(rawPrefetch/w.concurrency, 1) // a channel's
+	config.Consume.Qos.PrefetchCount = max(rawPrefetch/w.concurrency, 1) // the count is per channel
 	subscriber, err := wamqp.NewSubscriber(config, watermill.NopLogger{})
 	if err != nil {
 		return nil, err

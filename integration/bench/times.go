@@ -13,7 +13,8 @@ type durations struct {
 	mu   sync.Mutex
 	all  []time.Duration
 	want int
-	done chan struct{} // closed when there are want of them
+	// done is closed when the wanted number of times has been recorded.
+	done chan struct{}
 }
 
 func newDurations(want int) *durations {

@@ -9,23 +9,31 @@ import (
 
 // trial is one measurement of one contender, done in a process of its own.
 type trial struct {
-	Row          string        `json:"row"`
-	Contender    string        `json:"contender"`
-	Kind         string        `json:"kind"` // a key of measurements
-	Jobs         int           `json:"jobs"`
-	Concurrency  int           `json:"concurrency"`
-	Hosts        int           `json:"hosts,omitempty"`         // Each has its own connections, in one OS process. The default is 1.
-	Queue        string        `json:"queue,omitempty"`         // its type, where the broker has several
-	Partitions   int           `json:"partitions,omitempty"`    // of the topic, where there are topics
-	Shape        string        `json:"shape,omitempty"`         // of a workflow
-	Sleep        time.Duration `json:"sleep,omitempty"`         // of the handler
-	Jitter       time.Duration `json:"jitter,omitempty"`        // each job sleeps up to this much longer
-	Padding      int           `json:"padding,omitempty"`       // drain: bytes added to each payload
-	Batch        int           `json:"batch,omitempty"`         // enqueue: jobs a call
-	Callers      int           `json:"callers,omitempty"`       // enqueue: goroutines that share the publisher
-	Over         time.Duration `json:"over,omitempty"`          // how long the job's times spread, or the idle time
+	Row         string `json:"row"`
+	Contender   string `json:"contender"`
+	Kind        string `json:"kind"` // a key of measurements
+	Jobs        int    `json:"jobs"`
+	Concurrency int    `json:"concurrency"`
+	Hosts       int    `json:"hosts,omitempty"` // Each has its own connections, in one OS process. The default is 1.
+	// Queue is the type of the queue, if the broker has several types.
+	Queue string `json:"queue,omitempty"`
+	// Partitions is the number of partitions, if the broker has topics.
+	Partitions int `json:"partitions,omitempty"`
+	// Shape is the shape of a workflow.
+	Shape string `json:"shape,omitempty"`
+	// Sleep is the time for which the handler sleeps.
+	Sleep   time.Duration `json:"sleep,omitempty"`
+	Jitter  time.Duration `json:"jitter,omitempty"`  // each job sleeps up to this much longer
+	Padding int           `json:"padding,omitempty"` // drain: bytes added to each payload
+	// Batch is the number of jobs in one call of an enqueue trial.
+	Batch int `json:"batch,omitempty"`
+	// Callers is the number of goroutines that share the publisher in an enqueue trial.
+	Callers int `json:"callers,omitempty"`
+	// Over is the period over which the times of the jobs are spread, or the idle time.
+	Over         time.Duration `json:"over,omitempty"`
 	StoreLatency time.Duration `json:"store_latency,omitempty"` // added to each round trip to a feature's store
-	Most         int           `json:"-"`                       // repetitions of its row, 0 = as many as are asked for
+	// Most limits the repetitions of the trial's row. 0 means as many as are asked for.
+	Most int `json:"-"`
 }
 
 // values is what a trial measured; the units stand in the names.

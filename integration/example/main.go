@@ -24,7 +24,8 @@ func ship(_ context.Context, order Order) error {
 	if order.ID == 0 {
 		return consumer.Fail(errors.New("the order has no id"))
 	}
-	time.Sleep(10 * time.Millisecond) // what the carrier takes for its answer
+	// This stands in for the wait for the carrier's answer.
+	time.Sleep(10 * time.Millisecond)
 	return os.WriteFile(filepath.Join(os.Getenv("LABELS"), strconv.Itoa(order.ID)), nil, 0o600)
 }
 

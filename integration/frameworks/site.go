@@ -46,8 +46,9 @@ type App struct {
 
 // Site is an installed application with its servers.
 type Site struct {
-	Dir      string   // symbolic link to the current release
-	Env      []string // of every program; Install may add to it
+	Dir string // symbolic link to the current release
+	// Env is the environment of every program. Install may add to it.
+	Env      []string
 	Lab      *e2e.Lab // runs the stock binary in Dir
 	Postgres *testsql.Server
 	DB       testsql.DB

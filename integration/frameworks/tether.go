@@ -18,6 +18,7 @@ func startTethered(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	cmd.Cancel = input.Close // as the kernel does when this process dies
+	// The kernel closes the pipe in the same way when this process dies.
+	cmd.Cancel = input.Close
 	return cmd.Start()
 }

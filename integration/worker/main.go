@@ -34,10 +34,13 @@ func main() {
 
 // script is the part of a payload that play reads.
 type script struct {
-	Do     []string `json:"do"`     // one word an attempt, the last one for all further attempts; none = SUCCESS
-	MS     int      `json:"ms"`     // how long a run takes
-	MB     int      `json:"mb"`     // how much memory HOARD takes, all at once; 0 = bit by bit until the end
-	Commit bool     `json:"commit"` // before its word, the run writes to $DATABASE_URL and finishes the job there
+	// Do has one word for each attempt. The last word covers all further attempts, and an empty list means SUCCESS.
+	Do []string `json:"do"`
+	MS int      `json:"ms"` // how long a run takes
+	// MB is the memory that HOARD takes at once. With 0 it takes more and more until the worker is ended.
+	MB int `json:"mb"`
+	// Commit makes the run write to $DATABASE_URL and finish the job there, before it acts on its word.
+	Commit bool `json:"commit"`
 }
 
 // run is one line of the ledger.
@@ -53,7 +56,7 @@ type run struct {
 func play(ctx context.Context, job *core.Job) error {
 	var s script
 	if err := json.Unmarshal(job.Payload, &s); err != nil {
-		s = script{} // a list: SUCCESS
+		s = script{} // a payload that is a list means SUCCESS
 	}
 	word := "SUCCESS"
 	if len(s.Do) > 0 {

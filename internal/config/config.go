@@ -33,7 +33,8 @@ type Config struct {
 	Databases  []Database
 	Outbox     Outbox
 
-	positions map[string]int // of the loaded processes; a caller may have changed Processes since
+	// positions has the index of each process as it was loaded. A caller may have changed Processes since.
+	positions map[string]int
 	problems  []problem
 	values    []Value
 	snapshot  Snapshot

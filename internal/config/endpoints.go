@@ -32,7 +32,7 @@ func (l *loader) loadEndpoints() {
 		}
 		if t, ok := l.opts.Transports.Find(e.URL); ok {
 			checkEndpointKeys(s, t, e.URL)
-		} else if e.URL != "" { // Options.Partial
+		} else if e.URL != "" { // only Options.Partial leaves the URL empty
 			l.endpointErrors[e.Name] = Errors{s.newError("url", "%s", unknownScheme(e.URL, l.opts.Transports))}
 		}
 		l.config.Transports = append(l.config.Transports, e)

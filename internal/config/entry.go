@@ -3,17 +3,19 @@ package config
 // position is a place in the file. Its zero value is outside the file.
 type position struct {
 	line, column int
-	derived      bool // The place is in Options.Application.
+	derived      bool // the position is in Options.Application
 }
 
 // entry is one valid value from the file or the environment. Reading methods accept nil.
 type entry struct {
 	position
-	source  string // for config show
+	// source says where the value comes from, as config show prints it.
+	source  string
 	data    any    // a scalar, a list as []any, or nil for a section
 	written string // the value before expansion
 
-	keys     []string // of children, in file order
+	// keys has the keys of children, in file order.
+	keys     []string
 	children map[string]*entry
 	invalid  map[string]bool // keys that were written but have an error
 	unknown  Errors          // one for each unknown key

@@ -23,8 +23,9 @@ type Handler struct {
 	Process string
 	HTTP    *HTTPHandler
 	Exec    *ExecHandler
-	Worker  *builtin.WorkerConfig // without a Logger
-	Log     bool
+	// Worker has no Logger yet.
+	Worker *builtin.WorkerConfig
+	Log    bool
 
 	WorkerBulk *core.BulkOptions // nil: one job per call
 	// WorkerOrder has the processes that get a free worker before the others, the first one first.

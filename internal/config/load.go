@@ -16,8 +16,10 @@ type loader struct {
 	config   *Config
 	registry *core.Registry // the program's handlers and those of the file
 
-	computedDefaults map[string]any    // by path; defaults that depend on other keys
-	endpointErrors   map[string]Errors // by endpoint; they stop the processes that use it
+	// computedDefaults has the defaults that depend on other keys, by path.
+	computedDefaults map[string]any
+	// endpointErrors has the errors of each endpoint. They stop the processes that use it.
+	endpointErrors map[string]Errors
 }
 
 // load continues after errors, so that one run shows them all.

@@ -14,9 +14,10 @@ import (
 // Process is one entry of the processes section. Spec.Options has its driver options.
 type Process struct {
 	processes.Spec
-	Enabled bool             // false: --all leaves it out
-	Family  string           // Name of its transport.Transport
-	Traits  transport.Traits `json:"-"` // left out of the fingerprint that hosts of different releases compare
+	Enabled bool // false: --all leaves it out
+	// Family is the Name of the process's transport.Transport.
+	Family string
+	Traits transport.Traits `json:"-"` // left out of the fingerprint that hosts of different releases compare
 
 	DecoderName     string `json:",omitempty"` // the format of a process with a Decoder
 	DecoderRevision string `json:",omitempty"` // changes with the Decoder's settings
@@ -28,7 +29,8 @@ type Process struct {
 	RateLimit           RateLimit
 	CircuitBreaker      CircuitBreaker
 	ConcurrencyLimit    ConcurrencyLimit
-	DeadDatabase        Database // for DeadSQL
+	// DeadDatabase stores the dead letters if their driver is DeadSQL.
+	DeadDatabase Database
 
 	CancelNotices bool `json:",omitempty"`
 

@@ -18,7 +18,8 @@ type section struct {
 	name   string // last element of path
 	path   string
 	key    schema.Key
-	parent position // of the nearest enclosing section that was written
+	// parent is the position of the nearest enclosing section that was written.
+	parent position
 
 	own, environment, defaults *entry
 }

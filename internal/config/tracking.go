@@ -62,7 +62,8 @@ func (l *loader) loadTracking() {
 	switch {
 	case get[string](s, "store") == "memory":
 		l.checkMemoryTracking(s)
-	case !s.has("transport"): // not an error, because released versions accept it
+	case !s.has("transport"):
+		// This is only a warning, because released versions accept it.
 		s.warnf("", "is off: set tracking.transport to a Redis or PostgreSQL transport, or tracking.store to memory")
 		return
 	default:

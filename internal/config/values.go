@@ -15,7 +15,8 @@ import (
 
 // Value is one effective value as config show prints it.
 type Value struct {
-	Key    string // for example processes.job-redis.concurrency
+	// Key is the full path, for example processes.job-redis.concurrency.
+	Key    string
 	Text   string // secrets are masked
 	Source string // consumer.yaml:12, JOB_MAX_ATTEMPTS, defaults (consumer.yaml:5) or built-in
 }

@@ -20,9 +20,10 @@ import (
 type driverPool struct {
 	pinned sync.Map // endpoints whose driver a feature may hold
 
-	mu       sync.Mutex
-	open     map[processes.Endpoint]core.Driver
-	embedded map[string]embeddedBroker // by transport name and embedded:// URL
+	mu   sync.Mutex
+	open map[processes.Endpoint]core.Driver
+	// embedded is keyed by transport name and embedded:// URL.
+	embedded map[string]embeddedBroker
 	closed   bool
 }
 

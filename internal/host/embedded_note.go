@@ -39,7 +39,8 @@ func (s *Service) noteEmbedded(endpoint processes.Endpoint, url string) (remove 
 		return func() {}
 	}
 	note := embeddedNote{PID: os.Getpid(), URL: url}
-	_ = os.Remove(path) // of a killed host
+	// A host that was killed may have left its note.
+	_ = os.Remove(path)
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err == nil {
 		_ = json.NewEncoder(file).Encode(note)

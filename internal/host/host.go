@@ -18,10 +18,12 @@ import (
 
 // RunOptions configure a Host.
 type RunOptions struct {
-	Hooks       processes.Hooks
-	Listeners   []core.Listener // in addition to logs and metrics
-	GiveUpAfter time.Duration   // see processes.Options
-	Version     string          // of the program; "" = that of its main module
+	Hooks processes.Hooks
+	// Listeners receive the events in addition to logs and metrics.
+	Listeners   []core.Listener
+	GiveUpAfter time.Duration // see processes.Options
+	// Version is the version of the program. The default is that of its main module.
+	Version string
 	// Child returns the command that calls ServeReplica; the Host fills in its Setup.
 	// If it is nil, isolation: os is an error.
 	Child processes.ChildFunc
@@ -38,8 +40,9 @@ type Host struct {
 	listeners []core.Listener
 	commands  builtin.Commands
 	pools     workerPools
-	restarts  map[string]int // by process: reloads that must restart it to load new worker code
-	reroutes  int            // reloads that gave a process another queue or broker
+	// restarts counts, for each process, the reloads that had to restart it to load new worker code.
+	restarts map[string]int
+	reroutes int // reloads that gave a process another queue or broker
 
 	reloadError       atomic.Pointer[string]
 	reloadRequestedAt atomic.Pointer[time.Time] // It is the latest time at which a worker asked for a reload.

@@ -69,9 +69,10 @@ func (h *Host) newPool(entry config.Handler, cfg builtin.WorkerConfig) (*builtin
 // rollout is the new workers of one handler.
 type rollout struct {
 	*builtin.Rollout
-	entry  config.Handler
-	trial  bool // it only tests the code for child processes, which start their own workers
-	guards bool // the old workers are running, so a failure rejects the reload
+	entry config.Handler
+	trial bool // it only tests the code for child processes, which start their own workers
+	// guards reports that the old workers are running, so a failure rejects the reload.
+	guards bool
 }
 
 // StartWorkers starts the resident workers of the new config in dir, or in the working directory

@@ -23,7 +23,8 @@ type Reload struct {
 	restarts map[string]int
 	pools    workerPools
 	rollouts []rollout
-	dir      string // of the new workers
+	// dir is the working directory of the new workers.
+	dir string
 }
 
 // PrepareReload checks a new config and changes nothing. Reloads must not overlap.
@@ -160,7 +161,8 @@ func sameQueue(a, b *config.Config, name string) bool {
 		return false
 	}
 	before, after := *a.Process(name), *b.Process(name)
-	before.Decoder, after.Decoder = nil, nil // they have state; DecoderRevision stands for them
+	// Decoders have state, so DecoderRevision is compared instead.
+	before.Decoder, after.Decoder = nil, nil
 	return reflect.DeepEqual(before, after) && SameEndpoint(a, b, before.Transport)
 }
 
@@ -210,8 +212,10 @@ func revision(cfg *config.Config, process config.Process, patterns []string) (st
 		return entry.Worker != nil
 	})
 	var workDir string
-	if process.Isolation == processes.IsolationOS && !hasWorkers { // such a child follows the host into a new release by a restart
-		workDir, _ = syscall.Getwd() // without symbolic links, unlike os.Getwd; "" if it was deleted
+	if process.Isolation == processes.IsolationOS && !hasWorkers {
+		// Such a child process follows the host into a new release by a restart.
+		// Unlike os.Getwd, this resolves symbolic links. The result is empty if the directory was deleted.
+		workDir, _ = syscall.Getwd()
 	}
 	process.Spec = processes.Spec{}
 	process.Enabled = true

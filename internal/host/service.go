@@ -36,10 +36,11 @@ const (
 type Options struct {
 	Role       Role
 	Transports transport.Set
-	Formats    []format.Format // for the config of a child process
-	Features   []Feature       // the hooks of the first are outermost
-	Registry   *core.Registry  // the program's Go handlers; nil = none
-	Embedded   bool            // replace every transport with an embedded broker
+	// Formats are needed to load the config in a child process.
+	Formats  []format.Format
+	Features []Feature      // the hooks of the first are outermost
+	Registry *core.Registry // the program's Go handlers; nil = none
+	Embedded bool           // replace every transport with an embedded broker
 
 	// Drivers are ready-made drivers by transport name. The caller closes them.
 	Drivers map[string]core.Driver
@@ -52,8 +53,10 @@ type Options struct {
 
 	Logger *slog.Logger // default slog.Default()
 
-	startupConfig, stateConfig *config.Config    // in a child: those of the parent
-	parentBrokers              map[string]string // in a child: the URLs of embedded brokers by transport name
+	// In a child process, startupConfig and stateConfig are those of the parent.
+	startupConfig, stateConfig *config.Config
+	// In a child process, parentBrokers has the URLs of the parent's embedded brokers, by transport name.
+	parentBrokers map[string]string
 }
 
 // Service holds the drivers, publishers and features of one config. It connects to a broker on
@@ -124,8 +127,10 @@ func (s *Service) Binding(process *config.Process) core.Binding {
 
 // Time limits for closing.
 const (
-	flushTimeout = 5 * time.Second // all features together
-	closeTimeout = time.Second     // publishers or drivers, which have nothing left to send
+	// flushTimeout limits the flush of all features together.
+	flushTimeout = 5 * time.Second
+	// closeTimeout limits the closing of publishers or drivers, which have nothing left to send.
+	closeTimeout = time.Second
 )
 
 // Close frees features, connections and embedded brokers. Every publish has already been

@@ -65,7 +65,8 @@ func (s *Service) StoreDriver(cfg *config.Config, name string) (core.Driver, err
 
 // StoreCheck describes a feature's store to DiagnoseStore.
 type StoreCheck struct {
-	Name         string // of its config section, and of its part of the SQL schema
+	// Name is the name of the store's config section, and of its part of the SQL schema.
+	Name         string
 	Config       *config.Config
 	Transport    string                      // "" = memory
 	Check        func(context.Context) error // tests the connection and the permissions
@@ -110,7 +111,8 @@ func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreChec
 		return
 	}
 	for _, f := range diagnoser.DiagnoseServer(ctx) {
-		if f.Severity == transport.SeverityDataLoss { // that severity is for jobs
+		if f.Severity == transport.SeverityDataLoss {
+			// That severity is reserved for the loss of jobs.
 			f.Severity = transport.SeverityWarning
 		}
 		if f.Check != "memory" && !hasTables {

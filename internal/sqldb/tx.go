@@ -123,7 +123,8 @@ func (tx *Tx) Each(ctx context.Context, query string, args []any, scan func(*sql
 	if err != nil {
 		return err
 	}
-	defer func() { _ = rows.Close() }() // if scan panics, open rows would block Close
+	// If scan panics, open rows would block the transaction's Close.
+	defer func() { _ = rows.Close() }()
 	for rows.Next() {
 		if more, err := scan(rows); err != nil || !more {
 			return errors.Join(err, rows.Close())

@@ -8,9 +8,11 @@ import (
 // Claim is one owner's request for a key.
 type Claim struct {
 	Key   string
-	Owner string        // unique to the request
-	JobID string        // for Finish
-	TTL   time.Duration // for Finish
+	Owner string // unique to the request
+	// JobID is stored with the key when Finish marks it done.
+	JobID string
+	// TTL is the time for which Finish keeps the key.
+	TTL time.Duration
 	// Owned makes a key remember its owner after it is done. Finish and renewals then change the
 	// key only while it is that owner's, so the owner can free it from any host and at any time.
 	Owned bool
@@ -23,7 +25,8 @@ type Claim struct {
 type Status struct {
 	Acquired bool
 	Done     bool
-	JobID    string // that marked the key done
+	// JobID names the job that marked the key done.
+	JobID string
 }
 
 // claimStore keeps the keys of idempotency, unique jobs, debounce and schedules. Each change of a
@@ -44,7 +47,8 @@ type claimStore interface {
 
 // Forget frees each key that its claim's job has marked done.
 func (s *Store) Forget(ctx context.Context, claims ...Claim) error {
-	if err := s.flushOutcomes(ctx); err != nil { // one of them may be about to mark it
+	// A delayed outcome may be about to mark the key done.
+	if err := s.flushOutcomes(ctx); err != nil {
 		return err
 	}
 	return s.forget(ctx, claims...)

@@ -10,10 +10,12 @@ import (
 
 // keyRow is a key that is leased to its owner, or done.
 type keyRow struct {
-	Key       string    `db:"key,key"`
-	Done      bool      `db:"done"`
-	Owner     string    `db:"owner"`  // empty once it is done, unless it is owned
-	JobID     string    `db:"job_id"` // that marked it done
+	Key  string `db:"key,key"`
+	Done bool   `db:"done"`
+	// Owner is empty once the key is done, unless the claim was Owned.
+	Owner string `db:"owner"`
+	// JobID names the job that marked the key done.
+	JobID     string    `db:"job_id"`
 	ExpiresAt time.Time `db:"expires_at"`
 }
 

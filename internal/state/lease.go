@@ -21,8 +21,8 @@ const (
 
 // leases are the keys that this OS process holds. One goroutine renews them in a batch.
 type leases struct {
-	mu   sync.Mutex
-	held map[string]Claim // by owner
+	mu          sync.Mutex
+	heldByOwner map[string]Claim
 	// delayed holds outcomes that could not be written. Hold fails until they are, which
 	// bounds their number.
 	delayed []Claim
@@ -52,7 +52,7 @@ func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]
 		if err != nil { // the reply may have been lost
 			l.delayed = append(l.delayed, Claim{Key: c.Key, Owner: c.Owner})
 		} else if statuses[i].Acquired {
-			l.held[c.Owner] = c
+			l.heldByOwner[c.Owner] = c
 		}
 	}
 	return statuses, err
@@ -60,7 +60,7 @@ func (s *Store) HoldWith(ctx context.Context, claims []Claim, acquire func() ([]
 
 func (s *Store) startRenewalsLocked() {
 	if l := &s.leases; l.stop == nil {
-		l.held = map[string]Claim{}
+		l.heldByOwner = map[string]Claim{}
 		l.stop = wait.Every(context.Background(), LeaseTime/3, s.renew)
 	}
 }
@@ -70,7 +70,7 @@ func (s *Store) Abandon(claims ...Claim) {
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()
 	for _, c := range claims {
-		delete(s.leases.held, c.Owner)
+		delete(s.leases.heldByOwner, c.Owner)
 	}
 }
 
@@ -106,7 +106,8 @@ func (s *Store) finishThroughOutage(ctx context.Context, claims []Claim) error {
 func (s *Store) Record(ctx context.Context, claims ...Claim) {
 	l := &s.leases
 	l.mu.Lock()
-	s.startRenewalsLocked() // which write the delayed outcomes
+	// The renewal loop also writes the delayed outcomes.
+	s.startRenewalsLocked()
 	room := max(maxDelayed-len(l.delayed), 0)
 	l.mu.Unlock()
 	if s.health.Prolonged() || s.finishThroughOutage(ctx, claims) != nil {
@@ -139,7 +140,7 @@ func (s *Store) renew() {
 	ctx, l := context.Background(), &s.leases
 	var claims, owned []Claim
 	l.mu.Lock()
-	for owner, c := range l.held {
+	for owner, c := range l.heldByOwner {
 		if c.Owned {
 			owned = append(owned, c)
 		} else {
@@ -152,7 +153,7 @@ func (s *Store) renew() {
 	// A job can finish and free its key between the copy above and Acquire, which then takes the
 	// key again for an owner that is gone. Such keys are queued to be freed once more.
 	l.mu.Lock()
-	l.delayed = append(l.delayed, slices.DeleteFunc(claims, func(c Claim) bool { return l.held[c.Owner].Key != "" })...)
+	l.delayed = append(l.delayed, slices.DeleteFunc(claims, func(c Claim) bool { return l.heldByOwner[c.Owner].Key != "" })...)
 	l.mu.Unlock()
 	_ = s.flushOutcomes(ctx)
 }

@@ -21,7 +21,8 @@ const UndeclaredMarker = "\xffundeclared"
 type Script struct {
 	keys   []string // suffixes that every call declares
 	source string
-	hash   string // for EVALSHA
+	// hash identifies the script in EVALSHA.
+	hash string
 }
 
 // LoadScript reads lua/NAME.lua, and panics if it is missing. The file is the body of a

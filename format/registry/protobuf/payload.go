@@ -93,7 +93,8 @@ func readScalars(value []byte, field protoreflect.FieldDescriptor, m, before pro
 	isEnumName := field.Enum() != nil && !field.IsList() && value[0] == '"'
 	switch {
 	case err == nil:
-	case isEnumName && field.Enum().Values().ByNumber(before.Get(field).Enum()) == nil: // newer than the Go type
+	case isEnumName && field.Enum().Values().ByNumber(before.Get(field).Enum()) == nil:
+		// The enum value is newer than the Go type, so the original value stays.
 		parsed = before
 	default:
 		return err

@@ -177,7 +177,8 @@ func (b *Kafka) lag(t *testing.T, queue string, topics ...string) int {
 	if len(topics) == 0 {
 		return 0
 	}
-	commits := b.committed(t, queue) // before the end offsets, so that a job that moves meanwhile is counted
+	// The commits are read before the end offsets, so that a job that moves meanwhile is counted.
+	commits := b.committed(t, queue)
 	var ends kadm.ListedOffsets
 	b.retry(t, "list end offsets", func() (err error) {
 		ends, err = b.Admin.ListEndOffsets(t.Context(), topics...)

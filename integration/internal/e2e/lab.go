@@ -15,9 +15,10 @@ import (
 
 // Lab is one broker, one config and the ledger of one test.
 type Lab struct {
-	T          *testing.T
-	Broker     Broker
-	Server     *testredis.Server // of Redis
+	T      *testing.T
+	Broker Broker
+	// Server is the Redis server.
+	Server     *testredis.Server
 	Client     *redis.Client
 	Dir        string // working directory of the programs; default: the test's
 	ConfigFile string

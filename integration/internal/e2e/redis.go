@@ -74,7 +74,8 @@ func parseDeadLetter(t *testing.T, text string) DeadLetter {
 		Raw, Error, Reason, Queue, Process, Transport string
 		At                                            int64
 	}
-	if err := json.Unmarshal([]byte(text), &record); err != nil { // a foreign one
+	if err := json.Unmarshal([]byte(text), &record); err != nil {
+		// Another program has written this dead letter.
 		return DeadLetter{ID: text, Body: text}
 	}
 	raw, err := base64.StdEncoding.DecodeString(record.Raw)

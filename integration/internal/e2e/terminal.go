@@ -15,9 +15,10 @@ import (
 // Terminal is a program that runs on a terminal of its own.
 type Terminal struct {
 	*Program
-	tty          *os.File    // the user's side
-	Device       *os.File    // the program's side, kept open to ask for its state
-	InitialState *term.State // before the program started
+	tty    *os.File // the user's side
+	Device *os.File // the program's side, kept open to ask for its state
+	// InitialState is the state of the terminal before the program started.
+	InitialState *term.State
 }
 
 // StartTerminal runs a binary on a terminal of this size. With a file its stdout
@@ -46,7 +47,8 @@ func (l *Lab) StartTerminal(rows, cols uint16, stdout *os.File, args ...string) 
 	if stdout != nil {
 		x.Cmd.Stdout = stdout
 	}
-	x.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true} // of fd 0
+	// The terminal at file descriptor 0 becomes the controlling terminal.
+	x.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	if err := x.Cmd.Start(); err != nil {
 		l.T.Fatal(err)
 	}

@@ -23,7 +23,8 @@ var ErrUnreadable = errors.New("unreadable value")
 type Codec struct {
 	reading bool
 	in      string
-	pos     int // of the next field; reslicing would cost a write barrier per field
+	// pos is the offset of the next field. Reslicing in would cost a write barrier per field.
+	pos     int
 	out     []byte
 	corrupt bool
 }

@@ -14,7 +14,9 @@ import (
 const Placeholder = "<*>"
 
 const (
-	maxCauseInput = 2 << 10 // bytes; what tracking keeps, so that a record and its longer dead letter agree
+	// maxCauseInput is the number of bytes of an error that tracking keeps. A record and its longer dead letter thus get the
+	// same cause.
+	maxCauseInput = 2 << 10
 	maxCauseRunes = 300
 	causeIDBytes  = 6
 )

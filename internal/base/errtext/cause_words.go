@@ -55,7 +55,8 @@ func isCode(word string, previous [2]string, rest string) bool {
 		return len(word) == 5
 	case "status", "statuscode", "status_code", "errno", "error", "signal", "exit":
 		return isShort
-	case "code": // but not a postal code or a coupon code
+	case "code":
+		// The word before it rules out a postal code or a coupon code.
 		switch previous[1] {
 		case "", Placeholder, "status", "exit", "error", "response", "return", "http", "with":
 			return isShort

@@ -46,7 +46,8 @@ func reap(seen map[int]int) map[int]int {
 // zombies returns the process group of each exited child, by pid.
 func zombies() map[int]int {
 	groups := map[int]int{}
-	entries, _ := os.ReadDir("/proc") // without /proc there is nothing to find
+	// Without /proc there is nothing to find.
+	entries, _ := os.ReadDir("/proc")
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
 		if err != nil {

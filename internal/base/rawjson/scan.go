@@ -179,7 +179,8 @@ func ScanValue(b []byte, i int) (end int, ok bool) {
 		}
 		opened := false
 		if c := b[i]; c == '{' || c == '[' {
-			open = append(open, c+2) // in ASCII, '}' is '{'+2 and ']' is '['+2
+			// In ASCII, '}' is '{'+2 and ']' is '['+2.
+			open = append(open, c+2)
 			i = SkipSpace(b, i+1)
 			opened = i == len(b) || b[i] != c+2
 		} else if i, ok = scanScalar(b, i); !ok {

@@ -40,7 +40,8 @@ func alertRemedy(said string) string {
 		{"protocol version", "let the server speak TLS 1.2 or later"},
 		{"certificate", clientCertificate},
 		{"access denied", clientCertificate},
-		{"handshake failure", clientCertificate}, // of a server that asks for one by TLS 1.2
+		// A TLS 1.2 server sends this alert if it requires a client certificate.
+		{"handshake failure", clientCertificate},
 	} {
 		if strings.Contains(said, r.part) {
 			return r.fix

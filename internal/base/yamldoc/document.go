@@ -12,8 +12,9 @@ import (
 type Document struct {
 	Root ast.Node // nil if the file is empty
 
-	limits        Limits
-	values, bytes int // expanded so far
+	limits Limits
+	// values and bytes count what has been expanded so far.
+	values, bytes int
 	anchors       map[string]ast.Node
 	targets       map[*ast.AliasNode]ast.Node
 }

@@ -12,18 +12,25 @@ const (
 	maxKeyBytes = 1024
 	// The parser stores the path of each node, so long keys cost memory for everything below them.
 	maxPathBytes = 48 << 20
-	levelBytes   = 8 // what a level adds to a path besides its key
+	// levelBytes is the length that one level adds to a path, besides its key.
+	levelBytes = 8
 )
 
 // Limits of a file. All but the last two are checked before the parser runs, because its time and
 // memory grow faster than its input.
 type Limits struct {
-	Depth      int // nested mappings and lists
-	Keys       int // of one block mapping
-	Items      int // of one block list; 0 = no limit
-	Indicators int // characters that can start a token, and also lines
-	Values     int // after expanding aliases
-	Bytes      int // of those values
+	// Depth limits the nesting of mappings and lists.
+	Depth int
+	// Keys limits the keys of one block mapping.
+	Keys int
+	// Items limits the items of one block list. 0 means no limit.
+	Items int
+	// Indicators limits the characters that can start a token, and also the lines.
+	Indicators int
+	// Values limits the values after aliases are expanded.
+	Values int
+	// Bytes limits the total size of those values.
+	Bytes int
 }
 
 // checkText estimates the number of tokens without allocating them.
@@ -49,11 +56,12 @@ func (l Limits) checkText(text []byte) *Error {
 // block is an open mapping or list.
 type block struct {
 	column, keys, items int
-	keyBytes            int // of the current key
+	currentKeyBytes     int
 }
 
 func (l Limits) checkTokens(tokens token.Tokens) *Error {
-	var blocks, flows []block // indented and in brackets, outermost first
+	// blocks has the open indented collections, and flows those in brackets. The outermost comes first.
+	var blocks, flows []block
 	paths := 0
 	for _, t := range tokens {
 		isKey := t.NextType() == token.MappingValueType || t.Type == token.MappingKeyType
@@ -65,7 +73,7 @@ func (l Limits) checkTokens(tokens token.Tokens) *Error {
 		case isKey && len(keyOf(t)) > maxKeyBytes:
 			return overLimit(t, "has a key longer than the limit of %d bytes", maxKeyBytes)
 		case isKey && len(flows) > 0:
-			flows[len(flows)-1].keyBytes = len(keyOf(t))
+			flows[len(flows)-1].currentKeyBytes = len(keyOf(t))
 		case len(flows) == 0 && (isKey || t.Type == token.SequenceEntryType):
 			blocks = enter(blocks, t.Position.Column)
 			if err := l.count(&blocks[len(blocks)-1], t, isKey); err != nil {
@@ -93,7 +101,7 @@ func keyOf(t *token.Token) string {
 
 func pathBytes(levels []block) (n int) {
 	for _, level := range levels {
-		n += levelBytes + level.keyBytes
+		n += levelBytes + level.currentKeyBytes
 	}
 	return n
 }
@@ -113,7 +121,7 @@ func enter(blocks []block, column int) []block {
 func (l Limits) count(b *block, t *token.Token, isKey bool) *Error {
 	if isKey {
 		b.keys++
-		b.keyBytes = len(keyOf(t))
+		b.currentKeyBytes = len(keyOf(t))
 	} else {
 		b.items++
 	}

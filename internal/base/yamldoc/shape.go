@@ -10,8 +10,10 @@ import (
 // written. A nil Shape leaves that to the way in which each value is written.
 type Shape struct {
 	isText, isInteger bool
-	members           map[string]*Shape // of a struct
-	element           *Shape            // of a list or map
+	// members has the shapes of a struct's fields.
+	members map[string]*Shape
+	// element is the shape of the elements of a list or map.
+	element *Shape
 }
 
 // ShapeOf returns the shape of a type that encoding/json decodes. The type must not be recursive.

@@ -172,7 +172,7 @@ func (row *Row) Record() (Record, error) {
 			return Record{}, err
 		}
 	}
-	if r.State == "" { // The row only holds the place, and its number is that of a deleted record.
+	if r.State == "" { // The row is only a placeholder, and its number is that of a deleted record.
 		r.Seq = 0
 	}
 	r.Process = cmp.Or(r.ExactProcess, r.Process)

@@ -78,7 +78,8 @@ func (c *conn) Release() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
 	defer cancel()
-	if c.readOnly { // after a switchover, only a new connection reaches the primary
+	if c.readOnly {
+		// After a switchover, only a new connection reaches the primary.
 		_ = session.Close(ctx)
 		return
 	}

@@ -32,9 +32,10 @@ type DB struct {
 
 // source is what the views of a DB have in common.
 type source struct {
-	pool      *pgxpool.Pool
-	schema    string
-	qualified sync.Map // It has the text of a statement, by that with pgsql.SchemaPrefix.
+	pool   *pgxpool.Pool
+	schema string
+	// qualified maps a statement that has pgsql.SchemaPrefix to its text with the real schema.
+	qualified sync.Map
 
 	// These are nil on an application's pool. servers is also nil for a single server.
 	budget   *budget

@@ -27,7 +27,8 @@ const MainName = "admin.token"
 
 // Grant holds the rights of a caller. The zero value has none.
 type Grant struct {
-	Name      string // of the token; empty if the server requires none
+	// Name is the name of the token. It is empty if the server requires none.
+	Name      string
 	Scopes    []Scope
 	Processes []string // nil = all
 	Types     []string // job types or patterns; nil = all
@@ -72,7 +73,8 @@ type Token struct {
 
 // Fault is a mistake in a token. It never holds a secret.
 type Fault struct {
-	Token string // its name
+	// Token is the name of the token.
+	Token string
 	Key   string // token, scopes, processes, types, or empty for the whole token
 	Text  string // continues a sentence that starts with the key
 }

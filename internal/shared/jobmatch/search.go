@@ -12,7 +12,8 @@ import (
 // Search finds a text in the parts of a job that its user wrote, in any case. Bulk actions select by
 // it, so it must not match what unrelated jobs have in common: timestamps, counters and JSON syntax.
 type Search struct {
-	text string // in lower case
+	// text is in lower case.
+	text string
 }
 
 // NewSearch returns the search for a text that is not empty.

@@ -106,7 +106,8 @@ func JoinWhere(texts []string) (string, error) {
 		}
 	}
 	joined := strings.Join(parts, " ")
-	_, err := ParseWhere(joined) // for the limits
+	// Parsing checks that the joined conditions are within the limits.
+	_, err := ParseWhere(joined)
 	return joined, err
 }
 

@@ -12,7 +12,8 @@ import (
 
 // Error is the cause for discarding a job whose work another job has done.
 type Error struct {
-	JobID string // of that job
+	// JobID names the job that has done the work.
+	JobID string
 }
 
 func (e *Error) Error() string { return "duplicate of job " + e.JobID + ", which has succeeded" }

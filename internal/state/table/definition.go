@@ -23,8 +23,9 @@ type definition struct {
 }
 
 type index struct {
-	table    *definition
-	position int      // in table.indexes
+	table *definition
+	// position is the index of this one in table.indexes.
+	position int
 	columns  []column // they include the key
 }
 

@@ -3,7 +3,8 @@ package main
 // amqpMutants are bugs of the RabbitMQ transport.
 func amqpMutants() []mutant {
 	const pkg = "./transport/amqp"
-	const one = "/^amqp-quorum$" // of the brokers that each test runs on
+	// one picks one of the brokers that each test runs on.
+	const one = "/^amqp-quorum$"
 	return []mutant{
 		{
 			bug: "AMQP: acked before the confirm", file: "transport/amqp/settle.go", pkg: pkg, test: "TestUnroutableDeadLetterLeavesTheOriginalUnacked" + one,

@@ -37,12 +37,14 @@ type test struct {
 	output  strings.Builder
 	servers []string // versions that it logged
 	result  string   // pass, skip or fail; "" = unfinished
-	parent  bool     // only its subtests are counted
+	// parent marks a test with subtests. Only those are counted.
+	parent bool
 }
 
 type report struct {
-	tests  map[string]*test // by package, run and name
-	runs   map[string]int   // runs so far, by package
+	// tests is keyed by package, run and name.
+	tests  map[string]*test
+	runs   map[string]int // runs so far, by package
 	failed bool
 }
 

@@ -29,7 +29,8 @@ type Program struct {
 	// Processes names those that a host runs. The default is all.
 	Processes []string
 
-	Drivers map[string]core.Driver // by transport name; default: a new client of each broker
+	// Drivers is keyed by transport name. The default is a new client of each broker.
+	Drivers map[string]core.Driver
 	State   state.Backend
 	Records tracking.Store
 }

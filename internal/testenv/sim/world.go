@@ -26,7 +26,8 @@ type World struct {
 
 	State   *Store
 	Records tracking.Store
-	Log     Log // of all programs
+	// Log collects the logs of all programs.
+	Log Log
 
 	brokers map[string]*drivertest.Memory
 

@@ -97,7 +97,8 @@ func (a *Access) AddTopic(t testing.TB, name string, partitions int32, configs .
 			}
 			led := 0
 			for _, p := range found[name].Partitions {
-				if p.Err == nil && p.Leader >= 0 && found[name].ID == created.ID { // not a deleted topic of the same name
+				// The id rules out a deleted topic of the same name.
+				if p.Err == nil && p.Leader >= 0 && found[name].ID == created.ID {
 					led++
 				}
 			}

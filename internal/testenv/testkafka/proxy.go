@@ -74,7 +74,7 @@ func (p *Proxy) accept(t testing.TB) {
 			if err != nil {
 				return // the server is down
 			}
-			r := &relay{proxy: p, client: client, server: server, pending: map[int32]requestHeader{}}
+			r := &relay{proxy: p, client: client, server: server, pendingByCorrelationID: map[int32]requestHeader{}}
 			if err := r.run(); err != nil {
 				t.Errorf("Kafka proxy: %v", err)
 			}

@@ -53,8 +53,9 @@ func (a *Access) Records(t testing.TB, topic string) []*kgo.Record {
 
 // span holds the offset ranges of a topic's non-empty partitions.
 type span struct {
-	from   map[int32]kgo.Offset
-	unread map[int32]int64 // end offsets
+	from map[int32]kgo.Offset
+	// unread has the end offset of each partition that is not read to its end.
+	unread map[int32]int64
 }
 
 func spanOf(ctx context.Context, admin *kadm.Client, topic string) (span, error) {

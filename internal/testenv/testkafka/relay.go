@@ -19,8 +19,8 @@ type relay struct {
 	proxy          *Proxy
 	client, server net.Conn
 
-	mu      sync.Mutex
-	pending map[int32]requestHeader // by correlation id
+	mu                     sync.Mutex
+	pendingByCorrelationID map[int32]requestHeader
 }
 
 type requestHeader struct {
@@ -88,7 +88,7 @@ func (r *relay) onRequest(frame []byte) (kmsg.Key, []byte, error) {
 	}
 	req := requestHeader{kmsg.Key(binary.BigEndian.Uint16(frame)), int16(binary.BigEndian.Uint16(frame[2:]))}
 	r.mu.Lock()
-	r.pending[int32(binary.BigEndian.Uint32(frame[4:]))] = req
+	r.pendingByCorrelationID[int32(binary.BigEndian.Uint32(frame[4:]))] = req
 	r.mu.Unlock()
 	return req.key, frame, nil
 }
@@ -100,8 +100,8 @@ func (r *relay) onResponse(frame []byte) (kmsg.Key, []byte, error) {
 	}
 	correlationID := int32(binary.BigEndian.Uint32(frame))
 	r.mu.Lock()
-	req, ok := r.pending[correlationID]
-	delete(r.pending, correlationID)
+	req, ok := r.pendingByCorrelationID[correlationID]
+	delete(r.pendingByCorrelationID, correlationID)
 	r.mu.Unlock()
 	if !ok {
 		return 0, nil, errors.New("a response with an unknown correlation id")

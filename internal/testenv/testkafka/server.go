@@ -24,9 +24,10 @@ import (
 // Server is one node: broker and controller.
 type Server struct {
 	*Access
-	Addr    string // host:port of the listener without authentication
-	ID      int32  // node.id
-	Version string // from the server's log, such as "4.3.1"
+	Addr string // host:port of the listener without authentication
+	ID   int32  // node.id
+	// Version comes from the server's log, for example "4.3.1".
+	Version string
 
 	extraListeners string // appended to the listeners setting
 	security       string // properties for those listeners

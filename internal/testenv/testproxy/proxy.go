@@ -15,8 +15,10 @@ import (
 type Direction int
 
 const (
-	ToServer Direction = iota // from the program under test to the broker
-	ToClient                  // from the broker to the program under test
+	// ToServer is the direction from the program under test to the broker.
+	ToServer Direction = iota
+	// ToClient is the direction from the broker to the program under test.
+	ToClient
 )
 
 // Action is a filter's decision about one chunk.
@@ -164,7 +166,8 @@ func (p *Proxy) serve(client net.Conn) {
 	c := &pair{number: p.connections.Add(1), client: client, server: server}
 	p.mu.Lock()
 	p.pairs[c] = struct{}{}
-	if p.refuse || p.ended { // since the dial began
+	if p.refuse || p.ended {
+		// The proxy has begun to refuse connections, or has ended, during the dial.
 		c.close()
 	}
 	p.mu.Unlock()

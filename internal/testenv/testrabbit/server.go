@@ -23,8 +23,9 @@ import (
 
 // Server is one RabbitMQ node.
 type Server struct {
-	Addr    string // host:port of AMQP
-	Version string // as reported by the server, e.g. "3.10.8"
+	Addr string // host:port of AMQP
+	// Version is the version that the server reports, for example "3.10.8".
+	Version string
 	Node    string // the Erlang node's name
 
 	ports    ports

@@ -19,7 +19,8 @@ import (
 type Vhost struct {
 	Server *Server
 	Name   string
-	URL    string // as a transport's URL
+	// URL is written like the url of a transport.
+	URL string
 }
 
 // Vhost makes a vhost that is deleted with the test.

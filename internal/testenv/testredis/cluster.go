@@ -21,8 +21,8 @@ const slots = 16384
 type Cluster struct {
 	Nodes []*Server // the initial masters, then their replicas, if any
 
-	t   testing.TB
-	ids []string // of Nodes
+	t       testing.TB
+	nodeIDs []string
 }
 
 // StartCluster runs three masters and, if asked for, one replica of each.
@@ -48,7 +48,7 @@ func StartCluster(t testing.TB, replicas bool, args ...string) *Cluster {
 		c.meet(node)
 	}
 	for i := masters; i < len(c.Nodes); i++ {
-		c.retry(c.Nodes[i], "CLUSTER", "REPLICATE", c.ids[i-masters])
+		c.retry(c.Nodes[i], "CLUSTER", "REPLICATE", c.nodeIDs[i-masters])
 	}
 	c.AwaitOK()
 	return c
@@ -63,7 +63,7 @@ func (c *Cluster) startNode(args []string) *Server {
 	node := Start(c.t, append([]string{"--cluster-enabled", "yes", "--cluster-node-timeout", "1000", "--cluster-port", bus[0],
 		"--cluster-replica-validity-factor", "0", "--repl-diskless-sync-delay", "0"}, args...)...)
 	c.Nodes = append(c.Nodes, node)
-	c.ids = append(c.ids, c.do(node, "CLUSTER", "MYID").(string))
+	c.nodeIDs = append(c.nodeIDs, c.do(node, "CLUSTER", "MYID").(string))
 	return node
 }
 
@@ -220,7 +220,7 @@ func (c *Cluster) migrateKeys(slot int, from, to *Server, limit int64) int {
 func (c *Cluster) id(node *Server) string {
 	for i, one := range c.Nodes {
 		if one == node {
-			return c.ids[i]
+			return c.nodeIDs[i]
 		}
 	}
 	c.t.Fatalf("%s is not a node of the cluster", node.Addr)

@@ -37,9 +37,10 @@ const (
 type Server struct {
 	Addr string // host:port
 
-	t        testing.TB
-	program  program
-	tls      *tls.Config // of clients; nil = plain TCP
+	t       testing.TB
+	program program
+	// tls is the configuration for clients. Nil means plain TCP.
+	tls      *tls.Config
 	args     []string
 	dir      string
 	sentinel string // config file; set for a sentinel

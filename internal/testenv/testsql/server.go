@@ -23,10 +23,11 @@ type Kind string
 
 // The supported products.
 const (
-	Postgres  Kind = "postgres"
-	MariaDB   Kind = "mariadb"
-	MySQL     Kind = "mysql"
-	PgBouncer Kind = "pgbouncer" // in transaction mode, with its own PostgreSQL
+	Postgres Kind = "postgres"
+	MariaDB  Kind = "mariadb"
+	MySQL    Kind = "mysql"
+	// PgBouncer runs in transaction mode, with a PostgreSQL server of its own.
+	PgBouncer Kind = "pgbouncer"
 	// NewestPostgres is the latest major version, which scripts/brokers.sh installs beside Postgres.
 	NewestPostgres Kind = "postgres-newest"
 )

@@ -54,14 +54,16 @@ var primitives = map[string]kind{
 
 // node is one type of a schema. The nodes of a recursive schema form a cycle.
 type node struct {
-	kind     kind
-	name     string   // of a named type, with its namespace
+	kind kind
+	// name is the full name of a named type, with its namespace.
+	name     string
 	children []*node  // field types, union branches, or the one type of items
 	labels   []string // JSON: `"name":` per field, or `"SYMBOL"` per symbol
-	isFixed  bool     // size bytes instead of a length and bytes
-	size     int
-	scale    int
-	time     timeFormat
+	// isFixed reports that a value has exactly size bytes, and no length before them.
+	isFixed bool
+	size    int
+	scale   int
+	time    timeFormat
 	// isAmbiguous marks a union with several named types.
 	isAmbiguous bool
 }
@@ -122,7 +124,8 @@ const decimalPrefix = "decimal with scale "
 func relaxTree(tree any) {
 	switch tree := tree.(type) {
 	case map[string]any:
-		delete(tree, "default") // only a reader with another schema needs it
+		// Only a reader with another schema needs a default.
+		delete(tree, "default")
 		scale, isNumber := tree["scale"].(float64)
 		if tree["logicalType"] == "decimal" && (isNumber || tree["scale"] == nil) { // the scale may be negative or exceed the precision
 			tree["logicalType"] = decimalPrefix + strconv.FormatFloat(scale, 'f', -1, 64)

@@ -40,7 +40,8 @@ func Compile(ctx context.Context, text string, imports map[string]string) (*File
 		switch {
 		case path == rootPath:
 			source = text
-		case !isReference: // possibly empty, which suffices for a file that only defines options
+		case !isReference:
+			// The file may be empty, which suffices if it only defines options.
 			source = builtIn(path)
 		}
 		file, err := parse(path, source)

@@ -25,7 +25,7 @@ import (
 // It differs from protojson in writing 64-bit integers as numbers and decimals as strings, in stable
 // white space, and in a limit on the output.
 func (f *File) Convert(message protoreflect.MessageDescriptor, data []byte) ([]byte, error) {
-	c := converter{files: f.files, out: make([]byte, 0, 2*len(data)+128), limit: plain.Limit(len(data))}
+	c := converter{files: f.files, out: make([]byte, 0, 2*len(data)+128), maxOutBytes: plain.Limit(len(data))}
 	c.object(c.unmarshal(message, data), 0)
 	if c.err != nil {
 		return nil, c.err
@@ -36,10 +36,11 @@ func (f *File) Convert(message protoreflect.MessageDescriptor, data []byte) ([]b
 // converter holds one conversion. It writes no further values after the first error. Its methods take
 // the number of objects and arrays around their value.
 type converter struct {
-	files  *protoregistry.Files
-	out    []byte
-	limit  int // of out
-	memory int // that the unmarshalled messages take
+	files       *protoregistry.Files
+	out         []byte
+	maxOutBytes int
+	// memory is the number of bytes that the unmarshalled messages take.
+	memory int
 	err    error
 }
 
@@ -126,7 +127,7 @@ func (c *converter) members(m protoreflect.Message, depth int) {
 }
 
 func (c *converter) checkSize() {
-	if len(c.out) > c.limit {
+	if len(c.out) > c.maxOutBytes {
 		c.fail(plain.ErrTooLarge)
 	}
 }

@@ -28,30 +28,32 @@ type Reference struct {
 
 // Registry is an [http.Handler]. The zero value has no schemas.
 type Registry struct {
-	Requests atomic.Int64
-	schemas  sync.Map // by path
-	fault    atomic.Pointer[http.HandlerFunc]
+	Requests      atomic.Int64
+	schemasByPath sync.Map
+	fault         atomic.Pointer[http.HandlerFunc]
 }
 
 // Add serves a schema under an id.
-func (r *Registry) Add(id int, s Schema) { r.schemas.Store(fmt.Sprintf("/schemas/ids/%d", id), s) }
+func (r *Registry) Add(id int, s Schema) {
+	r.schemasByPath.Store(fmt.Sprintf("/schemas/ids/%d", id), s)
+}
 
 // AddInContext serves a schema under an id for one subject, as a registry with several contexts does.
 func (r *Registry) AddInContext(id int, subject string, s Schema) {
-	r.schemas.Store(fmt.Sprintf("/schemas/ids/%d?%s", id, subject), s)
+	r.schemasByPath.Store(fmt.Sprintf("/schemas/ids/%d?%s", id, subject), s)
 }
 
 // AddLatest serves a schema as the latest version of a subject.
 func (r *Registry) AddLatest(subject string, s Schema) {
-	r.schemas.Store("/subjects/"+subject+"/versions/latest", s)
+	r.schemasByPath.Store("/subjects/"+subject+"/versions/latest", s)
 }
 
 // AddGUID serves a schema under a GUID.
-func (r *Registry) AddGUID(guid string, s Schema) { r.schemas.Store("/schemas/guids/"+guid, s) }
+func (r *Registry) AddGUID(guid string, s Schema) { r.schemasByPath.Store("/schemas/guids/"+guid, s) }
 
 // AddSubject serves a schema as version 1 of a subject, and returns a reference with the subject's name.
 func (r *Registry) AddSubject(subject string, s Schema) Reference {
-	r.schemas.Store("/subjects/"+subject+"/versions/1", s)
+	r.schemasByPath.Store("/subjects/"+subject+"/versions/1", s)
 	return Reference{Name: subject, Subject: subject, Version: 1}
 }
 
@@ -73,7 +75,7 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 func (r *Registry) Answer(w http.ResponseWriter, request *http.Request) {
 	path := request.URL.Path
 	for _, key := range []string{path + "?" + request.URL.Query().Get("subject"), path} {
-		if s, ok := r.schemas.Load(key); ok {
+		if s, ok := r.schemasByPath.Load(key); ok {
 			_ = json.NewEncoder(w).Encode(s)
 			return
 		}
