@@ -39,7 +39,8 @@ func configureTLS(config *mysql.Config, host string) error {
 			settings.VerifyConnection = verifyChain(settings.RootCAs)
 		}
 	case "verify_ca":
-		settings.InsecureSkipVerify, settings.VerifyConnection = true, verifyChain(settings.RootCAs)
+		settings.InsecureSkipVerify = true
+		settings.VerifyConnection = verifyChain(settings.RootCAs)
 	case "verify_identity", "verify_full", "strict", "true", `{"rejectunauthorized":true}`, "":
 	default:
 		return fmt.Errorf("parameter %s must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY", name)

@@ -82,7 +82,8 @@ func (d *decoder) callInner(ctx context.Context, m *core.Origin, body, key []byt
 	}
 	job, err := d.inner.Decode(content.Converted(ctx), &converted)
 	// The inner decoder may have added headers and properties.
-	m.Headers, m.Properties = converted.Headers, converted.Properties
+	m.Headers = converted.Headers
+	m.Properties = converted.Properties
 	return job, err
 }
 

@@ -145,7 +145,8 @@ func (g *keyGroup) miss(isCertain bool) {
 	defer g.mu.Unlock()
 	now := time.Now()
 	if now.After(g.windowEnd) {
-		g.misses, g.windowEnd = 0, now.Add(missWindow)
+		g.misses = 0
+		g.windowEnd = now.Add(missWindow)
 	}
 	g.misses++
 }

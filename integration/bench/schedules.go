@@ -53,7 +53,10 @@ func createSchedules(ctx context.Context, addr string, n int, entry consumer.Sch
 	}
 	client, prefix := consumer.NewClient(driver, consumer.WithLogger(slog.New(slog.DiscardHandler))), entry.Name
 	for i := 0; i < n && err == nil; i++ {
-		entry.Name, entry.Process, entry.Type, entry.Payload = fmt.Sprint(prefix, i), queue, jobType, newOrder(i)
+		entry.Name = fmt.Sprint(prefix, i)
+		entry.Process = queue
+		entry.Type = jobType
+		entry.Payload = newOrder(i)
 		_, err = client.CreateSchedule(ctx, entry)
 	}
 	client.Close()

@@ -54,7 +54,8 @@ func startWorkflowRunner(ctx context.Context, addr string, t trial, retention ti
 			return ctx.Err()
 		}
 	})
-	r.client, r.stop = w.Client(), background(ctx, w.Run, free)
+	r.client = w.Client()
+	r.stop = background(ctx, w.Run, free)
 	if _, _, err := r.run(ctx, t.warmUpSteps()); err != nil {
 		return nil, errors.Join(fmt.Errorf("warm up: %w", err), r.stop())
 	}

@@ -261,7 +261,8 @@ func (r *reader) list(t *schema.Type, n ast.Node, keyAt position, path string) *
 		return nil
 	}
 	e := r.newEntry(positionOf(n))
-	e.data, e.written = items, formatList(written)
+	e.data = items
+	e.written = formatList(written)
 	return e
 }
 

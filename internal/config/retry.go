@@ -24,7 +24,8 @@ func retryKey() schema.Key {
 func retryTypesKey() schema.Key {
 	keys := retryKey().Keys
 	for i := range keys {
-		keys[i].Default, keys[i].Env = nil, ""
+		keys[i].Default = nil
+		keys[i].Env = ""
 	}
 	return schema.Key{Name: "retry_types", Doc: "Retry policies by job type or pattern. Missing keys come from retry.",
 		Each: &schema.Key{Name: "job type", NameType: schema.NonEmpty(), Keys: keys}}

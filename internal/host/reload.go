@@ -162,7 +162,8 @@ func sameQueue(a, b *config.Config, name string) bool {
 	}
 	before, after := *a.Process(name), *b.Process(name)
 	// Decoders have state, so DecoderRevision is compared instead.
-	before.Decoder, after.Decoder = nil, nil
+	before.Decoder = nil
+	after.Decoder = nil
 	return reflect.DeepEqual(before, after) && SameEndpoint(a, b, before.Transport)
 }
 

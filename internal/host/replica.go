@@ -98,7 +98,8 @@ func openChild(link *processes.Link, opts Options) (s *Service, setup replicaSet
 		return cfg
 	}
 	cfg := restore(&setup.Config)
-	opts.startupConfig, opts.stateConfig = restore(setup.Startup), restore(setup.State)
+	opts.startupConfig = restore(setup.Startup)
+	opts.stateConfig = restore(setup.State)
 	if err != nil {
 		return nil, setup, err
 	}

@@ -91,7 +91,8 @@ func newStore(backend Backend, name string, log *slog.Logger, check *Script) *St
 	if s.HasTables() {
 		s.claimStore = claimTables{s}
 	} else {
-		s.scripts, s.claimStore = backend.(ScriptRunner), claimScripts{s}
+		s.scripts = backend.(ScriptRunner)
+		s.claimStore = claimScripts{s}
 	}
 	return s
 }

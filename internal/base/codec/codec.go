@@ -108,7 +108,8 @@ func Texts[T ~string | json.RawMessage](c *Codec, fields ...*T) {
 		switch {
 		case n == 0:
 		case c.reading:
-			*field, c.pos = T(c.in[c.pos:c.pos+n]), c.pos+n
+			*field = T(c.in[c.pos : c.pos+n])
+			c.pos = c.pos + n
 		default:
 			c.out = append(c.out, *field...)
 		}

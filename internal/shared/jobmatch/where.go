@@ -85,7 +85,8 @@ func (c *Condition) readValue(text string) (rest string, err error) {
 	case gluedFields.MatchString(text) || rest != "" && strings.HasSuffix(text, ","):
 		return "", errors.New("runs into the next condition; separate conditions by spaces, or put the value in double quotes")
 	}
-	c.value, c.number = text, canonicalNumber(text)
+	c.value = text
+	c.number = canonicalNumber(text)
 	return rest, nil
 }
 
