@@ -154,6 +154,7 @@ func readStructured(body []byte) (event, error) {
 		}
 		e.payload, err = payloadOf(unconverted, &core.Origin{Body: decoded}, cmp.Or(contentType, "application/octet-stream"))
 	case rawjson.IsNull(data):
+		return e, nil
 	case data[0] == '"' && contentType != "" && !content.IsJSON(contentType):
 		e.payload, err = payloadOf(unconverted, &core.Origin{Body: []byte(rawjson.Unquote(data))}, contentType)
 	default:

@@ -96,6 +96,8 @@ func (w *writer) write(t *valueType, value []byte) error {
 	case len(w.out) > w.limit:
 		return errors.New("its decimals are too long")
 	case t == nil:
+		w.out = append(w.out, value...)
+		return nil
 	case t.name == fixedDecimal && value[0] == '"':
 		// With decimal.format=NUMERIC the value is a number instead, and needs no conversion.
 		return w.writeDecimal(value, t.scale)

@@ -107,8 +107,10 @@ func (c *client) getFrom(ctx context.Context, from server, path string) (documen
 	}
 	var reply document
 	err = json.Unmarshal(body, &reply)
+	if err != nil {
+		return document{}, c.refused(response)
+	}
 	switch {
-	case err != nil:
 	case isOK && reply.Text != "":
 		return reply, nil
 	case response.StatusCode/100 == 4 && meansNotFound(reply.ErrorCode):

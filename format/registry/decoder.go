@@ -93,11 +93,12 @@ func setSchema(meta *core.Meta, body value, bodySize int) error {
 		return meta.Set("schema", json.RawMessage(text))
 	}
 	described, err := body.schema.metaOf(body.name)
-	switch {
-	case err != nil:
-	case string(meta.JSON()) == "{}":
+	if err != nil {
+		return err
+	}
+	if string(meta.JSON()) == "{}" {
 		*meta = *described
-	default:
+	} else {
 		err = meta.Set("schema", json.RawMessage(described.Get("schema")))
 	}
 	if err != nil || body.schema.proto == nil {

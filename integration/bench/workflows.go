@@ -102,6 +102,7 @@ func (r *workflowRunner) awaitSuccess(ctx context.Context, id string, n int) err
 		case err != nil:
 			return err
 		case status.State == consumer.WorkflowRunning:
+			continue
 		case status.State != consumer.WorkflowSucceeded || status.Counts.Succeeded != n:
 			return fmt.Errorf("a workflow of %d steps ended as %+v", n, status)
 		default:

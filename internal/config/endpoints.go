@@ -45,8 +45,10 @@ func checkEndpointKeys(s section, t transport.Transport, address string) {
 	if s.at("management").exists() && !t.Management {
 		s.errorf("management", "has no effect on %s://: leave it out", scheme)
 	}
+	if !s.at("tls").exists() {
+		return
+	}
 	switch {
-	case !s.at("tls").exists():
 	case transport.IsEmbedded(address):
 		s.errorf("tls", "has no effect on %s: leave it out", address)
 	case t.TLSSchemes[scheme] != "":

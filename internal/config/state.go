@@ -158,8 +158,10 @@ func (l *loader) loadStateFeatures(p *Process) {
 	}
 	for _, key := range []string{"idempotency", "unique", "debounce", "rate_limit", "concurrency_limit"} {
 		s := p.section.at(key)
+		if !s.exists() {
+			continue
+		}
 		switch {
-		case !s.exists():
 		case !l.root.has("state"):
 			s.errorf("", needsState)
 		case p.Isolation == processes.IsolationOS && get[string](l.root, "state.store") == "memory":

@@ -55,6 +55,7 @@ func (l *loader) collect(s section) {
 			l.collect(child)
 		}
 	case s.key.Optional && !s.exists():
+		return
 	case len(s.key.Keys) > 0 && !s.key.Repeated:
 		for _, key := range s.key.Keys {
 			l.collect(s.child(key.Name))

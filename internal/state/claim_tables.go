@@ -94,8 +94,11 @@ func (k Keys) finish(c Claim) {
 }
 
 func (k Keys) finishOwned(c Claim) {
+	isOwner := k.is(c.leased()) || k.is(c.doneAndOwned())
+	if !isOwner {
+		return
+	}
 	switch {
-	case !k.is(c.leased()) && !k.is(c.doneAndOwned()):
 	case c.TTL <= 0:
 		keyRows.Delete(k.tx, c.leased())
 	case k.is(c.leased()) || !c.WhileLeased:

@@ -91,13 +91,13 @@ func readScalars(value []byte, field protoreflect.FieldDescriptor, m, before pro
 	parsed := m.New()
 	err := parseStandard(fmt.Appendf(nil, `{%q:%s}`, field.TextName(), value), parsed)
 	isEnumName := field.Enum() != nil && !field.IsList() && value[0] == '"'
-	switch {
-	case err == nil:
-	case isEnumName && field.Enum().Values().ByNumber(before.Get(field).Enum()) == nil:
-		// The enum value is newer than the Go type, so the original value stays.
+	if err != nil {
+		isNewerThanGoType := isEnumName && field.Enum().Values().ByNumber(before.Get(field).Enum()) == nil
+		if !isNewerThanGoType {
+			return err
+		}
+		// The Go type has no name for this enum value, so the original value stays.
 		parsed = before
-	default:
-		return err
 	}
 	if parsed.Has(field) {
 		m.Set(field, parsed.Get(field))

@@ -105,12 +105,13 @@ func (c *Codec) readVarint() int64 {
 func Texts[T ~string | json.RawMessage](c *Codec, fields ...*T) {
 	for _, field := range fields {
 		n := c.Length(len(*field))
-		switch {
-		case n == 0:
-		case c.reading:
+		if n == 0 {
+			continue
+		}
+		if c.reading {
 			*field = T(c.in[c.pos : c.pos+n])
-			c.pos = c.pos + n
-		default:
+			c.pos += n
+		} else {
 			c.out = append(c.out, *field...)
 		}
 	}

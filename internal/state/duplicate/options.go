@@ -79,8 +79,10 @@ func UntilFinished(job *core.Job, byDefault bool) bool {
 // CheckUntil validates meta.uniqueUntil.
 func CheckUntil(job *core.Job) error {
 	until := state.MetaText(job, "uniqueUntil")
+	if until == "" {
+		return nil
+	}
 	switch {
-	case until == "":
 	case until != "finished" && until != "window":
 		return errors.New("meta.uniqueUntil must be finished or window")
 	case UniqueKey(job) == "":

@@ -273,8 +273,10 @@ func (p *Proxy) LoseReplies(text string, n int, lost func()) {
 	p.Filter(func(c Chunk) Action {
 		mu.Lock()
 		defer mu.Unlock()
+		if n <= 0 {
+			return Pass
+		}
 		switch {
-		case n <= 0:
 		case c.Direction == ToServer && bytes.Contains(c.Bytes, []byte(text)):
 			asked[c.Connection] = true
 		case c.Direction == ToClient && asked[c.Connection]:

@@ -218,11 +218,15 @@ func withLogicalType(n *node, s *avro.SchemaNode) *node {
 	format, isTime := timeFormats[s.LogicalType]
 	digits, isDecimal := strings.CutPrefix(s.LogicalType, decimalPrefix)
 	scale, err := strconv.Atoi(digits)
-	switch {
-	case isTime && n.kind == format.base:
+	if isTime && n.kind == format.base {
 		n.kind = kindTime
 		n.time = format
-	case n.kind != kindBytes:
+		return n
+	}
+	if n.kind != kindBytes {
+		return n
+	}
+	switch {
 	case isDecimal && err == nil:
 		n.kind = kindDecimal
 		n.scale = scale

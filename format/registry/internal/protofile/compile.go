@@ -171,8 +171,10 @@ func dropCustomOptions(part protoreflect.Message) {
 		return slices.ContainsFunc(o.Name, (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension)
 	}
 	for field, value := range part.Range {
+		if field.Message() == nil {
+			continue
+		}
 		switch {
-		case field.Message() == nil:
 		case field.Name() == "uninterpreted_option":
 			list, kept := value.List(), 0
 			for i := range list.Len() {

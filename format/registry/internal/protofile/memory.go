@@ -40,8 +40,10 @@ func memoryFor(message protoreflect.MessageDescriptor, data []byte, depth int) i
 			value, _ = protowire.ConsumeBytes(value)
 		}
 		field := message.Fields().ByNumber(number)
+		if field == nil {
+			continue
+		}
 		switch {
-		case field == nil:
 		case field.Message() != nil:
 			memory += memoryFor(field.Message(), value, depth+1)
 		case field.Kind() == protoreflect.StringKind, field.Kind() == protoreflect.BytesKind:
