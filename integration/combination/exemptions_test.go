@@ -102,7 +102,7 @@ func (m model) mayRunAlone(r *run) bool {
 	return losses >= 2
 }
 
-// bulkLag bounds how long the jobs that started by r may have kept their rate turns in a batch. A
+// bulkLag bounds how long the jobs that started by r may have kept their rate-limit tokens in a batch. A
 // batch waits for a slot, to fill, and for the tracking store.
 func (m model) bulkLag(r *run) time.Duration {
 	if m.bulkWait == 0 {

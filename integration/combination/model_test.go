@@ -153,7 +153,7 @@ func (m model) concurrencyHolds() {
 	}
 }
 
-// concurrencyLimitHolds counts across hosts. A run has no place once its lease may have expired.
+// concurrencyLimitHolds counts across hosts. A run has no permit once its lease may have expired.
 func (m model) concurrencyLimitHolds() {
 	for i, r := range m.runs {
 		running := 1

@@ -121,7 +121,7 @@ func TestThreeHostsKeepTheLimitThroughKills(t *testing.T) {
 		if _, peak := replay(t, path); peak != 2 {
 			t.Errorf("at most %d jobs of a tenant ran at once, want 2", peak)
 		}
-		e2e.Eventually(t, time.Minute, "the store has no places", func() bool {
+		e2e.Eventually(t, time.Minute, "the store has no permits", func() bool {
 			return len(e2e.Keys(t, store.Client(), "*:concurrency:*")) == 0
 		})
 	})

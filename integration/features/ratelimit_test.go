@@ -130,7 +130,7 @@ func TestThrottledJobsAreShownAsWaiting(t *testing.T) {
 }
 
 // Return times are planned 15 minutes ahead, and these backlogs take longer.
-func TestLongBacklogUsesEveryTurn(t *testing.T) {
+func TestLongBacklogUsesEveryToken(t *testing.T) {
 	t.Parallel()
 	for _, interval := range []time.Duration{10 * time.Second, 2 * time.Minute} {
 		t.Run(interval.String(), func(t *testing.T) {

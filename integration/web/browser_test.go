@@ -160,9 +160,9 @@ func (p page) press(selector, text string) {
 	p.keys(selector, text, "\r")
 }
 
-// audit fails on a serious axe-core violation or horizontal overflow. If
+// checkAccessibility fails on a serious axe-core violation or horizontal overflow. If
 // CONSUMER_TEST_SCREENSHOTS names a directory, it also saves a screenshot there.
-func (p page) audit(name string) {
+func (p page) checkAccessibility(name string) {
 	p.t.Helper()
 	if p.eval("typeof axe") == "undefined" {
 		p.eval(p.axe + `;""`)

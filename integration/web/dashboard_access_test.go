@@ -24,7 +24,7 @@ func (b browser) testNamedTokens(t *testing.T) {
 	p := b.open(s, "jobs")
 	p.signIn("publish")
 	p.see(".alert", "lacks the scope read")
-	p.audit("publish")
+	p.checkAccessibility("publish")
 	pages := [][2]string{
 		{"", "play"}, {"jobs?process=play", "own-late"}, {"job?id=own-late", "own.b"}, {"workflow?id=own-flow", "own.c"}, {"failures?process=play", "own.a"},
 		{"dead-letters?process=play", "own-dead"}, {"history", "History"}, {"hosts", "play"}, {"processes", "redis"}, {"schedules?process=play", "own-yearly"},
@@ -56,7 +56,7 @@ func (b browser) testNamedTokens(t *testing.T) {
 	p.visit("jobs")
 	p.until(`location.hash.endsWith("process=second")`)
 	p.see("button", "Empty a queue")
-	p.audit("limited")
+	p.checkAccessibility("limited")
 	s.expect("GET /api/v1/audit?kind=refused&q=two", "", `{"items":[]}`)
 	p.visit("audit")
 	p.see("h1", "Not for this token")
@@ -75,12 +75,12 @@ func (b browser) testAuditTrail(t *testing.T) {
 	p.signIn("read")
 	p.see("td", markup)
 	p.see("td", "Command line")
-	p.audit("changes")
+	p.checkAccessibility("changes")
 	p.do(chromedp.EmulateViewport(390, 1400))
-	p.audit("changes-phone")
+	p.checkAccessibility("changes-phone")
 	p.press(".tabs a", "Refused")
 	p.see("td", "it needs the scope operate")
-	p.audit("refused-phone")
+	p.checkAccessibility("refused-phone")
 	p.keys("[name=q]", "", "authenticate\r")
 	p.see("tbody tr:only-child", "the token is not known")
 }

@@ -28,13 +28,13 @@ func (b browser) testBreakers(t *testing.T) {
 	s.call("POST /api/v1/jobs", `{"id":"held","type":"mail"}`, http.StatusCreated)
 	s.call("POST /api/v1/jobs", `{"type":"sms","payload":{"retry":"HTTP 503"}}`, http.StatusCreated)
 	p.see("td", "Jobs keep failing: HTTP 503")
-	p.audit("breakers")
+	p.checkAccessibility("breakers")
 	p.do(chromedp.EmulateViewport(390, 844))
-	p.audit("breakers-phone")
+	p.checkAccessibility("breakers-phone")
 	p.visit("")
 	// This job's error is a text of its payload, which a problem leaves out.
 	p.see(".problems .alert", `The circuit breaker of process play for "sms" has been open`)
-	p.audit("breakers-overview-phone")
+	p.checkAccessibility("breakers-overview-phone")
 	s.awaitState("held", "inactive")
 
 	p.visit("processes")

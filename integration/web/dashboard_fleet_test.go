@@ -33,7 +33,7 @@ func (b browser) testFleet(t *testing.T) {
 	p.see(".empty", "No hosts")
 	ids := lab.Push("play", "play.job", 0, 1, func(int) string { return "{}" })
 	p.see(".alert", "play has 1 job and no live worker")
-	p.audit("no-hosts")
+	p.checkAccessibility("no-hosts")
 	hosts := []*e2e.Program{cli.Work(), cli.Work(), cli.Work()}
 	p.seeTile("Live", 3)
 
@@ -46,7 +46,7 @@ func (b browser) testFleet(t *testing.T) {
 	p.fill("[name=concurrency]", "2")
 	p.press("dialog button", "Apply")
 	p.see(".note", "Paused and concurrency 2 on all hosts. 3 of 3")
-	p.audit("overrides")
+	p.checkAccessibility("overrides")
 	ids = append(ids, lab.Push("play", "play.job", 1, jobs-1, func(int) string { return `{"ms":5}` })...)
 	p.press("button", "Resume")
 	p.see("dd", " of 6")
@@ -71,11 +71,11 @@ func (b browser) testFleet(t *testing.T) {
 		t.Error("want at most 15 s")
 	}
 	p.seeTile("Live", 2)
-	p.audit("lost")
+	p.checkAccessibility("lost")
 
 	store.Kill()
 	p.see(".alert", "The state store is not answering")
-	p.audit("outage")
+	p.checkAccessibility("outage")
 	store.Restart()
 	p.seeCount(".alert", 0)
 	p.seeTile("Live", 2)
@@ -109,7 +109,7 @@ func (b browser) testOneHost(t *testing.T) {
 	p.fill("[name=concurrency]", "3")
 	p.press("dialog button", "Apply")
 	p.see(".note", "Concurrency 3 on this host")
-	p.audit("processes")
+	p.checkAccessibility("processes")
 }
 
 func (b browser) testEmptyPages(t *testing.T) {
@@ -118,6 +118,6 @@ func (b browser) testEmptyPages(t *testing.T) {
 	for route, text := range map[string]string{"failures": "No failures", "history": "No jobs in this period", "schedules": "No schedules"} {
 		p.visit(route)
 		p.see(".empty", text)
-		p.audit(route)
+		p.checkAccessibility(route)
 	}
 }

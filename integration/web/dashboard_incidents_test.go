@@ -27,9 +27,9 @@ func (b browser) testIncidents(t *testing.T) {
 	p := b.open(&site{client: api}, "")
 	auditBoth := func(name string) {
 		p.do(chromedp.EmulateViewport(1280, 800))
-		p.audit(name)
+		p.checkAccessibility(name)
 		p.do(chromedp.EmulateViewport(390, 844))
-		p.audit(name + "-phone")
+		p.checkAccessibility(name + "-phone")
 	}
 	const green = ".problems [data-tone=green]"
 	p.seeTile("Running", 0)

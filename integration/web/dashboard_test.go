@@ -52,7 +52,7 @@ func (b browser) testLogin(t *testing.T) {
 	p := b.open(startSite(t, redisLab(t, ""), admin.HandlerOptions{Token: "key"}), "processes")
 	p.keys("[name=token]", "", "ke\r")
 	p.see(".alert", "The token is not correct")
-	p.audit("rejected")
+	p.checkAccessibility("rejected")
 	p.keys("[name=token]", "", "y\r")
 	p.see("h2", "play")
 	p.press(`[aria-label="Sign out"]`, "")
@@ -64,7 +64,7 @@ func (b browser) testLiveCountsAndFilters(t *testing.T) {
 	s := newSite(t)
 	p := b.open(s, "jobs")
 	p.see(".empty", "No jobs yet")
-	p.audit("empty")
+	p.checkAccessibility("empty")
 	s.run("first", "mail", script{Say: "pin"}, "complete")
 	s.run("second", "sms", script{}, "complete")
 	s.run("third", "mail", script{}, "delayed")
@@ -106,7 +106,7 @@ func (b browser) testProgressAndCancel(t *testing.T) {
 	p.keys("textarea", "", `{"steps":4,"n":9007199254740993`)
 	p.press("button", "Publish")
 	p.see("dialog .alert", "not JSON")
-	p.audit("form")
+	p.checkAccessibility("form")
 	p.keys("textarea", "", "}")
 	p.press("button", "Publish")
 	p.see("pre", "9007199254740993")
@@ -139,7 +139,7 @@ func (b browser) testReplayAndPurge(t *testing.T) {
 
 	p.press("button", "Purge all")
 	p.see("dialog", "Purge 2 dead letters")
-	p.audit("confirmation")
+	p.checkAccessibility("confirmation")
 	p.press(":focus", "Go back")
 	p.seeCount("dialog", 0)
 	p.press("button", "Purge all")
@@ -195,12 +195,12 @@ func (b browser) testOutages(t *testing.T) {
 	s.lab.Server.Pause()
 	p := b.open(s, "")
 	p.see("h1", "Overview")
-	p.audit("waiting")
+	p.checkAccessibility("waiting")
 	s.lab.Server.Kill()
 	p.see(".alert", "transport redis")
 	p.see(".badge", "retrying")
 	p.see("[data-label=Ready]", "–")
-	p.audit("broker")
+	p.checkAccessibility("broker")
 	p.visit("jobs")
 	p.see(".alert", "Could not load")
 	s.lab.Server.Restart()
@@ -208,7 +208,7 @@ func (b browser) testOutages(t *testing.T) {
 	p.seeCount(".alert", 0)
 	s.shutDown()
 	p.see(".alert", "Connection lost")
-	p.audit("offline")
+	p.checkAccessibility("offline")
 }
 
 // markup would add elements if a page parsed it, and is too long for one line on a phone.
@@ -222,9 +222,9 @@ func (b browser) testMarkup(t *testing.T, width int64, theme string) {
 	s.call("POST /api/v1/jobs", encode(object{"id": markup, "type": markup, "meta": object{markup: markup}, "payload": script{Say: markup, Fail: markup}}), 201)
 	s.awaitState(markup, "dead")
 	s.run("done", markup, script{Say: markup}, "complete")
-	for _, id := range []string{"holder", "waiter"} {
+	for _, id := range []string{"owner", "waiter"} {
 		s.call("POST /api/v1/jobs", encode(object{"id": id, "type": markup, "meta": object{"tenantId": markup}, "payload": script{Steps: 1}}), 201)
-		s.awaitState("holder", "active")
+		s.awaitState("owner", "active")
 	}
 	p := b.open(s, "")
 	p.do(chromedp.EmulateViewport(width, 844))
@@ -238,7 +238,7 @@ func (b browser) testMarkup(t *testing.T, width int64, theme string) {
 			p.see(selector, markup)
 		}
 		p.seeCount(".injected", 0)
-		p.audit(name)
+		p.checkAccessibility(name)
 	}
 	check("overview", "td small")
 	p.visit("job?id=done")

@@ -58,7 +58,7 @@ func (b browser) testWorkflowFanOut(t *testing.T) {
 	s := startSite(t, redisLab(t, "state: {transport: redis}"), admin.HandlerOptions{})
 	p := b.open(s, "workflows")
 	p.see(".empty", "No workflows yet")
-	p.audit("empty")
+	p.checkAccessibility("empty")
 	cleanup := playStep("clean", script{Steps: 1}, "join")
 	cleanup["when"] = "always"
 	s.submitWorkflow("video", "encode", object{
@@ -90,7 +90,7 @@ func (b browser) testWorkflowFanOut(t *testing.T) {
 	p.confirm("Cancel workflow")
 	p.see(".workflow-summary .badge", "Stopping")
 	p.until(element(".node", "cleanup") + `.textContent.includes("Running")`)
-	p.audit("stopping")
+	p.checkAccessibility("stopping")
 	p.confirm("Force cancel")
 	p.see(".workflow-summary .badge", "Cancelled")
 	p.confirm("Retry")
@@ -122,7 +122,7 @@ func (b browser) testWorkflowMarkup(t *testing.T) {
 			p.see(selector, markup)
 		}
 		p.seeCount(".injected", 0)
-		p.audit(name)
+		p.checkAccessibility(name)
 	}
 	check("list", "td a", "td code")
 	p.press("td a", markup)
@@ -167,14 +167,14 @@ func (b browser) testStalledWorkflow(t *testing.T) {
 	p.see(".empty", "No matching workflows")
 	p.visit("workflows?q=W")
 	p.see("td a", "w")
-	p.audit("search")
+	p.checkAccessibility("search")
 	p.press(".tabs a", "Stalled 1")
 	p.see(`.tabs [aria-current="true"]`, "Stalled") // the search result had the same row
 	p.see("tbody tr:only-child", "no live host runs process old")
 	p.press("td a", "w")
 	p.see(".workflow-summary .badge", "Stalled")
 	p.see(".alert", "consumer reassign --from=old")
-	p.audit("stalled")
+	p.checkAccessibility("stalled")
 	s.call("POST /api/v1/workflows/w/retry", `{"process":"play"}`, http.StatusOK)
 	p.see(".workflow-summary .badge", "Succeeded")
 }

@@ -75,14 +75,14 @@ func (s *Service) ExternalDeadStore(process *config.Process) (DeadLetterStore, e
 }
 
 func (s *Service) hostedDeadStore(process *config.Process) (DeadLetterStore, error) {
-	place := process.DeadLetter.Transport
-	driver, err := s.CurrentDriver(place)
+	transportName := process.DeadLetter.Transport
+	driver, err := s.CurrentDriver(transportName)
 	if err != nil {
 		return nil, err
 	}
 	if host, ok := driver.(transport.DeadLetterHost); ok {
 		sink, err := host.HostDeadLetters(s.Binding(process), process.DeadLetter.Prefix, func(n int, ids []string) {
-			s.emit(&core.Event{Kind: core.EventDeadOverflow, Time: time.Now(), Process: process.Name, Transport: place, Queue: process.Queue, N: n, IDs: ids})
+			s.emit(&core.Event{Kind: core.EventDeadOverflow, Time: time.Now(), Process: process.Name, Transport: transportName, Queue: process.Queue, N: n, IDs: ids})
 		})
 		if err != nil {
 			return nil, err
@@ -91,5 +91,5 @@ func (s *Service) hostedDeadStore(process *config.Process) (DeadLetterStore, err
 			return store, nil
 		}
 	}
-	return nil, core.Setupf("transport %s cannot keep the dead letters of process %s: name a redis transport", place, process.Name)
+	return nil, core.Setupf("transport %s cannot keep the dead letters of process %s: name a redis transport", transportName, process.Name)
 }

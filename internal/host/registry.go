@@ -59,9 +59,9 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, process string, en
 		if entry.WorkerBulk != nil {
 			return r.HandleBulkPool(entry.Pattern, *entry.WorkerBulk, pool)
 		}
-		place := slices.Index(entry.WorkerOrder, process)
-		if place >= 0 {
-			return r.HandlePool(entry.Pattern, pool.WithPrecedence(len(entry.WorkerOrder)-place))
+		position := slices.Index(entry.WorkerOrder, process)
+		if position >= 0 {
+			return r.HandlePool(entry.Pattern, pool.WithPrecedence(len(entry.WorkerOrder)-position))
 		}
 		return r.HandlePool(entry.Pattern, pool)
 	}

@@ -15,7 +15,10 @@ import (
 const (
 	verifyTimeout  = 10 * time.Second
 	verifyInterval = time.Second
-	sweepInterval  = 30 * time.Second
+	expireInterval = 30 * time.Second
+
+	// expireFailedEvent is the log event for expired rows that could not be deleted.
+	expireFailedEvent = "state.not_swept"
 )
 
 // SQLDriver is a driver whose PostgreSQL database can keep the data of features.
@@ -84,13 +87,13 @@ func (s *Service) maintainState(ctx context.Context) error {
 		}
 	}
 	for ctx.Err() == nil {
-		s.sweepState(ctx)
-		wait.Sleep(ctx, sweepInterval)
+		s.expireState(ctx)
+		wait.Sleep(ctx, expireInterval)
 	}
 	return nil
 }
 
-func (s *Service) sweepState(ctx context.Context) {
+func (s *Service) expireState(ctx context.Context) {
 	cfg := s.StateConfig() // a reload can add the store
 	if cfg.State == nil {
 		return
@@ -99,8 +102,8 @@ func (s *Service) sweepState(ctx context.Context) {
 	if db == nil {
 		return
 	}
-	err := table.Sweep(ctx, db)
+	err := table.Expire(ctx, db)
 	if err != nil && ctx.Err() == nil {
-		s.Logger().Warn("state.not_swept", "error", Masked(err))
+		s.Logger().Warn(expireFailedEvent, "error", Masked(err))
 	}
 }

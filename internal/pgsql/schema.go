@@ -78,7 +78,7 @@ func MissingMigrations(ctx context.Context, tx *Tx) ([]Migration, error) {
 }
 
 // TableExists returns a statement that looks for a table. to_regclass would answer from a cache, which can
-// miss what the previous holder of a lock has done.
+// miss what the previous owner of a lock has done.
 func TableExists(exists *bool, schema, table string) Statement {
 	const sql = `SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 		WHERE c.relname = $1 AND CASE $2 WHEN '' THEN n.nspname = ANY (current_schemas(false)) ELSE n.nspname = $2 END)`

@@ -34,8 +34,8 @@ func LockKeys(tx *table.Tx, names []string) Keys {
 	return Keys{tx}
 }
 
-// Holder returns the owner of a key's lease, or "".
-func (k Keys) Holder(key string) string {
+// LeaseOwner returns the owner of a key's lease, or "".
+func (k Keys) LeaseOwner(key string) string {
 	row, _ := keyRows.Get(k.tx, keyRow{Key: key})
 	if row.Done {
 		return ""

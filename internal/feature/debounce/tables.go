@@ -120,7 +120,7 @@ func later(a, b time.Time) time.Time {
 
 // running returns the number of the job that holds the lease.
 func (b *burst) running() (sequence uint64, isRunning bool) {
-	number, _, isRunning := strings.Cut(b.leases.Holder(b.Key+leaseSuffix), "/")
+	number, _, isRunning := strings.Cut(b.leases.LeaseOwner(b.Key+leaseSuffix), "/")
 	return parseNumber(number), isRunning
 }
 

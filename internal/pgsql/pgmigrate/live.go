@@ -11,14 +11,14 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
-// sweepTime covers an idle tracker's interval between two sweeps, and the delay of the server's statistics.
-const sweepTime = 3 * time.Second
+// dueReadInterval covers an idle tracker's interval between two reads of the due records, and the delay of the server's statistics.
+const dueReadInterval = 3 * time.Second
 
 const (
 	// A host that has been silent for 10 s counts as lost.
 	selectLiveHosts = "SELECT DISTINCT name FROM {schema}.consumer_hosts WHERE seen_at > now() - interval '10 s' ORDER BY name LIMIT 5"
 	hasHadHosts     = "SELECT EXISTS (SELECT FROM {schema}.consumer_fleet_contact WHERE expires_at > now())"
-	countSweeps     = "SELECT coalesce(pg_stat_get_numscans(to_regclass($1)), 0)"
+	countIndexScans = "SELECT coalesce(pg_stat_get_numscans(to_regclass($1)), 0)"
 )
 
 // refuseLiveHosts returns a *core.SetupError if hosts of release 0.4.0 use the stores that are about to
@@ -49,7 +49,7 @@ func findUsers(ctx context.Context, db pgsql.DB) (string, error) {
 	err := pgsql.Run(ctx, db,
 		pgsql.Column(&names, selectLiveHosts),
 		pgsql.Exec(hasHadHosts).Into(&hasHeartbeats),
-		pgsql.Exec(countSweeps, index).Into(&before))
+		pgsql.Exec(countIndexScans, index).Into(&before))
 	if err != nil {
 		return "", err
 	}
@@ -60,10 +60,10 @@ func findUsers(ctx context.Context, db pgsql.DB) (string, error) {
 		return "", nil
 	}
 	// Hosts whose state store is elsewhere leave only this trace.
-	if !wait.Sleep(ctx, sweepTime) {
+	if !wait.Sleep(ctx, dueReadInterval) {
 		return "", ctx.Err()
 	}
-	err = pgsql.Run(ctx, db, pgsql.Exec(countSweeps, index).Into(&after))
+	err = pgsql.Run(ctx, db, pgsql.Exec(countIndexScans, index).Into(&after))
 	if err != nil || after == before {
 		return "", err
 	}

@@ -64,7 +64,7 @@ var conversions = []conversion{
 	{before: recordsConverted, oldTable: oldRecords, convert: convertRecords},
 }
 
-// begin returns a transaction that has the turn, and in which unqualified names are those of the schema.
+// begin returns a transaction that has the migration lock, and in which unqualified names are those of the schema.
 // The caller closes it.
 func (m *migrator) begin() *pgsql.Tx {
 	tx := pgsql.Begin(m.db)

@@ -64,7 +64,7 @@ func convertRecords(ctx context.Context, m *migrator) error {
 // oldEntry has the rows of one id in the table of release 0.4.0.
 type oldEntry struct {
 	pgrecord.Entry
-	// data lacks the sequence numbers of its new records, from firstSeq on. seqOffsets has their places as varints.
+	// data lacks the sequence numbers of its new records, from firstSeq on. seqOffsets has their offsets as varints.
 	data, seqOffsets []byte
 	firstSeq         int64
 	// jobs has the envelopes by slot.

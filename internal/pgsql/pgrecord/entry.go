@@ -8,7 +8,7 @@ import (
 
 // The layouts in this file are those of tracking/layout.go. A test of that package compares them.
 
-// Split returns the records of an entry. The first has slot 0, and no state if it only holds the place.
+// Split returns the records of an entry. The first has slot 0, and no state if it is only a placeholder.
 func Split(entry string) ([]Record, error) {
 	records := make([]Record, 1)
 	err := codec.Decode(entry, &records, entryLayout)
@@ -71,7 +71,7 @@ func extensionLayout(c *codec.Codec, r *Record) {
 		if p.Foreign {
 			codec.Texts(c, &p.Queue)
 			codec.Ints(c, &p.Step)
-			codec.Ints(c, &p.Holder)
+			codec.Ints(c, &p.Owner)
 			codec.Times(c, &p.SeenAt)
 		}
 		if !p.Finished || p.Cancelled {

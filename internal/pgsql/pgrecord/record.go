@@ -79,11 +79,12 @@ type Publish struct {
 	UniqueKey string    `json:"unique_key,omitempty"`
 	UniqueIn  string    `json:"unique_in,omitempty"`
 
-	Foreign bool      `json:"foreign,omitempty"`
-	Queue   string    `json:"queue,omitempty"`
-	Step    int       `json:"step,omitempty"`
-	Holder  int64     `json:"holder,omitempty"`
-	SeenAt  time.Time `json:"seen_at,omitzero"`
+	Foreign bool   `json:"foreign,omitempty"`
+	Queue   string `json:"queue,omitempty"`
+	Step    int    `json:"step,omitempty"`
+	// Owner is the id of the run that has the job, negated once the run has returned it. It is stored as holder.
+	Owner  int64     `json:"holder,omitempty"`
+	SeenAt time.Time `json:"seen_at,omitzero"`
 }
 
 // onlyPublish returns the publish that the columns imply, so that most rows need no control.

@@ -78,6 +78,7 @@ var columns = []column{
 	columnOf("control", jsonOrNil, func(r *Row) string { return r.Control }),
 	columnOf("shared", asBool, func(r *Row) bool { return r.Shared }),
 	columnOf("marker", asBytes, func(r *Row) []byte { return r.Marker }),
+	// sweep_at holds the time at which a host next looks at the rows of the id.
 	columnOf("sweep_at", timeOrNil, func(r *Row) time.Time { return r.RecheckAt }),
 }
 

@@ -31,5 +31,5 @@
 // Times and durations are cut to microseconds. A string may hold any bytes; see pgsql.Text. An index entry
 // of PostgreSQL has at most 2,700 bytes, so hash or cut the values from jobs in keys and indexes.
 //
-// A row is gone once the time in its column expires_at has come. [Sweep] frees its space.
+// A row is gone once the time in its column expires_at has come. [Expire] frees its space.
 package table

@@ -9,8 +9,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// minSweepSize is the number of rows from which a table in memory drops the expired ones.
-const minSweepSize = 1024
+// minExpireSize is the number of rows from which a table in memory drops the expired ones.
+const minExpireSize = 1024
 
 // Memory is a DB for one OS process. It runs one transaction at a time. Its zero value is empty.
 type Memory struct {
@@ -42,7 +42,7 @@ func (m *Memory) Snapshot() map[string]string {
 	defer m.mu.Unlock()
 	snapshot := map[string]string{}
 	for t, rows := range m.tables {
-		rows.sweep(m.now())
+		rows.expire(m.now())
 		rows.indexes[0].Scan(func(position string, row any) bool {
 			snapshot[fmt.Sprintf("%s %q", t.name, position)] = fmt.Sprintf("%+v", row)
 			return true
@@ -71,9 +71,9 @@ func (m *Memory) Backup() (restore func()) {
 
 // memoryTable has the rows by their position in each index.
 type memoryTable struct {
-	definition *definition
-	indexes    []*btree.Map[string, any]
-	sweepAt    int // number of rows at which the expired ones are removed
+	definition   *definition
+	indexes      []*btree.Map[string, any]
+	expireAtSize int // number of rows at which the expired ones are removed
 }
 
 func (t *memoryTable) insert(row any) {
@@ -98,13 +98,13 @@ func (t *memoryTable) remove(key any) {
 	}
 }
 
-func (t *memoryTable) sweep(now time.Time) {
+func (t *memoryTable) expire(now time.Time) {
 	for _, row := range t.indexes[0].Values() {
 		if t.definition.hasExpired(row, now) {
 			t.remove(row)
 		}
 	}
-	t.sweepAt = max(2*t.indexes[0].Len(), minSweepSize)
+	t.expireAtSize = max(2*t.indexes[0].Len(), minExpireSize)
 }
 
 type memorySession struct {
@@ -141,8 +141,8 @@ func (s memorySession) get(t *definition, key any) (any, bool) {
 
 func (s memorySession) put(t *definition, row any) {
 	rows := s.rowsOf(t)
-	if t.expiry != nil && rows.indexes[0].Len() >= rows.sweepAt {
-		rows.sweep(s.clock)
+	if t.expiry != nil && rows.indexes[0].Len() >= rows.expireAtSize {
+		rows.expire(s.clock)
 	}
 	rows.remove(row)
 	rows.insert(row)

@@ -54,7 +54,7 @@ func (t Table[R]) By(columns ...string) Index[R] { return Index[R]{t.index.table
 
 // Lock waits until no other transaction has locked one of the names on this table. A name stands for
 // whatever the rules agree on, such as all rows of a process. Later reads see all that the earlier
-// holders wrote.
+// owners wrote.
 //
 // The server has room for only a few thousand such locks, so use LockRows for the keys of a batch. To
 // rule out a deadlock, lock once for a table, and lock tables in the same order everywhere.

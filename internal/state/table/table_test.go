@@ -136,7 +136,7 @@ func TestPostgres(t *testing.T) {
 	testsql.EachPostgres(t, func(t *testing.T, server *testsql.Server) {
 		for name, test := range map[string]func(*testing.T, table.Postgres){
 			"locks lose no update": testLocks, "a failure undoes the writes": testFailure,
-			"a batch takes two round trips": testRoundTrips, "a frozen holder loses its lock": testFrozenHolder, "only equal keys wait": testOnlyEqualKeysWait, "sweep": testSweep,
+			"a batch takes two round trips": testRoundTrips, "a frozen owner loses its lock": testFrozenOwner, "only equal keys wait": testOnlyEqualKeysWait, "expire": testExpire,
 			"a try does not wait": testTryLock,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, newPostgres(t, server)) })
@@ -255,7 +255,7 @@ func testRoundTrips(t *testing.T, db table.Postgres) {
 	}
 }
 
-func testFrozenHolder(t *testing.T, db table.Postgres) {
+func testFrozenOwner(t *testing.T, db table.Postgres) {
 	err := db.Transact(t.Context(), func(tx *table.Tx) { increment(tx, "a") }) // opens the connection
 	if err != nil {
 		t.Fatal(err)
@@ -270,7 +270,7 @@ func testFrozenHolder(t *testing.T, db table.Postgres) {
 		}
 	})
 	if err != nil || otherErr != nil || calls != 2 || total(t, db) != 3 {
-		t.Errorf("the frozen holder got %v in %d calls and the other %v, with a total of %d", err, calls, otherErr, total(t, db))
+		t.Errorf("the frozen owner got %v in %d calls and the other %v, with a total of %d", err, calls, otherErr, total(t, db))
 	}
 }
 
@@ -302,11 +302,11 @@ func testOnlyEqualKeysWait(t *testing.T, db table.Postgres) {
 	}
 }
 
-func testSweep(t *testing.T, db table.Postgres) {
+func testExpire(t *testing.T, db table.Postgres) {
 	execute(t, db, `INSERT INTO {schema}.consumer_keys SELECT n, true, '', '', now() + CASE n WHEN 7 THEN interval '1h' ELSE '-1s' END
 		FROM generate_series(1, 4500) n`)
 	var left []string
-	err := table.Sweep(t.Context(), db)
+	err := table.Expire(t.Context(), db)
 	if err == nil {
 		err = pgsql.Run(t.Context(), db, pgsql.Column(&left, "SELECT key FROM {schema}.consumer_keys"))
 	}

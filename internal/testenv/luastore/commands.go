@@ -11,9 +11,9 @@ import (
 
 // keyspace is the data of a Store.
 type keyspace struct {
-	values  map[string]*value
-	now     time.Time
-	sweepAt int // number of keys at which the expired ones are removed
+	values       map[string]*value
+	now          time.Time
+	expireAtSize int // number of keys at which the expired ones are removed
 }
 
 // value is a string, a hash, or a sorted set with its scores as text.
@@ -44,9 +44,9 @@ var readCommands = []string{"TIME", "GET", "HGET", "HMGET", "HGETALL", "HLEN", "
 
 func (v *value) expired(now time.Time) bool { return !v.expires.IsZero() && !now.Before(v.expires) }
 
-func (k *keyspace) sweep() {
+func (k *keyspace) expireAll() {
 	maps.DeleteFunc(k.values, func(_ string, v *value) bool { return v.expired(k.now) })
-	k.sweepAt = max(2*len(k.values), 1024)
+	k.expireAtSize = max(2*len(k.values), 1024)
 }
 
 func (k *keyspace) find(key string) *value {

@@ -72,8 +72,8 @@ func (m *Store) Run(_ context.Context, script *state.Script, calls []state.Call)
 		m.vm = m.newInterpreter()
 	}
 	m.keys.now = time.Now().Add(m.clockOffset)
-	if len(m.keys.values) >= m.keys.sweepAt {
-		m.keys.sweep()
+	if len(m.keys.values) >= m.keys.expireAtSize {
+		m.keys.expireAll()
 	}
 	if n := len(script.Keys("", calls[:1])) - 1 + len(calls[0].Args) + len(calls[0].Shared); n >= state.MaxArguments {
 		return nil, fmt.Errorf("a call has %d keys and arguments", n)
@@ -178,7 +178,7 @@ func (m *Store) Snapshot() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.keys.now = time.Now()
-	m.keys.sweep()
+	m.keys.expireAll()
 	snapshot := map[string]string{}
 	for key, v := range m.keys.values {
 		snapshot[key] = v.text

@@ -8,37 +8,37 @@ import (
 )
 
 const (
-	sweepRows    = 2000 // One transaction deletes at most this many rows of a table.
-	sweepTimeout = 10 * time.Second
+	expireRows    = 2000 // One transaction deletes at most this many rows of a table.
+	expireTimeout = 10 * time.Second
 )
 
-// Sweep deletes the expired rows of the state store. It finds the tables in the schema, so it also
-// empties those of a feature that no host uses any more. Several hosts can sweep at once.
-func Sweep(ctx context.Context, db pgsql.DB) error {
+// Expire deletes the expired rows of the state store. It finds the tables in the schema, so it also
+// empties those of a feature that no host uses any more. Several hosts can call it at once.
+func Expire(ctx context.Context, db pgsql.DB) error {
 	const expiring = `SELECT name FROM unnest($2::text[]) name
 		WHERE EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($1 || name) AND attname = '` + expiryColumn + `')`
 	var tables []string
 	err := runLimited(ctx, db, pgsql.Column(&tables, expiring, pgsql.Qualify(db.Schema(), ""), pgsql.State.Tables()))
 	for len(tables) > 0 && err == nil {
-		tables, err = sweepBatch(ctx, db, tables)
+		tables, err = expireBatch(ctx, db, tables)
 	}
 	return err
 }
 
-// sweepBatch returns the tables that may have further expired rows. It waits for no row, so it cannot
+// expireBatch returns the tables that may have further expired rows. It waits for no row, so it cannot
 // deadlock with the rules.
-func sweepBatch(ctx context.Context, db pgsql.DB, tables []string) (unfinished []string, err error) {
+func expireBatch(ctx context.Context, db pgsql.DB, tables []string) (unfinished []string, err error) {
 	deleted := make([]int64, len(tables))
 	statements := make([]pgsql.Statement, len(tables))
 	for i, name := range tables {
 		name = pgsql.SchemaPrefix + name
 		sql := "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(SELECT ctid FROM " + name +
 			" WHERE " + expiryColumn + " <= now() LIMIT $1 FOR UPDATE SKIP LOCKED))"
-		statements[i] = pgsql.Statement{SQL: sql, Args: []any{sweepRows}, Affected: &deleted[i]}
+		statements[i] = pgsql.Statement{SQL: sql, Args: []any{expireRows}, Affected: &deleted[i]}
 	}
 	err = runLimited(ctx, db, statements...)
 	for i, name := range tables {
-		if deleted[i] == sweepRows {
+		if deleted[i] == expireRows {
 			unfinished = append(unfinished, name)
 		}
 	}
@@ -46,7 +46,7 @@ func sweepBatch(ctx context.Context, db pgsql.DB, tables []string) (unfinished [
 }
 
 func runLimited(ctx context.Context, db pgsql.DB, statements ...pgsql.Statement) error {
-	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, expireTimeout)
 	defer cancel()
 	tx := pgsql.Begin(db)
 	defer tx.Close()
