@@ -51,7 +51,8 @@ func (s spec) contain(ctx context.Context, image string, shared bool) (*Broker, 
 			return nil
 		}
 		err := testcontainers.TerminateContainer(c, testcontainers.StopTimeout(0))
-		if err == nil { // after an error, the leash still has to remove the container
+		// After an error, the leash still has to remove the container.
+		if err == nil {
 			tie.release()
 		}
 		return err

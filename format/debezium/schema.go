@@ -50,7 +50,7 @@ func hasDecimals(schema []byte) bool { return bytes.Contains(schema, []byte(`Dec
 
 // valueType is the part of a schema that leads to decimals. It is nil for a value without any.
 type valueType struct {
-	// name is set for a decimal type. It is fixedDecimal or variableDecimal.
+	// name is the name of the type. Only fixedDecimal and variableDecimal matter.
 	name string
 	// scale is the number of decimal places of a fixedDecimal.
 	scale string

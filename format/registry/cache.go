@@ -24,8 +24,8 @@ const (
 	patience         = 3 * time.Second
 	patienceWhenDown = 100 * time.Millisecond
 
-	// How long an error is remembered.
-	// outageLifetime is below the engine's retry interval, so that each of its tries reaches the registry.
+	// These say how long an error is remembered. outageLifetime is below the engine's retry interval, so
+	// that each of its tries reaches the registry.
 	outageLifetime  = 500 * time.Millisecond
 	failureLifetime = 3 * time.Second
 )

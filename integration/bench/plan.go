@@ -60,7 +60,7 @@ type target struct {
 	// If above is set, it is subtracted from the value.
 	above  *divisor
 	atMost bool // smaller is better
-	// least is the bound that a change must meet. If it is infinite, only the goal counts.
+	// least is the bound that the value must meet. If it is infinite, only the goal counts.
 	least float64
 	goal  float64
 }

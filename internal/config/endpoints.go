@@ -32,7 +32,8 @@ func (l *loader) loadEndpoints() {
 		}
 		if t, ok := l.opts.Transports.Find(e.URL); ok {
 			checkEndpointKeys(s, t, e.URL)
-		} else if e.URL != "" { // only Options.Partial leaves the URL empty
+		} else if e.URL != "" {
+			// The scheme is unknown. Under Options.Partial this stops only the processes that use the endpoint.
 			l.endpointErrors[e.Name] = Errors{s.newError("url", "%s", unknownScheme(e.URL, l.opts.Transports))}
 		}
 		l.config.Transports = append(l.config.Transports, e)
