@@ -26,9 +26,9 @@ const (
 // its place among the jobs of its key. Only an engine with stages or reserving pools runs its
 // goroutines.
 //
-//	add ─► pending ─► stages ─► admit ─► queue ─► slot ─► confirm ─► handler
-//	          ▲          │                                   │
-//	          └─ waits ◄─┴─────────── returned ◄─────────────┘
+//	add ─► pending ─► stages ─► enqueue ─► queue ─► slot ─► confirm ─► handler
+//	          ▲          │                                     │
+//	          └─ waits ◄─┴──────────── returned ◄──────────────┘
 type admitter struct {
 	admitterLinks
 	settings *settings
@@ -56,19 +56,22 @@ type admitter struct {
 }
 
 type admitterLinks struct {
-	budget     func() fetchBudget
-	isHalted   func() bool // no job may start for now
-	mayReplace func() bool // the broker stores the envelope of a postponed job
-	reviewed   func()      // load may have changed
-	admit      func([]*task)
-	decide     func(*task, Decision)
-	keepOrder  func(*task) bool // takes a job that has missed the batch of its predecessors, or reports false
+	engine admitterEngine
+	report func(operation, error)
+}
 
-	requeue          func([]*task)
-	requeueSurplus   func([]*task)
-	requeueUnstarted func()
-
-	report func(error) // the result of an admission
+// admitterEngine lists the methods of Engine that the admitter calls.
+type admitterEngine interface {
+	budget() fetchBudget
+	isHaltedOrGateClosed() bool
+	storesPostponedEnvelope() bool
+	onLoadChange()
+	enqueue([]*task)
+	decide(*task, Decision)
+	keepOrder(*task) bool
+	requeue([]*task)
+	requeueSurplus([]*task)
+	requeueUnstarted()
 }
 
 func (a *admitter) isNeeded() bool { return len(a.stages.list) > 0 || len(a.pools) > 0 }
@@ -91,7 +94,7 @@ func (a *admitter) appendTo(list *[]*task, tasks []*task) {
 	}
 	a.mu.Unlock()
 	if closed {
-		a.requeue(tasks)
+		a.engine.requeue(tasks)
 	}
 	a.wake()
 }
@@ -106,8 +109,8 @@ func (a *admitter) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		a.releaseReturned(ctx)
 		capacity := a.capacity()
-		if a.isHalted() {
-			a.requeueUnstarted()
+		if a.engine.isHaltedOrGateClosed() {
+			a.engine.requeueUnstarted()
 			capacity = 0 // a task that was added meanwhile could overtake the requeued ones
 		}
 		batch := a.nextBatch(capacity)
@@ -128,7 +131,7 @@ func (a *admitter) run(ctx context.Context) {
 	a.mu.Lock()
 	a.closed = true
 	a.mu.Unlock()
-	a.requeueUnstarted()
+	a.engine.requeueUnstarted()
 }
 
 // wakeKey makes the jobs that wait for a stage's key try again.
@@ -142,7 +145,7 @@ func (a *admitter) wakeKey(stage int, key string) {
 
 // capacity is how many more jobs the slots can start soon.
 func (a *admitter) capacity() int {
-	window := a.budget().window
+	window := a.engine.budget().window
 	// starved is set before admitted is read. A vacate in between then wakes the admitter once too
 	// often, where the other order would lose the wake-up.
 	a.starved.Store(true)
@@ -191,7 +194,7 @@ func (a *admitter) endCall(tasks []*task) (others []*task) {
 		}
 	}
 	a.mu.Unlock()
-	a.requeue(withdrawn)
+	a.engine.requeue(withdrawn)
 	return others
 }
 
@@ -215,7 +218,7 @@ func (a *admitter) confirm(t *task) bool {
 		decision, decided = released(), true
 	}
 	if decided {
-		a.decide(t, decision)
+		a.engine.decide(t, decision)
 		return false
 	}
 	// A job in a batch was rechecked, and an isolated job competes with nothing.
@@ -260,7 +263,7 @@ func (a *admitter) releaseReturned(ctx context.Context) {
 		return
 	}
 	a.stages.release(ctx, 0, tasks)
-	again := slices.DeleteFunc(a.endCall(tasks), a.keepOrder)
+	again := slices.DeleteFunc(a.endCall(tasks), a.engine.keepOrder)
 	moveAll(again, phasePending)
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -18,7 +18,7 @@ func (a *admitter) admitBatch(ctx context.Context, batch []*task) {
 	err := a.present(ctx, batch)
 	a.checkedAt = time.Now()
 	if ctx.Err() == nil {
-		a.report(err)
+		a.report(operationAdmit, err)
 	}
 	refused := slices.DeleteFunc(slices.Clone(batch), func(t *task) bool { return t.wait == nil })
 	a.stages.release(ctx, 0, refused)
@@ -27,19 +27,19 @@ func (a *admitter) admitBatch(ctx context.Context, batch []*task) {
 	for _, t := range a.endCall(batch) {
 		switch {
 		case t.isCancelled():
-			a.decide(t, cancelled())
+			a.engine.decide(t, cancelled())
 		case t.rejected != nil:
-			a.decide(t, rejected(t, t.rejected))
+			a.engine.decide(t, rejected(t, t.rejected))
 		default:
 			passed = append(passed, t)
 		}
 	}
 	switch {
 	case ctx.Err() != nil:
-		a.requeue(passed)
+		a.engine.requeue(passed)
 	case len(passed) > 0:
 		a.markAdmitted(passed, began)
-		a.admit(passed)
+		a.engine.enqueue(passed)
 	}
 }
 
@@ -47,7 +47,7 @@ func (a *admitter) admitBatch(ctx context.Context, batch []*task) {
 func (a *admitter) decideObstructed(t *task) bool {
 	decision, decided := t.obstacle()
 	if decided {
-		a.decide(t, decision)
+		a.engine.decide(t, decision)
 	}
 	return decided
 }

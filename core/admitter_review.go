@@ -31,24 +31,24 @@ type reviewResult struct {
 func (a *admitter) review(ctx context.Context) {
 	result := a.removeEnded(time.Now())
 	for _, t := range result.obstructed {
-		a.decide(t, t.decision)
+		a.engine.decide(t, t.decision)
 	}
 	for i := range result.events {
 		a.events.emit(&result.events[i])
 	}
 	for _, t := range result.recovered {
-		a.decide(t, t.postponement(0))
+		a.engine.decide(t, t.postponement(0))
 	}
-	a.requeueSurplus(result.overdue)
+	a.engine.requeueSurplus(result.overdue)
 	a.postpone(ctx, result.surplus)
-	a.reviewed()
+	a.engine.onLoadChange()
 }
 
 func (a *admitter) removeEnded(now time.Time) (result reviewResult) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.publishLoadLocked()
-	limit := a.budget().waiting
+	limit := a.engine.budget().waiting
 	if a.waits.postponable <= limit && now.Sub(a.reviewedAt) < reviewInterval {
 		return result
 	}
@@ -57,7 +57,7 @@ func (a *admitter) removeEnded(now time.Time) (result reviewResult) {
 		t.decision, ended = t.obstacle()
 		return ended
 	})
-	if a.mayReplace() {
+	if a.engine.storesPostponedEnvelope() {
 		result.recovered = a.waits.removeIf(func(t *task) bool { return !t.ordered && t.mustNotWait(now) })
 	}
 	if a.settings.Binding.Ordering == OrderingNone { // otherwise later jobs would overtake them
@@ -142,7 +142,7 @@ func (a *admitter) postpone(ctx context.Context, all []*task) {
 			if deadline, ok := t.job.Meta.Deadline(); ok { // it expires when it returns
 				delay = max(min(delay, time.Until(deadline)), 0)
 			}
-			a.decide(t, t.postponement(delay))
+			a.engine.decide(t, t.postponement(delay))
 		}
 	}
 }

@@ -37,15 +37,18 @@ type batcher struct {
 }
 
 type batcherLinks struct {
-	// These are called under the batcher's lock.
-	queue   func(slotWork)
-	unqueue func(*batch)
+	engine batcherEngine
+
+	// The batcher calls the runner's queue and these methods of the sequencer under its own lock.
+	queue   *slotQueue
 	mayJoin func(t *task, open *batch) bool
 	joined  func(t *task, hasRoom bool) (next *task)
+}
 
-	firstQueued      func() slotWork
-	grown            func() // load has grown
-	requeueUnstarted func()
+// batcherEngine lists the methods of Engine that the batcher calls, never under its lock.
+type batcherEngine interface {
+	onWindowChange()
+	requeueUnstarted()
 }
 
 // bulkType is one bulk handler.
@@ -118,7 +121,7 @@ func (g *batcher) add(tasks []*task) (next, late []*task) {
 		}
 		switch {
 		case t.bulk == nil:
-			g.queue(slotWork{task: t})
+			g.queue.push(slotWork{task: t})
 		case !t.ordered:
 			g.joinLocked(t, now)
 		case !g.mayJoin(t, t.bulk.open):
@@ -148,7 +151,7 @@ func (g *batcher) joinLocked(t *task, now time.Time) {
 		b = &batch{kind: t.bulk, due: due, changed: make(chan struct{}, 1)}
 		t.bulk.open = b
 		g.batches = append(g.batches, b)
-		g.queue(slotWork{batch: b})
+		g.queue.push(slotWork{batch: b})
 	}
 	t.moveTo(phaseBatched)
 	t.batch = b
@@ -194,7 +197,7 @@ func (g *batcher) unlock() {
 	before := *g.load.Swap(&load)
 	g.mu.Unlock()
 	if load.closed+load.full > before.closed+before.full || load.closed+load.doubled > before.closed+before.doubled {
-		g.grown()
+		g.engine.onWindowChange()
 	}
 }
 
@@ -206,7 +209,7 @@ func (g *batcher) collect(ctx context.Context, b *batch) []*task {
 		select {
 		case <-time.After(stageRetryDelay):
 		case <-g.draining:
-			g.requeueUnstarted()
+			g.engine.requeueUnstarted()
 		}
 	}
 	g.mu.Lock()
@@ -225,7 +228,7 @@ func (g *batcher) fill(b *batch) {
 	mustStart := false
 	for {
 		if time.Since(checkedAt) >= yieldAfter {
-			first := g.firstQueued()
+			first := g.queue.first()
 			mustStart = mustStart || first != slotWork{} && first == blocked
 			blocked = first
 			checkedAt = time.Now()
@@ -287,7 +290,7 @@ func (g *batcher) withdraw(match func(*task) bool) (tasks []*task) {
 			return false
 		}
 		b.closeLocked()
-		g.unqueue(b)
+		g.queue.removeBatch(b)
 		return true
 	})
 	return tasks

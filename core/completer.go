@@ -36,10 +36,15 @@ type completer struct {
 }
 
 type completerLinks struct {
-	settle      func([]*task)
-	delayed     func(*task) // its outcome cannot be stored for now
-	loadChanged func()      // uncommitted has changed
-	report      func(error) // the result of a commit
+	engine completerEngine
+	report func(operation, error)
+}
+
+// completerEngine lists the methods of Engine that the completer calls.
+type completerEngine interface {
+	settle([]*task)
+	exemptFromGate(*task)
+	onLoadChange()
 }
 
 // add takes decided tasks. Until a stage has applied to one, it reports false and leaves them to the
@@ -74,7 +79,7 @@ func (c *completer) run(ctx context.Context) {
 		}
 		held := int64(len(c.held))
 		if c.uncommitted.Swap(held) != held {
-			c.loadChanged()
+			c.engine.onLoadChange()
 		}
 		if retry == nil && held > 0 {
 			retry = time.After(stageRetryDelay)
@@ -103,7 +108,7 @@ func (c *completer) completeHeld() {
 	c.backlog.Add(int64(len(tasks)))
 	c.completeAll(tasks)
 	if len(c.held) == 0 {
-		c.report(nil)
+		c.report(operationCommit, nil)
 	}
 }
 
@@ -114,7 +119,7 @@ func (c *completer) completeAll(tasks []*task) {
 		c.complete(batch)
 		batch = c.commit(batch) // a stage can learn of a cancellation while it writes the outcome
 		c.backlog.Add(-int64(size))
-		c.settle(batch)
+		c.engine.settle(batch)
 	}
 }
 
@@ -153,8 +158,8 @@ func (c *completer) commit(batch []*task) []*task {
 			t.decision = released()
 		default:
 			c.held = append(c.held, t)
-			c.delayed(t)
-			c.report(err)
+			c.engine.exemptFromGate(t)
+			c.report(operationCommit, err)
 			return true
 		}
 		t.committed = true

@@ -59,5 +59,5 @@ func (s *settler) storeDead(abort context.Context, batch []*task) {
 		t.inDeadSink = true
 		s.enqueue(t)
 	}
-	s.report(failed)
+	s.report(operationSettle, failed)
 }

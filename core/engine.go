@@ -104,7 +104,7 @@ func (e *Engine) open(ctx context.Context) (*subscription, error) {
 	s := e.settings
 	binding := s.Binding
 	binding.Concurrency = e.Concurrency()
-	source, err := s.Driver.OpenSource(ctx, binding, notices{state: e.health.setSource, event: e.events.emit, revoking: e.revoke})
+	source, err := s.Driver.OpenSource(ctx, binding, notices{engine: e})
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func (e *Engine) start(fetching context.Context, sub *subscription) {
 		start(func() { e.settler.runSink(quit, e.signals.handlerCtx) })
 	}
 	if extender, ok := sub.source.(Extender); ok {
-		start(func() { renewLeases(quit, e.settings, extender, e.ledger.deliveries) })
+		start(func() { renewLeases(quit, e.settings, extender, e.ledger) })
 	}
 	if sub.limits.pausesLanes {
 		start(func() { e.lanes.run(quit) })
@@ -264,15 +264,11 @@ type RunningJob struct {
 func (e *Engine) LongestRunning(n int) []RunningJob { return e.runner.longestRunning(n) }
 
 // notices implements Notices.
-type notices struct {
-	state    func(Status)
-	event    func(*Event)
-	revoking func([]Lane) <-chan struct{}
-}
+type notices struct{ engine *Engine }
 
-func (n notices) State(s Status) { n.state(s) }
+func (n notices) State(s Status) { n.engine.health.setSource(s) }
 
-func (n notices) Event(ev *Event) { n.event(ev) }
+func (n notices) Event(ev *Event) { n.engine.events.emit(ev) }
 
 // Revoking ignores the deadline, which the driver enforces by closing Delivery.Lost.
-func (n notices) Revoking(lanes []Lane, _ time.Time) <-chan struct{} { return n.revoking(lanes) }
+func (n notices) Revoking(lanes []Lane, _ time.Time) <-chan struct{} { return n.engine.revoke(lanes) }

@@ -71,6 +71,9 @@ func (e *Engine) requeue(tasks []*task) {
 
 func (e *Engine) requeueUnstarted() { e.requeue(e.withdraw(everyTask)) }
 
+// requeuePrefetched requeues the jobs that wait only for a slot, after a stall.
+func (e *Engine) requeuePrefetched() { e.requeueSurplus(e.withdraw(isPrefetched)) }
+
 // requeueSurplus is requeue for jobs that the engine should not have fetched. It reports their
 // number instead of each job.
 func (e *Engine) requeueSurplus(tasks []*task) {

@@ -24,8 +24,8 @@ func (e *Engine) isRequeuing() bool {
 	return e.sequencer.requeuing.Load() > 0 || e.ledger.requeuing.Load() > 0
 }
 
-// register counts the deliveries of one Receive.
-func (e *Engine) register(tasks []*task) {
+// endReceive counts the deliveries of one Receive.
+func (e *Engine) endReceive(tasks []*task) {
 	if len(tasks) > 0 {
 		e.runner.expectWork()
 	}
@@ -36,6 +36,9 @@ func (e *Engine) register(tasks []*task) {
 	}
 	e.prefetch.onFetch()
 }
+
+// assignBulk marks a decoded task that is to run in a batch.
+func (e *Engine) assignBulk(t *task) { e.batcher.assign(t, e.subscription.Load().caps.InPlace) }
 
 // order takes decoded tasks.
 func (e *Engine) order(tasks []*task) {
@@ -195,7 +198,8 @@ func (e *Engine) settle(tasks []*task) {
 	e.ledger.addUndecided(-len(tasks))
 }
 
-// redecide takes a task back from the settler, and shows its new decision to the stages.
+// redecide takes a task back from the settler after the broker has refused its decision for good.
+// It shows the new decision to the stages.
 func (e *Engine) redecide(t *task, d Decision) {
 	t.decision = d
 	if t.staged {
@@ -243,6 +247,11 @@ func (e *Engine) budget() fetchBudget {
 		waits:       *e.admitter.load.Load(),
 		batches:     *e.batcher.load.Load(),
 	})
+}
+
+// isHaltedOrGateClosed reports whether the admitter must let no job start for now.
+func (e *Engine) isHaltedOrGateClosed() bool {
+	return e.health.isHalted() || e.settings.Gate.isClosed()
 }
 
 // storesPostponedEnvelope is false for a source that keeps retries in place for the sake of an order.

@@ -1,8 +1,13 @@
 package core
 
-// No part of the engine knows another part, or the Engine. Each declares a struct of links: the
-// functions that it needs. This file is the complete list of those connections. A link is a method
-// of another part, or a route from engine_routes.go where several parts are involved.
+// A part of the engine cannot reach the state of another part, or of the Engine. Each declares a
+// struct of links to the methods that it calls, and this file sets all of them. A link is one of:
+//   - a small interface, if the part calls several methods of the Engine or of one other part
+//   - a function field, for a single method or one that tests replace
+//   - the runner's slot queue
+//
+// A link has the name of the method that it calls. The methods of Engine are the routes in
+// engine_routes.go and engine_requeue.go, which involve several parts.
 
 // buildEngine creates the parts and connects them.
 func buildEngine(s *settings) *Engine {
@@ -48,83 +53,55 @@ func (e *Engine) createParts() {
 	e.lanes = newLaneControl(e.budget)
 	e.losses = newLossGroups(handlerCtx)
 	e.prefetch = &prefetchControl{fetched: newWakeChannel()}
-	e.health = &health{queue: s.Binding.Queue, events: e.events, haltChanged: e.fetcher.interrupt, failed: make(chan struct{})}
+	e.health = &health{queue: s.Binding.Queue, events: e.events, interrupt: e.fetcher.interrupt, failed: make(chan struct{})}
 }
 
 // linkStartingParts connects the parts that a job passes before it has a slot.
 func (e *Engine) linkStartingParts() {
 	e.fetcher.fetcherLinks = fetcherLinks{
-		budget:            e.budget,
-		isHalted:          e.health.isHalted,
-		beginReceive:      e.beginReceive,
-		endReceive:        e.register,
-		pauseLane:         e.lanes.pauseFor,
-		assignBulk:        func(t *task) { e.batcher.assign(t, e.subscription.Load().caps.InPlace) },
-		dispatch:          e.order,
-		decide:            e.decide,
-		requeue:           e.requeue,
-		requeueUnstarted:  e.requeueUnstarted,
-		requeuePrefetched: func() { e.requeueSurplus(e.withdraw(isPrefetched)) },
-		report:            e.health.reporter(operationReceive),
-		fail:              e.health.fail,
+		engine:    e,
+		health:    e.health,
+		pauseLane: e.lanes.pauseLane,
 	}
 	e.prefetch.prefetchLinks = prefetchLinks{
-		budget:     e.budget,
-		sample:     e.runner.sample,
-		hasPending: e.admitter.hasPending,
-		raiseCost:  e.runner.raiseCost,
-		stalled:    e.fetcher.onStall,
+		budget:      e.budget,
+		sample:      e.runner.sample,
+		raiseCost:   e.runner.raiseCost,
+		hasPending:  e.admitter.hasPending,
+		markStalled: e.fetcher.markStalled,
 	}
 	e.admitter.admitterLinks = admitterLinks{
-		budget:           e.budget,
-		isHalted:         func() bool { return e.health.isHalted() || e.settings.Gate.isClosed() },
-		mayReplace:       e.storesPostponedEnvelope,
-		reviewed:         e.onLoadChange,
-		admit:            e.enqueue,
-		decide:           e.decide,
-		keepOrder:        e.keepOrder,
-		requeue:          e.requeue,
-		requeueSurplus:   e.requeueSurplus,
-		requeueUnstarted: e.requeueUnstarted,
-		report:           e.health.reporter(operationAdmit),
+		engine: e,
+		report: e.health.report,
 	}
 	e.isolator.isolatorLinks = isolatorLinks{
+		queue:           e.runner.queue,
 		replaceDelivery: e.ledger.replaceDelivery,
-		start:           func(t *task) { e.runner.queue.push(slotWork{task: t}) },
 		decide:          e.decide,
-		report:          e.health.reporter(operationReceive),
+		report:          e.health.report,
 	}
 	e.batcher.batcherLinks = batcherLinks{
-		queue:            e.runner.queue.push,
-		unqueue:          e.runner.queue.removeBatch,
-		mayJoin:          e.sequencer.mayJoin,
-		joined:           e.sequencer.joined,
-		firstQueued:      e.runner.queue.first,
-		grown:            e.onWindowChange,
-		requeueUnstarted: e.requeueUnstarted,
+		engine:  e,
+		queue:   e.runner.queue,
+		mayJoin: e.sequencer.mayJoin,
+		joined:  e.sequencer.joined,
 	}
 }
 
 // linkFinishingParts connects the parts that run a job and store its outcome.
 func (e *Engine) linkFinishingParts() {
 	e.runner.runnerLinks = runnerLinks{
-		confirm:       e.admitter.confirm,
-		collect:       e.batcher.collect,
-		forget:        e.batcher.forget,
-		endRun:        e.endRun,
-		stuckReturned: func(t *task) { e.advanceSequence(t.sequence) },
-		fail:          e.health.fail,
+		engine:  e,
+		batcher: e.batcher,
+		confirm: e.admitter.confirm,
+		fail:    e.health.fail,
 	}
 	e.completer.completerLinks = completerLinks{
-		settle:      e.settle,
-		delayed:     e.exemptFromGate,
-		loadChanged: e.onLoadChange,
-		report:      e.health.reporter(operationCommit),
+		engine: e,
+		report: e.health.report,
 	}
 	e.settler.settlerLinks = settlerLinks{
-		finish:   e.finish,
-		redecide: e.redecide,
-		delayed:  e.exemptFromGate,
-		report:   e.health.reporter(operationSettle),
+		engine: e,
+		report: e.health.report,
 	}
 }

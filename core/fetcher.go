@@ -43,22 +43,29 @@ type fetcher struct {
 }
 
 type fetcherLinks struct {
-	budget   func() fetchBudget
-	isHalted func() bool // the engine is paused, or a pool cannot run jobs
+	engine    fetcherEngine
+	health    fetcherHealth
+	pauseLane func(Lane, time.Duration) bool
+}
 
-	beginReceive func() bool   // reports false if the gate is closed, or jobs are being requeued
-	endReceive   func([]*task) // registers the deliveries
-	pauseLane    func(Lane, time.Duration) bool
-	assignBulk   func(*task)
-	dispatch     func([]*task)
-	decide       func(*task, Decision)
+// fetcherEngine lists the methods of Engine that the fetcher calls.
+type fetcherEngine interface {
+	budget() fetchBudget
+	beginReceive() bool
+	endReceive([]*task)
+	assignBulk(*task)
+	order([]*task)
+	decide(*task, Decision)
+	requeue([]*task)
+	requeueUnstarted()
+	requeuePrefetched()
+}
 
-	requeue           func([]*task)
-	requeueUnstarted  func()
-	requeuePrefetched func()
-
-	report func(error) // the result of a Receive
-	fail   func(error)
+// fetcherHealth lists the methods of health that the fetcher calls.
+type fetcherHealth interface {
+	isHalted() bool
+	report(operation, error)
+	fail(error)
 }
 
 // run fetches until ctx ends or the source reports a *SetupError.
@@ -76,10 +83,10 @@ func (f *fetcher) run(ctx context.Context, source Source) {
 			return
 		}
 		if _, final := errors.AsType[*SetupError](err); final {
-			f.fail(err)
+			f.health.fail(err)
 			return
 		}
-		f.report(cmp.Or(err, f.held.err()))
+		f.health.report(operationReceive, cmp.Or(err, f.held.err()))
 		if err == nil {
 			failures = 0
 			continue
@@ -95,18 +102,18 @@ func (f *fetcher) waitForRoom(ctx context.Context, source Source) int {
 	for ctx.Err() == nil {
 		// This happens between two Receives, because one in progress would take the jobs straight back.
 		if f.stalled.Swap(false) {
-			f.requeuePrefetched()
+			f.engine.requeuePrefetched()
 		}
-		room := f.budget().room
+		room := f.engine.budget().room
 		switch {
-		case f.isHalted():
-			f.requeueUnstarted()
+		case f.health.isHalted():
+			f.engine.requeueUnstarted()
 			if yielder, ok := source.(Yielder); ok {
 				yielder.Yield()
 			}
 		case f.gate.isClosed():
-			f.requeueUnstarted()
-		case room > 0 && f.beginReceive():
+			f.engine.requeueUnstarted()
+		case room > 0 && f.engine.beginReceive():
 			return room
 		}
 		notify.Wait(ctx, f.woken)
@@ -121,10 +128,10 @@ func (f *fetcher) fetch(ctx context.Context, source Source, room int) error {
 	defer cancel()
 	deliveries, err := f.receive(interruptible, source, room)
 	tasks := f.newTasks(deliveries)
-	f.endReceive(tasks)
+	f.engine.endReceive(tasks)
 	faulted := len(tasks) > 0 && fault.At(fault.EngineReceived) != nil
 	if faulted || f.mustNotFetch(ctx) {
-		f.requeue(tasks)
+		f.engine.requeue(tasks)
 		tasks = nil
 	}
 	tasks, undecoded := f.prepareAll(interruptible, tasks)
@@ -143,7 +150,7 @@ func (f *fetcher) interruptible(ctx context.Context) (context.Context, context.C
 }
 
 func (f *fetcher) mustNotFetch(ctx context.Context) bool {
-	return ctx.Err() != nil || f.isHalted() || f.gate.isClosed()
+	return ctx.Err() != nil || f.health.isHalted() || f.gate.isClosed()
 }
 
 // undecodedWait limits the Receive after an ErrDecodeLater. If another host has taken those messages,
@@ -197,11 +204,11 @@ func (f *fetcher) handOver(ctx context.Context, tasks []*task) {
 		f.withdrawn = append(f.withdrawn, everyTask)
 	}
 	for _, match := range f.withdrawn {
-		f.requeue(extract(&tasks, match))
+		f.engine.requeue(extract(&tasks, match))
 	}
 	f.holding = false
 	f.withdrawn = nil
-	f.dispatch(tasks)
+	f.engine.order(tasks)
 }
 
 // withdraw implements holder. The fetcher may be receiving or decoding jobs that match, and requeues
@@ -217,8 +224,8 @@ func (f *fetcher) withdraw(match func(*task) bool) []*task {
 	return nil
 }
 
-// onStall makes the fetcher requeue the prefetched jobs.
-func (f *fetcher) onStall() {
+// markStalled makes the fetcher requeue the prefetched jobs.
+func (f *fetcher) markStalled() {
 	f.stalled.Store(true)
 	f.interrupt()
 }

@@ -44,7 +44,7 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 		}
 		decision, decided := f.prepare(t, isNew, err)
 		if decided {
-			f.decide(t, decision)
+			f.engine.decide(t, decision)
 		} else {
 			runnable = append(runnable, t)
 		}
@@ -56,7 +56,7 @@ func (f *fetcher) requeueUndecoded(tasks []*task) {
 	for _, t := range tasks {
 		t.quiet = true // it happens at every try
 	}
-	f.requeue(tasks)
+	f.engine.requeue(tasks)
 }
 
 // jobOf parses a delivery, applies defaults and copies in the counts that the driver keeps.
@@ -123,7 +123,7 @@ func (f *fetcher) prepare(t *task, isNew bool, malformed error) (d Decision, dec
 	if t.handler == nil {
 		return policy.Unregistered(t.job), true
 	}
-	f.assignBulk(t)
+	f.engine.assignBulk(t)
 	return Decision{}, false
 }
 
@@ -146,7 +146,7 @@ func (f *fetcher) check(ctx context.Context, tasks []*task) []*task {
 		passed := tasks[:0]
 		for i, t := range tasks {
 			if i < len(errs) && errs[i] != nil {
-				f.decide(t, rejected(t, errs[i]))
+				f.engine.decide(t, rejected(t, errs[i]))
 			} else {
 				passed = append(passed, t)
 			}

@@ -20,9 +20,10 @@ const (
 // health collects what the engine's parts, its source, its pools and its user report, and derives
 // the status and whether fetching must halt.
 type health struct {
-	queue       string
-	events      *emitter
-	haltChanged func()
+	queue  string
+	events *emitter
+	// interrupt is the link to the fetcher. It is called when the result of isHalted changes.
+	interrupt func()
 
 	failed chan struct{} // closed by fail
 
@@ -98,24 +99,22 @@ func (h *health) update(change func()) {
 	}
 	h.mu.Unlock()
 	if haltChanged {
-		h.haltChanged()
+		h.interrupt()
 	}
 	if announce {
 		h.events.emit(&Event{Kind: EventStatus, Status: status})
 	}
 }
 
-// reporter returns the function with which a part reports each result of an operation. A failure
-// that only changes its text is not announced again.
-func (h *health) reporter(op operation) func(error) {
-	return func(err error) {
-		h.mu.Lock()
-		changed := (err == nil) != (h.errs[op] == nil)
-		h.errs[op] = err
-		h.mu.Unlock()
-		if changed {
-			h.update(func() {})
-		}
+// report records the latest result of an operation. A failure that only changes its text is not
+// announced again.
+func (h *health) report(op operation, err error) {
+	h.mu.Lock()
+	changed := (err == nil) != (h.errs[op] == nil)
+	h.errs[op] = err
+	h.mu.Unlock()
+	if changed {
+		h.update(func() {})
 	}
 }
 

@@ -31,10 +31,10 @@ type isolator struct {
 }
 
 type isolatorLinks struct {
+	queue           *slotQueue
 	replaceDelivery func(*task, *Delivery)
-	start           func(*task)
 	decide          func(*task, Decision)
-	report          func(error) // a failure of the source
+	report          func(operation, error)
 }
 
 // isolation is a task for which the gate was closed.
@@ -76,7 +76,7 @@ func (i *isolator) run(ctx context.Context, quit <-chan struct{}, source Source)
 			i.gate.recordFalseCrash(t.falseCrash(t.job.Meta.Crashes() + 1))
 		}
 		if err != nil {
-			i.report(err)
+			i.report(operationReceive, err)
 			wait.Sleep(ctx, isolationRetryDelay)
 		}
 		i.gate.open()
@@ -106,7 +106,7 @@ func (i *isolator) begin(ctx context.Context, source Source, next isolation) err
 	}
 	err := i.countCrash(ctx, source, t)
 	if err == nil && !t.replaced {
-		i.start(t)
+		i.queue.push(slotWork{task: t})
 		return nil
 	}
 	if errors.Is(err, ErrStale) {

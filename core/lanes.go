@@ -87,8 +87,8 @@ func (c *laneControl) add(tasks []*task) {
 	}
 }
 
-// pauseFor pauses a lane that has deliveries for a while. It reports false if the source cannot.
-func (c *laneControl) pauseFor(name Lane, d time.Duration) bool {
+// pauseLane pauses a lane that has deliveries for a while. It reports false if the source cannot.
+func (c *laneControl) pauseLane(name Lane, d time.Duration) bool {
 	c.pausing.Lock()
 	defer c.pausing.Unlock()
 	c.mu.Lock()

@@ -77,7 +77,7 @@ func (g *lossGroups) leave(tasks []*task) {
 
 // renewLeases renews the leases of the deliveries in flight three times per lease duration, until
 // ctx ends.
-func renewLeases(ctx context.Context, s *settings, source Extender, inFlight func() []*Delivery) {
+func renewLeases(ctx context.Context, s *settings, source Extender, inFlight *ledger) {
 	interval := max(source.LeaseDuration()/3, time.Millisecond)
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -87,7 +87,7 @@ func renewLeases(ctx context.Context, s *settings, source Extender, inFlight fun
 			return
 		case <-ticker.C:
 		}
-		deliveries := inFlight()
+		deliveries := inFlight.deliveries()
 		if len(deliveries) == 0 {
 			continue
 		}

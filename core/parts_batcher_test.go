@@ -16,10 +16,10 @@ func TestBatchDoesNotWaitAgainForAJobThatHasWaited(t *testing.T) {
 				r.t.Errorf("the batch started after %s, want %s", time.Since(began), after)
 			}
 		}
-		r.dispatch("row")
+		r.receiveAndOrder("row")
 		wantStart(time.Second)
 
-		r.dispatch("row", func(d *Delivery) { d.Found.N = 1 })
+		r.receiveAndOrder("row", func(d *Delivery) { d.Found.N = 1 })
 		wantStart(briefWait)
 
 		job := r.receive("row")
@@ -32,8 +32,8 @@ func TestBatchDoesNotWaitAgainForAJobThatHasWaited(t *testing.T) {
 func TestRecoveredJobShortensTheWaitOfTheBatchThatItJoins(t *testing.T) {
 	withParts(t, EngineConfig{}, func(r *partsRig) {
 		r.batcher.types["row"].Size = 3
-		r.dispatch("row")
-		r.dispatch("row", func(d *Delivery) { d.Found.N = 1 })
+		r.receiveAndOrder("row")
+		r.receiveAndOrder("row", func(d *Delivery) { d.Found.N = 1 })
 		began := time.Now()
 		if len(r.takeBatch()) != 2 || time.Since(began) != briefWait {
 			r.t.Errorf("the batch started after %s", time.Since(began))
@@ -43,8 +43,8 @@ func TestRecoveredJobShortensTheWaitOfTheBatchThatItJoins(t *testing.T) {
 
 func TestBatchThatIsNotFullYieldsItsSlot(t *testing.T) {
 	withParts(t, EngineConfig{}, func(r *partsRig) {
-		r.dispatch("row")
-		r.dispatch("plain")
+		r.receiveAndOrder("row")
+		r.receiveAndOrder("plain")
 		began := time.Now()
 		r.takeBatch()
 		if time.Since(began) != 2*yieldAfter {
@@ -55,8 +55,8 @@ func TestBatchThatIsNotFullYieldsItsSlot(t *testing.T) {
 
 func TestRevocationLeavesTheOtherLanesInTheirBatch(t *testing.T) {
 	withParts(t, EngineConfig{}, func(r *partsRig) {
-		revoked := r.dispatch("row", func(d *Delivery) { d.Lane = "a" })
-		kept := r.dispatch("row", func(d *Delivery) { d.Lane = "b" })
+		revoked := r.receiveAndOrder("row", func(d *Delivery) { d.Lane = "a" })
+		kept := r.receiveAndOrder("row", func(d *Delivery) { d.Lane = "b" })
 		r.revoke([]Lane{"a"})
 		r.wantRequeued(revoked)
 		if r.runner.queue.first().batch != kept.batch {

@@ -130,9 +130,9 @@ func TestPrefetchWatchEndsWithAStallOrWhenNoJobWaits(t *testing.T) {
 					taken++
 					return c.samples[taken-1]
 				},
-				hasPending: func() bool { return true },
-				raiseCost:  func(time.Duration) {},
-				stalled:    func() { stalled = true },
+				hasPending:  func() bool { return true },
+				raiseCost:   func(time.Duration) {},
+				markStalled: func() { stalled = true },
 			}}
 			control.watch(t.Context(), prefetchTick)
 			if taken != len(c.samples) || stalled != c.stalls {
@@ -144,9 +144,9 @@ func TestPrefetchWatchEndsWithAStallOrWhenNoJobWaits(t *testing.T) {
 
 func TestWithdrawingLeavesQueuedBatchesAndOtherLanes(t *testing.T) {
 	withParts(t, EngineConfig{}, func(r *partsRig) {
-		r.dispatch("row")
-		kept := r.dispatch("plain")
-		revoked := r.dispatch("plain", func(d *Delivery) { d.Lane = "a" })
+		r.receiveAndOrder("row")
+		kept := r.receiveAndOrder("plain")
+		revoked := r.receiveAndOrder("plain", func(d *Delivery) { d.Lane = "a" })
 		r.revoke([]Lane{"a"})
 		r.wantRequeued(revoked)
 		r.wantPhase(kept, phaseQueued)

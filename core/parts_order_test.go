@@ -7,7 +7,7 @@ import (
 
 func TestRequeuedJobIsFollowedByItsKeyUnlessItIsLost(t *testing.T) {
 	withParts(t, inOneOrder, func(r *partsRig) {
-		first, second := r.dispatch("plain"), r.dispatch("plain")
+		first, second := r.receiveAndOrder("plain"), r.receiveAndOrder("plain")
 		r.runner.queue.pop()
 		r.decide(first, released())
 		r.wantRequeued(first, second)
@@ -16,7 +16,7 @@ func TestRequeuedJobIsFollowedByItsKeyUnlessItIsLost(t *testing.T) {
 		}
 
 		lost := make(chan struct{})
-		first, second = r.dispatch("plain", func(d *Delivery) { d.Lost = lost }), r.dispatch("plain")
+		first, second = r.receiveAndOrder("plain", func(d *Delivery) { d.Lost = lost }), r.receiveAndOrder("plain")
 		r.runner.queue.pop()
 		close(lost)
 		r.decide(first, released())
@@ -94,8 +94,8 @@ func TestAdmittedJobThatMissesItsBatchReturnsItsResourcesBeforeItWaits(t *testin
 
 func TestFullBatchTakesNoFollower(t *testing.T) {
 	withParts(t, inOneOrder, func(r *partsRig) {
-		r.dispatch("row")
-		r.dispatch("row")
+		r.receiveAndOrder("row")
+		r.receiveAndOrder("row")
 		third := r.receive("row")
 		first, _ := r.sequencer.enter([]*task{third})
 		if len(first) > 0 {
@@ -106,7 +106,7 @@ func TestFullBatchTakesNoFollower(t *testing.T) {
 
 func TestJobThatArrivesWhileItsPredecessorIsRequeuedFollowsIt(t *testing.T) {
 	withParts(t, inOneOrder, func(r *partsRig) {
-		first := r.dispatch("plain")
+		first := r.receiveAndOrder("plain")
 		second := r.receive("plain")
 		r.requeueUnstarted()
 		r.finish(r.settler.take(&r.settler.pending))

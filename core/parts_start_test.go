@@ -16,7 +16,7 @@ func (r *partsRig) runAdmitter() {
 func TestJobThatReachesAHaltedAdmitterIsRequeued(t *testing.T) {
 	withParts(t, EngineConfig{Extensions: emptyStage}, func(r *partsRig) {
 		r.Pause()
-		job := r.dispatch("plain")
+		job := r.receiveAndOrder("plain")
 		r.runAdmitter()
 		r.wantRequeued(job)
 	})
@@ -28,7 +28,7 @@ func TestJobThatReachesAStoppedPartIsRequeued(t *testing.T) {
 		cancel()
 		r.admitter.run(ended)
 		r.isolator.run(ended, nil, nil)
-		r.wantRequeued(r.dispatch("plain"))
+		r.wantRequeued(r.receiveAndOrder("plain"))
 
 		suspect := r.receive("plain", func(d *Delivery) { d.Found.N = isolateAfter })
 		r.enqueue([]*task{suspect})
@@ -53,7 +53,7 @@ func TestGateIsClosedForOneSuspectAtATime(t *testing.T) {
 func TestSuspectIsRequeuedIfTheEngineStopsBeforeItIsAlone(t *testing.T) {
 	withParts(t, EngineConfig{}, func(r *partsRig) {
 		r.receive("plain")
-		suspect := r.dispatch("plain", func(d *Delivery) { d.Found.N = isolateAfter })
+		suspect := r.receiveAndOrder("plain", func(d *Delivery) { d.Found.N = isolateAfter })
 		ended, cancel := context.WithCancel(r.t.Context())
 		cancel()
 		r.isolator.run(ended, ended.Done(), newMemorySource(0))

@@ -65,7 +65,7 @@ func (r *partsRig) receive(jobType string, adjust ...func(*Delivery)) *task {
 	r.sequencer.forgetRequeuedKeys()
 	r.ledger.beginReceive()
 	tasks := r.fetcher.newTasks([]*Delivery{d})
-	r.register(tasks)
+	r.endReceive(tasks)
 	received := tasks[0]
 	if runnable, _ := r.fetcher.prepareAll(context.Background(), tasks); len(runnable) == 0 {
 		r.t.Fatalf("the job was decided: %+v", received.decision)
@@ -73,7 +73,7 @@ func (r *partsRig) receive(jobType string, adjust ...func(*Delivery)) *task {
 	return received
 }
 
-func (r *partsRig) dispatch(jobType string, adjust ...func(*Delivery)) *task {
+func (r *partsRig) receiveAndOrder(jobType string, adjust ...func(*Delivery)) *task {
 	t := r.receive(jobType, adjust...)
 	r.order([]*task{t})
 	return t

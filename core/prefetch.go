@@ -33,11 +33,11 @@ type prefetchControl struct {
 }
 
 type prefetchLinks struct {
-	budget     func() fetchBudget
-	sample     func() slotSample
-	hasPending func() bool // jobs wait in admission for the slots to have capacity
-	raiseCost  func(least time.Duration)
-	stalled    func() // the prefetched jobs must be requeued
+	budget      func() fetchBudget
+	sample      func() slotSample
+	raiseCost   func(least time.Duration)
+	hasPending  func() bool
+	markStalled func()
 }
 
 // pushSize is a push broker's prefetch, by purpose. See fetchBudget.
@@ -163,5 +163,5 @@ func (p *prefetchControl) onStall(tick time.Duration) {
 		size.ahead = 0
 		size.batches = min(size.batches, budget.pushBatches)
 	})
-	p.stalled()
+	p.markStalled()
 }

@@ -39,12 +39,22 @@ type runner struct {
 }
 
 type runnerLinks struct {
-	confirm       func(*task) bool // the last check before a start; if it fails, the task has a new holder
-	collect       func(context.Context, *batch) []*task
-	forget        func(*batch)
-	endRun        func(*task, Decision)
-	stuckReturned func(*task) // the abandoned handler of a decided task has returned
-	fail          func(error)
+	engine  runnerEngine
+	batcher runnerBatcher
+	confirm func(*task) bool
+	fail    func(error)
+}
+
+// runnerEngine lists the methods of Engine that the runner's workers call.
+type runnerEngine interface {
+	endRun(*task, Decision)
+	advanceSequence(*sequence)
+}
+
+// runnerBatcher lists the methods of the batcher that the runner's workers call.
+type runnerBatcher interface {
+	collect(context.Context, *batch) []*task
+	forget(*batch)
 }
 
 func (r *runner) slots() int { return int(r.concurrency.Load()) }

@@ -42,10 +42,15 @@ type settler struct {
 }
 
 type settlerLinks struct {
-	finish   func([]*task)         // they have left the engine
-	redecide func(*task, Decision) // the broker has refused its decision for good
-	delayed  func(*task)           // its outcome cannot be stored for now
-	report   func(error)           // whether settlements succeed
+	engine settlerEngine
+	report func(operation, error)
+}
+
+// settlerEngine lists the methods of Engine that the settler calls.
+type settlerEngine interface {
+	finish([]*task)
+	redecide(*task, Decision)
+	exemptFromGate(*task)
 }
 
 // settleResult is the broker's confirmation or error for one settlement.
@@ -125,10 +130,10 @@ func (s *settler) dropDisowned(batch []*task) []*task {
 			s.events.emitTask(EventStale, t, nil)
 		}
 	}
-	s.finish(dropped)
+	s.engine.finish(dropped)
 	// Such a task may be the reason that the engine is not ready.
 	if slices.ContainsFunc(dropped, func(t *task) bool { return t.failedSettles > 0 }) {
-		s.report(nil)
+		s.report(operationSettle, nil)
 	}
 	return batch
 }
@@ -235,7 +240,7 @@ func (s *settler) apply(results []settleResult) {
 			s.events.emitTask(EventStale, t, nil)
 			finished = append(finished, t)
 		case errors.Is(err, ErrTooLarge) && t.decision.Next != nil: // permanent, so retrying cannot help
-			s.redecide(t, dead(ReasonTooLarge, "the next envelope is larger than the broker allows"))
+			s.engine.redecide(t, dead(ReasonTooLarge, "the next envelope is larger than the broker allows"))
 		default:
 			failed = err
 			s.retryLater(t, err)
@@ -243,17 +248,17 @@ func (s *settler) apply(results []settleResult) {
 	}
 	if len(finished) > 0 {
 		failed = nil
-		s.finish(finished)
+		s.engine.finish(finished)
 	}
 	if len(results) > 0 {
-		s.report(failed)
+		s.report(operationSettle, failed)
 	}
 }
 
 // retryLater repeats a settlement after a backoff, without rerunning the handler.
 func (s *settler) retryLater(t *task, err error) {
 	t.failedSettles++
-	s.delayed(t)
+	s.engine.exemptFromGate(t)
 	s.events.emitTask(EventSettleError, t, func(ev *Event) {
 		ev.Err = err
 		ev.N = t.failedSettles

@@ -13,6 +13,7 @@ type slotWork struct {
 }
 
 // slotQueue is the FIFO queue of the work that waits for a worker. It belongs to the runner.
+// The batcher and the isolator also use it directly. It calls no part.
 //
 // Idle workers wake in a chain: each wakes the next only if work remains. This avoids needless
 // wake-ups when two workers can keep up with very fast jobs. If handlers block, the whole chain

@@ -94,8 +94,8 @@ func (w *worker) runTask(t *task) (alive bool) {
 
 // runBatch is runTask for a batch.
 func (w *worker) runBatch(b *batch) (alive bool) {
-	defer w.runner.forget(b)
-	tasks := w.runner.collect(w.runner.handlerCtx, b)
+	defer w.runner.batcher.forget(b)
+	tasks := w.runner.batcher.collect(w.runner.handlerCtx, b)
 	tasks = slices.DeleteFunc(tasks, func(t *task) bool { return !w.runner.confirm(t) })
 	if len(tasks) == 0 {
 		return true
@@ -236,7 +236,7 @@ func (w *worker) decideResult(t *task, err error, limit time.Duration) {
 	if injected != nil {
 		err = injected
 	}
-	w.runner.endRun(t, w.runner.decisionFor(t.job, err, cause, limit))
+	w.runner.engine.endRun(t, w.runner.decisionFor(t.job, err, cause, limit))
 }
 
 // reportLateReturn records the return of an abandoned handler, whose result is ignored.
@@ -247,5 +247,6 @@ func (w *worker) reportLateReturn(t *task, err error) {
 			ev.Outcome = OutcomeSuccess
 		}
 	})
-	w.runner.stuckReturned(t)
+	// The abandoned handler has blocked the later jobs of its ordering key until now.
+	w.runner.engine.advanceSequence(t.sequence)
 }

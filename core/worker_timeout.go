@@ -70,11 +70,11 @@ func (w *worker) abandonLocked(decision func(*Job) Decision) {
 		if !t.returned {
 			t.abandoned = true
 			t.cost = time.Since(r.started)
-			runner.endRun(t, decision(t.job))
+			runner.engine.endRun(t, decision(t.job))
 		}
 	}
 	if r.bulk != nil {
-		runner.forget(r.tasks[0].batch)
+		runner.batcher.forget(r.tasks[0].batch)
 	}
 	if stuck >= runner.settings.MaxStuck {
 		runner.fail(ErrTooManyStuck)
