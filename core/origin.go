@@ -98,7 +98,8 @@ func (d *Delivery) Origin() *Origin {
 	m.Route = d.Route
 	m.Key = d.Key
 	m.Timestamp = d.Timestamp
-	m.Headers, m.Properties = slices.Clip(fields[:len(d.Headers)]), slices.Clip(fields[len(d.Headers):])
+	m.Headers = slices.Clip(fields[:len(d.Headers)])
+	m.Properties = slices.Clip(fields[len(d.Headers):])
 	return m
 }
 

@@ -180,7 +180,9 @@ func (s *settler) takeResults() []settleResult {
 	clear(s.taken) // let the tasks be garbage collected
 	s.resultsMu.Lock()
 	defer s.resultsMu.Unlock()
-	s.results, s.taken = s.taken[:0], s.results
+	spare := s.taken[:0]
+	s.taken = s.results
+	s.results = spare
 	s.open -= s.closed
 	s.closed = 0
 	return s.taken

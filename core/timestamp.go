@@ -19,7 +19,10 @@ func (j *Job) Created() (at time.Time, ok bool) {
 // SetCreated sets CreatedAt. Producers and consumers in other languages expect whole seconds there,
 // which would add up to a second to the measured wait. So the envelope also gets createdAtUs, which
 // counts for as long as it lies in the second of createdAt.
-func (j *Job) SetCreated(at time.Time) { j.CreatedAt, j.createdUs = at.Unix(), at.UnixMicro() }
+func (j *Job) SetCreated(at time.Time) {
+	j.CreatedAt = at.Unix()
+	j.createdUs = at.UnixMicro()
+}
 
 func refinesSecond(microseconds, second int64) bool {
 	return second > 0 && microseconds/1e6 == second

@@ -106,7 +106,9 @@ func (e *Entry) readBareJob() bool {
 	if job.ID == "" {
 		job.ID = core.DeriveID(r.Queue, e.Stored)
 	}
-	r.Job, e.ID, r.Error = job, job.ID, cmp.Or(r.Error, job.Meta.String("lastError"))
+	r.Job = job
+	e.ID = job.ID
+	r.Error = cmp.Or(r.Error, job.Meta.String("lastError"))
 	if created, known := job.Created(); known && r.At.IsZero() {
 		r.At = created
 	}

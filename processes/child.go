@@ -143,7 +143,8 @@ func (c *child) await(ctx context.Context, process *os.Process, ended <-chan str
 func (c *child) start() (*exec.Cmd, *childPipes, error) {
 	cmd := exec.Command(c.config.Path, c.config.Args...)
 	cmd.Env = c.config.Env
-	cmd.Stdout, cmd.Stderr = c.output.stream("stdout"), c.output.stream("stderr")
+	cmd.Stdout = c.output.stream("stdout")
+	cmd.Stderr = c.output.stream("stderr")
 	cmd.WaitDelay = outputWait
 	pipes, err := openPipes(cmd)
 	if err != nil {
@@ -201,7 +202,10 @@ func (c *child) exitError(exit error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	hadWork := c.busy || c.status.Finished > 0
-	c.status.Running, c.status.Held, c.status.Stuck = 0, 0, 0 // its handlers died with it
+	// The child's handlers have died with it.
+	c.status.Running = 0
+	c.status.Held = 0
+	c.status.Stuck = 0
 	switch {
 	case c.end != nil:
 		return c.end.err(c.spec.Name)

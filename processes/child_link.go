@@ -192,7 +192,8 @@ func (l *Link) reportNow(m *Manager, last *childStatus) {
 		return
 	}
 	if l.reports.send(&r) == nil {
-		*last, l.events = now, nil
+		*last = now
+		l.events = nil
 	}
 }
 

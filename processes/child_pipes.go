@@ -29,12 +29,16 @@ func openPipes(cmd *exec.Cmd) (p *childPipes, err error) {
 	stdin, commands := pipe()
 	reports, reportsEnd := pipe()
 	log, logEnd := pipe()
-	p.commands, p.reports, p.log, p.childEnds = commands, reports, log, []*os.File{stdin, reportsEnd, logEnd}
+	p.commands = commands
+	p.reports = reports
+	p.log = log
+	p.childEnds = []*os.File{stdin, reportsEnd, logEnd}
 	if err != nil {
 		p.closeAll()
 		return nil, err
 	}
-	cmd.Stdin, cmd.ExtraFiles = stdin, []*os.File{reportsEnd, logEnd}
+	cmd.Stdin = stdin
+	cmd.ExtraFiles = []*os.File{reportsEnd, logEnd}
 	return p, nil
 }
 

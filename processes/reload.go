@@ -131,8 +131,10 @@ func (m *Manager) usedEndpoints() map[Endpoint]bool {
 // equal reports whether next has the same spec and endpoints.
 func (p *process) equal(next *process) bool {
 	a, b := p.spec, next.spec
-	if a.Decoder != nil && b.Decoder != nil { // they have state, such as a cache
-		a.Decoder, b.Decoder = nil, nil
+	// Decoders are not compared, because they have state, such as a cache.
+	if a.Decoder != nil && b.Decoder != nil {
+		a.Decoder = nil
+		b.Decoder = nil
 	}
 	return reflect.DeepEqual(a, b) && p.endpoint == next.endpoint && p.deadEndpoint == next.deadEndpoint
 }

@@ -88,7 +88,8 @@ func (r *recording) finished(ev *core.Event) {
 	}
 	switch ev.Outcome {
 	case core.OutcomeSuccess, core.OutcomeDiscarded, core.OutcomeDead:
-		r.Outcome, r.Took = ev.Outcome, ev.Time.Sub(r.start)
+		r.Outcome = ev.Outcome
+		r.Took = ev.Time.Sub(r.start)
 		close(r.end)
 	}
 }

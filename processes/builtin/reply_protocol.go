@@ -36,7 +36,8 @@ type protocolMembers struct {
 func (m *protocolMembers) setProtocolMember(name, value []byte, truncated bool) {
 	switch string(name) {
 	case `"consumerprotocol"`:
-		m.tagged, m.protocol = true, intOf(value)
+		m.tagged = true
+		m.protocol = intOf(value)
 	case `"concurrency"`:
 		m.concurrency = intOf(value)
 	case `"cancel"`:

@@ -164,7 +164,8 @@ func (c *foregroundCall) onLine(l *line) {
 		return
 	}
 	l.reportResult(c.ctx)
-	c.replied, c.result = true, l.outcome("worker")
+	c.result = l.outcome("worker")
+	c.replied = true
 	if c.input != nil {
 		_ = c.input.Close() // asks the worker to exit
 	}

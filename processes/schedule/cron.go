@@ -31,7 +31,8 @@ func parseCron(text string) (*cron.SpecSchedule, error) {
 	if !ok {
 		return nil, errors.New("names no time of day: set an interval with every")
 	}
-	spec.Location, spec.MaxSearchYears = time.UTC, 40 // a fifth Monday in February can be that far away
+	spec.Location = time.UTC
+	spec.MaxSearchYears = 40 // a fifth Monday in February can be that far away
 	if spec.Second == 0 || spec.Minute == 0 || spec.Hour == 0 || spec.Next(time.Now().UTC()).IsZero() {
 		return nil, errors.New("matches no date")
 	}
