@@ -60,8 +60,10 @@ func (c *collector) listen(e *core.Event) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.results[c.keyOf(e.Job)]
+	if r == nil {
+		return
+	}
 	switch {
-	case r == nil:
 	case e.Kind == core.EventStarted:
 		c.running[e.Job] = len(r.Attempts)
 		r.Attempts = append(r.Attempts, Attempt{})

@@ -101,8 +101,10 @@ func (a *admitter) present(ctx context.Context, batch []*task) (failed error) {
 // takeRefusal copies a stage's mark to the task and reports whether there is one.
 func (t *task) takeRefusal(stage int) bool {
 	ticket := &t.tickets[stage]
+	if t.isCancelled() {
+		return true
+	}
 	switch {
-	case t.isCancelled():
 	case ticket.rejected != nil:
 		t.rejected = ticket.rejected
 	case ticket.wait != nil:

@@ -184,13 +184,14 @@ func (b *batch) closeLocked() {
 func (g *batcher) unlock() {
 	var load batchLoad
 	for _, b := range g.batches {
-		switch {
-		case !b.hasSlot:
-		case b.kind.open == b:
+		if !b.hasSlot {
+			continue
+		}
+		if b.kind.open == b {
 			capacity := b.capacityLocked()
 			load.full += capacity - 1
 			load.doubled += min(2*len(b.members), capacity) - 1
-		default:
+		} else {
 			load.closed += len(b.members) - 1
 		}
 	}

@@ -149,18 +149,19 @@ func (c *completer) commit(batch []*task) []*task {
 		}
 	}
 	return slices.DeleteFunc(batch, func(t *task) bool {
-		err := failed[t]
-		switch {
-		case !t.staged:
+		if !t.staged {
 			return false
-		case err == nil, t.isLost():
-		case c.handlerCtx.Err() != nil:
-			t.decision = released()
-		default:
+		}
+		err := failed[t]
+		needsCommit := err != nil && !t.isLost()
+		if needsCommit && c.handlerCtx.Err() == nil {
 			c.held = append(c.held, t)
 			c.engine.exemptFromGate(t)
 			c.report(operationCommit, err)
 			return true
+		}
+		if needsCommit { // the shutdown cannot wait for another try
+			t.decision = released()
 		}
 		t.committed = true
 		return false

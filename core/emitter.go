@@ -81,8 +81,10 @@ func (m *emitter) emitFinished(t *task) {
 			due, _ := d.Next.DueAt()
 			ev.Waiters = []Waiter{{Reason: d.Wait.Reason, Label: d.Wait.Label, Due: cmp.Or(due, time.Now())}}
 		}
+		if t.job != nil {
+			return
+		}
 		switch {
-		case t.job != nil:
 		case d.Verdict == VerdictDead:
 			ev.IDs = []string{cmp.Or(t.delivery.brokerID(), DeriveID(m.settings.Binding.Queue, t.delivery.Body))}
 		case d.Verdict == VerdictRelease && m.settings.Decoder == nil: // requeued before it was decoded

@@ -144,12 +144,12 @@ func (e *Engine) attachFlowControl(source Source, caps Capabilities) fetchLimits
 	if pusher, ok := source.(Prefetcher); ok {
 		limits.fixedPrefetch = !e.prefetch.attach(pusher, e.Concurrency())
 	}
-	switch {
-	case limits.fixedPrefetch:
-	case s.Binding.Priority == PriorityLevels:
+	if limits.fixedPrefetch {
+		return limits
+	}
+	limits.tick = prefetchTick
+	if s.Binding.Priority == PriorityLevels {
 		limits.tick = priorityTick
-	default:
-		limits.tick = prefetchTick
 	}
 	return limits
 }

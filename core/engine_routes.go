@@ -118,12 +118,13 @@ func (e *Engine) keepOrder(t *task) bool {
 func (e *Engine) endRun(t *task, d Decision) {
 	t.decision = d
 	wait := e.admitter.stages.ended(t)
-	switch {
-	case wait == nil || !d.Failed():
-	case t.ordered: // later jobs would overtake a postponed one
-		d = t.spare(released())
-	default:
-		d = t.spare(waiting(t.job, wait, wait.Retry))
+	keepsAttempt := wait != nil && d.Failed()
+	if keepsAttempt {
+		if t.ordered { // later jobs would overtake a postponed one
+			d = t.spare(released())
+		} else {
+			d = t.spare(waiting(t.job, wait, wait.Retry))
+		}
 	}
 	e.decide(t, d)
 }

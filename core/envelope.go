@@ -47,12 +47,14 @@ func (f *fields) scan(body []byte) error {
 	}
 	// .NET and PowerShell start UTF-8 text with a byte order mark.
 	start := rawjson.SkipSpace(body, len(body)-len(bytes.TrimPrefix(body, []byte("\ufeff"))))
-	end, ok := start, false
-	switch {
-	case start == len(body):
-	case body[start] == '{':
+	if start == len(body) {
+		return notJSON(start)
+	}
+	var end int
+	var ok bool
+	if body[start] == '{' {
 		end, ok = f.scanMembers(body, start)
-	default:
+	} else {
 		end, ok = rawjson.ScanValue(body, start)
 	}
 	if ok {

@@ -77,8 +77,10 @@ func (p *Parser) parse(ctx context.Context, d *Delivery) (job *Job, isNew bool, 
 	if job.ID == "" {
 		job.ID = p.idOf(d)
 	}
+	if isNew {
+		return job, true, err
+	}
 	switch {
-	case isNew:
 	case job.Type == TypeUndecoded && job.origin == nil:
 		return nil, false, &MalformedError{"an undecoded job has lost its origin"}
 	case job.Type == TypeUndecoded, job.origin != nil && job.origin.decodeAgain && !job.Edited():
@@ -220,12 +222,11 @@ func (p *Parser) decodeAgain(ctx context.Context, stored *Job) (*Job, error) {
 	case !wasDecoded:
 		job, err = p.decodePlain(&m)
 	}
-	switch {
-	case job != nil:
-	case wasDecoded && !errors.Is(err, ErrDecodeLater):
-		stored.origin = &m
-		return stored, nil
-	default:
+	if job == nil {
+		if wasDecoded && !errors.Is(err, ErrDecodeLater) {
+			stored.origin = &m
+			return stored, nil
+		}
 		return stored, err
 	}
 	if wasDecoded || job.ID == "" {

@@ -186,8 +186,10 @@ func (r *runner) decisionFor(job *Job, err, cause error, limit time.Duration) De
 		return d
 	}
 	result := ResultOf(err)
+	if result.Status != StatusRetry {
+		return policy.After(job, result)
+	}
 	switch {
-	case result.Status != StatusRetry:
 	case errors.Is(cause, ErrStopping), r.isRequeueRequest(err):
 		return released()
 	case errors.Is(cause, ErrTimedOut):

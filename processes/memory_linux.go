@@ -43,8 +43,10 @@ func (c *child) watchMemory(process *os.Process, ended <-chan struct{}) {
 		case <-tick.C:
 		}
 		used, err := procfs.Resident(process.Pid)
+		if err != nil { // the child has exited
+			continue
+		}
 		switch {
-		case err != nil: // the child has exited
 		case c.spec.MemoryLimit > 0 && used > c.spec.MemoryLimit:
 			c.kill(process, fmt.Sprintf("used %d MiB, more than its memory_limit of %d MiB, and was killed", used>>20, c.spec.MemoryLimit>>20))
 			return

@@ -193,12 +193,12 @@ func (s *source) Close(ctx context.Context) error {
 	if !s.closed {
 		s.closed = true
 		close(s.closing)
-		switch {
-		case s.d.crashed:
-		case err != nil:
-			s.scheduleRecovery() // the broker did not see the close
-		default:
-			s.q.leave(s)
+		if !s.d.crashed {
+			if err != nil {
+				s.scheduleRecovery() // the broker did not see the close
+			} else {
+				s.q.leave(s)
+			}
 		}
 		s.q.notify()
 	}

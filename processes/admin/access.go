@@ -85,14 +85,16 @@ func (g *gate) requireToken(api *rest.API, next http.Handler) http.Handler {
 func (g *gate) identify(api *rest.API, r *http.Request) *key {
 	secret := tokenOf(r)
 	k := g.keys.Load().find(secret)
+	if k != nil {
+		return k
+	}
 	switch {
-	case k != nil:
 	case secret != "":
 		api.Refused(r, "the token is not known")
 	case !onlyReads(r):
 		api.Refused(r, "there is no token")
 	}
-	return k
+	return nil
 }
 
 func onlyReads(r *http.Request) bool {

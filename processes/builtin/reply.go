@@ -138,8 +138,10 @@ const resultDropped = "result dropped: "
 
 // reportResult passes on the result and the workflow steps of a final line.
 func (l *line) reportResult(ctx context.Context) {
+	if !l.isObject {
+		return
+	}
 	switch {
-	case !l.isObject:
 	case l.badResult:
 		const cause = resultDropped + "it must be valid JSON of less than 1 MiB"
 		core.ReportLog(ctx, cause)
@@ -149,11 +151,14 @@ func (l *line) reportResult(ctx context.Context) {
 	case strings.HasPrefix(l.log, resultDropped):
 		core.ReportResultError(ctx, l.log)
 	}
-	if !l.isObject || !l.badResult && !l.badSteps && l.steps == nil {
+	if !l.badResult && !l.badSteps && l.steps == nil {
 		return
 	}
-	switch step := stepctx.From(ctx); {
-	case step == nil:
+	step := stepctx.From(ctx)
+	if step == nil {
+		return
+	}
+	switch {
 	case l.badResult:
 		step.FailOnSuccess(errors.New("the result must be valid JSON of less than 1 MiB"))
 	case l.badSteps:

@@ -75,15 +75,20 @@ func (s *scanner) step(c byte) {
 	if s.line.text = append(s.line.text, c); len(s.line.text) == 4*maxText {
 		s.line.text = keepEnds(s.line.text, maxText)
 	}
-	switch {
-	case s.state == inObject:
+	if s.state == inObject {
 		s.stepObject(c)
-	case s.state == inText || c <= ' ':
-	case s.state == beforeLine && c == '{':
+		return
+	}
+	if s.state == inText || c <= ' ' {
+		return
+	}
+	if s.state == beforeLine && c == '{' {
 		s.state = inObject
 		s.depth = 1
-	case s.state == beforeLine && strings.IndexByte("\ufeff", c) >= 0: // a byte order mark
-	default:
+		return
+	}
+	inByteOrderMark := s.state == beforeLine && strings.IndexByte("\ufeff", c) >= 0
+	if !inByteOrderMark {
 		s.state = inText
 	}
 }

@@ -158,8 +158,10 @@ func (w *worker) endAfterExit(c *call) callEnd {
 		return callEnd{kind: endInterrupted, result: core.Postpone(0, errors.New("the worker was killed to stop another job"))}
 	}
 	result := crashResult(c.ctx, w.state, time.Since(c.started), fmt.Errorf("worker exited: %w", w.err))
+	if errors.Is(result, core.ErrStopping) {
+		return callEnd{kind: endInterrupted, result: result}
+	}
 	switch {
-	case errors.Is(result, core.ErrStopping):
 	case len(c.jobs) > 1:
 		result = core.Split(result)
 	case running > 1:

@@ -104,8 +104,10 @@ func (w *worker) onMessageLocked(l *line) bool {
 	if c != nil {
 		c.report(l)
 	}
+	if !l.isReply() {
+		return true
+	}
 	switch {
-	case !l.isReply():
 	case c == nil || !l.isObject:
 		w.ignoreReplyLocked(l, "reply once, with one line of JSON that has the call's run")
 	case c.ctx.Err() != nil:

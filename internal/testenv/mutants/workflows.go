@@ -6,7 +6,7 @@ func workflowMutants() []mutant {
 	return []mutant{
 		{
 			bug: "workflow: a job is acknowledged although its commit failed", file: "core/completer.go", pkg: "./core", test: "TestFailedCommitHoldsOnlyItsOwnJobs",
-			old: "case err == nil, t.isLost():", new: "case err != nil, err == nil:",
+			old: "needsCommit := err != nil && !t.isLost()", new: "needsCommit := false",
 		},
 		{
 			bug: "workflow: a cancellation during completion is not committed", file: "core/completer.go", pkg: "./core", test: "TestCommitSeesACancellationFromComplete",
