@@ -16,14 +16,14 @@ const (
 	// admissionTTL is how long an admitted job may wait for a slot. After that it is admitted
 	// again, so that limits and cancellation hold at the real start.
 	admissionTTL = 100 * time.Millisecond
-	// reviewInterval is how often waiting jobs are checked for cancellation and deadlines.
-	reviewInterval = 100 * time.Millisecond
+	// waitRecheckInterval is how often waiting jobs are checked for cancellation and deadlines.
+	waitRecheckInterval = 100 * time.Millisecond
 	// healthInterval is how often an idle engine checks its stages.
 	healthInterval = 2 * time.Second
 )
 
 // admitter decides when jobs start. It comes after the sequencer, so a job that waits here keeps
-// its place among the jobs of its key. Only an engine with stages or reserving pools runs its
+// its position among the jobs of its key. Only an engine with stages or reserving pools runs its
 // goroutines.
 //
 //	add ─► pending ─► stages ─► enqueue ─► queue ─► slot ─► confirm ─► handler
@@ -39,13 +39,13 @@ type admitter struct {
 	woken    chan struct{}            // capacity 1
 	admitted atomic.Int64             // tasks that have passed the stages and are not decided
 	starved  atomic.Bool              // run has no capacity and waits for admitted to fall
-	load     atomic.Pointer[waitLoad] // as of the last review
+	load     atomic.Pointer[waitLoad] // as of the last recheck
 
 	// Owned by run.
-	contended             bool // in the last batch, a stage other than the last refused a job
-	slowBatches           int  // consecutive admissions that took longer than admissionTTL
-	checkedAt, reviewedAt time.Time
-	listedAt              time.Time // of the last EventWaiters
+	contended                   bool // in the last batch, a stage other than the last refused a job
+	slowBatches                 int  // consecutive admissions that took longer than admissionTTL
+	checkedAt, waitsRecheckedAt time.Time
+	listedAt                    time.Time // of the last EventWaiters
 
 	mu       sync.Mutex
 	pending  []*task // to be presented to the stages
@@ -117,7 +117,7 @@ func (a *admitter) run(ctx context.Context) {
 		if len(batch) > 0 || time.Since(a.checkedAt) >= healthInterval {
 			a.admitBatch(ctx, batch)
 		}
-		a.review(ctx)
+		a.recheckWaits(ctx)
 		if len(batch) > 0 {
 			continue
 		}
@@ -205,9 +205,9 @@ func (a *admitter) idleTime(capacity int) time.Duration {
 	case len(a.waits.queues) == 0:
 		return healthInterval
 	case capacity == 0:
-		return reviewInterval
+		return waitRecheckInterval
 	}
-	return min(time.Until(a.waits.nextDue), reviewInterval)
+	return min(time.Until(a.waits.nextDue), waitRecheckInterval)
 }
 
 // confirm is the last check of a task that has a slot, and is called by its worker. If it reports
@@ -236,7 +236,7 @@ func (t *task) isAdmissionStale() bool {
 	return t.admissionState != nil && t.admitted && time.Since(t.admittedAt) > admissionTTL
 }
 
-// vacate frees the capacity and the pool worker of a task. It is called by the task's holder.
+// vacate frees the capacity and the pool worker of a task. It is called by the task's owner.
 func (a *admitter) vacate(t *task) {
 	if t.admissionState == nil {
 		return
@@ -271,7 +271,7 @@ func (a *admitter) releaseReturned(ctx context.Context) {
 	a.waits.retryNow() // they may have waited for those resources
 }
 
-// withdraw implements holder. The tasks of a stage call are requeued when it ends.
+// withdraw implements withdrawer. The tasks of a stage call are requeued when it ends.
 func (a *admitter) withdraw(match func(*task) bool) []*task {
 	a.mu.Lock()
 	defer a.mu.Unlock()

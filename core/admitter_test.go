@@ -231,7 +231,7 @@ func TestWaitingJobEndsAtItsDeadlineOrWhenItIsCancelled(t *testing.T) {
 	})
 }
 
-func TestJobThatExpiresBeforeItsAdmissionTakesNoTurn(t *testing.T) {
+func TestJobThatExpiresBeforeItsAdmissionTakesNoToken(t *testing.T) {
 	onBroker(t, drivertest.Lanes(), func(s *fixture) {
 		var stage scriptedStage
 		s.pushKeyed("k", "slow", "first")

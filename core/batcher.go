@@ -275,7 +275,7 @@ func (g *batcher) forget(b *batch) {
 	g.batches = slices.DeleteFunc(g.batches, func(other *batch) bool { return other == b })
 }
 
-// withdraw implements holder.
+// withdraw implements withdrawer.
 func (g *batcher) withdraw(match func(*task) bool) (tasks []*task) {
 	g.mu.Lock()
 	defer g.unlock()

@@ -2,27 +2,27 @@ package core
 
 import "slices"
 
-// Unstarted jobs return to the broker in one way: withdraw takes them from their holders, and
+// Unstarted jobs return to the broker in one way: withdraw takes them from their owners, and
 // requeue decides them. A pause, a shutdown, a closed gate, a revoked lane and a stall differ only
 // in the jobs that they select.
 
-// holder is a part that holds unstarted tasks.
-type holder interface {
-	// withdraw gives up the tasks that match. If a task is in use, the holder requeues it later
-	// instead. match is called under the holder's lock.
+// withdrawer is a part that owns unstarted tasks and can give them up.
+type withdrawer interface {
+	// withdraw gives up the tasks that match. If a task is in use, the owner requeues it later
+	// instead. match is called under the owner's lock.
 	withdraw(match func(*task) bool) []*task
 }
 
-// withdraw takes the unstarted tasks that match from all holders. It leaves a job for which the gate
+// withdraw takes the unstarted tasks that match from all owners. It leaves a job for which the gate
 // is closed, since that is about to start.
 //
-// It misses a task that is on its way between two holders. That task may still start, unless an
+// It misses a task that is on its way between two owners. That task may still start, unless an
 // earlier job of its key was requeued. If it has to wait instead, the admitter or the fetcher withdraws it later: both
 // do so whenever they wake while the engine is halted.
 func (e *Engine) withdraw(match func(*task) bool) (tasks []*task) {
 	selected := func(t *task) bool { return !t.isIsolated() && match(t) }
-	for _, h := range []holder{e.fetcher, e.sequencer, e.admitter, e.batcher, e.runner.queue} {
-		tasks = append(tasks, h.withdraw(selected)...)
+	for _, part := range []withdrawer{e.fetcher, e.sequencer, e.admitter, e.batcher, e.runner.queue} {
+		tasks = append(tasks, part.withdraw(selected)...)
 	}
 	return tasks
 }

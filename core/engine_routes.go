@@ -137,7 +137,7 @@ func (t *task) spare(d Decision) Decision {
 	return d
 }
 
-// decide takes a task with its decision, from any holder.
+// decide takes a task with its decision, from any owner.
 func (e *Engine) decide(t *task, d Decision) {
 	if fault.At(fault.EngineDecided) != nil {
 		d = released()
@@ -211,7 +211,7 @@ func (e *Engine) redecide(t *task, d Decision) {
 	e.complete([]*task{t})
 }
 
-// exemptFromGate is called by the holder of a task whose outcome cannot be stored for now.
+// exemptFromGate is called by the owner of a task whose outcome cannot be stored for now.
 func (e *Engine) exemptFromGate(t *task) {
 	e.ledger.exemptFromGate(t)
 	t.endIsolation()

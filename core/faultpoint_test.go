@@ -87,7 +87,7 @@ func faultScene(s *fixture) {
 	s.pushJobs(5, "busy", "busy")
 	s.pushJobs(3, "bad", "bad")
 	s.push("no JSON")
-	place := &sink{}
+	deadSink := &sink{}
 	e := s.start(map[string]core.Handler{
 		"suspect": work(10 * time.Millisecond),
 		"good":    work(10 * time.Millisecond),
@@ -98,7 +98,7 @@ func faultScene(s *fixture) {
 			return nil
 		},
 		"bad": func(context.Context, *core.Job) error { return core.Fail(errBusy) },
-	}, func(c *core.EngineConfig) { c.DeadSink = place })
+	}, func(c *core.EngineConfig) { c.DeadSink = deadSink })
 	s.pass(5 * time.Minute)
 	if err := e.drain(); err != nil {
 		s.Errorf("stop: %v", err)
@@ -113,7 +113,7 @@ func faultScene(s *fixture) {
 	s.want("jobs that ended", len(ended), 1+10+5+3+1)
 	s.want("messages left", s.m.Held(queue).Waiting(), 0)
 	dead := map[string]bool{}
-	for _, r := range place.records {
+	for _, r := range deadSink.records {
 		if r.Job != nil {
 			dead[r.Job.ID] = true
 		} else {

@@ -211,7 +211,7 @@ func (f *fetcher) handOver(ctx context.Context, tasks []*task) {
 	f.engine.order(tasks)
 }
 
-// withdraw implements holder. The fetcher may be receiving or decoding jobs that match, and requeues
+// withdraw implements withdrawer. The fetcher may be receiving or decoding jobs that match, and requeues
 // those itself. It also ends the Receive, which could otherwise return jobs much later, when the
 // reason has passed.
 func (f *fetcher) withdraw(match func(*task) bool) []*task {

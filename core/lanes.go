@@ -15,7 +15,7 @@ import (
 // ahead. The higher one counts all deliveries.
 //
 // The fetcher pauses a lane before its next Receive. The goroutine of run resumes it, so that a
-// part can report a free place while it holds its own lock.
+// part can report that a lane has room while it holds its own lock.
 type laneControl struct {
 	budget func() fetchBudget
 

@@ -1,6 +1,6 @@
 package core
 
-// phase says which part of the engine holds a task. Only the holder may change the task, and it
+// phase says which part of the engine owns a task. Only the owner may change the task, and it
 // gives the task up by passing it on. docs/internals/engine.md names the goroutine of each phase.
 type phase int32
 

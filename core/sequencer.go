@@ -132,7 +132,7 @@ func (q *sequence) takeFirst() *task {
 	return first
 }
 
-// withdraw implements holder.
+// withdraw implements withdrawer.
 func (s *sequencer) withdraw(match func(*task) bool) (tasks []*task) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -135,19 +135,19 @@ func (k *sink) Store(_ context.Context, records []*core.DeadRecord) []error {
 func TestDeadSinkStoresBeforeTheAck(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		s.pushJobs(3, "job", "job")
-		place := &sink{refuse: 2}
-		place.look = func() {
-			if left := s.m.Held(queue).Waiting() + len(place.records); left < 3 {
+		deadSink := &sink{refuse: 2}
+		deadSink.look = func() {
+			if left := s.m.Held(queue).Waiting() + len(deadSink.records); left < 3 {
 				t.Errorf("%d jobs are left while dead letters are being stored, want 3", left)
 			}
 		}
 		s.start(map[string]core.Handler{"job": func(context.Context, *core.Job) error { return core.Fail(errBusy) }},
-			func(c *core.EngineConfig) { c.DeadSink = place })
+			func(c *core.EngineConfig) { c.DeadSink = deadSink })
 		s.pass(5 * time.Second)
-		s.want("records in the sink", len(place.records), 3)
+		s.want("records in the sink", len(deadSink.records), 3)
 		held := s.m.Held(queue)
 		s.want("messages left", held.Waiting(), 0)
-		s.want("dead letters in the transport's place", len(held.Dead), 0)
+		s.want("dead letters in the transport's queue", len(held.Dead), 0)
 		for i := range 3 {
 			s.wantOutcomes(fmt.Sprintf("job-%d", i), core.OutcomeDead)
 		}

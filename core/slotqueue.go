@@ -146,7 +146,7 @@ func (q *slotQueue) tick() int {
 	return q.ticks - q.items[q.head].tick
 }
 
-// withdraw implements holder.
+// withdraw implements withdrawer.
 func (q *slotQueue) withdraw(match func(*task) bool) (tasks []*task) {
 	q.removeIf(func(work queuedWork) bool {
 		if work.task == nil || !match(work.task) {

@@ -20,7 +20,7 @@ type Stage struct {
 	// Attach is called before the first Admit. Its argument makes the jobs that wait for a
 	// Wait.Key try again now. It does not block, and may be called from any goroutine.
 	Attach func(wake func(key string))
-	// Admit obtains the leases and rate turns that let the jobs start now. It marks the
+	// Admit obtains the leases, permits and rate tokens that let the jobs start now. It marks the
 	// tickets that cannot start with Cancel, Reject or Wait; the mark of the earliest stage
 	// counts. A job that waits is presented to all stages again.
 	//

@@ -59,11 +59,11 @@ func (t *task) falseCrash(crashes int) falseCrash {
 // delivered.
 //
 // A replaced copy must be isolated again, and its next copy has to wait again. Each copy therefore
-// waits twice as long as the one before, until one gets its turn.
+// waits twice as long as the one before, until one is admitted.
 func (t *task) mustNotWait(now time.Time) bool {
 	waited := now.Sub(t.waitingSince)
 	if t.delivery.Found.N > 0 {
-		return waited >= reviewInterval
+		return waited >= waitRecheckInterval
 	}
 	copies := t.recoveries - isolateAfterWaits + 1
 	limit := backoff.Policy{First: shortWait, Limit: maxWait}.Step(copies)

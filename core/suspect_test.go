@@ -287,7 +287,7 @@ func TestCountedCopyGetsItsTurnUnderASlowLimit(t *testing.T) {
 			onBroker(t, drivertest.Lanes(), func(s *fixture) {
 				s.crashTwice("suspect")
 				stage := &scriptedStage{mark: func(ticket *core.Ticket) {
-					if ticket.Delivery().Charged && ticket.Value == nil { // another job has just taken the turn
+					if ticket.Delivery().Charged && ticket.Value == nil { // another job has just taken the token
 						ticket.Value = true
 						ticket.Wait(core.Wait{Reason: "rate limit", Key: key, Retry: 10 * time.Second})
 					}

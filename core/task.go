@@ -9,8 +9,8 @@ import (
 	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
-// task is the engine's state for one delivery. It has one holder at a time, which its phase names.
-// Unless a field says otherwise, only the holder uses it.
+// task is the engine's state for one delivery. It has one owner at a time, which its phase names.
+// Unless a field says otherwise, only the owner uses it.
 type task struct {
 	settings     *settings
 	currentPhase atomic.Int32

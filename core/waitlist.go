@@ -33,7 +33,7 @@ func (k waitKey) postpones() bool { return k.key != "" && !k.stay && k.pool == n
 
 type waitQueue struct {
 	waitKey
-	tasks []*task   // sorted with byTurn
+	tasks []*task   // sorted with byWaitOrder
 	due   time.Time // of the next try; a pool's queue is served by reserveWorkers instead
 	batch int       // tasks in the next try; doubles while they pass
 	keep  int       // the latest Wait.Keep
@@ -43,9 +43,9 @@ func newWaitList() waitList {
 	return waitList{queues: map[waitKey]*waitQueue{}, woken: map[waitKey]struct{}{}}
 }
 
-// byTurn orders waiting tasks by their arrival. A Charged copy comes first, because the job that it
-// replaces had its turn already.
-func byTurn(a, b *task) int {
+// byWaitOrder orders waiting tasks by their arrival. A Charged copy comes first, because the job that it
+// replaces was admitted already.
+func byWaitOrder(a, b *task) int {
 	switch {
 	case a.delivery.Charged && !b.delivery.Charged:
 		return -1
@@ -88,7 +88,7 @@ func (l *waitList) add(t *task, now time.Time) {
 		q = &waitQueue{waitKey: t.waitsFor}
 		l.queues[t.waitsFor] = q
 	}
-	position, _ := slices.BinarySearchFunc(q.tasks, t, byTurn)
+	position, _ := slices.BinarySearchFunc(q.tasks, t, byWaitOrder)
 	q.tasks = slices.Insert(q.tasks, position, t)
 	q.keep = t.wait.Keep
 	l.count(t, 1)
@@ -139,7 +139,7 @@ func (l *waitList) takeDue(now time.Time, limit int) (due []*task) {
 			l.noteDue(q)
 		}
 	}
-	slices.SortFunc(due, byTurn)
+	slices.SortFunc(due, byWaitOrder)
 	return due
 }
 

@@ -421,7 +421,7 @@ func TestDeadLettersGoToTheConfiguredSink(t *testing.T) {
 					t.Errorf("stop: %v", err)
 				}
 				if held := b["m"].Held("q"); len(held.Dead) != c.own || len(elsewhere.kept) != c.sunk {
-					t.Errorf("%d in its own place, %d elsewhere; want %d and %d", len(held.Dead), len(elsewhere.kept), c.own, c.sunk)
+					t.Errorf("%d in its own queue, %d elsewhere; want %d and %d", len(held.Dead), len(elsewhere.kept), c.own, c.sunk)
 				}
 			})
 		})

@@ -21,17 +21,17 @@ type source struct {
 	closing    chan struct{}
 	background sync.WaitGroup // revocations
 
-	lost     chan struct{} // shared by its deliveries where there are no lanes or leases
-	removal  time.Time     // when the broker will detect its crash
-	turn     int           // round-robin lane index
-	paused   map[core.Lane]bool
-	stopped  bool
-	closed   bool
-	wasCut   bool        // the next Receive fails
-	status   core.Status // as last reported
-	reported bool
-	receiver sync.Mutex
-	reporter sync.Mutex // keeps status notices in order
+	lost       chan struct{} // shared by its deliveries where there are no lanes or leases
+	removal    time.Time     // when the broker will detect its crash
+	laneCursor int           // round-robin lane index
+	paused     map[core.Lane]bool
+	stopped    bool
+	closed     bool
+	wasCut     bool        // the next Receive fails
+	status     core.Status // as last reported
+	reported   bool
+	receiver   sync.Mutex
+	reporter   sync.Mutex // keeps status notices in order
 }
 
 // These wrappers add the optional interfaces that a Shape needs.
@@ -123,9 +123,9 @@ func (s *source) poll(limit int) ([]*core.Delivery, <-chan struct{}, error) {
 // nextLane picks a lane with a ready message, round-robin.
 func (s *source) nextLane() *lane {
 	for i := range s.q.lanes {
-		l := s.q.lanes[(s.turn+i)%len(s.q.lanes)]
+		l := s.q.lanes[(s.laneCursor+i)%len(s.q.lanes)]
 		if l.canFetch(s) {
-			s.turn += i + 1
+			s.laneCursor += i + 1
 			return l
 		}
 	}

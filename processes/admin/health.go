@@ -10,7 +10,7 @@ import (
 )
 
 // addHealth adds the routes for probes and scrapers. They need no token, unless some token is for
-// some processes only: its holder could otherwise read about the others by leaving it out.
+// some processes only: its owner could otherwise read about the others by leaving it out.
 func addHealth(mux *http.ServeMux, gate *gate, api *rest.API, metrics http.Handler) {
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, r *http.Request) { serveLive(w, api.Status(), gate.visibleTo(api, r)) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { serveReady(w, api, gate.visibleTo(api, r)) })

@@ -26,7 +26,7 @@ const (
 
 // Token is a bearer token with limited rights.
 type Token struct {
-	Name      string // identifies its holder in the audit trail
+	Name      string // identifies its owner in the audit trail
 	Secret    string
 	Scopes    []Scope
 	Processes []string // nil = all

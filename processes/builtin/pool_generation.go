@@ -95,7 +95,7 @@ func (g *generation) boot() (*worker, error) {
 	return w, nil
 }
 
-// join puts a worker in the place of its predecessor, which may be nil.
+// join adds a worker in place of its predecessor, which may be nil.
 func (g *generation) join(w *worker, predecessor *member) *member {
 	p, now := g.pool, time.Now()
 	m := &member{worker: w, generation: g, outgoing: make(chan struct{}), health: health{readyAt: now, provenAt: now}}

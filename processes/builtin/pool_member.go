@@ -16,10 +16,10 @@ type member struct {
 	worker     *worker
 	generation *generation
 
-	calls int   // running
-	jobs  int   // ever assigned
-	turn  int64 // of its latest call
-	alone bool  // its call must not share the worker
+	calls          int   // running
+	jobs           int   // ever assigned
+	lastCallNumber int64 // of its latest call
+	alone          bool  // its call must not share the worker
 
 	outgoing     chan struct{} // closed to ask its supervisor for a replacement
 	successorErr error         // why the replacement has not started
@@ -56,8 +56,8 @@ func (m *member) drainLocked() {
 
 // beginLocked assigns a task to a worker.
 func (p *WorkerPool) beginLocked(m *member, r *request) {
-	p.queue.turn++
-	m.turn = p.queue.turn
+	p.queue.callCount++
+	m.lastCallNumber = p.queue.callCount
 	m.calls++
 	m.jobs += len(r.task.jobs)
 	m.alone = r.caution.alone

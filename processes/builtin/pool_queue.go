@@ -14,7 +14,7 @@ type queue struct {
 	requests  []*request // These tasks have an engine's slot, and are served first.
 	reservers []reserver // They are in the order of their precedence, and then of their arrival.
 	reserved  int
-	turn      int64 // It counts the calls, to rotate among idle workers.
+	callCount int64 // It counts the calls, to rotate among idle workers.
 
 	kept         keptWorkers
 	awaitsExpiry bool
@@ -199,5 +199,5 @@ func (p *WorkerPool) prefers(a, b *member) bool {
 	if p.isFailing(a) != p.isFailing(b) {
 		return p.isFailing(b)
 	}
-	return cmp.Or(cmp.Compare(a.calls, b.calls), cmp.Compare(a.turn, b.turn)) < 0
+	return cmp.Or(cmp.Compare(a.calls, b.calls), cmp.Compare(a.lastCallNumber, b.lastCallNumber)) < 0
 }

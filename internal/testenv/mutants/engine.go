@@ -29,7 +29,7 @@ func engineMutants() []mutant {
 			new: "t.job.Attempt > 9 &&",
 		},
 		{
-			bug: "an ordered job that waits loses its place", file: "core/waitlist.go", pkg: pkg, test: "TestOrderedJobsWaitInPlace",
+			bug: "an ordered job that waits loses its position", file: "core/waitlist.go", pkg: pkg, test: "TestOrderedJobsWaitInPlace",
 			old: "!t.ordered && t.waitsFor.postpones()", new: "t.waitsFor.postpones()",
 		},
 		{

@@ -8,7 +8,7 @@ import (
 
 // Limits for unordered jobs that wait in memory. Ordered jobs wait without limit.
 const (
-	// The first keptPerKey jobs of a key stay, so that they can use its next free turn.
+	// The first keptPerKey jobs of a key stay, so that they can use its next free permit or token.
 	keptPerKey = 2
 	// The others are postponed after shortWait, or as soon as the budget is exceeded.
 	shortWait = time.Second
@@ -18,8 +18,8 @@ const (
 	maxPriorityWait = 5 * time.Second
 )
 
-// reviewResult lists the tasks that a review has removed from the wait list.
-type reviewResult struct {
+// endedWaits lists the tasks that recheckWaits has removed from the wait list.
+type endedWaits struct {
 	obstructed []*task // cancelled, lost or expired; each has its decision
 	recovered  []*task // to be replaced at the broker
 	overdue    []*task // to be requeued
@@ -27,8 +27,8 @@ type reviewResult struct {
 	events     []Event
 }
 
-// review ends the waits that must not continue, and reports the remaining ones to the budget.
-func (a *admitter) review(ctx context.Context) {
+// recheckWaits ends the waits that must not continue, and reports the remaining ones to the budget.
+func (a *admitter) recheckWaits(ctx context.Context) {
 	result := a.removeEnded(time.Now())
 	for _, t := range result.obstructed {
 		a.engine.decide(t, t.decision)
@@ -44,15 +44,15 @@ func (a *admitter) review(ctx context.Context) {
 	a.engine.onLoadChange()
 }
 
-func (a *admitter) removeEnded(now time.Time) (result reviewResult) {
+func (a *admitter) removeEnded(now time.Time) (result endedWaits) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.publishLoadLocked()
 	limit := a.engine.budget().waiting
-	if a.waits.postponable <= limit && now.Sub(a.reviewedAt) < reviewInterval {
+	if a.waits.postponable <= limit && now.Sub(a.waitsRecheckedAt) < waitRecheckInterval {
 		return result
 	}
-	a.reviewedAt = now
+	a.waitsRecheckedAt = now
 	result.obstructed = a.waits.removeIf(func(t *task) (ended bool) {
 		t.decision, ended = t.obstacle()
 		return ended
@@ -69,9 +69,9 @@ func (a *admitter) removeEnded(now time.Time) (result reviewResult) {
 	return result
 }
 
-// announceLocked returns the events about the tasks that have waited for a review interval.
+// announceLocked returns the events about the tasks that have waited for waitRecheckInterval.
 func (a *admitter) announceLocked(now time.Time) []Event {
-	since := now.Add(-reviewInterval)
+	since := now.Add(-waitRecheckInterval)
 	events := a.waits.unannounced(since)
 	if a.listedAt.After(since) {
 		return events
