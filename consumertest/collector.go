@@ -20,8 +20,9 @@ type collector struct {
 	keyOf func(*core.Job) string // the job's id, unless it is replaced before the worker runs
 	done  func()                 // called when all jobs have ended, or one has had maxRuns
 
-	mu      sync.Mutex
-	results map[string]*Result // by key; filled before the worker runs
+	mu sync.Mutex
+	// results has an entry for the keyOf of each job under test. It is filled before the worker runs.
+	results map[string]*Result
 	left    int
 	// running maps deliveries to their index in Attempts. A retry can start before the
 	// previous run is reported as finished.
@@ -77,7 +78,8 @@ func (c *collector) listen(e *core.Event) {
 
 func (c *collector) finishLocked(r *Result, e *core.Event) {
 	var err error
-	if e.ErrText != "" { // also covers a panic, a stuck handler and a job that never ran
+	// The event's text also covers a panic, a stuck handler and a job that never ran.
+	if e.ErrText != "" {
 		err = errors.New(e.ErrText)
 	}
 	if i, ran := c.running[e.Job]; ran {

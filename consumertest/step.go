@@ -45,7 +45,8 @@ func RunStep[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 	events := newCollector(worker, 1, end)
 	events.keyOf = stepName
 	events.results[stepUnderTest] = &run.Result
-	worker.Use(needs.answer) // before the user's middleware, which sees only the step
+	// This comes before the user's middleware, so that the latter sees only the step under test.
+	worker.Use(needs.answer)
 	consumer.Handle(worker, neededType, func(context.Context, struct{}) error { return nil })
 	register(worker)
 	skipBulkWaits(worker, 1)

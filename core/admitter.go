@@ -31,26 +31,33 @@ const (
 //	          └─ waits ◄─┴──────────── returned ◄──────────────┘
 type admitter struct {
 	admitterLinks
-	settings *settings
-	events   *emitter
-	stages   *stageSet
-	pools    map[string]*poolWaiter // by pattern
+	settings       *settings
+	events         *emitter
+	stages         *stageSet
+	poolsByPattern map[string]*poolWaiter
 
-	woken    chan struct{}            // capacity 1
-	admitted atomic.Int64             // tasks that have passed the stages and are not decided
-	starved  atomic.Bool              // run has no capacity and waits for admitted to fall
-	load     atomic.Pointer[waitLoad] // as of the last recheck
+	woken    chan struct{} // capacity 1
+	admitted atomic.Int64  // tasks that have passed the stages and are not decided
+	starved  atomic.Bool   // run has no capacity and waits for admitted to fall
+	// load is the wait list's load at the last recheck. run writes it, and the budget reads it without a lock.
+	load atomic.Pointer[waitLoad]
 
 	// Owned by run.
-	contended                   bool // in the last batch, a stage other than the last refused a job
-	slowBatches                 int  // consecutive admissions that took longer than admissionTTL
-	checkedAt, waitsRecheckedAt time.Time
-	listedAt                    time.Time // of the last EventWaiters
+	// contended is set if a stage other than the last one refused a job of the previous batch. The stages then
+	// see the next batch one after another.
+	contended                        bool
+	slowBatches                      int // consecutive admissions that took longer than admissionTTL
+	stagesCalledAt, waitsRecheckedAt time.Time
+	waitersEmittedAt                 time.Time
 
-	mu       sync.Mutex
-	pending  []*task // to be presented to the stages
-	returned []*task // to be released by the stages first, because they were admitted and could not start
-	inStages []*task // used by the stage call in progress
+	mu sync.Mutex
+	// The pending tasks wait to be presented to the stages.
+	pending []*task
+	// The returned tasks were admitted and could not start. The stages release their resources, and then they
+	// are pending again.
+	returned []*task
+	// inStages lists the tasks of the stage call in progress, so that withdraw can mark them.
+	inStages []*task
 	waits    waitList
 	closed   bool
 }
@@ -74,7 +81,7 @@ type admitterEngine interface {
 	requeueUnstarted()
 }
 
-func (a *admitter) isNeeded() bool { return len(a.stages.list) > 0 || len(a.pools) > 0 }
+func (a *admitter) isNeeded() bool { return len(a.stages.list) > 0 || len(a.poolsByPattern) > 0 }
 
 // add takes tasks to present to the stages.
 func (a *admitter) add(tasks []*task) { a.appendTo(&a.pending, tasks) }
@@ -114,7 +121,7 @@ func (a *admitter) run(ctx context.Context) {
 			capacity = 0 // a task that was added meanwhile could overtake the requeued ones
 		}
 		batch := a.nextBatch(capacity)
-		if len(batch) > 0 || time.Since(a.checkedAt) >= healthInterval {
+		if len(batch) > 0 || time.Since(a.stagesCalledAt) >= healthInterval {
 			a.admitBatch(ctx, batch)
 		}
 		a.recheckWaits(ctx)
@@ -146,8 +153,8 @@ func (a *admitter) wakeKey(stage int, key string) {
 // capacity is how many more jobs the slots can start soon.
 func (a *admitter) capacity() int {
 	window := a.engine.budget().window
-	// starved is set before admitted is read. A vacate in between then wakes the admitter once too
-	// often, where the other order would lose the wake-up.
+	// starved is set before admitted is read. In the other order, a vacate could lower admitted after
+	// the read, find starved unset and wake nobody. In this order, it causes at most a needless wake-up.
 	a.starved.Store(true)
 	free := max(window-int(a.admitted.Load()), 0)
 	a.starved.Store(free == 0)

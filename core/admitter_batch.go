@@ -16,7 +16,7 @@ func (a *admitter) admitBatch(ctx context.Context, batch []*task) {
 	batch = slices.DeleteFunc(batch, a.decideObstructed)
 	began := time.Now()
 	err := a.present(ctx, batch)
-	a.checkedAt = time.Now()
+	a.stagesCalledAt = time.Now()
 	if ctx.Err() == nil {
 		a.report(operationAdmit, err)
 	}

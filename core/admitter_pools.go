@@ -35,7 +35,7 @@ func reservingPools(view *RegistryView) map[string]*poolWaiter {
 
 // reserveWorker gives a task its pool's worker, or marks it as waiting and reports false.
 func (a *admitter) reserveWorker(t *task) bool {
-	pool := a.pools[t.pattern]
+	pool := a.poolsByPattern[t.pattern]
 	if pool == nil {
 		return true
 	}

@@ -20,11 +20,15 @@ const (
 
 // endedWaits lists the tasks that recheckWaits has removed from the wait list.
 type endedWaits struct {
-	obstructed []*task // cancelled, lost or expired; each has its decision
-	recovered  []*task // to be replaced at the broker
-	overdue    []*task // to be requeued
-	surplus    []*task // to be postponed
-	events     []Event
+	// The obstructed tasks are cancelled, lost or expired. Each has its decision.
+	obstructed []*task
+	// The recovered tasks were in flight during a crash, and are to be replaced at the broker.
+	recovered []*task
+	// The overdue tasks have waited too long, and are to be requeued.
+	overdue []*task
+	// The surplus tasks may not stay in memory, and are to be postponed.
+	surplus []*task
+	events  []Event
 }
 
 // recheckWaits ends the waits that must not continue, and reports the remaining ones to the budget.
@@ -73,12 +77,12 @@ func (a *admitter) removeEnded(now time.Time) (result endedWaits) {
 func (a *admitter) announceLocked(now time.Time) []Event {
 	since := now.Add(-waitRecheckInterval)
 	events := a.waits.unannounced(since)
-	if a.listedAt.After(since) {
+	if a.waitersEmittedAt.After(since) {
 		return events
 	}
 	waiters := a.waits.waiters(since)
 	if len(waiters) > 0 {
-		a.listedAt = now
+		a.waitersEmittedAt = now
 		events = append(events, Event{Kind: EventWaiters, Waiters: waiters})
 	}
 	return events
@@ -139,7 +143,7 @@ func (a *admitter) postpone(ctx context.Context, all []*task) {
 			if i < len(delays) {
 				delay = delays[i]
 			}
-			if deadline, ok := t.job.Meta.Deadline(); ok { // it expires when it returns
+			if deadline, ok := t.job.Meta.Deadline(); ok { // the job must return by its deadline, so that it expires on time
 				delay = max(min(delay, time.Until(deadline)), 0)
 			}
 			a.engine.decide(t, t.postponement(delay))

@@ -25,21 +25,22 @@ const (
 // It has no goroutine. Its lock is taken before those of the sequencer and the slot queue.
 type batcher struct {
 	batcherLinks
-	settings *settings
-	stages   *stageSet
-	draining <-chan struct{}
-	types    map[string]*bulkType // by pattern
+	settings       *settings
+	stages         *stageSet
+	draining       <-chan struct{}
+	typesByPattern map[string]*bulkType
 
 	load atomic.Pointer[batchLoad]
 
-	mu      sync.Mutex
-	batches []*batch // oldest first, until their call ends
+	mu sync.Mutex
+	// batches lists every batch whose call has not ended, the oldest first.
+	batches []*batch
 }
 
 type batcherLinks struct {
 	engine batcherEngine
 
-	// The batcher calls the runner's queue and these methods of the sequencer under its own lock.
+	// The batcher may hold its lock while it calls the runner's queue or these methods of the sequencer.
 	queue   *slotQueue
 	mayJoin func(t *task, open *batch) bool
 	joined  func(t *task, hasRoom bool) (next *task)
@@ -61,7 +62,7 @@ type bulkType struct {
 type batch struct {
 	kind    *bulkType
 	members []*task
-	bytes   int // of the members
+	bytes   int // total size of the members
 	due     time.Time
 	changed chan struct{} // capacity 1
 
@@ -82,7 +83,7 @@ func bulkTypes(view *RegistryView) map[string]*bulkType {
 
 // assign marks a decoded task that is to run in a batch. inPlace is Capabilities.InPlace.
 func (g *batcher) assign(t *task, inPlace bool) {
-	kind := g.types[t.pattern]
+	kind := g.typesByPattern[t.pattern]
 	if kind == nil || t.suspect {
 		return
 	}
@@ -224,7 +225,8 @@ func (g *batcher) collect(ctx context.Context, b *batch) []*task {
 func (g *batcher) fill(b *batch) {
 	timer := time.NewTimer(yieldAfter)
 	defer timer.Stop()
-	var blocked slotWork // waited for a slot at checkedAt
+	// blocked is the work that was first in the slot queue at checkedAt.
+	var blocked slotWork
 	checkedAt := time.Now()
 	mustStart := false
 	for {

@@ -37,7 +37,7 @@ func defaultPrefetch(slots int) int { return max(2*slots, 1024) }
 // fetchLimits are the inputs of the budget that do not change once the source is open.
 type fetchLimits struct {
 	prefetch      int  // most deliveries beyond one per slot
-	bulkSize      int  // of the largest bulk handler
+	bulkSize      int  // the highest BulkOptions.Size
 	bulkBytes     int  // the highest BulkOptions.MaxBytes
 	onlyBulk      bool // fetching for a batch cannot bring jobs that need other slots
 	noPrefetch    bool // see Capabilities.NoPrefetch
@@ -54,28 +54,33 @@ type engineLoad struct {
 	cost        time.Duration // average handler run time; 0 = unknown
 	bodySize    int           // usual bytes per delivery
 	inFlight    int           // unsettled deliveries
-	heldSize    int           // their mean size in bytes
-	lanes       int           // that have deliveries or are paused
+	heldSize    int           // mean size of the unsettled deliveries, in bytes
+	lanes       int           // lanes that have deliveries or are paused
 	queued      int           // jobs and batches that wait for a slot
 	requeuing   bool          // ordered jobs are on their way back to the broker
 	uncommitted int           // jobs whose Stage.Commit has failed
-	staged      bool          // Decisions go through the stages.
-	completing  int           // This many decisions wait for the stages.
+	staged      bool          // decisions go through the stages
+	completing  int           // decisions that wait for the stages
 	waits       waitLoad
 	batches     batchLoad
 }
 
 // waitLoad counts the jobs that wait in admission.
 type waitLoad struct {
-	keyed, unkeyed        int // with and without a Wait.Key
-	keeping, keepingBytes int // those with a Wait.Keep that may be postponed, and their size
+	// keyed counts the jobs that have a Wait.Key, and unkeyed the others.
+	keyed, unkeyed int
+	// keeping counts the jobs that have a Wait.Keep and may be postponed. keepingBytes is their total size.
+	keeping, keepingBytes int
 }
 
-// batchLoad counts the jobs beyond one per slot of the batches that have a slot.
+// batchLoad counts the jobs of the batches that have a slot, except for the first job of each.
 type batchLoad struct {
-	closed  int // in batches that take no more jobs
-	full    int // in the open batches, if they were full
-	doubled int // in the open batches, if they had twice their jobs
+	// closed counts those jobs in the batches that take no more.
+	closed int
+	// full counts them in the open batches, as if those were full.
+	full int
+	// doubled counts them in the open batches, as if those had twice their jobs.
+	doubled int
 }
 
 // fetchBudget says how many jobs an engine may hold.
@@ -88,10 +93,13 @@ type fetchBudget struct {
 	// A lane is paused when it reaches either limit.
 	laneRunnable, laneTotal int
 
-	// Deliveries beyond one per slot that a push broker should send.
-	pushAhead, pushAheadLimit int // to keep the slots busy, and the most that memory allows
-	pushBatches               int // to fill batches
-	pushWaiting               int // in place of the jobs that wait
+	// The next fields count the deliveries beyond one per slot that a push broker should send.
+	// pushAhead of them keep the slots busy, and pushAheadLimit is the most that memory allows for that.
+	pushAhead, pushAheadLimit int
+	// pushBatches of them fill the batches.
+	pushBatches int
+	// pushWaiting of them replace the jobs that wait for their key or for a commit.
+	pushWaiting int
 
 	// The jobs that fit into spareBytes, and into the MaxBytes of every slot.
 	spareJobs, bulkJobs int

@@ -41,7 +41,7 @@ type BulkJob[P any] struct {
 // Context returns the job's own context, with the values that middleware has added. Use it to
 // report the job's progress or result. It is also cancelled when only this job is.
 func (j BulkJob[P]) Context() context.Context {
-	if j.ctx == nil { // built by a test
+	if j.ctx == nil { // a test has built the job
 		return context.Background()
 	}
 	return j.ctx

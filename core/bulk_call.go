@@ -79,7 +79,8 @@ func (c *bulkCall) execute() {
 	defer timer.Stop()
 	running := len(c.run.tasks)
 	var arrived []*bulkEntry
-	progressed := false // since the timer last fired
+	// progressed is set if a job has arrived or returned since the timer last fired.
+	progressed := false
 	for running > 0 {
 		overdue := false
 		select {
@@ -186,7 +187,7 @@ func (c *bulkCall) resultsOf(end callEnd, entries []*bulkEntry) []error {
 		return []error{errGoexit}
 	case len(entries) == 1:
 		return []error{w.reportPanic(entries[0].task, end.panicked, end.stack)}
-	case len(entries) == len(c.run.tasks): // it may not happen again in the halves
+	case len(entries) == len(c.run.tasks): // log the panic now, because the halves may not repeat it
 		s := w.runner.settings
 		s.Logger.Warn("bulk.panic", "process", s.Binding.Process, "jobs", len(entries), "stack", string(end.stack))
 	}

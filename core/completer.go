@@ -28,8 +28,9 @@ type completer struct {
 	woken       chan struct{} // capacity 1
 	used        atomic.Bool   // a stage has applied to a decided job
 	uncommitted atomic.Int64  // len(held)
-	backlog     atomic.Int64  // It counts the pending tasks and those of the batch in progress.
-	held        []*task       // their Commit has failed; owned by run
+	// backlog counts the pending tasks and those of the batch in progress.
+	backlog atomic.Int64
+	held    []*task // tasks whose Commit has failed; owned by run
 
 	mu      sync.Mutex
 	pending []*task

@@ -47,7 +47,8 @@ func HeadersFrom(ctx context.Context) []Header {
 	if len(t.delivery.Headers) > 0 || t.job.origin == nil {
 		return t.delivery.Headers
 	}
-	var headers []Header // they were in the body, or the job has left its first broker
+	// The origin has the headers if they were in the body, or if the job has left its first broker.
+	var headers []Header
 	for _, field := range t.job.origin.Headers {
 		headers = append(headers, Header{Name: field.Name, Value: field.Value})
 	}

@@ -95,7 +95,8 @@ type Binding struct {
 	Options     any              // driver-specific options; nil = the driver's defaults
 	Logger      *slog.Logger     // never nil; has the process attribute
 	Content     Content          // whether other programs use the queue in their own format
-	LowerQueues []string         // with ContentForeign; see QueueSplitter
+	// LowerQueues is set only with ContentForeign. See QueueSplitter.
+	LowerQueues []string
 }
 
 // Validate returns a *SetupError if the binding names no queue. Drivers call it
@@ -196,8 +197,9 @@ type Header struct {
 
 // Count is an exact count or an upper bound.
 type Count struct {
-	N     int
-	Exact bool // if false, dropped connections may have inflated N
+	N int
+	// Exact is false if dropped connections may have inflated N.
+	Exact bool
 }
 
 // Verdict is the action that settles a delivery.

@@ -87,7 +87,7 @@ func (m *emitter) emitFinished(t *task) {
 		switch {
 		case d.Verdict == VerdictDead:
 			ev.IDs = []string{cmp.Or(t.delivery.brokerID(), DeriveID(m.settings.Binding.Queue, t.delivery.Body))}
-		case d.Verdict == VerdictRelease && m.settings.Decoder == nil: // requeued before it was decoded
+		case d.Verdict == VerdictRelease && m.settings.Decoder == nil: // the job was requeued before it was decoded
 			ev.Job, _, _ = m.settings.jobOf(context.Background(), t.delivery) // a malformed body has no job
 		}
 	})

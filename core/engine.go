@@ -74,7 +74,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	sub, err := e.open(ctx)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil // shut down while opening
+		return nil // a shutdown has interrupted the opening
 	case err != nil:
 		return err
 	}
@@ -129,7 +129,7 @@ func (e *Engine) attachFlowControl(source Source, caps Capabilities) fetchLimits
 		prefetch:   max(s.Prefetch, 0),
 		bulkSize:   s.Binding.BulkSize,
 		bulkBytes:  s.Handlers.largestBulk().MaxBytes,
-		onlyBulk:   len(s.Handlers.types) == len(e.batcher.types),
+		onlyBulk:   len(s.Handlers.types) == len(e.batcher.typesByPattern),
 		noPrefetch: caps.NoPrefetch,
 	}
 	if pauser, ok := source.(LanePauser); ok && caps.Lanes {
@@ -178,7 +178,7 @@ func (e *Engine) start(fetching context.Context, sub *subscription) {
 		start(func() { e.admitter.run(fetching) })
 		start(func() { e.completer.run(quit) })
 	}
-	for _, pool := range e.admitter.pools {
+	for _, pool := range e.admitter.poolsByPattern {
 		start(func() { e.admitter.reserveWorkers(fetching, pool) })
 	}
 	if retries, ok := sub.source.(RetryHolder); ok && e.stages.reportsCancellations() {

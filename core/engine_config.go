@@ -17,11 +17,12 @@ type EngineConfig struct {
 	Handlers  *RegistryView
 	Publisher *Publisher // returned by PublisherFrom; may be nil
 
-	Retry      RetryPolicy   // zero = DefaultRetryPolicy
-	RetryTypes []RetryRule   // per type; the best match wins by the registry's precedence
+	Retry RetryPolicy // zero = DefaultRetryPolicy
+	// RetryTypes replaces Retry for some job types. The best match wins, by the registry's precedence.
+	RetryTypes []RetryRule
 	Timeout    time.Duration // handler_timeout; 0 = no limit
 
-	Grace             time.Duration // from a handler's cancellation until it counts as stuck; default 200ms
+	Grace             time.Duration // time from a handler's cancellation until it counts as stuck; default 200ms
 	ShutdownTimeout   time.Duration // time that a graceful shutdown gives running handlers; default 25s
 	MaxCrashes        int           // default 5
 	MaxDefers         int           // default 1000
@@ -32,7 +33,7 @@ type EngineConfig struct {
 	Decoder           Decoder       // reads other programs' messages; nil = the queue holds envelopes
 	DefaultJobType    string        // job type for messages that name none; "" = treat them as malformed
 	RetryUnregistered bool          // defer jobs that have no handler instead of dead-lettering them
-	SkipUnregistered  bool          // discard them instead
+	SkipUnregistered  bool          // discard jobs that have no handler
 
 	DeadSink  DeadSink   // nil = the transport's dead-letter queue
 	Gate      *Gate      // shared by all engines of the OS process; nil = its own

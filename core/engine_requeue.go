@@ -16,9 +16,11 @@ type withdrawer interface {
 // withdraw takes the unstarted tasks that match from all owners. It leaves a job for which the gate
 // is closed, since that is about to start.
 //
-// It misses a task that is on its way between two owners. That task may still start, unless an
-// earlier job of its key was requeued. If it has to wait instead, the admitter or the fetcher withdraws it later: both
-// do so whenever they wake while the engine is halted.
+// It misses a task that a route is passing from one owner to the next. That is safe in each case:
+//   - If an earlier job of its key was requeued, the sequencer makes the task follow it.
+//   - If the task has to wait, a later call finds it. The admitter and the fetcher call withdraw
+//     whenever they wake while the engine is halted.
+//   - Otherwise the task starts, and ends like any running job.
 func (e *Engine) withdraw(match func(*task) bool) (tasks []*task) {
 	selected := func(t *task) bool { return !t.isIsolated() && match(t) }
 	for _, part := range []withdrawer{e.fetcher, e.sequencer, e.admitter, e.batcher, e.runner.queue} {

@@ -11,15 +11,22 @@ import (
 // run in the goroutine of the part that gives the task up. Once a route has passed a task on, it
 // must not use the task again.
 
-// beginReceive reports whether a Receive may begin, and counts it if so. A job that is requeued after
-// the first statement is remembered, and one that was requeued before is counted or settled.
+// beginReceive reports whether a Receive may begin, and counts it if so.
+//
+// Another goroutine may requeue an ordered job at any time, and the Receive must not start a later
+// job of that key. The order of the two statements covers both cases:
+//  1. The job is requeued before forgetRequeuedKeys. Either the broker has it back already, or
+//     isRequeuing counts it and no Receive begins.
+//  2. The job is requeued afterwards. The sequencer keeps its key until the next call, so order
+//     requeues the jobs of that key that the Receive returns.
 func (e *Engine) beginReceive() bool {
 	e.sequencer.forgetRequeuedKeys()
 	return !e.isRequeuing() && e.ledger.beginReceive()
 }
 
-// isRequeuing reports whether ordered jobs are on their way back to the broker. The sequencer counts
-// such a job until the ledger does, so it is asked first.
+// isRequeuing reports whether ordered jobs are on their way back to the broker. requeue counts such
+// a job in the sequencer, then in the ledger, and then takes it off the sequencer's count. Reading
+// the ledger first could therefore miss the job in both.
 func (e *Engine) isRequeuing() bool {
 	return e.sequencer.requeuing.Load() > 0 || e.ledger.requeuing.Load() > 0
 }
@@ -66,7 +73,7 @@ func (e *Engine) enqueue(tasks []*task) {
 		case slices.ContainsFunc(tasks, isSuspect):
 			e.isolate(tasks)
 			return
-		case len(e.batcher.types) == 0:
+		case len(e.batcher.typesByPattern) == 0:
 			e.runner.queue.pushTasks(tasks)
 			return
 		}

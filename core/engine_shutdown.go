@@ -9,11 +9,16 @@ import (
 
 // Time limits of the shutdown steps that follow ShutdownTimeout.
 const (
-	cancelGrace  = time.Second            // for handlers to notice their cancellation; at least EngineConfig.Grace
-	settleWait   = 3 * time.Second        // for the last settlements
-	closeTimeout = 3 * time.Second        // for the source to requeue unsettled deliveries
-	abortWait    = 150 * time.Millisecond // replaces each of these limits after Abort
-	downTimeout  = time.Second            // replaces closeTimeout if the source is not ready
+	// cancelGrace lets handlers notice their cancellation. A longer EngineConfig.Grace replaces it.
+	cancelGrace = time.Second
+	// settleWait lets the broker confirm the last settlements.
+	settleWait = 3 * time.Second
+	// closeTimeout lets the source requeue the unsettled deliveries.
+	closeTimeout = 3 * time.Second
+	// abortWait replaces each of these limits after Abort.
+	abortWait = 150 * time.Millisecond
+	// downTimeout replaces closeTimeout if the source is not ready.
+	downTimeout = time.Second
 )
 
 // Abort forces an immediate shutdown: it cancels the handlers and makes one brief attempt to
@@ -28,8 +33,8 @@ func (e *Engine) WindDown() { e.signals.windDown.raise() }
 
 // signals are the steps towards the end of Run. Each is raised once, in about this order.
 type signals struct {
-	windDown signal // by Engine.WindDown
-	abort    signal // by Engine.Abort
+	windDown signal // Engine.WindDown was called
+	abort    signal // Engine.Abort was called
 	draining signal // a shutdown has stopped fetching
 	quit     signal // no job is in flight, or the shutdown has given up on it
 
@@ -96,7 +101,8 @@ func (e *Engine) drain() {
 	}
 	e.waitUntil(e.ledger.isEmpty, settleWait, abortWait)
 	e.signals.quit.raise()
-	e.signals.cancelHandlers(ErrStopping) // also unblocks an unresponsive DeadSink
+	// This also unblocks an unresponsive DeadSink.
+	e.signals.cancelHandlers(ErrStopping)
 	e.background.Wait()
 	e.runner.stop()
 	e.completer.flush()

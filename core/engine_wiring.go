@@ -32,11 +32,11 @@ func (e *Engine) createParts() {
 	e.sequencer = newSequencer(s.Binding.Ordering)
 	e.admitter = &admitter{
 		settings: s, events: e.events, stages: e.stages,
-		pools: reservingPools(s.Handlers), waits: newWaitList(), woken: newWakeChannel(),
+		poolsByPattern: reservingPools(s.Handlers), waits: newWaitList(), woken: newWakeChannel(),
 	}
 	e.admitter.load.Store(&waitLoad{})
 	e.isolator = &isolator{events: e.events, gate: s.Gate, next: make(chan isolation, 1)}
-	e.batcher = &batcher{settings: s, stages: e.stages, draining: draining, types: bulkTypes(s.Handlers)}
+	e.batcher = &batcher{settings: s, stages: e.stages, draining: draining, typesByPattern: bulkTypes(s.Handlers)}
 	e.batcher.load.Store(&batchLoad{})
 	e.runner = &runner{
 		settings: s, events: e.events, handlerCtx: handlerCtx, draining: draining,

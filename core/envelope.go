@@ -213,7 +213,7 @@ func (j *Job) Append(dst []byte) []byte {
 	if j.Format == FormatDelayQueue {
 		return j.appendDelayQueue(dst)
 	}
-	const frame = len(`{"v":,"jobId":"","jobType":"","payload":{},"meta":{},"attempt":,"maxAttempts":,"createdAt":,"createdAtUs":}`) + 48 // digits
+	const frame = len(`{"v":,"jobId":"","jobType":"","payload":{},"meta":{},"attempt":,"maxAttempts":,"createdAt":,"createdAtUs":}`) + 48 // 48 bytes are for the numbers
 	dst = slices.Grow(dst, frame+len(j.ID)+len(j.Type)+len(j.Payload)+len(j.Meta.raw)+len(j.extra))
 	dst = append(dst, `{"v":`...)
 	dst = strconv.AppendInt(dst, j.V, 10)

@@ -63,7 +63,7 @@ func (j *Job) readCreated(value []byte) {
 	case len(value) == 0 || value[0] == 'n':
 		j.CreatedAt = time.Now().Unix()
 		value = nil
-	case value[0] == '{' || value[0] == '[': // such as PHP's DateTime
+	case value[0] == '{' || value[0] == '[': // PHP's DateTime, for example, is an object
 		j.CreatedAt = time.Now().Unix()
 	case value[0] == '"' && (bytes.ContainsAny(value, ":/") || bytes.Count(value, []byte("-")) > 1):
 		j.CreatedAt = 0 // a date; PHP's integer cast would give its year

@@ -42,10 +42,10 @@ type Event struct {
 	Outcome   Outcome
 	Reason    string        // see Decision.Reason and Wait.Reason
 	Err       error         // the handler's or broker's error
-	ErrText   string        // as stored in a dead letter
+	ErrText   string        // the error text that a dead letter would store
 	Cost      time.Duration // handler run time
-	Wait      time.Duration // from Job.DueAt to the start; 0 = unknown
-	Delay     time.Duration // before the next attempt
+	Wait      time.Duration // time from Job.DueAt to the start; 0 = unknown
+	Delay     time.Duration // time until the next attempt
 	Next      int           // number of the next attempt; 0 = none
 	N         int
 	Cause     string

@@ -34,12 +34,15 @@ type fetcher struct {
 
 	// handover is held while a batch is passed on, so that withdraw finds all of it or none. It is
 	// taken before the engine's other locks.
-	handover  sync.Mutex
-	holding   bool               // a Receive is in progress, or its batch is not passed on yet
-	withdrawn []func(*task) bool // select the tasks of that batch to requeue
+	handover sync.Mutex
+	holding  bool // a Receive is in progress, or its batch is not passed on yet
+	// withdrawn collects the selections of withdraw while holding is set. handOver requeues the tasks of the
+	// batch that match one of them.
+	withdrawn []func(*task) bool
 
-	mu            sync.Mutex
-	cancelReceive context.CancelFunc // of the latest Receive
+	mu sync.Mutex
+	// cancelReceive ends the latest Receive. run sets it, and any goroutine may call it.
+	cancelReceive context.CancelFunc
 }
 
 type fetcherLinks struct {

@@ -13,7 +13,8 @@ import (
 // cannot pause that lane, it requeues all later ones and returns why.
 func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*task, err error) {
 	runnable = tasks[:0]
-	growth := 0 // of the batch by decoding, which the budget could not foresee
+	// growth counts the bytes that decoding has added to the batch. The budget could not foresee them.
+	growth := 0
 	for len(tasks) > 0 {
 		t := tasks[0]
 		if growth > f.settings.MaxSize {
@@ -22,7 +23,7 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 		}
 		job, isNew, err := f.settings.jobOf(ctx, t.delivery)
 		isLater := errors.Is(err, ErrDecodeLater)
-		if isLater && ctx.Err() != nil { // An interrupt says nothing about the decoder.
+		if isLater && ctx.Err() != nil { // an interrupt says nothing about the decoder
 			f.requeueUndecoded(tasks)
 			break
 		}
@@ -54,7 +55,7 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 
 func (f *fetcher) requeueUndecoded(tasks []*task) {
 	for _, t := range tasks {
-		t.quiet = true // it happens at every try
+		t.quiet = true // every try requeues them, which would flood the listeners
 	}
 	f.engine.requeue(tasks)
 }
@@ -87,7 +88,8 @@ func (f *fetcher) prepare(t *task, isNew bool, malformed error) (d Decision, dec
 		return released(), true
 	}
 	policy := &f.settings.policy
-	if malformed == nil { // also if it is too large, so that its dead letter can be replayed
+	// A job that is too large gets its stages too, so that its dead letter can be replayed.
+	if malformed == nil {
 		handler, pattern := f.settings.Handlers.Lookup(t.job.Type)
 		if handler == nil && isNew && policy.skips(t.job) { // no feature has seen it, and none needs to
 			return policy.Unregistered(t.job), true

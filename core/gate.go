@@ -25,7 +25,7 @@ type gateMember struct{ changed func() }
 // connection. The OS process survived, so the crash counted in its redelivery is wrong.
 type falseCrash struct {
 	queue, id string
-	crashes   int // including the wrongly counted crash
+	crashes   int // the job's crash count, including the wrong one
 }
 
 // NewGate returns an open gate.

@@ -14,7 +14,7 @@ const (
 	operationReceive
 	operationAdmit
 	operationCommit
-	operations // their number
+	operations // the number of operations
 )
 
 // health collects what the engine's parts, its source, its pools and its user report, and derives
@@ -32,10 +32,10 @@ type health struct {
 	source      Status // last reported by the source
 	errs        [operations]error
 	pools       []error // why each pool cannot run jobs
-	paused      bool    // by Engine.Pause
+	paused      bool    // Engine.Pause was called
 	stopping    bool    // fetching has stopped for good
 	windingDown bool    // another engine is replacing this one
-	failure     error   // ends Run
+	failure     error   // the error that ends Run
 	last        Status  // last emitted in an EventStatus
 }
 
@@ -130,7 +130,8 @@ func (h *health) addPool() func(error) {
 func (h *health) setSource(s Status) {
 	h.update(func() {
 		h.source = s
-		if s.Ready { // on an empty queue, Receive may not return to clear the error
+		// On an empty queue, Receive may not return for long, so a ready source clears its error.
+		if s.Ready {
 			h.errs[operationReceive] = nil
 		}
 	})

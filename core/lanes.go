@@ -27,9 +27,10 @@ type laneControl struct {
 	// pause that arrived after the resume would otherwise never be lifted. It is taken before mu.
 	pausing sync.Mutex
 
-	mu      sync.Mutex
-	pauser  LanePauser     // nil if all lanes share the engine's window
-	lanes   map[Lane]*lane // that have deliveries or are paused
+	mu     sync.Mutex
+	pauser LanePauser // nil if all lanes share the engine's window
+	// lanes has an entry for each lane that has deliveries or is paused.
+	lanes   map[Lane]*lane
 	waiters []laneWaiter
 }
 
@@ -40,7 +41,8 @@ type lane struct {
 	total    atomic.Int64 // written under the control's mu
 	runnable atomic.Int64
 	paused   atomic.Bool // written under the control's mu
-	held     atomic.Bool // It stays paused although it has room.
+	// held keeps the lane paused although it has room. pauseLane sets it, and its timer clears it.
+	held atomic.Bool
 }
 
 // laneWaiter is notified when its lanes have nothing in flight.

@@ -21,8 +21,8 @@ type ledger struct {
 	finished  atomic.Int64
 
 	mu        sync.Mutex // taken before the gate's
-	tasks     []*task    // in no order
-	bytes     int        // of their bodies
+	tasks     []*task    // unordered
+	bytes     int        // total size of the tasks' bodies
 	receiving bool       // a Receive is in progress
 	gated     int        // this engine's share of the gate's count
 }

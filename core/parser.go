@@ -26,7 +26,7 @@ const (
 // state.
 type Parser struct {
 	Queue          string
-	Format         Format  // of envelopes
+	Format         Format  // the wire format of envelopes
 	Decoder        Decoder // nil = messages are envelopes, or get DefaultJobType
 	DefaultJobType string
 	MaxSize        int // larger messages are not passed to the Decoder; 0 = no limit
@@ -150,7 +150,7 @@ func (p *Parser) decode(ctx context.Context, m *Origin) (job *Job, err error) {
 	}()
 	job, err = p.Decoder.Decode(ctx, m)
 	switch {
-	case err != nil && ctx.Err() != nil: // not every client wraps the context's error
+	case err != nil && ctx.Err() != nil: // a decoder's client may not wrap the context's error
 		return nil, fmt.Errorf("%w: %w", ErrDecodeLater, err)
 	case err != nil:
 		return nil, err
@@ -203,7 +203,7 @@ func (j *Job) adopt(m *Origin) {
 		j.CreatedAt = m.Timestamp.Unix()
 	}
 	if j.CreatedAt == 0 {
-		j.readCreated(nil) // like an envelope without createdAt
+		j.readCreated(nil) // treat it like an envelope without createdAt
 	}
 }
 

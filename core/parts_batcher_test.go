@@ -31,7 +31,7 @@ func TestBatchDoesNotWaitAgainForAJobThatHasWaited(t *testing.T) {
 
 func TestRecoveredJobShortensTheWaitOfTheBatchThatItJoins(t *testing.T) {
 	withParts(t, EngineConfig{}, func(r *partsRig) {
-		r.batcher.types["row"].Size = 3
+		r.batcher.typesByPattern["row"].Size = 3
 		r.receiveAndOrder("row")
 		r.receiveAndOrder("row", func(d *Delivery) { d.Found.N = 1 })
 		began := time.Now()

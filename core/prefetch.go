@@ -13,8 +13,9 @@ import (
 // process does not requeue everything when it resumes.
 const (
 	prefetchTick = 100 * time.Millisecond
-	priorityTick = 25 * time.Millisecond // with PriorityLevels, where a waiting job may delay a more urgent one
-	stallTicks   = 3                     // a job that waits this many ticks for a slot is requeued
+	// priorityTick replaces prefetchTick with PriorityLevels, where a waiting job may delay a more urgent one.
+	priorityTick = 25 * time.Millisecond
+	stallTicks   = 3 // a job that waits this many ticks for a slot is requeued
 )
 
 // prefetchControl keeps an engine from holding jobs that it cannot start. It notices when jobs turn
@@ -27,9 +28,10 @@ type prefetchControl struct {
 
 	mu       sync.Mutex // held across SetPrefetch
 	source   Prefetcher // nil if the source fetches only on Receive, or its prefetch is fixed
-	size     pushSize   // that the source has
+	size     pushSize   // the prefetch that the source was last given
 	tooLarge int        // consecutive ticks on which size.ahead was over three times the budget's
-	neededAt time.Time  // when the budget last needed size.waiting
+	// waitingNeededAt is the last time at which the budget needed all of size.waiting.
+	waitingNeededAt time.Time
 }
 
 type prefetchLinks struct {
@@ -85,9 +87,9 @@ func (p *prefetchControl) onBudgetChange() {
 	p.resize(func(size *pushSize, budget fetchBudget) {
 		size.slots = budget.slots
 		size.batches = max(size.batches, budget.pushBatches)
-		if budget.pushWaiting >= size.waiting || time.Since(p.neededAt) > healthInterval {
+		if budget.pushWaiting >= size.waiting || time.Since(p.waitingNeededAt) > healthInterval {
 			size.waiting = budget.pushWaiting
-			p.neededAt = time.Now()
+			p.waitingNeededAt = time.Now()
 		}
 	})
 }
@@ -120,7 +122,8 @@ func (p *prefetchControl) run(ctx context.Context, tick time.Duration) {
 
 // watch ticks only while jobs may be waiting for a slot, so an idle engine runs no timer.
 func (p *prefetchControl) watch(ctx context.Context, tick time.Duration) {
-	blockedTicks := 0 // on which all slots were busy and none had finished a job
+	// blockedTicks counts the consecutive ticks on which all slots were busy and none had finished a job.
+	blockedTicks := 0
 	for wait.Sleep(ctx, tick) {
 		slots := p.sample()
 		blockedTicks++

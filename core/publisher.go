@@ -13,7 +13,7 @@ type Publisher struct {
 	event     Event // template for EventPublished
 	format    Format
 	listeners []Listener
-	publish   PublishFunc // send, inside its interceptors
+	publish   PublishFunc // the method send, wrapped in the interceptors
 }
 
 // PublisherOption configures a Publisher.

@@ -15,8 +15,10 @@ import (
 type Registry struct {
 	handlers   glob.Table[Handler]
 	middleware []Middleware
-	pools      map[string]Pool        // by pattern; replaced, never modified
-	bulk       map[string]BulkOptions // likewise
+	// The keys of pools and bulk are patterns. Clones and views share these maps, so they are replaced
+	// and never modified.
+	pools map[string]Pool
+	bulk  map[string]BulkOptions
 }
 
 // NewRegistry returns an empty registry.
@@ -97,8 +99,9 @@ type RegistryView struct {
 	handlers glob.Table[Handler]
 	filters  []string // empty = all types
 	types    []string
-	pools    map[string]Pool        // of the whole registry
-	bulk     map[string]BulkOptions // likewise
+	// pools and bulk are those of the whole registry, including the patterns that the filters exclude.
+	pools map[string]Pool
+	bulk  map[string]BulkOptions
 }
 
 // Lookup returns the handler for jobType, wrapped in its middleware, or nil. The matching

@@ -18,7 +18,7 @@ type runContext struct {
 
 	mu    sync.Mutex
 	ctx   context.Context         // the parent, until inner derives the handler's context
-	stop  context.CancelCauseFunc // nil until then
+	stop  context.CancelCauseFunc // nil until inner has derived it
 	ended bool                    // the handler returned while stop was nil
 }
 

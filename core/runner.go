@@ -31,7 +31,8 @@ type runner struct {
 	// Workers start with the first delivery, because a host may have hundreds of idle engines.
 	needed   atomic.Bool
 	resizing sync.Mutex // taken before the queue's lock
-	active   bool       // from the first resize until stop; guarded by resizing
+	// active is set from the first resize until stop. No worker starts without it. resizing guards it.
+	active bool
 
 	exited  sync.WaitGroup
 	mu      sync.Mutex // taken after a worker's
@@ -96,7 +97,8 @@ func (r *runner) startWorker() {
 	r.mu.Unlock()
 	r.exited.Add(1)
 	go func() {
-		defer r.removeWorker(w) // also after runtime.Goexit
+		// The call is deferred so that it also runs after a handler's runtime.Goexit.
+		defer r.removeWorker(w)
 		w.loop()
 	}()
 }

@@ -30,8 +30,10 @@ type sequence struct {
 	requeued bool // one of them was requeued, so the later ones must be too
 
 	// Consecutive jobs can share a bulk call. Each goes on when the previous one has joined it.
-	batch    *batch    // that the active jobs have joined
-	joinable *bulkType // set while the last of them has joined and the next may follow
+	batch *batch // the batch that the active jobs have joined
+	// joinable is the bulk handler of that batch while the last active job has joined it and the next may
+	// follow. Otherwise it is nil.
+	joinable *bulkType
 }
 
 // orderingKey identifies a sequence: a key within a lane, a whole lane, or the whole queue if

@@ -33,7 +33,7 @@ type settler struct {
 	deadAdded    chan struct{} // capacity 1
 	mu           sync.Mutex
 	pending      []*task
-	dead         []*task // for the DeadSink
+	dead         []*task // dead letters that wait for the DeadSink
 
 	resultsAdded chan struct{} // capacity 1
 	resultsMu    sync.Mutex
@@ -241,7 +241,7 @@ func (s *settler) apply(results []settleResult) {
 		case errors.Is(err, ErrStale):
 			s.events.emitTask(EventStale, t, nil)
 			finished = append(finished, t)
-		case errors.Is(err, ErrTooLarge) && t.decision.Next != nil: // permanent, so retrying cannot help
+		case errors.Is(err, ErrTooLarge) && t.decision.Next != nil: // the error is permanent, so retrying cannot help
 			s.engine.redecide(t, dead(ReasonTooLarge, "the next envelope is larger than the broker allows"))
 		default:
 			failed = err

@@ -19,7 +19,8 @@ type slotWork struct {
 // wake-ups when two workers can keep up with very fast jobs. If handlers block, the whole chain
 // still wakes within microseconds.
 type slotQueue struct {
-	length atomic.Int64 // of the work that waits; written under mu
+	// length counts the work that waits. It is written under mu, and the budget reads it without a lock.
+	length atomic.Int64
 
 	mu       sync.Mutex
 	nonEmpty sync.Cond
@@ -28,8 +29,8 @@ type slotQueue struct {
 	idle     int  // workers blocked in pop
 	waking   bool // a worker was signalled and has not resumed yet
 	closed   bool
-	ticks    int // calls of tick
-	workers  int // wanted
+	ticks    int // number of calls of tick
+	workers  int // the wanted number of workers
 	surplus  int // workers that must exit before other work starts
 }
 

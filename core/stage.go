@@ -132,8 +132,8 @@ func (k *Ticket) Cancel() { k.task.cancelled.Store(true) }
 type Completion struct {
 	Decision
 	Started   bool          // a handler was called
-	Cost      time.Duration // its run time
-	Abandoned bool          // it ignored its cancellation and may still be running
+	Cost      time.Duration // the handler's run time
+	Abandoned bool          // the handler ignored its cancellation and may still be running
 	Lost      bool          // the broker took the delivery back, so the decision has no effect
 	Rejection error         // the argument of Ticket.Reject, if a stage has ended the job with it
 }

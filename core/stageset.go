@@ -17,8 +17,8 @@ const stageRetryDelay = 250 * time.Millisecond
 type stageSet struct {
 	settings *settings
 	list     []*Stage
-	volatile []int    // positions in list
-	watchers []*Stage // those with Ended
+	volatile []int    // positions in list of the Volatile stages
+	watchers []*Stage // the stages that have Ended
 }
 
 func newStageSet(s *settings) *stageSet {

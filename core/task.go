@@ -33,9 +33,10 @@ type task struct {
 	staged          bool // a stage applies to it
 	*admissionState      // nil unless it is staged or uses a reserving pool
 
-	bulk      *bulkType // nil unless it runs in a batch
-	bulkStart time.Time // if it is ordered: the latest start of its batch
-	batch     *batch    // that it has joined
+	bulk *bulkType // nil unless it runs in a batch
+	// bulkStart is the latest start of its batch. It applies only to an ordered task.
+	bulkStart time.Time
+	batch     *batch // nil until it has joined a batch
 
 	runState
 
@@ -66,7 +67,7 @@ type admissionState struct {
 	admittedAt  time.Time
 	rejected    error
 	committed   bool // the stages have stored its decision
-	completed   bool // they have seen it in Complete
+	completed   bool // the stages have seen it in Complete
 
 	wait         *Wait // why it cannot start; nil if nothing has refused it
 	waitsFor     waitKey
@@ -84,7 +85,7 @@ type runState struct {
 	cost   time.Duration
 
 	finishing atomic.Bool           // the handler has called FinishInTx
-	refusal   atomic.Pointer[error] // why its latest call was refused
+	refusal   atomic.Pointer[error] // why the latest FinishInTx was refused
 
 	// A returning handler races with the timer or shutdown that abandons it. Both take the
 	// worker's lock, and the first of them sets one of these and decides the job.

@@ -33,10 +33,11 @@ func (k waitKey) postpones() bool { return k.key != "" && !k.stay && k.pool == n
 
 type waitQueue struct {
 	waitKey
-	tasks []*task   // sorted with byWaitOrder
-	due   time.Time // of the next try; a pool's queue is served by reserveWorkers instead
-	batch int       // tasks in the next try; doubles while they pass
-	keep  int       // the latest Wait.Keep
+	tasks []*task // sorted with byWaitOrder
+	// due is the time of the next try. A pool's queue does not use it, because reserveWorkers serves that.
+	due   time.Time
+	batch int // tasks in the next try; doubles while they pass
+	keep  int // the latest Wait.Keep
 }
 
 func newWaitList() waitList {

@@ -20,7 +20,9 @@ var errGoexit = errors.New("handler ended its goroutine (runtime.Goexit)")
 // handler returns.
 type worker struct {
 	runner *runner
-	goid   atomic.Int64 // for the stack of a stuck handler
+	// goid is the ID of the goroutine that runs the handler. abandon reads it to report the stack of a stuck
+	// handler.
+	goid atomic.Int64
 
 	// mu guards the timer, the time limit of each run, and who decides its jobs. It stays locked
 	// while abandoned jobs are decided, so that the late handler finds them decided.
@@ -33,7 +35,7 @@ type worker struct {
 type run struct {
 	worker  *worker
 	tasks   []*task
-	ctx     *runContext // of the job, or of the whole bulk call
+	ctx     *runContext // the context of the job, or of the whole bulk call
 	started time.Time
 	bulk    *bulkCall // nil outside a batch
 
@@ -44,7 +46,8 @@ type run struct {
 	timedOut  bool
 	abandoned bool
 
-	single [1]*task // the memory of tasks outside a batch
+	// single is the array behind tasks for a run outside a batch, which saves an allocation.
+	single [1]*task
 }
 
 func newWorker(r *runner) *worker {

@@ -118,8 +118,8 @@ func (r *run) setDeadlineLocked(at time.Time) {
 // deadline moves earlier. Otherwise it fires early, and its callback checks the deadline and sets
 // it again. A worker with fast jobs thus resets it once per time limit instead of twice per job.
 type deadlineTimer struct {
-	timer *time.Timer
-	at    time.Time // when timer fires; zero if it is stopped
+	timer   *time.Timer
+	firesAt time.Time // zero while the timer is stopped
 }
 
 // newDeadlineTimer returns a stopped timer.
@@ -131,13 +131,13 @@ func newDeadlineTimer(callback func()) deadlineTimer {
 
 // set ensures that the timer fires no later than at.
 func (d *deadlineTimer) set(at time.Time) {
-	if d.at.IsZero() || at.Before(d.at) {
-		d.at = at
+	if d.firesAt.IsZero() || at.Before(d.firesAt) {
+		d.firesAt = at
 		d.timer.Reset(time.Until(at))
 	}
 }
 
 // fired must be called at the start of the timer's callback.
-func (d *deadlineTimer) fired() { d.at = time.Time{} }
+func (d *deadlineTimer) fired() { d.firesAt = time.Time{} }
 
 func (d *deadlineTimer) stop() { d.timer.Stop() }

@@ -61,7 +61,8 @@ func ReplayEdited(ctx context.Context, s Store, to Target, f Filter, payload []b
 		}
 		return ErrEnough
 	})
-	if err == nil && r.report.Replayed == 0 { // also if another command was faster
+	// The entry also counts as not found if another command has removed it first.
+	if err == nil && r.report.Replayed == 0 {
 		err = ErrNotFound
 	}
 	return r.report, err

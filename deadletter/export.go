@@ -13,7 +13,8 @@ import (
 // record.
 func AppendLine(dst []byte, e *Entry) []byte {
 	members := core.Members(e.Stored)
-	if members["job"] == nil && e.Record.Job != nil { // only a record is imported with fresh attempts
+	// A bare job is wrapped, because an import gives fresh attempts only to a record.
+	if members["job"] == nil && e.Record.Job != nil {
 		return append(dst, OneLine(Append(nil, &e.Record))...)
 	}
 	if members != nil {

@@ -16,8 +16,8 @@ type Filter struct {
 	Type   string    // job type; * stands for any run of characters
 	Reason string    // exact match
 	Error  string    // part of the error text
-	Since  time.Time // at or after
-	Until  time.Time // before
+	Since  time.Time // selects the entries at or after this time
+	Until  time.Time // selects the entries before this time
 	ID     string    // exact match
 	Limit  int       // maximum number of matches (a replay counts only replayable ones); 0 = no limit
 
@@ -68,7 +68,8 @@ func (f Filter) Match(e *Entry) bool {
 		f.Type != "" && (r.Job == nil || !core.MatchType(f.fold(f.Type), f.fold(r.Job.Type))):
 		return false
 	}
-	return f.hasFields(r.Job) && (f.Cause == "" || f.Cause == e.CauseID()) // last, because they cost most
+	// These checks come last, because they cost most.
+	return f.hasFields(r.Job) && (f.Cause == "" || f.Cause == e.CauseID())
 }
 
 // Check returns the syntax error in f.Fields, or nil. A filter with such an error matches nothing.

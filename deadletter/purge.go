@@ -4,7 +4,7 @@ import "context"
 
 // PurgeOptions configures Purge.
 type PurgeOptions struct {
-	DryRun   bool                      // only count
+	DryRun   bool                      // count the entries without removing them
 	Rate     float64                   // maximum entries per second; 0 = no limit
 	Progress func(visited, purged int) // called after each step; may be nil
 	Purged   func([]*Entry)            // called with the entries of each step once they are gone; may be nil

@@ -20,7 +20,7 @@ type Target interface {
 
 // ReplayOptions configures Replay.
 type ReplayOptions struct {
-	DryRun bool    // only count
+	DryRun bool    // count the jobs without replaying them
 	Rate   float64 // maximum jobs per second; 0 = no limit
 	// Batch is the number of jobs published before their entries are removed, and so the most that an
 	// interruption can duplicate. A Mover duplicates none. The default is 100, or 500 with a Mover.

@@ -22,7 +22,7 @@ import (
 // writes its log to descriptor 4.
 type Child struct {
 	Path  string
-	Args  []string  // without the program's name
+	Args  []string  // the arguments, without the program's name
 	Env   []string  // nil = inherit the parent's
 	Setup []byte    // returned by Link.Setup in the child
 	Log   io.Writer // receives the child's log, one line per Write

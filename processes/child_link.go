@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	reportInterval  = 100 * time.Millisecond
-	longestInterval = time.Second // between reports of the longest-running jobs
-	maxEvents       = 1 << 16     // buffered between reports; further events are dropped
+	reportInterval = 100 * time.Millisecond
+	// longestInterval is the time between two reports of the longest-running jobs.
+	longestInterval = time.Second
+	// maxEvents limits the events that are buffered between two reports. Further events are dropped.
+	maxEvents = 1 << 16
 
 	// Once maxWholeErrors events are buffered, the errors of further ones are cut to shortErrorBytes.
 	maxWholeErrors  = 2048
@@ -36,7 +38,7 @@ type Link struct {
 	busy   bool // the parent knows that handlers may be running
 	events []childEvent
 
-	longest   []core.RunningJob // as last sent
+	longest   []core.RunningJob // the longest-running jobs that were last sent
 	longestAt time.Time
 }
 

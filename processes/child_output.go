@@ -19,13 +19,13 @@ const maxLine = 8 << 10
 type outputLog struct {
 	logger *slog.Logger
 
-	mu      sync.Mutex
-	partial map[string][]byte // by stream
-	reason  string
+	mu                  sync.Mutex
+	partialLineByStream map[string][]byte
+	reason              string
 }
 
 func newOutputLog(logger *slog.Logger) *outputLog {
-	return &outputLog{logger: logger, partial: map[string][]byte{}}
+	return &outputLog{logger: logger, partialLineByStream: map[string][]byte{}}
 }
 
 // stream is a writer for stdout or stderr.
@@ -33,7 +33,7 @@ func (o *outputLog) stream(name string) io.Writer {
 	return writerFunc(func(text []byte) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		rest := append(o.partial[name], text...)
+		rest := append(o.partialLineByStream[name], text...)
 		for {
 			line, next, ended := bytes.Cut(rest, []byte{'\n'})
 			if !ended && len(line) < maxLine {
@@ -45,7 +45,7 @@ func (o *outputLog) stream(name string) io.Writer {
 			o.line(name, string(line))
 			rest = next
 		}
-		o.partial[name] = rest
+		o.partialLineByStream[name] = rest
 	})
 }
 
@@ -68,10 +68,10 @@ func (o *outputLog) line(stream, text string) {
 func (o *outputLog) flush() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for name, rest := range o.partial {
+	for name, rest := range o.partialLineByStream {
 		o.line(name, string(rest))
 	}
-	clear(o.partial)
+	clear(o.partialLineByStream)
 }
 
 // fatal returns the Go runtime's first "fatal error" line, or "".

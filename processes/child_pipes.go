@@ -10,9 +10,9 @@ import (
 
 // childPipes are the parent's ends of the pipes to one child.
 type childPipes struct {
-	commands  *os.File // to its standard input
-	reports   *os.File // its descriptor 3
-	log       *os.File // its descriptor 4
+	commands  *os.File // writes to the child's standard input
+	reports   *os.File // reads the child's descriptor 3
+	log       *os.File // reads the child's descriptor 4
 	childEnds []*os.File
 }
 

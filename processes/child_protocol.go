@@ -28,9 +28,9 @@ const (
 
 type command struct {
 	Op       op
-	Setup    []byte   // opSetup
-	Override Override // opOverride
-	Dir      string   // opRefresh
+	Setup    []byte   // set for opSetup
+	Override Override // set for opOverride
+	Dir      string   // set for opRefresh
 }
 
 // report is a message from child to parent. A nil field means no change.

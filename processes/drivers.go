@@ -16,7 +16,7 @@ const closeTimeout = 2 * time.Second
 // drivers caches one driver per endpoint, created on first use.
 type drivers struct {
 	factories map[string]DriverFunc
-	shared    Resources // if set, replaces factories
+	shared    Resources // replaces factories if it is set
 
 	mu     sync.Mutex
 	cache  map[Endpoint]core.Driver

@@ -14,8 +14,8 @@ import (
 const (
 	ExitOK          = 0
 	ExitFailed      = 1
-	ExitUnreachable = 69 // broker
-	ExitConfig      = 78 // configuration or topology
+	ExitUnreachable = 69 // a broker cannot be reached
+	ExitConfig      = 78 // the configuration or a broker's topology is wrong
 )
 
 // StopError is the error that Manager.Run returns.
@@ -62,7 +62,7 @@ func (e *ProcessError) Unwrap() error { return e.Err }
 // CrashLoopError reports that consecutive crashes exceeded Restart.Limit.
 type CrashLoopError struct {
 	Crashes int
-	Err     error // the last one
+	Err     error // the error of the last crash
 }
 
 func (e *CrashLoopError) Error() string {

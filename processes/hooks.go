@@ -39,19 +39,19 @@ func (p *process) hook(name string, fn func() error) (err error) {
 
 func (p *process) hookDrain() {
 	if fn := p.host.opts.Hooks.Drain; fn != nil {
-		_ = p.hook("drain", func() error { fn(p.spec.Name); return nil }) // logged
+		_ = p.hook("drain", func() error { fn(p.spec.Name); return nil }) // hook logs the error
 	}
 }
 
 func (p *process) hookShutdown() {
 	if fn := p.host.opts.Hooks.Shutdown; fn != nil {
-		_ = p.hook("shutdown", func() error { fn(p.spec.Name); return nil }) // logged
+		_ = p.hook("shutdown", func() error { fn(p.spec.Name); return nil }) // hook logs the error
 	}
 }
 
 func (p *process) hookException(err error) {
 	if fn := p.host.opts.Hooks.Exception; fn != nil {
-		_ = p.hook("exception", func() error { fn(p.spec.Name, err); return nil }) // logged
+		_ = p.hook("exception", func() error { fn(p.spec.Name, err); return nil }) // hook logs the error
 	}
 }
 

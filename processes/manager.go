@@ -25,9 +25,9 @@ type DeadSinkFunc func(e Endpoint, d core.Driver, s Spec) (core.DeadSink, error)
 // Options holds the settings shared by all processes of a host.
 type Options struct {
 	Endpoints   []Endpoint
-	Drivers     map[string]DriverFunc // by URL scheme: redis, rediss, embedded, …
+	Drivers     map[string]DriverFunc // the keys are URL schemes: redis, rediss, embedded, …
 	DeadSink    DeadSinkFunc          // required for redis_list on another transport
-	Resources   Resources             // if set, replaces Drivers and DeadSink
+	Resources   Resources             // replaces Drivers and DeadSink if it is set
 	Registry    *core.Registry        // nil = an empty one
 	Listeners   []core.Listener
 	Extensions  []ExtensionFunc // optional features; the first is outermost
@@ -40,7 +40,7 @@ type Options struct {
 
 	Child        ChildFunc       // required for IsolationOS
 	Relayed      []core.Listener // receive the events of child processes, without Event.Job
-	FirstReplica int             // in a child process, the index of its replica
+	FirstReplica int             // the index of the replica that a child process runs
 }
 
 // Manager supervises processes. Create it with New and call Run once. All other methods are
@@ -61,8 +61,8 @@ type Manager struct {
 
 	reloading sync.Mutex // serializes Reload; lock order: reloading, slot.controlMu, mu
 	mu        sync.Mutex
-	setup     Setup           // as last reloaded
-	slots     []*slot         // in the order of the specs
+	setup     Setup           // Reload replaces it
+	slots     []*slot         // sorted like the specs
 	running   context.Context // nil before Run
 	closed    bool            // Run is returning; no process may start
 	live      int             // running processes plus control operations in progress
@@ -76,7 +76,7 @@ type slot struct {
 	controlMu  sync.Mutex // serializes start, stop and replacement
 	process    *process   // guarded by Manager.mu
 	manualStop bool       // stopped by Stop; guarded by Manager.mu
-	removed    bool       // by Reload; guarded by Manager.mu
+	removed    bool       // Reload has removed the process; guarded by Manager.mu
 }
 
 // New validates specs against opts and applies defaults. Its error joins one *core.SetupError
@@ -142,7 +142,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	if m.opts.GiveUpAfter > 0 {
 		watcher.Go(func() { m.watchReadiness(running) })
 	}
-	if os.Getpid() == 1 { // in a container without an init process
+	// In a container without an init process, this program inherits the orphans.
+	if os.Getpid() == 1 {
 		watcher.Go(func() { procfs.ReapOrphans(running) })
 	}
 	requested := m.awaitEnd(running)

@@ -11,7 +11,7 @@ import (
 
 // recycledError reports that a healthy engine stopped at a Recycle limit.
 type recycledError struct {
-	limit     string // jobs, memory or time
+	limit     string // the limit that was reached: jobs, memory or time
 	unsettled error  // the engine's *core.UnsettledError, if any
 }
 

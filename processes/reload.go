@@ -72,7 +72,8 @@ func (m *Manager) Reload(setup Setup) (Changes, error) {
 			work.Go(func() { m.reloadSlot(s, next) })
 		}
 	}
-	for _, s := range before { // only removed processes remain
+	// The loop above has left only the removed processes in before.
+	for _, s := range before {
 		s.removed = true
 		changes.Stopped = append(changes.Stopped, s.process.spec.Name)
 		work.Go(func() { m.removeSlot(s) })

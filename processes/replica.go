@@ -22,7 +22,7 @@ type replica struct {
 
 	tried    atomic.Bool // an engine has become ready or has failed
 	restarts atomic.Int64
-	finished atomic.Int64 // total of the previous engines
+	finished atomic.Int64 // deliveries that the previous engines have finished
 
 	controlMu sync.Mutex // serializes applyControls, so that the latest state wins
 

@@ -54,7 +54,7 @@ func (r *replica) supervise(ctx context.Context) {
 
 // failureCounts counts a replica's consecutive failures.
 type failureCounts struct {
-	crashes     int // count towards Restart.Limit
+	crashes     int // crashes that count towards Restart.Limit
 	exits       int // crashes, including those that a job may have caused
 	unreachable int // failed connection attempts, which are not crashes
 }

@@ -63,7 +63,7 @@ func (s Spec) Parser() core.Parser {
 type Isolation string
 
 const (
-	IsolationGoroutine Isolation = "goroutine" // in this OS process; the default
+	IsolationGoroutine Isolation = "goroutine" // replicas run in this OS process; the default
 	IsolationOS        Isolation = "os"        // one child process per replica; needs Options.Child
 )
 

@@ -10,7 +10,7 @@ import (
 type State string
 
 const (
-	StateStarting State = "starting" // not subscribed yet
+	StateStarting State = "starting" // the process has not subscribed yet
 	StateRunning  State = "running"  // subscribed and fetching
 	StatePaused   State = "paused"   // subscribed but not fetching
 	StateRetrying State = "retrying" // recovering from a crash or an unreachable or unresponsive broker
@@ -31,7 +31,7 @@ type ProcessStatus struct {
 	NeedsRestart bool   // too many stuck handlers; the OS process must be restarted
 	Isolation    Isolation
 	Replicas     int
-	PIDs         []int // of child OS processes
+	PIDs         []int // IDs of the child OS processes
 	Running      int   // running handlers
 	Held         int   // deliveries that are not settled, including the running ones
 	Stuck        int   // handlers that ignored their cancellation and have not returned

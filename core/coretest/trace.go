@@ -11,21 +11,22 @@ import (
 
 // Trace is the history of a job.
 type Trace struct {
-	Attempts  []Attempt        // in order; none when the job never reached a handler
+	// Attempts lists the runs in order. It is empty if the job never reached a handler.
+	Attempts  []Attempt
 	Outcome   core.Outcome     // how it ended: success, discarded or dead
-	Dead      *core.DeadRecord // with OutcomeDead
+	Dead      *core.DeadRecord // nil unless Outcome is OutcomeDead
 	Published []*core.Job      // follow-up jobs, delayed ones last
-	Took      time.Duration    // from publishing to the end
+	Took      time.Duration    // time from publishing to the job's end
 }
 
 // Attempt is one run of the handler.
 type Attempt struct {
-	Number  int           // as the handler saw it
-	At      time.Duration // since the job was published
+	Number  int           // the attempt number that the handler saw
+	At      time.Duration // time since the job was published
 	Cost    time.Duration // how long the handler ran
 	Outcome core.Outcome  // "" = the worker died
-	Error   string        // as stored and logged; "" = none
-	Delay   time.Duration // until the next run is due
+	Error   string        // the error text that is stored and logged; "" = none
+	Delay   time.Duration // time until the next run is due
 	Crashed bool          // the worker died, see Config.CrashIn
 }
 

@@ -102,7 +102,7 @@ func lanesMove(k *kit) {
 	hs := handlers{"kit.job": func(ctx context.Context, _ *core.Job) error {
 		select {
 		case running <- struct{}{}:
-		default: // only the first starts are awaited
+		default: // the test waits for the first starts only
 		}
 		select {
 		case <-release:

@@ -29,15 +29,16 @@ func outcomeCases() []Case {
 type outcome struct {
 	name      string
 	exercises []string
-	body      string // instead of an envelope
-	meta      map[string]any
-	jobType   string // default kit.job
-	handler   core.Handler
-	adjust    func(*core.EngineConfig)
-	want      []core.Outcome
-	runs      int
-	reason    string // of the dead letter; "" = none
-	errText   string
+	// body, if it is set, is published instead of an envelope.
+	body    string
+	meta    map[string]any
+	jobType string // default kit.job
+	handler core.Handler
+	adjust  func(*core.EngineConfig)
+	want    []core.Outcome
+	runs    int
+	reason  string // the dead letter's reason; "" = no dead letter
+	errText string
 }
 
 func outcomes() []outcome {

@@ -98,7 +98,8 @@ func interruptedReceiveLosesNothing(k *kit) {
 	// The last job can be received and settled before its publisher has read the confirmation.
 	defer publishing.Wait()
 	publishing.Go(func() {
-		for _, j := range jobs { // so that most arrive while a Receive waits
+		// The pauses make most jobs arrive while a Receive waits.
+		for _, j := range jobs {
 			<-time.After(1500 * time.Microsecond)
 			k.publish(d, j)
 		}

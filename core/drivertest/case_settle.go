@@ -136,7 +136,7 @@ func badItem(k *kit) {
 	batch := []core.Settlement{
 		{D: ds[0], Verdict: core.VerdictDone},
 		{D: ds[1], Verdict: core.VerdictDead, Dead: k.deadRecord(ds[1])},
-		{D: ds[2], Verdict: core.VerdictDead, Dead: k.deadRecord(ds[2])}, // one too many
+		{D: ds[2], Verdict: core.VerdictDead, Dead: k.deadRecord(ds[2])}, // this one exceeds the queue's limit
 		{D: ds[3], Verdict: core.VerdictDone},
 	}
 	errs := k.settle(s, batch...)
@@ -152,7 +152,7 @@ func badItem(k *kit) {
 	if len(held.Dead) != 1 || held.Waiting() != 1 {
 		k.Errorf("%d dead and %d waiting, want 1 and 1", len(held.Dead), held.Waiting())
 	}
-	k.mustSettle(s, core.Settlement{D: ds[2], Verdict: core.VerdictDone}) // still owned
+	k.mustSettle(s, core.Settlement{D: ds[2], Verdict: core.VerdictDone}) // the source still owns the refused job
 	k.awaitEmpty()
 }
 

@@ -220,7 +220,8 @@ func (k *kit) awaitEmpty() {
 func (k *kit) checkNoLoss() {
 	k.Helper()
 	k.await("every job is finished or at the broker", k.limits.Patience, func() bool {
-		held := k.h.Held(k, k.b).IDs() // first, or a job that finishes in between would be in neither
+		// The broker is read first. Otherwise a job that finishes between the two reads would be in neither.
+		held := k.h.Held(k, k.b).IDs()
 		return !slices.ContainsFunc(k.ledger.unfinished(), func(id string) bool { return !slices.Contains(held, id) })
 	})
 }

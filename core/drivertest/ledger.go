@@ -25,7 +25,7 @@ type ledger struct {
 	sent     []string
 	runs     []run
 	running  int
-	peak     int // maximum of running
+	peak     int // the highest value that running has had
 	outcomes map[string][]core.Outcome
 	events   []core.EventKind
 	changed  chan struct{} // closed and replaced at every change

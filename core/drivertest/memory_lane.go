@@ -12,12 +12,13 @@ import (
 // lane is a partition, or a whole unpartitioned queue. Its durable state is the log, the
 // committed offset and the finished offsets above it. A new owner starts from that state only.
 type lane struct {
-	q         *queue
-	name      core.Lane
-	log       map[int64]*message // from committed on
-	end       int64              // the next offset
-	committed int64              // everything below is finished
-	finished  map[int64]bool     // above committed
+	q    *queue
+	name core.Lane
+	// log has the messages from the committed offset on, by offset.
+	log       map[int64]*message
+	end       int64          // the next offset
+	committed int64          // every lower offset is finished
+	finished  map[int64]bool // finished offsets above committed
 
 	// Volatile state of the current owner.
 	ready    messageHeap

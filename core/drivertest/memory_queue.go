@@ -20,10 +20,10 @@ type message struct {
 	stored   time.Time
 	due      time.Time
 	found    int
-	attempt  int   // from 1, counted by in-place brokers
+	attempt  int   // one-based; only in-place brokers count it
 	isolated bool  // stored separately by Isolate
-	lane     *lane // where it is ready or in flight
-	offset   int64 // in the lane's log
+	lane     *lane // the lane in which it is ready or in flight
+	offset   int64 // position in the lane's log
 	claim    *claim
 }
 
@@ -120,7 +120,7 @@ func (q *queue) next() (at time.Time, ok bool) {
 		earliest(c.expires)
 	}
 	for _, s := range q.members {
-		earliest(s.removal)
+		earliest(s.removalAt)
 	}
 	return at, ok
 }
@@ -146,7 +146,7 @@ func (q *queue) advance() {
 		}
 	}
 	for _, s := range slices.Clone(q.members) {
-		if !s.removal.IsZero() && !s.removal.After(now) {
+		if !s.removalAt.IsZero() && !s.removalAt.After(now) {
 			q.leave(s)
 		}
 	}

@@ -19,19 +19,20 @@ type source struct {
 	binding    core.Binding
 	notices    core.Notices
 	closing    chan struct{}
-	background sync.WaitGroup // revocations
+	background sync.WaitGroup // counts the revocations and settlements in progress
 
-	lost       chan struct{} // shared by its deliveries where there are no lanes or leases
-	removal    time.Time     // when the broker will detect its crash
-	laneCursor int           // round-robin lane index
-	paused     map[core.Lane]bool
-	stopped    bool
-	closed     bool
-	wasCut     bool        // the next Receive fails
-	status     core.Status // as last reported
-	reported   bool
-	receiver   sync.Mutex
-	reporter   sync.Mutex // keeps status notices in order
+	lost chan struct{} // shared by its deliveries where there are no lanes or leases
+	// removalAt is when the broker will detect the source's crash. It is zero while the source lives.
+	removalAt      time.Time
+	laneCursor     int // round-robin lane index
+	paused         map[core.Lane]bool
+	stopped        bool
+	closed         bool
+	wasCut         bool // the next Receive fails
+	reportedStatus core.Status
+	reported       bool
+	receiver       sync.Mutex
+	reporter       sync.Mutex // keeps status notices in order
 }
 
 // These wrappers add the optional interfaces that a Shape needs.
@@ -162,16 +163,16 @@ func (s *source) report(st core.Status) {
 func (s *source) reportPause() {
 	s.reporter.Lock()
 	defer s.reporter.Unlock()
-	if s.status.Ready {
-		s.reportLocked(s.status)
+	if s.reportedStatus.Ready {
+		s.reportLocked(s.reportedStatus)
 	}
 }
 
 func (s *source) reportLocked(st core.Status) {
 	s.m.mu.Lock()
 	st.Paused = st.Ready && s.q.paused
-	changed := !s.reported || s.status != st
-	s.status = st
+	changed := !s.reported || s.reportedStatus != st
+	s.reportedStatus = st
 	s.reported = true
 	s.m.mu.Unlock()
 	if changed {
@@ -210,10 +211,10 @@ func (s *source) Close(ctx context.Context) error {
 // scheduleRecovery makes the broker detect a dead source after Shape.Recovery.
 func (s *source) scheduleRecovery() {
 	now := time.Now()
-	s.removal = now.Add(s.m.shape.Recovery)
+	s.removalAt = now.Add(s.m.shape.Recovery)
 	for _, c := range s.q.claimsOf(s) {
 		if c.expires.IsZero() {
-			c.expires = s.removal
+			c.expires = s.removalAt
 		}
 	}
 	s.q.notify()

@@ -122,7 +122,8 @@ func (w *Window[T]) notify() {
 }
 
 type entry[T any] struct {
-	due time.Time // without a monotonic part: due times come from other machines
+	// due has no monotonic part, because due times come from other machines.
+	due time.Time
 	seq uint64
 	job T
 }

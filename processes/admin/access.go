@@ -103,7 +103,8 @@ func onlyReads(r *http.Request) bool {
 
 func askForToken(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusUnauthorized
-	if r.Header.Get(rest.OriginHeader) != "" { // after a 401, a browser forgets the password for a proxy
+	// The dashboard gets a 403, because after a 401 a browser forgets the password for a proxy.
+	if r.Header.Get(rest.OriginHeader) != "" {
 		status = http.StatusForbidden
 	}
 	w.Header().Set("WWW-Authenticate", `Bearer realm="consumer"`)

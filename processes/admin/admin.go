@@ -34,7 +34,7 @@ const closeTimeout = 5 * time.Second
 type Config struct {
 	Listen  string       // host:port
 	Token   string       // bearer token with full access; unless Listen is loopback, it or Tokens is required
-	Metrics http.Handler // for /metrics; nil = 404
+	Metrics http.Handler // serves /metrics; nil = 404
 	Logger  *slog.Logger // default slog.Default()
 
 	// Client enables the dashboard and the whole REST API. Without it, the API has only

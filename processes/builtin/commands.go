@@ -34,7 +34,8 @@ func (c *Commands) run(cmd *exec.Cmd, started func()) (terminated bool, err erro
 		terminated = err == nil
 		return err
 	}
-	cmd.WaitDelay = KillAfter // also bounds the wait for pipes that a grandchild holds open
+	// WaitDelay also bounds the wait for pipes that a grandchild holds open.
+	cmd.WaitDelay = KillAfter
 	if err := workdir.Start(cmd); err != nil {
 		return false, err
 	}

@@ -36,12 +36,12 @@ const (
 // HTTPConfig configures an HTTP handler.
 type HTTPConfig struct {
 	URL         string        // http or https; user:password@ is sent as basic authentication
-	Timeout     time.Duration // per request; 0 = only the job's time limit
+	Timeout     time.Duration // time limit of one request; 0 = only the job's time limit
 	Connections int           // idle connections to keep; set it to the concurrency; default 64
 	Client      *http.Client  // default: a new client that follows no redirects
 	Result      ResultMode    // default ResultAuto
 	Header      *http.Header  // added to every request; a pointer keeps HTTPConfig comparable
-	TLS         *tls.Config   // for the default client; nil = the system's CAs
+	TLS         *tls.Config   // configures the default client; nil = the system's CAs
 }
 
 // HTTP returns a handler that posts the envelope as JSON. A JSON reply at the end of the

@@ -11,7 +11,7 @@ import (
 // the pipe show that a worker has not booted yet, or that it exited without reading its job.
 type inputPipe struct {
 	read, write *os.File
-	conn        syscall.RawConn // of write
+	writeConn   syscall.RawConn
 	closeOnce   sync.Once
 
 	writing sync.Mutex // held during a write; taken before mu
@@ -20,14 +20,15 @@ type inputPipe struct {
 	mu       sync.Mutex
 	pending  []byte // added, and not yet taken by flush
 	added    int64
-	flushDue bool  // a goroutine is about to call flush
-	taken    int64 // by the worker; set by close
+	flushDue bool // a goroutine is about to call flush
+	// taken counts the bytes that the worker has read. close sets it.
+	taken int64
 }
 
 func (p *inputPipe) open() (err error) {
 	p.read, p.write, err = os.Pipe()
 	if err == nil {
-		p.conn, err = p.write.SyscallConn()
+		p.writeConn, err = p.write.SyscallConn()
 	}
 	return err
 }

@@ -48,7 +48,7 @@ func (p *inputPipe) isDrained() (drained bool) {
 
 // writeSome writes as much as the pipe has room for.
 func (p *inputPipe) writeSome(data []byte) (n int) {
-	_ = p.conn.Control(func(fd uintptr) { // fails if the pipe is closed
+	_ = p.writeConn.Control(func(fd uintptr) { // fails if the pipe is closed
 		n, _ = writePipe(fd, data)
 	})
 	return max(n, 0)
@@ -63,7 +63,7 @@ const (
 // catch up with everything written so far. That orders the output of two pipes.
 type outputPipe struct {
 	read, write *os.File
-	conn        syscall.RawConn // of read
+	readConn    syscall.RawConn
 	reader      sync.WaitGroup
 
 	mu     sync.Mutex // held from a read until its bytes are scanned; taken before worker.mu
@@ -75,12 +75,13 @@ func (p *outputPipe) open() (err error) {
 	if p.read, p.write, err = os.Pipe(); err != nil {
 		return err
 	}
-	if p.conn, err = p.read.SyscallConn(); err != nil {
+	if p.readConn, err = p.read.SyscallConn(); err != nil {
 		return err
 	}
 	p.reader.Go(func() {
-		for err := error(nil); err == nil; { // until the pipe is closed
-			err = p.conn.Read(p.readOnce) // waits for new data whenever readOnce returns false
+		// Read fails once the pipe is closed.
+		for err := error(nil); err == nil; {
+			err = p.readConn.Read(p.readOnce) // waits for new data whenever readOnce returns false
 		}
 	})
 	return nil
@@ -97,7 +98,7 @@ func (p *outputPipe) readOnce(fd uintptr) bool {
 
 // catchUp scans the data that is in the pipe.
 func (p *outputPipe) catchUp() {
-	_ = p.conn.Control(func(fd uintptr) { // fails if the pipe is closed
+	_ = p.readConn.Control(func(fd uintptr) { // fails if the pipe is closed
 		for range maxPipeCapacity / readSize { // a background process may never stop writing
 			if !p.readOnce(fd) {
 				return
@@ -116,7 +117,7 @@ func (p *outputPipe) flush() {
 
 // close is safe on an unopened pipe.
 func (p *outputPipe) close() {
-	if p.conn != nil {
+	if p.readConn != nil {
 		p.flush()
 	}
 	_, _ = p.read.Close(), p.write.Close()

@@ -26,7 +26,7 @@ type WorkerConfig struct {
 	// MaxFailures is the number of different jobs that fail in a row before their worker is
 	// replaced. It also keeps a job's last attempt from a worker that may be broken; 0 = neither.
 	MaxFailures int
-	BootTimeout time.Duration // from a worker's start until it is ready for a job; default 1 minute
+	BootTimeout time.Duration // time limit from a worker's start until it is ready for a job; default 1 minute
 	Bulk        bool          // the pool is for [core.Registry.HandleBulkPool], so its workers must support bulk calls
 	Logger      *slog.Logger  // default slog.Default()
 	Requests    Requests      `json:"-"` // If it is nil, the requests of workers are ignored.
@@ -39,11 +39,13 @@ type WorkerPool struct {
 	cfg      WorkerConfig
 	commands *Commands
 
-	lateHello       atomic.Bool // a worker's stdin was read before its hello, so that does not show readiness
+	// lateHello is set once a worker has read its stdin before its hello. From then on, a read of stdin does
+	// not show that a worker is ready.
+	lateHello       atomic.Bool
 	warnConcurrency sync.Once
 
 	lifecycle  sync.Mutex     // serialises the start and stop of the pool; taken before mu
-	goroutines sync.WaitGroup // of all generations
+	goroutines sync.WaitGroup // counts the goroutines of all generations
 
 	mu      sync.Mutex // guards generations and members too; taken after worker.mu
 	engines map[*func(error)]struct{}

@@ -15,13 +15,13 @@ import (
 // of which keeps one worker serving. The pool's mu guards members and bootErr.
 type generation struct {
 	pool    *WorkerPool
-	dir     string // of the workers; "" = the host's
+	dir     string // the workers' working directory; "" = the host's
 	ctx     context.Context
 	cancel  context.CancelFunc
 	changed chan struct{} // capacity 1: a worker has booted or failed to
 
-	members []*member // excluding those that are draining
-	bootErr error     // of the latest start
+	members []*member // the workers that are not draining
+	bootErr error     // why the latest start of a worker failed; nil after a success
 }
 
 func (p *WorkerPool) startGeneration(dir string) *generation {

@@ -26,7 +26,7 @@ const (
 // health is the evidence on one worker.
 type health struct {
 	readyAt  time.Time
-	provenAt time.Time // its start or latest success
+	provenAt time.Time // time of the worker's start or latest success
 	failed   []string  // ids of the jobs that have failed since then; at most MaxFailures
 	futile   int       // replacements of its predecessors that have not helped
 }

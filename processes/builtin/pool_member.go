@@ -16,10 +16,12 @@ type member struct {
 	worker     *worker
 	generation *generation
 
-	calls          int   // running
-	jobs           int   // ever assigned
-	lastCallNumber int64 // of its latest call
-	alone          bool  // its call must not share the worker
+	calls int // number of running calls
+	jobs  int // number of jobs ever assigned to it
+	// lastCallNumber is queue.callCount at its latest call. Among equally busy workers, the one with the
+	// lowest number gets the next call.
+	lastCallNumber int64
+	alone          bool // its call must not share the worker
 
 	outgoing     chan struct{} // closed to ask its supervisor for a replacement
 	successorErr error         // why the replacement has not started

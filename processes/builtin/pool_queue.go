@@ -11,10 +11,13 @@ import (
 // queue holds those who wait for a worker. A reservation is a claim on the pool's capacity and
 // not on one worker, so it survives the replacement of a worker.
 type queue struct {
-	requests  []*request // These tasks have an engine's slot, and are served first.
-	reservers []reserver // They are in the order of their precedence, and then of their arrival.
+	// The requests have an engine's slot, and are served first.
+	requests []*request
+	// The reservers are sorted by precedence, and then by arrival.
+	reservers []reserver
 	reserved  int
-	callCount int64 // It counts the calls, to rotate among idle workers.
+	// callCount numbers the calls, to rotate among idle workers.
+	callCount int64
 
 	kept         keptWorkers
 	awaitsExpiry bool
@@ -23,7 +26,7 @@ type queue struct {
 // reserver is a call of Reserve.
 type reserver struct {
 	precedence int
-	granted    chan struct{} // It is closed when the call gets a reservation.
+	granted    chan struct{} // closed when the call gets a reservation
 }
 
 // request is a task that needs a worker.

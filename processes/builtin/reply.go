@@ -42,9 +42,9 @@ type line struct {
 	delay        time.Duration // retryAfterMs; 0 = the policy's
 	holds        bool          // a DEFER applies to all jobs of the breaker's key
 	result       json.RawMessage
-	badResult    bool            // too large or not JSON
-	steps        json.RawMessage // to add to the job's workflow
-	badSteps     bool            // too large
+	badResult    bool            // the result is too large or not JSON
+	steps        json.RawMessage // the steps to add to the job's workflow
+	badSteps     bool            // the steps are too large
 	progress     map[string]json.RawMessage
 	log          string
 }

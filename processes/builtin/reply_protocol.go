@@ -15,7 +15,7 @@ type protocolMembers struct {
 	stopSignal  bool
 
 	run      int64
-	index    int // of a job in a bulk call
+	index    int // position of a job in a bulk call
 	hasIndex bool
 
 	results    []byte // nil if too large

@@ -21,12 +21,12 @@ type task struct {
 // taskJob is a job with the context that takes its reports.
 type taskJob struct {
 	*core.Job
-	ctx   context.Context
-	limit int // of attempts; 0 if unknown
+	ctx          context.Context
+	attemptLimit int // 0 if unknown
 }
 
 func newTaskJob(ctx context.Context, job *core.Job) taskJob {
-	return taskJob{Job: job, ctx: ctx, limit: core.AttemptLimit(ctx, job)}
+	return taskJob{Job: job, ctx: ctx, attemptLimit: core.AttemptLimit(ctx, job)}
 }
 
 // describeJobs adds the outcomes of their needed steps to the jobs of a bulk call.
@@ -34,7 +34,7 @@ func describeJobs(jobs []core.BulkJob[[]byte]) ([]taskJob, error) {
 	described := make([]taskJob, len(jobs))
 	for i, job := range jobs {
 		own, err := stepctx.Describe(job.Context(), job.Job)
-		if err != nil && job.Context().Err() != nil { // only this job is cancelled
+		if err != nil && job.Context().Err() != nil { // this job is cancelled, but the others go on
 			own = job.Job
 		} else if err != nil {
 			return nil, core.Split(err)
@@ -45,7 +45,7 @@ func describeJobs(jobs []core.BulkJob[[]byte]) ([]taskJob, error) {
 }
 
 func (t task) hasLastAttempt() bool {
-	return slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.limit > 0 && j.Attempt >= j.limit })
+	return slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.attemptLimit > 0 && j.Attempt >= j.attemptLimit })
 }
 
 func (t task) hasRetry() bool {
@@ -55,13 +55,13 @@ func (t task) hasRetry() bool {
 // withAttemptLimits returns a task whose envelopes have the limit that applies, which the retry
 // policy may have lowered.
 func (t task) withAttemptLimits() task {
-	if !slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.limit != j.MaxAttempts }) {
+	if !slices.ContainsFunc(t.jobs, func(j taskJob) bool { return j.attemptLimit != j.MaxAttempts }) {
 		return t
 	}
 	t.jobs = slices.Clone(t.jobs)
 	for i, job := range t.jobs {
 		lowered := *job.Job
-		lowered.MaxAttempts = job.limit
+		lowered.MaxAttempts = job.attemptLimit
 		t.jobs[i].Job = &lowered
 	}
 	return t
@@ -84,7 +84,8 @@ func (t task) appendJSON(text []byte) []byte {
 
 // usualSize estimates the size of the jobs' JSON, so that a large call is not copied as it grows.
 func (t task) usualSize() (size int) {
-	const room = 224 // for the other members of a usual envelope
+	// room is the size of a usual envelope without its payload.
+	const room = 224
 	for _, job := range t.jobs {
 		size += len(job.Payload) + room
 	}

@@ -35,14 +35,14 @@ type worker struct {
 	logger       *slog.Logger
 	requests     Requests
 	startedAt    time.Time
-	concurrency  int                // that the host offers
+	concurrency  int                // the number of calls at once that the host offers
 	terminate    context.CancelFunc // SIGTERM, then SIGKILL after KillAfter
 	process      *os.Process        // set before started is closed
 	pid          atomic.Int64
 	hello        atomic.Pointer[hello] // nil for protocol 1
 	helloWasLate atomic.Bool
-	jobs         atomic.Int64           // sent to it
-	retiredEarly atomic.Bool            // It is set before retirement.
+	jobs         atomic.Int64           // number of jobs sent to it
+	retiredEarly atomic.Bool            // set before retirement is
 	retirement   atomic.Pointer[string] // the reason, if it has asked to be replaced
 	exitExpected atomic.Bool            // the host has ended it, or it has retired
 	stopOnce     sync.Once
@@ -52,10 +52,10 @@ type worker struct {
 	state  *os.ProcessState
 
 	mu       sync.Mutex
-	calls    map[int64]*call // running, by run number
+	calls    map[int64]*call // the running calls, by run number
 	lastRun  int64
 	firstEnd int64   // offset in the input of the end of the first call
-	killed   bool    // for ignoring a cancellation
+	killed   bool    // the host has killed it to end a cancelled call
 	recent   excerpt // other output since it was last idle
 }
 

@@ -15,7 +15,7 @@ type call struct {
 	ctx     context.Context
 	run     int64
 	input   *inputPipe
-	offset  int64 // of its line in input
+	offset  int64 // position of its line in input
 	started time.Time
 	ended   chan callEnd // capacity 1; the goroutine that removes the call from worker.calls sends to it
 }
@@ -31,7 +31,7 @@ type endKind uint8
 const (
 	endReplied     endKind = iota
 	endUnread              // the task has not run, so another worker can take it
-	endInterrupted         // by a cancellation or a crash
+	endInterrupted         // a cancellation or a crash has ended the call
 	endSharedCrash         // the worker exited or hung with several calls, any of which may be the cause
 )
 

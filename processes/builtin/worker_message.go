@@ -98,7 +98,8 @@ func (w *worker) onMessageLocked(l *line) bool {
 		w.logOutputLocked(l, c)
 	}
 	w.passOnRequests(l)
-	if l.retires { // before the reply frees the worker for another job
+	// The worker must retire before its reply frees it for another job.
+	if l.retires {
 		w.retireLocked(l.retireReason)
 	}
 	if c != nil {

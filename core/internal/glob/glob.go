@@ -54,7 +54,7 @@ func Overlap(a, b string) bool {
 // longest literal prefix. The zero Table is empty. Concurrent reads are safe.
 type Table[T any] struct {
 	exact map[string]T
-	globs []entry[T] // in order of precedence
+	globs []entry[T] // sorted by precedence
 }
 
 type entry[T any] struct {

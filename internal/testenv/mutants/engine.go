@@ -172,7 +172,7 @@ func runnerMutants() []mutant {
 		},
 		{
 			bug: "a worker that Goexit ended keeps its slot", file: "core/runner.go", pkg: pkg, test: "TestPanicUsesOneAttempt",
-			old: "\t\tdefer r.removeWorker(w) // also after runtime.Goexit\n\t\tw.loop()\n",
+			old: "\t\tdefer r.removeWorker(w)\n\t\tw.loop()\n",
 			new: "\t\tw.loop()\n\t\tr.removeWorker(w)\n",
 		},
 		{
