@@ -23,8 +23,9 @@ type Change struct {
 	entry     Entry
 	counted   bool
 	discarded bool
-	err       error // from Report
-	ended     bool
+	// err is the error that Report has received. End prefers it to its own argument.
+	err   error
+	ended bool
 }
 
 // Begin returns a change that is recorded by itself when it ends.

@@ -26,9 +26,12 @@ type Kind string
 
 // The kinds of entry.
 const (
-	KindChange  Kind = "change"  // by an operator
-	KindTraffic Kind = "traffic" // by an application: publishing, reports and cancellations
-	KindRefused Kind = "refused" // a wrong token, or one that lacks a right
+	// KindChange is a change that an operator has made.
+	KindChange Kind = "change"
+	// KindTraffic is a request of an application: a publish, a report or a cancellation.
+	KindTraffic Kind = "traffic"
+	// KindRefused is a request whose token is wrong or lacks a right.
+	KindRefused Kind = "refused"
 )
 
 // Outcome says how an action has ended.
@@ -37,8 +40,8 @@ type Outcome string
 // The outcomes.
 const (
 	OK          Outcome = "ok"
-	Failed      Outcome = "failed"      // in whole or in part
-	Interrupted Outcome = "interrupted" // by its caller
+	Failed      Outcome = "failed"      // all or a part of it has failed
+	Interrupted Outcome = "interrupted" // its caller has stopped it
 	Started     Outcome = "started"     // it still runs, or its program was killed
 	Refused     Outcome = "refused"
 )

@@ -19,9 +19,9 @@ const (
 // Query selects entries. All its conditions must match.
 type Query struct {
 	Kind   Kind   // "" = all
-	Text   string // in the caller, action, target or outcome, in any case
+	Text   string // matches the caller, action, target or outcome, ignoring case
 	Limit  int    // default 50, at most 1,000
-	Cursor string // Page.NextCursor
+	Cursor string // the NextCursor of the previous page
 }
 
 // Page is one page of entries, newest first.

@@ -23,7 +23,7 @@ type list struct {
 var (
 	changes     = list{"changes", KindChange, 1000}
 	traffic     = list{"traffic", KindTraffic, 500}
-	denials     = list{"denials", KindRefused, 200} // of valid tokens
+	denials     = list{"denials", KindRefused, 200} // the token was valid, but lacked a right
 	wrongTokens = list{"wrong-tokens", KindRefused, 200}
 
 	lists = []list{changes, traffic, denials, wrongTokens}

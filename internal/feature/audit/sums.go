@@ -33,7 +33,7 @@ type series struct {
 type sums struct {
 	mu    sync.Mutex
 	open  map[source]map[series]*Entry // an entry without Requests is not recorded
-	timer *time.Timer                  // ends the window; nil while open is
+	timer *time.Timer                  // ends the window; nil while open is nil
 }
 
 // sum records an entry, or adds it to the sum of its series.

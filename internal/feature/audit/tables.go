@@ -10,10 +10,11 @@ import (
 )
 
 type entryRow struct {
-	List      string    `db:"list,key"`
-	ID        string    `db:"id,key"`
-	Entry     string    `db:"entry"`      // JSON
-	WrittenAt time.Time `db:"written_at"` // at first; it differs between the entries of a list
+	List  string `db:"list,key"`
+	ID    string `db:"id,key"`
+	Entry string `db:"entry"` // JSON
+	// WrittenAt is the time of the entry's first write. It is unique within a list, so it orders the entries.
+	WrittenAt time.Time `db:"written_at"`
 	ExpiresAt time.Time `db:"expires_at"`
 }
 

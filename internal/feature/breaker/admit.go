@@ -108,7 +108,8 @@ func (b *board) admitProbeLocked(ticket *core.Ticket, key string) {
 	rank := rankOf(job, ticket.MaxAttempts(), e.view)
 	turn := e.view.ProbeAt.add(rank.handicap(now.since(e.view.Since), b.settings))
 	wait := b.waitFor(key, pollInterval)
-	if b.by != "" || rank >= rankFailed { // apart from the better candidates, so that it is not in their way
+	if b.by != "" || rank >= rankFailed {
+		// The job waits under a key of its rank, so that it does not block better candidates.
 		wait.Key = fmt.Sprintf("%d:%s", rank, key)
 	}
 	switch {

@@ -36,26 +36,36 @@ type board struct {
 	settings config.CircuitBreaker
 	entries  map[string]*entry
 	probes   map[*core.Job]*probe
-	running  bool          // the loop
+	running  bool          // the loop is running
 	loaded   chan struct{} // closed once current is set
-	offset   time.Duration // of the store's clock
-	cursor   int64
+	// clockOffset is how far the store's clock is ahead of this host's. Each reply of the store updates it.
+	clockOffset time.Duration
+	cursor      int64
 }
 
 // entry is one key on a board.
 type entry struct {
-	base     record   // as stored, or as decided here while the store was of no use
-	revision int64    // of the stored record; 0 if there is none
-	changes  []change // not stored yet
-	unsaved  bool     // base is newer than the stored record
-	view     record   // base with the changes
+	// base is the stored record, or the one that this board has decided on while it could not use the store.
+	base record
+	// revision identifies the stored record. It is 0 if there is none.
+	revision int64
+	// changes have been applied to view, and are not stored yet.
+	changes []change
+	// unsaved is set while base is newer than the stored record.
+	unsaved bool
+	// view is base with the changes applied.
+	view record
 
-	probe  *probe    // that runs here
-	wantAt time.Time // when a job last asked to be the probe
+	// probe is the probe that runs on this board, or nil.
+	probe *probe
+	// wantAt is when a job last asked to be the probe.
+	wantAt time.Time
 	// attemptsLeftAt is when a job last waited whose next failure would not end it.
 	attemptsLeftAt instant
-	started        int   // jobs in the current recovery
-	bulk           int64 // the latest bulk call that was counted as a failure
+	// started counts the jobs that have started in the current recovery.
+	started int
+	// bulk is the latest bulk call that was counted as a failure.
+	bulk int64
 }
 
 // change is a step of the state machine. It is applied again if another host was faster.
@@ -81,7 +91,7 @@ func (b *board) configure(settings config.CircuitBreaker) {
 	b.settings = settings
 }
 
-func (b *board) instantOf(t time.Time) instant { return instant(t.Add(b.offset).UnixMilli()) }
+func (b *board) instantOf(t time.Time) instant { return instant(t.Add(b.clockOffset).UnixMilli()) }
 
 func (b *board) nowLocked() instant { return b.instantOf(time.Now()) }
 

@@ -61,7 +61,7 @@ func (b *board) sparesLocked(key string, run core.Run) bool {
 	switch {
 	case run.MaxAttempts == 1, !view.probes(): // a job with one attempt must not run twice
 		return false
-	case now.since(view.Since) < b.settings.Grace: // it ends, because jobs that always fail look like an outage
+	case now.since(view.Since) < b.settings.Grace: // the grace is limited, because jobs that always fail look like an outage
 		return true
 	}
 	round := b.settings.ProbeInterval + b.spreadLocked(view)
@@ -107,7 +107,8 @@ func (b *board) probeEndedLocked(p *probe, run core.Run, text string) {
 	switch {
 	case d.Outcome == core.OutcomeSuccess:
 		b.applyLocked(p.key, func(r record, now instant) record { return r.probeSucceeded(b.id, p.opened, now, settings) })
-	case d.Outcome == core.OutcomeReleased, d.Reason == core.ReasonCancelled, d.Hold, d.Throttled: // it has found out nothing, or names its own time
+	case d.Outcome == core.OutcomeReleased, d.Reason == core.ReasonCancelled, d.Hold, d.Throttled:
+		// The probe says nothing about the outage, or its result sets its own time for the next attempt.
 		b.applyLocked(p.key, func(r record, _ instant) record { return r.unleased(b.id) })
 	default:
 		b.applyLocked(p.key, func(r record, now instant) record { return r.probeFailed(b.id, p.opened, f, now, settings) })

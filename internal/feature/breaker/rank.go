@@ -13,11 +13,11 @@ import (
 type rank int
 
 const (
-	rankNewer   rank = iota // it became due after the jobs that have failed
-	rankUntried             // it has not failed
-	rankFailed              // it may be a bad job
-	rankLast                // a failure may end it
-	rankOnly                // it has one attempt, so a failure ends it
+	rankNewer   rank = iota // the job became due after the jobs that have failed
+	rankUntried             // the job has not failed
+	rankFailed              // the job has failed, and may itself be the cause
+	rankLast                // a failure may end the job
+	rankOnly                // the job has one attempt, so a failure ends it
 )
 
 // sameBurst is how close the due times of jobs are that were probably published together.
@@ -48,7 +48,7 @@ func firstDue(job *core.Job) instant {
 
 // handicap is how long a job leaves a due probe to better candidates. open is the age of the outage.
 func (r rank) handicap(open time.Duration, c config.CircuitBreaker) time.Duration {
-	polls := min(2*pollInterval, c.ProbeInterval/2) // enough for a candidate that waits in a worker
+	polls := min(2*pollInterval, c.ProbeInterval/2) // this is long enough for a candidate that waits in a worker
 	switch r {
 	case rankNewer:
 		return 0

@@ -15,7 +15,7 @@ type State string
 // The states of a breaker.
 const (
 	Closed     State = "closed"     // all jobs start
-	Open       State = "open"       // only a probe starts
+	Open       State = "open"       // no job starts, except a probe
 	Recovering State = "recovering" // more jobs start in each step
 )
 
@@ -57,23 +57,27 @@ func (t instant) since(earlier instant) time.Duration {
 // record is the state of one key. Its methods are the state machine: they read no clock and return a
 // changed copy. A missing record is the zero value, which is closed.
 type record struct {
-	State   State   `json:"state,omitempty"`
-	Cause   Cause   `json:"cause,omitempty"`
-	Detail  string  `json:"detail,omitempty"` // the latest error, or an operator's note
-	JobID   string  `json:"job_id,omitempty"` // the job that had the error in Detail
-	Since   instant `json:"since,omitempty"`
-	Expires instant `json:"expires,omitempty"` // then it is the zero value again
+	State  State   `json:"state,omitempty"`
+	Cause  Cause   `json:"cause,omitempty"`
+	Detail string  `json:"detail,omitempty"` // the latest error, or an operator's note
+	JobID  string  `json:"job_id,omitempty"` // the job that had the error in Detail
+	Since  instant `json:"since,omitempty"`
+	// Expires is when the record becomes the zero value again.
+	Expires instant `json:"expires,omitempty"`
 
-	Failures  int     `json:"failures,omitempty"`   // since the last success; see failed
-	FailedDue instant `json:"failed_due,omitempty"` // the latest due time of the first attempts that have failed
+	// Failures counts the failures since the last success. The method failed decides which ones count.
+	Failures int `json:"failures,omitempty"`
+	// FailedDue is the latest due time of the first attempts that have failed.
+	FailedDue instant `json:"failed_due,omitempty"`
 
 	// ThrottledJob is the digest of the id of the latest job that was throttled since the last success.
 	// It was told to wait until ThrottledUntil.
 	ThrottledJob   string  `json:"throttled_job,omitempty"`
 	ThrottledUntil instant `json:"throttled_until,omitempty"`
 
-	ProbeAt    instant  `json:"probe_at,omitempty"`
-	Prober     string   `json:"prober,omitempty"` // who has the lease for the next or running probe
+	ProbeAt instant `json:"probe_at,omitempty"`
+	// Prober is the id of the board that owns the lease for the next or running probe.
+	Prober     string   `json:"prober,omitempty"`
 	LeaseEnd   instant  `json:"lease_end,omitempty"`
 	FailedJobs []string `json:"failed_jobs,omitempty"` // digests of the ids of the latest probes
 }
@@ -82,8 +86,8 @@ type record struct {
 type failure struct {
 	started instant
 	due     instant // see firstDue
-	job     string  // the digest of its id
-	jobID   string  // as it is shown
+	job     string  // the digest of the job's id
+	jobID   string  // the id that operators see
 	attempt int
 	last    bool // the job has no attempt left
 	text    string
@@ -91,7 +95,7 @@ type failure struct {
 
 // pause is a service's answer that a job must wait.
 type pause struct {
-	jobID string // as it is shown
+	jobID string // the id that operators see
 	until instant
 	text  string
 }
@@ -122,7 +126,7 @@ func (r record) failed(f failure, now instant, c config.CircuitBreaker) record {
 	switch {
 	case r.State == Open, r.heldClosed():
 		return r
-	case r.State == Recovering && f.started < r.Since: // it belongs to the outage that has ended
+	case r.State == Recovering && f.started < r.Since: // the failure belongs to the outage that has ended
 		return r
 	case f.attempt == 1 && r.Failures+1 >= c.Failures:
 		probeAt := now.add(c.ProbeInterval)

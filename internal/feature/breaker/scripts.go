@@ -41,7 +41,7 @@ func (s scripts) sync(ctx context.Context, cursor int64, writes []write) (change
 	c := changes{now: instant(number(replies[0])), cursor: cursor, outcomes: []outcome(replies[1]), records: map[string]stored{}}
 	for rest := replies[2:]; len(rest) >= 3; rest = rest[3:] {
 		r := stored{revision: number(rest[1])}
-		_ = json.Unmarshal([]byte(rest[2]), &r.record) // what cannot be read counts as closed
+		_ = json.Unmarshal([]byte(rest[2]), &r.record) // a record that cannot be read counts as closed
 		c.records[rest[0][len(keyMark):]] = r
 		c.cursor = max(c.cursor, r.revision)
 	}

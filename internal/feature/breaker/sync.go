@@ -82,7 +82,7 @@ func (b *board) flush(ctx context.Context) {
 	}
 	b.mu.Unlock()
 	if pending {
-		_ = b.sync(ctx, false) // the leases expire
+		_ = b.sync(ctx, false) // the leases expire if this fails
 	}
 }
 
@@ -133,7 +133,7 @@ func (b *board) prepare(reload bool) (cursor int64, writes []write, sent []int) 
 // tendLeaseLocked renews the lease of a running probe, and frees one that no job has used.
 func (b *board) tendLeaseLocked(key string, e *entry) {
 	if e.probe != nil && time.Since(e.probe.began) > longestProbe {
-		e.probe = nil // its result still counts
+		e.probe = nil // the probe's result still counts when it ends
 	}
 	switch {
 	case e.view.Prober != b.id:
@@ -150,7 +150,7 @@ func (b *board) leaseLocked(key string) {
 
 // takeOverLocked applies a reply. If it is complete, it has every stored record.
 func (b *board) takeOverLocked(reply changes, complete bool, writes []write, sent []int) {
-	b.offset = time.Until(time.UnixMilli(int64(reply.now)))
+	b.clockOffset = time.Until(time.UnixMilli(int64(reply.now)))
 	b.cursor = reply.cursor
 	for i, w := range writes {
 		e := b.entries[w.key]
@@ -162,7 +162,8 @@ func (b *board) takeOverLocked(reply changes, complete bool, writes []write, sen
 			e.unsaved = false
 			e.revision = 0
 		case conflict:
-			b.cursor = min(b.cursor, e.revision) // so that the next reply has the record, if this one lacks it
+			// This reply may lack the conflicting record. The lower cursor makes the next reply include it.
+			b.cursor = min(b.cursor, e.revision)
 		}
 	}
 	for key, r := range reply.records {

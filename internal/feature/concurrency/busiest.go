@@ -17,8 +17,10 @@ import (
 )
 
 const (
-	maxListed      = 50  // keys of one process
-	maxValueBytes  = 100 // of a listed key
+	// maxListed is the most keys in the list of one process.
+	maxListed = 50 // keys of one process
+	// maxValueBytes is the length to which the value of a listed key is cut.
+	maxValueBytes  = 100
 	reportInterval = time.Second
 	listedFor      = 5 * reportInterval / 2
 	brokerTimeout  = 3 * time.Second

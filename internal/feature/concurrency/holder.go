@@ -29,12 +29,13 @@ type holder struct {
 	store       store
 	process, id string
 	loops       *wait.Loops
-	wake        func(key string) // the engine's waiting jobs
+	wake        func(key string) // wakes the jobs that wait in the engine
 	created     time.Time
 	calling     chan struct{} // capacity 1; full during a call. Taken before mu.
 	changed     chan struct{} // capacity 1; wakes the loop
 
-	mu                   sync.Mutex // also guards keys' fields, places and Ticket.Value
+	// mu guards the fields below, those of each key and place, and the Value of each ticket.
+	mu                   sync.Mutex
 	keys                 map[string]*key
 	dirty                []*key // the store's entry may differ from these
 	sequence             int
@@ -45,26 +46,32 @@ type holder struct {
 
 // key is a holder's part of one limit. It exists while it has jobs, or the store may have its entry.
 type key struct {
-	value, name string // from the job, and in the store
+	// value is the job type or meta value that selects the key. name is the key's name in the store.
+	value, name string
 
 	running, waiting int
-	ended            int // runs that the store has not been told of
+	ended            int // counts the runs that the store has not been told of
 	endedCost        time.Duration
 	waitingSince     time.Time
-	retryAt          time.Time // until then the key counts as full
-	frees            int       // tells whether a place was freed during a call
+	// retryAt is when the store may be asked for a place again. Until then the key counts as full.
+	retryAt time.Time
+	// frees counts the freed places. sync compares it before and after a call.
+	frees int
 
 	dirty, inCall bool
 	last          answer
-	sentAt        time.Time // of the last call that may have leased places
-	renewedAt     time.Time // of the last call that succeeded
-	lapsedAt      time.Time // when its lease was found to have expired
+	// sentAt is the start of the last call that may have leased places.
+	sentAt time.Time
+	// renewedAt is the start of the last call that succeeded.
+	renewedAt time.Time
+	// lapsedAt is when sync found that the key's lease had expired. recheck reads it.
+	lapsedAt time.Time
 }
 
 // request adds a question to a key's next update.
 type request struct {
 	key      *key
-	want     []*place // in order of arrival
+	want     []*place // oldest first
 	postpone int
 	answer   answer
 }
@@ -136,7 +143,8 @@ func (h *holder) sync(ctx context.Context, requests []*request) error {
 			if i < len(requests) {
 				h.answerLocked(requests[i], answers[i], k.frees != frees[i])
 			}
-		case began.Sub(k.sentAt) < state.LeaseTime: // or nothing is left to free
+		case began.Sub(k.sentAt) < state.LeaseTime:
+			// The store may still lease places to this holder, so the next call must correct the entry.
 			h.markLocked(k)
 		}
 		h.forgetIfIdleLocked(k)

@@ -23,22 +23,29 @@ const (
 
 // places is the state of one key. Its times are Unix microseconds on the store's clock, or 0.
 type places struct {
-	cost           float64 // moving average of how long a job has its place; 0 = unknown
-	freed          float64 // when a job last ended
-	full, refused  float64 // the first and the latest refusal of the current busy period
-	tail, interval float64 // the next return time for a postponed job, and the spacing of the last ones
-	entries        []holderEntry
+	// cost is the moving average of how long a job has its place, or 0 if that is unknown.
+	cost float64
+	// freedAt is when a job last ended.
+	freedAt float64
+	// fullSince and refusedAt are the first and the latest refusal of the current busy period.
+	fullSince, refusedAt float64
+	// nextReturn is the return time for the next postponed job. returnInterval is the spacing of the last ones.
+	nextReturn, returnInterval float64
+	entries                    []holderEntry
 }
 
 // holderEntry is what one holder has told the store.
 type holderEntry struct {
-	Holder       string  `json:"holder"`
-	Sequence     int     `json:"sequence"`
-	Running      int     `json:"running"`
-	RunningUntil float64 `json:"running_until_us"` // then Running stops counting
+	Holder   string `json:"holder"`
+	Sequence int    `json:"sequence"`
+	Running  int    `json:"running"`
+	// RunningUntil is the end of the lease, after which Running no longer counts.
+	RunningUntil float64 `json:"running_until_us"`
 	Waiting      int     `json:"waiting"`
-	WaitingSince float64 `json:"waiting_since_us"` // without getting a place
-	WaitingUntil float64 `json:"waiting_until_us"` // then Waiting stops counting
+	// WaitingSince is the time since which the owner has waited without getting a place.
+	WaitingSince float64 `json:"waiting_since_us"`
+	// WaitingUntil is the time after which Waiting no longer counts.
+	WaitingUntil float64 `json:"waiting_until_us"`
 }
 
 // sender is the holder that makes a call.
@@ -112,22 +119,22 @@ func (p *places) countEnded(u update, now float64) {
 	} else {
 		p.cost += (min(sample, 4*p.cost) - p.cost) * min(float64(u.ended)/8, 1)
 	}
-	p.freed = now
+	p.freedAt = now
 }
 
 func (p *places) countRefusal(now float64) {
-	if now-p.refused > busyGap { // the jobs that were postponed left a gap
-		p.full = now
-		p.tail = 0
+	if now-p.refusedAt > busyGap { // the jobs that were postponed left a gap
+		p.fullSince = now
+		p.nextReturn = 0
 	}
-	p.refused = now
+	p.refusedAt = now
 }
 
 // postpone estimates the cost of a job, and gives return times to the jobs that ask for one.
 func (p *places) postpone(u update, limit int, now float64) answer {
-	estimate, horizon := p.cost, max(now-p.full, minHorizon)
-	if p.cost == 0 || now-p.freed > 2*p.cost {
-		estimate, horizon = max(now-p.freed, 0), max(now-p.freed, guessHorizon)
+	estimate, horizon := p.cost, max(now-p.fullSince, minHorizon)
+	if p.cost == 0 || now-p.freedAt > 2*p.cost {
+		estimate, horizon = max(now-p.freedAt, 0), max(now-p.freedAt, guessHorizon)
 	}
 	if p.cost == 0 {
 		estimate = max(estimate, inMicros(u.cost))
@@ -138,22 +145,22 @@ func (p *places) postpone(u update, limit int, now float64) answer {
 	// Postponed jobs return a fifth faster than they can run: one that is early is postponed again,
 	// while one that is late leaves a place empty.
 	pace := max(estimate/float64(limit)/1.2, 1)
-	if p.tail > now && pace < p.interval/2 {
-		p.tail = now + (p.tail-now)*pace/p.interval
+	if p.nextReturn > now && pace < p.returnInterval/2 {
+		p.nextReturn = now + (p.nextReturn-now)*pace/p.returnInterval
 	}
-	last := max(p.tail, now+min(horizon, maxHorizon))
-	first := min(max(p.tail, now+max(estimate/2, minReturnDelay)), last)
+	last := max(p.nextReturn, now+min(horizon, maxHorizon))
+	first := min(max(p.nextReturn, now+max(estimate/2, minReturnDelay)), last)
 	spaced := min(float64(u.postpone), math.Floor((last-first)/pace))
-	p.tail = first + spaced*pace
-	p.interval = pace
+	p.nextReturn = first + spaced*pace
+	p.returnInterval = pace
 	return answer{cost: fromMicros(estimate), delay: fromMicros(first - now), spaced: int(spaced), interval: fromMicros(pace)}
 }
 
 func (p *places) postponed(now float64) int {
-	if p.tail <= now {
+	if p.nextReturn <= now {
 		return 0
 	}
-	return int(math.Ceil((p.tail - now) / max(p.interval, 1)))
+	return int(math.Ceil((p.nextReturn - now) / max(p.returnInterval, 1)))
 }
 
 func (p *places) usage(now float64) KeyUsage {
@@ -171,7 +178,7 @@ func (p *places) usage(now float64) KeyUsage {
 
 // end returns the time from which the key tells nothing.
 func (p *places) end(now float64) float64 {
-	end := min(p.tail, now+busyGap)
+	end := min(p.nextReturn, now+busyGap)
 	for _, e := range p.entries {
 		end = max(end, e.RunningUntil, e.WaitingUntil)
 	}

@@ -27,9 +27,10 @@ var errLapsed = errors.New("the lease on a place has expired")
 
 // place is the value of a ticket whose job has a place or waits for one.
 type place struct {
-	key   *key
-	held  bool
-	since time.Time // of either
+	key  *key
+	held bool
+	// since is when the job got its place, or, while it has none, when it began to wait.
+	since time.Time
 }
 
 func (h *holder) extension() core.Extension {

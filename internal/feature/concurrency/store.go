@@ -27,27 +27,30 @@ func storeOn(shared *state.Store) store {
 
 // listedKey is a key in the list of the busiest ones.
 type listedKey struct {
-	name, value string // in the store, and from the job
+	// name is the key's name in the store. value is the job type or meta value that selects the key.
+	name, value string
 	load        int
 }
 
 // update is what a holder tells the store about one key.
 type update struct {
 	key      string
-	running  int           // places that it has
-	want     int           // further places
-	waiting  int           // jobs without a place, including want
-	waited   time.Duration // since it was first refused or last got a place
-	ended    int           // runs since the last update
-	cost     time.Duration // their average; without runs, a guess
-	postpone int           // jobs that need a return time
+	running  int           // the places that the owner has
+	want     int           // the further places that it asks for
+	waiting  int           // the jobs without a place, including those in want
+	waited   time.Duration // the time since it was first refused or last got a place
+	ended    int           // the runs that have ended since the last update
+	cost     time.Duration // the average time of those runs, or a guess if there were none
+	postpone int           // the jobs that need a return time
 }
 
 // answer is the store's reply to an update.
 type answer struct {
-	granted          int
-	running, backlog int           // of all holders
-	cost             time.Duration // estimate for one job
+	granted int
+	// running and backlog count the jobs of all owners.
+	running, backlog int
+	// cost is the estimated run time of one job.
+	cost time.Duration
 	// The first job to postpone returns after delay, and the next spaced ones an interval apart.
 	delay    time.Duration
 	spaced   int

@@ -67,11 +67,15 @@ func (s tables) sync(ctx context.Context, holder string, sequence, limit int, up
 func readPlaces(tx *table.Tx, key string) *places {
 	row, found := keyRows.Get(tx, keyRow{Key: key})
 	if !found {
-		return &places{freed: microsAt(tx.Now())}
+		return &places{freedAt: microsAt(tx.Now())}
 	}
 	p := &places{
-		cost: inMicros(row.RunTime), freed: microsAt(row.FreedAt), full: microsAt(row.FullSince), refused: microsAt(row.RefusedAt),
-		tail: microsAt(row.NextReturn), interval: inMicros(row.ReturnInterval),
+		cost:           inMicros(row.RunTime),
+		freedAt:        microsAt(row.FreedAt),
+		fullSince:      microsAt(row.FullSince),
+		refusedAt:      microsAt(row.RefusedAt),
+		nextReturn:     microsAt(row.NextReturn),
+		returnInterval: inMicros(row.ReturnInterval),
 	}
 	_ = json.Unmarshal([]byte(row.Holders), &p.entries) // holders enter themselves again with their next renewal
 	return p
@@ -86,8 +90,9 @@ func writePlaces(tx *table.Tx, key string, p *places) {
 	}
 	holders, _ := json.Marshal(p.entries) // strings and finite numbers always encode
 	keyRows.Put(tx, keyRow{
-		Key: key, Holders: string(holders), RunTime: fromMicros(p.cost), FreedAt: timeAt(p.freed), FullSince: timeAt(p.full),
-		RefusedAt: timeAt(p.refused), NextReturn: timeAt(p.tail), ReturnInterval: fromMicros(p.interval), ExpiresAt: timeAt(math.Ceil(end)),
+		Key: key, Holders: string(holders), RunTime: fromMicros(p.cost), FreedAt: timeAt(p.freedAt),
+		FullSince: timeAt(p.fullSince), RefusedAt: timeAt(p.refusedAt), NextReturn: timeAt(p.nextReturn),
+		ReturnInterval: fromMicros(p.returnInterval), ExpiresAt: timeAt(math.Ceil(end)),
 	})
 }
 

@@ -39,7 +39,7 @@ func checkURLs(ctx context.Context, s *host.Service) error {
 type Check struct {
 	Name        string
 	Subject     string // names the tables in messages
-	Consequence string // of a missing permission
+	Consequence string // says what goes wrong if a permission is missing
 	Tables      []sqldb.Access
 }
 

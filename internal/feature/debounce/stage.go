@@ -34,7 +34,8 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 // lease is the value of a ticket whose job may run.
 type lease struct {
 	state.Claim
-	sequence uint64 // that its run counts as
+	// sequence is the number under which the run is recorded. It comes from the verdict.
+	sequence uint64
 }
 
 func (k *keys) check(ctx context.Context, store *state.Store, tickets []*core.Ticket) error {
@@ -104,7 +105,7 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		described, changes := k.endOf(ticket, end)
 		l, held := ticket.Value.(*lease)
 		switch {
-		case end.Abandoned: // the next run must not start beside it at once
+		case end.Abandoned: // the next run must not start at once beside the abandoned handler
 			store.Abandon(takeClaims(ticket)...)
 		case held && changes:
 			described.owner = l.Owner

@@ -45,17 +45,22 @@ type storedJob struct {
 
 type verdict struct {
 	superseded bool
-	latestID   string // of the job that supersedes it
-	repeated   bool   // a copy of its publish has succeeded
-	inUse      bool   // another job has the lease
-	sequence   uint64 // that its run counts as
+	// latestID is the id of the job that supersedes this one.
+	latestID string
+	// repeated is set if a copy of the job's publish has succeeded.
+	repeated bool
+	// inUse is set if another job has the lease.
+	inUse bool
+	// sequence is the number under which the run of an admitted job is recorded.
+	sequence uint64
 }
 
 type deliveryEnd struct {
 	key      string
 	sequence uint64
 	ending   ending
-	owner    string // of the lease to free, if any
+	// owner is the owner of the lease to free, or "" if there is none.
+	owner string
 }
 
 func ownerOf(sequence uint64, token string) string { return formatNumber(sequence) + "/" + token }

@@ -15,7 +15,7 @@ type burstRow struct {
 	Key       string `db:"key,key"`
 	Issued    uint64 `db:"issued"`    // the highest number that a publisher was given
 	Latest    uint64 `db:"latest"`    // the highest number that the broker is known to have
-	LatestID  string `db:"latest_id"` // of that job
+	LatestID  string `db:"latest_id"` // the id of the job with the number Latest
 	Publish   uint64 `db:"publish"`   // identifies that job's publish
 	First     uint64 `db:"first"`     // the number of the first job of its burst
 	Ran       uint64 `db:"ran"`       // the highest number whose handler was called
@@ -23,9 +23,10 @@ type burstRow struct {
 	// Older and Newer ended a burst at its maximum wait, so later bursts do not supersede them. Older
 	// keeps its job until that has run, so that a backlog cannot starve an endless burst. Newer is
 	// replaced by each burst, so that a job that never arrives cannot either.
-	Older     uint64    `db:"older"`
-	Newer     uint64    `db:"newer"`
-	DueAt     time.Time `db:"due_at"` // of the key's last job
+	Older uint64 `db:"older"`
+	Newer uint64 `db:"newer"`
+	// DueAt is the latest time at which a job of the key is due.
+	DueAt     time.Time `db:"due_at"`
 	ExpiresAt time.Time `db:"expires_at"`
 }
 
@@ -167,7 +168,7 @@ func (b *burst) admit(job storedJob, token string) verdict {
 	if job.sequence == 0 {
 		return b.lease(0, token)
 	}
-	b.confirm(job) // its delivery shows that the broker has it
+	b.confirm(job) // the delivery shows that the broker has the job
 	_, isRunning := b.running()
 	if b.Older > 0 && job.sequence > b.Older+overtakingMicros && !isRunning {
 		b.Older = job.sequence

@@ -19,7 +19,8 @@ import (
 
 const (
 	pollInterval = 500 * time.Millisecond
-	startTimeout = 3 * time.Second // for the first read of the overrides
+	// startTimeout limits the first read of the overrides.
+	startTimeout = 3 * time.Second
 	leaveTimeout = time.Second
 )
 
@@ -35,12 +36,12 @@ type agent struct {
 
 	mu       sync.Mutex // held during calls to the store
 	store    store
-	watch    host.StateWatch // of the overrides in store
+	watch    host.StateWatch // tells whether the overrides in store have changed
 	known    instructions
 	polledAt time.Time
 	beatAt   time.Time                 // zero if a heartbeat is due
-	reported []processes.ProcessStatus // at that heartbeat
-	config   *config.Config            // the one that parts describes
+	reported []processes.ProcessStatus // the statuses in the latest heartbeat
+	config   *config.Config            // the config that parts describes
 	parts    map[string]string
 
 	// startingSince has the processes that have not been ready yet.
@@ -123,7 +124,7 @@ func (a *agent) run(ctx context.Context, quit <-chan struct{}) {
 func (a *agent) poll(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	store, _, _ := openStore(a.service) // nil after an error
+	store, _, _ := openStore(a.service) // store is nil after an error
 	if store != a.store {               // this host's own overrides must not reach all hosts
 		a.store = store
 		a.beatAt = time.Time{}
@@ -230,7 +231,7 @@ func (a *agent) leave(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.store != nil && !a.failing.Load() {
-		_ = a.store.removeHeartbeat(ctx, a.id) // the host is then listed as lost
+		_ = a.store.removeHeartbeat(ctx, a.id) // the host is listed as lost if this fails
 	}
 }
 

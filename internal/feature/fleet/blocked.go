@@ -23,8 +23,10 @@ type blockWatch struct {
 	progressed atomic.Bool
 
 	// The agent's mutex guards the other fields.
-	since   time.Time // It is zero while the process is not blocked.
-	fullAt  time.Time // This is the latest time at which all slots were busy.
+	// since is when the process became blocked. It is zero while the process is not blocked.
+	since time.Time
+	// fullAt is the latest time at which all slots were busy.
+	fullAt  time.Time
 	jobType string
 }
 

@@ -95,14 +95,14 @@ func Overrides(ctx context.Context, s *host.Service) (map[string]processes.Overr
 
 // IsPaused reports whether a process is known to be paused on all hosts.
 func IsPaused(ctx context.Context, s *host.Service, process string) bool {
-	overrides, _ := Overrides(ctx, s) // none after an error
+	overrides, _ := Overrides(ctx, s) // there are none after an error
 	return overrides[process].Paused
 }
 
 // Knows reports whether a host has the process or an override names it. Hosts may have another
 // config, and the override of a process that has left the config must remain resettable.
 func Knows(ctx context.Context, s *host.Service, process string) bool {
-	current, _ := readSnapshot(ctx, s) // empty after an error
+	current, _ := readSnapshot(ctx, s) // the snapshot is empty after an error
 	_, overridden := current.overrides[process]
 	return overridden || slices.ContainsFunc(current.hosts, func(h heartbeat) bool {
 		return slices.ContainsFunc(h.Processes, func(p HostProcess) bool { return p.Process == process })

@@ -92,7 +92,7 @@ func queueParts(cfg *config.Config, hosted []processes.ProcessStatus) map[string
 			settings := *p
 			settings.Options = nil
 			settings.DeadDatabase = config.Database{}
-			text, _ := json.Marshal(settings) // plain data
+			text, _ := json.Marshal(settings) // plain data always encodes
 			parts["queue "+s.Name] = fingerprint(text)
 		}
 	}

@@ -130,6 +130,6 @@ func settingLimits() []string {
 func formatMillis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
 func parseMillis(text string) time.Time {
-	n, _ := strconv.ParseInt(text, 10, 64) // 0 is long ago
+	n, _ := strconv.ParseInt(text, 10, 64) // an invalid text gives 0, which is long ago
 	return time.UnixMilli(n).UTC()
 }

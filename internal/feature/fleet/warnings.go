@@ -14,7 +14,8 @@ import (
 
 const (
 	inspectTimeout = 3 * time.Second
-	maxNamed       = 5 // hosts or config parts in one message
+	// maxNamed is the most hosts or config parts that one message names.
+	maxNamed = 5
 )
 
 // workWarnings reports the jobs and stored work that no live host takes.

@@ -11,7 +11,8 @@ import (
 
 const (
 	sampleInterval = 10 * time.Second
-	sampleLifetime = 3 * sampleInterval // after which a process counts as having no host
+	// sampleLifetime is the age of its latest sample at which a process counts as having no host.
+	sampleLifetime = 3 * sampleInterval
 	// emptyRecountInterval applies to an empty queue. Features cannot change its counts, but they
 	// learn from them that cancelled messages are gone.
 	emptyRecountInterval = time.Minute
@@ -80,7 +81,8 @@ type inspector struct {
 		BrokerStats(ctx context.Context, process string) (core.QueueStats, error)
 		Recount(ctx context.Context, process string, stats *core.QueueStats) (retrying *int64)
 	}
-	emptyAt sync.Map // by process: the time of the latest recount, if that was of an empty queue
+	// emptyAt maps a process to the time of its latest recount, if its queue was empty then.
+	emptyAt sync.Map
 }
 
 func (i *inspector) stats(ctx context.Context, process string) (core.QueueStats, error) {
@@ -105,7 +107,9 @@ func isPositive(n *int64) bool { return n != nil && *n > 0 }
 
 type sampler struct {
 	inspect func(ctx context.Context, process string) (core.QueueStats, error)
-	failed  sync.Map // processes whose next turn goes to hosts that may reach the broker
+	// failed has the processes whose inspection has just failed. This host skips their next sample, so that a host that can
+	// reach the broker may take it.
+	failed sync.Map
 }
 
 // sample records the backlog of the processes that no other host has just sampled. Errors leave

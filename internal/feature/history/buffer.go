@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	maxBatches    = 256 // of one process
-	typesPerWrite = 10  // keeps the script short
+	maxBatchesPerProcess = 256
+	typesPerWrite        = 10 // keeps the script short
 )
 
 // batch holds the jobs that were taken from a counter from first to last.
@@ -30,9 +30,11 @@ type write struct {
 // buffer holds the jobs of one process until the store has confirmed them. When it is full it
 // gives up precision in time, not counts.
 type buffer struct {
-	writes   []write // from the oldest batch
-	batches  []batch
-	sequence int64 // of the last write
+	// writes are the parts of the oldest batch that the store has not confirmed.
+	writes  []write
+	batches []batch
+	// sequence is the number of the last write that was made.
+	sequence int64
 }
 
 func (b *buffer) push(now time.Time, types map[string]string) {
@@ -40,7 +42,7 @@ func (b *buffer) push(now time.Time, types map[string]string) {
 		return
 	}
 	b.batches = append(b.batches, batch{now, now, types})
-	if len(b.batches) <= maxBatches {
+	if len(b.batches) <= maxBatchesPerProcess {
 		return
 	}
 	// Join the neighbours that are closest for their age, since older charts have longer steps.

@@ -11,7 +11,8 @@ const (
 	// OtherType stands for malformed jobs, and for job types beyond the limits on their number and length.
 	OtherType = "(other)"
 
-	maxTypes     = 50 // of a process in one bucket, besides OtherType
+	// maxTypes is the most job types of a process in one bucket, besides OtherType.
+	maxTypes     = 50
 	maxTypeBytes = 200
 )
 
@@ -47,7 +48,8 @@ func (c *counter) count(jobType string, e *core.Event) {
 		outcome = dead
 	case core.OutcomeRequeued:
 		outcome = retried
-	default: // of the rest, only a handler's own deferral has times that count
+	default:
+		// Among the other outcomes, only a handler's own deferral has times that count.
 		if e.Outcome != core.OutcomeDeferred || e.Reason == core.ReasonPostponed {
 			return
 		}

@@ -29,7 +29,7 @@ type recorder struct {
 	stop    func() // ends the goroutine and waits for it
 
 	mu        sync.Mutex
-	processes []*recorded // only grows
+	processes []*recorded // entries are appended and never removed
 	byName    map[string]*recorded
 }
 
@@ -115,10 +115,11 @@ func (r *recorder) close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	err := r.flush(ctx, closeTimeout)
-	if errors.Is(err, errors.ErrUnsupported) { // turned off by a reload
+	if errors.Is(err, errors.ErrUnsupported) { // a reload has turned the history off
 		return nil
 	} else if err == nil {
-		err = context.DeadlineExceeded // if anything is left
+		// If counts are left without an error, flush has run out of time.
+		err = context.DeadlineExceeded
 	}
 	for _, p := range r.all() {
 		if n := p.buffer.attempts(); n > 0 {

@@ -124,7 +124,7 @@ func TestOutageKeepsCountsAndTheirTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backend, store := newStore()
 		r := recorderOn(t, store)
-		const jobs = 2 * maxBatches
+		const jobs = 2 * maxBatchesPerProcess
 		backend.LosesReplies.Store(true)
 		for i := range jobs {
 			r.counter("p").listen(finished("a", core.OutcomeSuccess))
@@ -132,7 +132,7 @@ func TestOutageKeepsCountsAndTheirTime(t *testing.T) {
 			synctest.Wait()
 			backend.Down.Store(i > 3)
 		}
-		if n := len(r.all()[0].buffer.batches); n > maxBatches {
+		if n := len(r.all()[0].buffer.batches); n > maxBatchesPerProcess {
 			t.Errorf("%d batches wait", n)
 		}
 		backend.Down.Store(false)

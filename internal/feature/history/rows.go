@@ -66,9 +66,10 @@ type seriesRow struct {
 	Retried    int64         `db:"retried"`
 	WaitSum    float64       `db:"wait_nanoseconds"`
 	RunSum     float64       `db:"run_nanoseconds"`
-	Histograms string        `db:"histograms"`  // the rest of the encoded tally
-	NamedTypes int           `db:"named_types"` // of the bucket; only in totalField
-	ExpiresAt  time.Time     `db:"expires_at"`
+	Histograms string        `db:"histograms"` // the rest of the encoded tally
+	// NamedTypes counts the job types of the bucket. It is set only in the series totalField.
+	NamedTypes int       `db:"named_types"`
+	ExpiresAt  time.Time `db:"expires_at"`
 }
 
 func (r seriesRow) tally() *tally {

@@ -11,7 +11,8 @@ import (
 // A histogram has four bins for each doubling from 8 µs to 104 days. Its first bin also holds
 // shorter times, and its last bin longer ones.
 const (
-	minExponent = 13 // of nanoseconds
+	// minExponent puts the start of the first bin at 2^13 nanoseconds.
+	minExponent = 13
 	bins        = 4 * 40
 )
 

@@ -104,13 +104,14 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
 		end := ticket.Completion()
-		if !held && ticket.Delivery().Finished && end.Outcome == core.OutcomeSuccess { // a late cancellation has kept it from its key
+		if !held && ticket.Delivery().Finished && end.Outcome == core.OutcomeSuccess {
+			// A late cancellation has kept the job from taking its key.
 			claim, held = new(k.claim(ticket.Job())), true
 		}
 		switch {
 		case !held:
 			continue
-		case end.Abandoned: // its retry must not start beside it at once
+		case end.Abandoned: // the retry must not start at once beside the abandoned handler
 			k.store.Abandon(*claim)
 			continue
 		case end.Outcome == core.OutcomeSuccess:

@@ -39,8 +39,8 @@ type Evidence struct {
 
 // Observer collects evidence for one goroutine.
 type Observer struct {
-	service *host.Service
-	queues  map[string]*queue // by process
+	service         *host.Service
+	queuesByProcess map[string]*queue
 }
 
 type queue struct {
@@ -51,14 +51,14 @@ type queue struct {
 
 // NewObserver returns an observer for a host.
 func NewObserver(s *host.Service) *Observer {
-	return &Observer{service: s, queues: map[string]*queue{}}
+	return &Observer{service: s, queuesByProcess: map[string]*queue{}}
 }
 
 // Observe looks at the queues of processes, and returns the evidence since each was last left out.
 // A broker or store that fails adds none.
 func (o *Observer) Observe(ctx context.Context, processes []string) map[string]Evidence {
 	if len(processes) == 0 {
-		clear(o.queues)
+		clear(o.queuesByProcess)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -66,16 +66,17 @@ func (o *Observer) Observe(ctx context.Context, processes []string) map[string]E
 	all, seesAll := fleet.ReadWorkers(ctx, o.service)
 	queues := map[string]*queue{}
 	for _, process := range processes {
-		queues[process] = o.queues[process]
+		queues[process] = o.queuesByProcess[process]
 		if queues[process] == nil {
 			queues[process] = &queue{}
 		}
 	}
-	o.queues = queues
+	o.queuesByProcess = queues
 
 	var inspections sync.WaitGroup
 	turns := make(chan struct{}, maxInspections)
-	for process, q := range queues { // in random order, so that a broker that hangs delays no other for long
+	// A map has a random order, so a broker that hangs delays no other for long.
+	for process, q := range queues {
 		w := o.workersOf(process, all)
 		w.seesAll = seesAll
 		q.HasWorker = w.exist
@@ -100,10 +101,10 @@ func (o *Observer) Observe(ctx context.Context, processes []string) map[string]E
 // workers describes those that consume the queue of a process.
 type workers struct {
 	seesAll  bool // the other fields cover all hosts, and not only this one
-	exist    bool // under the name of the process
+	exist    bool // one of them runs under the name of the process
 	fetching bool
 	busy     bool
-	outdated bool // one is of a release that does not tell features when its retries are due
+	outdated bool // one of them is of a release that does not tell features when its retries are due
 }
 
 func (o *Observer) workersOf(name string, all []fleet.Worker) (w workers) {

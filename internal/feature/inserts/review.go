@@ -22,8 +22,10 @@ type review struct {
 	batch   transport.Review
 	held    bool
 
-	publishes []core.Outgoing // they go through the publish interceptors, and back into their rows
-	positions map[string]int  // of those, by job id
+	// publishes are the jobs that go through the publish interceptors, and then back into their rows.
+	publishes []core.Outgoing
+	// positions maps the id of each job in publishes to its position in the batch.
+	positions map[string]int
 	unchanged []int
 	recorded  bool
 	// ids has those of the jobs that it has read.
@@ -51,7 +53,7 @@ func (r *review) run(ctx context.Context) error {
 // add decides what a job needs. It returns false if the job must wait for the next batch.
 func (r *review) add(ctx context.Context, position int, stored transport.StoredJob) bool {
 	job, err := r.process.Parser().Parse(ctx, stored.Delivery())
-	if err != nil || job.Type == core.TypeUndecoded { // only its worker can decide about it
+	if err != nil || job.Type == core.TypeUndecoded { // the decision is left to the job's worker
 		r.unchanged = append(r.unchanged, position)
 		return true
 	}
@@ -102,7 +104,7 @@ func (r *review) publish(ctx context.Context) (duplicates []int, failed error) {
 		case errors.Is(err, unique.ErrDuplicate):
 			r.service.Logger().Info("inserts.duplicate", "process", r.process.Name, "jobId", id, "error", err.Error())
 			duplicates = append(duplicates, r.positions[id])
-		case errors.Is(err, core.ErrTooLarge): // with the members that the interceptors have added
+		case errors.Is(err, core.ErrTooLarge): // the members that the interceptors have added made it too large
 			r.unchanged = append(r.unchanged, r.positions[id])
 		case errors.Is(err, core.ErrNotSent), errors.Is(err, core.ErrStale):
 		default:

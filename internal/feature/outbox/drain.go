@@ -19,11 +19,12 @@ const maxHeldPoll = 100 * time.Millisecond
 type drain struct {
 	*Relay
 	process  string
-	limit    int // rows in the next batch
+	limit    int // the most rows in the next batch
 	held     heldRows
 	listTime time.Duration // how long the last listing of ids took
-	reported time.Time     // when a failed row was last logged
-	sawRows  bool
+	// reportedAt is when a failed row was last logged.
+	reportedAt time.Time
+	sawRows    bool
 }
 
 // run relays until no row is left or another relay takes over.
@@ -105,10 +106,10 @@ func (d *drain) reportFailed(ctx context.Context, batch []*row) {
 	i := slices.IndexFunc(batch, func(r *row) bool { return r.failed != nil })
 	switch {
 	case i < 0:
-	case time.Since(d.reported) < time.Second:
+	case time.Since(d.reportedAt) < time.Second:
 		d.metrics.errors.Inc()
 	default:
-		d.reported = time.Now()
+		d.reportedAt = time.Now()
 		d.report(ctx, batch[i].failed, "process", d.process, "heldRows", len(d.held.rows))
 	}
 }

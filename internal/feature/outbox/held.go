@@ -17,7 +17,7 @@ type heldRows struct {
 	blocked map[partitionKey]int64 // id of the first failed row of each key
 	queue   []int64                // listed ids that are still to be relayed, ascending
 
-	failures   int // rounds of retries since the last progress, which set the backoff
+	failures   int // counts the rounds of retries since the last progress, and sets the backoff
 	retryAt    time.Time
 	retryAfter int64 // retries rotate through the failed rows and continue after this id
 }

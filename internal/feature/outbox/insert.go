@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	table           = "consumer_outbox" // also the name of the notification channel
+	// table is also the name of the notification channel.
+	table           = "consumer_outbox"
 	rejectedTable   = "consumer_outbox_rejected"
 	maxProcessBytes = 255
 )

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	minPoll    = 5 * time.Millisecond // after activity; doubles up to the poll interval
+	// minPoll is the pause between polls after activity. The pause then doubles up to the poll interval.
+	minPoll    = 5 * time.Millisecond
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 5 * time.Second
 )

@@ -47,11 +47,11 @@ func (r *row) decode(delayMs int64) error {
 	if delayMs < 0 || delayMs > math.MaxInt64/int64(time.Millisecond) {
 		return fmt.Errorf("delay_ms %d is out of range", delayMs)
 	}
-	if job.ID == "" { // the same id if the row is relayed again
+	if job.ID == "" { // a derived id stays the same if the row is relayed again
 		job.ID = core.DeriveID(fmt.Sprintf("outbox/%d/%d", r.id, r.created), r.body)
 	}
 	if key := cmp.Or(duplicate.DebounceKey(job), job.Meta.PartitionKey()); key != "" {
-		r.key = partitionKey(maphash.String(keySeed, key) | 1) // never noKey
+		r.key = partitionKey(maphash.String(keySeed, key) | 1) // the low bit keeps it from being noKey
 	}
 	r.out = core.Outgoing{Job: job, Delay: max(time.Duration(delayMs)*time.Millisecond-r.age, 0)}
 	return nil

@@ -49,8 +49,9 @@ type (
 
 func newLimiter(store store, process string, limit config.RateLimit) *limiter {
 	interval := limit.Per / time.Duration(limit.Limit)
-	slack := 2 * maxJitter // for timers that fire late
-	if limit.By != "" {    // for brokers that return postponed jobs late
+	// The slack makes up for timers that fire late. With by, it also makes up for brokers that return postponed jobs late.
+	slack := 2 * maxJitter
+	if limit.By != "" {
 		slack = max(200*time.Millisecond, interval/20)
 	}
 	tolerance := time.Duration(max(limit.Burst-1, 0))*interval + slack

@@ -13,9 +13,11 @@ import (
 // bucket follows the generic cell rate algorithm (GCRA). Its times are Unix microseconds with a
 // fraction, because an interval need not be a whole number of them.
 type bucket struct {
-	Key        string    `db:"key,key"`
-	NextStart  float64   `db:"next_start_us"`  // at an even pace
-	NextReturn float64   `db:"next_return_us"` // to propose to a postponed job
+	Key string `db:"key,key"`
+	// NextStart is when the next job would start at an even pace.
+	NextStart float64 `db:"next_start_us"`
+	// NextReturn is the return time to propose to the next postponed job.
+	NextReturn float64   `db:"next_return_us"`
 	ExpiresAt  time.Time `db:"expires_at"`
 }
 

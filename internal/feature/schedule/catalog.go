@@ -17,7 +17,8 @@ const MaxSize = 16 << 10
 const (
 	maxSchedules = 100_000
 	maxLanes     = 1000 // bounds the reply to a poll
-	chunkSize    = 200  // schedules in one call, which keeps it short
+	// chunkSize is the most schedules in one call, which keeps the call short.
+	chunkSize = 200
 )
 
 // catalog keeps the run-time schedules in the state store.
@@ -25,7 +26,7 @@ type catalog struct {
 	store     catalogStore
 	positions positionStore
 	failures  failureStore
-	changed   chan struct{} // see feature
+	changed   chan struct{} // the same channel as feature.changed
 }
 
 // load returns nil if there is no such schedule.

@@ -76,7 +76,7 @@ func define(ctx context.Context, s *host.Service, name string, build func(old *r
 	if err != nil {
 		return schedule.Status{}, err
 	}
-	status, _ = withFailures(ctx, s, status) // the change is stored
+	status, _ = withFailures(ctx, s, status) // the change is stored, so this error must not fail it
 	return status, nil
 }
 
@@ -134,7 +134,7 @@ func SetPaused(ctx context.Context, s *host.Service, name string, paused bool) (
 	if err != nil {
 		return schedule.Status{}, err
 	}
-	status, _ = withFailures(ctx, s, status) // the change is stored
+	status, _ = withFailures(ctx, s, status) // the change is stored, so this error must not fail it
 	return status, nil
 }
 
@@ -160,7 +160,7 @@ func Delete(ctx context.Context, s *host.Service, name string) error {
 			return err
 		}
 		if _, shadowed := configured(s, name); !shadowed {
-			_ = c.failures.noteFailures(ctx, deadJobs, []failure{{name: name}}) // otherwise it expires
+			_ = c.failures.noteFailures(ctx, deadJobs, []failure{{name: name}}) // the entry expires if this fails
 			_ = c.failures.noteFailures(ctx, droppedTicks, []failure{{name: name}})
 		}
 		return nil

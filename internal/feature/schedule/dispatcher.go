@@ -17,8 +17,10 @@ import (
 )
 
 const (
-	rejectedDelay   = 30 * time.Second // before another attempt at a job that is invalid or too large
-	logInterval     = 30 * time.Second // between equal warnings about one lane
+	// rejectedDelay is the wait before another attempt at a job that is invalid or too large.
+	rejectedDelay = 30 * time.Second
+	// logInterval is the least time between equal warnings about one lane.
+	logInterval     = 30 * time.Second
 	maxFailureBytes = 300
 )
 
@@ -30,7 +32,7 @@ type dispatcher struct {
 	shadowed func(name string) bool
 	log      *slog.Logger
 	failures *failureWriter
-	logged   map[string]time.Time // by event
+	logged   map[string]time.Time // the time at which each event was last logged
 	outage   failure              // the poller's latest error from the store
 }
 

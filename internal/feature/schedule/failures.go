@@ -25,10 +25,10 @@ const (
 
 // failureList names a stored list of schedules, each with the cause of its latest failure.
 type failureList struct {
-	kind      string // in a table
-	key       string // on Redis
+	kind      string // the list's name in a table
+	key       string // the list's key on Redis
 	retention time.Duration
-	limit     int // of its length
+	limit     int // the most entries in the list
 }
 
 var (

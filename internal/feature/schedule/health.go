@@ -31,7 +31,7 @@ func stateAt(status schedule.Status, now time.Time) schedule.State {
 // addProgress adds the last run, the pause and the next tick that is left to publish to a schedule of the config.
 func addProgress(ctx context.Context, s *host.Service, line timeline, status *schedule.Status) error {
 	store, err := s.HostsState("schedules")
-	if noCatalog(err) { // only its host knows
+	if noCatalog(err) { // no shared store has the progress, so only the schedule's host knows it
 		return nil
 	} else if err != nil {
 		return err

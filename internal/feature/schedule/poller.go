@@ -25,13 +25,18 @@ type poller struct {
 	inMemory bool
 
 	// Only the goroutine of run uses these.
-	dispatchers map[string]*dispatcher // by lane; nil while that lane's dispatcher runs
-	stalled     map[string]bool        // by lane, at the latest poll
-	watch       host.StateWatch        // of the key that exists while there are schedules
-	empty       bool                   // the latest poll found no schedule
-	outage      failure                // the latest poll that failed
-	running     sync.WaitGroup
-	finished    chan *dispatcher
+	// dispatchers has the dispatcher of each lane. The entry is nil while that dispatcher runs.
+	dispatchers map[string]*dispatcher
+	// stalled has the lanes that were stalled at the latest poll.
+	stalled map[string]bool
+	// watch follows the key that exists while there are schedules.
+	watch host.StateWatch
+	// empty is set if the latest poll found no schedule.
+	empty bool
+	// outage describes the latest poll that failed.
+	outage   failure
+	running  sync.WaitGroup
+	finished chan *dispatcher
 }
 
 func newPoller(s *host.Service, c catalog) *poller {

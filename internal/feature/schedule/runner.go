@@ -98,7 +98,7 @@ func (r *runner) step(ctx context.Context, claim state.Claim) error {
 	if !statuses[0].Acquired {
 		return errBusy
 	}
-	defer func() { _ = r.store.Finish(ctx, claim) }() // otherwise the lease expires
+	defer func() { _ = r.store.Finish(ctx, claim) }() // the lease expires if this fails
 	defer wait.Every(ctx, leaseTime/3, func() {
 		_, _ = r.store.Acquire(ctx, leaseTime, claim) // the next renewal is still in time
 	})()

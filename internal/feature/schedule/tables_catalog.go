@@ -58,8 +58,10 @@ type catalogRow struct {
 
 // scope is what a transaction locks.
 type scope struct {
-	lanes   []string // with those of the schedules, as far as the caller knows
-	names   []string // of schedules
+	// lanes includes the lanes of the named schedules, as far as the caller knows them.
+	lanes []string
+	// names are the names of schedules.
+	names   []string
 	catalog bool
 }
 

@@ -131,7 +131,8 @@ func noteTime(tx *table.Tx, name string, at time.Time) {
 		laneRows.Put(tx, lane)
 		return
 	}
-	catalogRows.Lock(tx, "") // its last schedule has left during a publish
+	// The lane is gone, because its last schedule has left it during a publish.
+	catalogRows.Lock(tx, "")
 	all, exists := catalogRows.Get(tx, catalogRow{})
 	if exists {
 		all.Clock = later(all.Clock, at)

@@ -61,7 +61,8 @@ func (t timeline) tickJob(tick time.Time) (*core.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	return job, job.Meta.Set("publishId", "tick") // with the id, the same on every host
+	// A fixed publishId and the job's id identify the tick in the same way on every host.
+	return job, job.Meta.Set("publishId", "tick")
 }
 
 // confirmed counts the jobs before the first one that failed, and returns that one's error.

@@ -103,7 +103,7 @@ func verifyGivenStore(ctx context.Context, tracker *tracking.Tracker) error {
 func outagePolicy(s *host.Service, tracker *tracking.Tracker, p *config.Process) tracking.OutagePolicy {
 	cfg := s.StartupConfig().Tracking
 	holdsStore := func(transport string) bool {
-		driver, _ := s.CurrentDriver(transport) // its users report the error
+		driver, _ := s.CurrentDriver(transport) // the code that uses the driver reports the error
 		return host.HostsStores(driver) && (transport == cfg.Transport || isStoredOn(tracker, driver))
 	}
 	state := s.StateConfig().State

@@ -46,7 +46,7 @@ func (w *watcher) removed(ctx context.Context, process string, jobs []*core.Job)
 	if err := shared.Finish(ctx, owned...); err != nil {
 		return err
 	}
-	_ = w.apply(ctx, removals(process, owned, true)...) // otherwise they stay listed until the queue is idle
+	_ = w.apply(ctx, removals(process, owned, true)...) // a failure leaves the keys listed until the queue is idle
 	return nil
 }
 

@@ -21,8 +21,9 @@ var ErrDuplicate = errors.New("duplicate job")
 
 // DuplicateError means that a job was not published because its unique key is taken.
 type DuplicateError struct {
-	Key   string
-	JobID string // of the first job
+	Key string
+	// JobID is the id of the first job, which has taken the key.
+	JobID string
 }
 
 func (e *DuplicateError) Error() string {
@@ -33,10 +34,11 @@ func (e *DuplicateError) Unwrap() error { return ErrDuplicate }
 
 // keys are the unique keys of one process.
 type keys struct {
-	store         *state.Store
-	watch         func(context.Context, ...change) error
-	process       string
-	untilFinished bool // for jobs without meta.uniqueUntil
+	store   *state.Store
+	watch   func(context.Context, ...change) error
+	process string
+	// untilFinished is the default for jobs without meta.uniqueUntil.
+	untilFinished bool
 }
 
 func windowOf(job *core.Job, fallback time.Duration) time.Duration {
@@ -117,7 +119,8 @@ func (k keys) claimKeys(ctx context.Context, pending []*candidate) (free, leased
 	if err == nil {
 		statuses, err = k.store.Hold(ctx, claimsOf(pending)...)
 	}
-	blocked := map[string]bool{} // by partition key
+	// blocked has the partition keys of the jobs that have failed.
+	blocked := map[string]bool{}
 	for _, c := range pending {
 		if order := c.out.Job.Meta.PartitionKey(); err != nil && (c.key != "" || blocked[order]) {
 			*c.err, blocked[order] = fmt.Errorf("check unique key: %w", err), order != ""
@@ -151,11 +154,12 @@ func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.P
 			watched = append(watched, change{kind: changeSet, process: k.process, claim: c.claim, delay: c.out.Delay})
 		}
 	}
-	defer k.store.Abandon(claimsOf(free)...) // after a panic
+	// This has an effect only after a panic, which skips the Commit below.
+	defer k.store.Abandon(claimsOf(free)...)
 	// This precedes the publish, or it could follow the worker's removal. The key of a failed publish
 	// stays listed until the queue is idle.
 	if len(watched) > 0 {
-		_ = k.watch(ctx, watched...) // they stay pending
+		_ = k.watch(ctx, watched...) // the changes stay pending if this fails
 	}
 	for i, err := range next(ctx, jobs) {
 		if err != nil {
@@ -168,7 +172,7 @@ func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.P
 	ctx, cancel := wait.WithGrace(ctx, 500*time.Millisecond, state.LeaseTime)
 	defer cancel()
 	k.store.Commit(ctx, claimsOf(free)...)
-	if errors.Is(failed, core.ErrTooLarge) { // not true of the waiting jobs
+	if errors.Is(failed, core.ErrTooLarge) { // the waiting jobs are not too large, so they get another error
 		return core.ErrNotSent
 	}
 	return failed

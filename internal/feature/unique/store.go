@@ -31,7 +31,7 @@ type change struct {
 	kind    changeKind
 	process string
 	claim   state.Claim
-	delay   time.Duration // until the job is due
+	delay   time.Duration // the time until the job is due
 	// freed marks the removal of a key that has been freed. apply frees it once more afterwards: a
 	// failover between the two writes can undo the first, and no host would see the unlisted key.
 	freed bool
@@ -40,7 +40,8 @@ type change struct {
 type changeKind string
 
 const (
-	changeSet    changeKind = "set"
-	changeUpdate changeKind = "update" // only if the key is listed
+	changeSet changeKind = "set"
+	// changeUpdate is changeSet for a key that is listed, and does nothing otherwise.
+	changeUpdate changeKind = "update"
 	changeRemove changeKind = "remove"
 )

@@ -44,7 +44,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 				if store, err := s.State(); err == nil { // otherwise no key was taken
 					claims, changes := outcomes(tickets, p, tracked)
 					store.Record(ctx, claims...)
-					_ = w.apply(ctx, changes...) // they stay pending
+					_ = w.apply(ctx, changes...) // the changes stay pending if this fails
 				}
 			}}
 		}

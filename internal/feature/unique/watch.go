@@ -32,7 +32,7 @@ type watcher struct {
 
 	mu          sync.Mutex
 	store       store    // nil until the first use
-	pending     []change // that the store has missed, in order
+	pending     []change // the changes that the store has missed, oldest first
 	stopRetries func()   // nil until the first failure or close
 }
 
@@ -127,7 +127,8 @@ func (w *watcher) run(ctx context.Context, hasState bool) error {
 	}
 	quiet := storeOn(shared.Quiet())
 	observer := idle.NewObserver(w.service)
-	if w.service.StateConfig().State.Transport == "" { // only this program can take a key in its memory
+	// If the store is in memory, no other program can take a key, so there is no work before the first use.
+	if w.service.StateConfig().State.Transport == "" {
 		notify.Wait(ctx, w.used)
 	}
 	for pause := pollInterval; wait.Sleep(ctx, pause); {

@@ -14,7 +14,7 @@ func topicOf(process string) state.Topic {
 // made, so the clocks of the hosts do not matter to a reader.
 type report struct {
 	Groups []group       `json:"groups"`
-	age    time.Duration // when it was read
+	age    time.Duration // the age of the report when it was read
 }
 
 // group is the jobs of one reason and key.
@@ -27,8 +27,9 @@ type group struct {
 
 // cohort is a number of jobs that return between From and To.
 type cohort struct {
-	Jobs   int64 `json:"jobs"`
-	Waited int64 `json:"waited"` // by the oldest
+	Jobs int64 `json:"jobs"`
+	// Waited is how long the oldest of the jobs has waited.
+	Waited int64 `json:"waited"`
 	From   int64 `json:"from,omitempty"`
 	To     int64 `json:"to,omitempty"`
 }

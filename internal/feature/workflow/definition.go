@@ -25,8 +25,9 @@ import (
 
 // Limits of a workflow.
 const (
-	MaxSteps      = 200_000
-	MaxNeeds      = 1_000_000 // in one submission or addition
+	MaxSteps = 200_000
+	// MaxNeeds limits the needs of all steps in one submission or addition.
+	MaxNeeds      = 1_000_000
 	MaxResultSize = 1 << 20
 
 	maxNameBytes = 255
@@ -143,8 +144,9 @@ func (w *Workflows) prepareStep(h *header, step Step) (p prepared, err error) {
 func (p prepared) withJob(h *header, process *config.Process, job *core.Job, delay time.Duration) (prepared, error) {
 	job.ID = ""
 	job.Format = core.FormatJob
-	job.Meta.Delete("replayed", "trackingRev", jobmeta.PublishedBy, needsMember, needsNextMember) // from a meta that a handler has copied
-	_ = job.Meta.Set(idMember, h.ID)                                                              // strings always encode
+	// A handler may have copied the meta of its own job, whose members do not apply to the new step.
+	job.Meta.Delete("replayed", "trackingRev", jobmeta.PublishedBy, needsMember, needsNextMember)
+	_ = job.Meta.Set(idMember, h.ID) // strings always encode
 	_ = job.Meta.Set(stepMember, p.name)
 	if len(h.trace) > 0 && job.Meta.Get("traceparent") == nil {
 		for member, value := range h.trace {

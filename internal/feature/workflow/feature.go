@@ -27,16 +27,20 @@ type Workflows struct {
 	changed chan struct{}     // wakes an idle poller
 	metrics metrics
 
-	ctx        context.Context // of the background work; ends at Close
+	// ctx is the context of the background work. Close ends it.
+	ctx        context.Context
 	stop       context.CancelFunc
 	background sync.WaitGroup
 
-	mu            sync.Mutex
-	store         store // nil until the first use
-	closed        bool
-	failedAt      map[string]time.Time // by process, while publishing fails
-	confirmed     map[string][]jobRef  // by process: published steps that the store has not been told of
-	dead          map[string]deadSteps // by process
+	mu     sync.Mutex
+	store  store // nil until the first use
+	closed bool
+	// failedAt has the time of the latest failed publish of each process. A successful publish removes it.
+	failedAt map[string]time.Time
+	// confirmed has, for each process, the published steps that the store has not been told of.
+	confirmed map[string][]jobRef
+	// dead caches the latest search of each process's dead letters.
+	dead          map[string]deadSteps
 	evictLoggedAt time.Time
 
 	runs  runs

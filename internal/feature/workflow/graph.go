@@ -85,7 +85,8 @@ func fold(vertices []vertex) Graph {
 
 // edgesOf draws the edge from a step that has added steps from the last of those instead.
 func edgesOf(vertices []vertex) []Edge {
-	followed, follows := make([]bool, len(vertices)), make([]bool, len(vertices)) // by or after a sibling
+	// A step is followed if a sibling needs it, and it follows if it needs a sibling.
+	followed, follows := make([]bool, len(vertices)), make([]bool, len(vertices))
 	for i, v := range vertices {
 		for need := range indexesOf(v.needs) {
 			if vertices[need].parent == v.parent {
@@ -93,7 +94,8 @@ func edgesOf(vertices []vertex) []Edge {
 			}
 		}
 	}
-	ends := map[int]map[int]bool{} // by step: the nodes of the last steps that it has added
+	// ends maps a step to the nodes of the last steps that it has added.
+	ends := map[int]map[int]bool{}
 	endsOf := func(i int) []int {
 		if len(ends[i]) > 0 {
 			return slices.Collect(maps.Keys(ends[i]))

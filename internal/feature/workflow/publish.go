@@ -106,7 +106,8 @@ func (r released) outgoing() (core.Outgoing, error) {
 	now := time.Now()
 	job.SetCreated(now)
 	r.identify(job)
-	if deadline, set := job.Meta.Deadline(); set && r.revision != 1 && !now.Before(deadline) { // as for a replay
+	// A step that runs again loses a deadline that has passed, as a replayed job does.
+	if deadline, set := job.Meta.Deadline(); set && r.revision != 1 && !now.Before(deadline) {
 		job.Meta.Delete("deadline")
 	}
 	// A cleanup step may be repeated on purpose, so idempotency must not go by its job id.
@@ -117,7 +118,7 @@ func (r released) outgoing() (core.Outgoing, error) {
 		job.Attempt = max(job.Attempt, r.resent.attempt)
 		return core.Outgoing{Job: job, Delay: r.resent.delay}, nil
 	}
-	wait, _ := strconv.ParseInt(delay, 10, 64) // written by prepare
+	wait, _ := strconv.ParseInt(delay, 10, 64) // prepare has written a valid number
 	return core.Outgoing{Job: job, Delay: time.Duration(wait) * time.Microsecond}, nil
 }
 

@@ -36,18 +36,18 @@ type Run struct {
 	readOnly bool // see Foreground
 
 	// Owned by the stage.
-	owner   string      // its name in the lease of the step; changes only while it is not registered
+	owner   string      // names the delivery in the step's lease; changes only while the Run is not registered
 	mayOwn  bool        // the store may have given it that lease
 	refusal refusalKind // why the store has rejected it
 
-	leasedAt time.Time // see runs
+	leasedAt time.Time // guarded by runs.mu
 
 	mu      sync.Mutex
 	ctx     context.Context // the handler's, as outer middleware made it; nil until it starts
 	started time.Time
 	result  string
-	steps   json.RawMessage // from a reply
-	failure error           // replaces a success
+	steps   json.RawMessage // the steps that the handler's reply adds
+	failure error           // replaces a successful result, unless it is nil
 }
 
 // RunOf returns the run of the step that ctx's handler runs, or nil.

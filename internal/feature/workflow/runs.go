@@ -19,7 +19,8 @@ const (
 
 // runs are the admitted steps of this OS process.
 type runs struct {
-	mu       sync.Mutex // also guards Run.leasedAt
+	// mu guards the fields below, and the leasedAt of each Run.
+	mu       sync.Mutex
 	byJob    map[*core.Job]*Run
 	watching bool // a call of watch is due
 }

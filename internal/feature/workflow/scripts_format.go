@@ -35,7 +35,7 @@ func parseEntry(entry string) (j jobRef) {
 	run, rest, _ := strings.Cut(entry, " ")
 	index, revision, _ := strings.Cut(rest, " ")
 	j.run, j.index = run, number(index)
-	j.revision, _ = strconv.ParseInt(revision, 10, 64) // written by a script
+	j.revision, _ = strconv.ParseInt(revision, 10, 64) // a script has written a valid number
 	return j
 }
 
@@ -45,7 +45,7 @@ func formatPlan(p plan) string {
 
 func parsePlan(text string) (p plan) {
 	parts := strings.SplitN(text, "\t", 5)
-	if len(parts) < 5 { // it is being deleted
+	if len(parts) < 5 { // the step is being deleted
 		return p
 	}
 	p = plan{when: WhenSucceeded, process: parts[1], name: parts[2], parent: number(parts[3]), jobType: parts[4]}

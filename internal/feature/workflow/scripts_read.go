@@ -86,7 +86,8 @@ func (s *scripts) indexes(ctx context.Context, run string, names []string) ([]in
 
 func (s *scripts) steps(ctx context.Context, run string, indexes []int, wanted stepParts, visit func(storedStep) bool) error {
 	letters := "sp" + flag(wanted.attempt, "o") + flag(wanted.result, "r") + flag(wanted.needs, "e") + flag(wanted.added, "c")
-	var values []string // of a step that the previous reply ended in
+	// A reply can end within a step. values keeps that step's fields for the next reply.
+	var values []string
 	for len(indexes) > 0 {
 		fields := fieldsOf(indexes[:min(len(indexes), readFields/len(letters))], letters)
 		part, err := s.readSome(ctx, run, fields[len(values):])

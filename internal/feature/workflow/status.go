@@ -24,8 +24,8 @@ type StepState string
 
 // The states of a step.
 const (
-	StepWaiting   StepState = "waiting" // for the steps that it needs
-	StepQueued    StepState = "queued"  // also while it is delayed or waits for a retry
+	StepWaiting   StepState = "waiting" // a step that it needs is not complete
+	StepQueued    StepState = "queued"  // its job is ready, is delayed or waits for a retry
 	StepRunning   StepState = "running"
 	StepSucceeded StepState = "succeeded"
 	StepFailed    StepState = "failed"
@@ -114,8 +114,8 @@ type Query struct {
 	State   State  // "" = all
 	Limit   int    // default 50, at most 1,000
 	Cursor  string // Page.Next
-	Stalled bool   // only the running workflows that no host can continue
-	Text    string // in the id or name, in any case; a call reads 10,000 workflows, so a short page can have a Next
+	Stalled bool   // selects only the running workflows that no host can continue
+	Text    string // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
 }
 
 // Page is one page of workflows.

@@ -164,7 +164,7 @@ func (w *Workflows) withNames(ctx context.Context, run string, steps []storedSte
 			}
 		}
 	}
-	delete(names, 0) // the submission
+	delete(names, 0) // step 0 stands for the submission
 	err := w.scan(ctx, run, slices.Sorted(maps.Keys(names)), stepParts{}, func(s storedStep) bool {
 		names[s.index] = s.Name
 		return true

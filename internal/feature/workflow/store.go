@@ -93,7 +93,7 @@ type jobRef struct {
 type addition struct {
 	run        string
 	parent     int // 0 for a submission
-	maxSteps   int // of the workflow, after this addition
+	maxSteps   int // the most steps that the workflow may have after this addition
 	steps      []addedStep
 	submission *submission
 }
@@ -102,16 +102,16 @@ type submission struct {
 	id                 string
 	info               info
 	timeout, retention time.Duration
-	processes          []string // of all its steps
-	stored             int      // steps in the earlier parts
+	processes          []string // the processes of all steps of the submission
+	stored             int      // the number of steps in the earlier parts
 	isLast             bool
 }
 
 type addedStep struct {
 	plan
 	job         string // the delay in microseconds, a space and the envelope
-	storedNeeds []int  // indexes
-	newNeeds    []int  // positions in the addition, from 1
+	storedNeeds []int  // the indexes of needs that are already stored
+	newNeeds    []int  // the positions of needs in this addition, from 1
 }
 
 // delivery is a job that a worker holds.
@@ -125,26 +125,29 @@ type delivery struct {
 // step, most events of other deliveries are ignored.
 type event struct {
 	jobRef
-	owner  string // of the delivery; "" for an operator
-	kind   eventKind
-	ended  *attempt
-	queued *queuedJob // if the broker has the job afterwards
-	value  string     // a result, or for eventMoved the process
+	// owner is the owner name of the delivery that reports the event, or "" for an operator.
+	owner string
+	kind  eventKind
+	ended *attempt
+	// queued is set if the broker has the job after the event.
+	queued *queuedJob
+	// value is a result, or for eventMoved the process.
+	value string
 }
 
 type eventKind string
 
 const (
-	eventSucceeded eventKind = "succeeded" // counts for any job of the step
+	eventSucceeded eventKind = "succeeded" // it counts for any job of the step
 	eventDead      eventKind = "dead"
 	eventCrashed   eventKind = "crashed" // eventDead that ignores the lease, whose owner has died
 	eventFailed    eventKind = "failed"
 	eventCancelled eventKind = "cancelled"
 
-	eventReturned eventKind = "returned" // to the broker
-	eventReplaced eventKind = "replaced" // by this job, which has a higher revision
+	eventReturned eventKind = "returned" // the job has gone back to the broker
+	eventReplaced eventKind = "replaced" // this job, which has a higher revision, replaces the step's job
 	eventMoved    eventKind = "moved"
-	eventDeleted  eventKind = "deleted" // from its queue, so it is released again
+	eventDeleted  eventKind = "deleted" // the job was deleted from its queue, so the step is released again
 	eventDropped  eventKind = "dropped" // the job was withdrawn, and has now left its queue
 	eventResult   eventKind = "result"
 
@@ -174,7 +177,7 @@ type action string
 
 const (
 	actionCancel   action = "cancel"
-	actionForce    action = "force" // also cancels running steps and cleanup steps
+	actionForce    action = "force" // a cancel that also stops running steps and cleanup steps
 	actionRetry    action = "retry"
 	actionRepeat   action = "repeat" // a retry that also repeats the cleanup steps
 	actionReassign action = "reassign"
@@ -182,16 +185,21 @@ const (
 
 // effects are what a change leaves to its caller.
 type effects struct {
-	began     time.Time             // of the call, on the caller's clock
-	released  map[string][]released // by process; the caller must publish them
-	withdrawn []jobRef              // jobs that will not run
-	more      []string              // runs whose remaining work the caller must do
-	early     *jobRef               // the released step that is admitted early
-	refusals  []refusal
-	notices   []notice
+	// began is the start of the call, on the caller's clock.
+	began time.Time
+	// released has the steps that the caller must publish, by process.
+	released map[string][]released
+	// withdrawn has the jobs that will not run.
+	withdrawn []jobRef
+	// more has the runs whose remaining work the caller must do.
+	more []string
+	// early is the released step that is admitted early, or nil.
+	early    *jobRef
+	refusals []refusal
+	notices  []notice
 
-	base       int      // the steps before an addition
-	reassigned int      // steps that have another process now
+	base       int      // the number of steps before an addition
+	reassigned int      // the number of steps that have another process now
 	deleting   []string // runs that are not deleted completely
 	auditing   bool     // the round of the audit goes on
 }
@@ -199,7 +207,7 @@ type effects struct {
 // released is a step to publish.
 type released struct {
 	jobRef
-	job         string // as in addedStep
+	job         string // the same form as addedStep.job
 	conditional bool   // it is an always or failed step
 	resent      *queuedJob
 	lost        bool // the broker has had this job before
@@ -208,7 +216,7 @@ type released struct {
 type refusal struct {
 	why      refusalKind
 	position int
-	ended    attempt // with refusedDead
+	ended    attempt // set only with refusedDead
 }
 
 // refusalKind is one of these, or the State of a workflow that does not allow a command.
@@ -227,8 +235,8 @@ const (
 	refusedStopped    refusalKind = "stopped"
 	refusedEnded      refusalKind = "ended"
 	refusedSuperseded refusalKind = "superseded"
-	refusedOwned      refusalKind = "owned"    // for now: another delivery has the lease
-	refusedResuming   refusalKind = "resuming" // for now: a retry is waiting for cleanup steps
+	refusedOwned      refusalKind = "owned"    // temporary: another delivery has the lease
+	refusedResuming   refusalKind = "resuming" // temporary: a retry is waiting for cleanup steps
 
 	refusedStepsRunning refusalKind = "steps running"
 )
@@ -260,7 +268,7 @@ const (
 // agenda is the result of a poll.
 type agenda struct {
 	totals
-	ended   map[State]int // ever
+	ended   map[State]int // counts all workflows that have ever ended, by state
 	due     []string      // runs to maintain
 	watched []string      // processes whose queues the audit wants reports about
 
@@ -286,9 +294,10 @@ type outbox struct {
 
 // queueReport is what a host has seen of a process. A zero time means never.
 type queueReport struct {
-	process         string
-	hasWorker       bool
-	idleAt, emptyAt time.Time // on the caller's clock
+	process   string
+	hasWorker bool
+	// idleAt and emptyAt are times on the caller's clock.
+	idleAt, emptyAt time.Time
 }
 
 // listing selects workflows by state or as stalled: the newest before a time, or the oldest.
@@ -307,8 +316,10 @@ type header struct {
 	timeout time.Duration
 	trace   map[string]string
 
-	now       time.Time // when it was read
-	auditedAt time.Time // when a host last audited any workflow
+	// now is the time of the read.
+	now time.Time
+	// auditedAt is when a host last audited any workflow.
+	auditedAt time.Time
 }
 
 // info is the part of a workflow's header that the store does not read.

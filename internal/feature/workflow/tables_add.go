@@ -88,7 +88,7 @@ func (c *change) submit(a addition) {
 		c.refuse(refusedExists, 0)
 	case w != nil && w.State == deleting, steps < sub.stored:
 		c.refuse(refusedMissing, 0)
-	case steps > sub.stored: // a resent call
+	case steps > sub.stored: // the call is resent, and this part is already stored
 		c.effects.base = sub.stored
 	case steps+len(a.steps) > a.maxSteps:
 		c.refuse(refusedTooMany, 0)

@@ -8,7 +8,7 @@ import (
 
 const (
 	roundPause = 3 * time.Second
-	// idleGrace is for a job that is due to get from the delayed ones to its queue.
+	// idleGrace is the time that a due job may take to get from the delayed ones to its queue.
 	idleGrace = 2 * time.Second
 	// A queue that is never idle proves no loss, because a worker may hold the job. Sending it again is
 	// still safe, so that is done after emptyGrace, and without limit.
@@ -26,8 +26,9 @@ const (
 type auditor struct {
 	*change
 	auditRow
-	queues    map[string]*queueRow
-	readUpTo  map[string]int // by run, the last step whose outbox entry is announced
+	queues map[string]*queueRow
+	// readUpTo maps a run to the last step whose outbox entry is announced.
+	readUpTo  map[string]int
 	isWatched map[string]bool
 }
 

@@ -17,19 +17,21 @@ type change struct {
 	workflows map[string]*openWorkflow // nil for a run that does not exist
 	opened    []*openWorkflow
 	releases  []release
-	spentJobs []jobRow // to delete, after the releases have read theirs
+	// spentJobs are to be deleted, after the releases have read their own jobs.
+	spentJobs []jobRow
 
 	// hasExtraTime allows a sweep to count manyEdges.
 	hasExtraTime bool
 
-	earlyProcess, earlyOwner string // for an early admission, until a step has got it
+	// earlyProcess and earlyOwner offer an early admission, until a step has got it.
+	earlyProcess, earlyOwner string
 }
 
 // openWorkflow is a workflow in a change.
 type openWorkflow struct {
 	workflowRow
 	*change
-	stored workflowRow // its state is empty for a new one
+	stored workflowRow // the row as it was read; its state is empty for a new workflow
 	nodes  map[int]*node
 
 	// tasks are not stored yet.
@@ -38,7 +40,7 @@ type openWorkflow struct {
 	replayed map[int]bool
 
 	ownsWork  bool    // this call may continue work that is leased
-	endings   []State // that it has reached in this call
+	endings   []State // the final states that the workflow has reached in this call
 	isDeleted bool
 }
 
@@ -189,7 +191,7 @@ func (c *change) saveReleases() {
 		c.effects.released = map[string][]released{}
 	}
 	for _, r := range c.releases {
-		job, _ := jobRows.Get(c.tx, jobRow{Run: r.run, Step: r.index}) // without it, the publisher fails the step
+		job, _ := jobRows.Get(c.tx, jobRow{Run: r.run, Step: r.index}) // the publisher fails the step if the job is missing
 		r.job = micros(r.delay) + " " + job.Envelope
 		c.effects.released[r.process] = append(c.effects.released[r.process], r.released)
 		entry := r.outboxKey(r.process)

@@ -31,7 +31,8 @@ func (t *tables) advance(ctx context.Context, runs []string) (effects, error) {
 }
 
 func (t *tables) control(ctx context.Context, run string, cmd command) (effects, error) {
-	commandID := state.NewOwner() // by which a resent call is recognized
+	// The id lets the store recognize a resent call.
+	commandID := state.NewOwner()
 	return t.change(ctx, func(c *change) {
 		c.lock(run)
 		w, why := c.open(run), refusedMissing
@@ -179,7 +180,7 @@ func (w *openWorkflow) deleteStep(s *node) {
 	delete(w.nodes, s.Step)
 	stepRows.Delete(w.tx, s.stepRow)
 	nameRows.Delete(w.tx, nameRow{Run: w.Run, Name: s.Name})
-	additionRows.Delete(w.tx, additionRow{Run: w.Run, Parent: s.Parent, Last: s.Step}) // It may be the last of one.
+	additionRows.Delete(w.tx, additionRow{Run: w.Run, Parent: s.Parent, Last: s.Step}) // The step may be the last of an addition.
 	if s.JobBytes > 0 {
 		jobRows.Delete(w.tx, s.jobKey())
 	}

@@ -23,7 +23,8 @@ func (t *tables) confirm(ctx context.Context, process string, jobs []jobRef, ret
 			keys[i] = job.outboxKey(process)
 		}
 		err := t.Update(ctx, func(tx *table.Tx) {
-			tx.CommitAsync() // without this change, the leases expire and the steps are published again
+			// If a crash loses this change, the leases expire and the steps are published again.
+			tx.CommitAsync()
 			lockRuns(tx, runsOf(part))
 			if retryAfter == 0 {
 				outboxRows.Delete(tx, keys...)

@@ -74,7 +74,7 @@ func (w *workflowRow) describe(tx *table.Tx) *header {
 		h.StalledProcess = w.StalledProcess
 	}
 	var trace map[string]string
-	_ = json.Unmarshal([]byte(w.Trace), &trace) // it is empty without one
+	_ = json.Unmarshal([]byte(w.Trace), &trace) // the text is empty if there is no trace
 	h.setTrace(trace)
 	var cause stepRow
 	if w.FailedStep > 0 {

@@ -110,15 +110,15 @@ type jobState string
 const (
 	jobWaiting   jobState = "waiting"
 	jobReleased  jobState = "released"
-	jobReturned  jobState = "returned" // to the broker
-	jobAdmitted  jobState = "admitted" // early
+	jobReturned  jobState = "returned" // the job has gone back to the broker
+	jobAdmitted  jobState = "admitted" // the step is admitted early
 	jobRunning   jobState = "running"
 	jobSucceeded jobState = "succeeded"
 	jobDead      jobState = "dead"
 	jobFailed    jobState = "failed"
 	jobCancelled jobState = "cancelled"
-	jobSkipped   jobState = "skipped"  // after a failure
-	jobUnneeded  jobState = "unneeded" // skipped without one
+	jobSkipped   jobState = "skipped"  // the step is skipped after a failure
+	jobUnneeded  jobState = "unneeded" // the step is skipped without a failure
 )
 
 func (s jobState) public() StepState {
@@ -144,11 +144,11 @@ func (s jobState) hasFailed() bool { return s.public() == StepFailed || s == job
 type phase string
 
 const (
-	phaseOpen     phase = "open"     // its job has not ended
-	phaseStarting phase = "starting" // its added steps
-	phaseAwaiting phase = "awaiting" // their ends
-	phaseComplete phase = "complete" // this one is final
-	phaseFailed   phase = "failed"   // complete, with a failure
+	phaseOpen     phase = "open"     // the step's job has not ended
+	phaseStarting phase = "starting" // the steps that it has added are being started
+	phaseAwaiting phase = "awaiting" // it waits for the steps that it has added
+	phaseComplete phase = "complete" // it is complete, and this phase is final
+	phaseFailed   phase = "failed"   // it is complete, with a failure
 )
 
 // needOutcome is what a step makes of a complete need.

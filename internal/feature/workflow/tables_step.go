@@ -90,7 +90,7 @@ func (s *stepRow) setAttempt(a *attempt) {
 type brokerJob struct {
 	due                time.Time
 	attempt, timesLost int
-	returnedBy         string // a delivery
+	returnedBy         string // the owner name of the delivery that has returned the job
 }
 
 // atBroker describes only the job of the current revision.

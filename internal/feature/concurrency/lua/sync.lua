@@ -9,7 +9,7 @@ local CLAIM_TIME = 750e3 -- how long a refused holder counts as waiting; it asks
 -- A holder waits this long before a freed place is kept for it. Until then the holder that frees a
 -- place may reuse it, which is quicker.
 local PATIENCE = 500e3
-local MIN_DELAY = 100e3 -- of a postponed job
+local MIN_DELAY = 100e3 -- the shortest delay of a postponed job
 -- A job is postponed for at most as long as its key has been full, within these bounds, so a wrong
 -- estimate idles the key no longer than that. The first applies while run times are unknown.
 local GUESS_HORIZON, MIN_HORIZON, MAX_HORIZON = 10e6, 30e6, 900e6
@@ -79,7 +79,7 @@ local function change(stored, update)
   return reply, numbers .. entries, string.format('%.0f', math.ceil((expires - t) / 1000))
 end
 
-local ofMissingKey = {} -- the results of change, by update
+local ofMissingKey = {} -- caches the results of change for a missing key, by update
 local ONLY_OWN_ENTRY = '^%d+ %d+ %d+ %d+ 0 %d+;' .. holder .. ' (%d+) [^;]*$'
 
 -- @each

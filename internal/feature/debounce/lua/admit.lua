@@ -27,7 +27,7 @@ if stored and stored:match('^%d+ (%d+) 0 %d+ %d+ %d+ %d+ 0 ') == number then ret
 
 load(key, stored)
 number, itsPublish = tonumber(number), tonumber(itsPublish)
-confirm(number, itsPublish, id) -- its delivery shows that the broker has it
+confirm(number, itsPublish, id) -- the delivery shows that the broker has the job
 if older > 0 and number - older > OVERTAKING_TIME and not running() then older = number end
 save()
 

@@ -1,7 +1,7 @@
 -- Records the end of a delivery: "succeeded" or "failed" after a run, or "dropped" without one. It also
 -- frees the lease of an owner.
 -- @include record
-local VACANT = 1 -- as older, it is overtaken by the next job that arrives; see admit.lua
+local VACANT = 1 -- the next job that arrives overtakes this value of older; see admit.lua
 local oneDay = decimal(DAY)
 
 -- @each

@@ -9,7 +9,7 @@ local isLast = ...
 local runs = {select(2, ...)}
 
 local ROUND_PAUSE = 3e6
-local IDLE_GRACE = 2e6 -- for a job that is due to get from the delayed ones to its queue
+local IDLE_GRACE = 2e6 -- the time that a due job may take to get from the delayed ones to its queue
 -- A queue that is never idle proves no loss, because a worker may hold the job. Sending it again is
 -- still safe, so that is done after this time, and without limit.
 local EMPTY_GRACE = 300e6

@@ -91,7 +91,7 @@ local function isCleanup(s) return s.when ~= 's' and s.seen == FAILURE end
 -- or if the budget is used up.
 local function each(w, s, ranges, visit)
   touch(w, s)
-  local ahead = 0 -- grows, because a visit may stop at any step
+  local ahead = 0 -- the read-ahead starts small and grows, because a visit may stop at any step
   while s.position <= #ranges do
     local _, after, first, last = ranges:find('(%d+)%-(%d+),', s.position)
     for index = math.max(s.at, first + 0), last + 0 do

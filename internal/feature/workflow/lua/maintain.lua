@@ -3,12 +3,12 @@
 -- @include sweep
 local mode = ...
 
-local CLEANUP_TIME = 3600e6 -- from a timeout until running steps and cleanup steps are cancelled too
+local CLEANUP_TIME = 3600e6 -- the time from a timeout until running steps and cleanup steps are cancelled too
 
 -- delete removes a workflow's steps within the budget, since deleting a large hash blocks the server.
 local function delete(w)
   if w.state ~= 'deleting' then
-    later('ZREM', key .. ':list:', w.run) -- first, because a full server accepts it
+    later('ZREM', key .. ':list:', w.run) -- this comes first, because a full server accepts it
     if w.state ~= 'submitting' then
       later('HDEL', key .. ':ids', setting(w, 'id'))
       later('ZREM', key .. ':list:' .. w.state, w.run)

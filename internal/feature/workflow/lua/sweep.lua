@@ -5,7 +5,7 @@
 local RESUME, REPEAT = 1, 2 -- values of w.resume: the sweep withdraws queued cleanup steps, or also repeats finished ones
 local WITHDRAWN_TIME = 30 * 86400e6 -- how long after its due time a withdrawn job is still recognized
 
-local lastDue = {} -- of each set of withdrawn jobs
+local lastDue = {} -- the latest due time in each set of withdrawn jobs
 
 -- withdraw records that the job of a step will not run, although the broker may still have it.
 local function withdraw(w, s)
