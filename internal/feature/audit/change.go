@@ -91,7 +91,10 @@ func (c *Change) Start() {
 // Count sets the number of objects that have been changed so far. Without it, a change that
 // succeeds counts as one.
 func (c *Change) Count(done int) {
-	c.update(func() { c.entry.Count, c.counted = done, true })
+	c.update(func() {
+		c.entry.Count = done
+		c.counted = true
+	})
 }
 
 // Report sets the result of an action on many objects. Its error counts even if End gets none, as
@@ -139,9 +142,11 @@ func (c *Change) End(err error, cancelled bool) {
 		e.DurationMS = time.Since(e.At).Milliseconds()
 		switch {
 		case err != nil && cancelled:
-			e.Outcome, e.Error = Interrupted, err.Error()
+			e.Outcome = Interrupted
+			e.Error = err.Error()
 		case err != nil:
-			e.Outcome, e.Error = Failed, err.Error()
+			e.Outcome = Failed
+			e.Error = err.Error()
 		case e.Failed > 0:
 			e.Outcome = Failed
 		case c.counted:

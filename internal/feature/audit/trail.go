@@ -60,7 +60,8 @@ func newID() string { return rand.Text() }
 // record logs an entry and queues it for the store, where it replaces one with the same id.
 func (t *Trail) record(e Entry) {
 	e = e.cleaned()
-	e.ID, e.At = cmp.Or(e.ID, newID()), e.At.UTC()
+	e.ID = cmp.Or(e.ID, newID())
+	e.At = e.At.UTC()
 	level := slog.LevelWarn
 	if e.Outcome == OK || e.Outcome == Started {
 		level = slog.LevelInfo

@@ -209,7 +209,8 @@ func (r record) mayProbe(prober string, now instant) bool {
 // leased takes or renews the lease for a probe, if it is free.
 func (r record) leased(prober string, now instant, lease time.Duration) record {
 	if r.mayProbe(prober, now) {
-		r.Prober, r.LeaseEnd = prober, now.add(lease)
+		r.Prober = prober
+		r.LeaseEnd = now.add(lease)
 		r.Expires = r.LeaseEnd.add(keptFor)
 	}
 	return r

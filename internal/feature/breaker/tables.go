@@ -70,7 +70,9 @@ func (s tables) write(tx *table.Tx, writes []write) (outcomes []outcome) {
 			size++
 		}
 		revision = max(revision+1, tx.Now().UnixMicro())
-		row.Record, row.ChangedAt, row.ExpiresAt = w.record.text(), time.UnixMicro(revision), time.UnixMilli(int64(w.record.storedUntil()))
+		row.Record = w.record.text()
+		row.ChangedAt = time.UnixMicro(revision)
+		row.ExpiresAt = time.UnixMilli(int64(w.record.storedUntil()))
 		recordRows.Put(tx, row)
 		outcomes = append(outcomes, written)
 	}

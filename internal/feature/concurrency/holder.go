@@ -101,7 +101,8 @@ func (h *holder) keyLocked(value string) *key {
 
 func (h *holder) markLocked(k *key) {
 	if !k.dirty {
-		k.dirty, h.dirty = true, append(h.dirty, k)
+		k.dirty = true
+		h.dirty = append(h.dirty, k)
 	}
 }
 

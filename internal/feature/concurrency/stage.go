@@ -111,7 +111,9 @@ func (h *holder) enqueue(tickets []*core.Ticket) []*request {
 		p, known := ticket.Value.(*place)
 		if !known {
 			p = &places[i]
-			p.key, p.since, ticket.Value = h.keyLocked(state.GroupOf(ticket.Job(), h.By)), now, p
+			p.key = h.keyLocked(state.GroupOf(ticket.Job(), h.By))
+			p.since = now
+			ticket.Value = p
 			p.key.waiting++
 		}
 		if !p.held && !now.Before(p.key.retryAt) {

@@ -96,7 +96,8 @@ func nextContact(tx *table.Tx) contactRow {
 		row.GapFrom = row.CalledAt
 		row.GapTo = now
 	}
-	row.CalledAt, row.ExpiresAt = now, now.Add(contactRetention)
+	row.CalledAt = now
+	row.ExpiresAt = now.Add(contactRetention)
 	return row
 }
 

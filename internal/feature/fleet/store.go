@@ -79,7 +79,9 @@ func decodeHeartbeat(body string, seen, now time.Time) (beat heartbeat, ok bool)
 	if err != nil || now.Sub(seen) > hostRetention {
 		return beat, false
 	}
-	beat.SeenAt, beat.StartedAt = seen, seen.Add(-time.Duration(beat.UptimeSeconds*float64(time.Second))).Round(time.Second)
+	uptime := time.Duration(beat.UptimeSeconds * float64(time.Second))
+	beat.SeenAt = seen
+	beat.StartedAt = seen.Add(-uptime).Round(time.Second)
 	if now.Sub(seen) > lostAfter {
 		beat.Health = HealthLost
 	}

@@ -56,7 +56,8 @@ func (c *counter) count(jobType string, e *core.Event) {
 	}
 	c.mu.Lock()
 	if c.last == nil || c.lastType != jobType {
-		c.lastType, c.last = jobType, c.tallyOf(jobType)
+		c.last = c.tallyOf(jobType)
+		c.lastType = jobType
 	}
 	t := c.last
 	if outcome >= 0 {

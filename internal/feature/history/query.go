@@ -80,7 +80,8 @@ func read(ctx context.Context, store store, r resolution, processes []string, q 
 	slices.SortStableFunc(timeline.Types, func(a, b TypeFigures) int {
 		return cmp.Compare(b.Completed+b.Discarded+b.Failed, a.Completed+a.Discarded+a.Failed)
 	})
-	timeline.Total, timeline.Points = w.total(all), w.points(all)
+	timeline.Total = w.total(all)
+	timeline.Points = w.points(all)
 	return timeline, nil
 }
 
@@ -153,7 +154,8 @@ func (w window) points(series []bucket) []TimelinePoint {
 	points := make([]TimelinePoint, len(series))
 	for i := range series {
 		p := &points[i]
-		p.At, p.Partial = w.start(i), w.start(i+1).After(w.end)
+		p.At = w.start(i)
+		p.Partial = w.start(i + 1).After(w.end)
 		elapsed := math.Ceil(w.end.Sub(p.At).Seconds()) // hosts flush whole seconds
 		p.Figures = series[i].tally.figures(min(max(elapsed, 1), float64(w.step)))
 		p.addEncoded(series[i].backlog)

@@ -77,7 +77,8 @@ func (h *heldRows) hold(id int64, held heldRow) {
 	if h.rows == nil {
 		h.rows = map[int64]heldRow{}
 		h.blocked = map[partitionKey]int64{}
-		h.failures, h.retryAt = 1, time.Now().Add(retryDelay(1))
+		h.failures = 1
+		h.retryAt = time.Now().Add(retryDelay(1))
 	}
 	h.rows[id] = held
 	if held.failed && held.key != noKey && !h.isBlocked(id, held.key) {

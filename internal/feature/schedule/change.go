@@ -127,7 +127,9 @@ func SetPaused(ctx context.Context, s *host.Service, name string, paused bool) (
 			status = r.status(s, now)
 			return nil
 		}
-		r.Paused, r.position, r.failure = paused, now.UnixMilli(), ""
+		r.Paused = paused
+		r.position = now.UnixMilli()
+		r.failure = ""
 		status = r.status(s, now)
 		return c.save(ctx, old, &r)
 	})

@@ -192,7 +192,9 @@ func (d *dispatcher) confirm(a *attempt, errs []error) {
 	var n int
 	n, a.err = confirmed(a.jobs, errs)
 	if n > 0 {
-		a.position, a.lastRun = a.ticks[n-1].UnixMilli(), a.ticks[n-1].UnixMilli()
+		lastTick := a.ticks[n-1].UnixMilli()
+		a.position = lastTick
+		a.lastRun = lastTick
 		d.log.Debug("schedule.published", "schedule", a.name, "jobId", a.jobs[n-1].Job.ID, "ticks", n)
 	}
 	a.ticks = a.ticks[n:]

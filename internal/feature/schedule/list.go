@@ -201,5 +201,6 @@ func describe(entry schedule.Schedule) (schedule.Status, timeline, error) {
 
 func setLastRun(status *schedule.Status, millis int64) {
 	tick := time.UnixMilli(millis).In(status.NextRun.Location())
-	status.LastRun, status.LastJobID = &tick, schedule.Schedule{Name: status.Name}.JobID(tick)
+	status.LastRun = &tick
+	status.LastJobID = schedule.Schedule{Name: status.Name}.JobID(tick)
 }

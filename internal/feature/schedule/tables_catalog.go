@@ -209,7 +209,9 @@ func saveProgress(tx *table.Tx, r revision, row progressRow, all *catalogRow) {
 		row.LeaseOwner = ""
 		row.DueAt = time.Time{}
 	}
-	row.Revision, row.Position, row.Error = r.id, later(row.Position, fromMillis(toMillis(r.position))), ""
+	row.Revision = r.id
+	row.Position = later(row.Position, fromMillis(toMillis(r.position)))
+	row.Error = ""
 	if r.lane != "" && row.LeaseOwner == "" {
 		row.DueAt = dueTime(r.due)
 		lane, exists := laneRows.Get(tx, laneRow{Lane: r.lane})

@@ -34,7 +34,9 @@ func (t tables) noteFailures(ctx context.Context, list failureList, failures []f
 		for _, f := range failures {
 			row, exists := failureRows.Get(tx, list.keyOf(f.name))
 			if f.cause != "" {
-				row.Cause, row.FailedAt, row.ExpiresAt = f.cause, nowOf(tx), nowOf(tx).Add(list.retention)
+				row.Cause = f.cause
+				row.FailedAt = nowOf(tx)
+				row.ExpiresAt = nowOf(tx).Add(list.retention)
 				failureRows.Put(tx, row)
 				hasGrown = hasGrown || !exists
 			} else if exists {

@@ -51,7 +51,8 @@ func (t tables) lease(ctx context.Context, l lease, limit int) (leased []record,
 		rows := dueRows(tx, l.lane, 0, limit)
 		now = nowOf(tx)
 		for _, row := range rows {
-			row.LeaseOwner, row.DueAt = l.owner, now.Add(l.duration)
+			row.LeaseOwner = l.owner
+			row.DueAt = now.Add(l.duration)
 			progressRows.Put(tx, row)
 		}
 		loadDefinitions(tx, rows)
@@ -94,14 +95,18 @@ func (t tables) finish(ctx context.Context, l lease, outcomes []outcome) error {
 			if !exists {
 				continue
 			}
-			row.Position, row.LastRunAt = later(row.Position, fromMillis(o.position)), later(row.LastRunAt, fromMillis(o.lastRun))
+			row.Position = later(row.Position, fromMillis(o.position))
+			row.LastRunAt = later(row.LastRunAt, fromMillis(o.lastRun))
 			latest = later(latest, row.Position)
 			switch {
 			case !l.isHeldIn(row):
 			case row.Revision == o.revision:
-				row.LeaseOwner, row.DueAt, row.Error = "", dueTime(o.due), o.failure
+				row.LeaseOwner = ""
+				row.DueAt = dueTime(o.due)
+				row.Error = o.failure
 			default: // it has changed meanwhile, so its next tick must be computed again
-				row.LeaseOwner, row.DueAt = "", nowOf(tx)
+				row.LeaseOwner = ""
+				row.DueAt = nowOf(tx)
 			}
 			progressRows.Put(tx, row)
 		}

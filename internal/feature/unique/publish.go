@@ -62,7 +62,8 @@ func (k keys) publish(ctx context.Context, jobs []core.Outgoing, window time.Dur
 		if key := pending[i].key; key != "" {
 			pending[i].claim = state.Claim{Key: storeKey(k.process, key), JobID: out.Job.ID, TTL: windowOf(out.Job, window)}
 			if duplicate.UntilFinished(out.Job, k.untilFinished) {
-				pending[i].claim.Owned, pending[i].claim.TTL = true, expiryOf(out.Job, window, out.Delay)
+				pending[i].claim.Owned = true
+				pending[i].claim.TTL = expiryOf(out.Job, window, out.Delay)
 				pending[i].claim.WhileLeased = true // its worker may be quicker, and extend it for a retry
 			}
 		}
@@ -163,7 +164,9 @@ func (k keys) publishClaimed(ctx context.Context, free []*candidate, next core.P
 	}
 	for i, err := range next(ctx, jobs) {
 		if err != nil {
-			*free[i].err, free[i].claim.TTL, failed = err, 0, cmp.Or(failed, err)
+			*free[i].err = err
+			free[i].claim.TTL = 0
+			failed = cmp.Or(failed, err)
 		}
 	}
 	for i, c := range free {

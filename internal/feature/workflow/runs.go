@@ -32,7 +32,8 @@ func (w *Workflows) register(admitted []*Run, leasedAt time.Time) {
 		w.runs.byJob = map[*core.Job]*Run{}
 	}
 	for _, r := range admitted {
-		r.leasedAt, w.runs.byJob[r.job] = leasedAt, r
+		r.leasedAt = leasedAt
+		w.runs.byJob[r.job] = r
 	}
 	w.watchSoonLocked()
 }

@@ -34,7 +34,8 @@ func appendEntries(args []string, jobs []jobRef) []string {
 func parseEntry(entry string) (j jobRef) {
 	run, rest, _ := strings.Cut(entry, " ")
 	index, revision, _ := strings.Cut(rest, " ")
-	j.run, j.index = run, number(index)
+	j.run = run
+	j.index = number(index)
 	j.revision, _ = strconv.ParseInt(revision, 10, 64) // a script has written a valid number
 	return j
 }

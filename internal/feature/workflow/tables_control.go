@@ -154,7 +154,10 @@ func (t *tables) visit(ctx context.Context, runs []string, rule func(*openWorkfl
 // delete removes a workflow's steps within the budget, and then the workflow.
 func (w *openWorkflow) delete() {
 	if w.State != deleting {
-		w.State, w.DueAt, w.CreatedAt, w.WorkLeasedUntil = deleting, w.now(), time.Time{}, time.Time{}
+		w.State = deleting
+		w.DueAt = w.now()
+		w.CreatedAt = time.Time{}
+		w.WorkLeasedUntil = time.Time{}
 	}
 	w.dropTasks()
 	hasEdges := false

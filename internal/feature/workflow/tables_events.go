@@ -64,7 +64,8 @@ func (w *openWorkflow) succeed(s *node, e event) {
 		s.setResult(w.tx, e.value)
 	}
 	if !s.isCleanup() { // a retry may repeat a cleanup step
-		s.JobBytes, w.spentJobs = 0, append(w.spentJobs, s.jobKey())
+		s.JobBytes = 0
+		w.spentJobs = append(w.spentJobs, s.jobKey())
 	}
 	s.endLease()
 	w.finish(s, jobSucceeded)

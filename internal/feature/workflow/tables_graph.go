@@ -43,7 +43,9 @@ func (w *openWorkflow) setStalled(process string) {
 
 // startTimeout makes a workflow run, with all its time.
 func (w *openWorkflow) startTimeout() {
-	w.State, w.DueAt, w.FinishedAt = Running, w.now().Add(w.Timeout), time.Time{}
+	w.State = Running
+	w.DueAt = w.now().Add(w.Timeout)
+	w.FinishedAt = time.Time{}
 }
 
 func (w *openWorkflow) end(succeeded bool) {
@@ -55,7 +57,8 @@ func (w *openWorkflow) end(succeeded bool) {
 	default:
 		w.State = Failed
 	}
-	w.FinishedAt, w.DueAt = w.now(), w.now().Add(w.Retention)
+	w.FinishedAt = w.now()
+	w.DueAt = w.now().Add(w.Retention)
 	w.setStalled("")
 	w.endings = append(w.endings, w.State)
 	w.notify(noticeEnded, w.ID, string(w.State))

@@ -125,7 +125,8 @@ func (t *tables) report(ctx context.Context, reports []queueReport) error {
 			if r.hasWorker {
 				queue.ServedAt = tx.Now()
 			}
-			queue.IdleAt, queue.EmptyAt = later(queue.IdleAt, onStoreClock(r.idleAt)), later(queue.EmptyAt, onStoreClock(r.emptyAt))
+			queue.IdleAt = later(queue.IdleAt, onStoreClock(r.idleAt))
+			queue.EmptyAt = later(queue.EmptyAt, onStoreClock(r.emptyAt))
 			queueRows.Put(tx, *queue)
 		}
 	})

@@ -82,7 +82,8 @@ func (s *stepRow) setAttempt(a *attempt) {
 		s.Attempt = a.number
 		s.Reason = a.reason
 		s.Error = a.err
-		s.StartedAt, s.EndedAt = a.started.Truncate(time.Millisecond), a.ended.Truncate(time.Millisecond)
+		s.StartedAt = a.started.Truncate(time.Millisecond)
+		s.EndedAt = a.ended.Truncate(time.Millisecond)
 	}
 }
 
@@ -126,10 +127,14 @@ func (s *stepRow) holder(now time.Time) string {
 }
 
 func (s *stepRow) lease(owner string, now time.Time) {
-	s.LeaseOwner, s.LeasedUntil = owner, now.Add(leaseTime)
+	s.LeaseOwner = owner
+	s.LeasedUntil = now.Add(leaseTime)
 }
 
-func (s *stepRow) endLease() { s.LeaseOwner, s.LeasedUntil = "", time.Time{} }
+func (s *stepRow) endLease() {
+	s.LeaseOwner = ""
+	s.LeasedUntil = time.Time{}
+}
 
 // wasCleaning reports whether a step was a running cleanup step when the workflow was resumed.
 func (w *workflowRow) wasCleaning(s *node) bool {
