@@ -56,12 +56,11 @@ func (s *sums) add(e Entry, endWindow func()) (first bool) {
 		s.open[from] = map[series]*Entry{}
 	}
 	all, key := s.open[from], series{e.Caller.Address, e.Caller.User, e.Action, e.Outcome}
-	switch {
-	case all[key] != nil:
-	case len(all) < maxSeries:
-		all[key] = &Entry{}
-		return true
-	default:
+	if all[key] == nil {
+		if len(all) < maxSeries {
+			all[key] = &Entry{}
+			return true
+		}
 		key = series{}
 		if all[key] == nil {
 			all[key] = &Entry{}

@@ -112,19 +112,20 @@ func (b *board) admitProbeLocked(ticket *core.Ticket, key string) {
 		// The job waits under a key of its rank, so that it does not block better candidates.
 		wait.Key = fmt.Sprintf("%d:%s", rank, key)
 	}
-	switch {
-	case e.probe != nil || now < turn || !e.view.mayProbe(b.id, now):
-	case e.base.Prober == b.id && e.view.Prober == b.id && now < e.base.LeaseEnd:
+	if e.probe != nil || now < turn || !e.view.mayProbe(b.id, now) {
+		ticket.Wait(wait)
+		return
+	}
+	if e.base.Prober == b.id && e.view.Prober == b.id && now < e.base.LeaseEnd {
 		e.probe = &probe{key: key, opened: e.view.Since, began: time.Now()}
 		b.probes[job] = e.probe
 		b.probing.Add(1)
 		return
-	default:
-		e.wantAt = time.Now()
-		wait.Retry = leaseDelay
-		if e.view.Prober != b.id || now >= e.view.LeaseEnd {
-			b.leaseLocked(key)
-		}
+	}
+	e.wantAt = time.Now()
+	wait.Retry = leaseDelay
+	if e.view.Prober != b.id || now >= e.view.LeaseEnd {
+		b.leaseLocked(key)
 	}
 	ticket.Wait(wait)
 }

@@ -153,15 +153,17 @@ func (b *Breakers) change(ctx context.Context, c Change, mustExist bool, step fu
 		}
 		next := step(old.at(reply.now), reply.now, p.CircuitBreaker)
 		reply, err = store.sync(ctx, 0, []write{{key, old.revision, next}})
-		switch {
-		case err != nil:
-		case reply.outcomes[0] == written:
+		if err != nil {
+			break
+		}
+		if reply.outcomes[0] == written {
 			status := statusOf(p, key, next, reply.now)
 			if !mustExist && c.Key != nil {
 				status.Warning = b.keyWarning(ctx, p, *c.Key)
 			}
 			return status, nil
-		case reply.outcomes[0] == noRoom:
+		}
+		if reply.outcomes[0] == noRoom {
 			return Status{}, host.Errorf(host.ErrInvalid, "process %s has %d breakers, which is the limit: close some first", p.Name, maxOperators)
 		}
 	}

@@ -135,8 +135,10 @@ func (b *board) tendLeaseLocked(key string, e *entry) {
 	if e.probe != nil && time.Since(e.probe.began) > longestProbe {
 		e.probe = nil // the probe's result still counts when it ends
 	}
+	if e.view.Prober != b.id {
+		return
+	}
 	switch {
-	case e.view.Prober != b.id:
 	case e.probe != nil && e.view.LeaseEnd.since(b.nowLocked()) < state.LeaseTime*2/3:
 		b.leaseLocked(key)
 	case e.probe == nil && time.Since(e.wantAt) > unusedLease:

@@ -174,16 +174,17 @@ func (h *holder) complete(_ context.Context, tickets []*core.Ticket) {
 		p, ok := ticket.Value.(*place)
 		ticket.Value = nil
 		end := ticket.Completion()
-		switch {
-		case !ok, end.Abandoned: // see listen
-		case p.held:
+		if !ok || end.Abandoned { // listen frees the place of an abandoned handler
+			continue
+		}
+		if p.held {
 			if cost := now.Sub(p.since); end.Started {
 				p.key.ended = p.key.ended + 1
 				p.key.endedCost = p.key.endedCost + cost
 				h.cost += (cost - h.cost) / 4
 			}
 			h.freeLocked(p.key)
-		default:
+		} else {
 			h.stopWaitingLocked(p.key)
 		}
 	}

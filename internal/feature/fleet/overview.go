@@ -79,11 +79,12 @@ func (c snapshot) compliance(names ...string) []Override {
 	for _, h := range c.hosts {
 		for _, p := range h.Processes {
 			o := byName[p.Process]
-			switch {
-			case o == nil:
-			case h.Health == HealthLost:
+			if o == nil {
+				continue
+			}
+			if h.Health == HealthLost {
 				o.LostHosts++
-			default:
+			} else {
 				o.count(p)
 			}
 		}

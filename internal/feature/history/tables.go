@@ -94,11 +94,10 @@ func addToPeriod(tx *table.Tx, p period, w write) {
 	for pair := range slices.Chunk(w.types, 2) {
 		jobType, encoded := pair[0], pair[1]
 		row, found := seriesRows.Get(tx, p.series(typePrefix+jobType))
-		switch {
-		case found || jobType == OtherType:
-		case total.NamedTypes < maxTypes:
+		isNewType := !found && jobType != OtherType
+		if isNewType && total.NamedTypes < maxTypes {
 			total.NamedTypes++
-		default:
+		} else if isNewType {
 			row, _ = seriesRows.Get(tx, p.series(typePrefix+OtherType))
 		}
 		seriesRows.Put(tx, row.plus(encoded))

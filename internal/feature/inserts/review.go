@@ -106,8 +106,7 @@ func (r *review) publish(ctx context.Context) (duplicates []int, failed error) {
 			duplicates = append(duplicates, r.positions[id])
 		case errors.Is(err, core.ErrTooLarge): // the members that the interceptors have added made it too large
 			r.unchanged = append(r.unchanged, r.positions[id])
-		case errors.Is(err, core.ErrNotSent), errors.Is(err, core.ErrStale):
-		default:
+		case !errors.Is(err, core.ErrNotSent) && !errors.Is(err, core.ErrStale):
 			failed = cmp.Or(failed, err)
 		}
 	}

@@ -44,13 +44,13 @@ func (d *drain) run(ctx context.Context) {
 			continue
 		}
 		slots, failures = d.healthy, 0
-		switch {
-		case more:
-		case d.held.isEmpty():
-			return
-		default:
-			wait.Sleep(ctx, max(min(d.opts.PollInterval, maxHeldPoll), 2*d.listTime))
+		if more {
+			continue
 		}
+		if d.held.isEmpty() {
+			return
+		}
+		wait.Sleep(ctx, max(min(d.opts.PollInterval, maxHeldPoll), 2*d.listTime))
 	}
 }
 
@@ -104,12 +104,13 @@ func (d *drain) nextBatch(ctx context.Context, tx *sqldb.Tx) (batch []*row, more
 // reportFailed counts a batch with failed rows as one error, and logs at most one a second.
 func (d *drain) reportFailed(ctx context.Context, batch []*row) {
 	i := slices.IndexFunc(batch, func(r *row) bool { return r.failed != nil })
-	switch {
-	case i < 0:
-	case time.Since(d.reportedAt) < time.Second:
-		d.metrics.errors.Inc()
-	default:
-		d.reportedAt = time.Now()
-		d.report(ctx, batch[i].failed, "process", d.process, "heldRows", len(d.held.rows))
+	if i < 0 {
+		return
 	}
+	if time.Since(d.reportedAt) < time.Second {
+		d.metrics.errors.Inc()
+		return
+	}
+	d.reportedAt = time.Now()
+	d.report(ctx, batch[i].failed, "process", d.process, "heldRows", len(d.held.rows))
 }

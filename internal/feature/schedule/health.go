@@ -54,11 +54,9 @@ func addProgress(ctx context.Context, s *host.Service, line timeline, status *sc
 		position = heartbeat
 	}
 	status.Paused = paused
-	switch {
-	case paused:
-	case position == 0:
+	if !paused && position == 0 {
 		status.Error = "no host has started with this schedule"
-	default:
+	} else if !paused {
 		status.NextRun = line.table.Next(time.UnixMilli(max(position, skipped, resumed)))
 	}
 	status.State = stateAt(*status, now)

@@ -105,10 +105,9 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 			if !p.stalled[next.name] {
 				p.service.Logger().Warn("schedule.stalled", "process", l.name(), "fix", l.stall().Fix())
 			}
-		case !served:
-		case next.wait > 0:
+		case served && next.wait > 0:
 			sleep = min(sleep, next.wait)
-		default:
+		case served:
 			p.start(ctx, next.name, process)
 		}
 	}

@@ -173,18 +173,18 @@ func (t tables) save(ctx context.Context, r revision) error {
 		all, _ := catalogRows.Get(tx, catalogRow{})
 		_, hasLane := laneRows.Get(tx, laneRow{Lane: r.lane})
 		switch {
-		case row.Revision == r.id: // a resent call
+		case row.Revision == r.id: // the call is resent, and its revision is already stored
+			return nil
 		case row.Revision != r.expected:
 			return errConflict
 		case !exists && all.Schedules >= r.maxSchedules:
 			return errTooManySchedules
 		case r.lane != "" && !hasLane && laneRows.Count(tx, table.Range{}) >= r.maxLanes:
 			return errTooManyLanes
-		default:
-			saveDefinition(tx, r, &all)
-			saveProgress(tx, r, row, &all)
-			catalogRows.Put(tx, all)
 		}
+		saveDefinition(tx, r, &all)
+		saveProgress(tx, r, row, &all)
+		catalogRows.Put(tx, all)
 		return nil
 	})
 }

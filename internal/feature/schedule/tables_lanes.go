@@ -98,15 +98,15 @@ func (t tables) finish(ctx context.Context, l lease, outcomes []outcome) error {
 			row.Position = later(row.Position, fromMillis(o.position))
 			row.LastRunAt = later(row.LastRunAt, fromMillis(o.lastRun))
 			latest = later(latest, row.Position)
-			switch {
-			case !l.isHeldIn(row):
-			case row.Revision == o.revision:
+			if l.isHeldIn(row) {
 				row.LeaseOwner = ""
-				row.DueAt = dueTime(o.due)
-				row.Error = o.failure
-			default: // it has changed meanwhile, so its next tick must be computed again
-				row.LeaseOwner = ""
-				row.DueAt = nowOf(tx)
+				if row.Revision == o.revision {
+					row.DueAt = dueTime(o.due)
+					row.Error = o.failure
+				} else {
+					// The schedule has changed meanwhile, so its next tick must be computed again.
+					row.DueAt = nowOf(tx)
+				}
 			}
 			progressRows.Put(tx, row)
 		}

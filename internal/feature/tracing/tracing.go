@@ -117,14 +117,15 @@ func end(ctx context.Context, span trace.Span, err error) {
 	status := core.ResultOf(err).Status
 	result, failed := strings.ToLower(status.String()), status == core.StatusRetry || status == core.StatusFail
 	cause := context.Cause(ctx)
-	switch {
-	case !failed:
-	case errors.Is(err, errPanic):
-		result = "panic"
-	case errors.Is(cause, core.ErrTimedOut):
-		result = "timeout"
-	case errors.Is(cause, core.ErrCancelled), errors.Is(cause, core.ErrStopping):
-		result, failed = "cancelled", false
+	if failed {
+		switch {
+		case errors.Is(err, errPanic):
+			result = "panic"
+		case errors.Is(cause, core.ErrTimedOut):
+			result = "timeout"
+		case errors.Is(cause, core.ErrCancelled), errors.Is(cause, core.ErrStopping):
+			result, failed = "cancelled", false
+		}
 	}
 	span.SetAttributes(attribute.String("consumer.job.result", result))
 	if failed {

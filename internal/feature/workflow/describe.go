@@ -27,8 +27,10 @@ func (h *header) setTrace(trace map[string]string) {
 
 // explainFailure sets the error. step is the first that has failed, or "".
 func (h *header) explainFailure(stoppedBy, step string, state StepState, last attempt) {
+	if h.State == Succeeded {
+		return
+	}
 	switch {
-	case h.State == Succeeded:
 	case stoppedBy == stoppedByCancel:
 		h.Error = "the workflow was cancelled"
 	case stoppedBy == stoppedByTimeout:

@@ -188,6 +188,7 @@ func (r *Run) header(ctx context.Context) (*header, error) {
 func AsResult(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
+		return err
 	case errors.Is(err, core.ErrUnavailable):
 		return core.Postpone(outageDelay, err)
 	case errors.Is(err, host.ErrInvalid), errors.Is(err, host.ErrUnknownProcess), errors.Is(err, core.ErrTooLarge):

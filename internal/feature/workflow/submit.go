@@ -145,6 +145,7 @@ func (w *Workflows) resolve(ctx context.Context, h *header, parent int, steps []
 		case !exists && isNeed:
 			return nil, nil, unknownNeed(map[string]string{name: neededBy}, nil)
 		case !exists:
+			continue
 		case s.parent == parent, isNeed && s.complete:
 			indexes[name] = s.index
 		case !isNeed:

@@ -82,8 +82,10 @@ func (c *change) submit(a addition) {
 	if w != nil {
 		steps = w.Steps
 	}
+	if exists && namesake.Run == a.run { // the call is resent, and the submission is complete
+		return
+	}
 	switch {
-	case exists && namesake.Run == a.run: // a resent call
 	case exists:
 		c.refuse(refusedExists, 0)
 	case w != nil && w.State == deleting, steps < sub.stored:

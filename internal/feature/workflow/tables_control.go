@@ -56,6 +56,7 @@ func (w *openWorkflow) obey(cmd command, commandID string) refusalKind {
 	case cmd.action == actionRetry || cmd.action == actionRepeat:
 		return w.retry(cmd)
 	case w.State == Cancelled:
+		return ""
 	case w.State != Running:
 		return refusalKind(w.State)
 	case cmd.action == actionReassign:
@@ -108,14 +109,15 @@ func (w *openWorkflow) reassignSteps(from, to string) {
 
 func (t *tables) maintain(ctx context.Context, runs []string) (effects, error) {
 	return t.visit(ctx, runs, func(w *openWorkflow) {
-		switch {
-		case !hasPassed(w.DueAt, w.now()):
-		case w.State != Running:
-			w.delete()
-		default:
-			w.stop(min(w.StopLevel+1, stopAll), stoppedByTimeout)
-			w.DueAt = w.now().Add(cleanupTime)
+		if !hasPassed(w.DueAt, w.now()) {
+			return
 		}
+		if w.State != Running {
+			w.delete()
+			return
+		}
+		w.stop(min(w.StopLevel+1, stopAll), stoppedByTimeout)
+		w.DueAt = w.now().Add(cleanupTime)
 	})
 }
 

@@ -49,8 +49,10 @@ func (w *openWorkflow) apply(s *node, e event) {
 	if s.LeaseOwner == e.owner && (e.queued == nil || !e.queued.abandoned) {
 		s.endLease()
 	}
+	if !s.State.isActive() || e.revision < s.Revision {
+		return
+	}
 	switch {
-	case !s.State.isActive() || e.revision < s.Revision:
 	case e.kind == eventResult:
 		s.setResult(w.tx, e.value)
 	case !isOvertaken || e.kind == eventReplaced || e.kind == eventCrashed:
@@ -72,14 +74,16 @@ func (w *openWorkflow) succeed(s *node, e event) {
 }
 
 func (w *openWorkflow) endEarlyAdmission(s *node, e event) {
-	switch {
-	case s.State != jobAdmitted || s.LeaseOwner != "" && s.LeaseOwner != e.owner:
-	case e.kind == eventStarted:
-		w.setStepState(s, jobRunning)
-	default:
-		s.endLease()
-		w.requeue(s, jobReleased)
+	hasOtherOwner := s.LeaseOwner != "" && s.LeaseOwner != e.owner
+	if s.State != jobAdmitted || hasOtherOwner {
+		return
 	}
+	if e.kind == eventStarted {
+		w.setStepState(s, jobRunning)
+		return
+	}
+	s.endLease()
+	w.requeue(s, jobReleased)
 }
 
 func (w *openWorkflow) applyToCurrentJob(s *node, e event) {

@@ -155,21 +155,24 @@ func (w *openWorkflow) mayRepeat(s *node) bool {
 }
 
 func (w *openWorkflow) sweepActive(s *node) {
-	switch {
-	case w.stops(s) && (!s.State.isRunning() || w.StopLevel == stopAll):
+	if w.stops(s) && (!s.State.isRunning() || w.StopLevel == stopAll) {
 		w.withdraw(s)
 		w.setStepState(s, jobCancelled)
-	case w.ResumeLevel == 0 || !s.isCleanup():
-	case s.State.isRunning():
+		return
+	}
+	if w.ResumeLevel == 0 || !s.isCleanup() {
+		return
+	}
+	if s.State.isRunning() {
 		if !w.wasCleaning(s) {
 			w.CleaningSteps += strconv.Itoa(s.Step) + ","
 		}
-	default:
-		if !w.replayed[s.Step] {
-			w.withdraw(s)
-		}
-		w.setStepState(s, jobWaiting)
+		return
 	}
+	if !w.replayed[s.Step] {
+		w.withdraw(s)
+	}
+	w.setStepState(s, jobWaiting)
 }
 
 func (w *openWorkflow) reassign(s *node) {
