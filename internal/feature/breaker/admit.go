@@ -106,13 +106,13 @@ func (b *board) admitProbeLocked(ticket *core.Ticket, key string) {
 		e.attemptsLeftAt = now
 	}
 	rank := rankOf(job, ticket.MaxAttempts(), e.view)
-	turn := e.view.ProbeAt.add(rank.handicap(now.since(e.view.Since), b.settings))
+	earliest := e.view.ProbeAt.add(rank.handicap(now.since(e.view.Since), b.settings))
 	wait := b.waitFor(key, pollInterval)
 	if b.by != "" || rank >= rankFailed {
 		// The job waits under a key of its rank, so that it does not block better candidates.
 		wait.Key = fmt.Sprintf("%d:%s", rank, key)
 	}
-	if e.probe != nil || now < turn || !e.view.mayProbe(b.id, now) {
+	if e.probe != nil || now < earliest || !e.view.mayProbe(b.id, now) {
 		ticket.Wait(wait)
 		return
 	}
@@ -130,8 +130,8 @@ func (b *board) admitProbeLocked(ticket *core.Ticket, key string) {
 	ticket.Wait(wait)
 }
 
-// recoveryTurn is the value of a ticket that is counted in entry.started.
-type recoveryTurn struct{ since instant }
+// recoveryStart is the value of a ticket that is counted in entry.started.
+type recoveryStart struct{ since instant }
 
 // admitGraduallyLocked lets one job start in the first step of a recovery, and twice as many in each further one.
 func (b *board) admitGraduallyLocked(ticket *core.Ticket, key string) {
@@ -143,7 +143,7 @@ func (b *board) admitGraduallyLocked(ticket *core.Ticket, key string) {
 		return
 	}
 	e.started++
-	ticket.Value = recoveryTurn{e.view.Since}
+	ticket.Value = recoveryStart{e.view.Since}
 }
 
 // waitFor has no key without by, so that the backlog stays at the broker.
@@ -155,18 +155,18 @@ func (b *board) waitFor(key string, retry time.Duration) core.Wait {
 	return wait
 }
 
-// release frees the probes and turns of jobs that do not start.
+// release frees the probes of jobs that do not start, and takes those jobs out of the count of a recovery.
 func (b *board) release(_ context.Context, tickets []*core.Ticket) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, ticket := range tickets {
 		b.endProbeLocked(ticket.Job())
-		turn, counted := ticket.Value.(recoveryTurn)
+		start, counted := ticket.Value.(recoveryStart)
 		ticket.Value = nil
 		if !counted {
 			continue
 		}
-		if e := b.entries[b.keyOf(ticket.Job())]; e != nil && e.view.Since == turn.since {
+		if e := b.entries[b.keyOf(ticket.Job())]; e != nil && e.view.Since == start.since {
 			e.started--
 		}
 	}

@@ -24,7 +24,7 @@ import (
 )
 
 // Feature implements the circuit_breaker section of a process. List it before the limits, so that a
-// job that it holds back takes no place and no turn.
+// job that it holds back takes no permit and no token.
 func Feature(s *host.Service) (host.Attachment, error) {
 	b := &Breakers{service: s, loops: wait.NewLoops(), boards: map[boardID]*board{}}
 	return host.Attachment{Name: "circuit_breaker", Value: b, Extend: b.extend, Collectors: b.collectors(), Close: b.loops.Close}, nil

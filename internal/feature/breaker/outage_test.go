@@ -189,7 +189,7 @@ func TestNewJobsPassALargeBurstOfBadOnes(t *testing.T) {
 		sim.Advance(12 * time.Second)
 		published := time.Now()
 		l.publish("call", 5)
-		// The bad jobs can take all turns of a recovery and open the breaker again, so each good job may need
+		// The bad jobs can take all starts of a recovery and open the breaker again, so each good job may need
 		// a probe of its own. It misses one if it is at the broker just then.
 		sim.Advance(5 * 3 * interval)
 		good := slices.DeleteFunc(l.since(published, "call"), func(r run) bool { return r.failed })

@@ -70,7 +70,7 @@ func TestProbeThatALaterStageRefusesIsNotLost(t *testing.T) {
 		l.trip()
 		sim.Advance(time.Minute)
 		if n := len(l.since(began, "call")); n < 5 || n > 6 {
-			t.Errorf("%d calls in five turns", n)
+			t.Errorf("%d calls in five rounds", n)
 		}
 		l.down.Store(false)
 		l.wantDrained(20*time.Minute, 0)

@@ -37,27 +37,27 @@ type Usage struct {
 // KeyUsage is the load on one key, across all hosts.
 type KeyUsage struct {
 	Key       string `json:"key" doc:"The job type or meta value, cut to 100 bytes. Empty without by, and for jobs that lack the value."`
-	Running   int    `json:"running" doc:"Jobs that have a place."`
-	Waiting   int    `json:"waiting" doc:"Jobs that wait for a place in a worker."`
+	Running   int    `json:"running" doc:"Jobs that have a permit."`
+	Waiting   int    `json:"waiting" doc:"Jobs that wait for a permit in a worker."`
 	Postponed int    `json:"postponed" doc:"Jobs that were postponed at the broker. Jobs that no worker has seen are not counted."`
 }
 
-// report offers the holder's busiest keys to the list, at most once per reportInterval.
-func (h *holder) report(ctx context.Context) {
-	keys := h.busiest()
+// report offers the limiter's busiest keys to the list, at most once per reportInterval.
+func (l *limiter) report(ctx context.Context) {
+	keys := l.busiest()
 	if len(keys) > 0 {
-		_ = h.store.offerBusiest(ctx, h.process, keys) // the store logs errors
+		_ = l.store.offerBusiest(ctx, l.process, keys) // the store logs errors
 	}
 }
 
-func (h *holder) busiest() (listed []listedKey) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.By == "" || time.Since(h.reportedAt) < reportInterval {
+func (l *limiter) busiest() (listed []listedKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.By == "" || time.Since(l.reportedAt) < reportInterval {
 		return nil
 	}
-	h.reportedAt = time.Now()
-	keys := slices.SortedFunc(maps.Values(h.keys), func(a, b *key) int { return cmp.Compare(b.load(), a.load()) })
+	l.reportedAt = time.Now()
+	keys := slices.SortedFunc(maps.Values(l.keys), func(a, b *key) int { return cmp.Compare(b.load(), a.load()) })
 	for _, k := range keys[:min(len(keys), maxListed)] {
 		listed = append(listed, listedKey{name: k.name, value: core.CutText(k.value, maxValueBytes), load: k.load()})
 	}

@@ -1,13 +1,13 @@
 // Package concurrency limits how many jobs run at once across all hosts.
 //
-// A running job has one of the places of its key. Each engine is a holder, and the store keeps one
-// leased entry per key and holder with the number of its places:
+// A running job has one of the permits of its key. Each engine has a limiter, which owns the permits of
+// its jobs. The store keeps one leased entry per key and owner, with the number of its permits:
 //
-//	Admit ──────────► asks for places ──┐
+//	Admit ──────────► asks for permits ─┐
 //	Release, Complete ► count down ─────┼─► one call at a time, with absolute counts ─► store
 //	background loop ──► frees, renews ──┘
 //
-// Only the reply to a call lets a job start, so a holder that cannot reach the store starts none.
+// Only the reply to a call lets a job start, so a limiter that cannot reach the store starts none.
 // A lost call or reply is repaired by the next one.
 package concurrency
 
@@ -20,7 +20,7 @@ import (
 )
 
 // Feature implements the concurrency_limit section of a process. List it before the rate limit,
-// so that a job without a place uses no turn.
+// so that a job without a permit uses no token.
 func Feature(s *host.Service) (host.Attachment, error) {
 	loops := wait.NewLoops()
 	return host.Attachment{Name: "concurrency_limit", Close: loops.Close, Extend: func(p *config.Process) core.Extension {
@@ -28,7 +28,7 @@ func Feature(s *host.Service) (host.Attachment, error) {
 			return core.Extension{}
 		}
 		return s.WithState(func(store *state.Store) core.Extension {
-			return newHolder(storeOn(store), p.Name, p.ConcurrencyLimit, loops).extension()
+			return newLimiter(storeOn(store), p.Name, p.ConcurrencyLimit, loops).extension()
 		})
 	}}, nil
 }

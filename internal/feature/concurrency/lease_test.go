@@ -11,7 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-func TestPlaceIsRenewedAndReturnsWithinOneLease(t *testing.T) {
+func TestPermitIsRenewedAndReturnsWithinOneLease(t *testing.T) {
 	simulate(t, func(_ *testing.T, f *fleet) {
 		first := f.start(1, "concurrency: 1, "+byTenant(1))
 		f.push(1, "a", 100*time.Second)
@@ -25,7 +25,7 @@ func TestPlaceIsRenewedAndReturnsWithinOneLease(t *testing.T) {
 	})
 }
 
-func TestAbandonedHandlerKeepsItsPlace(t *testing.T) {
+func TestAbandonedHandlerKeepsItsPermit(t *testing.T) {
 	simulate(t, func(_ *testing.T, f *fleet) {
 		f.start(1, "handler_timeout: 1s, retry: {max_attempts: 1}, "+byTenant(1))
 		f.push(1, "a", 40*time.Second)
@@ -64,12 +64,12 @@ func TestNewLimitCountsRunningJobs(t *testing.T) {
 		f.start(1, byTenant(4))
 		f.push(3, "a", 20*time.Second)
 		f.wantStarted(8*time.Second, "a", 4)
-		f.wantStarted(time.Second+2*maxPoll, "a", 6) // the old host has freed its places before it ended
+		f.wantStarted(time.Second+2*maxPoll, "a", 6) // the old host has freed its permits before it ended
 		f.finish(4)
 	})
 }
 
-func TestBulkCallDoesNotStartOnExpiredPlaces(t *testing.T) {
+func TestBulkCallDoesNotStartOnExpiredPermits(t *testing.T) {
 	simulate(t, func(_ *testing.T, f *fleet) {
 		first := f.start(1, "concurrency: 1, "+byTenant(1))
 		f.pushType("bulk", 1, "a", time.Second) // its batch is due after 30 s

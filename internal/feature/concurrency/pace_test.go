@@ -122,7 +122,7 @@ func TestProcessLimitLeavesBacklogAtBrokerAndStarvesNoHost(t *testing.T) {
 		last := map[*node]time.Time{f.nodes[0]: began, f.nodes[1]: began, f.nodes[2]: began}
 		for _, r := range f.started("a") {
 			if gap := r.start.Sub(last[r.node]); gap > time.Second { // twice PATIENCE in lua/sync.lua
-				t.Errorf("a host waited %s for a place", gap)
+				t.Errorf("a host waited %s for a permit", gap)
 			}
 			last[r.node] = r.start
 		}

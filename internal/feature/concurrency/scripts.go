@@ -24,9 +24,9 @@ var (
 // scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
-func (s scripts) sync(ctx context.Context, holder string, sequence, limit int, updates []update) ([]answer, error) {
+func (s scripts) sync(ctx context.Context, owner string, sequence, limit int, updates []update) ([]answer, error) {
 	calls, args := make([]state.Call, len(updates)), make([]string, len(updates))
-	shared := []string{holder, strconv.Itoa(sequence), strconv.Itoa(limit), micros(state.LeaseTime)}
+	shared := []string{owner, strconv.Itoa(sequence), strconv.Itoa(limit), micros(state.LeaseTime)}
 	for i := range updates {
 		args[i] = updates[i].encode()
 		calls[i] = state.Call{Key: updates[i].key, Args: args[i : i+1], Shared: shared}

@@ -17,16 +17,16 @@ import (
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		call := func(holder string, sequence int, u update) answer {
+		call := func(owner string, sequence int, u update) answer {
 			t.Helper()
 			u.key, u.waiting = keyName("p", ""), u.want
-			answers, err := storeOn(store).sync(t.Context(), holder, sequence, 3, []update{u})
+			answers, err := storeOn(store).sync(t.Context(), owner, sequence, 3, []update{u})
 			must(t, err)
 			return answers[0]
 		}
 		for _, step := range []struct {
-			what, holder string
-			sequence     int
+			what, owner string
+			sequence    int
 			update
 			granted, total int
 		}{
@@ -35,9 +35,9 @@ func TestScripts(t *testing.T) {
 			{"late call", "a", 2, update{}, 0, 0},
 			{"take the rest", "b", 1, update{want: 2}, 1, 3},
 			{"free", "a", 4, update{running: 1, ended: 1, cost: 360 * ms}, 0, 2},
-			{"take the freed place", "b", 2, update{running: 1, want: 1}, 1, 3},
+			{"take the freed permit", "b", 2, update{running: 1, want: 1}, 1, 3},
 		} {
-			if a := call(step.holder, step.sequence, step.update); a.granted != step.granted || a.running != step.total {
+			if a := call(step.owner, step.sequence, step.update); a.granted != step.granted || a.running != step.total {
 				t.Fatalf("%s: got %+v, want %d granted and %d running", step.what, a, step.granted, step.total)
 			}
 		}
@@ -80,24 +80,24 @@ func TestIndexIsBoundedAndKeepsValuesAsText(t *testing.T) {
 	})
 }
 
-// synctest fails the test if the holder's loop is still running at its end.
+// synctest fails the test if the owner's loop is still running at its end.
 func TestIdleKeyLeavesMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHolder(storeOn(state.NewMemory()), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, wait.NewLoops())
-		h.mu.Lock()
-		k := h.keyLocked("a")
+		l := newLimiter(storeOn(state.NewMemory()), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, wait.NewLoops())
+		l.mu.Lock()
+		k := l.keyLocked("a")
 		k.waiting = 2
-		h.mu.Unlock()
-		must(t, h.sync(t.Context(), []*request{{key: k, want: []*place{{}, {}}}}))
-		h.mu.Lock()
-		h.stopWaitingLocked(k)
-		h.freeLocked(k)
-		h.mu.Unlock()
+		l.mu.Unlock()
+		must(t, l.sync(t.Context(), []*request{{key: k, want: []*permit{{}, {}}}}))
+		l.mu.Lock()
+		l.stopWaitingLocked(k)
+		l.freeLocked(k)
+		l.mu.Unlock()
 		time.Sleep(2 * tick)
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if len(h.keys) > 0 || h.looping {
-			t.Errorf("%d keys are left; the loop runs: %t", len(h.keys), h.looping)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if len(l.keys) > 0 || l.looping {
+			t.Errorf("%d keys are left; the loop runs: %t", len(l.keys), l.looping)
 		}
 	})
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// store keeps an entry for each key and holder, and a list of the busiest keys of each process.
+// store keeps an entry for each key and owner, and a list of the busiest keys of each process. An owner is a limiter.
 type store interface {
-	// sync replaces the entries of a holder, each atomically. Its sequence numbers must increase.
-	sync(ctx context.Context, holder string, sequence, limit int, updates []update) ([]answer, error)
+	// sync replaces the entries of an owner, each atomically. Its sequence numbers must increase.
+	sync(ctx context.Context, owner string, sequence, limit int, updates []update) ([]answer, error)
 	usage(ctx context.Context, keys []listedKey) ([]KeyUsage, error)
 	// offerBusiest adds keys to the list for listedFor. It keeps the maxListed with the highest load.
 	offerBusiest(ctx context.Context, process string, keys []listedKey) error
@@ -32,13 +32,13 @@ type listedKey struct {
 	load        int
 }
 
-// update is what a holder tells the store about one key.
+// update is what an owner tells the store about one key.
 type update struct {
 	key      string
-	running  int           // the places that the owner has
-	want     int           // the further places that it asks for
-	waiting  int           // the jobs without a place, including those in want
-	waited   time.Duration // the time since it was first refused or last got a place
+	running  int           // the permits that the owner has
+	want     int           // the further permits that it asks for
+	waiting  int           // the jobs without a permit, including those in want
+	waited   time.Duration // the time since it was first refused or last got a permit
 	ended    int           // the runs that have ended since the last update
 	cost     time.Duration // the average time of those runs, or a guess if there were none
 	postpone int           // the jobs that need a return time

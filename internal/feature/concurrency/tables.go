@@ -12,10 +12,10 @@ import (
 	"github.com/goconsumer/consumer/internal/state/table"
 )
 
-// keyRow is the stored form of places.
+// keyRow is the stored form of a semaphore.
 type keyRow struct {
 	Key            string        `db:"key,key"`
-	Holders        string        `db:"holders"` // JSON
+	Owners         string        `db:"holders"` // the ownerEntry of each owner, as a JSON array
 	RunTime        time.Duration `db:"run_time"`
 	FreedAt        time.Time     `db:"freed_at"`
 	FullSince      time.Time     `db:"full_since"`
@@ -41,7 +41,7 @@ var (
 // tables is the store on PostgreSQL or in memory.
 type tables struct{ *state.Store }
 
-func (s tables) sync(ctx context.Context, holder string, sequence, limit int, updates []update) ([]answer, error) {
+func (s tables) sync(ctx context.Context, owner string, sequence, limit int, updates []update) ([]answer, error) {
 	if len(updates) == 0 {
 		return nil, nil
 	}
@@ -53,10 +53,10 @@ func (s tables) sync(ctx context.Context, holder string, sequence, limit int, up
 		keyRows.LockRows(tx, keys...)
 		answers := make([]answer, len(updates))
 		for i, u := range updates {
-			p := readPlaces(tx, u.key)
-			a, applied := p.apply(sender{holder: holder, sequence: sequence, limit: limit}, u, microsAt(tx.Now()))
+			sem := readSemaphore(tx, u.key)
+			a, applied := sem.apply(sender{owner: owner, sequence: sequence, limit: limit}, u, microsAt(tx.Now()))
 			if applied {
-				writePlaces(tx, u.key, p)
+				writeSemaphore(tx, u.key, sem)
 			}
 			answers[i] = a
 		}
@@ -64,12 +64,12 @@ func (s tables) sync(ctx context.Context, holder string, sequence, limit int, up
 	})
 }
 
-func readPlaces(tx *table.Tx, key string) *places {
+func readSemaphore(tx *table.Tx, key string) *semaphore {
 	row, found := keyRows.Get(tx, keyRow{Key: key})
 	if !found {
-		return &places{freedAt: microsAt(tx.Now())}
+		return &semaphore{freedAt: microsAt(tx.Now())}
 	}
-	p := &places{
+	sem := &semaphore{
 		cost:           inMicros(row.RunTime),
 		freedAt:        microsAt(row.FreedAt),
 		fullSince:      microsAt(row.FullSince),
@@ -77,22 +77,22 @@ func readPlaces(tx *table.Tx, key string) *places {
 		nextReturn:     microsAt(row.NextReturn),
 		returnInterval: inMicros(row.ReturnInterval),
 	}
-	_ = json.Unmarshal([]byte(row.Holders), &p.entries) // holders enter themselves again with their next renewal
-	return p
+	_ = json.Unmarshal([]byte(row.Owners), &sem.entries) // owners enter themselves again with their next renewal
+	return sem
 }
 
-func writePlaces(tx *table.Tx, key string, p *places) {
+func writeSemaphore(tx *table.Tx, key string, sem *semaphore) {
 	now := microsAt(tx.Now())
-	end := p.end(now)
+	end := sem.end(now)
 	if end <= now {
 		keyRows.Delete(tx, keyRow{Key: key})
 		return
 	}
-	holders, _ := json.Marshal(p.entries) // strings and finite numbers always encode
+	owners, _ := json.Marshal(sem.entries) // strings and finite numbers always encode
 	keyRows.Put(tx, keyRow{
-		Key: key, Holders: string(holders), RunTime: fromMicros(p.cost), FreedAt: timeAt(p.freedAt),
-		FullSince: timeAt(p.fullSince), RefusedAt: timeAt(p.refusedAt), NextReturn: timeAt(p.nextReturn),
-		ReturnInterval: fromMicros(p.returnInterval), ExpiresAt: timeAt(math.Ceil(end)),
+		Key: key, Owners: string(owners), RunTime: fromMicros(sem.cost), FreedAt: timeAt(sem.freedAt),
+		FullSince: timeAt(sem.fullSince), RefusedAt: timeAt(sem.refusedAt), NextReturn: timeAt(sem.nextReturn),
+		ReturnInterval: fromMicros(sem.returnInterval), ExpiresAt: timeAt(math.Ceil(end)),
 	})
 }
 
@@ -117,7 +117,7 @@ func (s tables) usage(ctx context.Context, keys []listedKey) ([]KeyUsage, error)
 		}
 		usage := make([]KeyUsage, len(keys))
 		for i, k := range keys {
-			usage[i] = readPlaces(tx, k.name).usage(microsAt(tx.Now()))
+			usage[i] = readSemaphore(tx, k.name).usage(microsAt(tx.Now()))
 			usage[i].Key = k.value
 		}
 		return usage

@@ -33,7 +33,7 @@ func TestTablesAnswerLikeScripts(t *testing.T) {
 				listed, readErr := s.busiest(t.Context(), "p")
 				return "busiest", listed, errors.Join(err, readErr)
 			case 2:
-				// A holder that leaves reads no answer, and the script saves itself the work.
+				// An owner that leaves reads no answer, and the script saves itself the work.
 				_, err := s.sync(t.Context(), teststate.Pick(r, "x", "y", "z"), sequence, 4, []update{{key: key}})
 				return "leave", nil, err
 			}
@@ -43,9 +43,9 @@ func TestTablesAnswerLikeScripts(t *testing.T) {
 				postpone: teststate.Pick(r, 0, 0, 3, 500),
 			}
 			u.waiting = max(u.want+r.IntN(2), 1-u.running)
-			holder, number := teststate.Pick(r, "x", "y", "z"), sequence-teststate.Pick(r, 0, 0, 0, 8)
-			answers, err := s.sync(t.Context(), holder, number, 4, []update{u})
-			return fmt.Sprintf("%s %d %+v", holder, number, u), answers, err
+			owner, number := teststate.Pick(r, "x", "y", "z"), sequence-teststate.Pick(r, 0, 0, 0, 8)
+			answers, err := s.sync(t.Context(), owner, number, 4, []update{u})
+			return fmt.Sprintf("%s %d %+v", owner, number, u), answers, err
 		}
 	})
 }

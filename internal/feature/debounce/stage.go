@@ -138,7 +138,7 @@ func (k *keys) endOf(ticket *core.Ticket, end core.Completion) (_ deliveryEnd, o
 	return k.dropped(ticket.Job())
 }
 
-// dropped reports false for a job that has no place in a burst.
+// dropped reports false for a job that belongs to no burst.
 func (k *keys) dropped(job *core.Job) (_ deliveryEnd, ok bool) {
 	sequence := sequenceOf(job)
 	return deliveryEnd{key: k.storeKey(job), sequence: sequence, ending: endDropped}, sequence > 0

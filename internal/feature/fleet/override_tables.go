@@ -90,8 +90,8 @@ func restoreSettings(tx *table.Tx, stored map[settingKey]settingRow, known []set
 		key := settingKey{process: k.process, name: k.name}
 		row := settingRow{Process: k.process, Name: k.name, Value: k.value, ChangedAt: k.changedAt.Truncate(time.Microsecond)}
 		old, exists := stored[key]
-		hasPlace := exists || !row.isExpiredReset(tx.Now()) && len(stored) < maxSettings
-		if hasPlace && row.ChangedAt.After(old.ChangedAt) {
+		hasRoom := exists || !row.isExpiredReset(tx.Now()) && len(stored) < maxSettings
+		if hasRoom && row.ChangedAt.After(old.ChangedAt) {
 			stored[key] = row
 			settingRows.Put(tx, row)
 			advanceRevision(tx, row.ChangedAt)

@@ -125,14 +125,14 @@ func (s *sampler) sample(ctx context.Context, store store, processes []string) {
 	claims, _ := store.claimSamples(ctx, names)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	turns := make(chan struct{}, 4) // RabbitMQ and Kafka open a connection for each inspection
+	semaphore := make(chan struct{}, 4) // RabbitMQ and Kafka open a connection for each inspection
 	for i, claimed := range claims {
 		if !claimed {
 			continue
 		}
-		turns <- struct{}{}
+		semaphore <- struct{}{}
 		wg.Go(func() {
-			defer func() { <-turns }()
+			defer func() { <-semaphore }()
 			limited, cancel := context.WithTimeout(ctx, inspectTimeout)
 			defer cancel()
 			stats, err := s.inspect(limited, names[i])

@@ -82,7 +82,7 @@ func (b *buffer) next() (w write, ok bool) {
 
 func (b *buffer) confirm() { b.writes = slices.Delete(b.writes, 0, 1) }
 
-// split turns a batch into writes. The busiest types come first, so that they get a bucket's places.
+// split turns a batch into writes. The busiest types come first, so that a bucket with little room names those.
 func (b *buffer) split(oldest batch) {
 	attempts := map[string]float64{}
 	for jobType, text := range oldest.types {

@@ -83,8 +83,8 @@ func (r *recorder) all() []*recorded {
 	return r.processes
 }
 
-// flush empties the counters into the buffers, and writes those in turns until they are empty, a
-// write fails or a turn ends after the time limit.
+// flush empties the counters into the buffers, and writes those in rounds until they are empty, a
+// write fails or a round ends after the time limit.
 func (r *recorder) flush(ctx context.Context, limit time.Duration) error {
 	processes, now := r.all(), time.Now()
 	for _, p := range processes {

@@ -48,7 +48,7 @@ func storeOn(s *state.Store) store {
 const (
 	// maxWriters bounds the OS processes whose repeated writes are recognized.
 	maxWriters = 2000
-	// claimInterval is below sampleInterval, so that a host's own next turn is never too early.
+	// claimInterval is below sampleInterval, so that a host's own next claim is never too early.
 	claimInterval = sampleInterval * 9 / 10
 )
 

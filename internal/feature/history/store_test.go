@@ -97,18 +97,18 @@ func oneJob(sequence int64, jobType string) write {
 	return write{sequence: sequence, at: time.Now(), total: "0:1,", types: []string{jobType, "0:1,"}}
 }
 
-func TestConcurrentHostsLoseNoCountsAndShareOneTurn(t *testing.T) {
+func TestConcurrentHostsLoseNoCountsAndShareOneClaim(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		const writers, writes, oddType = 4, 10, "odd \x00\xff"
 		var hosts sync.WaitGroup
-		var turns atomic.Int64
+		var claims atomic.Int64
 		start := time.Now()
 		for writer := range writers {
 			hosts.Go(func() {
 				claimed, err := storeOn(store).claimSamples(t.Context(), []string{"p"})
 				if err == nil && claimed[0] {
-					turns.Add(1)
+					claims.Add(1)
 				}
 				for i := int64(0); i < writes && err == nil; i++ {
 					err = storeOn(store).add(t.Context(), "p", strconv.Itoa(writer), oneJob(i, oddType))
@@ -123,8 +123,8 @@ func TestConcurrentHostsLoseNoCountsAndShareOneTurn(t *testing.T) {
 		if got.Total.Completed != writers*writes || len(got.Types) != 1 || got.Types[0].Type != oddType || got.Types[0].Completed != writers*writes {
 			t.Errorf("the total is %d, and by type %+v", got.Total.Completed, got.Types)
 		}
-		if n := turns.Load(); n < 1 || n > 1+int64(time.Since(start)/claimInterval) {
-			t.Errorf("%d hosts got the turn", n)
+		if n := claims.Load(); n < 1 || n > 1+int64(time.Since(start)/claimInterval) {
+			t.Errorf("%d hosts got the claim", n)
 		}
 	})
 }

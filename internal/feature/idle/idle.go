@@ -74,7 +74,7 @@ func (o *Observer) Observe(ctx context.Context, processes []string) map[string]E
 	o.queuesByProcess = queues
 
 	var inspections sync.WaitGroup
-	turns := make(chan struct{}, maxInspections)
+	semaphore := make(chan struct{}, maxInspections)
 	// A map has a random order, so a broker that hangs delays no other for long.
 	for process, q := range queues {
 		w := o.workersOf(process, all)
@@ -83,9 +83,9 @@ func (o *Observer) Observe(ctx context.Context, processes []string) map[string]E
 		if w.busy && time.Since(q.inspectedAt) < busyInterval || time.Since(q.inspectedAt) < Interval {
 			continue
 		}
-		turns <- struct{}{}
+		semaphore <- struct{}{}
 		inspections.Go(func() {
-			defer func() { <-turns }()
+			defer func() { <-semaphore }()
 			o.inspect(ctx, process, q, w)
 		})
 	}

@@ -15,14 +15,14 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// maxJitter spreads the hosts that wait for one turn, so that the nearest does not get every turn.
+// maxJitter spreads the hosts that wait for one token, so that the nearest does not get every token.
 const maxJitter = 10 * time.Millisecond
 
-// distantTurn is the wait beyond which the engine postpones even the first job of a bucket.
-const distantTurn = time.Minute - maxJitter
+// distantToken is the wait beyond which the engine postpones even the first job of a bucket.
+const distantToken = time.Minute - maxJitter
 
 // Feature implements the rate_limit section of a process. List it after the other features
-// with a stage, so that the jobs they refuse use no turn.
+// with a stage, so that the jobs they refuse use no token.
 func Feature(s *host.Service) (host.Attachment, error) {
 	return host.Attachment{Name: "rate_limit", Extend: func(p *config.Process) core.Extension {
 		if p.RateLimit.Limit == 0 {
@@ -109,9 +109,9 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 func (l *limiter) postpone(ctx context.Context, tickets []*core.Ticket) []time.Duration {
 	requests, delays := l.perBucket(opPropose, tickets), make([]time.Duration, len(tickets))
 	for _, r := range requests {
-		// No job waits in the worker for a distant turn, so one returns for it. The jobs that
+		// No job waits in the worker for a distant token, so one returns for it. The jobs that
 		// were postponed earlier may be cancelled.
-		if first, ok := tickets[r.jobs[0]].Value.(refusal); ok && first.wait > distantTurn {
+		if first, ok := tickets[r.jobs[0]].Value.(refusal); ok && first.wait > distantToken {
 			delays[r.jobs[0]] = first.wait
 			r.jobs = r.jobs[1:]
 		}
@@ -120,14 +120,14 @@ func (l *limiter) postpone(ctx context.Context, tickets []*core.Ticket) []time.D
 		return nil
 	}
 	for _, r := range requests {
-		for n, i := range r.jobs { // jobs beyond the horizon return for the first free turn
+		for n, i := range r.jobs { // jobs beyond the horizon return for the first free token
 			delays[i] = r.wait + time.Duration(min(n, r.granted))*l.interval
 		}
 	}
 	return delays
 }
 
-// release refunds unused turns. After an error they stay unused.
+// release refunds unused tokens. After an error they stay unused.
 func (l *limiter) release(ctx context.Context, tickets []*core.Ticket) {
 	refunds := map[grant]*request{}
 	for i, ticket := range tickets {

@@ -7,7 +7,7 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// store keeps the buckets. Turns are granted only for now and a proposal reserves nothing, so a job
+// store keeps the buckets. Tokens are granted only for now and a proposal reserves nothing, so a job
 // that never starts cannot use up the rate.
 type store interface {
 	// apply carries out each request atomically, and fills in its reply.
@@ -27,13 +27,13 @@ type pace struct{ interval, tolerance time.Duration }
 
 // The operations on a bucket, for n jobs.
 const (
-	opTake    = "take"    // grant up to n turns; wait is the time until the next one
-	opRefund  = "refund"  // return n turns, unless others were granted since the receipt
+	opTake    = "take"    // grant up to n tokens; wait is the time until the next one
+	opRefund  = "refund"  // return n tokens, unless others were granted since the receipt
 	opPropose = "propose" // grant up to n return times, one interval apart; wait is the first
 	opReset   = "reset"   // forget the proposals
 )
 
-// horizon bounds how far a return time lies beyond the next turn. After this time, a purged
+// horizon bounds how far a return time lies beyond the next token. After this time, a purged
 // backlog or a raised limit delays no job.
 const horizon = 15 * time.Minute
 

@@ -14,7 +14,7 @@ import (
 //go:embed sql/take_all.sql
 var takeAll string
 
-// takeAvailable serves the requests whose buckets have all the turns that they ask for, and returns the others.
+// takeAvailable serves the requests whose buckets have all the tokens that they ask for, and returns the others.
 // On PostgreSQL that is one round trip, so a key that all hosts share is never locked while one of them thinks.
 func (s tables) takeAvailable(ctx context.Context, p pace, requests []*request) (others []*request, err error) {
 	if !s.HasSQL() {
@@ -30,13 +30,13 @@ func (s tables) takeAvailable(ctx context.Context, p pace, requests []*request) 
 		byKey[key] = r
 	}
 	keys := slices.Sorted(maps.Keys(byKey))
-	turns := make([]float64, len(keys))
+	tokens := make([]float64, len(keys))
 	for i, key := range keys {
-		turns[i] = float64(len(byKey[key].jobs))
+		tokens[i] = float64(len(byKey[key].jobs))
 	}
 	served, err := state.Query(ctx, s.Store, func(tx *table.Tx) map[*request]request {
 		served := map[*request]request{}
-		take := pgsql.Exec(takeAll, keys, turns, inMicros(p.interval), inMicros(p.tolerance))
+		take := pgsql.Exec(takeAll, keys, tokens, inMicros(p.interval), inMicros(p.tolerance))
 		take.Each = func(row pgsql.Row) error {
 			var b bucket
 			var now float64

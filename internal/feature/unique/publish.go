@@ -92,7 +92,7 @@ func (k keys) publish(ctx context.Context, jobs []core.Outgoing, window time.Dur
 	return errs
 }
 
-// candidate is one job of a batch, with its place in the batch's errors.
+// candidate is one job of a batch, with its entry in the batch's errors.
 type candidate struct {
 	out   *core.Outgoing
 	key   string // "" = not unique

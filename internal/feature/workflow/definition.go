@@ -53,7 +53,7 @@ type Definition struct {
 	Steps              []Step
 }
 
-// Step is a job and its place in a workflow. The workflow replaces the job's id and adds to its meta.
+// Step is a job and its position in a workflow. The workflow replaces the job's id and adds to its meta.
 type Step struct {
 	Name, Process string
 	Needs         []string

@@ -14,7 +14,7 @@ func combinationMutants() []mutant {
 			old: "s.below(m.floor), nil", new: "s.revision < m.cancelBelow, nil",
 		},
 		{
-			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/holder.go", pkg: pkg, test: test,
+			bug: "combination: concurrency leases are never renewed", file: "internal/feature/concurrency/limiter.go", pkg: pkg, test: test,
 			old: "if k.running > 0 && time.Since(k.renewedAt) >= renewAfter {", new: "if k.running < 0 {",
 		},
 		{

@@ -1,13 +1,13 @@
--- Replaces a holder's entry. The arguments and replies are the fields of update and answer in
+-- Replaces an owner's entry. The arguments and replies are the fields of update and answer in
 -- store.go. A call that timed out can arrive after a later one, so it is ignored if its sequence
--- number is lower. If the entry is gone by then, the call only blocks places for one lease.
+-- number is lower. If the entry is gone by then, the call only blocks permits for one lease.
 -- @include entries
-local holder, sequence, limit, leaseTime = shared()
+local owner, sequence, limit, leaseTime = shared()
 limit = tonumber(limit)
 
-local CLAIM_TIME = 750e3 -- how long a refused holder counts as waiting; it asks again sooner
--- A holder waits this long before a freed place is kept for it. Until then the holder that frees a
--- place may reuse it, which is quicker.
+local CLAIM_TIME = 750e3 -- how long a refused owner counts as waiting; it asks again sooner
+-- An owner waits this long before a freed permit is kept for it. Until then the owner that frees a
+-- permit may reuse it, which is quicker.
 local PATIENCE = 500e3
 local MIN_DELAY = 100e3 -- the shortest delay of a postponed job
 -- A job is postponed for at most as long as its key has been full, within these bounds, so a wrong
@@ -20,18 +20,18 @@ local function change(stored, update)
   local running, want, waiting, postpone, waited, ended, sample = update:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+)$')
   running, want, waiting = tonumber(running), tonumber(want), tonumber(waiting)
   ended, postpone = tonumber(ended), tonumber(postpone)
-  local cost, freed, full, refused, tail, interval = header(stored)
+  local cost, freedAt, fullSince, refusedAt, nextReturn, interval = header(stored)
 
   local since, claim, entries, expires, taken, ahead, queued = t - waited, 0, '', 0, 0, 0, 0
   if stored then
-    for text, name, itsSequence, places, lease, waiters, from, claimed in stored:gmatch(ENTRY) do
+    for text, name, itsSequence, permits, lease, waiters, from, claimed in stored:gmatch(ENTRY) do
       lease, claimed = tonumber(lease), tonumber(claimed)
-      if name == holder then
+      if name == owner then
         if tonumber(itsSequence) > tonumber(sequence) then return '' end
         claim = claimed
       elseif lease > t or claimed > t then
         entries, expires = entries .. text, max(expires, lease, claimed)
-        if lease > t then taken = taken + places end
+        if lease > t then taken = taken + permits end
         if claimed > t then queued = queued + waiters end
         if claimed > t and tonumber(from) < min(since, t - PATIENCE) then ahead = ahead + 1 end
       end
@@ -43,44 +43,44 @@ local function change(stored, update)
   if granted > 0 then since = t end
   if ended > 0 then -- an outlier raises the average only a little
     sample = max(tonumber(sample), 1)
-    cost, freed = cost == 0 and sample or cost + (min(sample, 4 * cost) - cost) * min(ended / 8, 1), t
+    cost, freedAt = cost == 0 and sample or cost + (min(sample, 4 * cost) - cost) * min(ended / 8, 1), t
   end
   if granted < want then
-    if t - refused > 1e6 then full, tail = t, 0 end -- the jobs that were postponed left a gap
-    refused, claim = t, t + CLAIM_TIME
+    if t - refusedAt > 1e6 then fullSince, nextReturn = t, 0 end -- the jobs that were postponed left a gap
+    refusedAt, claim = t, t + CLAIM_TIME
   end
   if waiting == 0 then claim = 0 end
 
-  local estimate, horizon, delay, spaced = cost, max(t - full, MIN_HORIZON), 0, 0
-  if cost == 0 or t - freed > 2 * cost then
-    estimate, horizon = max(t - freed, cost == 0 and tonumber(sample) or 0), max(t - freed, GUESS_HORIZON)
+  local estimate, horizon, delay, spaced = cost, max(t - fullSince, MIN_HORIZON), 0, 0
+  if cost == 0 or t - freedAt > 2 * cost then
+    estimate, horizon = max(t - freedAt, cost == 0 and tonumber(sample) or 0), max(t - freedAt, GUESS_HORIZON)
   end
   -- Postponed jobs return a fifth faster than they can run: one that is early is postponed again,
-  -- while one that is late leaves a place empty.
+  -- while one that is late leaves a permit empty.
   if postpone > 0 then
     local pace = max(estimate / limit / 1.2, 1)
-    if tail > t and pace < interval / 2 then tail = t + (tail - t) * pace / interval end
-    local last = max(tail, t + min(horizon, MAX_HORIZON))
-    local at = min(max(tail, t + max(estimate / 2, MIN_DELAY)), last)
+    if nextReturn > t and pace < interval / 2 then nextReturn = t + (nextReturn - t) * pace / interval end
+    local last = max(nextReturn, t + min(horizon, MAX_HORIZON))
+    local at = min(max(nextReturn, t + max(estimate / 2, MIN_DELAY)), last)
     delay, spaced, interval = at - t, min(postpone, math.floor((last - at) / pace)), pace
-    tail = at + spaced * pace
+    nextReturn = at + spaced * pace
   end
 
   if running > 0 or claim > t then
     local lease = running > 0 and t + leaseTime or 0
-    entries = entries .. string.format(';%s %s %.0f %.0f %.0f %.0f %.0f', holder, sequence, running, lease, waiting, since, claim)
+    entries = entries .. string.format(';%s %s %.0f %.0f %.0f %.0f %.0f', owner, sequence, running, lease, waiting, since, claim)
     expires = max(expires, lease, claim)
   end
-  expires = max(expires, min(tail, t + 1e6))
+  expires = max(expires, min(nextReturn, t + 1e6))
   local reply = string.format('%.0f %.0f %.0f %.0f %.0f %.0f %.0f',
-    granted, taken + running, queued + waiting + postponed(tail, interval), estimate, delay, spaced, postpone > 0 and interval or 0)
+    granted, taken + running, queued + waiting + postponed(nextReturn, interval), estimate, delay, spaced, postpone > 0 and interval or 0)
   if expires <= t then return reply, false end
-  local numbers = string.format('%.0f %.0f %.0f %.0f %.0f %.0f', cost, freed, full, refused, tail, interval)
+  local numbers = string.format('%.0f %.0f %.0f %.0f %.0f %.0f', cost, freedAt, fullSince, refusedAt, nextReturn, interval)
   return reply, numbers .. entries, string.format('%.0f', math.ceil((expires - t) / 1000))
 end
 
 local ofMissingKey = {} -- caches the results of change for a missing key, by update
-local ONLY_OWN_ENTRY = '^%d+ %d+ %d+ %d+ 0 %d+;' .. holder .. ' (%d+) [^;]*$'
+local ONLY_OWN_ENTRY = '^%d+ %d+ %d+ %d+ 0 %d+;' .. owner .. ' (%d+) [^;]*$'
 
 -- @each
 local update = ...

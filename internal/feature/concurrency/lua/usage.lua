@@ -3,8 +3,8 @@
 -- @each
 local stored = redis.call('GET', key)
 local running, waiting = 0, 0
-for _, _, _, places, lease, waiters, _, claim in (stored or ''):gmatch(ENTRY) do
-  if tonumber(lease) > t then running = running + places end
+for _, _, _, permits, lease, waiters, _, claim in (stored or ''):gmatch(ENTRY) do
+  if tonumber(lease) > t then running = running + permits end
   if tonumber(claim) > t then waiting = waiting + waiters end
 end
 return string.format('%.0f %.0f %.0f', running, waiting, postponed(select(5, header(stored))))

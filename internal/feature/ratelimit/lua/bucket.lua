@@ -2,7 +2,7 @@
 --
 -- A bucket follows the generic cell rate algorithm (GCRA). It stores the next start at an even pace
 -- and the next return time to propose, in microseconds. Then come the id of the latest request and
--- its reply, so that a resent request takes no further turns.
+-- its reply, so that a resent request takes no further tokens.
 local operation, count, interval, tolerance, horizon, receipt, requestID = ...
 count, interval, tolerance = tonumber(count), tonumber(interval), tonumber(tolerance)
 

@@ -85,7 +85,7 @@ func TestFullKeyIsAskedForOnlyAtIntervals(t *testing.T) {
 	})
 }
 
-func TestFreedPlaceGoesToAWaitingJobOfTheSameHostAtOnce(t *testing.T) {
+func TestFreedPermitGoesToAWaitingJobOfTheSameHostAtOnce(t *testing.T) {
 	simulate(t, func(_ *testing.T, f *fleet) {
 		f.start(1, "concurrency_limit: {limit: 1}")
 		f.push(2, "a", 10*time.Second)
@@ -128,49 +128,49 @@ func TestHostIsNotReadyUntilTheStoreIsBack(t *testing.T) {
 	})
 }
 
-// withHolder gives test a holder without an engine that has one place of the key k.
-func withHolder(t *testing.T, test func(t *testing.T, h *holder, k *key, store *sim.Store)) {
+// withLimiter gives test a limiter without an engine that has one permit of the key k.
+func withLimiter(t *testing.T, test func(t *testing.T, l *limiter, k *key, store *sim.Store)) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		loops := wait.NewLoops()
 		defer loops.Close(t.Context())
-		h := newHolder(storeOn(state.New(w.State, slog.New(slog.DiscardHandler))), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, loops)
-		h.wake = func(string) {}
-		h.mu.Lock()
-		k := h.keyLocked("a")
+		l := newLimiter(storeOn(state.New(w.State, slog.New(slog.DiscardHandler))), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, loops)
+		l.wake = func(string) {}
+		l.mu.Lock()
+		k := l.keyLocked("a")
 		k.waiting = 1
-		h.mu.Unlock()
-		must(t, h.sync(t.Context(), []*request{{key: k, want: []*place{{}}}}))
-		test(t, h, k, w.State)
+		l.mu.Unlock()
+		must(t, l.sync(t.Context(), []*request{{key: k, want: []*permit{{}}}}))
+		test(t, l, k, w.State)
 	})
 }
 
-func (h *holder) locked(f func()) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (l *limiter) locked(f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	f()
 }
 
 func TestFreeingIsRepeatedAfterAFailedCall(t *testing.T) {
-	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
+	withLimiter(t, func(t *testing.T, l *limiter, k *key, store *sim.Store) {
 		store.Down.Store(true)
-		h.locked(func() { h.freeLocked(k) })
+		l.locked(func() { l.freeLocked(k) })
 		sim.Advance(time.Second)
 		store.Down.Store(false)
 		sim.Advance(tick)
-		if left := store.Snapshot(); strings.Contains(left[k.name], h.id) {
+		if left := store.Snapshot(); strings.Contains(left[k.name], l.id) {
 			t.Errorf("the store still has %v", left)
 		}
 	})
 }
 
 func TestChangesDuringAnOutageWaitForTheNextTick(t *testing.T) {
-	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
+	withLimiter(t, func(t *testing.T, l *limiter, k *key, store *sim.Store) {
 		store.Down.Store(true)
-		h.locked(func() { k.running = 100 })
+		l.locked(func() { k.running = 100 })
 		before := store.Calls.Load()
 		for range 20 {
-			h.locked(func() { h.freeLocked(k) })
+			l.locked(func() { l.freeLocked(k) })
 			sim.Advance(2 * flushDelay)
 		}
 		if calls := store.Calls.Load() - before; calls != 1 {
@@ -179,14 +179,14 @@ func TestChangesDuringAnOutageWaitForTheNextTick(t *testing.T) {
 	})
 }
 
-func TestPlacesThatAreFreedJustAfterACallWaitForTheNextAdmission(t *testing.T) {
-	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
-		h.locked(func() { k.running = 100 })
+func TestPermitsThatAreFreedJustAfterACallWaitForTheNextAdmission(t *testing.T) {
+	withLimiter(t, func(t *testing.T, l *limiter, k *key, store *sim.Store) {
+		l.locked(func() { k.running = 100 })
 		before := store.Calls.Load()
 		const admissions = 20
 		for range admissions {
-			must(t, h.sync(t.Context(), []*request{{key: k}}))
-			h.locked(func() { h.freeLocked(k) })
+			must(t, l.sync(t.Context(), []*request{{key: k}}))
+			l.locked(func() { l.freeLocked(k) })
 			sim.Advance(flushDelay * 3 / 4)
 		}
 		if calls := store.Calls.Load() - before; calls != admissions {
@@ -196,40 +196,40 @@ func TestPlacesThatAreFreedJustAfterACallWaitForTheNextAdmission(t *testing.T) {
 }
 
 func TestEmptyAdmissionChecksTheStore(t *testing.T) {
-	withHolder(t, func(t *testing.T, h *holder, _ *key, store *sim.Store) {
+	withLimiter(t, func(t *testing.T, l *limiter, _ *key, store *sim.Store) {
 		store.Down.Store(true)
-		if err := h.admit(t.Context(), nil); !errors.Is(err, core.ErrUnavailable) {
+		if err := l.admit(t.Context(), nil); !errors.Is(err, core.ErrUnavailable) {
 			t.Errorf("got %v", err)
 		}
 	})
 }
 
 func TestPostponedJobsReturnOneRunApartExceptThoseThatHaveWaitedLong(t *testing.T) {
-	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
-		h.locked(func() { k.waiting, k.ended, k.endedCost = 3, 2, 2400*ms })
-		recent := &core.Ticket{Value: &place{key: k, since: time.Now()}}
-		tickets := []*core.Ticket{{Value: &place{key: k, since: time.Now().Add(-longWait)}}, recent, recent}
+	withLimiter(t, func(t *testing.T, l *limiter, k *key, store *sim.Store) {
+		l.locked(func() { k.waiting, k.ended, k.endedCost = 3, 2, 2400*ms })
+		recent := &core.Ticket{Value: &permit{key: k, since: time.Now()}}
+		tickets := []*core.Ticket{{Value: &permit{key: k, since: time.Now().Add(-longWait)}}, recent, recent}
 		want := []time.Duration{shortDelay, 600 * ms, 1600 * ms} // a fifth faster than runs of 1.2 s
-		delays := h.postpone(t.Context(), tickets)
+		delays := l.postpone(t.Context(), tickets)
 		if !slices.Equal(delays, want) {
 			t.Errorf("got %v, want %v", delays, want)
 		}
 		store.Down.Store(true)
-		delays = h.postpone(t.Context(), tickets)
+		delays = l.postpone(t.Context(), tickets)
 		if delays != nil {
 			t.Errorf("without the store: got %v", delays)
 		}
 	})
 }
 
-func TestJobThatMustWaitForAnotherFeatureReturnsItsPlace(t *testing.T) {
-	withHolder(t, func(t *testing.T, h *holder, k *key, store *sim.Store) {
-		tickets := []*core.Ticket{{Value: &place{key: k, held: true}}}
-		h.release(t.Context(), tickets)
+func TestJobThatMustWaitForAnotherFeatureReturnsItsPermit(t *testing.T) {
+	withLimiter(t, func(t *testing.T, l *limiter, k *key, store *sim.Store) {
+		tickets := []*core.Ticket{{Value: &permit{key: k, held: true}}}
+		l.release(t.Context(), tickets)
 		sim.Advance(tick)
-		if left := store.Snapshot(); strings.Contains(left[k.name], h.id) {
+		if left := store.Snapshot(); strings.Contains(left[k.name], l.id) {
 			t.Errorf("the store still has %v", left)
 		}
-		must(t, h.recheck(t.Context(), tickets)) // it has no place that could have lapsed
+		must(t, l.recheck(t.Context(), tickets)) // it has no permit that could have lapsed
 	})
 }

@@ -9,9 +9,9 @@ import (
 
 // Durations of the rules in this file, in microseconds.
 const (
-	claimTime = 750e3 // how long a refused holder counts as waiting; it asks again sooner
-	// A holder waits this long before a freed place is kept for it. Until then the holder that frees a
-	// place may reuse it, which is quicker.
+	claimTime = 750e3 // how long a refused owner counts as waiting; it asks again sooner
+	// An owner waits this long before a freed permit is kept for it. Until then the owner that frees a
+	// permit may reuse it, which is quicker.
 	patience       = 500e3
 	minReturnDelay = 100e3
 	// A job is postponed for at most as long as its key has been full, within these bounds, so a wrong
@@ -21,9 +21,9 @@ const (
 	busyGap = 1e6
 )
 
-// places is the state of one key. Its times are Unix microseconds on the store's clock, or 0.
-type places struct {
-	// cost is the moving average of how long a job has its place, or 0 if that is unknown.
+// semaphore is the stored state of one key. Its times are Unix microseconds on the store's clock, or 0.
+type semaphore struct {
+	// cost is the moving average of how long a job has its permit, or 0 if that is unknown.
 	cost float64
 	// freedAt is when a job last ended.
 	freedAt float64
@@ -31,40 +31,41 @@ type places struct {
 	fullSince, refusedAt float64
 	// nextReturn is the return time for the next postponed job. returnInterval is the spacing of the last ones.
 	nextReturn, returnInterval float64
-	entries                    []holderEntry
+	entries                    []ownerEntry
 }
 
-// holderEntry is what one holder has told the store.
-type holderEntry struct {
-	Holder   string `json:"holder"`
+// ownerEntry is what one owner has told the store.
+type ownerEntry struct {
+	// Owner is the id of a limiter. Its stored name is "holder".
+	Owner    string `json:"holder"`
 	Sequence int    `json:"sequence"`
 	Running  int    `json:"running"`
 	// RunningUntil is the end of the lease, after which Running no longer counts.
 	RunningUntil float64 `json:"running_until_us"`
 	Waiting      int     `json:"waiting"`
-	// WaitingSince is the time since which the owner has waited without getting a place.
+	// WaitingSince is the time since which the owner has waited without getting a permit.
 	WaitingSince float64 `json:"waiting_since_us"`
 	// WaitingUntil is the time after which Waiting no longer counts.
 	WaitingUntil float64 `json:"waiting_until_us"`
 }
 
-// sender is the holder that makes a call.
+// sender is the owner that makes a call.
 type sender struct {
-	holder          string
+	owner           string
 	sequence, limit int
 }
 
-// apply replaces a holder's entry. A call that timed out can arrive after a later one, so it changes
+// apply replaces an owner's entry. A call that timed out can arrive after a later one, so it changes
 // nothing if its sequence number is lower.
-func (p *places) apply(from sender, u update, now float64) (_ answer, applied bool) {
-	own := holderEntry{Holder: from.holder, Sequence: from.sequence, WaitingSince: now - inMicros(u.waited)}
-	var others []holderEntry
+func (s *semaphore) apply(from sender, u update, now float64) (_ answer, applied bool) {
+	own := ownerEntry{Owner: from.owner, Sequence: from.sequence, WaitingSince: now - inMicros(u.waited)}
+	var others []ownerEntry
 	ahead := 0
-	for _, e := range p.entries {
+	for _, e := range s.entries {
 		switch {
-		case e.Holder == from.holder && e.Sequence > from.sequence:
+		case e.Owner == from.owner && e.Sequence > from.sequence:
 			return answer{}, false
-		case e.Holder == from.holder:
+		case e.Owner == from.owner:
 			own.WaitingUntil = e.WaitingUntil
 		case max(e.RunningUntil, e.WaitingUntil) > now:
 			others = append(others, e)
@@ -73,8 +74,8 @@ func (p *places) apply(from sender, u update, now float64) (_ answer, applied bo
 			}
 		}
 	}
-	p.entries = others
-	taken := p.usage(now)
+	s.entries = others
+	taken := s.usage(now)
 
 	granted := max(min(u.want, from.limit-taken.Running-u.running-ahead), 0)
 	own.Running = u.running + granted
@@ -82,21 +83,21 @@ func (p *places) apply(from sender, u update, now float64) (_ answer, applied bo
 	if granted > 0 {
 		own.WaitingSince = now
 	}
-	p.countEnded(u, now)
+	s.countEnded(u, now)
 	if granted < u.want {
-		p.countRefusal(now)
+		s.countRefusal(now)
 		own.WaitingUntil = now + claimTime
 	}
-	p.enter(own, now)
+	s.enter(own, now)
 
-	a := p.postpone(u, from.limit, now)
+	a := s.postpone(u, from.limit, now)
 	a.granted = granted
 	a.running = taken.Running + own.Running
-	a.backlog = taken.Waiting + own.Waiting + p.postponed(now)
+	a.backlog = taken.Waiting + own.Waiting + s.postponed(now)
 	return a, true
 }
 
-func (p *places) enter(own holderEntry, now float64) {
+func (s *semaphore) enter(own ownerEntry, now float64) {
 	if own.Waiting == 0 {
 		own.WaitingUntil = 0
 	}
@@ -104,68 +105,68 @@ func (p *places) enter(own holderEntry, now float64) {
 		own.RunningUntil = now + inMicros(state.LeaseTime)
 	}
 	if max(own.RunningUntil, own.WaitingUntil) > now {
-		p.entries = append(p.entries, own)
+		s.entries = append(s.entries, own)
 	}
 }
 
 // countEnded lets an outlier raise the average only a little.
-func (p *places) countEnded(u update, now float64) {
+func (s *semaphore) countEnded(u update, now float64) {
 	if u.ended == 0 {
 		return
 	}
 	sample := max(inMicros(u.cost), 1)
-	if p.cost == 0 {
-		p.cost = sample
+	if s.cost == 0 {
+		s.cost = sample
 	} else {
-		p.cost += (min(sample, 4*p.cost) - p.cost) * min(float64(u.ended)/8, 1)
+		s.cost += (min(sample, 4*s.cost) - s.cost) * min(float64(u.ended)/8, 1)
 	}
-	p.freedAt = now
+	s.freedAt = now
 }
 
-func (p *places) countRefusal(now float64) {
-	if now-p.refusedAt > busyGap { // the jobs that were postponed left a gap
-		p.fullSince = now
-		p.nextReturn = 0
+func (s *semaphore) countRefusal(now float64) {
+	if now-s.refusedAt > busyGap { // the jobs that were postponed left a gap
+		s.fullSince = now
+		s.nextReturn = 0
 	}
-	p.refusedAt = now
+	s.refusedAt = now
 }
 
 // postpone estimates the cost of a job, and gives return times to the jobs that ask for one.
-func (p *places) postpone(u update, limit int, now float64) answer {
-	estimate, horizon := p.cost, max(now-p.fullSince, minHorizon)
-	if p.cost == 0 || now-p.freedAt > 2*p.cost {
-		estimate, horizon = max(now-p.freedAt, 0), max(now-p.freedAt, guessHorizon)
+func (s *semaphore) postpone(u update, limit int, now float64) answer {
+	estimate, horizon := s.cost, max(now-s.fullSince, minHorizon)
+	if s.cost == 0 || now-s.freedAt > 2*s.cost {
+		estimate, horizon = max(now-s.freedAt, 0), max(now-s.freedAt, guessHorizon)
 	}
-	if p.cost == 0 {
+	if s.cost == 0 {
 		estimate = max(estimate, inMicros(u.cost))
 	}
 	if u.postpone == 0 {
 		return answer{cost: fromMicros(estimate)}
 	}
 	// Postponed jobs return a fifth faster than they can run: one that is early is postponed again,
-	// while one that is late leaves a place empty.
+	// while one that is late leaves a permit empty.
 	pace := max(estimate/float64(limit)/1.2, 1)
-	if p.nextReturn > now && pace < p.returnInterval/2 {
-		p.nextReturn = now + (p.nextReturn-now)*pace/p.returnInterval
+	if s.nextReturn > now && pace < s.returnInterval/2 {
+		s.nextReturn = now + (s.nextReturn-now)*pace/s.returnInterval
 	}
-	last := max(p.nextReturn, now+min(horizon, maxHorizon))
-	first := min(max(p.nextReturn, now+max(estimate/2, minReturnDelay)), last)
+	last := max(s.nextReturn, now+min(horizon, maxHorizon))
+	first := min(max(s.nextReturn, now+max(estimate/2, minReturnDelay)), last)
 	spaced := min(float64(u.postpone), math.Floor((last-first)/pace))
-	p.nextReturn = first + spaced*pace
-	p.returnInterval = pace
+	s.nextReturn = first + spaced*pace
+	s.returnInterval = pace
 	return answer{cost: fromMicros(estimate), delay: fromMicros(first - now), spaced: int(spaced), interval: fromMicros(pace)}
 }
 
-func (p *places) postponed(now float64) int {
-	if p.nextReturn <= now {
+func (s *semaphore) postponed(now float64) int {
+	if s.nextReturn <= now {
 		return 0
 	}
-	return int(math.Ceil((p.nextReturn - now) / max(p.returnInterval, 1)))
+	return int(math.Ceil((s.nextReturn - now) / max(s.returnInterval, 1)))
 }
 
-func (p *places) usage(now float64) KeyUsage {
-	usage := KeyUsage{Postponed: p.postponed(now)}
-	for _, e := range p.entries {
+func (s *semaphore) usage(now float64) KeyUsage {
+	usage := KeyUsage{Postponed: s.postponed(now)}
+	for _, e := range s.entries {
 		if e.RunningUntil > now {
 			usage.Running += e.Running
 		}
@@ -177,9 +178,9 @@ func (p *places) usage(now float64) KeyUsage {
 }
 
 // end returns the time from which the key tells nothing.
-func (p *places) end(now float64) float64 {
-	end := min(p.nextReturn, now+busyGap)
-	for _, e := range p.entries {
+func (s *semaphore) end(now float64) float64 {
+	end := min(s.nextReturn, now+busyGap)
+	for _, e := range s.entries {
 		end = max(end, e.RunningUntil, e.WaitingUntil)
 	}
 	return end
