@@ -16,7 +16,7 @@ const MaxSize = 16 << 10
 
 const (
 	maxSchedules = 100_000
-	maxLanes     = 1000 // bounds the reply to a poll
+	maxShards    = 1000 // bounds the reply to a poll
 	// chunkSize is the most schedules in one call, which keeps the call short.
 	chunkSize = 200
 )
@@ -38,12 +38,12 @@ func (c catalog) load(ctx context.Context, name string) (r *record, now time.Tim
 	return &found[0], now, nil
 }
 
-// activeLane is empty for a schedule that is in no lane.
-func activeLane(r *record) string {
+// activeShard is empty for a schedule that is in no shard.
+func activeShard(r *record) string {
 	if r == nil || r.Paused {
 		return ""
 	}
-	return r.Lane.String()
+	return r.Shard.String()
 }
 
 // save replaces old, which is nil for a new schedule. It returns errConflict if old is out of date.
@@ -58,8 +58,8 @@ func (c catalog) save(ctx context.Context, old, r *record) error {
 	}
 	position := time.UnixMilli(r.position)
 	next := revision{
-		name: r.name, id: rand.Text()[:12], summary: summaryText, content: contentText, oldLane: activeLane(old), lane: activeLane(r),
-		position: position, due: table.Next(position), maxSchedules: maxSchedules, maxLanes: maxLanes,
+		name: r.name, id: rand.Text()[:12], summary: summaryText, content: contentText, oldShard: activeShard(old), shard: activeShard(r),
+		position: position, due: table.Next(position), maxSchedules: maxSchedules, maxShards: maxShards,
 	}
 	if old != nil {
 		next.expected = old.revision
@@ -76,8 +76,8 @@ func (c catalog) afterWrite(err error) error {
 	switch {
 	case errors.Is(err, errTooManySchedules):
 		return host.Errorf(host.ErrInvalid, "the limit of %d run-time schedules is reached: delete some first", maxSchedules)
-	case errors.Is(err, errTooManyLanes):
-		return host.Errorf(host.ErrInvalid, "the limit of %d queues with active run-time schedules is reached", maxLanes)
+	case errors.Is(err, errTooManyShards):
+		return host.Errorf(host.ErrInvalid, "the limit of %d queues with active run-time schedules is reached", maxShards)
 	case err == nil:
 		notify.Wake(c.changed)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
-var testLane = lane{Queue: `a "queue" {x}`}
+var testShard = shard{Queue: `a "queue" {x}`}
 
 func must(t testing.TB, err error) {
 	t.Helper()
@@ -32,7 +32,7 @@ func addOverdue(t *testing.T, c catalog, name string) {
 	t.Helper()
 	r, err := newRecord(schedule.Schedule{Name: name, Every: 50 * 365 * 24 * time.Hour, Process: "p", Type: "t", Payload: json.RawMessage(`{"n":12345678901234567890,"s":"<é>"}`)})
 	must(t, err)
-	r.Lane = testLane
+	r.Shard = testShard
 	must(t, c.save(t.Context(), nil, &r))
 }
 
@@ -53,7 +53,7 @@ func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
 			addOverdue(t, c, name)
 		}
 		var published []string
-		d := &dispatcher{catalog: c, lane: testLane.String(), shadowed: func(string) bool { return false }, log: slog.New(slog.DiscardHandler)}
+		d := &dispatcher{catalog: c, shard: testShard.String(), shadowed: func(string) bool { return false }, log: slog.New(slog.DiscardHandler)}
 		d.publish = func(_ context.Context, jobs []core.Outgoing) []error {
 			for _, out := range jobs {
 				published = append(published, out.Job.ID+string(out.Job.Payload))
@@ -72,7 +72,7 @@ func TestChangesDuringAPublishAreKeptAndRepeatNoTick(t *testing.T) {
 		if err != nil || len(left) != 3 || left[0].Type != "new" || !left[1].Paused || slices.ContainsFunc(left, func(r record) bool { return r.lastRun == 0 }) {
 			t.Errorf("left %+v, %v", left, err)
 		}
-		if due, err := c.store.poll(ctx, time.Second); err != nil || len(due.lanes) > 0 {
+		if due, err := c.store.poll(ctx, time.Second); err != nil || len(due.shards) > 0 {
 			t.Errorf("still due: %v, %v", due, err)
 		}
 	})
@@ -83,20 +83,20 @@ func TestLeaseExcludesOthersUntilItExpires(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		c, ctx := catalog{store: storeOn(store)}, t.Context()
 		take := func(owner string) int {
-			found, _, err := c.store.lease(ctx, lease{lane: testLane.String(), owner: owner}, 10)
+			found, _, err := c.store.lease(ctx, lease{shard: testShard.String(), owner: owner}, 10)
 			must(t, err)
 			return len(found)
 		}
 		addOverdue(t, c, "s")
 		due, err := c.store.poll(ctx, 0)
-		if err != nil || len(due.lanes) != 1 || due.lanes[0].name != testLane.String() || due.lanes[0].wait >= 0 {
+		if err != nil || len(due.shards) != 1 || due.shards[0].name != testShard.String() || due.shards[0].wait >= 0 {
 			t.Fatalf("poll: %v, %v", due, err)
 		}
 		if take("crashed") != 1 || take("second") != 1 {
 			t.Fatal("an expired lease was not taken over")
 		}
-		must(t, c.store.renew(ctx, lease{lane: testLane.String(), owner: "second", duration: 10 * time.Minute}, []string{"s"}))
-		must(t, c.store.finish(ctx, lease{lane: testLane.String(), owner: "crashed"}, []outcome{{name: "s", progress: progress{revision: "any"}}}))
+		must(t, c.store.renew(ctx, lease{shard: testShard.String(), owner: "second", duration: 10 * time.Minute}, []string{"s"}))
+		must(t, c.store.finish(ctx, lease{shard: testShard.String(), owner: "crashed"}, []outcome{{name: "s", progress: progress{revision: "any"}}}))
 		edit(t, c, "s", func(r *record) { r.Type = "new" })
 		if take("third") != 0 {
 			t.Error("a renewed lease was lost")
@@ -108,19 +108,19 @@ func TestSaveChecksRevisionAndLimitsAndSurvivesALostReply(t *testing.T) {
 	t.Parallel()
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
 		c := catalog{store: storeOn(store)}
-		save := func(name, id, lane string) error {
-			return c.afterWrite(c.store.save(t.Context(), revision{name: name, id: id, summary: "{}", content: "{}", lane: lane, maxSchedules: 2, maxLanes: 1}))
+		save := func(name, id, shard string) error {
+			return c.afterWrite(c.store.save(t.Context(), revision{name: name, id: id, summary: "{}", content: "{}", shard: shard, maxSchedules: 2, maxShards: 1}))
 		}
-		must(t, save("a", "r1", "lane"))
-		must(t, save("a", "r1", "lane"))
-		if err := save("a", "r2", "lane"); !errors.Is(err, errConflict) {
+		must(t, save("a", "r1", "shard"))
+		must(t, save("a", "r1", "shard"))
+		if err := save("a", "r2", "shard"); !errors.Is(err, errConflict) {
 			t.Errorf("stale revision: %v", err)
 		}
 		if err := save("b", "r3", "other"); !strings.Contains(fmt.Sprint(err), "queues with active") {
-			t.Errorf("second lane: %v", err)
+			t.Errorf("second shard: %v", err)
 		}
-		must(t, save("b", "r4", "lane"))
-		if err := save("c", "r5", "lane"); !strings.Contains(fmt.Sprint(err), "delete some first") {
+		must(t, save("b", "r4", "shard"))
+		if err := save("c", "r5", "shard"); !strings.Contains(fmt.Sprint(err), "delete some first") {
 			t.Errorf("third schedule: %v", err)
 		}
 		if listed, err := c.store.scan(t.Context(), 1, 10); !slices.Equal(listed, []listing{{name: "b", number: 2}}) {
@@ -134,7 +134,7 @@ func TestDeletingTheLastScheduleLeavesNothing(t *testing.T) {
 	for _, backend := range []*sim.Store{sim.NewScriptStore(), sim.NewTableStore()} {
 		c := catalog{store: storeOn(state.New(backend, slog.Default()))}
 		addOverdue(t, c, "s")
-		edit(t, c, "s", func(r *record) { r.Lane.Queue = "other" })
+		edit(t, c, "s", func(r *record) { r.Shard.Queue = "other" })
 		must(t, c.modify(t.Context(), "s", func(old *record, _ time.Time) error { return c.delete(t.Context(), old) }))
 		left := backend.Snapshot()
 		if len(left) > 0 {
@@ -158,13 +158,13 @@ func TestPauseOfAConfigSchedule(t *testing.T) {
 	})
 }
 
-func FuzzLaneNameRoundTrips(f *testing.F) {
+func FuzzShardNameRoundTrips(f *testing.F) {
 	f.Add("", "a b\n\"\xff`", true, false)
 	f.Add("p", "", false, false)
 	f.Add("p", "q postgres", false, true)
 	f.Fuzz(func(t *testing.T, process, queue string, onRedis, onPostgres bool) {
-		want := lane{Process: process, Queue: queue, OnRedis: onRedis, OnPostgres: onPostgres}
-		if got, err := parseLane(want.String()); got != want || err != nil {
+		want := shard{Process: process, Queue: queue, OnRedis: onRedis, OnPostgres: onPostgres}
+		if got, err := parseShard(want.String()); got != want || err != nil {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
 	})

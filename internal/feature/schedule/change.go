@@ -103,7 +103,7 @@ func check(s *host.Service, entry schedule.Schedule) (record, error) {
 	if !utf8.Valid(job.Append(nil)) {
 		return invalid(errors.New("the payload or meta is not valid UTF-8"))
 	}
-	r.Lane = laneOf(s, process)
+	r.Shard = shardOf(s, process)
 	return r, s.CheckJob(process, core.Outgoing{Job: job})
 }
 
@@ -179,7 +179,7 @@ func Run(ctx context.Context, s *host.Service, name string) (jobID string, err e
 	if !ok {
 		err = withStored(ctx, s, name, func(_ catalog, r *record, _ time.Time) error {
 			entry = r.schedule()
-			entry.Process, ok = r.Lane.reachable(s)
+			entry.Process, ok = r.Shard.reachable(s)
 			if !ok && r.damage == nil {
 				return host.Errorf(host.ErrUnknownProcess, "schedule %q is for %s, which this program cannot publish to", name, r.Process)
 			}

@@ -59,13 +59,13 @@ func (c catalog) rewind(ctx context.Context) error {
 		if len(found) == 0 {
 			return c.store.endRewind(ctx)
 		}
-		byLane := map[string][]string{}
+		byShard := map[string][]string{}
 		for _, l := range found {
-			byLane[l.Lane.String()] = append(byLane[l.Lane.String()], l.name)
+			byShard[l.Shard.String()] = append(byShard[l.Shard.String()], l.name)
 			after = l.number
 		}
-		for lane, names := range byLane {
-			if err := c.store.rewind(ctx, lane, names); err != nil {
+		for shard, names := range byShard {
+			if err := c.store.rewind(ctx, shard, names); err != nil {
 				return err
 			}
 		}

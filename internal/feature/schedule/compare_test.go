@@ -38,7 +38,7 @@ func (c *caller) name() string { return teststate.Pick(c.Rand, "a", "b", "c", "d
 
 func (c *caller) names() []string { return slices.Compact([]string{c.name(), c.name()}) }
 
-func (c *caller) lane() lane { return lane{Queue: teststate.Pick(c.Rand, "p", "p", "q", "r")} }
+func (c *caller) shard() shard { return shard{Queue: teststate.Pick(c.Rand, "p", "p", "q", "r")} }
 
 func (c *caller) time() time.Time {
 	return time.Now().Add(teststate.Pick(c.Rand, -time.Minute, -time.Second, 0, time.Second, clockTolerance, time.Hour))
@@ -64,7 +64,7 @@ func (c *caller) old(name string) (*record, error) {
 }
 
 func (c *caller) define() (call string, answer any, err error) {
-	r := record{name: c.name(), summary: summary{Lane: c.lane(), Paused: c.IntN(5) == 0}, content: content{Payload: []byte(strconv.Itoa(c.ids))}}
+	r := record{name: c.name(), summary: summary{Shard: c.shard(), Paused: c.IntN(5) == 0}, content: content{Payload: []byte(strconv.Itoa(c.ids))}}
 	old, err := c.old(r.name)
 	if err != nil {
 		return "load", nil, err
@@ -73,7 +73,7 @@ func (c *caller) define() (call string, answer any, err error) {
 		return "delete " + r.name, nil, c.store.delete(c.ctx, old)
 	}
 	next := revision{
-		name: r.name, id: c.id(), oldLane: activeLane(old), lane: activeLane(&r), position: c.time(), due: c.time(), maxSchedules: 4, maxLanes: 2,
+		name: r.name, id: c.id(), oldShard: activeShard(old), shard: activeShard(&r), position: c.time(), due: c.time(), maxSchedules: 4, maxShards: 2,
 	}
 	if old != nil {
 		next.expected = old.revision
@@ -84,12 +84,12 @@ func (c *caller) define() (call string, answer any, err error) {
 
 func (c *caller) publish() (call string, answer any, err error) {
 	if len(c.leases) == 0 || c.IntN(3) == 0 {
-		l := lease{lane: c.lane().String(), owner: c.id(), duration: leaseTime}
+		l := lease{shard: c.shard().String(), owner: c.id(), duration: leaseTime}
 		records, now, err := c.store.lease(c.ctx, l, 1+c.IntN(3))
 		if len(records) > 0 {
 			c.leases = append(c.leases, heldLease{lease: l, records: records})
 		}
-		return "lease " + l.lane, []any{records, now}, err
+		return "lease " + l.shard, []any{records, now}, err
 	}
 	held := c.leases[max(len(c.leases)-1-c.IntN(3), 0)]
 	var names []string
@@ -114,7 +114,7 @@ func (c *caller) readCatalog(t *testing.T) (answers []any) {
 	must(t, err)
 	records, now, err := c.store.load(c.ctx, c.names()...)
 	must(t, err)
-	overdue, err := c.store.overdue(c.ctx, c.lane().String(), teststate.Pick(c.Rand, 0, time.Second), 1+c.IntN(3))
+	overdue, err := c.store.overdue(c.ctx, c.shard().String(), teststate.Pick(c.Rand, 0, time.Second), 1+c.IntN(3))
 	return append(answers, listed, records, now, overdue, err)
 }
 
@@ -143,7 +143,7 @@ func (c *caller) step(t *testing.T) (call string, answer any, err error) {
 	case n < 13:
 		return "read the catalog", c.readCatalog(t), nil
 	case n < 14:
-		return "rewind", nil, c.store.rewind(c.ctx, c.lane().String(), c.names())
+		return "rewind", nil, c.store.rewind(c.ctx, c.shard().String(), c.names())
 	case n < 15:
 		return "end the rewind", nil, c.store.endRewind(c.ctx)
 	case n < 17:

@@ -19,15 +19,15 @@ import (
 const (
 	// rejectedDelay is the wait before another attempt at a job that is invalid or too large.
 	rejectedDelay = 30 * time.Second
-	// logInterval is the least time between equal warnings about one lane.
+	// logInterval is the least time between equal warnings about one shard.
 	logInterval     = 30 * time.Second
 	maxFailureBytes = 300
 )
 
-// dispatcher publishes the due ticks of one lane. One goroutine uses it at a time.
+// dispatcher publishes the due ticks of one shard. One goroutine uses it at a time.
 type dispatcher struct {
 	catalog  catalog
-	lane     string
+	shard    string
 	publish  core.PublishFunc
 	shadowed func(name string) bool
 	log      *slog.Logger
@@ -61,7 +61,7 @@ func (d *dispatcher) drain(ctx context.Context) {
 func (d *dispatcher) step(ctx context.Context) (more bool, err error) {
 	ctx, cancel := wait.WithGrace(ctx, shutdownGrace, publishTimeout+leaseTime)
 	defer cancel()
-	held := lease{lane: d.lane, owner: rand.Text()[:12], duration: leaseTime}
+	held := lease{shard: d.shard, owner: rand.Text()[:12], duration: leaseTime}
 	leased, now, err := d.catalog.store.lease(ctx, held, chunkSize)
 	if len(leased) == 0 {
 		return false, err

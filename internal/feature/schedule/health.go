@@ -156,8 +156,8 @@ func (c catalog) suspects(ctx context.Context) (names []string, truncated bool, 
 	if err != nil {
 		return nil, false, err
 	}
-	for i := 0; late != nil && i < len(late.lanes) && room() > 0; i++ {
-		overdue, err := c.store.overdue(ctx, late.lanes[i].name, missedAfter, room())
+	for i := 0; late != nil && i < len(late.shards) && room() > 0; i++ {
+		overdue, err := c.store.overdue(ctx, late.shards[i].name, missedAfter, room())
 		if err != nil {
 			return nil, false, err
 		}

@@ -17,7 +17,7 @@ const (
 	memoryMaxSleep = time.Minute
 )
 
-// poller finds the lanes that have due schedules, and runs one dispatcher for each at a time.
+// poller finds the shards that have due schedules, and runs one dispatcher for each at a time.
 type poller struct {
 	service  *host.Service
 	catalog  catalog
@@ -25,9 +25,9 @@ type poller struct {
 	inMemory bool
 
 	// Only the goroutine of run uses these.
-	// dispatchers has the dispatcher of each lane. The entry is nil while that dispatcher runs.
+	// dispatchers has the dispatcher of each shard. The entry is nil while that dispatcher runs.
 	dispatchers map[string]*dispatcher
-	// stalled has the lanes that were stalled at the latest poll.
+	// stalled has the shards that were stalled at the latest poll.
 	stalled map[string]bool
 	// watch follows the key that exists while there are schedules.
 	watch host.StateWatch
@@ -58,7 +58,7 @@ func (p *poller) run(ctx context.Context) {
 		}
 		select {
 		case d := <-p.finished:
-			p.dispatchers[d.lane] = d
+			p.dispatchers[d.shard] = d
 		case <-p.catalog.changed:
 			p.empty = false // the server's report may still be on its way
 		case <-timer:
@@ -67,7 +67,7 @@ func (p *poller) run(ctx context.Context) {
 	}
 }
 
-// poll starts the dispatchers of due lanes. It returns the time until the next poll, or 0 for none.
+// poll starts the dispatchers of due shards. It returns the time until the next poll, or 0 for none.
 func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	horizon, sleep := pollInterval, pollInterval
 	if p.inMemory {
@@ -93,8 +93,8 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 		return busyDelay
 	}
 	stalled := map[string]bool{}
-	for _, next := range due.lanes {
-		l, err := parseLane(next.name)
+	for _, next := range due.shards {
+		l, err := parseShard(next.name)
 		if err != nil {
 			continue
 		}
@@ -115,13 +115,13 @@ func (p *poller) poll(ctx context.Context) (sleep time.Duration) {
 	return sleep
 }
 
-func (p *poller) start(ctx context.Context, lane, process string) {
-	d, known := p.dispatchers[lane]
+func (p *poller) start(ctx context.Context, shard, process string) {
+	d, known := p.dispatchers[shard]
 	if known && d == nil {
 		return
 	}
 	if !known {
-		d = &dispatcher{catalog: p.catalog, lane: lane, failures: p.failures, shadowed: func(name string) bool {
+		d = &dispatcher{catalog: p.catalog, shard: shard, failures: p.failures, shadowed: func(name string) bool {
 			_, ok := configured(p.service, name)
 			return ok
 		}}
@@ -129,7 +129,7 @@ func (p *poller) start(ctx context.Context, lane, process string) {
 	d.outage = p.outage
 	d.log = p.service.Logger().With("process", process)
 	d.publish = func(ctx context.Context, jobs []core.Outgoing) []error { return p.service.Publish(ctx, process, jobs) }
-	p.dispatchers[lane] = nil
+	p.dispatchers[shard] = nil
 	p.running.Go(func() {
 		d.drain(ctx)
 		select {

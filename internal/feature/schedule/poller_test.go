@@ -117,7 +117,7 @@ func TestThreeHostsPublishEachTickOnceDespiteACrashAndAStoreOutage(t *testing.T)
 		time.Sleep(4 * time.Second)
 		c, err := openCatalog(s.open())
 		must(t, err)
-		_, _, err = c.store.lease(t.Context(), lease{lane: lane{Process: "a", Queue: "a"}.String(), owner: "crashed", duration: leaseTime}, 1)
+		_, _, err = c.store.lease(t.Context(), lease{shard: shard{Process: "a", Queue: "a"}.String(), owner: "crashed", duration: leaseTime}, 1)
 		must(t, err)
 		s.start(3)
 		s.expect(9*time.Second, "s_000004@000009 s_000008@000009 s_000012@000012")
@@ -257,7 +257,7 @@ func TestHostsServeOnlyTheirOwnQueues(t *testing.T) {
 			want          string
 		}{{same, moved, "a"}, {same, renamed, ""}, {same, withoutFile, "a"}, {onRedis, withoutFile, ""}, {withoutFile, renamed, "c"}, {withoutFile, onRedis, ""}} {
 			creator := s.open(c.creator)
-			if got, ok := laneOf(creator, creator.Config().Processes[0]).declared(s.open(c.host)); ok != (c.want != "") || ok && got != c.want {
+			if got, ok := shardOf(creator, creator.Config().Processes[0]).declared(s.open(c.host)); ok != (c.want != "") || ok && got != c.want {
 				t.Errorf("case %d: got %q, %t", i, got, ok)
 			}
 		}

@@ -26,7 +26,7 @@ type summary struct {
 	Process string          `json:"process"`
 	Type    string          `json:"type"`
 	Paused  bool            `json:"paused,omitempty"`
-	Lane    lane            `json:"lane"`
+	Shard   shard           `json:"lane"`
 }
 
 type timing struct {

@@ -78,11 +78,11 @@ func (s scripts) pause(ctx context.Context, name string, action pauseAction) (pa
 // denied matches the replies of Redis versions to a command that the ACL lacks.
 var denied = regexp.MustCompile(`NOPERM|ACL failure|can't run this command`)
 
-// call runs a script of the catalog, which may use the due times of the given lanes.
-func (s scripts) call(ctx context.Context, script *state.Script, lanes []string, args ...string) ([]string, error) {
+// call runs a script of the catalog, which may use the due times of the given shards.
+func (s scripts) call(ctx context.Context, script *state.Script, shards []string, args ...string) ([]string, error) {
 	call := state.Call{Key: catalogKey, Args: args}
-	for _, lane := range lanes {
-		call.Keys = append(call.Keys, ":due:"+lane)
+	for _, shard := range shards {
+		call.Keys = append(call.Keys, ":due:"+shard)
 	}
 	replies, err := s.Run(ctx, script, call)
 	if err != nil && denied.MatchString(err.Error()) {
@@ -120,20 +120,20 @@ func (s scripts) scan(ctx context.Context, after int64, limit int) (found []list
 }
 
 func (s scripts) save(ctx context.Context, r revision) error {
-	return refusal(s.call(ctx, saveScript, []string{r.oldLane, r.lane}, r.name, r.expected, r.id, r.summary, r.content, r.oldLane, r.lane,
-		formatMillis(r.position), formatMillis(r.due), strconv.Itoa(r.maxSchedules), strconv.Itoa(r.maxLanes)))
+	return refusal(s.call(ctx, saveScript, []string{r.oldShard, r.shard}, r.name, r.expected, r.id, r.summary, r.content, r.oldShard, r.shard,
+		formatMillis(r.position), formatMillis(r.due), strconv.Itoa(r.maxSchedules), strconv.Itoa(r.maxShards)))
 }
 
 func (s scripts) delete(ctx context.Context, old *record) error {
-	lane := activeLane(old)
-	return refusal(s.call(ctx, deleteScript, []string{lane}, old.name, old.revision, lane))
+	shard := activeShard(old)
+	return refusal(s.call(ctx, deleteScript, []string{shard}, old.name, old.revision, shard))
 }
 
 func refusal(replies []string, err error) error {
 	if err != nil {
 		return err
 	}
-	return map[string]error{"conflict": errConflict, "schedules": errTooManySchedules, "lanes": errTooManyLanes}[replies[0]]
+	return map[string]error{"conflict": errConflict, "schedules": errTooManySchedules, "lanes": errTooManyShards}[replies[0]]
 }
 
 func (s scripts) poll(ctx context.Context, within time.Duration) (*agenda, error) {
@@ -143,37 +143,37 @@ func (s scripts) poll(ctx context.Context, within time.Duration) (*agenda, error
 	}
 	a := &agenda{clockBack: time.Duration(parseNumber(replies[0])) * time.Millisecond}
 	for pair := range slices.Chunk(replies[1:], 2) {
-		a.lanes = append(a.lanes, dueLane{name: pair[0], wait: time.Duration(parseNumber(pair[1])) * time.Millisecond})
+		a.shards = append(a.shards, dueShard{name: pair[0], wait: time.Duration(parseNumber(pair[1])) * time.Millisecond})
 	}
 	return a, nil
 }
 
-func (s scripts) overdue(ctx context.Context, lane string, late time.Duration, limit int) ([]string, error) {
-	return s.call(ctx, overdueScript, []string{lane}, lane, itoa(late.Milliseconds()), strconv.Itoa(limit))
+func (s scripts) overdue(ctx context.Context, shard string, late time.Duration, limit int) ([]string, error) {
+	return s.call(ctx, overdueScript, []string{shard}, shard, itoa(late.Milliseconds()), strconv.Itoa(limit))
 }
 
 func (s scripts) lease(ctx context.Context, l lease, limit int) ([]record, time.Time, error) {
-	return decodeRecords(s.call(ctx, leaseScript, []string{l.lane}, l.lane, l.owner, itoa(l.duration.Milliseconds()), strconv.Itoa(limit)))
+	return decodeRecords(s.call(ctx, leaseScript, []string{l.shard}, l.shard, l.owner, itoa(l.duration.Milliseconds()), strconv.Itoa(limit)))
 }
 
 func (s scripts) renew(ctx context.Context, l lease, names []string) error {
-	args := append([]string{l.lane, l.owner, itoa(l.duration.Milliseconds())}, names...)
-	_, err := s.call(ctx, renewScript, []string{l.lane}, args...)
+	args := append([]string{l.shard, l.owner, itoa(l.duration.Milliseconds())}, names...)
+	_, err := s.call(ctx, renewScript, []string{l.shard}, args...)
 	return err
 }
 
 func (s scripts) finish(ctx context.Context, l lease, outcomes []outcome) error {
-	args := []string{l.lane, l.owner}
+	args := []string{l.shard, l.owner}
 	for _, o := range outcomes {
 		args = append(args, o.name, o.revision, itoa(o.position), itoa(o.lastRun), formatMillis(o.due), o.failure)
 	}
-	_, err := s.call(ctx, finishScript, []string{l.lane}, args...)
+	_, err := s.call(ctx, finishScript, []string{l.shard}, args...)
 	return err
 }
 
-func (s scripts) rewind(ctx context.Context, lane string, names []string) error {
-	args := append([]string{lane, itoa(clockTolerance.Milliseconds())}, names...)
-	_, err := s.call(ctx, rewindScript, []string{lane}, args...)
+func (s scripts) rewind(ctx context.Context, shard string, names []string) error {
+	args := append([]string{shard, itoa(clockTolerance.Milliseconds())}, names...)
+	_, err := s.call(ctx, rewindScript, []string{shard}, args...)
 	return err
 }
 

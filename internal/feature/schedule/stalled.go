@@ -11,19 +11,19 @@ import (
 	"github.com/goconsumer/consumer/processes/schedule"
 )
 
-// stalledAfter is how long a lane may be due before it counts as having no host.
+// stalledAfter is how long a shard may be due before it counts as having no host.
 const stalledAfter = 30 * time.Second
 
-func (l lane) name() string { return cmp.Or(l.Process, l.Queue) }
+func (l shard) name() string { return cmp.Or(l.Process, l.Queue) }
 
-func (l lane) stall() host.Stall {
+func (l shard) stall() host.Stall {
 	return host.Stall{
 		Process: l.name(),
 		Message: fmt.Sprintf("run-time schedules are overdue, because no live host has their process %s", l.name()),
 	}
 }
 
-// stalls reports the lanes that no host serves.
+// stalls reports the shards that no host serves.
 func stalls(ctx context.Context, s *host.Service) (all []host.Stall) {
 	c, err := openCatalog(s)
 	if err != nil {
@@ -33,8 +33,8 @@ func stalls(ctx context.Context, s *host.Service) (all []host.Stall) {
 	if due == nil {
 		return nil
 	}
-	for _, overdue := range due.lanes {
-		if l, err := parseLane(overdue.name); err == nil {
+	for _, overdue := range due.shards {
+		if l, err := parseShard(overdue.name); err == nil {
 			all = append(all, l.stall())
 		}
 	}

@@ -65,18 +65,18 @@ type catalogStore interface {
 	// delete returns errConflict if the schedule has changed.
 	delete(ctx context.Context, old *record) error
 
-	// poll returns the lanes that are due within a time. It is nil without any schedule.
+	// poll returns the shards that are due within a time. It is nil without any schedule.
 	poll(ctx context.Context, within time.Duration) (*agenda, error)
-	// overdue returns the first schedules of a lane that have been due for longer than a time.
-	overdue(ctx context.Context, lane string, late time.Duration, limit int) ([]string, error)
-	// lease takes the first due schedules of a lane, and returns them with the store's time.
+	// overdue returns the first schedules of a shard that have been due for longer than a time.
+	overdue(ctx context.Context, shard string, late time.Duration, limit int) ([]string, error)
+	// lease takes the first due schedules of a shard, and returns them with the store's time.
 	lease(ctx context.Context, l lease, limit int) ([]record, time.Time, error)
 	renew(ctx context.Context, l lease, names []string) error
 	// finish records what was published, and ends the leases that the owner still holds.
 	finish(ctx context.Context, l lease, outcomes []outcome) error
 
-	// rewind makes the named schedules of a lane continue from now if they are in the future.
-	rewind(ctx context.Context, lane string, names []string) error
+	// rewind makes the named schedules of a shard continue from now if they are in the future.
+	rewind(ctx context.Context, shard string, names []string) error
 	// endRewind resets agenda.clockBack.
 	endRewind(ctx context.Context) error
 }
@@ -99,7 +99,7 @@ type failure struct {
 var (
 	errConflict         = errors.New("the schedule is being changed by someone else")
 	errTooManySchedules = errors.New("too many schedules")
-	errTooManyLanes     = errors.New("too many lanes")
+	errTooManyShards    = errors.New("too many shards")
 )
 
 // listing is a schedule without its content and progress.
@@ -109,29 +109,29 @@ type listing struct {
 	summary
 }
 
-// revision is a new definition of a schedule. A lane is empty while the schedule is paused.
+// revision is a new definition of a schedule. A shard is empty while the schedule is paused.
 type revision struct {
-	name, id, expected     string
-	summary, content       string // JSON
-	oldLane, lane          string
-	position, due          time.Time
-	maxSchedules, maxLanes int
+	name, id, expected      string
+	summary, content        string // JSON
+	oldShard, shard         string
+	position, due           time.Time
+	maxSchedules, maxShards int
 }
 
-// agenda says when lanes are due.
+// agenda says when shards are due.
 type agenda struct {
 	clockBack time.Duration // how far the store's clock is behind the latest time that it has used
-	lanes     []dueLane
+	shards    []dueShard
 }
 
-type dueLane struct {
+type dueShard struct {
 	name string
 	wait time.Duration // negative if it is overdue
 }
 
 type lease struct {
-	lane, owner string
-	duration    time.Duration
+	shard, owner string
+	duration     time.Duration
 }
 
 // outcome is the progress of a leased schedule, and when to look at it again.

@@ -9,7 +9,7 @@ import (
 	"github.com/goconsumer/consumer/internal/state/table"
 )
 
-// A lane's lock covers its row and the progress of its schedules. Paused schedules are in the lane "".
+// A shard's lock covers its row and the progress of its schedules. Paused schedules are in the shard "".
 // The catalog's lock comes after those. Changes of definitions take it, and publishing seldom does.
 var (
 	scheduleRows      = table.New[scheduleRow]("consumer_schedules")
@@ -17,7 +17,7 @@ var (
 	contentRows       = table.New[contentRow]("consumer_schedule_contents")
 	progressRows      = table.New[progressRow]("consumer_schedule_progress")
 	progressByDue     = progressRows.By("lane", "due_at")
-	laneRows          = table.New[laneRow]("consumer_schedule_lanes")
+	shardRows         = table.New[shardRow]("consumer_schedule_lanes")
 	catalogRows       = table.New[catalogRow]("consumer_schedule_catalog")
 )
 
@@ -35,7 +35,7 @@ type contentRow struct {
 type progressRow struct {
 	Name       string    `db:"name,key"`
 	Revision   string    `db:"revision"`
-	Lane       string    `db:"lane"`
+	Shard      string    `db:"lane"`
 	Position   time.Time `db:"position"`
 	LastRunAt  time.Time `db:"last_run_at"`
 	DueAt      time.Time `db:"due_at"`
@@ -43,8 +43,9 @@ type progressRow struct {
 	Error      string    `db:"error"`
 }
 
-type laneRow struct {
-	Lane  string    `db:"lane,key"`
+// shardRow has the first due time and the clock of a shard, which its table calls a lane.
+type shardRow struct {
+	Shard string    `db:"lane,key"`
 	DueAt time.Time `db:"due_at"`
 	Clock time.Time `db:"clock"`
 }
@@ -58,15 +59,15 @@ type catalogRow struct {
 
 // scope is what a transaction locks.
 type scope struct {
-	// lanes includes the lanes of the named schedules, as far as the caller knows them.
-	lanes []string
+	// shards includes the shards of the named schedules, as far as the caller knows them.
+	shards []string
 	// names are the names of schedules.
 	names   []string
 	catalog bool
 }
 
-// change calls rules once it has locked the lanes that the schedules are in. If one has moved to
-// another lane, it starts again, because taking that lock later could deadlock.
+// change calls rules once it has locked the shards that the schedules are in. If one has moved to
+// another shard, it starts again, because taking that lock later could deadlock.
 func (t tables) change(ctx context.Context, s scope, rules func(*table.Tx)) error {
 	for {
 		unlocked, err := state.Query(ctx, t.Store, func(tx *table.Tx) []string {
@@ -79,26 +80,26 @@ func (t tables) change(ctx context.Context, s scope, rules func(*table.Tx)) erro
 		if len(unlocked) == 0 {
 			return err
 		}
-		s.lanes = slices.Concat(s.lanes, unlocked)
+		s.shards = slices.Concat(s.shards, unlocked)
 	}
 }
 
 func (s scope) lock(tx *table.Tx) (unlocked []string) {
-	laneRows.Lock(tx, s.lanes...)
+	shardRows.Lock(tx, s.shards...)
 	if s.catalog {
 		catalogRows.Lock(tx, "")
 		catalogRows.Load(tx, catalogRow{})
 	}
-	for _, lane := range s.lanes {
-		laneRows.Load(tx, laneRow{Lane: lane})
+	for _, shard := range s.shards {
+		shardRows.Load(tx, shardRow{Shard: shard})
 	}
 	for _, name := range s.names {
 		progressRows.Load(tx, progressRow{Name: name})
 	}
 	for _, name := range s.names {
 		row, found := progressRows.Get(tx, progressRow{Name: name})
-		if found && !slices.Contains(s.lanes, row.Lane) {
-			unlocked = append(unlocked, row.Lane)
+		if found && !slices.Contains(s.shards, row.Shard) {
+			unlocked = append(unlocked, row.Shard)
 		}
 	}
 	return unlocked
@@ -158,9 +159,9 @@ func (t tables) scan(ctx context.Context, after int64, limit int) (found []listi
 }
 
 // changeDefinition returns the error of the store, or else that of the rules.
-func (t tables) changeDefinition(ctx context.Context, name string, lanes []string, rules func(*table.Tx) error) error {
+func (t tables) changeDefinition(ctx context.Context, name string, shards []string, rules func(*table.Tx) error) error {
 	var refused error
-	err := t.change(ctx, scope{lanes: lanes, names: []string{name}, catalog: true}, func(tx *table.Tx) { refused = rules(tx) })
+	err := t.change(ctx, scope{shards: shards, names: []string{name}, catalog: true}, func(tx *table.Tx) { refused = rules(tx) })
 	if err != nil {
 		return err
 	}
@@ -168,10 +169,10 @@ func (t tables) changeDefinition(ctx context.Context, name string, lanes []strin
 }
 
 func (t tables) save(ctx context.Context, r revision) error {
-	return t.changeDefinition(ctx, r.name, []string{r.oldLane, r.lane}, func(tx *table.Tx) error {
+	return t.changeDefinition(ctx, r.name, []string{r.oldShard, r.shard}, func(tx *table.Tx) error {
 		row, exists := progressRows.Get(tx, progressRow{Name: r.name})
 		all, _ := catalogRows.Get(tx, catalogRow{})
-		_, hasLane := laneRows.Get(tx, laneRow{Lane: r.lane})
+		_, hasShard := shardRows.Get(tx, shardRow{Shard: r.shard})
 		switch {
 		case row.Revision == r.id: // the call is resent, and its revision is already stored
 			return nil
@@ -179,8 +180,8 @@ func (t tables) save(ctx context.Context, r revision) error {
 			return errConflict
 		case !exists && all.Schedules >= r.maxSchedules:
 			return errTooManySchedules
-		case r.lane != "" && !hasLane && laneRows.Count(tx, table.Range{}) >= r.maxLanes:
-			return errTooManyLanes
+		case r.shard != "" && !hasShard && shardRows.Count(tx, table.Range{}) >= r.maxShards:
+			return errTooManyShards
 		}
 		saveDefinition(tx, r, &all)
 		saveProgress(tx, r, row, &all)
@@ -201,49 +202,49 @@ func saveDefinition(tx *table.Tx, r revision, all *catalogRow) {
 	contentRows.Put(tx, contentRow{Name: r.name, Content: r.content})
 }
 
-// saveProgress keeps a lease in the same lane, so that a change does not repeat a tick.
+// saveProgress keeps a lease in the same shard, so that a change does not repeat a tick.
 func saveProgress(tx *table.Tx, r revision, row progressRow, all *catalogRow) {
-	oldLane := row.Lane
-	if r.lane != oldLane {
-		row.Lane = r.lane
+	oldShard := row.Shard
+	if r.shard != oldShard {
+		row.Shard = r.shard
 		row.LeaseOwner = ""
 		row.DueAt = time.Time{}
 	}
 	row.Revision = r.id
 	row.Position = later(row.Position, fromMillis(toMillis(r.position)))
 	row.Error = ""
-	if r.lane != "" && row.LeaseOwner == "" {
+	if r.shard != "" && row.LeaseOwner == "" {
 		row.DueAt = dueTime(r.due)
-		lane, exists := laneRows.Get(tx, laneRow{Lane: r.lane})
-		if !exists || row.DueAt.Before(lane.DueAt) {
-			lane.DueAt = row.DueAt
-			laneRows.Put(tx, lane)
+		shard, exists := shardRows.Get(tx, shardRow{Shard: r.shard})
+		if !exists || row.DueAt.Before(shard.DueAt) {
+			shard.DueAt = row.DueAt
+			shardRows.Put(tx, shard)
 		}
 	}
 	progressRows.Put(tx, row)
 	all.Clock = later(all.Clock, row.Position)
-	if r.lane != oldLane {
-		dropLaneIfEmpty(tx, oldLane, all)
+	if r.shard != oldShard {
+		dropShardIfEmpty(tx, oldShard, all)
 	}
 }
 
-// dueTime is never the zero time, which would leave a schedule out of its lane.
+// dueTime is never the zero time, which would leave a schedule out of its shard.
 func dueTime(at time.Time) time.Time { return time.UnixMilli(toMillis(at)) }
 
-func dropLaneIfEmpty(tx *table.Tx, name string, all *catalogRow) {
+func dropShardIfEmpty(tx *table.Tx, name string, all *catalogRow) {
 	if name == "" {
 		return
 	}
 	_, hasSchedules := progressByDue.First(tx, table.Of(name))
 	if !hasSchedules {
-		lane, _ := laneRows.Get(tx, laneRow{Lane: name})
-		all.Clock = later(all.Clock, lane.Clock)
-		laneRows.Delete(tx, lane)
+		shard, _ := shardRows.Get(tx, shardRow{Shard: name})
+		all.Clock = later(all.Clock, shard.Clock)
+		shardRows.Delete(tx, shard)
 	}
 }
 
 func (t tables) delete(ctx context.Context, old *record) error {
-	return t.changeDefinition(ctx, old.name, []string{activeLane(old)}, func(tx *table.Tx) error {
+	return t.changeDefinition(ctx, old.name, []string{activeShard(old)}, func(tx *table.Tx) error {
 		row, exists := progressRows.Get(tx, progressRow{Name: old.name})
 		if !exists {
 			return nil
@@ -255,7 +256,7 @@ func (t tables) delete(ctx context.Context, old *record) error {
 		scheduleRows.Delete(tx, scheduleRow{Name: row.Name})
 		contentRows.Delete(tx, contentRow{Name: row.Name})
 		all, _ := catalogRows.Get(tx, catalogRow{})
-		dropLaneIfEmpty(tx, row.Lane, &all)
+		dropShardIfEmpty(tx, row.Shard, &all)
 		all.Schedules--
 		if all.Schedules > 0 {
 			catalogRows.Put(tx, all)

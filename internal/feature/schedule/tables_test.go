@@ -64,7 +64,7 @@ func testConcurrentLeases(t *testing.T, c catalog) {
 	var leased atomic.Int64
 	together(t, 4, func(host int) error {
 		for range schedules {
-			records, _, err := c.store.lease(t.Context(), lease{lane: testLane.String(), owner: strconv.Itoa(host), duration: time.Hour}, 2)
+			records, _, err := c.store.lease(t.Context(), lease{shard: testShard.String(), owner: strconv.Itoa(host), duration: time.Hour}, 2)
 			leased.Add(int64(len(records)))
 			if len(records) == 0 {
 				return err
@@ -82,7 +82,7 @@ func testConcurrentCreations(t *testing.T, c catalog) {
 	var created atomic.Int64
 	together(t, 8, func(host int) error {
 		id := strconv.Itoa(host)
-		err := c.store.save(t.Context(), revision{name: id, id: id, summary: "{}", content: "{}", lane: id, maxSchedules: limit, maxLanes: maxLanes})
+		err := c.store.save(t.Context(), revision{name: id, id: id, summary: "{}", content: "{}", shard: id, maxSchedules: limit, maxShards: maxShards})
 		if errors.Is(err, errTooManySchedules) {
 			return nil
 		}
@@ -95,7 +95,7 @@ func testConcurrentCreations(t *testing.T, c catalog) {
 	}
 }
 
-// Each host counts its edits in the payloads, and reports progress for leases in lanes that the schedules may have left.
+// Each host counts its edits in the payloads, and reports progress for leases in shards that the schedules may have left.
 func testConcurrentChanges(t *testing.T, db pgsql.DB) {
 	const hosts, rounds = 4, 12
 	c, ctx, names := catalogOn(db), t.Context(), []string{"a", "b"}
@@ -107,14 +107,14 @@ func testConcurrentChanges(t *testing.T, db pgsql.DB) {
 	}
 	var clock atomic.Int64
 	round := func(name string, n int) error {
-		to := lane{Queue: strconv.Itoa(n % 3)}
+		to := shard{Queue: strconv.Itoa(n % 3)}
 		editErr := c.modify(ctx, name, func(old *record, _ time.Time) error {
 			r := *old
 			edits, _ := strconv.Atoi(string(r.Payload))
-			r.Payload, r.Lane, r.Paused = []byte(strconv.Itoa(edits+1)), to, n%5 == 0
+			r.Payload, r.Shard, r.Paused = []byte(strconv.Itoa(edits+1)), to, n%5 == 0
 			return c.save(ctx, old, &r)
 		})
-		l := lease{lane: to.String(), owner: strconv.Itoa(n)}
+		l := lease{shard: to.String(), owner: strconv.Itoa(n)}
 		_, _, leaseErr := c.store.lease(ctx, l, chunkSize)
 		p := progress{lastRun: clock.Add(1)}
 		_, advanceErr := c.positions.advance(ctx, "key", p.lastRun)

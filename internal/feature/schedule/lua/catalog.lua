@@ -5,16 +5,18 @@
 --   :progress              hash by name: revision, position, last run, lease owner and error
 --   :names                 sorted set of names, by the number that :sequence gave them
 --   :sequence              hash: "last" is the latest number, and "clock" the latest time in use
---   :due:LANE              sorted set of the lane's active schedules, by next tick or end of lease
---   :lanes                 sorted set of lanes, by a time no later than their first due time
+--   :due:SHARD             sorted set of the shard's active schedules, by next tick or end of lease
+--   :lanes                 sorted set of shards, by a time no later than their first due time
+--
+-- The stored name of a shard is "lane", in that key and in a reply of save.lua.
 --
 -- A due time only says when to look at a schedule. Its position decides which ticks are published.
 -- Times are in milliseconds.
 -- @keys :summaries :contents :progress :names :sequence :lanes
 local summaries, contents, progress = key .. ':summaries', key .. ':contents', key .. ':progress'
-local names, sequence, lanes = key .. ':names', key .. ':sequence', key .. ':lanes'
+local names, sequence, shards = key .. ':names', key .. ':sequence', key .. ':lanes'
 
-local function dueKey(lane) return key .. ':due:' .. lane end
+local function dueKey(shard) return key .. ':due:' .. shard end
 
 local function millis(later) return string.format('%.0f', math.floor(now() / 1000) + (later or 0)) end
 
@@ -49,14 +51,14 @@ local function records(list)
   return reply, state
 end
 
-local function reindex(lane)
-  local first = redis.call('ZRANGE', dueKey(lane), 0, 0, 'WITHSCORES')
-  if first[1] then write('ZADD', lanes, first[2], lane) else redis.call('ZREM', lanes, lane) end
+local function reindex(shard)
+  local first = redis.call('ZRANGE', dueKey(shard), 0, 0, 'WITHSCORES')
+  if first[1] then write('ZADD', shards, first[2], shard) else redis.call('ZREM', shards, shard) end
 end
 
-local function leave(lane, name)
-  redis.call('ZREM', dueKey(lane), name)
-  if redis.call('ZCARD', dueKey(lane)) == 0 then redis.call('ZREM', lanes, lane) end
+local function leave(shard, name)
+  redis.call('ZREM', dueKey(shard), name)
+  if redis.call('ZCARD', dueKey(shard)) == 0 then redis.call('ZREM', shards, shard) end
 end
 
 -- noteTime remembers the latest time in use, which shows later that the clock has gone back.

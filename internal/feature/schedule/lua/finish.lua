@@ -1,7 +1,7 @@
 -- Records what was published, and ends the leases that the owner still holds. A schedule that has
 -- changed meanwhile is due at once, so that its next tick is computed again.
 -- @include catalog
-local lane, owner = ...
+local shard, owner = ...
 local outcomes, WIDTH = {select(3, ...)}, 6
 
 local list, fields, scores, latest = {}, {}, {}, '0'
@@ -22,7 +22,7 @@ for i = 1, #list do
   end
 end
 writeAll('HSET', progress, fields)
-writeAll('ZADD', dueKey(lane), scores)
+writeAll('ZADD', dueKey(shard), scores)
 if #fields > 0 then noteTime(latest) end
-reindex(lane)
+reindex(shard)
 return ''

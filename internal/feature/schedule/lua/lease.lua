@@ -1,8 +1,8 @@
--- Replies with the time and the first due records of a lane, and postpones them by a lease. The
+-- Replies with the time and the first due records of a shard, and postpones them by a lease. The
 -- records of a reply that is lost wait for that lease.
 -- @include catalog
-local lane, owner, leaseMillis, limit = ...
-local list = redis.call('ZRANGE', dueKey(lane), '-inf', millis(), 'BYSCORE', 'LIMIT', 0, limit)
+local shard, owner, leaseMillis, limit = ...
+local list = redis.call('ZRANGE', dueKey(shard), '-inf', millis(), 'BYSCORE', 'LIMIT', 0, limit)
 local reply, texts = records(list)
 local fields, scores, expiry = {}, {}, millis(tonumber(leaseMillis))
 for i, name in ipairs(list) do
@@ -12,11 +12,11 @@ for i, name in ipairs(list) do
     push(fields, name, encode(p))
     push(scores, expiry, name)
   else
-    redis.call('ZREM', dueKey(lane), name)
+    redis.call('ZREM', dueKey(shard), name)
   end
 end
 writeAll('HSET', progress, fields)
-writeAll('ZADD', dueKey(lane), scores)
+writeAll('ZADD', dueKey(shard), scores)
 if #scores > 0 then noteTime(millis()) end
-reindex(lane)
+reindex(shard)
 return reply

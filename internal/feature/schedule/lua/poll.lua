@@ -1,4 +1,4 @@
--- Replies with how far the clock has gone back, and with each lane that is due within a time and
+-- Replies with how far the clock has gone back, and with each shard that is due within a time and
 -- the time until then. Without schedules the reply is empty. catalog.lua describes the keys.
 -- @keys :lanes :sequence
 local withinMillis = ...

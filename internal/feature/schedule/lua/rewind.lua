@@ -2,7 +2,7 @@
 -- those that are ahead by more than the tolerance continue from now. Without names it records
 -- that all schedules have been corrected.
 -- @include catalog
-local lane, toleranceMillis = ...
+local shard, toleranceMillis = ...
 local list, fields, scores = {select(3, ...)}, {}, {}
 if #list == 0 and redis.call('GET', key) then write('HSET', sequence, 'clock', millis()) end
 
@@ -13,9 +13,9 @@ for i, name in ipairs(list) do
     p.position = millis()
     push(fields, name, encode(p))
   end
-  if tonumber(redis.call('ZSCORE', dueKey(lane), name) or 0) > limit then push(scores, millis(), name) end
+  if tonumber(redis.call('ZSCORE', dueKey(shard), name) or 0) > limit then push(scores, millis(), name) end
 end
 writeAll('HSET', progress, fields)
-writeAll('ZADD', dueKey(lane), scores)
-if #scores > 0 then reindex(lane) end
+writeAll('ZADD', dueKey(shard), scores)
+if #scores > 0 then reindex(shard) end
 return ''

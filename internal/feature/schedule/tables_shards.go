@@ -9,22 +9,22 @@ import (
 	"github.com/goconsumer/consumer/internal/state/table"
 )
 
-// poll reads every lane. They are few, and without an index their many updates stay cheap.
+// poll reads every shard. They are few, and without an index their many updates stay cheap.
 func (t tables) poll(ctx context.Context, within time.Duration) (*agenda, error) {
 	return state.Query(ctx, t.Store, func(tx *table.Tx) *agenda {
 		catalogRows.Load(tx, catalogRow{})
-		lanes := laneRows.Scan(tx, table.Range{})
+		shards := shardRows.Scan(tx, table.Range{})
 		all, exists := catalogRows.Get(tx, catalogRow{})
 		if !exists {
 			return nil
 		}
-		slices.SortStableFunc(lanes, func(a, b laneRow) int { return a.DueAt.Compare(b.DueAt) })
+		slices.SortStableFunc(shards, func(a, b shardRow) int { return a.DueAt.Compare(b.DueAt) })
 		a, clock, now := &agenda{}, all.Clock, nowOf(tx)
-		for _, lane := range lanes {
-			clock = later(clock, lane.Clock)
-			wait := lane.DueAt.Sub(now)
+		for _, shard := range shards {
+			clock = later(clock, shard.Clock)
+			wait := shard.DueAt.Sub(now)
 			if wait <= within {
-				a.lanes = append(a.lanes, dueLane{name: lane.Lane, wait: wait})
+				a.shards = append(a.shards, dueShard{name: shard.Shard, wait: wait})
 			}
 		}
 		a.clockBack = dueTime(clock).Sub(now)
@@ -32,13 +32,13 @@ func (t tables) poll(ctx context.Context, within time.Duration) (*agenda, error)
 	})
 }
 
-func dueRows(tx *table.Tx, lane string, late time.Duration, limit int) []progressRow {
-	return progressByDue.Scan(tx, table.Range{Equal: []any{lane}, To: nowOf(tx).Add(-late), Limit: limit})
+func dueRows(tx *table.Tx, shard string, late time.Duration, limit int) []progressRow {
+	return progressByDue.Scan(tx, table.Range{Equal: []any{shard}, To: nowOf(tx).Add(-late), Limit: limit})
 }
 
-func (t tables) overdue(ctx context.Context, lane string, late time.Duration, limit int) ([]string, error) {
+func (t tables) overdue(ctx context.Context, shard string, late time.Duration, limit int) ([]string, error) {
 	return state.Query(ctx, t.Store, func(tx *table.Tx) (names []string) {
-		for _, row := range dueRows(tx, lane, late, limit) {
+		for _, row := range dueRows(tx, shard, late, limit) {
 			names = append(names, row.Name)
 		}
 		return names
@@ -47,8 +47,8 @@ func (t tables) overdue(ctx context.Context, lane string, late time.Duration, li
 
 // lease postpones the schedules, so those of a reply that is lost wait for that time.
 func (t tables) lease(ctx context.Context, l lease, limit int) (leased []record, now time.Time, err error) {
-	err = t.change(ctx, scope{lanes: []string{l.lane}}, func(tx *table.Tx) {
-		rows := dueRows(tx, l.lane, 0, limit)
+	err = t.change(ctx, scope{shards: []string{l.shard}}, func(tx *table.Tx) {
+		rows := dueRows(tx, l.shard, 0, limit)
 		now = nowOf(tx)
 		for _, row := range rows {
 			row.LeaseOwner = l.owner
@@ -56,10 +56,10 @@ func (t tables) lease(ctx context.Context, l lease, limit int) (leased []record,
 			progressRows.Put(tx, row)
 		}
 		loadDefinitions(tx, rows)
-		reindex(tx, l.lane)
+		reindex(tx, l.shard)
 		leased = recordsOf(tx, rows)
 		if len(rows) > 0 {
-			noteTime(tx, l.lane, now)
+			noteTime(tx, l.shard, now)
 		}
 	})
 	if err != nil {
@@ -68,16 +68,18 @@ func (t tables) lease(ctx context.Context, l lease, limit int) (leased []record,
 	return leased, now, nil
 }
 
-func (l lease) isHeldIn(row progressRow) bool { return row.LeaseOwner == l.owner && row.Lane == l.lane }
+func (l lease) isHeldIn(row progressRow) bool {
+	return row.LeaseOwner == l.owner && row.Shard == l.shard
+}
 
 func (t tables) renew(ctx context.Context, l lease, names []string) error {
-	return t.change(ctx, scope{lanes: []string{l.lane}, names: names}, func(tx *table.Tx) {
+	return t.change(ctx, scope{shards: []string{l.shard}, names: names}, func(tx *table.Tx) {
 		for _, name := range names {
 			row, _ := progressRows.Get(tx, progressRow{Name: name})
 			if l.isHeldIn(row) {
 				row.DueAt = nowOf(tx).Add(l.duration)
 				progressRows.Put(tx, row)
-				noteTime(tx, l.lane, nowOf(tx))
+				noteTime(tx, l.shard, nowOf(tx))
 			}
 		}
 	})
@@ -88,7 +90,7 @@ func (t tables) finish(ctx context.Context, l lease, outcomes []outcome) error {
 	for i, o := range outcomes {
 		names[i] = o.name
 	}
-	return t.change(ctx, scope{lanes: []string{l.lane}, names: names}, func(tx *table.Tx) {
+	return t.change(ctx, scope{shards: []string{l.shard}, names: names}, func(tx *table.Tx) {
 		var latest time.Time
 		for _, o := range outcomes {
 			row, exists := progressRows.Get(tx, progressRow{Name: o.name})
@@ -110,33 +112,33 @@ func (t tables) finish(ctx context.Context, l lease, outcomes []outcome) error {
 			}
 			progressRows.Put(tx, row)
 		}
-		reindex(tx, l.lane)
+		reindex(tx, l.shard)
 		if !latest.IsZero() {
-			noteTime(tx, l.lane, latest)
+			noteTime(tx, l.shard, latest)
 		}
 	})
 }
 
-// reindex gives a lane the due time of its first schedule.
+// reindex gives a shard the due time of its first schedule.
 func reindex(tx *table.Tx, name string) {
 	first, hasSchedules := progressByDue.First(tx, table.Of(name))
-	lane, _ := laneRows.Get(tx, laneRow{Lane: name})
-	if hasSchedules && !first.DueAt.Equal(lane.DueAt) {
-		lane.DueAt = first.DueAt
-		laneRows.Put(tx, lane)
+	shard, _ := shardRows.Get(tx, shardRow{Shard: name})
+	if hasSchedules && !first.DueAt.Equal(shard.DueAt) {
+		shard.DueAt = first.DueAt
+		shardRows.Put(tx, shard)
 	}
 }
 
 // noteTime remembers the latest time in use, which shows later that the clock has gone back. Each
-// lane has its own, so that lanes do not wait for each other.
+// shard has its own, so that shards do not wait for each other.
 func noteTime(tx *table.Tx, name string, at time.Time) {
-	lane, exists := laneRows.Get(tx, laneRow{Lane: name})
+	shard, exists := shardRows.Get(tx, shardRow{Shard: name})
 	if exists {
-		lane.Clock = later(lane.Clock, at)
-		laneRows.Put(tx, lane)
+		shard.Clock = later(shard.Clock, at)
+		shardRows.Put(tx, shard)
 		return
 	}
-	// The lane is gone, because its last schedule has left it during a publish.
+	// The shard is gone, because its last schedule has left it during a publish.
 	catalogRows.Lock(tx, "")
 	all, exists := catalogRows.Get(tx, catalogRow{})
 	if exists {
@@ -145,8 +147,8 @@ func noteTime(tx *table.Tx, name string, at time.Time) {
 	}
 }
 
-func (t tables) rewind(ctx context.Context, lane string, names []string) error {
-	return t.change(ctx, scope{lanes: []string{lane}, names: names}, func(tx *table.Tx) {
+func (t tables) rewind(ctx context.Context, shard string, names []string) error {
+	return t.change(ctx, scope{shards: []string{shard}, names: names}, func(tx *table.Tx) {
 		isDueEarlier := false
 		for _, name := range names {
 			row, _ := progressRows.Get(tx, progressRow{Name: name})
@@ -154,7 +156,7 @@ func (t tables) rewind(ctx context.Context, lane string, names []string) error {
 			if isAhead(tx, row.Position) {
 				row.Position = nowOf(tx)
 			}
-			if row.Lane == lane && isAhead(tx, row.DueAt) {
+			if row.Shard == shard && isAhead(tx, row.DueAt) {
 				row.DueAt = nowOf(tx)
 				isDueEarlier = true
 			}
@@ -163,24 +165,24 @@ func (t tables) rewind(ctx context.Context, lane string, names []string) error {
 			}
 		}
 		if isDueEarlier {
-			reindex(tx, lane)
+			reindex(tx, shard)
 		}
 	})
 }
 
-// endRewind leaves out a lane that is made meanwhile, which has used only the present clock.
+// endRewind leaves out a shard that is made meanwhile, which has used only the present clock.
 func (t tables) endRewind(ctx context.Context) error {
 	return t.Update(ctx, func(tx *table.Tx) {
 		locked := scope{catalog: true}
-		for _, lane := range laneRows.Scan(tx, table.Range{}) {
-			locked.lanes = append(locked.lanes, lane.Lane)
+		for _, shard := range shardRows.Scan(tx, table.Range{}) {
+			locked.shards = append(locked.shards, shard.Shard)
 		}
 		locked.lock(tx)
-		for _, name := range locked.lanes {
-			lane, exists := laneRows.Get(tx, laneRow{Lane: name})
+		for _, name := range locked.shards {
+			shard, exists := shardRows.Get(tx, shardRow{Shard: name})
 			if exists {
-				lane.Clock = time.Time{}
-				laneRows.Put(tx, lane)
+				shard.Clock = time.Time{}
+				shardRows.Put(tx, shard)
 			}
 		}
 		all, exists := catalogRows.Get(tx, catalogRow{})

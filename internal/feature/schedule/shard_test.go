@@ -33,19 +33,19 @@ func TestGoAndYAMLProgramsShareTheSchedulesOfAQueueOnPostgres(t *testing.T) {
 			shares bool
 		}{{inYAML("postgres"), true}, {inGo(postgresDriver{driver}), true}, {inYAML("amqp"), false}, {inYAML("redis"), false}, {inGo(driver), false}} {
 			for _, pair := range [][2]*host.Service{{goWorker, c.other}, {c.other, goWorker}} {
-				stored, err := parseLane(laneOf(pair[0], pair[0].Config().Processes[0]).String())
+				stored, err := parseShard(shardOf(pair[0], pair[0].Config().Processes[0]).String())
 				must(t, err)
 				process, _ := stored.declared(pair[1])
 				if (process == "a") != c.shares {
-					t.Errorf("case %d: the lane %s has the process %q", i, stored, process)
+					t.Errorf("case %d: the shard %s has the process %q", i, stored, process)
 				}
 			}
 		}
 	})
 }
 
-func TestLanesOfOtherBrokersKeepTheirStoredForm(t *testing.T) {
-	l := lane{Process: "p", Queue: "q", OnRedis: true}
+func TestShardsOfOtherBrokersKeepTheirStoredForm(t *testing.T) {
+	l := shard{Process: "p", Queue: "q", OnRedis: true}
 	encoded, err := json.Marshal(l)
 	if err != nil || l.String() != `"p" "q" true` || string(encoded) != `{"process":"p","queue":"q","redis":true}` {
 		t.Errorf("got %s and %s, %v", l, encoded, err)

@@ -8,59 +8,60 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// lane is the destination of run-time schedules. Each lane has its own due times, so one whose
-// broker is down, or that no host knows, delays no other.
+// shard groups the run-time schedules that have one destination. Each shard has its own due times, so
+// one whose broker is down, or that no host knows, delays no other. Stored keys, tables, columns and
+// replies call a shard a "lane".
 //
 // A Go worker on Redis or PostgreSQL shares the default prefix or schema with every program on that server
 // without having asked for it. So a host serves only the queues that it declares, on the same kind of broker.
-type lane struct {
+type shard struct {
 	Process    string `json:"process,omitempty"` // empty without a config file
 	Queue      string `json:"queue"`
 	OnRedis    bool   `json:"redis,omitempty"`
 	OnPostgres bool   `json:"postgres,omitempty"`
 }
 
-// The names of lanes are stored, so a further kind of broker gets a suffix.
-const laneFormat, postgresSuffix = "%q %q %t", " postgres"
+// The names of shards are stored, so a further kind of broker gets a suffix.
+const shardFormat, postgresSuffix = "%q %q %t", " postgres"
 
-// String is the lane's name in the store.
-func (l lane) String() string {
-	name := fmt.Sprintf(laneFormat, l.Process, l.Queue, l.OnRedis)
+// String is the shard's name in the store.
+func (l shard) String() string {
+	name := fmt.Sprintf(shardFormat, l.Process, l.Queue, l.OnRedis)
 	if l.OnPostgres {
 		return name + postgresSuffix
 	}
 	return name
 }
 
-func parseLane(text string) (l lane, err error) {
+func parseShard(text string) (l shard, err error) {
 	text, l.OnPostgres = strings.CutSuffix(text, postgresSuffix)
-	_, err = fmt.Sscanf(text, laneFormat, &l.Process, &l.Queue, &l.OnRedis)
+	_, err = fmt.Sscanf(text, shardFormat, &l.Process, &l.Queue, &l.OnRedis)
 	return l, err
 }
 
-func laneOf(s *host.Service, process *config.Process) lane {
+func shardOf(s *host.Service, process *config.Process) shard {
 	if s.Config().Path != "" {
-		return lane{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis", OnPostgres: process.Family == "postgres"}
+		return shard{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis", OnPostgres: process.Family == "postgres"}
 	}
 	driver, _ := s.CurrentDriver(process.Transport) // nil only if the Service is closed
 	_, onRedis := driver.(host.RedisDriver)
 	_, onPostgres := driver.(host.SQLDriver)
-	return lane{Queue: process.Queue, OnRedis: onRedis, OnPostgres: onPostgres}
+	return shard{Queue: process.Queue, OnRedis: onRedis, OnPostgres: onPostgres}
 }
 
-func (l lane) isOnSameKindOfBroker(other lane) bool {
+func (l shard) isOnSameKindOfBroker(other shard) bool {
 	return l.OnRedis == other.OnRedis && l.OnPostgres == other.OnPostgres
 }
 
-// declared returns the process of the config that receives the lane's jobs. Between config
+// declared returns the process of the config that receives the shard's jobs. Between config
 // files the name decides, so schedules follow a process to another queue or broker.
-func (l lane) declared(s *host.Service) (process string, ok bool) {
+func (l shard) declared(s *host.Service) (process string, ok bool) {
 	cfg := s.Config()
 	if l.Process != "" && cfg.Path != "" {
 		return l.Process, cfg.Process(l.Process) != nil
 	}
 	for _, p := range cfg.Processes {
-		if p.Queue == l.Queue && l.isOnSameKindOfBroker(laneOf(s, p)) {
+		if p.Queue == l.Queue && l.isOnSameKindOfBroker(shardOf(s, p)) {
 			return p.Name, true
 		}
 	}
@@ -68,11 +69,11 @@ func (l lane) declared(s *host.Service) (process string, ok bool) {
 }
 
 // reachable is declared for an explicit request, which may also use a queue that is not declared.
-func (l lane) reachable(s *host.Service) (process string, ok bool) {
+func (l shard) reachable(s *host.Service) (process string, ok bool) {
 	process, ok = l.declared(s)
 	if ok || s.Config().Path != "" {
 		return process, ok
 	}
 	p, err := s.Process(l.Queue)
-	return l.Queue, err == nil && l.isOnSameKindOfBroker(laneOf(s, p))
+	return l.Queue, err == nil && l.isOnSameKindOfBroker(shardOf(s, p))
 }
