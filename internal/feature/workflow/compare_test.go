@@ -218,17 +218,17 @@ func (c *caller) poll(t *testing.T) (answers []any) {
 	}
 	answers = append(answers, *a)
 	note(c.store.maintain(c.ctx, a.dueOnce()))
-	if a.hasTurn {
-		note(c.store.audit(c.ctx, a.audit, c.IntN(4) > 0))
+	if a.mustReconcile {
+		note(c.store.reconcile(c.ctx, a.toReconcile, c.IntN(4) > 0))
 	}
 	seen := func() time.Time { return teststate.Pick(c.Rand, time.Time{}, time.Now().Add(-time.Second)) }
 	must(t, c.store.report(c.ctx, []queueReport{{process: c.process(), hasWorker: c.IntN(3) == 0, idleAt: seen(), emptyAt: seen()}}))
-	outboxes, err := c.store.unpublished(c.ctx, map[string]int{"p": callSteps, "q": c.IntN(2) * callSteps})
+	unpublished, err := c.store.unpublished(c.ctx, map[string]int{"p": callSteps, "q": c.IntN(2) * callSteps})
 	must(t, err)
 	for _, process := range []string{"p", "q"} {
-		expired := outboxes[process].expired // those with the same lease are in the order of their text on Redis
+		expired := unpublished[process].expired // those with the same lease are in the order of their text on Redis
 		slices.SortFunc(expired, func(a, b jobRef) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
-		answers = append(answers, outboxes[process])
+		answers = append(answers, unpublished[process])
 		if len(expired) > 0 && c.IntN(3) > 0 {
 			note(c.store.take(c.ctx, process, expired))
 			must(t, c.store.confirm(c.ctx, process, expired, teststate.Pick(c.Rand, 0, 0, time.Second)))

@@ -38,7 +38,7 @@ func (w *Workflows) recordWith(ctx context.Context, process string, events []eve
 	return nil
 }
 
-// recordIfUp is for events that the next delivery of the job, or the audit, makes up for.
+// recordIfUp is for events that the next delivery of the job, or reconciliation, makes up for.
 func (w *Workflows) recordIfUp(ctx context.Context, process string, events []event) {
 	st, err := w.open()
 	if err == nil && st.Up(ctx) {

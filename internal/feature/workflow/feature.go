@@ -1,6 +1,6 @@
 // Package workflow runs graphs of jobs. The store has the state of every step, and derives all
 // transitions. The caller of a change publishes the steps that it releases. Hosts take over
-// publishes and work whose leases have expired, and audit the steps against their queues.
+// publishes and work whose leases have expired, and reconcile the steps with their queues.
 package workflow
 
 import (

@@ -11,7 +11,7 @@ type metrics struct{ latest atomic.Pointer[figures] }
 
 type figures struct {
 	*agenda
-	outboxes map[string]outbox
+	unpublished map[string]unpublishedSteps
 }
 
 var (
@@ -33,7 +33,7 @@ func (m *metrics) collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(finishedDesc, prometheus.CounterValue, float64(latest.ended[state]), string(state))
 		}
 	}
-	for process, o := range latest.outboxes {
-		out <- prometheus.MustNewConstMetric(unpublishedDesc, prometheus.GaugeValue, float64(o.size), process)
+	for process, pending := range latest.unpublished {
+		out <- prometheus.MustNewConstMetric(unpublishedDesc, prometheus.GaugeValue, float64(pending.size), process)
 	}
 }

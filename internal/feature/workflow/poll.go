@@ -10,12 +10,12 @@ const (
 	pollInterval = time.Second
 	// idlePollInterval applies while no workflow is stored.
 	idlePollInterval = 10 * time.Second
-	// auditPause is the time between the calls of a long audit. It bounds the audit's share of the store.
-	auditPause = 100 * time.Millisecond
+	// reconcilePause is the time between the calls of a long reconciliation. It bounds their share of the store.
+	reconcilePause = 100 * time.Millisecond
 )
 
 // poll does a host's share of what no caller is responsible for: timeouts, deletion, expired leases
-// and the audit.
+// and reconciliation.
 func (w *Workflows) poll(ctx context.Context, hasState bool) error {
 	if !hasState {
 		return nil
@@ -87,18 +87,18 @@ func (w *Workflows) maintain(ctx context.Context, st store, a *agenda) (pause ti
 			pause = 0
 		}
 	}
-	if a.hasTurn {
-		e, _ := st.audit(ctx, a.audit, len(a.audit) < auditRuns)
+	if a.mustReconcile {
+		e, _ := st.reconcile(ctx, a.toReconcile, len(a.toReconcile) < maxReconciledRuns)
 		w.driveLater(e)
-		if e.auditing {
-			pause = min(pause, auditPause)
+		if e.reconciling {
+			pause = min(pause, reconcilePause)
 		}
 	}
-	outboxes, err := st.unpublished(ctx, w.publishLimits())
+	unpublished, err := st.unpublished(ctx, w.publishLimits())
 	if err == nil {
-		w.metrics.latest.Store(&figures{agenda: a, outboxes: outboxes})
+		w.metrics.latest.Store(&figures{agenda: a, unpublished: unpublished})
 	}
-	if w.publishExpired(ctx, st, outboxes) {
+	if w.publishExpired(ctx, st, unpublished) {
 		pause = 0
 	}
 	return pause
@@ -120,13 +120,13 @@ func (w *Workflows) publishLimits() map[string]int {
 
 // publishExpired takes over the steps that their publishers have not confirmed, and reports whether
 // there were any.
-func (w *Workflows) publishExpired(ctx context.Context, st store, outboxes map[string]outbox) (took bool) {
+func (w *Workflows) publishExpired(ctx context.Context, st store, unpublished map[string]unpublishedSteps) (took bool) {
 	all := map[string][]released{}
-	for process, o := range outboxes {
-		if len(o.expired) == 0 {
+	for process, pending := range unpublished {
+		if len(pending.expired) == 0 {
 			continue
 		}
-		e, err := st.take(ctx, process, o.expired)
+		e, err := st.take(ctx, process, pending.expired)
 		took = took || err == nil
 		for to, steps := range e.released {
 			all[to] = append(all[to], steps...)

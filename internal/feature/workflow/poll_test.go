@@ -102,14 +102,14 @@ func TestPollIsRepeatedAtOnceAfterWork(t *testing.T) {
 	})
 }
 
-func TestLongEvictionsAndAuditsContinueSoon(t *testing.T) {
+func TestLongEvictionsAndReconciliationsContinueSoon(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		for i := range max(evictBatch, auditRuns) + 1 {
+		for i := range max(evictBatch, maxReconciledRuns) + 1 {
 			r.submit("running"+strconv.Itoa(i), newStep("a"))
 			r.submit("finished" + strconv.Itoa(i))
 		}
 		time.Sleep(5 * time.Second)
-		equal(t, "pause during an audit", r.pollOnce(r.w.store), auditPause)
+		equal(t, "pause during a reconciliation", r.pollOnce(r.w.store), reconcilePause)
 		equal(t, "pause after a full batch", r.pollOnce(limitedStore{store: r.w.store, strict: true}), 0)
 	})
 }

@@ -112,7 +112,7 @@ func TestWorkflowsAreStalledWhileNoHostRuns(t *testing.T) {
 	})
 }
 
-func TestHostThatDoesNotAuditStillCountsAsRunning(t *testing.T) {
+func TestHostThatDoesNotReconcileStillCountsAsRunning(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.submit("w", newStep("a").delayed(time.Hour))
 		r.Features = []host.Feature{fleet.Feature}

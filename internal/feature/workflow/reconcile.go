@@ -21,7 +21,7 @@ const (
 	deadSearchLifetime = 3 * time.Second
 )
 
-// reportQueues tells the store what this host sees of the processes that the audit watches.
+// reportQueues tells the store what this host sees of the processes that reconciliation watches.
 func (w *Workflows) reportQueues(ctx context.Context, st store, watched <-chan []string) {
 	observer := idle.NewObserver(w.service)
 	for {

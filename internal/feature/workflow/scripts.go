@@ -23,23 +23,23 @@ const maxKnownKeys = 16
 var sources embed.FS
 
 // changeScripts are the scripts that work within a budget. Tests give them a smaller one.
-type changeScripts struct{ add, admit, events, renew, advance, control, take, maintain, audit *state.Script }
+type changeScripts struct{ add, admit, events, renew, advance, control, take, maintain, reconcile *state.Script }
 
 func loadChangeScripts(load func(name string) *state.Script) *changeScripts {
 	return &changeScripts{
 		add: load("add"), admit: load("admit"), events: load("events"), renew: load("renew"), advance: load("advance"),
-		control: load("control"), take: load("take"), maintain: load("maintain"), audit: load("audit"),
+		control: load("control"), take: load("take"), maintain: load("maintain"), reconcile: load("reconcile"),
 	}
 }
 
 func loadScript(name string) *state.Script { return state.LoadScript(sources, name) }
 
 var (
-	defaultScripts = loadChangeScripts(loadScript)
-	confirmScript  = loadScript("confirm")
-	pollScript     = loadScript("poll")
-	outboxesScript = loadScript("outboxes")
-	reportScript   = loadScript("report")
+	defaultScripts    = loadChangeScripts(loadScript)
+	confirmScript     = loadScript("confirm")
+	pollScript        = loadScript("poll")
+	unpublishedScript = loadScript("unpublished")
+	reportScript      = loadScript("report")
 )
 
 // scripts is the store on Redis.
@@ -61,7 +61,8 @@ func (s *scripts) quiet() store { return newScripts(s.Quiet()) }
 
 func runKey(run string) string { return ":run:" + run }
 
-func outboxKey(process string) string { return ":outbox:" + process }
+// unpublishedKey names the sorted set of the unpublished steps of a process.
+func unpublishedKey(process string) string { return ":outbox:" + process }
 
 // runKeys returns the distinct keys of the runs of items.
 func runKeys[T any](items []T, run func(T) string) (keys []string) {
@@ -122,8 +123,8 @@ func parseEffects(replies []string) (e effects) {
 			e.reassigned++
 		case "deleting":
 			e.deleting = append(e.deleting, r[1])
-		case "auditing":
-			e.auditing = true
+		case "auditing": // the round of reconciliation goes on
+			e.reconciling = true
 		default:
 			e.notices = append(e.notices, notice{kind: noticeKind(kind), workflowID: r[1], detail: r[2]})
 		}
@@ -147,7 +148,7 @@ func (s *scripts) add(ctx context.Context, a addition) (effects, error) {
 		encoded, _ := json.Marshal(sub.info) // strings always encode
 		args = append(args, sub.id, string(encoded), micros(sub.timeout), micros(sub.retention), strconv.Itoa(sub.stored), flag(sub.isLast, "1"))
 		for _, process := range sub.processes {
-			keys = append(keys, outboxKey(process))
+			keys = append(keys, unpublishedKey(process))
 		}
 	}
 	for _, step := range a.steps {
@@ -210,7 +211,7 @@ func (s *scripts) control(ctx context.Context, run string, c command) (effects, 
 func (s *scripts) confirm(ctx context.Context, process string, jobs []jobRef, retryAfter time.Duration) error {
 	for part := range slices.Chunk(jobs, 4*callSteps) {
 		args := appendEntries([]string{process, micros(retryAfter)}, part)
-		if _, err := s.Run(ctx, confirmScript, state.Call{Key: storeKey, Keys: []string{outboxKey(process)}, Args: args}); err != nil {
+		if _, err := s.Run(ctx, confirmScript, state.Call{Key: storeKey, Keys: []string{unpublishedKey(process)}, Args: args}); err != nil {
 			return err
 		}
 	}
@@ -218,7 +219,7 @@ func (s *scripts) confirm(ctx context.Context, process string, jobs []jobRef, re
 }
 
 func (s *scripts) poll(ctx context.Context) (*agenda, error) {
-	replies, err := s.Run(ctx, pollScript, state.Call{Key: storeKey, Args: []string{strconv.Itoa(auditRuns)}})
+	replies, err := s.Run(ctx, pollScript, state.Call{Key: storeKey, Args: []string{strconv.Itoa(maxReconciledRuns)}})
 	if len(replies) == 0 {
 		return nil, err
 	}
@@ -234,46 +235,46 @@ func (s *scripts) poll(ctx context.Context) (*agenda, error) {
 			a.due = append(a.due, name)
 		case kind == "watched":
 			a.watched = append(a.watched, name)
-		case kind == "turn":
-			a.hasTurn = true
-		case kind == "audit":
-			a.audit = append(a.audit, name)
+		case kind == "turn": // the caller has claimed the next reconciliation
+			a.mustReconcile = true
+		case kind == "audit": // the name is a run to reconcile
+			a.toReconcile = append(a.toReconcile, name)
 		}
 	}
 	return a, nil
 }
 
-func (s *scripts) unpublished(ctx context.Context, limits map[string]int) (map[string]outbox, error) {
+func (s *scripts) unpublished(ctx context.Context, limits map[string]int) (map[string]unpublishedSteps, error) {
 	var calls []state.Call
 	for process, limit := range limits {
 		if len(calls) == 0 || len(calls[len(calls)-1].Keys) == callSteps {
 			calls = append(calls, state.Call{Key: storeKey})
 		}
 		call := &calls[len(calls)-1]
-		call.Keys = append(call.Keys, outboxKey(process))
+		call.Keys = append(call.Keys, unpublishedKey(process))
 		call.Args = append(call.Args, process, strconv.Itoa(limit))
 	}
-	outboxes := map[string]outbox{}
+	unpublished := map[string]unpublishedSteps{}
 	for _, call := range calls {
-		replies, err := s.Run(ctx, outboxesScript, call)
+		replies, err := s.Run(ctx, unpublishedScript, call)
 		if err != nil {
 			return nil, err
 		}
 		for r := range slices.Chunk(replies, 3) {
-			o := outboxes[r[1]]
+			pending := unpublished[r[1]]
 			if r[0] == "size" {
-				o.size = number(r[2])
+				pending.size = number(r[2])
 			} else {
-				o.expired = append(o.expired, parseEntry(r[2]))
+				pending.expired = append(pending.expired, parseEntry(r[2]))
 			}
-			outboxes[r[1]] = o
+			unpublished[r[1]] = pending
 		}
 	}
-	return outboxes, nil
+	return unpublished, nil
 }
 
 func (s *scripts) take(ctx context.Context, process string, jobs []jobRef) (effects, error) {
-	keys := append(runKeys(jobs, func(j jobRef) string { return j.run }), outboxKey(process))
+	keys := append(runKeys(jobs, func(j jobRef) string { return j.run }), unpublishedKey(process))
 	return s.change(ctx, s.lua.take, keys, appendEntries([]string{process}, jobs)...)
 }
 
@@ -285,8 +286,8 @@ func (s *scripts) remove(ctx context.Context, runs []string) (effects, error) {
 	return s.change(ctx, s.lua.maintain, keysOfRuns(runs), append([]string{"remove"}, runs...)...)
 }
 
-func (s *scripts) audit(ctx context.Context, runs []string, endsRound bool) (effects, error) {
-	return s.change(ctx, s.lua.audit, keysOfRuns(runs), append([]string{flag(endsRound, "1")}, runs...)...)
+func (s *scripts) reconcile(ctx context.Context, runs []string, endsRound bool) (effects, error) {
+	return s.change(ctx, s.lua.reconcile, keysOfRuns(runs), append([]string{flag(endsRound, "1")}, runs...)...)
 }
 
 func (s *scripts) report(ctx context.Context, reports []queueReport) error {

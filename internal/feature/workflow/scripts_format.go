@@ -23,7 +23,7 @@ func timeOf(micros string) time.Time {
 
 func micros(d time.Duration) string { return strconv.FormatInt(d.Microseconds(), 10) }
 
-// appendEntries adds jobs as they are named in outboxes: "RUN INDEX REVISION".
+// appendEntries adds jobs as the sets of unpublished steps name them: "RUN INDEX REVISION".
 func appendEntries(args []string, jobs []jobRef) []string {
 	for _, j := range jobs {
 		args = append(args, j.run+" "+strconv.Itoa(j.index)+" "+strconv.FormatInt(j.revision, 10))
@@ -101,7 +101,7 @@ func parseAttempt(text string) attempt {
 const headerWidth = 27
 
 func parseHeader(f []string) (*header, error) {
-	run, now, audited, timer := f[0], f[1], f[2], f[3]
+	run, now, reconciled, timer := f[0], f[1], f[2], f[3]
 	id, encoded, state, stopped, stalled := f[4], f[5], State(f[6]), f[7], f[8]
 	timeout, created, finished, version := f[9], f[10], f[11], f[12]
 	counts, causePlan, causeAttempt, causeRecord := f[13:24], f[24], parseAttempt(f[25]), f[26]
@@ -110,7 +110,7 @@ func parseHeader(f []string) (*header, error) {
 	if version != "1" || json.Unmarshal([]byte(encoded), &stored) != nil {
 		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads version 1", quote(id), version)
 	}
-	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), now: timeOf(now), auditedAt: timeOf(audited)}
+	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), now: timeOf(now), reconciledAt: timeOf(reconciled)}
 	h.Status = Status{ID: id, Name: stored.Name, State: state, CreatedAt: timeOf(created), ExpiresAt: timeOf(timer)}
 	if state == Running {
 		h.Stopping = stopped != ""

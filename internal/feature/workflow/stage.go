@@ -38,7 +38,7 @@ func (s stage) hooks() *core.Stage {
 	}
 }
 
-// workKey is equal for a step's job and the copies that the audit publishes.
+// workKey is equal for a step's job and the copies that reconciliation publishes.
 func workKey(job *core.Job) string { return fmt.Sprint(job.ID, " ", jobRefOf(job).revision) }
 
 func (s stage) runOf(ticket *core.Ticket) *Run {

@@ -11,11 +11,11 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 )
 
-// unattendedAfter is how long no host may have audited the workflows before all count as stalled.
+// unattendedAfter is how long no host may have reconciled the workflows before all count as stalled.
 const unattendedAfter = 30 * time.Second
 
 func (h *header) isUnattended() bool {
-	return h.State == Running && h.now.Sub(h.auditedAt) > unattendedAfter && h.now.Sub(h.CreatedAt) > unattendedAfter
+	return h.State == Running && h.now.Sub(h.reconciledAt) > unattendedAfter && h.now.Sub(h.CreatedAt) > unattendedAfter
 }
 
 // explainStalls sets Status.Stalled. Hosts mark a workflow that waits for a process without a
@@ -23,7 +23,7 @@ func (h *header) isUnattended() bool {
 func (w *Workflows) explainStalls(ctx context.Context, headers ...*header) {
 	noHost := slices.ContainsFunc(headers, (*header).isUnattended)
 	if noHost {
-		workers, _ := fleet.ReadWorkers(ctx, w.service) // hosts of release 32e2c20 do not audit
+		workers, _ := fleet.ReadWorkers(ctx, w.service) // hosts of release 32e2c20 do not reconcile
 		noHost = len(workers) == 0
 	}
 	for _, h := range headers {

@@ -50,15 +50,15 @@ type maintainer interface {
 	poll(ctx context.Context) (*agenda, error)
 	// unpublished returns, for each process, the released steps that no broker has confirmed. It
 	// lists up to the given number of those whose publishers have failed.
-	unpublished(ctx context.Context, limits map[string]int) (map[string]outbox, error)
+	unpublished(ctx context.Context, limits map[string]int) (map[string]unpublishedSteps, error)
 	// take releases such steps to the caller.
 	take(ctx context.Context, process string, jobs []jobRef) (effects, error)
 	// maintain applies timeouts and retentions that have passed, and takes over abandoned work.
 	maintain(ctx context.Context, runs []string) (effects, error)
 	// remove deletes finished runs before their retention has passed.
 	remove(ctx context.Context, runs []string) (effects, error)
-	// audit checks the unfinished steps of runs against their leases and the reports.
-	audit(ctx context.Context, runs []string, endsRound bool) (effects, error)
+	// reconcile checks the unfinished steps of runs against their leases and the reports.
+	reconcile(ctx context.Context, runs []string, endsRound bool) (effects, error)
 	report(ctx context.Context, reports []queueReport) error
 	// headroom is how many bytes may be added. If it is negative, workflows should be removed.
 	headroom(ctx context.Context) (bytes int64, full bool, err error)
@@ -198,10 +198,10 @@ type effects struct {
 	refusals []refusal
 	notices  []notice
 
-	base       int      // the number of steps before an addition
-	reassigned int      // the number of steps that have another process now
-	deleting   []string // runs that are not deleted completely
-	auditing   bool     // the round of the audit goes on
+	base        int      // the number of steps before an addition
+	reassigned  int      // the number of steps that have another process now
+	deleting    []string // runs that are not deleted completely
+	reconciling bool     // the round of reconciliation goes on
 }
 
 // released is a step to publish.
@@ -270,13 +270,15 @@ type agenda struct {
 	totals
 	ended   map[State]int // counts all workflows that have ever ended, by state
 	due     []string      // runs to maintain
-	watched []string      // processes whose queues the audit wants reports about
+	watched []string      // processes whose queues reconciliation wants reports about
 
-	hasTurn bool     // the caller must audit, even without runs
-	audit   []string // up to auditRuns
+	// mustReconcile is set if the caller has claimed the next call of reconcile. It must make that call even without runs.
+	mustReconcile bool
+	// toReconcile has the runs for that call, up to maxReconciledRuns.
+	toReconcile []string
 }
 
-const auditRuns = 200
+const maxReconciledRuns = 200
 
 // dueOnce lists a run once even if its timer and its work are both due. A script would take the
 // second mention for a second timeout, which cancels the cleanup steps.
@@ -287,7 +289,8 @@ type totals struct {
 	stalled int
 }
 
-type outbox struct {
+// unpublishedSteps describes the released steps of one process that no broker has confirmed.
+type unpublishedSteps struct {
 	size    int
 	expired []jobRef
 }
@@ -318,8 +321,8 @@ type header struct {
 
 	// now is the time of the read.
 	now time.Time
-	// auditedAt is when a host last audited any workflow.
-	auditedAt time.Time
+	// reconciledAt is when a host last reconciled any workflow.
+	reconciledAt time.Time
 }
 
 // info is the part of a workflow's header that the store does not read.

@@ -69,9 +69,9 @@ func TestPublishThatEndsDuringCloseIsStillConfirmed(t *testing.T) {
 		r.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, Stall: closeWait / 2})
 		r.end(eventSucceeded, "")
 		must(t, r.w.close(r.ctx))
-		outboxes, err := r.w.store.unpublished(r.ctx, map[string]int{"p": 1})
+		unpublished, err := r.w.store.unpublished(r.ctx, map[string]int{"p": 1})
 		must(t, err)
-		equal(t, "unconfirmed", outboxes["p"].size, 0)
+		equal(t, "unconfirmed", unpublished["p"].size, 0)
 	})
 }
 

@@ -22,7 +22,7 @@ const (
 // tables is the store on PostgreSQL or in memory. Its rules are those of the scripts in lua/.
 //
 // A transaction takes its locks in this order: the run, id and creation time of a submission, the
-// audit, and the rows of its workflows. The lock on such a row covers all rows of that run.
+// reconciler, and the rows of its workflows. The lock on such a row covers all rows of that run.
 type tables struct {
 	*state.Store
 	budget float64 // tests make it smaller
@@ -51,8 +51,8 @@ func lockRuns(tx *table.Tx, runs []string) {
 	workflowRows.LockRows(tx, keys...)
 }
 
-// lockAudit covers the audit's row, and those of the queues.
-func lockAudit(tx *table.Tx) { auditRows.Lock(tx, "") }
+// lockReconciler covers the reconciler's row, and those of the queues.
+func lockReconciler(tx *table.Tx) { reconcilerRows.Lock(tx, "") }
 
 func runsOf[T interface{ runName() string }](items []T) []string {
 	runs := make([]string, len(items))

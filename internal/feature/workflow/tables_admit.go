@@ -11,7 +11,7 @@ func (t *tables) admit(ctx context.Context, process string, deliveries []deliver
 		for _, d := range deliveries {
 			c.announce(d.run, d.index, d.index)
 		}
-		// Replays come first, so that their sweep has ended by the time of the decisions, unless it is long.
+		// Replays come first, so that their rescan has ended by the time of the decisions, unless it is long.
 		for _, d := range deliveries {
 			w, s := c.openStep(d.ref)
 			switch {
@@ -22,7 +22,7 @@ func (t *tables) admit(ctx context.Context, process string, deliveries []deliver
 			}
 		}
 		c.advanceAll()
-		for _, d := range deliveries { // A sweep may have changed them in their table.
+		for _, d := range deliveries { // A rescan may have changed them in their table.
 			c.announce(d.run, d.index, d.index)
 		}
 		for position, d := range deliveries {
@@ -38,7 +38,7 @@ func (w *openWorkflow) revive(s *node, revision int64) {
 	w.setStepState(s, jobReleased)
 	s.Phase = phaseOpen
 	w.replayed[s.Step] = true
-	if w.SweepStep == 0 || w.ResumeLevel == 0 || w.FailedStep == s.Step || s.isCleanup() {
+	if w.RescanStep == 0 || w.ResumeLevel == 0 || w.FailedStep == s.Step || s.isCleanup() {
 		w.resume(withdrawCleanup)
 	}
 }
@@ -88,7 +88,7 @@ func (w *openWorkflow) leaseStep(s *node, process string, d delivery) refusalKin
 	case w.wasCleaning(s): // it has not started, or its worker has crashed
 		w.requeue(s, jobReturned)
 		return refusedResuming
-	case w.ResumeLevel > 0 && w.SweepStep > 0 && (d.revision > 1 || s.isCleanup()), d.revision > 1 && w.isCleaningUp():
+	case w.ResumeLevel > 0 && w.RescanStep > 0 && (d.revision > 1 || s.isCleanup()), d.revision > 1 && w.isCleaningUp():
 		return refusedResuming
 	}
 	if d.revision != s.Revision {
@@ -111,8 +111,8 @@ func (w *openWorkflow) isOwnedByAnother(s *node, process string, d delivery) boo
 	if s.State == jobAdmitted && isFirst && !w.wasCleaning(s) {
 		return false
 	}
-	holder := s.holder(w.now())
-	return holder != "" && holder != d.owner
+	owner := s.currentOwner(w.now())
+	return owner != "" && owner != d.owner
 }
 
 // isCleaningUp reports whether a cleanup step still runs that had started when the workflow was resumed.
@@ -123,7 +123,7 @@ func (w *openWorkflow) isCleaningUp() bool {
 	}
 	for _, index := range indexes {
 		s := w.step(number(index))
-		if s.State.isRunning() && (s.holder(w.now()) != "" || s.LeaseOwner == "") {
+		if s.State.isRunning() && (s.currentOwner(w.now()) != "" || s.LeaseOwner == "") {
 			return true
 		}
 	}
@@ -179,9 +179,9 @@ func (c *change) renew(d delivery, position int) {
 // renewLease also takes a lease back that has expired or that the store has lost, unless its owner
 // has returned the job since: a renewal can arrive late.
 func (w *openWorkflow) renewLease(s *node, d delivery) {
-	holder, isCurrent := s.holder(w.now()), s.State.isActive() && d.revision >= s.Revision
+	owner, isCurrent := s.currentOwner(w.now()), s.State.isActive() && d.revision >= s.Revision
 	job, _ := s.atBroker()
-	if holder != d.owner && (holder != "" || !isCurrent || job.returnedBy == d.owner) {
+	if owner != d.owner && (owner != "" || !isCurrent || job.returnedBy == d.owner) {
 		return
 	}
 	s.lease(d.owner, w.now())

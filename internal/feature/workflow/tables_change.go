@@ -20,7 +20,7 @@ type change struct {
 	// spentJobs are to be deleted, after the releases have read their own jobs.
 	spentJobs []jobRow
 
-	// hasExtraTime allows a sweep to count manyEdges.
+	// hasExtraTime allows a rescan to count manyEdges.
 	hasExtraTime bool
 
 	// earlyProcess and earlyOwner offer an early admission, until a step has got it.
@@ -194,9 +194,9 @@ func (c *change) saveReleases() {
 		job, _ := jobRows.Get(c.tx, jobRow{Run: r.run, Step: r.index}) // the publisher fails the step if the job is missing
 		r.job = micros(r.delay) + " " + job.Envelope
 		c.effects.released[r.process] = append(c.effects.released[r.process], r.released)
-		entry := r.outboxKey(r.process)
+		entry := r.unpublishedKey(r.process)
 		entry.LeasedUntil = c.now().Add(leaseTime)
-		outboxRows.Put(c.tx, entry)
+		unpublishedRows.Put(c.tx, entry)
 	}
 }
 

@@ -181,7 +181,7 @@ func (w *openWorkflow) delete() {
 }
 
 func (w *openWorkflow) deleteStep(s *node) {
-	w.leaveOutbox(s)
+	w.dropUnpublished(s)
 	delete(w.nodes, s.Step)
 	stepRows.Delete(w.tx, s.stepRow)
 	nameRows.Delete(w.tx, nameRow{Run: w.Run, Name: s.Name})

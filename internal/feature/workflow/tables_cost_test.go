@@ -48,7 +48,7 @@ var graphs = map[string]func(r *rand.Rand, i, n int) []int{
 	},
 }
 
-// playGraph runs a workflow to its end, audits it on the way, and deletes it.
+// playGraph runs a workflow to its end, reconciles it on the way, and deletes it.
 func playGraph(t testing.TB, st store, shape string, n int) {
 	ctx, r, needs := t.Context(), rand.New(rand.NewPCG(1, 2)), make([][]int, n)
 	for i := 1; i < n; i++ {
@@ -74,7 +74,7 @@ func playGraph(t testing.TB, st store, shape string, n int) {
 		events = events[len(batch):]
 		drive(st.record(ctx, "p", batch, ""))
 		if calls == 1 {
-			must(t, errorOf(st.audit(ctx, []string{batch[0].run}, true)))
+			must(t, errorOf(st.reconcile(ctx, []string{batch[0].run}, true)))
 		}
 	}
 	h, err := st.header(ctx, shape)

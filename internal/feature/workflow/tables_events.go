@@ -44,8 +44,8 @@ func (w *openWorkflow) apply(s *node, e event) {
 		w.endEarlyAdmission(s, e)
 		return
 	}
-	holder := s.holder(w.now())
-	isOvertaken := holder != "" && holder != e.owner && s.State == jobRunning
+	owner := s.currentOwner(w.now())
+	isOvertaken := owner != "" && owner != e.owner && s.State == jobRunning
 	if s.LeaseOwner == e.owner && (e.queued == nil || !e.queued.abandoned) {
 		s.endLease()
 	}

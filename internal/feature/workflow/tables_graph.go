@@ -16,13 +16,13 @@ func (w *openWorkflow) setStepState(s *node, state jobState) {
 
 // setRevision makes the job with this revision the only one that may run.
 func (w *openWorkflow) setRevision(s *node, revision int64) {
-	w.leaveOutbox(s)
+	w.dropUnpublished(s)
 	s.Revision = revision
 }
 
-func (w *openWorkflow) leaveOutbox(s *node) {
+func (w *openWorkflow) dropUnpublished(s *node) {
 	if s.Revision > 0 {
-		outboxRows.Delete(w.tx, s.outboxEntry(time.Time{}))
+		unpublishedRows.Delete(w.tx, s.unpublishedEntry(time.Time{}))
 	}
 }
 
@@ -112,7 +112,7 @@ func (w *openWorkflow) conclude(s *node) {
 func (w *openWorkflow) finish(s *node, state jobState) {
 	w.setStepState(s, state)
 	w.noteFailure(s)
-	if w.SweepStep == 0 { // otherwise its parent finds it after the sweep
+	if w.RescanStep == 0 { // otherwise its parent finds it after the rescan
 		w.conclude(s)
 	}
 }

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// auditTurn is how long a host that has failed during its turn delays the audit.
-	auditTurn = 5 * time.Second
-	// minAuditAge spares most workflows the audit.
-	minAuditAge = 3 * time.Second
+	// reconcileClaimTime is how long a host that has failed after its claim delays reconciliation.
+	reconcileClaimTime = 5 * time.Second
+	// minReconcileAge is the age below which a workflow is not reconciled, which spares most of them.
+	minReconcileAge = 3 * time.Second
 	// dueRuns is the most runs in an agenda with a timer that has passed, and the most with abandoned work.
 	dueRuns = 50
 )
@@ -20,13 +20,13 @@ const (
 // poll reads first and writes in a second transaction, so that a full server still replies.
 func (t *tables) poll(ctx context.Context) (*agenda, error) {
 	var a *agenda
-	var inUse, turnIsDue bool
+	var inUse, isClaimable bool
 	err := t.Update(ctx, func(tx *table.Tx) {
 		var sum totalsRow
 		sum, inUse = sumTotals(tx)
-		a, turnIsDue = nil, false
+		a, isClaimable = nil, false
 		if sum.Stored > 0 {
-			a, turnIsDue = readAgenda(tx, sum)
+			a, isClaimable = readAgenda(tx, sum)
 		}
 	})
 	switch {
@@ -34,17 +34,17 @@ func (t *tables) poll(ctx context.Context) (*agenda, error) {
 		return nil, err
 	case a == nil && inUse:
 		return nil, t.Update(ctx, clearIfUnused)
-	case turnIsDue:
-		turn, _ := state.Query(ctx, t.Store, takeTurn) // the store logs it, and a later poll takes the turn
-		a.hasTurn = turn.hasTurn
-		a.audit = turn.audit
+	case isClaimable:
+		claimed, _ := state.Query(ctx, t.Store, claimReconciliation) // the store logs it, and a later poll makes the claim
+		a.mustReconcile = claimed.mustReconcile
+		a.toReconcile = claimed.toReconcile
 	}
 	return a, nil
 }
 
-func readAgenda(tx *table.Tx, sum totalsRow) (a *agenda, turnIsDue bool) {
+func readAgenda(tx *table.Tx, sum totalsRow) (a *agenda, isClaimable bool) {
 	a = &agenda{totals: sum.current(), ended: sum.ended()}
-	auditRows.Load(tx, auditRow{})
+	reconcilerRows.Load(tx, reconcilerRow{})
 	for _, index := range []table.Index[workflowRow]{workflowsByWork, workflowsByDue} {
 		for _, w := range index.Scan(tx, table.Range{To: tx.Now(), Limit: dueRuns}) {
 			a.due = append(a.due, w.Run)
@@ -53,39 +53,39 @@ func readAgenda(tx *table.Tx, sum totalsRow) (a *agenda, turnIsDue bool) {
 	for _, queue := range queueRows.Scan(tx, table.Range{}) {
 		a.watched = append(a.watched, queue.Process)
 	}
-	audit, _ := auditRows.Get(tx, auditRow{})
-	return a, audit.isTurnDue(tx.Now())
+	progress, _ := reconcilerRows.Get(tx, reconcilerRow{})
+	return a, progress.isClaimable(tx.Now())
 }
 
-// isTurnDue is also true if the clock has gone back.
-func (a auditRow) isTurnDue(now time.Time) bool {
-	return !a.NextTurnAt.After(now) || a.NextTurnAt.Sub(now) > 2*auditTurn
+// isClaimable is also true if the clock has gone back.
+func (a reconcilerRow) isClaimable(now time.Time) bool {
+	return !a.NextClaimAt.After(now) || a.NextClaimAt.Sub(now) > 2*reconcileClaimTime
 }
 
-// takeTurn gives one caller at a time the next runs to audit.
-func takeTurn(tx *table.Tx) (a agenda) {
+// claimReconciliation gives one caller at a time the next runs to reconcile.
+func claimReconciliation(tx *table.Tx) (a agenda) {
 	tx.CommitAsync()
-	lockAudit(tx)
-	audit, found := auditRows.Get(tx, auditRow{})
-	if !audit.isTurnDue(tx.Now()) || !found && !hasTotals(tx) {
+	lockReconciler(tx)
+	progress, found := reconcilerRows.Get(tx, reconcilerRow{})
+	if !progress.isClaimable(tx.Now()) || !found && !hasTotals(tx) {
 		return a
 	}
-	audit.NextTurnAt = tx.Now().Add(auditTurn)
-	a.hasTurn = true
-	auditRows.Put(tx, audit)
-	next := table.Range{Equal: []any{Running}, Limit: auditRuns}
-	if !audit.DoneUpTo.IsZero() {
-		next.After = audit.DoneUpTo
+	progress.NextClaimAt = tx.Now().Add(reconcileClaimTime)
+	a.mustReconcile = true
+	reconcilerRows.Put(tx, progress)
+	next := table.Range{Equal: []any{Running}, Limit: maxReconciledRuns}
+	if !progress.DoneUpTo.IsZero() {
+		next.After = progress.DoneUpTo
 	}
 	for _, w := range workflowsByState.Scan(tx, next) {
-		if tx.Now().Sub(w.CreatedAt).Abs() > minAuditAge {
-			a.audit = append(a.audit, w.Run)
+		if tx.Now().Sub(w.CreatedAt).Abs() > minReconcileAge {
+			a.toReconcile = append(a.toReconcile, w.Run)
 		}
 	}
 	return a
 }
 
-// hasTotals reports whether clearIfUnused is still to come, which will delete the rows of the audit.
+// hasTotals reports whether clearIfUnused is still to come, which will delete the rows of the reconciler.
 func hasTotals(tx *table.Tx) bool {
 	_, found := totalsRows.First(tx, table.Range{})
 	return found
@@ -94,11 +94,11 @@ func hasTotals(tx *table.Tx) bool {
 // clearIfUnused leaves no row behind the last workflow, so that an idle poll reads one empty table.
 func clearIfUnused(tx *table.Tx) {
 	tx.CommitAsync()
-	lockAudit(tx)
+	lockReconciler(tx)
 	setsOf(tx).clearTotals()
 	if !hasTotals(tx) {
 		queueRows.Clear(tx, table.Range{})
-		auditRows.Delete(tx, auditRow{})
+		reconcilerRows.Delete(tx, reconcilerRow{})
 	}
 }
 
@@ -115,7 +115,7 @@ func (t *tables) report(ctx context.Context, reports []queueReport) error {
 			}
 			return at.Add(clockOffset)
 		}
-		lockAudit(tx)
+		lockReconciler(tx)
 		queues := readQueues(tx)
 		for _, r := range reports {
 			queue, isWatched := queues[r.process]

@@ -18,7 +18,7 @@ const (
 
 func (t *tables) header(ctx context.Context, id string) (*header, error) {
 	found, err := state.Query(ctx, t.Store, func(tx *table.Tx) []*header {
-		auditRows.Load(tx, auditRow{})
+		reconcilerRows.Load(tx, reconcilerRow{})
 		return describeAll(tx, workflowsByID.Scan(tx, table.Of(id)))
 	})
 	if len(found) == 0 {
@@ -39,7 +39,7 @@ func (t *tables) headers(ctx context.Context, q listing) (found []*header, count
 		page.Before = q.before
 	}
 	err = t.Update(ctx, func(tx *table.Tx) {
-		auditRows.Load(tx, auditRow{})
+		reconcilerRows.Load(tx, reconcilerRow{})
 		sum, _ := sumTotals(tx)
 		found, counts = describeAll(tx, index.Scan(tx, page)), sum.current()
 	})
@@ -62,8 +62,8 @@ func describeAll(tx *table.Tx, rows []workflowRow) (headers []*header) {
 }
 
 func (w *workflowRow) describe(tx *table.Tx) *header {
-	audit, _ := auditRows.Get(tx, auditRow{})
-	h := &header{run: w.Run, timeout: w.Timeout, now: utc(tx.Now()), auditedAt: utc(audit.AuditedAt)}
+	progress, _ := reconcilerRows.Get(tx, reconcilerRow{})
+	h := &header{run: w.Run, timeout: w.Timeout, now: utc(tx.Now()), reconciledAt: utc(progress.ReconciledAt)}
 	h.Status = Status{ID: w.ID, Name: w.Name, State: w.State, CreatedAt: utc(w.CreatedAt), ExpiresAt: utc(w.DueAt), FinishedAt: utc(w.FinishedAt)}
 	h.Counts = Counts{
 		Total: w.Steps, Waiting: w.Waiting, Queued: w.Queued, Running: w.Running,

@@ -26,14 +26,14 @@ var (
 	additionRows = table.New[additionRow]("consumer_workflow_additions")
 	taskRows     = table.New[taskRow]("consumer_workflow_tasks")
 
-	outboxRows     = table.New[outboxRow]("consumer_workflow_unpublished")
-	outboxByLease  = outboxRows.By("process", "leased_until")
-	withdrawnRows  = table.New[withdrawnRow]("consumer_workflow_withdrawn")
-	withdrawnByDue = withdrawnRows.By("process", "due_at")
+	unpublishedRows    = table.New[unpublishedRow]("consumer_workflow_unpublished")
+	unpublishedByLease = unpublishedRows.By("process", "leased_until")
+	withdrawnRows      = table.New[withdrawnRow]("consumer_workflow_withdrawn")
+	withdrawnByDue     = withdrawnRows.By("process", "due_at")
 
-	totalsRows = table.New[totalsRow]("consumer_workflow_totals")
-	auditRows  = table.New[auditRow]("consumer_workflow_audit")
-	queueRows  = table.New[queueRow]("consumer_workflow_queues")
+	totalsRows     = table.New[totalsRow]("consumer_workflow_totals")
+	reconcilerRows = table.New[reconcilerRow]("consumer_workflow_audit")
+	queueRows      = table.New[queueRow]("consumer_workflow_queues")
 )
 
 // A workflow in one of these states has no creation time, so no reader finds it.
@@ -72,17 +72,17 @@ type workflowRow struct {
 	StalledProcess string    `db:"stalled_process"`
 	StalledAt      time.Time `db:"stalled_at"`
 
-	StoredTasks     int       `db:"stored_tasks"`
-	WorkLeasedUntil time.Time `db:"work_leased_until"`
-	SweepStep       int       `db:"sweep_step"`
-	Retrying        bool      `db:"retrying"`
-	ResumeLevel     int       `db:"resume_level"`
-	CleaningSteps   string    `db:"cleaning_steps"` // such as "3,7,"
-	ReassignFrom    string    `db:"reassign_from"`
-	ReassignTo      string    `db:"reassign_to"`
-	CommandID       string    `db:"command_id"`
-	AuditStep       int       `db:"audit_step"`
-	AuditStalled    string    `db:"audit_stalled"`
+	StoredTasks      int       `db:"stored_tasks"`
+	WorkLeasedUntil  time.Time `db:"work_leased_until"`
+	RescanStep       int       `db:"sweep_step"`
+	Retrying         bool      `db:"retrying"`
+	ResumeLevel      int       `db:"resume_level"`
+	CleaningSteps    string    `db:"cleaning_steps"` // such as "3,7,"
+	ReassignFrom     string    `db:"reassign_from"`
+	ReassignTo       string    `db:"reassign_to"`
+	CommandID        string    `db:"command_id"`
+	ReconcileStep    int       `db:"audit_step"`
+	ReconcileStalled string    `db:"audit_stalled"`
 }
 
 // counter returns the number of steps that share the public form of a state.
@@ -253,7 +253,7 @@ type taskRow struct {
 	Parent  int         `db:"parent"`
 }
 
-type outboxRow struct {
+type unpublishedRow struct {
 	Run         string    `db:"run,key"`
 	Step        int       `db:"step,key"`
 	Revision    int64     `db:"revision,key"`
@@ -283,12 +283,13 @@ type totalsRow struct {
 	EverCancelled int `db:"ever_cancelled"`
 }
 
-type auditRow struct {
+// reconcilerRow is the progress of reconciliation. Its table and columns call that an audit, and a claim a turn.
+type reconcilerRow struct {
 	ID           int       `db:"id,key"` // always 0
-	NextTurnAt   time.Time `db:"next_turn_at"`
+	NextClaimAt  time.Time `db:"next_turn_at"`
 	RoundAt      time.Time `db:"round_at"`
 	DoneUpTo     time.Time `db:"done_up_to"`
-	AuditedAt    time.Time `db:"audited_at"`
+	ReconciledAt time.Time `db:"audited_at"`
 	GaplessSince time.Time `db:"gapless_since"`
 }
 

@@ -24,15 +24,15 @@ func (s *stepRow) jobKey() jobRow { return jobRow{Run: s.Run, Step: s.Step} }
 
 func (s *stepRow) resultKey() resultRow { return resultRow{Run: s.Run, Step: s.Step} }
 
-// outboxEntry is for the current job. Without a time it serves as a key.
-func (s *stepRow) outboxEntry(leasedUntil time.Time) outboxRow {
-	entry := s.job().outboxKey(s.Process)
+// unpublishedEntry is for the current job. Without a time it serves as a key.
+func (s *stepRow) unpublishedEntry(leasedUntil time.Time) unpublishedRow {
+	entry := s.job().unpublishedKey(s.Process)
 	entry.LeasedUntil = leasedUntil
 	return entry
 }
 
-func (j jobRef) outboxKey(process string) outboxRow {
-	return outboxRow{Run: j.run, Step: j.index, Revision: j.revision, Process: process}
+func (j jobRef) unpublishedKey(process string) unpublishedRow {
+	return unpublishedRow{Run: j.run, Step: j.index, Revision: j.revision, Process: process}
 }
 
 func (j jobRef) withdrawnKey(process string) withdrawnRow {
@@ -118,8 +118,8 @@ func (s *stepRow) leaseEnd(now time.Time) time.Time {
 	return s.LeasedUntil
 }
 
-// holder returns the delivery whose lease has not expired, or "".
-func (s *stepRow) holder(now time.Time) string {
+// currentOwner returns the delivery whose lease has not expired, or "".
+func (s *stepRow) currentOwner(now time.Time) string {
 	if s.leaseEnd(now).After(now) {
 		return s.LeaseOwner
 	}

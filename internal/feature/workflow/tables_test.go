@@ -108,16 +108,16 @@ func (c *cluster) work(st store) {
 	c.drive(st, e, err)
 }
 
-func (c *cluster) audit(st store) {
+func (c *cluster) reconcile(st store) {
 	ctx := c.t.Context()
 	c.check(errorOf(st.poll(ctx)))
-	headers, _, err := st.headers(ctx, listing{limit: auditRuns})
+	headers, _, err := st.headers(ctx, listing{limit: maxReconciledRuns})
 	c.check(err)
 	var runs []string
 	for _, h := range headers {
 		runs = append(runs, h.run)
 	}
-	c.check(errorOf(st.audit(ctx, runs, true))) // on a stalled machine it may find lost steps, which nobody takes
+	c.check(errorOf(st.reconcile(ctx, runs, true))) // on a stalled machine it may find lost steps, which nobody takes
 	c.check(st.report(ctx, []queueReport{{process: "p", hasWorker: true}}))
 }
 
@@ -158,7 +158,7 @@ func testConcurrentHosts(t *testing.T, db pgsql.DB) {
 			for round, deadline := 0, time.Now().Add(2*time.Minute); c.ended.Load() < workflows && !t.Failed() && time.Now().Before(deadline); round++ {
 				c.work(st)
 				if round%hosts == host {
-					c.audit(st)
+					c.reconcile(st)
 				}
 			}
 		})

@@ -23,7 +23,7 @@ func (w *openWorkflow) addTask(task taskRow) {
 	w.tasks = append(w.tasks, task)
 }
 
-// dropTasks is for a sweep, which derives them again.
+// dropTasks is for a rescan, which derives them again.
 func (w *openWorkflow) dropTasks() {
 	if w.StoredTasks > 0 {
 		taskRows.Clear(w.tx, table.Of(w.Run))
@@ -41,7 +41,7 @@ func (w *openWorkflow) saveTasks() {
 }
 
 func (w *openWorkflow) hasWork() bool {
-	return w.SweepStep > 0 || w.StoredTasks > 0 || len(w.tasks) > 0
+	return w.RescanStep > 0 || w.StoredTasks > 0 || len(w.tasks) > 0
 }
 
 // advanceAll does the work of the open workflows. If some is left, the caller gets a lease on it. Other
@@ -51,7 +51,7 @@ func (c *change) advanceAll() {
 	for _, w := range c.opened {
 		if w.State != deleting && (w.WorkLeasedUntil.IsZero() || w.ownsWork) {
 			working = append(working, w)
-			w.sweepWithinBudget()
+			w.rescanWithinBudget()
 		}
 	}
 	for c.budget > 0 && c.doRound(working) {

@@ -19,7 +19,7 @@ func workflowMutants() []mutant {
 			new: "min(load.waits.keyed, mostWaiting)",
 		},
 		{
-			bug: "workflow: cleanup does not wait for a step that was admitted early", file: dir + "lua/sweep.lua", pkg: simulation, test: "TestEarlyAdmission",
+			bug: "workflow: cleanup does not wait for a step that was admitted early", file: dir + "lua/rescan.lua", pkg: simulation, test: "TestEarlyAdmission",
 			old: "(not RUNNING[s.state] or", new: "(s.state ~= 'R' or",
 		},
 		{

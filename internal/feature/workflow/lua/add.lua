@@ -1,10 +1,10 @@
 -- Adds steps to a parent. A submission is stored under a new run, in as many calls as it needs,
 -- and gets its id only with the last. One that is abandoned is deleted by its timer. The call
--- declares the outboxes of all steps, so this script may write before save.
+-- declares the unpublished sets of all steps, so this script may write before save.
 --
 -- After the named arguments, each step has five: name, plan, job, the needs that are stored, and
 -- the needs in this call.
--- @include sweep
+-- @include rescan
 local run, parentIndex, maxSteps, id, info, timeout, retention, submitted, isLast = ...
 local steps, WIDTH = {select(10, ...)}, 5
 local submitting, count = parentIndex == '0', #steps / WIDTH

@@ -3,7 +3,7 @@
 --
 -- After the process, each delivery has five arguments: run, index, revision, its owner name, and
 -- "replayed", "redelivered" or "".
--- @include sweep
+-- @include rescan
 local process = ...
 local deliveries, WIDTH = {select(2, ...)}, 5
 
@@ -57,7 +57,7 @@ end
 
 fetchArguments(deliveries, WIDTH)
 
--- Replays come first, so that their sweep has ended by the time of the decisions, unless it is long.
+-- Replays come first, so that their rescan has ended by the time of the decisions, unless it is long.
 for at = 1, #deliveries, WIDTH do
   if deliveries[at + 4] == 'replayed' then
     local run, index, rev = unpack(deliveries, at, at + 2)

@@ -1,5 +1,5 @@
 -- Continues the work of the runs whose lease the caller holds.
--- @include sweep
+-- @include rescan
 for _, run in ipairs({...}) do
   local w = open(run)
   if w then w.owner = true end

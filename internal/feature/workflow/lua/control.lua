@@ -1,6 +1,6 @@
 -- Applies an operator's command to a run; store.go describes the actions. A command has a unique
 -- id, by which a resent call is recognized.
--- @include sweep
+-- @include rescan
 local run, commandID, action, from, to = ...
 local w = open(run)
 if not w then return {'refused', 'missing', '', ''} end

@@ -8,14 +8,14 @@ local FIELDS = {'id', 'info', 'state', 'stopped', 'stalled', 'timeout', 'created
 local replies = {}
 local function add(value) replies[#replies + 1] = value or '' end
 
-local audited = redis.call('HGET', key .. ':audit', 'at')
+local reconciled = redis.call('HGET', key .. ':audit', 'at')
 for _, run in ipairs(runs) do
   local hash = declared(key .. ':run:' .. run)
   local header = hash and redis.call('HMGET', hash, unpack(FIELDS))
   if header and header[1] and header[3] ~= 'deleting' then
     add(run)
     add(string.format('%.0f', now()))
-    add(audited)
+    add(reconciled)
     add(redis.call('ZSCORE', key .. ':timers', run))
     for i = 1, #FIELDS - 1 do add(header[i]) end
     local cause = header[#FIELDS] or '0'

@@ -3,7 +3,7 @@
 --
 -- After the named arguments, each event has eight: run, index, revision (0 for any), owner, kind,
 -- "DELAY ATTEMPT KEEP" or "", the attempt that has ended, and a result or a process.
--- @include sweep
+-- @include rescan
 local process, earlyOwner = ...
 local events, WIDTH = {select(3, ...)}, 8
 

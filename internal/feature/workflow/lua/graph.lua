@@ -20,7 +20,7 @@ end
 
 -- setRevision makes the job with this revision the only one that may run.
 local function setRevision(w, s, rev)
-  if s.rev > 0 then later('ZREM', outboxOf(s.process), entryOf(w, s)) end
+  if s.rev > 0 then later('ZREM', unpublishedOf(s.process), entryOf(w, s)) end
   s.rev = rev
   touch(w, s)
 end
@@ -78,7 +78,7 @@ end
 local function finish(w, s, state)
   setState(w, s, state)
   if FAILED[state] and w.cause == 0 then w.cause = s.index end
-  if w.sweep == 0 then conclude(w, s) end -- otherwise its parent finds it after the sweep
+  if w.sweep == 0 then conclude(w, s) end -- otherwise its parent finds it after the rescan
 end
 
 -- stops reports whether a cancellation or timeout of the workflow covers a step.

@@ -1,6 +1,6 @@
 -- Handles the expired timers and work leases of the runs that follow the mode. In the mode "remove"
 -- it deletes those that have ended, before their time. It replies with the runs to continue deleting.
--- @include sweep
+-- @include rescan
 local mode = ...
 
 local CLEANUP_TIME = 3600e6 -- the time from a timeout until running steps and cleanup steps are cancelled too
@@ -19,7 +19,7 @@ local function delete(w)
   end
   while w.size > 0 and budget > 0 do
     local s = load(w, w.size)
-    later('ZREM', outboxOf(s.process), entryOf(w, s))
+    later('ZREM', unpublishedOf(s.process), entryOf(w, s))
     remove(w, 'n:' .. fieldOf(w, s, 'p'):match('^.\t[^\t]*\t([^\t]*)'))
     for letter in ('spejcorld'):gmatch('.') do remove(w, letter .. s.id) end
     w.size, budget = w.size - 1, budget - 3

@@ -1,15 +1,17 @@
 -- Replies with the work that no caller is responsible for, and with the figures for metrics. It gives
--- one caller at a time the next runs to audit. Without any workflow the reply is empty.
+-- one caller at a time the next runs to reconcile. Without any workflow the reply is empty.
+--
+-- The reply turn grants that claim, and each reply audit names a run. reconcile.lua describes :audit.
 -- @keys :ids :timers :work :totals :audit :queues :list:running :list:succeeded :list:failed :list:cancelled :list:stalled
-local auditLimit = ...
+local reconcileLimit = ...
 if not redis.call('GET', key) then return {} end
 if redis.call('ZCARD', key .. ':timers') == 0 then
   redis.call('DEL', key, key .. ':totals', key .. ':ids', key .. ':audit', key .. ':queues', key .. ':list:stalled')
   return {}
 end
 
-local TURN = 5e6 -- a host that has failed during its turn delays the audit by this time
-local MIN_AGE = 3e6 -- younger workflows are not audited, which spares most of them
+local CLAIM_TIME = 5e6 -- a host that has failed after its claim delays reconciliation by this time
+local MIN_AGE = 3e6 -- younger workflows are not reconciled, which spares most of them
 
 local replies = {}
 local function decimal(n) return string.format('%d', n) end
@@ -27,12 +29,12 @@ end
 local queues = redis.call('HGETALL', key .. ':queues')
 for i = 1, #queues, 2 do reply('watched', queues[i]) end
 
-local nextTurn, cursor = unpack(redis.call('HMGET', key .. ':audit', 'next', 'cursor'))
-local wait = (nextTurn or 0) - now()
-if wait <= 0 or wait > 2 * TURN then -- the second means that the clock has gone back
-  redis.pcall('HSET', key .. ':audit', 'next', decimal(now() + TURN)) -- a full server must still reply
+local nextClaim, cursor = unpack(redis.call('HMGET', key .. ':audit', 'next', 'cursor'))
+local wait = (nextClaim or 0) - now()
+if wait <= 0 or wait > 2 * CLAIM_TIME then -- the second means that the clock has gone back
+  redis.pcall('HSET', key .. ':audit', 'next', decimal(now() + CLAIM_TIME)) -- a full server must still reply
   reply('turn')
-  local runs = redis.call('ZRANGE', key .. ':list:running', '(' .. (cursor or 0), '+inf', 'BYSCORE', 'LIMIT', 0, auditLimit, 'WITHSCORES')
+  local runs = redis.call('ZRANGE', key .. ':list:running', '(' .. (cursor or 0), '+inf', 'BYSCORE', 'LIMIT', 0, reconcileLimit, 'WITHSCORES')
   for i = 1, #runs, 2 do
     if math.abs(now() - runs[i + 1]) > MIN_AGE then reply('audit', runs[i]) end
   end

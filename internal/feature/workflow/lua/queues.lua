@@ -1,6 +1,6 @@
 -- :queues is a hash with the processes that steps are waiting for. A value has four times:
 --
---   watched  when the audit last found such a step
+--   watched  when reconciliation last found such a step
 --   served   when a host last had a worker for the process, or else when the entry was made
 --   idle     when neither its queue nor any worker had a job that was due
 --   empty    when its queue had none, although workers may have had some

@@ -7,6 +7,7 @@ local LEASE = 15e6 -- microseconds for a running step, a publish, or the next pa
 local NONE = -1 -- ends a list of steps
 
 -- The fields of a workflow that scripts change. The single letters count the steps in each state.
+-- The field sweep is the next step that a rescan resets, or 0 without a rescan; see rescan.lua.
 local NUMBERS = {'version', 'size', 'stop', 'work', 'sweep', 'retry', 'resume', 'leased', 'cause',
   'W', 'Q', 'B', 'A', 'R', 'S', 'D', 'F', 'C', 'K', 'U'}
 local TEXTS = {'state', 'stalled', 'cleaning'}
@@ -159,7 +160,8 @@ local function setField(w, s, letter, value)
   if value == '' then remove(w, letter .. s.id) else put(w, letter .. s.id, value) end
 end
 
-local function outboxOf(process) return declared(key .. ':outbox:' .. process) end
+-- unpublishedOf returns the key of the released steps of a process that no broker has confirmed.
+local function unpublishedOf(process) return declared(key .. ':outbox:' .. process) end
 
 local function withdrawnOf(process) return declared(key .. ':withdrawn:' .. process) end
 
@@ -202,7 +204,7 @@ local function delayOf(w, s) return tonumber(fieldOf(w, s, 'j'):match('^%d+') or
 -- release hands a step to the caller, who must publish it and confirm that.
 local function release(w, s)
   local entry, job = entryOf(w, s), redis.call('HGET', w.hash, 'j' .. s.id)
-  local list = releases[s.process] or {key = outboxOf(s.process), expiry = decimal(now() + LEASE)}
+  local list = releases[s.process] or {key = unpublishedOf(s.process), expiry = decimal(now() + LEASE)}
   local n = #list
   releases[s.process], list[n + 1], list[n + 2] = list, list.expiry, entry
   budget = budget - #job / 2000

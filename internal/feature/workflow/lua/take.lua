@@ -1,18 +1,18 @@
 -- Takes over the publishes of the entries that follow the process, if their leases are still expired.
--- @include sweep
+-- @include rescan
 local process = ...
-local outbox = outboxOf(process)
+local unpublished = unpublishedOf(process)
 for _, entry in ipairs({select(2, ...)}) do
   if budget <= 0 then break end
   budget = budget - 2
-  local expiry = redis.call('ZSCORE', outbox, entry)
+  local expiry = redis.call('ZSCORE', unpublished, entry)
   if expiry and tonumber(expiry) <= now() then
     local run, index = entry:match('^(%S+) (%d+)')
     local w = open(run)
     local s = w and load(w, tonumber(index))
     local isCurrent = s and entryOf(w, s) == entry and s.process == process
     if isCurrent and s.state == 'A' and not ownerOf(w, s) then requeue(w, s, 'Q') end
-    if isCurrent and s.state == 'Q' then resend(w, s) else later('ZREM', outbox, entry) end
+    if isCurrent and s.state == 'Q' then resend(w, s) else later('ZREM', unpublished, entry) end
   end
 end
 advanceAll()

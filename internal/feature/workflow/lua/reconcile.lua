@@ -1,9 +1,11 @@
 -- Compares the unfinished steps of runs with their leases and with what hosts have seen of their
 -- queues. The runs follow isLast, which says that they end a round over all running workflows.
 --
--- :audit is a hash with the creation time of the last run that is done (cursor), the start of the
--- round, the time of the latest call (at), since when calls have had no gap, and the next turn.
--- @include sweep queues
+-- The key :audit has the progress. It is a hash with the creation time of the last run that is done
+-- (cursor), the start of the round, the time of the latest call (at), since when calls have had no
+-- gap, and when a host may claim the next call (next). The field audit of a run has the position within
+-- that run. The reply auditing means that the round goes on.
+-- @include rescan queues
 -- @keys :audit
 local isLast = ...
 local runs = {select(2, ...)}
@@ -31,14 +33,14 @@ local function watch(process)
   return queues[process]
 end
 
--- sendAgain puts a step in its outbox, from which any host that has its process publishes it.
+-- sendAgain lists a step as unpublished, so any host that has its process publishes it.
 local function sendAgain(w, s, resends)
   local queued = queuedOf(w, s) or {}
   setQueued(w, s, {due = now(), resends = resends, attempt = queued.attempt})
   setField(w, s, 'l', '')
   requeue(w, s, 'Q')
   if s.state ~= 'Q' then return end
-  later('ZADD', outboxOf(s.process), decimal(now()), entryOf(w, s))
+  later('ZADD', unpublishedOf(s.process), decimal(now()), entryOf(w, s))
   reply('lost', setting(w, 'id'), s.process)
 end
 
@@ -51,9 +53,9 @@ local function giveUp(w, s)
 end
 
 local function isUnpublished(w, s)
-  local outbox = outboxOf(s.process)
-  local expiry = outbox and s.state == 'Q' and redis.call('ZSCORE', outbox, entryOf(w, s))
-  if expiry and expiry - now() > 2 * LEASE then later('ZADD', outbox, decimal(now()), entryOf(w, s)) end -- the clock has gone back
+  local unpublished = unpublishedOf(s.process)
+  local expiry = unpublished and s.state == 'Q' and redis.call('ZSCORE', unpublished, entryOf(w, s))
+  if expiry and expiry - now() > 2 * LEASE then later('ZADD', unpublished, decimal(now()), entryOf(w, s)) end -- the clock has gone back
   return expiry
 end
 
@@ -88,8 +90,8 @@ local function check(w, s)
   return nil
 end
 
--- auditRun reports false if the budget has ended first. The run then remembers where to continue.
-local function auditRun(w)
+-- reconcileRun reports false if the budget has ended first. The run then remembers where to continue.
+local function reconcileRun(w)
   local index, stalled = setting(w, 'audit'):match('^(%d+) (.*)$')
   index, stalled = tonumber(index or 1), stalled or ''
   while index <= w.size and budget > 0 do
@@ -117,7 +119,7 @@ local done, cursor = 0, nil
 for _, run in ipairs(runs) do
   local w = open(run)
   budget = budget - 2
-  if w and w.state == 'running' and not auditRun(w) then break end
+  if w and w.state == 'running' and not reconcileRun(w) then break end
   done, cursor = done + 1, redis.call('ZSCORE', key .. ':list:', run) or cursor
 end
 

@@ -1,8 +1,8 @@
--- Applies a retry, replay, cancellation or reassignment to every step of a workflow, and continues
--- the work that is left after any change.
+-- A rescan applies a retry, replay, cancellation or reassignment to every step of a workflow. Its
+-- position is the stored field w.sweep. This file also continues the work that is left after any change.
 -- @include graph
 
-local RESUME, REPEAT = 1, 2 -- values of w.resume: the sweep withdraws queued cleanup steps, or also repeats finished ones
+local RESUME, REPEAT = 1, 2 -- values of w.resume: the rescan withdraws queued cleanup steps, or also repeats finished ones
 local WITHDRAWN_TIME = 30 * 86400e6 -- how long after its due time a withdrawn job is still recognized
 
 local lastDue = {} -- the latest due time in each set of withdrawn jobs
@@ -34,7 +34,7 @@ local function resend(w, s)
 end
 
 local function setProcess(w, s, process)
-  if s.rev > 0 then later('ZREM', outboxOf(s.process), entryOf(w, s)) end
+  if s.rev > 0 then later('ZREM', unpublishedOf(s.process), entryOf(w, s)) end
   local plan = fieldOf(w, s, 'p')
   setField(w, s, 'p', plan:sub(1, 2) .. process .. plan:sub(3 + #s.process))
   s.traits, s.process = s.traits:sub(1, 3) .. process, process
@@ -74,7 +74,7 @@ local function mayRepeat(w, s)
   return parent == 0 or peek(w, parent).phase ~= 'y'
 end
 
-local function sweepActive(w, s)
+local function rescanActive(w, s)
   if stops(w, s) and (not RUNNING[s.state] or w.stop == 2) then
     withdraw(w, s)
     setState(w, s, 'C')
@@ -106,8 +106,8 @@ local function reassign(w, s)
   if isQueued then resend(w, s) end
 end
 
--- sweep resets the next step. Nothing else is derived until all are reset.
-local function sweep(w)
+-- rescanNext resets the next step. Nothing else is derived until all are reset.
+local function rescanNext(w)
   if w.sweep > w.size then
     w.sweep, w.retry, w.resume = 0, 0, 0
     if setting(w, 'reassign') ~= '' then setSetting(w, 'reassign', '') end
@@ -126,7 +126,7 @@ local function sweep(w)
   if s.state == 'K' or w.retry == 1 and FAILED[s.state] then
     setState(w, s, 'W')
   elseif ACTIVE[s.state] then
-    sweepActive(w, s)
+    rescanActive(w, s)
   end
   reassign(w, s)
   if FAILED[s.state] and w.cause == 0 then w.cause = s.index end
@@ -146,7 +146,7 @@ local function advance(w)
   while budget > 0 and (w.sweep > 0 or w.work ~= NONE) do
     budget = budget - 1
     if w.sweep > 0 then
-      sweep(w)
+      rescanNext(w)
     else
       local s = load(w, w.work)
       w.work = s.link

@@ -12,7 +12,7 @@ const (
 
 // The values of workflowRow.ResumeLevel above 0.
 const (
-	withdrawCleanup = 1 // the sweep withdraws queued cleanup steps
+	withdrawCleanup = 1 // the rescan withdraws queued cleanup steps
 	repeatCleanup   = 2 // it also repeats finished ones
 )
 
@@ -44,7 +44,7 @@ func (w *openWorkflow) resend(s *node) {
 }
 
 func (w *openWorkflow) setProcess(s *node, process string) {
-	w.leaveOutbox(s)
+	w.dropUnpublished(s)
 	s.Process = process
 }
 
@@ -54,7 +54,7 @@ func (w *openWorkflow) restart() {
 		w.startTimeout()
 	}
 	w.dropTasks()
-	w.SweepStep = 1
+	w.RescanStep = 1
 	w.FailedStep = 0
 }
 
@@ -90,23 +90,23 @@ func (w *openWorkflow) requeue(s *node, state jobState) {
 	}
 }
 
-// sweepWithinBudget resets the next steps, and counts their needs again. Needs have lower indexes, so they
+// rescanWithinBudget resets the next steps, and counts their needs again. Needs have lower indexes, so they
 // are reset already. Nothing else is derived until all steps are.
-func (w *openWorkflow) sweepWithinBudget() {
-	if w.SweepStep == 0 || w.budget <= 0 {
+func (w *openWorkflow) rescanWithinBudget() {
+	if w.RescanStep == 0 || w.budget <= 0 {
 		return
 	}
-	first := w.SweepStep
+	first := w.RescanStep
 	w.announce(w.Run, 0, 0)
 	w.announce(w.Run, first, min(first+int(w.budget), w.Steps))
 	hasNeeds := false
-	for w.SweepStep <= w.Steps && w.budget > 0 {
-		s := w.step(w.SweepStep)
+	for w.RescanStep <= w.Steps && w.budget > 0 {
+		s := w.step(w.RescanStep)
 		if s.NeedCount > manyEdges && !w.hasExtraTime {
 			break
 		}
-		w.SweepStep++
-		w.sweep(s)
+		w.RescanStep++
+		w.rescan(s)
 		w.budget--
 		if s.State == jobWaiting && s.NeedCount > 0 {
 			hasNeeds = true
@@ -114,10 +114,10 @@ func (w *openWorkflow) sweepWithinBudget() {
 		}
 	}
 	if hasNeeds {
-		w.countNeeds(first, w.SweepStep-1)
+		w.countNeeds(first, w.RescanStep-1)
 	}
-	if w.SweepStep > w.Steps {
-		w.SweepStep = 0
+	if w.RescanStep > w.Steps {
+		w.RescanStep = 0
 		w.Retrying = false
 		w.ResumeLevel = 0
 		w.ReassignFrom = ""
@@ -126,7 +126,7 @@ func (w *openWorkflow) sweepWithinBudget() {
 	}
 }
 
-func (w *openWorkflow) sweep(s *node) {
+func (w *openWorkflow) rescan(s *node) {
 	if w.ResumeLevel == repeatCleanup && s.State == jobSucceeded && w.mayRepeat(s) {
 		s.Phase = phaseOpen
 		w.setStepState(s, jobWaiting)
@@ -139,7 +139,7 @@ func (w *openWorkflow) sweep(s *node) {
 	if s.State == jobSkipped || w.Retrying && s.State.hasFailed() {
 		w.setStepState(s, jobWaiting)
 	} else if s.State.isActive() {
-		w.sweepActive(s)
+		w.rescanActive(s)
 	}
 	if s.State == jobWaiting {
 		s.WorstNeed = needFine
@@ -154,7 +154,7 @@ func (w *openWorkflow) mayRepeat(s *node) bool {
 	return s.Condition != WhenSucceeded && s.JobBytes > 0 && (s.Parent == 0 || w.step(s.Parent).Phase != phaseComplete)
 }
 
-func (w *openWorkflow) sweepActive(s *node) {
+func (w *openWorkflow) rescanActive(s *node) {
 	if w.stops(s) && (!s.State.isRunning() || w.StopLevel == stopAll) {
 		w.withdraw(s)
 		w.setStepState(s, jobCancelled)

@@ -18,16 +18,16 @@ const (
 
 func (t *tables) confirm(ctx context.Context, process string, jobs []jobRef, retryAfter time.Duration) error {
 	for part := range slices.Chunk(jobs, 4*callSteps) {
-		keys := make([]outboxRow, len(part))
+		keys := make([]unpublishedRow, len(part))
 		for i, job := range part {
-			keys[i] = job.outboxKey(process)
+			keys[i] = job.unpublishedKey(process)
 		}
 		err := t.Update(ctx, func(tx *table.Tx) {
 			// If a crash loses this change, the leases expire and the steps are published again.
 			tx.CommitAsync()
 			lockRuns(tx, runsOf(part))
 			if retryAfter == 0 {
-				outboxRows.Delete(tx, keys...)
+				unpublishedRows.Delete(tx, keys...)
 			} else {
 				postpone(tx, keys, retryAfter)
 			}
@@ -39,27 +39,27 @@ func (t *tables) confirm(ctx context.Context, process string, jobs []jobRef, ret
 	return nil
 }
 
-func postpone(tx *table.Tx, keys []outboxRow, delay time.Duration) {
-	outboxRows.Load(tx, keys...)
+func postpone(tx *table.Tx, keys []unpublishedRow, delay time.Duration) {
+	unpublishedRows.Load(tx, keys...)
 	for _, key := range keys {
-		entry, found := outboxRows.Get(tx, key)
+		entry, found := unpublishedRows.Get(tx, key)
 		if found {
 			entry.LeasedUntil = tx.Now().Add(delay)
-			outboxRows.Put(tx, entry)
+			unpublishedRows.Put(tx, entry)
 		}
 	}
 }
 
 // unpublished skips from one process with entries to the next, because most have none.
-func (t *tables) unpublished(ctx context.Context, limits map[string]int) (map[string]outbox, error) {
-	outboxes := make(map[string]outbox, len(limits))
+func (t *tables) unpublished(ctx context.Context, limits map[string]int) (map[string]unpublishedSteps, error) {
+	unpublished := make(map[string]unpublishedSteps, len(limits))
 	for process := range limits {
-		outboxes[process] = outbox{}
+		unpublished[process] = unpublishedSteps{}
 	}
 	for previous := ""; len(limits) > 0; {
 		var process string
-		var found outbox
-		err := t.Update(ctx, func(tx *table.Tx) { process, found = nextOutbox(tx, previous, limits) })
+		var found unpublishedSteps
+		err := t.Update(ctx, func(tx *table.Tx) { process, found = nextUnpublished(tx, previous, limits) })
 		if err != nil {
 			return nil, err
 		}
@@ -68,28 +68,28 @@ func (t *tables) unpublished(ctx context.Context, limits map[string]int) (map[st
 		}
 		previous = process
 		if found.size > 0 {
-			outboxes[process] = found
+			unpublished[process] = found
 		}
 	}
-	return outboxes, nil
+	return unpublished, nil
 }
 
-// nextOutbox returns the first process after another that has entries, or "". Its outbox is empty
-// unless it has a limit.
-func nextOutbox(tx *table.Tx, after string, limits map[string]int) (process string, o outbox) {
-	first, found := outboxByLease.First(tx, table.Range{After: after})
+// nextUnpublished returns the first process after another that has entries, or "". Its steps are
+// counted and listed only if it has a limit.
+func nextUnpublished(tx *table.Tx, after string, limits map[string]int) (process string, pending unpublishedSteps) {
+	first, found := unpublishedByLease.First(tx, table.Range{After: after})
 	limit, isWanted := limits[first.Process]
 	if !found || !isWanted {
-		return first.Process, o
+		return first.Process, pending
 	}
-	o.size = outboxByLease.Count(tx, table.Range{Equal: []any{first.Process}, Limit: maxCounted})
+	pending.size = unpublishedByLease.Count(tx, table.Range{Equal: []any{first.Process}, Limit: maxCounted})
 	if limit == 0 || !hasPassed(first.LeasedUntil, tx.Now()) {
-		return first.Process, o
+		return first.Process, pending
 	}
-	for _, entry := range outboxByLease.Scan(tx, table.Range{Equal: []any{first.Process}, To: tx.Now(), Limit: limit}) {
-		o.expired = append(o.expired, jobRef{ref: ref{run: entry.Run, index: entry.Step}, revision: entry.Revision})
+	for _, entry := range unpublishedByLease.Scan(tx, table.Range{Equal: []any{first.Process}, To: tx.Now(), Limit: limit}) {
+		pending.expired = append(pending.expired, jobRef{ref: ref{run: entry.Run, index: entry.Step}, revision: entry.Revision})
 	}
-	return first.Process, o
+	return first.Process, pending
 }
 
 func (t *tables) take(ctx context.Context, process string, jobs []jobRef) (effects, error) {
@@ -97,7 +97,7 @@ func (t *tables) take(ctx context.Context, process string, jobs []jobRef) (effec
 		c.lock(runsOf(jobs)...)
 		for _, job := range jobs {
 			c.announce(job.run, job.index, job.index)
-			outboxRows.Load(c.tx, job.outboxKey(process))
+			unpublishedRows.Load(c.tx, job.unpublishedKey(process))
 		}
 		for _, job := range jobs {
 			if c.budget <= 0 {
@@ -112,19 +112,19 @@ func (t *tables) take(ctx context.Context, process string, jobs []jobRef) (effec
 
 // take releases a job again if the lease of its publish is still expired.
 func (c *change) take(process string, job jobRef) {
-	entry, found := outboxRows.Get(c.tx, job.outboxKey(process))
+	entry, found := unpublishedRows.Get(c.tx, job.unpublishedKey(process))
 	if !found || !hasPassed(entry.LeasedUntil, c.now()) {
 		return
 	}
 	w, s := c.openStep(job.ref)
 	isCurrent := s != nil && s.Revision == job.revision && s.Process == process
-	if isCurrent && s.State == jobAdmitted && s.holder(c.now()) == "" {
+	if isCurrent && s.State == jobAdmitted && s.currentOwner(c.now()) == "" {
 		w.requeue(s, jobReleased)
 	}
 	if isCurrent && s.State == jobReleased {
 		w.resend(s)
 	} else {
-		outboxRows.Delete(c.tx, entry)
+		unpublishedRows.Delete(c.tx, entry)
 	}
 }
 
