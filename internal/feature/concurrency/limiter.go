@@ -192,7 +192,7 @@ func (l *limiter) beginCall(requests []*request, now time.Time) (keys []*key, up
 
 // answerLocked hands out the granted permits. That must precede the next call, which reports them.
 // A refusal pauses further requests for the key, unless a job has freed a permit during the call:
-// the store did not know of that permit, and waiting for the next poll would leave it empty.
+// the store did not know of that permit, and waiting for the next poll would leave it unused.
 func (l *limiter) answerLocked(r *request, a answer, freedMeanwhile bool) {
 	k, now := r.key, l.syncedAt
 	r.answer = a

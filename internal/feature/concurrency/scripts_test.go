@@ -80,7 +80,7 @@ func TestIndexIsBoundedAndKeepsValuesAsText(t *testing.T) {
 	})
 }
 
-// synctest fails the test if the owner's loop is still running at its end.
+// synctest fails the test if the limiter's loop is still running at its end.
 func TestIdleKeyLeavesMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLimiter(storeOn(state.NewMemory()), "p", config.ConcurrencyLimit{Limit: 1, By: "type"}, wait.NewLoops())

@@ -144,7 +144,7 @@ func (s *semaphore) postpone(u update, limit int, now float64) answer {
 		return answer{cost: fromMicros(estimate)}
 	}
 	// Postponed jobs return a fifth faster than they can run: one that is early is postponed again,
-	// while one that is late leaves a permit empty.
+	// while one that is late leaves a permit unused.
 	pace := max(estimate/float64(limit)/1.2, 1)
 	if s.nextReturn > now && pace < s.returnInterval/2 {
 		s.nextReturn = now + (s.nextReturn-now)*pace/s.returnInterval

@@ -2,7 +2,7 @@ package workflow
 
 import "strconv"
 
-// This file applies a retry, replay, cancellation or reassignment to every step of a workflow.
+// A rescan applies a retry, replay, cancellation or reassignment to every step of a workflow.
 
 // The values of workflowRow.StopLevel above 0.
 const (

@@ -72,17 +72,19 @@ type workflowRow struct {
 	StalledProcess string    `db:"stalled_process"`
 	StalledAt      time.Time `db:"stalled_at"`
 
-	StoredTasks      int       `db:"stored_tasks"`
-	WorkLeasedUntil  time.Time `db:"work_leased_until"`
-	RescanStep       int       `db:"sweep_step"`
-	Retrying         bool      `db:"retrying"`
-	ResumeLevel      int       `db:"resume_level"`
-	CleaningSteps    string    `db:"cleaning_steps"` // such as "3,7,"
-	ReassignFrom     string    `db:"reassign_from"`
-	ReassignTo       string    `db:"reassign_to"`
-	CommandID        string    `db:"command_id"`
-	ReconcileStep    int       `db:"audit_step"`
-	ReconcileStalled string    `db:"audit_stalled"`
+	StoredTasks     int       `db:"stored_tasks"`
+	WorkLeasedUntil time.Time `db:"work_leased_until"`
+	// RescanStep is the next step that a rescan resets, or 0 without a rescan.
+	RescanStep    int    `db:"sweep_step"`
+	Retrying      bool   `db:"retrying"`
+	ResumeLevel   int    `db:"resume_level"`
+	CleaningSteps string `db:"cleaning_steps"` // such as "3,7,"
+	ReassignFrom  string `db:"reassign_from"`
+	ReassignTo    string `db:"reassign_to"`
+	CommandID     string `db:"command_id"`
+	// ReconcileStep is where reconciliation continues, or 0. ReconcileStalled is the stalled process that it has found so far.
+	ReconcileStep    int    `db:"audit_step"`
+	ReconcileStalled string `db:"audit_stalled"`
 }
 
 // counter returns the number of steps that share the public form of a state.

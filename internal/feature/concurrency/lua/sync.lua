@@ -56,7 +56,7 @@ local function change(stored, update)
     estimate, horizon = max(t - freedAt, cost == 0 and tonumber(sample) or 0), max(t - freedAt, GUESS_HORIZON)
   end
   -- Postponed jobs return a fifth faster than they can run: one that is early is postponed again,
-  -- while one that is late leaves a permit empty.
+  -- while one that is late leaves a permit unused.
   if postpone > 0 then
     local pace = max(estimate / limit / 1.2, 1)
     if nextReturn > t and pace < interval / 2 then nextReturn = t + (nextReturn - t) * pace / interval end

@@ -8,7 +8,7 @@ local FIELDS = {'id', 'info', 'state', 'stopped', 'stalled', 'timeout', 'created
 local replies = {}
 local function add(value) replies[#replies + 1] = value or '' end
 
-local reconciled = redis.call('HGET', key .. ':audit', 'at')
+local reconciled = redis.call('HGET', key .. ':audit', 'at') -- reconcile.lua describes this key
 for _, run in ipairs(runs) do
   local hash = declared(key .. ':run:' .. run)
   local header = hash and redis.call('HMGET', hash, unpack(FIELDS))
