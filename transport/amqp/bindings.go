@@ -17,9 +17,10 @@ import (
 // Binding routes messages from an exchange to a process's queue. Retries and replays never pass
 // through the exchange.
 type Binding struct {
-	Exchange  string
-	Key       string         // a routing key, or a pattern for a topic exchange
-	Arguments map[string]any // for a headers exchange; numbers, strings or booleans
+	Exchange string
+	Key      string // a routing key, or a pattern for a topic exchange
+	// Arguments are what a headers exchange matches. The values are numbers, strings or booleans.
+	Arguments map[string]any
 	// Type is the type with which a missing exchange is created: direct, topic, fanout, headers or a
 	// plugin's. Without it, the process waits for the exchange.
 	Type string

@@ -14,7 +14,8 @@ const consumerTimeout = 30 * time.Minute
 // fixed prefetch, that includes the handlers of the jobs fetched before it.
 func mayTimeOut(b core.Binding, o Options, timeout time.Duration) bool {
 	rounds := time.Duration(1 + o.Prefetch/max(b.Concurrency, 1))
-	if b.Content == core.ContentForeign { // each of its two queues has the prefetch
+	if b.Content == core.ContentForeign {
+		// Such a process consumes two queues, and each has the whole prefetch.
 		rounds *= 2
 	}
 	return b.Timeout <= 0 || b.Timeout >= timeout/rounds

@@ -100,10 +100,11 @@ func (l *DeadLetters) isCertainlyEmpty(ctx context.Context) (empty bool) {
 		q, err := l.state(c)
 		empty = q.Messages == 0 && q.Consumers == 0
 		if empty && err == nil && q.Name != "" {
-			_, _, err = l.readable(ctx, c) // the count of a stream lags
+			// A stream's count lags, so a stream may only look empty. readable refuses it.
+			_, _, err = l.readable(ctx, c)
 		}
 		if broker.OnChannel(c, broker.UnlockQueue(lock)) != nil {
-			c.Kill() // which frees the lock
+			c.Kill() // closing the connection frees the lock
 		}
 		return err
 	})

@@ -51,7 +51,7 @@ func (l *DeadLetters) restoreArrival(m *amqp091.Delivery, queue string) {
 		return
 	}
 	m.Exchange = message.Text(death["exchange"])
-	m.RoutingKey = message.Text(keys[0]) // the others come from CC
+	m.RoutingKey = message.Text(keys[0]) // the other keys come from the CC header
 	b := l.binding
 	b.Content = cmp.Or(b.Content, core.ContentMixed) // the process may get a format later
 	if b.Content == core.ContentForeign && queue == b.Queue {

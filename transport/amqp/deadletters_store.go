@@ -58,6 +58,6 @@ func (l *DeadLetters) publish(ctx context.Context, records []*core.DeadRecord, e
 			confirms.Done()
 		}})
 	}
-	confirms.Wait() // bounded by the confirm timeout
+	confirms.Wait() // the confirm timeout bounds this wait
 	return nil
 }

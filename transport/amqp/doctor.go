@@ -39,7 +39,8 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 		doc.run(ctx, "bindings", doc.checkBindings)
 		doc.run(ctx, "policies", doc.checkPolicies)
 		doc.checkDelays()
-		doc.run(ctx, "permissions", doc.checkPermissions) // last: an alarm blocks the connection
+		// This check comes last, because it publishes, and during an alarm that blocks the connection.
+		doc.run(ctx, "permissions", doc.checkPermissions)
 		return nil
 	})
 	return doc.findings, err
@@ -186,7 +187,8 @@ func (d *doctor) consumerTimeout(ctx context.Context, settings retention.Setting
 		return timeout, "set for the queue"
 	}
 	if d.management != nil {
-		q, _ := d.management.Queue(ctx, settings.Queue) // on failure the default is assumed
+		// If the call fails, q has no consumers, and the default is assumed.
+		q, _ := d.management.Queue(ctx, settings.Queue)
 		for _, consumer := range q.Consumers {
 			if ms := message.Number(consumer.Timeout); ms > 0 {
 				return time.Duration(ms) * time.Millisecond, "reported by the server"

@@ -34,13 +34,15 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 		}
 		warnOfUnreachableJobs(c, t, b.Logger)
 		queues := t.ReadyQueues()
-		for _, o := range slices.Backward(t.DelayQueues()) { // the direction in which jobs expire
+		// Jobs move from longer waits to shorter ones, so the queues are read in that order.
+		for _, o := range slices.Backward(t.DelayQueues()) {
 			if !o.External {
 				queues = append(queues, o.Name)
 			}
 		}
 		m := drainer{conn: c, binding: b, name: nameOf(b, "move"), left: cmp.Or(limit, math.MaxInt), store: store}
-		for before := 0; m.left != before; { // until a pass finds nothing
+		// The passes repeat until one finds no job.
+		for before := 0; m.left != before; {
 			before = m.left
 			for _, queue := range queues {
 				if err := m.drain(ctx, queue); err != nil {
@@ -66,8 +68,9 @@ type drainer struct {
 	conn    *broker.Conn
 	binding core.Binding
 	name    string
-	left    int // jobs until the limit
-	store   func([]transport.StoredJob) error
+	// left is how many more jobs the limit allows.
+	left  int
+	store func([]transport.StoredJob) error
 }
 
 // drain empties one queue.

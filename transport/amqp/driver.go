@@ -22,21 +22,25 @@ import (
 // Driver is a RabbitMQ endpoint. Each source consumes on a connection of its own, so flow control on
 // publishes does not block it. All other connections are shared. It is safe for concurrent use.
 type Driver struct {
-	options      Options
-	dialer       *broker.Dialer
-	publishing   *confirm.Pool
-	calls        *broker.Shared // for statistics and the declarations of publishers
-	keepAlives   *broker.Shared
-	declaring    chan struct{} // one entry for each source or publisher that declares at its start
+	options    Options
+	dialer     *broker.Dialer
+	publishing *confirm.Pool
+	// calls is the connection for statistics and for the declarations of publishers.
+	calls      *broker.Shared
+	keepAlives *broker.Shared
+	// declaring is a semaphore. A starting source or publisher has an entry in it while it declares.
+	declaring    chan struct{}
 	redeliveries *redelivery.Tracker
 	sources      sync.Map // set of open *source
-	readerLocks  sync.Map // set of the dead-letter locks that calls holds
+	// readerLocks is the set of dead-letter locks that are held on the connection calls.
+	readerLocks sync.Map
 	// isolationLock (cap 1) is held while an isolated job runs, and while the deliveries behind
 	// one are requeued. A crash during that requeue would duplicate them.
 	isolationLock chan struct{}
 
-	management   *management.Client // nil without a management URL
-	noManagement sync.Once          // logs that policies are not checked
+	management *management.Client // nil without a management URL
+	// noManagement makes the driver log only once that it cannot check policies.
+	noManagement sync.Once
 	riskInterval time.Duration
 }
 

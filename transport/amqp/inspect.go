@@ -47,7 +47,7 @@ func (d *Driver) countPending(ctx context.Context, c *broker.Conn, t topology.To
 			return err
 		}
 		// The API lags by seconds, and the local counts omit other hosts.
-		inFlight, held, exchange = max(inFlight, seen.inFlight), max(held, seen.held), seen.exchange
+		inFlight, held, exchange = max(inFlight, seen.inFlight), max(held, seen.held), seen.inPluginExchange
 		stats.InFlight = &inFlight
 	case known:
 		stats.InFlight = &inFlight
@@ -59,7 +59,8 @@ func (d *Driver) countPending(ctx context.Context, c *broker.Conn, t topology.To
 		}
 	}
 	if t.Delay == topology.DelayPlugin && d.management == nil {
-		return nil // only the API counts the exchange's messages
+		// Only the management API counts the messages in the plugin's exchange.
+		return nil
 	}
 	delayed := held + exchange
 	for _, queue := range t.DelayQueues() {
@@ -110,9 +111,11 @@ func countReady(c *broker.Conn, t topology.Topology, queues ...string) (*int64, 
 
 // hiddenCounts are the counts that only the management API reports.
 type hiddenCounts struct {
-	inFlight int64 // unacknowledged in the ready queues
-	held     int64 // unacknowledged in the delay queues
-	exchange int64 // in the plugin's exchange
+	// inFlight counts the unacknowledged messages of the ready queues.
+	inFlight int64
+	// held counts the unacknowledged messages of the delay queues.
+	held             int64
+	inPluginExchange int64
 }
 
 func (d *Driver) countHidden(ctx context.Context, t topology.Topology) (hiddenCounts, error) {
@@ -135,7 +138,7 @@ func (d *Driver) countHidden(ctx context.Context, t topology.Topology) (hiddenCo
 		return counts, nil
 	}
 	exchange, err := d.management.Exchange(ctx, t.PluginExchange())
-	counts.exchange = exchange.Delayed
+	counts.inPluginExchange = exchange.Delayed
 	return counts, err
 }
 

@@ -38,5 +38,5 @@ func (s *source) Isolate(_ context.Context, d *core.Delivery, isolated []byte) (
 	s.markIsolated(&msg)
 	result := make(chan error, 1)
 	s.move(h, s.toJobQueue, "", s.topology.Jobs(), msg, func(err error) { result <- err })
-	return nil, <-result // bounded by the confirm timeout
+	return nil, <-result // the confirm timeout bounds this wait
 }

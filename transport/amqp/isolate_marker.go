@@ -118,7 +118,8 @@ func (s *source) deleteMarker(h *consume.Delivery) {
 	s.settling.Add(1)
 	go func() {
 		defer s.settling.Add(-1)
-		_ = broker.OnChannel(h.Session.Conn, func(ch *amqp091.Channel) error { // on failure it expires
+		// If the deletion fails, the marker expires after markerTTL.
+		_ = broker.OnChannel(h.Session.Conn, func(ch *amqp091.Channel) error {
 			_, err := ch.QueueDelete(s.markerQueue(h), false, false, false)
 			return err
 		})

@@ -48,19 +48,33 @@ const (
 
 // Options configures a process on RabbitMQ. Zero fields take the stated defaults.
 type Options struct {
-	QueueType      QueueType       // default quorum
-	Declare        Declare         // default auto, but a queue of other programs' messages is used as it is
-	Exchange       string          // jobs are published to it; default: the default exchange
-	RoutingKey     string          // of published jobs; default: the queue's name
-	Arguments      map[string]any  // override the job queue's arguments; numbers, strings or booleans
-	Bindings       []Binding       // route messages from exchanges to the queue
-	DeadExchange   string          // dead letters are published to it; default: straight to DeadQueue
-	DeadRoutingKey string          // of dead letters in DeadExchange; default: DeadQueue
-	DeadQueue      string          // default: the queue's name and ".dead"
-	OwnPrefix      string          // It is put before the names of the queues and exchanges that the driver adds.
-	Delay          DelayMode       // default tiers
-	DelayQueue     string          // for delay ttl: the existing queue that holds retries
-	DelayTiers     []time.Duration // for delay tiers; default 10s, 1m, 10m, 1h, 24h
+	// QueueType is the type of the declared queues. The default is quorum.
+	QueueType QueueType
+	// Declare says how queues and exchanges are treated at start. The default is auto, but a queue of other
+	// programs' messages is used as it is.
+	Declare Declare
+	// Exchange receives published jobs. Without it, they go through the default exchange.
+	Exchange string
+	// RoutingKey is the routing key of published jobs. The default is the queue's name.
+	RoutingKey string
+	// Arguments override the job queue's arguments. The values are numbers, strings or booleans.
+	Arguments map[string]any
+	// Bindings route messages from exchanges to the queue.
+	Bindings []Binding
+	// DeadExchange receives dead letters. Without it, they go straight to DeadQueue.
+	DeadExchange string
+	// DeadRoutingKey is the routing key of dead letters in DeadExchange. The default is DeadQueue.
+	DeadRoutingKey string
+	// DeadQueue holds the dead letters. The default is the queue's name followed by ".dead".
+	DeadQueue string
+	// OwnPrefix is put before the names of the queues and exchanges that the driver adds.
+	OwnPrefix string
+	// Delay selects where delayed jobs wait. The default is tiers.
+	Delay DelayMode
+	// DelayQueue is the existing queue that holds retries if Delay is ttl.
+	DelayQueue string
+	// DelayTiers are the waiting times of the delay queues if Delay is tiers. The default is 10s, 1m, 10m, 1h and 24h.
+	DelayTiers []time.Duration
 	// Prefetch limits the unacknowledged messages. By default it starts at the concurrency and
 	// follows the observed job duration.
 	Prefetch int
@@ -69,14 +83,15 @@ type Options struct {
 	ConfirmTimeout time.Duration
 
 	// Management is the optional base URL of the broker's HTTP API, which shows policies and
-	// unacknowledged messages. The login defaults to that of the AMQP URL. Only New reads it.
+	// unacknowledged messages. The login defaults to that of the AMQP URL. Only Open reads it.
 	Management string
 
-	TLS *tls.Config // for amqps and an https Management; default: the system's CAs; only New reads it
+	// TLS applies to an amqps URL and to an https Management. The default trusts the system's CAs. Only Open reads it.
+	TLS *tls.Config
 
 	// Config reuses an application's amqp091 settings, such as SASL, Dial and Properties.
 	// Fields that are set override the URL. Recovery is ignored, because the driver
-	// reconnects by itself. Only New reads it.
+	// reconnects by itself. Only Open reads it.
 	Config *amqp091.Config `json:"-"`
 }
 

@@ -135,7 +135,7 @@ func (p *jobPublisher) send(exchange, key string, msgs []core.Message, pending [
 		immediate = append(immediate, &confirm.Request{Exchange: exchange, Key: key, Msg: msg, Done: done})
 	}
 	p.immediate.Send(immediate...)
-	confirms.Wait() // bounded by the confirm timeout
+	confirms.Wait() // the confirm timeout bounds this wait
 }
 
 // Close implements core.PublishPort.

@@ -45,8 +45,8 @@ func (s *source) deliverShared(h *consume.Delivery) {
 // bufferLocked inserts a delivery in arrival order, or by priority if priorities are enabled.
 func (s *source) bufferLocked(h *consume.Delivery) {
 	if h.Sequence == 0 {
-		s.sequence++
-		h.Sequence = s.sequence
+		s.lastSequence++
+		h.Sequence = s.lastSequence
 	}
 	before := byArrival
 	if s.topology.Priorities && h.Settled == nil {

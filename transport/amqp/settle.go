@@ -140,7 +140,9 @@ func (s *source) release(h *consume.Delivery, next []byte, report func(error)) {
 func (s *source) nack(h *consume.Delivery, report func(error)) {
 	report = s.begin(h, report)
 	if s.nackCounts {
-		s.driver.redeliveries.Requeued(s.binding.Queue, &h.Delivery) // before it can be redelivered
+		// The tracker learns of the requeue before the nack is sent. Otherwise the redelivery could arrive first
+		// and count as a crash.
+		s.driver.redeliveries.Requeued(s.binding.Queue, &h.Delivery)
 	}
 	h.Requeue(func(err error) {
 		s.mu.Lock()

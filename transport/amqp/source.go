@@ -37,29 +37,30 @@ type source struct {
 	delays      *delay.Promoter
 
 	keepAlive    *delay.KeepAlive   // nil unless it runs
-	monitors     sync.WaitGroup     // the policy check
-	stopMonitors context.CancelFunc // nil until it runs
+	monitors     sync.WaitGroup     // counts the goroutine that checks policies
+	stopMonitors context.CancelFunc // nil until startMonitors has run
 	expires      atomic.Int64       // shortest known x-expires of the queues in ns, or 0
 
-	streak    int           // consecutive redeliveries without a count; used by Receive only
+	// streak counts consecutive redeliveries that have no delivery count. Only Receive uses it.
+	streak    int
 	arrived   chan struct{} // cap 1: wakes Receive
 	closeOnce sync.Once
 	closeErr  error
 
 	adaptive   bool         // the engine sets the prefetch
-	slots      int          // see SetSlots; 0 = the binding's concurrency
+	slots      int          // set by SetSlots; 0 means the binding's concurrency
 	limit      atomic.Int64 // the current prefetch
 	subscribed atomic.Bool  // the first sessions are open
 	noMarkers  atomic.Bool  // marker queues cannot be declared
 
-	mu       sync.Mutex
-	buffer   []*consume.Delivery            // prefetched and not yet passed to the engine
-	inFlight map[*consume.Delivery]struct{} // passed to the engine and not settled
-	isolated *consume.Delivery              // the isolated job in inFlight, if any
-	sequence uint64                         // the latest Sequence
-	stopped  bool                           // Stop or Close was called
-	yielded  bool                           // paused until the next Receive
-	settling notify.Pending                 // settlements in flight
+	mu           sync.Mutex
+	buffer       []*consume.Delivery            // prefetched and not yet passed to the engine
+	inFlight     map[*consume.Delivery]struct{} // passed to the engine and not settled
+	isolated     *consume.Delivery              // the isolated job in inFlight, if any
+	lastSequence uint64
+	stopped      bool           // Stop or Close was called
+	yielded      bool           // paused until the next Receive
+	settling     notify.Pending // settlements in flight
 }
 
 var (

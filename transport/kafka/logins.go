@@ -12,8 +12,9 @@ import (
 // logins holds the shared clients of a driver. A connection has the permissions of one user, so only
 // processes with the same login share them. The zero value is ready for concurrent use.
 type logins struct {
-	mu     sync.Mutex
-	shared map[string]*queue.Shared // by the process's OAuth options
+	mu sync.Mutex
+	// shared has the clients of each login. The key is made from the process's OAuth options.
+	shared map[string]*queue.Shared
 	closed bool
 }
 
@@ -23,7 +24,8 @@ func (l *logins) of(b core.Binding, o Options, config *cluster.Config) *queue.Sh
 	defer l.mu.Unlock()
 	if b.Options != nil && o.SASL != nil { // mechanisms cannot be compared
 		own := queue.NewShared(config)
-		own.Close() // nothing else would, so they must not outlive their users
+		// Nothing else would close these clients. After Close, each ends with its last user.
+		own.Close()
 		return own
 	}
 	key := fmt.Sprintf("%q", o.OAuth)

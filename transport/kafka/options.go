@@ -88,7 +88,8 @@ const (
 
 // Options of a process on Kafka. Zero fields take the stated defaults.
 type Options struct {
-	Group string // default: the process name
+	// Group is the id of the consumer group or share group. The default is the process name.
+	Group string
 	// OwnPrefix is put before the names of the retry and dead-letter topics.
 	OwnPrefix string
 	// Topics are read instead of the queue's topic. The queue then only names the group's retry and
@@ -97,11 +98,17 @@ type Options struct {
 	// TopicPattern is like Topics, for the topics whose whole name matches this regular expression,
 	// including later ones. It never matches retry or dead-letter topics, or names that start with _.
 	TopicPattern string
-	Start        Start      // default earliest
-	Declare      Declare    // default auto
-	Partitions   int        // of topics that are created; default: the broker's
-	Replication  int        // of topics that are created; default: 3, or the number of brokers if lower
-	RetryOrder   RetryOrder // default relaxed
+	// Start selects where a group without committed offsets starts. The default is earliest.
+	Start Start
+	// Declare selects how missing topics are treated. The default is auto.
+	Declare Declare
+	// Partitions is the partition count of the topics that are created. The default is the broker's.
+	Partitions int
+	// Replication is the replication factor of the topics that are created. The default is 3, or the number of
+	// brokers if that is lower.
+	Replication int
+	// RetryOrder selects whether later records of a key wait for a retry. The default is relaxed.
+	RetryOrder RetryOrder
 	// Window is the number of unfinished records buffered per partition; default 2000. Finished
 	// records above the committed offset do not count.
 	Window   int
@@ -119,7 +126,8 @@ type Options struct {
 	RebalanceTimeout time.Duration
 	DelayTiers       []time.Duration // default 10s, 1m, 10m, 1h, 24h
 
-	TLS *tls.Config // for kafka+tls; default: the system's CAs; used only by New
+	// TLS applies to a kafka+tls URL. The default trusts the system's CAs. Only Open reads it.
+	TLS *tls.Config
 
 	// Compression of produced records: none, gzip, snappy, lz4 or zstd. The default is
 	// snappy, and zstd for replays and for records that would otherwise be too large.

@@ -21,7 +21,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if err != nil {
 		return nil, err
 	}
-	defer release() // the source is a user by then
+	defer release() // by then the source holds the admin client itself
 	if err := checkProtocol(ctx, cfg, adm); err != nil {
 		return nil, err
 	}

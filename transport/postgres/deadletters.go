@@ -67,7 +67,8 @@ func (l *deadLetters) Visit(ctx context.Context, visit func(deadletter.Page) err
 			var record []byte
 			err := row.Scan(&after, &jobID, &record)
 			entry := deadletter.Read(record)
-			if entry.Record.Job == nil && len(entry.Record.Raw) > 0 { // its record lacks the id that the log has named
+			if entry.Record.Job == nil && len(entry.Record.Raw) > 0 {
+				// The record of a message that is no job lacks the id under which it was logged.
 				entry.ID = pgsql.FromText(jobID)
 			}
 			page.entries = append(page.entries, entry)

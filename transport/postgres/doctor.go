@@ -31,7 +31,8 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 		return nil, d.wrapSetup("connect", err)
 	}
 	c.server(ctx)
-	if !c.blocked { // these would wait for the lock
+	// The check of permissions would wait for a lock on the tables.
+	if !c.blocked {
 		c.check(ctx, "permissions", c.permissions)
 	}
 	return c.findings, nil

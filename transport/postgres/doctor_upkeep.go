@@ -11,10 +11,14 @@ import (
 
 // doctorLimits are the largest values that pass.
 type doctorLimits struct {
-	deadRows     int64         // in a table that has fewer live ones
-	snapshotAge  time.Duration // of a transaction
-	transactions int64         // since the oldest one that a slot or a standby needs
-	lockAge      time.Duration // of a transaction that blocks a table
+	// deadRows limits the dead rows of a table, unless it has even more live ones.
+	deadRows int64
+	// snapshotAge limits how long a transaction with a snapshot has been open.
+	snapshotAge time.Duration
+	// transactions limits the age of a snapshot in transactions, which also covers replication slots and standbys.
+	transactions int64
+	// lockAge limits how long a transaction that blocks a table has been open.
+	lockAge time.Duration
 }
 
 var defaultDoctorLimits = doctorLimits{deadRows: 1_000_000, snapshotAge: 5 * time.Minute, transactions: 1_000_000, lockAge: time.Second}

@@ -43,10 +43,10 @@ type Driver struct {
 
 	unreviewed unreviewedSearch
 
-	mu         sync.Mutex
-	stop       context.CancelFunc // of the background tasks; nil before the first source
-	closed     bool
-	background sync.WaitGroup
+	mu             sync.Mutex
+	stopBackground context.CancelFunc // nil until the first source opens
+	closed         bool
+	background     sync.WaitGroup
 }
 
 var _ core.Driver = (*Driver)(nil)
@@ -129,8 +129,8 @@ func (d *Driver) StoreDB() pgsql.DB { return d.stores }
 func (d *Driver) Close(ctx context.Context) error {
 	d.mu.Lock()
 	d.closed = true
-	if d.stop != nil {
-		d.stop()
+	if d.stopBackground != nil {
+		d.stopBackground()
 	}
 	d.mu.Unlock()
 	closed := make(chan struct{})
@@ -153,11 +153,11 @@ func (d *Driver) startBackground() error {
 	if d.closed {
 		return core.ErrClosed
 	}
-	if d.stop != nil {
+	if d.stopBackground != nil {
 		return nil
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	d.stop = stop
+	d.stopBackground = stop
 	for _, task := range []func(context.Context){d.keeper.run, d.recoverer.run, d.watcher.run, d.watcher.listen} {
 		d.background.Go(func() { task(ctx) })
 	}

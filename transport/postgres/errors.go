@@ -24,7 +24,8 @@ func (d *Driver) wrap(op string, err error) error {
 	switch {
 	case err == nil || core.IsSetup(err):
 		return err
-	case errors.Is(err, context.Canceled): // not the server's failure
+	case errors.Is(err, context.Canceled):
+		// The caller has given up, so the error does not blame the server.
 		return fmt.Errorf("%s: %w", op, err)
 	}
 	code := pgsql.Code(err)

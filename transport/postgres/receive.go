@@ -51,7 +51,8 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 	for ctx.Err() == nil && s.fetching.Err() == nil {
 		s.idle.Store(false)
 		select {
-		case <-s.woken: // the claim covers it
+		case <-s.woken:
+			// The claim below finds the jobs that this wake-up announces.
 		default:
 		}
 		deliveries, swept, err := s.claim(ctx, min(limit, maxBatch))

@@ -95,7 +95,8 @@ func (r *recoverer) run(ctx context.Context) {
 }
 
 func (r *recoverer) recover(ctx context.Context, sources []*source) error {
-	for _, s := range sources { // a source without a free slot does not get to it
+	// A source gives up its lost leases in Receive, which is not called while it has no free slot.
+	for _, s := range sources {
 		err := s.giveUpLostLeases(ctx)
 		if err != nil {
 			return err

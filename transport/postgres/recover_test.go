@@ -19,7 +19,7 @@ func (f *fixture) revoke(w *worker) {
 // withoutBackground keeps a driver from renewing, recovering and polling by itself.
 func withoutBackground(t testing.TB, d *Driver) {
 	must(t, d.startBackground())
-	d.stop()
+	d.stopBackground()
 	d.background.Wait()
 }
 

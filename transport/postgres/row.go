@@ -82,12 +82,13 @@ func (p position) messageID(queue string) string {
 
 // claimedRow is the Native of a delivery.
 type claimedRow struct {
-	position // with the row's id
-	driver   *Driver
-	lease    *lease // its id is the row's owner
-	claim    int64
-	level    int16
-	marked   atomic.Bool // FinishIn has succeeded, in a transaction that may not have committed
+	// position includes the row's id.
+	position
+	driver *Driver
+	lease  *lease // its id is the row's owner
+	claim  int64
+	level  int16
+	marked atomic.Bool // FinishIn has succeeded, in a transaction that may not have committed
 
 	// The engine has a delivery in only one Settle or Isolate at a time, which owns these fields.
 	inDoubt bool // a settlement has failed in a way that leaves open whether it was applied

@@ -34,12 +34,14 @@ var errRowLocked = errors.New("an open transaction has locked the job's row")
 // settlement is one item of a batch, and what has become of it.
 type settlement struct {
 	core.Settlement
-	row     *claimedRow
-	refusal error // why it was not tried
+	row *claimedRow
+	// refusal says why the transaction has left the item out, or is nil.
+	refusal error
 	changed int64 // 1 if it was applied
 	result  error
 
-	wasFinished bool // the row that it has deleted
+	// wasFinished is the column finished of the row that a done settlement has deleted.
+	wasFinished bool
 }
 
 // Settle applies the batch in one transaction, or in several if it is large.
@@ -58,7 +60,8 @@ func (s *source) Settle(batch []core.Settlement, done func(i int, err error)) {
 		for chunk := range slices.Chunk(open, maxBatch) {
 			s.settle(chunk)
 		}
-		s.unfinished.Add(-1) // done may wait for Close
+		// The count falls before done is called. done may wait for Close, and Close waits for the count.
+		s.unfinished.Add(-1)
 		for i := range items {
 			done(i, items[i].result)
 		}

@@ -18,11 +18,12 @@ const selectFates = `SELECT job.id IS NOT NULL, coalesce(job.claim, 0), coalesce
 
 // fate is the state of a row that a settlement has not changed.
 type fate struct {
-	exists    bool
-	claim     int64
-	owned     bool
-	deadClaim int64 // of its dead letter, or 0
-	leased    bool  // the lease of the delivery still exists
+	exists bool
+	claim  int64
+	owned  bool
+	// deadClaim is the claim of the row's dead letter, or 0 if it has none.
+	deadClaim int64
+	leased    bool // the lease of the delivery still exists
 }
 
 // explain sets the results of the items that a committed transaction has not applied.

@@ -29,9 +29,10 @@ type source struct {
 	failing   bool       // the latest claim has failed
 	active    bool       // there have been jobs since the source was last idle
 
-	open       context.Context // ends when Close gives up on the settlements
-	abort      context.CancelFunc
-	unfinished notify.Pending // Settle batches
+	open  context.Context // ends when Close gives up on the settlements
+	abort context.CancelFunc
+	// unfinished counts the batches that Settle is still applying.
+	unfinished notify.Pending
 
 	mu     sync.Mutex
 	leases []*lease // the last one is current; the others are lost, and yet to be given up
@@ -113,8 +114,9 @@ func (s *source) wake() { notify.Wake(s.woken) }
 
 // sourceSet holds the open sources of a driver. It is safe for concurrent use.
 type sourceSet struct {
-	mu      sync.Mutex
-	sources []*source // replaced, never changed
+	mu sync.Mutex
+	// sources is replaced at each change, so the result of all stays valid without the lock.
+	sources []*source
 }
 
 func (set *sourceSet) add(s *source) {

@@ -53,7 +53,7 @@ func (d *Driver) notification(queue string) pgsql.Statement {
 type watcher struct {
 	driver  *Driver
 	hurried chan struct{} // capacity 1
-	noticed chan struct{} // Its capacity is 1.
+	noticed chan struct{} // capacity 1
 	// isListening is set while notifications arrive.
 	isListening atomic.Bool
 

@@ -49,7 +49,7 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 	}
 	s.startReceiver(claim.Config{}) // a drain never blocks
 	defer func() { err = errors.Join(err, s.Close(context.WithoutCancel(ctx))) }()
-	run := &drain{source: s, store: store, page: deadlist.FirstPageSize}
+	run := &drain{source: s, store: store, nextPageSize: deadlist.FirstPageSize}
 	if err := run.requeueAbandoned(ctx); err != nil {
 		return err
 	}
@@ -73,7 +73,8 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 type drain struct {
 	*source
 	store func([]transport.StoredJob) error
-	page  int // delayed jobs to read next
+	// nextPageSize is how many delayed jobs the next batch reads.
+	nextPageSize int
 	// others counts the first members of the shared delay set, which are jobs of other queues.
 	others int
 }
@@ -130,7 +131,7 @@ func (d *drain) explain(err error) error {
 // delayed moves one batch of delayed jobs and returns its size. The jobs stay in the set
 // until they are stored, so a running worker may also run one that falls due meanwhile.
 func (d *drain) delayed(ctx context.Context, set string, limit int) (int, error) {
-	entries, err := d.readDelayed(ctx, set, min(d.page, limit))
+	entries, err := d.readDelayed(ctx, set, min(d.nextPageSize, limit))
 	if err != nil || len(entries) == 0 {
 		return 0, d.queue.WrapSetup("read "+set, err)
 	}
@@ -145,7 +146,7 @@ func (d *drain) delayed(ctx context.Context, set string, limit int) (int, error)
 		members[i] = entry.Member
 		size += len(jobs[i].Body)
 	}
-	d.page = min(deadlist.NextPageSize(len(jobs), size), script.MaxBatch)
+	d.nextPageSize = min(deadlist.NextPageSize(len(jobs), size), script.MaxBatch)
 	if err := d.store(jobs); err != nil {
 		return 0, err
 	}

@@ -56,7 +56,7 @@ func newDriver(e *broker.Endpoint, options Options) (*Driver, error) {
 	}
 	return &Driver{
 		options: options, pool: broker.NewPool(e, options.Pool, options.TLS),
-		idle: &idleQueues{queues: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
+		idle: &idleQueues{countsByIdentity: map[string]*idleCounts{}}, riskInterval: core.RiskCheckInterval,
 		finders: new(sync.Map),
 	}, nil
 }

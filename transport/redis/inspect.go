@@ -38,7 +38,8 @@ type counts struct {
 	ready, delayed, dead, inFlight int64
 	oldest                         *float64
 	paused                         bool
-	nextDue                        time.Time // when a delayed job becomes ready; zero if none will
+	// nextDue is when the next delayed job becomes ready, or zero if there is none.
+	nextDue time.Time
 }
 
 // countJobs reads the counts from the server. It calls beforeProcessing, if set, before it reads

@@ -35,7 +35,8 @@ func (c *idleCounts) count(ctx context.Context, q *broker.Queue) (counts, error)
 	}
 	if !c.busy {
 		keys := slices.Concat(k.Lists, k.Unread(), k.DeadLists(), k.DelaySets(), []string{k.Members, k.Paused})
-		_, _ = c.watch.Arm(ctx, keys...) // after an error the counts are not kept
+		// If Arm fails, the watch is not quiet, so the next call counts again.
+		_, _ = c.watch.Arm(ctx, keys...)
 	}
 	latest, err := countJobs(ctx, q, func(processing []string) { _ = c.watch.Add(ctx, processing...) })
 	c.counts = latest
@@ -48,8 +49,8 @@ func (c *idleCounts) count(ctx context.Context, q *broker.Queue) (counts, error)
 
 // idleQueues has the idleCounts of the queues that have an open source.
 type idleQueues struct {
-	mu     sync.Mutex
-	queues map[string]*idleCounts // by identity
+	mu               sync.Mutex
+	countsByIdentity map[string]*idleCounts
 }
 
 // identity differs between bindings that count different keys.
@@ -58,7 +59,7 @@ func identity(k *keyspace.Keys) string { return strings.Join(append(k.All(), k.I
 func (s *idleQueues) find(q *broker.Queue) *idleCounts {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.queues[identity(q.Keys)]
+	return s.countsByIdentity[identity(q.Keys)]
 }
 
 // add counts a source of q until it calls remove.
@@ -66,10 +67,10 @@ func (s *idleQueues) add(q *broker.Queue) (remove func()) {
 	id := identity(q.Keys)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.queues[id]
+	c := s.countsByIdentity[id]
 	if c == nil {
 		c = &idleCounts{watch: q.NewWatch(q.Keys.Slot)}
-		s.queues[id] = c
+		s.countsByIdentity[id] = c
 	}
 	c.sources++
 	return func() {
@@ -77,7 +78,7 @@ func (s *idleQueues) add(q *broker.Queue) (remove func()) {
 		defer s.mu.Unlock()
 		c.sources--
 		if c.sources == 0 {
-			delete(s.queues, id)
+			delete(s.countsByIdentity, id)
 			c.watch.Close()
 		}
 	}

@@ -36,16 +36,27 @@ type Keys struct {
 
 // Options configures a process on Redis. Zero fields take the stated defaults.
 type Options struct {
-	Prefix     string        // of every key except the dead-letter list; default "dq"
-	KeyStyle   KeyStyle      // default hashtag
-	Keys       Keys          // default: those of KeyStyle
-	DeadPrefix string        // of the dead-letter list; default "job:dead:"
-	Lease      time.Duration // a worker that is silent for longer counts as crashed; default 15s, at least 1s
-	DelayPoll  time.Duration // polling interval for delayed jobs that other programs add; default 1s
-	Block      time.Duration // timeout of one BLMOVE; default 5s
-	Sweep      time.Duration // interval between checks for crashed workers; default half of Lease
-	Pool       int           // connections per node; default 10; ignored in a binding
-	TLS        *tls.Config   // for a TLS URL; default: the system's CAs; ignored in a binding
+	// Prefix starts every key except the dead-letter list. The default is "dq".
+	Prefix string
+	// KeyStyle is the naming scheme of the keys. The default is hashtag.
+	KeyStyle KeyStyle
+	// Keys replaces single key names of the KeyStyle.
+	Keys Keys
+	// DeadPrefix starts the key of the dead-letter list. The default is "job:dead:".
+	DeadPrefix string
+	// Lease is how long a worker may be silent before it counts as crashed. The default is 15s, and the minimum 1s.
+	Lease time.Duration
+	// DelayPoll is the polling interval for delayed jobs that other programs add. The default is 1s.
+	DelayPoll time.Duration
+	// Block is the timeout of one BLMOVE. The default is 5s.
+	Block time.Duration
+	// Sweep is the interval at which a worker looks for expired leases and reclaims their jobs. The default is
+	// half of Lease.
+	Sweep time.Duration
+	// Pool is the number of connections per node. The default is 10. It is ignored in a binding.
+	Pool int
+	// TLS applies to a TLS URL. The default trusts the system's CAs. It is ignored in a binding.
+	TLS *tls.Config
 	// WaitReplicas is how many replicas must acknowledge each publish and settlement; default 0.
 	WaitReplicas int
 }

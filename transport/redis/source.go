@@ -52,7 +52,8 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	s.promoter = &delay.Promoter{Queue: q, Clock: &s.leases.Clock, Health: s.health, Poll: o.DelayPoll, Block: o.Block, Unblock: unblock}
 	reportRisks := func(ctx context.Context) { doctor.ReportRisks(ctx, q, n, &d.evictionOnce, d.riskInterval/6) }
 	reportRisks(ctx)
-	s.health.RefreshPaused(background) // before the first claim
+	// The engine must know of a pause before the first claim.
+	s.health.RefreshPaused(background)
 	s.maintenance.Go(func() { s.health.FollowPause(background) })
 	s.maintenance.Go(func() { s.leases.RunRecovery(background, o.Sweep) })
 	s.maintenance.Go(func() { s.promoter.Run(background) })

@@ -35,7 +35,8 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.
 	for i := range objects {
 		o := &objects[i]
 		const notAllowed = "the server does not allow TYPE"
-		if doctor.Permits(ctx, q, "GET", o.Name) && !doctor.Permits(ctx, q, "TYPE", o.Name) { // a key that is denied is an error
+		// If GET is denied too, the ACL may deny this key and not the command, so TYPE is tried.
+		if doctor.Permits(ctx, q, "GET", o.Name) && !doctor.Permits(ctx, q, "TYPE", o.Name) {
 			o.State = transport.ObjectUnknown
 			o.Detail = notAllowed
 			continue

@@ -72,13 +72,14 @@ type queueFinder struct {
 	turn   chan struct{} // holds a value during a call, and so guards the other fields
 
 	// cursors has the SCAN position of each node that this pass has yet to finish.
-	cursors   map[*goredis.Client]uint64
-	pages     int // This pass has read so many.
-	restUntil time.Time
-	refused   bool              // the latest pass could not use SCAN
-	pending   []keyspace.Naming // seen in this pass, and not yet examined
-	unserved  []keyspace.Naming
-	passed    bool // a whole pass has been examined
+	cursors     map[*goredis.Client]uint64
+	pagesInPass int
+	restUntil   time.Time
+	refused     bool // the latest pass could not use SCAN
+	// pending has the queues that this pass has seen and not examined yet.
+	pending  []keyspace.Naming
+	unserved []keyspace.Naming
+	passed   bool // a whole pass has been examined
 }
 
 func (f *queueFinder) step(ctx context.Context, scope searchScope) (found []transport.UnservedQueue, searching bool, err error) {
@@ -153,12 +154,12 @@ func (f *queueFinder) scan(ctx context.Context, q *broker.Queue, scope searchSco
 				return err
 			}
 			f.addQueues(keys, scope)
-			f.pages++
+			f.pagesInPass++
 			f.cursors[node] = next
 			more = next != 0
 			if !more {
 				delete(f.cursors, node)
-				f.restUntil = time.Now().Add(min(time.Duration(f.pages)*restPerPage, maxRest))
+				f.restUntil = time.Now().Add(min(time.Duration(f.pagesInPass)*restPerPage, maxRest))
 			}
 		}
 	}
@@ -176,7 +177,7 @@ func (f *queueFinder) startPass(ctx context.Context, q *broker.Queue) error {
 		return nil
 	}
 	f.refused = false
-	f.pages = 0
+	f.pagesInPass = 0
 	f.cursors = map[*goredis.Client]uint64{}
 	for _, node := range f.pool.Masters() {
 		f.cursors[node] = 0

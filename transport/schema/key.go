@@ -12,16 +12,19 @@ type Key struct {
 	Keys []Key // a section; empty but not nil for a section without keys
 	// Each makes a section with user-chosen keys, all defined by Each. Each.Name is the noun for such
 	// a key, for example "process", and Each.NameType validates it.
-	Each     *Key
-	NameType *Type // the default is Name
+	Each *Key
+	// NameType validates the user-chosen keys. The default is the type that the function Name returns.
+	NameType *Type
 	// Optional marks a section that is off unless written, so its defaults do not apply.
 	Optional bool
 	// Repeated makes a list of sections with Keys. Its value is a []any of map[string]any, which have only
 	// the keys that were written.
 	Repeated bool
-	Required bool // in each section of a Repeated key
+	// Required means that each section of a Repeated key must have this key.
+	Required bool
 
-	Default any    // of the Go type that Type produces; nil means none
+	// Default has the Go type that Type produces. nil means that the key has no default.
+	Default any
 	Env     string // environment variable that overrides the defaults section
 	EnvType *Type  // type of that variable, if it differs from Type
 

@@ -14,7 +14,8 @@ import (
 // Time limits for the broker. An unanswered call closes its connection, as a missed
 // heartbeat would later.
 const (
-	dialTimeout = 10 * time.Second // per host, for TCP, TLS and the AMQP handshake
+	// dialTimeout covers TCP, TLS and the AMQP handshake with one host.
+	dialTimeout = 10 * time.Second
 	CallTimeout = 5 * time.Second
 )
 
@@ -30,9 +31,12 @@ type Conn struct {
 	err     error                 // the cause; valid once ended is closed
 	blocked atomic.Pointer[alarm] // nil unless publishing is blocked
 	killed  atomic.Bool
-	spare   chan *amqp091.Channel // for OnChannel to reuse; nil unless the connection is shared
+	// spare has open channels that OnChannel reuses. It is nil unless the connection is shared.
+	spare chan *amqp091.Channel
 
-	MaxMessageSize atomic.Int64 // in bytes; 0 until the broker has rejected a message
+	// MaxMessageSize is the broker's limit in bytes. It is 0 until the broker has rejected a message and a
+	// publishing channel has read the limit from that reply.
+	MaxMessageSize atomic.Int64
 }
 
 // alarm is a memory or disk alarm. During an alarm the broker stops reading from

@@ -22,9 +22,10 @@ import (
 // Dialer opens connections to one endpoint.
 type Dialer struct {
 	Endpoint Endpoint
-	TLS      *tls.Config // for amqps
-	config   amqp091.Config
-	host     atomic.Int64 // index of the host to try first
+	// TLS has the settings for an amqps:// URL.
+	TLS    *tls.Config
+	config amqp091.Config
+	host   atomic.Int64 // index of the host to try first
 }
 
 // NewDialer returns a dialer for a URL. The fields that are set in config override the URL.
@@ -102,7 +103,7 @@ func (d *Dialer) Unanswered(ctx context.Context) error {
 
 // dial connects to one host. A permanent failure is a *core.SetupError.
 func (d *Dialer) dial(ctx context.Context, host, name string, onChange func()) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.Endpoint.dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Endpoint.timeoutPerHost)
 	defer cancel()
 	stream, err := d.dialNet(ctx, host)
 	if err != nil {
@@ -186,7 +187,8 @@ func (d *Dialer) handshake(name string) amqp091.Config {
 	config.Properties["product"] = "consumer"
 	config.Properties.SetClientConnectionName(name)
 	maps.Copy(config.Properties, d.config.Properties)
-	delete(config.Properties, "capabilities") // left by an earlier use of the user's table
+	// An earlier connection may have left its capabilities in the user's table.
+	delete(config.Properties, "capabilities")
 	logins := d.config.SASL
 	switch {
 	case len(logins) > 0:

@@ -21,7 +21,7 @@ type Link struct {
 	done chan struct{} // closed when the goroutine has ended
 
 	mu      sync.Mutex
-	conn    *Conn         // nil = down
+	conn    *Conn         // nil while the link is down
 	err     error         // why it is down
 	changed chan struct{} // closed and replaced at every change
 }

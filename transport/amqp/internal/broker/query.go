@@ -55,7 +55,7 @@ func (a *Endpoint) setParameter(name, value string) (err error) {
 	case "heartbeat": // 0 takes the server's interval
 		a.heartbeat = time.Duration(number("seconds", 0, 3600)) * time.Second
 	case "connection_timeout":
-		a.dialTimeout = time.Duration(number("milliseconds", 1, 3600_000)) * time.Millisecond
+		a.timeoutPerHost = time.Duration(number("milliseconds", 1, 3600_000)) * time.Millisecond
 	case "channel_max":
 		a.channelMax = uint16(number("channels", 0, math.MaxUint16))
 	case "frame_max":
@@ -74,7 +74,8 @@ func (a *Endpoint) setParameter(name, value string) (err error) {
 		a.tls.serverName = value
 	case "connection_attempts", "retry_delay", "socket_timeout", "blocked_connection_timeout", "locale":
 		// pika's options are ignored, so that its URLs can be shared.
-	default: // not quoted: it may be part of an unescaped password
+	default:
+		// The error does not quote the name, which may be part of an unescaped password.
 		return errors.New("has an unknown parameter: it takes heartbeat, connection_timeout, channel_max, frame_max, auth_mechanism, verify, cacertfile, certfile, keyfile and server_name_indication")
 	}
 	return err

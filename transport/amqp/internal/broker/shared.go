@@ -35,7 +35,8 @@ type sharedConn struct {
 // attempt is one dial, whose failure its waiters share.
 type attempt struct {
 	done chan struct{}
-	err  error // nil also if the dialling user gave up
+	// err is why the dial has failed. It stays nil if the dialling user gave up, so that a waiter dials again.
+	err error
 }
 
 // NewShared returns a Shared without connecting. A connection without users is closed after linger.
@@ -174,7 +175,9 @@ func (s *Shared) Do(ctx context.Context, name string, call func(*Conn) error) er
 			return err
 		}
 	}
-	s.setSuspect(name, false) // in case the broker allows no further connection
+	// The dial below fails if the broker allows no further connection. The next call must then be free to use
+	// the shared one.
+	s.setSuspect(name, false)
 	return s.dialer.Do(ctx, name, func(c *Conn) error {
 		err := call(c)
 		s.setSuspect(name, c.Closed())

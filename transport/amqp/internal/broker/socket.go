@@ -67,7 +67,8 @@ func (s *Socket) flushLocked() error {
 	}
 	_, err := s.Conn.Write(s.buffer)
 	s.buffer = s.buffer[:0]
-	if cap(s.buffer) > 4*maxCorked { // grown by a large message
+	if cap(s.buffer) > 4*maxCorked {
+		// A large message has grown the buffer, so its memory is released.
 		s.buffer = nil
 	}
 	return err

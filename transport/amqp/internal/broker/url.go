@@ -22,7 +22,7 @@ type Endpoint struct {
 	frameMax   int
 	tls        tlsParameters
 
-	dialTimeout time.Duration // for one host
+	timeoutPerHost time.Duration
 }
 
 // Defaults for parts that a URL omits.
@@ -36,7 +36,7 @@ var errURL = errors.New("cannot be read: write amqp:// or amqps://user:password@
 // ParseURL parses an amqp:// or amqps:// URL. The error continues a sentence whose subject
 // is the URL. Errors of net/url are not passed on, because they may quote the password.
 func ParseURL(text string) (Endpoint, error) {
-	a := Endpoint{Vhost: "/", User: defaultUser, Password: defaultUser, heartbeat: defaultHeartbeat, dialTimeout: dialTimeout}
+	a := Endpoint{Vhost: "/", User: defaultUser, Password: defaultUser, heartbeat: defaultHeartbeat, timeoutPerHost: dialTimeout}
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok || scheme != "amqp" && scheme != "amqps" {
 		return a, errURL

@@ -21,7 +21,7 @@ func (r *Reader) Close() {
 		}
 	}
 	one := func() error {
-		r.channelFull = false // still on the last channel
+		r.channelFull = false // makes open stay on the last channel
 		return r.open(1)
 	}
 	// An error means that the session has ended, which requeues everything.

@@ -41,16 +41,18 @@ type Reader struct {
 	Total     int    // queue length when reading began
 	Quorum    bool   // the queue may be a quorum queue
 
-	sessions    []*consume.Session // oldest first; the last one is active
-	consumers   int                // started on the last session
-	channelFull bool               // the last session has its last consumer
-	window      *window            // of the active consumer; may be nil
-	Removed     int                // number of messages removed
-	redelivered bool               // the last message was a redelivery
+	sessions []*consume.Session // oldest first; the last one is active
+	// consumers counts the consumers that were started on the last session.
+	consumers   int
+	channelFull bool // the last session has its last consumer
+	// window belongs to the active consumer. It is nil while there is none.
+	window      *window
+	Removed     int  // number of messages removed
+	redelivered bool // the last message was a redelivery
 
-	// For the size of the next window:
-	entries, bytes int // seen so far
-	size           int // of the last window
+	// nextSize sizes the next window from the messages and bytes read so far, and from the last window.
+	entries, bytes int
+	lastWindowSize int
 }
 
 // window is one consumer's prefetch window.
@@ -69,8 +71,9 @@ type Message struct {
 // Limits of windows and pages. A window may grow to maxWindowBytes if a long queue would
 // otherwise need too many consumers.
 const (
-	firstWindow    = 8
-	growth         = 8 // limited, because later messages may be larger
+	firstWindow = 8
+	// growth limits the factor from one window to the next, because later messages may be larger.
+	growth         = 8
 	windowBytes    = 8 << 20
 	maxWindowBytes = 32 << 20
 	entryBytes     = 2 << 10 // memory per message besides its body
@@ -138,7 +141,8 @@ func (r *Reader) open(left int) error {
 	if r.channelFull {
 		w.size = 1
 	}
-	name := fmt.Sprintf("%02d %s", r.consumers, r.Name) // tags must be in order
+	// The number comes first, because a channel requeues in the order of its consumer tags.
+	name := fmt.Sprintf("%02d %s", r.consumers, r.Name)
 	r.consumers++
 	var err error
 	if w.deliveries, err = r.session().Consume(r.Queue, name, w.size); err != nil {
@@ -156,13 +160,13 @@ func (r *Reader) nextSize(left int) int {
 		consumers := max(maxConsumers-1-r.consumers, 1)
 		needed := (left + consumers - 1) / consumers
 		size = max(windowBytes/each, min(needed, maxWindowBytes/each))
-		size = min(size, growth*r.size)
+		size = min(size, growth*r.lastWindowSize)
 	}
 	if r.Removed > 0 {
 		size = min(size, maxScattered)
 	}
-	r.size = max(min(size, left, r.MaxWindow), 1)
-	return r.size
+	r.lastWindowSize = max(min(size, left, r.MaxWindow), 1)
+	return r.lastWindowSize
 }
 
 // gather reads up to limit deliveries and stops at a silence. It waits up to timeout for

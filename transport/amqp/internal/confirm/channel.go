@@ -25,15 +25,18 @@ type channel struct {
 	writing atomic.Bool   // a message is being written
 	largest int           // largest body written so far; owned by the writer
 
-	mu      sync.Mutex
-	owner   *Publisher    // nil while the channel is spare, and once it has ended
-	idle    bool          // every request has its result
-	pending []pending     // unconfirmed, by sequence number
-	number  uint64        // of the last confirm
-	err     error         // nil while the channel is open
-	unsent  []*Request    // owned by the writer once err is set
-	empty   chan struct{} // set by drained; closed when nothing is pending
-	arm     chan struct{} // cap 1: starts the confirm timer
+	mu    sync.Mutex
+	owner *Publisher // nil while the channel is spare, and once it has ended
+	idle  bool       // every request has its result
+	// pending has the unconfirmed requests, in the order in which they were published.
+	pending       []pending
+	lastConfirmed uint64
+	err           error // nil while the channel is open
+	// unsent has the requests that the broker has certainly not stored. end sets it together with err, and the
+	// writer then sends them on another channel.
+	unsent []*Request
+	empty  chan struct{} // set by drained; closed when nothing is pending
+	arm    chan struct{} // cap 1: starts the confirm timer
 }
 
 type pending struct {
@@ -138,7 +141,7 @@ func (o *channel) publish(request *Request) bool {
 		o.mu.Unlock()
 		return false
 	}
-	o.pending = append(o.pending, pending{Request: request, deadline: time.Now().Add(o.owner.timeout)})
+	o.pending = append(o.pending, pending{Request: request, deadline: time.Now().Add(o.owner.confirmTimeout)})
 	o.idle = false
 	first := len(o.pending) == 1
 	o.mu.Unlock()
@@ -232,11 +235,12 @@ func (o *channel) timeLeft() (left time.Duration, expired bool) {
 // returns false if a confirm was skipped.
 func (o *channel) confirmed(c amqp091.Confirmation) bool {
 	o.mu.Lock()
-	if o.number++; o.err != nil || len(o.pending) == 0 { // it has failed already
+	if o.lastConfirmed++; o.err != nil || len(o.pending) == 0 {
+		// The channel has failed, and end has already completed its requests.
 		o.mu.Unlock()
 		return true
 	}
-	if c.DeliveryTag != o.number {
+	if c.DeliveryTag != o.lastConfirmed {
 		o.mu.Unlock()
 		return false
 	}

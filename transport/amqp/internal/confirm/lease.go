@@ -23,7 +23,8 @@ type Lease struct {
 	// The pool's mutex guards these.
 	held    *connection   // nil unless one is borrowed
 	dialing chan struct{} // nil unless a dial runs; closed at its end
-	failed  error         // of the last dial, until the next may start
+	// dialErr is the error of the last dial. allowDial clears it when the next dial may start.
+	dialErr error
 	backoff broker.Backoff
 	closed  bool
 
@@ -92,11 +93,12 @@ func (l *Lease) tryAcquire() (c *connection, dialed <-chan struct{}, err error) 
 		l.held.holder = l
 		l.held.uses++
 		return l.held, nil, nil
-	case l.failed != nil:
-		return nil, nil, l.failed
+	case l.dialErr != nil:
+		return nil, nil, l.dialErr
 	case l.dialing == nil:
 		l.dialing = make(chan struct{})
-		go l.dial() // an impatient caller must not abort it, or it might never complete
+		// The dial has its own goroutine. If callers with short deadlines could cancel it, it might never complete.
+		go l.dial()
 	}
 	return nil, l.dialing, nil
 }
@@ -108,7 +110,7 @@ func (l *Lease) dial() {
 	unwanted := err == nil && l.closed
 	switch {
 	case err != nil:
-		l.failed = err
+		l.dialErr = err
 		time.AfterFunc(l.backoff.Next(), l.allowDial)
 	case !unwanted:
 		l.backoff = broker.Backoff{}
@@ -127,7 +129,7 @@ func (l *Lease) dial() {
 // connection for it, so that its state follows the broker's even if nothing is published.
 func (l *Lease) allowDial() {
 	l.pool.mu.Lock()
-	l.failed = nil
+	l.dialErr = nil
 	l.pool.mu.Unlock()
 	c, err := l.acquire(l.alive)
 	if err == nil {
@@ -178,7 +180,7 @@ func (l *Lease) problemLocked() error {
 	case slices.ContainsFunc(l.pool.idle, open):
 		return nil
 	}
-	return l.failed
+	return l.dialErr
 }
 
 // takeSpare returns one of c's unused channels, or nil.

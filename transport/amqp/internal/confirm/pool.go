@@ -29,9 +29,10 @@ type Pool struct {
 // connection is a pooled connection. The pool's mutex guards its fields.
 type connection struct {
 	*broker.Conn
-	holder   *Lease // nil while it is idle
-	uses     int
-	spare    []*channel // in confirm mode, with nothing pending
+	holder *Lease // nil while it is idle
+	uses   int
+	// spare has channels that are in confirm mode and have no pending request.
+	spare    []*channel
 	returned time.Time
 }
 

@@ -23,8 +23,8 @@ import (
 // stored. A request is resent only if it was certainly not stored (size.go). It is safe for
 // concurrent use.
 type Publisher struct {
-	lease   *Lease
-	timeout time.Duration // for each confirm
+	lease          *Lease
+	confirmTimeout time.Duration
 
 	mu     sync.Mutex
 	queue  []*Request
@@ -41,9 +41,11 @@ type Publisher struct {
 type Request struct {
 	Exchange, Key string
 	Msg           amqp091.Publishing
-	NotMandatory  bool            // for exchanges that return every mandatory message
-	Cancel        <-chan struct{} // if closed before sending, Done gets core.ErrStale
-	Done          func(error)
+	// NotMandatory is set for an exchange that would return every mandatory message.
+	NotMandatory bool
+	// Cancel withdraws the request if it is closed before the message is sent. Done then gets core.ErrStale.
+	Cancel <-chan struct{}
+	Done   func(error)
 }
 
 // Why a publish failed.
@@ -63,7 +65,7 @@ func errUnroutable(exchange, key string) error {
 // NewPublisher starts a publisher on l. It calls declare when messages stay unroutable.
 func NewPublisher(l *Lease, timeout time.Duration, declare func(*broker.Conn) error) *Publisher {
 	p := &Publisher{
-		lease: l, timeout: timeout, wake: make(chan struct{}, 1), done: make(chan struct{}),
+		lease: l, confirmTimeout: timeout, wake: make(chan struct{}, 1), done: make(chan struct{}),
 		redeclarer: &redeclarer{declare: declare},
 	}
 	go p.run()
@@ -168,7 +170,7 @@ func (p *Publisher) channel() (*channel, error) {
 	if p.out != nil {
 		return p.out, p.prepare(p.out.conn)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), p.confirmTimeout)
 	defer cancel()
 	c, err := p.lease.acquire(ctx)
 	if err != nil {

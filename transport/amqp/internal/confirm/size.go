@@ -24,7 +24,8 @@ func sizeLimit(err error) (limit int) {
 	if reply, ok := errors.AsType[*amqp091.Error](err); ok && reply.Code == amqp091.PreconditionFailed {
 		var size int
 		if n, _ := fmt.Sscanf(reply.Reason, "PRECONDITION_FAILED - message size %d is larger than configured max size %d", &size, &limit); n < 2 {
-			_, _ = fmt.Sscanf(reply.Reason, "PRECONDITION_FAILED - message size %d is larger than max size %d", &size, &limit) // the highest that can be configured
+			// The broker uses these words for the highest limit that can be configured.
+			_, _ = fmt.Sscanf(reply.Reason, "PRECONDITION_FAILED - message size %d is larger than max size %d", &size, &limit)
 		}
 	}
 	return limit

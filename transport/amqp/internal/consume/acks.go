@@ -7,9 +7,11 @@ import "sync"
 // open one is acked singly, so that a slow job delays no other ack. It is safe for
 // concurrent use.
 type ackTracker struct {
-	mu   sync.Mutex
-	base uint64 // the tag of open[0], 0 before the first; all tags below it are finished
-	open []bool // by tag, from base on
+	mu sync.Mutex
+	// base is the tag of open[0], or 0 before the first delivery. All lower tags are finished.
+	base uint64
+	// open[i] is true while the delivery with the tag base+i is unsettled.
+	open []bool
 }
 
 // ack is one basic.ack.
@@ -23,7 +25,7 @@ type ack struct {
 func (t *ackTracker) track(tag uint64) (next bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.base = max(t.base, 1) // a channel's first tag
+	t.base = max(t.base, 1) // a channel's tags start at 1
 	next = tag == t.base+uint64(len(t.open))
 	for t.base+uint64(len(t.open)) <= tag {
 		t.open = append(t.open, true)

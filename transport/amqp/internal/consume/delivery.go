@@ -10,16 +10,19 @@ import (
 // state.
 type Delivery struct {
 	amqp091.Delivery
-	Session       *Session
-	Sequence      uint64        // arrival order across sessions
-	Settling      atomic.Bool   // a settlement is under way
-	Early         bool          // reached the job queue before its due time and is held
-	Settled       chan struct{} // set if it runs alone; closed once it is settled
-	HasMarker     bool          // the marker queue of this isolated job exists
-	MarkerChecked bool          // WasRunning is valid
-	WasRunning    bool          // it may have been running when its worker crashed
-	Reported      bool          // its redelivery event was emitted
-	Finished      bool          // settled or stale; guarded by the receiver
+	Session  *Session
+	Sequence uint64      // arrival order across sessions
+	Settling atomic.Bool // a settlement is under way
+	// Early is set if the job reached the job queue before its due time, and waits in memory.
+	Early bool
+	// Settled is nil unless the job runs alone. It is closed once the job is settled.
+	Settled       chan struct{}
+	HasMarker     bool // the marker queue of this isolated job exists
+	MarkerChecked bool // WasRunning is valid
+	WasRunning    bool // it may have been running when its worker crashed
+	Reported      bool // its redelivery event was emitted
+	// Finished is set once the delivery is settled or stale. The receiver's lock guards it.
+	Finished bool
 }
 
 // Ack removes the message from its queue. done is called once, from any goroutine.

@@ -19,7 +19,8 @@ func (s *Subscription) consume(session *Session, deliveries <-chan amqp091.Deliv
 			return
 		}
 	}
-	afterIsolated := false // prefetch is 1, because the last delivery was isolated
+	// afterIsolated is true while the prefetch is 1 because the last delivery was isolated.
+	afterIsolated := false
 	var w window
 	for ok := true; ok; {
 		if s.paused.Load() || deliveries == nil {
@@ -169,7 +170,8 @@ func (s *Subscription) isolate(session *Session, deliveries <-chan amqp091.Deliv
 	}
 	<-s.IsolationLock
 	s.Deliver(h)
-	for range len(kept) { // deliveries that could not be requeued
+	// The deliveries that could not be requeued follow h.
+	for range len(kept) {
 		s.Deliver(<-kept)
 	}
 	for {
@@ -178,7 +180,7 @@ func (s *Subscription) isolate(session *Session, deliveries <-chan amqp091.Deliv
 			return true
 		case <-s.pauseChanged:
 			if s.paused.Load() {
-				s.OnPaused() // also requeues h if it has not started
+				s.OnPaused() // this also requeues h if it has not started
 			}
 		case <-session.Lost:
 			return false

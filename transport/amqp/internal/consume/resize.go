@@ -33,7 +33,8 @@ func (s *Subscription) Shrink() {
 // window is the resizing state of one session.
 type window struct {
 	reduced bool // the consumer's prefetch is below Prefetch
-	refills int  // since the time below
+	// refills counts the replacements of a reduced consumer in the second that began at since.
+	refills int
 	since   time.Time
 }
 
@@ -83,7 +84,8 @@ func (s *Subscription) replace(session *Session, deliveries <-chan amqp091.Deliv
 // cancelWhenFull cancels the consumer when no delivery is in transit: it holds back acks
 // until the window is full. A quorum queue would count a delivery in transit as failed.
 func (s *Subscription) cancelWhenFull(session *Session, deliveries <-chan amqp091.Delivery) bool {
-	if !s.Quorum || s.OnShrunk == nil { // only the job queue's delivery counts matter
+	if !s.Quorum || s.OnShrunk == nil {
+		// Only a quorum queue counts deliveries, and the counts matter only in a job queue, which sets OnShrunk.
 		return s.drain(session, deliveries, s.Deliver)
 	}
 	session.writing.Lock()

@@ -26,23 +26,28 @@ type Session struct {
 	ackTracker
 	onArrival func(*amqp091.Delivery) // may be nil
 
-	rpc       sync.Mutex // serialises calls: the library does not match replies to requests
-	prefetch  int        // as last set on the channel; guarded by rpc
-	tag       string     // of the last consumer; guarded by rpc
-	consumers int        // so far; guarded by rpc
+	// rpc serialises calls, because the library does not match replies to requests. It also guards the next
+	// three fields.
+	rpc sync.Mutex
+	// prefetch is the value that was last set on the channel.
+	prefetch         int
+	consumerTag      string
+	consumersStarted int
 
 	firstTag    uint64        // first delivery tag of the last consumer
 	writing     sync.Mutex    // held while settlements are written or held back
 	freed       chan struct{} // cap 1: the number of unsettled deliveries fell
 	sinceCancel atomic.Int64  // settlements that were written since a consumer was cancelled
 
-	mu      sync.Mutex
-	err     error          // nil while the session is open
-	waiting []settlement   // not written yet
-	written []settlement   // awaiting confirmation
-	wake    chan struct{}  // cap 1: signals waiting
-	wrote   chan struct{}  // cap 1: signals written
-	running sync.WaitGroup // watch, settle and confirm
+	mu  sync.Mutex
+	err error // nil while the session is open
+	// waiting has the settlements that are not written yet. add appends them, and settle takes them.
+	waiting []settlement
+	// written has the settlements that the broker may not have read yet. settle appends them, and confirm takes them.
+	written []settlement
+	wake    chan struct{}  // cap 1: waiting has a new entry
+	wrote   chan struct{}  // cap 1: written has a new entry
+	running sync.WaitGroup // counts the goroutines watch, settle and confirm
 }
 
 var errSkipped = errors.New("a delivery tag was skipped")
@@ -83,9 +88,9 @@ func (s *Session) Consume(queue, name string, prefetch int) (deliveries <-chan a
 			return err
 		}
 		s.prefetch, s.firstTag = prefetch, s.nextTag()
-		s.consumers++
-		s.tag = fmt.Sprintf("%s #%d", name, s.consumers)
-		deliveries, err = s.ch.Consume(queue, s.tag, false, false, false, false, nil)
+		s.consumersStarted++
+		s.consumerTag = fmt.Sprintf("%s #%d", name, s.consumersStarted)
+		deliveries, err = s.ch.Consume(queue, s.consumerTag, false, false, false, false, nil)
 		return err
 	})
 	return deliveries, err
@@ -95,7 +100,7 @@ func (s *Session) Consume(queue, name string, prefetch int) (deliveries <-chan a
 // closed.
 func (s *Session) Cancel() error {
 	s.sinceCancel.Store(0)
-	return s.call(func() error { return s.ch.Cancel(s.tag, false) })
+	return s.call(func() error { return s.ch.Cancel(s.consumerTag, false) })
 }
 
 // quorumSoftLimit is how many commands the broker's channel sends to a busy quorum queue.

@@ -14,7 +14,8 @@ import (
 type settlement struct {
 	tag     uint64
 	requeue bool
-	done    func(error) // nil = durable, ErrStale = the session has ended
+	// done receives nil once the settlement is durable, or core.ErrStale if the session has ended.
+	done func(error)
 }
 
 func (s *Session) add(item settlement) {
@@ -37,7 +38,8 @@ func (s *Session) settle() {
 		case <-s.Lost:
 			return
 		}
-		runtime.Gosched() // batch with jobs finishing now: each ack frame is a Raft command
+		// Yielding lets the jobs that are finishing now join the batch. Each ack frame costs a Raft command.
+		runtime.Gosched()
 		s.mu.Lock()
 		items := s.waiting
 		s.waiting = nil
@@ -122,7 +124,9 @@ func (s *Session) write(items []settlement) error {
 	s.finish(requeued)
 	acks := s.ackTracker.ack(acked)
 	err := s.sendAcks(acks)
-	s.sinceCancel.Add(int64(len(requeued) + len(acks))) // after writing: a concurrent cancel may have missed some
+	// Cancel resets this count, and may run during the write. Adding only now keeps the settlements that
+	// followed the cancel in the count, so flush waits for them.
+	s.sinceCancel.Add(int64(len(requeued) + len(acks)))
 	return err
 }
 

@@ -20,11 +20,12 @@ import (
 // cancelled consumer and a lost connection are handled alike: deliveries become stale,
 // Prepare runs again, and a new session starts. Set the exported fields before Start.
 type Subscription struct {
-	Link    *broker.Link
-	Queue   string
-	Name    string // consumer name shown by the broker
-	InOrder bool   // single active consumer: cancelling it would activate another
-	Quorum  bool   // the queue applies settlements asynchronously
+	Link  *broker.Link
+	Queue string
+	Name  string // consumer name shown by the broker
+	// InOrder is set for a single active consumer, which must not be cancelled: that would activate another.
+	InOrder bool
+	Quorum  bool // the queue applies settlements asynchronously
 	// Prefetch returns the prefetch for a new consumer.
 	Prefetch func() int
 	// Prepare declares the topology before each session.

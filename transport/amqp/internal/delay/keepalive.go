@@ -33,9 +33,10 @@ const keepAliveGrace = time.Second
 // The calls have no timeout: a slow tier must not close the connection. Set the exported fields
 // before Start.
 type KeepAlive struct {
-	Shared   *broker.Shared
-	Dialer   *broker.Dialer
-	Name     string // of a private connection
+	Shared *broker.Shared
+	Dialer *broker.Dialer
+	// Name is what the broker shows for a private connection.
+	Name     string
 	Topology topology.Topology
 	Expires  func() time.Duration // the shortest known expiry, or 0
 
@@ -44,8 +45,9 @@ type KeepAlive struct {
 	ch      *amqp091.Channel
 	private bool // the last round broke its connection
 
-	mu   sync.Mutex
-	seat *broker.Conn // taken from Shared, or nil
+	mu sync.Mutex
+	// taken is the connection from Shared.Take, or nil.
+	taken *broker.Conn
 }
 
 // Start connects and renews in the background.
@@ -89,7 +91,8 @@ func (k *KeepAlive) round(ctx context.Context) (workers int) {
 		return workers
 	}
 	k.closeChannel()
-	k.private = false // in case the broker allows no further connection
+	// The dial below fails if the broker allows no further connection. The next round must then use the shared one.
+	k.private = false
 	_ = k.Dialer.Do(ctx, k.Name, func(c *broker.Conn) error {
 		defer context.AfterFunc(ctx, c.Kill)()
 		workers, k.private = k.renewAll(ctx, c)
@@ -136,7 +139,7 @@ func renew(ch *amqp091.Channel, queue, queueType string) error {
 // sharedConn returns the shared connection, and replaces one that has ended.
 func (k *KeepAlive) sharedConn(ctx context.Context) (*broker.Conn, error) {
 	k.mu.Lock()
-	c := k.seat
+	c := k.taken
 	k.mu.Unlock()
 	if c != nil && !c.Closed() {
 		return c, nil
@@ -146,14 +149,14 @@ func (k *KeepAlive) sharedConn(ctx context.Context) (*broker.Conn, error) {
 	c, err := k.Shared.Take(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.seat = c
+	k.taken = c
 	return c, err
 }
 
 func (k *KeepAlive) leave(ctx context.Context) {
 	k.mu.Lock()
-	c := k.seat
-	k.seat = nil
+	c := k.taken
+	k.taken = nil
 	k.mu.Unlock()
 	if c != nil {
 		k.Shared.Release(ctx, c)

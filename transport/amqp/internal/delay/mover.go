@@ -24,9 +24,11 @@ type mover struct {
 	config Config
 	window *tier.Window[*consume.Delivery]
 	busy   notify.Pending // moves in flight
-	jobs   atomic.Int64   // unacknowledged: held or being moved
-	bytes  atomic.Int64   // memory of those jobs
-	kept   atomic.Int64   // held by keep
+	// jobs counts the unacknowledged jobs, which are held or being moved. bytes estimates their memory.
+	jobs  atomic.Int64
+	bytes atomic.Int64
+	// kept counts those of the jobs that keep has accepted.
+	kept atomic.Int64
 	// onRemoved is called when a job is no longer held.
 	onRemoved func()
 
@@ -142,7 +144,7 @@ func (m *mover) moved(h *consume.Delivery, stored func()) func(error) {
 		}
 		switch {
 		case h.Session.Stale(): // the broker redelivers it, so a stored copy is a duplicate
-			m.config.OnMove(nil) // the next holder reports any failure
+			m.config.OnMove(nil) // the job's next owner reports any failure
 			m.remove(h)
 			m.busy.Add(-1)
 		case err != nil:

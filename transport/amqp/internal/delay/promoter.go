@@ -30,10 +30,12 @@ const (
 
 // Config connects a Promoter to its source. The callbacks may run on any goroutine.
 type Config struct {
-	Store     *Store              // the promoter closes it
-	Link      *broker.Link        // for consuming
-	Name      string              // consumer name shown by the broker
-	Publisher *confirm.Publisher  // to the job queue
+	Store *Store // the promoter closes it
+	// Link is the connection on which the delay queue is consumed.
+	Link *broker.Link
+	Name string // consumer name shown by the broker
+	// Publisher sends due jobs to the job queue.
+	Publisher *confirm.Publisher
 	OnState   func(error)         // receives nil while the delay queue is consumed
 	OnMove    func(error)         // receives the result of each move
 	OnLate    func(time.Duration) // receives the lateness of each due job
@@ -48,8 +50,9 @@ type Promoter struct {
 
 	mu       sync.Mutex
 	channels []*consume.Subscription
-	retired  []*consume.Subscription // cancelled, with unacknowledged jobs
-	window   int                     // prefetch of each channel
+	// retired has the channels whose consumers are cancelled. Each stays open until its jobs are acknowledged.
+	retired  []*consume.Subscription
+	window   int // prefetch of each channel
 	maxBytes int64
 	closed   bool
 	adding   bool // a channel is being added
@@ -69,9 +72,10 @@ func OpenPromoter(ctx context.Context, c Config) (*Promoter, error) {
 }
 
 func (p *Promoter) open(ctx context.Context) error {
-	if p.topology.Delay != topology.DelayTTL { // which has no delay queue
+	// DelayTTL has no delay queue to consume.
+	if p.topology.Delay != topology.DelayTTL {
 		err := p.openChannel(ctx, p.topology.DeclareDelays, p.config.OnState)
-		p.fit() // it may be full already
+		p.fit() // the first window may be full already
 		return err
 	}
 	c, err := p.config.Link.Wait(ctx)
@@ -180,7 +184,8 @@ func (p *Promoter) retireLocked() {
 	p.changing.Go(func() {
 		for _, channel := range idle {
 			ctx, cancel := context.WithTimeout(context.Background(), broker.CallTimeout)
-			_ = channel.Stop(ctx) // after a timeout it stays in retired
+			// If Stop times out, the channel stays in p.retired and is closed later.
+			_ = channel.Stop(ctx)
 			cancel()
 		}
 		p.fit()
@@ -239,7 +244,8 @@ func (p *Promoter) TakeEarly(h *consume.Delivery, limit int) bool {
 	}
 	left := time.Until(due)
 	if left <= 0 {
-		if !h.Redelivered { // reported on the first delivery only
+		// Lateness is reported only for the first delivery.
+		if !h.Redelivered {
 			p.config.OnLate(-left)
 		}
 		return false

@@ -80,7 +80,8 @@ const (
 
 // repair returns a content header frame with a readable table. It may modify frame.
 func repair(frame []byte, frameMax int) []byte {
-	const flagsAt = prefixSize + 12 // after class, weight and body size
+	// The flags follow the class, the weight and the body size.
+	const flagsAt = prefixSize + 12
 	at := flagsAt + 2
 	if len(frame) < at || frame[flagsAt]&flagHeaders == 0 {
 		return frame

@@ -27,7 +27,8 @@ const maxConnections = 32
 
 // Client reads one vhost. It is safe for concurrent use.
 type Client struct {
-	base           string // without credentials
+	// base is the server's URL without credentials.
+	base           string
 	user, password string
 	vhost          string
 	http           *http.Client

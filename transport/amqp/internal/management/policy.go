@@ -112,7 +112,8 @@ func (p Policy) RemoveCommand(vhost string, keys ...string) string {
 	rest := maps.Clone(p.Definition)
 	maps.DeleteFunc(rest, func(key string, _ any) bool { return slices.Contains(keys, key) })
 	definition, err := json.Marshal(rest)
-	if err != nil || len(rest) == 0 || p.ApplyTo == "" { // the last: known only from statistics
+	// ApplyTo is empty if the policy is known only from a queue's statistics.
+	if err != nil || len(rest) == 0 || p.ApplyTo == "" {
 		return fmt.Sprintf("rabbitmqctl clear_%s -p %s %s", kind, Quote(vhost), Quote(p.Name))
 	}
 	return fmt.Sprintf("rabbitmqctl set_%s -p %s --priority=%d --apply-to %s %s %s %s",

@@ -54,7 +54,8 @@ func original(job *core.Job, m *amqp091.Delivery) amqp091.Publishing {
 	o := job.Origin()
 	property := func(name string) string {
 		text := o.Properties.Text(name)
-		if len(text) > MaxShortString { // from another broker; the state has it
+		if len(text) > MaxShortString {
+			// Only another broker allows such a long value. HeaderState still has it.
 			return ""
 		}
 		return text
@@ -114,7 +115,8 @@ func withRecord(p amqp091.Publishing, r *core.DeadRecord) amqp091.Publishing {
 	fields := []struct{ name, value string }{
 		{HeaderReason, r.Reason}, {HeaderType, jobType}, {HeaderQueue, r.Queue}, {HeaderProcess, r.Process}, {HeaderTransport, r.Transport}, {HeaderSource, r.Source},
 	}
-	room := MaxRecordBytes - len("-9223372036854775808") // reserved for HeaderAt
+	// The longest possible value of HeaderAt is set aside.
+	room := MaxRecordBytes - len("-9223372036854775808")
 	for _, n := range fields {
 		if n.value != "" {
 			p.Headers[n.name] = core.CutText(n.value, room)

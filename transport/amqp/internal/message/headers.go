@@ -13,10 +13,10 @@ import (
 
 // The driver's own headers. Copy omits them.
 const (
-	HeaderDue          = "x-job-due"      // unix ms; of delayed jobs
+	HeaderDue          = "x-job-due"      // a delayed job's due time, in unix ms
 	HeaderIsolated     = "x-job-charged"  // unique token of a suspected poison job with one crash counted in advance
 	HeaderRedeliveries = "x-job-found"    // redeliveries before this copy was published
-	HeaderPriority     = "x-job-priority" // of a message that waits without one; see SuspendPriority
+	HeaderPriority     = "x-job-priority" // the priority of a message while it waits; see SuspendPriority
 	HeaderError        = "x-job-error"
 	HeaderAt           = "x-job-at" // unix seconds
 	HeaderReason       = "x-job-reason"
@@ -25,7 +25,7 @@ const (
 	HeaderTransport    = "x-job-transport"
 	HeaderSource       = "x-job-source"
 	HeaderType         = "x-job-type"  // job type, which the body lacks with default_job_type
-	HeaderState        = "x-job-state" // of a dead letter whose body is the original; see core.Job.SplitOriginal
+	HeaderState        = "x-job-state" // the rest of the job, if a dead letter's body is the original message; see core.Job.SplitOriginal
 	HeaderRoute        = "x-job-route" // routing key of the first publish; see KeepRoute
 	HeaderExchange     = "x-job-exchange"
 	HeaderUser         = "x-job-user"

@@ -106,7 +106,8 @@ func Read(m *amqp091.Delivery, queue string, content core.Content) core.Delivery
 			h.Name = name
 			h.ByBroker = isHistory(name)
 		}
-		if content == core.ContentForeign { // with a default job type, core.HeadersFrom promises the native types
+		// Other content keeps the native types, which core.HeadersFrom promises with a default job type.
+		if content == core.ContentForeign {
 			h.Value = plainValue(h.Value)
 		}
 		d.Headers[i] = h

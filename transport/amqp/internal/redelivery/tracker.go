@@ -23,7 +23,8 @@ func Count(m *amqp091.Delivery) int {
 	if count, ok := m.Headers["x-delivery-count"]; ok {
 		return before + message.Number(count)
 	}
-	if _, ok := m.Headers["x-acquired-count"]; m.Redelivered && !ok { // from 4.3, a nack sets only this header
+	// From RabbitMQ 4.3 on, a nack sets only x-acquired-count, and is not a failed delivery.
+	if _, ok := m.Headers["x-acquired-count"]; m.Redelivered && !ok {
 		return Unknown
 	}
 	return before
@@ -37,8 +38,9 @@ type Tracker struct {
 
 	mu    sync.Mutex
 	count map[uint64]int
-	order []uint64       // insertion order, for eviction
-	sent  []isolatedCopy // recently published and not settled here
+	order []uint64 // insertion order, for eviction
+	// sent has the copies that this process has recently published and has not settled.
+	sent []isolatedCopy
 }
 
 // isolatedCopy identifies the copy of a suspected poison job.

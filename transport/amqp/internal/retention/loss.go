@@ -28,7 +28,7 @@ func (s Settings) Losses(t topology.Topology, vhost string) []Loss {
 	problems := s.problems(t)
 	for _, name := range slices.Sorted(maps.Keys(problems)) {
 		risk := core.Risk{Object: "queue " + s.Queue, Problem: problems[name], Fix: "recreate the queue with a safe value of " + name}
-		if p, ok := s.origin[name]; ok {
+		if p, ok := s.policyBySetting[name]; ok {
 			key := strings.TrimPrefix(name, "x-")
 			risk.Problem += fmt.Sprintf(" (policy %q)", p.Name)
 			risk.Fix = fmt.Sprintf("exclude the queue from the policy, or remove %s: %s", key, p.RemoveCommand(vhost, s.unsafeKeys(problems)...))

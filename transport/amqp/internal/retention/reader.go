@@ -95,7 +95,8 @@ func (r Reader) ReadManagement(ctx context.Context, queues []topology.Object) (R
 		case certain:
 		case q.Effective != nil:
 			applied = policies.Reported(q)
-		case q.Name == "" && !policies.Listed(): // for example a URL that answers 404 to everything
+		case q.Name == "" && !policies.Listed():
+			// This happens with a URL that answers 404 to everything.
 			return report, fmt.Errorf("the management API shows neither queue %q nor any policy list", o.Name)
 		default:
 			report.PoliciesUnknown = fmt.Errorf("the management API has no statistics for queue %q", o.Name)

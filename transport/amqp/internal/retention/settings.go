@@ -24,19 +24,20 @@ type Settings struct {
 	// Unknown says why the arguments could not be read. The settings are then empty.
 	Unknown error
 
-	major  int                          // server version
-	origin map[string]management.Policy // of the settings that come from a policy
+	major int // server version
+	// policyBySetting has only the settings that come from a policy.
+	policyBySetting map[string]management.Policy
 }
 
 // Resolve combines a queue's arguments with its user policy and operator policy by the
 // broker's rules of precedence.
 func Resolve(queue string, major int, args topology.Arguments, policies ...management.Policy) Settings {
-	s := Settings{Queue: queue, Arguments: topology.Arguments{}, major: major, origin: map[string]management.Policy{}}
+	s := Settings{Queue: queue, Arguments: topology.Arguments{}, major: major, policyBySetting: map[string]management.Policy{}}
 	maps.Copy(s.Arguments, args)
 	for _, p := range policies {
 		for key, value := range p.Definition {
 			if name := "x-" + key; s.overriddenBy(name, value) {
-				s.Arguments[name], s.origin[name] = value, p
+				s.Arguments[name], s.policyBySetting[name] = value, p
 			}
 		}
 	}
@@ -46,7 +47,7 @@ func Resolve(queue string, major int, args topology.Arguments, policies ...manag
 func (s Settings) overriddenBy(name string, value any) bool {
 	old, wasNumber := s.Number(name)
 	n, isNumber := value.(int64)
-	_, fromPolicy := s.origin[name]
+	_, fromPolicy := s.policyBySetting[name]
 	switch {
 	case s.Arguments[name] == nil:
 		return true

@@ -14,7 +14,7 @@ import (
 type Binding struct {
 	Route
 	Arguments    amqp091.Table
-	ExchangeType string // "" = the exchange is never created
+	ExchangeType string // if it is empty, the exchange is never created
 }
 
 // BindingObjects lists the Bindings and their exchanges in declaration order.

@@ -49,11 +49,14 @@ type Topology struct {
 	Mode      string
 	QueueType string
 
-	Prefix       string        // It starts the names of the objects that the driver adds to Queue.
-	NamesChosen  bool          // The user has set own_prefix.
-	Queue        string        // the job queue
-	Route        Route         // to Queue
-	Arguments    amqp091.Table // override the job queue's defaults
+	// Prefix starts the names of the objects that the driver adds to Queue.
+	Prefix string
+	// NamesChosen means that the user has set own_prefix.
+	NamesChosen bool
+	Queue       string // the job queue
+	// Route leads published jobs to Queue.
+	Route        Route
+	Arguments    amqp091.Table // these override the job queue's defaults
 	Bindings     []Binding
 	Priorities   bool
 	SingleActive bool
@@ -65,9 +68,11 @@ type Topology struct {
 	Dead      string // the dead-letter queue
 	DeadRoute Route
 
-	Delay    string
-	Ladder   tier.Ladder // for DelayTiers
-	TTLQueue string      // for DelayTTL
+	Delay string
+	// Ladder has the waiting times of the tier queues. Only DelayTiers uses it.
+	Ladder tier.Ladder
+	// TTLQueue is the user's queue in which delayed jobs wait. Only DelayTTL uses it.
+	TTLQueue string
 }
 
 // Route is an exchange and a routing key.
@@ -82,16 +87,20 @@ const (
 
 // Object is a queue, an exchange or a binding.
 type Object struct {
-	Kind      string
-	Name      string // for a binding, the queue
+	Kind string
+	// Name is the name of the queue or exchange. A binding has the name of its queue.
+	Name      string
 	Purpose   string
 	Arguments amqp091.Table
-	Type      string // of an exchange
-	Route     Route  // of a binding
+	// Type is set only for an exchange.
+	Type string
+	// Route is set only for a binding.
+	Route Route
 	// External objects belong to the user. An existing exchange keeps its type, and a
 	// queue is never created.
 	External bool
-	AsIs     bool // a queue that is created if missing, but may have any arguments
+	// AsIs marks a queue that is created if it is missing, but may have any arguments if it exists.
+	AsIs bool
 }
 
 // MayDiffer reports whether an existing o is used as it is in every mode.

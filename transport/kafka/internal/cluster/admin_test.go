@@ -123,7 +123,7 @@ func TestSharedClientSeesANewTopicAtOnce(t *testing.T) {
 
 func TestReaderSkipsRecordsThatWereDeletedMeanwhile(t *testing.T) {
 	t.Parallel()
-	const total, deleted = 2*readerRecords + 50, 10
+	const total, deleted = 2*maxRecordsPerRead + 50, 10
 	adm := adminOn(t, clusterWith(t, "q"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	var records []*kgo.Record
 	for range total + 5 { // the last ones are beyond the reader's range
@@ -139,7 +139,7 @@ func TestReaderSkipsRecordsThatWereDeletedMeanwhile(t *testing.T) {
 	next := int64(deleted)
 	for len(reader.Next) > 0 {
 		records, err := reader.Read(t.Context())
-		if err != nil || len(records) > readerRecords {
+		if err != nil || len(records) > maxRecordsPerRead {
 			t.Fatalf("got %d records, %v", len(records), err)
 		}
 		for _, r := range records {

@@ -34,7 +34,8 @@ func (a *Admin) listOffsets(ctx context.Context, list offsetLister, topics []str
 	if len(topics) == 0 {
 		return failed, nil
 	}
-	described, err := a.ListTopics(ctx, topics...) // list finds the result in the client's cache
+	// This request fills the client's cache, so list need not repeat it.
+	described, err := a.ListTopics(ctx, topics...)
 	if err != nil {
 		return nil, err
 	}

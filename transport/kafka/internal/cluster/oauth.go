@@ -22,8 +22,8 @@ const (
 
 // Tokens obtains OAUTHBEARER tokens. The zero value is ready for concurrent use.
 type Tokens struct {
-	mu     sync.Mutex
-	recent map[string]cachedToken // by command
+	mu              sync.Mutex
+	tokensByCommand map[string]cachedToken
 }
 
 type cachedToken struct {
@@ -59,7 +59,7 @@ func (t *Tokens) run(ctx context.Context, command []string) ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	key := strings.Join(command, "\x00")
-	if token := t.recent[key]; time.Now().Before(token.expires) {
+	if token := t.tokensByCommand[key]; time.Now().Before(token.expires) {
 		return token.text, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
@@ -72,10 +72,10 @@ func (t *Tokens) run(ctx context.Context, command []string) ([]byte, error) {
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("run %s: %w", command[0], err)
 	}
-	if t.recent == nil {
-		t.recent = map[string]cachedToken{}
+	if t.tokensByCommand == nil {
+		t.tokensByCommand = map[string]cachedToken{}
 	}
-	t.recent[key] = cachedToken{output, time.Now().Add(tokenReuse)}
+	t.tokensByCommand[key] = cachedToken{output, time.Now().Add(tokenReuse)}
 	return output, nil
 }
 

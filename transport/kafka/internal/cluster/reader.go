@@ -18,21 +18,23 @@ import (
 // Reader reads a fixed range of committed records from a topic, without a group. It is not
 // safe for concurrent use.
 type Reader struct {
-	adm     *Admin
-	topic   string
-	Next    map[int32]int64 // next offset of each partition that has more to read
-	end     map[int32]int64
-	paused  map[int32]bool
-	fetched map[int32]chunk // not returned yet
+	adm    *Admin
+	topic  string
+	Next   map[int32]int64 // next offset of each partition that has more to read
+	end    map[int32]int64
+	paused map[int32]bool
+	// fetched has the records of each partition that Read has not returned yet.
+	fetched map[int32]chunk
 }
 
 // chunk is the result of fetching one partition.
 type chunk struct {
 	records []*kgo.Record
-	next    int64 // may lie beyond the records, after compaction or an aborted transaction
+	// next is the offset to fetch next. After compaction or an aborted transaction, it may lie beyond the records.
+	next int64
 }
 
-const readerRecords = 1000 // per Read
+const maxRecordsPerRead = 1000
 
 // NewReader returns a reader of the offsets [from, end) of each partition of a topic.
 func (a *Admin) NewReader(topic string, from, end map[int32]int64) *Reader {
@@ -51,7 +53,7 @@ func (s *Reader) Read(ctx context.Context) (records []*kgo.Record, err error) {
 		return nil, err
 	}
 	for number, c := range s.fetched {
-		taken := min(len(c.records), readerRecords-len(records))
+		taken := min(len(c.records), maxRecordsPerRead-len(records))
 		for _, r := range c.records[:taken] {
 			if r.Offset < s.end[number] && !r.Attrs.IsControl() {
 				records = append(records, r)

@@ -10,12 +10,14 @@ import (
 type Shared[T interface{ Close() }] struct {
 	open func() (T, error)
 
-	mu      sync.Mutex
-	value   T
-	isOpen  bool
-	users   int
-	expiry  *time.Timer // until it fires, the value stays open without users
-	closing bool        // the value is never kept without users
+	mu     sync.Mutex
+	value  T
+	isOpen bool
+	users  int
+	// expiry keeps the value open without users until it fires. It is nil otherwise.
+	expiry *time.Timer
+	// closing is set by Close. From then on the value is closed as soon as it has no users.
+	closing bool
 }
 
 // NewShared returns a value that is not open yet. open must not block.

@@ -71,7 +71,8 @@ func (a *Admin) TopicsWithPrefix(ctx context.Context, prefix string, known kadm.
 // scanTopics pages through the topics in the order of their names, from prefix to the first name
 // without it. pageSize counts partitions.
 func (a *Admin) scanTopics(ctx context.Context, prefix string, pageSize int) (names []string, ok bool) {
-	const lowestCharacter = "-" // of a topic name
+	// No character of a topic name sorts before this one.
+	const lowestCharacter = "-"
 	for from := prefix; ; {
 		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: from}

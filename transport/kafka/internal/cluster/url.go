@@ -22,7 +22,7 @@ type Address struct {
 	secure   bool
 	hosts    []string // seed brokers as host:port
 	sasl     mechanism
-	user     string // "" = no login
+	user     string // empty without a login
 	password string
 }
 

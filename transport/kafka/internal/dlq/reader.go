@@ -13,21 +13,25 @@ import (
 type reader struct {
 	source *cluster.Reader
 	marks  map[int32]*marks
-	parts  map[int32]*partitionBuffer // those that may have more
+	// parts has the partitions that may have more dead letters.
+	parts map[int32]*partitionBuffer
 }
 
 // partitionBuffer holds the fetched dead letters of one partition.
 type partitionBuffer struct {
 	queue []*Letter
-	bytes int   // size of queue
-	after int64 // offset after the last fetched record, marked or not
-	full  bool  // fetching is paused
+	bytes int // size of queue
+	// after is the offset after the last fetched record, whether or not that is marked.
+	after int64
+	full  bool // fetching is paused
 }
 
 // Letter is one record of the dead-letter topic, and the Native value of its entry.
 type Letter struct {
 	Record *kgo.Record
-	from   int64 // no record lies between from and this one
+	// from is the offset after the previous record. The offsets from there on are marked together with Record,
+	// so gaps in the log do not count as dead letters.
+	from int64
 }
 
 // Size limits of a page and of a partition buffer.

@@ -25,7 +25,8 @@ import (
 // Blocks below low get a tombstone. The topic id and leader epoch invalidate marks after
 // the dead-letter topic is recreated or truncated.
 type snapshot struct {
-	bounds cluster.Bounds // of the dead topic
+	// bounds has the start and end offsets of the dead-letter topic.
+	bounds cluster.Bounds
 	parts  map[int32]*marks
 }
 

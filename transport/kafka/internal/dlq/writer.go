@@ -26,13 +26,14 @@ import (
 // It connects on first use and is unusable after an error, since only a new writer can
 // learn the outcome.
 type writer struct {
-	store   *Store
-	initial *snapshot // when the visit began
-	client  *kgo.Client
-	limits  map[string]int32 // of one batch, by topic
-	state   *snapshot
-	lock    *replayLock // nil = not needed
-	err     error
+	store *Store
+	// initial is the state that the visit read when it began.
+	initial              *snapshot
+	client               *kgo.Client
+	maxBatchBytesByTopic map[string]int32
+	state                *snapshot
+	lock                 *replayLock // nil unless acquireLock has taken it
+	err                  error
 }
 
 const (
@@ -79,7 +80,8 @@ func (w *writer) mark(ctx context.Context, entries []*deadletter.Entry, jobs []*
 	if w.err = w.commit(ctx, records); w.err != nil {
 		return 0, w.err
 	}
-	if w.lock != nil && !w.lock.await(ctx) { // before the next ones are published
+	// The caller publishes the next jobs after this call, so the lock must still be held.
+	if w.lock != nil && !w.lock.await(ctx) {
 		w.err = w.store.errLocked()
 	}
 	return n, w.err
@@ -109,7 +111,7 @@ func (w *writer) open(ctx context.Context, exclusive bool) error {
 	l := w.store
 	err := l.UseAdmin(func(adm *cluster.Admin) error {
 		info, err := l.Ensure(ctx, adm, false)
-		w.limits = info.MaxBytes
+		w.maxBatchBytesByTopic = info.MaxBytes
 		return err
 	})
 	if err != nil {
@@ -159,7 +161,7 @@ func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
 	var failed error
 	sent := map[string]int{} // bytes that may go into one batch, by topic
 	for _, r := range records {
-		size, limit := sizeOf(r), cmp.Or(w.limits[r.Topic], producer.DefaultBatchBytes)
+		size, limit := sizeOf(r), cmp.Or(w.maxBatchBytesByTopic[r.Topic], producer.DefaultBatchBytes)
 		if n := sent[r.Topic]; n > 0 && n+size > int(limit) {
 			if w.client.Flush(ctx) != nil {
 				break // the final Flush returns the error
@@ -183,7 +185,8 @@ func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
 		err = fault.At(fault.KafkaTakeAsked)
 	}
 	if err != nil {
-		_ = w.client.EndTransaction(ctx, kgo.TryAbort) // on failure the broker aborts it after the timeout
+		// If the abort fails, the broker aborts the transaction after transactionTimeout.
+		_ = w.client.EndTransaction(ctx, kgo.TryAbort)
 		return w.explain(err)
 	}
 	if err = w.client.EndTransaction(ctx, kgo.TryCommit); err == nil {

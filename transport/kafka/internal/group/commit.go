@@ -21,9 +21,12 @@ import (
 // Offsets are committed at once when nothing is in flight or a dispatch waits for the commit.
 // Otherwise these limits apply.
 const (
-	commitInterval     = 250 * time.Millisecond // longest wait of a settlement
-	commitBatch        = 512                    // most waiting settlements per partition
-	idleCommitInterval = time.Second            // for changes that no settlement waits for
+	// commitInterval is the longest time that a settlement waits for its commit.
+	commitInterval = 250 * time.Millisecond
+	// commitBatch is the most settlements of one partition that wait for a commit.
+	commitBatch = 512
+	// idleCommitInterval applies to changes that no settlement waits for.
+	idleCommitInterval = time.Second
 )
 
 // onCommit registers a callback for the result of the partition's next commit.

@@ -14,8 +14,9 @@ import (
 // a tier topic are forwarded to the retry topic that suits their remaining delay.
 
 const (
-	forwardBackoff   = time.Second
-	oversizedBackoff = 30 * time.Second // for a record that exceeds the next topic's size limit
+	forwardBackoff = time.Second
+	// oversizedBackoff applies to a record that exceeds the next topic's size limit.
+	oversizedBackoff = 30 * time.Second
 	// maxUncommittedForwards bounds the records per partition that a crash or an outage can
 	// forward, and so run, twice.
 	maxUncommittedForwards = 128

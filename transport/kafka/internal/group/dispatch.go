@@ -52,7 +52,8 @@ func (s *Source) takeLocked(limit int) (ds []*core.Delivery) {
 	for i := 0; i < n && len(ds) < limit && s.exclusive == nil; i++ {
 		p := s.lanes[(s.nextLane+i)%n]
 		if len(p.ready) > 0 && (p.commitFailed || p.member.mayBeEvictedLocked()) {
-			p.requestCommit() // until one succeeds, every further job might run twice
+			// Until a commit succeeds, every further job might run twice.
+			p.requestCommit()
 			continue
 		}
 		for quota := max(limit/n, 1); quota > 0 && len(ds) < limit; quota-- {

@@ -23,7 +23,8 @@ func Drain(ctx context.Context, cfg *queue.Config, limit int, store func([]trans
 	defer release()
 	o := newOffline(cfg, adm)
 	run := &drain{offline: o, store: store, left: cmp.Or(limit, math.MaxInt)}
-	if err := RequireEmpty(ctx, cfg, adm); err != nil { // first, or a worker that is stopping could still commit
+	// This check precedes the read of the offsets. Otherwise a worker that is stopping could commit after that read.
+	if err := RequireEmpty(ctx, cfg, adm); err != nil {
 		return err
 	}
 	err = run.describe(ctx)
@@ -62,7 +63,8 @@ func (d *drain) drainTopic(ctx context.Context, name string) error {
 	}
 	for number, p := range parts {
 		end := b.End[number]
-		if d.left > 0 && p.next < end { // transaction markers
+		if d.left > 0 && p.next < end {
+			// The remaining offsets hold no jobs, only transaction markers.
 			p.finish(p.next, end)
 		}
 	}

@@ -13,21 +13,26 @@ import (
 
 // entry is an unfinished record of an assigned partition, and the Native value of its delivery.
 type entry struct {
-	part     *partition
-	record   *kgo.Record
-	crashes  int            // worker crashes during which it may have been in flight
-	isolated bool           // a copy made by Isolate, which must run alone
-	foreign  bool           // the value is another program's message
-	dueRank  int64          // ascends as the records of a due partition become ready; otherwise 0
-	key      *keyQueue      // nil unless it is in strict order
-	retry    *offsets.Retry // nil unless it is retried in place
+	part   *partition
+	record *kgo.Record
+	// crashes counts the worker crashes during which the record may have been in flight.
+	crashes  int
+	isolated bool // a copy made by Isolate, which must run alone
+	foreign  bool // the value is another program's message
+	// dueRank orders the records of a due partition by when they became ready. It is 0 in other partitions.
+	dueRank int64
+	key     *keyQueue      // nil unless it is in strict order
+	retry   *offsets.Retry // nil unless it is retried in place
 
-	reserved     bool // a sent or upcoming commit lists it as in flight
-	dispatchable bool // that commit has succeeded
+	// reserved is set once a sent or upcoming commit lists the record as in flight.
+	reserved bool
+	// dispatchable is set by applyCommit once that commit has succeeded.
+	dispatchable bool
 	inFlight     bool
 	reported     bool // the engine has had its redelivery event
-	finished     bool // or replaced by the entry of an in-place retry
-	detached     bool
+	// finished is set once the record is finished, or once a new entry has taken over for an in-place retry.
+	finished bool
+	detached bool
 }
 
 // PoisonThreshold is the crash count from which the engine runs a job alone. It releases any

@@ -59,7 +59,8 @@ func (m *member) pollIdle(ctx context.Context) kgo.Fetches {
 	decompressor := cluster.NewDecompressor()
 	for _, result := range results {
 		records, _, err := result.Decode(result.Fetched, decompressor)
-		if err == nil && len(records) > 0 { // the client gets an error too, and handles it
+		// An error is ignored here, because the member's own client gets it too and handles it.
+		if err == nil && len(records) > 0 {
 			m.bufferIdle(result.Position, records)
 		}
 	}

@@ -36,15 +36,17 @@ type member struct {
 	commitMu sync.Mutex // held from a commit's snapshot to its response
 
 	// Guarded by source.mu.
-	parts        map[string]map[int32]*partition
-	committed    committedOffsets     // as fetched at the last assignment
-	trimOffsets  map[*partition]int64 // retry records below these offsets can be deleted
-	cancelPoll   context.CancelFunc   // nil between polls
-	pollDone     chan struct{}        // closed when the running poll's records are buffered
-	joining      bool                 // a JoinGroup request awaits its response
-	commitNow    bool
-	lastCommit   time.Time
-	lastContact  time.Time // when the coordinator last confirmed the membership, by the wall clock
+	parts map[string]map[int32]*partition
+	// committed has the offsets that onOffsetsFetched received at the last assignment. adjustFetchOffsets reads them.
+	committed   committedOffsets
+	trimOffsets map[*partition]int64 // retry records below these offsets can be deleted
+	cancelPoll  context.CancelFunc   // nil between polls
+	pollDone    chan struct{}        // closed when the running poll's records are buffered
+	joining     bool                 // a JoinGroup request awaits its response
+	commitNow   bool
+	lastCommit  time.Time
+	// lastContact is when the coordinator last confirmed the membership, by the wall clock.
+	lastContact  time.Time
 	lastFetchErr time.Time
 }
 
@@ -52,7 +54,8 @@ type member struct {
 const (
 	FetchMaxBytes          = 8 << 20
 	FetchMaxPartitionBytes = 512 << 10
-	fetchMaxWait           = 250 * time.Millisecond // also delays the first fetch of a resumed partition
+	// fetchMaxWait is how long a broker holds an empty fetch. It also delays the first fetch of a resumed partition.
+	fetchMaxWait = 250 * time.Millisecond
 )
 
 // connIdleTimeout is just above the heartbeat intervals of both protocols, so that an idle member

@@ -34,11 +34,14 @@ type partition struct {
 	fetchPaused bool // the window is full
 	lanePaused  bool // the engine accepts no more jobs of this lane
 
-	next            int64         // offset after the last loaded record
-	leaderEpoch     int32         // of the last fetched record
-	fetched         []*kgo.Record // not yet loaded as entries
-	ready           []*entry      // in dispatch order; empty only if fetched is
-	unfinished      int           // entries in any state before finished
+	next int64 // offset after the last loaded record
+	// leaderEpoch is the leader epoch of the last fetched record.
+	leaderEpoch int32
+	// fetched has the records that loadFetched has not made into entries yet.
+	fetched []*kgo.Record
+	// ready has the entries that wait for dispatch, in that order. It is empty only if fetched is empty too.
+	ready           []*entry
+	unfinished      int // entries in any state before finished
 	inFlight        int
 	crashedInFlight int // entries in flight that have a crash count
 
@@ -54,11 +57,13 @@ type partition struct {
 	commitFailed bool // the last commit failed, and not because of a rebalance
 	metadataFull bool // the last commit could not list all finished offsets
 	callbacks    []func(error)
-	waitingSince time.Time // when the first callback was added
+	// waitingSince is when the first of the callbacks was added.
+	waitingSince time.Time
 
 	// See reserve.go.
-	dispatched         int64 // offset after the highest dispatched record
-	dispatchLimit      int64 // as last committed; only lower offsets may be dispatched
+	dispatched int64 // offset after the highest dispatched record
+	// dispatchLimit is the highest limit that was committed. Only lower offsets may be dispatched.
+	dispatchLimit      int64
 	lookahead          int64 // distance from dispatched to the next limit
 	resizedAt          time.Time
 	dispatchedAtResize int64
@@ -66,13 +71,15 @@ type partition struct {
 	reserved           []*entry // the next commit lists them as in flight
 
 	// See strict.go and isolate.go.
-	keys     map[string]*keyQueue
-	blocked  int    // entries that wait in key queues
-	isolated *entry // runs alone, with a crash counted in advance in retries
+	keys    map[string]*keyQueue
+	blocked int // entries that wait in key queues
+	// isolated is the entry that runs alone, or nil. Its state in retries counts one crash in advance.
+	isolated *entry
 
 	// See delay.go.
-	toForward           []*entry
-	forwarding          sync.WaitGroup // unconfirmed forwards; none start once revoking is set
+	toForward []*entry
+	// forwarding counts the unconfirmed forwards. None starts once revoking is set.
+	forwarding          sync.WaitGroup
 	uncommittedForwards int
 	lastDueRank         int64
 }
@@ -151,7 +158,8 @@ func (p *partition) load(r *kgo.Record) *entry {
 		p.finish(r.Offset, p.next)
 		return nil
 	}
-	if p.progress.IsFinished(r.Offset) { // by a previous owner
+	if p.progress.IsFinished(r.Offset) {
+		// A previous owner of the partition has finished it.
 		return nil
 	}
 	p.unfinished++

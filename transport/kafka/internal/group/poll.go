@@ -20,7 +20,8 @@ func (m *member) pollLoop() {
 		m.pauseFull()
 		fetches := m.poll(m.beginPoll())
 		if !fetches.IsClientClosed() {
-			fetches.EachError(m.onPollError) // first, because the records may follow a truncation
+			// Errors are handled first, because the records may follow a truncation of the log.
+			fetches.EachError(m.onPollError)
 			m.buffer(fetches)
 		}
 		m.endPoll()

@@ -69,7 +69,7 @@ func (n lanelessNotices) Revoking(lanes []core.Lane, until time.Time) <-chan str
 	defer cancel()
 	for n.source.hasInFlight(lanes) && wait.Sleep(ctx, 10*time.Millisecond) {
 	}
-	return ctx.Done() // closed by cancel
+	return ctx.Done() // the deferred cancel closes it
 }
 
 func (s *Source) hasInFlight(lanes []core.Lane) bool {

@@ -49,7 +49,8 @@ func (s *Source) confirmAssigned(p *partition, f func(error)) {
 				f(err)
 				return
 			}
-			s.confirmAssigned(p, f) // that may have been the partition's final commit
+			// The commit may have been the partition's final one, so the check is repeated.
+			s.confirmAssigned(p, f)
 		})
 		p.requestCommit()
 		s.mu.Unlock()

@@ -43,7 +43,8 @@ func (s *Source) SettleOne(item *core.Settlement, done func(error)) {
 		return
 	}
 	r := s.cfg.Successor(item, e.record)
-	if r == nil || s.isFinished(e) { // after a failed commit, r is already stored
+	// The engine settles again after a failed commit. e is then finished, and r is already stored.
+	if r == nil || s.isFinished(e) {
 		s.finish(e, done)
 		return
 	}

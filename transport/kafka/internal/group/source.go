@@ -37,24 +37,26 @@ type Source struct {
 	jobClient   *kgo.Client          // fetches the job topics in either mode
 	retryMember *member
 	sender      *producer.Sender // produces retries and dead letters
-	adm         *cluster.Admin   // shared with other processes
-	idle        *idle.Fetcher    // likewise
-	releases    []func()         // of both
-	unregister  func()           // see Registry
+	// adm and idle are shared with other processes. Close calls releases to end this source's use of them.
+	adm         *cluster.Admin
+	idle        *idle.Fetcher
+	releases    []func()
+	unregister  func() // see Registry
 	tasks       sync.WaitGroup
 	ctx         context.Context // cancelled by Close
 	cancel      context.CancelFunc
 	wakeReceive chan struct{} // cap 1: a record may be dispatchable
 
-	mu              sync.Mutex
-	peers           []*member // the members, each added before its client starts
-	closed          bool
-	stopped         bool         // nothing more is dispatched
-	fatal           error        // a *core.SetupError for Receive to return
-	lanes           []*partition // job and due partitions, dispatched round-robin
-	nextLane        int
-	inFlight        int    // records that are dispatched and not finished
-	crashedInFlight int    // those of them with a crash count
+	mu       sync.Mutex
+	peers    []*member // the members, each added before its client starts
+	closed   bool
+	stopped  bool         // nothing more is dispatched
+	fatal    error        // a *core.SetupError for Receive to return
+	lanes    []*partition // job and due partitions, dispatched round-robin
+	nextLane int
+	inFlight int // records that are dispatched and not finished
+	// crashedInFlight counts the records in flight that have a crash count.
+	crashedInFlight int
 	exclusive       *entry // the isolated job that runs alone, or waits to
 }
 

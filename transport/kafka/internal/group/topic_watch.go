@@ -16,8 +16,9 @@ import (
 const (
 	metadataInterval = 3 * time.Second
 	// A search for new topics is costly on a large cluster. These are the rounds between two.
-	findTiersEvery   = 10
-	findMatchesEvery = 3 // with a pattern that already has a match
+	findTiersEvery = 10
+	// findMatchesEvery applies once the pattern has a match. Until then, every round searches.
+	findMatchesEvery = 3
 )
 
 // topicWatch polls topic metadata for changes that the client does not report or act on: job topics
@@ -25,8 +26,10 @@ const (
 // another process has created.
 type topicWatch struct {
 	*Source
-	partitions map[string]int // of the subscribed job topics; 0 if this source has just created one
-	retries    []string       // the subscribed retry topics
+	// partitions has the partition count of each subscribed job topic. It is 0 for one that this source has
+	// just created.
+	partitions map[string]int
+	retries    []string // the subscribed retry topics
 	ids        map[string]kadm.TopicID
 }
 

@@ -24,13 +24,15 @@ const FetchErrorTTL = 5 * time.Second
 // Monitor. It must be installed as a hook of the member's client.
 type Member struct {
 	monitor *Monitor
-	role    Component   // Jobs or Retries
-	group   string      // as errors name it, such as "share group g"
-	fatal   func(error) // receives each *core.SetupError
-	errs    chan error  // cap 1; from PollError to AwaitJoin
+	role    Component // Jobs or Retries
+	// group names the group in errors, for example "share group g".
+	group string
+	fatal func(error) // receives each *core.SetupError
+	errs  chan error  // cap 1; PollError sends, and AwaitJoin receives
 
-	mu          sync.Mutex
-	connections map[net.Conn]bool // that have completed their handshake
+	mu sync.Mutex
+	// connections has the open connections that have completed their handshake.
+	connections map[net.Conn]bool
 }
 
 var (

@@ -32,10 +32,10 @@ type Monitor struct {
 	notices core.Notices
 	subject string
 
-	mu     sync.Mutex
-	joined [2]bool // by Jobs and Retries
-	errs   [components]error
-	last   core.Status // the zero value differs from every reported status
+	mu           sync.Mutex
+	joinedByRole [2]bool // the index is Jobs or Retries
+	errs         [components]error
+	last         core.Status // the zero value differs from every reported status
 }
 
 // NewMonitor returns the monitor of a source. subject starts its reasons, such as "topic orders".
@@ -64,7 +64,7 @@ func (m *Monitor) ReportProduce(err error) {
 func (m *Monitor) SetJoined(role Component, joined bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.joined[role] = joined
+	m.joinedByRole[role] = joined
 	m.publishLocked()
 }
 
@@ -72,7 +72,7 @@ func (m *Monitor) publishLocked() {
 	status := core.Status{Ready: true}
 	if err := cmp.Or(m.errs[:]...); err != nil {
 		status = core.Status{Reason: m.subject + ": " + err.Error()}
-	} else if !m.joined[Jobs] || !m.joined[Retries] {
+	} else if !m.joinedByRole[Jobs] || !m.joinedByRole[Retries] {
 		status = core.Status{Reason: m.subject + ": waiting to join the group"}
 	}
 	if status != m.last {

@@ -29,9 +29,10 @@ type leader struct {
 	session session       // owned by run
 
 	// Guarded by fetcher.mu.
-	wanted  map[key]*wanted
-	added   []*Watch // once per position that no response has covered
-	changed bool     // wanted may differ from the session
+	wanted map[key]*wanted
+	// added lists a watch once for each of its positions that no response has covered yet.
+	added   []*Watch
+	changed bool // wanted may differ from the session
 }
 
 // wanted is a position and the members that wait there.

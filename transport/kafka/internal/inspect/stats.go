@@ -70,16 +70,21 @@ func Stats(ctx context.Context, cfg *queue.Config, inFlight func(*queue.Config) 
 
 // groupLag counts unfinished records.
 type groupLag struct {
-	jobs, retries int64    // in the job topics and the retry topics
-	behind        []string // the job topics that have any
-	inPlace       int64    // the part of jobs that waits for an in-place retry
-	taken         int64    // the part of retries that is due, and that a worker has taken
-	jobsUnknown   bool     // the broker or the user's ACLs do not reveal the share group's offsets
+	// jobs counts the unfinished records of the job topics, and retries those of the retry topics.
+	jobs, retries int64
+	// behind names the job topics that have unfinished records.
+	behind []string
+	// inPlace is how many of jobs wait for an in-place retry.
+	inPlace int64
+	// taken is how many of retries are due and have been taken by a worker.
+	taken       int64
+	jobsUnknown bool // the broker or the user's ACLs do not reveal the share group's offsets
 
 	// openTransaction describes the records that the group has reached and cannot read yet, or is "".
 	openTransaction string
 
-	retriesBehind []string // the retry topics that have any
+	// retriesBehind names the retry topics that have unfinished records.
+	retriesBehind []string
 	commits       kadm.OffsetResponses
 }
 

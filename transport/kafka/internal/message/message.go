@@ -24,14 +24,14 @@ const (
 	HeaderUndecoded    = "x-job-undecoded" // the value is still another program's message
 	HeaderOrigin       = "x-job-source"    // topic/partition/offset of the original record
 	HeaderTimestamp    = "x-job-timestamp" // unix ms of that record
-	HeaderLog          = "x-job-log"       // tells apart the records that have had its position
+	HeaderLog          = "x-job-log"       // tells apart records that have had the same position
 	HeaderError        = "x-job-error"
 	HeaderAt           = "x-job-at" // unix seconds
 	HeaderReason       = "x-job-reason"
 	HeaderQueue        = "x-job-queue"
 	HeaderProcess      = "x-job-process"
 	HeaderTransport    = "x-job-transport"
-	HeaderType         = "x-job-type"  // the body has no type under default_job_type
+	HeaderType         = "x-job-type"  // the job type, which the body lacks with default_job_type
 	HeaderState        = "x-job-state" // the job of another program's message, without that message's body
 )
 

@@ -79,7 +79,8 @@ func increment(counts []CrashRange, from, to int64) []CrashRange {
 			out = append(out, CrashRange{a, b, n})
 		}
 	}
-	at := from // the first of [from, to) that is not written
+	// at is the first offset of [from, to) that out does not cover yet.
+	at := from
 	for _, c := range counts {
 		put(at, min(c.From, to), 1)
 		put(c.From, min(c.To, from), c.N)

@@ -54,10 +54,12 @@ const (
 	MaxCrashRecords = 250
 	maxRetries      = 1000 // more than can fit
 
-	HeaderBytes      = 48 // upper bound of the fixed part
-	CrashRangeBytes  = 8
-	CrashRecordBytes = 4 // in the due topic, where offsets are close together
-	RetryBytes       = 9 // without the offset
+	HeaderBytes     = 48 // upper bound of the fixed part
+	CrashRangeBytes = 8
+	// CrashRecordBytes is the size of a crash record in the due topic, where offsets are close together.
+	CrashRecordBytes = 4
+	// RetryBytes is the size of a retry without its offset.
+	RetryBytes = 9
 )
 
 // Encodings of the finished offsets.

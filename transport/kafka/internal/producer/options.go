@@ -16,8 +16,10 @@ import (
 
 // Delivery timeouts of a produced record.
 const (
-	SettleTimeout  = 5 * time.Second  // retries and dead letters, which the engine settles again
-	PublishTimeout = 15 * time.Second // new jobs; longer than a leader election
+	// SettleTimeout applies to retries and dead letters, which the engine settles again after a failure.
+	SettleTimeout = 5 * time.Second
+	// PublishTimeout applies to new jobs. It is longer than a leader election.
+	PublishTimeout = 15 * time.Second
 )
 
 // Options configure an idempotent producer with acks=all. A record that is not confirmed
@@ -27,7 +29,8 @@ func Options(maxBytes map[string]int32, timeout time.Duration) []kgo.Opt {
 	return append(BatchOptions(maxBytes),
 		kgo.RecordDeliveryTimeout(timeout),
 		kgo.AllowIdempotentProduceCancellation(),
-		kgo.UnknownTopicRetries(int(timeout/cluster.MetadataMinAge)/2), // so that the error names a missing topic
+		// These retries end before the timeout, so that the error names a missing topic.
+		kgo.UnknownTopicRetries(int(timeout/cluster.MetadataMinAge)/2),
 	)
 }
 

@@ -22,16 +22,18 @@ type Config struct {
 	Shared  *Shared
 	Binding core.Binding
 
-	Share            bool             // mode: share
-	NextProtocol     bool             // protocol: next (KIP-848)
-	StartLatest      bool             // start: latest
-	StartTime        func() time.Time // It is set if start is a time or an age.
-	StrictOrder      bool             // retry_order: strict
+	Share        bool // mode: share
+	NextProtocol bool // protocol: next (KIP-848)
+	StartLatest  bool // start: latest
+	// StartTime is nil unless start is a time or an age.
+	StartTime        func() time.Time
+	StrictOrder      bool // retry_order: strict
 	Window           int
 	InstanceID       string // group.instance.id of this replica; empty for a dynamic member
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
-	RiskInterval     time.Duration // between checks for settings that can lose jobs
+	// RiskInterval is the time between two checks for settings that can lose jobs.
+	RiskInterval time.Duration
 }
 
 // ConsumerGroup returns the id of the consumer group. In share mode that group reads only the

@@ -35,7 +35,7 @@ func (s *Source) queueAck(a ack) {
 		a.done(core.ErrStale)
 		return
 	}
-	s.acks = append(s.acks, a)
+	s.unsentAcks = append(s.unsentAcks, a)
 	s.mu.Unlock()
 	notify.Wake(s.wakeAck)
 }
@@ -60,8 +60,8 @@ func (s *Source) ackLoop() {
 // stopAcks fails the queued acknowledgements and all later ones.
 func (s *Source) stopAcks() {
 	s.mu.Lock()
-	unsent := s.acks
-	s.acks = nil
+	unsent := s.unsentAcks
+	s.unsentAcks = nil
 	s.acksStopped = true
 	s.mu.Unlock()
 	for _, a := range unsent {
@@ -72,8 +72,8 @@ func (s *Source) stopAcks() {
 // sendQueuedAcks sends one batch. It returns false if the queue was empty.
 func (s *Source) sendQueuedAcks() bool {
 	s.mu.Lock()
-	acks := s.acks
-	s.acks = nil
+	acks := s.unsentAcks
+	s.unsentAcks = nil
 	// A lost record would make the broker reject the other acknowledgements of its partition.
 	held := slices.DeleteFunc(slices.Clone(acks), func(a ack) bool { return a.removed })
 	s.mu.Unlock()

@@ -36,8 +36,8 @@ func TestRecordIsSettledOnce(t *testing.T) {
 	var stale error
 	s.settle(c, nil, kgo.AckAccept, func(error) {})
 	s.settle(c, nil, kgo.AckRelease, func(err error) { stale = err }) // the source closes meanwhile
-	if len(s.acks) != 1 || !errors.Is(stale, core.ErrStale) {
-		t.Errorf("%d acks are queued and the second settlement got %v, want 1 and ErrStale", len(s.acks), stale)
+	if len(s.unsentAcks) != 1 || !errors.Is(stale, core.ErrStale) {
+		t.Errorf("%d acks are queued and the second settlement got %v, want 1 and ErrStale", len(s.unsentAcks), stale)
 	}
 }
 

@@ -16,13 +16,15 @@ import (
 // acquired is a record whose acquisition lock this member holds, and the Native value of its
 // delivery.
 type acquired struct {
-	record       *kgo.Record // not a copy, because only the client's own record can be acknowledged
+	// record is the client's own value, because a copy cannot be acknowledged.
+	record       *kgo.Record
 	redeliveries int
 	lockDuration time.Duration
 	lost         chan struct{} // closed when the lock is lost
 
 	// Guarded by Source.mu.
-	lockedAt time.Time // when the lock was acquired or last renewed
+	// lockedAt is when the lock was acquired or last renewed.
+	lockedAt time.Time
 	inFlight bool
 	settling bool // its outcome is being stored or acknowledged
 	removed  bool // acknowledged or lost

@@ -24,7 +24,7 @@ func (s *Source) renewDueLocks() time.Duration {
 	next, now := time.Hour, time.Now()
 	s.mu.Lock()
 	queued := map[*acquired]bool{}
-	for _, a := range s.acks {
+	for _, a := range s.unsentAcks {
 		queued[a.acquired] = true
 	}
 	for a := range s.acquired {

@@ -40,13 +40,15 @@ type Source struct {
 	results     ackResults
 	fetchFailed bool // the last poll had a fetch error; owned by fetchLoop
 
-	mu          *sync.Mutex // shared with retries; guards the fields below
-	closed      bool
-	receiving   bool // Receive is waiting for records
-	acquired    map[*acquired]struct{}
-	ready       []*acquired // in dispatch order
-	acks        []ack       // not sent yet
-	renewAll    bool        // some locks may be lost
+	mu        *sync.Mutex // shared with retries; guards the fields below
+	closed    bool
+	receiving bool // Receive is waiting for records
+	acquired  map[*acquired]struct{}
+	// ready has the records that wait for dispatch, in that order.
+	ready      []*acquired
+	unsentAcks []ack
+	// renewAll makes ackLoop renew every lock at once. verifyLocks sets it when some may be lost.
+	renewAll    bool
 	acksStopped bool
 }
 
@@ -57,9 +59,12 @@ var (
 )
 
 const (
-	fetchMaxWait    = 100 * time.Millisecond // short, because acknowledgements queue behind a fetch
-	joinTimeout     = 60 * time.Second       // several heartbeats and an assignment
-	connIdleTimeout = 15 * time.Minute       // long, because a share session ends with its connection
+	// fetchMaxWait is short, because acknowledgements queue behind a fetch.
+	fetchMaxWait = 100 * time.Millisecond
+	// joinTimeout covers several heartbeats and an assignment.
+	joinTimeout = 60 * time.Second
+	// connIdleTimeout is long, because a share session ends with its connection.
+	connIdleTimeout = 15 * time.Minute
 )
 
 // Open returns a source once both members have joined. For the share group, that takes one
@@ -80,7 +85,8 @@ func newSource(ctx context.Context, cfg *queue.Config, n core.Notices) *Source {
 	s := &Source{
 		cfg: cfg, retries: retries, mu: retries.Mu, health: retries.Health.NewMember(health.Jobs, "share group "+cfg.Group, retries.Fail),
 		joined: make(chan struct{}), wakeFetch: make(chan struct{}, 1), wakeAck: make(chan struct{}, 1),
-		acquired: map[*acquired]struct{}{}, receiving: true, // only a fetch completes the join
+		// receiving starts as true, because only a fetch completes the join.
+		acquired: map[*acquired]struct{}{}, receiving: true,
 	}
 	s.fetchCtx, s.cancelFetch = context.WithCancel(context.WithoutCancel(ctx))
 	s.ackCtx, s.cancelAcks = context.WithCancel(context.WithoutCancel(ctx))

@@ -24,15 +24,16 @@ import (
 // Queue is a job topic with its own group.
 type Queue struct {
 	*testing.T
-	Server     *testkafka.Server
-	Topic      string
-	Options    kafka.Options
-	Ordering   core.Ordering
-	Decoder    core.Decoder // makes the queue foreign
-	Client     *kgo.Client  // produces to the partition set in each record
-	Admin      *kadm.Client
-	Logs       *Log
-	LastDriver *kafka.Driver // of the source that was opened last
+	Server   *testkafka.Server
+	Topic    string
+	Options  kafka.Options
+	Ordering core.Ordering
+	Decoder  core.Decoder // makes the queue foreign
+	Client   *kgo.Client  // produces to the partition set in each record
+	Admin    *kadm.Client
+	Logs     *Log
+	// LastDriver is the driver of the source that was opened last.
+	LastDriver *kafka.Driver
 }
 
 // New creates a job topic. It skips the test outside the full tier.

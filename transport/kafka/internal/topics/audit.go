@@ -40,7 +40,8 @@ func (p Problem) Risk() (risk core.Risk, ok bool) {
 // State is the topics of a set as the cluster reports them.
 type State struct {
 	Details kadm.TopicDetails
-	Configs map[string]map[string]string // by topic
+	// Configs maps the name of each topic to its configs.
+	Configs map[string]map[string]string
 }
 
 // Describe reads the state of the topics and changes nothing. If only the configs

@@ -18,12 +18,14 @@ import (
 
 // Info describes the topics of a process as Ensure found them.
 type Info struct {
-	Jobs       []string         // see Set.JobTopics
-	Retries    []string         // see Set.RetriesIn
-	Partitions map[string]int   // by job topic; 0 if it was just created
+	Jobs    []string // see Set.JobTopics
+	Retries []string // see Set.RetriesIn
+	// Partitions has the partition count of each job topic. It is 0 for one that was just created.
+	Partitions map[string]int
 	MaxBytes   map[string]int32 // batch size limit by topic
-	Warnings   []string         // about replication and missing job topics
-	Problems   []Problem
+	// Warnings describe weak replication and missing job topics.
+	Warnings []string
+	Problems []Problem
 }
 
 // Names of topic configs.
@@ -97,7 +99,8 @@ func (t Set) checkConfigs(ctx context.Context, adm *cluster.Admin, info Info) (m
 	names := slices.Concat(info.Jobs, info.Retries, []string{t.Dead(), t.DeadState()})
 	settings, err := t.describeConfigs(ctx, adm, names...)
 	if err != nil {
-		if t.Declare == DeclareNone { // neither created nor checked
+		if t.Declare == DeclareNone {
+			// With declare: none, the configs need not be readable.
 			return nil, nil
 		}
 		return nil, err

@@ -26,17 +26,20 @@ const (
 
 // Set is the topics of one process: its job topics, and the group's own retry and dead-letter topics.
 type Set struct {
-	Topic       string         // the queue: it names the group's own topics, and is the default job topic
-	Topics      []string       // the job topics, instead of Topic
-	Pattern     *regexp.Regexp // matches the job topics, instead of Topic; see CompilePattern
-	Foreign     bool           // the job topics hold other programs' messages
-	Group       string
-	OwnPrefix   string // It is optional; see Prefix.
-	Ladder      tier.Ladder
-	Accept      []string // the process's accept list
-	Declare     string   // auto, passive or none
-	Partitions  int      // of new job and retry topics; 0 selects the broker's default
-	Replication int      // of new topics; 0 selects up to 3
+	Topic   string         // the queue: it names the group's own topics, and is the default job topic
+	Topics  []string       // the job topics, instead of Topic
+	Pattern *regexp.Regexp // matches the job topics, instead of Topic; see CompilePattern
+	Foreign bool           // the job topics hold other programs' messages
+	Group   string
+	// OwnPrefix is the optional own_prefix; see Prefix.
+	OwnPrefix string
+	Ladder    tier.Ladder
+	Accept    []string // the process's accept list
+	Declare   string   // auto, passive or none
+	// Partitions is the partition count of new job and retry topics. 0 selects the broker's default.
+	Partitions int
+	// Replication is the replication factor of new topics. 0 selects 3, or the number of brokers if that is lower.
+	Replication int
 }
 
 // Prefix starts the names of the process's own topics. It has the queue and the group, so no two processes share it.

@@ -17,17 +17,17 @@ import (
 type BlockingConn struct {
 	Client *goredis.Client // has a single connection
 
-	pool      *Pool
-	slot      int
-	timeout   time.Duration // of the longest command
-	interrupt Interrupt
-	id        atomic.Int64 // CLIENT ID, or 0 if unknown
-	failover  atomic.Bool
+	pool         *Pool
+	slot         int
+	longestBlock time.Duration
+	interrupt    Interrupt
+	id           atomic.Int64 // CLIENT ID, or 0 if unknown
+	failover     atomic.Bool
 
-	mu     sync.Mutex
-	conn   net.Conn
-	addr   string // of conn's server
-	master string // the last known master of the slot
+	mu       sync.Mutex
+	conn     net.Conn
+	connAddr string
+	master   string // the last known master of the slot
 }
 
 // Interrupt is how a blocking command is ended early.
@@ -78,7 +78,7 @@ func (q *Queue) NewBlockingConn(timeout time.Duration, interrupt Interrupt, setu
 }
 
 func (p *Pool) newBlockingConn(slot int, timeout time.Duration, interrupt Interrupt, setup func(context.Context, *goredis.Conn) error) *BlockingConn {
-	b := &BlockingConn{pool: p, slot: slot, timeout: timeout, interrupt: interrupt}
+	b := &BlockingConn{pool: p, slot: slot, longestBlock: timeout, interrupt: interrupt}
 	o := p.Endpoint.Options
 	o.PoolSize = 1
 	o.ReadTimeout = timeout + CommandTimeout
@@ -110,7 +110,7 @@ func (b *BlockingConn) Do(stop <-chan struct{}, call func(*goredis.Client)) bool
 	}
 	timeout := unblockTimeout
 	if b.id.Load() == 0 {
-		timeout += b.timeout
+		timeout += b.longestBlock
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -155,7 +155,7 @@ func (b *BlockingConn) dial(ctx context.Context, _, _ string) (net.Conn, error) 
 		b.failover.Store(true)
 	}
 	b.conn = conn
-	b.addr = addr
+	b.connAddr = addr
 	b.master = addr
 	return conn, nil
 }
@@ -182,8 +182,9 @@ func (b *BlockingConn) disconnectOnRedirect(ctx context.Context, cmds []goredis.
 // setMaster records the master of the slot and disconnects from any other server.
 func (b *BlockingConn) setMaster(addr string) {
 	b.mu.Lock()
-	connected := b.addr == addr
-	if b.master != addr { // also if the previous master is unknown
+	connected := b.connAddr == addr
+	// A previous master that is unknown counts as a failover too.
+	if b.master != addr {
 		b.failover.Store(true)
 	}
 	b.master = addr
@@ -206,7 +207,7 @@ func (b *BlockingConn) disconnect() {
 func (b *BlockingConn) socket() (conn net.Conn, addr string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.conn, b.addr
+	return b.conn, b.connAddr
 }
 
 // server returns the pooled client of the server that b is connected to.

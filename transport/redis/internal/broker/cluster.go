@@ -21,12 +21,14 @@ import (
 type cluster struct {
 	pool *Pool
 
-	mu     sync.Mutex
-	nodes  map[string]*goredis.Client // by address
-	known  []string                   // seeds and discovered nodes
-	next   int                        // round-robin position in known
-	ranges []slotRange                // from the latest CLUSTER SLOTS
-	moved  map[int]string             // masters that MOVED has named since then
+	mu            sync.Mutex
+	clientsByAddr map[string]*goredis.Client
+	known         []string // seeds and discovered nodes
+	next          int      // round-robin position in known
+	// ranges is the slot map from the latest CLUSTER SLOTS.
+	ranges []slotRange
+	// moved has the master of each slot that a MOVED reply has named since then.
+	moved  map[int]string
 	closed bool
 }
 
@@ -36,12 +38,13 @@ type slotRange struct {
 }
 
 const (
-	clusterDisabled = "cluster support disabled" // in the reply of a standalone server
+	// clusterDisabled is part of a standalone server's reply to CLUSTER SLOTS.
+	clusterDisabled = "cluster support disabled"
 	maxRedirects    = 5
 )
 
 func newCluster(p *Pool) *cluster {
-	return &cluster{pool: p, nodes: map[string]*goredis.Client{}, known: p.Endpoint.Hosts, moved: map[int]string{}}
+	return &cluster{pool: p, clientsByAddr: map[string]*goredis.Client{}, known: p.Endpoint.Hosts, moved: map[int]string{}}
 }
 
 func (c *cluster) ForSlot(slot int) *goredis.Client {
@@ -106,7 +109,7 @@ func (c *cluster) masterLocked(slot int) string {
 }
 
 func (c *cluster) clientLocked(addr string) *goredis.Client {
-	client := c.nodes[addr]
+	client := c.clientsByAddr[addr]
 	if client == nil {
 		o := c.pool.Endpoint.Options
 		o.Addr = addr
@@ -119,7 +122,7 @@ func (c *cluster) clientLocked(addr string) *goredis.Client {
 		if c.closed {
 			_ = client.Close()
 		}
-		c.nodes[addr] = client
+		c.clientsByAddr[addr] = client
 	}
 	return client
 }
@@ -139,7 +142,7 @@ func (c *cluster) Close() (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	for _, client := range c.nodes {
+	for _, client := range c.clientsByAddr {
 		err = cmp.Or(err, client.Close())
 	}
 	return err
@@ -164,7 +167,7 @@ func (c *cluster) loadSlots(ctx context.Context, conn *goredis.Conn, addr string
 		for i, node := range r.Nodes {
 			nodeAddr := resolveAddr(node.Addr, addr)
 			known[nodeAddr] = true
-			if i == 0 { // the master
+			if i == 0 { // the first node is the master
 				ranges = append(ranges, slotRange{r.Start, r.End, nodeAddr})
 			}
 		}
@@ -174,10 +177,10 @@ func (c *cluster) loadSlots(ctx context.Context, conn *goredis.Conn, addr string
 	c.ranges = ranges
 	c.known = slices.Collect(maps.Keys(known))
 	clear(c.moved)
-	for node, client := range c.nodes {
+	for node, client := range c.clientsByAddr {
 		if stats := client.PoolStats(); !known[node] && node != addr && stats.IdleConns == stats.TotalConns {
 			_ = client.Close() // the node has left the Cluster
-			delete(c.nodes, node)
+			delete(c.clientsByAddr, node)
 		}
 	}
 	c.pool.rerouteBlocking(c.masterLocked)

@@ -37,7 +37,8 @@ func (p *Pool) Wrap(op string, err error) error {
 		return nil
 	case unreplicated:
 		return fmt.Errorf("%s: redis at %s: %w", op, p.Endpoint, err)
-	case errors.Is(err, context.Canceled): // not the server's failure
+	case errors.Is(err, context.Canceled):
+		// The caller has given up, so the error does not blame the server.
 		return fmt.Errorf("%s: %w", op, err)
 	case !IsReply(err):
 		return fmt.Errorf("%s: redis at %s cannot be reached: %w", op, p.Endpoint, err)

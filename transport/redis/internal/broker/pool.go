@@ -95,7 +95,8 @@ func (p *Pool) Close() error {
 func (p *Pool) NewClient() goredis.UniversalClient {
 	if p.Endpoint.Mode == Cluster {
 		options := p.Endpoint.universal().Cluster()
-		options.DisableRoutingPolicies = true // they need COMMAND, which is asked again at every call that an ACL denies
+		// Routing policies need COMMAND. If an ACL denies it, go-redis asks again at every call.
+		options.DisableRoutingPolicies = true
 		return goredis.NewClusterClient(options)
 	}
 	return p.Endpoint.newMasterClient()

@@ -37,7 +37,8 @@ type trackingConn struct {
 	done   chan struct{} // closed when the goroutines have ended
 	socket net.Conn
 
-	writing sync.Mutex // keeps waiting in the order of the requests
+	// writing is held while a request is added to waiting and sent, so both happen in the same order.
+	writing sync.Mutex
 	mu      sync.Mutex
 	waiting []chan message // one for each request without a reply
 
@@ -133,7 +134,8 @@ func (c *trackingConn) read() error {
 		case !m.isPush:
 			c.answer(m)
 		case len(m.texts) == 0 || m.texts[0] != "invalidate":
-		case len(m.texts) == 1: // FLUSHALL
+		case len(m.texts) == 1:
+			// An invalidation without keys follows FLUSHALL.
 			c.invalidateAll()
 		default:
 			c.set.invalidateKeys(c, m.texts[1:])

@@ -24,10 +24,11 @@ const (
 
 // Endpoint is a parsed Redis URL.
 type Endpoint struct {
-	Mode    Mode
-	Options goredis.Options // of each connection to a data node
-	Hosts   []string        // host:port of the server, the sentinels or the seed nodes
-	Master  string          // Sentinel's name for the master
+	Mode Mode
+	// Options apply to each connection to a data node.
+	Options goredis.Options
+	Hosts   []string // host:port of the server, the sentinels or the seed nodes
+	Master  string   // Sentinel's name for the master
 
 	SentinelUsername, SentinelPassword string
 }
@@ -149,7 +150,8 @@ func (e *Endpoint) parseOptions(u *url.URL) error {
 	if err != nil {
 		problem := strings.TrimPrefix(err.Error(), "redis: ")
 		if !strings.HasPrefix(problem, "unexpected option") {
-			problem, _, _ = strings.Cut(problem, ": ") // without the value
+			// The rest of the text quotes the parameter's value, which may be a secret.
+			problem, _, _ = strings.Cut(problem, ": ")
 		}
 		return fmt.Errorf("has a wrong parameter: %s", problem)
 	}

@@ -38,9 +38,10 @@ type Watch struct {
 
 // watchSet holds the watches of a pool and their connections. Its lock is taken after the router's.
 type watchSet struct {
-	mu    sync.Mutex
-	open  map[*Watch]struct{}
-	conns map[string]*trackingConn // by Router.node; includes those that have failed
+	mu   sync.Mutex
+	open map[*Watch]struct{}
+	// conns has the connection to each node, under its name from Router.node. A failed one stays until it is replaced.
+	conns map[string]*trackingConn
 }
 
 // NewWatch returns a watch for keys in a hash slot. The caller closes it.

@@ -18,8 +18,8 @@ const (
 
 // claimBatch claims up to limit jobs in the way that suits the size of the last batch.
 func (r *Receiver) claimBatch(limit int) (jobs []*core.Delivery, err error) {
-	if r.bodySize >= LargeBody && !r.noLMove {
-		jobs, err = r.claimLarge(min(limit, maxLargeBatch, max(script.MaxBatchBytes/r.bodySize, 1)))
+	if r.meanBodySize >= LargeBody && !r.noLMove {
+		jobs, err = r.claimLarge(min(limit, maxLargeBatch, max(script.MaxBatchBytes/r.meanBodySize, 1)))
 	}
 	if err == nil && len(jobs) == 0 { // unlike LMOVE, the script also works when memory is full
 		jobs, err = r.Claim(limit)
@@ -29,7 +29,7 @@ func (r *Receiver) claimBatch(limit int) (jobs []*core.Delivery, err error) {
 		for _, job := range jobs {
 			total += len(job.Body)
 		}
-		r.bodySize = total / len(jobs)
+		r.meanBodySize = total / len(jobs)
 	}
 	return jobs, err
 }
@@ -113,7 +113,7 @@ func (r *Receiver) claimLarge(limit int) ([]*core.Delivery, error) {
 	_, _ = pipe.Exec(r.ctx) // a connection error reaches the last command too
 	switch err := leased.Err(); {
 	case err == goredis.Nil:
-		r.leases.MarkLost(c) // a sweep requeues the moved jobs
+		r.leases.MarkLost(c) // Manager.Reclaim requeues the moved jobs
 		return nil, nil
 	case err != nil:
 		r.uncertain = true

@@ -101,7 +101,7 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 		return nil, r.q.Wrap(op, err)
 	}
 	if c.IsLost() {
-		return nil, nil // a sweep requeues the job
+		return nil, nil // Manager.Reclaim requeues the job
 	}
 	return r.deliver([]any{move.Val()}, []int{k.ReadyNumber()}, mayExist(crashes))
 }

@@ -27,25 +27,28 @@ type Config struct {
 
 // Receiver claims jobs for one source. Only Stop may run concurrently with Receive.
 type Receiver struct {
-	q          *broker.Queue
-	leases     *lease.Manager
-	health     *health.Reporter
-	config     Config
-	conn       *broker.BlockingConn
-	watcher    *listWatcher
-	processing *broker.Watch // quiet while the latest check of the processing list holds
+	q       *broker.Queue
+	leases  *lease.Manager
+	health  *health.Reporter
+	config  Config
+	conn    *broker.BlockingConn
+	watcher *listWatcher
+	// processing watches the processing list. While it is quiet, that list is still empty.
+	processing *broker.Watch
 
-	ctx      context.Context // for claims, whose reply must be read even if Receive is cancelled
+	// ctx is the context of claims, whose reply must be read even if Receive is cancelled.
+	ctx      context.Context
 	fetching context.Context // ends with Stop
 	stop     context.CancelFunc
 
-	consumer  *lease.Consumer
-	uncertain bool      // the processing list may hold jobs that were not delivered
-	checkedAt time.Time // of the last check for such jobs
-	bodySize  int       // mean of the last batch
-	claimed   bool      // the first claim is done
-	idle      bool      // no job has arrived yet, or since a BLMOVE ended without one
-	noLMove   bool      // the server does not allow LMOVE
+	consumer     *lease.Consumer
+	uncertain    bool // the processing list may hold jobs that were not delivered
+	reconciledAt time.Time
+	meanBodySize int  // measured on the last batch
+	claimed      bool // the first claim is done
+	// idle is true until a job arrives, and again after a BLMOVE has ended without one.
+	idle    bool
+	noLMove bool // the server does not allow LMOVE
 }
 
 // NewReceiver returns a receiver for an acquired lease. Its commands run under ctx.
@@ -78,7 +81,7 @@ func (r *Receiver) Receive(ctx context.Context, limit int) ([]*core.Delivery, er
 		if c != r.consumer {
 			r.consumer = c
 			r.uncertain = false
-			r.checkedAt = time.Now()
+			r.reconciledAt = time.Now()
 			r.processing.Forget()
 		}
 		jobs, err := r.reconcile(ctx)
@@ -86,7 +89,8 @@ func (r *Receiver) Receive(ctx context.Context, limit int) ([]*core.Delivery, er
 			jobs, err = r.claimBatch(limit)
 		}
 		if err == nil && len(jobs) == 0 {
-			r.health.Report(health.Fetch, nil) // before the wait, which may be long
+			// The success is reported now, because the wait may be long.
+			r.health.Report(health.Fetch, nil)
 			jobs, err = r.waitForJob(ctx)
 		}
 		r.health.Report(health.Fetch, err)
@@ -127,7 +131,7 @@ func (r *Receiver) reconcile(ctx context.Context) ([]*core.Delivery, error) {
 		r.uncertain = true
 		r.leases.RequestScan()
 	}
-	if !r.uncertain && time.Since(r.checkedAt) < r.config.Reconcile {
+	if !r.uncertain && time.Since(r.reconciledAt) < r.config.Reconcile {
 		return nil, nil
 	}
 	var bodies []any
@@ -145,7 +149,7 @@ func (r *Receiver) reconcile(ctx context.Context) ([]*core.Delivery, error) {
 		return nil, r.q.Wrap("read "+r.consumer.Processing, err)
 	}
 	r.uncertain = false
-	r.checkedAt = time.Now()
+	r.reconciledAt = time.Now()
 	jobs, err := r.deliver(bodies, make([]int, len(bodies)), true)
 	if len(jobs) > 0 {
 		r.q.Binding.Logger.Info("jobs found in the own processing list whose claim had no reply", "queue", r.q.Binding.Queue, "jobs", len(jobs))

@@ -37,7 +37,8 @@ func Lock(ctx context.Context, q *broker.Queue) (held context.Context, unlock fu
 	}
 	held, cancel := context.WithCancelCause(ctx)
 	stopRenewing := wait.Every(held, lockTTL/4, func() {
-		if script.RenewLock.Run(held, q.Client(), []string{key}, token, lockTTL.Milliseconds()).Err() == goredis.Nil { // Lua's false
+		// The script returns false if the lock is lost, and go-redis reports that as Nil.
+		if script.RenewLock.Run(held, q.Client(), []string{key}, token, lockTTL.Milliseconds()).Err() == goredis.Nil {
 			cancel(errLocked)
 		}
 	})

@@ -38,7 +38,7 @@ func Visit(ctx context.Context, q *broker.Queue, key string, n int64, visit func
 		if err != nil || len(records) == 0 {
 			return q.WrapSetup("read "+key, err)
 		}
-		p, total := &page{q: q, key: key, offset: offset, removed: map[int]bool{}}, 0
+		p, total := &page{q: q, key: key, offset: offset, removedByIndex: map[int]bool{}}, 0
 		for _, record := range records {
 			entry := deadletter.Read([]byte(record))
 			entry.Native = len(p.entries)
@@ -49,7 +49,7 @@ func Visit(ctx context.Context, q *broker.Queue, key string, n int64, visit func
 			return err
 		}
 		n -= int64(len(p.entries))
-		offset += int64(len(p.entries) - len(p.removed))
+		offset += int64(len(p.entries) - len(p.removedByIndex))
 		size = NextPageSize(len(p.entries), total)
 	}
 	return nil
@@ -67,11 +67,12 @@ func readPage(ctx context.Context, q *broker.Queue, key string, offset, n int64)
 
 // page is a range of a list, oldest first. An entry's Native is its index in the page.
 type page struct {
-	q       *broker.Queue
-	key     string
-	offset  int64 // older entries that remain in the list
-	entries []*deadletter.Entry
-	removed map[int]bool // by index
+	q   *broker.Queue
+	key string
+	// offset is the number of older entries that remain in the list.
+	offset         int64
+	entries        []*deadletter.Entry
+	removedByIndex map[int]bool
 }
 
 var _ deadletter.Mover = (*page)(nil)
@@ -151,7 +152,7 @@ func (p *page) removeChunk(ctx context.Context, entries []*deadletter.Entry, bod
 		return 0, p.q.WrapSetup(op, err)
 	}
 	for _, e := range entries {
-		p.removed[e.Native.(int)] = true
+		p.removedByIndex[e.Native.(int)] = true
 	}
 	return strings.Count(codes, string(script.OK)), nil
 }
@@ -160,7 +161,7 @@ func (p *page) removeChunk(ctx context.Context, entries []*deadletter.Entry, bod
 func (p *page) positions() []int64 {
 	positions, next := make([]int64, len(p.entries)), p.offset
 	for i := range positions {
-		if positions[i] = next; !p.removed[i] {
+		if positions[i] = next; !p.removedByIndex[i] {
 			next++
 		}
 	}

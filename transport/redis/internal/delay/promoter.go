@@ -50,7 +50,8 @@ func (p *Promoter) Run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var changed <-chan struct{} // nil unless the promoter rests
-	pollsLeft := 0              // until it tries to rest
+	// When pollsLeft reaches 0, the promoter tries to rest.
+	pollsLeft := 0
 	for dueSoon := false; ; {
 		woken := false
 		select {

@@ -50,7 +50,7 @@ func (k *Keys) WithPHPFields(body []byte, retries int) []byte {
 	}
 	members := core.Members(body)
 	if len(members) == 0 {
-		return body // not an envelope
+		return body // the body is not an envelope
 	}
 	out := bytes.Clone(body[:bytes.LastIndexByte(body, '}')])
 	if members["__id"] == nil {

@@ -44,7 +44,7 @@ type Keys struct {
 	originList                int // number of the list for envelopes with an origin, or 0 if they use Routes
 
 	Members, Leases, Recovered, Crashes, Wakeup, Paused string
-	Processing, Sequence                                string // prefixes of a consumer id
+	Processing, Sequence                                string // a consumer's id completes these key prefixes
 	AnyProcessing                                       string // prefix of the processing lists of all queues
 
 	// IDSuffix ends the consumer ids of a custom ready list. Processes with the same queue

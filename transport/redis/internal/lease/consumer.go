@@ -20,7 +20,7 @@ import (
 // counts the bodies that it has delivered, to detect claims whose reply was lost.
 type Consumer struct {
 	ID                   string
-	Processing, Sequence string // its keys
+	Processing, Sequence string // the names of its own keys
 
 	keys     *keyspace.Keys
 	alive    context.Context // ends when the lease is lost or released
@@ -38,13 +38,15 @@ type Consumer struct {
 // Delivery is a job in a consumer's processing list. After Receive, only the settler uses it.
 type Delivery struct {
 	core.Delivery
-	Owner   *Consumer
-	Stored  any   // the list element: a string, boxed once for use as a command argument
-	Claimed any   // Stored before any Isolate
+	Owner  *Consumer
+	Stored any // the list element: a string, boxed once for use as a command argument
+	// Claimed is the value that Stored had before any Isolate.
+	Claimed any
 	Order   int64 // ascending in claim order
 	List    int   // 1-based number of the ready list it came from, or 0 if unknown
 	Removed bool  // it has left the processing list
-	Result  error // once removed: nil if it was settled, otherwise core.ErrStale
+	// Result is valid once Removed is set. It is nil if the job was settled, and otherwise core.ErrStale.
+	Result error
 }
 
 func newConsumer(b core.Binding, k *keyspace.Keys) *Consumer {
@@ -111,7 +113,8 @@ func (c *Consumer) Untrack(body any) {
 // HasUntracked reports whether the processing list is longer than expected, without reading
 // the bodies. Settlements in flight can hide an untracked job until a later call.
 func (c *Consumer) HasUntracked(ctx context.Context, client *goredis.Client) (bool, error) {
-	tracked := 0 // read before the list, as in Untracked
+	// The deliveries are counted before the list is read, for the reason given in Untracked.
+	tracked := 0
 	c.mu.Lock()
 	for _, n := range c.tracked {
 		tracked += n

@@ -23,8 +23,9 @@ const (
 	ScanCalls = 200
 	ScanCount = 1000
 
-	requeueBatch  = 5000
-	crashCountTTL = 7 * 24 * time.Hour // from the queue's latest recovery
+	requeueBatch = 5000
+	// crashCountTTL is how long crash counts are kept after the queue's latest recovery.
+	crashCountTTL = 7 * 24 * time.Hour
 )
 
 // RunRecovery requeues the jobs of crashed consumers until ctx ends. It sweeps at once and
@@ -42,7 +43,8 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 		var err error
 		if !watch.Quiet() {
 			firstExpiry = 0
-			_, _ = watch.Arm(ctx, k.Members, k.Recovered) // after an error no sweep is skipped
+			// If Arm fails, the watch is not quiet, so the next round reads the leases again.
+			_, _ = watch.Arm(ctx, k.Members, k.Recovered)
 		}
 		if m.Clock.Millis() >= firstExpiry || m.scanAsked.Load() != nil {
 			firstExpiry, err = m.sweep(ctx)
@@ -152,7 +154,7 @@ func (m *Manager) Scan(ctx context.Context, at Cursor) (Cursor, error) {
 	for range ScanCalls {
 		page, err := m.readPage(ctx, at)
 		if broker.IsUnavailableCommand(err) {
-			return Cursor{}, nil // sweeps still recover every registered consumer
+			return Cursor{}, nil // Reclaim still recovers every registered consumer
 		}
 		if err != nil {
 			return Cursor{}, m.q.Wrap(op, err)
@@ -202,7 +204,7 @@ type Mode int
 const (
 	Crashed         Mode = iota // requires an expired lease, and counts a crash for each job
 	Stopped                     // unregisters the consumer at once
-	stoppedWithMove             // keeps the id for later sweeps, because a BLMOVE may still run
+	stoppedWithMove             // keeps the id for later reclaims, because a BLMOVE may still run
 )
 
 // requeueAll repeats Requeue until no job is left, with a fault point on each side of a call.

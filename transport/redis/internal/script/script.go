@@ -88,8 +88,10 @@ const (
 
 // Reply is the result of Settle and StoreDead.
 type Reply struct {
-	Codes   string   // one per item
-	Error   string   // of the last command that failed
+	// Codes has one result code for each item.
+	Codes string
+	// Error is the message of the last command that failed.
+	Error   string
 	Dropped []string // job ids of the dead letters that on_full: drop_oldest removed
 }
 

@@ -103,7 +103,8 @@ func (s *Settler) settleChunk(items []item, done func(i int, err error)) {
 				s.notices.Event(&core.Event{Kind: core.EventDeadOverflow, N: len(r.Dropped), IDs: r.Dropped})
 			}
 			for i, it := range items {
-				if err := s.record(it.d, r.Codes[i], r.Error); !failed { // the reply may arrive in a later flush
+				// A later flush may deliver the reply after fail has already reported these items.
+				if err := s.record(it.d, r.Codes[i], r.Error); !failed {
 					done(it.index, err)
 				}
 			}
