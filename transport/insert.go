@@ -27,7 +27,7 @@ type Selection struct {
 	// Held selects the held jobs. Otherwise the others are selected, if they are not about to run.
 	Held bool
 	// JobID makes Review select the jobs that may have this id, even if they are about to run or another
-	// host has the turn.
+	// host is reviewing the queue.
 	JobID string
 	// Now is like a JobID that every job has.
 	Now bool

@@ -120,8 +120,8 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 // create, so with hundreds at once every call would run out of time, and each repeat would add load.
 const maxDeclaring = 8
 
-// inTurn runs declare when fewer than maxDeclaring others run.
-func (d *Driver) inTurn(ctx context.Context, declare func() error) error {
+// limitDeclaring runs declare when fewer than maxDeclaring others run.
+func (d *Driver) limitDeclaring(ctx context.Context, declare func() error) error {
 	select {
 	case d.declaring <- struct{}{}:
 	case <-ctx.Done():

@@ -86,15 +86,15 @@ func TestJobsThatCannotBeRequeuedFollowTheIsolatedJob(t *testing.T) {
 			w.close(first)
 			msgs := raws(4)
 			msgs[0].Headers = amqp091.Table{message.HeaderIsolated: "a copy"}
-			holder := w.channel()
+			owner := w.channel()
 			w.push(msgs[:2]...)
 			for range 2 {
-				if _, ok, err := holder.Get(queue, false); err != nil || !ok {
+				if _, ok, err := owner.Get(queue, false); err != nil || !ok {
 					t.Fatalf("get the published message: %v, %v", ok, err)
 				}
 			}
 			w.push(msgs[2:]...) // the queue is full
-			if err := holder.Close(); err != nil {
+			if err := owner.Close(); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, "all are back", func() bool { return w.ready(queue) == len(msgs) })

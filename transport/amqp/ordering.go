@@ -16,18 +16,18 @@ import (
 type orderLock struct {
 	topology topology.Topology
 
-	mu     sync.Mutex
-	holder *broker.Conn
+	mu    sync.Mutex
+	owner *broker.Conn
 }
 
 // acquire reports whether c holds the lock, and takes it if it is free.
 func (l *orderLock) acquire(c *broker.Conn) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.holder == c {
+	if l.owner == c {
 		return true, nil
 	}
-	// The broker logs each refused lock, so a standby first looks for the holder's consumer.
+	// The broker logs each refused lock, so a standby first looks for the owner's consumer.
 	q, err := broker.QueueState(c, l.topology.Jobs())
 	if err != nil || q.Consumers > 0 {
 		return false, err
@@ -39,6 +39,6 @@ func (l *orderLock) acquire(c *broker.Conn) (bool, error) {
 	case err != nil:
 		return false, l.topology.Explain(topology.KindQueue, l.topology.LockQueue(), err)
 	}
-	l.holder = c
+	l.owner = c
 	return true, nil
 }

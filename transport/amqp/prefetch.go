@@ -84,7 +84,7 @@ func (s *source) isSurplus(h *consume.Delivery) bool {
 }
 
 // requeueUncounted returns a job so that no other worker takes it for a crash. Where a nack
-// counts as a failed delivery, the job is republished instead and loses its place.
+// counts as a failed delivery, the job is republished instead and loses its position.
 func (s *source) requeueUncounted(h *consume.Delivery, done func(error)) {
 	if s.nackCounts || isIsolated(h) {
 		s.republish(h, nil, done)

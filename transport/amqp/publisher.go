@@ -63,7 +63,7 @@ func (d *Driver) prepareToPublish(ctx context.Context, b core.Binding, t topolog
 		}
 		return t.DeclareDelays(c)
 	}
-	if err := d.inTurn(ctx, func() error { return d.calls.Do(ctx, nameOf(b, "publisher"), declare) }); err != nil {
+	if err := d.limitDeclaring(ctx, func() error { return d.calls.Do(ctx, nameOf(b, "publisher"), declare) }); err != nil {
 		return nil, err
 	}
 	d.logRisks(ctx, t, b)

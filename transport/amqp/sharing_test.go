@@ -250,7 +250,7 @@ func TestAPublisherThatTheBrokerDoesNotReadStopsNoOther(t *testing.T) {
 	w.wasAlwaysReady(good)
 }
 
-func TestAPublisherWaitsForItsTurnWhenTheBrokerAllowsNoFurtherConnection(t *testing.T) {
+func TestAPublisherWaitsWhenTheBrokerAllowsNoFurtherConnection(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, testrabbit.V4, classic)
 	d := w.driver()

@@ -106,7 +106,7 @@ func (s *source) open(ctx context.Context) (err error) {
 	s.noMarkers.Store(s.options.Declare == DeclareNone)
 	s.toJobQueue = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
 	s.toDeadQueue = confirm.NewPublisher(s.publishing, s.options.ConfirmTimeout, s.topology.Declare)
-	if err := s.driver.inTurn(ctx, func() error { return s.declareAtStart(ctx, c) }); err != nil {
+	if err := s.driver.limitDeclaring(ctx, func() error { return s.declareAtStart(ctx, c) }); err != nil {
 		return err
 	}
 	queues, err := s.checkRetention(ctx, c)

@@ -21,12 +21,12 @@ func sized(sizes ...int) []core.Message {
 }
 
 // stored returns the indexes of the queue's messages, in order.
-func (w *fixture) stored(n int) (places []int) {
+func (w *fixture) stored(n int) (indexes []int) {
 	eventually(w, "all are in the queue", func() bool { return w.ready(queue) >= n })
 	for _, d := range w.drain(queue) {
-		places = append(places, int(d.Body[0]))
+		indexes = append(indexes, int(d.Body[0]))
 	}
-	return places
+	return indexes
 }
 
 func TestOversizedMessagesDoNotLoseOrDuplicateOthers(t *testing.T) {

@@ -305,7 +305,7 @@ func TestOneReplayRunsAtATime(t *testing.T) {
 			t.Errorf("a second replay got %v", err)
 		}
 		await(t, "the first replay notices its loss", isClosed(held.Done()))
-		f.exec(`UPDATE {schema}.consumer_leases SET expires_at = '2001-01-01'`) // its holder has crashed
+		f.exec(`UPDATE {schema}.consumer_leases SET expires_at = '2001-01-01'`) // its owner has crashed
 		_, releaseNext, err := store.Exclude(t.Context())
 		must(t, err)
 		releaseNext()

@@ -86,46 +86,46 @@ func (s starts) columns() (dues []pgtype.Timestamptz, ids []int64) {
 }
 
 // cursor lets a claim start after the rows of the previous one. Rows can appear behind it, for example by
-// a late commit, so some claims are sweeps, which start at the front. It is safe for concurrent use.
+// a late commit, so some claims are rescans, which start at the front. It is safe for concurrent use.
 type cursor struct {
-	mu        sync.Mutex
-	after     starts
-	budget    scanBudget
-	nextSweep time.Time
+	mu         sync.Mutex
+	after      starts
+	budget     scanBudget
+	nextRescan time.Time
 }
 
 // begin returns where the next claim starts.
-func (c *cursor) begin() (after starts, isSweep bool) {
+func (c *cursor) begin() (after starts, isRescan bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Now().Before(c.nextSweep) {
+	if time.Now().Before(c.nextRescan) {
 		return c.after, false
 	}
-	c.nextSweep = time.Now().Add(maxScanPause) // see swept
+	c.nextRescan = time.Now().Add(maxScanPause) // recordRescan corrects this
 	return fromFront(), true
 }
 
-// swept schedules the next sweep, unless rewind has asked for one during this one.
-func (c *cursor) swept(took time.Duration) {
+// recordRescan schedules the next rescan, unless rewind has asked for one during this one.
+func (c *cursor) recordRescan(took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.budget.record(took)
-	if !c.nextSweep.IsZero() {
-		c.nextSweep = time.Now().Add(c.budget.pause())
+	if !c.nextRescan.IsZero() {
+		c.nextRescan = time.Now().Add(c.budget.pause())
 	}
 }
 
-// rewind makes the next claim a sweep.
+// rewind makes the next claim a rescan.
 func (c *cursor) rewind() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nextSweep = time.Time{}
+	c.nextRescan = time.Time{}
 }
 
-func (c *cursor) untilSweep() time.Duration {
+func (c *cursor) untilRescan() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Until(c.nextSweep)
+	return time.Until(c.nextRescan)
 }
 
 // advance moves past the rows of a claim, which are in their run order. now is the server's time.

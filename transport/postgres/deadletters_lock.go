@@ -16,12 +16,12 @@ var _ deadletter.Excluder = (*deadLetters)(nil)
 
 // Exclude acquires the replay lock. It waits long enough for a crashed replay's lock to expire.
 func (l *deadLetters) Exclude(ctx context.Context) (context.Context, func(), error) {
-	turn := l.driver.newTurn(l.queue, l.queue, "replay")
+	lock := l.driver.newTaskLease(l.queue, l.queue, "replay")
 	errLocked := fmt.Errorf("another replay of %s is running: try again when it has finished", l.queue)
 	deadline := time.Now().Add(replayLease + time.Second)
 	for {
 		isLastTry := time.Now().After(deadline)
-		taken, err := turn.take(ctx, replayLease)
+		taken, err := lock.take(ctx, replayLease)
 		if err != nil {
 			return nil, nil, l.wrap("lock", err)
 		}
@@ -37,7 +37,7 @@ func (l *deadLetters) Exclude(ctx context.Context) (context.Context, func(), err
 	}
 	held, cancel := context.WithCancelCause(ctx)
 	stopRenewing := wait.Every(held, replayLease/4, func() {
-		renewed, err := turn.renew(held)
+		renewed, err := lock.renew(held)
 		if err == nil && !renewed {
 			cancel(errLocked)
 		}
@@ -45,6 +45,6 @@ func (l *deadLetters) Exclude(ctx context.Context) (context.Context, func(), err
 	return held, func() {
 		cancel(nil)
 		stopRenewing()
-		turn.release(ctx)
+		lock.release(ctx)
 	}, nil
 }

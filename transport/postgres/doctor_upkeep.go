@@ -100,22 +100,22 @@ const selectSnapshots = `SELECT * FROM (
 		SELECT format('the prepared transaction %L', gid), format('run COMMIT PREPARED %L, or ROLLBACK PREPARED', gid),
 			age(transaction), extract(epoch FROM now() - prepared)::float8
 		FROM pg_prepared_xacts WHERE database = current_database()
-	) holders ORDER BY age DESC, 4 DESC NULLS LAST`
+	) snapshots ORDER BY age DESC, 4 DESC NULLS LAST`
 
 func (c *diagnosis) snapshots(ctx context.Context) error {
 	const shown = 3
 	oldest := "no other snapshot is open"
 	seen, reported := 0, 0
 	err := c.read(ctx, query(func(row pgsql.Row) error {
-		var holder, fix string
+		var owner, fix string
 		var transactions int64
 		var seconds *float64
-		err := row.Scan(&holder, &fix, &transactions, &seconds)
+		err := row.Scan(&owner, &fix, &transactions, &seconds)
 		if err != nil {
 			return err
 		}
 		tooOld := transactions > c.limits.transactions
-		message := fmt.Sprintf("%s holds a snapshot from %d transactions ago", holder, transactions)
+		message := fmt.Sprintf("%s holds a snapshot from %d transactions ago", owner, transactions)
 		if seconds != nil {
 			age := time.Duration(*seconds * float64(time.Second))
 			tooOld = tooOld || age > c.limits.snapshotAge

@@ -282,8 +282,8 @@ func (w *worker) receiveWhenIdle(act func()) *core.Delivery {
 	return deliveries[0]
 }
 
-// sweep makes one claim from the front of the queue.
-func (w *worker) sweep(limit int) []*core.Delivery {
+// rescan makes one claim from the front of the queue.
+func (w *worker) rescan(limit int) []*core.Delivery {
 	w.t.Helper()
 	w.cursor.rewind()
 	deliveries, _, err := w.claim(w.t.Context(), limit)

@@ -26,7 +26,7 @@ const (
 
 	reportLostClaims = `UPDATE {schema}.consumer_leases SET lost_claims = $2 WHERE id = $1`
 
-	// A holder cannot renew while the database is down. So its lease is deleted only after the database has
+	// An owner cannot renew while the database is down. So its lease is deleted only after the database has
 	// been up, and reachable from here for $1 microseconds, for the duration of that lease.
 	deleteExpiredLeases = `DELETE FROM {schema}.consumer_leases WHERE ctid = ANY (ARRAY(
 		SELECT ctid FROM {schema}.consumer_leases

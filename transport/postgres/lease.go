@@ -17,8 +17,11 @@ import (
 // maxLostClaims bounds a lease's row. The jobs of an older lost claim were requeued long ago.
 const maxLostClaims = 1000
 
+// leaseOwnerColumn is the column of consumer_leases that names the program which owns a lease.
+const leaseOwnerColumn = "holder"
+
 const (
-	insertLease = `INSERT INTO {schema}.consumer_leases (id, queue, holder, duration, expires_at)
+	insertLease = `INSERT INTO {schema}.consumer_leases (id, queue, ` + leaseOwnerColumn + `, duration, expires_at)
 		VALUES ($1, $2, $3, $4::bigint * interval '1 microsecond', clock_timestamp() + $4::bigint * interval '1 microsecond')`
 
 	// A row that a handler's open transaction has locked is skipped.
@@ -36,17 +39,17 @@ const (
 // failover or a restore, and is known even if the reply is lost.
 func newToken() int64 { return 1 + rand.Int64N(math.MaxInt64) }
 
-// holderName describes this program in consumer_leases.
-func holderName(process string) string {
+// ownerName describes this program in consumer_leases.
+func ownerName(process string) string {
 	host, _ := os.Hostname()
 	return pgsql.Text(fmt.Sprintf("%s on %s, pid %d", process, host, os.Getpid()))
 }
 
-// holding is how far a lease's row has come.
-type holding uint8
+// rowState is how far a claimed row has come.
+type rowState uint8
 
 const (
-	unconfirmed holding = iota // its claim may not be on disk yet
+	unconfirmed rowState = iota // its claim may not be on disk yet
 	confirmed
 	settling // a settlement may have changed it
 )
@@ -60,7 +63,7 @@ type lease struct {
 
 	mu         sync.Mutex
 	expiry     *time.Timer
-	rows       map[*claimedRow]holding
+	rows       map[*claimedRow]rowState
 	lostClaims []int64
 	unreported bool // the server does not know all of lostClaims
 }
@@ -181,10 +184,10 @@ func (l *lease) giveUp() []pgsql.Statement {
 
 // takeLease gives the source a new lease, and runs further statements in the same transaction.
 func (s *source) takeLease(ctx context.Context, also ...pgsql.Statement) error {
-	l := &lease{id: newToken(), queue: s.binding.Queue, lost: make(chan struct{}), onLost: s.wake, rows: map[*claimedRow]holding{}}
-	holder := holderName(fmt.Sprintf("%s/%d", s.binding.Process, s.binding.Replica))
+	l := &lease{id: newToken(), queue: s.binding.Queue, lost: make(chan struct{}), onLost: s.wake, rows: map[*claimedRow]rowState{}}
+	owner := ownerName(fmt.Sprintf("%s/%d", s.binding.Process, s.binding.Replica))
 	began := time.Now()
-	err := run(ctx, s.driver.work, append(also, pgsql.Exec(insertLease, l.id, l.queue, holder, s.options.Lease.Microseconds()))...)
+	err := run(ctx, s.driver.work, append(also, pgsql.Exec(insertLease, l.id, l.queue, owner, s.options.Lease.Microseconds()))...)
 	if err != nil {
 		return err
 	}

@@ -93,39 +93,39 @@ func TestAClaimSkipsTheJobsThatASnapshotKeeps(t *testing.T) {
 		f.exec(`DELETE FROM {schema}.consumer_jobs WHERE id <= $1`, 2*finished) // by other workers
 		w.receive(4)
 		fromCursor := f.pagesRead(w.driver, w.claimStatement(claimByPriority, w.cursor.after))
-		sweep := f.pagesRead(w.driver, w.claimStatement(claimByPriority, fromFront()))
-		if fromCursor > 60 || sweep < 300 {
-			t.Errorf("a claim reads %d pages from the cursor and %d from the front, want at most 60 and at least 300", fromCursor, sweep)
+		rescan := f.pagesRead(w.driver, w.claimStatement(claimByPriority, fromFront()))
+		if fromCursor > 60 || rescan < 300 {
+			t.Errorf("a claim reads %d pages from the cursor and %d from the front, want at most 60 and at least 300", fromCursor, rescan)
 		}
 	})
 }
 
-func TestSweepsArePacedByTheirCost(t *testing.T) {
+func TestRescansArePacedByTheirCost(t *testing.T) {
 	t.Parallel()
 	c := cursor{}
-	sweep := func(took time.Duration) bool {
-		_, isSweep := c.begin()
-		if isSweep {
-			c.swept(took)
+	rescan := func(took time.Duration) bool {
+		_, isRescan := c.begin()
+		if isRescan {
+			c.recordRescan(took)
 		}
-		return isSweep
+		return isRescan
 	}
-	first, second := sweep(time.Minute), sweep(time.Minute)
+	first, second := rescan(time.Minute), rescan(time.Minute)
 	if !first || !second {
-		t.Error("one slow sweep has delayed the next")
+		t.Error("one slow rescan has delayed the next")
 	}
-	if c.budget.pause() != maxScanPause || c.nextSweep.IsZero() {
-		t.Errorf("after two slow sweeps the pause is %s, want %s", c.budget.pause(), maxScanPause)
+	if c.budget.pause() != maxScanPause || c.nextRescan.IsZero() {
+		t.Errorf("after two slow rescans the pause is %s, want %s", c.budget.pause(), maxScanPause)
 	}
-	c.nextSweep = time.Now().Add(time.Hour)
-	if sweep(0) {
-		t.Error("a sweep came before its time")
+	c.nextRescan = time.Now().Add(time.Hour)
+	if rescan(0) {
+		t.Error("a rescan came before its time")
 	}
 	c.rewind()
-	_, isSweep := c.begin()
-	c.rewind() // during the sweep, which may have missed the reason
-	c.swept(time.Minute)
-	if !isSweep || !sweep(0) {
+	_, isRescan := c.begin()
+	c.rewind() // during the rescan, which may have missed the reason
+	c.recordRescan(time.Minute)
+	if !isRescan || !rescan(0) {
 		t.Error("a rewind was ignored")
 	}
 }

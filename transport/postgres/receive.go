@@ -55,7 +55,7 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 			// The claim below finds the jobs that this wake-up announces.
 		default:
 		}
-		deliveries, swept, err := s.claim(ctx, min(limit, maxBatch))
+		deliveries, isRescan, err := s.claim(ctx, min(limit, maxBatch))
 		failedBefore := s.failing
 		s.failing = err != nil
 		switch {
@@ -69,40 +69,40 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		case failedBefore: // the engine is not ready until a Receive succeeds
 			return nil, nil
 		}
-		s.awaitJobs(ctx, swept)
+		s.awaitJobs(ctx, isRescan)
 	}
 	return nil, nil
 }
 
-// awaitJobs waits after an empty claim. Only an empty sweep shows that the queue has no job.
-func (s *source) awaitJobs(ctx context.Context, swept bool) {
-	var sweepDue <-chan time.Time
-	if swept {
+// awaitJobs waits after an empty claim. Only an empty rescan shows that the queue has no job.
+func (s *source) awaitJobs(ctx context.Context, isRescan bool) {
+	var rescanDue <-chan time.Time
+	if isRescan {
 		s.idle.Store(true)
 		if s.active {
 			s.driver.watcher.hurry()
 		}
 		s.active = false
 	} else {
-		sweepDue = time.After(s.cursor.untilSweep())
+		rescanDue = time.After(s.cursor.untilRescan())
 	}
 	select {
 	case <-s.woken:
-	case <-sweepDue:
+	case <-rescanDue:
 	case <-ctx.Done():
 	case <-s.fetching.Done():
 	}
 }
 
 // claim takes up to limit jobs, without waiting for any.
-func (s *source) claim(ctx context.Context, limit int) (deliveries []*core.Delivery, swept bool, err error) {
+func (s *source) claim(ctx context.Context, limit int) (deliveries []*core.Delivery, isRescan bool, err error) {
 	ctx, cancel := wait.WithGrace(ctx, claimGrace, commandTimeout)
 	defer cancel()
 	l, err := s.liveLease(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	after, swept := s.cursor.begin()
+	after, isRescan := s.cursor.begin()
 	token := newToken()
 	rows, clock, err := s.claimRows(ctx, l, token, after, limit)
 	if err != nil {
@@ -113,15 +113,15 @@ func (s *source) claim(ctx context.Context, limit int) (deliveries []*core.Deliv
 		}
 		return nil, false, err
 	}
-	if swept {
-		s.cursor.swept(clock.took())
+	if isRescan {
+		s.cursor.recordRescan(clock.took())
 	}
 	if len(rows) == 0 {
-		return nil, swept, nil
+		return nil, isRescan, nil
 	}
 	slices.SortFunc(rows, runOrder(s.binding.Priority))
 	s.cursor.advance(rows, s.binding.Priority, clock.began)
-	return s.deliver(l, token, rows), swept, nil
+	return s.deliver(l, token, rows), isRescan, nil
 }
 
 // claimRows does not wait for the disk. A crash of the server can undo the claim, which leaves the jobs

@@ -35,7 +35,7 @@ func TestRestoredJobsRunWhileTheQueueStaysBusy(t *testing.T) {
 		f.insert("now()", "first")
 		w.apply(done(w.receive(1)...)...)
 		f.exec(`INSERT INTO {schema}.consumer_jobs (id, queue, body, due_at) OVERRIDING SYSTEM VALUE VALUES (-5, $1, 'restored', '2001-01-01')`, f.binding.Queue)
-		await(t, "a sweep finds the restored job", func() bool {
+		await(t, "a rescan finds the restored job", func() bool {
 			f.insert("now()", "newer") // so no claim is empty
 			return string(w.receive(1)[0].Body) == "restored"
 		})
@@ -44,7 +44,7 @@ func TestRestoredJobsRunWhileTheQueueStaysBusy(t *testing.T) {
 
 func TestAnIdleWorkerFindsAJobWithoutANotification(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
-		f.begin().insert("uncommitted") // takes the turn to notify
+		f.begin().insert("uncommitted") // takes the lock for notifying
 		w := f.worker(f.open(steady))
 		d := w.receiveWhenIdle(func() { f.insert("now()", "unannounced") })
 		checkNames(t, []*core.Delivery{d}, "unannounced")
@@ -168,7 +168,7 @@ func TestAClaimIsBoundedInBytes(t *testing.T) {
 		w := f.worker(f.open(steady))
 		var sizes []int
 		for range 3 {
-			sizes = append(sizes, len(w.sweep(10)))
+			sizes = append(sizes, len(w.rescan(10)))
 		}
 		if !slices.Equal(sizes, []int{1, 2, 2}) {
 			t.Errorf("the claims have %v jobs, want 1, 2 and 2", sizes)
@@ -211,7 +211,7 @@ func TestAPausedQueueGivesNoJobs(t *testing.T) {
 		running := f.worker(f.open(steady))
 		must(t, operator.PauseQueue(t.Context(), f.binding, true))
 		f.insert("now()", "job")
-		checkNames(t, running.sweep(1))
+		checkNames(t, running.rescan(1))
 		running.awaitStatus("paused", func(s core.Status) bool { return s.Paused })
 		later := f.worker(f.open(steady))
 		status, _ := later.reported()

@@ -13,8 +13,8 @@ import (
 // requeueOrphans requeues the jobs of the queues $1 that no worker holds although they have an owner.
 //
 // No index has the owner. But jobs are claimed in order, so it is enough to read each level up to its
-// hundredth waiting job. An orphan behind that is found when its turn has come. The statement has no
-// limit, because the jobs of a first batch would hide the rest.
+// hundredth waiting job. An orphan behind that is found once the jobs before it have run. The statement
+// has no limit, because the jobs of a first batch would hide the rest.
 //
 // A lease is committed before its claims, and never returns. So what one snapshot shows as an orphan
 // stays one, as long as its row has the same claim.

@@ -81,7 +81,7 @@ func TestAllOrphansAreRequeuedAtOnceAndReported(t *testing.T) {
 			return recovered == jobs
 		})
 		checkCrashes(t, w.receive(jobs), 1)
-		checkNames(t, w.sweep(1))
+		checkNames(t, w.rescan(1))
 		if f.countJobs("owner = 0 AND crashes = 0") != 1 {
 			t.Error("the job that a host holds back has changed")
 		}
@@ -271,14 +271,14 @@ func TestTheNextRenewalCancelsTheJobOfAForgottenClaim(t *testing.T) {
 		w := f.worker(d)
 		renew := func() { must(t, newKeeper(d).renew(t.Context(), []*source{w.source}, time.Minute)) }
 		f.insert("now()", "kept", "deleted", "forgotten")
-		deliveries := w.sweep(2)
+		deliveries := w.rescan(2)
 		f.exec(`DELETE FROM {schema}.consumer_jobs WHERE body = 'deleted'`)
 		renew()
 		lost := isClosed(deliveries[0].Lost)
 		if lost() {
 			t.Fatal("the lease has ended although no claim is forgotten")
 		}
-		w.sweep(1)
+		w.rescan(1)
 		f.exec(`UPDATE {schema}.consumer_jobs SET owner = NULL, claim = NULL WHERE body = 'forgotten'`)
 		renew()
 		if !lost() {

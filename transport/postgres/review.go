@@ -14,7 +14,7 @@ import (
 // maxReviewed keeps the store calls for one batch short.
 const maxReviewed = 250
 
-// reviewLease is how long a host that has failed during its turn delays the next review.
+// reviewLease is how long a host that has failed during a review delays the next review.
 const reviewLease = 3 * time.Second
 
 // unreviewedRows selects by the columns name and is_held of a table named selection. It leaves the jobs
@@ -60,13 +60,13 @@ func (d *Driver) Review(ctx context.Context, s transport.Selection, review func(
 	if s.JobID != "" || s.Now {
 		read = readRows(&b.rows, readNamed, b.queue, s.Held, maxReviewed, maxBatchBytes, []byte(rawjson.LongestWord(s.JobID)))
 	} else {
-		// The turn only saves work, so it needs no renewal.
-		turn := d.newTurn("review "+b.queue, b.queue, "review")
-		taken, err := turn.take(ctx, reviewLease)
+		// The lease only saves work, so it needs no renewal.
+		exclusive := d.newTaskLease("review "+b.queue, b.queue, "review")
+		taken, err := exclusive.take(ctx, reviewLease)
 		if err != nil || !taken {
 			return d.wrap("read the inserted jobs of "+b.queue, err)
 		}
-		defer turn.release(ctx)
+		defer exclusive.release(ctx)
 	}
 	var now time.Time
 	err := run(ctx, d.work, pgsql.Exec("SELECT clock_timestamp()").Into(&now), read)

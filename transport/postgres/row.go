@@ -13,7 +13,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
-// position is a row's place among those of its queue and priority.
+// position orders a row among those of its queue and priority.
 type position struct {
 	due pgtype.Timestamptz // may be infinite
 	id  int64

@@ -94,7 +94,7 @@ func (d *drain) requeueAbandoned(ctx context.Context) error {
 	if err != nil {
 		return d.queue.WrapSetup("requeue the jobs of an interrupted move", err)
 	}
-	return d.leases.Sweep(context.WithoutCancel(ctx))
+	return d.leases.Reclaim(context.WithoutCancel(ctx))
 }
 
 // ready moves one batch of ready jobs and returns its size.

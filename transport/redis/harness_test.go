@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 // waitTimeout bounds every wait for something that should happen.
 const waitTimeout = 20 * time.Second
 
-// quick are options that make leases and sweeps short enough for tests.
+// quick are options that make leases and the pauses between reclaims short enough for tests.
 var quick = Options{Lease: time.Second, Sweep: 200 * time.Millisecond, Block: 500 * time.Millisecond, DelayPoll: 200 * time.Millisecond}
 
 // fixture is a Redis server with one queue, and a client that bypasses the driver.

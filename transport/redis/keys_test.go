@@ -46,7 +46,7 @@ func TestKeyNames(t *testing.T) {
 			}
 			for _, p := range core.Priorities() {
 				if at := k.ListFor(p); at < 1 || at > len(k.Lists) {
-					t.Errorf("%s has place %d of %d", p, at, len(k.Lists))
+					t.Errorf("%s has list %d of %d", p, at, len(k.Lists))
 				}
 			}
 		})

@@ -205,8 +205,8 @@ func TestOpenSourceReturnsSetupErrors(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	at := func(place string) *Driver {
-		w.url = "redis://" + strings.Replace(place, "HOST", w.server.Addr, 1)
+	at := func(address string) *Driver {
+		w.url = "redis://" + strings.Replace(address, "HOST", w.server.Addr, 1)
 		return w.driver(quick)
 	}
 	setup("a denied command", "may not run LPUSH", at("reader:canary@HOST"))

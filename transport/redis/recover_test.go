@@ -169,7 +169,7 @@ func TestAConsumerSettlesOnlyWhileItOwnsItsLease(t *testing.T) {
 			t.Fatal("it lost its lease")
 		}
 	})
-	t.Run("late and sweeping: it does not recover itself", func(t *testing.T) {
+	t.Run("late and reclaiming: it does not recover itself", func(t *testing.T) {
 		t.Parallel()
 		w := newFixture(t)
 		s, _ := w.open(Options{Lease: time.Hour, Sweep: time.Hour})
@@ -177,7 +177,7 @@ func TestAConsumerSettlesOnlyWhileItOwnsItsLease(t *testing.T) {
 		ds := w.receive(s, 2)
 		w.raw.ZAdd(t.Context(), w.keys.Leases, z(1, s.leases.Current().ID))
 		_, err := s.leases.Scan(t.Context(), lease.Cursor{})
-		if err = errors.Join(s.leases.Sweep(t.Context()), err); err != nil {
+		if err = errors.Join(s.leases.Reclaim(t.Context()), err); err != nil {
 			t.Fatal(err)
 		}
 		w.settleAll(s, core.VerdictDone, ds...)
@@ -230,7 +230,7 @@ func TestAConsumerSettlesOnlyWhileItOwnsItsLease(t *testing.T) {
 		s1, _ := w.open(quick)
 		ds := w.receive(s1, 1) // its first pop, before any renewal
 		s3, n := w.open(quick)
-		if err := s3.leases.Sweep(t.Context()); err != nil {
+		if err := s3.leases.Reclaim(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if len(n.of(core.EventRedelivered)) != 0 {
@@ -259,7 +259,7 @@ func TestOrphansWithoutALeaseAreRecovered(t *testing.T) {
 	w.raw.SAdd(t.Context(), w.keys.Members, "orphan")
 	w.push(job("live1"), job("live2"))
 	live, _ := w.open(Options{Sweep: time.Hour})
-	// The sweep at the start may be first: take only the two.
+	// The reclaim at the start may be first: take only the two.
 	var held []*core.Delivery
 	for _, d := range w.receive(live, 7) {
 		if contains(string(d.Body), "live") {
@@ -289,7 +289,7 @@ func TestOrphansWithoutALeaseAreRecovered(t *testing.T) {
 	}
 }
 
-func TestTwoSweepersRecoverOnce(t *testing.T) {
+func TestConcurrentReclaimsRecoverOnce(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.raw.LPush(t.Context(), w.keys.Processing+"orphan", jobs(2000)...)
@@ -298,7 +298,7 @@ func TestTwoSweepersRecoverOnce(t *testing.T) {
 	s2, _ := w.open(quick)
 	errs := make(chan error)
 	for _, s := range []*source{s1, s2} {
-		go func() { errs <- s.leases.Sweep(t.Context()) }()
+		go func() { errs <- s.leases.Reclaim(t.Context()) }()
 	}
 	if err := errors.Join(<-errs, <-errs); err != nil {
 		t.Fatal(err)
@@ -355,8 +355,8 @@ func TestOrphanScanRunsOnce(t *testing.T) {
 	w.raw.ConfigResetStat(t.Context())
 	s, _ := w.open(quick)
 	w.settleAll(s, core.VerdictDone, w.receive(s, 5)...)
-	sweeps := func() int { return calls(t, w.raw, "smembers") }
-	w.eventually("three more sweeps", func() bool { return sweeps() > 4 })
+	reclaims := func() int { return calls(t, w.raw, "smembers") }
+	w.eventually("three more reclaims", func() bool { return reclaims() > 4 })
 	if n := calls(t, w.raw, "scan"); n == 0 || n > others/lease.ScanCount+10 {
 		t.Errorf("%d calls of SCAN for %d keys", n, others)
 	}

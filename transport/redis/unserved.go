@@ -46,7 +46,7 @@ func (d *Driver) UnservedQueues(ctx context.Context, known []core.Binding) (foun
 		scope.plain[o.Prefix] = scope.plain[o.Prefix] || o.KeyStyle == KeyStylePlain
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(scope.plain)) {
-		stored, _ := d.finders.LoadOrStore(prefix, &queueFinder{pool: d.pool, prefix: prefix, turn: make(chan struct{}, 1)})
+		stored, _ := d.finders.LoadOrStore(prefix, &queueFinder{pool: d.pool, prefix: prefix, lock: make(chan struct{}, 1)})
 		queues, unfinished, err := stored.(*queueFinder).step(ctx, scope)
 		if err != nil {
 			return nil, false, err
@@ -69,7 +69,7 @@ type searchScope struct {
 type queueFinder struct {
 	pool   *broker.Pool
 	prefix string
-	turn   chan struct{} // holds a value during a call, and so guards the other fields
+	lock   chan struct{} // holds a value during a call, and so guards the other fields
 
 	// cursors has the SCAN position of each node that this pass has yet to finish.
 	cursors     map[*goredis.Client]uint64
@@ -84,8 +84,8 @@ type queueFinder struct {
 
 func (f *queueFinder) step(ctx context.Context, scope searchScope) (found []transport.UnservedQueue, searching bool, err error) {
 	select {
-	case f.turn <- struct{}{}:
-		defer func() { <-f.turn }()
+	case f.lock <- struct{}{}:
+		defer func() { <-f.lock }()
 	case <-ctx.Done():
 		return nil, false, ctx.Err()
 	}

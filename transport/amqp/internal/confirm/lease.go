@@ -90,7 +90,7 @@ func (l *Lease) tryAcquire() (c *connection, dialed <-chan struct{}, err error) 
 	}
 	switch {
 	case l.held != nil:
-		l.held.holder = l
+		l.held.owner = l
 		l.held.uses++
 		return l.held, nil, nil
 	case l.dialErr != nil:
@@ -153,7 +153,7 @@ func (l *Lease) returnIfUnusedLocked(c *connection) {
 		return
 	}
 	l.held = nil
-	c.holder = nil
+	c.owner = nil
 	if !c.Closed() {
 		l.pool.putLocked(c)
 	}

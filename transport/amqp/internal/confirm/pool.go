@@ -20,17 +20,17 @@ type Pool struct {
 	name     string
 	idleTime time.Duration
 
-	mu      sync.Mutex
-	leases  int
-	idle    []*connection // the most recently used is last
-	sweeper *time.Timer   // runs while more than one is idle
+	mu        sync.Mutex
+	leases    int
+	idle      []*connection // the most recently used is last
+	idleTimer *time.Timer   // runs while more than one connection is idle
 }
 
 // connection is a pooled connection. The pool's mutex guards its fields.
 type connection struct {
 	*broker.Conn
-	holder *Lease // nil while it is idle
-	uses   int
+	owner *Lease // nil while it is idle
+	uses  int
 	// spare has channels that are in confirm mode and have no pending request.
 	spare    []*channel
 	returned time.Time
@@ -60,25 +60,25 @@ func (p *Pool) takeLocked() *connection {
 func (p *Pool) putLocked(c *connection) {
 	c.returned = time.Now()
 	p.idle = append(p.idle, c)
-	p.scheduleSweepLocked()
+	p.scheduleCloseIdleLocked()
 }
 
-func (p *Pool) scheduleSweepLocked() {
-	if p.sweeper == nil && len(p.idle) > 1 {
-		p.sweeper = time.AfterFunc(p.idleTime-time.Since(p.idle[0].returned), p.sweep)
+func (p *Pool) scheduleCloseIdleLocked() {
+	if p.idleTimer == nil && len(p.idle) > 1 {
+		p.idleTimer = time.AfterFunc(p.idleTime-time.Since(p.idle[0].returned), p.closeIdle)
 	}
 }
 
-// sweep closes the connections that have been idle for too long.
-func (p *Pool) sweep() {
+// closeIdle closes the connections that have been idle for too long.
+func (p *Pool) closeIdle() {
 	p.mu.Lock()
 	var expired []*connection
 	for len(p.idle) > 1 && time.Since(p.idle[0].returned) >= p.idleTime {
 		expired = append(expired, p.idle[0])
 		p.idle = slices.Delete(p.idle, 0, 1)
 	}
-	p.sweeper = nil
-	p.scheduleSweepLocked()
+	p.idleTimer = nil
+	p.scheduleCloseIdleLocked()
 	p.mu.Unlock()
 	closeAll(context.Background(), expired)
 }
@@ -89,12 +89,12 @@ func (p *Pool) leaveLocked() (unused []*connection) {
 	if p.leases > 0 {
 		return nil
 	}
-	if p.sweeper != nil {
-		p.sweeper.Stop()
+	if p.idleTimer != nil {
+		p.idleTimer.Stop()
 	}
 	unused = p.idle
 	p.idle = nil
-	p.sweeper = nil
+	p.idleTimer = nil
 	return unused
 }
 
@@ -108,13 +108,13 @@ func (p *Pool) InUse() bool {
 // changed handles the start or end of an alarm on c, and the end of c.
 func (p *Pool) changed(c *connection) {
 	p.mu.Lock()
-	holder := c.holder
-	if holder != nil {
-		holder.returnIfUnusedLocked(c)
+	owner := c.owner
+	if owner != nil {
+		owner.returnIfUnusedLocked(c)
 	}
 	p.mu.Unlock()
-	if holder != nil {
-		holder.report()
+	if owner != nil {
+		owner.report()
 	}
 }
 

@@ -39,13 +39,13 @@ func (c *Config) OpenAdmin() (*Admin, error) {
 func (c *Config) AdminOf(client *kgo.Client) *Admin {
 	return &Admin{
 		Client: kadm.NewClient(client), Raw: client, config: c,
-		dedicated: make(chan struct{}, maxDedicated), listing: listing{turn: make(chan struct{}, 1)},
+		dedicated: make(chan struct{}, maxDedicated), listing: listing{lock: make(chan struct{}, 1)},
 	}
 }
 
 // Dedicated calls f with a temporary client, for requests that a broker may hold for long. A broker
 // serves one request of a connection at a time, so they would delay other processes. Few calls run at
-// once, and f's timeout starts with its turn.
+// once, and f's timeout starts only when its call does.
 func (a *Admin) Dedicated(ctx context.Context, f func(context.Context, *Admin) error) error {
 	select {
 	case a.dedicated <- struct{}{}:

@@ -14,7 +14,7 @@ import (
 
 // listing is the last list of all topics.
 type listing struct {
-	turn  chan struct{} // cap 1: a lock that can be awaited with a context
+	lock  chan struct{} // cap 1; unlike a mutex, it can be awaited with a context
 	asked time.Time
 	names []string
 }
@@ -25,11 +25,11 @@ type listing struct {
 func (a *Admin) AllTopics(ctx context.Context, maxAge time.Duration) ([]string, error) {
 	l, oldest := &a.listing, time.Now().Add(-maxAge)
 	select {
-	case l.turn <- struct{}{}:
+	case l.lock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { <-l.turn }()
+	defer func() { <-l.lock }()
 	if l.asked.After(oldest) {
 		return l.names, nil
 	}

@@ -20,7 +20,7 @@ import (
 // replayLock makes a replay to another cluster or transport exclusive. No transaction
 // covers such a replay, so a fenced writer could publish jobs that it cannot mark. The
 // lock is the assignment of the state partition in a group named after the dead-letter
-// topic; a crashed holder keeps it until its session expires.
+// topic; a crashed owner keeps it until its session expires.
 type replayLock struct {
 	client  *kgo.Client
 	held    atomic.Bool
@@ -29,7 +29,7 @@ type replayLock struct {
 
 const (
 	lockSession = 6 * time.Second // the least that brokers allow by default
-	// lockTimeout covers the session of a crashed holder and the group's first rebalance.
+	// lockTimeout covers the session of a crashed owner and the group's first rebalance.
 	lockTimeout = lockSession + 6*time.Second
 )
 

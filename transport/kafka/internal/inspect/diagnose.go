@@ -90,7 +90,7 @@ func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) 
 	}
 	var problems []topics.Problem
 	if err == nil {
-		problems, err = audit(ctx, cfg, adm, state)
+		problems, err = checkTopics(ctx, cfg, adm, state)
 	}
 	for _, problem := range problems {
 		findings = append(findings, problem.Finding)
@@ -102,7 +102,7 @@ func diagnoseTopics(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) 
 	for _, name := range cfg.JobTopics(state.Details) {
 		findings = append(findings, diagnoseJobTopic(cfg, state, name)...)
 	}
-	for _, check := range auditChecks() {
+	for _, check := range topicChecks() {
 		if !slices.ContainsFunc(findings, func(f transport.Finding) bool { return f.Check == check }) {
 			findings = append(findings, passed(check, "no existing topic has an unsafe "+check+" setting"))
 		}

@@ -14,8 +14,11 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-// auditChecks are the checks that audit performs.
-func auditChecks() []string {
+// eventCheckFailed is the log event for a check of the topics that could not finish.
+const eventCheckFailed = "kafka.audit"
+
+// topicChecks are the checks that checkTopics performs.
+func topicChecks() []string {
 	return []string{topics.CheckRetention, topics.CheckCompaction, topics.CheckReplication}
 }
 
@@ -25,7 +28,7 @@ func WatchRisks(ctx context.Context, cfg *queue.Config, n core.Notices) {
 	check := func(ctx context.Context, adm *cluster.Admin) error { return reportRisks(ctx, cfg, adm, n) }
 	for running := true; running; running = wait.Sleep(ctx, cfg.RiskInterval) {
 		if err := cfg.WithAdmin(ctx, check); err != nil && ctx.Err() == nil {
-			cfg.Binding.Logger.Debug("kafka.audit", "error", err)
+			cfg.Binding.Logger.Debug(eventCheckFailed, "error", err)
 		}
 	}
 }
@@ -35,7 +38,7 @@ func reportRisks(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, n c
 	if err != nil {
 		return err
 	}
-	problems, err := audit(ctx, cfg, adm, state)
+	problems, err := checkTopics(ctx, cfg, adm, state)
 	if err != nil {
 		return err
 	}
@@ -45,16 +48,16 @@ func reportRisks(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, n c
 			risks[problem.Check] = append(risks[problem.Check], risk)
 		}
 	}
-	for _, check := range auditChecks() {
+	for _, check := range topicChecks() {
 		core.ReportRisks(n, check, risks[check])
 	}
 	return nil
 }
 
-// audit checks the topic configs, and whether the backlog has used half of a job
+// checkTopics checks the topic configs, and whether the backlog has used half of a job
 // topic's retention time. It returns the config problems even with an error.
-func audit(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, state topics.State) ([]topics.Problem, error) {
-	problems := cfg.Audit(state)
+func checkTopics(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, state topics.State) ([]topics.Problem, error) {
+	problems := cfg.CheckSettings(state)
 	expiring := slices.DeleteFunc(cfg.JobTopics(state.Details), func(name string) bool { return state.Retention(name) == 0 })
 	ages, err := backlogAges(ctx, cfg, adm, expiring)
 	for _, name := range expiring {

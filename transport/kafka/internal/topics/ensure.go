@@ -70,7 +70,7 @@ func (t Set) Ensure(ctx context.Context, adm *cluster.Admin, consumer bool) (Inf
 	}
 	settings, err := t.checkConfigs(ctx, adm, info)
 	info.Warnings = append(t.replicationWarnings(existing, settings), t.MissingWarnings(existing)...)
-	info.Problems = t.Audit(State{existing, settings})
+	info.Problems = t.CheckSettings(State{existing, settings})
 	return info, err
 }
 

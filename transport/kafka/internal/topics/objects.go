@@ -58,7 +58,7 @@ func (t Set) readOnlyObjects(jobTopics []string) (objects []transport.Object) {
 // Diff returns Objects with their states. A pattern is replaced by its matches.
 func (t Set) Diff(state State) []transport.Object {
 	differences := map[string][]string{}
-	for _, p := range t.Audit(state) {
+	for _, p := range t.CheckSettings(state) {
 		if p.Severity == transport.SeverityDataLoss || p.Severity == transport.SeverityError {
 			differences[p.Topic] = append(differences[p.Topic], strings.TrimPrefix(p.Message, "topic "+p.Topic+" "))
 		}

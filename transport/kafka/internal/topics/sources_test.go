@@ -91,7 +91,7 @@ func TestOnlyTheGroupsOwnTopicsAreRisksOfAForeignProcess(t *testing.T) {
 	detail := kadm.TopicDetail{Partitions: kadm.PartitionDetails{0: {Replicas: make([]int32, 3)}}}
 	state := State{kadm.TopicDetails{"q": detail, "q.g.dead": detail}, map[string]map[string]string{"q": unsafe, "q.g.dead": unsafe}}
 	set := Set{Topic: "q", Group: "g", Foreign: true}
-	problems := set.Audit(state)
+	problems := set.CheckSettings(state)
 	for _, p := range problems {
 		if (p.Severity == transport.SeverityInfo) != (p.Topic == "q") || strings.Contains(p.Fix, "owner") != (p.Topic == "q") {
 			t.Errorf("%+v", p)

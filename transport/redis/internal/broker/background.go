@@ -7,33 +7,33 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// A pool never closes an idle connection. If all sources of a host started or swept at once, they
+// A pool never closes an idle connection. If all sources of a host started or reclaimed at once, they
 // would fill it on every node. So commands that no job waits for take turns on a few connections.
 const (
-	backgroundTurns = 2
-	// Patience is the usual wait for a turn. A slow server then gets the whole pool.
+	backgroundConns = 2
+	// Patience is the usual wait for one of them. A slow server then gets the whole pool.
 	Patience = time.Second
 )
 
 type patienceKey struct{}
 
-// InBackground returns a context whose commands wait for a turn, each for at most patience.
+// InBackground returns a context whose commands wait for one of those connections, each for at most patience.
 func InBackground(ctx context.Context, patience time.Duration) context.Context {
 	return context.WithValue(ctx, patienceKey{}, patience)
 }
 
-// takeTurns returns the hook of one node. It must be the innermost, so that a redirected command
-// does not keep its turn.
-func takeTurns() hook {
-	turns := make(chan struct{}, backgroundTurns)
+// limitBackground returns the hook of one node. It must be the innermost, so that a redirected
+// command has left the semaphore of the first node.
+func limitBackground() hook {
+	semaphore := make(chan struct{}, backgroundConns)
 	return func(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
 		patience, _ := ctx.Value(patienceKey{}).(time.Duration)
 		if patience == 0 {
 			return send(ctx, cmds)
 		}
 		select {
-		case turns <- struct{}{}:
-			defer func() { <-turns }()
+		case semaphore <- struct{}{}:
+			defer func() { <-semaphore }()
 		case <-time.After(patience):
 		case <-ctx.Done():
 		}

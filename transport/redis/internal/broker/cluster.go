@@ -118,7 +118,7 @@ func (c *cluster) clientLocked(addr string) *goredis.Client {
 		client.AddHook(hook(func(ctx context.Context, cmds []goredis.Cmder, send goredis.ProcessPipelineHook) error {
 			return c.followRedirects(ctx, addr, cmds, send(ctx, cmds))
 		}))
-		client.AddHook(takeTurns())
+		client.AddHook(limitBackground())
 		if c.closed {
 			_ = client.Close()
 		}

@@ -123,7 +123,7 @@ func (e *Endpoint) newMasterClient() (client *goredis.Client) {
 		client = goredis.NewClient(new(e.Options))
 	}
 	client.AddHook(hook(retryReadOnly))
-	client.AddHook(takeTurns())
+	client.AddHook(limitBackground())
 	return client
 }
 

@@ -40,10 +40,10 @@ func TestBackgroundCommandsTakeTurnsUntilTheirPatienceEnds(t *testing.T) {
 		var running atomic.Int32
 		var senders sync.WaitGroup
 		answered := make(chan struct{})
-		turns := takeTurns()
+		limited := limitBackground()
 		send := func(ctx context.Context) {
 			senders.Go(func() {
-				_ = turns(ctx, nil, func(context.Context, []goredis.Cmder) error {
+				_ = limited(ctx, nil, func(context.Context, []goredis.Cmder) error {
 					running.Add(1)
 					<-answered
 					return nil
@@ -55,7 +55,7 @@ func TestBackgroundCommandsTakeTurnsUntilTheirPatienceEnds(t *testing.T) {
 		}
 		send(t.Context())
 		synctest.Wait()
-		if n := running.Load(); n != backgroundTurns+1 {
+		if n := running.Load(); n != backgroundConns+1 {
 			t.Errorf("%d commands run at first", n)
 		}
 		<-time.After(2 * time.Second)

@@ -36,7 +36,7 @@ func (r *Receiver) expectedWait(timeout time.Duration) time.Duration {
 // blockingMove runs one BLMOVE. It sets priorityJob if a priority list may have a job.
 //
 // BLMOVE cannot check the lease, so the pipeline checks it afterwards. It first adds the
-// id to the members set: a sweep then finds the job even if this process was suspended for
+// id to the members set: Manager.Reclaim then finds the job even if this process was suspended for
 // long enough to be recovered and unregistered.
 func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) ([]*core.Delivery, error) {
 	c, k, op := r.consumer, r.q.Keys, "wait for "+r.q.Keys.Ready

@@ -42,7 +42,7 @@ func NewManager(q *broker.Queue, h *health.Reporter, ttl, block time.Duration) *
 func (m *Manager) Current() *Consumer { return m.current.Load() }
 
 // Acquire returns the live consumer or registers a new one. Registration precedes the first
-// claim, so that no sweep takes the consumer for crashed. Calls must not overlap.
+// claim, so that no other worker takes the consumer for crashed. Calls must not overlap.
 func (m *Manager) Acquire(ctx context.Context) (*Consumer, error) {
 	if c := m.Current(); c != nil && !c.IsLost() {
 		return c, nil

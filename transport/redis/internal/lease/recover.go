@@ -28,9 +28,9 @@ const (
 	crashCountTTL = 7 * 24 * time.Hour
 )
 
-// RunRecovery requeues the jobs of crashed consumers until ctx ends. It sweeps at once and
-// then every interval, with jitter to spread the workers' sweeps. It skips a sweep if no consumer
-// has come or gone since the last one, and none of their leases can have expired.
+// RunRecovery requeues the jobs of crashed consumers until ctx ends. It reclaims at once and then
+// every interval, with jitter to spread the workers' calls. It skips a round if no consumer has come
+// or gone since the last one, and none of their leases can have expired.
 func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 	m.RequestScan()
 	ctx = broker.InBackground(ctx, broker.Patience)
@@ -47,7 +47,7 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 			_, _ = watch.Arm(ctx, k.Members, k.Recovered)
 		}
 		if m.Clock.Millis() >= firstExpiry || m.scanAsked.Load() != nil {
-			firstExpiry, err = m.sweep(ctx)
+			firstExpiry, err = m.reclaim(ctx)
 		}
 		if err == nil {
 			cursor, err = m.continueScan(ctx, cursor)
@@ -59,15 +59,15 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 	}
 }
 
-// Sweep recovers every registered consumer whose lease is expired or missing. The script
-// checks the lease again, so concurrent sweeps are safe.
-func (m *Manager) Sweep(ctx context.Context) error {
-	_, err := m.sweep(ctx)
+// Reclaim recovers every registered consumer whose lease is expired or missing. The script
+// checks the lease again, so concurrent calls are safe.
+func (m *Manager) Reclaim(ctx context.Context) error {
+	_, err := m.reclaim(ctx)
 	return err
 }
 
-// sweep returns the server time in milliseconds at which the first lease of another consumer ends.
-func (m *Manager) sweep(ctx context.Context) (firstExpiry int64, err error) {
+// reclaim returns the server time in milliseconds at which the first lease of another consumer ends.
+func (m *Manager) reclaim(ctx context.Context) (firstExpiry int64, err error) {
 	pipe := m.q.Client().Pipeline()
 	leases, members := pipe.ZRangeWithScores(ctx, m.q.Keys.Leases, 0, -1), pipe.SMembers(ctx, m.q.Keys.Members)
 	if _, err := pipe.Exec(ctx); err != nil {
@@ -97,7 +97,7 @@ func (m *Manager) sweep(ctx context.Context) (firstExpiry int64, err error) {
 	return firstExpiry, nil
 }
 
-// RequestScan makes RunRecovery start a Scan after its next sweep.
+// RequestScan makes RunRecovery start a Scan after its next reclaim.
 func (m *Manager) RequestScan() { m.scanAsked.Store(new(time.Now())) }
 
 // continueScan continues a scan, or starts one that was requested.
@@ -140,9 +140,9 @@ func (m *Manager) readPage(ctx context.Context, at Cursor) (scanPage, error) {
 	})
 }
 
-// Scan recovers processing lists that Sweep cannot find, because the bookkeeping keys were
+// Scan recovers processing lists that Reclaim cannot find, because the bookkeeping keys were
 // deleted or lost in a failover. It returns where to resume. SCAN is never redirected, so
-// on a Cluster it relies on the preceding Sweep to find the queue's node.
+// on a Cluster it relies on the preceding Reclaim to find the queue's node.
 func (m *Manager) Scan(ctx context.Context, at Cursor) (Cursor, error) {
 	k, op := m.q.Keys, "scan for processing lists of "+m.q.Binding.Queue
 	if at.client == nil {

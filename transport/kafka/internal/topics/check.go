@@ -17,7 +17,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
-// The checks that Audit performs.
+// The checks that CheckSettings performs.
 const (
 	CheckRetention   = "retention"
 	CheckCompaction  = "compaction"
@@ -67,86 +67,86 @@ func AlterCommand(topic, config, value string) string {
 	return fmt.Sprintf("kafka-configs.sh --bootstrap-server HOST:PORT --alter --topic %s --add-config %s=%s", topic, config, value)
 }
 
-// Audit returns the problems in the configs of the existing topics. A job topic's
+// CheckSettings returns the problems in the configs of the existing topics. A job topic's
 // retention time is not among them: it matters only together with the backlog's age.
-func (t Set) Audit(state State) []Problem {
+func (t Set) CheckSettings(state State) []Problem {
 	var problems []Problem
 	for _, name := range slices.Sorted(maps.Keys(state.Configs)) {
 		if configs := state.Configs[name]; len(configs) > 0 && state.Details.Has(name) {
-			a := audit{Set: t, name: name, configs: configs}
-			a.cleanup()
-			a.replicas(state.Details[name].Partitions.NumReplicas())
-			problems = append(problems, a.problems...)
+			c := topicCheck{Set: t, name: name, configs: configs}
+			c.cleanup()
+			c.replicas(state.Details[name].Partitions.NumReplicas())
+			problems = append(problems, c.problems...)
 		}
 	}
 	return problems
 }
 
-// audit collects the problems of one topic.
-type audit struct {
+// topicCheck collects the problems of one topic.
+type topicCheck struct {
 	Set
 	name     string
 	configs  map[string]string
 	problems []Problem
 }
 
-func (a *audit) isForeign() bool { return a.Foreign && a.IsJobTopic(a.name) }
+func (c *topicCheck) isForeign() bool { return c.Foreign && c.IsJobTopic(c.name) }
 
-func (a *audit) add(check string, severity transport.Severity, config, want, consequence string) {
-	fix := AlterCommand(a.name, config, want)
-	if a.isForeign() { // its owner has chosen the setting, and a worker would report it forever
+func (c *topicCheck) add(check string, severity transport.Severity, config, want, consequence string) {
+	fix := AlterCommand(c.name, config, want)
+	if c.isForeign() { // its owner has chosen the setting, and a worker would report it forever
 		severity = transport.SeverityInfo
 		fix = "if that matters, ask the topic's owner to set " + config + "=" + want
 	}
-	a.problems = append(a.problems, Problem{a.name, transport.Finding{
-		Check: check, Severity: severity, Message: fmt.Sprintf("topic %s has %s=%s", a.name, config, a.configs[config]),
+	c.problems = append(c.problems, Problem{c.name, transport.Finding{
+		Check: check, Severity: severity, Message: fmt.Sprintf("topic %s has %s=%s", c.name, config, c.configs[config]),
 		Consequence: consequence, Fix: fix,
 	}})
 }
 
-func (a *audit) cleanup() {
-	policy := a.configs[ConfigCleanup]
+func (c *topicCheck) cleanup() {
+	policy := c.configs[ConfigCleanup]
 	compacts := strings.Contains(policy, "compact")
 	severity, consequence := transport.SeverityDataLoss, "Kafka deletes jobs that exceed this limit, finished or not"
-	if a.name == a.DeadState() {
+	if c.name == c.DeadState() {
 		severity, consequence = transport.SeverityError, "replayed and purged dead letters can reappear"
 		if !compacts {
-			a.add(CheckCompaction, severity, ConfigCleanup, "compact", consequence)
+			c.add(CheckCompaction, severity, ConfigCleanup, "compact", consequence)
 		}
-	} else if compacts && a.isForeign() {
-		a.problems = append(a.problems, Problem{a.name, transport.Finding{
-			Check: CheckCompaction, Severity: transport.SeverityInfo, Message: "topic " + a.name + " is compacted",
+	} else if compacts && c.isForeign() {
+		c.problems = append(c.problems, Problem{c.name, transport.Finding{
+			Check: CheckCompaction, Severity: transport.SeverityInfo, Message: "topic " + c.name + " is compacted",
 			Consequence: "a worker that falls behind gets the latest record of each key, but can miss earlier records and deletions",
 			Fix:         "if every change matters, ask the topic's owner to keep min.compaction.lag.ms above the longest backlog",
 		}})
 	} else if compacts {
-		a.add(CheckCompaction, severity, ConfigCleanup, "delete", "Kafka deletes a job when a later one has the same key")
+		c.add(CheckCompaction, severity, ConfigCleanup, "delete", "Kafka deletes a job when a later one has the same key")
 	}
 	if policy == "compact" {
 		return // retention does not apply
 	}
-	if slices.Contains(a.Accept, "retention") {
+	if slices.Contains(c.Accept, "retention") {
 		severity = transport.SeverityInfo
 	}
 	for _, config := range []string{ConfigRetentionTime, ConfigRetentionBytes} {
-		value := a.configs[config]
-		if value != "" && value != "-1" && (!a.IsJobTopic(a.name) || config != ConfigRetentionTime) {
-			a.add(CheckRetention, severity, config, "-1", consequence)
+		value := c.configs[config]
+		if value != "" && value != "-1" && (!c.IsJobTopic(c.name) || config != ConfigRetentionTime) {
+			c.add(CheckRetention, severity, config, "-1", consequence)
 		}
 	}
 }
 
-func (a *audit) replicas(n int) {
+func (c *topicCheck) replicas(n int) {
 	const unreplicated = "a job may be confirmed by one broker and lost with it"
-	switch inSync := int(parseInt32(a.configs[ConfigMinISR], 0)); {
+	switch inSync := int(parseInt32(c.configs[ConfigMinISR], 0)); {
 	case inSync > n:
-		a.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, strconv.Itoa(n), fmt.Sprintf("with a replication factor of %d, Kafka may reject every write", n))
+		c.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, strconv.Itoa(n), fmt.Sprintf("with a replication factor of %d, Kafka may reject every write", n))
 	case inSync == 1 && n >= 3:
-		a.add(CheckReplication, transport.SeverityDataLoss, ConfigMinISR, "2", unreplicated)
+		c.add(CheckReplication, transport.SeverityDataLoss, ConfigMinISR, "2", unreplicated)
 	case inSync == 1 && n == 2:
-		a.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, "2", unreplicated)
+		c.add(CheckReplication, transport.SeverityWarning, ConfigMinISR, "2", unreplicated)
 	}
-	if n > 1 && a.configs[configUncleanElection] == "true" {
-		a.add(CheckReplication, transport.SeverityDataLoss, configUncleanElection, "false", "a replica that lacks confirmed jobs can become the leader")
+	if n > 1 && c.configs[configUncleanElection] == "true" {
+		c.add(CheckReplication, transport.SeverityDataLoss, configUncleanElection, "false", "a replica that lacks confirmed jobs can become the leader")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-func TestAudit(t *testing.T) {
+func TestCheckSettings(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		topic, config, value string
@@ -31,7 +31,7 @@ func TestAudit(t *testing.T) {
 			Configs: map[string]map[string]string{c.topic: {c.config: c.value}},
 		}
 		var got transport.Severity
-		for _, problem := range (Set{Topic: "q", Group: "g", Accept: []string{c.accept}}).Audit(state) {
+		for _, problem := range (Set{Topic: "q", Group: "g", Accept: []string{c.accept}}).CheckSettings(state) {
 			got += problem.Severity
 		}
 		if got != c.want {
