@@ -32,7 +32,8 @@ func (l *DeadLetters) entry(held *browse.Message) *deadletter.Entry {
 	}
 	if r.Job == nil {
 		d := message.Read(m, l.topology.Queue, core.ContentForeign)
-		r.Raw, r.Origin = m.Body, d.Origin()
+		r.Raw = m.Body
+		r.Origin = d.Origin()
 	}
 	e := deadletter.Read(deadletter.Append(nil, &r))
 	if r.Job == nil {

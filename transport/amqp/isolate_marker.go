@@ -102,7 +102,8 @@ func (s *source) crashCount(h *consume.Delivery) core.Count {
 		return found
 	}
 	if !h.MarkerChecked {
-		h.MarkerChecked, h.WasRunning = true, s.wasRunning(h)
+		h.WasRunning = s.wasRunning(h)
+		h.MarkerChecked = true
 	}
 	if !h.WasRunning {
 		return core.Count{}

@@ -126,7 +126,8 @@ func (d differ) diff(ctx context.Context) ([]transport.Object, error) {
 		var err error
 		object.State, object.Detail, err = d.state(ctx, o)
 		if errors.Is(err, topology.ErrArgumentsUnknown) || broker.Code(err) == amqp091.AccessRefused {
-			object.State, object.Detail = transport.ObjectUnknown, err.Error()
+			object.State = transport.ObjectUnknown
+			object.Detail = err.Error()
 		} else if err != nil {
 			return nil, err
 		}

@@ -25,7 +25,10 @@ const (
 type scanBudget struct{ last, previous time.Duration }
 
 // record notes the duration of a scan.
-func (b *scanBudget) record(took time.Duration) { b.previous, b.last = b.last, took }
+func (b *scanBudget) record(took time.Duration) {
+	b.previous = b.last
+	b.last = took
+}
 
 // pause returns the time to leave before the next scan. A single slow scan may have had another cause.
 func (b *scanBudget) pause() time.Duration {

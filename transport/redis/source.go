@@ -96,7 +96,9 @@ func (d *Driver) register(ctx context.Context, b core.Binding, n core.Notices) (
 		return nil, o, q.AsSetup(err)
 	}
 	s.forgetCounts = d.idle.add(q)
-	s.Settler, s.maintenance, s.renewal = settle.Start(q, s.leases, n), newTaskGroup(), newTaskGroup()
+	s.Settler = settle.Start(q, s.leases, n)
+	s.maintenance = newTaskGroup()
+	s.renewal = newTaskGroup()
 	s.renewal.Go(func() { s.leases.KeepAlive(s.renewal.ctx) })
 	return s, o, nil
 }

@@ -87,7 +87,8 @@ func (s *Session) Consume(queue, name string, prefetch int) (deliveries <-chan a
 		if err = s.ch.Qos(prefetch, 0, false); err != nil {
 			return err
 		}
-		s.prefetch, s.firstTag = prefetch, s.nextTag()
+		s.prefetch = prefetch
+		s.firstTag = s.nextTag()
 		s.consumersStarted++
 		s.consumerTag = fmt.Sprintf("%s #%d", name, s.consumersStarted)
 		deliveries, err = s.ch.Consume(queue, s.consumerTag, false, false, false, false, nil)

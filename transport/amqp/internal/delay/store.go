@@ -51,7 +51,9 @@ func (s *Store) send(r *confirm.Request, due time.Time, left time.Duration) {
 func (s *Store) route(r *confirm.Request, left time.Duration) {
 	switch t := &s.topology; t.Delay {
 	case topology.DelayPlugin:
-		r.Exchange, r.Key, r.NotMandatory = t.PluginExchange(), t.Jobs(), true
+		r.Exchange = t.PluginExchange()
+		r.Key = t.Jobs()
+		r.NotMandatory = true
 		if left > maxPluginDelay {
 			r.Key = t.DelayQueue()
 			left = maxPluginDelay

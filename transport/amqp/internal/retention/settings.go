@@ -37,7 +37,8 @@ func Resolve(queue string, major int, args topology.Arguments, policies ...manag
 	for _, p := range policies {
 		for key, value := range p.Definition {
 			if name := "x-" + key; s.overriddenBy(name, value) {
-				s.Arguments[name], s.policyBySetting[name] = value, p
+				s.Arguments[name] = value
+				s.policyBySetting[name] = p
 			}
 		}
 	}

@@ -48,7 +48,8 @@ func BoundsOf(ctx context.Context, adm *Admin, topic string) (Bounds, error) {
 				return b, Wrap(fmt.Sprintf("describe topic %s, partition %d", topic, number), err)
 			}
 		}
-		b.Start[number], b.End[number] = start.Offset, end.Offset
+		b.Start[number] = start.Offset
+		b.End[number] = end.Offset
 	}
 	return b, nil
 }

@@ -18,7 +18,8 @@ func entryOf(letter *Letter) *deadletter.Entry {
 		r.Job = jobOf(letter.Record)
 	}
 	if r.Job == nil {
-		r.Raw, r.Origin = letter.Record.Value, originOf(letter.Record)
+		r.Raw = letter.Record.Value
+		r.Origin = originOf(letter.Record)
 	}
 	e := deadletter.Read(deadletter.Append(nil, &r))
 	if r.Job == nil {

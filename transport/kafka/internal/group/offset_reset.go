@@ -95,7 +95,9 @@ func (p *partition) reassignTruncated(start, end int64) *partition {
 	q := newPartition(p.member, p.topicPartition, p.topicID)
 	q.resetting = true
 	q.dirty = true
-	q.progress, q.retries, q.crashes = p.progress, p.retries.Below(end), p.crashes.Below(end)
+	q.progress = p.progress
+	q.retries = p.retries.Below(end)
+	q.crashes = p.crashes.Below(end)
 	q.progress.Truncate(end)
 	q.progress.Finish(q.progress.Base, start)
 	q.assign()

@@ -111,7 +111,8 @@ func newPartition(m *member, tp topicPartition, topicID [16]byte) *partition {
 	case tp.topic == s.cfg.Due():
 		p.kind = dueTopic
 	case s.cfg.StrictOrder:
-		p.strict, p.keys = true, map[string]*keyQueue{}
+		p.strict = true
+		p.keys = map[string]*keyQueue{}
 	}
 	return p
 }

@@ -91,7 +91,8 @@ func (l *leader) nextRequest() (req *kmsg.FetchRequest, added int) {
 		return nil, 0
 	}
 	req = l.session.request(l.wanted, l.changed)
-	req.MinBytes, req.MaxWaitMillis = 1, int32(maxWait.Milliseconds())
+	req.MinBytes = 1
+	req.MaxWaitMillis = int32(maxWait.Milliseconds())
 	l.changed = false
 	return req, len(l.added)
 }

@@ -27,7 +27,9 @@ func keyOf(at cluster.Position) key { return key{at.Topic, at.Partition} }
 // they are those of the last call.
 func (s *session) request(want map[key]*wanted, changed bool) *kmsg.FetchRequest {
 	if s.id == 0 || changed && s.hasReplacedTopic(want) {
-		s.epoch, s.positions, s.names = 0, map[key]cluster.Position{}, map[[16]byte]string{} // epoch 0 starts over
+		s.epoch = 0 // epoch 0 starts a new session
+		s.positions = map[key]cluster.Position{}
+		s.names = map[[16]byte]string{}
 	}
 	var added []cluster.Position
 	var forgotten []kmsg.FetchRequestForgottenTopic
@@ -54,7 +56,8 @@ func (s *session) hasReplacedTopic(want map[key]*wanted) bool {
 func (s *session) add(want map[key]*wanted) (added []cluster.Position) {
 	for k, entry := range want {
 		if s.positions[k] != entry.Position {
-			s.positions[k], s.names[entry.TopicID] = entry.Position, entry.Topic
+			s.positions[k] = entry.Position
+			s.names[entry.TopicID] = entry.Topic
 			added = append(added, entry.Position)
 		}
 	}

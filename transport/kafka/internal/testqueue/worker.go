@@ -63,7 +63,8 @@ func (q *Queue) StartWorker(h core.Handler, adjust ...func(*core.EngineConfig)) 
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(q.Context()))
 	result := make(chan error, 1)
-	w.cancel, w.wait = cancel, sync.OnceValue(func() error { return <-result })
+	w.cancel = cancel
+	w.wait = sync.OnceValue(func() error { return <-result })
 	go func() { result <- w.Engine.Run(ctx) }()
 	q.Cleanup(func() {
 		cancel()

@@ -137,7 +137,8 @@ func (e *Endpoint) parseOptions(u *url.URL) error {
 		if e.Master = query.Get("master"); e.Master == "" {
 			return errors.New("has no master: add ?master= and the name that the sentinels give it")
 		}
-		e.SentinelUsername, e.SentinelPassword = query.Get("sentinel_username"), query.Get("sentinel_password")
+		e.SentinelUsername = query.Get("sentinel_username")
+		e.SentinelPassword = query.Get("sentinel_password")
 		for _, key := range [...]string{"master", "sentinel_username", "sentinel_password"} {
 			query.Del(key)
 		}

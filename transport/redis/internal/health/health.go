@@ -90,7 +90,8 @@ func (r *Reporter) RefreshPaused(ctx context.Context) {
 func (r *Reporter) notifyLocked() {
 	status := core.Status{Ready: true, Paused: r.paused}
 	if err := cmp.Or(r.errs[:]...); err != nil {
-		status.Ready, status.Reason = false, "queue "+r.queue.Binding.Queue+": "+err.Error()
+		status.Ready = false
+		status.Reason = "queue " + r.queue.Binding.Queue + ": " + err.Error()
 	}
 	if status != r.last {
 		r.last = status

@@ -108,7 +108,8 @@ func New(n Naming) *Keys {
 		k.shareMixed(own)
 	}
 	if k.SharedRoutes != "" && n.Delay != "" {
-		k.SharedDelay, k.Delay = n.Delay, name("delay")+k.IDSuffix
+		k.SharedDelay = n.Delay
+		k.Delay = name("delay") + k.IDSuffix
 	}
 	return k
 }

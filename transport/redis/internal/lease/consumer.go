@@ -86,7 +86,9 @@ func (c *Consumer) Deliver(body any, crashes, list int) *core.Delivery {
 	d := &Delivery{Owner: c, Stored: body, Claimed: body, Order: c.claims, List: list}
 	c.mu.Unlock()
 	d.Body = []byte(body.(string)) // a copy, because a handler may modify its payload
-	d.Found, d.Lost, d.Native = core.Count{N: crashes}, c.Lost(), d
+	d.Found = core.Count{N: crashes}
+	d.Lost = c.Lost()
+	d.Native = d
 	d.Foreign = c.keys.IsForeign(list)
 	return &d.Delivery
 }

@@ -68,6 +68,8 @@ func (s *Settler) isolate(d *lease.Delivery, counted []byte) (*core.Delivery, er
 	}
 	// A copy, because the engine needs the original body to undo the count.
 	isolated := new(*d)
-	isolated.Body, isolated.Claimed, isolated.Native = counted, d.Stored, isolated
+	isolated.Body = counted
+	isolated.Claimed = d.Stored
+	isolated.Native = isolated
 	return &isolated.Delivery, nil
 }
