@@ -21,9 +21,11 @@ func DelayTiersKey() schema.Key {
 func DelayTiers(p Process) []time.Duration {
 	const key = "delay_tiers"
 	tiers := List[time.Duration](p, key)
+	if tiers == nil {
+		return nil
+	}
 	_, err := tier.NewLadder(tiers)
 	switch {
-	case tiers == nil:
 	case len(tiers) == 0:
 		p.Errorf(key, "is empty: leave it out for the default, or name at least one tier")
 	case err != nil:

@@ -49,8 +49,10 @@ func (s *source) checkRetention(ctx context.Context, c *broker.Conn) (ready []re
 	s.logUnchecked(report)
 	s.reportRisks(report)
 	for _, loss := range report.Losses(t, s.driver.dialer.Endpoint.Vhost) {
+		if loss.Queue != t.Dead {
+			continue
+		}
 		switch {
-		case loss.Queue != t.Dead:
 		case acceptsLoss(s.binding):
 			s.log.Warn("the broker may delete dead letters", "queue", t.Dead, "why", loss.Problem)
 		case loss.Retention:

@@ -94,11 +94,13 @@ func (s *source) newSubscription(queue retention.Settings) *consume.Subscription
 // noteArrival prepares a message of one of b's queues before anything reads its headers. counts says
 // whether that queue counts redeliveries.
 func noteArrival(b core.Binding, queue string, m *amqp091.Delivery, counts bool) {
-	switch {
-	case queue != b.Queue:
-	case b.Content == core.ContentForeign:
+	if queue != b.Queue {
+		return
+	}
+	switch b.Content {
+	case core.ContentForeign:
 		message.Distrust(m, queue, counts)
-	case b.Content == core.ContentMixed:
+	case core.ContentMixed:
 		message.KeepRoute(m)
 	}
 }

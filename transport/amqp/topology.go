@@ -155,8 +155,10 @@ func (d differ) state(ctx context.Context, o topology.Object) (state transport.O
 }
 
 func (d differ) differences(ctx context.Context, o topology.Object) ([]string, error) {
+	if o.External {
+		return nil, nil
+	}
 	switch {
-	case o.External:
 	case o.Kind == topology.KindQueue:
 		// The probe comes first, because it makes the same comparison as a declare.
 		args, err := topology.Probe(d.conn, o)

@@ -214,8 +214,10 @@ func (o Options) validate() error {
 
 // validateShare rejects the options that apply only to consumer groups.
 func (o Options) validateShare() error {
+	if o.Mode != ModeShare {
+		return nil
+	}
 	switch {
-	case o.Mode != ModeShare:
 	case o.RetryOrder == RetryStrict:
 		return core.Setupf("kafka.retry_order cannot be strict with mode: share, which keeps no order: leave it out, or use mode: group")
 	case o.Start.time() != nil:

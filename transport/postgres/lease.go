@@ -72,13 +72,14 @@ type lease struct {
 func (l *lease) extend(until time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.isLost():
-	case l.expiry == nil:
-		l.expiry = time.AfterFunc(time.Until(until), func() { l.lose() })
-	default:
-		l.expiry.Reset(time.Until(until))
+	if l.isLost() {
+		return
 	}
+	if l.expiry == nil {
+		l.expiry = time.AfterFunc(time.Until(until), func() { l.lose() })
+		return
+	}
+	l.expiry.Reset(time.Until(until))
 }
 
 // lose ends the lease for its deliveries, and reports whether it was alive.

@@ -142,11 +142,13 @@ func (s *source) apply(ctx context.Context, items []*settlement, skipLocked bool
 	var finished []*settlement
 	requeued := false
 	for _, item := range items {
-		switch {
-		case item.refusal != nil:
-		case item.Verdict == core.VerdictDone:
+		if item.refusal != nil {
+			continue
+		}
+		switch item.Verdict {
+		case core.VerdictDone:
 			finished = append(finished, item)
-		case item.Verdict == core.VerdictDead:
+		case core.VerdictDead:
 			tx.Queue(pgsql.Exec(releaseFinished, item.row.id, item.row.claim), deadLetterStatement(item))
 		default:
 			tx.Queue(s.statementFor(item))

@@ -190,14 +190,15 @@ func (w *watcher) poll(ctx context.Context, sources []*source, horizon time.Dura
 	nextDue = forever
 	for _, s := range idle {
 		left, hasJobs := dueIn[s.binding.Queue]
-		switch {
-		case !hasJobs || slices.Contains(paused, s.binding.Queue):
-		case left > 0:
-			nextDue = min(nextDue, left)
-		default:
-			s.cursor.rewind()
-			s.wake()
+		if !hasJobs || slices.Contains(paused, s.binding.Queue) {
+			continue
 		}
+		if left > 0 {
+			nextDue = min(nextDue, left)
+			continue
+		}
+		s.cursor.rewind()
+		s.wake()
 	}
 	return nextDue, nil
 }

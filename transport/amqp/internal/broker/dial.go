@@ -190,12 +190,12 @@ func (d *Dialer) handshake(name string) amqp091.Config {
 	// An earlier connection may have left its capabilities in the user's table.
 	delete(config.Properties, "capabilities")
 	logins := d.config.SASL
-	switch {
-	case len(logins) > 0:
-	case e.external:
-		logins = []amqp091.Authentication{&amqp091.ExternalAuth{}}
-	default:
-		logins = []amqp091.Authentication{&amqp091.PlainAuth{Username: e.User, Password: e.Password}}
+	if len(logins) == 0 {
+		var login amqp091.Authentication = &amqp091.PlainAuth{Username: e.User, Password: e.Password}
+		if e.external {
+			login = &amqp091.ExternalAuth{}
+		}
+		logins = []amqp091.Authentication{login}
 	}
 	for _, login := range logins {
 		config.SASL = append(config.SASL, reportFailure{login, config.Properties})

@@ -152,8 +152,10 @@ func (s *Subscription) run(session *Session, deliveries <-chan amqp091.Delivery)
 		if err == nil {
 			session, deliveries, err = s.open(c)
 		}
+		if err == nil {
+			continue
+		}
 		switch {
-		case err == nil:
 		case s.consuming.Err() != nil:
 			close(s.idle)
 			return

@@ -132,20 +132,22 @@ func (p *Promoter) fit() {
 	jobs, bytes := p.mover.load()
 	n := len(p.channels)
 	p.closeDrainedLocked()
+	if p.adding || p.closed || n == 0 {
+		return
+	}
+	windowsFull := jobs >= n*p.window
 	switch {
-	case p.adding || p.closed || n == 0:
 	case jobs == 0 && n > 1:
 		p.retireLocked()
 	case bytes > p.maxBytes+p.maxBytes/2:
 		p.resizeLocked(p.minWindowLocked())
-	case jobs < n*p.window:
-	case p.window < MaxChannelPrefetch:
+	case windowsFull && p.window < MaxChannelPrefetch:
 		each := max(bytes/int64(jobs), heldSize)
 		room := int((p.maxBytes-bytes)/each) / n
 		if w := min(room, prefetchGrowth*p.window, MaxChannelPrefetch); w >= 2*p.window || w == MaxChannelPrefetch { // a smaller step is not worth a new consumer
 			p.resizeLocked(w)
 		}
-	case n < maxChannels && bytes/int64(n)*int64(n+1) <= p.maxBytes:
+	case windowsFull && n < maxChannels && bytes/int64(n)*int64(n+1) <= p.maxBytes:
 		p.addLocked()
 	}
 }

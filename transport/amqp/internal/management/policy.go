@@ -57,8 +57,10 @@ func match(list []Policy, queue, queueType string) (best Policy, certain bool) {
 			continue
 		}
 		matches, err := regexp.MatchString(p.Pattern, queue) // fails on PCRE syntax such as lookahead
+		if err == nil && !matches {
+			continue
+		}
 		switch {
-		case err == nil && !matches:
 		case best.Name == "" || p.Priority > best.Priority:
 			best, certain = p, err == nil && p.supportedBy(queueType)
 		case p.Priority == best.Priority:

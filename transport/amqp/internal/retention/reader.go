@@ -89,17 +89,19 @@ func (r Reader) ReadManagement(ctx context.Context, queues []topology.Object) (R
 		for err == nil && !certain && q.Name != "" && q.Effective == nil && time.Now().Before(deadline) && backoff.Wait(ctx) {
 			q, err = r.Management.Queue(ctx, o.Name)
 		}
-		switch {
-		case err != nil:
+		if err != nil {
 			return report, err
-		case certain:
-		case q.Effective != nil:
-			applied = policies.Reported(q)
-		case q.Name == "" && !policies.Listed():
-			// This happens with a URL that answers 404 to everything.
-			return report, fmt.Errorf("the management API shows neither queue %q nor any policy list", o.Name)
-		default:
-			report.PoliciesUnknown = fmt.Errorf("the management API has no statistics for queue %q", o.Name)
+		}
+		if !certain {
+			switch {
+			case q.Effective != nil:
+				applied = policies.Reported(q)
+			case q.Name == "" && !policies.Listed():
+				// This happens with a URL that answers 404 to everything.
+				return report, fmt.Errorf("the management API shows neither queue %q nor any policy list", o.Name)
+			default:
+				report.PoliciesUnknown = fmt.Errorf("the management API has no statistics for queue %q", o.Name)
+			}
 		}
 		report.Queues = append(report.Queues, Resolve(o.Name, major, args, applied...))
 	}

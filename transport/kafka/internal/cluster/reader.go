@@ -83,11 +83,14 @@ func (s *Reader) awaitChunks(ctx context.Context) error {
 	defer cancel()
 	for len(s.fetched) == 0 && ctx.Err() == nil {
 		err := s.fetch(reading)
-		switch {
-		case len(s.fetched) > 0 || ctx.Err() != nil:
-		case err != nil && !mayPass(err):
+		if len(s.fetched) > 0 || ctx.Err() != nil {
+			break
+		}
+		if err != nil && !mayPass(err) {
 			return Wrap("read topic "+s.topic, err)
-		case !wait.Sleep(reading, MetadataMinAge) && ctx.Err() == nil:
+		}
+		hasTimeLeft := wait.Sleep(reading, MetadataMinAge)
+		if !hasTimeLeft && ctx.Err() == nil {
 			return fmt.Errorf("read topic %s: no records arrived from partitions %v within %s: %w",
 				s.topic, slices.Sorted(maps.Keys(s.Next)), AdminTimeout, cmp.Or(err, reading.Err()))
 		}

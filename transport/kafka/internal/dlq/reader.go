@@ -101,17 +101,17 @@ func (r *reader) fill(ctx context.Context) error {
 	for {
 		needsMore := false
 		for number, p := range r.parts {
-			_, open := r.source.Next[number]
-			switch {
-			case len(p.queue) > 0:
-			case !open:
+			if len(p.queue) > 0 {
+				continue
+			}
+			if _, open := r.source.Next[number]; !open {
 				delete(r.parts, number)
-			default:
-				needsMore = true
-				if p.full {
-					p.full = false
-					r.source.Resume(number)
-				}
+				continue
+			}
+			needsMore = true
+			if p.full {
+				p.full = false
+				r.source.Resume(number)
 			}
 		}
 		if !needsMore {

@@ -38,16 +38,19 @@ func (s *Source) onDue(entries []*entry) {
 	var lateness []time.Duration
 	s.mu.Lock()
 	for _, e := range entries {
-		switch p := e.part; {
-		case !p.active():
-		case p.kind == dueTopic:
+		p := e.part
+		if !p.active() {
+			continue
+		}
+		switch p.kind {
+		case dueTopic:
 			p.lastDueRank++
 			e.dueRank = p.lastDueRank
 			p.ready = append(p.ready, e)
 			if due := message.Due(e.record); !due.IsZero() {
 				lateness = append(lateness, now.Sub(due))
 			}
-		case p.kind == jobTopic:
+		case jobTopic:
 			p.insertReady(e)
 			lateness = append(lateness, now.Sub(time.UnixMilli(e.retry.Due)))
 		default:
@@ -86,10 +89,13 @@ func (s *Source) forwardMore(p *partition, ended int) {
 func (s *Source) forward(e *entry) {
 	done := func(err error) {
 		defer e.part.forwarding.Done()
+		if errors.Is(err, core.ErrStale) {
+			// The partition's next owner forwards the record. s.mu may be held here, so it must not be locked.
+			return
+		}
 		switch {
 		case err == nil:
 			s.commitForward(e)
-		case errors.Is(err, core.ErrStale): // the next owner forwards it; s.mu may be held
 		case errors.Is(err, core.ErrTooLarge):
 			s.log.Error("kafka.move", "ref", message.Ref(e.record), "error", err)
 			s.retryForward(e, oversizedBackoff)
@@ -114,13 +120,15 @@ func (s *Source) forward(e *entry) {
 // commitForward finishes a forwarded record. It counts against the limit until a commit succeeds.
 func (s *Source) commitForward(e *entry) {
 	s.finish(e, func(err error) {
-		switch {
-		case errors.Is(err, core.ErrStale): // the next owner forwards the rest; s.mu may be held
-		case err != nil:
-			s.commitForward(e)
-		default:
-			s.forwardMore(e.part, 1)
+		if errors.Is(err, core.ErrStale) {
+			// The partition's next owner forwards the rest. s.mu may be held here, so it must not be locked.
+			return
 		}
+		if err != nil {
+			s.commitForward(e)
+			return
+		}
+		s.forwardMore(e.part, 1)
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()

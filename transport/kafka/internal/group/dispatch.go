@@ -98,7 +98,9 @@ func (p *partition) nextDispatchable(firstInBatch bool) *entry {
 	if p.lanePaused || p.revoking || len(p.ready) == 0 {
 		return nil
 	}
-	switch s, e := p.source, p.head(); {
+	s := p.source
+	e := p.head()
+	switch {
 	case !p.fitsMetadata(e.record.Offset):
 		notify.Wake(p.member.wakePoll) // hasEnoughJobs does not count this partition now
 	case e.isolated:
@@ -107,10 +109,12 @@ func (p *partition) nextDispatchable(firstInBatch bool) *entry {
 		p.reserveRecords()
 	case !p.reservesRecords() && e.record.Offset >= p.dispatchLimit:
 		p.raiseDispatchLimit(e.record.Offset)
-	case e.suspectedPoison() && !firstInBatch:
-	case e.crashes > 0 && s.crashedInFlight >= s.maxCrashedInFlight():
 	default:
-		return e
+		needsOwnBatch := e.suspectedPoison() && !firstInBatch
+		tooManyCrashed := e.crashes > 0 && s.crashedInFlight >= s.maxCrashedInFlight()
+		if !needsOwnBatch && !tooManyCrashed {
+			return e
+		}
 	}
 	return nil
 }

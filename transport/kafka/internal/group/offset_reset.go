@@ -58,17 +58,19 @@ func (m *member) seek(p *partition, start, end int64, cause error) {
 	s.mu.Lock()
 	p.loadFetched(math.MaxInt) // records that are already fetched must not count as deleted
 	active, level, problem := p.active(), slog.LevelError, ""
-	switch {
-	case !active: // the next owner validates its own position
-	case end < p.next:
-		problem = fmt.Sprintf("the log was truncated at offset %d, below the fetch position %d: all records from %[1]d on will run, and unfinished ones below it run again", end, p.next)
-		p = p.reassignTruncated(start, end)
-	case p.next < start:
-		problem = fmt.Sprintf("retention deleted %d records before they were fetched: "+retentionFix, start-p.next)
-		p.finish(p.next, start)
-		p.next = start
-	default:
-		level, problem = slog.LevelWarn, fmt.Sprintf("the leader briefly reported offset %d as out of range", p.next)
+	// A partition that is being given up is left alone. Its next owner validates its own position.
+	if active {
+		switch {
+		case end < p.next:
+			problem = fmt.Sprintf("the log was truncated at offset %d, below the fetch position %d: all records from %[1]d on will run, and unfinished ones below it run again", end, p.next)
+			p = p.reassignTruncated(start, end)
+		case p.next < start:
+			problem = fmt.Sprintf("retention deleted %d records before they were fetched: "+retentionFix, start-p.next)
+			p.finish(p.next, start)
+			p.next = start
+		default:
+			level, problem = slog.LevelWarn, fmt.Sprintf("the leader briefly reported offset %d as out of range", p.next)
+		}
 	}
 	position := p.next
 	s.mu.Unlock()

@@ -136,11 +136,12 @@ func (p *partition) loadFetched(n int) {
 		e := p.load(p.fetched[0])
 		p.fetched[0] = nil
 		p.fetched = p.fetched[1:]
-		switch {
-		case e == nil:
-		case p.kind == jobTopic:
+		if e == nil {
+			continue
+		}
+		if p.kind == jobTopic {
 			p.enqueue(e)
-		default:
+		} else {
 			p.delay(e)
 		}
 	}

@@ -79,9 +79,11 @@ func (p *partition) buffer(records []*kgo.Record) {
 }
 
 func (m *member) onPollError(topic string, number int32, err error) {
+	if cluster.IsAny(err, context.Canceled, kgo.ErrClientClosed, cluster.ErrDecodeBudget) {
+		return
+	}
 	var truncation *kgo.ErrDataLoss
 	switch {
-	case cluster.IsAny(err, context.Canceled, kgo.ErrClientClosed, cluster.ErrDecodeBudget):
 	case errors.As(err, &truncation):
 		m.startOffsetReset(topic, number, truncation.ResetTo, err)
 	case errors.Is(err, kerr.OffsetOutOfRange):

@@ -54,28 +54,30 @@ func (p *partition) strictKey(r *kgo.Record) (key string, ordered bool) {
 
 // unblockKey schedules the next record of a key after the previous one has finished.
 func (p *partition) unblockKey(q *keyQueue) {
-	switch {
-	case q == nil:
-	case len(q.blocked) == 0:
-		delete(p.keys, q.key)
-	default:
-		p.schedule(q.blocked[0])
-		q.blocked[0] = nil
-		q.blocked = q.blocked[1:]
-		p.blocked--
-		notify.Wake(p.source.wakeReceive)
+	if q == nil {
+		return
 	}
+	if len(q.blocked) == 0 {
+		delete(p.keys, q.key)
+		return
+	}
+	p.schedule(q.blocked[0])
+	q.blocked[0] = nil
+	q.blocked = q.blocked[1:]
+	p.blocked--
+	notify.Wake(p.source.wakeReceive)
 }
 
 // schedule makes a record of the job topic ready, at once or when its retry is due.
 func (p *partition) schedule(e *entry) {
-	switch {
-	case !p.active():
-	case e.retry != nil && e.retry.Due > time.Now().UnixMilli():
-		p.source.delayed.Add(time.UnixMilli(e.retry.Due), e)
-	default:
-		p.insertReady(e)
+	if !p.active() {
+		return
 	}
+	if e.retry != nil && e.retry.Due > time.Now().UnixMilli() {
+		p.source.delayed.Add(time.UnixMilli(e.retry.Due), e)
+		return
+	}
+	p.insertReady(e)
 }
 
 // retryInPlace schedules another attempt of e and calls done with the result of the next commit.

@@ -28,15 +28,14 @@ func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Rec
 	var details []kgo.RecordHeader
 	job := dead.Job
 	switch {
-	case job == nil:
-	case job.Origin() != nil:
+	case job != nil && job.Origin() != nil:
 		var state []byte
 		state, c.Value = job.SplitOriginal()
 		details = append(details, kgo.RecordHeader{Key: HeaderState, Value: state})
 		if len(headers) == 0 && parseRef(Origin(r)).topic != job.Origin().Route { // a move keeps only the envelope
 			headers = headersOf(job.Origin())
 		}
-	case d.Charged || d.Attempt > 0:
+	case job != nil && (d.Charged || d.Attempt > 0):
 		c.Value = job.Append(nil)
 	}
 	room := MaxDeadHeaderBytes

@@ -71,13 +71,15 @@ func increment(counts []CrashRange, from, to int64) []CrashRange {
 	}
 	var out []CrashRange
 	put := func(a, b int64, n int) {
-		switch last := len(out) - 1; {
-		case a >= b:
-		case last >= 0 && out[last].To == a && out[last].N == n:
-			out[last].To = b
-		default:
-			out = append(out, CrashRange{a, b, n})
+		if a >= b {
+			return
 		}
+		last := len(out) - 1
+		if last >= 0 && out[last].To == a && out[last].N == n {
+			out[last].To = b
+			return
+		}
+		out = append(out, CrashRange{From: a, To: b, N: n})
 	}
 	// at is the first offset of [from, to) that out does not cover yet.
 	at := from

@@ -35,15 +35,17 @@ func (all Retries) Of(offset int64) *Retry {
 // Set replaces a record's retry state. nil removes it.
 func (all *Retries) Set(offset int64, r *Retry) {
 	at, ok := all.find(offset)
-	switch {
-	case r == nil && ok:
-		*all = slices.Delete(*all, at, at+1)
-	case r == nil:
-	case ok:
-		(*all)[at] = *r
-	default:
-		*all = slices.Insert(*all, at, *r)
+	if r == nil {
+		if ok {
+			*all = slices.Delete(*all, at, at+1)
+		}
+		return
 	}
+	if ok {
+		(*all)[at] = *r
+		return
+	}
+	*all = slices.Insert(*all, at, *r)
 }
 
 // Prune removes the retries of finished records.

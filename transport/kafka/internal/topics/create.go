@@ -131,12 +131,15 @@ func (t Set) createEach(ctx context.Context, adm *cluster.Admin, existing kadm.T
 		return 0, cluster.Wrap("create topics "+strings.Join(names, ", "), err)
 	}
 	for _, name := range names {
-		switch err := created[name].Err; {
+		err := created[name].Err
+		if errors.Is(err, kerr.TopicAlreadyExists) {
+			continue
+		}
+		switch {
 		case err == nil:
 			if n := created[name].NumPartitions; n > 0 {
 				partitions = n
 			}
-		case errors.Is(err, kerr.TopicAlreadyExists):
 		case errors.Is(err, kerr.InvalidTopicException): // its message names the colliding topic
 			return 0, core.Setupf("topic %s cannot be created: %s; names that differ only in . and _ collide: choose another queue, or create the topic yourself", name, created[name].ErrMessage)
 		case errors.Is(err, kerr.InvalidReplicationFactor), errors.Is(err, kerr.InvalidPartitions):

@@ -92,14 +92,15 @@ func (t Set) MissingWarnings(existing kadm.TopicDetails) (warnings []string) {
 // CheckJobTopics returns an error if there is no job topic, or one has partitions without a leader.
 func (t Set) CheckJobTopics(existing kadm.TopicDetails) error {
 	names := t.JobTopics(existing)
-	switch {
-	case len(names) > 0:
-	case t.Pattern != nil:
-		return errors.New("no topic matches kafka.topic_pattern: waiting for one")
-	case t.HasSeveral():
-		return errors.New("none of kafka.topics exists: waiting for their producers to create them")
-	default:
-		return errors.New("the topic does not exist: waiting for its producer to create it")
+	if len(names) == 0 {
+		switch {
+		case t.Pattern != nil:
+			return errors.New("no topic matches kafka.topic_pattern: waiting for one")
+		case t.HasSeveral():
+			return errors.New("none of kafka.topics exists: waiting for their producers to create them")
+		default:
+			return errors.New("the topic does not exist: waiting for its producer to create it")
+		}
 	}
 	for _, name := range names {
 		err := CheckAvailable(existing, name)

@@ -42,10 +42,13 @@ func readMessage(in *bufio.Reader) (m message, err error) {
 			return m, err
 		}
 		kind := line[0]
+		if kind == '_' {
+			// A null adds nothing to the message.
+			continue
+		}
 		value := strings.TrimSuffix(string(line[1:]), "\r\n")
 		n, notNumber := strconv.ParseInt(value, 10, 32)
 		switch {
-		case kind == '_':
 		case kind == '+':
 			m.texts = append(m.texts, value)
 		case kind == '-':

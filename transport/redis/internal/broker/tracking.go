@@ -128,18 +128,23 @@ func (c *trackingConn) read() error {
 	in := bufio.NewReader(c.socket)
 	for {
 		m, err := readMessage(in)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case !m.isPush:
+		}
+		if !m.isPush {
 			c.answer(m)
-		case len(m.texts) == 0 || m.texts[0] != "invalidate":
-		case len(m.texts) == 1:
+			continue
+		}
+		if len(m.texts) == 0 || m.texts[0] != "invalidate" {
+			continue
+		}
+		keys := m.texts[1:]
+		if len(keys) == 0 {
 			// An invalidation without keys follows FLUSHALL.
 			c.invalidateAll()
-		default:
-			c.set.invalidateKeys(c, m.texts[1:])
+			continue
 		}
+		c.set.invalidateKeys(c, keys)
 	}
 }
 
