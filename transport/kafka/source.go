@@ -21,7 +21,8 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if err != nil {
 		return nil, err
 	}
-	defer release() // by then the source holds the admin client itself
+	// An open source uses the admin client too, so this release does not close it.
+	defer release()
 	if err := checkProtocol(ctx, cfg, adm); err != nil {
 		return nil, err
 	}

@@ -69,7 +69,7 @@ func amqpMutants() []mutant {
 		},
 		{
 			bug: "AMQP: a paused worker keeps its prefetched jobs", file: "transport/amqp/internal/consume/loop.go", pkg: pkg, test: "TestPauseRequeuesPrefetchedJobs" + one,
-			old: "				s.OnPaused() // also requeues h if it has not started\n", new: "				_ = 0\n",
+			old: "				s.OnPaused() // this also requeues h if it has not started\n", new: "				_ = 0\n",
 		},
 		{
 			bug: "AMQP: unreadable headers reach the library", file: "transport/amqp/internal/broker/socket.go", pkg: pkg, test: "TestHeadersBeyondTheLibrarysLimitsBlockNoQueue" + one,

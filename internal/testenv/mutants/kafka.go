@@ -166,7 +166,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a final commit confirms the assignment", file: dir + "group/session.go", pkg: pkg, test: "TestFinalCommitDoesNotConfirmTheAssignment",
-			old: "s.confirmAssigned(p, f) //", new: "f(nil) //",
+			old: "s.confirmAssigned(p, f)", new: "f(nil)",
 		},
 	}
 }

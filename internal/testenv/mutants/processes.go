@@ -38,7 +38,7 @@ func processMutants() []mutant {
 		},
 		{
 			bug: "Redis: a consumer that starts does not see a pause", file: "transport/redis/source.go", pkg: "./transport/redis", test: "TestASourceIsPausedWhenItOpens",
-			old: "	s.health.RefreshPaused(background) // before the first claim\n", new: "",
+			old: "	s.health.RefreshPaused(background)\n", new: "",
 		},
 	}
 }

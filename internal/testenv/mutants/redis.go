@@ -82,7 +82,7 @@ func redisMutants() []mutant {
 		},
 		{
 			bug: "Redis: an idle source becomes ready only after BLMOVE returns", file: "transport/redis/internal/claim/receiver.go", pkg: pkg, test: "TestIdleWorkerIsReadyAfterARestart",
-			old: "			r.health.Report(health.Fetch, nil) // before the wait, which may be long\n", new: "",
+			old: "			r.health.Report(health.Fetch, nil)\n", new: "",
 		},
 		{
 			bug: "Redis: consumers of other lists are recovered", file: "transport/redis/internal/keyspace/keys.go", pkg: pkg, test: "TestRecoverySkipsConsumersOfOtherReadyLists",

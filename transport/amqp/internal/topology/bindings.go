@@ -13,8 +13,9 @@ import (
 // Binding routes messages from an exchange of the user's to Topology.Queue.
 type Binding struct {
 	Route
-	Arguments    amqp091.Table
-	ExchangeType string // if it is empty, the exchange is never created
+	Arguments amqp091.Table
+	// ExchangeType is the type with which a missing exchange is created. Without it, none is created.
+	ExchangeType string
 }
 
 // BindingObjects lists the Bindings and their exchanges in declaration order.
