@@ -29,7 +29,7 @@ type Selection struct {
 	// JobID makes Review select the jobs that may have this id, even if they are about to run or another
 	// host is reviewing the queue.
 	JobID string
-	// Now is like a JobID that every job has.
+	// Now makes Review select all jobs in the way that JobID selects one.
 	Now bool
 }
 

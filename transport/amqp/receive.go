@@ -25,9 +25,10 @@ func (s *source) deliver(h *consume.Delivery) {
 	notify.Wake(s.arrived)
 }
 
-// deliverShared is deliver for another program's queue. Its workers and peek redeliver messages too, and
-// each would then run alone. So such a message moves to the driver's own queue with one redelivery, and only
-// a further one makes it a suspect.
+// deliverShared is deliver for another program's queue. That program's workers and the peek command
+// redeliver messages too, and each such message would look like a poison job and run alone. So a message
+// with several redeliveries moves to the driver's own queue, where it counts as redelivered once. Only a
+// further redelivery makes it a suspect.
 func (s *source) deliverShared(h *consume.Delivery) {
 	if s.crashCount(h).N <= 1 {
 		s.deliver(h)

@@ -108,7 +108,8 @@ func (c *cursor) begin() (after starts, isRescan bool) {
 	return fromFront(), true
 }
 
-// recordRescan schedules the next rescan, unless rewind has asked for one during this one.
+// recordRescan schedules the next rescan. If rewind was called while this one ran, this one may have
+// missed the row in question. nextRescan then stays zero, so the next claim is a rescan too.
 func (c *cursor) recordRescan(took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

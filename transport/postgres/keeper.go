@@ -26,8 +26,10 @@ const (
 
 	reportLostClaims = `UPDATE {schema}.consumer_leases SET lost_claims = $2 WHERE id = $1`
 
-	// An owner cannot renew while the database is down. So its lease is deleted only after the database has
-	// been up, and reachable from here for $1 microseconds, for the duration of that lease.
+	// No worker can renew while the database is down, so after an outage every lease may look expired.
+	// A lease is therefore deleted only if its owner has had its whole duration to renew: the server has
+	// been up for that long, and reachable from here for that long. $1 is the time since the latest
+	// outage, in microseconds.
 	deleteExpiredLeases = `DELETE FROM {schema}.consumer_leases WHERE ctid = ANY (ARRAY(
 		SELECT ctid FROM {schema}.consumer_leases
 		WHERE expires_at < now() AND pg_postmaster_start_time() + duration < now() AND duration < $1::bigint * interval '1 microsecond'
@@ -197,7 +199,14 @@ func (r renewal) finish(began time.Time, renewed bool) {
 	}
 }
 
-// confirm checks the claims that preceded a round, whose commit has brought them to disk.
+// confirm detects claims that a crash of the server has undone:
+//
+//  1. A claim commits without waiting for the disk, and its jobs start.
+//  2. The server crashes and restarts, so the rows are waiting again.
+//  3. A renewal commits, which brings all earlier claims that still exist to disk.
+//
+// claims was read after step 3, so a row that has its claim there keeps it. If a running job's row has
+// another claim or none, another worker may run the job. The lease then ends, which cancels its jobs.
 func (r renewal) confirm(claims map[int64]int64) {
 	for _, row := range r.unconfirmed {
 		running := r.lease.confirm(row)

@@ -16,8 +16,15 @@ import (
 // hundredth waiting job. An orphan behind that is found once the jobs before it have run. The statement
 // has no limit, because the jobs of a first batch would hide the rest.
 //
-// A lease is committed before its claims, and never returns. So what one snapshot shows as an orphan
-// stays one, as long as its row has the same claim.
+// The statement reads and then locks, so it races with workers:
+//
+//  1. Its snapshot shows a row whose lease is gone or closed, or lists the row's claim as lost.
+//  2. Another host requeues the row, and a live worker claims it.
+//  3. The statement locks the row.
+//
+// Step 1 cannot mistake a live worker's row for an orphan, because a lease is committed before its
+// claims and never returns once it has ended. Step 3 requires the owner and the claim of step 1, so it
+// skips a row that was claimed again.
 const requeueOrphans = `WITH orphan AS MATERIALIZED (
 		SELECT name, job.id, job.owner, job.claim, lease.id IS NULL AS crashed
 		FROM unnest($1::text[]) AS name CROSS JOIN ` + eachLevel + `

@@ -64,7 +64,8 @@ func (f fate) resultOf(item *settlement) error {
 	case sameClaim && f.owned:
 		return cmp.Or(item.refusal, errRowLocked)
 	case item.Verdict == core.VerdictDone:
-		// An earlier try has deleted the row. Without the lease, it may also have been another worker.
+		// The row is gone and has no dead letter. While the lease exists, no other worker can have had the
+		// row, so an earlier try of this settlement has deleted it. Without the lease, that is not certain.
 		applied = !f.exists && f.deadClaim == 0 && f.leased
 	case item.Verdict == core.VerdictDead:
 		applied = item.row.inDoubt && f.deadClaim == item.row.claim

@@ -42,7 +42,8 @@ func (t taskLease) renew(ctx context.Context) (renewed bool, err error) {
 }
 
 func (t taskLease) release(ctx context.Context) {
-	_, _ = t.change(context.WithoutCancel(ctx), releaseTaskLease) // if this fails, the lease expires
+	// If this fails, the lease expires by itself.
+	_, _ = t.change(context.WithoutCancel(ctx), releaseTaskLease)
 }
 
 func (t taskLease) change(ctx context.Context, sql string, args ...any) (changed bool, err error) {

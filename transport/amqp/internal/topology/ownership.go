@@ -29,7 +29,13 @@ func (t Topology) CheckOwnership(c *broker.Conn) error {
 	}
 	var doubtful []Object
 	isProven := t.NamesChosen
-	// The queue for retries is declared first. It is read again last, because another host may be starting.
+	// Another host may be starting at the same time:
+	//
+	//  1. The read above finds no queue for retries.
+	//  2. The other host declares that queue, and then the other objects.
+	//  3. This loop finds those objects, which do not show whose they are.
+	//
+	// So the loop reads the queue for retries again, last. It exists by then, and proves the ownership.
 	for _, o := range append(own[1:], own[0]) {
 		found, err := t.owner(c, o)
 		switch {

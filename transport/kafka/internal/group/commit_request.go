@@ -87,8 +87,14 @@ func (m *member) commitNext(ctx context.Context, snaps snapshots) (result error)
 	return result
 }
 
-// anyLost reports whether a partition was lost after its snapshot. The request may then carry
-// the generation of a later membership, and the coordinator would accept the outdated offsets.
+// anyLost reports whether a partition was lost after its snapshot. Such a commit must not be sent:
+//
+//  1. The snapshot is taken.
+//  2. The member loses the partition, and the next owner commits.
+//  3. The member joins again, and the request gets the new generation.
+//  4. The coordinator accepts it, and the outdated offsets replace the next owner's.
+//
+// Callers check after the request has its generation, so a later loss cannot give it a newer one.
 func (m *member) anyLost(snaps snapshots) bool {
 	m.source.mu.Lock()
 	defer m.source.mu.Unlock()

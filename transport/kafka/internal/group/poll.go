@@ -45,9 +45,15 @@ func (m *member) endPoll() {
 	m.pollDone = make(chan struct{})
 }
 
-// interruptPoll cancels the running poll and waits until its records are buffered. Otherwise
-// records polled before a revocation could reach the partition's next assignment, which would
-// mistake the offsets below them for a gap in the log and skip them.
+// interruptPoll cancels the running poll and waits until its records are buffered. Without that wait,
+// jobs could be lost:
+//
+//  1. A poll returns records of a partition.
+//  2. The partition is revoked and assigned again, at its lower committed offset.
+//  3. The old records are buffered for the new assignment.
+//  4. partition.load takes the offsets below them for a gap in the log, and finishes them.
+//
+// Each change of an assignment calls interruptPoll first, so step 3 comes before step 2.
 func (m *member) interruptPoll() {
 	m.source.mu.Lock()
 	cancel, done := m.cancelPoll, m.pollDone

@@ -93,7 +93,8 @@ func readLag(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (lag gr
 	if err != nil {
 		return lag, err
 	}
-	// Commits are read before end offsets, so a job that changes topic meanwhile is not missed.
+	// A job that changes topic is produced first and committed afterwards. The commits are read before the
+	// end offsets, so such a job is counted in at least one of its two topics.
 	commits, err := cluster.Commits(ctx, adm, cfg.ConsumerGroup())
 	if err != nil {
 		return lag, cluster.Wrap("fetch the offsets of group "+cfg.ConsumerGroup(), err)

@@ -88,7 +88,8 @@ func (w *Watch) Add(ctx context.Context, keys ...string) error {
 	return err
 }
 
-// track lists the keys before it reads them, because their change may follow the reply at once.
+// track registers the watch for the keys, and then makes the server track them with EXISTS. A push can
+// follow the reply at once, and in the other order it would find no watch to invalidate.
 func (w *Watch) track(ctx context.Context, conn *trackingConn, keys []string) (existing int64, err error) {
 	set := &w.pool.watches
 	set.mu.Lock()

@@ -35,9 +35,14 @@ func (r *Receiver) expectedWait(timeout time.Duration) time.Duration {
 
 // blockingMove runs one BLMOVE. It sets priorityJob if a priority list may have a job.
 //
-// BLMOVE cannot check the lease, so the pipeline checks it afterwards. It first adds the
-// id to the members set: Manager.Reclaim then finds the job even if this process was suspended for
-// long enough to be recovered and unregistered.
+// BLMOVE cannot check the lease, so it can move a job for a consumer that has lost it:
+//
+//  1. This process is suspended for longer than its lease.
+//  2. Another worker recovers the consumer and later unregisters it.
+//  3. This process resumes, and BLMOVE moves a job to the old processing list.
+//
+// The pipeline adds the id to the members set before the BLMOVE, so Manager.Reclaim finds that list and
+// requeues the job. It checks the lease after the BLMOVE, so this process does not run the job.
 func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) ([]*core.Delivery, error) {
 	c, k, op := r.consumer, r.q.Keys, "wait for "+r.q.Keys.Ready
 	err := fault.At(fault.RedisMoveAsked)

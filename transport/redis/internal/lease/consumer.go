@@ -130,7 +130,13 @@ func (c *Consumer) HasUntracked(ctx context.Context, client *goredis.Client) (bo
 func (c *Consumer) Untracked(ctx context.Context, client *goredis.Client) (bodies []any, err error) {
 	c.reconciling.Lock()
 	defer c.reconciling.Unlock()
-	// In the other order, a job that is settled between the two reads would look untracked.
+	// The deliveries are copied before the list is read. In the other order, a job could run twice:
+	//
+	//  1. LRANGE returns the job.
+	//  2. The settler removes it from the list and untracks it.
+	//  3. The copy lacks the job, so it is delivered again.
+	//
+	// In this order, a job that is settled in between is only in the copy, where it is ignored.
 	c.mu.Lock()
 	tracked := maps.Clone(c.tracked)
 	c.mu.Unlock()

@@ -101,8 +101,9 @@ func (s *Settler) flush(c *lease.Consumer) (err error) {
 	}
 	keys := append([]string{k.Leases, c.Processing, c.Sequence, k.Crashes, k.Delay, k.Wakeup, k.Dead, k.DeadRaw}, k.Lists...)
 	if s.q.Endpoint.Mode == broker.Cluster {
-		// A node would run the script while its slot migrates if all keys existed, and abort it between
-		// the removal of a job and its next place. This key never exists.
+		// While a slot migrates, a node runs a script if all its keys exist there. It could then abort the
+		// script after a job was removed and before its retry or dead letter is stored. This key never
+		// exists, so the node refuses the whole call instead.
 		keys = append(keys, c.Sequence+":fence")
 	}
 	for _, backoff := range backoffs {
