@@ -70,7 +70,7 @@ func brokersFull(ctx context.Context, f *facts) (problems []Problem, unknown err
 	// It does not wait for the sample, in which a broker that hangs would use up the time of the others.
 	bindings, names := map[string][]core.Binding{}, map[string][]string{}
 	for _, process := range f.config.Processes {
-		if process.Enabled {
+		if f.covers(process) {
 			bindings[process.Transport] = append(bindings[process.Transport], f.service.Binding(process))
 			names[process.Transport] = append(names[process.Transport], process.Name)
 		}

@@ -24,6 +24,8 @@ var errStateFull = errors.New("the state store is full")
 type facts struct {
 	service *host.Service
 	config  *config.Config
+	// onlyProcesses names the processes whose queues are read. If it is empty, readQueues chooses.
+	onlyProcesses []string
 
 	stateStore    func() storeHealth
 	trackingStore func() storeHealth
@@ -68,6 +70,14 @@ func newFacts(ctx context.Context, s *host.Service, sample Sampler) *facts {
 	return f
 }
 
+// covers reports whether the check reads the broker of a process, whether or not a host runs it.
+func (f *facts) covers(process *config.Process) bool {
+	if len(f.onlyProcesses) == 0 {
+		return process.Enabled
+	}
+	return slices.Contains(f.onlyProcesses, process.Name)
+}
+
 // needState returns why the state store cannot be read, or nil.
 func (f *facts) needState() error {
 	if f.stateStore().down != nil {
@@ -96,10 +106,14 @@ func (f *facts) readQueues(ctx context.Context, sample Sampler) (queues []queue)
 			}
 		}
 	}
+	if len(f.onlyProcesses) > 0 {
+		add(f.sample(ctx, f.covers))
+		return queues
+	}
 	if sample != nil {
 		add(sample(ctx))
 	} else {
-		add(f.sample(ctx, func(p *config.Process) bool { return p.Enabled }))
+		add(f.sample(ctx, f.covers))
 	}
 	overview, _ := f.hosts() // the checks of hosts report an error
 	hosted := hostedBy(overview.Hosts...)

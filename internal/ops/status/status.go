@@ -111,6 +111,16 @@ type Sampler func(context.Context) []ops.ProcessStats
 // Check runs all checks at once, and returns within eight seconds whatever the servers do. It
 // changes nothing. sample may be nil; a caller that samples anyway passes its own.
 func Check(ctx context.Context, s *host.Service, sample Sampler) Summary {
+	return checkAll(ctx, s, sample, nil)
+}
+
+// CheckProcesses is Check followed by OfProcesses. It does not read the queues of other processes, whose
+// brokers may be down.
+func CheckProcesses(ctx context.Context, s *host.Service, names []string) Summary {
+	return OfProcesses(checkAll(ctx, s, nil, names), names)
+}
+
+func checkAll(ctx context.Context, s *host.Service, sample Sampler, onlyProcesses []string) Summary {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("there was no answer within %s", timeout))
 	defer cancel()
 	type result struct {
@@ -118,6 +128,7 @@ func Check(ctx context.Context, s *host.Service, sample Sampler) Summary {
 		err      error
 	}
 	known := newFacts(ctx, s, sample)
+	known.onlyProcesses = onlyProcesses
 	results := make([]chan result, len(checks))
 	for i, c := range checks {
 		results[i] = make(chan result, 1)
@@ -201,6 +212,21 @@ func Narrow(s Summary, covers func(process string) bool) Summary {
 			own.addUnchecked(kind, "the reason needs a token for all processes")
 		}
 	}
+	own.Status = own.highestSeverity()
+	return own
+}
+
+// OfProcesses returns the problems that concern one of some processes, and those that concern all, such
+// as a store that is down. Without names it returns s.
+func OfProcesses(s Summary, names []string) Summary {
+	if len(names) == 0 {
+		return s
+	}
+	own := Without(s, []string{"unknown_queue"}) // Such a queue belongs to no process.
+	isNamed := func(process string) bool { return slices.Contains(names, process) }
+	own.Problems = slices.DeleteFunc(own.Problems, func(p Problem) bool {
+		return len(p.Processes) > 0 && !slices.ContainsFunc(p.Processes, isNamed)
+	})
 	own.Status = own.highestSeverity()
 	return own
 }

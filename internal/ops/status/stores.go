@@ -108,7 +108,9 @@ func probeStores(ctx context.Context, f *facts) []storeHealth {
 	defer cancel()
 	probes := []func() storeHealth{f.stateStore, f.trackingStore}
 	for _, entry := range f.config.Databases {
-		holdsDead := slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool { return p.DeadDatabase == entry })
+		holdsDead := slices.ContainsFunc(f.config.Processes, func(p *config.Process) bool {
+			return p.DeadDatabase == entry && (len(f.onlyProcesses) == 0 || f.covers(p))
+		})
 		if holdsDead || f.config.Outbox.Database == entry {
 			probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.service, entry) })
 		}
