@@ -32,6 +32,9 @@ type Filter struct {
 	// `payload.orderId=4711 meta.tenant="Acme Inc"`. They compare whole values. 4711 matches the number
 	// and the string, and a JSON string matches only that string. An entry without a job matches none.
 	Fields string
+	// Text must occur in the id, type or error, or in a value of the payload or meta, in any case. It
+	// means the same as in tracking.Query.
+	Text string
 	// IgnoreCase makes Type and Error match in any case.
 	IgnoreCase bool
 }
@@ -69,7 +72,7 @@ func (f Filter) Match(e *Entry) bool {
 		return false
 	}
 	// These checks come last, because they cost most.
-	return f.hasFields(r.Job) && (f.Cause == "" || f.Cause == e.CauseID())
+	return f.hasFields(r.Job) && f.hasText(e) && (f.Cause == "" || f.Cause == e.CauseID())
 }
 
 // Check returns the syntax error in f.Fields, or nil. A filter with such an error matches nothing.
@@ -92,6 +95,19 @@ func (f Filter) hasFields(job *core.Job) bool {
 		return false
 	}
 	return !slices.ContainsFunc(conditions, func(c jobmatch.Condition) bool { return !c.Holds(job.Payload, job.Meta.JSON()) })
+}
+
+func (f Filter) hasText(e *Entry) bool {
+	if f.Text == "" {
+		return true
+	}
+	parts := jobmatch.Job{ID: e.ID, Error: e.Record.Error}
+	if job := e.Record.Job; job != nil {
+		parts.Type = job.Type
+		parts.Meta = job.Meta.JSON()
+		parts.Payload = job.Payload
+	}
+	return jobmatch.NewSearch(f.Text).InJob(parts)
 }
 
 func (f Filter) fold(text string) string {

@@ -23,7 +23,7 @@ var (
 func notFound(id string) error { return fmt.Errorf("%w: %q", ErrNotFound, id) }
 
 func wrongState(r *record) error {
-	return fmt.Errorf("%w: job %q is %s", ErrWrongState, r.ID, r.State)
+	return fmt.Errorf("%w: job %q is %s", ErrWrongState, r.ID, r.State.Label())
 }
 
 func publishedAgain(id string) error {

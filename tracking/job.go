@@ -3,7 +3,6 @@ package tracking
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -29,13 +28,33 @@ func States() []State {
 	return []State{StateInactive, StateDelayed, StateActive, StateFailed, StateComplete, StateDead, StateDiscarded}
 }
 
-// ParseState reads a state's name in any case.
-func ParseState(name string) (State, error) {
-	state := State(strings.ToLower(name))
-	if !slices.Contains(States(), state) {
-		return "", fmt.Errorf("%w: state %q is not one of %v", ErrInvalid, name, States())
+// Label returns the word that the dashboard, the command line and errors use for s: ready, delayed,
+// running, retrying, completed, dead or discarded.
+func (s State) Label() string {
+	switch s {
+	case StateInactive:
+		return "ready"
+	case StateActive:
+		return "running"
+	case StateFailed:
+		return "retrying"
+	case StateComplete:
+		return "completed"
 	}
-	return state, nil
+	return string(s)
+}
+
+// ParseState reads a state's name or its label, in any case.
+func ParseState(name string) (State, error) {
+	word := strings.ToLower(name)
+	var labels []string
+	for _, state := range States() {
+		if word == string(state) || word == state.Label() {
+			return state, nil
+		}
+		labels = append(labels, state.Label())
+	}
+	return "", fmt.Errorf("%w: state %q is not one of %s", ErrInvalid, name, strings.Join(labels, ", "))
 }
 
 // Finished reports whether s is complete, dead or discarded.

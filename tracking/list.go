@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
@@ -24,10 +25,10 @@ const (
 // Query selects jobs. The zero value selects the newest 50.
 type Query struct {
 	Process string
-	Type    string
+	Type    string // exact
 	State   State
 
-	// One call compares at most 10,000 jobs with the next four fields, or 100,000 on PostgreSQL. So a
+	// One call compares at most 10,000 jobs with the fields of this block, or 100,000 on PostgreSQL. So a
 	// page can be short or empty and still have a Next cursor.
 	Priority *core.Priority
 	// Text must occur in the id, type or error, or in a value of the payload or meta, in any case.
@@ -40,11 +41,15 @@ type Query struct {
 	// meta.tenant="Acme Inc"`. They compare whole values. 4711 matches the number and the string,
 	// and a JSON string matches only that string. See Options.Index and Page.Unchecked.
 	Where string
+	// TypePattern is a job type in which * stands for any run of characters, such as order.*.
+	TypePattern string
+	// Since and Until bound Job.UpdatedAt, the time of the latest change. Since is inclusive, Until is not.
+	Since, Until time.Time
 
 	Ascending bool   // oldest first
 	Limit     int    // default 50
 	Cursor    string // Page.Next of the previous page
-	Offset    int    // jobs to skip; not with Priority, Text, Cause or Where
+	Offset    int    // jobs to skip; not with a field of the block above
 	// MaxBytes ends a page early, with a Next cursor, once its jobs hold about this many bytes. 0 = no limit.
 	MaxBytes int
 }
@@ -59,7 +64,8 @@ type Page struct {
 }
 
 func (q *Query) searches() bool {
-	return q.Text != "" || q.Priority != nil || q.Cause != "" || q.Where != ""
+	hasTime := !q.Since.IsZero() || !q.Until.IsZero()
+	return q.Text != "" || q.Priority != nil || q.Cause != "" || q.Where != "" || q.TypePattern != "" || hasTime
 }
 
 // normalize validates q, fills its defaults and returns the sequence number to start after.
@@ -78,7 +84,7 @@ func (q *Query) normalize() (from int64, err error) {
 	case q.Offset < 0:
 		return 0, fmt.Errorf("%w: offset %d is negative", ErrInvalid, q.Offset)
 	case q.Offset > 0 && q.searches():
-		return 0, fmt.Errorf("%w: a search by text, priority, cause or field takes a cursor, not an offset", ErrInvalid)
+		return 0, fmt.Errorf("%w: a search by text, priority, cause, field, type pattern or time takes a cursor, not an offset", ErrInvalid)
 	case q.Cursor != "":
 		from, err = strconv.ParseInt(q.Cursor, 10, 64)
 		if err != nil || from < 0 || from > lastSeq {
@@ -116,14 +122,22 @@ func (q *Query) matches(job *Job) bool {
 	if q.Priority != nil && *q.Priority != job.Priority {
 		return false
 	}
+	if q.TypePattern != "" && !core.MatchType(q.TypePattern, job.Type) {
+		return false
+	}
+	if !q.Since.IsZero() && job.UpdatedAt.Before(q.Since) {
+		return false
+	}
+	if !q.Until.IsZero() && !job.UpdatedAt.Before(q.Until) {
+		return false
+	}
 	if q.Cause != "" && (job.Error == "" || errtext.CauseID(job.Type, job.Error) != q.Cause) {
 		return false
 	}
 	if q.Text == "" {
 		return true
 	}
-	search := jobmatch.NewSearch(q.Text)
-	return search.InID(job.ID) || search.InText(job.Type) || search.InText(job.Error) || search.InMeta(job.Meta) || search.InJSON(job.Payload)
+	return jobmatch.NewSearch(q.Text).InJob(jobmatch.Job{ID: job.ID, Type: job.Type, Error: job.Error, Meta: job.Meta, Payload: job.Payload})
 }
 
 // List returns a page of jobs, ordered by Seq.

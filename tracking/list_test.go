@@ -2,6 +2,7 @@ package tracking
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -127,4 +128,31 @@ func TestSearchSelectsNoJobByItsBookkeeping(t *testing.T) {
 		refs, _ := r.selected(Selection{Text: "acme"})
 		equal(t, "jobs selected by a value", len(refs), 10)
 	})
+}
+
+func testListByTypePattern(t *testing.T, f *fixture) {
+	for id, jobType := range map[string]string{"plain": "a.b", "star": "a.*", "signs": `a_%\.b`, "nul": "a.\x00.b", "other": "b.a"} {
+		f.enqueue("p", newJob(id, jobType, `{}`))
+	}
+	for query, want := range map[Query][]string{
+		{TypePattern: "a.*"}:               {"nul", "plain", "star"},
+		{TypePattern: "*.b", Process: "p"}: {"nul", "plain", "signs"},
+		{TypePattern: `a_%\*`}:             {"signs"},
+		{TypePattern: "a.\x00*"}:           {"nul"},
+		{Type: "a.*"}:                      {"star"},
+	} {
+		ids, _ := f.ids(query)
+		slices.Sort(ids)
+		equal(t, query.TypePattern, ids, want)
+	}
+}
+
+func testListByTimeOfTheLatestChange(t *testing.T, f *fixture) {
+	f.enqueue("p", f.newPublish("a"))
+	changed := f.get("a").UpdatedAt
+	later := changed.Add(time.Nanosecond)
+	for query, want := range map[Query][]string{{Since: changed}: {"a"}, {Since: later}: nil, {Until: changed}: nil, {Until: later}: {"a"}} {
+		ids, _ := f.ids(query)
+		equal(t, "ids", ids, want)
+	}
 }

@@ -57,7 +57,10 @@ func (r *reader) next(ctx context.Context, q Query, from int64) (storage.Candida
 func (r *reader) find(ctx context.Context, q Query, from int64) (found storage.Candidates, err error) {
 	wanted := storage.Range{Filter: q.filter(), Ascending: q.Ascending, From: from, Offset: q.Offset, Limit: q.Limit}
 	if q.searches() && r.store.Database() != nil {
-		return r.store.Database().Search(ctx, wanted, storage.Match{Where: r.where, Text: q.Text, Priority: q.Priority, HasError: q.Cause != ""})
+		return r.store.Database().Search(ctx, wanted, storage.Match{
+			Where: r.where, Text: q.Text, Priority: q.Priority, HasError: q.Cause != "",
+			TypePattern: q.TypePattern, Since: q.Since, Until: q.Until,
+		})
 	}
 	if r.indexed != nil {
 		found.Listed, err = r.store.FieldIndexes().Find(ctx, r.indexed.Name, termOf(r.indexed.Key()), wanted)

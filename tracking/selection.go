@@ -24,6 +24,10 @@ type Selection struct {
 	Text     string
 	Cause    string
 	Where    string
+
+	TypePattern  string
+	Since, Until time.Time
+
 	// All must be set to select jobs without any id or filter.
 	All bool
 }
@@ -53,7 +57,10 @@ type ActionReport struct {
 
 // Query validates s and returns its filters.
 func (s Selection) Query() (Query, error) {
-	q := Query{Process: s.Process, Type: s.Type, State: s.State, Priority: s.Priority, Text: s.Text, Cause: s.Cause, Where: s.Where}
+	q := Query{
+		Process: s.Process, Type: s.Type, State: s.State, Priority: s.Priority, Text: s.Text, Cause: s.Cause, Where: s.Where,
+		TypePattern: s.TypePattern, Since: s.Since, Until: s.Until,
+	}
 	switch {
 	case s.IDs != nil && len(s.IDs) == 0: // a caller's empty list must not widen to the filter
 		return q, fmt.Errorf("%w: the list of ids is empty", ErrInvalid)

@@ -26,6 +26,8 @@ func testStore(t *testing.T, open func(*testing.T) Store) {
 		"NumbersFollowTheWrites":             testNumbersFollowTheWrites,
 		"RangesAndCounts":                    testRangesAndCounts,
 		"Search":                             testSearch,
+		"ListByTypePattern":                  testListByTypePattern,
+		"ListByTimeOfTheLatestChange":        testListByTimeOfTheLatestChange,
 		"WhereComparesValues":                testWhereComparesValues,
 		"IndexIsUsedOnlyWhenBuilt":           testIndexIsUsedOnlyWhenBuilt,
 		"IndexFindsWhatOtherHostsWrite":      testIndexFindsWhatOtherHostsWrite,

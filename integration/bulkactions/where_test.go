@@ -46,6 +46,8 @@ func TestWhereSelectsJobsExactly(t *testing.T) {
 	}
 	a.call("GET /jobs?where=meta.tenant=Acme,+Inc", "", 200, "other0")
 	a.call("GET /jobs?where=payload.orderId=2", "", 200, `{"items":[],"unchecked":1}`)
+	a.call("GET /jobs?state=ready", "", 200, `"items":[]`)
+	a.call("GET /jobs?state=inactive", "", 200, `"items":[]`)
 	a.call("GET /jobs?where=orderId=1", "", 400, "not a field")
 	a.call("POST /job-actions/cancel", `{"where":[],"all":true}`, 422, "where")
 	a.call("POST /job-actions/cancel", `{"where":[""],"all":true}`, 400, "not a condition")

@@ -95,7 +95,7 @@ func testDLQCommands(t *testing.T, server *testsql.Server) {
 		}
 		host := l.Start(e2e.Worker, nil, "run", "--all")
 		awaitDead(t, db, ids)
-		for _, args := range []string{"ls --type=play.*", "show b", "export --reason=failed"} {
+		for _, args := range []string{"ls --type=play.*", "show b", "ls --search=SCRIPT", "export --reason=failed"} {
 			if out := command(l, strings.Fields("dlq "+args+" --process=play")...); !strings.Contains(out, "the script says FAIL") {
 				t.Errorf("dlq %s: %s", args, out)
 			}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -66,7 +67,8 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 		return tracking.ActionReport{}, err
 	}
 	if q.State != "" && !slices.Contains(action.states(), q.State) {
-		return tracking.ActionReport{}, host.Errorf(tracking.ErrInvalid, "%s does not apply to %s jobs, only to %v", action, q.State, action.states())
+		allowed := strings.Join(StateLabels(action.states()), ", ")
+		return tracking.ActionReport{}, host.Errorf(tracking.ErrInvalid, "%s does not apply to %s jobs, only to %s", action, q.State.Label(), allowed)
 	}
 	inserts.ReviewJobs(ctx, j.service, j.Tracker, s.Process, s.IDs...)
 	selectsWaiting := slices.Contains([]tracking.State{"", tracking.StateInactive, tracking.StateDelayed}, q.State)
@@ -263,11 +265,17 @@ func selectionAttr(s tracking.Selection) slog.Attr {
 	attrs := []any{slog.Bool("all", s.All)}
 	for _, field := range [][2]string{
 		{"process", s.Process}, {"type", s.Type}, {"state", string(s.State)}, {"priority", priority}, {"text", s.Text}, {"cause", s.Cause},
-		{"where", s.Where},
+		{"where", s.Where}, {"typePattern", s.TypePattern},
 	} {
 		if field[1] != "" {
 			attrs = append(attrs, field[0], errtext.Cut(field[1], textBytes))
 		}
+	}
+	if !s.Since.IsZero() {
+		attrs = append(attrs, "since", s.Since.UTC().Format(time.RFC3339))
+	}
+	if !s.Until.IsZero() {
+		attrs = append(attrs, "until", s.Until.UTC().Format(time.RFC3339))
 	}
 	if s.IDs != nil {
 		ids := slices.Clone(s.IDs[:min(len(s.IDs), loggedIDs)])

@@ -48,6 +48,7 @@ func deadFilterAttrs(f deadletter.Filter) []slog.Attr {
 	add(f.Error != "", "error", f.Error)
 	add(f.Cause != "", "cause", f.Cause)
 	add(f.Fields != "", "where", f.Fields)
+	add(f.Text != "", "text", f.Text)
 	add(f.ID != "", "id", f.ID)
 	add(isIDs, "ids", strings.Join(ids, ","))
 	add(f.Where != nil && !isIDs, "custom", true)

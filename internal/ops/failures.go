@@ -28,8 +28,10 @@ const (
 type FailureQuery struct {
 	Processes []string // default: the enabled ones, and others that a host runs
 	Type      string   // job type; * stands for any run of characters
-	// Since leaves out the failures before this time.
-	Since time.Time
+	// Since leaves out the failures before this time, and Until those from that time on.
+	Since, Until time.Time
+	// Text and Where mean the same as in tracking.Query.
+	Text, Where string
 
 	Limit   int // groups to return, the largest first; default 100
 	MaxScan int // dead letters to read per process, and as many failing jobs; default 100,000

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
@@ -38,6 +37,8 @@ type scanBudget struct {
 	left  int
 	read  int
 	spent bool // the budget has run out, and a record was left unread
+	// unchecked counts the jobs that could not be compared with FailureQuery.Where.
+	unchecked int
 }
 
 // take reports whether one more record may be read.
@@ -131,7 +132,9 @@ func (s *failureScan) readDead(ctx context.Context, tally *failureTally, budget 
 		}
 		defer release()
 	}
-	filter := letters.Own(deadletter.Filter{Type: s.query.Type, Since: s.query.Since})
+	filter := letters.Own(deadletter.Filter{
+		Type: s.query.Type, Since: s.query.Since, Until: s.query.Until, Text: s.query.Text, Fields: s.query.Where,
+	})
 	visit := func(page deadletter.Page) error {
 		budget.nextPage()
 		for _, e := range page.Entries() {
@@ -165,6 +168,9 @@ func (s *failureScan) readFailing(ctx context.Context, tally *failureTally, budg
 		retrying[job.Seq] = true
 		tally.add(failure{id: job.ID, jobType: job.Type, err: job.Error, at: job.FailedAt})
 	})
+	if budget.unchecked > 0 {
+		tally.warnf("%d retrying jobs could not be compared with the conditions, because their payload or meta is not stored", budget.unchecked)
+	}
 	if err != nil || budget.spent || !s.mayHoldFailures(ctx, tally.process) {
 		return err
 	}
@@ -188,8 +194,11 @@ func (s *failureScan) mayHoldFailures(ctx context.Context, process *config.Proce
 	return err != nil || len(listed) > 0
 }
 
-// readJobs visits the jobs of a query that have the type and the time of the scan.
+// readJobs visits the jobs of a query that pass the filters of the scan.
 func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget *scanBudget, visit func(tracking.Job)) error {
+	query.TypePattern = s.query.Type
+	query.Text = s.query.Text
+	query.Where = s.query.Where
 	query.Limit = tracking.MaxPageSize
 	query.MaxBytes = failingPageBytes
 	for {
@@ -198,16 +207,22 @@ func (s *failureScan) readJobs(ctx context.Context, query tracking.Query, budget
 			return err
 		}
 		budget.nextPage()
+		budget.unchecked += page.Unchecked
 		for _, job := range page.Jobs {
 			if !budget.take() {
 				return nil
 			}
-			if (s.query.Type == "" || core.MatchType(s.query.Type, job.Type)) && !job.FailedAt.Before(s.query.Since) {
+			isBeforeEnd := s.query.Until.IsZero() || job.FailedAt.Before(s.query.Until)
+			if isBeforeEnd && !job.FailedAt.Before(s.query.Since) {
 				visit(job)
 			}
 		}
 		query.Cursor = page.Next
 		if page.Next == "" {
+			return nil
+		}
+		if len(page.Jobs) == 0 && time.Now().After(budget.until) {
+			budget.spent = true
 			return nil
 		}
 	}

@@ -27,6 +27,15 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, host.Errorf(host.ErrInvalid, "%q is not a time: write an age like 1h or 7d, a date like 2026-07-12, or an RFC 3339 time like 2026-07-12T15:30:00Z", text)
 }
 
+// StateLabels returns the words for states that people read and type.
+func StateLabels(states []tracking.State) []string {
+	labels := make([]string, len(states))
+	for i, state := range states {
+		labels[i] = state.Label()
+	}
+	return labels
+}
+
 // CheckDeadFilter rejects a filter that is most likely a mistake.
 func CheckDeadFilter(f deadletter.Filter) error {
 	if err := f.Check(); err != nil {

@@ -71,7 +71,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	}
 	return j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
 		if current.State == tracking.StateInactive || current.State != job.State {
-			return host.Errorf(tracking.ErrWrongState, "job %q is already %s", id, current.State)
+			return host.Errorf(tracking.ErrWrongState, "job %q is already %s", id, current.State.Label())
 		}
 		return j.publish(ctx, current, next, 0)
 	})
@@ -81,7 +81,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 func (j *Jobs) SetPriority(ctx context.Context, id string, priority core.Priority) error {
 	return j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
 		if current.State.Finished() {
-			return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can change its priority", id, current.State)
+			return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can change its priority", id, current.State.Label())
 		}
 		process, err := j.service.Process(current.Process)
 		if err != nil {
@@ -105,7 +105,7 @@ func (j *Jobs) Reschedule(ctx context.Context, id string, at time.Time) error {
 	var keyErr error
 	err := j.Republish(ctx, id, func(ctx context.Context, current tracking.Job, next *core.Job) error {
 		if current.State.Finished() {
-			return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can be rescheduled", id, current.State)
+			return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can be rescheduled", id, current.State.Label())
 		}
 		delay := max(time.Until(at), 0)
 		if deadline, set := next.Meta.Deadline(); set && time.Until(deadline) <= delay {

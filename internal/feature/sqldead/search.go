@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
@@ -69,6 +70,12 @@ func (s *Store) conditions(f deadletter.Filter) (where string, args []any) {
 	}
 	add(!f.Since.IsZero(), "failed_at >= ?", f.Since.Unix())
 	add(!f.Until.IsZero(), "failed_at <= ?", f.Until.Unix())
+	if word := rawjson.LongestWord(strings.ToLower(f.Text)); word != "" {
+		// A JSON escape can hide the word, and the id of a message that is no job is not in its record.
+		where += " AND (lower(record) LIKE ? ESCAPE '!' OR lower(job_id) LIKE ? ESCAPE '!' OR record LIKE ? ESCAPE '!')"
+		pattern := "%" + lowerPattern(word) + "%"
+		args = append(args, pattern, pattern, `%\u%`)
+	}
 	if ids, _ := f.Where.(deadletter.IDs); len(ids) > 0 && len(ids) <= maxQueryIDs {
 		where += " AND job_id IN (?" + strings.Repeat(",?", len(ids)-1) + ")"
 		for _, id := range ids {

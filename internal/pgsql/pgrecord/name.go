@@ -21,6 +21,14 @@ func Name(name string) string {
 	return pgsql.Text(name)
 }
 
+// NamePatterns returns patterns for LIKE. One of them matches the Name of every name that matches glob, in
+// which * stands for any run of characters. All names that are cut or quoted match too.
+func NamePatterns(glob string) []string {
+	const cut, quoted = "%…%", "\uFFFD%"
+	like := strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`, "*", "%").Replace(glob)
+	return []string{like, cut, quoted}
+}
+
 // Names applies Name.
 func Names(names []string) []string {
 	stored := make([]string, len(names))

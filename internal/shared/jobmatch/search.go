@@ -19,6 +19,17 @@ type Search struct {
 // NewSearch returns the search for a text that is not empty.
 func NewSearch(text string) Search { return Search{text: strings.ToLower(text)} }
 
+// Job has the parts of a job that a search reads.
+type Job struct {
+	ID, Type, Error string
+	Meta, Payload   []byte
+}
+
+// InJob reports whether any part of a job has a match.
+func (s Search) InJob(job Job) bool {
+	return s.InID(job.ID) || s.InText(job.Type) || s.InText(job.Error) || s.InMeta(job.Meta) || s.InJSON(job.Payload)
+}
+
 // InText reports whether text has a match.
 func (s Search) InText(text string) bool { return strings.Contains(strings.ToLower(text), s.text) }
 

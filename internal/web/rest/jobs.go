@@ -44,7 +44,7 @@ type JobScope struct {
 type listJobsInput struct {
 	JobScope
 	Paging
-	State    string   `query:"state" enum:"inactive,delayed,active,failed,complete,dead,discarded"`
+	State    string   `query:"state" enum:"ready,delayed,running,retrying,completed,dead,discarded,inactive,active,failed,complete" doc:"Replies say inactive for ready, active for running, failed for retrying and complete for completed. Both words are accepted here."`
 	Priority string   `query:"priority" doc:"A name or a number."`
 	Text     string   `query:"q" doc:"Text in the id, type or error, or in a value of the payload or meta, in any case."`
 	Cause    string   `query:"cause" doc:"The id of a failure cause."`

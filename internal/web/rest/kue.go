@@ -155,7 +155,7 @@ func kueLog(_ *http.Request, jobs *ops.Jobs, job tracking.Job) (any, error) {
 }
 
 func kueSetState(r *http.Request, jobs *ops.Jobs, job tracking.Job) (any, error) {
-	state, err := tracking.ParseState(r.PathValue("state"))
+	state, err := parseStateName(r.PathValue("state"))
 	if err == nil && state != kueState(job.State) {
 		err = jobs.SetState(r.Context(), job.ID, state)
 	}

@@ -2,6 +2,8 @@ package rest
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,9 +22,19 @@ func kueState(state tracking.State) tracking.State {
 	return state
 }
 
+// parseStateName is tracking.ParseState without the labels. Kue's failed means dead, so retrying must
+// not stand for it.
+func parseStateName(name string) (tracking.State, error) {
+	state := tracking.State(strings.ToLower(name))
+	if !slices.Contains(tracking.States(), state) {
+		return "", fmt.Errorf("%w: state %q is not one of %v", tracking.ErrInvalid, name, tracking.States())
+	}
+	return state, nil
+}
+
 // parseKueState returns the states that a Kue state stands for.
 func parseKueState(name string) ([]tracking.State, error) {
-	state, err := tracking.ParseState(name)
+	state, err := parseStateName(name)
 	switch state {
 	case tracking.StateFailed:
 		return []tracking.State{tracking.StateDead}, nil

@@ -142,6 +142,17 @@ func (q *query) testsOf(m storage.Match) (tests []string) {
 	if m.HasError {
 		tests = append(tests, "error IS NOT NULL")
 	}
+	if m.TypePattern != "" && pgsql.Text(m.TypePattern) == m.TypePattern {
+		tests = append(tests, "type LIKE ANY ("+q.argument(pgrecord.NamePatterns(m.TypePattern))+"::text[])")
+	}
+	const updatedAt = "coalesce(updated_at, '-infinity')"
+	if !m.Since.IsZero() {
+		tests = append(tests, updatedAt+" >= "+q.argument(m.Since)+"::timestamptz")
+	}
+	if !m.Until.IsZero() {
+		// The bound is inclusive here, because PostgreSQL drops its nanoseconds.
+		tests = append(tests, updatedAt+" <= "+q.argument(m.Until)+"::timestamptz")
+	}
 	word := rawjson.LongestWord(strings.ToLower(m.Text))
 	if word != "" {
 		const text = `(concat_ws(' ', coalesce(long_id, id), type, error, job) COLLATE "C")`

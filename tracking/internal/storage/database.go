@@ -23,6 +23,10 @@ type Match struct {
 	Text     string
 	Priority *core.Priority
 	HasError bool
+	// TypePattern has * for any run of characters.
+	TypePattern string
+	// Since and Until bound the time of the latest change.
+	Since, Until time.Time
 }
 
 // Candidates are a part of a search.
