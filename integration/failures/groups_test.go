@@ -32,7 +32,11 @@ func TestAGroupIsCountedAndReplayedInOneStep(t *testing.T) {
 			g.Dead != 3 || g.Failing != 1 || g.FirstAt.IsZero() || g.LastAt.Before(g.FirstAt) || len(g.ExampleID) != 1 {
 			t.Fatalf("got %+v", report)
 		}
-		s.command("failures", "", 0, g.ID+"  play     mail        1     3")
+		s.command("failures", "", 0, g.ID+"  play     mail         1     3")
+		s.command("failures --type=ma* --search=refused --until=2999-01-01", "", 0, g.ID+"  play     mail         1     3")
+		s.command("failures --until=1h -o json", "", 0, `"total_groups": 0`)
+		s.command("failures --search=nowhere -o json", "", 0, `"total_groups": 0`)
+		s.command("failures --where=payload.nothing=1 -o json", "", 0, `"total_groups": 0`)
 		s.call("GET /failures?type=s*&since=1h", "", 200, `"total_groups":1`)
 		s.expectDead(deadletter.Filter{Cause: g.ID}, "a", "b", "c")
 		s.expectDead(deadletter.Filter{Error: "connection refused"})

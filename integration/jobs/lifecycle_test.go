@@ -78,14 +78,15 @@ func TestCommandsWithOSIsolation(t *testing.T) {
 	if progress := l.await(id, tracking.StateComplete, 1).Progress; result.Rows != 3 || progress.Total != 4 {
 		t.Errorf("result %+v, progress %+v", result, progress)
 	}
-	command(l.Lab, "jobs show "+id, 0, "complete", `{"rows":3}`)
+	command(l.Lab, "publish --process=play --type=report --wait -o json", 0, `","state":"complete","result":{"rows":3}}`)
+	command(l.Lab, "jobs show "+id, 0, "completed", `{"rows":3}`)
 	command(l.Lab, "jobs ls --state=complete -o json", 0, id)
 	if log := command(l.Lab, "jobs logs "+id, 0, "step "); strings.Contains(log, "\x1b") {
 		t.Errorf("the log prints an escape character: %q", log)
 	}
 	l.publish("running", `{"ms":600000}`)
 	l.await("running", tracking.StateActive, 1)
-	command(l.Lab, "jobs retry running", 1, "is active")
+	command(l.Lab, "jobs retry running", 1, "is running")
 	command(l.Lab, "jobs cancel unknown running", 1, "job not found", "cancelled running")
 	l.await("running", tracking.StateDiscarded, 1)
 	command(l.Lab, "jobs rm running", 0, "removed running")

@@ -48,6 +48,9 @@ func testMigrateCommand(t *testing.T, server *testsql.Server) {
 	if got := command(l, "db", "migrate"); got != "main: applied 002_dead_letters\nmain: up to date\n" {
 		t.Errorf("got %q", got)
 	}
+	if got := command(l, "db", "migrate", "-o", "json"); strings.Join(strings.Fields(got), "") != `[{"name":"main","applied":[],"up_to_date":true}]` {
+		t.Errorf("as JSON: %s", got)
+	}
 }
 
 func testMigrateWithoutCreate(t *testing.T, server *testsql.Server) {

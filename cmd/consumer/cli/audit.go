@@ -32,8 +32,8 @@ func (p *program) auditCommand() *cobra.Command {
 	}
 	var query audit.Query
 	kind := cmd.Flags().String("kind", string(audit.KindChange), "change (by operators), traffic (by applications), refused or all")
-	cmd.Flags().StringVar(&query.Text, "search", "", "only entries with this text in the caller, action, target or outcome")
-	cmd.Flags().IntVar(&query.Limit, "limit", 50, "at most this many, up to 1000")
+	addSearchFlag(cmd, &query.Text, "in the caller, action, target or outcome")
+	addLimitFlag(cmd, &query.Limit, 50, "up to 1000")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *kind != "all" {

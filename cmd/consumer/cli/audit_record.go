@@ -129,7 +129,7 @@ func (p *program) endAudit(ctx context.Context, err error, cancelled bool) {
 		return
 	}
 	service, code := a.currentService(), exitCode(err)
-	if service == nil || code == ExitUsage || code == ExitConfig || errors.Is(err, errNotConfirmed) || errors.Is(err, errNotPurged) {
+	if service == nil || code == ExitUsage || code == ExitConfig || errors.Is(err, errNotConfirmed) {
 		a.change.Discard()
 	}
 	a.change.End(err, cancelled)

@@ -24,7 +24,8 @@ The process's own jobs are not touched, but its broker is put under load.`,
 		Args:    noArgs,
 	}
 	f := cmd.Flags()
-	name := f.String("process", "", "name of the process")
+	var name string
+	addProcessFlag(cmd, &name, "")
 	size := f.String("size", "256", "payload size, for example 256 or 64KiB")
 	f.IntVar(&opts.Jobs, "jobs", 20000, "number of jobs for measuring throughput")
 	f.IntVar(&opts.Samples, "samples", 200, "number of jobs for measuring latency")
@@ -34,7 +35,7 @@ The process's own jobs are not touched, but its broker is put under load.`,
 		if opts.PayloadSize, err = units.ParseSize(*size); err != nil {
 			return usageErrorf("--size=%s: %w", *size, err)
 		}
-		service, process, err := p.openProcessAs(host.RoleHost, *name)
+		service, process, err := p.openProcessAs(host.RoleHost, name)
 		if err != nil {
 			return err
 		}

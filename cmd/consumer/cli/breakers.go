@@ -13,7 +13,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
-	"github.com/goconsumer/consumer/internal/host"
 )
 
 func (p *program) breakersCommand() *cobra.Command {
@@ -39,11 +38,13 @@ func (p *program) breakersCommand() *cobra.Command {
 func (p *program) listBreakersCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "ls",
+		Aliases: []string{"list"},
 		Short:   "List the breakers that are open, recovering or held closed",
 		Example: "  consumer breakers ls",
 		Args:    noArgs,
 	}
-	process := cmd.Flags().String("process", "", "name of the process (default: all)")
+	var process string
+	addProcessFlag(cmd, &process, allByDefault)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		service, err := p.openService()
@@ -51,7 +52,7 @@ func (p *program) listBreakersCommand() *cobra.Command {
 			return err
 		}
 		defer service.Close()
-		all, err := breaker.Of(service).List(cmd.Context(), *process)
+		all, err := breaker.Of(service).List(cmd.Context(), process)
 		if err != nil {
 			return brokerError(err)
 		}
@@ -73,8 +74,8 @@ type breakerAction func(*breaker.Breakers, context.Context, breaker.Change) (bre
 
 func (p *program) changeBreakerCommand(action breakerAction, forUsage string, cmd *cobra.Command) *cobra.Command {
 	var change breaker.Change
-	cmd.Flags().StringVar(&change.Process, "process", "", "name of the process")
-	cmd.Flags().DurationVar(&change.For, "for", 0, forUsage)
+	addProcessFlag(cmd, &change.Process, "")
+	durationVar(cmd.Flags(), &change.For, "for", 0, forUsage)
 	cmd.Flags().StringVar(&change.Note, "note", "", "text for other operators")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -90,7 +91,7 @@ func (p *program) changeBreakerCommand(action breakerAction, forUsage string, cm
 		}
 		defer service.Close()
 		if change.Process == "" {
-			return usageErrorf("--process is missing: %s", host.KnownProcesses(service.Config()))
+			return unnamedProcessError(service.Config())
 		}
 		status, err := action(breaker.Of(service), cmd.Context(), change)
 		if err != nil {

@@ -124,7 +124,7 @@ func TestCommandLines(t *testing.T) {
 		"dlq of a dead broker":             {config: twoProcesses, args: []string{"dlq", "ls", "--process=orders"}, code: 69, stderr: []string{"127.0.0.1:1"}},
 		"dlq of the only enabled process":  {config: twoProcesses, args: []string{"dlq", "ls"}, code: 69, stderr: []string{"127.0.0.1:1"}},
 		"dlq of an unset variable":         {config: twoProcesses, args: []string{"dlq", "ls", "--process="}, code: 2, stderr: []string{"--process", "orders, mails"}},
-		"dlq of one of two processes":      {config: strings.Replace(twoProcesses, "false", "true", 1), args: []string{"dlq", "ls"}, code: 2, stderr: []string{"--process"}},
+		"peek at one of two processes":     {config: strings.Replace(twoProcesses, "false", "true", 1), args: []string{"peek"}, code: 2, stderr: []string{"--process"}},
 		"dlq purge without a process":      {config: twoProcesses, args: []string{"dlq", "purge", "--yes"}, code: 2, stderr: []string{"--process"}},
 		"explain of the only process":      {config: twoProcesses, args: []string{"explain"}, stdout: []string{"{orders}"}},
 		"init on an unknown transport":     {args: []string{"init", "--transport=kafak"}, code: 2, stderr: []string{"redis, postgres, amqp, kafka", "did you mean kafka?"}},

@@ -61,7 +61,7 @@ func (p *program) controlCommand(action, short, scope string, do controlFunc) *c
 		Example: "  consumer " + action + " --process=orders",
 		Args:    noArgs,
 	}
-	cmd.Flags().StringSliceVar(&named, "process", nil, "names of the processes")
+	addProcessesFlag(cmd, &named, "")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		service, err := p.openService()
@@ -71,7 +71,7 @@ func (p *program) controlCommand(action, short, scope string, do controlFunc) *c
 		defer service.Close()
 		cfg := service.Config()
 		if len(named) == 0 {
-			return usageErrorf("--process is missing: %s", host.KnownProcesses(cfg))
+			return unnamedProcessError(cfg)
 		}
 		picked, err := p.pick(cfg, named)
 		if err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/host"
 )
 
 // withAllHosts gives a control command the flag --all-hosts, with which it makes a change instead.
@@ -50,7 +49,7 @@ func (p *program) concurrencyCommand() *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return p.changeOverrides(cmd, fleet.ResetConcurrency) },
 	}
 	for _, cmd := range []*cobra.Command{set, reset} {
-		cmd.Flags().StringSlice("process", nil, "names of the processes")
+		addProcessesFlag(cmd, new([]string), "")
 		addOutputFlag(cmd)
 	}
 	return group(&cobra.Command{
@@ -72,7 +71,7 @@ func (p *program) changeOverrides(cmd *cobra.Command, change fleet.ChangeFunc) e
 	}
 	defer service.Close()
 	if len(named) == 0 {
-		return usageErrorf("--process is missing: %s", host.KnownProcesses(service.Config()))
+		return unnamedProcessError(service.Config())
 	}
 	named = slices.Compact(slices.Sorted(slices.Values(named)))
 	for _, name := range named { // a mistyped name changes nothing

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -40,7 +42,11 @@ func (p *program) dbMigrateCommand() *cobra.Command {
 	}
 	name := cmd.Flags().String("database", "", "only this entry of databases or transports (default all)")
 	printOnly := cmd.Flags().Bool("print", false, "print the SQL of all migrations without connecting")
+	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *printOnly && *output == outputJSON {
+			return usageErrorf("--print writes SQL, so it cannot be combined with --output=json")
+		}
 		service, err := p.openService()
 		if err != nil {
 			return err
@@ -56,14 +62,46 @@ func (p *program) dbMigrateCommand() *cobra.Command {
 		if *printOnly {
 			return printMigrations(cmd, targets)
 		}
-		for _, target := range targets {
-			if err := migrate(cmd, target); err != nil {
-				return err
-			}
-		}
-		return nil
+		return migrateAll(cmd, targets, *output)
 	}
 	return cmd
+}
+
+// migrationReport is the result of db migrate for one target.
+type migrationReport struct {
+	Name     string   `json:"name"`
+	Applied  []string `json:"applied"`
+	UpToDate bool     `json:"up_to_date"`
+}
+
+// migrateAll stops at the first target that fails. It prints text after each target, and JSON at the end.
+func migrateAll(cmd *cobra.Command, targets []migrationTarget, output outputFlag) (err error) {
+	var reports []migrationReport
+	for _, target := range targets {
+		var applied []string
+		applied, err = migrate(cmd, target)
+		report := migrationReport{Name: target.name, Applied: append([]string{}, applied...), UpToDate: err == nil}
+		reports = append(reports, report)
+		if output != outputJSON {
+			printMigrationReport(cmd.OutOrStdout(), report)
+		}
+		if err != nil {
+			break
+		}
+	}
+	if output == outputJSON {
+		return cmp.Or(err, writeJSON(cmd.OutOrStdout(), reports))
+	}
+	return err
+}
+
+func printMigrationReport(w io.Writer, r migrationReport) {
+	for _, migration := range r.Applied {
+		fmt.Fprintf(w, "%s: applied %s\n", r.Name, migration)
+	}
+	if r.UpToDate {
+		fmt.Fprintf(w, "%s: up to date\n", r.Name)
+	}
 }
 
 // migrationTarget is an entry of databases, or a transport with tables.
@@ -141,25 +179,18 @@ func printMigrations(cmd *cobra.Command, targets []migrationTarget) error {
 	return nil
 }
 
-func migrate(cmd *cobra.Command, target migrationTarget) error {
+func migrate(cmd *cobra.Command, target migrationTarget) (applied []string, err error) {
 	noted := make(chan struct{})
 	note := time.AfterFunc(slowMigration, func() {
 		defer close(noted)
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: still migrating; it converts data, builds an index or waits for a lock. You can interrupt and repeat it.\n", target.name)
 	})
-	applied, err := target.apply(cmd.Context())
+	applied, err = target.apply(cmd.Context())
 	if !note.Stop() {
 		<-noted
 	}
-	for _, migration := range applied {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s: applied %s\n", target.name, migration)
+	if err == nil || core.IsSetup(err) {
+		return applied, err
 	}
-	if core.IsSetup(err) {
-		return err
-	}
-	if err != nil {
-		return brokerError(fmt.Errorf("%s %s: %w", target.section, target.name, err))
-	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s: up to date\n", target.name)
-	return nil
+	return applied, brokerError(fmt.Errorf("%s %s: %w", target.section, target.name, err))
 }

@@ -49,10 +49,10 @@ COMMAND replaces the command of a worker or exec handler. The exit code is 0 for
 		RunE: func(cmd *cobra.Command, args []string) error { return p.debug(cmd, flags, args) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.job.process, "process", "", "name of the process (default: the only one that takes the type)")
-	f.StringVar(&flags.job.jobType, "type", "", "job type")
-	f.StringVar(&flags.job.payload, "payload", "{}", "a JSON object or array, or @FILE to read it from a file")
-	f.StringArrayVar(&flags.job.meta, "meta", nil, "set a meta field as `key=value`; repeatable")
+	addProcessFlag(cmd, &flags.job.process, "default: the only one that takes the type")
+	addJobTypeFlag(cmd, &flags.job.jobType)
+	addPayloadFlag(cmd, &flags.job.payload, "{}")
+	addMetaFlag(cmd, &flags.job.meta)
 	f.StringVar(&flags.deadLetter, "dead-letter", "", "run the oldest dead letter with this `id`")
 	f.BoolVar(&flags.jobOnStdin, "job-on-stdin", false, "for a worker that reads its jobs from stdin, which then is not the terminal")
 	return cmd

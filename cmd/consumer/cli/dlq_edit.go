@@ -3,15 +3,17 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"time"
+	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 func (p *program) dlqEditCommand() *cobra.Command {
-	var name, payload, at, to string
+	var name, payload, to string
+	var at timeValue
 	cmd := &cobra.Command{
 		Use:   "edit ID --process=NAME --payload=JSON",
 		Short: "Replay a dead letter with another payload",
@@ -27,18 +29,16 @@ The dead letter is removed only after the broker has confirmed the job.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&name, "process", "", "name of the process")
-	f.StringVar(&payload, "payload", "", "a JSON object or array, or @FILE to read it from a file (@- is stdin)")
-	f.StringVar(&at, "at", "", "the time in dlq ls, if several dead letters have the id (default: the oldest)")
+	addProcessFlag(cmd, &name, "")
+	addPayloadFlag(cmd, &payload, "")
+	output := addOutputFlag(cmd)
+	f.Var(&at, "at", "the time in dlq ls, if several dead letters have the id (default: the oldest)")
 	f.StringVar(&to, "to", "", "the process that gets the job (default: the one it comes from)")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if payload == "" {
 			return usageErrorf(`--payload is missing: write --payload='{"id":7}' or --payload=@FILE`)
 		}
-		edit := ops.DeadEdit{ID: args[0]}
-		if edit.At, err = parseTime("at", at, time.Now()); err != nil {
-			return err
-		}
+		edit := ops.DeadEdit{ID: args[0], At: at.at}
 		service, process, err := p.openProcess(name)
 		if err != nil {
 			return err
@@ -61,8 +61,9 @@ The dead letter is removed only after the broker has confirmed the job.`,
 		if err != nil {
 			return brokerError(err)
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "job %s replayed to %s with the new payload\n", quoteUnsafe(edit.ID), target.Name)
-		return nil
+		return render(cmd, *output, tracking.ActionReport{Done: 1}, func(w io.Writer, _ tracking.ActionReport) {
+			fmt.Fprintf(w, "job %s replayed to %s with the new payload\n", quoteUnsafe(edit.ID), target.Name)
+		})
 	}
 	return cmd
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // exportBuffer is the output buffer size of the dlq commands.
@@ -15,32 +16,31 @@ const exportBuffer = 64 << 10
 func (p *program) dlqExportCommand() *cobra.Command {
 	var flags dlqFilter
 	cmd := &cobra.Command{
-		Use:   "export --process=NAME",
+		Use:   "export",
 		Short: "Print dead letters as JSON lines",
 		Long: `Print dead letters as they are stored, oldest first, with control characters as JSON escapes.
 publish --file reads this format.`,
 		Example: `  consumer dlq export --process=orders > dead.ndjson`,
 		Args:    noArgs,
 	}
-	flags.register(cmd)
+	flags.register(cmd, allEnabledByDefault)
 	output := addFormatFlag(cmd, outputNDJSON, "one record per line, or one array")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		d, err := p.openDLQ(cmd.Context(), &flags)
+		reader, err := p.openDLQReader(cmd, &flags)
 		if err != nil {
 			return err
 		}
-		defer d.close()
+		defer reader.close()
 		records := &recordPrinter{out: bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer), array: *output == outputJSON}
 		bar := &progress{}
 		if !isTerminal(p.process.Stdout) { // on a terminal, the records would overwrite the bar
-			bar = d.progress(cmd, "exported")
+			bar = reader.showProgress(cmd.Context(), p, "exported", func() int { return records.count })
 		}
-		d.Store = progressStore{d.Store, func(n int) { bar.at(n, records.count) }}
-		err = d.Select(cmd.Context(), d.filter, records.add)
+		err = reader.each(cmd.Context(), func(_ *ops.DeadLetters, e *deadletter.Entry) error { return records.add(e) })
 		bar.end()
-		err = errors.Join(brokerError(err), records.end())
+		err = errors.Join(err, records.end())
 		if err == nil && records.count == 0 && flags.id != "" {
-			return d.unknownID(flags.id)
+			return reader.unknownID()
 		}
 		return err
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math"
@@ -20,26 +19,29 @@ import (
 func (p *program) dlqListCommand() *cobra.Command {
 	var flags dlqFilter
 	cmd := &cobra.Command{
-		Use:     "ls --process=NAME",
+		Use:     "ls",
 		Aliases: []string{"list"},
 		Short:   "List dead letters, oldest first",
-		Example: `  consumer dlq ls --process=orders --reason=exhausted --since=7d`,
-		Args:    noArgs,
+		Example: `  consumer dlq ls --search=order-4711
+  consumer dlq ls --process=orders --reason=exhausted --since=7d`,
+		Args: noArgs,
 	}
-	flags.register(cmd)
+	flags.register(cmd, allEnabledByDefault)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		d, err := p.openDLQ(cmd.Context(), &flags)
+		reader, err := p.openDLQReader(cmd, &flags)
 		if err != nil {
 			return err
 		}
-		defer d.close()
-		printer := newDeadPrinter(cmd.OutOrStdout(), *output)
-		err = d.Select(cmd.Context(), d.filter, func(e *deadletter.Entry) error { return printer.add(d.Entry(e)) })
-		if err != nil {
-			return brokerError(err)
+		defer reader.close()
+		printer := newDeadPrinter(cmd.OutOrStdout(), *output, reader.several)
+		err = reader.each(cmd.Context(), func(letters *ops.DeadLetters, e *deadletter.Entry) error {
+			return printer.add(reader.entry(letters, e))
+		})
+		if err != nil && printer.count == 0 {
+			return err
 		}
-		return printer.end()
+		return cmp.Or(err, printer.end())
 	}
 	return cmd
 }
@@ -47,48 +49,54 @@ func (p *program) dlqListCommand() *cobra.Command {
 // deadPrinter streams dead letters in constant memory. It renders a table in blocks; a later
 // block can widen a column but never narrows one.
 type deadPrinter struct {
-	out    *bufio.Writer
-	json   bool
-	count  int
-	rows   []table.Row
-	widths []int
+	out         *bufio.Writer
+	array       *jsonArray // It is nil for a table.
+	withProcess bool
+	header      table.Row
+	count       int
+	rows        []table.Row
+	widths      []int
 }
 
 // deadBlock is the number of rows buffered to compute column widths.
 const deadBlock = 1000
 
-var deadColumns = table.Row{"id", "type", "reason", "attempt", "at", "error"}
+func newDeadPrinter(out io.Writer, output outputFlag, withProcess bool) *deadPrinter {
+	d := &deadPrinter{out: bufio.NewWriterSize(out, exportBuffer), withProcess: withProcess}
+	if output == outputJSON {
+		d.array = &jsonArray{out: d.out}
+	}
+	d.header = d.row("id", "process", "type", "reason", "attempt", "at", "error")
+	d.widths = make([]int, len(d.header))
+	return d
+}
 
-func newDeadPrinter(out io.Writer, output outputFlag) *deadPrinter {
-	return &deadPrinter{out: bufio.NewWriterSize(out, exportBuffer), json: output == outputJSON, widths: make([]int, len(deadColumns))}
+// row leaves out the process if the table has only one.
+func (d *deadPrinter) row(id, process any, rest ...any) table.Row {
+	if d.withProcess {
+		return append(table.Row{id, process}, rest...)
+	}
+	return append(table.Row{id}, rest...)
 }
 
 func (d *deadPrinter) add(entry ops.DeadEntry) error {
 	d.count++
-	if !d.json {
-		d.rows = append(d.rows, table.Row{
-			oneLine(entry.ID, math.MaxInt), oneLine(entry.Type, math.MaxInt), oneLine(entry.Reason, math.MaxInt),
-			entry.Attempt, formatUnix(entry.At), errorLine(cmp.Or(entry.Error, entry.Unreadable), 60),
-		})
-		if len(d.rows) == deadBlock {
-			return d.flushRows()
-		}
-		return nil
+	if d.array != nil {
+		return d.array.add(entry)
 	}
-	separator := ",\n  "
-	if d.count == 1 {
-		separator = "[\n  "
+	d.rows = append(d.rows, d.row(
+		oneLine(entry.ID, math.MaxInt), entry.Process, oneLine(entry.Type, math.MaxInt), oneLine(entry.Reason, math.MaxInt),
+		entry.Attempt, formatUnix(entry.At), errorLine(cmp.Or(entry.Error, entry.Unreadable), 60),
+	))
+	if len(d.rows) == deadBlock {
+		return d.flushRows()
 	}
-	object, err := json.Marshal(entry)
-	if err == nil {
-		_, err = fmt.Fprintf(d.out, "%s%s", separator, safeJSON(object))
-	}
-	return err
+	return nil
 }
 
 // flushRows prints the buffered rows. Only the first block has a header.
 func (d *deadPrinter) flushRows() error {
-	t := newTable(d.out, deadColumns...)
+	t := newTable(d.out, d.header...)
 	if d.count > len(d.rows) {
 		t.ResetHeaders()
 	}
@@ -107,13 +115,13 @@ func (d *deadPrinter) flushRows() error {
 }
 
 func (d *deadPrinter) end() error {
-	if !d.json {
-		if d.count == 0 || len(d.rows) > 0 {
-			return d.flushRows()
-		}
-		return nil
+	if d.array != nil {
+		return d.array.end()
 	}
-	return endJSONArray(d.out, d.count)
+	if d.count == 0 || len(d.rows) > 0 {
+		return d.flushRows()
+	}
+	return nil
 }
 
 // formatUnix formats Unix seconds as RFC 3339, and 0 as "-".

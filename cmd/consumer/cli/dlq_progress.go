@@ -3,29 +3,42 @@ package cli
 import (
 	"context"
 
-	"github.com/spf13/cobra"
-
 	"github.com/goconsumer/consumer/deadletter"
 )
 
-// progress starts a bar over all dead letters.
-func (d *dlq) progress(cmd *cobra.Command, label string) *progress {
-	return d.program.startProgress(label, func() (int64, error) { return d.Count(cmd.Context()) })
+// showProgress starts a bar over the dead letters of all stores. done returns how many were printed.
+func (r *dlqReader) showProgress(ctx context.Context, p *program, label string, done func() int) *progress {
+	bar := p.startProgress(label, func() (total int64, _ error) {
+		for _, letters := range r.stores {
+			count, err := letters.Count(ctx)
+			if err != nil {
+				return 0, err
+			}
+			total += count
+		}
+		return total, nil
+	})
+	visited := 0
+	for _, letters := range r.stores {
+		letters.Store = progressStore{Store: letters.Store, onPage: func(entries int) {
+			visited += entries
+			bar.at(visited, done())
+		}}
+	}
+	return bar
 }
 
-// progressStore wraps a Store to report the number of entries visited.
+// progressStore wraps a Store to report the size of each page that was visited.
 type progressStore struct {
 	deadletter.Store
-	onProgress func(visited int)
+	onPage func(entries int)
 }
 
 // Search implements deadletter.Searcher, so that a store with indexes still uses them.
 func (v progressStore) Search(ctx context.Context, f deadletter.Filter, visit func(deadletter.Page) error) error {
-	n := 0
 	counting := func(page deadletter.Page) error {
 		err := visit(page)
-		n += len(page.Entries())
-		v.onProgress(n)
+		v.onPage(len(page.Entries()))
 		return err
 	}
 	if searcher, ok := v.Store.(deadletter.Searcher); ok {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,84 +11,112 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/tracking"
 )
 
-type replayFlags struct {
-	dlqFilter
-	dryRun bool
-	rate   float64
-	to     string
-	stdout bool
-}
-
 func (p *program) dlqReplayCommand() *cobra.Command {
-	var flags replayFlags
+	var flags dlqChangeFlags
 	cmd := &cobra.Command{
 		Use:   "replay --process=NAME",
 		Short: "Publish dead letters again",
 		Long: `Publish dead letters again with a fresh set of attempts, oldest first.
-A dead letter is removed only after the broker has confirmed its job.`,
+A dead letter is removed only after the broker has confirmed its job.
+
+At a terminal, the command shows the count and asks first, unless ids are listed. A script needs no --yes.`,
 		Example: `  consumer dlq replay --process=orders --type='order.*' --since=1h --rate=100`,
 		Args:    noArgs,
 	}
 	flags.register(cmd)
-	f := cmd.Flags()
-	f.BoolVar(&flags.dryRun, "dry-run", false, "count without replaying")
-	f.Float64Var(&flags.rate, "rate", 0, "maximum jobs per second (0 = no limit)")
-	f.StringVar(&flags.to, "to", "", "the process that gets the jobs (default: the one they come from)")
-	f.BoolVar(&flags.stdout, "stdout", false, "print the jobs instead of publishing them, and keep the dead letters")
+	to := cmd.Flags().String("to", "", "the process that gets the jobs (default: the one they come from)")
+	printOnly := cmd.Flags().Bool("stdout", false, "print the jobs instead of publishing them, and keep the dead letters")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		switch {
-		case !(flags.rate >= 0): // NaN too
-			return usageErrorf("--rate=%g must be a positive number of jobs per second, or 0 for no limit", flags.rate)
-		case flags.stdout && (flags.dryRun || flags.to != "" || flags.rate > 0):
-			return usageErrorf("--stdout publishes nothing, so it cannot be combined with --dry-run, --rate or --to")
+		filter, err := flags.check(cmd)
+		if err != nil {
+			return err
 		}
-		d, err := p.openDLQ(cmd.Context(), &flags.dlqFilter)
+		if *printOnly && (flags.dryRun || *to != "" || flags.rate > 0 || *flags.output == outputJSON) {
+			return usageErrorf("--stdout publishes nothing, so it cannot be combined with --dry-run, --rate, --to or --output")
+		}
+		d, err := p.openDLQChange(cmd, &flags, filter)
 		if err != nil {
 			return err
 		}
 		defer d.close()
-		if flags.stdout {
-			return d.print(cmd)
+		if *printOnly {
+			return d.printJobs()
 		}
-		return d.replay(cmd, flags)
+		target, err := d.openTarget(*to)
+		if err != nil {
+			return err
+		}
+		if d.asksUser() {
+			return d.confirmAndReplay(target)
+		}
+		report, err := d.replay(target)
+		return d.reportReplay(target, report, err)
 	}
 	return cmd
 }
 
-func (d *dlq) replay(cmd *cobra.Command, flags replayFlags) error {
-	ctx := cmd.Context()
-	target := d.Process
-	if flags.to != "" {
-		var err error
-		if target, err = d.program.pickOne(d.service.Config(), flags.to); err != nil {
-			return err
-		}
+// openTarget connects to the process that gets the jobs, and returns its name.
+func (d *dlqChange) openTarget(to string) (string, error) {
+	if to == "" {
+		to = d.Process.Name
+	} else if _, err := d.program.pickOne(d.service.Config(), to); err != nil {
+		return "", err
 	}
-	if _, err := d.service.Publisher(ctx, target.Name); err != nil {
-		return brokerError(err)
+	_, err := d.service.Publisher(d.cmd.Context(), to)
+	return to, brokerError(err)
+}
+
+func (d *dlqChange) confirmAndReplay(target string) error {
+	var expected deadletter.Report
+	found, err := d.confirm("Replay", "to "+target, func() (_ int, err error) {
+		expected, err = d.Replay(d.cmd.Context(), target, d.filter, deadletter.ReplayOptions{DryRun: true})
+		return expected.Replayed, err
+	})
+	if err != nil {
+		return err
 	}
-	bar := d.progress(cmd, "replayed")
-	report, err := d.Replay(ctx, target.Name, d.filter, deadletter.ReplayOptions{
-		DryRun: flags.dryRun, Rate: flags.rate,
+	if !found {
+		return d.reportReplay(target, expected, nil)
+	}
+	report, err := d.replay(target)
+	// The confirmed count can end the replay before it reaches the dead letters that it would skip.
+	report.Unreadable = max(report.Unreadable, expected.Unreadable)
+	report.TooLarge = max(report.TooLarge, expected.TooLarge)
+	return d.reportReplay(target, report, err)
+}
+
+func (d *dlqChange) replay(target string) (deadletter.Report, error) {
+	bar := d.progress("replayed")
+	defer bar.end()
+	return d.Replay(d.cmd.Context(), target, d.filter, deadletter.ReplayOptions{
+		DryRun: d.flags.dryRun, Rate: d.flags.rate,
 		Progress: func(r deadletter.Report) { bar.at(r.Visited, r.Replayed) },
 	})
-	bar.end()
-	outcome := d.replayError(report, err)
-	unconfirmed := errors.Is(err, deadletter.ErrUnconfirmed)
-	if outcome == nil || report.Replayed > 0 || unconfirmed {
-		action := "replayed"
-		if flags.dryRun {
-			action = "would be replayed"
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s%s %s to %s\n", atLeast(unconfirmed), counted(report.Replayed, "job", "jobs"), action, target.Name)
+}
+
+// reportReplay prints the result of a replay, and returns the command's error.
+func (d *dlqChange) reportReplay(target string, result deadletter.Report, err error) error {
+	outcome := d.replayError(result, err)
+	report := tracking.ActionReport{
+		Done: result.Replayed, Skipped: result.Unreadable + result.TooLarge, Incomplete: errors.Is(err, deadletter.ErrUnconfirmed),
 	}
-	return outcome
+	hasJSONToPrint := *d.flags.output == outputJSON && report.Skipped > 0
+	if outcome != nil && report.Done == 0 && !report.Incomplete && !hasJSONToPrint {
+		return outcome
+	}
+	action := "replayed"
+	if d.flags.dryRun {
+		action = "would be replayed"
+	}
+	printErr := d.printReport(report, fmt.Sprintf("%s %s to %s", counted(report.Done, "job", "jobs"), action, target))
+	return cmp.Or(outcome, printErr)
 }
 
 // replayError derives the command's error from a replay's result.
-func (d *dlq) replayError(report deadletter.Report, err error) error {
+func (d *dlqChange) replayError(report deadletter.Report, err error) error {
 	switch {
 	case err != nil && report.Doubled > 0:
 		return brokerError(fmt.Errorf("the replay is incomplete, up to %s may run twice; replay again for the rest: %w", counted(report.Doubled, "job", "jobs"), err))
@@ -96,7 +125,7 @@ func (d *dlq) replayError(report deadletter.Report, err error) error {
 	case report.Unreadable+report.TooLarge > 0:
 		return skippedError(report, d.Process.Name)
 	case d.filter.ID != "" && report.Replayed == 0:
-		return d.unknownID(d.filter.ID)
+		return unknownDeadLetter(d.Process.Name, d.filter.ID)
 	}
 	return nil
 }
@@ -113,14 +142,14 @@ func skippedError(report deadletter.Report, process string) error {
 	return fmt.Errorf("skipped %s: see consumer dlq ls --process=%s", strings.Join(reasons, " and "), process)
 }
 
-// print writes the jobs as NDJSON, for `publish --file`.
-func (d *dlq) print(cmd *cobra.Command) error {
-	out := bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer)
+// printJobs writes the jobs as NDJSON, for `publish --file`.
+func (d *dlqChange) printJobs() error {
+	out := bufio.NewWriterSize(d.cmd.OutOrStdout(), exportBuffer)
 	var report deadletter.Report
 	now := time.Now()
 	all := d.filter
 	all.Limit = 0 // applied below to readable entries only, as in a replay
-	err := d.Select(cmd.Context(), all, func(e *deadletter.Entry) error {
+	err := d.Select(d.cmd.Context(), all, func(e *deadletter.Entry) error {
 		e = e.For(d.Process.Parser())
 		if e.Err != nil {
 			report.Unreadable++

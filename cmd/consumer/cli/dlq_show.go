@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -12,9 +13,9 @@ import (
 func (p *program) dlqShowCommand() *cobra.Command {
 	var flags dlqFilter
 	cmd := &cobra.Command{
-		Use:     "show ID --process=NAME",
+		Use:     "show ID",
 		Short:   "Show a dead letter with its whole job",
-		Example: `  consumer dlq show job_20260712153000_ab12cd34ef56 --process=orders`,
+		Example: `  consumer dlq show job_20260712153000_ab12cd34ef56`,
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 || len(args) == 1 && flags.id != "" {
@@ -24,39 +25,39 @@ func (p *program) dlqShowCommand() *cobra.Command {
 			flags.id = args[0]
 		}
 		if flags.id == "" {
-			return usageErrorf("dlq show needs an id: see consumer dlq ls --process=NAME")
+			return usageErrorf("dlq show needs an id: see consumer dlq ls")
 		}
 		return nil
 	}
-	flags.register(cmd)
+	flags.register(cmd, allEnabledByDefault)
 	output := addOutputFlag(cmd)
 	original := cmd.Flags().Bool("original", false, "print only the bytes that the producer sent")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		d, err := p.openDLQ(cmd.Context(), &flags)
+		reader, err := p.openDLQReader(cmd, &flags)
 		if err != nil {
 			return err
 		}
-		defer d.close()
+		defer reader.close()
 		var found []ops.DeadDetail
 		var body []byte
-		err = d.Select(cmd.Context(), d.filter, func(e *deadletter.Entry) error {
-			found = append(found, d.Detail(e))
+		err = reader.each(cmd.Context(), func(letters *ops.DeadLetters, e *deadletter.Entry) error {
+			detail := letters.Detail(e)
+			detail.DeadEntry = reader.entry(letters, e)
+			found = append(found, detail)
 			body = e.Original()
 			return nil
 		})
 		switch {
-		case err != nil:
-			return brokerError(err)
 		case len(found) == 0:
-			return d.unknownID(flags.id)
+			return cmp.Or(err, reader.unknownID())
 		case *original:
-			return p.printBytes(cmd, body)
+			return cmp.Or(err, p.printBytes(cmd, body))
 		case *output == outputTable:
-			return printDeadDetails(cmd, found)
+			return cmp.Or(err, printDeadDetails(cmd, found))
 		case len(found) == 1:
-			return writeJSON(cmd.OutOrStdout(), found[0])
+			return cmp.Or(err, writeJSON(cmd.OutOrStdout(), found[0]))
 		}
-		return writeJSON(cmd.OutOrStdout(), found) // the job was dead-lettered more than once
+		return cmp.Or(err, writeJSON(cmd.OutOrStdout(), found)) // The job was dead-lettered more than once.
 	}
 	return cmd
 }

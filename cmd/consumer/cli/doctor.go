@@ -26,9 +26,11 @@ is an unreachable broker. Warnings exit with 0.`,
 		Example: "  consumer doctor\n  consumer doctor --process=orders -o json",
 		Args:    noArgs,
 	}
-	names, output := addProcessesFlag(cmd), addOutputFlag(cmd)
+	var names []string
+	addProcessesFlag(cmd, &names, allEnabledByDefault)
+	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		service, picked, err := p.openProcesses(*names)
+		service, picked, err := p.openProcesses(names)
 		if err != nil {
 			return err
 		}

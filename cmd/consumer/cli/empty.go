@@ -18,12 +18,10 @@ The command shows the count and asks first. On Kafka, stop the workers of the pr
 	}
 	var flags actionFlags
 	flags.register(cmd)
-	name := cmd.Flags().String("process", "", "the process whose queue to empty")
+	var name string
+	addProcessFlag(cmd, &name, "")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *name == "" {
-			return usageErrorf("empty needs --process=NAME")
-		}
-		service, process, err := p.openProcess(*name)
+		service, process, err := p.openProcess(name)
 		if err != nil {
 			return err
 		}

@@ -16,15 +16,16 @@ import (
 
 func (p *program) explainCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "explain --process=NAME",
+		Use:     "explain [--process=NAME]",
 		Short:   "Show a process's broker objects, retry schedule and outcomes",
 		Long:    "Show a process's broker objects, retry schedule and outcomes. No broker is needed.",
 		Example: "  consumer explain --process=orders",
 		Args:    noArgs,
 	}
-	name, output := cmd.Flags().String("process", "", "name of the process"), addOutputFlag(cmd)
+	addProcessFlag(cmd, new(string), onlyEnabledByDefault)
+	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		service, process, err := p.openProcessAs(host.RoleHost, *name)
+		service, process, err := p.openProcessToRead(cmd, host.RoleHost)
 		if err != nil {
 			return err
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,34 +13,38 @@ import (
 
 func (p *program) failuresCommand() *cobra.Command {
 	var query ops.FailureQuery
-	var since string
+	var filter contentFilter
+	var names []string
 	cmd := &cobra.Command{
 		Use:   "failures",
-		Short: "Group failing and dead jobs by cause",
-		Long: `Group failing and dead jobs by process, type and cause, the largest group first.
+		Short: "Group retrying and dead jobs by cause",
+		Long: `Group retrying and dead jobs by process, type and cause, the largest group first.
 A cause is an error with <*> in place of numbers, ids and other values.
-A failing job waits for a retry; those are counted only with tracking.
-The dlq commands select a group with --cause=ID.`,
+Retrying jobs are counted only with tracking. --since and --until compare the time of the latest failure.
+The jobs and dlq commands select a group with --cause=ID.`,
 		Example: `  consumer failures --since=1d
   consumer dlq replay --process=orders --cause=3f9a1c0b7e24`,
 		Args: noArgs,
 	}
 	f := cmd.Flags()
-	names := f.StringSlice("process", nil, "only these processes (default: those that are enabled or running)")
-	f.StringVar(&query.Type, "type", "", "only jobs of this type or pattern such as order.*")
-	f.StringVar(&since, "since", "", "only failures from this time on: 1h, 7d, 2026-12-01 (UTC) or RFC 3339")
-	f.IntVar(&query.Limit, "limit", ops.DefaultFailureGroups, "at most this many groups")
-	f.IntVar(&query.MaxScan, "max-scan", ops.DefaultFailureScan, "read at most this many dead letters per process, and as many failing jobs")
+	addProcessesFlag(cmd, &names, allInUseByDefault)
+	filter.register(cmd)
+	addLimitFlag(cmd, &query.Limit, ops.DefaultFailureGroups, "groups")
+	f.IntVar(&query.MaxScan, "max-scan", ops.DefaultFailureScan, "read at most this many dead letters per process, and as many retrying jobs")
 	durationVar(f, &query.Timeout, "timeout", ops.DefaultFailureTimeout, "stop reading after this time")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if query.Since, err = parseTime("since", since, time.Now()); err != nil {
+		query.Type = filter.jobType
+		query.Text = filter.search
+		query.Since = filter.since.at
+		query.Until = filter.until.at
+		if query.Where, err = filter.where(); err != nil {
 			return err
 		}
 		if query.Limit < 1 || query.MaxScan < 1 || query.Timeout <= 0 {
 			return usageErrorf("--limit, --max-scan and --timeout must be positive")
 		}
-		service, picked, err := p.openProcessesInUse(cmd.Context(), *names)
+		service, picked, err := p.openProcessesInUse(cmd.Context(), names)
 		if err != nil {
 			return err
 		}
@@ -66,7 +69,7 @@ The dlq commands select a group with --cause=ID.`,
 
 func printFailures(w io.Writer, report ops.FailureReport) {
 	const causeWidth = 100
-	t := newTable(w, "id", "process", "type", "failing", "dead", "first", "last", "cause")
+	t := newTable(w, "id", "process", "type", "retrying", "dead", "first", "last", "cause")
 	for _, g := range report.Groups {
 		var failing any = "-"
 		if report.Tracking {

@@ -54,17 +54,3 @@ func didYouMean(prefix, word string, candidates []string) string {
 	}
 	return ""
 }
-
-// addProcessesFlag adds --process to a command that covers all enabled processes by default.
-func addProcessesFlag(cmd *cobra.Command) *[]string {
-	return cmd.Flags().StringSlice("process", nil, "only these processes (default: all enabled ones)")
-}
-
-// inferringProcess lets a command that changes nothing take the only enabled process if --process is
-// absent. An empty --process stays an error, because it comes from an unset shell variable.
-func (p *program) inferringProcess(cmd *cobra.Command) *cobra.Command {
-	cmd.Use = strings.Replace(cmd.Use, "--process=NAME", "[--process=NAME]", 1)
-	cmd.Flag("process").Usage += " (default: the only enabled one)"
-	cmd.PreRun = func(cmd *cobra.Command, _ []string) { p.infersProcess = !cmd.Flags().Changed("process") }
-	return cmd
-}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,4 +70,24 @@ func reference(t *testing.T) string {
 		text += strings.ReplaceAll(boilerplate.ReplaceAllString(own, ""), "```\n```\n\n", "")
 	})
 	return strings.TrimSpace(text) + "\n"
+}
+
+func TestHelpStartsWithTheCommandsOfDailyUseAndListsEachOnce(t *testing.T) {
+	root := stockCommands()
+	var listed, available []string
+	for _, match := range regexp.MustCompile(`(?m)^  ([a-z]+) +[A-Z][a-z]`).FindAllStringSubmatch(root.UsageString(), -1) {
+		listed = append(listed, match[1])
+	}
+	if daily := strings.Join(listed[:10], " "); daily != "init run status stats publish jobs dlq failures pause resume" {
+		t.Errorf("the help starts with %s", daily)
+	}
+	for _, cmd := range root.Commands() {
+		if cmd.IsAvailableCommand() {
+			available = append(available, cmd.Name())
+		}
+	}
+	slices.Sort(listed)
+	if !slices.Equal(listed, available) {
+		t.Errorf("the help lists %s, want %s: see helpGroups", listed, available)
+	}
 }

@@ -26,14 +26,15 @@ Failed counts attempts, including the last one of each dead job. JSON output has
 		Args: noArgs,
 	}
 	cmd.Flags().StringVar(&query.Range, "range", "1h", "5m, 1h, 1d or 1w")
-	cmd.Flags().StringVar(&query.Process, "process", "", "only this process")
-	cmd.Flags().StringVar(&query.Type, "type", "", "only this exact job type")
+	addProcessFlag(cmd, &query.Process, allByDefault)
+	addTypeFilterFlag(cmd, &query.Type, "exact, because each type has its own series")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		for _, name := range []string{"range", "process", "type"} {
-			if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
-				return usageErrorf("--%s is empty", name)
-			}
+		if err := refuseEmpty(cmd, "range", "process", "type"); err != nil {
+			return err
+		}
+		if isPattern(query.Type) {
+			p.notice("history takes --type=%s literally; without --type it has a row for each type", query.Type)
 		}
 		service, err := p.openService()
 		if err != nil {

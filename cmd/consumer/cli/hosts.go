@@ -56,6 +56,7 @@ func (p *program) hostsForgetCommand() *cobra.Command {
 			return nil
 		},
 	}
+	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		service, err := p.openService()
 		if err != nil {
@@ -63,12 +64,18 @@ func (p *program) hostsForgetCommand() *cobra.Command {
 		}
 		defer service.Close()
 		forgotten, err := fleet.Forget(cmd.Context(), service, args[0])
-		for _, h := range forgotten {
-			fmt.Fprintf(cmd.OutOrStdout(), "Forgot host %s (pid %d).\n", oneLine(h.Name, 64), h.PID)
+		if len(forgotten) == 0 {
+			return fleetError(err)
 		}
-		return fleetError(err)
+		return cmp.Or(fleetError(err), render(cmd, *output, forgotten, printForgotten))
 	}
 	return cmd
+}
+
+func printForgotten(w io.Writer, hosts []fleet.HostStatus) {
+	for _, h := range hosts {
+		fmt.Fprintf(w, "Forgot host %s (pid %d).\n", oneLine(h.Name, 64), h.PID)
+	}
 }
 
 // describeFleet asks the host at the admin address if the store is in its memory.

@@ -10,9 +10,16 @@ import (
 	"github.com/goconsumer/consumer/internal/ops/scaffold"
 )
 
+// initializedFiles is the report of init.
+type initializedFiles struct {
+	Created []string `json:"created"`
+	Kept    []string `json:"kept"`
+}
+
 func (p *program) initCommand() *cobra.Command {
 	var opts scaffold.Options
 	var transport string
+	var output *outputFlag
 	cmd := &cobra.Command{
 		Use:   "init [DIRECTORY]",
 		Short: "Create a config file and a compose file",
@@ -46,6 +53,10 @@ gets a name of its own. Existing files are never overwritten.`,
 			opts.Listen, _ = p.lookupEnv("CONSUMER_LISTEN")
 			dir := cmp.Or(cmd.Flags().Arg(0), ".")
 			result, err := scaffold.Write(dir, opts)
+			if *output == outputJSON {
+				files := initializedFiles{Created: append([]string{}, result.Created...), Kept: append([]string{}, result.Kept...)}
+				return cmp.Or(err, writeJSON(cmd.OutOrStdout(), files))
+			}
 			for _, name := range result.Created {
 				fmt.Fprintln(cmd.OutOrStdout(), "created", name)
 			}
@@ -58,6 +69,7 @@ gets a name of its own. Existing files are never overwritten.`,
 			return err
 		},
 	}
+	output = addOutputFlag(cmd)
 	cmd.Flags().StringVar(&transport, "transport", scaffold.Brokers()[0].Name, "broker of the enabled process: postgres, redis, amqp or kafka")
 	cmd.Flags().BoolVar(&opts.Go, "go", false, "also create a Go program with a handler and its test")
 	cmd.Flags().StringVar(&opts.Checkout, "checkout", "", "clone of consumer that the new go.mod points to (default: the one this binary was built from)")

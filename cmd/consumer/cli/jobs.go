@@ -59,6 +59,8 @@ func oneJobID(cmd *cobra.Command, args []string) error {
 	return someJobIDs(cmd, args)
 }
 
-func jobProcessFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().String("process", "", "process of the job, if several have its id")
+func addJobProcessFlag(cmd *cobra.Command) *string {
+	var name string
+	addProcessFlag(cmd, &name, "needed if several have a job with the id")
+	return &name
 }

@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,9 +20,9 @@ type actionFlags struct {
 }
 
 func (f *actionFlags) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "count without changing anything")
-	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	cmd.Flags().IntVar(&f.limit, "limit", 0, "at most this many jobs, oldest first (0 = all)")
+	addDryRunFlag(cmd, &f.dryRun)
+	addYesFlag(cmd, &f.yes)
+	addLimitFlag(cmd, &f.limit, 0, "oldest first; "+zeroMeansAll)
 	f.output = addOutputFlag(cmd)
 }
 
@@ -35,9 +32,6 @@ type bulkAction struct {
 	scope       string // follows the count, such as " of orders"
 	run         func(tracking.ActionOptions) (tracking.ActionReport, error)
 }
-
-// errNotConfirmed is returned when the user does not confirm a bulk action.
-var errNotConfirmed = errors.New("nothing was changed")
 
 // runAction counts the jobs, asks, and then acts on at most that many.
 func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAction) error {
@@ -57,7 +51,7 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 	if expected.Skipped > 0 {
 		cmd.PrintErrf("%s will be skipped; first cause: %s\n", counted(expected.Skipped, "job", "jobs"), oneLine(expected.Detail, math.MaxInt))
 	}
-	if err := p.confirmAction(cmd, flags.yes, action.label+" "+action.describe(expected)); err != nil {
+	if err := p.confirm(cmd, flags.yes, action.label+" "+action.describe(expected)); err != nil {
 		return err
 	}
 	limit := expected.Done
@@ -74,42 +68,16 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 	return action.report(cmd, flags, report, err)
 }
 
-func (p *program) confirmAction(cmd *cobra.Command, yes bool, question string) error {
-	switch {
-	case yes:
-		cmd.PrintErrln(question + ".")
-		return nil
-	case !isTerminal(p.process.Stdin):
-		return usageErrorf("this would %s: add --yes to confirm", strings.ToLower(question[:1])+question[1:])
-	}
-	cmd.PrintErr(question + "? [y/N] ")
-	answer, err := interruptible(cmd.Context(), func() (string, error) {
-		line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // EOF ends the answer
-		return line, nil
-	})
-	switch {
-	case err != nil:
-		cmd.PrintErrln()
-		return fmt.Errorf("%w: %w", errNotConfirmed, cmd.Context().Err())
-	case slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))):
-		return nil
-	}
-	return errNotConfirmed
-}
-
 // describe names the jobs that a dry run has counted.
 func (a bulkAction) describe(r tracking.ActionReport) string {
 	text := counted(r.Done, "job", "jobs") + a.scope
 	if r.Incomplete {
 		text = "at least " + text
 	}
-	words := map[tracking.State]string{
-		tracking.StateInactive: "ready", tracking.StateActive: "running", tracking.StateFailed: "retrying", tracking.StateComplete: "completed",
-	}
 	var parts []string
 	for _, state := range tracking.States() {
 		if n := r.States[state]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, cmp.Or(words[state], string(state))))
+			parts = append(parts, fmt.Sprintf("%d %s", n, state.Label()))
 		}
 	}
 	if parts != nil {

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"time"
@@ -27,8 +29,9 @@ type jobsChange struct {
 func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: c.name + " [ID...]", Short: c.short,
-		Long:    c.short + ".\n\nListed ids are changed at once. With a filter, the command shows the count and asks first.",
-		Example: fmt.Sprintf("  consumer jobs %s close-order-7\n  consumer jobs %[1]s --process=orders --state=failed --dry-run", c.name),
+		Long: c.short + ".\n\nListed ids are changed at once. With a filter, the command shows the count and asks first.\n" +
+			"A * in --type is a pattern only if the command can ask: with --yes or without a terminal it stands for itself.\n" + jobTimesHelp,
+		Example: fmt.Sprintf("  consumer jobs %s close-order-7\n  consumer jobs %[1]s --process=orders --state=retrying --dry-run", c.name),
 	}
 	var filter jobFilter
 	var flags actionFlags
@@ -40,16 +43,20 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		filters := []string{"type", "state", "search", "priority", "cause", "where"}
-		if len(ids) > 0 && !slices.ContainsFunc(append(filters, "all", "dry-run", "limit", "output"), cmd.Flags().Changed) {
-			return p.changeEach(cmd, q.Process, ids, c)
+		bulkFlags := slices.Concat(jobFilterFlags, []string{"all", "dry-run", "limit", "output"})
+		if len(ids) > 0 && !slices.ContainsFunc(bulkFlags, cmd.Flags().Changed) {
+			return p.changeEach(cmd, q.Process, ids, c, outputTable)
 		}
-		for _, name := range append(filters, "process") { // an unset shell variable must not widen the selection
-			if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
-				return usageErrorf("--%s is empty", name)
-			}
+		if err := cmp.Or(refuseEmpty(cmd, jobFilterFlags...), refuseEmpty(cmd, "process")); err != nil {
+			return err
 		}
-		s := tracking.Selection{Process: q.Process, Type: q.Type, State: q.State, Priority: q.Priority, Text: q.Text, Cause: q.Cause, Where: q.Where, All: *all}
+		s := tracking.Selection{
+			Process: q.Process, Type: q.Type, TypePattern: q.TypePattern, State: q.State, Priority: q.Priority,
+			Text: q.Text, Cause: q.Cause, Where: q.Where, Since: q.Since, Until: q.Until, All: *all,
+		}
+		if flags.yes || !p.canAsk() {
+			p.takeTypeLiterally(&s)
+		}
 		if len(ids) > 0 {
 			s.IDs = ids
 		} else if q == (tracking.Query{}) && !*all {
@@ -64,28 +71,56 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 	return cmd
 }
 
-// changeEach applies a change to each id. A job that refuses it does not stop the others.
-func (p *program) changeEach(cmd *cobra.Command, process string, ids []string, c jobsChange) error {
-	return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) (failures error) {
-		done := 0
-		for _, id := range ids {
-			err := c.one(jobs.In(process), cmd.Context(), id)
-			if err == nil {
-				done++
-				p.change().Count(done)
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), c.done, oneLine(id, math.MaxInt))
-			}
-			if errors.Is(err, tracking.ErrAmbiguous) {
-				failures = errors.Join(failures, fmt.Errorf("%w with --process", err))
-				continue
-			}
-			failures = errors.Join(failures, err)
-			if err != nil && !errors.Is(err, tracking.ErrNotFound) && !errors.Is(err, tracking.ErrWrongState) {
-				break
-			}
+// takeTypeLiterally turns a pattern into an exact type. Scripts rely on that, and must not select more jobs.
+func (p *program) takeTypeLiterally(s *tracking.Selection) {
+	if s.TypePattern == "" {
+		return
+	}
+	s.Type = s.TypePattern
+	s.TypePattern = ""
+	p.notice("--type=%s is taken literally, because a pattern needs a confirmation. "+
+		"Run this at a terminal without --yes, or pass the ids that %s jobs ls prints for the pattern", s.Type, p.opts.Name)
+}
+
+// changeEach applies a change to each id, and prints the changed ids or a report in JSON.
+func (p *program) changeEach(cmd *cobra.Command, process string, ids []string, c jobsChange, output outputFlag) error {
+	return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) error {
+		if output != outputJSON {
+			_, err := p.applyToEach(cmd.Context(), jobs.In(process), ids, c, cmd.OutOrStdout())
+			return err
 		}
-		return failures
+		report, err := p.applyToEach(cmd.Context(), jobs.In(process), ids, c, io.Discard)
+		return cmp.Or(err, writeJSON(cmd.OutOrStdout(), report))
 	})
+}
+
+// applyToEach writes a line to out for each job that it has changed. A job that refuses the change does not
+// stop the others.
+func (p *program) applyToEach(ctx context.Context, jobs *ops.Jobs, ids []string, c jobsChange, out io.Writer) (report tracking.ActionReport, failures error) {
+	for _, id := range ids {
+		err := c.one(jobs, ctx, id)
+		if err == nil {
+			report.Done++
+			p.change().Count(report.Done)
+			_, err = fmt.Fprintln(out, c.done, oneLine(id, math.MaxInt))
+		}
+		if err == nil {
+			continue
+		}
+		if errors.Is(err, tracking.ErrAmbiguous) {
+			err = fmt.Errorf("%w with --process", err)
+		}
+		failures = errors.Join(failures, err)
+		isRefusal := errors.Is(err, tracking.ErrAmbiguous) || errors.Is(err, tracking.ErrNotFound) || errors.Is(err, tracking.ErrWrongState)
+		if !isRefusal {
+			report.Failed++
+			report.Detail = host.Masked(err)
+			break
+		}
+		report.Skipped++
+		report.Detail = cmp.Or(report.Detail, err.Error())
+	}
+	return report, failures
 }
 
 func (p *program) jobsRescheduleCommand() *cobra.Command {
@@ -93,7 +128,8 @@ func (p *program) jobsRescheduleCommand() *cobra.Command {
 		Use: "reschedule ID... --at=TIME|--in=DURATION", Short: "Move waiting jobs to an earlier or later time", Args: someJobIDs,
 		Example: "  consumer jobs reschedule close-order-7 --in=2h\n  consumer jobs reschedule close-order-7 --at=2027-01-04T09:00:00+01:00",
 	}
-	process := jobProcessFlag(cmd)
+	process := addJobProcessFlag(cmd)
+	output := addOutputFlag(cmd)
 	at := cmd.Flags().String("at", "", "the new time, as a date or an RFC 3339 time; UTC without a zone")
 	var in time.Duration
 	durationVar(cmd.Flags(), &in, "in", 0, "the new time from now, for example 30m or 2d")
@@ -112,9 +148,8 @@ func (p *program) jobsRescheduleCommand() *cobra.Command {
 				return usageErrorf("--at=%q is not a time like 2027-01-04T09:00:00Z; use --in for a duration", *at)
 			}
 		}
-		return p.changeEach(cmd, *process, ids, jobsChange{done: "rescheduled", one: func(jobs *ops.Jobs, ctx context.Context, id string) error {
-			return jobs.Reschedule(ctx, id, due)
-		}})
+		reschedule := func(jobs *ops.Jobs, ctx context.Context, id string) error { return jobs.Reschedule(ctx, id, due) }
+		return p.changeEach(cmd, *process, ids, jobsChange{done: "rescheduled", one: reschedule}, *output)
 	}
 	return cmd
 }

@@ -10,76 +10,32 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// jobFilter holds the flags that select tracked jobs.
-type jobFilter struct {
-	tracking.Query
-	priority string
-	where    []string
-}
-
-func (j *jobFilter) register(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.StringVar(&j.Process, "process", "", "only jobs of this process")
-	f.StringVar(&j.Type, "type", "", "only jobs of exactly this type")
-	f.StringVar((*string)(&j.State), "state", "", "inactive (ready), delayed, active (running), failed (retrying), complete, dead or discarded")
-	f.StringVar(&j.Text, "search", "", "text in the id, type or error, or in a value of the payload or meta, in any case")
-	addWhereFlag(cmd, &j.where)
-	f.StringVar(&j.priority, "priority", "", "critical, high, medium, normal or low")
-	f.StringVar(&j.Cause, "cause", "", "only jobs whose latest error has the failure cause with this id")
-}
-
-func (j *jobFilter) query() (tracking.Query, error) {
-	q := j.Query
-	if level, ok := core.ParsePriority(j.priority); ok {
-		q.Priority = &level
-	} else if j.priority != "" {
-		return q, usageErrorf("--priority=%s is not critical, high, medium, normal or low", j.priority)
-	}
-	var err error
-	q.Where, err = joinWhere(j.where)
-	return q, err
-}
-
-func addWhereFlag(cmd *cobra.Command, conditions *[]string) {
-	cmd.Flags().StringArrayVar(conditions, "where", nil, "only jobs with exactly this `FIELD=VALUE`, such as payload.orderId=4711 or meta.tenantId=acme; repeatable")
-}
-
-func joinWhere(conditions []string) (string, error) {
-	where, err := jobmatch.JoinWhere(conditions)
-	if err != nil {
-		return "", usageErrorf("--where: %w", err)
-	}
-	return where, nil
-}
-
 func (p *program) jobsListCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "ls", Short: "List tracked jobs, newest first", Args: noArgs,
-		Example: "  consumer jobs ls --process=orders --state=active\n  consumer jobs ls --where payload.orderId=4711 -o json\n  consumer jobs ls --search=timeout",
+		Use: "ls", Aliases: []string{"list"}, Short: "List tracked jobs, newest first", Args: noArgs,
+		Long:    "List tracked jobs, newest first.\n\n" + jobTimesHelp,
+		Example: "  consumer jobs ls --process=orders --state=running\n  consumer jobs ls --where payload.orderId=4711 -o json\n  consumer jobs ls --type='order.*' --since=1h --search=timeout",
 	}
 	var filter jobFilter
 	filter.register(cmd)
-	cmd.Flags().BoolVar(&filter.Ascending, "oldest-first", false, "list the oldest jobs first")
-	limit := cmd.Flags().Int("limit", 50, "maximum number of jobs; 0 lists all")
+	oldestFirst := cmd.Flags().Bool("oldest-first", false, "list the oldest jobs first")
+	var limit int
+	addLimitFlag(cmd, &limit, 50, zeroMeansAll)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		q, err := filter.query()
-		if err != nil {
+		if err = cmp.Or(err, checkLimit(limit)); err != nil {
 			return err
 		}
-		if *limit < 0 {
-			return usageErrorf("--limit=%d is negative", *limit)
-		}
+		q.Ascending = *oldestFirst
 		return p.withJobs(cmd.Context(), func(service *host.Service, jobs *ops.Jobs) error {
 			jobs.RecordInserted(cmd.Context(), q.Process)
-			page, err := collectJobs(cmd.Context(), jobs, q, cmp.Or(*limit, math.MaxInt))
+			page, err := collectJobs(cmd.Context(), jobs, q, cmp.Or(limit, math.MaxInt))
 			if err == nil && len(page.Jobs) == 0 && q.Process != "" {
 				_, err = service.Process(q.Process) // probably misspelt
 			}
@@ -90,7 +46,7 @@ func (p *program) jobsListCommand() *cobra.Command {
 				cmd.PrintErrf("%s could not be compared with --where, because the payload or meta is not stored.\n", counted(page.Unchecked, "job", "jobs"))
 			}
 			if page.Next != "" {
-				defer cmd.PrintErrf("Showing the first %d jobs; raise --limit to see more.\n", *limit)
+				defer cmd.PrintErrf("Showing the first %d jobs; raise --limit to see more.\n", limit)
 			}
 			if *output == outputJSON {
 				return writeJSON(cmd.OutOrStdout(), page.Jobs)
@@ -121,7 +77,7 @@ func printJobs(w io.Writer, jobs []tracking.Job) {
 	t := newTable(w, "id", "process", "type", "state", "attempt", "progress", "created", "error")
 	for _, job := range jobs {
 		t.AppendRow([]any{
-			oneLine(job.ID, math.MaxInt), oneLine(job.Process, 40), oneLine(job.Type, 40), job.State,
+			oneLine(job.ID, math.MaxInt), oneLine(job.Process, 40), oneLine(job.Type, 40), job.State.Label(),
 			attemptOf(job), fmt.Sprintf("%d%%", job.Progress.Percent), jobTime(job.CreatedAt), errorLine(job.Error, 50),
 		})
 	}

@@ -21,7 +21,7 @@ func (p *program) jobsShowCommand() *cobra.Command {
 		Example: "  consumer jobs show close-order-7 -o json",
 	}
 	output := addOutputFlag(cmd)
-	process := jobProcessFlag(cmd)
+	process := addJobProcessFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) error {
 			job, err := jobs.In(*process).Get(cmd.Context(), args[0])
@@ -40,7 +40,7 @@ func (p *program) jobsShowCommand() *cobra.Command {
 func printJob(w io.Writer, job tracking.Job) error {
 	var text strings.Builder
 	for _, field := range [][2]string{
-		{"id", job.ID}, {"process", job.Process}, {"type", job.Type}, {"state", string(job.State)},
+		{"id", job.ID}, {"process", job.Process}, {"type", job.Type}, {"state", job.State.Label()},
 		{"reason", job.Reason}, {"error", job.Error}, {"priority", job.Priority.String()}, {"attempt", attemptOf(job)},
 		{"progress", strings.TrimSpace(fmt.Sprintf("%d%% %s", job.Progress.Percent, job.Progress.Data))},
 		{"created", jobTime(job.CreatedAt)}, {"due", jobTime(job.RunAt)}, {"finished", jobTime(job.FinishedAt)},
@@ -85,7 +85,7 @@ func jobTime(t time.Time) string {
 func (p *program) jobsLogsCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "logs ID", Short: "Print a job's log", Args: oneJobID, Example: "  consumer jobs logs close-order-7"}
 	output := addOutputFlag(cmd)
-	process := jobProcessFlag(cmd)
+	process := addJobProcessFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) error {
 			lines, err := jobs.In(*process).Logs(cmd.Context(), args[0])

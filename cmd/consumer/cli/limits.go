@@ -13,21 +13,27 @@ import (
 
 func (p *program) limitsCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "limits [PROCESS]",
+		Use:     "limits",
 		Short:   "Show concurrency limits with their busiest keys",
-		Example: "  consumer limits\n  consumer limits reports -o json",
+		Example: "  consumer limits\n  consumer limits --process=reports -o json",
 	}
+	var process string
+	addProcessFlag(cmd, &process, allByDefault)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 1 {
-			return usageErrorf("limits takes at most one process name")
+		if err := refuseEmpty(cmd, "process"); err != nil {
+			return err
+		}
+		// An argument is a hidden spelling of --process.
+		if len(args) > 1 || len(args) == 1 && process != "" {
+			return usageErrorf("limits takes at most one process name: write --process=NAME")
 		}
 		service, err := p.openService()
 		if err != nil {
 			return err
 		}
 		defer service.Close()
-		all, err := concurrency.List(cmd.Context(), service, cmp.Or(args...))
+		all, err := concurrency.List(cmd.Context(), service, cmp.Or(process, cmd.Flags().Arg(0)))
 		if err != nil {
 			return brokerError(err)
 		}

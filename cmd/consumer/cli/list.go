@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,8 @@ func (p *program) listCommand() *cobra.Command {
 		Example: `  consumer list -o json`,
 		Args:    noArgs,
 	}
+	var names []string
+	addProcessesFlag(cmd, &names, allByDefault)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		service, err := p.openServiceAs(host.RoleHost) // to describe embedded brokers too
@@ -28,6 +31,12 @@ func (p *program) listCommand() *cobra.Command {
 		listed, err := ops.Describe(service)
 		if err != nil {
 			return err
+		}
+		if err := checkProcessNames(service, names); err != nil {
+			return err
+		}
+		if names != nil {
+			listed = slices.DeleteFunc(listed, func(info ops.ProcessInfo) bool { return !slices.Contains(names, info.Process) })
 		}
 		return render(cmd, *output, listed, printList)
 	}

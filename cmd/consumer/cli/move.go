@@ -33,19 +33,19 @@ command again: nothing is lost, and at most one batch is duplicated.`,
 	f.StringVar(&flags.from, "from", "", "the process that has the jobs")
 	f.StringVar(&flags.to, "to", "", "the process that gets the jobs")
 	f.BoolVar(&flags.Dead, "dead", false, "also move dead letters, which stay dead letters")
-	f.BoolVar(&flags.DryRun, "dry-run", false, "count without moving")
-	f.IntVar(&flags.Limit, "limit", 0, "move at most this many (0 = all)")
+	addDryRunFlag(cmd, &flags.DryRun)
+	addLimitFlag(cmd, &flags.Limit, 0, zeroMeansAll)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return p.move(cmd, flags, *output) }
 	return cmd
 }
 
 func (p *program) move(cmd *cobra.Command, flags moveFlags, output outputFlag) error {
-	switch {
-	case flags.from == "" || flags.to == "":
+	if flags.from == "" || flags.to == "" {
 		return usageErrorf("move needs both --from=PROCESS and --to=PROCESS")
-	case flags.Limit < 0:
-		return usageErrorf("--limit=%d is negative", flags.Limit)
+	}
+	if err := checkLimit(flags.Limit); err != nil {
+		return err
 	}
 	service, _, err := p.openProcesses([]string{flags.from, flags.to})
 	if err != nil {

@@ -47,6 +47,28 @@ func addOutputFlag(cmd *cobra.Command) *outputFlag {
 	return addFormatFlag(cmd, outputTable, "output format")
 }
 
+// jsonArray streams a JSON array with one element on each line.
+type jsonArray struct {
+	out   *bufio.Writer
+	count int
+}
+
+func (a *jsonArray) add(element any) error {
+	separator := ",\n  "
+	if a.count == 0 {
+		separator = "[\n  "
+	}
+	text, err := json.Marshal(element)
+	if err != nil {
+		return err
+	}
+	a.count++
+	_, err = fmt.Fprintf(a.out, "%s%s", separator, safeJSON(text))
+	return err
+}
+
+func (a *jsonArray) end() error { return endJSONArray(a.out, a.count) }
+
 // endJSONArray terminates and flushes a streamed array of count elements. The opening
 // bracket is written with the first element.
 func endJSONArray(out *bufio.Writer, count int) error {

@@ -10,40 +10,40 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
 )
 
 func (p *program) peekCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "peek --process=NAME",
+		Use:   "peek [--process=NAME]",
 		Short: "Show waiting messages and how they decode",
 		Long: `Show the next messages of a process, the jobs that they become and what a worker would do with them.
 The messages stay at the broker, so a format and a mapping can be tried before a worker runs.`,
 		Example: "  consumer peek --process=events\n  consumer peek --process=events --since=1h --limit=100 --output=json",
 		Args:    noArgs,
 	}
-	name := cmd.Flags().String("process", "", "the process whose queue to read")
-	limit := cmd.Flags().Int("limit", 5, "the most messages to show")
+	var limit int
+	var from timeValue
+	addProcessFlag(cmd, new(string), onlyEnabledByDefault)
+	addLimitFlag(cmd, &limit, 5, fmt.Sprint("up to ", ops.MaxPeek))
+	addSinceFlag(cmd, &from, "Kafka only")
 	newest := cmd.Flags().Bool("newest", false, "on Kafka, show the newest records, finished or not")
-	sinceText := cmd.Flags().String("since", "", "on Kafka, show the records from this time on: an age such as 2h, a date (UTC) or RFC 3339")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *limit < 1 || *limit > ops.MaxPeek {
-			return usageErrorf("--limit=%d must be from 1 to %d", *limit, ops.MaxPeek)
+		if limit < 1 || limit > ops.MaxPeek {
+			return usageErrorf("--limit=%d must be from 1 to %d", limit, ops.MaxPeek)
 		}
-		since, err := parseTime("since", *sinceText, time.Now())
-		if err != nil {
-			return err
-		}
+		since := from.at
 		if *newest && !since.IsZero() {
 			return usageErrorf("--newest and --since cannot be combined")
 		}
-		service, process, err := p.openProcess(*name)
+		service, process, err := p.openProcessToRead(cmd, host.RoleClient)
 		if err != nil {
 			return err
 		}
 		defer service.Close()
-		messages, err := ops.Peek(cmd.Context(), service, process.Name, ops.PeekQuery{Limit: *limit, Since: since, Newest: *newest})
+		messages, err := ops.Peek(cmd.Context(), service, process.Name, ops.PeekQuery{Limit: limit, Since: since, Newest: *newest})
 		if err != nil {
 			return brokerError(err)
 		}

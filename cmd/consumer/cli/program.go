@@ -28,9 +28,6 @@ type program struct {
 
 	auditing atomic.Pointer[auditedCommand] // set while a command that changes something runs
 
-	// infersProcess is set while a command of inferringProcess runs without --process.
-	infersProcess bool
-
 	configPath string
 	appConfig  string
 	logFormat  string
@@ -65,6 +62,11 @@ func (p *program) run(ctx context.Context) int {
 	return exitCode(err)
 }
 
+// notice prints a remark on stderr.
+func (p *program) notice(format string, args ...any) {
+	fmt.Fprintf(p.process.Stderr, "%s: %s\n", p.opts.Name, linesOf(fmt.Sprintf(format, args...)))
+}
+
 func (p *program) rootCommand(results io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:   p.opts.Name,
@@ -89,6 +91,9 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 			if err := p.openLog(); err != nil {
 				return err
 			}
+			if p.showsPlainLog(cmd) {
+				p.logger = slog.New(p.plainHandler(cmd))
+			}
 			p.beginAudit(cmd, args)
 			return nil
 		},
@@ -101,7 +106,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 	flags.StringVar(&p.configPath, "config", "", "config file (default $CONSUMER_CONFIG, else ./consumer.yaml)")
 	flags.StringVar(&p.appConfig, "app-config", "", "command that prints the config to which the file adds, as a JSON list")
 	flags.StringVar(&p.logFormat, "log-format", "auto", "json, text, or auto: json unless stderr is a terminal")
-	flags.StringVar(&p.logLevel, "log-level", "info", "debug, info, warn or error")
+	flags.StringVar(&p.logLevel, "log-level", "info", "debug, info, warn or error; at a terminal, only run and serve log unless this or --log-format is given")
 
 	root.AddCommand(
 		p.demoCommand(),
@@ -121,7 +126,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.auditCommand(),
 		p.historyCommand(),
 		p.failuresCommand(),
-		p.inferringProcess(p.peekCommand()),
+		p.peekCommand(),
 		p.emptyCommand(),
 		p.rewindCommand(),
 		p.limitsCommand(),
@@ -129,7 +134,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 		p.dbCommand(),
 		p.configCommand(),
 		p.doctorCommand(),
-		p.inferringProcess(p.explainCommand()),
+		p.explainCommand(),
 		p.topologyCommand(),
 		p.moveCommand(),
 		p.reassignCommand(),

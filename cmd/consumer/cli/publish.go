@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -42,6 +41,7 @@ type publishFlags struct {
 
 	wait        bool
 	waitTimeout time.Duration
+	output      *outputFlag
 }
 
 func (p *program) publishCommand() *cobra.Command {
@@ -52,17 +52,19 @@ func (p *program) publishCommand() *cobra.Command {
 		Long: `Publish jobs and print the id of each job that the broker confirmed.
 
 A job file holds envelopes or dead-letter records, as JSON lines, a JSON array or
-indented objects. The whole file is checked before the first job is sent.`,
+indented objects. The whole file is checked before the first job is sent.
+-o json prints an array with the id of each job, and with --wait its state and result.`,
 		Example: `  consumer publish --process=orders --type=order.close --payload='{"id":7}' --delay=30m
   consumer publish --process=orders --type=order.import --payload=@order.json
   jq '.[] | {jobType: "order.close", payload: .}' orders.json | consumer publish --process=orders --file=-`,
 		Args: noArgs,
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.process, "process", "", "the process whose queue gets the jobs")
-	f.StringVar(&flags.jobType, "type", "", "job type")
-	f.StringVar(&flags.payload, "payload", "{}", "a JSON object or array, or @FILE to read it from a file (@- is stdin)")
-	f.StringArrayVar(&flags.meta, "meta", nil, "set a meta field as `key=value`; repeatable")
+	addProcessFlag(cmd, &flags.process, "its queue gets the jobs")
+	addJobTypeFlag(cmd, &flags.jobType)
+	addPayloadFlag(cmd, &flags.payload, "{}")
+	addMetaFlag(cmd, &flags.meta)
+	flags.output = addOutputFlag(cmd)
 	durationVar(f, &flags.delay, "delay", 0, "wait this long before the job runs, for example 5s or 2d")
 	f.StringVar(&flags.priority, "priority", "", "critical, high, medium, normal, low or a number")
 	f.IntVar(&flags.count, "count", 1, "number of copies, each with its own id")
@@ -99,14 +101,16 @@ func (p *program) publish(cmd *cobra.Command, flags publishFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := p.publishInput(cmd, service, process, flags, waiter); err != nil {
-		return err
+	printer := newPublishPrinter(cmd.OutOrStdout(), *flags.output, waiter != nil)
+	err = p.publishInput(cmd, service, process, flags, printer)
+	if err == nil && waiter != nil {
+		err = waiter.wait(ctx, printer.awaited, printer.finished)
 	}
-	return waiter.wait(ctx, cmd.OutOrStdout())
+	return printer.end(err)
 }
 
 // publishInput publishes the jobs of --file, or those that the other flags describe.
-func (p *program) publishInput(cmd *cobra.Command, service *host.Service, process *config.Process, flags publishFlags, waiter *resultWaiter) (err error) {
+func (p *program) publishInput(cmd *cobra.Command, service *host.Service, process *config.Process, flags publishFlags, printer *publishPrinter) (err error) {
 	ctx := cmd.Context()
 	check := func(out core.Outgoing) error {
 		out.Delay += flags.delay
@@ -121,8 +125,8 @@ func (p *program) publishInput(cmd *cobra.Command, service *host.Service, proces
 		if file.total == 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s: the file has no jobs, nothing was sent\n", p.opts.Name)
 		}
-		tally := publishTally{total: file.total, waiter: waiter}
-		if err := p.publishAll(cmd, service, process, batches(file.jobs(), flags.delay), &tally); err != nil {
+		tally := publishTally{total: file.total}
+		if err := p.publishAll(cmd, service, process, batches(file.jobs(), flags.delay), &tally, printer); err != nil {
 			return err
 		}
 		return tally.outcome(ctx, file.nextLine)
@@ -137,8 +141,8 @@ func (p *program) publishInput(cmd *cobra.Command, service *host.Service, proces
 	if err := check(core.Outgoing{Job: template}); err != nil {
 		return usageErrorf("%w", err)
 	}
-	tally := publishTally{total: flags.count, waiter: waiter}
-	if err := p.publishAll(cmd, service, process, batches(copies(template, flags.count), flags.delay), &tally); err != nil {
+	tally := publishTally{total: flags.count}
+	if err := p.publishAll(cmd, service, process, batches(copies(template, flags.count), flags.delay), &tally, printer); err != nil {
 		return err
 	}
 	return tally.outcome(ctx, 0)
@@ -206,7 +210,7 @@ func copies(template *core.Job, n int) iter.Seq2[core.Outgoing, error] {
 
 // publishAll publishes the batches in order, prints the confirmed IDs and tallies the results.
 // It stops at a signal or a broker failure, but not at an oversized job.
-func (p *program) publishAll(cmd *cobra.Command, service *host.Service, process *config.Process, jobs iter.Seq2[[]core.Outgoing, error], tally *publishTally) error {
+func (p *program) publishAll(cmd *cobra.Command, service *host.Service, process *config.Process, jobs iter.Seq2[[]core.Outgoing, error], tally *publishTally, printer *publishPrinter) error {
 	ctx := cmd.Context()
 	publisher, err := service.Publisher(ctx, process.Name)
 	if err != nil {
@@ -216,23 +220,23 @@ func (p *program) publishAll(cmd *cobra.Command, service *host.Service, process 
 	batchCtx, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(confirmGrace, end) })()
-	var ids bytes.Buffer
 	for batch, err := range jobs {
 		if err != nil {
 			return err
 		}
 		errs := publisher.PublishBatch(batchCtx, batch)
 		for i, out := range batch {
-			id, err := out.Job.ID, error(nil)
+			job := publishedJob{ID: out.Job.ID}
+			var err error
 			if errs != nil {
-				id, err = p.acceptDuplicate(id, errs[i])
+				job, err = p.acceptDuplicate(job.ID, errs[i])
 			}
-			tally.add(id, err)
+			tally.add(job.ID, err)
 			if err == nil {
-				fmt.Fprintln(&ids, quoteUnsafe(id))
+				printer.confirmed(job)
 			}
 		}
-		if _, err := ids.WriteTo(cmd.OutOrStdout()); err != nil {
+		if err := printer.flush(); err != nil {
 			return fmt.Errorf("print ids: %w", err)
 		}
 		if tally.failed != nil || ctx.Err() != nil {
@@ -243,13 +247,13 @@ func (p *program) publishAll(cmd *cobra.Command, service *host.Service, process 
 }
 
 // acceptDuplicate turns the rejection of a duplicate into a success with the first job's id.
-func (p *program) acceptDuplicate(id string, err error) (string, error) {
+func (p *program) acceptDuplicate(id string, err error) (publishedJob, error) {
 	duplicate, ok := errors.AsType[*unique.DuplicateError](err)
 	if !ok {
-		return id, err
+		return publishedJob{ID: id}, err
 	}
-	fmt.Fprintf(p.process.Stderr, "%s: not published: %s\n", p.opts.Name, linesOf(duplicate.Error()))
-	return duplicate.JobID, nil
+	p.notice("not published: %s", duplicate)
+	return publishedJob{ID: duplicate.JobID, Duplicate: true}, nil
 }
 
 // batches groups jobs for publishing; it stops at the first error.

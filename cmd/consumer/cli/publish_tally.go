@@ -11,7 +11,6 @@ import (
 // publishTally counts the results of a publish command.
 type publishTally struct {
 	total, confirmed int
-	waiter           *resultWaiter
 	tooLarge         error // first job rejected for its size
 	failed           error // first retryable failure
 }
@@ -21,7 +20,6 @@ func (t *publishTally) add(id string, err error) {
 	switch {
 	case err == nil:
 		t.confirmed++
-		t.waiter.add(id)
 	case errors.Is(err, core.ErrTooLarge):
 		if t.tooLarge == nil {
 			t.tooLarge = fmt.Errorf("%s: %w", quoteUnsafe(id), err)

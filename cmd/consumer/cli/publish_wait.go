@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"time"
 
@@ -15,14 +12,14 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// resultWaiter implements publish --wait. A nil waiter does nothing.
+// resultWaiter implements publish --wait.
 type resultWaiter struct {
 	jobs    *ops.Jobs
 	timeout time.Duration
-	ids     []string
 }
 
-// newResultWaiter fails before anything is published if the jobs could not be awaited.
+// newResultWaiter fails before anything is published if the jobs could not be awaited. It returns nil
+// without --wait.
 func newResultWaiter(service *host.Service, process string, flags publishFlags) (*resultWaiter, error) {
 	if flags.waitTimeout < 0 {
 		return nil, usageErrorf("--wait-timeout=%s is negative", flags.waitTimeout)
@@ -37,43 +34,24 @@ func newResultWaiter(service *host.Service, process string, flags publishFlags) 
 	return &resultWaiter{jobs: jobs.In(process), timeout: flags.waitTimeout}, nil
 }
 
-func (w *resultWaiter) add(id string) {
-	if w != nil {
-		w.ids = append(w.ids, id)
-	}
-}
-
-// wait prints one line of JSON per job, in publish order.
-func (w *resultWaiter) wait(ctx context.Context, out io.Writer) error {
-	if w == nil {
-		return nil
-	}
+// wait passes the record of each job to finished, in order. The record of an unknown job is zero.
+func (w *resultWaiter) wait(ctx context.Context, jobs []publishedJob, finished func(tracking.Job) error) error {
 	if w.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, w.timeout, fmt.Errorf("not finished after %s; the job was not cancelled", w.timeout))
 		defer cancel()
 	}
 	var failures []error
-	for _, id := range w.ids {
-		job, err := w.jobs.Wait(ctx, id)
+	for _, published := range jobs {
+		job, err := w.jobs.Wait(ctx, published.ID)
 		if errors.Is(err, tracking.ErrFailed) || errors.Is(err, tracking.ErrNotFound) {
 			failures = append(failures, errors.New(oneLine(err.Error(), math.MaxInt)))
 		} else if err != nil {
 			return errors.Join(append(failures, err)...)
 		}
-		if err := writeResult(out, job); err != nil {
+		if err := finished(job); err != nil {
 			return err
 		}
 	}
 	return errors.Join(failures...)
-}
-
-// writeResult prints null for a job without a result.
-func writeResult(out io.Writer, job tracking.Job) error {
-	var line bytes.Buffer
-	if json.Compact(&line, job.Result) != nil {
-		line.WriteString("null")
-	}
-	_, err := fmt.Fprintf(out, "%s\n", safeJSON(line.Bytes()))
-	return err
 }

@@ -27,31 +27,31 @@ The command shows their number and asks first. Stop the workers of the process b
 		Example: "  consumer rewind --process=events --to=2h --dry-run\n  consumer rewind --process=events --to=2026-07-12T15:30:00Z",
 		Args:    noArgs,
 	}
-	name := cmd.Flags().String("process", "", "the process whose group to rewind")
-	timeText := cmd.Flags().String("to", "", "the time of the first record: an age such as 2h, a date (UTC) or RFC 3339")
-	dryRun := cmd.Flags().Bool("dry-run", false, "count without changing anything")
-	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation")
+	var name string
+	var target timeValue
+	var dryRun, yes bool
+	addProcessFlag(cmd, &name, "")
+	cmd.Flags().Var(&target, "to", "the time of the first record: "+timeForms)
+	addDryRunFlag(cmd, &dryRun)
+	addYesFlag(cmd, &yes)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		to, err := parseTime("to", *timeText, time.Now())
-		if err != nil {
-			return err
-		}
-		if *name == "" || to.IsZero() {
+		to := target.at
+		if to.IsZero() {
 			return usageErrorf("rewind needs --process=NAME and --to=TIME")
 		}
-		service, process, err := p.openProcess(*name)
+		service, process, err := p.openProcess(name)
 		if err != nil {
 			return err
 		}
 		defer service.Close()
-		result := rewound{Process: process.Name, To: to.UTC().Truncate(time.Millisecond), DryRun: *dryRun}
+		result := rewound{Process: process.Name, To: to.UTC().Truncate(time.Millisecond), DryRun: dryRun}
 		result.Records, err = ops.CountRewind(cmd.Context(), service, process.Name, to)
 		if err != nil {
 			return brokerError(err)
 		}
-		if result.Records > 0 && !*dryRun {
-			err = p.confirmAction(cmd, *yes, "Run "+result.describe()+" again")
+		if result.Records > 0 && !dryRun {
+			err = p.confirm(cmd, yes, "Run "+result.describe()+" again")
 			if err != nil {
 				return err
 			}

@@ -32,7 +32,7 @@ and the rest are requeued. A second signal exits immediately. SIGHUP reloads the
 		RunE: func(cmd *cobra.Command, _ []string) error { return p.runProcesses(cmd.Context(), flags) },
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&flags.processes, "process", nil, "names of the processes to run")
+	addProcessesFlag(cmd, &flags.processes, "")
 	f.BoolVar(&flags.all, "all", false, "run every enabled process")
 	f.BoolVar(&flags.embedded, "embedded", false, "use in-memory brokers for development; Redis stands in for RabbitMQ and PostgreSQL")
 	f.BoolVar(&flags.watch, "watch", false, "reload when the config or a source file below the working directory changes")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -74,17 +75,25 @@ func (p *program) schedulesPauseCommand(use, short string, paused bool) *cobra.C
 
 func (p *program) schedulesRunCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "run NAME", Short: "Publish a schedule's job now and print its id", Example: "  consumer schedules run nightly"}
+	output := addOutputFlag(cmd)
 	return p.onSchedule(cmd, func(ctx context.Context, service *host.Service, name string) error {
-		id, err := p.acceptDuplicate(scheduling.Run(ctx, service, name))
-		if err == nil {
-			fmt.Fprintln(cmd.OutOrStdout(), id)
+		job, err := p.acceptDuplicate(scheduling.Run(ctx, service, name))
+		if err != nil {
+			return err
 		}
-		return err
+		return render(cmd, *output, job, func(w io.Writer, job publishedJob) { fmt.Fprintln(w, job.ID) })
 	})
 }
 
 func (p *program) schedulesRemoveCommand() *cobra.Command {
-	return p.onSchedule(&cobra.Command{
+	cmd := &cobra.Command{
 		Use: "rm NAME", Aliases: []string{"delete"}, Short: "Delete a run-time schedule", Example: "  consumer schedules rm report-42",
-	}, scheduling.Delete)
+	}
+	output := addOutputFlag(cmd)
+	return p.onSchedule(cmd, func(ctx context.Context, service *host.Service, name string) error {
+		if err := scheduling.Delete(ctx, service, name); err != nil {
+			return err
+		}
+		return render(cmd, *output, removal{Removed: 1}, func(io.Writer, removal) {})
+	})
 }

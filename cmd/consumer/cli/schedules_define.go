@@ -28,10 +28,10 @@ func addScheduleFlags(cmd *cobra.Command) *scheduleFlags {
 	f.StringVar(&s.entry.Timezone, "timezone", "", "IANA time zone of --cron; a new schedule has UTC")
 	durationVar(f, &s.entry.Every, "every", 0, "interval in whole seconds, instead of --cron")
 	f.StringVar((*string)(&s.entry.Missed), "missed", "", "ticks to publish when over a minute late: latest, all or skip; a new schedule has latest")
-	f.StringVar(&s.entry.Process, "process", "", "the process whose queue gets the jobs")
-	f.StringVar(&s.entry.Type, "type", "", "job type")
-	f.StringVar(&s.payload, "payload", "", "a JSON object or array, or @FILE to read it from a file (@- is stdin)")
-	f.StringArrayVar(&s.meta, "meta", nil, "set a meta field as `key=value`; repeatable")
+	addProcessFlag(cmd, &s.entry.Process, "its queue gets the jobs")
+	addJobTypeFlag(cmd, &s.entry.Type)
+	addPayloadFlag(cmd, &s.payload, "")
+	addMetaFlag(cmd, &s.meta)
 	return s
 }
 
@@ -104,7 +104,7 @@ func (p *program) schedulesCreateCommand() *cobra.Command {
 		case err != nil:
 			return schedule.Status{}, err
 		case flags.entry.Process == "":
-			return schedule.Status{}, usageErrorf("--process is missing: %s", host.KnownProcesses(service.Config()))
+			return schedule.Status{}, unnamedProcessError(service.Config())
 		case flags.entry.Type == "":
 			return schedule.Status{}, usageErrorf("--type is missing")
 		}

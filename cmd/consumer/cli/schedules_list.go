@@ -14,6 +14,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/goconsumer/consumer/core"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes/schedule"
@@ -28,48 +29,57 @@ func (p *program) schedulesListCommand() *cobra.Command {
 		Args:    noArgs,
 	}
 	var q schedule.Query
-	f := cmd.Flags()
-	f.StringVar(&q.Process, "process", "", "only schedules of this process")
-	f.StringVar(&q.Type, "type", "", "only schedules of exactly this job type")
-	f.StringVar(&q.Text, "search", "", "text in the name, in any case")
-	f.StringVar((*string)(&q.Source), "source", "", "config or runtime")
-	state := f.String("state", "", "active or paused")
-	limit := f.Int("limit", 0, "maximum number of schedules; 0 lists all")
+	var state string
+	var limit int
+	states := []string{"active", "paused"}
+	addProcessFlag(cmd, &q.Process, allByDefault)
+	addTypeFilterFlag(cmd, &q.Type, patternNote)
+	addSearchFlag(cmd, &q.Text, "in the name")
+	cmd.Flags().StringVar((*string)(&q.Source), "source", "", "config or runtime")
+	addStateFlag(cmd, &state, states)
+	addLimitFlag(cmd, &limit, 0, zeroMeansAll)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		switch {
-		case *limit < 0:
-			return usageErrorf("--limit=%d is negative", *limit)
-		case *state == "active" || *state == "paused":
-			q.Paused = new(*state == "paused")
-		case *state != "":
-			return usageErrorf("--state=%s is neither active nor paused", *state)
+		if err := cmp.Or(checkLimit(limit), checkState(state, states)); err != nil {
+			return err
+		}
+		if state != "" {
+			q.Paused = new(state == "paused")
 		}
 		service, err := p.openService()
 		if err != nil {
 			return err
 		}
 		defer service.Close()
-		page, err := collectSchedules(cmd.Context(), service, q, cmp.Or(*limit, math.MaxInt))
+		page, err := collectSchedules(cmd.Context(), service, q, cmp.Or(limit, math.MaxInt))
 		if errors.Is(err, host.ErrInvalid) {
 			return err
 		}
 		err = errors.Join(brokerError(err), render(cmd, *output, page.Schedules, printSchedules))
 		if err == nil && page.Next != "" {
-			cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(*limit, "schedule", "schedules"))
+			cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(limit, "schedule", "schedules"))
 		}
 		return err
 	}
 	return cmd
 }
 
-// collectSchedules follows cursors until it has limit schedules or the listing ends.
+// collectSchedules follows cursors until it has limit schedules or the listing ends. q.Type may be a pattern.
 func collectSchedules(ctx context.Context, service *host.Service, q schedule.Query, limit int) (schedule.Page, error) {
+	pattern := "*"
+	if isPattern(q.Type) {
+		pattern = q.Type
+		q.Type = ""
+	}
 	all := []schedule.Status{}
 	for {
 		q.Limit = min(limit-len(all), schedule.MaxPageSize)
 		page, err := scheduling.List(ctx, service, q)
-		all = append(all, page.Schedules...)
+		for _, status := range page.Schedules {
+			if core.MatchType(pattern, status.Type) {
+				all = append(all, status)
+			}
+		}
 		q.Cursor = page.Next
 		if err != nil || page.Next == "" || len(all) >= limit {
 			return schedule.Page{Schedules: all, Next: page.Next}, err

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops"
 )
 
 // lookupEnv reads the environment that the program was given.
@@ -78,43 +76,6 @@ func isMissing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// pick returns the named processes, or all enabled ones if names is nil. An unsupported
-// setting is an error in these processes and a logged warning in the others.
-func (p *program) pick(cfg *config.Config, names []string) ([]*config.Process, error) {
-	if names != nil && len(names) == 0 { // --process=$UNSET
-		return nil, usageErrorf("--process is empty: %s", host.KnownProcesses(cfg))
-	}
-	picked, err := host.Pick(cfg, names, p.logger)
-	if isConfigError(err) {
-		err = &exitError{ExitConfig, err}
-	}
-	return picked, err
-}
-
-// pickOne is pick for commands that take a single --process.
-func (p *program) pickOne(cfg *config.Config, name string) (*config.Process, error) {
-	if name == "" && p.infersProcess {
-		name = onlyEnabled(cfg)
-	}
-	if name == "" {
-		return nil, usageErrorf("--process is missing: %s", host.KnownProcesses(cfg))
-	}
-	picked, err := p.pick(cfg, []string{name})
-	if err != nil {
-		return nil, err
-	}
-	return picked[0], nil
-}
-
-// onlyEnabled returns the name of the enabled process, or "" unless there is exactly one.
-func onlyEnabled(cfg *config.Config) string {
-	enabled := slices.DeleteFunc(slices.Clone(cfg.Processes), func(p *config.Process) bool { return !p.Enabled })
-	if len(enabled) != 1 {
-		return ""
-	}
-	return enabled[0].Name
-}
-
 func isConfigError(err error) bool {
 	_, ok := errors.AsType[config.Errors](err)
 	return ok
@@ -139,45 +100,4 @@ func (p *program) openServiceAs(role host.Role) (*host.Service, error) {
 	}
 	p.auditIn(cfg)
 	return host.Open(cfg, p.serviceOptions(role))
-}
-
-// openProcesses is openService followed by pick.
-func (p *program) openProcesses(names []string) (*host.Service, []*config.Process, error) {
-	service, err := p.openService()
-	if err != nil {
-		return nil, nil, err
-	}
-	picked, err := p.pick(service.Config(), names)
-	if err != nil {
-		service.Close()
-		return nil, nil, err
-	}
-	return service, picked, nil
-}
-
-// openProcessesInUse is openProcesses whose default also has the disabled processes that a host runs.
-func (p *program) openProcessesInUse(ctx context.Context, names []string) (*host.Service, []*config.Process, error) {
-	service, picked, err := p.openProcesses(names)
-	if err == nil && names == nil {
-		picked = ops.ProcessesInUse(ctx, service)
-	}
-	return service, picked, err
-}
-
-// openProcess is openService followed by pickOne.
-func (p *program) openProcess(name string) (*host.Service, *config.Process, error) {
-	return p.openProcessAs(host.RoleClient, name)
-}
-
-func (p *program) openProcessAs(role host.Role, name string) (*host.Service, *config.Process, error) {
-	service, err := p.openServiceAs(role)
-	if err != nil {
-		return nil, nil, err
-	}
-	process, err := p.pickOne(service.Config(), name)
-	if err != nil {
-		service.Close()
-		return nil, nil, err
-	}
-	return service, process, nil
 }

@@ -31,7 +31,7 @@ Below the table are the Redis and PostgreSQL queues that have jobs but no proces
   consumer stats --process=orders --watch`,
 		Args: noArgs,
 	}
-	cmd.Flags().StringSliceVar(&names, "process", nil, "only these processes")
+	addProcessesFlag(cmd, &names, allInUseByDefault)
 	cmd.Flags().BoolVar(&watch, "watch", false, "keep refreshing; q quits on a terminal")
 	durationVar(cmd.Flags(), &interval, "interval", time.Second, "refresh interval of --watch")
 	output := addOutputFlag(cmd)

@@ -29,12 +29,15 @@ func (p *program) statusCommand() *cobra.Command {
 		Short: "List the problems that need an operator, with an exit code for monitors",
 		Long: `List the problems of stores, brokers, hosts, queues, jobs, workflows and schedules, each with its remedy.
 Without a shared state store, this asks the host at the config's admin address.
+With --process, it lists the problems of those processes, and of the stores, brokers and hosts that they need.
 
 The exit code is 0 if all is well, 1 if there is a problem, and 3 if none was found but something
 could not be checked.`,
-		Example: "  consumer status\n  consumer status --ignore=paused -o json",
+		Example: "  consumer status\n  consumer status --process=orders --ignore=paused -o json",
 		Args:    noArgs,
 	}
+	var names []string
+	addProcessesFlag(cmd, &names, allInUseByDefault)
 	ignored := cmd.Flags().StringSlice("ignore", nil, "kinds of problems to leave out, whether found or unchecked")
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -48,7 +51,10 @@ could not be checked.`,
 			return err
 		}
 		defer service.Close()
-		summary := status.Without(p.checkStatus(cmd.Context(), service), *ignored)
+		if err := checkProcessNames(service, names); err != nil {
+			return err
+		}
+		summary := status.Without(p.checkStatus(cmd.Context(), service, names), *ignored)
 		if err := cmd.Context().Err(); err != nil {
 			return err
 		}
@@ -71,21 +77,21 @@ could not be checked.`,
 }
 
 // checkStatus prefers the answer of the host at the admin address if that host knows more than this program.
-func (p *program) checkStatus(ctx context.Context, service *host.Service) status.Summary {
+func (p *program) checkStatus(ctx context.Context, service *host.Service, names []string) status.Summary {
 	cfg := service.Config()
 	if _, _, err := service.FleetStore(); err == nil || cfg.Admin == nil {
-		return status.Check(ctx, service, nil)
+		return status.CheckProcesses(ctx, service, names)
 	}
 	own := make(chan status.Summary, 1)
 	ctx, cancel := context.WithTimeout(ctx, hostStatusTimeout)
 	defer cancel()
-	go func() { own <- status.Check(ctx, service, nil) }() // at once, so that a host that hangs does not double the time
+	go func() { own <- status.CheckProcesses(ctx, service, names) }() // at once, so that a host that hangs does not double the time
 	var summary status.Summary
 	err := p.askHost(ctx, cfg, http.MethodGet, "/status", &summary)
 	if err == nil {
 		cancel()
 		<-own
-		return summary
+		return status.OfProcesses(summary, names)
 	}
 	summary = <-own
 	if !host.IsUnreachable(err) { // for example a wrong token, or a host of an older release

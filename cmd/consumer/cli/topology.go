@@ -39,10 +39,12 @@ func (p *program) topologyCommand() *cobra.Command {
 }
 
 func (p *program) topologyAction(action func(context.Context, *host.Service, string) ([]transport.Object, error), cmd *cobra.Command) *cobra.Command {
-	names, output := addProcessesFlag(cmd), addOutputFlag(cmd)
+	var names []string
+	addProcessesFlag(cmd, &names, allEnabledByDefault)
+	output := addOutputFlag(cmd)
 	cmd.Args = noArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		service, picked, err := p.openProcesses(*names)
+		service, picked, err := p.openProcesses(names)
 		if err != nil {
 			return err
 		}

@@ -70,7 +70,7 @@ func (p *program) workflowsRetryCommand() *cobra.Command {
 	var opts workflow.RetryOptions
 	f := cmd.Flags()
 	f.BoolVar(&opts.RepeatCleanup, "repeat-cleanup", false, "let the always and failed steps that have already run do so again")
-	f.StringVar(&opts.Process, "process", "", "publish the unfinished steps of the old process to this one")
+	addProcessFlag(cmd, &opts.Process, "it gets the unfinished steps of --old-process")
 	f.StringVar(&opts.OldProcess, "old-process", "", "the process that --process replaces (default: the one that the workflow is stalled on)")
 	return p.changingWorkflow(cmd, func(w *workflow.Workflows, ctx context.Context, id string) error { return w.RetryWith(ctx, id, opts) })
 }

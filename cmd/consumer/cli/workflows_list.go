@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,20 +20,24 @@ func (p *program) workflowsListCommand() *cobra.Command {
 		Example: "  consumer workflows ls --state=failed -o json\n  consumer workflows ls --search=import-42",
 	}
 	var q workflow.Query
-	cmd.Flags().StringVar((*string)(&q.State), "state", "", "running, stalled, succeeded, failed or cancelled")
-	cmd.Flags().StringVar(&q.Text, "search", "", "text in the id or name, in any case")
-	limit := cmd.Flags().Int("limit", 50, "maximum number of workflows; 0 lists all")
+	var state string
+	var limit int
+	states := append(workflow.States(), stalledState)
+	addStateFlag(cmd, &state, states)
+	addSearchFlag(cmd, &q.Text, "in the id or name")
+	addLimitFlag(cmd, &limit, 50, zeroMeansAll)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := checkListing(q.State, append(workflow.States(), stalledState), *limit); err != nil {
+		if err := cmp.Or(checkState(state, states), checkLimit(limit)); err != nil {
 			return err
 		}
+		q.State = workflow.State(state)
 		if q.State == stalledState {
 			q.State = workflow.Running
 			q.Stalled = true
 		}
 		return p.withWorkflows(func(workflows *workflow.Workflows) error {
-			all, more, err := collectPages(*limit, func(cursor string, size int) ([]workflow.Status, string, error) {
+			all, more, err := collectPages(limit, func(cursor string, size int) ([]workflow.Status, string, error) {
 				q.Cursor = cursor
 				q.Limit = size
 				page, err := workflows.List(cmd.Context(), q)
@@ -46,23 +48,12 @@ func (p *program) workflowsListCommand() *cobra.Command {
 			}
 			err = render(cmd, *output, all, printWorkflows)
 			if more {
-				cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(*limit, "workflow", "workflows"))
+				cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", counted(limit, "workflow", "workflows"))
 			}
 			return err
 		})
 	}
 	return cmd
-}
-
-// checkListing checks --state and --limit.
-func checkListing[State ~string](state State, known []State, limit int) error {
-	if state != "" && !slices.Contains(known, state) {
-		return usageErrorf("--state=%s is not one of %s", state, strings.ReplaceAll(strings.Trim(fmt.Sprint(known), "[]"), " ", ", "))
-	}
-	if limit < 0 {
-		return usageErrorf("--limit=%d is negative", limit)
-	}
-	return nil
 }
 
 // collectPages follows cursors until it has limit items or the listing ends. 0 is no limit.

@@ -11,14 +11,14 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 )
 
-// workflowRemoval is the report of workflows rm.
-type workflowRemoval struct {
+// removal is the report of workflows rm and schedules rm.
+type removal struct {
 	Removed int  `json:"removed"`
 	DryRun  bool `json:"dry_run,omitempty"`
 }
 
 type workflowRemovalFlags struct {
-	state       workflow.State
+	state       string
 	olderThan   time.Duration
 	dryRun, yes bool
 }
@@ -26,21 +26,21 @@ type workflowRemovalFlags struct {
 func (p *program) workflowsRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rm {ID... | --state=STATE}", Aliases: []string{"remove"}, Short: "Delete workflows that have ended, with their results",
+		Long:    "Delete workflows that have ended, with their results.\n\nListed ids are deleted at once. With --state, the command shows the count and asks first.",
 		Example: "  consumer workflows rm video-7\n  consumer workflows rm --state=succeeded --older-than=1h --yes",
 	}
 	var flags workflowRemovalFlags
-	f := cmd.Flags()
-	f.StringVar((*string)(&flags.state), "state", "", "delete all that are succeeded, failed or cancelled")
-	f.DurationVar(&flags.olderThan, "older-than", 0, "with --state: only those that ended at least this long ago")
-	f.BoolVar(&flags.dryRun, "dry-run", false, "with --state: count without deleting")
-	f.BoolVarP(&flags.yes, "yes", "y", false, "with --state: do not ask for confirmation")
+	addStateFlag(cmd, &flags.state, endedWorkflowStates())
+	durationVar(cmd.Flags(), &flags.olderThan, "older-than", 0, "with --state: only those that ended at least this long ago")
+	addDryRunFlag(cmd, &flags.dryRun)
+	addYesFlag(cmd, &flags.yes)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
 		if err := flags.check(ids); err != nil {
 			return err
 		}
 		return p.withWorkflows(func(workflows *workflow.Workflows) (err error) {
-			report := workflowRemoval{DryRun: flags.dryRun}
+			report := removal{DryRun: flags.dryRun}
 			if len(ids) > 0 {
 				report.Removed, err = removeWorkflows(cmd, workflows, ids)
 			} else {
@@ -65,7 +65,11 @@ func (f workflowRemovalFlags) check(ids []string) error {
 	case f.olderThan < 0:
 		return usageErrorf("--older-than=%s is negative", f.olderThan)
 	}
-	return checkListing(f.state, []workflow.State{workflow.Succeeded, workflow.Failed, workflow.Cancelled}, 0)
+	return checkState(f.state, endedWorkflowStates())
+}
+
+func endedWorkflowStates() []workflow.State {
+	return []workflow.State{workflow.Succeeded, workflow.Failed, workflow.Cancelled}
 }
 
 // removeWorkflows goes on after an error.
@@ -80,22 +84,22 @@ func removeWorkflows(cmd *cobra.Command, workflows *workflow.Workflows, ids []st
 }
 
 func (p *program) removeAllWorkflows(cmd *cobra.Command, workflows *workflow.Workflows, flags workflowRemovalFlags) (removed int, err error) {
-	matching, err := workflows.RemoveAll(cmd.Context(), flags.state, flags.olderThan, true)
+	matching, err := workflows.RemoveAll(cmd.Context(), workflow.State(flags.state), flags.olderThan, true)
 	if err != nil {
 		return 0, err
 	}
 	if flags.dryRun || matching == 0 {
 		return matching, nil
 	}
-	question := "Delete " + counted(matching, string(flags.state)+" workflow", string(flags.state)+" workflows")
-	if err := p.confirmAction(cmd, flags.yes, question); err != nil {
+	question := "Delete " + counted(matching, flags.state+" workflow", flags.state+" workflows")
+	if err := p.confirm(cmd, flags.yes, question); err != nil {
 		return 0, err
 	}
 	p.change().Start()
-	return workflows.RemoveAll(cmd.Context(), flags.state, flags.olderThan, false)
+	return workflows.RemoveAll(cmd.Context(), workflow.State(flags.state), flags.olderThan, false)
 }
 
-func printWorkflowRemoval(w io.Writer, r workflowRemoval) {
+func printWorkflowRemoval(w io.Writer, r removal) {
 	action := "deleted"
 	if r.DryRun {
 		action = "would delete"

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -22,28 +23,31 @@ type workflowDetails struct {
 func (p *program) workflowsShowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show ID", Short: "Print a workflow's state and steps, or one step with its result", Args: p.oneWorkflowID,
+		Long:    "Print a workflow's state and steps, or one step with its result. --state and --limit select steps.",
 		Example: "  consumer workflows show video-7 --state=failed\n  consumer workflows show video-7 --step=fetch -o json",
 	}
 	f := cmd.Flags()
 	step := f.String("step", "", "print only the step with this name")
-	state := f.String("state", "", "only steps that are waiting, queued, running, succeeded, failed, skipped or cancelled")
-	limit := f.Int("limit", 100, "maximum number of steps; 0 lists all")
+	var state string
+	var limit int
+	addStateFlag(cmd, &state, workflow.StepStates())
+	addLimitFlag(cmd, &limit, 100, zeroMeansAll)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		err := checkListing(workflow.StepState(*state), workflow.StepStates(), *limit)
+		err := cmp.Or(checkState(state, workflow.StepStates()), checkLimit(limit))
 		switch {
 		case err != nil:
 			return err
 		case f.Changed("step") && *step == "":
 			return usageErrorf("--step is empty")
-		case *step != "" && *state != "":
+		case *step != "" && state != "":
 			return usageErrorf("--step and --state cannot be combined")
 		}
 		return p.withWorkflows(func(workflows *workflow.Workflows) error {
 			if *step != "" {
 				return showStep(cmd, workflows, args[0], *step, *output)
 			}
-			return showWorkflow(cmd, workflows, args[0], workflow.StepState(*state), *limit, *output)
+			return showWorkflow(cmd, workflows, args[0], workflow.StepState(state), limit, *output)
 		})
 	}
 	return cmd

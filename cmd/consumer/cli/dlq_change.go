@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// dlqChangeFlags are the flags that dlq replay and dlq purge share.
+type dlqChangeFlags struct {
+	dlqFilter
+	dryRun, yes bool
+	rate        float64
+	output      *outputFlag
+}
+
+func (f *dlqChangeFlags) register(cmd *cobra.Command) {
+	f.dlqFilter.register(cmd, "")
+	addDryRunFlag(cmd, &f.dryRun)
+	addYesFlag(cmd, &f.yes)
+	addRateFlag(cmd, &f.rate)
+	f.output = addOutputFlag(cmd)
+}
+
+// check validates the flags and returns their filter.
+func (f *dlqChangeFlags) check(cmd *cobra.Command) (deadletter.Filter, error) {
+	filter, err := f.filter(cmd)
+	return filter, cmp.Or(err, refuseEmpty(cmd, "search"), checkRate(f.rate))
+}
+
+// dlqChange is a replay or a purge of the dead letters of one process.
+type dlqChange struct {
+	*ops.DeadLetters
+	program *program
+	service *host.Service
+	cmd     *cobra.Command
+	flags   *dlqChangeFlags
+	filter  deadletter.Filter
+	close   func()
+}
+
+func (p *program) openDLQChange(cmd *cobra.Command, flags *dlqChangeFlags, filter deadletter.Filter) (*dlqChange, error) {
+	service, process, err := p.openProcess(flags.process)
+	if err != nil {
+		return nil, err
+	}
+	letters, err := ops.OpenDeadLetters(cmd.Context(), service, process.Name)
+	if err != nil {
+		service.Close()
+		return nil, brokerError(err)
+	}
+	letters.Log = true
+	stopTrap := trapSIGPIPE()
+	d := &dlqChange{DeadLetters: letters, program: p, service: service, cmd: cmd, flags: flags, filter: filter}
+	d.close = func() {
+		service.Close()
+		stopTrap()
+	}
+	return d, nil
+}
+
+// asksUser reports whether the user confirms the change first. Listed ids are changed at once, as by the
+// jobs commands.
+func (d *dlqChange) asksUser() bool {
+	listsIDs := d.flags.id != "" || len(d.flags.ids) > 0
+	return !d.flags.yes && !d.flags.dryRun && !listsIDs && d.program.isInteractive()
+}
+
+// confirm counts the selected dead letters and asks, unless there are none. With a filter it counts by
+// dryRun, and limits the change to that number. suffix follows the count in the question.
+func (d *dlqChange) confirm(verb, suffix string, dryRun func() (int, error)) (found bool, err error) {
+	var count int
+	if d.filter.IsEmpty() {
+		var total int64
+		total, err = d.Count(d.cmd.Context())
+		count = int(total)
+	} else {
+		count, err = dryRun()
+		d.filter.Limit = count
+	}
+	if err != nil {
+		return false, brokerError(err)
+	}
+	if count == 0 {
+		d.program.change().Report(0, 0, 0, nil)
+		return false, nil
+	}
+	question := fmt.Sprintf("%s %s of process %s %s", verb, counted(count, "dead letter", "dead letters"), d.Process.Name, suffix)
+	return true, d.program.confirm(d.cmd, false, question)
+}
+
+// printReport prints the report as JSON, or else a sentence that starts with its count.
+func (d *dlqChange) printReport(report tracking.ActionReport, sentence string) error {
+	return render(d.cmd, *d.flags.output, report, func(w io.Writer, r tracking.ActionReport) {
+		fmt.Fprintf(w, "%s%s\n", atLeast(r.Incomplete), sentence)
+	})
+}
+
+// progress starts a bar over all dead letters.
+func (d *dlqChange) progress(label string) *progress {
+	return d.program.startProgress(label, func() (int64, error) { return d.Count(d.cmd.Context()) })
+}
