@@ -128,7 +128,8 @@ func (p *program) endAudit(ctx context.Context, err error, cancelled bool) {
 	if a == nil {
 		return
 	}
-	service, code := a.currentService(), exitCode(err)
+	service := a.currentService()
+	code := exitCode(err)
 	if service == nil || code == ExitUsage || code == ExitConfig || errors.Is(err, errNotConfirmed) {
 		a.change.Discard()
 	}

@@ -16,7 +16,8 @@ import (
 
 // withAllHosts gives a control command the flag --all-hosts, with which it makes a change instead.
 func (p *program) withAllHosts(cmd *cobra.Command, change fleet.ChangeFunc, usage string) *cobra.Command {
-	allHosts, otherwise := cmd.Flags().Bool("all-hosts", false, usage), cmd.RunE
+	allHosts := cmd.Flags().Bool("all-hosts", false, usage)
+	otherwise := cmd.RunE
 	cmd.Example += "\n" + cmd.Example + " --all-hosts"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *allHosts {

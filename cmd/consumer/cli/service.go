@@ -51,7 +51,9 @@ func (p *program) loadHostedWith(application []byte, embedded bool) (*config.Con
 }
 
 func (p *program) loadConfigWith(options config.Options) (*config.Config, error) {
-	options.LookupEnv, options.Transports, options.Databases = p.lookupEnv, p.transports(), p.opts.Databases
+	options.LookupEnv = p.lookupEnv
+	options.Transports = p.transports()
+	options.Databases = p.opts.Databases
 	options.Formats = p.formats()
 	cfg, err := p.loadFile(options)
 	if err != nil {

@@ -114,7 +114,8 @@ func (b *board) add(all []ops.ProcessStats) {
 		if s.Rate != nil {
 			rate = *s.Rate
 		}
-		b.ready[i], b.rates[i] = appendHistory(b.ready[i], ready), appendHistory(b.rates[i], rate)
+		b.ready[i] = appendHistory(b.ready[i], ready)
+		b.rates[i] = appendHistory(b.rates[i], rate)
 	}
 }
 

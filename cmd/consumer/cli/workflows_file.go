@@ -120,7 +120,8 @@ func withoutIgnoredKeys(object []byte) []byte {
 		case !kept:
 			blank(object[previousEnd:m.Key.Start])
 		}
-		previousEnd, kept = m.Value.End, kept || !ignored
+		previousEnd = m.Value.End
+		kept = kept || !ignored
 	}
 	return object
 }

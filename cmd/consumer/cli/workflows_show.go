@@ -135,7 +135,8 @@ func stepCounts(c workflow.Counts) string {
 	text, separator := strconv.Itoa(c.Total), ":"
 	for _, state := range workflow.StepStates() {
 		if counts[state] > 0 {
-			text, separator = fmt.Sprintf("%s%s %d %s", text, separator, counts[state], state), ","
+			text += fmt.Sprintf("%s %d %s", separator, counts[state], state)
+			separator = ","
 		}
 	}
 	return text

@@ -85,7 +85,8 @@ func (p *program) submitWorkflow(cmd *cobra.Command, workflows *workflow.Workflo
 		cmd.PrintErrf("%s: workflow %s exists, nothing was submitted\n", p.opts.Name, quoteUnsafe(id))
 	}
 
-	wait, asJSON := flags.wait || flags.waitTimeout > 0, *flags.output == outputJSON
+	wait := flags.wait || flags.waitTimeout > 0
+	asJSON := *flags.output == outputJSON
 	if !asJSON {
 		_, err = fmt.Fprintln(out, quoteUnsafe(id))
 	} else if !wait {

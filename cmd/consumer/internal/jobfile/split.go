@@ -50,7 +50,9 @@ func (s *splitter) next() (text []byte, line int, err error) {
 // value reads the rest of the value that starts with first.
 func (s *splitter) value(first byte) ([]byte, error) {
 	text := append(make([]byte, 0, 256), first)
-	object, depth, firstLine := first == '{', 1, s.line
+	object := first == '{'
+	depth := 1
+	firstLine := s.line
 	var quoted, escaped bool
 	for depth > 0 {
 		c, err := s.in.ReadByte()

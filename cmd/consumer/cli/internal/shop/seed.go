@@ -62,7 +62,8 @@ func pastOf(process string) func(time.Time, time.Duration) ([]history.SampleJobs
 				}
 			}
 			jobs = append(jobs, some)
-			running, delayed = running+k.perSecond*load*k.mean.Seconds(), delayed+k.perSecond*load*(k.delay.Seconds()+3*k.share)
+			running += k.perSecond * load * k.mean.Seconds()
+			delayed += k.perSecond * load * (k.delay.Seconds() + 3*k.share)
 		}
 		return jobs, history.Backlog{Ready: new(int64(running * load)), Running: new(int64(running)), Delayed: new(int64(delayed))}
 	}
