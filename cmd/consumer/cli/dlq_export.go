@@ -57,12 +57,12 @@ type recordPrinter struct {
 
 func (r *recordPrinter) add(e *deadletter.Entry) error {
 	r.line = r.line[:0]
-	switch {
-	case !r.array:
-	case r.count == 0:
-		r.line = append(r.line, "[\n"...)
-	default:
-		r.line = append(r.line, ",\n"...)
+	if r.array {
+		separator := ",\n"
+		if r.count == 0 {
+			separator = "[\n"
+		}
+		r.line = append(r.line, separator...)
 	}
 	r.line = deadletter.AppendLine(r.line, e)
 	if !r.array {

@@ -52,14 +52,19 @@ func (p *program) run(ctx context.Context) int {
 	if errors.Is(results.err, syscall.EPIPE) {
 		err = errPipe
 	}
-	switch {
-	case err == nil || err.Error() == "":
-	case isConfigError(err): // each line already starts with the file name
-		fmt.Fprintln(p.process.Stderr, linesOf(host.Masked(err)))
-	default:
-		fmt.Fprintf(p.process.Stderr, "%s: %s\n", p.opts.Name, linesOf(strings.TrimSpace(host.Masked(err))))
+	if err != nil && err.Error() != "" {
+		p.printError(err)
 	}
 	return exitCode(err)
+}
+
+func (p *program) printError(err error) {
+	if isConfigError(err) {
+		// Each line already starts with the file name.
+		fmt.Fprintln(p.process.Stderr, linesOf(host.Masked(err)))
+		return
+	}
+	p.notice("%s", strings.TrimSpace(host.Masked(err)))
 }
 
 // notice prints a remark on stderr.

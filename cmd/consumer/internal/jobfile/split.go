@@ -24,6 +24,9 @@ type splitter struct {
 func (s *splitter) next() (text []byte, line int, err error) {
 	for {
 		c, err := s.in.ReadByte()
+		if err == nil && isSeparator(c) {
+			continue
+		}
 		inArray := s.arrayLine > 0
 		switch {
 		case err == io.EOF && inArray:
@@ -32,7 +35,6 @@ func (s *splitter) next() (text []byte, line int, err error) {
 			return nil, s.line, err
 		case c == '\n':
 			s.line++
-		case c == ' ', c == '\t', c == '\r', c == ',', c == recordSeparator:
 		case c == '[' && !inArray:
 			s.arrayLine = s.line
 		case c == ']' && inArray:
@@ -45,6 +47,11 @@ func (s *splitter) next() (text []byte, line int, err error) {
 			return text, line, err
 		}
 	}
+}
+
+// isSeparator reports whether c may stand between two values on one line.
+func isSeparator(c byte) bool {
+	return c == ' ' || c == '\t' || c == '\r' || c == ',' || c == recordSeparator
 }
 
 // value reads the rest of the value that starts with first.

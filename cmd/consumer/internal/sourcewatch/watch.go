@@ -102,11 +102,12 @@ func scan(roots []string) snapshot {
 	files := snapshot{}
 	for _, root := range roots {
 		info, err := os.Stat(root)
-		switch {
-		case err != nil:
-		case info.IsDir():
+		if err != nil {
+			continue
+		}
+		if info.IsDir() {
 			files.addDirectory(root)
-		default:
+		} else {
 			files.addFile(filepath.Clean(root))
 		}
 	}
@@ -118,8 +119,10 @@ func (s snapshot) addDirectory(dir string) {
 	entries, _ := os.ReadDir(dir) // those read before an error still count
 	for _, entry := range entries {
 		path := filepath.Join(dir, entry.Name())
+		if isSkipped(entry, path) {
+			continue
+		}
 		switch {
-		case isSkipped(entry, path):
 		case entry.IsDir():
 			s.addDirectory(path)
 		case slices.Contains(sourceExtensions, filepath.Ext(path)):
