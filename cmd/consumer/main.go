@@ -3,7 +3,8 @@
 package main
 
 import (
-	_ "time/tzdata" // for schedules on systems without zone files
+	// Schedules need time zones, also on systems without zone files.
+	_ "time/tzdata"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
 	"github.com/goconsumer/consumer/database"

@@ -38,7 +38,8 @@ func (a *adminServer) configure(to *config.Admin) error {
 		a.config = to
 		return nil
 	}
-	a.close() // before open, because the port may be the same
+	// The old server closes first, because the new one may need its port.
+	a.close()
 	if err := a.open(to); err != nil {
 		return errors.Join(err, a.open(before))
 	}

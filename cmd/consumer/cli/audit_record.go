@@ -40,8 +40,9 @@ type auditedCommand struct {
 	change *audit.Change
 	trail  *audit.Trail
 
-	mu      sync.Mutex
-	service *host.Service // for the state store; nil until the command has loaded its config
+	mu sync.Mutex
+	// service gives the trail its state store. auditIn sets it once the command has loaded its config.
+	service *host.Service
 }
 
 func isAudited(cmd *cobra.Command) bool {
@@ -88,7 +89,8 @@ func (p *program) caller() audit.Caller {
 	if invoker != "" && invoker != name {
 		name = fmt.Sprintf("%s (sudo by %s)", name, invoker)
 	}
-	machine, _ := os.Hostname() // the user is enough
+	// Without a host name, the entry still names the user.
+	machine, _ := os.Hostname()
 	return audit.Caller{Via: audit.ViaCLI, User: name, Address: machine}
 }
 

@@ -44,7 +44,8 @@ The process's own jobs are not touched, but its broker is put under load.`,
 		opts.Progress = func(done int) { bar.at(done, done) }
 		report, err := bench.Run(cmd.Context(), service, process.Name, opts)
 		bar.end()
-		if report.ConsumeRate > 0 { // also when only the cleanup failed
+		// The measurements are printed even if the cleanup has failed.
+		if report.ConsumeRate > 0 {
 			err = errors.Join(err, render(cmd, *output, report, printBench))
 		}
 		return brokerError(err)

@@ -55,7 +55,8 @@ type Options struct {
 
 // Process holds the arguments, streams, environment and signals of an OS process.
 type Process struct {
-	Args           []string // without the program's own name
+	// Args are the arguments after the program's own name.
+	Args           []string
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	Env            []string // KEY=value, as os.Environ

@@ -190,9 +190,9 @@ processes:
 	if len(lines) != 3 {
 		t.Fatalf("%d lines, want 3:\n%s", len(lines), got.stdout)
 	}
-	for i, want := range []struct{ place, near string }{{":5:", "redis"}, {":7:", "concurrency"}, {":8:", "30s"}} {
-		if !strings.HasPrefix(lines[i], path+want.place) || !strings.Contains(lines[i], want.near) {
-			t.Errorf("line %d is %q, want it at %s%s with %q", i+1, lines[i], path, want.place, want.near)
+	for i, want := range []struct{ position, near string }{{":5:", "redis"}, {":7:", "concurrency"}, {":8:", "30s"}} {
+		if !strings.HasPrefix(lines[i], path+want.position) || !strings.Contains(lines[i], want.near) {
+			t.Errorf("line %d is %q, want it at %s%s with %q", i+1, lines[i], path, want.position, want.near)
 		}
 	}
 }

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	pauseTimeout  = 5 * time.Second  // for a pause at the broker
-	controlMargin = 30 * time.Second // added to shutdown_timeout for an admin API request
+	brokerPauseTimeout = 5 * time.Second
+	// controlMargin is the time that a request to the admin API may take beyond shutdown_timeout.
+	controlMargin = 30 * time.Second
 )
 
 // controlCommands returns the commands that pause, resume, restart, start, stop and resize
@@ -105,7 +106,7 @@ func (p *program) controlCommand(action, short, scope string, do controlFunc) *c
 // pause pauses or resumes the queue at the broker, and falls back to the admin API if the
 // broker cannot.
 func (p *program) pause(ctx context.Context, action string, service *host.Service, process *config.Process) (controlResult, error) {
-	bounded, cancel := context.WithTimeout(ctx, pauseTimeout)
+	bounded, cancel := context.WithTimeout(ctx, brokerPauseTimeout)
 	defer cancel()
 	err := ops.PauseQueue(bounded, service, process.Name, action == "pause")
 	switch {

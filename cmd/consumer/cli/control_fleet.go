@@ -75,7 +75,8 @@ func (p *program) changeOverrides(cmd *cobra.Command, change fleet.ChangeFunc) e
 		return unnamedProcessError(service.Config())
 	}
 	named = slices.Compact(slices.Sorted(slices.Values(named)))
-	for _, name := range named { // a mistyped name changes nothing
+	// All names are checked first, so that a mistyped one changes nothing.
+	for _, name := range named {
 		if _, err := service.Process(name); err != nil && !fleet.Knows(cmd.Context(), service, name) {
 			return err
 		}
@@ -84,7 +85,8 @@ func (p *program) changeOverrides(cmd *cobra.Command, change fleet.ChangeFunc) e
 		return fleetError(err)
 	}
 	results, errs := make([]fleet.Override, len(named)), make([]error, len(named))
-	var changes sync.WaitGroup // each one waits for the hosts
+	// The changes run concurrently, because each one waits for the hosts.
+	var changes sync.WaitGroup
 	for i, name := range named {
 		changes.Go(func() {
 			results[i], errs[i] = change(cmd.Context(), service, name)

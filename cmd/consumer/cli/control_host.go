@@ -30,7 +30,8 @@ func (p *program) askHost(ctx context.Context, cfg *config.Config, method, route
 	if cfg.Admin.Token != "" {
 		request.Header.Set("Authorization", "Bearer "+cfg.Admin.Token)
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // bypasses HTTP_PROXY
+	// Unlike the default transport, this one ignores HTTP_PROXY.
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	response, err := client.Do(request)
 	if err != nil {
 		return fmt.Errorf("cannot reach a host at %s (%w); start one with %s run", address, unwrapURLError(err), p.opts.Name)
@@ -41,7 +42,8 @@ func (p *program) askHost(ctx context.Context, cfg *config.Config, method, route
 		var problem struct {
 			Detail string `json:"detail"`
 		}
-		_ = body.Decode(&problem) // the status is enough
+		// Without a readable body, the error has the HTTP status.
+		_ = body.Decode(&problem)
 		return fmt.Errorf("the host at %s returned: %s", address, cmp.Or(problem.Detail, response.Status))
 	}
 	if err := body.Decode(answer); err != nil {

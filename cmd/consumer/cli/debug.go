@@ -22,7 +22,8 @@ import (
 )
 
 type debugFlags struct {
-	job        publishFlags // its process, type, payload and meta
+	// Only the process, type, payload and meta of job come from flags.
+	job        publishFlags
 	deadLetter string
 	jobOnStdin bool
 }

@@ -21,7 +21,7 @@ type demoKind struct {
 
 // demoKinds returns sample jobs that cover every outcome.
 func demoKinds() []demoKind {
-	var deferred sync.Map // job IDs
+	var deferredIDs sync.Map
 	return []demoKind{
 		{"demo.success", 20, 0, succeed, "succeeds at once"},
 		{"demo.delayed", 5, 400 * time.Millisecond, succeed, "published with a delay"},
@@ -45,7 +45,7 @@ func demoKinds() []demoKind {
 			return nil
 		}, "times out once, then succeeds"},
 		{"demo.defer", 3, 0, func(_ context.Context, job *core.Job) error {
-			if _, seen := deferred.LoadOrStore(job.ID, true); !seen {
+			if _, seen := deferredIDs.LoadOrStore(job.ID, true); !seen {
 				return core.DeferAfter(200*time.Millisecond, errors.New("not yet"))
 			}
 			return nil

@@ -12,7 +12,8 @@ type demoTally struct {
 	mu       sync.Mutex
 	seen     map[string]bool
 	outcomes map[core.Outcome]int
-	reasons  map[string]int // dead letters by reason
+	// reasons counts the dead letters by their reason.
+	reasons  map[string]int
 	retries  int
 	deferred int
 	ended    chan struct{} // signals a final outcome; capacity 1

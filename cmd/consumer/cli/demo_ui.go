@@ -76,7 +76,8 @@ func (p *program) shareEmbeddedBrokers() (stop func()) {
 			}
 			return urls[kind.Name], func() {}, nil
 		}
-		p.opts.Transports = append(slices.Clip(p.opts.Transports), kind) // the later one is used
+		// A later transport replaces an earlier one with the same scheme.
+		p.opts.Transports = append(slices.Clip(p.opts.Transports), kind)
 	}
 	return func() {
 		for _, stop := range stops {

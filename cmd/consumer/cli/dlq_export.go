@@ -33,7 +33,8 @@ publish --file reads this format.`,
 		defer reader.close()
 		records := &recordPrinter{out: bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer), array: *output == outputJSON}
 		bar := &progress{}
-		if !isTerminal(p.process.Stdout) { // on a terminal, the records would overwrite the bar
+		// On a terminal, the records would overwrite the bar.
+		if !isTerminal(p.process.Stdout) {
 			bar = reader.showProgress(cmd.Context(), p, "exported", func() int { return records.count })
 		}
 		err = reader.each(cmd.Context(), func(_ *ops.DeadLetters, e *deadletter.Entry) error { return records.add(e) })

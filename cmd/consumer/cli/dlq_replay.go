@@ -148,7 +148,8 @@ func (d *dlqChange) printJobs() error {
 	var report deadletter.Report
 	now := time.Now()
 	all := d.filter
-	all.Limit = 0 // applied below to readable entries only, as in a replay
+	// As in a replay, the limit counts only readable entries. The visitor applies it.
+	all.Limit = 0
 	err := d.Select(d.cmd.Context(), all, func(e *deadletter.Entry) error {
 		e = e.For(d.Process.Parser())
 		if e.Err != nil {

@@ -28,7 +28,8 @@ func (f *actionFlags) register(cmd *cobra.Command) {
 
 // bulkAction is a bulk action with the words for it.
 type bulkAction struct {
-	label, done string // "Retry", "queued"
+	// label starts the question, as "Retry" does, and done ends the report, as "queued" does.
+	label, done string
 	scope       string // follows the count, such as " of orders"
 	run         func(tracking.ActionOptions) (tracking.ActionReport, error)
 }
@@ -55,13 +56,15 @@ func (p *program) runAction(cmd *cobra.Command, flags actionFlags, action bulkAc
 		return err
 	}
 	limit := expected.Done
-	if expected.Incomplete { // the user has agreed to more
+	// The user has confirmed "at least" the count, so the count is no limit.
+	if expected.Incomplete {
 		limit = flags.limit
 	}
 	bar := p.startProgress(action.done, func() (int64, error) { return int64(expected.Done + expected.Skipped), nil })
 	report, err := action.run(tracking.ActionOptions{Limit: limit, Progress: func(r tracking.ActionReport) { bar.at(r.Done+r.Skipped+r.Failed, r.Done) }})
 	bar.end()
-	if report.Skipped < expected.Skipped && report.Done == expected.Done { // the limit has ended the action before it reached them
+	// The limit can end the action before it reaches the jobs that it would skip.
+	if report.Skipped < expected.Skipped && report.Done == expected.Done {
 		report.Skipped = expected.Skipped
 		report.Detail = cmp.Or(report.Detail, expected.Detail)
 	}

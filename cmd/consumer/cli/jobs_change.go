@@ -141,7 +141,8 @@ func (p *program) jobsRescheduleCommand() *cobra.Command {
 		case in < 0:
 			return usageErrorf("--in=%s is negative", in)
 		case *at != "":
-			_, notAge := units.ParseDuration(*at) // ParseTime would read it as a time in the past
+			// A duration is refused, because ParseTime would read it as a time in the past.
+			_, notAge := units.ParseDuration(*at)
 			parsed, err := ops.ParseTime(*at, due)
 			due = parsed
 			if err != nil || notAge == nil || due.IsZero() {

@@ -37,7 +37,8 @@ func (p *program) jobsListCommand() *cobra.Command {
 			jobs.RecordInserted(cmd.Context(), q.Process)
 			page, err := collectJobs(cmd.Context(), jobs, q, cmp.Or(limit, math.MaxInt))
 			if err == nil && len(page.Jobs) == 0 && q.Process != "" {
-				_, err = service.Process(q.Process) // probably misspelt
+				// An unknown process without jobs is probably misspelt.
+				_, err = service.Process(q.Process)
 			}
 			if err != nil {
 				return err

@@ -23,7 +23,8 @@ func (p *program) listCommand() *cobra.Command {
 	addProcessesFlag(cmd, &names, allByDefault)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		service, err := p.openServiceAs(host.RoleHost) // to describe embedded brokers too
+		// Only the role of a host can describe embedded brokers.
+		service, err := p.openServiceAs(host.RoleHost)
 		if err != nil {
 			return err
 		}

@@ -22,7 +22,8 @@ type program struct {
 	opts    Options
 	process Process
 	halt    context.Context // cancelled by the second signal
-	reload  chan struct{}   // cap 1; signalled by SIGHUP and by run --watch
+	// reload has capacity 1. SIGHUP and run --watch send to it, and run and serve receive.
+	reload chan struct{}
 
 	handlers *handlers.Set // nil without Options.Handlers
 
@@ -32,8 +33,9 @@ type program struct {
 	appConfig  string
 	logFormat  string
 	logLevel   string
-	logWriter  io.Writer    // one line per Write; set by openLog
-	logger     *slog.Logger // set by openLog
+	// openLog sets logWriter and logger. Each Write to logWriter is one whole line.
+	logWriter io.Writer
+	logger    *slog.Logger
 }
 
 // run executes the command line, prints any error and returns the exit code.

@@ -16,7 +16,8 @@ type progress struct {
 	bar  *mpb.Bar
 	done atomic.Int64
 
-	change *audit.Change // gets the count, in case the command is stopped by force
+	// change gets each count at once, so that the audit entry has it after a forced stop.
+	change *audit.Change
 }
 
 // startProgress shows a bar if stderr is a terminal. label describes a finished item, for

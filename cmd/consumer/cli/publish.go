@@ -156,7 +156,8 @@ func (f publishFlags) job() (*core.Job, error) {
 	case f.count < 1:
 		return nil, usageErrorf("--count=%d: publish at least 1", f.count)
 	}
-	if strings.TrimSpace(f.payload) == "" { // most likely a variable that is not set
+	// An empty payload most likely comes from a shell variable that is not set.
+	if strings.TrimSpace(f.payload) == "" {
 		return nil, usageErrorf("--payload is empty: write --payload='{}' or leave it out")
 	}
 	job, err := core.NewJob(f.jobType, json.RawMessage(f.payload))

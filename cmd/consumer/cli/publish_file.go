@@ -31,8 +31,9 @@ type jobFile struct {
 		io.ReaderAt
 		io.Closer
 	}
-	total    int
-	nextLine int // where the jobs that are not read yet start; 0 if unknown
+	total int
+	// nextLine is the line at which the unread jobs start, or 0 if that is unknown.
+	nextLine int
 }
 
 // openJobFile checks every job of a file. The name - means stdin.

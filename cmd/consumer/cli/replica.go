@@ -46,7 +46,8 @@ func executablePath() (string, error) {
 	const self = "/proc/self/exe"
 	own, err := os.Stat(self)
 	if err != nil {
-		return path, nil // not Linux
+		// Only Linux has that link.
+		return path, nil
 	}
 	if now, err := os.Stat(path); err != nil || !os.SameFile(own, now) {
 		return self, nil

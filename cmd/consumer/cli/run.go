@@ -53,7 +53,8 @@ func (p *program) runProcesses(ctx context.Context, flags runFlags) error {
 	if err != nil {
 		return err
 	}
-	watcher, err := newWatcher(cfg, flags) // before any worker loads its code
+	// The watcher reads the files before any worker loads them, so that it misses no change.
+	watcher, err := newWatcher(cfg, flags)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,8 @@ type hostRunner struct {
 	service *host.Service
 	flags   runFlags
 	admin   *adminServer
-	workDir string               // see workdir.Linked
+	// workDir is a path to the working directory through a symbolic link, or "". See workdir.Linked.
+	workDir string
 	watcher *sourcewatch.Watcher // nil unless files are watched
 }
 

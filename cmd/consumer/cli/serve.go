@@ -40,7 +40,8 @@ func (p *program) serveAdmin(ctx context.Context, flags config.Admin) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-p.reload: // only the admin section, so that a token can be rotated
+		case <-p.reload:
+			// Only the admin section is reloaded, so that a token can be rotated.
 			cfg, err := p.loadConfig()
 			if err == nil {
 				err = server.configure(withAdminFlags(cfg, flags))

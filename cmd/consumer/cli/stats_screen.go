@@ -96,7 +96,8 @@ func readKeys(in io.Reader, quit func()) {
 type board struct {
 	title string
 	last  []ops.ProcessStats
-	ready [][]float64 // by process; NaN = unknown
+	// ready and rates have the recent values of each process. An unknown value is NaN.
+	ready [][]float64
 	rates [][]float64
 }
 

@@ -16,7 +16,8 @@ func sparkline(values []float64, width int) string {
 	values = values[max(0, len(values)-width):]
 	top := 0.0
 	for _, v := range values {
-		if v > top { // unlike max, ignores NaN
+		// Unlike max, this comparison ignores NaN.
+		if v > top {
 			top = v
 		}
 	}

@@ -26,7 +26,8 @@ func (p *program) watchStats(cmd *cobra.Command, o *ops.Observer, output outputF
 	samples := make(chan []ops.ProcessStats)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	defer quit() // before the wait
+	// quit runs before wg.Wait, and ends the goroutine.
+	defer quit()
 	wg.Go(func() { watch(ctx, o, interval, samples) })
 
 	if output == outputTable && isTerminal(p.process.Stdout) {

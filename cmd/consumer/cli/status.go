@@ -85,7 +85,8 @@ func (p *program) checkStatus(ctx context.Context, service *host.Service, names 
 	own := make(chan status.Summary, 1)
 	ctx, cancel := context.WithTimeout(ctx, hostStatusTimeout)
 	defer cancel()
-	go func() { own <- status.CheckProcesses(ctx, service, names) }() // at once, so that a host that hangs does not double the time
+	// The local check starts at once, so that a host that hangs does not double the time.
+	go func() { own <- status.CheckProcesses(ctx, service, names) }()
 	var summary status.Summary
 	err := p.askHost(ctx, cfg, http.MethodGet, "/status", &summary)
 	if err == nil {
@@ -94,7 +95,8 @@ func (p *program) checkStatus(ctx context.Context, service *host.Service, names 
 		return status.OfProcesses(summary, names)
 	}
 	summary = <-own
-	if !host.IsUnreachable(err) { // for example a wrong token, or a host of an older release
+	// A host can refuse the request, for example for a wrong token or because it is of an older release.
+	if !host.IsUnreachable(err) {
 		summary.Unchecked = append(summary.Unchecked, status.Unchecked{Kinds: []string{"process_failing"}, Reason: host.Masked(err)})
 		return summary
 	}

@@ -29,7 +29,8 @@ func (p *program) tracing(s *host.Service) (host.Attachment, error) {
 	if provider == nil {
 		return host.Attachment{}, nil
 	}
-	otel.SetTracerProvider(ownProvider{provider}) // for the spans of Go handlers
+	// Go handlers start their spans with the global provider.
+	otel.SetTracerProvider(ownProvider{provider})
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { s.Logger().Warn("tracing.error", "error", host.Masked(err)) }))
 	attachment := tracing.Attach(s, provider)
 	attachment.Close = func(ctx context.Context) error {

@@ -99,7 +99,8 @@ func workflowJSON(text []byte) ([]byte, error) {
 	switch {
 	case !invalid:
 		return withoutIgnoredKeys(text[comments:]), nil
-	case comments > 0 && len(text) <= maxYAMLBytes: // it may have more comments
+	case comments > 0 && len(text) <= maxYAMLBytes:
+		// The rest may have further comments, which only YAML allows.
 		return yamlToJSON(text)
 	}
 	before := text[:comments+max(min(int(syntax.Offset), len(text)-comments)-1, 0)]

@@ -49,7 +49,8 @@ With --wait, -o json prints the workflow's final status.`,
 		switch {
 		case len(args) != 1:
 			return usageErrorf("%s takes one file, or - for stdin", commandName(cmd))
-		case f.Changed("id") && flags.id == "": // most likely a variable that is not set
+		case f.Changed("id") && flags.id == "":
+			// It most likely comes from a shell variable that is not set.
 			return usageErrorf("--id is empty")
 		case f.Changed("timeout") && flags.timeout <= 0:
 			return usageErrorf("--timeout=%s is not positive", flags.timeout)

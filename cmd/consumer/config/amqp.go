@@ -8,10 +8,11 @@ import (
 
 // AMQP holds a process's amqp keys and delay_tiers.
 type AMQP struct {
-	QueueType      string          // quorum, classic; default quorum
-	Declare        string          // auto, passive, none; default auto
-	Delay          string          // tiers, plugin, ttl; default tiers
-	DelayQueue     string          // for ttl
+	QueueType string // quorum, classic; default quorum
+	Declare   string // auto, passive, none; default auto
+	Delay     string // tiers, plugin, ttl; default tiers
+	// DelayQueue is used only if Delay is ttl.
+	DelayQueue     string
 	DelayTiers     []time.Duration // nil = the driver's default
 	Prefetch       int             // 0 = the driver's default
 	Exchange       string

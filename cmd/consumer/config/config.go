@@ -19,11 +19,12 @@ import (
 
 // Config is a file with every value resolved.
 type Config struct {
-	Path       string
-	Transports []processes.Endpoint // in file order; secret
-	Processes  []*Process           // in file order
-	Handlers   []Handler            // in file order
-	Admin      *Admin               // nil = no admin server
+	Path string
+	// Transports, Processes and Handlers are in the order of the file. The URLs of Transports may hold passwords.
+	Transports []processes.Endpoint
+	Processes  []*Process
+	Handlers   []Handler
+	Admin      *Admin // nil = no admin server
 
 	loaded config.Config
 }
@@ -32,7 +33,8 @@ type Config struct {
 // options from the section for its Family.
 type Process struct {
 	processes.Spec
-	Enabled bool   // if false, --all skips it
+	// Enabled is false for a process that run --all skips.
+	Enabled bool
 	Family  string // the transport's kind: redis, amqp, kafka or a custom driver's scheme
 	Redis   Redis
 	AMQP    AMQP
@@ -41,16 +43,18 @@ type Process struct {
 
 // Redis holds a process's redis keys.
 type Redis struct {
-	Prefix       string        // default dq
-	KeyStyle     string        // hashtag, plain, swoolefy; default hashtag
-	Keys         RedisKeys     // overrides; "" = the name from KeyStyle
+	Prefix   string // default dq
+	KeyStyle string // hashtag, plain, swoolefy; default hashtag
+	// Keys override key names. An empty one keeps the name from KeyStyle.
+	Keys         RedisKeys
 	Lease        time.Duration // default 15s
 	DelayPoll    time.Duration // default 1s
 	Sweep        time.Duration // 0 = the driver's default
 	Block        time.Duration // 0 = the driver's default
 	Pool         int           // default 10
-	WaitReplicas int           // 0
-	DeadPrefix   string        // JOB_DLQ_REDIS_PREFIX; default job:dead:
+	WaitReplicas int           // default 0
+	// DeadPrefix comes from JOB_DLQ_REDIS_PREFIX. The default is job:dead:.
+	DeadPrefix string
 }
 
 // RedisKeys override the key names of the key style.
@@ -83,9 +87,10 @@ type Admin struct {
 
 // Value is one effective setting, formatted for display.
 type Value struct {
-	Key    string // e.g. processes.job-redis.concurrency
-	Text   string // secrets masked
-	Source string // consumer.yaml:12, JOB_MAX_ATTEMPTS, defaults (consumer.yaml:5), built-in
+	Key  string // e.g. processes.job-redis.concurrency
+	Text string // secrets masked
+	// Source is, for example, "consumer.yaml:12", "JOB_MAX_ATTEMPTS", "defaults (consumer.yaml:5)" or "built-in".
+	Source string
 }
 
 // Options describe the program that loads the file.

@@ -4,11 +4,13 @@ import "time"
 
 // Kafka holds a process's kafka keys and delay_tiers.
 type Kafka struct {
-	Group            string          // default: the process's name
-	Start            string          // earliest, latest; default earliest
-	Declare          string          // auto, passive, none; default auto
-	Partitions       int             // for new topics; 0 = the broker's default
-	Replication      int             // for new topics; 0 = 3, or the broker count if that is lower
+	Group   string // default: the process's name
+	Start   string // earliest, latest; default earliest
+	Declare string // auto, passive, none; default auto
+	// Partitions applies to new topics. 0 means the broker's default.
+	Partitions int
+	// Replication applies to new topics. 0 means 3, or the number of brokers if that is lower.
+	Replication      int
 	RetryOrder       string          // relaxed, strict; default relaxed
 	Window           int             // default 2000
 	Protocol         string          // classic, next; default classic

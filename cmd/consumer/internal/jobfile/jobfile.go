@@ -27,7 +27,7 @@ import (
 
 const byteOrderMark = "\ufeff"
 
-// Entry is a job and its place in the file.
+// Entry is a job and its position in the file.
 type Entry struct {
 	core.Outgoing
 	Line int

@@ -13,10 +13,12 @@ const recordSeparator = 0x1e
 // splitter cuts a stream into JSON objects without parsing them, so that one bad line
 // does not hide the errors of later lines.
 type splitter struct {
-	in        *bufio.Reader
-	limit     int
-	line      int // of the next byte, from 1
-	arrayLine int // where the enclosing array starts; 0 outside one
+	in    *bufio.Reader
+	limit int
+	// line is the line of the next byte. The first line is 1.
+	line int
+	// arrayLine is the line on which the enclosing array starts, or 0 outside an array.
+	arrayLine int
 }
 
 // next returns the next object and its first line, or io.EOF. Text that is not an object is
@@ -39,7 +41,8 @@ func (s *splitter) next() (text []byte, line int, err error) {
 			s.arrayLine = s.line
 		case c == ']' && inArray:
 			s.arrayLine = 0
-		case c == byteOrderMark[0] && s.follows(byteOrderMark[1:]): // from concatenated files
+		case c == byteOrderMark[0] && s.follows(byteOrderMark[1:]):
+			// Concatenated files have byte order marks in the middle.
 			_, _ = s.in.Discard(len(byteOrderMark) - 1) // follows has buffered them
 		default:
 			line = s.line

@@ -31,8 +31,9 @@ type fileSpool struct{ *os.File }
 func (f fileSpool) Close() error { return errors.Join(f.File.Close(), os.Remove(f.Name())) }
 
 type memorySpool struct {
-	data  []byte
-	cause error // why there is no file
+	data []byte
+	// cause is the error that kept the file from being created.
+	cause error
 }
 
 func (m *memorySpool) Write(data []byte) (int, error) {

@@ -45,7 +45,7 @@ func (r *Restock) Registry() (*core.Registry, error) {
 		registry.Handle("product.count_stock", missingUnits(time.Second)),
 		registry.Handle("product.forecast", missingUnits(2*time.Second)),
 		registry.Handle("order.purchase", r.purchase),
-		registry.Handle("mail.notify", kind{mean: 500 * time.Millisecond}.simulate))
+		registry.Handle("mail.notify", kind{meanRunTime: 500 * time.Millisecond}.simulate))
 }
 
 // Submit submits a workflow at intervals until ctx ends.

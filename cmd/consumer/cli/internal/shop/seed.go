@@ -45,25 +45,25 @@ func pastOf(process string) func(time.Time, time.Duration) ([]history.SampleJobs
 			}
 			n := k.perSecond * load * length.Seconds()
 			some := history.SampleJobs{
-				Type: k.jobType, Completed: n, Run: time.Duration(float64(k.mean) * (0.8 + load/5)), Wait: time.Duration(load * float64(time.Second) / 2),
+				Type: k.jobType, Completed: n, Run: time.Duration(float64(k.meanRunTime) * (0.8 + load/5)), Wait: time.Duration(load * float64(time.Second) / 2),
 			}
-			failing := n * k.share * 2 * rand.Float64()
+			failing := n * k.failureShare * 2 * rand.Float64()
 			if k.failure != nil {
 				result, _ := errors.AsType[*core.Result](k.failure())
 				switch result.Status {
 				case core.StatusRetry:
 					some.Retried = failing
 				case core.StatusDiscard:
-					some.Completed = n * (1 - k.share)
-					some.Discarded = n * k.share
+					some.Completed = n * (1 - k.failureShare)
+					some.Discarded = n * k.failureShare
 				default:
 					some.Completed = n - failing
 					some.Dead = failing
 				}
 			}
 			jobs = append(jobs, some)
-			running += k.perSecond * load * k.mean.Seconds()
-			delayed += k.perSecond * load * (k.delay.Seconds() + 3*k.share)
+			running += k.perSecond * load * k.meanRunTime.Seconds()
+			delayed += k.perSecond * load * (k.delay.Seconds() + 3*k.failureShare)
 		}
 		return jobs, history.Backlog{Ready: new(int64(running * load)), Running: new(int64(running)), Delayed: new(int64(delayed))}
 	}

@@ -3,7 +3,8 @@ package shop
 
 import (
 	"context"
-	_ "embed" // for Config
+	// The directive that embeds Config needs this import.
+	_ "embed"
 	"errors"
 	"fmt"
 	"math"
@@ -24,36 +25,37 @@ var Config []byte
 type kind struct {
 	process, jobType string
 	perSecond        float64
-	payload          string // a format with one number
-	delay            time.Duration
-	priority         core.Priority
-	tenants          []string // one of them becomes meta.tenantId
+	// payload is a format string that takes one number.
+	payload  string
+	delay    time.Duration
+	priority core.Priority
+	tenants  []string // one of them becomes meta.tenantId
 
-	mean    time.Duration // of the run time
-	share   float64       // of the attempts that end with failure
-	failure func() error  // returns a *core.Result
-	handler core.Handler  // nil = simulate
+	meanRunTime  time.Duration
+	failureShare float64
+	failure      func() error // returns a *core.Result
+	handler      core.Handler // nil = simulate
 }
 
 var kinds = []kind{
 	{
 		process: "orders", jobType: "order.charge", perSecond: 5, payload: `{"order":%d,"currency":"EUR"}`, priority: core.PriorityHigh,
-		mean: 400 * time.Millisecond, share: 0.03, failure: failWith(core.Fail, "payment %d declined: insufficient funds", "payment %d declined: the card has expired"),
+		meanRunTime: 400 * time.Millisecond, failureShare: 0.03, failure: failWith(core.Fail, "payment %d declined: insufficient funds", "payment %d declined: the card has expired"),
 	},
 	{
 		process: "orders", jobType: "order.close_unpaid", perSecond: 0.6, payload: `{"order":%d}`, delay: 30 * time.Second,
-		mean: 20 * time.Millisecond, share: 0.7, failure: failWith(core.Discard, "order %d was paid in time"),
+		meanRunTime: 20 * time.Millisecond, failureShare: 0.7, failure: failWith(core.Discard, "order %d was paid in time"),
 	},
 	{
 		process: "mail", jobType: "mail.receipt", perSecond: 4, payload: `{"to":"customer-%d@example.com"}`,
-		mean: 150 * time.Millisecond, share: 0.25, failure: failWith(core.Retry, "send message %d: too many connections"),
+		meanRunTime: 150 * time.Millisecond, failureShare: 0.25, failure: failWith(core.Retry, "send message %d: too many connections"),
 	},
-	{process: "reports", jobType: "report.export", perSecond: 0.12, payload: `{"account":%d,"format":"csv"}`, mean: 16 * time.Second, handler: export},
-	{process: "search", jobType: "product.index", perSecond: 8, payload: `{"sku":"P-%d"}`, mean: 30 * time.Millisecond},
+	{process: "reports", jobType: "report.export", perSecond: 0.12, payload: `{"account":%d,"format":"csv"}`, meanRunTime: 16 * time.Second, handler: export},
+	{process: "search", jobType: "product.index", perSecond: 8, payload: `{"sku":"P-%d"}`, meanRunTime: 30 * time.Millisecond},
 	{
 		process: "webhooks", jobType: "webhook.deliver", perSecond: 1.4, payload: `{"event":"order.paid","order":%d}`,
-		tenants: []string{"acme", "acme", "acme", "globex", "initech"},
-		mean:    2 * time.Second, share: 0.05, failure: failWith(core.Retry, "deliver event %d: the endpoint timed out"),
+		tenants:     []string{"acme", "acme", "acme", "globex", "initech"},
+		meanRunTime: 2 * time.Second, failureShare: 0.05, failure: failWith(core.Retry, "deliver event %d: the endpoint timed out"),
 	},
 }
 
@@ -75,7 +77,7 @@ func Registry() (registry *core.Registry, err error) {
 }
 
 func (k kind) simulate(ctx context.Context, _ *core.Job) error {
-	if err := sleep(ctx, k.mean/2+rand.N(k.mean)); err != nil || rand.Float64() >= k.share {
+	if err := sleep(ctx, k.meanRunTime/2+rand.N(k.meanRunTime)); err != nil || rand.Float64() >= k.failureShare {
 		return err
 	}
 	return k.failure()
