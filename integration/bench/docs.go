@@ -26,7 +26,6 @@ type headline struct {
 // "<!-- bench: NAME -->" and endMarker.
 const (
 	manualPage = "../../docs/benchmarks.md"
-	readme     = "../../README.md"
 	endMarker  = "<!-- bench: end -->"
 )
 
@@ -58,26 +57,53 @@ func documents() (map[string][]byte, error) {
 			return nil, fmt.Errorf("%s: %w", manualPage, err)
 		}
 	}
-	front, err := os.ReadFile(readme)
-	if err == nil {
-		front, err = replaceBetween(front, "<!-- bench: headlines -->\n", endMarker, headlines(reports))
+	texts := map[string][]byte{manualPage: page}
+	for _, readme := range readmes() {
+		text, err := os.ReadFile(readme.path)
+		if err != nil {
+			return nil, err
+		}
+		texts[readme.path], err = replaceBetween(text, "<!-- bench: headlines -->\n", endMarker, readme.headlines(reports))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", readme.path, err)
+		}
 	}
-	return map[string][]byte{manualPage: page, readme: front}, err
+	return texts, nil
 }
 
-// headlines is the README's table: one drain rate per broker and one with tracking, each next to a peer's.
-func headlines(reports map[string]*report) string {
-	t := newTable(table.Row{"Broker", "consumer", "In the same run"})
-	for _, h := range []struct{ title, family, row, ours, peer string }{
-		{"Redis", "redis", "drain noop c64", bare, asynqName},
-		{"Redis, with tracking", "tracking", "drain noop c64", trackedWorker, asynqRetained},
-		{"PostgreSQL", "postgres", "drain noop c64", bare, riverName},
-		{"PostgreSQL, with tracking", "postgres", "drain noop c64", trackedWorker, riverName},
-		{"RabbitMQ", "amqp", "quorum noop c64", bare, watermillAMQP},
-		{"Kafka", "kafka", "drain noop c64", bare, watermillSarama},
-	} {
-		rate := func(who string) string { return number(median(reports[h.family].series(h.row, who, "jobs_per_s"))) }
-		t.AppendRow(table.Row{h.title, rate(h.ours), h.peer + ": " + rate(h.peer)})
+// readme is one translation of the README, with the words of its table.
+type readme struct {
+	path   string
+	header table.Row
+	labels map[string]string // The key is the name of a row.
+}
+
+func readmes() []readme {
+	return []readme{{
+		path:   "../../README.md",
+		header: table.Row{"Broker", "Jobs per second", "Without tracking", "With tracking", "Peer"},
+		labels: map[string]string{sampleDrain: "run", sampleWide: "run, 2,000 slots", samplePublish: "published"},
+	}, {
+		path:   "../../README.zh-CN.md",
+		header: table.Row{"消息中间件", "每秒任务数", "不开启跟踪", "开启跟踪", "同类项目"},
+		labels: map[string]string{sampleDrain: "执行", sampleWide: "执行，并发 2,000", samplePublish: "发布"},
+	}}
+}
+
+// headlines is the README's table. It has every row of the README's families, and a peer is in bold
+// where it beats the tracked worker.
+func (r readme) headlines(reports map[string]*report) string {
+	titles := map[string]string{"readme-redis": "Redis", "readme-postgres": "PostgreSQL", "readme-amqp": "RabbitMQ", "readme-kafka": "Kafka"}
+	t := newTable(r.header)
+	for _, f := range readmeFamilies() {
+		for _, h := range f.summary {
+			rate := func(who string) float64 { return median(reports[f.name].series(h.row, who, h.value)) }
+			peer := f.limit + ": " + number(rate(f.limit))
+			if rate(f.limit) > rate(trackedWorker) {
+				peer = "**" + peer + "**"
+			}
+			t.AppendRow(table.Row{titles[f.name], r.labels[h.row], number(rate(plainWorker)), number(rate(trackedWorker)), peer})
+		}
 	}
 	return t.RenderMarkdown()
 }

@@ -76,11 +76,12 @@ type usage struct {
 }
 
 func families() []family {
-	return []family{
+	all := []family{
 		redisFamily(), rabbitFamily(), kafkaFamily(), postgresFamily(), formatsFamily(), featuresFamily(), trackingFamily(),
 		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(), workflowsFamily(),
 		idleRedisFamily(), idleRabbitFamily(), idleKafkaFamily(),
 	}
+	return append(all, readmeFamilies()...)
 }
 
 func familyOf(name string) (family, error) {

@@ -134,6 +134,10 @@ func heldOrDelayed(ctx context.Context, p probe) (int64, error) {
 
 // publishOrders gives a job the meta of encodeJob. A negative order belongs to another tenant.
 func publishOrders(ctx context.Context, client *consumer.Client, batch []orderPaid) error {
+	return publishOrdersTo(ctx, client, queue, batch)
+}
+
+func publishOrdersTo(ctx context.Context, client *consumer.Client, queue string, batch []orderPaid) error {
 	requests := make([]consumer.Request, len(batch))
 	for i, payload := range batch {
 		tenant := "t1"
