@@ -38,7 +38,8 @@ func (c *Client) EmptyQueue(ctx context.Context, queue string, options tracking.
 }
 
 func (c *Client) apply(ctx context.Context, action ops.Action, s tracking.Selection, options tracking.ActionOptions) (tracking.ActionReport, error) {
-	if _, err := s.Query(); err != nil { // before the queue of In makes an empty selection valid
+	// The queue of In would make an empty selection valid, so this check comes first.
+	if _, err := s.Query(); err != nil {
 		return tracking.ActionReport{}, err
 	}
 	if s.Process == "" {

@@ -39,7 +39,8 @@ func (d DeadLetterConfig) spec(queue string) processes.DeadLetter {
 	case d.LogOnly:
 		spec.Driver = processes.DeadLogOnly
 	case d.Redis != nil:
-		spec.Driver, spec.Transport = processes.DeadRedisList, deadLetterTransport(queue)
+		spec.Driver = processes.DeadRedisList
+		spec.Transport = deadLetterTransport(queue)
 	}
 	return spec
 }

@@ -14,18 +14,26 @@ import (
 
 // ReplayOptions configures [Client.ReplayDeadLetters].
 type ReplayOptions struct {
-	To       string                  // the queue that gets the jobs; default: their own
-	DryRun   bool                    // only count
-	Rate     float64                 // maximum jobs per second; 0 = no limit
-	Progress func(deadletter.Report) // called after each batch; may be nil
+	// To is the queue that gets the jobs. The default is their own.
+	To string
+	// DryRun counts the jobs and changes nothing.
+	DryRun bool
+	// Rate is the most jobs in a second. Zero means no limit.
+	Rate float64
+	// Progress, if set, is called after each batch.
+	Progress func(deadletter.Report)
 }
 
 // PurgeOptions configures [Client.PurgeDeadLetters].
 type PurgeOptions struct {
-	All      bool             // required with an empty filter
-	DryRun   bool             // only count
-	Rate     float64          // maximum deletions per second; 0 = no limit
-	Progress func(purged int) // called after each batch; may be nil
+	// All must be set to purge with an empty filter.
+	All bool
+	// DryRun counts the dead letters and changes nothing.
+	DryRun bool
+	// Rate is the most deletions in a second. Zero means no limit.
+	Rate float64
+	// Progress, if set, is called after each batch.
+	Progress func(purged int)
 }
 
 // EditOptions configures [Client.EditDeadLetter].

@@ -33,12 +33,13 @@ type settings struct {
 	// configure adjusts the config before the features read it.
 	configure []func(*config.Config) error
 
-	recommended  bool
-	state        *config.State // nil = the default
-	stateDriver  core.Driver
-	noFleet      bool
-	databases    databases.Options
-	pollInterval time.Duration // of the outbox; 0 = unchanged
+	recommended bool
+	state       *config.State // nil = the default
+	stateDriver core.Driver
+	noFleet     bool
+	databases   databases.Options
+	// pollInterval replaces that of the outbox, unless it is zero.
+	pollInterval time.Duration
 }
 
 func newSettings(options []Option) *settings {

@@ -167,7 +167,8 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.Accept = q.Accept
 	spec.Options = q.DriverOptions
 	spec.LogSuccess = q.LogSuccess
-	spec.Retry, spec.RetryTypes = q.retryPolicy(), q.retryRules()
+	spec.Retry = q.retryPolicy()
+	spec.RetryTypes = q.retryRules()
 	spec.DeadLetter = q.DeadLetter.spec(name)
 	if q.Priorities {
 		spec.Priority = core.PriorityLevels
