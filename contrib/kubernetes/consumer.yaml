@@ -1,5 +1,12 @@
 transports:
   broker: {url: "${BROKER_URL}"}
+  store: {url: "${STORE_URL}"} # a Redis or PostgreSQL, which may be the broker
+
+state: {transport: store}
+tracking: {transport: store}
+
+defaults:
+  retry: {max_attempts: 25, base_delay: 1s, max_delay: 6h}
 
 processes:
   orders: {transport: broker, queue: orders}

@@ -52,7 +52,7 @@ func TestSystemdDoesNotRestartOnAConfigError(t *testing.T) {
 }
 
 func TestKubernetesConfigListensOnTheProbedPort(t *testing.T) {
-	secret := map[string]string{"BROKER_URL": "amqp://broker", "CONSUMER_TOKEN": "token"}
+	secret := map[string]string{"BROKER_URL": "amqp://broker", "STORE_URL": "redis://store", "CONSUMER_TOKEN": "token"}
 	cfg, err := config.Load(root+"contrib/kubernetes/consumer.yaml", config.Options{
 		Transports: all.Transports(), LookupEnv: func(name string) (string, bool) { return secret[name], secret[name] != "" },
 	})
