@@ -56,6 +56,7 @@ func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(c
 }
 
 // Register adds the handler to a registry, for programs that use package core directly.
+// Others use [Definition.Handle].
 func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, P) error, middleware ...Middleware) error {
 	return core.Handle(r, d.jobType, handler, middleware...)
 }

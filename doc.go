@@ -1,22 +1,58 @@
 // Package consumer publishes and runs background jobs on PostgreSQL, Redis, RabbitMQ, Kafka or a broker
-// of your own. Import it together with one transport package.
+// of your own. Jobs are delivered at least once, so handlers should be idempotent.
 //
-// A [Client] publishes jobs:
+// # Publish and run a job
+//
+// [Define] ties a queue, a job type and a payload type together, so that the compiler checks both sides:
+//
+//	var CloseOrder = consumer.Define[Order]("orders", "order.close")
+//
+// Each package under transport has a function Open, which takes a URL and returns a driver.
+// A [Client] publishes jobs through it:
 //
 //	driver, err := redis.Open("redis://localhost:6379", redis.Options{})
 //	client := consumer.NewClient(driver, consumer.Recommended())
-//	id, err := client.Publish(ctx, "orders", "order.close", OrderClose{ID: 7}, consumer.Delay(30*time.Minute))
+//	id, err := CloseOrder.Publish(ctx, client, Order{ID: 7}, consumer.Delay(30*time.Minute))
 //
 // A [Worker] runs them inside your service:
 //
 //	worker := consumer.NewWorker(driver, "orders", consumer.Recommended())
-//	consumer.Handle(worker, "order.close", func(ctx context.Context, order OrderClose) error { … })
+//	CloseOrder.Handle(worker, func(ctx context.Context, order Order) error { … })
 //	err := worker.Run(ctx)
 //
-// [Define] ties a queue, a job type and a payload type together, so that the compiler checks
-// both sides. [LoadClient] and [LoadWorker] read consumer.yaml instead of taking a driver.
+// If you have a consumer.yaml, [LoadClient] and [LoadWorker] take the driver and all settings from it.
 // Package cmd/consumer/cli runs the same handlers in a binary with every command, and package
 // consumertest runs them in unit tests.
 //
-// Jobs are delivered at least once, so handlers should be idempotent.
+// # In a handler
+//
+// A handler returns nil for success, and any error for a retry. To choose otherwise, it returns:
+//
+//   - [RetryAfter], to set the time of the retry
+//   - [DeferAfter], to run again later without using an attempt
+//   - [Fail], to become a dead letter now
+//   - [Discard], to be dropped
+//
+// Its context leads to the rest:
+//
+//   - [JobFrom] has the job's id, attempt and meta.
+//   - [ClientFrom] publishes further jobs.
+//   - [SetResult] stores a result, and package tracking has Progress and Log.
+//   - [Stopping] tells a long handler that the worker is shutting down.
+//   - [FinishInTx] ends the job in the handler's own PostgreSQL transaction.
+//
+// # Other tasks
+//
+//   - Publish in a transaction: [Client.WithTx].
+//   - Publish many jobs at once: [Client.PublishBatch].
+//   - Avoid duplicates: [Unique], [UniqueUntilFinished] and [Debounce].
+//   - Set concurrency, retries and limits: [WithQueue].
+//   - Wait for a job, or cancel it: [Client.Wait] and [Client.Cancel].
+//   - Publish periodically: [WithSchedule].
+//   - Run jobs that depend on each other: [Client.SubmitWorkflow].
+//   - Take many jobs in one call: [Definition.HandleBulk].
+//   - Find and replay failed jobs: [Client.Failures] and [Client.ReplayDeadLetters].
+//   - Ask what needs attention: [Client.Status].
+//
+// Package core is for authors of transports and formats. An application does not need to import it.
 package consumer

@@ -25,7 +25,7 @@ var (
 var (
 	// ErrTimedOut means that the job's time limit has passed.
 	ErrTimedOut = core.ErrTimedOut
-	// ErrStopping means that the shutdown timeout has passed. The job is requeued.
+	// ErrStopping means that the shutdown timeout has passed. The job is requeued. See also [Stopping].
 	ErrStopping = core.ErrStopping
 	// ErrCancelled means that the job was cancelled.
 	ErrCancelled = core.ErrCancelled

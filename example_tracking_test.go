@@ -21,8 +21,7 @@ func ExampleClient_Wait() {
 
 	worker := consumer.NewWorker(driver, "math", consumer.WithTracking(tracking.NewMemoryStore(), tracking.Options{}))
 	consumer.Handle(worker, "add", func(ctx context.Context, terms [2]int) error {
-		tracking.Result(ctx, terms[0]+terms[1])
-		return nil
+		return consumer.SetResult(ctx, terms[0]+terms[1])
 	})
 	stopped := make(chan error)
 	go func() { stopped <- worker.Run(ctx) }()

@@ -9,6 +9,19 @@ import (
 )
 
 // Job is a job with its id, attempt number and meta.
+//
+// Its fields are:
+//
+//	V           int64           // envelope version; defaults to 1; not validated
+//	ID          string          // jobId
+//	Type        string          // jobType
+//	Payload     json.RawMessage // a JSON object or array
+//	Meta        Meta
+//	Attempt     int    // one-based
+//	MaxAttempts int    // 0 = use the process's retry policy
+//	CreatedAt   int64  // Unix seconds; 0 is valid; Created also reads other units
+//	Format      Format // the format that Append writes; "" = FormatJob
+//	Optional    bool   // set by a Decoder: without a handler, the job is skipped instead of dead-lettered
 type Job = core.Job
 
 // Handler runs a job whose payload is still JSON.
@@ -17,7 +30,8 @@ type Handler = core.Handler
 // Middleware wraps a Handler.
 type Middleware = core.Middleware
 
-// Handle registers the handler of a job type, or of a pattern such as "order.*". The payload
+// Handle registers the handler of a pattern such as "order.*", or of a job type that has no
+// [Definition]. For one that has, use [Definition.Handle]. The payload
 // is decoded into P; a payload that does not fit becomes a dead letter. A []byte or
 // json.RawMessage receives the JSON text.
 //
@@ -30,6 +44,12 @@ func Handle[P any](w *Worker, pattern string, handler func(context.Context, P) e
 }
 
 // BulkOptions say when a bulk handler is called.
+//
+// Its fields are:
+//
+//	Size     int           // Size is the most jobs in one call. The default is 100.
+//	Wait     time.Duration // Wait is how long the first job waits for others. The default is 100 ms.
+//	MaxBytes int           // MaxBytes is the most bytes of encoded jobs in one call. A larger job runs alone. A replica fetches about this much for each slot. The default is 1 MiB.
 type BulkOptions = core.BulkOptions
 
 // BulkJob is one job of a bulk call.
@@ -59,18 +79,24 @@ func Fail(cause error) error { return core.Fail(cause) }
 // Discard drops the job without a dead letter.
 func Discard(cause error) error { return core.Discard(cause) }
 
-// RetryAfter retries the job after delay instead of the retry policy's delay.
+// RetryAfter retries the job after delay instead of the retry policy's delay. It uses an attempt.
 func RetryAfter(delay time.Duration, cause error) error { return core.RetryAfter(delay, cause) }
 
-// Defer runs the job again after the retry policy's delay without using up an attempt.
-// After QueueConfig.MaxDefers times it counts as a retry.
-func Defer(cause error) error { return core.Defer(cause) }
-
-// DeferAfter runs the job again after delay without using up an attempt.
+// DeferAfter runs the job again after delay without using an attempt. Use it when the job has not
+// failed, but cannot go on yet. After QueueConfig.MaxDefers times it counts as a retry.
 func DeferAfter(delay time.Duration, cause error) error { return core.DeferAfter(delay, cause) }
 
-// Postpone is [DeferAfter] without the limit of QueueConfig.MaxDefers.
+// Defer is [DeferAfter] with the retry policy's delay.
+func Defer(cause error) error { return core.Defer(cause) }
+
+// Postpone is [DeferAfter] without the limit of QueueConfig.MaxDefers. Prefer DeferAfter with a higher
+// limit, so that no job can wait for ever.
 func Postpone(delay time.Duration, cause error) error { return core.Postpone(delay, cause) }
+
+// Stopping returns a channel that is closed when the worker begins to shut down. A handler that would
+// outlast the shutdown timeout can then return [ErrStopping], which requeues its job without using an
+// attempt. The channel is nil outside a handler.
+func Stopping(ctx context.Context) <-chan struct{} { return core.Stopping(ctx) }
 
 // Extend sets the calling handler's time limit to d from now. It reports false outside a
 // handler, without a time limit, and after the limit has passed.

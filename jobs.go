@@ -15,6 +15,8 @@ import (
 // WithTracking records jobs in store. Pass it to both clients and workers. It replaces the
 // tracking section of a config file. With neither, the job methods of [Client] return
 // [tracking.ErrDisabled].
+//
+// [Recommended] turns tracking on too. Use WithTracking for another store or other options.
 func WithTracking(store tracking.Store, options tracking.Options) Option {
 	return func(s *settings) {
 		s.configure = append(s.configure, func(cfg *config.Config) error {

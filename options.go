@@ -61,7 +61,8 @@ func WithMetrics(r prometheus.Registerer) Option {
 	return func(s *settings) { s.metrics = r }
 }
 
-// WithHandlers starts a Worker with a copy of the handlers and middleware in r.
+// WithHandlers starts a Worker with a copy of the handlers and middleware in r. It is for
+// programs that already have a registry. Others use [Definition.Handle].
 func WithHandlers(r *core.Registry) Option {
 	return func(s *settings) { s.registry = r.Clone() }
 }

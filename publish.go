@@ -27,6 +27,8 @@ type Request struct {
 // Publish never resends by itself. If the broker's reply is lost, it returns an error
 // although the job may be stored. The id is returned in that case too: pass it to [ID] when
 // you retry, so that the duplicate can be recognised.
+//
+// For a job type that Go code handles, prefer [Definition.Publish], which checks the payload's type.
 func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any, options ...PublishOption) (id string, err error) {
 	ids, err := c.PublishBatch(ctx, queue, []Request{{jobType, payload, options}})
 	if batch, ok := errors.AsType[*BatchError](err); ok {

@@ -15,6 +15,15 @@ import (
 // The exception is Jitter: if BaseDelay is set, zero means none. For immediate retries, set
 // BaseDelay to [NoDelay]. Zero has that effect only in a copy of core.DefaultRetryPolicy: a
 // policy that spells out the default Type, Multiplier and MaxDelay.
+//
+// Its fields are:
+//
+//	Type        RetryType     // "" = exponential
+//	MaxAttempts int           // including the first; 0 = 5
+//	BaseDelay   time.Duration // before the second attempt; 0 = at once, but see consumer.RetryPolicy
+//	Multiplier  float64       // exponential growth factor, at least 1; 0 = 2
+//	MaxDelay    time.Duration // cap before jitter; 0 = 5 min
+//	Jitter      float64       // adds up to this share of the delay; 0 = none
 type RetryPolicy = core.RetryPolicy
 
 // The values of RetryPolicy.Type.

@@ -1,12 +1,10 @@
-// Package core defines jobs and handlers, and runs them against any broker. It has
-// three audiences.
+// Package core defines jobs and handlers, and runs them against any broker.
 //
 // # Handler authors
 //
-// Register functions in a [Registry] with [Handle]. A handler returns nil for
-// success and any error for a retry; [Fail], [Discard], [Defer] and [RetryAfter]
-// choose other outcomes. [JobFrom] returns the current [Job], and [PublisherFrom]
-// publishes follow-up jobs. Package coretest runs handlers without a broker.
+// Use the module's root package, consumer. It has the functions of this package that a handler needs,
+// under the same names: [Fail], [Discard], [RetryAfter], [DeferAfter], [JobFrom] and [Stopping]. Its
+// Worker takes the place of a [Registry], and its ClientFrom that of [PublisherFrom].
 //
 // # Driver authors
 //

@@ -34,7 +34,8 @@ func Log(ctx context.Context, format string, args ...any) {
 	core.ReportLog(ctx, fmt.Sprintf(format, args...))
 }
 
-// Result stores value as JSON, as the result of the handler's job.
+// Result is consumer.SetResult, except that it logs a value that cannot be encoded instead of returning
+// an error. Prefer SetResult.
 func Result(ctx context.Context, value any) {
 	raw, err := json.Marshal(value)
 	if err != nil {

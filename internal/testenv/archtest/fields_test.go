@@ -27,8 +27,9 @@ var update = flag.Bool("update", false, "rewrite the field lists in doc comments
 const fieldsHeading = "Its fields are:"
 
 // go doc prints an alias without the fields of its type, and users cannot import an internal
-// package to look there. The types cannot move either, because apidiff identifies them by their
-// package. So the doc comment of each such alias ends with a generated list of the fields.
+// package to look there. Nor should they have to read core for the root package's types. The types
+// cannot move either, because apidiff identifies them by their package.
+// So the doc comment of each such alias ends with a generated list of the fields.
 func TestAliasesOfInternalStructsListTheirFields(t *testing.T) {
 	t.Parallel()
 	api := readAPI(t)
@@ -55,7 +56,7 @@ func TestAliasesOfInternalStructsListTheirFields(t *testing.T) {
 
 type typeName struct{ directory, name string }
 
-// alias is a public type that is declared as an internal one.
+// alias is a type of the root package that another package declares, or a public type that is declared as an internal one.
 type alias struct {
 	name   string
 	doc    *ast.CommentGroup
@@ -97,7 +98,8 @@ func (d *declarations) add(directory string, file *ast.File, group *ast.GenDecl)
 			d.structs[typeName{directory, spec.Name.Name}] = declared
 		case *ast.SelectorExpr:
 			target := typeName{importedDirectory(file, types.ExprString(declared.X)), declared.Sel.Name}
-			if spec.Name.IsExported() && !isInternal(directory) && isInternal(target.directory) {
+			hidesFields := directory == "." || !isInternal(directory) && isInternal(target.directory)
+			if spec.Name.IsExported() && hidesFields {
 				d.aliases = append(d.aliases, alias{name: spec.Name.Name, doc: cmp.Or(spec.Doc, group.Doc), target: target})
 				d.publicNames[target] = spec.Name.Name
 			}
