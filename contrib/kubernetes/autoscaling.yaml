@@ -5,7 +5,7 @@ metadata:
   name: consumer
 spec:
   scaleTargetRef: {name: consumer}
-  minReplicaCount: 1 # for 0, see "Scale to zero" in docs/metrics.md
+  minReplicaCount: 1 # for 0, see "Scale to zero" in docs/reference/monitoring.md
   maxReplicaCount: 10 # on Kafka, at most the number of partitions
   triggers:
     - type: prometheus

@@ -1,5 +1,5 @@
 // Package nats is a NATS JetStream transport for consumer, written against the public
-// API only. It is the worked example of docs/writing-a-transport.md.
+// API only. It is the worked example of docs/internals/writing-a-transport.md.
 //
 // Each queue is one work-queue stream with three subjects:
 //

@@ -5,7 +5,7 @@
 //	…
 //	consumer.QueueConfig{Decoder: reg.Decoder(nil), Mapping: format.Mapping{Type: "meta.schema.name"}}
 //
-// Package protobuf gives Go handlers a generated type instead. docs/schema-registry.md lists the JSON
+// Package protobuf gives Go handlers a generated type instead. docs/reference/schema-registry.md lists the JSON
 // form of each type.
 package registry
 

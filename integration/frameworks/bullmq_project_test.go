@@ -48,7 +48,7 @@ func (p nestProject) installLibrary() {
 	p.run(nil, "npm", "install", "--offline", "--no-audit", "--no-save", "--install-links", "--prefix=.", library)
 }
 
-// followPage applies the steps of docs/nestjs.md, and changes nothing else.
+// followPage applies the steps of docs/guide/nestjs.md, and changes nothing else.
 func (p nestProject) followPage() {
 	p.t.Helper()
 	p.installLibrary()
@@ -67,14 +67,14 @@ func (p nestProject) followPage() {
 	p.must(os.WriteFile(filepath.Join(p.dir, "src/worker.ts"), []byte(p.fromPage("```ts\n(.*?)```")), 0o600))
 }
 
-// fromPage returns the group of a pattern's first match in docs/nestjs.md.
+// fromPage returns the group of a pattern's first match in docs/guide/nestjs.md.
 func (p nestProject) fromPage(pattern string) string {
 	p.t.Helper()
-	page, err := os.ReadFile("../../docs/nestjs.md")
+	page, err := os.ReadFile("../../docs/guide/nestjs.md")
 	p.must(err)
 	match := regexp.MustCompile("(?s)" + pattern).FindSubmatch(page)
 	if match == nil {
-		p.t.Fatalf("docs/nestjs.md has no %s", pattern)
+		p.t.Fatalf("docs/guide/nestjs.md has no %s", pattern)
 	}
 	return string(match[1])
 }

@@ -53,8 +53,8 @@ func (d django) stockProject(t *testing.T, name string, db testsql.DB) *pythonAp
 func followDjangoPage(a *pythonApp) {
 	a.t.Helper()
 	a.installLibrary()
-	a.add("config/settings.py", firstExample(a.t, "django.md", "python"))
-	a.add("consumer.yaml", firstExample(a.t, "django.md", "yaml"))
+	a.add("config/settings.py", firstExample(a.t, "guide/django.md", "python"))
+	a.add("consumer.yaml", firstExample(a.t, "guide/django.md", "yaml"))
 }
 
 func TestADjangoProjectMovesUnchanged(t *testing.T) {
@@ -172,7 +172,7 @@ func TestDjangoCreatesTheOutboxAndANamedSchema(t *testing.T) {
 			db := newDatabase(t, testsql.Start(t, c.kind))
 			a := backport.stockProject(t, "shop", db)
 			a.installLibrary()
-			a.add("config/settings.py", firstExample(t, "django.md", "python")+`TASKS["default"]["OPTIONS"] = `+c.options)
+			a.add("config/settings.py", firstExample(t, "guide/django.md", "python")+`TASKS["default"]["OPTIONS"] = `+c.options)
 			a.add("consumer.yaml", fmt.Sprintf(c.config, db.URL))
 			a.run("python manage.py test shop")
 			a.run("python manage.py migrate")

@@ -166,7 +166,7 @@ func (p *project) start(arguments string) *e2e.Program {
 	return lab.StartShell(p.env, "exec env -u PWD php artisan "+arguments)
 }
 
-// install takes the steps of docs/laravel.md.
+// install takes the steps of docs/guide/laravel.md.
 func (p *project) install(connection string) {
 	root, err := e2e.Root()
 	p.must(err)

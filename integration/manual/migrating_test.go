@@ -9,7 +9,7 @@ import (
 )
 
 func TestBareDeadLettersOfADelayQueueAreListedAndReplayed(t *testing.T) {
-	configs := samples(t, "docs/migrating.md", "yaml")
+	configs := samples(t, "docs/reference/other-queues.md", "yaml")
 	config := configs[slices.IndexFunc(configs, func(c string) bool { return strings.Contains(c, "delayqueue") })]
 	lab := e2e.NewRedisPlay(t, "1")
 	lab.Configure(strings.Replace(config, "redis://127.0.0.1:6379/0", lab.Server.URL(), 1))

@@ -18,11 +18,12 @@ import (
 
 const patience = 30 * time.Second
 
-// samples returns the code blocks of a page in one language.
+// samples returns the code blocks of a page in one language, without the indent that they have in a list.
 func samples(t *testing.T, page, language string) []string {
 	var blocks []string
-	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(read(t, page), -1) {
-		blocks = append(blocks, match[1])
+	for _, match := range regexp.MustCompile("(?s)( *)```"+language+"(\n.*?)```").FindAllStringSubmatch(read(t, page), -1) {
+		indent, lines := match[1], match[2]
+		blocks = append(blocks, strings.ReplaceAll(lines, "\n"+indent, "\n")[1:])
 	}
 	return blocks
 }
@@ -85,8 +86,8 @@ func TestTheHandlersPagePassesTheTestOfTheTestingPage(t *testing.T) {
 	const imports = `package main; import ("testing"; "github.com/goconsumer/consumer/consumertest");`
 	project := newProject(e2e.NewBareLab(t, nil))
 	os.Remove(filepath.Join(project, "handler.go"))
-	os.WriteFile(filepath.Join(project, "main.go"), []byte(samples(t, "docs/handlers.md", "go")[0]), 0o600)
-	os.WriteFile(filepath.Join(project, "handler_test.go"), []byte(imports+samples(t, "docs/testing.md", "go")[0]), 0o600)
+	os.WriteFile(filepath.Join(project, "main.go"), []byte(samples(t, "docs/guide/handlers.md", "go")[0]), 0o600)
+	os.WriteFile(filepath.Join(project, "handler_test.go"), []byte(imports+samples(t, "docs/guide/testing.md", "go")[0]), 0o600)
 	goCommand(t, project, "test", "-vet=off")
 }
 

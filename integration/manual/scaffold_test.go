@@ -30,7 +30,7 @@ func startEmbedded(lab *e2e.Lab, env ...string) *e2e.Program {
 
 func TestTheManualsWorkflowRunsInThePythonProject(t *testing.T) {
 	testenv.Full(t)
-	blocks := samples(t, "docs/libraries.md", "python")
+	blocks := samples(t, "docs/reference/libraries.md", "python")
 	sample := blocks[slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, "submit_workflow") })]
 	submission, handlers, _ := strings.Cut(sample, "@worker")
 	lab := initLab(t, "--python")
@@ -51,18 +51,13 @@ func TestTheManualsWorkflowRunsInThePythonProject(t *testing.T) {
 
 func TestTheManualsWorkflowRunsWithTheDefaultConfig(t *testing.T) {
 	lab := initLab(t)
-	lab.Edit(`"demo.*"`, `"*"`)
-	lab.Edit(", enabled: false", "")
 	host := startEmbedded(lab)
 	file := filepath.Join(lab.Dir, "video.yaml")
-	err := os.WriteFile(file, []byte(samples(t, "docs/workflows.md", "yaml")[0]), 0o600)
+	err := os.WriteFile(file, []byte(samples(t, "docs/guide/workflows.md", "yaml")[0]), 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
-	urls := embeddedURLs(host)
-	lab.Edit("    management:", "    # management:")
-	submit := lab.Start(e2e.Stock, []string{"REDIS_URL=" + urls["redis"], "AMQP_URL=" + urls["rabbit"], "KAFKA_URL=" + urls["kafka"]},
-		"workflows", "submit", file, "--wait")
+	submit := lab.Start(e2e.Stock, []string{"REDIS_URL=" + embeddedURLs(host)["redis"]}, "workflows", "submit", file, "--wait")
 	if submit.Wait(patience) != 0 {
 		t.Error(submit.Stdout.String(), submit.Stderr.String())
 	}

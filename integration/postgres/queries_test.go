@@ -13,7 +13,7 @@ import (
 
 // queriesOfTheManual returns those of the section "Queries".
 func queriesOfTheManual(t *testing.T) []string {
-	manual, err := os.ReadFile("../../docs/transports/postgres.md")
+	manual, err := os.ReadFile("../../docs/reference/postgres.md")
 	must(t, err)
 	_, block, _ := strings.Cut(string(manual), "### Queries\n\n```sql\n")
 	block, _, _ = strings.Cut(block, ";\n```")

@@ -44,19 +44,21 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// samples returns the code blocks of a language in one section of docs/formats.md, without the indent
-// that they have in a list.
+// samples returns the code blocks of a language in one section of the two pages on formats, without the
+// indent that they have in a list.
 func samples(t *testing.T, heading, language string) (blocks []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/formats.md")
+	guide, err := os.ReadFile("../../docs/guide/other-producers.md")
 	must(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
+	reference, err := os.ReadFile("../../docs/reference/formats.md")
+	must(t, err)
+	_, section, _ := strings.Cut(string(guide)+string(reference), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, match := range regexp.MustCompile("(?s)( *)```"+language+"(\n.*?)```").FindAllStringSubmatch(section, -1) {
 		blocks = append(blocks, strings.ReplaceAll(match[2], "\n"+match[1], "\n")[1:])
 	}
 	if len(blocks) == 0 {
-		t.Fatalf("docs/formats.md has no %s sample under %q", language, heading)
+		t.Fatalf("the manual has no %s sample under %q", language, heading)
 	}
 	return blocks
 }

@@ -22,7 +22,7 @@ type message struct {
 	body                []byte // nil = null
 }
 
-// origin returns the message as docs/formats.md says that a handler sees it.
+// origin returns the message as docs/reference/formats.md says that a handler sees it.
 func (m message) origin() object {
 	origin := object{"route": m.route, "headers": m.headers, "properties": m.properties, "body": m.body}
 	if m.key != "" {

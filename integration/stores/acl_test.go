@@ -34,7 +34,7 @@ func addUser(t *testing.T, server *testredis.Server, name, rules string) string 
 func TestMinimalConsumerACLCoversTheStateStore(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, idempotency, rateLimit)
-	l.Edit(l.Server.URL(), addUser(t, l.Server, "consumer", documentedACL(t, "transports/redis.md", "consumer")))
+	l.Edit(l.Server.URL(), addUser(t, l.Server, "consumer", documentedACL(t, "reference/redis.md", "consumer")))
 	l.Configure(l.ReadConfig() + "state: {transport: redis}\n")
 	host := l.Work()
 	l.AwaitSuccess(limit, l.push(20)...)
@@ -56,7 +56,7 @@ func TestProcessWithoutStatePermissionsIsNotReady(t *testing.T) {
 func TestStoreACLsCoverEveryFeature(t *testing.T) {
 	t.Parallel()
 	for name, acl := range map[string]struct{ state, tracking string }{
-		"manual": {documentedACL(t, "stores.md", "state"), documentedACL(t, "stores.md", "tracking")},
+		"manual": {documentedACL(t, "reference/redis.md", "state"), documentedACL(t, "reference/redis.md", "tracking")},
 		"release 8ab7b53": {
 			"on >secret ~consumer:state:v1:* +get +set +del +time +@scripting",
 			"on >secret ~{tracking}:* +@read +@write +@scripting +@transaction +@connection",

@@ -40,7 +40,7 @@ const (
 const awkwardID = "a/b//../c %2F?/logs"
 
 func nginxRecipe(t *testing.T) string {
-	page, err := os.ReadFile("../../docs/reverse-proxy.md")
+	page, err := os.ReadFile("../../docs/guide/dashboard.md")
 	must(t, err)
 	return string(regexp.MustCompile("(?s)```nginx\n(.*?)```").FindSubmatch(page)[1])
 }

@@ -28,7 +28,7 @@ func (e *expectation) state() string {
 	return string(consumer.StepFailed)
 }
 
-// model is the reference: it runs a graph one step at a time, by the rules of docs/workflows.md.
+// model is the reference: it runs a graph one step at a time, by the rules of docs/reference/workflows.md.
 type model map[string]*expectation
 
 func modelOf(g graph) model {

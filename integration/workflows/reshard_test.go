@@ -122,7 +122,7 @@ func TestTheManualsACLDeniesNothingOnACluster(t *testing.T) {
 	nodes := testredis.StartCluster(t, false)
 	rules := []any{"ACL", "SETUSER", "app", "+asking", "+cluster|slots"}
 	rules = append(rules, "+client|id", "+client|unblock", "+scan", "+script|load", "+info") // the manual lists these as optional
-	for _, rule := range slices.Concat(manualACL(t, "transports/redis.md", "consumer"), manualACL(t, "stores.md", "state"), manualACL(t, "stores.md", "tracking")) {
+	for _, rule := range slices.Concat(manualACL(t, "reference/redis.md", "consumer"), manualACL(t, "reference/redis.md", "state"), manualACL(t, "reference/redis.md", "tracking")) {
 		rules = append(rules, strings.ReplaceAll(rule, "{orders}", "{play}"))
 	}
 	for _, node := range nodes.Nodes {

@@ -8,7 +8,7 @@ import (
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
-//go:generate go run ./reference ../../docs/configuration-reference.md
+//go:generate go run ./reference ../../docs/reference/config-keys.md
 
 // Keys returns the top-level keys of the file for a program with the given transports and formats.
 func Keys(transports transport.Set, formats ...format.Format) []schema.Key {

@@ -95,9 +95,9 @@ func (s *Service) DiagnoseStore(ctx context.Context, c *Checkup, store StoreChec
 	case refused && strings.Contains(err.Error(), "OOM "):
 		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "raise maxmemory")
 	case refused:
-		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "connect to the primary, with the ACL listed in docs/stores.md")
+		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "connect to the primary, with the ACL listed in docs/reference/redis.md")
 	case hasTables && (core.IsSetup(err) || pgsql.Code(err) != ""):
-		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "prepare the database as docs/transports/postgres.md describes")
+		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "prepare the database as docs/reference/postgres.md describes")
 	case err != nil:
 		c.Failed(store.Name, err, store.Outage)
 		return

@@ -33,7 +33,7 @@ type WorkerConfig struct {
 }
 
 // WorkerPool is a supervised pool of long-lived child processes, which run while at least one
-// engine uses the pool. docs/worker-protocol.md describes how it talks to them. A worker that
+// engine uses the pool. docs/reference/protocol.md describes how it talks to them. A worker that
 // exits, or ignores the cancellation of a job, is replaced.
 type WorkerPool struct {
 	cfg      WorkerConfig

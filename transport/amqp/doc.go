@@ -7,5 +7,5 @@
 // or the broker has confirmed its retry or dead letter. [Transport] makes the driver
 // available in a config file.
 //
-// See docs/transports/rabbitmq.md for usage and docs/internals/rabbitmq.md for the design.
+// See docs/reference/rabbitmq.md for usage and docs/internals/rabbitmq.md for the design.
 package amqp

@@ -6,6 +6,6 @@
 // reads a config file. Delivery is at least once, optionally ordered by key or partition.
 // Priorities are not supported.
 //
-// docs/transports/kafka.md covers URLs, topics, permissions and limits, and
+// docs/reference/kafka.md covers URLs, topics, permissions and limits, and
 // docs/internals/kafka.md the algorithms.
 package kafka

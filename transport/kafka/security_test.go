@@ -208,7 +208,7 @@ func setupErrors(t *testing.T, s *testkafka.Secured) {
 // documentedACLs parses a role's ACLs from the manual and substitutes topic and group.
 func documentedACLs(t *testing.T, role, topic, group string) []testkafka.ACL {
 	t.Helper()
-	doc, err := os.ReadFile("../../docs/transports/kafka.md")
+	doc, err := os.ReadFile("../../docs/reference/kafka.md")
 	if err != nil {
 		t.Fatal(err)
 	}

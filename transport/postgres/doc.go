@@ -4,5 +4,5 @@
 // Pass [Transport] to a program that reads a config file. Without one, use [Open] for a URL or [NewFromPool]
 // for a pool that the application already has.
 //
-// docs/transports/postgres.md is the manual, and docs/internals/postgres.md explains the design.
+// docs/reference/postgres.md is the manual, and docs/internals/postgres.md explains the design.
 package postgres

@@ -145,7 +145,7 @@ func (c *diagnosis) permissions(ctx context.Context) error {
 	defer cancel()
 	err := pgsql.Verify(ctx, c.driver.work, pgsql.Queues)
 	if core.IsSetup(err) {
-		c.add("permissions", transport.SeverityError, err.Error(), "workers cannot start", "prepare the database as docs/transports/postgres.md describes")
+		c.add("permissions", transport.SeverityError, err.Error(), "workers cannot start", "prepare the database as docs/reference/postgres.md describes")
 		return nil
 	}
 	if err == nil {

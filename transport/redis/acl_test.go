@@ -22,7 +22,7 @@ import (
 // documentedACL returns the rules of a user's ACL SETUSER line in the manual.
 func documentedACL(t *testing.T, user string) []string {
 	t.Helper()
-	doc, err := os.ReadFile("../../docs/transports/redis.md")
+	doc, err := os.ReadFile("../../docs/reference/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}

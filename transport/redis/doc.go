@@ -4,6 +4,6 @@
 // a program that reads a config file. Delivery is at least once and unordered. Delays,
 // priorities and dead letters are supported.
 //
-// docs/transports/redis.md covers URLs, keys, permissions and limits, and
+// docs/reference/redis.md covers URLs, keys, permissions and limits, and
 // docs/internals/redis.md the algorithms.
 package redis

@@ -16,7 +16,7 @@ import (
 
 //go:generate go test -run TestReferenceIsUpToDate -update
 
-var update = flag.Bool("update", false, "rewrite docs/cli.md")
+var update = flag.Bool("update", false, "rewrite docs/reference/cli.md")
 
 func stockCommands() *cobra.Command {
 	return (&program{opts: Options{Name: "consumer"}}).rootCommand(io.Discard)
@@ -40,7 +40,7 @@ func TestEveryCommandHasASummaryAndAValidExample(t *testing.T) {
 }
 
 func TestReferenceIsUpToDate(t *testing.T) {
-	const path = "../../../docs/cli.md"
+	const path = "../../../docs/reference/cli.md"
 	want := reference(t)
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
@@ -48,7 +48,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(path); string(got) != want {
-		t.Errorf("docs/cli.md is out of date (%v): run go generate ./cmd/consumer/cli", err)
+		t.Errorf("docs/reference/cli.md is out of date (%v): run go generate ./cmd/consumer/cli", err)
 	}
 }
 

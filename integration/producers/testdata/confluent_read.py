@@ -2,7 +2,7 @@
 
 It serves a registry in which each topic has a context of its own, and every schema
 has the id 1. It prints the registry's URL, then {"topic", "body", "value"} for each
-message, then "ready". Values are in the JSON forms of docs/schema-registry.md, or
+message, then "ready". Values are in the JSON forms of docs/reference/schema-registry.md, or
 else in Protobuf's.
 """
 

@@ -101,7 +101,7 @@ func TestMissingPermissionIsExplained(t *testing.T) {
 		s.State = sim.NewScriptStore() // only Redis has an ACL
 		s.State.Intercept(func(context.Context, []state.Call, func() error) error { return errors.New("NOPERM") })
 		_, err := Save(t.Context(), s.open(), everyMinute)
-		if err == nil || !strings.Contains(err.Error(), "ACL listed in docs/stores.md") {
+		if err == nil || !strings.Contains(err.Error(), "ACL listed in docs/reference/redis.md") {
 			t.Errorf("got %v", err)
 		}
 	})

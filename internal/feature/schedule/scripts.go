@@ -86,7 +86,7 @@ func (s scripts) call(ctx context.Context, script *state.Script, shards []string
 	}
 	replies, err := s.Run(ctx, script, call)
 	if err != nil && denied.MatchString(err.Error()) {
-		return nil, core.Setupf("run-time schedules need the state store ACL listed in docs/stores.md: %s", err)
+		return nil, core.Setupf("run-time schedules need the state store ACL listed in docs/reference/redis.md: %s", err)
 	}
 	return replies, err
 }

@@ -23,7 +23,7 @@ type value struct {
 	expires time.Time
 }
 
-// commands are the Redis commands that scripts may use. docs/stores.md lists them as an ACL.
+// commands are the Redis commands that scripts may use. docs/reference/redis.md lists them as an ACL.
 // A reply is nil, a string, an int or a list of those. The interpreter reports a panic, as after
 // too few arguments, as the script's error.
 var commands = map[string]func(k *keyspace, args []string) any{

@@ -26,11 +26,11 @@ func Wrap(op string, err error) error {
 	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.IllegalSaslState), errors.Is(err, kerr.UnsupportedSaslMechanism):
 		fix = "authentication failed: check user, password and sasl in the transport's URL, or kafka.oauth"
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		fix = "the user lacks a permission on the topic: grant the ACLs listed in docs/transports/kafka.md"
+		fix = "the user lacks a permission on the topic: grant the ACLs listed in docs/reference/kafka.md"
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		fix = "the user lacks the READ permission on the group: grant it"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		fix = "the user lacks a permission on the cluster: grant the ACLs listed in docs/transports/kafka.md"
+		fix = "the user lacks a permission on the cluster: grant the ACLs listed in docs/reference/kafka.md"
 	case errors.Is(err, kerr.UnsupportedVersion):
 		fix = "the broker is too old for this: use Kafka 2.5 or newer, 4.0 for protocol: next"
 	case errors.Is(err, kerr.FencedInstanceID):

@@ -15,7 +15,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-const permissionsFix = "grant the ACLs listed in docs/transports/kafka.md"
+const permissionsFix = "grant the ACLs listed in docs/reference/kafka.md"
 
 // Diagnose checks the broker versions, ACLs, topics and options of a queue.
 func Diagnose(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) ([]transport.Finding, error) {

@@ -70,7 +70,7 @@ func aclError(e *broker.Endpoint, commands []command, codes string) error {
 	if len(denials) == 0 {
 		return nil
 	}
-	return core.Setupf("the user of this URL at redis %s may not %s; grant it a consumer's permissions (see ACL SETUSER in docs/transports/redis.md)",
+	return core.Setupf("the user of this URL at redis %s may not %s; grant it a consumer's permissions (see ACL SETUSER in docs/reference/redis.md)",
 		e, strings.Join(denials, " and may not "))
 }
 

@@ -155,7 +155,7 @@ func (c *diagnosis) permissions(ctx context.Context, denied error) {
 	const check = "permissions"
 	switch {
 	case denied != nil:
-		c.add(check, transport.SeverityError, denied.Error(), "workers do not start", "allow the commands and keys listed in docs/transports/redis.md")
+		c.add(check, transport.SeverityError, denied.Error(), "workers do not start", "allow the commands and keys listed in docs/reference/redis.md")
 	case !Permits(ctx, c.q, "CLIENT", "ID") || !Permits(ctx, c.q, "CLIENT", "UNBLOCK", "0") || !c.q.CanUnblock(ctx):
 		c.add(check, transport.SeverityInfo, "CLIENT UNBLOCK is not available",
 			fmt.Sprintf("an idle worker takes up to %s to stop or to see a job in a priority list", broker.ShortBlock), "grant +client|id +client|unblock if the provider allows it")

@@ -1,0 +1,186 @@
+package manual_test
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/goconsumer/consumer/cmd/consumer/cli"
+	formats "github.com/goconsumer/consumer/format/all"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/transport/all"
+)
+
+func guidePages(t *testing.T) []string {
+	pages, err := fs.Glob(os.DirFS(root), "docs/guide/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("found %v, %v", pages, err)
+	}
+	return pages
+}
+
+func TestTheGuideCanBeReadInAnEvening(t *testing.T) {
+	t.Parallel()
+	const mostWordsOfAPage, mostWords, mostWarnings = 800, 25_000, 2
+	total := 0
+	for _, page := range guidePages(t) {
+		text := read(t, page)
+		words := len(strings.Fields(text))
+		total += words
+		if words > mostWordsOfAPage {
+			t.Errorf("%s has %d words: move its details to the reference", page, words)
+		}
+		_, warnings, _ := strings.Cut(text, "\n## Watch out\n")
+		if strings.Count(warnings, "\n- ") > mostWarnings {
+			t.Errorf("%s has more than %d things to watch out for", page, mostWarnings)
+		}
+		if !strings.Contains(read(t, "docs/README.md"), "(guide/"+path.Base(page)+")") {
+			t.Errorf("docs/README.md does not list %s", page)
+		}
+	}
+	if total > mostWords {
+		t.Errorf("the guide has %d words", total)
+	}
+}
+
+// mergeSample merges the sections of a YAML sample into a config, as the guide tells its reader to.
+func mergeSample(t *testing.T, file, sample string) string {
+	t.Helper()
+	var base, addition map[string]any
+	if err := yaml.Unmarshal([]byte(file), &base); err != nil {
+		t.Fatal(err)
+	}
+	if err := yaml.Unmarshal([]byte(sample), &addition); err != nil {
+		t.Fatalf("%v in\n%s", err, sample)
+	}
+	for section, value := range addition {
+		existing, exists := base[section].(map[string]any)
+		if !exists {
+			base[section] = value
+			continue
+		}
+		maps.Copy(existing, value.(map[string]any))
+	}
+	merged, err := yaml.Marshal(base)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(merged)
+}
+
+func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
+	t.Parallel()
+	// These pages have a workflow, or add to a config that an application makes. Other tests follow them.
+	others := []string{"workflows.md", "laravel.md", "celery.md"}
+	variables := map[string]string{"DATABASE_URL": "postgres://db/shop", "DB_PASSWORD": "secret"}
+	options := config.Options{Transports: all.Transports(), Formats: formats.Formats(), LookupEnv: func(name string) (string, bool) {
+		if strings.HasSuffix(name, "_TOKEN") {
+			return "a-long-random-secret-for-" + name, true
+		}
+		return variables[name], variables[name] != ""
+	}}
+	project := mergeSample(t, read(t, "consumer.yaml"), samples(t, "docs/guide/getting-started.md", "yaml")[0])
+	for _, page := range guidePages(t) {
+		if slices.Contains(others, path.Base(page)) {
+			continue
+		}
+		for _, sample := range samples(t, page, "yaml") {
+			if _, err := config.Parse("consumer.yaml", []byte(mergeSample(t, project, sample)), options); err != nil {
+				t.Errorf("%s: %v in\n%s", page, err, sample)
+			}
+		}
+	}
+}
+
+func TestEveryCommandOfTheGuideExistsWithItsFlags(t *testing.T) {
+	t.Parallel()
+	program := regexp.MustCompile(`(?m)^ *(?:consumer|\./shop|go run \.|go run \./cmd/consumer|php artisan consumer) ([^#\n]*)`)
+	argument := regexp.MustCompile(`(?:'[^']*'|\S)+`)
+	checked := 0
+	for _, page := range guidePages(t) {
+		for _, match := range program.FindAllStringSubmatch(strings.Join(samples(t, page, "sh"), ""), -1) {
+			var args []string
+			for _, word := range argument.FindAllString(match[1], -1) {
+				args = append(args, strings.ReplaceAll(word, "'", ""))
+			}
+			// The flags are parsed before the help is printed.
+			var help, stderr strings.Builder
+			process := cli.Process{Args: append(args, "--help"), Stdout: &help, Stderr: &stderr, Signals: make(chan os.Signal)}
+			code := cli.Execute(t.Context(), cli.Options{}, process)
+			if code != 0 || strings.Contains(help.String(), "[command]") {
+				t.Errorf("%s: %s: exit code %d: %s", page, match[0], code, stderr.String())
+			}
+			checked++
+		}
+	}
+	if checked < len(guidePages(t)) {
+		t.Errorf("only %d commands were found", checked)
+	}
+}
+
+// surroundings declares what the guide's Go samples take for granted.
+const surroundings = `
+type Order struct{ ID int }
+type Export struct{ Rows int }
+type Video struct{ ID int }
+type Size struct{ Lines int }
+type Mail struct{}
+type Visit struct{ Path string }
+
+var CloseOrder = consumer.Define[Order]("orders", "order.close")
+var pool *pgxpool.Pool
+var errCardDeclined, errOrderDeleted, errGatewayBusy, errNotPaidYet error
+var charge, closeUnlessClosed func(context.Context, Order) error
+
+func checkout(ctx context.Context, client *consumer.Client) { CloseOrder.Publish(ctx, client, Order{ID: 7}) }
+`
+
+// withImports makes a file of declarations.
+func withImports(declarations string) string {
+	const module = "github.com/goconsumer/consumer"
+	source := "package sample\n"
+	for _, imported := range []string{
+		"context", "database/sql", "errors", "fmt", "net/http", "os", "testing", "time", "github.com/jackc/pgx/v5", "github.com/jackc/pgx/v5/pgxpool",
+		module, module + "/consumertest", module + "/database/postgres", module + "/integration", module + "/processes/admin",
+		module + "/tracking", module + "/transport/all", module + "/transport/amqp",
+	} {
+		name := path.Base(strings.TrimSuffix(imported, "/v5"))
+		if regexp.MustCompile(`\b` + name + `\.[A-Z]`).MatchString(declarations) {
+			source += fmt.Sprintf("import %q\n", imported)
+		}
+	}
+	return source + declarations
+}
+
+func TestEveryGoSampleOfTheGuideCompiles(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	project := newProject(e2e.NewBareLab(t, nil))
+	for _, page := range guidePages(t) {
+		for i, sample := range samples(t, page, "go") {
+			if strings.Contains(sample, "consumertest.Run(t, handlers") {
+				continue // TestTheHandlersPagePassesTheTestOfTheTestingPage runs it.
+			}
+			if !strings.HasPrefix(sample, "package ") {
+				sample = withImports(surroundings + sample)
+			}
+			dir := filepath.Join(project, fmt.Sprint(strings.TrimSuffix(path.Base(page), ".md"), i))
+			os.Mkdir(dir, 0o700)
+			if err := os.WriteFile(filepath.Join(dir, "sample.go"), []byte(sample), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	goCommand(t, project, "list", "-export", "./...")
+}
