@@ -13,10 +13,13 @@ type (
 	//
 	//	Processes []string      // default: the enabled ones, and others that a host runs
 	//	Type      string        // job type; * stands for any run of characters
-	//	Since     time.Time     // only failures from this time on
+	//	Since     time.Time     // Since leaves out the failures before this time, and Until those from that time on.
+	//	Until     time.Time     // Since leaves out the failures before this time, and Until those from that time on.
+	//	Text      string        // Text and Where mean the same as in tracking.Query.
+	//	Where     string        // Text and Where mean the same as in tracking.Query.
 	//	Limit     int           // groups to return, the largest first; default 100
 	//	MaxScan   int           // dead letters to read per process, and as many failing jobs; default 100,000
-	//	Timeout   time.Duration // for reading; what has been read by then is returned; default 30 s
+	//	Timeout   time.Duration // Timeout limits the reading. The failures that have been read by then are returned. The default is 30 s.
 	FailureQuery = ops.FailureQuery
 	// FailureReport holds the Groups, largest first. If it is Partial, its Processes say why.
 	//

@@ -12,7 +12,7 @@ type (
 	// Its fields are:
 	//
 	//	Range         string // 5m, 1h, 1d or 1w; "" = 1h
-	//	Process       string // "" = all of the config
+	//	Process       string // "" = all processes of the config
 	//	Type          string // an exact job type; "" = all
 	//	ByType        bool   // fill in Timeline.Types
 	//	ProcessPoints bool   // fill in the Points of Timeline.Processes

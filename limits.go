@@ -13,8 +13,8 @@ import (
 // Its fields are:
 //
 //	Key       string // The job type or meta value, cut to 100 bytes. Empty without by, and for jobs that lack the value.
-//	Running   int    // Jobs that have a place.
-//	Waiting   int    // Jobs that wait for a place in a worker.
+//	Running   int    // Jobs that have a permit.
+//	Waiting   int    // Jobs that wait for a permit in a worker.
 //	Postponed int    // Jobs that were postponed at the broker. Jobs that no worker has seen are not counted.
 type KeyUsage = concurrency.KeyUsage
 

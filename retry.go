@@ -19,8 +19,8 @@ import (
 // Its fields are:
 //
 //	Type        RetryType     // "" = exponential
-//	MaxAttempts int           // including the first; 0 = 5
-//	BaseDelay   time.Duration // before the second attempt; 0 = at once, but see consumer.RetryPolicy
+//	MaxAttempts int           // number of attempts, including the first; 0 = 5
+//	BaseDelay   time.Duration // delay before the second attempt; 0 = at once, but see consumer.RetryPolicy
 //	Multiplier  float64       // exponential growth factor, at least 1; 0 = 2
 //	MaxDelay    time.Duration // cap before jitter; 0 = 5 min
 //	Jitter      float64       // adds up to this share of the delay; 0 = none

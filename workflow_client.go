@@ -43,8 +43,8 @@ const (
 //	State   WorkflowState // "" = all
 //	Limit   int           // default 50, at most 1,000
 //	Cursor  string        // Page.Next
-//	Stalled bool          // only the running workflows that no host can continue
-//	Text    string        // in the id or name, in any case; a call reads 10,000 workflows, so a short page can have a Next
+//	Stalled bool          // selects only the running workflows that no host can continue
+//	Text    string        // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
 type WorkflowQuery = workflow.Query
 
 // WorkflowPage is one page of [Client.Workflows].
