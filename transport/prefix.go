@@ -2,7 +2,6 @@ package transport
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -10,15 +9,17 @@ import (
 // OwnPrefixKey is the own_prefix key, shared by transports that name further queues or topics for a process.
 func OwnPrefixKey() schema.Key {
 	return schema.Key{Name: "own_prefix", Type: schema.Name(),
-		Doc: "Name to put before those of the process's own queues or topics, such as the ones for retries and dead letters."}
+		Doc: "Starts the names of the process's own queues or topics, such as the ones for retries and dead letters, with PREFIX.from.QUEUE instead of QUEUE."}
 }
 
-// OwnName applies own_prefix, which may be "", to a name. A name that starts with it already stays as it is.
-func OwnName(prefix, name string) string {
-	if prefix == "" || strings.HasPrefix(name+".", prefix+".") {
-		return name
+// OwnName returns the start of the names of a queue's own objects, as in billing.from.orders. The word
+// between prefix and queue keeps them apart from those of a queue that is named billing.orders. A prefix that
+// is empty, or the queue's own name, changes nothing.
+func OwnName(prefix, queue string) string {
+	if prefix == "" || prefix == queue {
+		return queue
 	}
-	return prefix + "." + name
+	return prefix + ".from." + queue
 }
 
 // UnderProducerFinding is for a process whose own objects, such as example, are named like another program's.

@@ -111,7 +111,7 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 		return o, core.Setupf("process %s: amqp.delay: ttl would return retries to queue %q, which holds other programs' messages: use amqp.delay: tiers", b.Process, b.Queue)
 	}
 	if o.OwnPrefix != "" && len(transport.OwnName(o.OwnPrefix, b.Queue)) > maxQueueName {
-		return o, core.Setupf("process %s: own_prefix and the queue's name have more than %d bytes together: shorten them", b.Process, maxQueueName-1)
+		return o, core.Setupf("process %s: own_prefix and the queue's name have more than %d bytes together: shorten them", b.Process, maxQueueName-len(".from."))
 	}
 	return o, o.check()
 }

@@ -36,7 +36,7 @@ func TestAnotherTeamsQueueWithOneOfOurNamesIsNeverTouched(t *testing.T) {
 			retry := core.Settlement{D: w.receive(s, 1)[0], Verdict: core.VerdictRetry, Next: []byte(job("retried"))}
 			w.must(w.settle(s, retry)[0])
 			w.done(s, w.receive(s, 1)...)
-			if w.ready(name) != 3 || w.ready("billing.orders.dead") != 0 {
+			if w.ready(name) != 3 || w.ready("billing.from.orders.dead") != 0 {
 				t.Errorf("%s has %d of its 3 messages", name, w.ready(name))
 			}
 		})

@@ -41,7 +41,7 @@ func TestAnOwnPrefixKeepsEveryTopicAwayFromTheProducers(t *testing.T) {
 	runs.await(t, 3)
 	existing, err := q.Admin.ListTopics(t.Context())
 	isUnderProducer := func(name string) bool { return strings.HasPrefix(name, q.Topic+".") }
-	isOwn := func(name string) bool { return strings.HasPrefix(name, "billing."+q.Topic+".com-acme-billing-") }
+	isOwn := func(name string) bool { return strings.HasPrefix(name, "billing.from."+q.Topic+".com-acme-billing-") }
 	if err != nil || slices.ContainsFunc(existing.Names(), isUnderProducer) || !slices.ContainsFunc(existing.Names(), isOwn) {
 		t.Errorf("the topics are %v: %v", existing.Names(), err)
 	}

@@ -44,7 +44,7 @@ type Set struct {
 
 // Prefix starts the names of the process's own topics. It has the queue and the group, so no two processes share it.
 func (t Set) Prefix() string {
-	return transport.OwnName(t.OwnPrefix, t.Topic+"."+groupInName(t.Group))
+	return transport.OwnName(t.OwnPrefix, t.Topic) + "." + groupInName(t.Group)
 }
 
 // groupInName returns any group id as one part of a topic's name. A hash keeps different ids apart.

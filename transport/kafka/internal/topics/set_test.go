@@ -25,10 +25,11 @@ func TestEveryGroupIDGivesLegalNamesOfItsOwn(t *testing.T) {
 func TestProcessesCanShareAnOwnPrefix(t *testing.T) {
 	t.Parallel()
 	for want, set := range map[string]Set{
-		"billing.orders.g.dead":   {OwnPrefix: "billing", Topic: "orders", Group: "g"},
-		"billing.orders.h.dead":   {OwnPrefix: "billing", Topic: "orders", Group: "h"},
-		"billing.billings.g.dead": {OwnPrefix: "billing", Topic: "billings", Group: "g"},
-		"billing.jobs.g.dead":     {OwnPrefix: "billing", Topic: "billing.jobs", Group: "g"},
+		"billing.from.orders.g.dead":         {OwnPrefix: "billing", Topic: "orders", Group: "g"},
+		"billing.from.orders.h.dead":         {OwnPrefix: "billing", Topic: "orders", Group: "h"},
+		"billing.from.billing.orders.g.dead": {OwnPrefix: "billing", Topic: "billing.orders", Group: "g"},
+		"billing.orders.g.dead":              {Topic: "billing.orders", Group: "g"},
+		"billing.g.dead":                     {OwnPrefix: "billing", Topic: "billing", Group: "g"},
 	} {
 		if set.Dead() != want {
 			t.Errorf("got %s, want %s", set.Dead(), want)

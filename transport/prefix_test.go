@@ -1,0 +1,21 @@
+package transport_test
+
+import (
+	"testing"
+
+	"github.com/goconsumer/consumer/transport"
+)
+
+func TestDifferentQueuesNeverShareTheirOwnNames(t *testing.T) {
+	t.Parallel()
+	queueOf := map[string]string{}
+	for _, queue := range []string{"orders", "billing", "billing.orders", "billing.billing.orders"} {
+		for _, prefix := range []string{"", "billing", "billing.orders", queue} {
+			name := transport.OwnName(prefix, queue)
+			if other, taken := queueOf[name]; taken && other != queue {
+				t.Errorf("%s and %s both get %s", queue, other, name)
+			}
+			queueOf[name] = queue
+		}
+	}
+}
