@@ -264,7 +264,12 @@ func (p observedPort) observe(msgs []core.Message, errs []error) []error {
 	for i, msg := range msgs {
 		job, err := parser.Parse(p.client.t.Context(), &core.Delivery{Body: msg.Body})
 		must(p.client.t, err)
-		p.client.sent(job, errs == nil || errs[i] == nil)
+		confirmed := errs == nil || errs[i] == nil
+		if job.Type != noticeType {
+			p.client.sent(job, confirmed)
+		} else if confirmed {
+			p.client.notices.confirmed.Store(job.ID, true)
+		}
 	}
 	return errs
 }

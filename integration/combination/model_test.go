@@ -36,6 +36,7 @@ var workflowRules = map[string]func(model){
 var jobRules = map[string]func(model){
 	"final state": model.jobsFinish,
 	"cancel":      model.cancelledJobsNeverStart,
+	"notice":      model.noticesFollowCancellations,
 	"order":       model.orderHolds,
 	"rate":        model.rateHolds,
 	"concurrency": model.concurrencyHolds,
@@ -263,7 +264,7 @@ func (m model) noKeyIsLeft() {
 			m.errorf("%s is still leased", key)
 		case feature == "unique" && m.mayOwnKey(m.uniqueOwner(key, len(m.events)), len(m.events)):
 		case feature == "debounce", m.finishedOwner(key, len(m.events)) != nil: // see keysLastUntilFinished
-		case feature == "idempotency" && m.succeeded(key):
+		case feature == "idempotency" && (m.succeeded(key) || m.noticeSucceeded(key)):
 		default:
 			m.errorf("key %s is left with value %s", key, value)
 		}

@@ -51,6 +51,8 @@ type settings struct {
 
 	breaker string // the keys of a circuit breaker; "" = none
 
+	notices *notices // nil means no cancel_notices
+
 	variant variant
 }
 
@@ -228,6 +230,9 @@ func (s settings) config(extra ...string) string {
 		fmt.Sprintf("retry: {type: fixed, max_attempts: %d, base_delay: 700ms, jitter: 0}", maxAttempts))
 	if s.mapped {
 		lines = append(lines, "format: raw", "mapping: "+plainMapping)
+	}
+	if s.notices != nil {
+		lines = append(lines, "cancel_notices: true")
 	}
 	if s.idempotency {
 		lines = append(lines, "idempotency: {ttl: 24h}")

@@ -50,6 +50,9 @@ func simulate(t *testing.T, w *sim.World, v variant, seed int) {
 	s := generate(seed, func(r *rand.Rand, s *settings) {
 		s.variant = v
 		s.hasWorkflows = s.hasWorkflows || v == outside || v != ordinary && seed%2 == 0
+		if s.tracked() && v != outside && seed%5 == 0 {
+			s.notices = &notices{}
+		}
 		if v == longJobs {
 			s.limit = max(s.limit, 1)
 		}
@@ -156,6 +159,9 @@ func (s *simulation) start() *node {
 		} else {
 			must(s.T, registry.Handle(jobType, s.handler(n)))
 		}
+	}
+	if s.notices != nil {
+		must(s.T, registry.Handle(noticeType, s.notices.handle))
 	}
 	program := s.program(&n.link, n.driver)
 	program.Registry = registry
