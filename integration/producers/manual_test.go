@@ -25,10 +25,10 @@ func TestTheManualLeadsFromATopicToAHandler(t *testing.T) {
 	b.Server.SetTopicConfig(t, in.name, "retention.ms", "-1") // the page's record is old
 	b.Server.Produce(t, record("order.paid", body), record("order.viewed", `{"eventId":"e-2"}`))
 
-	// The server is shared, so the topic and the process, which names the group, get unique names.
+	// The server is shared, so the topic, the process and the group get unique names.
 	s := &site{CLI: e2e.CLI{Lab: e2e.NewBareLab(t, b), Binary: e2e.Stock}, handler: overHTTP, name: b.Queue("events")}
 	local := strings.NewReplacer("kafka://localhost:9092", b.URL(), "http://localhost:8080", serveLedger(s.Lab),
-		"shop.events", in.name, "  events:", "  "+s.name+":", "--process=events", "--process="+s.name)
+		"shop.events", in.name, "group: billing", "group: "+s.name, "  events:", "  "+s.name+":", "--process=events", "--process="+s.name)
 	configs := samples(t, section, "yaml")
 	s.Configure(local.Replace(configs[0]))
 

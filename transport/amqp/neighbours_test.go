@@ -30,6 +30,11 @@ func TestAnotherTeamsQueueWithOneOfOurNamesIsNeverTouched(t *testing.T) {
 			w.contains(w.refused(foreign), name, remedy)
 			w.contains(w.peekError(foreign), name, remedy)
 
+			if name != queue+".dead" {
+				w.options.OwnPrefix = queue // A team may be named like its queue.
+				w.contains(w.refused(foreign), name, remedy)
+			}
+
 			w.options.OwnPrefix = "billing"
 			s, _ := w.open(foreign)
 			w.push(event())
@@ -41,6 +46,28 @@ func TestAnotherTeamsQueueWithOneOfOurNamesIsNeverTouched(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOwnPrefixClaimsOnlyAQueueThatNobodyUses(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, testrabbit.V3, Options{Declare: DeclareMissing, OwnPrefix: queue})
+	w.declare(queue, nil)
+	w.declare(queue+".retry", nil)
+	w.pushTo(queue+".retry", event())
+	w.contains(w.refused(foreign), queue+".retry", "may belong to somebody else")
+
+	_, err := w.channel().QueuePurge(queue+".retry", false)
+	w.must(err)
+	s, _ := w.open(foreign)
+	w.push(event())
+	w.done(s, w.receive(s, 1)...)
+}
+
+func TestAMismatchOfAnOwnQueueSuggestsOwnPrefixFirst(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, testrabbit.V3, Options{})
+	w.declare(queue+".delay", nil)
+	w.contains(w.refused(), queue+".delay", "if it is somebody else's, set own_prefix")
 }
 
 func TestDoctorWarnsOfOwnNamesUnderAProducersQueue(t *testing.T) {

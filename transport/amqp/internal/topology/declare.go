@@ -153,7 +153,11 @@ func (t Topology) declareError(c *broker.Conn, o Object, err error) error {
 	if !differs {
 		return t.Explain(o.Kind, o.Name, err)
 	}
-	text := fmt.Sprintf("process %s: %s %q exists with another %s; delete it, change amqp.arguments or amqp.queue_type, or use it as it is with amqp.declare: missing or amqp.declare: passive", t.Process, o.Kind, o.Name, m)
+	remedy := "delete it, change amqp.arguments or amqp.queue_type, or use it as it is with amqp.declare: missing or amqp.declare: passive"
+	if strings.HasPrefix(o.Name, t.Prefix+".") {
+		remedy = "if it is somebody else's, set own_prefix to a name that nobody uses; otherwise " + remedy
+	}
+	text := fmt.Sprintf("process %s: %s %q exists with another %s; %s", t.Process, o.Kind, o.Name, m, remedy)
 	if o.Kind == KindQueue && m.name != "x-queue-type" { // the broker names only the first difference
 		if args, err := Probe(c, o); err == nil && args.Type() != t.QueueType {
 			text += fmt.Sprintf(" (its x-queue-type differs, too: it is a %s queue)", args.Type())

@@ -28,7 +28,7 @@ func (t Topology) CheckOwnership(c *broker.Conn) error {
 		return t.notOurs(own[0])
 	}
 	var doubtful []Object
-	isProven := t.NamesChosen
+	isProven := false
 	// Another host may be starting at the same time:
 	//
 	//  1. The read above finds no queue for retries.
@@ -49,8 +49,33 @@ func (t Topology) CheckOwnership(c *broker.Conn) error {
 			doubtful = append(doubtful, o)
 		}
 	}
-	if len(doubtful) > 0 && !isProven {
+	if len(doubtful) == 0 || isProven {
+		return nil
+	}
+	if !t.NamesChosen {
 		return t.notOurs(doubtful[0])
+	}
+	return t.checkUnused(c, doubtful)
+}
+
+// checkUnused lets own_prefix claim the objects that an administrator has created. A queue that the process would
+// read must have no messages and no consumers, because those could be another team's.
+func (t Topology) checkUnused(c *broker.Conn, objects []Object) error {
+	for _, o := range objects {
+		if o.Kind != KindQueue || o.Name == t.Dead {
+			continue
+		}
+		var state amqp091.Queue
+		err := broker.OnChannel(c, func(ch *amqp091.Channel) (err error) {
+			state, err = ch.QueueDeclarePassive(o.Name, true, false, false, false, nil)
+			return err
+		})
+		if err != nil {
+			return t.Explain(o.Kind, o.Name, err)
+		}
+		if state.Messages > 0 || state.Consumers > 0 {
+			return t.notOurs(o)
+		}
 	}
 	return nil
 }
