@@ -92,7 +92,11 @@ func SearchTransport(ctx context.Context, s *host.Service, process *config.Proce
 	// The broker does not know a worker that is starting or reconnecting.
 	workers, _ := fleet.ReadWorkers(ctx, s)
 	for _, worker := range workers {
-		served[worker.Queue] = true
+		local := s.Config().Process(worker.Process)
+		isOnAnotherBroker := local != nil && local.Transport == worker.Transport && local.Family != process.Family
+		if !isOnAnotherBroker {
+			served[worker.Queue] = true
+		}
 	}
 	for _, queue := range queues {
 		if !served[queue.Queue] {
