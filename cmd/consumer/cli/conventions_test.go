@@ -219,3 +219,24 @@ func TestATerminalGetsNoRawLogLine(t *testing.T) {
 	s.config = strings.Replace(s.config, "state: {transport: redis}", "state: {transport: down}", 1)
 	s.terminal("pause --process=orders", "", 0, "consumer: warning: audit not stored: ", "!level=")
 }
+
+func TestReplayTakesIDsAsTheJobsCommandsDo(t *testing.T) {
+	s := newSite(t)
+	for _, id := range []string{"first", "second", "third", "fourth"} {
+		s.addDeadLetter("orders", id, "a", 0)
+	}
+	s.script("dlq replay first --process=orders", 0, "1 dead letter")
+	s.script("dlq replay second third --process=orders", 0, "2 dead letters")
+	s.script("dlq replay fourth --id=fourth --process=orders", 2, "both")
+	s.script("dlq purge fourth --process=orders", 2, "--id=fourth")
+	if got := execute(t, s.config, "dlq", "replay", "", "--process=orders"); got.code != 2 {
+		t.Errorf("an empty id gives exit code %d", got.code)
+	}
+	s.script("dlq ls", 0, "fourth", "!first", "!second", "!third")
+}
+
+func TestTheStateFailedIsExplained(t *testing.T) {
+	s := newSite(t)
+	s.script("jobs ls --state=failed", 0, "--state=dead")
+	s.script("jobs ls --state=retrying", 0, "!--state=dead")
+}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -33,6 +34,25 @@ func (f *dlqFilter) register(cmd *cobra.Command, processNote string) {
 	flags.StringVar(&f.id, "id", "", "only the job with this id")
 	flags.StringSliceVar(&f.ids, "ids", nil, "only the jobs with these comma-separated ids")
 	flags.BoolVar(&f.ignoreCase, "ignore-case", false, "match --type and --error in any case")
+}
+
+// takeIDs takes a command's arguments as --id or --ids.
+func (f *dlqFilter) takeIDs(ids []string) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	if slices.Contains(ids, "") {
+		return usageErrorf("a job id is empty")
+	}
+	if f.id != "" || len(f.ids) > 0 {
+		return usageErrorf("the ids are given both as arguments and in a flag")
+	}
+	if len(ids) == 1 {
+		f.id = ids[0]
+	} else {
+		f.ids = ids
+	}
+	return nil
 }
 
 // filter validates the flags and converts them.

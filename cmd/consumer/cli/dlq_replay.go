@@ -17,19 +17,21 @@ import (
 func (p *program) dlqReplayCommand() *cobra.Command {
 	var flags dlqChangeFlags
 	cmd := &cobra.Command{
-		Use:   "replay --process=NAME",
+		Use:   "replay [ID...] --process=NAME",
 		Short: "Publish dead letters again",
 		Long: `Publish dead letters again with a fresh set of attempts, oldest first.
 A dead letter is removed only after the broker has confirmed its job.
 
 At a terminal, the command shows the count and asks first, unless ids are listed. A script needs no --yes.`,
 		Example: `  consumer dlq replay --process=orders --type='order.*' --since=1h --rate=100`,
-		Args:    noArgs,
 	}
 	flags.register(cmd)
 	to := cmd.Flags().String("to", "", "the process that gets the jobs (default: the one they come from)")
 	printOnly := cmd.Flags().Bool("stdout", false, "print the jobs instead of publishing them, and keep the dead letters")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
+		if err := flags.takeIDs(ids); err != nil {
+			return err
+		}
 		filter, err := flags.check(cmd)
 		if err != nil {
 			return err

@@ -39,6 +39,7 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 	flags.register(cmd)
 	all := cmd.Flags().Bool("all", false, "select jobs without a filter")
 	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
+		p.explainFailedState(&filter)
 		q, err := filter.query()
 		if err != nil {
 			return err

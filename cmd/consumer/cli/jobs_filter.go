@@ -48,3 +48,10 @@ func (f *jobFilter) query() (q tracking.Query, err error) {
 	q.Where, err = f.where()
 	return q, err
 }
+
+// explainFailedState tells those who ask for failed jobs that they will not get the dead ones.
+func (p *program) explainFailedState(f *jobFilter) {
+	if f.state == string(tracking.StateFailed) {
+		p.notice("--state=failed means retrying. Use --state=dead for the jobs that will not run again")
+	}
+}

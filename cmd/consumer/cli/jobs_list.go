@@ -28,6 +28,7 @@ func (p *program) jobsListCommand() *cobra.Command {
 	addLimitFlag(cmd, &limit, 50, zeroMeansAll)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		p.explainFailedState(&filter)
 		q, err := filter.query()
 		if err = cmp.Or(err, checkLimit(limit)); err != nil {
 			return err

@@ -195,6 +195,9 @@ func noArgs(cmd *cobra.Command, args []string) error {
 	if flag := cmd.Flag("process"); flag != nil && !flag.Changed {
 		hint = fmt.Sprintf(" (did you mean --process=%s?)", args[0])
 	}
+	if cmd.Flag("id") != nil && cmd.Flag("process") != nil && cmd.Flag("process").Changed {
+		hint = fmt.Sprintf(" (did you mean --id=%s?)", args[0])
+	}
 	return usageErrorf("%s takes no argument %q%s; see %s --help", commandName(cmd), args[0], hint, cmd.CommandPath())
 }
 
