@@ -3,7 +3,6 @@ package manual_test
 import (
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -64,19 +63,24 @@ func mergeSample(t *testing.T, file, sample string) string {
 	if err := yaml.Unmarshal([]byte(sample), &addition); err != nil {
 		t.Fatalf("%v in\n%s", err, sample)
 	}
-	for section, value := range addition {
-		existing, exists := base[section].(map[string]any)
-		if !exists {
-			base[section] = value
-			continue
-		}
-		maps.Copy(existing, value.(map[string]any))
-	}
+	mergeSections(base, addition)
 	merged, err := yaml.Marshal(base)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return string(merged)
+}
+
+func mergeSections(base, addition map[string]any) {
+	for key, value := range addition {
+		existing, exists := base[key].(map[string]any)
+		section, isSection := value.(map[string]any)
+		if exists && isSection {
+			mergeSections(existing, section)
+		} else {
+			base[key] = value
+		}
+	}
 }
 
 func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
