@@ -100,7 +100,11 @@ func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
 			continue
 		}
 		for _, sample := range samples(t, page, "yaml") {
-			if _, err := config.Parse("consumer.yaml", []byte(mergeSample(t, project, sample)), options); err != nil {
+			file := sample
+			if isWholeFile := strings.Contains(sample, "\nstate:"); !isWholeFile {
+				file = mergeSample(t, project, sample)
+			}
+			if _, err := config.Parse("consumer.yaml", []byte(file), options); err != nil {
 				t.Errorf("%s: %v in\n%s", page, err, sample)
 			}
 		}
@@ -122,7 +126,9 @@ func TestEveryCommandOfTheGuideExistsWithItsFlags(t *testing.T) {
 			var help, stderr strings.Builder
 			process := cli.Process{Args: append(args, "--help"), Stdout: &help, Stderr: &stderr, Signals: make(chan os.Signal)}
 			code := cli.Execute(t.Context(), cli.Options{}, process)
-			if code != 0 || strings.Contains(help.String(), "[command]") {
+			// An unknown subcommand gets the help of its parent.
+			isUnknown := len(args) > 1 && !strings.HasPrefix(args[1], "-") && strings.Contains(help.String(), "[command]")
+			if code != 0 || isUnknown {
 				t.Errorf("%s: %s: exit code %d: %s", page, match[0], code, stderr.String())
 			}
 			checked++

@@ -66,7 +66,7 @@ func passed(t *testing.T) (named map[string]int, odd []string) {
 			return nil
 		}
 		file := parse(t, path)
-		if !slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool { return strings.HasSuffix(i.Path.Value, `/internal/fault"`) }) {
+		if !slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool { return strings.HasSuffix(i.Path.Value, `/internal/base/fault"`) }) {
 			return nil // another package named fault
 		}
 		for _, decl := range file.Decls {
