@@ -27,6 +27,8 @@ const (
 	// tenantLimit is the concurrency limit of the process limited.
 	tenantLimit = 2
 	prefetch    = 16 // on RabbitMQ
+	// delayedMessages counts the twelve delayed jobs of the process later, and the four that replace some.
+	delayedMessages = 16
 )
 
 // processConfig is laid out for e2e.Broker.Translate. A loaded machine must not cause repeats.
@@ -85,11 +87,12 @@ func (s *site) startHosts(n int) {
 	}
 }
 
-// killHosts may interrupt the postponement of limited jobs. RabbitMQ and Kafka store the new message
-// before the old one is acknowledged, so both can remain.
+// killHosts may interrupt the postponement of limited jobs, or the move of delayed ones, which pass
+// through a tier every five seconds. RabbitMQ and Kafka store the new message before the old one is
+// acknowledged, so both can remain.
 func (s *site) killHosts() {
 	if transport := s.Broker.Transport(); transport != "redis" && transport != "pg" {
-		s.possibleCopies = map[string]float64{"limited": float64(prefetch * len(s.hosts))}
+		s.possibleCopies = map[string]float64{"limited": float64(prefetch * len(s.hosts)), "later": delayedMessages}
 	}
 	for _, host := range s.hosts {
 		host.Kill()

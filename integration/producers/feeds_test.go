@@ -128,7 +128,11 @@ func confluentFeed(t *testing.T, b e2e.Broker, r *registry, records ...serialize
 	var jobs []job
 	for _, record := range records {
 		meta := parseObject(t, cmp.Or(record.meta, "{}"))
-		meta["schema"] = object{"id": id, "name": record.kind}
+		schema := object{"id": id, "name": record.kind}
+		if unions, has := meta["schema"].(object); has {
+			maps.Copy(schema, unions)
+		}
+		meta["schema"] = schema
 		record.meta = encode(t, meta)
 		jobs = append(jobs, record.job)
 	}
@@ -143,7 +147,7 @@ func avroFeed(t *testing.T, b e2e.Broker) feed {
 			"createdAt": {"$time": "2026-01-02T03:04:05.678Z"}, "paidAt": {"$time": "2026-01-02T03:04:05.678901Z"}, "due": {"$date": "2026-02-01"},
 			"signature": {"$bytes": "AP8="}, "status": "PAID", "tags": ["a", "b"], "extra": {"n": 1, "s": "x", "z": null, "f": 1.5},
 			"payment": {"iban": "DE02"}}}}`,
-		job{kind: "shop.Order", meta: `{"key": {"id": 9007199254740993}}`, payload: `{
+		job{kind: "shop.Order", meta: `{"key": {"id": 9007199254740993}, "schema": {"unions": {"payment": "shop.Transfer"}}}`, payload: `{
 			"id": 9007199254740993, "note": "héllo", "total": "12345678901234567890.99", "discount": "-0.1250",
 			"createdAt": "2026-01-02T03:04:05.678Z", "paidAt": "2026-01-02T03:04:05.678901Z", "due": "2026-02-01",
 			"signature": "AP8=", "status": "PAID", "tags": ["a", "b"], "extra": {"n": 1, "s": "x", "z": null, "f": 1.5},

@@ -225,8 +225,8 @@ func TestReplayTakesIDsAsTheJobsCommandsDo(t *testing.T) {
 	for _, id := range []string{"first", "second", "third", "fourth"} {
 		s.addDeadLetter("orders", id, "a", 0)
 	}
-	s.script("dlq replay first --process=orders", 0, "1 dead letter")
-	s.script("dlq replay second third --process=orders", 0, "2 dead letters")
+	s.script("dlq replay first --process=orders", 0, "1 job replayed")
+	s.script("dlq replay second third --process=orders", 0, "2 jobs replayed")
 	s.script("dlq replay fourth --id=fourth --process=orders", 2, "both")
 	s.script("dlq purge fourth --process=orders", 2, "--id=fourth")
 	if got := execute(t, s.config, "dlq", "replay", "", "--process=orders"); got.code != 2 {
