@@ -2,8 +2,8 @@
 
 It serves a registry in which each topic has a context of its own, and every schema
 has the id 1. It prints the registry's URL, then {"topic", "body", "value"} for each
-message, then "ready". Values are in the JSON forms of docs/reference/schema-registry.md, or
-else in Protobuf's.
+message, then "ready". Values are in the JSON forms of
+docs/reference/schema-registry.md, or else in Protobuf's.
 """
 
 import base64
