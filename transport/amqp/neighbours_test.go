@@ -30,10 +30,8 @@ func TestAnotherTeamsQueueWithOneOfOurNamesIsNeverTouched(t *testing.T) {
 			w.contains(w.refused(foreign), name, remedy)
 			w.contains(w.peekError(foreign), name, remedy)
 
-			if name != queue+".dead" {
-				w.options.OwnPrefix = queue // A team may be named like its queue.
-				w.contains(w.refused(foreign), name, remedy)
-			}
+			w.options.OwnPrefix = queue // A team may be named like its queue.
+			w.contains(w.refused(foreign), name, remedy)
 
 			w.options.OwnPrefix = "billing"
 			s, _ := w.open(foreign)
@@ -60,6 +58,17 @@ func TestOwnPrefixClaimsOnlyAQueueThatNobodyUses(t *testing.T) {
 	w.must(err)
 	s, _ := w.open(foreign)
 	w.push(event())
+	w.done(s, w.receive(s, 1)...)
+}
+
+func TestATeamsPrefixClaimsAnAdministratorsQueueThatHoldsRetries(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, testrabbit.V3, Options{Declare: DeclareMissing, OwnPrefix: "billing"})
+	const retries = "billing.from." + queue + ".retry"
+	w.declare(queue, nil)
+	w.declare(retries, nil)
+	w.pushTo(retries, amqp091.Publishing{Body: []byte(job("retried"))})
+	s, _ := w.open(foreign)
 	w.done(s, w.receive(s, 1)...)
 }
 

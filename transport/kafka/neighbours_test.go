@@ -63,6 +63,27 @@ func TestAnotherTeamsTopicWithOneOfOurNamesIsRefused(t *testing.T) {
 	}
 }
 
+func TestOwnPrefixClaimsOnlyATopicThatNobodyHasWrittenTo(t *testing.T) {
+	t.Parallel()
+	for name, isUsed := range map[string]bool{"empty": false, "used": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			q := newForeignQueue(t, 1, kafka.Options{})
+			q.Options.OwnPrefix = q.Topic
+			dead := q.Topics().Dead()
+			q.Server.AddTopic(t, dead, 1)
+			if isUsed {
+				q.Produce(event(dead, "k", []byte("{}")))
+			}
+			err := q.NewDriver().ApplyTopology(t.Context(), q.Binding())
+			isRefused := core.IsSetup(err) && strings.Contains(err.Error(), dead+" exists and may belong to somebody else")
+			if isUsed && !isRefused || !isUsed && err != nil {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
 func TestAMessageThatCannotBeDecodedNowHoldsOnlyItsPartition(t *testing.T) {
 	t.Parallel()
 	q := asForeign(testqueue.NewInAnyTier(t, 2, kafka.Options{}))

@@ -55,14 +55,17 @@ func (t Topology) CheckOwnership(c *broker.Conn) error {
 	if !t.NamesChosen {
 		return t.notOurs(doubtful[0])
 	}
+	if t.Prefix != t.Queue { // No other program has names such as billing.from.orders.retry.
+		return nil
+	}
 	return t.checkUnused(c, doubtful)
 }
 
-// checkUnused lets own_prefix claim the objects that an administrator has created. A queue that the process would
-// read must have no messages and no consumers, because those could be another team's.
+// checkUnused lets an own_prefix that is the queue's name claim the objects that an administrator has created.
+// A queue must have no messages and no consumers, because those could be another team's.
 func (t Topology) checkUnused(c *broker.Conn, objects []Object) error {
 	for _, o := range objects {
-		if o.Kind != KindQueue || o.Name == t.Dead {
+		if o.Kind != KindQueue {
 			continue
 		}
 		var state amqp091.Queue

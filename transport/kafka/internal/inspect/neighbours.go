@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -14,7 +15,8 @@ import (
 
 // diagnoseNeighbours checks a process that shares its topics with other programs.
 func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, existing kadm.TopicDetails) (findings []transport.Finding) {
-	if err := cfg.CheckOwnership(existing); err != nil {
+	// The check of permissions reports a topic whose offsets cannot be read.
+	if err := cfg.CheckOwnership(ctx, adm, existing); core.IsSetup(err) {
 		return []transport.Finding{cannotRun("names", err.Error(), "set own_prefix")}
 	}
 	if producer := cfg.ProducerAbove(existing); producer != "" {

@@ -30,7 +30,7 @@ const envelopeGrowth = 3
 // Create creates the missing topics that the process owns. The dead-letter topic gets one partition,
 // to keep its order.
 func (t Set) Create(ctx context.Context, adm *cluster.Admin, existing kadm.TopicDetails) error {
-	if err := t.CheckOwnership(existing); err != nil {
+	if err := t.CheckOwnership(ctx, adm, existing); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(t.Owned(), func(name string) bool { return !existing.Has(name) }) {
