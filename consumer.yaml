@@ -18,9 +18,18 @@ defaults:
 
 # Named consumers. A disabled one runs only if --process names it.
 processes:
-  job-redis: {transport: redis, queue: consumer-demo}
-  job-amqp: {transport: rabbit, queue: consumer-demo, enabled: false}
-  job-kafka: {transport: kafka, queue: consumer-demo, kafka: {group: consumer-demo}, enabled: false}
+  job-redis:
+    transport: redis
+    queue: consumer-demo
+  job-amqp:
+    transport: rabbit
+    queue: consumer-demo
+    enabled: false
+  job-kafka:
+    transport: kafka
+    queue: consumer-demo
+    kafka: {group: consumer-demo}
+    enabled: false
 
 # Handlers by job type, in addition to those registered in Go.
 handlers:

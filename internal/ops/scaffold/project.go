@@ -46,12 +46,12 @@ func namespace(dir string) string {
 	return config.ProjectPrefix + cmp.Or(name, "jobs")
 }
 
-// Disabled returns the YAML member that turns off the process of a broker that was not chosen.
+// Disabled returns the YAML line that turns off the process of a broker that was not chosen.
 func (p project) Disabled(broker string) string {
 	if broker == p.Broker.Name {
 		return ""
 	}
-	return ", enabled: false"
+	return "\n    enabled: false"
 }
 
 // render is template with the project's values filled in.
