@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 // Servers listen below the ephemeral port range (from 32768 on Linux, 49152 elsewhere), because an
@@ -41,16 +42,27 @@ func reserve(port string) bool {
 	if err != nil {
 		return false
 	}
-	listener, err := net.Listen("tcp", addr)
-	if err != nil {
+	if !canBind(number.LocalAddr().(*net.UDPAddr).Port) {
 		number.Close()
 		return false
 	}
-	listener.Close()
 	reserved.Lock()
 	defer reserved.Unlock()
 	reserved.numbers = append(reserved.numbers, number)
 	return true
+}
+
+// canBind reports whether a loopback TCP port is free. No process may start meanwhile, because its copy
+// of the socket would keep the port in use after the call.
+func canBind(port int) bool {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return false
+	}
+	defer syscall.Close(socket)
+	return syscall.Bind(socket, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}) == nil
 }
 
 // FreeAddress is FreePorts for one loopback address.

@@ -1,7 +1,10 @@
 package testserver
 
 import (
+	"context"
 	"net"
+	"os/exec"
+	"sync"
 	"testing"
 )
 
@@ -19,6 +22,31 @@ func TestReservedPortStaysFreeAndIsNotReused(t *testing.T) {
 		if err != nil {
 			t.Errorf("the port is not free: %v", err)
 			continue
+		}
+		listener.Close()
+	}
+}
+
+// A child process has a copy of every socket of its parent until it executes its program.
+func TestPortIsFreeAtOnceWhileProcessesStart(t *testing.T) {
+	t.Parallel()
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	starting.Go(func() {
+		for ctx.Err() == nil {
+			_ = exec.CommandContext(ctx, "true").Run()
+		}
+	})
+	for range 300 {
+		addr, err := FreeAddress()
+		if err != nil {
+			t.Fatal(err)
+		}
+		listener, err := net.Listen("tcp", addr)
+		if err != nil {
+			t.Fatalf("the port is not free: %v", err)
 		}
 		listener.Close()
 	}
