@@ -75,7 +75,8 @@ func (p *outputPipe) open() (err error) {
 	if p.read, p.write, err = os.Pipe(); err != nil {
 		return err
 	}
-	if p.readConn, err = p.read.SyscallConn(); err != nil {
+	p.readConn, err = p.read.SyscallConn()
+	if err != nil {
 		return err
 	}
 	p.reader.Go(func() {

@@ -177,7 +177,8 @@ func TestAConsumerSettlesOnlyWhileItOwnsItsLease(t *testing.T) {
 		ds := w.receive(s, 2)
 		w.raw.ZAdd(t.Context(), w.keys.Leases, z(1, s.leases.Current().ID))
 		_, err := s.leases.Scan(t.Context(), lease.Cursor{})
-		if err = errors.Join(s.leases.Reclaim(t.Context()), err); err != nil {
+		err = errors.Join(s.leases.Reclaim(t.Context()), err)
+		if err != nil {
 			t.Fatal(err)
 		}
 		w.settleAll(s, core.VerdictDone, ds...)

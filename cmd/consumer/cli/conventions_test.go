@@ -145,16 +145,16 @@ func TestPeopleReadTheDashboardsStatesAndJSONKeepsItsOwn(t *testing.T) {
 }
 
 func TestReplayAndPurgeAskOnlyAtATerminal(t *testing.T) {
-	for verb, question := range map[string]string{
+	for action, question := range map[string]string{
 		"replay": "Replay 2 dead letters of process orders to orders? [y/N]",
 		"purge":  "Remove 2 dead letters of process orders permanently? [y/N]",
 	} {
-		t.Run(verb, func(t *testing.T) {
+		t.Run(action, func(t *testing.T) {
 			s := newSite(t)
 			for _, id := range []string{"asked", "asked", "yes", "script", "redirected", "listed", "kept"} {
 				s.addDeadLetter("orders", id, id, time.Hour)
 			}
-			command := "dlq " + verb + " --process=orders "
+			command := "dlq " + action + " --process=orders "
 			s.terminal(command+"--type=asked", "n", 1, question, "nothing was changed")
 			s.terminal(command+"--type=asked --dry-run", "", 0, "would be", "![y/N]")
 			s.terminal(command+"--type=asked", "y", 0, question)

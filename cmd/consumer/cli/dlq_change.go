@@ -75,7 +75,7 @@ func (d *dlqChange) asksUser() bool {
 
 // confirm counts the selected dead letters and asks, unless there are none. With a filter it counts by
 // dryRun, and limits the change to that number. suffix follows the count in the question.
-func (d *dlqChange) confirm(verb, suffix string, dryRun func() (int, error)) (found bool, err error) {
+func (d *dlqChange) confirm(action, suffix string, dryRun func() (int, error)) (found bool, err error) {
 	var count int
 	if d.filter.IsEmpty() {
 		var total int64
@@ -92,7 +92,7 @@ func (d *dlqChange) confirm(verb, suffix string, dryRun func() (int, error)) (fo
 		d.program.change().Report(0, 0, 0, nil)
 		return false, nil
 	}
-	question := fmt.Sprintf("%s %s of process %s %s", verb, counted(count, "dead letter", "dead letters"), d.Process.Name, suffix)
+	question := fmt.Sprintf("%s %s of process %s %s", action, counted(count, "dead letter", "dead letters"), d.Process.Name, suffix)
 	return true, d.program.confirm(d.cmd, false, question)
 }
 

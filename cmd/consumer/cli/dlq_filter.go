@@ -61,7 +61,8 @@ func (f *dlqFilter) filter(cmd *cobra.Command) (deadletter.Filter, error) {
 		return deadletter.Filter{}, usageErrorf("--reason: %w", err)
 	}
 	where, err := f.where()
-	if err = cmp.Or(checkLimit(f.limit), err); err != nil {
+	err = cmp.Or(checkLimit(f.limit), err)
+	if err != nil {
 		return deadletter.Filter{}, err
 	}
 	filter := deadletter.Filter{

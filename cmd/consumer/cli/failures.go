@@ -38,7 +38,8 @@ The jobs and dlq commands select a group with --cause=ID.`,
 		query.Text = filter.search
 		query.Since = filter.since.at
 		query.Until = filter.until.at
-		if query.Where, err = filter.where(); err != nil {
+		query.Where, err = filter.where()
+		if err != nil {
 			return err
 		}
 		if query.Limit < 1 || query.MaxScan < 1 || query.Timeout <= 0 {

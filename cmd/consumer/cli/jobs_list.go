@@ -30,7 +30,8 @@ func (p *program) jobsListCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		p.explainFailedState(&filter)
 		q, err := filter.query()
-		if err = cmp.Or(err, checkLimit(limit)); err != nil {
+		err = cmp.Or(err, checkLimit(limit))
+		if err != nil {
 			return err
 		}
 		q.Ascending = *oldestFirst

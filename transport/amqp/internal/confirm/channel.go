@@ -235,7 +235,8 @@ func (o *channel) timeLeft() (left time.Duration, expired bool) {
 // returns false if a confirm was skipped.
 func (o *channel) confirmed(c amqp091.Confirmation) bool {
 	o.mu.Lock()
-	if o.lastConfirmed++; o.err != nil || len(o.pending) == 0 {
+	o.lastConfirmed++
+	if o.err != nil || len(o.pending) == 0 {
 		// The channel has failed, and end has already completed its requests.
 		o.mu.Unlock()
 		return true

@@ -159,9 +159,11 @@ func (p *page) removeChunk(ctx context.Context, entries []*deadletter.Entry, bod
 
 // positions returns each entry's current distance from the tail of the list.
 func (p *page) positions() []int64 {
-	positions, next := make([]int64, len(p.entries)), p.offset
+	positions := make([]int64, len(p.entries))
+	next := p.offset
 	for i := range positions {
-		if positions[i] = next; !p.removedByIndex[i] {
+		positions[i] = next
+		if !p.removedByIndex[i] {
 			next++
 		}
 	}
