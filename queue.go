@@ -21,6 +21,12 @@ const (
 	OrderingQueue     = core.OrderingQueue
 )
 
+// The values of QueueConfig.RetryOrder.
+const (
+	RetryRelaxed = core.RetryRelaxed
+	RetryStrict  = core.RetryStrict
+)
+
 // The values of QueueConfig.Format.
 const (
 	FormatJob        = core.FormatJob
@@ -89,8 +95,13 @@ type QueueConfig struct {
 	BacklogWarning time.Duration
 	// Priorities enables the [Priority] option.
 	Priorities bool
-	// Ordering defaults to [OrderingKey] if the driver supports it, and otherwise to none.
+	// Ordering defaults to [OrderingKey] on Kafka, and to none on PostgreSQL, Redis and RabbitMQ.
 	Ordering core.Ordering
+	// RetryOrder defaults to [RetryRelaxed]. With [RetryStrict], the later jobs of a [Key] wait for its retry.
+	RetryOrder core.RetryOrder
+	// FairBy lets the job types ("type") or the values of a meta member ("meta.tenantId") take turns. It
+	// needs PostgreSQL or Redis, and is off by default.
+	FairBy string
 	// MaxSize limits an encoded job, in bytes. The default is 16 MiB.
 	MaxSize int
 	// IdempotencyTTL is how long a job that has succeeded keeps others with its
@@ -153,7 +164,9 @@ type QueueConfig struct {
 func (q QueueConfig) process(name string, driver core.Driver, logger *slog.Logger) *config.Process {
 	spec := q.spec(name)
 	probe := core.Binding{Process: name, Queue: name, Concurrency: spec.Concurrency, Ordering: spec.Ordering, Options: spec.Options, Logger: logger}
-	if able, err := ops.DeclaredCapabilities(driver, probe); err == nil && able.OrderKey >= core.SupportEmulated {
+	able, err := ops.DeclaredCapabilities(driver, probe)
+	ordersAtNoCost := err == nil && able.OrderKey >= core.SupportEmulated && !able.Keyed
+	if ordersAtNoCost && q.FairBy == "" {
 		spec.Ordering = core.OrderingKey
 	}
 	spec.Ordering = cmp.Or(q.Ordering, spec.Ordering)
@@ -184,6 +197,8 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.Restart.Limit = cmp.Or(q.Restart.Limit, spec.Restart.Limit)
 	spec.Recycle = processes.Recycle{Jobs: q.Recycle.Jobs, After: q.Recycle.After}
 	spec.Types = q.Types
+	spec.RetryOrder = q.RetryOrder
+	spec.FairBy = q.FairBy
 	spec.DefaultJobType = q.DefaultJobType
 	spec.RetryUnregistered = q.RetryUnregistered
 	spec.SkipUnregistered = q.SkipUnregistered

@@ -36,6 +36,7 @@ func (q QueueConfig) validate() error {
 		q.DeadLetter.validate(),
 		checkValue("Replicas", "defaults.replicas", q.Replicas),
 		checkValue("Ordering", "defaults.ordering", q.Ordering),
+		checkValue("RetryOrder", "defaults.retry_order", q.RetryOrder),
 		checkValue("MaxCrashes", "defaults.max_crashes", q.MaxCrashes),
 		checkValue("MaxDefers", "defaults.max_defers", q.MaxDefers),
 		checkValue("MaxStuck", "defaults.max_stuck", q.MaxStuck),

@@ -30,7 +30,7 @@ func (d *driver) OpenSource(ctx context.Context, b core.Binding, notices core.No
 	if err != nil {
 		return nil, err
 	}
-	return source{inner}, nil
+	return source{Source: inner, needsKeys: b.FairBy != "" || b.RetryOrder == core.RetryStrict}, nil
 }
 
 func (d *driver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishPort, error) {
@@ -44,14 +44,18 @@ func (d *driver) RecordTx(ctx context.Context, queue string, jobs []core.Outgoin
 func (*driver) Close(context.Context) error { return nil }
 
 // source redelivers retries without their delay.
-type source struct{ core.Source }
+type source struct {
+	core.Source
+	needsKeys bool
+}
 
-// Capabilities claims every ordering, so that the settings of production are accepted.
+// Capabilities claims every ordering and fairness, so that the settings of production are accepted.
 func (s source) Capabilities() core.Capabilities {
 	c := s.Source.Capabilities()
 	c.OrderKey = core.SupportNative
 	c.OrderPartition = core.SupportNative
 	c.OrderQueue = core.SupportNative
+	c.Keyed = s.needsKeys
 	return c
 }
 

@@ -72,6 +72,8 @@ type admitterEngine interface {
 	budget() fetchBudget
 	isHaltedOrGateClosed() bool
 	storesPostponedEnvelope() bool
+	mustKeepOrder() bool
+	limitKeys(map[string]int)
 	onLoadChange()
 	enqueue([]*task)
 	decide(*task, Decision)
@@ -186,6 +188,7 @@ func (a *admitter) endCall(tasks []*task) (others []*task) {
 			t.releaseWorker()
 		}
 	}
+	a.markKeyWaits(tasks)
 	var withdrawn []*task
 	now := time.Now()
 	a.mu.Lock()

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Limits for unordered jobs that wait in memory. Ordered jobs wait without limit.
+// Limits for unordered jobs that wait in memory. Ordered jobs wait without limit, except in a keyed queue.
 const (
 	// The first keptPerKey jobs of a key stay, so that they can use its next free permit or token.
 	keptPerKey = 2
@@ -44,7 +44,7 @@ func (a *admitter) recheckWaits(ctx context.Context) {
 		a.engine.decide(t, t.postponement(0))
 	}
 	a.engine.requeueSurplus(result.overdue)
-	a.postpone(ctx, result.surplus)
+	a.postpone(ctx, a.applyKeyLimits(result.surplus))
 	a.engine.onLoadChange()
 }
 
@@ -62,9 +62,9 @@ func (a *admitter) removeEnded(now time.Time) (result endedWaits) {
 		return ended
 	})
 	if a.engine.storesPostponedEnvelope() {
-		result.recovered = a.waits.removeIf(func(t *task) bool { return !t.ordered && t.mustNotWait(now) })
+		result.recovered = a.waits.removeIf(func(t *task) bool { return !t.staysInMemory() && t.mustNotWait(now) })
 	}
-	if a.settings.Binding.Ordering == OrderingNone { // otherwise later jobs would overtake them
+	if !a.engine.mustKeepOrder() {
 		result.overdue = a.removeOverdueLocked(now)
 	}
 	result.surplus = a.removeSurplusLocked(now, limit)
@@ -115,6 +115,9 @@ func (a *admitter) removeSurplusLocked(now time.Time, limit int) []*task {
 	overLimit := a.waits.postponable > limit
 	share := limit / 2 / max(len(a.waits.queues), 1) // the other half is for new arrivals
 	surplus := a.waits.remove(func(q *waitQueue, position int, t *task) bool {
+		if t.waitsForOwnKey { // it would only be fetched again
+			return t.isPostponable() && overLimit && position >= q.keptAtBroker(share)
+		}
 		kept := position < max(min(q.keep, share), keptPerKey)
 		waitsLong := now.Sub(t.waitingSince) > shortWait
 		waitsTooLong := q.due.Sub(t.waitingSince) > maxWait

@@ -81,8 +81,9 @@ func bulkTypes(view *RegistryView) map[string]*bulkType {
 	return types
 }
 
-// assign marks a decoded task that is to run in a batch. inPlace is Capabilities.InPlace.
-func (g *batcher) assign(t *task, inPlace bool) {
+// assign marks a decoded task that is to run in a batch. oneAtATime means that the source
+// delivers only one job of an ordering key at a time.
+func (g *batcher) assign(t *task, oneAtATime bool) {
 	kind := g.typesByPattern[t.pattern]
 	if kind == nil || t.suspect {
 		return
@@ -93,7 +94,7 @@ func (g *batcher) assign(t *task, inPlace bool) {
 	}
 	t.bulk = kind
 	t.bulkStart = time.Now()
-	if !inPlace { // otherwise its successor is fetched only after it
+	if !oneAtATime { // otherwise its successor is fetched only after it
 		t.bulkStart = t.bulkStart.Add(kind.Wait)
 	}
 }

@@ -32,6 +32,10 @@ func CheckCapabilities(b Binding, c Capabilities, transport string) error {
 			return err
 		}
 	}
+	err := checkKeys(b, c, transport)
+	if err != nil {
+		return err
+	}
 	switch b.Ordering {
 	case OrderingKey:
 		return need("order", c.OrderKey, "ordering: key")

@@ -97,6 +97,12 @@ type Binding struct {
 	Content     Content          // whether other programs use the queue in their own format
 	// LowerQueues is set only with ContentForeign. See QueueSplitter.
 	LowerQueues []string
+	// FairBy names the value by which jobs take turns, as Job.KeyBy reads it. It is empty for none.
+	FairBy     string
+	RetryOrder RetryOrder
+
+	// parser is set by Parser.Bind if the queue is keyed.
+	parser *Parser
 }
 
 // Validate returns a *SetupError if the binding names no queue. Drivers call it
@@ -230,6 +236,9 @@ type Settlement struct {
 	Next  []byte
 	Delay time.Duration // minimum delay for VerdictRetry and VerdictDefer
 	Dead  *DeadRecord   // set for VerdictDead
+	// KeepsPosition is set only in a keyed queue, and for every VerdictRelease there. The job returns to the
+	// front of its key, which rests for Delay. After VerdictRetry the key is blocked until the job has ended.
+	KeepsPosition bool
 }
 
 // Notices is the set of callbacks from a source to its engine. It is safe for concurrent use.
@@ -293,6 +302,9 @@ type Capabilities struct {
 	NoPrefetch bool
 	// Lanes means that deliveries carry a Lane and the source may call Revoking.
 	Lanes bool
+	// Keyed means that the broker keeps a queue for each key if Binding.IsKeyed; see keyed.go. Such a
+	// source supports Binding.FairBy and RetryStrict.
+	Keyed bool
 	// Notes describe the source's limitations to operators.
 	Notes []string
 }
@@ -394,4 +406,6 @@ type QueueStats struct {
 	// Waiting describes those of the ready and in-flight jobs that a limit or circuit breaker holds
 	// back. Drivers leave it nil.
 	Waiting *Waiting
+	// Keys is nil unless the queue is keyed.
+	Keys *KeyStats
 }

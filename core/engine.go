@@ -49,6 +49,8 @@ type subscription struct {
 	source Source
 	caps   Capabilities
 	limits fetchLimits
+	// isKeyed means that the broker files the jobs under keys.
+	isKeyed bool
 }
 
 // NewEngine validates cfg, applies its defaults and returns an engine that is ready to Run.
@@ -118,7 +120,7 @@ func (e *Engine) open(ctx context.Context) (*subscription, error) {
 		defer cancel()
 		return nil, errors.Join(err, source.Close(closing))
 	}
-	return &subscription{source: source, caps: caps, limits: e.attachFlowControl(source, caps)}, nil
+	return &subscription{source: source, caps: caps, limits: e.attachFlowControl(source, caps), isKeyed: caps.Keyed && binding.IsKeyed()}, nil
 }
 
 // attachFlowControl connects the source's optional means of flow control and returns the limits of
@@ -138,7 +140,7 @@ func (e *Engine) attachFlowControl(source Source, caps Capabilities) fetchLimits
 	}
 	// Requeueing prefetched jobs would break their order, or be useless because no other consumer
 	// can read the lane.
-	if caps.Lanes || s.Binding.Ordering != OrderingNone {
+	if caps.Lanes || s.Binding.Ordering != OrderingNone && !caps.Keyed {
 		return limits
 	}
 	if pusher, ok := source.(Prefetcher); ok {

@@ -44,11 +44,12 @@ func (e *Engine) requeue(tasks []*task) {
 		return
 	}
 	// The later jobs of a key must not overtake a requeued one, so they follow it. A lost job is
-	// another consumer's now, and the jobs behind it may be newer deliveries.
+	// another consumer's now, and the jobs behind it may be newer deliveries. A keyed queue has
+	// no later job in flight.
 	all := slices.Clone(tasks)
 	var unblocked []*sequence
 	for _, t := range tasks {
-		if t.sequence != nil && !t.isLost() {
+		if t.sequence != nil && t.staysInMemory() && !t.isLost() {
 			all = append(all, e.sequencer.withdrawBehind(t)...)
 		}
 		unblocked = append(unblocked, t.blockedSequence())
@@ -61,7 +62,7 @@ func (e *Engine) requeue(tasks []*task) {
 			t.decision.Spared = true
 			t.decision.Error = before.Error
 		}
-		if e.settings.Binding.Ordering != OrderingNone {
+		if e.mustKeepOrder() {
 			e.ledger.markRequeuing(t)
 		}
 	}

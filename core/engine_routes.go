@@ -36,6 +36,10 @@ func (e *Engine) endReceive(tasks []*task) {
 	if len(tasks) > 0 {
 		e.runner.expectWork()
 	}
+	isKeyed := e.subscription.Load().isKeyed
+	for _, t := range tasks {
+		t.keyed = isKeyed
+	}
 	e.losses.join(tasks)
 	e.ledger.endReceive(tasks)
 	if e.subscription.Load().caps.Lanes {
@@ -45,7 +49,9 @@ func (e *Engine) endReceive(tasks []*task) {
 }
 
 // assignBulk marks a decoded task that is to run in a batch.
-func (e *Engine) assignBulk(t *task) { e.batcher.assign(t, e.subscription.Load().caps.InPlace) }
+func (e *Engine) assignBulk(t *task) {
+	e.batcher.assign(t, t.keyed || e.subscription.Load().caps.InPlace)
+}
 
 // order takes decoded tasks.
 func (e *Engine) order(tasks []*task) {
@@ -266,6 +272,19 @@ func (e *Engine) isHaltedOrGateClosed() bool {
 // It may redeliver the original body.
 func (e *Engine) storesPostponedEnvelope() bool {
 	return e.settings.Binding.Ordering == OrderingNone || !e.subscription.Load().caps.InPlace
+}
+
+// mustKeepOrder reports whether later jobs could overtake one that returns to the broker.
+func (e *Engine) mustKeepOrder() bool {
+	return e.settings.Binding.Ordering != OrderingNone && !e.subscription.Load().isKeyed
+}
+
+// limitKeys calls KeyLimiter.LimitKeys.
+func (e *Engine) limitKeys(remaining map[string]int) {
+	limiter, ok := e.subscription.Load().source.(KeyLimiter)
+	if ok {
+		limiter.LimitKeys(remaining)
+	}
 }
 
 // onLoadChange lets fetching follow the jobs that wait for admission or for a commit.

@@ -81,6 +81,20 @@ func (m *Meta) String(key string) string {
 	return ""
 }
 
+// Text returns a member as text, so that 7 and "7" are one key. A missing or null member is empty.
+func (m *Meta) Text(key string) string {
+	raw := m.Get(key)
+	switch {
+	case raw == nil || string(raw) == "null":
+		return ""
+	case raw[0] != '"':
+		return string(raw)
+	case bytes.IndexByte(raw, '\\') < 0:
+		return string(raw[1 : len(raw)-1])
+	}
+	return rawjson.Unquote(raw)
+}
+
 // Set replaces or appends a member. A json.RawMessage or []byte is used as raw JSON; any other
 // value is marshalled. Other members keep their bytes and order, and the body passed to Decode
 // is never modified.

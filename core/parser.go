@@ -43,6 +43,9 @@ func (p Parser) Bind(b Binding) Binding {
 	if splitter, ok := p.Decoder.(QueueSplitter); ok {
 		b.LowerQueues = splitter.LowerQueues(p.Queue)
 	}
+	if b.IsKeyed() {
+		b.parser = new(p)
+	}
 	return b
 }
 

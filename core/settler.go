@@ -190,7 +190,10 @@ func (s *settler) takeResults() []settleResult {
 
 func (s *settler) settlement(t *task) Settlement {
 	d := t.decision
-	out := Settlement{D: t.delivery, Verdict: d.Verdict, Delay: t.delayLeft()}
+	out := Settlement{D: t.delivery, Verdict: d.Verdict, Delay: t.delayLeft(), KeepsPosition: t.keepsPosition()}
+	if t.admissionState != nil && t.keyRest > 0 && d.Verdict == VerdictRelease {
+		out.Delay = t.keyRest
+	}
 	switch d.Verdict {
 	case VerdictRetry, VerdictDefer:
 		// A broker that retries in place gets a body only where it must change.

@@ -67,6 +67,9 @@ type Wait struct {
 	Key string
 	// Label is shown to operators in place of Key, for example a tenant.
 	Label string
+	// By is the setting of which Label is the job's value; see Job.KeyBy. If it is also the process's
+	// Binding.FairBy, the broker passes over the key and no job is postponed.
+	By string
 	// Retry is the time until the next try.
 	Retry time.Duration
 	// Keep is how many jobs of the key will start soon, if that is more than two. The engine

@@ -27,6 +27,7 @@ type task struct {
 	ledgerEntry // guarded by the ledger's lock
 	crashState
 
+	keyed    bool      // the broker has filed it under a key
 	ordered  bool      // later jobs must not overtake it
 	sequence *sequence // set while the later jobs of its key wait for it, or it waits for earlier ones
 
@@ -73,6 +74,10 @@ type admissionState struct {
 	waitsFor     waitKey
 	waitingSince time.Time
 	announced    string // the reason in its last EventWaiting
+
+	waitsForOwnKey bool
+	// keyRest is how long its key rests once it is requeued.
+	keyRest time.Duration
 }
 
 // runState is the part of a task that a worker fills in.
@@ -104,6 +109,26 @@ func extract(list *[]*task, match func(*task) bool) (removed []*task) {
 		return true
 	})
 	return removed
+}
+
+// staysInMemory reports whether later jobs would overtake the task if it waited at the broker.
+func (t *task) staysInMemory() bool { return t.ordered && !t.keyed }
+
+// keepsPosition implements Settlement.KeepsPosition.
+func (t *task) keepsPosition() bool {
+	d := &t.decision
+	switch {
+	case !t.keyed:
+		return false
+	case d.Verdict == VerdictRelease:
+		return true
+	case !t.ordered || d.Next == nil:
+		return false
+	case d.Wait != nil:
+		return true
+	}
+	isNotDue := d.Reason == ReasonPostponed && t.ctx.run == nil && t.job.isFreshlyDecoded()
+	return !isNotDue && t.settings.Binding.RetryOrder == RetryStrict
 }
 
 // isIsolated reports whether the gate was closed for this task.

@@ -59,7 +59,7 @@ func byWaitOrder(a, b *task) int {
 // isPostponable reports whether a task may be postponed as a surplus. For a Charged copy, see
 // mustNotWait.
 func (t *task) isPostponable() bool {
-	return !t.ordered && t.waitsFor.postpones() && !t.delivery.Charged
+	return !t.staysInMemory() && t.waitsFor.postpones() && !t.delivery.Charged
 }
 
 // count adds a task to the counts, or subtracts it if n is -1.

@@ -113,6 +113,8 @@ func (p *process) binding(i int) core.Binding {
 		Concurrency: p.spec.Concurrency,
 		Priority:    p.spec.Priority,
 		Ordering:    p.spec.Ordering,
+		RetryOrder:  p.spec.RetryOrder,
+		FairBy:      p.spec.FairBy,
 		DeadLetters: p.spec.DeadLetter.DeadLetterPolicy,
 		Accept:      p.spec.Accept,
 		Options:     p.spec.Options,

@@ -19,6 +19,8 @@ type Spec struct {
 	Concurrency int // concurrent handlers per replica; default 16
 	Priority    core.PriorityMode
 	Ordering    core.Ordering
+	RetryOrder  core.RetryOrder `json:",omitempty"`
+	FairBy      string          `json:",omitempty"` // see core.Binding
 
 	Retry           core.RetryPolicy
 	RetryTypes      []core.RetryRule

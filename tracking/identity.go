@@ -9,7 +9,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // Members of meta that identify a publish. Retries, redeliveries and moves keep them.
@@ -43,8 +42,8 @@ func identityOf(job *core.Job) (id identity, repeatable bool) {
 	id.revision = revisionOf(job, revision)
 	var hash uint64
 	switch {
-	case bytes.Contains(job.Meta.JSON(), []byte(publishIDKey)) && state.MetaText(job, publishIDKey) != "":
-		hash, repeatable = xxhash.Sum64String(state.MetaText(job, publishIDKey)), true
+	case bytes.Contains(job.Meta.JSON(), []byte(publishIDKey)) && job.Meta.Text(publishIDKey) != "":
+		hash, repeatable = xxhash.Sum64String(job.Meta.Text(publishIDKey)), true
 	case revision == nil:
 		hash = xxhash.Sum64(job.Payload) ^ xxhash.Sum64String(job.Type)
 		id.foreign = true

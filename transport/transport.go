@@ -73,6 +73,8 @@ type Traits struct {
 	HostsStores bool
 	// HostsTables means that the server is a PostgreSQL database, which can also hold both stores.
 	HostsTables bool
+	// Keyed is core.Capabilities.Keyed.
+	Keyed bool
 }
 
 // Endpoint is an entry of the config's transports section. Its URLs may hold passwords.

@@ -96,6 +96,7 @@ func twoWorkers(k *kit) {
 func (k *kit) runOrdered(ordering core.Ordering, keys ...string) {
 	k.Helper()
 	k.b.Ordering = ordering
+	k.b.FairBy = ""
 	d := k.open()
 	for i := range 8 {
 		for _, key := range keys {

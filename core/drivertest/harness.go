@@ -11,7 +11,7 @@ import (
 // report failures with t.Fatal.
 type Harness interface {
 	// Binding returns a binding for a new, empty queue. It sets the driver's Options,
-	// preferably with short leases to keep the suite fast, and may set Ordering; most cases
+	// preferably with short leases to keep the suite fast, and may set Ordering or FairBy; most cases
 	// publish jobs without keys. The suite fills in the other fields.
 	Binding(t testing.TB) core.Binding
 	// Open returns a driver that simulates a separate OS process: it shares only the broker

@@ -102,6 +102,10 @@ func (p *Process) loadSpec(s section) {
 	p.Concurrency = get[int](s, "concurrency")
 	p.Priority = core.PriorityMode(get[string](s, "priority"))
 	p.Ordering = core.Ordering(get[string](s, "ordering"))
+	p.FairBy = get[string](s, "fair_by")
+	if get[string](s, "retry_order") == string(core.RetryStrict) { // The default stays out of the fingerprint.
+		p.RetryOrder = core.RetryStrict
+	}
 	p.HandlerTimeout = cmp.Or(get[time.Duration](s, "handler_timeout"), -1) // 0s means none
 	p.ShutdownTimeout = get[time.Duration](s, "shutdown_timeout")
 	p.MaxCrashes = get[int](s, "max_crashes")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -32,6 +33,8 @@ func queueKeys() []schema.Key {
 		{Name: "priority", Type: schema.Enum("none", "levels"), Default: string(d.Priority), Doc: "levels runs jobs by meta.priority."},
 		{Name: "ordering", Type: schema.Enum("none", "key", "partition", "queue"), Default: string(d.Ordering),
 			Doc: "Which jobs run one after another. Kafka consumer groups default to key."},
+		{Name: "retry_order", Type: schema.Enum("relaxed", "strict"), Default: string(core.RetryRelaxed), Doc: "strict makes the later jobs of an ordering key wait for its retry."},
+		{Name: "fair_by", Type: schema.NonEmpty(), Doc: "Let the job types (type) or the values of a meta key (meta.tenantId) take turns. PostgreSQL and Redis only."},
 		{Name: "handler_timeout", Type: schema.Duration(0), Default: d.HandlerTimeout,
 			Env: "JOB_HANDLER_TIMEOUT_SECONDS", EnvType: wholeUnits(time.Second, 0), Doc: "Time limit of one attempt. 0s means none."},
 		{Name: "shutdown_timeout", Type: schema.Duration(time.Millisecond), Default: d.ShutdownTimeout,

@@ -74,6 +74,7 @@ func (l *loader) configureTransport(p *Process) (transport.Transport, bool) {
 	if t.Configure != nil {
 		p.Options = t.Configure(view)
 	}
+	checkKeys(view, t)
 	return t, true
 }
 

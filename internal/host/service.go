@@ -117,6 +117,8 @@ func (s *Service) Binding(process *config.Process) core.Binding {
 		Concurrency: process.Concurrency,
 		Priority:    process.Priority,
 		Ordering:    process.Ordering,
+		RetryOrder:  process.RetryOrder,
+		FairBy:      process.FairBy,
 		DeadLetters: process.DeadLetter.DeadLetterPolicy,
 		Accept:      process.Accept,
 		Timeout:     max(process.HandlerTimeout, 0),

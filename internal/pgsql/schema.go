@@ -24,6 +24,7 @@ type Part string
 // The parts of the schema.
 const (
 	Queues   Part = "queues"
+	Keys     Part = "keys"
 	State    Part = "state"
 	Tracking Part = "tracking"
 )

@@ -28,7 +28,7 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 		},
 		Cluster: d.clusterOf(o), Binding: b,
 		Share: o.Mode == ModeShare, NextProtocol: o.Protocol == ProtocolNext,
-		StartLatest: o.Start == StartLatest, StartTime: o.Start.time(), StrictOrder: o.RetryOrder == RetryStrict,
+		StartLatest: o.Start == StartLatest, StartTime: o.Start.time(), StrictOrder: o.RetryOrder == RetryStrict || b.RetryOrder == core.RetryStrict,
 		Window: o.Window, SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RiskInterval: d.riskInterval,
 	}
 	cfg.Shared = d.logins.of(b, o, cfg.Cluster)

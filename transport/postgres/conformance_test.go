@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
@@ -28,11 +29,19 @@ func TestConformance(t *testing.T) {
 	})
 }
 
+func TestConformanceOfAKeyedQueue(t *testing.T) {
+	testenv.Full(t)
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		drivertest.Run(t, &harness{server: f.server, url: f.url, db: f.db, fairBy: "meta.tenantId"})
+	})
+}
+
 // harness connects each driver to the server through a proxy of its own.
 type harness struct {
 	server *testsql.Server
 	url    string
 	db     *pgxdb.DB
+	fairBy string
 	queues atomic.Int64
 }
 
@@ -93,7 +102,7 @@ func (p proxied) loseReply(text string) {
 }
 
 func (h *harness) Binding(testing.TB) core.Binding {
-	return core.Binding{Queue: fmt.Sprintf("q%d", h.queues.Add(1)), Options: quick}
+	return core.Binding{Queue: fmt.Sprintf("q%d", h.queues.Add(1)), Options: quick, FairBy: h.fairBy}
 }
 
 func (h *harness) Open(t testing.TB) core.Driver { return openProxied(t, h.server, h.url, quick) }
@@ -139,6 +148,7 @@ func (h *harness) LoseReply(_ testing.TB, d core.Driver) { d.(proxied).loseReply
 func (h *harness) Expire(t testing.TB, d core.Driver) {
 	for _, s := range d.(proxied).sources.all() {
 		must(t, run(context.Background(), h.db, pgsql.Exec(`DELETE FROM {schema}.consumer_leases WHERE id = $1`, s.currentLease().id)))
-		must(t, requeueAllOrphans(context.Background(), h.db, []string{s.binding.Queue}, func(orphans) {}))
+		queues := []string{s.binding.Queue}
+		must(t, requeueAllOrphans(context.Background(), h.db, queues, queues, func(orphans) {}))
 	}
 }

@@ -25,7 +25,7 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 	if err != nil {
 		return nil, err
 	}
-	c := newDiagnosis(d, pgsql.Queues)
+	c := newDiagnosis(d, partsOf(b)...)
 	err = c.connection(ctx, options)
 	if err != nil {
 		return nil, d.wrapSetup("connect", err)
@@ -48,6 +48,7 @@ func (d *Driver) DiagnoseServer(ctx context.Context) []transport.Finding {
 // diagnosis collects the findings for some tables.
 type diagnosis struct {
 	driver   *Driver
+	parts    []pgsql.Part
 	tables   []string
 	limits   doctorLimits
 	findings []transport.Finding
@@ -55,7 +56,7 @@ type diagnosis struct {
 }
 
 func newDiagnosis(d *Driver, parts ...pgsql.Part) *diagnosis {
-	c := &diagnosis{driver: d, limits: d.doctorLimits}
+	c := &diagnosis{driver: d, parts: parts, limits: d.doctorLimits}
 	for _, part := range parts {
 		c.tables = append(c.tables, part.Tables()...)
 	}
@@ -143,7 +144,12 @@ func (c *diagnosis) encryption(conn net.Conn) {
 func (c *diagnosis) permissions(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	err := pgsql.Verify(ctx, c.driver.work, pgsql.Queues)
+	var err error
+	for _, part := range c.parts {
+		if err == nil {
+			err = pgsql.Verify(ctx, c.driver.work, part)
+		}
+	}
 	if core.IsSetup(err) {
 		c.add("permissions", transport.SeverityError, err.Error(), "workers cannot start", "prepare the database as docs/reference/postgres.md describes")
 		return nil

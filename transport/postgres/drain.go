@@ -78,6 +78,9 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 			moved, err = job.pass(ctx, sql)
 		}
 	}
+	if err == nil && b.IsKeyed() {
+		err = d.deleteEmptyKeys(ctx, b.Queue)
+	}
 	return err
 }
 
@@ -112,7 +115,12 @@ func (d *drain) pass(ctx context.Context, sql string) (moved bool, err error) {
 
 // recover requeues the jobs of crashed workers, as far as no backlog hides them.
 func (d *drain) recover(ctx context.Context) error {
-	err := run(ctx, d.driver.shared, pgsql.Exec(deleteExpiredLeases, forever.Microseconds()), pgsql.Exec(requeueOrphans, []string{d.binding.Queue}))
+	queues := []string{d.binding.Queue}
+	statements := []pgsql.Statement{pgsql.Exec(deleteExpiredLeases, forever.Microseconds()), pgsql.Exec(requeueOrphans, queues)}
+	if d.binding.IsKeyed() {
+		statements = append(statements, pgsql.Exec(recoverClaims, queues))
+	}
+	err := run(ctx, d.driver.shared, statements...)
 	return d.driver.wrapSetup("recover the jobs of "+d.binding.Queue, err)
 }
 

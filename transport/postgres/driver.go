@@ -106,6 +106,8 @@ func (d *Driver) Capabilities() core.Capabilities {
 	return core.Capabilities{
 		Delay:         core.SupportNative,
 		Priority:      core.SupportNative,
+		OrderKey:      core.SupportEmulated,
+		Keyed:         true,
 		CrashCount:    core.SupportNative,
 		AtomicSettle:  core.SupportNative,
 		DeadLetterCap: core.SupportNative,

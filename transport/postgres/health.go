@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/goconsumer/consumer/core"
@@ -12,11 +13,12 @@ type health struct {
 	notices core.Notices
 	queue   string
 
-	mu       sync.Mutex // held during a notice, so that statuses arrive in order
-	leaseErr error
-	paused   bool
-	closed   bool
-	last     core.Status // the zero value differs from every real status
+	mu        sync.Mutex // held during a notice, so that statuses arrive in order
+	leaseErr  error
+	intakeErr error
+	paused    bool
+	closed    bool
+	last      core.Status // the zero value differs from every real status
 }
 
 // setLeaseError records the result of a renewal.
@@ -24,6 +26,13 @@ func (h *health) setLeaseError(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.leaseErr = err
+	h.reportLocked()
+}
+
+func (h *health) setIntakeError(err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.intakeErr = err
 	h.reportLocked()
 }
 
@@ -35,9 +44,10 @@ func (h *health) setPaused(paused bool) {
 }
 
 func (h *health) reportLocked() {
-	status := core.Status{Ready: h.leaseErr == nil, Paused: h.paused}
-	if h.leaseErr != nil {
-		status.Reason = "queue " + h.queue + ": " + h.leaseErr.Error()
+	err := cmp.Or(h.leaseErr, h.intakeErr)
+	status := core.Status{Ready: err == nil, Paused: h.paused}
+	if err != nil {
+		status.Reason = "queue " + h.queue + ": " + err.Error()
 	}
 	if status != h.last && !h.closed {
 		h.last = status

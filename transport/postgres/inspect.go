@@ -25,7 +25,7 @@ const (
 			extract(epoch FROM now() - min(oldest))::float8
 		FROM ` + eachLevel + `, LATERAL (
 			SELECT count(*) FILTER (WHERE waits) AS waiting, count(*) FILTER (WHERE NOT waits) AS running,
-				min(due_at) FILTER (WHERE waits AND isfinite(due_at)) AS oldest
+				min(` + realDueAt + `) FILTER (WHERE waits AND isfinite(due_at)) AS oldest
 			FROM (SELECT due_at, coalesce(owner, 0) = 0 AS waits FROM {schema}.consumer_jobs
 				WHERE queue = $1 AND priority = level AND due_at <= now() ORDER BY due_at, id LIMIT $2) jobs) counts`
 
@@ -36,9 +36,14 @@ const (
 // estimateStatement estimates the rows of queue $1 that meet a condition, from $3 pages of the table, whose
 // qualified name is $2. The planner's statistics would be out of date. A fixed seed keeps the result steady.
 func estimateStatement(table, condition string) string {
-	const percent = `least(100, 100.0 * $3::int * current_setting('block_size')::int / greatest(pg_relation_size($2::text::regclass), 1))`
+	percent := samplePercent("$2", "$3")
 	return `SELECT (count(*) * 100 / ` + percent + `)::bigint
 		FROM {schema}.` + table + ` TABLESAMPLE SYSTEM (` + percent + `) REPEATABLE (0) WHERE queue = $1 AND ` + condition
+}
+
+// samplePercent returns an expression for the share of a table that a number of pages is.
+func samplePercent(table, pages string) string {
+	return `least(100, 100.0 * ` + pages + `::int * current_setting('block_size')::int / greatest(pg_relation_size(` + table + `::text::regclass), 1))`
 }
 
 var _ core.Inspector = (*Driver)(nil)
@@ -50,6 +55,9 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		return core.QueueStats{}, err
 	}
 	stats, err := d.count(ctx, b.Queue, exactCounts)
+	if err == nil && b.IsKeyed() {
+		err = d.addKeyStats(ctx, b.Queue, &stats)
+	}
 	if pgsql.Code(err) == codeLockTimeout {
 		text := fmt.Sprintf("postgres at %s answers, but another session has locked the tables of jobs; consumer doctor names it", d.address)
 		return stats, &serverError{text: text, cause: err, temporary: true}

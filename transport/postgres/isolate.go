@@ -22,13 +22,17 @@ func (s *source) Isolate(ctx context.Context, d *core.Delivery, body []byte) (*c
 	}
 	r := rowOf(d)
 	var changed int64
+	statements := []pgsql.Statement{pgsql.Exec(limitLockWait), counted(&changed, replaceBody, r.id, r.claim, body)}
+	if r.isOrdered {
+		statements = append(statements, pgsql.Exec(freeKeyWithoutJob, r.key, r.claim, r.id))
+	}
 	var err error
 	for try := 1; try <= isolateTries; try++ {
 		if r.lease.isLost() {
 			return nil, core.ErrStale
 		}
 		// Returning early could count a crash without the engine knowing.
-		err = run(s.open, s.driver.work, pgsql.Exec(limitLockWait), counted(&changed, replaceBody, r.id, r.claim, body))
+		err = run(s.open, s.driver.work, statements...)
 		if err == nil || !wait.Sleep(s.open, renewalRetry) {
 			break
 		}

@@ -121,6 +121,10 @@ func (l *lease) beginSettling(r *claimedRow) {
 func (l *lease) forget(r *claimedRow) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	_, held := l.rows[r]
+	if held && r.keyClaim != nil {
+		r.keyClaim.unsettled.Add(-1)
+	}
 	delete(l.rows, r)
 }
 
@@ -245,7 +249,11 @@ func (s *source) giveUpLostLeases(ctx context.Context) error {
 		if !l.isLost() {
 			continue
 		}
-		err := run(ctx, s.driver.work, append(l.giveUp(), s.driver.notification(l.queue))...)
+		statements := l.giveUp()
+		if s.keys != nil {
+			statements = append(statements, pgsql.Exec(recoverClaims, []string{l.queue}))
+		}
+		err := run(ctx, s.driver.work, append(statements, s.driver.notification(l.queue))...)
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -21,8 +22,11 @@ const insertJobs = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, d
 
 // publisher inserts the jobs of one queue.
 type publisher struct {
-	driver *Driver
-	queue  string
+	driver  *Driver
+	queue   string
+	binding core.Binding
+	// refusedAt is when the server last refused to file jobs, or nil.
+	refusedAt atomic.Pointer[time.Time]
 
 	mu     sync.RWMutex // read-locked during a Publish
 	closed bool
@@ -34,7 +38,7 @@ func (d *Driver) OpenPublisher(_ context.Context, b core.Binding) (core.PublishP
 	if err != nil {
 		return nil, err
 	}
-	return &publisher{driver: d, queue: b.Queue}, nil
+	return &publisher{driver: d, queue: b.Queue, binding: b}, nil
 }
 
 // Publish stores each batch of messages in a transaction. After a failure it sends no further batch.
@@ -74,10 +78,24 @@ func (p *publisher) insert(ctx context.Context, msgs []core.Message) error {
 	return p.driver.wrapSetup("publish to "+p.queue, err)
 }
 
-// store writes the jobs' records in the same transaction, if they belong in this schema. A fault of
-// their tables does not fail the publish.
+// store leaves the jobs of a keyed queue to the intake for a while if this user may only insert them.
 func (p *publisher) store(ctx context.Context, msgs []core.Message) error {
-	jobs := insertStatement(p.queue, msgs)
+	refusedAt := p.refusedAt.Load()
+	if p.binding.IsKeyed() && (refusedAt == nil || time.Since(*refusedAt) > time.Minute) {
+		err := p.storeWithRecords(ctx, filingInsert(ctx, &p.binding, msgs), msgs)
+		if !pgsql.IsRefusal(err) {
+			return err
+		}
+		if pgsql.NeedsOperator(err) {
+			p.refusedAt.Store(new(time.Now()))
+		}
+	}
+	return p.storeWithRecords(ctx, insertStatement(p.queue, msgs), msgs)
+}
+
+// storeWithRecords writes the jobs' records in the same transaction, if they belong in this schema. A fault of
+// their tables does not fail the publish.
+func (p *publisher) storeWithRecords(ctx context.Context, jobs pgsql.Statement, msgs []core.Message) error {
 	records, tracked := copublish.From[pgsql.JobRecords](ctx)
 	if !tracked || !records.AreIn(p.driver.stores) {
 		return p.commit(ctx, jobs)
@@ -129,9 +147,14 @@ func checkSize(body []byte) error {
 }
 
 func insertStatement(queue string, msgs []core.Message) pgsql.Statement {
-	bodies := make([][]byte, len(msgs))
-	priorities := make([]int16, len(msgs))
-	delays := make([]int64, len(msgs))
+	bodies, priorities, delays := columnsOf(msgs)
+	return pgsql.Exec(insertJobs, queue, bodies, priorities, delays)
+}
+
+func columnsOf(msgs []core.Message) (bodies [][]byte, priorities []int16, delays []int64) {
+	bodies = make([][]byte, len(msgs))
+	priorities = make([]int16, len(msgs))
+	delays = make([]int64, len(msgs))
 	for i, m := range msgs {
 		bodies[i] = m.Body
 		if m.Body == nil { // it would be NULL
@@ -140,7 +163,7 @@ func insertStatement(queue string, msgs []core.Message) pgsql.Statement {
 		priorities[i] = levelOf(m.Priority)
 		delays[i] = microseconds(m.Delay)
 	}
-	return pgsql.Exec(insertJobs, queue, bodies, priorities, delays)
+	return bodies, priorities, delays
 }
 
 // microseconds rounds a delay up, so that no job is early.

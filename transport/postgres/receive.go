@@ -49,6 +49,9 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 	defer s.receiving.Unlock()
 	defer s.idle.Store(false)
 	for ctx.Err() == nil && s.fetching.Err() == nil {
+		if s.keys != nil && !s.awaitTurn(ctx) {
+			break
+		}
 		s.idle.Store(false)
 		select {
 		case <-s.woken:
@@ -69,7 +72,11 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		case failedBefore: // the engine is not ready until a Receive succeeds
 			return nil, nil
 		}
-		s.awaitJobs(ctx, isRescan)
+		if s.keys == nil {
+			s.awaitJobs(ctx, isRescan)
+		} else if s.keys.isExhausted {
+			s.noteIdle()
+		}
 	}
 	return nil, nil
 }
@@ -78,11 +85,7 @@ func (s *source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 func (s *source) awaitJobs(ctx context.Context, isRescan bool) {
 	var rescanDue <-chan time.Time
 	if isRescan {
-		s.idle.Store(true)
-		if s.active {
-			s.driver.watcher.hurry()
-		}
-		s.active = false
+		s.noteIdle()
 	} else {
 		rescanDue = time.After(s.cursor.untilRescan())
 	}
@@ -92,6 +95,14 @@ func (s *source) awaitJobs(ctx context.Context, isRescan bool) {
 	case <-ctx.Done():
 	case <-s.fetching.Done():
 	}
+}
+
+func (s *source) noteIdle() {
+	s.idle.Store(true)
+	if s.active {
+		s.driver.watcher.hurry()
+	}
+	s.active = false
 }
 
 // claim takes up to limit jobs, without waiting for any.
@@ -104,7 +115,7 @@ func (s *source) claim(ctx context.Context, limit int) (deliveries []*core.Deliv
 	}
 	after, isRescan := s.cursor.begin()
 	token := newToken()
-	rows, clock, err := s.claimRows(ctx, l, token, after, limit)
+	deliveries, clock, err := s.take(ctx, l, token, after, limit)
 	if err != nil {
 		s.cursor.rewind()
 		if !wasNotSent(err) {
@@ -116,21 +127,36 @@ func (s *source) claim(ctx context.Context, limit int) (deliveries []*core.Deliv
 	if isRescan {
 		s.cursor.recordRescan(clock.took())
 	}
-	if len(rows) == 0 {
-		return nil, isRescan, nil
+	return deliveries, isRescan, nil
+}
+
+// take makes one claim, and moves the cursor.
+func (s *source) take(ctx context.Context, l *lease, token int64, after starts, limit int) ([]*core.Delivery, serverTime, error) {
+	if s.keys != nil {
+		filed, clock, err := s.claimTurns(ctx, l, token, after, limit)
+		return s.deliverFiled(l, token, filed), clock, err
+	}
+	rows, clock, err := s.claimRows(ctx, l, token, after, limit)
+	if err != nil || len(rows) == 0 {
+		return nil, clock, err
 	}
 	slices.SortFunc(rows, runOrder(s.binding.Priority))
 	s.cursor.advance(rows, s.binding.Priority, clock.began)
-	return s.deliver(l, token, rows), isRescan, nil
+	return s.deliver(l, token, rows), clock, nil
 }
 
-// claimRows does not wait for the disk. A crash of the server can undo the claim, which leaves the jobs
-// waiting. Their settlements then match no row, and the keeper ends the lease.
-func (s *source) claimRows(ctx context.Context, l *lease, token int64, after starts, limit int) (rows []jobRow, clock serverTime, err error) {
+// beginClaim returns a transaction that does not wait for the disk. A crash of the server can undo the claim, which
+// leaves the jobs waiting. Their settlements then match no row, and the keeper ends the lease.
+func (s *source) beginClaim() *pgsql.Tx {
 	tx := pgsql.Begin(s.driver.work)
-	defer tx.Close()
 	tx.CommitAsync()
 	tx.AllowSilence(s.options.Lease - renewalInterval([]*source{s}))
+	return tx
+}
+
+func (s *source) claimRows(ctx context.Context, l *lease, token int64, after starts, limit int) (rows []jobRow, clock serverTime, err error) {
+	tx := s.beginClaim()
+	defer tx.Close()
 	sql := claimByTime
 	if s.binding.Priority == core.PriorityLevels {
 		sql = claimByPriority

@@ -53,15 +53,20 @@ type orphans struct {
 	count   int
 }
 
-// requeueAllOrphans calls requeued after its commit.
-func requeueAllOrphans(ctx context.Context, db pgsql.DB, queues []string, requeued func(orphans)) error {
+// requeueAllOrphans calls requeued after its commit. keyed names those of the queues that are keyed.
+func requeueAllOrphans(ctx context.Context, db pgsql.DB, queues, keyed []string, requeued func(orphans)) error {
 	var found []orphans
-	err := run(ctx, db, query(func(row pgsql.Row) error {
+	read := func(row pgsql.Row) error {
 		var o orphans
 		err := row.Scan(&o.queue, &o.owner, &o.crashed, &o.count)
 		found = append(found, o)
 		return err
-	}, requeueOrphans, queues))
+	}
+	var statements []pgsql.Statement
+	if len(keyed) > 0 {
+		statements = append(statements, query(read, recoverClaims, keyed))
+	}
+	err := run(ctx, db, append(statements, query(read, requeueOrphans, queues))...)
 	if err != nil {
 		return err
 	}
@@ -109,7 +114,8 @@ func (r *recoverer) recover(ctx context.Context, sources []*source) error {
 			return err
 		}
 	}
-	return requeueAllOrphans(ctx, r.driver.work, queuesOf(sources), func(o orphans) {
+	keyed := slices.DeleteFunc(slices.Clone(sources), func(s *source) bool { return s.keys == nil })
+	return requeueAllOrphans(ctx, r.driver.work, queuesOf(sources), queuesOf(keyed), func(o orphans) {
 		first := sources[slices.IndexFunc(sources, func(s *source) bool { return s.binding.Queue == o.queue })]
 		first.cursor.rewind()
 		r.driver.watcher.announce(o.queue)

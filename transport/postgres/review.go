@@ -20,7 +20,8 @@ const reviewLease = 3 * time.Second
 // unreviewedRows selects by the columns name and is_held of a table named selection. It leaves the jobs
 // that are about to run to their workers, because a claim skips the rows that a review has locked.
 const unreviewedRows = `FROM {schema}.consumer_jobs WHERE queue = selection.name AND held = selection.is_held AND NOT reviewed
-	AND (held OR owner IS NULL AND due_at NOT BETWEEN now() - interval '1s' AND now() + interval '1s') ORDER BY id`
+	AND (held OR owner IS NULL AND due_at NOT BETWEEN now() - interval '1s' AND now() + interval '1s'
+		AND due_at NOT BETWEEN now() - ` + shift + ` - interval '1s' AND now() - ` + shift + `) ORDER BY id`
 
 const (
 	// $5 is a text that the body of the wanted job has, unless its id is derived.

@@ -39,10 +39,14 @@ type jobRow struct {
 	body     []byte
 }
 
+func (r *jobRow) columns() []any {
+	return []any{&r.id, &r.due, &r.level, &r.direct, &r.finished, &r.crashes, &r.body}
+}
+
 // readRows returns a statement that appends the rows of a result with rowColumns to rows.
 func readRows(rows *[]jobRow, sql string, args ...any) pgsql.Statement {
 	var r jobRow
-	columns := []any{&r.id, &r.due, &r.level, &r.direct, &r.finished, &r.crashes, &r.body}
+	columns := r.columns()
 	return query(func(result pgsql.Row) error {
 		r.body = nil
 		err := result.Scan(columns...)
@@ -69,15 +73,16 @@ func (r *jobRow) fill(d *core.Delivery, b *core.Binding) {
 	}
 	d.Route = b.Queue
 	d.Foreign = r.direct && b.Content == core.ContentForeign
-	if r.due.Time.Year() >= 1970 && r.due.Time.Year() <= 9999 {
-		d.Timestamp = r.due.Time
+	due := r.dueTime()
+	if due.Year() >= 1970 && due.Year() <= 9999 {
+		d.Timestamp = due
 	}
 }
 
 // messageID identifies a job that has no jobId. The time tells rows apart whose ids are from different
 // databases.
 func (p position) messageID(queue string) string {
-	return core.DeriveID(queue, []byte(strconv.FormatInt(p.id, 10)+" "+p.due.Time.UTC().Format(time.RFC3339Nano)))
+	return core.DeriveID(queue, []byte(strconv.FormatInt(p.id, 10)+" "+p.dueTime().UTC().Format(time.RFC3339Nano)))
 }
 
 // claimedRow is the Native of a delivery.
@@ -89,6 +94,11 @@ type claimedRow struct {
 	claim  int64
 	level  int16
 	marked atomic.Bool // FinishIn has succeeded, in a transaction that may not have committed
+
+	// These are set in a keyed queue.
+	key       keyID
+	isOrdered bool
+	keyClaim  *keyClaim
 
 	// The engine has a delivery in only one Settle or Isolate at a time, which owns these fields.
 	inDoubt bool // a settlement has failed in a way that leaves open whether it was applied

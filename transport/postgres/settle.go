@@ -108,8 +108,11 @@ func (s *source) settle(items []*settlement) {
 		if item.result == nil || errors.Is(item.result, core.ErrStale) {
 			item.row.lease.forget(item.row)
 		}
-		if item.Verdict == core.VerdictRelease {
+		if item.Verdict == core.VerdictRelease || item.returnsToKey() && item.Delay <= 0 {
 			s.cursor.rewind()
+		}
+		if item.row.isOrdered {
+			s.wake()
 		}
 		requeued = requeued || item.requeues()
 	}
@@ -158,6 +161,9 @@ func (s *source) apply(ctx context.Context, items []*settlement, skipLocked bool
 	if len(finished) > 0 {
 		tx.Queue(deleteStatement(finished))
 	}
+	if s.keys != nil {
+		tx.Queue(s.keyStatements(items)...)
+	}
 	limit.dropOldest(tx)
 	if requeued {
 		tx.Queue(s.driver.notification(s.binding.Queue))
@@ -175,6 +181,9 @@ func (s *source) statementFor(item *settlement) pgsql.Statement {
 	r := item.row
 	if item.Verdict == core.VerdictRelease {
 		return counted(&item.changed, releaseRow, r.id, r.claim, item.Next)
+	}
+	if item.returnsToKey() {
+		return counted(&item.changed, holdRow, r.id, r.claim, item.Next)
 	}
 	return counted(&item.changed, retryRow, r.id, r.claim, item.Next, retryLevel(r.level, item.Next), microseconds(item.Delay))
 }

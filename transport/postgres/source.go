@@ -19,6 +19,7 @@ type source struct {
 	options Options
 	health  health
 	cursor  cursor
+	keys    *keyedSource // nil unless the queue is keyed
 
 	fetching     context.Context // ends with Stop
 	stopFetching context.CancelFunc
@@ -51,6 +52,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	err = d.verify(ctx)
+	if err == nil && b.IsKeyed() {
+		err = d.wrapSetup("check the tables", pgsql.Verify(ctx, d.work, pgsql.Keys))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -70,6 +74,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	s.fetching, s.stopFetching = context.WithCancel(context.Background())
 	s.open, s.abort = context.WithCancel(context.Background())
 	s.health.setPaused(paused)
+	if b.IsKeyed() {
+		s.startKeys()
+	}
 	d.sources.add(s)
 	d.keeper.hurry()
 	d.recoverer.hurry()
@@ -94,6 +101,9 @@ func (s *source) close(ctx context.Context) error {
 	s.stopFetching()
 	s.receiving.Lock()
 	defer s.receiving.Unlock()
+	if s.keys != nil {
+		s.keys.intake.Wait()
+	}
 	notify.Wait(ctx, s.unfinished.Zero())
 	s.abort()
 	<-s.unfinished.Zero()

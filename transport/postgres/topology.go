@@ -11,12 +11,32 @@ import (
 
 const jobsTable = "consumer_jobs"
 
+type table struct{ name, purpose string }
+
 // tables are those that every queue uses.
-var tables = []struct{ name, purpose string }{
+var tables = []table{
 	{name: jobsTable, purpose: "ready, delayed and running jobs"},
 	{name: "consumer_leases", purpose: "leases of the workers"},
 	{name: "consumer_paused_queues", purpose: "paused queues"},
 	{name: "consumer_dead_jobs", purpose: "dead letters"},
+}
+
+func tablesOf(b core.Binding) []table {
+	if !b.IsKeyed() {
+		return tables
+	}
+	return slices.Concat(tables, []table{
+		{name: "consumer_job_keys", purpose: "keys in the order of their turns"},
+		{name: "consumer_job_claims", purpose: "claims of running jobs"},
+	})
+}
+
+// partsOf returns the parts of the schema that a queue needs.
+func partsOf(b core.Binding) []pgsql.Part {
+	if b.IsKeyed() {
+		return []pgsql.Part{pgsql.Queues, pgsql.Keys}
+	}
+	return []pgsql.Part{pgsql.Queues}
 }
 
 // isOurs selects the rows of pg_class c that are the tables $2 in schema $1.
@@ -34,7 +54,7 @@ func (d *Driver) Topology(b core.Binding) ([]transport.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.objects(b.Queue, func(string) transport.ObjectState { return "" }), nil
+	return d.objects(b, func(string) transport.ObjectState { return "" }), nil
 }
 
 // DiffTopology implements transport.TopologyManager.
@@ -44,11 +64,11 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.
 		return nil, err
 	}
 	var existing []string
-	err = run(ctx, d.shared, pgsql.Column(&existing, `SELECT relname::text FROM pg_class c WHERE `+isOurs, d.options.Schema, pgsql.Queues.Tables()))
+	err = run(ctx, d.shared, pgsql.Column(&existing, `SELECT relname::text FROM pg_class c WHERE `+isOurs, d.options.Schema, append(pgsql.Queues.Tables(), pgsql.Keys.Tables()...)))
 	if err != nil {
 		return nil, d.wrapSetup("list the tables", err)
 	}
-	return d.objects(b.Queue, func(table string) transport.ObjectState {
+	return d.objects(b, func(table string) transport.ObjectState {
 		if slices.Contains(existing, table) {
 			return transport.ObjectOK
 		}
@@ -57,13 +77,13 @@ func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) ([]transport.
 }
 
 // objects starts with the queue, because the move command tells queues apart by their first object.
-func (d *Driver) objects(queue string, stateOf func(table string) transport.ObjectState) []transport.Object {
+func (d *Driver) objects(b core.Binding, stateOf func(table string) transport.ObjectState) []transport.Object {
 	prefix := ""
 	if d.options.Schema != "" {
 		prefix = d.options.Schema + "."
 	}
-	objects := []transport.Object{{Kind: "queue", Name: queue, Purpose: "the rows with this value in the column queue", State: stateOf(jobsTable)}}
-	for _, table := range tables {
+	objects := []transport.Object{{Kind: "queue", Name: b.Queue, Purpose: "the rows with this value in the column queue", State: stateOf(jobsTable)}}
+	for _, table := range tablesOf(b) {
 		objects = append(objects, transport.Object{Kind: "table", Name: prefix + table.name, Purpose: table.purpose, State: stateOf(table.name)})
 	}
 	return objects
@@ -87,7 +107,7 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 	}
 	return b, func(ctx context.Context) error {
 		var deletions []pgsql.Statement
-		for _, table := range tables {
+		for _, table := range tablesOf(b) {
 			deletions = append(deletions, pgsql.Exec("DELETE FROM {schema}."+table.name+" WHERE queue = $1", name))
 		}
 		return d.wrapSetup("remove queue "+name, pgsql.Run(ctx, d.shared, deletions...))

@@ -21,7 +21,7 @@ func Transport() transport.Transport {
 		Keys:          []schema.Key{{Name: "postgres", Keys: configKeys(), Doc: "Options of a process on PostgreSQL."}},
 		Configure:     configure,
 		DeadLetterCap: true,
-		Traits:        transport.Traits{HostsTables: true},
+		Traits:        transport.Traits{HostsTables: true, Keyed: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
 			return Open(e.URL, Options{TLS: e.TLS})
 		},
@@ -49,10 +49,6 @@ func configKeys() []schema.Key {
 }
 
 func configure(p transport.Process) any {
-	ordering := transport.Get[string](p, "ordering")
-	if ordering != string(core.OrderingNone) {
-		p.Unsupportedf("ordering", "cannot be %s on PostgreSQL, which keeps no order: use none, or a transport that does (Kafka: key and partition, RabbitMQ: queue)", ordering)
-	}
 	return Options{
 		Lease: transport.Get[time.Duration](p, "postgres.lease"),
 		Poll:  transport.Get[time.Duration](p, "postgres.poll"),

@@ -97,6 +97,7 @@ func (w *watcher) wakeSources(queue string) {
 	for _, s := range w.driver.sources.all() {
 		if s.binding.Queue == queue {
 			s.wake()
+			s.wakeIntake()
 		}
 	}
 }
@@ -150,7 +151,8 @@ func (w *watcher) longestPause(sources []*source, quietPolls int) time.Duration 
 
 // poll returns the time until a delayed job is due, or forever if none is due within horizon.
 func (w *watcher) poll(ctx context.Context, sources []*source, horizon time.Duration) (nextDue time.Duration, err error) {
-	idle := slices.DeleteFunc(slices.Clone(sources), func(s *source) bool { return !s.idle.Load() })
+	idle := slices.DeleteFunc(slices.Clone(sources), func(s *source) bool { return s.keys != nil || !s.idle.Load() })
+	keyed := keyPollsOf(sources)
 	var paused []string
 	dueIn := map[string]time.Duration{}
 	readDue := func(row pgsql.Row) error {
@@ -161,11 +163,14 @@ func (w *watcher) poll(ctx context.Context, sources []*source, horizon time.Dura
 		return err
 	}
 	statements := []pgsql.Statement{pgsql.Column(&paused, selectPausedQueues, queuesOf(sources))}
-	isFullScan := len(idle) > 0 && w.fullScan.isDue()
-	if isFullScan {
+	isFullScan := len(idle)+len(keyed) > 0 && w.fullScan.isDue()
+	if len(idle) > 0 && isFullScan {
 		statements = append(statements, query(readDue, selectNextDue, queuesOf(idle), horizon.Microseconds()))
 	} else if len(idle) > 0 {
 		statements = append(statements, query(readDue, selectRecentlyDue, queuesOf(idle), horizon.Microseconds(), w.scannedTo))
+	}
+	for _, p := range keyed {
+		statements = append(statements, p.statement(horizon, isFullScan, w.scannedTo))
 	}
 	var clock serverTime
 	statements = append(statements, clock.read())
@@ -182,12 +187,18 @@ func (w *watcher) poll(ctx context.Context, sources []*source, horizon time.Dura
 		for _, s := range idle { // their claims report the error
 			s.wake()
 		}
+		for _, p := range keyed {
+			p.source.wake()
+		}
 		return forever, err
 	}
 	for _, s := range sources {
 		s.health.setPaused(slices.Contains(paused, s.binding.Queue))
 	}
 	nextDue = forever
+	for _, p := range keyed {
+		nextDue = min(nextDue, p.apply(slices.Contains(paused, p.source.binding.Queue)))
+	}
 	for _, s := range idle {
 		left, hasJobs := dueIn[s.binding.Queue]
 		if !hasJobs || slices.Contains(paused, s.binding.Queue) {

@@ -60,6 +60,7 @@ func kitUser(t *testing.T, raw *goredis.Client) string {
 		}
 		grant(t, raw, "kit", rules...)
 	}
+	grant(t, raw, "kit", "+hlen", "+xadd", "+xread") // for keyed queues
 	grant(t, raw, "kit", "+client|setname", "+client|id", "+client|unblock", "+scan", "+script|load", "+lmove")
 	return "kit:secret@"
 }

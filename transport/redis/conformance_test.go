@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
+	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
 )
 
@@ -41,6 +42,13 @@ func TestConformanceOnACluster(t *testing.T) {
 	t.Parallel()
 	cluster := testredis.StartCluster(t, false)
 	drivertest.Run(t, &redisHarness{url: cluster.URL(), servers: cluster.Nodes, raw: clusterRaw(t, cluster)})
+}
+
+func TestConformanceOfAKeyedQueue(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	cluster := testredis.StartCluster(t, false)
+	drivertest.Run(t, &redisHarness{url: cluster.URL(), servers: cluster.Nodes, raw: clusterRaw(t, cluster), fairBy: "meta.tenantId"})
 }
 
 func TestConformanceWithSentinels(t *testing.T) {
@@ -93,6 +101,7 @@ type redisHarness struct {
 	url     string
 	servers []*testredis.Server
 	raw     func(key string) *goredis.Client // the server of a key
+	fairBy  string
 
 	mu     sync.Mutex
 	number int // names queues and processes; guarded by mu
@@ -126,7 +135,7 @@ func (h *redisHarness) next() int {
 }
 
 func (h *redisHarness) Binding(testing.TB) core.Binding {
-	return core.Binding{Queue: fmt.Sprintf("q%d", h.next()), Options: quick}
+	return core.Binding{Queue: fmt.Sprintf("q%d", h.next()), Options: quick, FairBy: h.fairBy}
 }
 
 func (h *redisHarness) Open(t testing.TB) core.Driver {
@@ -186,11 +195,19 @@ func (h *redisHarness) Held(t testing.TB, b core.Binding) drivertest.Held {
 	for _, key := range k.Lists {
 		held.Ready = append(held.Ready, list(key)...)
 	}
+	for _, entry := range raw.HVals(ctx, k.Groups.Jobs).Val() {
+		held.Ready = append(held.Ready, []byte(keyspace.Entry(entry).Body()))
+	}
 	for _, member := range raw.ZRange(ctx, k.Delay, 0, -1).Val() {
 		held.Delayed = append(held.Delayed, []byte(member))
 	}
 	for _, key := range raw.Keys(ctx, k.Processing+"*").Val() {
-		held.InFlight = append(held.InFlight, list(key)...)
+		for _, body := range list(key) {
+			if keyspace.IsKeyedConsumer(key) {
+				body = []byte(keyspace.Entry(body).Body())
+			}
+			held.InFlight = append(held.InFlight, body)
+		}
 	}
 	dead := list(k.Dead)
 	for i := range dead {

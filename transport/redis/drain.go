@@ -23,7 +23,7 @@ import (
 var _ transport.Drainer = (*Driver)(nil)
 
 // drainProcess is the process name in the consumer id of a drain. A configured process
-// cannot have this name.
+// cannot have this name. keys.lua has it too.
 const drainProcess = "(move)"
 
 // maxDrainDelay caps scores such as +inf, which would overflow a time.Duration.
@@ -43,6 +43,9 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 	if b.Process = drainProcess; len(unread) > 0 {
 		b.Priority = core.PriorityLevels
 	}
+	if !q.Keys.Keyed && hasFiledJobs(ctx, q) {
+		b.FairBy = "type" // Any key will do for the jobs of the ready lists.
+	}
 	s, _, err := d.register(ctx, b, noNotices{})
 	if err != nil {
 		return err
@@ -54,7 +57,7 @@ func (d *Driver) Drain(ctx context.Context, b core.Binding, limit int, store fun
 		return err
 	}
 	for left := cmp.Or(limit, math.MaxInt); left > 0 && ctx.Err() == nil; {
-		n, err := run.ready(left)
+		n, err := run.ready(ctx, left)
 		if err == nil && n == 0 {
 			n, err = run.delayed(ctx, q.Keys.Delay, left)
 		}
@@ -98,8 +101,8 @@ func (d *drain) requeueAbandoned(ctx context.Context) error {
 }
 
 // ready moves one batch of ready jobs and returns its size.
-func (d *drain) ready(limit int) (int, error) {
-	claimed, err := d.Claim(limit)
+func (d *drain) ready(ctx context.Context, limit int) (int, error) {
+	claimed, err := d.claim(ctx, limit)
 	if err != nil || len(claimed) == 0 {
 		return 0, d.explain(err)
 	}
@@ -118,6 +121,20 @@ func (d *drain) ready(limit int) (int, error) {
 		err = cmp.Or(err, <-results)
 	}
 	return len(jobs), d.explain(err)
+}
+
+// claim files the jobs of a keyed queue's ready lists when no others are left.
+func (d *drain) claim(ctx context.Context, limit int) ([]*core.Delivery, error) {
+	for {
+		claimed, err := d.Claim(limit)
+		if err != nil || len(claimed) > 0 || !d.queue.Keys.Keyed {
+			return claimed, err
+		}
+		filed, err := claim.FileNext(ctx, d.queue)
+		if !claim.IsOvertaken(err) && (err != nil || filed == 0) {
+			return nil, err
+		}
+	}
 }
 
 // explain replaces err, which may be nil, if the drain has lost its lease.

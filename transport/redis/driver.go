@@ -77,6 +77,8 @@ func (d *Driver) Capabilities() core.Capabilities {
 	return core.Capabilities{
 		Delay:         core.SupportEmulated,
 		Priority:      core.SupportNative,
+		OrderKey:      core.SupportEmulated,
+		Keyed:         true,
 		CrashCount:    core.SupportWeaker,
 		AtomicSettle:  core.SupportNative,
 		DeadLetterCap: core.SupportNative,

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -9,6 +10,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 )
 
@@ -30,7 +32,7 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 		return core.QueueStats{}, err
 	}
 	return core.QueueStats{
-		Ready: &c.ready, Delayed: &c.delayed, Dead: &c.dead, InFlight: &c.inFlight, OldestSeconds: c.oldest, Paused: &c.paused,
+		Ready: &c.ready, Delayed: &c.delayed, Dead: &c.dead, InFlight: &c.inFlight, OldestSeconds: c.oldest, Paused: &c.paused, Keys: c.keys,
 	}, nil
 }
 
@@ -38,6 +40,7 @@ type counts struct {
 	ready, delayed, dead, inFlight int64
 	oldest                         *float64
 	paused                         bool
+	keys                           *core.KeyStats
 	// nextDue is when the next delayed job becomes ready, or zero if there is none.
 	nextDue time.Time
 }
@@ -84,7 +87,10 @@ func countJobs(ctx context.Context, q *broker.Queue, beforeProcessing func(lists
 	for _, list := range processing {
 		inFlight = append(inFlight, pipe.LLen(ctx, list))
 	}
-	if _, err := pipe.Exec(ctx); err != nil {
+	// An ACL that names single keys may deny this one, so it goes last and its error is ignored.
+	filed := pipe.Exists(ctx, k.Groups.Turns)
+	_, err = pipe.Exec(ctx)
+	if err != nil && (!errors.Is(err, filed.Err()) || !broker.IsReply(err)) {
 		return counts{}, q.WrapSetup(op, err)
 	}
 	c := counts{
@@ -97,7 +103,12 @@ func countJobs(ctx context.Context, q *broker.Queue, beforeProcessing func(lists
 			return counts{}, q.WrapSetup(op, err)
 		}
 	}
-	return c, nil
+	if filed.Val() > 0 {
+		err = c.addFiled(ctx, q)
+	} else if k.Keyed {
+		c.keys = keyqueue.Summarize(nil)
+	}
+	return c, q.WrapSetup(op, err)
 }
 
 func total(counts []*goredis.IntCmd) (sum int64) {

@@ -34,13 +34,13 @@ func (c *idleCounts) count(ctx context.Context, q *broker.Queue) (counts, error)
 		return c.counts, nil
 	}
 	if !c.busy {
-		keys := slices.Concat(k.Lists, k.Unread(), k.DeadLists(), k.DelaySets(), []string{k.Members, k.Paused})
+		keys := slices.Concat(k.Lists, k.Unread(), k.DeadLists(), k.DelaySets(), []string{k.Members, k.Paused, k.Groups.Turns})
 		// If Arm fails, the watch is not quiet, so the next call counts again.
 		_, _ = c.watch.Arm(ctx, keys...)
 	}
 	latest, err := countJobs(ctx, q, func(processing []string) { _ = c.watch.Add(ctx, processing...) })
 	c.counts = latest
-	c.busy = latest.ready+latest.inFlight > 0
+	c.busy = latest.ready+latest.inFlight > 0 || latest.keys != nil && len(latest.keys.Largest) > 0
 	if err != nil || c.busy {
 		c.watch.Forget()
 	}

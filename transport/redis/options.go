@@ -92,7 +92,7 @@ func namingOf(b core.Binding, o Options) keyspace.Naming {
 		Queue: b.Queue, Prefix: o.Prefix, DeadPrefix: o.DeadPrefix, Levels: b.Priority == core.PriorityLevels,
 		Plain: o.KeyStyle == KeyStylePlain, Swoolefy: o.KeyStyle == KeyStyleSwoolefy,
 		Ready: o.Keys.Ready, Priority: o.Keys.Priority, Delay: o.Keys.Delay, Dead: o.Keys.Dead,
-		Content: b.Content, Lower: b.LowerQueues,
+		Content: b.Content, Lower: b.LowerQueues, Keyed: b.IsKeyed(),
 	}
 }
 

@@ -16,7 +16,10 @@ func (d *Driver) Peek(ctx context.Context, b core.Binding, limit int) ([]transpo
 	if err != nil {
 		return nil, err
 	}
-	var jobs []transport.StoredJob
+	jobs, err := peekFiled(ctx, q, limit)
+	if err != nil {
+		return nil, err
+	}
 	for i, list := range q.Keys.Lists {
 		if len(jobs) >= limit {
 			break

@@ -28,8 +28,10 @@ type source struct {
 	leases       *lease.Manager
 	promoter     *delay.Promoter
 	forgetCounts func() // see idleQueues.add
+	// heldOffset is where the next call of HeldRetries starts.
+	heldOffset int
 
-	maintenance *taskGroup // recovery, promotion and risk checks
+	maintenance *taskGroup // recovery, promotion, the intake and risk checks
 	renewal     *taskGroup // outlives the settler, which needs the lease
 	closeOnce   sync.Once
 	closeErr    error
@@ -48,7 +50,8 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	q, background := s.queue, s.maintenance.ctx
 	preloadScripts(ctx, q)
 	unblock := q.CanUnblock(ctx)
-	s.startReceiver(claim.Config{Block: o.Block, Poll: o.DelayPoll, Reconcile: o.Sweep, Unblock: unblock})
+	config := claim.Config{Block: o.Block, Poll: o.DelayPoll, Reconcile: o.Sweep, Unblock: unblock}
+	s.startReceiver(config)
 	s.promoter = &delay.Promoter{Queue: q, Clock: &s.leases.Clock, Health: s.health, Poll: o.DelayPoll, Block: o.Block, Unblock: unblock}
 	reportRisks := func(ctx context.Context) { doctor.ReportRisks(ctx, q, n, &d.evictionOnce, d.riskInterval/6) }
 	reportRisks(ctx)
@@ -57,6 +60,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	s.maintenance.Go(func() { s.health.FollowPause(background) })
 	s.maintenance.Go(func() { s.leases.RunRecovery(background, o.Sweep) })
 	s.maintenance.Go(func() { s.promoter.Run(background) })
+	if q.Keys.Keyed {
+		s.maintenance.Go(func() { claim.RunIntake(background, q, s.health, config) })
+	}
 	s.maintenance.Go(func() {
 		for wait.Sleep(background, d.riskInterval) {
 			reportRisks(broker.InBackground(background, broker.Patience))
@@ -96,7 +102,7 @@ func (d *Driver) register(ctx context.Context, b core.Binding, n core.Notices) (
 		return nil, o, q.AsSetup(err)
 	}
 	s.forgetCounts = d.idle.add(q)
-	s.Settler = settle.Start(q, s.leases, n)
+	s.Settler = settle.Start(q, s.leases, n, s)
 	s.maintenance = newTaskGroup()
 	s.renewal = newTaskGroup()
 	s.renewal.Go(func() { s.leases.KeepAlive(s.renewal.ctx) })

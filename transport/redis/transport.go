@@ -34,7 +34,7 @@ func Transport() transport.Transport {
 		Configure:     configure,
 		PoolKey:       "redis.pool",
 		DeadLetterCap: true,
-		Traits:        transport.Traits{HostsStores: true},
+		Traits:        transport.Traits{HostsStores: true, Keyed: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
 			return Open(e.URL, Options{TLS: e.TLS, Pool: e.Pool})
 		},
@@ -85,9 +85,6 @@ func configure(p transport.Process) any {
 		Block:        transport.Get[time.Duration](p, "redis.block"),
 		Pool:         transport.Get[int](p, "redis.pool"),
 		WaitReplicas: transport.Get[int](p, "redis.wait_replicas"),
-	}
-	if ordering := transport.Get[string](p, "ordering"); ordering != string(core.OrderingNone) {
-		p.Unsupportedf("ordering", "cannot be %s on Redis, which keeps no order: use none, or a transport that does (Kafka: key and partition, RabbitMQ: queue)", ordering)
 	}
 	if o.KeyStyle == KeyStylePlain && reservedSuffix.MatchString(transport.Get[string](p, "queue")) {
 		p.Errorf("queue", "has a suffix that key_style: plain uses for the keys of another queue: rename it, or use key_style: hashtag")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // Reason is the core.Wait.Reason of a job that a breaker holds back.
@@ -33,7 +32,7 @@ func (b *board) stage() *core.Stage {
 	}
 }
 
-func (b *board) keyOf(job *core.Job) string { return shorten(state.GroupOf(job, b.by)) }
+func (b *board) keyOf(job *core.Job) string { return shorten(job.KeyBy(b.by)) }
 
 // shorten replaces the end of a long value with its digest. A short one stays as it is.
 func shorten(value string) string {
@@ -148,7 +147,7 @@ func (b *board) admitGraduallyLocked(ticket *core.Ticket, key string) {
 
 // waitFor has no key without by, so that the backlog stays at the broker.
 func (b *board) waitFor(key string, retry time.Duration) core.Wait {
-	wait := core.Wait{Reason: Reason, Label: key, Retry: retry}
+	wait := core.Wait{Reason: Reason, Label: key, By: b.by, Retry: retry}
 	if b.by != "" {
 		wait.Key = "key:" + key
 	}

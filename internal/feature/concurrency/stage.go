@@ -93,7 +93,7 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 			cost := max(p.key.last.cost, time.Microsecond)
 			keep := min(float64(l.Limit)*float64(min(cost, maxLead)+brokerLag)/float64(cost), 1e6)
 			ticket.Wait(core.Wait{
-				Reason: Reason, Key: l.waitKey(p.key), Label: p.key.value, Retry: time.Until(p.key.retryAt), Keep: int(keep) + 1,
+				Reason: Reason, Key: l.waitKey(p.key), Label: p.key.value, By: l.By, Retry: time.Until(p.key.retryAt), Keep: int(keep) + 1,
 			})
 		}
 	}
@@ -111,7 +111,7 @@ func (l *limiter) enqueue(tickets []*core.Ticket) []*request {
 		p, known := ticket.Value.(*permit)
 		if !known {
 			p = &permits[i]
-			p.key = l.keyLocked(state.GroupOf(ticket.Job(), l.By))
+			p.key = l.keyLocked(ticket.Job().KeyBy(l.By))
 			p.since = now
 			ticket.Value = p
 			p.key.waiting++
@@ -197,7 +197,7 @@ func (l *limiter) listen(ev *core.Event) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if k := l.keys[state.GroupOf(ev.Job, l.By)]; k != nil && k.running > 0 {
+	if k := l.keys[ev.Job.KeyBy(l.By)]; k != nil && k.running > 0 {
 		l.freeLocked(k)
 	}
 }

@@ -53,7 +53,7 @@ type keys struct {
 }
 
 func (k *keys) keyOf(job *core.Job) string {
-	return state.Key("idempotency", k.process, cmp.Or(state.MetaText(job, "idempotencyKey"), job.ID))
+	return state.Key("idempotency", k.process, cmp.Or(job.Meta.Text("idempotencyKey"), job.ID))
 }
 
 func (k *keys) claim(job *core.Job) state.Claim {

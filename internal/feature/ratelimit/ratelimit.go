@@ -68,7 +68,7 @@ func (l *limiter) run(ctx context.Context, requests []*request) error {
 func (l *limiter) perBucket(op string, tickets []*core.Ticket) (requests []*request) {
 	byBucket := map[string]*request{}
 	for i, ticket := range tickets {
-		bucket := state.GroupOf(ticket.Job(), l.by)
+		bucket := ticket.Job().KeyBy(l.by)
 		r := byBucket[bucket]
 		if r == nil {
 			r = &request{op: op, key: state.Key("rate", l.scope, bucket)}
@@ -88,7 +88,7 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 		return err
 	}
 	for _, r := range requests {
-		wait := core.Wait{Reason: "rate limit", Retry: r.wait + rand.N(maxJitter)}
+		wait := core.Wait{Reason: "rate limit", By: l.by, Retry: r.wait + rand.N(maxJitter)}
 		if l.by != "" {
 			wait.Key = r.key
 		}
@@ -97,7 +97,7 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 				tickets[i].Value = grant{r}
 			} else {
 				tickets[i].Value = refusal{r}
-				wait.Label = state.GroupOf(tickets[i].Job(), l.by)
+				wait.Label = tickets[i].Job().KeyBy(l.by)
 				tickets[i].Wait(wait)
 			}
 		}

@@ -34,7 +34,7 @@ func expiryOf(job *core.Job, window, delay time.Duration) time.Duration {
 // Finishing the claim frees the key.
 func claimOf(job *core.Job) (claim state.Claim, origin string, ok bool) {
 	owner, origin, ok := duplicate.UniqueOwner(job)
-	return state.Claim{Key: storeKey(origin, state.MetaText(job, "uniqueKey")), Owner: owner, JobID: job.ID, Owned: true}, origin, ok
+	return state.Claim{Key: storeKey(origin, job.Meta.Text("uniqueKey")), Owner: owner, JobID: job.ID, Owned: true}, origin, ok
 }
 
 // dueChanges record a new due time. The key may also be listed for the process that the job was

@@ -42,7 +42,7 @@ type keys struct {
 }
 
 func windowOf(job *core.Job, fallback time.Duration) time.Duration {
-	ms, err := strconv.ParseFloat(state.MetaText(job, "uniqueForMs"), 64)
+	ms, err := strconv.ParseFloat(job.Meta.Text("uniqueForMs"), 64)
 	if err != nil || !(ms > 0) {
 		return fallback
 	}

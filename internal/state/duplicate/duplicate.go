@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // Error is the cause for discarding a job whose work another job has done.
@@ -35,7 +34,7 @@ func UniqueKey(job *core.Job) string {
 	if job.Meta.Replayed() > 0 { // an exported dead letter would be a duplicate of itself
 		return ""
 	}
-	return state.MetaText(job, "uniqueKey")
+	return job.Meta.Text("uniqueKey")
 }
 
 // OwnerMember is the member of meta that lets a job which is unique until finished free its key. A job

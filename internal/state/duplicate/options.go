@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // maxDebounce keeps times in microseconds exact in Lua.
@@ -26,7 +25,7 @@ func DebounceKey(job *core.Job) string {
 	if !bytes.Contains(job.Meta.JSON(), []byte(`"debounceKey"`)) { // avoids parsing
 		return ""
 	}
-	return state.MetaText(job, "debounceKey")
+	return job.Meta.Text("debounceKey")
 }
 
 // DebounceTimes returns the quiet period and the maximum wait of a job, given the defaults of its
@@ -34,7 +33,7 @@ func DebounceKey(job *core.Job) string {
 func DebounceTimes(job *core.Job, defaultWait, defaultMax time.Duration) (wait, maxWait time.Duration, err error) {
 	if DebounceKey(job) == "" {
 		for _, name := range []string{"debounceMs", "debounceMaxMs"} {
-			if state.MetaText(job, name) != "" {
+			if job.Meta.Text(name) != "" {
 				return 0, 0, fmt.Errorf("meta.%s needs a meta.debounceKey that is not empty", name)
 			}
 		}
@@ -59,7 +58,7 @@ func DebounceTimes(job *core.Job, defaultWait, defaultMax time.Duration) (wait, 
 }
 
 func millis(job *core.Job, name string, least float64, fallback time.Duration) (time.Duration, error) {
-	text := state.MetaText(job, name)
+	text := job.Meta.Text(name)
 	if raw := job.Meta.Get(name); raw == nil || string(raw) == "null" {
 		return min(fallback, maxDebounce), nil
 	}
@@ -72,13 +71,13 @@ func millis(job *core.Job, name string, least float64, fallback time.Duration) (
 
 // UntilFinished reports whether a job holds its unique key until it has finished.
 func UntilFinished(job *core.Job, byDefault bool) bool {
-	until := state.MetaText(job, "uniqueUntil")
+	until := job.Meta.Text("uniqueUntil")
 	return until == "finished" || until == "" && byDefault
 }
 
 // CheckUntil validates meta.uniqueUntil.
 func CheckUntil(job *core.Job) error {
-	until := state.MetaText(job, "uniqueUntil")
+	until := job.Meta.Text("uniqueUntil")
 	if until == "" {
 		return nil
 	}

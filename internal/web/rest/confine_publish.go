@@ -16,7 +16,6 @@ import (
 	"github.com/goconsumer/consumer/internal/ops"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 // This file decides which jobs a request may put into a queue.
@@ -58,7 +57,7 @@ func (a *API) checkNewJob(grant access.Grant, process string, job *core.Job) err
 		return nil
 	}
 	// A job with such an id or key would count as the tick or the step, which would then be skipped.
-	for _, id := range []string{job.ID, state.MetaText(job, "idempotencyKey")} {
+	for _, id := range []string{job.ID, job.Meta.Text("idempotencyKey")} {
 		if isTickID(id) || workflow.IsStepID(id) {
 			return forbidden("token %s may not use %q as an id or idempotency key: it has the form of a schedule's or workflow's job", grant.Name, id)
 		}

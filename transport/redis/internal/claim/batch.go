@@ -18,6 +18,12 @@ const (
 
 // claimBatch claims up to limit jobs in the way that suits the size of the last batch.
 func (r *Receiver) claimBatch(limit int) (jobs []*core.Delivery, err error) {
+	switch {
+	case r.turns != nil && r.turns.isExhausted:
+		return nil, nil
+	case r.turns != nil:
+		return r.claimTurns(limit)
+	}
 	if r.meanBodySize >= LargeBody && !r.noLMove {
 		jobs, err = r.claimLarge(min(limit, maxLargeBatch, max(script.MaxBatchBytes/r.meanBodySize, 1)))
 	}
@@ -34,8 +40,11 @@ func (r *Receiver) claimBatch(limit int) (jobs []*core.Delivery, err error) {
 	return jobs, err
 }
 
-// Claim claims up to limit jobs with claim.lua. It does not wait for jobs.
+// Claim claims up to limit jobs with one script. It does not wait for jobs.
 func (r *Receiver) Claim(limit int) ([]*core.Delivery, error) {
+	if r.turns != nil {
+		return r.claimTurns(limit)
+	}
 	c, k, op := r.consumer, r.q.Keys, "claim from "+r.q.Keys.Ready
 	if err := fault.At(fault.RedisClaimAsked); err != nil {
 		return nil, r.q.Wrap(op, err)

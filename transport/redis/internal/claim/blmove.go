@@ -15,6 +15,10 @@ import (
 // waitForJob blocks until it has claimed a job from the normal list. It returns none if a
 // priority list may have a job, the lease is lost or Receive has to return.
 func (r *Receiver) waitForJob(ctx context.Context) (jobs []*core.Delivery, err error) {
+	if r.turns != nil {
+		r.waitForTurn(ctx)
+		return nil, nil
+	}
 	for err == nil && len(jobs) == 0 && !r.consumer.IsLost() && r.active(ctx) {
 		var priorityJob atomic.Bool
 		if jobs, err = r.blockingMove(ctx, &priorityJob); err != nil || len(jobs) > 0 || priorityJob.Load() {
@@ -71,10 +75,7 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 			priorityJob.Store(found)
 			return
 		}
-		timeout := r.config.Block
-		if r.watcher.mustPoll() {
-			timeout = min(timeout, r.config.Poll)
-		}
+		timeout := r.watcher.timeout(r.config)
 		pipe := client.Pipeline()
 		pipe.SAdd(r.ctx, k.Members, c.ID)
 		move = pipe.Do(r.ctx, "BLMOVE", k.Ready, c.Processing, "RIGHT", "LEFT", broker.Seconds(timeout))

@@ -1,5 +1,6 @@
 // Package claim moves jobs from the ready lists to a consumer's processing list: in batches
-// while there is a backlog, and with BLMOVE while the queue is empty.
+// while there is a backlog, and with BLMOVE while the queue is empty. In a keyed queue, the intake
+// files the jobs of those lists under their keys, and the receiver claims them from there.
 package claim
 
 import (
@@ -33,6 +34,7 @@ type Receiver struct {
 	config  Config
 	conn    *broker.BlockingConn
 	watcher *listWatcher
+	turns   *turns // nil unless the queue is keyed
 	// processing watches the processing list. While it is quiet, that list is still empty.
 	processing *broker.Watch
 
@@ -56,15 +58,25 @@ func NewReceiver(ctx context.Context, q *broker.Queue, leases *lease.Manager, h 
 	r := &Receiver{q: q, leases: leases, health: h, config: config, ctx: ctx, consumer: leases.Current(), idle: true}
 	r.processing = q.NewWatch(q.Keys.Slot)
 	r.fetching, r.stop = context.WithCancel(ctx)
-	r.watcher = &listWatcher{lists: q.Keys.PriorityLists(), changed: make(chan struct{}, 1)}
-	if config.Unblock {
-		r.conn = q.NewBlockingConn(config.Block, broker.ByUnblock, r.watcher.enableTracking)
-		r.watcher.attach(r.conn.Client)
-	} else { // tracking is of no use if BLMOVE cannot be interrupted
-		r.config.Block = min(config.Block, broker.ShortBlock)
-		r.conn = q.NewBlockingConn(r.config.Block, broker.ByTimeout, nil)
+	if q.Keys.Keyed {
+		r.conn, r.config = newBlockingConn(q, config, newListWatcher(nil))
+		r.startTurns()
+		return r
 	}
+	r.watcher = newListWatcher(q.Keys.PriorityLists())
+	r.conn, r.config = newBlockingConn(q, config, r.watcher)
 	return r
+}
+
+// newBlockingConn returns a connection on which watcher listens, and the config with the timeout that suits it.
+func newBlockingConn(q *broker.Queue, config Config, watcher *listWatcher) (*broker.BlockingConn, Config) {
+	if !config.Unblock { // tracking is of no use if BLMOVE cannot be interrupted
+		config.Block = min(config.Block, broker.ShortBlock)
+		return q.NewBlockingConn(config.Block, broker.ByTimeout, nil), config
+	}
+	conn := q.NewBlockingConn(config.Block, broker.ByUnblock, watcher.enableTracking)
+	watcher.attach(conn.Client)
+	return conn, config
 }
 
 // Receive claims up to limit jobs, or blocks until there is one.
@@ -107,6 +119,10 @@ func (r *Receiver) Stop() { r.stop() }
 
 // Close closes the blocking connection.
 func (r *Receiver) Close() {
+	if r.turns != nil {
+		r.stop()
+		r.turns.listener.Wait()
+	}
 	r.conn.Close()
 	r.processing.Close()
 }
@@ -138,6 +154,9 @@ func (r *Receiver) reconcile(ctx context.Context) ([]*core.Delivery, error) {
 	var err error
 	if !r.uncertain {
 		r.uncertain, err = r.hasUntracked(ctx)
+	}
+	if err == nil && r.q.Binding.Ordering == core.OrderingKey {
+		err = r.freeLostKeys(ctx)
 	}
 	if r.uncertain {
 		bodies, err = r.consumer.Untracked(ctx, r.q.Client())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/push"
@@ -24,6 +25,18 @@ type listWatcher struct {
 	changed  chan struct{} // capacity 1
 	pushes   bool          // the client receives push messages, which need RESP3
 	tracking atomic.Bool   // the server accepted CLIENT TRACKING
+}
+
+func newListWatcher(lists []string) *listWatcher {
+	return &listWatcher{lists: lists, changed: make(chan struct{}, 1)}
+}
+
+// timeout returns that of the next BLMOVE.
+func (w *listWatcher) timeout(config Config) time.Duration {
+	if w.mustPoll() {
+		return min(config.Block, config.Poll)
+	}
+	return config.Block
 }
 
 func (w *listWatcher) attach(client *goredis.Client) {

@@ -57,7 +57,7 @@ func Visit(ctx context.Context, q *broker.Queue, key string, n int64, visit func
 
 // readPage limits the bytes on the server, because large entries may follow small ones.
 func readPage(ctx context.Context, q *broker.Queue, key string, offset, n int64) ([]string, error) {
-	records, err := script.ReadDead.Run(ctx, q.Client(), []string{key}, offset, n, pageBytes).StringSlice()
+	records, err := script.ReadPage.Run(ctx, q.Client(), []string{key}, offset, n, pageBytes).StringSlice()
 	if _, refused := errors.AsType[goredis.Error](err); refused { // a read-only user may not run scripts
 		records, err = q.Client().LRange(ctx, key, -offset-n, -offset-1).Result()
 		slices.Reverse(records)

@@ -118,6 +118,17 @@ func workerCommands(k *keyspace.Keys) (commands []command) {
 	for _, list := range k.DeadLists() {
 		on(list, "LLEN", "LPUSH job", "RPOP")
 	}
+	if k.Keyed {
+		g := k.Groups
+		on(g.Jobs, "HDEL job", "HLEN", "HMGET job", "HSET job 1")
+		on(g.Ranges, "HDEL key", "HMGET key", "HSET key 1")
+		on(g.Held, "EXISTS", "HDEL key", "HMGET key", "HSET key 1")
+		on(g.Turns, "EXISTS", "ZADD 0 key", "ZCOUNT 0 0", "ZRANGE 0 0", "ZRANGEBYSCORE 0 0", "ZREM key", "ZSCORE key")
+		on(g.Large, "ZADD 0 key", "ZRANGE 0 0", "ZREM key")
+		on(g.Blocked, "ZADD 0 key", "ZCARD", "ZRANGE 0 0", "ZREM key")
+		on(g.Signal, "PEXPIRE 0", "XADD * turn 1")
+		commands = append(commands, command{[]string{"XREAD", "STREAMS", g.Signal, "0"}, []string{g.Signal}})
+	}
 	own := k.Processing + "id"
 	return append(commands,
 		command{[]string{"BLMOVE", k.Ready, own, "RIGHT", "LEFT", "0"}, []string{k.Ready, own}},

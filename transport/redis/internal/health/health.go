@@ -19,6 +19,7 @@ const (
 	Lease
 	Promote
 	PromoteShared
+	Intake
 	components
 )
 

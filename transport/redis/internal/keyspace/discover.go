@@ -13,9 +13,9 @@ func StartingWith(text string) string { return globEscaper.Replace(text) + "*" }
 // QueuePattern returns a SCAN pattern that matches every key that [QueueOf] accepts.
 func QueuePattern(prefix string) string { return globEscaper.Replace(prefix) + ":[rd]e[al][da]y:*" }
 
-var prioritySuffix = regexp.MustCompile(`:(critical|high|medium|low)$`)
+var prioritySuffix = regexp.MustCompile(`:(critical|high|medium|low|keys:[a-z]+)$`)
 
-// QueueOf returns the queue, in the hashtag or plain style, that has key as a ready list or as its delay set.
+// QueueOf returns the queue, in the hashtag or plain style, that has key as a ready list, as one of its Groups or as its delay set.
 func QueueOf(prefix, key string) (n Naming, ok bool) {
 	name, ok := strings.CutPrefix(key, prefix+":ready:")
 	if ok {

@@ -22,6 +22,7 @@ type Naming struct {
 	Content                      core.Content
 	Lower                        []string // see core.Binding.LowerQueues
 	Cluster                      bool
+	Keyed                        bool // see core.Binding.IsKeyed
 }
 
 // Keys holds the key names of one queue. [Keys.Objects] describes their contents.
@@ -46,6 +47,10 @@ type Keys struct {
 	Members, Leases, Recovered, Crashes, Wakeup, Paused string
 	Processing, Sequence                                string // a consumer's id completes these key prefixes
 	AnyProcessing                                       string // prefix of the processing lists of all queues
+
+	// Keyed means that workers take their jobs from Groups. Any queue may have jobs there from an earlier config.
+	Keyed  bool
+	Groups Groups
 
 	// IDSuffix ends the consumer ids of a custom ready list. Processes with the same queue
 	// name share the bookkeeping keys even if their ready lists differ.
@@ -97,6 +102,8 @@ func New(n Naming) *Keys {
 		k.IDSuffix = suffixOf(k.Ready)
 	}
 	k.Slot = Slot(k.Leases)
+	k.Keyed = n.Keyed
+	k.Groups = newGroups(name("ready") + k.IDSuffix)
 	own := name("ready")
 	if k.IDSuffix != "" { // processes may have one queue name and different lists
 		own = name("retry") + k.IDSuffix
@@ -132,6 +139,15 @@ func (k *Keys) Objects() []transport.Object {
 			add("list", list, "ready jobs")
 		}
 	}
+	if k.Keyed {
+		add("hash", k.Groups.Jobs, "ready jobs under their keys")
+		add("hash", k.Groups.Ranges, "the first and last job of each key")
+		add("zset", k.Groups.Turns, "keys in the order of their turns")
+		add("zset", k.Groups.Large, "keys with many jobs")
+		add("hash", k.Groups.Held, "jobs that have returned to the front of their key")
+		add("zset", k.Groups.Blocked, "keys whose first job has failed")
+		add("stream", k.Groups.Signal, "wakes the workers when a key gets a turn")
+	}
 	if k.SharedDelay != "" {
 		add("zset", k.SharedDelay, "delayed messages of other programs")
 	}
@@ -153,7 +169,11 @@ func (k *Keys) Objects() []transport.Object {
 
 // All returns every key and per-consumer prefix.
 func (k *Keys) All() []string {
-	return slices.Concat(k.DelaySets(), []string{k.Members, k.Leases, k.Recovered, k.Crashes, k.Wakeup, k.Paused, k.Processing, k.Sequence}, k.DeadLists(), k.Lists)
+	all := slices.Concat(k.DelaySets(), []string{k.Members, k.Leases, k.Recovered, k.Crashes, k.Wakeup, k.Paused, k.Processing, k.Sequence}, k.DeadLists(), k.Lists)
+	if k.Keyed {
+		return k.Groups.After(all...)
+	}
+	return all
 }
 
 // DeadLists returns the dead-letter lists.
@@ -173,7 +193,7 @@ func (k *Keys) Clash() string {
 // SharesReadyList reports whether a consumer reads the same ready list. Recovering any
 // other consumer would requeue its jobs to the wrong list.
 func (k *Keys) SharesReadyList(id string) bool {
-	_, suffix, _ := strings.Cut(id, "~")
+	_, suffix, _ := strings.Cut(strings.TrimSuffix(id, KeyedSuffix), "~")
 	return strings.TrimPrefix(k.IDSuffix, "~") == suffix
 }
 

@@ -39,7 +39,7 @@ type Consumer struct {
 type Delivery struct {
 	core.Delivery
 	Owner  *Consumer
-	Stored any // the list element: a string, boxed once for use as a command argument
+	Stored any // the list element: a string, and in a keyed queue an entry, boxed once for use as a command argument
 	// Claimed is the value that Stored had before any Isolate.
 	Claimed any
 	Order   int64 // ascending in claim order
@@ -57,6 +57,9 @@ func newConsumer(b core.Binding, k *keyspace.Keys) *Consumer {
 	var random [4]byte
 	_, _ = rand.Read(random[:]) // never fails
 	id := fmt.Sprintf("%s-%d@%s-%d-%x%s", b.Process, b.Replica, sanitizeHost(host), os.Getpid(), random, k.IDSuffix)
+	if k.Keyed {
+		id += keyspace.KeyedSuffix
+	}
 	c := &Consumer{ID: id, Processing: k.Processing + id, Sequence: k.Sequence + id, keys: k, tracked: map[string]int{}}
 	c.alive, c.markLost = context.WithCancel(context.Background())
 	return c
@@ -78,14 +81,21 @@ func (c *Consumer) Lost() <-chan struct{} { return c.alive.Done() }
 // IsLost reports whether Lost is closed.
 func (c *Consumer) IsLost() bool { return c.alive.Err() != nil }
 
-// Deliver tracks a body that has entered the processing list and returns its delivery.
+// Deliver tracks a body that has entered the processing list and returns its delivery. In a keyed
+// queue, body is an entry, which tells its list.
 func (c *Consumer) Deliver(body any, crashes, list int) *core.Delivery {
+	text := body.(string)
+	if c.keys.Keyed {
+		entry := keyspace.Entry(text)
+		text = entry.Body()
+		list = c.keys.ListOf(entry)
+	}
 	c.mu.Lock()
 	c.claims++
 	c.tracked[body.(string)]++
 	d := &Delivery{Owner: c, Stored: body, Claimed: body, Order: c.claims, List: list}
 	c.mu.Unlock()
-	d.Body = []byte(body.(string)) // a copy, because a handler may modify its payload
+	d.Body = []byte(text) // a copy, because a handler may modify its payload
 	d.Found = core.Count{N: crashes}
 	d.Lost = c.Lost()
 	d.Native = d

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -44,7 +45,7 @@ func (m *Manager) RunRecovery(ctx context.Context, interval time.Duration) {
 		if !watch.Quiet() {
 			firstExpiry = 0
 			// If Arm fails, the watch is not quiet, so the next round reads the leases again.
-			_, _ = watch.Arm(ctx, k.Members, k.Recovered)
+			_, _ = watch.Arm(ctx, k.Members, k.Recovered, k.Groups.Turns)
 		}
 		if m.Clock.Millis() >= firstExpiry || m.scanAsked.Load() != nil {
 			firstExpiry, err = m.reclaim(ctx)
@@ -70,7 +71,11 @@ func (m *Manager) Reclaim(ctx context.Context) error {
 func (m *Manager) reclaim(ctx context.Context) (firstExpiry int64, err error) {
 	pipe := m.q.Client().Pipeline()
 	leases, members := pipe.ZRangeWithScores(ctx, m.q.Keys.Leases, 0, -1), pipe.SMembers(ctx, m.q.Keys.Members)
-	if _, err := pipe.Exec(ctx); err != nil {
+	// An ACL that names single keys may deny this one, so its error is ignored.
+	filed := pipe.Exists(ctx, m.q.Keys.Groups.Turns)
+	_, _ = pipe.Exec(ctx)
+	err = cmp.Or(leases.Err(), members.Err())
+	if err != nil {
 		return 0, m.q.Wrap("list the consumers of "+m.q.Binding.Queue, err)
 	}
 	expiries := map[string]int64{}
@@ -80,6 +85,7 @@ func (m *Manager) reclaim(ctx context.Context) (firstExpiry int64, err error) {
 	for _, z := range leases.Val() {
 		expiries[z.Member.(string)] = int64(z.Score)
 	}
+	var live []string
 	firstExpiry = math.MaxInt64
 	now := m.Clock.Millis()
 	for id, expiry := range expiries {
@@ -88,11 +94,15 @@ func (m *Manager) reclaim(ctx context.Context) (firstExpiry int64, err error) {
 		}
 		firstExpiry = min(firstExpiry, expiry)
 		if expiry > now {
+			live = append(live, id)
 			continue
 		}
 		if err := m.recover(ctx, id); err != nil {
 			return 0, err
 		}
+	}
+	if filed.Val() > 0 && !m.q.Keys.Keyed && !m.q.Keys.HasKeyedConsumer(live) {
+		return 0, m.unfile(ctx)
 	}
 	return firstExpiry, nil
 }
@@ -231,7 +241,12 @@ func (m *Manager) requeueAll(ctx context.Context, id string, mode Mode, before, 
 func (m *Manager) Requeue(ctx context.Context, id string, mode Mode) (moved, left int, err error) {
 	k := m.q.Keys
 	keys := append([]string{k.Leases, k.Members, k.Recovered, k.Crashes, k.Processing + id, k.Sequence + id}, k.Lists...)
-	reply, err := script.Recover.Run(ctx, m.q.Client(), keys,
+	requeue := script.Recover
+	if keyspace.IsKeyedConsumer(id) {
+		requeue = script.RecoverKeys
+		keys = k.Groups.After(keys...)
+	}
+	reply, err := requeue.Run(ctx, m.q.Client(), keys,
 		id, requeueBatch, m.moveWindow.Milliseconds(), crashCountTTL.Milliseconds(), int(mode), k.ScriptRoutes()).Int64Slice()
 	if err != nil {
 		return 0, 0, err

@@ -50,6 +50,11 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 	}
 	for list, indexes := range ready {
 		p.inChunks(ctx, msgs, indexes, errs, func(chunk []int, addRecords func(goredis.Pipeliner)) error {
+			entries := p.entriesOf(ctx, list+1, msgs, chunk)
+			if entries != nil {
+				_, err := p.Queue.EvalBefore(ctx, addRecords, script.PublishKeys, k.Groups.After(k.Lists...), append([]any{list + 1}, entries...)...)
+				return err
+			}
 			args := make([]any, len(chunk))
 			for i, at := range chunk {
 				args[i] = k.WithPHPFields(msgs[at].Body, 0)
@@ -73,6 +78,25 @@ func (p *Publisher) Publish(ctx context.Context, msgs []core.Message) []error {
 		return nil
 	}
 	return errs
+}
+
+// entriesOf returns the entries of some messages for the ready list with a 1-based number. It returns nil if the queue
+// is not keyed, or if a key cannot be found now. The intake then files them.
+func (p *Publisher) entriesOf(ctx context.Context, list int, msgs []core.Message, chunk []int) []any {
+	k, b := p.Queue.Keys, &p.Queue.Binding
+	if !k.Keyed {
+		return nil
+	}
+	entries := make([]any, len(chunk))
+	for i, at := range chunk {
+		body := k.WithPHPFields(msgs[at].Body, 0)
+		key, due, err := b.KeyOf(ctx, &core.Delivery{Body: body})
+		if err != nil {
+			return nil
+		}
+		entries[i] = append(k.Header(list, key, b.Ordering == core.OrderingKey, due), body...)
+	}
+	return entries
 }
 
 // inChunks stores the messages at indexes in chunks of bounded size. After an error it

@@ -1,5 +1,8 @@
 -- Helper functions, prepended to every script.
 
+-- keys.lua sets this in the scripts of a keyed queue.
+local keyed
+
 -- micros returns the server's time, the only clock for leases and due times.
 local function micros()
 	local t = redis.call('TIME')

@@ -1,6 +1,6 @@
 -- Requeues up to n of a consumer's jobs at the front, in their original order. The first
 -- call removes the lease, which fences the consumer.
--- KEYS leases members recovered crashes processing sequence ready…
+-- KEYS leases members recovered crashes processing sequence ready… [those of keys.lua, if the consumer has entries]
 -- ARGV id n move_window(ms) crash_count_ttl(ms) mode routes
 -- mode: 0 crashed, 1 stopped, 2 stopped with a BLMOVE that may still run
 -- Returns {moved, left}; left is -1 if the consumer is alive.
@@ -14,6 +14,15 @@ if lease and mode == 0 and tonumber(lease) > now then
 end
 redis.call('ZREM', leases, id)
 
+local function requeue(jobs)
+	if not keyed then
+		return push_by_priority(jobs, 7, ARGV[6], function(ready, part) redis.call('RPUSH', ready, unpack(part)) end)
+	end
+	for _, entry in ipairs(jobs) do
+		keyed.put_back(id, entry, 0)
+	end
+end
+
 local moved = in_steps(n, function(want)
 	local jobs = redis.call('LRANGE', processing, 0, want - 1)
 	if #jobs > 0 then
@@ -23,11 +32,15 @@ local moved = in_steps(n, function(want)
 			end
 			try('PEXPIRE', crashes, ARGV[4])
 		end
-		push_by_priority(jobs, 7, ARGV[6], function(ready, part) redis.call('RPUSH', ready, unpack(part)) end)
+		requeue(jobs)
 		redis.call('LTRIM', processing, #jobs, -1)
 	end
 	return #jobs, size_of(jobs)
 end)
+-- The consumer may also have left turns that it has not announced.
+if keyed and redis.call('EXISTS', keyed.turns) == 1 then
+	keyed.send_signal()
+end
 local left = redis.call('LLEN', processing)
 if left > 0 then
 	return {moved, left}

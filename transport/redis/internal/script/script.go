@@ -5,7 +5,6 @@ package script
 import (
 	"context"
 	"embed"
-	"errors"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -27,10 +26,22 @@ var (
 	Recover   = goredis.NewScript(source("recover"))
 	Schedule  = goredis.NewScript(source("schedule"))
 	StoreDead = goredis.NewScript(source("store_dead"))
-	ReadDead  = goredis.NewScript(source("read_dead"))
+	ReadPage  = goredis.NewScript(source("read_page"))
 	CheckACL  = goredis.NewScript(source("check_acl"))
 
 	PromoteShared = goredis.NewScript(source("promote_shared"))
+
+	// These scripts are for keyed queues.
+	PublishKeys   = goredis.NewScript(source("keys", "keys_publish"))
+	IntakeKeys    = goredis.NewScript(source("keys", "keys_intake"))
+	ClaimKeys     = goredis.NewScript(source("keys", "keys_claim"))
+	SettleKeys    = goredis.NewScript(source("keys", "settle"))
+	RecoverKeys   = goredis.NewScript(source("keys", "recover"))
+	ReconcileKeys = goredis.NewScript(source("keys", "keys_reconcile"))
+	ResumeKeys    = goredis.NewScript(source("keys", "keys_resume"))
+	UnfileKeys    = goredis.NewScript(source("keys", "keys_unfile"))
+	PeekKeys      = goredis.NewScript(source("keys", "keys_peek"))
+	CountKeys     = goredis.NewScript(source("keys", "keys_count"))
 
 	RenewLock   = goredis.NewScript(source("renew_lock"))
 	ReleaseLock = goredis.NewScript(source("release_lock"))
@@ -46,13 +57,16 @@ const (
 	MaxBatchBytes = 8 << 20
 )
 
-func source(name string) string {
-	lib, libErr := files.ReadFile("lib.lua")
-	text, err := files.ReadFile(name + ".lua")
-	if err := errors.Join(libErr, err); err != nil {
-		panic(err)
+// source joins lib.lua and the named files.
+func source(names ...string) (joined string) {
+	for _, name := range append([]string{"lib"}, names...) {
+		text, err := files.ReadFile(name + ".lua")
+		if err != nil {
+			panic(err)
+		}
+		joined += string(text)
 	}
-	return string(lib) + string(text)
+	return joined
 }
 
 // Preload caches a worker's scripts, so that compiling them delays no job. A failure is

@@ -8,6 +8,10 @@
 --   r at the back of ready list arg   x in dead, or in dead_raw if arg is 1
 --   b at the front of ready list arg  i in processing (isolate)
 --   The suffix + clears the body's crash count, and > moves it to next.
+-- In a keyed queue, KEYS end with those of keys.lua and each body is an entry. A last argument q means that
+-- the caller claims next, so that other workers need no signal. These ops replace b, and rest the key for arg µs:
+--   f at the front of its group   h the same, as a hold   H as a hold after a failure
+--   The job's id follows the suffix of h and H.
 -- Returns 'LOST' without a lease, or {codes, error, dropped dead letter…} with a code per job:
 --   1 settled, 0 not in processing, F dead-letter list full, E a command failed
 local leases, processing, sequence, crashes = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
@@ -34,6 +38,8 @@ end
 redis.call('LTRIM', processing, 0, -1)
 local codes, last_error, dropped = {}, '', {}
 
+local ended, returned = {}, 0
+
 -- One LTRIM removes the finished jobs at the tail of the list.
 local trimmed = 0
 if acks > 1 and #ARGV[first] < 8192 then -- reading large bodies costs more than LREM
@@ -50,6 +56,12 @@ end
 for i = trimmed + 1, acks do
 	-- Remove only the oldest match: an identical job may still be running.
 	codes[#codes + 1] = redis.call('LREM', processing, -1, ARGV[first + i - 1]) == 1 and '1' or '0'
+end
+if keyed then
+	local ack_codes = table.concat(codes)
+	for i = 1, acks do
+		ended[#ended + 1] = string.byte(ack_codes, i) == 49 and ARGV[first + i - 1] or nil
+	end
 end
 
 local now, earliest
@@ -78,6 +90,13 @@ local store = {
 	end,
 }
 
+local function put_back(next, rest)
+	keyed.put_back(ARGV[1], next, rest)
+	returned = returned + 1
+	return '1'
+end
+store.f, store.h, store.H = put_back, put_back, put_back
+
 local function settle(op, body, next, arg)
 	local action, count_action = string.sub(op, 1, 1), string.sub(op, 2, 2)
 	if redis.call('LREM', processing, -1, body) == 0 then
@@ -92,6 +111,11 @@ local function settle(op, body, next, arg)
 		redis.call('RPUSH', processing, body)
 		last_error = err or last_error
 		return code
+	end
+	if action == 'h' or action == 'H' then
+		keyed.hold(next, string.sub(op, 3), action == 'H')
+	elseif keyed and action ~= 'f' and action ~= 'i' then
+		ended[#ended + 1] = body
 	end
 	if count_action ~= '' then
 		local sha = redis.sha1hex(body)
@@ -108,6 +132,10 @@ local at = first + acks
 while at < #ARGV do
 	codes[#codes + 1] = settle(ARGV[at], ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 3]))
 	at = at + 4
+end
+
+if keyed and keyed.advance(ARGV[1], ended) + returned > 0 and ARGV[at] ~= 'q' then
+	keyed.send_signal()
 end
 
 local reply = {table.concat(codes), last_error, unpack(dropped)}

@@ -98,7 +98,7 @@ func (s *Settler) settleChunk(items []item, done func(i int, err error)) {
 	}
 	args, err := s.encodeArgs(c, items)
 	if err == nil {
-		err = s.send(c, fault.RedisSettleAsked, args, func(r script.Reply) {
+		err = s.send(c, fault.RedisSettleAsked, &call{args: args, givesTurns: s.givesTurns(items), apply: func(r script.Reply) {
 			if len(r.Dropped) > 0 {
 				s.notices.Event(&core.Event{Kind: core.EventDeadOverflow, N: len(r.Dropped), IDs: r.Dropped})
 			}
@@ -108,7 +108,7 @@ func (s *Settler) settleChunk(items []item, done func(i int, err error)) {
 					done(it.index, err)
 				}
 			}
-		})
+		}})
 	}
 	if err != nil {
 		fail(err)
@@ -143,13 +143,17 @@ func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err er
 	if it.d.Found.N > 0 {
 		clearCount, moveCount = "+", ">"
 	}
+	if it.returnsToKey(k) {
+		op, next = it.encodeReturn(k, moveCount)
+		return op, next, script.Micros(it.Delay), nil
+	}
 	switch it.Verdict {
 	case core.VerdictDone:
 		return "d" + clearCount, "", 0, nil
 	case core.VerdictRetry, core.VerdictDefer:
 		body := it.Next
 		if body == nil {
-			body = []byte(it.d.Stored.(string))
+			body = []byte(storedBody(k, it.d))
 		}
 		body = k.WithPHPFields(k.WithListPriority(body, it.d.List), 1)
 		if it.Delay <= 0 {

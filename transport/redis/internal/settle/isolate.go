@@ -40,10 +40,11 @@ func (s *Settler) isolate(d *lease.Delivery, counted []byte) (*core.Delivery, er
 	if d.Found.N > 0 {
 		op = "i>"
 	}
-	old, next := d.Stored, any(string(counted))
+	old, next := d.Stored, withBody(s.q.Keys, d, counted)
 	c.Track(next)
 	var rejected error
-	err := s.send(c, fault.RedisIsolateAsked, []any{c.ID, nil, 0, 0, 0, s.q.Keys.ScoreUnit, op, old, next, 0}, func(r script.Reply) {
+	args := []any{c.ID, nil, 0, 0, 0, s.q.Keys.ScoreUnit, op, old, next, 0}
+	err := s.send(c, fault.RedisIsolateAsked, &call{args: args, apply: func(r script.Reply) {
 		if r.Codes[0] == script.OK {
 			d.Stored = next
 			c.Untrack(old)
@@ -51,7 +52,7 @@ func (s *Settler) isolate(d *lease.Delivery, counted []byte) (*core.Delivery, er
 			rejected = s.record(d, r.Codes[0], r.Error)
 			c.Untrack(next)
 		}
-	})
+	}})
 	if err == nil {
 		err = fault.At(fault.RedisIsolated)
 	}

@@ -30,10 +30,11 @@ var backoffs = [...]time.Duration{0, 50 * time.Millisecond, 500 * time.Milliseco
 // Settler runs the calls of one source on a single goroutine, which keeps their sequence
 // numbers in order. It is safe for concurrent use.
 type Settler struct {
-	q       *broker.Queue
-	leases  *lease.Manager
-	notices core.Notices
-	worker  sync.WaitGroup
+	q        *broker.Queue
+	leases   *lease.Manager
+	notices  core.Notices
+	receiver TurnReceiver
+	worker   sync.WaitGroup
 
 	mu     sync.RWMutex // read-locked while sending to tasks
 	closed bool
@@ -47,12 +48,19 @@ type Settler struct {
 type call struct {
 	args       []any
 	mayHaveRun bool
+	givesTurns bool               // a key of a keyed queue may get a turn or a rest
 	apply      func(script.Reply) // runs at most once
 }
 
+// TurnReceiver is the receiver of the same source. The settler of a keyed queue calls it.
+type TurnReceiver interface {
+	AwaitsTurn() bool
+	NoticeTurn()
+}
+
 // Start returns a running Settler.
-func Start(q *broker.Queue, leases *lease.Manager, notices core.Notices) *Settler {
-	s := &Settler{q: q, leases: leases, notices: notices, tasks: make(chan func(), 64), pending: map[*lease.Consumer]*call{}}
+func Start(q *broker.Queue, leases *lease.Manager, notices core.Notices, receiver TurnReceiver) *Settler {
+	s := &Settler{q: q, leases: leases, notices: notices, receiver: receiver, tasks: make(chan func(), 64), pending: map[*lease.Consumer]*call{}}
 	s.worker.Go(func() {
 		for task := range s.tasks {
 			task()
@@ -80,16 +88,19 @@ func (s *Settler) enqueue(task func()) bool {
 	return !s.closed
 }
 
-// send makes a new call and sets args[1] to its sequence number. It returns nil once apply
+// send makes a new call and sets its args[1] to its sequence number. It returns nil once apply
 // has run. After an error, either nothing has changed or the call stays pending.
-func (s *Settler) send(c *lease.Consumer, before fault.Point, args []any, apply func(script.Reply)) error {
+func (s *Settler) send(c *lease.Consumer, before fault.Point, p *call) error {
 	if err := fault.At(before); err != nil {
 		return s.q.Wrap("settle", err)
 	}
 	s.sequence++
-	args[1] = s.sequence
+	p.args[1] = s.sequence
+	if p.givesTurns && s.receiver.AwaitsTurn() {
+		p.args = append(p.args, "q")
+	}
 	maps.DeleteFunc(s.pending, func(owner *lease.Consumer, _ *call) bool { return owner.IsLost() })
-	s.pending[c] = &call{args: args, apply: apply}
+	s.pending[c] = p
 	return s.flush(c)
 }
 
@@ -106,10 +117,15 @@ func (s *Settler) flush(c *lease.Consumer) (err error) {
 		// exists, so the node refuses the whole call instead.
 		keys = append(keys, c.Sequence+":fence")
 	}
+	settle := script.Settle
+	if k.Keyed {
+		settle = script.SettleKeys
+		keys = k.Groups.After(keys...)
+	}
 	for _, backoff := range backoffs {
 		time.Sleep(backoff)
 		var result any
-		if result, err = s.q.Eval(context.Background(), script.Settle, keys, p.args...); result == "LOST" {
+		if result, err = s.q.Eval(context.Background(), settle, keys, p.args...); result == "LOST" {
 			delete(s.pending, c)
 			s.leases.MarkLost(c)
 			return core.ErrStale
@@ -119,6 +135,9 @@ func (s *Settler) flush(c *lease.Consumer) (err error) {
 		}
 		if err == nil {
 			delete(s.pending, c)
+			if p.givesTurns {
+				s.receiver.NoticeTurn()
+			}
 			p.apply(script.ParseReply(result.([]any)))
 			return nil
 		}

@@ -1,4 +1,4 @@
--- Reads a page of a dead-letter list, oldest first. The page ends early at a size limit.
+-- Reads a page of a list, oldest first. The page ends early at a size limit.
 -- KEYS: the list. ARGV: oldest entries to skip, maximum entries, maximum bytes.
 local skip, count, room = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
 local page = {}

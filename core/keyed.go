@@ -1,0 +1,146 @@
+package core
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// This file is the contract for keyed queues; see Capabilities.Keyed.
+//
+// The broker files each due job under its key, and the keys that have jobs take turns. With
+// OrderingKey, a key has at most one delivery at a time, on all consumers together. The jobs without a
+// key share the key "" and keep no order. A key can rest: it then has no turn until a given time.
+
+// RetryOrder says whether the later jobs of an ordering key wait for a retry.
+type RetryOrder string
+
+// The zero value is RetryRelaxed.
+const (
+	RetryRelaxed RetryOrder = "relaxed" // later jobs overtake a retry
+	RetryStrict  RetryOrder = "strict"  // later jobs wait until it has finished
+)
+
+// MaxKeyBytes is the length of the longest key that a broker stores. Longer keys are hashed.
+const MaxKeyBytes = 200
+
+// KeyLimiter is implemented by the sources of keyed queues.
+type KeyLimiter interface {
+	// LimitKeys sets how many further jobs of some keys the source may deliver. It passes over a key
+	// that has used up its number. The map replaces the previous one and belongs to the source.
+	// LimitKeys must not block, and applies to a Receive in progress.
+	LimitKeys(remaining map[string]int)
+}
+
+// KeyStats describes the keys of a keyed queue. With thousands of keys, a list may miss one.
+type KeyStats struct {
+	Largest []KeyBacklog `json:"largest" nullable:"false" doc:"Up to 10 keys, most jobs first."`
+	Oldest  []KeyBacklog `json:"oldest" nullable:"false" doc:"Up to 10 keys, oldest job first."`
+	Blocked []BlockedKey `json:"blocked" nullable:"false" doc:"Up to 10 keys whose first job has failed under retry_order: strict, longest first."`
+	// BlockedKeys counts all blocked keys.
+	BlockedKeys int64 `json:"blocked_keys"`
+}
+
+// KeyBacklog describes the jobs that wait under one key.
+type KeyBacklog struct {
+	Key           string  `json:"key" doc:"Empty for the jobs without a key."`
+	Jobs          int64   `json:"jobs"`
+	OldestSeconds float64 `json:"oldest_seconds" doc:"Time since the oldest of them became due."`
+}
+
+// BlockedKey is an ordering key whose later jobs wait for a job that has failed.
+type BlockedKey struct {
+	Key     string  `json:"key"`
+	JobID   string  `json:"job_id" doc:"The job that has failed."`
+	Behind  int64   `json:"behind" doc:"The jobs that wait for it."`
+	Seconds float64 `json:"seconds" doc:"Time since its first failure."`
+}
+
+// IsKeyed reports whether b asks for an order per key or for fairness between keys.
+func (b Binding) IsKeyed() bool { return b.Ordering == OrderingKey || b.FairBy != "" }
+
+// KeyOf returns the key under which a message is filed, and its due time if it has one. A message that
+// is no job has the key "". The only error is ErrDecodeLater, which does not occur with FairBy.
+func (b Binding) KeyOf(ctx context.Context, d *Delivery) (key string, due time.Time, err error) {
+	parser := b.parser
+	if parser == nil {
+		parser = &Parser{Queue: b.Queue}
+	}
+	job, _, err := parser.parse(ctx, d)
+	if errors.Is(err, ErrDecodeLater) && b.FairBy == "" {
+		return "", due, err
+	}
+	if job == nil {
+		return "", due, nil
+	}
+	created, known := job.DueAt()
+	if known {
+		due = created
+	}
+	return b.KeyOfJob(job), due, nil
+}
+
+// KeyOfJob returns the key under which a job is filed.
+func (b Binding) KeyOfJob(job *Job) string {
+	if b.FairBy != "" {
+		return storedKey(job.KeyBy(b.FairBy))
+	}
+	return storedKey(job.OrderingKey())
+}
+
+// storedKey returns a key that any broker can store as text. Different keys stay different.
+func storedKey(key string) string {
+	if len(key) <= MaxKeyBytes && utf8.ValidString(key) && !strings.Contains(key, "\x00") {
+		return key
+	}
+	const kept = 64
+	start := strings.ReplaceAll(key[:min(len(key), kept)], "\x00", "")
+	sum := sha256.Sum256([]byte(key))
+	return strings.ToValidUTF8(start, "") + "…" + hex.EncodeToString(sum[:])
+}
+
+// KeyBy returns the value that a setting such as fair_by selects: the job's type for "type", a member of
+// meta for "meta.NAME" or "NAME", and "" for "".
+func (j *Job) KeyBy(by string) string {
+	switch by {
+	case "":
+		return ""
+	case "type":
+		return j.Type
+	}
+	return j.Meta.Text(strings.TrimPrefix(by, "meta."))
+}
+
+// isSameBy reports whether two settings select the same value of a job.
+func isSameBy(a, b string) bool {
+	if a == "type" || b == "type" {
+		return a == b
+	}
+	return strings.TrimPrefix(a, "meta.") == strings.TrimPrefix(b, "meta.")
+}
+
+// checkKeys returns a *SetupError if b asks for fairness or a strict order that it cannot have.
+func checkKeys(b Binding, c Capabilities, transport string) error {
+	switch {
+	case b.FairBy != "" && !c.Keyed:
+		return Setupf("process %s: transport %s does not support fair_by; %s", b.Process, transport, FairnessAlternatives)
+	case b.FairBy != "" && b.Ordering != "" && b.Ordering != OrderingNone:
+		return Setupf("process %s: fair_by cannot be combined with an ordering, whose keys take turns already; remove one of them", b.Process)
+	case b.Ordering == OrderingKey && c.Keyed && b.Priority == PriorityLevels:
+		return Setupf("process %s: ordering: key cannot be combined with priority: levels, because an urgent job would overtake the earlier jobs of its key; remove one of them", b.Process)
+	case b.RetryOrder != RetryStrict:
+		return nil
+	case b.Ordering != OrderingKey && b.Ordering != OrderingPartition:
+		return Setupf("process %s: retry_order: strict needs ordering: key; add that, or remove retry_order", b.Process)
+	case !c.Keyed && !c.InPlace:
+		return Setupf("process %s: transport %s does not support retry_order: strict; remove it, or choose another transport", b.Process, transport)
+	}
+	return nil
+}
+
+// FairnessAlternatives is the advice for a process whose broker does not support fair_by.
+const FairnessAlternatives = "use a PostgreSQL or Redis transport, a concurrency_limit with by, or a process of its own for a busy tenant"

@@ -1,0 +1,31 @@
+package config
+
+import (
+	"cmp"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/transport"
+)
+
+// checkKeys reports the settings of ordering, retry_order and fair_by that a process cannot have.
+func checkKeys(p transport.Process, t transport.Transport) {
+	title := cmp.Or(t.Title, t.Name)
+	ordering := core.Ordering(transport.Get[string](p, "ordering"))
+	isFair := transport.Get[string](p, "fair_by") != ""
+	isStrict := transport.Get[string](p, "retry_order") == string(core.RetryStrict)
+	hasLevels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
+	switch {
+	case isFair && !t.Traits.Keyed:
+		p.Unsupportedf("fair_by", "is not supported on %s, which delivers in the order of arrival: %s", title, core.FairnessAlternatives)
+	case isFair && ordering != core.OrderingNone:
+		p.Errorf("fair_by", "cannot be combined with an ordering, whose keys take turns already: remove one of them")
+	case isStrict && ordering != core.OrderingKey && ordering != core.OrderingPartition:
+		p.Errorf("retry_order", "cannot be strict with ordering: %s: set ordering to key, or leave retry_order out", ordering)
+	case !t.Traits.Keyed:
+		return
+	case ordering == core.OrderingPartition || ordering == core.OrderingQueue:
+		p.Unsupportedf("ordering", "cannot be %s on %s: use key, and give the jobs that belong together one meta.partitionKey", ordering, title)
+	case ordering == core.OrderingKey && hasLevels:
+		p.Errorf("priority", "cannot be levels with ordering: key, because an urgent job would overtake the earlier jobs of its key: remove one of them")
+	}
+}

@@ -1,0 +1,29 @@
+package keyqueue
+
+import "github.com/goconsumer/consumer/core"
+
+// HeldPage is the most jobs that one call of core.RetryHolder.HeldRetries returns. The next call continues
+// after them.
+const HeldPage = 500
+
+// NextOffset returns where that call continues. A page also ends early at a few megabytes.
+func NextOffset(offset int, page []*core.Delivery) int {
+	const largePage = 1 << 20
+	size := 0
+	for _, d := range page {
+		size += len(d.Body)
+	}
+	if len(page) < HeldPage && size < largePage {
+		return 0
+	}
+	return offset + len(page)
+}
+
+// JobID returns the id in an envelope, or "".
+func JobID(envelope []byte) string {
+	job, err := core.DecodeAny(envelope)
+	if err != nil {
+		return ""
+	}
+	return job.ID
+}

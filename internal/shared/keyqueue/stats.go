@@ -1,0 +1,37 @@
+package keyqueue
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Listed is the length of each list in core.KeyStats.
+const Listed = 10
+
+// Summarize returns the statistics of some backlogs. A key may have one for each priority.
+func Summarize(backlogs []core.KeyBacklog) *core.KeyStats {
+	merged := []core.KeyBacklog{}
+	positions := map[string]int{}
+	for _, b := range backlogs {
+		i, seen := positions[b.Key]
+		if !seen {
+			i = len(merged)
+			positions[b.Key] = i
+			merged = append(merged, core.KeyBacklog{Key: b.Key})
+		}
+		merged[i].Jobs += b.Jobs
+		merged[i].OldestSeconds = max(merged[i].OldestSeconds, b.OldestSeconds)
+	}
+	return &core.KeyStats{
+		Largest: first(merged, func(a, b core.KeyBacklog) int { return cmp.Compare(b.Jobs, a.Jobs) }),
+		Oldest:  first(merged, func(a, b core.KeyBacklog) int { return cmp.Compare(b.OldestSeconds, a.OldestSeconds) }),
+		Blocked: []core.BlockedKey{},
+	}
+}
+
+func first(backlogs []core.KeyBacklog, order func(a, b core.KeyBacklog) int) []core.KeyBacklog {
+	slices.SortFunc(backlogs, func(a, b core.KeyBacklog) int { return cmp.Or(order(a, b), cmp.Compare(a.Key, b.Key)) })
+	return slices.Clone(backlogs[:min(len(backlogs), Listed)])
+}

@@ -1,0 +1,53 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/internal/shared/keyqueue"
+)
+
+// exactKeyCounts is the number of jobs at which the count of a key gives way to an estimate.
+const exactKeyCounts = 10_000
+
+// addKeyStats completes the counts of a keyed queue. The first job of a resting ordering key counts as delayed.
+func (d *Driver) addKeyStats(ctx context.Context, queue string, stats *core.QueueStats) error {
+	var running, resting, blockedKeys int64
+	var backlogs []core.KeyBacklog
+	var blocked []core.BlockedKey
+	readBacklog := func(row pgsql.Row) error {
+		var b core.KeyBacklog
+		err := row.Scan(&b.Key, &b.Jobs, &b.OldestSeconds)
+		backlogs = append(backlogs, b)
+		return err
+	}
+	readBlocked := func(row pgsql.Row) error {
+		var b core.BlockedKey
+		err := row.Scan(&b.Key, &b.JobID, &b.Behind, &b.Seconds)
+		b.JobID = pgsql.FromText(b.JobID)
+		blocked = append(blocked, b)
+		return err
+	}
+	err := runUnlessLocked(ctx, d.work, limitCountWait,
+		pgsql.Exec(countKeys, queue, exactCounts).Into(&running, &resting, &blockedKeys),
+		query(readBacklog, selectBacklogs, queue, keyqueue.Listed, exactKeyCounts, pgsql.Qualify(d.options.Schema, jobsTable), samplePages),
+		query(readBlocked, selectBlocked, queue, keyqueue.Listed, exactKeyCounts+1))
+	if err != nil {
+		return err
+	}
+	stats.Keys = keyqueue.Summarize(backlogs)
+	stats.Keys.Blocked = append(stats.Keys.Blocked, blocked...)
+	stats.Keys.BlockedKeys = blockedKeys
+	// Behind a large backlog, the count of the first rows misses running jobs.
+	if *stats.Ready+*stats.InFlight > exactCounts {
+		*stats.InFlight = max(*stats.InFlight, running)
+	}
+	resting = min(resting, *stats.Ready)
+	*stats.Ready -= resting
+	*stats.Delayed += resting
+	if *stats.Ready == 0 {
+		stats.OldestSeconds = nil
+	}
+	return nil
+}

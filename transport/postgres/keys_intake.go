@@ -1,0 +1,125 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+const (
+	// A worker that has lost a batch to another one pauses for up to maxYield, so that one of them goes on alone.
+	maxYield = 200 * time.Millisecond
+	// intakeRetry is the pause after an error.
+	intakeRetry = 500 * time.Millisecond
+)
+
+// runIntake files the due jobs of a keyed queue under their keys, until the source stops. It does not depend on free
+// slots, so a job does not wait behind a backlog that has arrived earlier.
+func (s *source) runIntake() {
+	ctx := s.fetching
+	var scans scanBudget
+	for ctx.Err() == nil {
+		batch, err := s.fileNext(ctx)
+		scans.record(batch.clock.took())
+		if pgsql.Code(err) != codeLockTimeout && ctx.Err() == nil {
+			s.health.setIntakeError(s.explainIntake(err))
+		}
+		switch {
+		case err != nil:
+			wait.Sleep(ctx, intakeRetry)
+		case batch.read == 0:
+			// Every publish to the queue wakes the intake, and each scan passes the rows that were filed before.
+			wait.Sleep(ctx, min(scans.pause()/2, intakeRetry))
+			notify.Wait(ctx, s.keys.hasUnfiled)
+		case batch.filed == 0:
+			wait.Sleep(ctx, rand.N(maxYield))
+		}
+	}
+}
+
+func (s *source) wakeIntake() {
+	if s.keys != nil {
+		notify.Wake(s.keys.hasUnfiled)
+	}
+}
+
+func (s *source) explainIntake(err error) error {
+	if errors.Is(err, core.ErrDecodeLater) {
+		return err
+	}
+	return s.driver.wrap("file the jobs of "+s.binding.Queue+" under their keys", err)
+}
+
+// intakeBatch is the result of fileNext.
+type intakeBatch struct {
+	read, filed int
+	clock       serverTime
+}
+
+// fileNext files the oldest jobs that are not filed. Each batch starts at the front, so a job cannot overtake one
+// that had committed before it.
+func (s *source) fileNext(ctx context.Context) (batch intakeBatch, err error) {
+	ctx, cancel := wait.WithGrace(ctx, claimGrace, commandTimeout)
+	defer cancel()
+	b := &s.binding
+	var rows []jobRow
+	err = run(ctx, s.driver.work, readRows(&rows, selectUnfiled, b.Queue, s.keys.isOrdered, maxBatch, maxBatchBytes), batch.clock.read())
+	batch.read = len(rows)
+	if err != nil || len(rows) == 0 {
+		return batch, err
+	}
+	file, err := fileStatement(ctx, b, rows)
+	if err != nil {
+		return batch, err
+	}
+	tx := pgsql.Begin(s.driver.work)
+	defer tx.Close()
+	tx.CommitAsync()
+	err = tx.Commit(ctx, pgsql.Exec(limitLockWait), file.Into(&batch.filed), s.driver.notification(b.Queue))
+	if err == nil && batch.filed > 0 {
+		s.driver.watcher.announce(b.Queue)
+	}
+	return batch, err
+}
+
+// fileStatement files rows, which are in their order, up to the first whose key cannot be found now.
+func fileStatement(ctx context.Context, b *core.Binding, rows []jobRow) (pgsql.Statement, error) {
+	f := filing{binding: b}
+	var filed []filedRow
+	for _, r := range rows {
+		var d core.Delivery
+		r.fill(&d, b)
+		id, level, err := f.add(ctx, &d, r.level)
+		if err != nil && len(filed) == 0 {
+			return pgsql.Statement{}, fmt.Errorf("find the key of %s: %w", d.Ref, err)
+		}
+		if err != nil {
+			break
+		}
+		r.level = level
+		filed = append(filed, filedRow{jobRow: r, key: id.Bytes})
+	}
+	slices.SortFunc(filed, func(a, b filedRow) int { return cmp.Compare(a.id, b.id) })
+	ids := make([]int64, len(filed))
+	dues := make([]pgtype.Timestamptz, len(filed))
+	keyIDs := make([]keyID, len(filed))
+	priorities := make([]int16, len(filed))
+	for i, r := range filed {
+		ids[i] = r.id
+		dues[i] = r.due
+		keyIDs[i] = r.key
+		priorities[i] = r.level
+	}
+	return f.statement(fileRows, ids, dues, keyIDs, priorities), nil
+}
