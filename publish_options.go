@@ -51,7 +51,7 @@ func At(t time.Time) PublishOption {
 func Priority(level core.Priority) PublishOption { return Meta("priority", level.String()) }
 
 // Key runs jobs with the same key in the order in which they were published. The queue
-// needs an ordering, which Kafka has by default.
+// needs an ordering, which Kafka has by default; see QueueConfig.Ordering.
 func Key(key string) PublishOption {
 	return func(d *draft) error {
 		switch {

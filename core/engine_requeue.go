@@ -43,15 +43,10 @@ func (e *Engine) requeue(tasks []*task) {
 	if len(tasks) == 0 {
 		return
 	}
-	// The later jobs of a key must not overtake a requeued one, so they follow it. A lost job is
-	// another consumer's now, and the jobs behind it may be newer deliveries. A keyed queue has
-	// no later job in flight.
 	all := slices.Clone(tasks)
 	var unblocked []*sequence
 	for _, t := range tasks {
-		if t.sequence != nil && t.staysInMemory() && !t.isLost() {
-			all = append(all, e.sequencer.withdrawBehind(t)...)
-		}
+		all = append(all, e.withdrawBehind(t)...)
 		unblocked = append(unblocked, t.blockedSequence())
 	}
 	slices.SortFunc(all, byArrival)
@@ -70,6 +65,16 @@ func (e *Engine) requeue(tasks []*task) {
 	for _, q := range unblocked {
 		e.advanceSequence(q)
 	}
+}
+
+// withdrawBehind takes the later jobs of a task's key, which must follow it to the broker. A lost job is
+// another consumer's now, and the jobs behind it may be newer deliveries. A keyed queue holds back
+// all jobs that the engine does not have already.
+func (e *Engine) withdrawBehind(t *task) []*task {
+	if t.sequence == nil || t.isLost() || t.keyed && e.sequencer.isAlone(t) {
+		return nil
+	}
+	return e.sequencer.withdrawBehind(t)
 }
 
 func (e *Engine) requeueUnstarted() { e.requeue(e.withdraw(everyTask)) }

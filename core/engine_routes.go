@@ -168,7 +168,12 @@ func (e *Engine) decide(t *task, d Decision) {
 	}
 	t.decision = d
 	unblocks := t.blockedSequence()
+	var behind []*task
+	if t.keepsPosition() {
+		behind = e.withdrawBehind(t)
+	}
 	e.complete([]*task{t})
+	e.requeueSurplus(behind)
 	e.advanceSequence(unblocks)
 }
 

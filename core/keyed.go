@@ -12,9 +12,11 @@ import (
 
 // This file is the contract for keyed queues; see Capabilities.Keyed.
 //
-// The broker files each due job under its key, and the keys that have jobs take turns. With
-// OrderingKey, a key has at most one delivery at a time, on all consumers together. The jobs without a
+// The broker files each due job under its key, and the keys that have jobs take turns. The jobs without a
 // key share the key "" and keep no order. A key can rest: it then has no turn until a given time.
+//
+// With OrderingKey, a key gets its next turn only when the jobs of its previous one are settled. A turn has
+// one job with RetryStrict. Otherwise it may have the key's first few jobs, in one Receive.
 
 // RetryOrder says whether the later jobs of an ordering key wait for a retry.
 type RetryOrder string

@@ -146,6 +146,13 @@ func (s *sequencer) withdraw(match func(*task) bool) (tasks []*task) {
 	return tasks
 }
 
+// isAlone reports whether an active job is the only one of its sequence.
+func (s *sequencer) isAlone(t *task) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return t.sequence.active == 1 && len(t.sequence.waiting) == 0 && !t.sequence.requeued
+}
+
 // withdrawBehind is called for an active job that is requeued. It removes the jobs that wait for it,
 // and makes those that are on their way to its batch follow it too.
 func (s *sequencer) withdrawBehind(t *task) []*task {

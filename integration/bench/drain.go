@@ -22,7 +22,7 @@ func loadReady(ctx context.Context, addr string, t trial, c contender) error {
 			if end-chunk >= t.Jobs {
 				break
 			}
-			batch := orders(end-chunk, min(end, t.Jobs))
+			batch := withKeys(orders(end-chunk, min(end, t.Jobs)), t.Keys)
 			for i := range batch {
 				batch[i].Padding = padding
 			}

@@ -26,7 +26,7 @@ func enqueue(ctx context.Context, env environment, t trial, c contender) (values
 	for i := range callers {
 		all.Go(func() {
 			for n := i * t.Batch; n < t.Jobs && errs[i] == nil; n += callers * t.Batch {
-				errs[i] = publish(orders(n, min(n+t.Batch, t.Jobs)))
+				errs[i] = publish(withKeys(orders(n, min(n+t.Batch, t.Jobs)), t.Keys))
 			}
 		})
 	}

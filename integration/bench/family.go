@@ -79,7 +79,7 @@ func families() []family {
 	all := []family{
 		redisFamily(), rabbitFamily(), kafkaFamily(), postgresFamily(), formatsFamily(), featuresFamily(), trackingFamily(),
 		concurrencyFamily(), fleetFamily(), historyFamily(), bulkActionsFamily(), schedulesFamily(), workflowsFamily(),
-		idleRedisFamily(), idleRabbitFamily(), idleKafkaFamily(),
+		idleRedisFamily(), idleRabbitFamily(), idleKafkaFamily(), keysOnRedis(), keysOnPostgres(),
 	}
 	return append(all, readmeFamilies()...)
 }

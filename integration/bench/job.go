@@ -15,6 +15,8 @@ type orderPaid struct {
 	// that is measured.
 	At      int64  `json:"at,omitempty"`
 	Padding string `json:"padding,omitempty"`
+	// Key numbers the job's key in a keyed queue.
+	Key int `json:"-"`
 }
 
 const (
@@ -48,6 +50,14 @@ func orders(from, to int) []orderPaid {
 	batch := make([]orderPaid, 0, to-from)
 	for n := from; n < to; n++ {
 		batch = append(batch, newOrder(n))
+	}
+	return batch
+}
+
+// withKeys spreads a batch over a number of keys.
+func withKeys(batch []orderPaid, keys int) []orderPaid {
+	for i := range batch {
+		batch[i].Key = batch[i].OrderID % max(keys, 1)
 	}
 	return batch
 }

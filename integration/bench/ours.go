@@ -59,28 +59,31 @@ func register(w worker) (*core.Registry, error) {
 // consumeEngine runs the engine over a driver.
 func consumeEngine(transport string, ordering core.Ordering, open openDriver) func(context.Context, string, worker) (func() error, error) {
 	return func(ctx context.Context, addr string, w worker) (func() error, error) {
-		registry, err := register(w)
-		if err != nil {
-			return nil, err
-		}
-		view, err := registry.View(nil)
-		if err != nil {
-			return nil, err
-		}
-		driver, err := open(addr)
-		if err != nil {
-			return nil, err
-		}
-		engine, err := core.NewEngine(core.EngineConfig{
-			Transport: transport, Driver: driver, Handlers: view,
-			Binding: core.Binding{Process: "bench", Queue: queueOf(addr), Concurrency: w.concurrency, Ordering: ordering},
-			Retry:   retryPolicy(w), Timeout: handlerTimeout,
-		})
-		if err != nil {
-			return nil, err
-		}
-		return background(ctx, engine.Run, func() error { return driver.Close(context.Background()) }), nil
+		binding := core.Binding{Process: "bench", Queue: queueOf(addr), Concurrency: w.concurrency, Ordering: ordering}
+		return startEngine(ctx, addr, w, transport, open, binding)
 	}
+}
+
+func startEngine(ctx context.Context, addr string, w worker, transport string, open openDriver, binding core.Binding) (stop func() error, err error) {
+	registry, err := register(w)
+	if err != nil {
+		return nil, err
+	}
+	view, err := registry.View(nil)
+	if err != nil {
+		return nil, err
+	}
+	driver, err := open(addr)
+	if err != nil {
+		return nil, err
+	}
+	engine, err := core.NewEngine(core.EngineConfig{
+		Transport: transport, Driver: driver, Handlers: view, Binding: binding, Retry: retryPolicy(w), Timeout: handlerTimeout,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return background(ctx, engine.Run, func() error { return driver.Close(context.Background()) }), nil
 }
 
 func consumeManaged(ctx context.Context, addr string, w worker) (func() error, error) {

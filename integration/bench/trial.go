@@ -19,6 +19,8 @@ type trial struct {
 	Queue string `json:"queue,omitempty"`
 	// Partitions is the number of partitions, if the broker has topics.
 	Partitions int `json:"partitions,omitempty"`
+	// Keys is the number of keys over which the jobs are spread.
+	Keys int `json:"keys,omitempty"`
 	// Shape is the shape of a workflow.
 	Shape string `json:"shape,omitempty"`
 	// Sleep is the time for which the handler sleeps.
@@ -80,6 +82,11 @@ func measurements() map[string]measurement {
 		"table":          {load: loadTable, run: drainTable},
 		"snapshot":       {load: loadTable, run: drainUnderSnapshot},
 		"behind delayed": {load: loadBehindDelayed, run: drainTable},
+		"keyed drain":    {load: loadKeyed(loadReady), run: drain},
+		"keyed table":    {load: loadKeyed(loadTable), run: drainTable},
+		"first jobs":     {load: loadKeyed(loadReady), run: firstJobs},
+		"behind flood":   {load: loadKeyed(loadReady), run: behindFlood},
+		"round trips":    {load: loadKeyed(loadReady), run: roundTrips},
 		"commit":         {run: commitToStart},
 	}
 }

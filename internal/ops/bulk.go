@@ -186,7 +186,7 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 	}
 	for i, err := range errs {
 		switch {
-		case err == nil:
+		case unlessResumed(err) == nil:
 			b.report.Done++
 		case errors.Is(err, tracking.ErrNotFound), errors.Is(err, tracking.ErrWrongState):
 			b.skip(err)
@@ -202,7 +202,7 @@ func (b *bulk) change(ctx context.Context, refs []tracking.Ref) (err error) {
 
 // isBrokerError reports whether a publish failed for a reason that later jobs would meet too.
 func isBrokerError(err error) bool {
-	return err != nil && !errors.Is(err, core.ErrTooLarge) && !errors.Is(err, host.ErrUnknownProcess)
+	return unlessResumed(err) != nil && !errors.Is(err, core.ErrTooLarge) && !errors.Is(err, host.ErrUnknownProcess)
 }
 
 const maxDetailBytes = 512

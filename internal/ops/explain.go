@@ -20,12 +20,14 @@ const maxListedRetries = 25
 // Explanation describes how a process treats its jobs.
 type Explanation struct {
 	ProcessInfo
-	Ordering core.Ordering      `json:"ordering"`
-	Priority core.PriorityMode  `json:"priority"`
-	Decoding []string           `json:"decoding,omitempty"` // the settings of a format for other programs' messages
-	Topology []transport.Object `json:"topology"`
-	Retries  []RetrySchedule    `json:"retries"`
-	Outcomes []Outcome          `json:"outcomes"`
+	Ordering   core.Ordering      `json:"ordering"`
+	RetryOrder core.RetryOrder    `json:"retry_order,omitempty"`
+	FairBy     string             `json:"fair_by,omitempty"`
+	Priority   core.PriorityMode  `json:"priority"`
+	Decoding   []string           `json:"decoding,omitempty"` // the settings of a format for other programs' messages
+	Topology   []transport.Object `json:"topology"`
+	Retries    []RetrySchedule    `json:"retries"`
+	Outcomes   []Outcome          `json:"outcomes"`
 }
 
 // RetrySchedule lists the waits of a job that fails every time. Run times are not included.
@@ -68,7 +70,7 @@ func Explain(s *host.Service, process *config.Process) (Explanation, error) {
 		return Explanation{}, err
 	}
 	e := Explanation{
-		ProcessInfo: info, Ordering: process.Ordering, Priority: process.Priority,
+		ProcessInfo: info, Ordering: process.Ordering, RetryOrder: process.RetryOrder, FairBy: process.FairBy, Priority: process.Priority,
 		Topology: append([]transport.Object{}, objects...), Outcomes: outcomes(process),
 		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(s.Config(), process),
 	}

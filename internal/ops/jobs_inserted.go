@@ -39,7 +39,7 @@ func (j *Jobs) Cancel(ctx context.Context, id string) error {
 // Republish is Tracker.Republish.
 func (j *Jobs) Republish(ctx context.Context, id string, publish func(context.Context, tracking.Job, *core.Job) error) error {
 	inserts.ReviewJobs(ctx, j.service, j.Tracker, j.process, id)
-	return j.Tracker.Republish(ctx, id, publish)
+	return unlessResumed(j.Tracker.Republish(ctx, id, publish))
 }
 
 // Logs is Tracker.Logs.

@@ -26,17 +26,25 @@ func routeOf(current tracking.Job, delay time.Duration) route {
 
 // publish sends one replacement.
 func (j *Jobs) publish(ctx context.Context, current tracking.Job, next *core.Job, delay time.Duration) error {
+	err := j.resumeInPlace(ctx, current, next, delay)
+	if err != nil {
+		return err
+	}
 	return j.publishTo(ctx, routeOf(current, delay), []core.Outgoing{{Job: next, Delay: delay}})[0]
 }
 
 // publishAll sends replacements without a delay, and returns one error for each.
 func (j *Jobs) publishAll(ctx context.Context, batch []tracking.Replacement) []error {
 	jobs, positions := map[route][]core.Outgoing{}, map[route][]int{}
+	errs := make([]error, len(batch))
 	for i, r := range batch {
+		errs[i] = j.resumeInPlace(ctx, r.Current, r.Next, 0)
+		if errs[i] != nil {
+			continue
+		}
 		to := routeOf(r.Current, 0)
 		jobs[to], positions[to] = append(jobs[to], core.Outgoing{Job: r.Next}), append(positions[to], i)
 	}
-	errs := make([]error, len(batch))
 	for to := range jobs {
 		for i, err := range j.publishTo(ctx, to, jobs[to]) {
 			errs[positions[to][i]] = err

@@ -105,6 +105,7 @@ func (o *Observer) Sample(ctx context.Context) []ProcessStats {
 			s.Lag = stats.Lag
 			s.Paused = stats.Paused
 			s.Waiting = stats.Waiting
+			s.Keys = stats.Keys
 			s.Blocked = stats.Blocked
 			all[i] = s
 		})

@@ -23,8 +23,8 @@ func (s *source) Isolate(ctx context.Context, d *core.Delivery, body []byte) (*c
 	r := rowOf(d)
 	var changed int64
 	statements := []pgsql.Statement{pgsql.Exec(limitLockWait), counted(&changed, replaceBody, r.id, r.claim, body)}
-	if r.isOrdered {
-		statements = append(statements, pgsql.Exec(freeKeyWithoutJob, r.key, r.claim, r.id))
+	if r.isOrdered() {
+		statements = append(statements, pgsql.Exec(freeKeyWithoutJob, r.key, r.claim))
 	}
 	var err error
 	for try := 1; try <= isolateTries; try++ {

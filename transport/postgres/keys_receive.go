@@ -15,8 +15,8 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/keyqueue"
 )
 
-// A key's from_at advances about once in this many jobs. Until then its claims pass the index entries of those jobs.
-const jobsPerAdvance = 32
+// A key's from_at advances about once in this many turns. Until then its claims pass the index entries of the finished jobs.
+const turnsPerAdvance = 16
 
 // keyedSource is the state that a source has for a keyed queue.
 type keyedSource struct {
@@ -39,11 +39,8 @@ type filedRow struct {
 	key keyID
 }
 
-// keyClaim is a row of consumer_job_claims.
-type keyClaim struct {
-	// unsettled counts the rows that the lease still has.
-	unsettled atomic.Int64
-}
+// unsettledRows counts the rows of a claim, or of an ordering key in it, that the lease still has.
+type unsettledRows struct{ atomic.Int64 }
 
 func (s *source) startKeys() {
 	s.keys = &keyedSource{
@@ -106,7 +103,7 @@ type chosenKeys struct {
 func (s *source) claimTurns(ctx context.Context, l *lease, token int64, after starts, limit int) (rows []filedRow, clock serverTime, err error) {
 	k, b := s.keys, &s.binding
 	turnSize := 1
-	if !k.isOrdered {
+	if b.RetryOrder != core.RetryStrict {
 		turnSize = keyqueue.TurnSize(limit, b.Concurrency)
 	}
 	wanted := limit / turnSize
@@ -118,9 +115,8 @@ func (s *source) claimTurns(ctx context.Context, l *lease, token int64, after st
 	defer tx.Close()
 	tx.Queue(
 		pgsql.Exec(chooseKeys, b.Queue, turns, usedUp(limited, remaining), wanted, l.id).Into(&chosen.count, &chosen.level, &chosen.firstTurn, nil),
-		readFiledRows(&rows, claimFromKeys, b.Queue, l.id, token, limit, maxBatchBytes, k.isOrdered, limited, remaining))
-	// A key that is alone gets the whole claim.
-	tx.Queue(tidy(nil, float64(max(turnSize, limit/jobsPerAdvance))/jobsPerAdvance, &removed)...)
+		readFiledRows(&rows, claimFromKeys, b.Queue, l.id, token, limit, maxBatchBytes, k.isOrdered, limited, remaining, turnSize))
+	tx.Queue(tidy(nil, 1.0/turnsPerAdvance, &removed)...)
 	err = tx.Commit(ctx, clock.read())
 	if err != nil {
 		return nil, clock, err
@@ -137,8 +133,11 @@ func (k *keyedSource) mayHaveMore(rows []filedRow, removed int64, chosen, wanted
 	if len(rows) == 0 && removed == 0 {
 		return false
 	}
-	hasKeyless := slices.ContainsFunc(rows, func(r filedRow) bool { return r.key == k.keyless })
-	return !k.isOrdered || hasKeyless || chosen == wanted || len(rows) != chosen
+	served := map[keyID]bool{}
+	for _, r := range rows {
+		served[r.key] = true
+	}
+	return !k.isOrdered || served[k.keyless] || chosen == wanted || len(served) != chosen
 }
 
 // advancePastTurns keeps the cursor behind the clock, because a publisher gives a key its turn before it commits.
@@ -201,13 +200,17 @@ func (s *source) deliverFiled(l *lease, token int64, filed []filedRow) []*core.D
 		rows[i] = r.jobRow
 	}
 	deliveries := s.deliver(l, token, rows)
-	claim := &keyClaim{}
-	claim.unsettled.Store(int64(len(deliveries)))
+	ofClaim, ofKey := &unsettledRows{}, map[keyID]*unsettledRows{}
 	for i, d := range deliveries {
 		r := rowOf(d)
 		r.key = filed[i].key
-		r.isOrdered = s.keys.isOrdered && r.key != s.keys.keyless
-		r.keyClaim = claim
+		r.ofClaim = ofClaim
+		r.ofClaim.Add(1)
+		if s.keys.isOrdered && r.key != s.keys.keyless {
+			r.ofKey = cmp.Or(ofKey[r.key], &unsettledRows{})
+			r.ofKey.Add(1)
+			ofKey[r.key] = r.ofKey
+		}
 	}
 	return deliveries
 }

@@ -122,8 +122,10 @@ func (l *lease) forget(r *claimedRow) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, held := l.rows[r]
-	if held && r.keyClaim != nil {
-		r.keyClaim.unsettled.Add(-1)
+	for _, unsettled := range [...]*unsettledRows{r.ofClaim, r.ofKey} {
+		if held && unsettled != nil {
+			unsettled.Add(-1)
+		}
 	}
 	delete(l.rows, r)
 }

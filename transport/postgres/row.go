@@ -95,10 +95,9 @@ type claimedRow struct {
 	level  int16
 	marked atomic.Bool // FinishIn has succeeded, in a transaction that may not have committed
 
-	// These are set in a keyed queue.
-	key       keyID
-	isOrdered bool
-	keyClaim  *keyClaim
+	// These are set in a keyed queue, and ofKey only for an ordering key.
+	key            keyID
+	ofClaim, ofKey *unsettledRows
 
 	// The engine has a delivery in only one Settle or Isolate at a time, which owns these fields.
 	inDoubt bool // a settlement has failed in a way that leaves open whether it was applied
@@ -109,6 +108,8 @@ var _ core.Identifier = (*claimedRow)(nil)
 
 // JobID implements core.Identifier.
 func (r *claimedRow) JobID() string { return r.messageID(r.lease.queue) }
+
+func (r *claimedRow) isOrdered() bool { return r.ofKey != nil }
 
 func rowOf(d *core.Delivery) *claimedRow { return d.Native.(*claimedRow) }
 

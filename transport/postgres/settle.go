@@ -111,7 +111,7 @@ func (s *source) settle(items []*settlement) {
 		if item.Verdict == core.VerdictRelease || item.returnsToKey() && item.Delay <= 0 {
 			s.cursor.rewind()
 		}
-		if item.row.isOrdered {
+		if item.row.isOrdered() {
 			s.wake()
 		}
 		requeued = requeued || item.requeues()

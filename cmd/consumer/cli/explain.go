@@ -42,6 +42,12 @@ func (p *program) explainCommand() *cobra.Command {
 func printExplanation(w io.Writer, e ops.Explanation) {
 	fmt.Fprintln(w, linesOf(fmt.Sprintf("Process %s consumes queue %s on %s.", e.Process, e.Queue, e.URL)))
 	fmt.Fprintf(w, "Replicas: %d, concurrency: %d, ordering: %s, priority: %s\n", e.Replicas, e.Concurrency, e.Ordering, e.Priority)
+	if e.RetryOrder != "" {
+		fmt.Fprintln(w, "The later jobs of a key wait for its retry.")
+	}
+	if e.FairBy != "" {
+		fmt.Fprintf(w, "Jobs take turns by %s.\n", quoteUnsafe(e.FairBy))
+	}
 	if len(e.Decoding) > 0 {
 		fmt.Fprintf(w, "Decoding: %s\n", linesOf(strings.Join(e.Decoding, ", ")))
 	}

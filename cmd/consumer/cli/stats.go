@@ -96,11 +96,14 @@ func printStats(w io.Writer, all []ops.ProcessStats) {
 	t.Render()
 }
 
-// waitingLines has a line for each process and reason.
+// waitingLines has a line for each process and reason, and describes the keys of keyed queues.
 func waitingLines(all []ops.ProcessStats) (lines []string) {
 	for _, s := range all {
 		for _, r := range cmp.Or(s.Waiting, &core.Waiting{}).Reasons {
 			lines = append(lines, fmt.Sprintf("%s: %s; the oldest for %s", s.Process, ops.DescribeWaiting(r, quoteUnsafe), shortAge(&r.OldestSeconds)))
+		}
+		for _, line := range ops.DescribeKeys(s.Keys, quoteUnsafe, func(seconds float64) string { return fmt.Sprint(shortAge(&seconds)) }) {
+			lines = append(lines, s.Process+": "+line)
 		}
 	}
 	return lines

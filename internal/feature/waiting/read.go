@@ -62,6 +62,30 @@ func recount(ctx context.Context, s *host.Service, name string, stats *core.Queu
 		atMost = min(max(atMost, 0), allowedByRecords(ctx, s, name, stats, counts))
 	}
 	addTo(stats, reports, atMost, counts)
+	if process.FairBy != "" && stats.Keys != nil {
+		addPassedOver(stats.Waiting, stats.Keys.Largest)
+	}
+}
+
+// addPassedOver adds the jobs that stay at the broker because workers pass over their key.
+func addPassedOver(w *core.Waiting, backlogs []core.KeyBacklog) {
+	for _, backlog := range backlogs {
+		for i := range w.Reasons {
+			reason := &w.Reasons[i]
+			k := slices.IndexFunc(reason.Keys, func(k core.WaitingKey) bool { return k.Key == backlog.Key })
+			if k < 0 {
+				continue
+			}
+			reason.Keys[k].Jobs += backlog.Jobs
+			reason.Keys[k].Postponed += backlog.Jobs
+			reason.Jobs += backlog.Jobs
+			reason.Postponed += backlog.Jobs
+			w.Jobs += backlog.Jobs
+			slices.SortStableFunc(reason.Keys, func(a, b core.WaitingKey) int { return cmp.Compare(b.Jobs, a.Jobs) })
+			break
+		}
+	}
+	slices.SortStableFunc(w.Reasons, func(a, b core.WaitingReason) int { return cmp.Compare(b.Jobs, a.Jobs) })
 }
 
 // allowedByRecords returns how many postponed jobs the tracking records leave room for. Such a job is

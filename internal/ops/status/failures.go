@@ -112,7 +112,11 @@ func (f *facts) trackedState(ctx context.Context, process, id string) (state tra
 
 // showCommand returns the command that prints a job or a dead letter with its whole error.
 func showCommand(group, id string, flags ...string) string {
-	args := append([]string{group, "show"}, flags...)
+	return idCommand(group, "show", id, flags...)
+}
+
+func idCommand(group, action, id string, flags ...string) string {
+	args := append([]string{group, action}, flags...)
 	if strings.HasPrefix(id, "-") {
 		args = append(args, "--")
 	}

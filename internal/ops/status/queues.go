@@ -38,6 +38,9 @@ func (q queue) backlog() string {
 	if orZero(q.Ready) > 0 && q.OldestSeconds != nil {
 		text += ", the oldest due for " + span(seconds(*q.OldestSeconds))
 	}
+	if q.Keys != nil && len(q.Keys.Oldest) > 0 && q.Keys.Oldest[0].Key != "" {
+		text += " under the key " + strconv.Quote(q.Keys.Oldest[0].Key)
+	}
 	if q.Blocked != "" {
 		text += "; " + q.Blocked
 	}
@@ -184,7 +187,7 @@ func oldBacklogs(ctx context.Context, f *facts) (problems []Problem, _ error) {
 		}
 		cannotWork := f.hasOnlyFailingHosts(q.Process)
 		waitsForStore := q.config.NeedsState() && f.stateStore().down != nil
-		if unserved[q.Process] || resume[q.Process] != "" || waitsForStore || cannotWork || f.explainsBacklog(q) {
+		if unserved[q.Process] || resume[q.Process] != "" || waitsForStore || cannotWork || f.explainsBacklog(q) || q.isOldestKeyBlocked() {
 			problems = append(problems, Problem{Subject: q.Process, hidden: true})
 			continue
 		}

@@ -85,6 +85,7 @@ var checks = []check{
 	{"paused", pausedProcesses},
 	{"breaker_open", openBreakers},
 	{"slots_busy", busySlots},
+	{"key_blocked", blockedKeys},
 	{"jobs_dead", func(_ context.Context, f *facts) ([]Problem, error) { return f.deadJobs() }},
 	{"jobs_failing", failingJobs},
 	{"old_backlog", oldBacklogs},

@@ -23,8 +23,11 @@
  *   process: string, transport: string, queue: string, state?: string, error?: string, paused: boolean | null,
  *   ready: Figure, delayed: Figure, retrying: Figure, running: Figure, in_flight: Figure, dead: Figure, lag: Figure, oldest_seconds: Figure,
  *   waiting?: {jobs: number, oldest_seconds: number, reasons: WaitingReason[]},
+ *   keys?: {largest: KeyBacklog[], oldest: KeyBacklog[], blocked: BlockedKey[], blocked_keys: number},
  *   rate: Figure, failure_rate: Figure, wait_seconds: Figure, run_seconds: Figure,
  * }} ProcessStats
+ * @typedef {{key: string, jobs: number, oldest_seconds: number}} KeyBacklog
+ * @typedef {{key: string, job_id: string, behind: number, seconds: number}} BlockedKey
  */
 
 /**

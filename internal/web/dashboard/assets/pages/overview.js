@@ -4,6 +4,7 @@ import { Problems } from "../components/problems.js";
 import { ProcessState, ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
 import { WaitingCard } from "../components/waiting.js";
+import { KeysCard } from "../components/keys.js";
 import { jobCounts } from "../lib/fleet.js";
 import { age, duration, number, sum } from "../lib/format.js";
 import { useRecentSamples } from "../lib/live.js";
@@ -83,6 +84,7 @@ export function OverviewPage({ info, fleet }) {
     <${ScopeNote} info=${info} subject="Rates, timings and states cover" />
     <${Tiles} tiles=${tiles} />
     <${WaitingCard} processes=${processes} />
+    <${KeysCard} processes=${processes} />
     ${sample && html`<div class=${hasRates ? "columns" : "stack"}>
       ${hasRates && html`<${Chart} key="rates" title="Jobs per second" points=${samples} series=${throughput} />`}
       <${Chart} key="backlog" title="Backlog" points=${samples} series=${backlog} />

@@ -6,6 +6,7 @@ import { Problems } from "../components/problems.js";
 import { ProcessState, ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
 import { WaitingCard } from "../components/waiting.js";
+import { KeysCard } from "../components/keys.js";
 import { allHosts, onLiveHosts } from "../lib/fleet.js";
 import { number, sum } from "../lib/format.js";
 import { useProcesses, useResource } from "../lib/live.js";
@@ -52,6 +53,7 @@ export function ProcessesPage({ info, fleet }) {
     <${Problems} kinds=${["broker_down", "broker_full"]} />
     <${BreakerCards} readOnly=${info.read_only} />
     <${WaitingCard} processes=${processes ?? []} />
+    <${KeysCard} processes=${processes ?? []} />
     <div class="columns">
       ${processes?.map((p) => html`
         <${ProcessCard} key=${p.process} process=${p} health=${hosted.data?.find((h) => h.process === p.process)} ...${{ info, fleet }} />

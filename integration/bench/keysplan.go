@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// Contenders and rows of the families for keyed queues.
+const (
+	fairQueue, orderedQueue, strictQueue = "fair_by", "ordering: key", "strict"
+
+	overKeys                 = "drain noop c64, 1k keys"
+	fewerKeys, moreKeys      = "100k keys", "1M keys"
+	smallFlood, largeFlood   = "behind 1k", "behind 1M"
+	singleKey, keysPublished = "one key", "enqueue 64, 1k keys"
+)
+
+func keysOnRedis() family {
+	held := func(ctx context.Context, p probe) (int64, error) {
+		inLists, err := heldInLists(ctx, p)
+		if err != nil {
+			return 0, err
+		}
+		filed, err := p.(*redisProbe).rdb.HLen(ctx, readyKey+":keys:jobs").Result()
+		return inLists + filed, err
+	}
+	f := family{name: "keys-redis", start: startRedis, probe: probeRedis}
+	return withKeyRows(f, redisDriver, held, 300_000, "keyed drain")
+}
+
+func keysOnPostgres() family {
+	f := family{name: "keys-postgres", start: startPostgres, probe: probePostgres}
+	f = withKeyRows(f, postgresDriver, heldInTable, 100_000, "keyed table")
+	f.contenders = append(f.contenders, riverQueue())
+	f.rows[0].contenders = append(f.rows[0].contenders, riverName)
+	for _, who := range []string{fairQueue, orderedQueue} {
+		f.targets = append(f.targets, target{what: who + " / river", row: overKeys, who: who, value: "jobs_per_s", over: &divisor{overKeys, riverName}, least: 1, goal: 1})
+	}
+	return f
+}
+
+// withKeyRows completes a family. jobs and kind are those of its drain.
+func withKeyRows(f family, open openDriver, held func(context.Context, probe) (int64, error), jobs int, kind string) family {
+	const rate, cpu = "jobs_per_s", "broker_cpu_us_per_job"
+	f.limit = bare
+	f.contenders = []contender{
+		keyedQueue{open: open}.contender(bare, "core.Engine over the driver, with the same jobs and no keys", held),
+		keyedQueue{open: open, fairBy: "meta.tenantId"}.contender(fairQueue, "with fair_by: meta.tenantId", held),
+		keyedQueue{open: open, ordering: core.OrderingKey}.contender(orderedQueue, "with ordering: key", held),
+		keyedQueue{open: open, ordering: core.OrderingKey, retries: core.RetryStrict}.contender(strictQueue, "with retry_order: strict too", held),
+	}
+	both, all := []string{fairQueue, orderedQueue}, []string{bare, fairQueue, orderedQueue}
+	f.rows = []row{
+		{trial{Row: overKeys, Kind: kind, Jobs: jobs, Keys: 1000, Concurrency: 64}, []string{bare, fairQueue, orderedQueue, strictQueue}},
+		{trial{Row: keysPublished, Kind: "enqueue", Jobs: 64_000, Keys: 1000, Batch: 64}, all},
+		{trial{Row: fewerKeys, Kind: "first jobs", Jobs: 100_000, Keys: 100_000, Concurrency: 64, Most: 1}, both},
+		{trial{Row: moreKeys, Kind: "first jobs", Jobs: 1_000_000, Keys: 1_000_000, Concurrency: 64, Most: 1}, both},
+		{trial{Row: smallFlood, Kind: "behind flood", Jobs: 1000, Keys: 1, Concurrency: 16, Sleep: 50 * time.Millisecond, Most: 1}, []string{fairQueue}},
+		{trial{Row: largeFlood, Kind: "behind flood", Jobs: 1_000_000, Keys: 1, Concurrency: 16, Sleep: 50 * time.Millisecond, Most: 1}, []string{fairQueue}},
+		{trial{Row: singleKey, Kind: "round trips", Jobs: 5000, Keys: 1, Concurrency: 16, Most: 1}, []string{orderedQueue, strictQueue}},
+	}
+	f.summary = []headline{
+		{label: "no-op jobs over 1,000 keys, jobs/s", row: overKeys, value: rate},
+		{label: "broker CPU per job, µs", row: overKeys, value: cpu},
+		{label: "the same among 100,000 keys of one job", row: fewerKeys, value: cpu},
+		{label: "the same among 1,000,000", row: moreKeys, value: cpu},
+		{label: "enqueued in batches of 64, jobs/s", row: keysPublished, value: rate},
+		{label: "wait behind 1,000 jobs of another tenant, p50, ms", row: smallFlood, value: "p50_ms"},
+		{label: "the same behind 1,000,000", row: largeFlood, value: "p50_ms"},
+		{label: "one key, jobs/s", row: singleKey, value: rate},
+		{label: "one key, round trips per job", row: singleKey, value: "round_trips_per_job"},
+	}
+	// The bounds of 1.25 allow for noise, and 2.05 for the start, leases and polls.
+	f.targets = []target{
+		{what: "wait behind 1M / 1k", row: largeFlood, who: fairQueue, value: "p50_ms", over: &divisor{smallFlood, fairQueue}, atMost: true, least: 1.25, goal: 1},
+		{what: "round trips per job of one key", row: singleKey, who: orderedQueue, value: "round_trips_per_job", atMost: true, least: 2.05, goal: 2},
+	}
+	for _, who := range both {
+		f.targets = append(f.targets,
+			target{what: who + " / plain", row: overKeys, who: who, value: rate, over: &divisor{overKeys, bare}, least: 0.5, goal: 0.5},
+			target{what: who + ", CPU with 1M / 100k keys", row: moreKeys, who: who, value: cpu, over: &divisor{fewerKeys, who}, atMost: true, least: 1.25, goal: 1})
+	}
+	return f
+}

@@ -1,0 +1,58 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+)
+
+// minKeyBlock lets the first retries of a job pass without a problem.
+const minKeyBlock = 10 * time.Second
+
+// blockedKeys has one problem for each process, which describes the key that is blocked longest.
+func blockedKeys(_ context.Context, f *facts) (problems []Problem, _ error) {
+	for _, q := range f.queues() {
+		key, found := q.blockedKey()
+		if !found {
+			continue
+		}
+		problem := Problem{
+			Severity: Warning, Subject: q.Process, Processes: []string{q.Process},
+			Message: fmt.Sprintf("key %s of process %s has been blocked for %s by the failing job %s, with %s behind it",
+				strconv.Quote(key.Key), q.Process, span(seconds(key.Seconds)), strconv.Quote(key.JobID), count(key.Behind, "job", "jobs")),
+			Remedy: "remove the cause and run " + idCommand("jobs", "retry", key.JobID) + ", or skip the job with " + idCommand("jobs", "cancel", key.JobID),
+			Page:   page("job", "id", key.JobID, "process", q.Process), Command: showCommand("jobs", key.JobID),
+		}
+		if f.config.Tracking == nil {
+			problem.Remedy = "remove the cause; the key goes on when the job has succeeded or died; with tracking, you can also retry or cancel the job at once"
+			problem.Page = page("processes")
+			problem.Command = command("failures", "--process="+q.Process)
+		}
+		if q.Keys.BlockedKeys > 1 {
+			problem.Message += fmt.Sprintf(" (%s blocked too)", count(q.Keys.BlockedKeys-1, "other is", "others are"))
+		}
+		problems = append(problems, problem)
+	}
+	return problems, nil
+}
+
+// blockedKey returns the key that has been blocked longest, of those that hold up a job.
+func (q queue) blockedKey() (key core.BlockedKey, found bool) {
+	blocked := orZero(q.Keys).Blocked
+	i := slices.IndexFunc(blocked, func(k core.BlockedKey) bool { return k.Behind > 0 && seconds(k.Seconds) >= minKeyBlock })
+	if i < 0 {
+		return key, false
+	}
+	return blocked[i], true
+}
+
+// isOldestKeyBlocked reports whether a blocked key is why the backlog is old.
+func (q queue) isOldestKeyBlocked() bool {
+	keys := orZero(q.Keys)
+	_, isReported := q.blockedKey()
+	return isReported && len(keys.Oldest) > 0 && slices.ContainsFunc(keys.Blocked, func(k core.BlockedKey) bool { return k.Key == keys.Oldest[0].Key })
+}
