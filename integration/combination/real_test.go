@@ -42,11 +42,16 @@ func TestRealBrokers(t *testing.T) {
 		{"Redis", "Redis"}, {"RabbitMQ", "Redis"}, {"Kafka", "Redis"},
 		{"RabbitMQ", "PostgreSQL"}, {"PostgreSQL", "PostgreSQL"}, {"NewestPostgreSQL", "NewestPostgreSQL"}, {"PgBouncer", "PgBouncer"},
 	} {
-		for _, seed := range []int{2 * i, 2*i + 1} {
-			t.Run(fmt.Sprintf("seed=%d,stores=%s", seed, system.stores), func(t *testing.T) {
+		layouts := []layout{plainQueue}
+		if system.broker != "RabbitMQ" && system.broker != "Kafka" {
+			layouts = append(layouts, keyedQueue)
+		}
+		for run := range 2 * len(layouts) {
+			seed, queue := 2*i+run%2, layouts[run/2]
+			t.Run(fmt.Sprintf("seed=%d,stores=%s,%s", seed, system.stores, queue), func(t *testing.T) {
 				t.Parallel()
 				e2e.On(t, func(t *testing.T, b e2e.Broker) {
-					s := realScenario(seed, b)
+					s := realScenario(seed, b, queue)
 					const lag = 3 * time.Second // for a loaded machine; the virtual clock checks exact times
 					d := deploy(t, s.settings, b, e2e.Open(t, system.stores), server.Migrated(t))
 					play(t, s.steps, d, &history{settings: s.settings, startLag: lag, handlerLag: lag})
@@ -56,18 +61,32 @@ func TestRealBrokers(t *testing.T) {
 	}
 }
 
+// layout says how a broker stores the jobs of a queue.
+type layout string
+
+const (
+	plainQueue layout = "plain"
+	keyedQueue layout = "keyed" // ordered for even seeds, and otherwise fair under limits by tenant
+)
+
 // realScenario has at least one crash and one store outage. Even seeds turn on every feature.
-func realScenario(seed int, b e2e.Broker) scenario {
+func realScenario(seed int, b e2e.Broker, queue layout) scenario {
 	s := generate(seed, func(_ *rand.Rand, s *settings) {
 		s.hosts, s.processes, s.types, s.onOutage = 2, s.processes[:1], []string{"pooled"}, tracking.OutageWait
 		if _, inDatabase := b.(*e2e.Postgres); inDatabase {
 			s.types = append(s.types, finishingType)
 		}
-		if seed%2 == 1 {
+		s.isFair = queue == keyedQueue && seed%2 == 1
+		if s.isFair {
+			s.limit, s.limitByTenant, s.byTenant = max(s.limit, 1), true, true
+		} else if seed%2 == 1 {
 			return
 		}
 		s.idempotency, s.unique, s.rate, s.limit = true, true, 10, max(s.limit, 2)
 		s.debounce, s.untilFinished, s.hasWorkflows, s.mapped = true, true, true, true
+		if queue == keyedQueue && !s.isFair {
+			s.ordering = core.OrderingKey
+		}
 		switch b.(type) {
 		case *e2e.Kafka:
 			s.ordering = core.OrderingKey

@@ -33,6 +33,7 @@ type settings struct {
 	types              []string // "plain" has a function as its handler, "pooled" resident workers, "bulk" a bulk handler
 	bulkWait           time.Duration
 	ordering           core.Ordering
+	isFair             bool // tenants take turns
 	keysPerTenant      int
 	latency            time.Duration // of a simulated store, each way
 
@@ -228,6 +229,9 @@ func (s settings) config(extra ...string) string {
 	lines := append(slices.Clip(extra), "max_crashes: 20", "shutdown_timeout: 1s",
 		fmt.Sprint("concurrency: ", s.concurrency), fmt.Sprint("ordering: ", s.ordering),
 		fmt.Sprintf("retry: {type: fixed, max_attempts: %d, base_delay: 700ms, jitter: 0}", maxAttempts))
+	if s.isFair {
+		lines = append(lines, "fair_by: meta.tenantId")
+	}
 	if s.mapped {
 		lines = append(lines, "format: raw", "mapping: "+plainMapping)
 	}

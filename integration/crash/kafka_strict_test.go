@@ -48,29 +48,7 @@ func TestRetriesInStrictOrderOnKafkaKeepTheOrderOfTheirKeysOverKills(t *testing.
 		t.Errorf("%d jobs are left and %d dead", h.Waiting(), len(h.Dead))
 	}
 	t.Logf("%d jobs, %d runs, %d successes were repeated", len(published), len(runs), repeats)
-	next, attempts := map[int]int{}, map[string]int{} // of a key: its first job without a success; of a job: its last attempt
-	for _, r := range runs {
-		var i int
-		if _, err := fmt.Sscanf(r.ID, "play-%d", &i); err != nil {
-			t.Fatal(err)
-		}
-		first := next[keyOf(i)]
-		switch {
-		case i/keys > first:
-			t.Errorf("%s ran before the end of job %d of its key", r.ID, first)
-		case i/keys == first && r.Result == "SUCCESS":
-			next[keyOf(i)]++
-		}
-		if r.Attempt < attempts[r.ID] || r.Attempt > attempts[r.ID]+1 {
-			t.Errorf("%s ran as attempt %d after %d", r.ID, r.Attempt, attempts[r.ID])
-		}
-		attempts[r.ID] = r.Attempt
-	}
-	for i, id := range published {
-		if want := map[bool]int{false: 1, true: 3}[retried(i)]; attempts[id] != want {
-			t.Errorf("%s ended with attempt %d, want %d", id, attempts[id], want)
-		}
-	}
+	checkStrictOrder(t, runs, published, keys, retried)
 	if n := len(b.Server.Records(t, b.DueTopic("play"))); n > 0 {
 		t.Errorf("%d jobs left their place", n)
 	}

@@ -121,6 +121,24 @@ func TestEachTenantIsLimitedAsThePageSays(t *testing.T) {
 	p.awaitJobs("completed", 4)
 }
 
+func TestTheJobsOfAKeyRunInOrderAsThePageSays(t *testing.T) {
+	t.Parallel()
+	const page = "ordering.md"
+	p := ordersProject(t, `[ -e fixed ] || exit 75`)
+	p.addSample(page, 0)
+	p.startHost("consumer run --all")
+	publish := commandsOf(t, page, 0)[0]
+
+	first := strings.TrimSpace(p.command(publish))
+	p.follow(publish)
+
+	e2e.Eventually(t, patience, "the key is blocked", func() bool { return strings.Contains(p.command("consumer stats"), "with 1 behind it") })
+	p.follow(strings.Replace(commandsOf(t, page, 1)[1], "ID", first, 1))
+	p.awaitJobs("discarded", 1)
+	p.write("fixed", "")
+	p.awaitJobs("completed", 1)
+}
+
 func TestAFailedJobIsFoundAndReplayedAsThePageSays(t *testing.T) {
 	t.Parallel()
 	const page = "failed-jobs.md"

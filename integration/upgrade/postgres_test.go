@@ -123,14 +123,14 @@ func TestStoresInFlightSurviveTheMigration(t *testing.T) {
 	}
 }
 
-// keepInserting inserts jobs during a call. None may wait for a lock.
+// keepInserting inserts jobs during a call. They may wait only for the moment in which their table gains a column.
 func keepInserting(t *testing.T, db testsql.DB, call func()) (ids []string) {
 	var ended atomic.Bool
 	var inserting sync.WaitGroup
 	inserting.Go(func() {
 		for ; !ended.Load(); time.Sleep(20 * time.Millisecond) {
 			id := fmt.Sprint("inserted-", len(ids))
-			_, err := db.Pool.Exec(`SET LOCAL lock_timeout = '1ms'; INSERT INTO consumer_jobs (queue, body) VALUES ('play', '` + e2e.Envelope(id, "play.job", "{}") + `')`)
+			_, err := db.Pool.Exec(`SET LOCAL lock_timeout = '2s'; INSERT INTO consumer_jobs (queue, body) VALUES ('play', '` + e2e.Envelope(id, "play.job", "{}") + `')`)
 			if err != nil {
 				t.Error(err)
 				return

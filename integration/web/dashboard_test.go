@@ -31,6 +31,7 @@ func TestDashboard(t *testing.T) {
 	t.Run("Fleet", b.testFleet)
 	t.Run("Incidents", b.testIncidents)
 	t.Run("Breakers", b.testBreakers)
+	t.Run("Keys", b.testKeys)
 	t.Run("TextDirection", b.testTextDirection)
 	t.Run("OneHost", b.testOneHost)
 	t.Run("EmptyPages", b.testEmptyPages)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
@@ -11,12 +12,15 @@ import (
 func checkKeys(p transport.Process, t transport.Transport) {
 	title := cmp.Or(t.Title, t.Name)
 	ordering := core.Ordering(transport.Get[string](p, "ordering"))
-	isFair := transport.Get[string](p, "fair_by") != ""
+	fairBy := transport.Get[string](p, "fair_by")
+	isFair := fairBy != ""
 	isStrict := transport.Get[string](p, "retry_order") == string(core.RetryStrict)
 	hasLevels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
 	switch {
 	case isFair && !t.Traits.Keyed:
 		p.Unsupportedf("fair_by", "is not supported on %s, which delivers in the order of arrival: %s", title, core.FairnessAlternatives)
+	case strings.HasPrefix(fairBy, "payload."):
+		p.Errorf("fair_by", "cannot read the payload: use type, or a member of meta such as meta.tenantId")
 	case isFair && ordering != core.OrderingNone:
 		p.Errorf("fair_by", "cannot be combined with an ordering, whose keys take turns already: remove one of them")
 	case isStrict && ordering != core.OrderingKey && ordering != core.OrderingPartition:

@@ -86,6 +86,15 @@ func TableExists(exists *bool, schema, table string) Statement {
 	return Exec(sql, table, schema).Into(exists)
 }
 
+// KeyIndex finds the jobs of a key in consumer_jobs.
+const KeyIndex = "consumer_jobs_key"
+
+// UsableIndexes returns a statement that lists the names of the valid indexes of a table.
+func UsableIndexes(names *[]string, schema, table string) Statement {
+	const sql = `SELECT (SELECT relname::text FROM pg_class WHERE oid = indexrelid) FROM pg_index WHERE indrelid = $1::text::regclass AND indisvalid`
+	return Column(names, sql, Qualify(schema, table))
+}
+
 var createsTable = regexp.MustCompile(`(?m)^CREATE TABLE IF NOT EXISTS (\w+)`)
 
 // Tables returns the names of the part's tables.

@@ -2,6 +2,7 @@ package pgsql
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
@@ -47,8 +48,14 @@ func findProblem(ctx context.Context, db DB, part Part) (string, error) {
 	if err != nil || problem != "" {
 		return problem, err
 	}
-	var found []string
+	var found, indexes []string
+	if part == Keys {
+		tx.Queue(UsableIndexes(&indexes, db.Schema(), "consumer_jobs"))
+	}
 	err = tx.Commit(ctx, Column(&found, obstacles, Qualify(db.Schema(), ""), part.Tables()))
+	if err == nil && part == Keys && !slices.Contains(indexes, KeyIndex) {
+		found = append(found, "consumer_jobs lacks the index "+KeyIndex+": run consumer db migrate")
+	}
 	return strings.Join(found, "; "), err
 }
 

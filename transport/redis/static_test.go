@@ -46,7 +46,7 @@ func read(t *testing.T, pattern string, want func(string) bool) map[string]strin
 func TestScriptsTakeEveryKeyFromKEYS(t *testing.T) {
 	t.Parallel()
 	call := regexp.MustCompile(`(?:redis\.p?call|try)\('([A-Z]+)', ([^,)]+)`)
-	key := regexp.MustCompile(`^(KEYS\[\w+\]|leases|members|recovered|crashes|ready|processing|sequence|delay|wakeup|dead|lock)$`)
+	key := regexp.MustCompile(`^(KEYS\[.+|unpack\(KEYS|keyed\.\w+|leases|members|recovered|crashes|ready|processing|sequence|delay|wakeup|dead|lock)$`)
 	for file, source := range read(t, "internal/script/*.lua", func(string) bool { return true }) {
 		for _, m := range call.FindAllStringSubmatch(source, -1) {
 			if !key.MatchString(m[2]) {
@@ -59,7 +59,7 @@ func TestScriptsTakeEveryKeyFromKEYS(t *testing.T) {
 func TestAllKeysOfAQueueAreInOneSlot(t *testing.T) {
 	t.Parallel()
 	k := newKeys(core.Binding{Queue: "a.b-c_d", Priority: core.PriorityLevels}, Options{}.withDefaults())
-	for _, name := range append(k.Lists, k.Delay, k.Dead, k.Members, k.Leases, k.Recovered, k.Crashes, k.Wakeup, k.Processing+"x{y}", k.Sequence+"x") {
+	for _, name := range append(k.Groups.After(k.Lists...), k.Delay, k.Dead, k.Members, k.Leases, k.Recovered, k.Crashes, k.Wakeup, k.Processing+"x{y}", k.Sequence+"x") {
 		open, end := strings.Index(name, "{"), strings.Index(name, "}")
 		if open < 0 || name[open:end+1] != "{a.b-c_d}" {
 			t.Errorf("%s has another hash tag", name)

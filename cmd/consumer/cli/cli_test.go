@@ -272,7 +272,7 @@ func TestResultsThatCannotBePrintedAreAFailure(t *testing.T) {
 func TestConfigCheckRejectsTheSameConfigsAsRun(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ url, key string }{
-		{"redis://127.0.0.1:1", "ordering: key"}, {"amqp://127.0.0.1:1", "dead_letter: {max_len: 5}"}, {"redis://127.0.0.1:1", `types: ["nope.*"]`},
+		{"redis://127.0.0.1:1", "ordering: queue"}, {"amqp://127.0.0.1:1", "fair_by: type"}, {"amqp://127.0.0.1:1", "dead_letter: {max_len: 5}"}, {"redis://127.0.0.1:1", `types: ["nope.*"]`},
 	} {
 		path := writeConfig(t, fmt.Sprintf("transports: {t: {url: %q}}\nprocesses:\n  p:\n    transport: t\n    queue: q\n    %s\n", c.url, c.key))
 		check := execute(t, "", "config", "check", "--config", path)

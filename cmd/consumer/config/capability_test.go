@@ -30,8 +30,10 @@ func TestMissingCapabilityOrHandlerFailsOnlyItsProcess(t *testing.T) {
 	t.Parallel()
 	const handlers = "handlers: {\"demo.*\": {log: {}}}\n"
 	for name, test := range map[string]struct{ file, want string }{
-		"an order on Redis":        {small("ordering: key"), `7: processes.p.ordering cannot be key on Redis, which keeps no order: use none, or a transport that does (Kafka: key and partition, RabbitMQ: queue)`},
-		"an order by defaults":     {"defaults: {ordering: queue}\n" + small(), `1: processes.p.ordering cannot be queue on Redis, which keeps no order: use none, or a transport that does (Kafka: key and partition, RabbitMQ: queue)`},
+		"an order on Redis":        {small("ordering: partition"), `7: processes.p.ordering cannot be partition on Redis: use key, and give the jobs that belong together one meta.partitionKey`},
+		"an order by defaults":     {"defaults: {ordering: queue}\n" + small(), `1: processes.p.ordering cannot be queue on Redis: use key, and give the jobs that belong together one meta.partitionKey`},
+		"fairness on RabbitMQ":     {onRabbit("fair_by: type"), `7: processes.p.fair_by is not supported on RabbitMQ, which delivers in the order of arrival: ` + core.FairnessAlternatives},
+		"fairness on Kafka":        {onKafka("fair_by: type"), `7: processes.p.fair_by is not supported on Kafka, which delivers in the order of arrival: ` + core.FairnessAlternatives},
 		"a cap on RabbitMQ":        {onRabbit("dead_letter: {max_len: 5}"), `7: processes.p.dead_letter.max_len cannot be kept by r, which keeps every dead letter: set 0, or dead_letter.driver: redis_list`},
 		"a cap on Kafka":           {onKafka("dead_letter: {max_len: 5}"), `7: processes.p.dead_letter.max_len cannot be kept by r, which keeps every dead letter: set 0, or dead_letter.driver: redis_list`},
 		"a type without a handler": {small(`types: ["mail.*", "nope.*"]`) + handlers, `7: processes.p.types: no handler is registered for "nope.*"; registered types: demo.*, mail.send`},
@@ -64,6 +66,22 @@ func TestMissingCapabilityOrHandlerFailsOnlyItsProcess(t *testing.T) {
 		}
 		if errs, _ := c.Select(nil); len(errs) > 0 {
 			t.Errorf("%s: errors %q", good, texts(errs))
+		}
+	}
+}
+
+func TestKeySettingsThatContradictEachOtherAreRefused(t *testing.T) {
+	t.Parallel()
+	for want, keys := range map[string][]string{
+		"processes.p.fair_by cannot be combined with an ordering":      {"ordering: key", "fair_by: type"},
+		"processes.p.retry_order cannot be strict with ordering: none": {"retry_order: strict"},
+		"processes.p.priority cannot be levels with ordering: key":     {"ordering: key", "priority: levels"},
+		"processes.p.fair_by cannot read the payload":                  {"fair_by: payload.tenant"},
+	} {
+		_, err := loadHosted(t, small(keys...))
+		got := errorLines(t, err)
+		if len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("%q: got %q, want %q", keys, got, want)
 		}
 	}
 }

@@ -61,6 +61,7 @@ type DeadLetter struct {
 // full tier only.
 var variants = map[string]func(t *testing.T) Broker{
 	"Redis":            func(t *testing.T) Broker { return NewRedis(testredis.Start(t)) },
+	"RedisCluster":     func(t *testing.T) Broker { return NewRedisCluster(t) },
 	"RabbitMQ":         func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V3, "quorum") },
 	"RabbitMQClassic":  func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V3, "classic") },
 	"RabbitMQ4":        func(t *testing.T) Broker { return NewRabbitMQ(t, testrabbit.V4, "quorum") },
@@ -106,6 +107,15 @@ func EachBroker(t *testing.T, test func(t *testing.T, b Broker)) {
 func EachPostgres(t *testing.T, test func(t *testing.T, b Broker)) {
 	t.Helper()
 	On(t, test, "PostgreSQL", "NewestPostgreSQL", "PgBouncer")
+}
+
+// EachKeyed runs a parallel subtest on Redis and PostgreSQL, and in the full tier on a Cluster and behind PgBouncer.
+func EachKeyed(t *testing.T, test func(t *testing.T, b Broker)) {
+	t.Helper()
+	On(t, test, "Redis", "PostgreSQL")
+	if testenv.IsFull() {
+		On(t, test, "RedisCluster", "PgBouncer")
+	}
 }
 
 // EachVersion runs a parallel subtest on all four brokers, and in the full tier on their other releases.

@@ -94,8 +94,11 @@ func (l *Lab) Edit(pairs ...string) {
 // NewLab returns a lab on the broker. The config is written for Redis; see Broker.Translate.
 func NewLab(t *testing.T, b Broker, config string) *Lab {
 	t.Helper()
-	if r, ok := b.(Redis); ok {
-		return NewRedisLabOn(t, r.Server, config)
+	r, isRedis := b.(Redis)
+	if isRedis {
+		l := NewRedisLabAt(t, r.url, r.client, config)
+		l.Server = r.Server
+		return l
 	}
 	l := NewBareLab(t, b)
 	l.Configure(b.Translate(config))

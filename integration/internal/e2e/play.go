@@ -70,6 +70,11 @@ func Envelope(id, jobType, payload string) string {
 	return fmt.Sprintf(`{"v":1,"jobId":%q,"jobType":%q,"payload":%s,"meta":{"tenantId":"t1"},"attempt":1,"maxAttempts":5,"createdAt":1720764000}`, id, jobType, payload)
 }
 
+// WithMeta adds a text to the meta of an Envelope.
+func WithMeta(envelope, name, value string) string {
+	return strings.Replace(envelope, `"meta":{`, fmt.Sprintf(`"meta":{%q:%q,`, name, value), 1)
+}
+
 // Numbers returns n consecutive integers, starting at first.
 func Numbers(first, n int) []int {
 	all := make([]int, n)

@@ -30,6 +30,17 @@ func NewRedis(server *testredis.Server) Redis {
 	return Redis{url: server.URL(), client: server.Client(), Server: server}
 }
 
+// NewRedisCluster returns a Broker on a new Cluster, for the queue play.
+func NewRedisCluster(t *testing.T) Redis {
+	t.Helper()
+	cluster := testredis.StartCluster(t, false)
+	node, err := cluster.Client().MasterForKey(t.Context(), "{play}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Redis{url: cluster.URL(), client: node}
+}
+
 // Translate implements Broker.
 func (b Redis) Translate(config string) string {
 	return strings.ReplaceAll(config, "REDIS", b.url)
@@ -115,7 +126,8 @@ func (b Redis) PushDead(t *testing.T, queue string, bodies []string) {
 // Counts implements Broker.
 func (b Redis) Counts(t *testing.T, queue string) (ready, dead int) {
 	t.Helper()
-	return int(b.client.LLen(t.Context(), "dq:ready:{"+queue+"}").Val()), int(b.client.LLen(t.Context(), "job:dead:{"+queue+"}").Val())
+	filed := b.client.HLen(t.Context(), "dq:ready:{"+queue+"}:keys:jobs").Val()
+	return int(filed + b.client.LLen(t.Context(), "dq:ready:{"+queue+"}").Val()), int(b.client.LLen(t.Context(), "job:dead:{"+queue+"}").Val())
 }
 
 // Addr implements Broker.
@@ -178,14 +190,18 @@ func DeadRecords(l *Lab) []string { l.T.Helper(); return RedisList(l, "job:dead:
 // snapshot reads all keys of a queue atomically, so that a moving job is not missed.
 var snapshot = redis.NewScript(`
 local q = ARGV[1]
-local processing = {}
+local function body_of(entry) return string.sub(entry, 16 + string.byte(entry, 15)) end
+local ready, processing = redis.call('LRANGE', 'dq:ready:{' .. q .. '}', 0, -1), {}
+for _, entry in ipairs(redis.call('HVALS', 'dq:ready:{' .. q .. '}:keys:jobs')) do
+	table.insert(ready, body_of(entry))
+end
 for _, key in ipairs(redis.call('KEYS', 'dq:processing:{' .. q .. '}:*')) do
 	for _, body in ipairs(redis.call('LRANGE', key, 0, -1)) do
-		table.insert(processing, body)
+		table.insert(processing, string.sub(key, -5) == '~keys' and body_of(body) or body)
 	end
 end
 return {
-	redis.call('LRANGE', 'dq:ready:{' .. q .. '}', 0, -1),
+	ready,
 	redis.call('ZRANGE', 'dq:delay:{' .. q .. '}', 0, -1),
 	processing,
 	redis.call('LRANGE', 'job:dead:{' .. q .. '}', 0, -1),
@@ -194,7 +210,7 @@ return {
 // readContents lists the jobs of a queue with hash-tagged keys and the prefix dq.
 func readContents(t *testing.T, client *redis.Client, queue string) Contents {
 	t.Helper()
-	reply, err := snapshot.Run(t.Context(), client, nil, queue).Slice()
+	reply, err := snapshot.Run(t.Context(), client, []string{"{" + queue + "}"}, queue).Slice()
 	if err != nil {
 		t.Fatalf("read queue %s: %v", queue, err)
 	}

@@ -1,9 +1,33 @@
 -- A process with ordering: key or fair_by files each due job under its key. It sets key_id, and moves due_at
 -- 365,000 days into the past. So it finds the jobs that are not filed yet without a further index, and
 -- a worker without these options still runs the filed ones.
-ALTER TABLE consumer_jobs ADD IF NOT EXISTS key_id uuid;
-
-CREATE INDEX IF NOT EXISTS consumer_jobs_key ON consumer_jobs (key_id, due_at, id) WHERE key_id IS NOT NULL;
+--
+-- Writers queue behind a statement that waits for a lock, so each try is short. The first lock only stops autovacuum.
+-- "consumer db migrate" builds the index of a large table afterwards, without blocking them.
+DO $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'consumer_jobs'::regclass AND attname = 'key_id') THEN
+        RETURN;
+    END IF;
+    LOCK consumer_jobs IN SHARE UPDATE EXCLUSIVE MODE;
+    FOR try IN 1..120 LOOP
+        DECLARE
+            usual_timeout text := current_setting('lock_timeout');
+        BEGIN
+            SET LOCAL lock_timeout = '100ms';
+            ALTER TABLE consumer_jobs ADD key_id uuid;
+            PERFORM set_config('lock_timeout', usual_timeout, true);
+            IF pg_relation_size('consumer_jobs') < 8 * 1024 * 1024 THEN
+                CREATE INDEX consumer_jobs_key ON consumer_jobs (key_id, due_at, id) WHERE key_id IS NOT NULL;
+            END IF;
+            RETURN;
+        EXCEPTION WHEN lock_not_available THEN
+            PERFORM pg_sleep(0.4);
+        END;
+    END LOOP;
+    RAISE lock_not_available USING MESSAGE = 'a backup or an open transaction has been using consumer_jobs for a minute: migrate again when it has ended';
+END
+$$;
 
 -- The keys that have filed jobs, once for each priority. They take turns.
 CREATE TABLE IF NOT EXISTS consumer_job_keys (

@@ -22,54 +22,74 @@ const (
 		EXISTS (SELECT FROM pg_stat_progress_create_index WHERE datname = current_database() AND relid = $1::text::regclass)`
 )
 
+// index is one that is built outside the migrations, so that its table stays writable.
+type index struct {
+	table, name string
+	// of says what it is for.
+	of string
+	// create takes "CONCURRENTLY " or "".
+	create    func(mode string) string
+	readsJSON bool
+}
+
+// keyIndex is that of the migration 012_keys.sql.
+var keyIndex = index{table: "consumer_jobs", name: pgsql.KeyIndex, of: "keys", create: func(mode string) string {
+	return "CREATE INDEX " + mode + "IF NOT EXISTS " + pgsql.KeyIndex + " ON {schema}.consumer_jobs (key_id, due_at, id) WHERE key_id IS NOT NULL"
+}}
+
 func (m *migrator) buildIndexes(ctx context.Context, fields []jobmatch.Field) error {
+	indexes := []index{keyIndex}
 	for _, field := range fields {
+		i := pgrecord.FieldIndex{Field: field}
+		indexes = append(indexes, index{table: pgrecord.Table, name: i.Name(), of: field.Name, create: i.Create, readsJSON: true})
+	}
+	for _, i := range indexes {
 		var err error
 		for range buildTries { // Of two concurrent builds, the server ends one.
-			err = m.buildIndex(ctx, pgrecord.FieldIndex{Field: field})
+			err = m.buildIndex(ctx, i)
 			if pgsql.Code(err) != pgsql.CodeDeadlock {
 				break
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("build the index of %s: %w", field.Name, err)
+			return fmt.Errorf("build the index of %s: %w", i.of, err)
 		}
 	}
 	return nil
 }
 
-func (m *migrator) buildIndex(ctx context.Context, index pgrecord.FieldIndex) error {
-	isMissing, isSmall, err := m.awaitOtherBuilds(ctx, index)
+func (m *migrator) buildIndex(ctx context.Context, i index) error {
+	isMissing, isSmall, err := m.awaitOtherBuilds(ctx, i)
 	if err != nil || !isMissing {
 		return err
 	}
 	// An interrupted build leaves an invalid index.
-	drop := "IF EXISTS {schema}." + index.Name()
+	drop := "IF EXISTS {schema}." + i.name
 	if isSmall {
 		tx := m.begin()
 		defer tx.Close()
-		err = tx.Commit(ctx, once("DROP INDEX "+drop), once(index.Create("")))
+		err = tx.Commit(ctx, once("DROP INDEX "+drop), once(i.create("")))
 	} else {
 		err = pgsql.RunAlone(ctx, m.db, once("DROP INDEX CONCURRENTLY "+drop))
 		if err == nil {
-			err = pgsql.RunAlone(ctx, m.db, once(index.Create("CONCURRENTLY ")))
+			err = pgsql.RunAlone(ctx, m.db, once(i.create("CONCURRENTLY ")))
 		}
 	}
 	if err == nil {
-		m.applied = append(m.applied, "the index of "+index.Field.Name)
+		m.applied = append(m.applied, "the index of "+i.of)
 	}
 	return err
 }
 
-func (m *migrator) awaitOtherBuilds(ctx context.Context, index pgrecord.FieldIndex) (isMissing, isSmall bool, err error) {
+func (m *migrator) awaitOtherBuilds(ctx context.Context, i index) (isMissing, isSmall bool, err error) {
 	for {
 		var canReadJSON, isBuilding bool
 		var usable []string
 		err = pgsql.Run(ctx, m.db,
 			pgrecord.CanReadJSON(&canReadJSON),
-			pgrecord.UsableIndexes(&usable, m.db.Schema()),
-			pgsql.Exec(describeTable, pgsql.Qualify(m.db.Schema(), pgrecord.Table), int64(smallTableBytes)).Into(&isSmall, &isBuilding))
-		isMissing = canReadJSON && !slices.Contains(usable, index.Name())
+			pgsql.UsableIndexes(&usable, m.db.Schema(), i.table),
+			pgsql.Exec(describeTable, pgsql.Qualify(m.db.Schema(), i.table), int64(smallTableBytes)).Into(&isSmall, &isBuilding))
+		isMissing = (canReadJSON || !i.readsJSON) && !slices.Contains(usable, i.name)
 		if err != nil || !isMissing || !isBuilding {
 			return isMissing, isSmall, err
 		}

@@ -16,7 +16,7 @@ import (
 const statementTime = 6 * time.Hour
 
 // Migrate applies the missing migrations, and returns their names. It then builds the missing indexes of
-// fields. Concurrent calls take turns, and a call that was interrupted can be repeated. On a current schema
+// keys and of fields. Concurrent calls take turns, and a call that was interrupted can be repeated. On a current schema
 // it only reads.
 func Migrate(ctx context.Context, db pgsql.DB, fields ...jobmatch.Field) (applied []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statementTime)

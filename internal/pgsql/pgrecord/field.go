@@ -57,12 +57,6 @@ func (i FieldIndex) Create(mode string) string {
 // InFieldIndex is the condition of each FieldIndex.
 const InFieldIndex = "NOT removed"
 
-// UsableIndexes returns a statement that lists the names of the valid indexes of the records.
-func UsableIndexes(names *[]string, schema string) pgsql.Statement {
-	const sql = `SELECT (SELECT relname::text FROM pg_class WHERE oid = indexrelid) FROM pg_index WHERE indrelid = $1::text::regclass AND indisvalid`
-	return pgsql.Column(names, sql, pgsql.Qualify(schema, Table))
-}
-
 // CanReadJSON returns a statement that tells whether the database's encoding allows the operators of JSON.
 func CanReadJSON(can *bool) pgsql.Statement {
 	return pgsql.Exec("SELECT getdatabaseencoding() = 'UTF8'").Into(can)
@@ -72,7 +66,7 @@ func CanReadJSON(can *bool) pgsql.Statement {
 func MissingIndexes(ctx context.Context, db pgsql.DB, fields []jobmatch.Field) (missing []FieldIndex, err error) {
 	var canReadJSON bool
 	var usable []string
-	err = pgsql.Run(ctx, db, CanReadJSON(&canReadJSON), UsableIndexes(&usable, db.Schema()))
+	err = pgsql.Run(ctx, db, CanReadJSON(&canReadJSON), pgsql.UsableIndexes(&usable, db.Schema(), Table))
 	if err != nil || !canReadJSON {
 		return nil, err
 	}

@@ -79,7 +79,7 @@ func (s *Store) planSearch(ctx context.Context, all []jobmatch.Condition) (where
 	}
 	var canReadJSON bool
 	var indexes []string
-	err = pgsql.Run(ctx, s.db, pgrecord.CanReadJSON(&canReadJSON), pgrecord.UsableIndexes(&indexes, s.db.Schema()))
+	err = pgsql.Run(ctx, s.db, pgrecord.CanReadJSON(&canReadJSON), pgsql.UsableIndexes(&indexes, s.db.Schema(), pgrecord.Table))
 	if err != nil || !canReadJSON {
 		return nil, nil, err
 	}

@@ -17,14 +17,16 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestEmbeddedRunsEveryOutcomeAndStopsClean(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []core.PriorityMode{core.PriorityNone, core.PriorityLevels} {
-		t.Run(string(mode), func(t *testing.T) {
+	for name, b := range map[string]core.Binding{
+		"plain": {Priority: core.PriorityNone}, "levels": {Priority: core.PriorityLevels}, "fair": {FairBy: "type"}, "ordered": {Ordering: core.OrderingKey},
+	} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d, err := New(redis.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if left := everyoutcome.Run(t, d, core.Binding{Priority: mode}); *left.InFlight != 0 {
+			if left := everyoutcome.Run(t, d, b); *left.InFlight != 0 {
 				t.Errorf("left: in flight %d", *left.InFlight)
 			}
 		})

@@ -31,8 +31,8 @@ type turns struct {
 
 	// Owned by Receive. isExhausted means that the latest claim has left no job that this source may take.
 	isExhausted bool
-	// restEnds is when the first resting key gets a turn, or zero.
-	restEnds time.Time
+	// restEnded fires when the first resting key gets a turn. It is nil if none rests.
+	restEnded <-chan time.Time
 }
 
 func (r *Receiver) startTurns() {
@@ -109,9 +109,9 @@ func (r *Receiver) claimTurns(limit int) ([]*core.Delivery, error) {
 func (t *turns) noteWait(millis int64) {
 	const longest = int64(time.Hour / time.Millisecond)
 	t.isExhausted = millis != 0
-	t.restEnds = time.Time{}
+	t.restEnded = nil
 	if millis > 0 {
-		t.restEnds = time.Now().Add(time.Duration(min(millis, longest)) * time.Millisecond)
+		t.restEnded = time.After(time.Duration(min(millis, longest)) * time.Millisecond)
 	}
 }
 
@@ -124,13 +124,9 @@ func (r *Receiver) waitForTurn(ctx context.Context) {
 	t.isWaiting.Store(true)
 	defer t.isWaiting.Store(false)
 	notify.Wake(t.wantsSignal)
-	var restEnded <-chan time.Time
-	if !t.restEnds.IsZero() {
-		restEnded = time.After(time.Until(t.restEnds))
-	}
 	select {
 	case <-t.woken:
-	case <-restEnded:
+	case <-t.restEnded:
 	case <-r.consumer.Lost():
 	case <-r.fetching.Done():
 	case <-ctx.Done():

@@ -45,7 +45,7 @@ func (k *Keys) HasKeyedConsumer(ids []string) bool {
 // The header of an entry has these parts:
 //
 //	1 byte     f for a message from another program's list, or else e
-//	13 digits  the due time in Unix milliseconds
+//	13 digits  the due time in Unix milliseconds, which only statistics use
 //	1 byte     the length of the group's name
 //	the name   1 to 5 for a priority from critical to low, or o for an ordering key; and then the key
 const (

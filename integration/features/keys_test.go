@@ -1,0 +1,163 @@
+package features
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+const fairByTenant = "fair_by: meta.tenantId"
+
+// newBlockedKey returns a lab in which the job "next" waits for the retry of "failing".
+func newBlockedKey(t *testing.T, b e2e.Broker) *lab {
+	l := newLab(t, b, "ordering: key", "retry_order: strict")
+	l.Edit("base_delay: 100ms", "base_delay: 5m")
+	l.publish("failing", `{"do":["RETRY","SUCCESS"]}`, consumer.Key("k"))
+	l.publish("next", `{}`, consumer.Key("k"))
+	l.work()
+	l.awaitState("failing", tracking.StateFailed)
+	return l
+}
+
+func (l *lab) awaitOutput(want string, args ...string) {
+	l.T.Helper()
+	e2e.Eventually(l.T, limit, fmt.Sprint(args, " prints ", want), func() bool {
+		_, stdout, _ := l.Run(e2e.Worker, args...)
+		return strings.Contains(stdout, want)
+	})
+}
+
+func TestABlockedKeyShowsInStatusAndItsRemedyFreesIt(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	for command, runs := range map[string][]string{
+		"jobs retry failing":                 {"failing", "failing", "next"},
+		"jobs retry --state=retrying --yes":  {"failing", "failing", "next"},
+		"jobs cancel failing":                {"failing", "next"},
+		"jobs cancel --state=retrying --yes": {"failing", "next"},
+	} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			e2e.EachKeyed(t, func(t *testing.T, b e2e.Broker) {
+				l := newBlockedKey(t, b)
+				l.awaitOutput(`key "k" is blocked by job "failing"`, "stats")
+				if !strings.Contains(command, "--state") {
+					l.awaitOutput("consumer "+command, "status")
+				}
+				l.command(strings.Fields(command)...)
+				l.awaitState("next", tracking.StateComplete)
+				wantRuns(t, l.ReadLedger(), runs...)
+				l.AwaitEmpty("play", limit)
+				if strings.Contains(l.command("stats"), "blocked") {
+					t.Error("the key is still shown as blocked")
+				}
+			})
+		})
+	}
+}
+
+func TestCommandsSeeTheJobsThatWaitUnderKeys(t *testing.T) {
+	t.Parallel()
+	e2e.EachKeyed(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b, fairByTenant)
+		l.Edit("processes:\n", "processes:\n  plain: {transport: "+b.Transport()+", queue: plain}\n")
+		l.connect()
+		moved := l.publishMany("a", 3, tenant("a"))
+		l.awaitOutput(`most jobs wait for "a" (3)`, "stats")
+		l.awaitOutput(moved[2], "peek", "--process=play")
+		l.command("move", "--from=play", "--to=plain", "--yes")
+		l.Start(e2e.Worker, nil, "run", "--process=plain")
+		e2e.SameIDs(t, "runs after a move", idsOf(l.awaitRuns(3)), moved)
+
+		l.publishMany("b", 3, tenant("b"))
+		l.command("empty", "--process=play", "--yes")
+		e2e.SameIDs(t, "jobs after empty", l.Contents("play").Ready, nil)
+
+		l.command("pause", "--process=play")
+		later := l.publishMany("c", 2, tenant("c"))
+		l.cancel(later[0])
+		l.awaitLog(l.Start(e2e.Worker, nil, "run", "--process=play"), "paused")
+		e2e.SameIDs(t, "jobs of a paused queue", l.Contents("play").Ready, later)
+		l.command("resume", "--process=play")
+		l.AwaitEmpty("play", limit)
+		wantRuns(t, l.ReadLedger()[3:], later[1])
+	})
+}
+
+func TestOtherTenantsPassTheFloodOfOneThatIsHeldBack(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	for name, c := range map[string]struct{ key, payload string }{
+		"rate":        {"rate_limit: {limit: 30, per: 1h, burst: 30, by: meta.tenantId}", `{}`},
+		"concurrency": {"concurrency_limit: {limit: 1, by: meta.tenantId}", `{"ms":100000}`},
+		"breaker":     {"circuit_breaker: {failures: 1, probe_interval: 1h, by: meta.tenantId}", `{"do":["RETRY"]}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e2e.EachKeyed(t, func(t *testing.T, b e2e.Broker) {
+				const flood = 3000
+				l := newLab(t, b, fairByTenant, c.key)
+				l.Push("play", "play.job", 0, flood, func(int) string { return c.payload })
+				l.work()
+				e2e.Eventually(t, limit, "the flood has begun", func() bool { return len(l.StartedRuns()) > 0 })
+				for _, id := range l.publishMany("other", 20, tenant("other")) {
+					l.awaitState(id, tracking.StateComplete)
+				}
+				left := l.Contents("play")
+				if len(left.Ready) < flood-200 || len(left.Delayed) > len(l.ReadLedger())-20 {
+					t.Errorf("%d jobs of the flood are ready and %d delayed, want nearly all ready and none postponed", len(left.Ready), len(left.Delayed))
+				}
+			})
+		})
+	}
+}
+
+func TestJobsOfEverySourceWaitUnderTheirKey(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	e2e.On(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b, "ordering: key", "retry_order: strict", "idempotency: {ttl: 1h}")
+		l.Edit("base_delay: 100ms", "base_delay: 5m")
+		_, db := l.addDatabase()
+		l.publish("failing", `{"do":["RETRY","SUCCESS"]}`, consumer.Key("k"))
+		l.work()
+		l.awaitState("failing", tracking.StateFailed)
+		envelope := func(id string) string { return e2e.WithMeta(e2e.Envelope(id, "play.job", `{}`), "partitionKey", "k") }
+
+		b.Push(t, "play", []string{envelope("pushed")})
+		l.publish("published", `{}`, consumer.Key("k"))
+		db.Exec("INSERT INTO consumer_outbox (process, job) VALUES ('play', ?)", envelope("relayed"))
+		l.awaitRelay(db)
+		l.command("workflows", "submit", l.writeFile("id: w\nsteps: {step: {process: play, type: play.job, meta: {partitionKey: k}}}"))
+		l.awaitOutput("with 4 behind it", "stats")
+		l.command("jobs", "retry", "failing")
+
+		ran := idsOf(l.awaitRuns(6))
+		if !slices.Equal(ran[:5], []string{"failing", "failing", "pushed", "published", "relayed"}) || !strings.Contains(ran[5], "step") {
+			t.Errorf("the jobs ran as %v", ran)
+		}
+		l.awaitOutput("succeeded", "workflows", "ls")
+	}, "Redis", "PostgreSQL")
+}
+
+func TestMappedMessagesAreFiledUnderTheirMappedKey(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	e2e.On(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b, "ordering: key", "format: raw", "mapping: {type: play.job, id: body.id, meta: {partitionKey: body.account}}")
+		var bodies []string
+		for i := range 48 {
+			bodies = append(bodies, fmt.Sprintf(`{"id":"play-%06d","account":%q,"ms":%d}`, i, keyOf(i), 48-i))
+		}
+		b.Push(t, "play", bodies)
+		l.work()
+		l.work()
+		l.wantKeyOrder(len(bodies))
+	}, "Redis", "PostgreSQL")
+}

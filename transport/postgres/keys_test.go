@@ -1,0 +1,217 @@
+package postgres
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/pgsql"
+)
+
+// onOrderedQueues runs a test with a binding that has ordering: key.
+func onOrderedQueues(t *testing.T, retries core.RetryOrder, test func(*testing.T, *fixture)) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		f.binding.Ordering = core.OrderingKey
+		f.binding.RetryOrder = retries
+		test(t, f)
+	})
+}
+
+// keyed returns the envelope of a job whose id is KEY-NUMBER.
+func keyed(id string) string {
+	key, _, _ := strings.Cut(id, "-")
+	return envelope(id, `"partitionKey":"`+key+`"`)
+}
+
+func (f *fixture) publishKeyed(d *Driver, ids ...string) {
+	f.t.Helper()
+	var msgs []core.Message
+	for _, id := range ids {
+		msgs = append(msgs, core.Message{Body: []byte(keyed(id))})
+	}
+	publish(f.t, d, f.binding, msgs...)
+}
+
+func (f *fixture) awaitNoKeys() {
+	f.t.Helper()
+	await(f.t, "no key or claim is left", func() bool {
+		return f.number(`SELECT (SELECT count(*) FROM {schema}.consumer_job_keys) + (SELECT count(*) FROM {schema}.consumer_job_claims)`) == 0
+	})
+}
+
+func TestAJobThatCommitsLateIsTheNextOfItsKey(t *testing.T) {
+	onOrderedQueues(t, core.RetryStrict, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		w := f.worker(d)
+		late := f.begin()
+		late.insert(keyed("a-0"))
+		f.publishKeyed(d, "a-1", "a-2")
+		running := w.receive(1)
+		checkNames(t, running, "a-1")
+		late.commit()
+		await(t, "the late job is filed", func() bool { return f.countJobs("key_id IS NULL") == 0 })
+		checkNames(t, w.rescan(10))
+		w.apply(done(running...)...)
+		for _, want := range []string{"a-0", "a-2"} {
+			running = w.receive(1)
+			checkNames(t, running, want)
+			w.apply(done(running...)...)
+		}
+		f.awaitNoKeys()
+	})
+}
+
+func TestALockedJobHoldsUpOnlyItsKey(t *testing.T) {
+	onOrderedQueues(t, core.RetryRelaxed, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		f.publishKeyed(d, "a-0", "a-1", "a-2", "b-0")
+		locker := f.begin()
+		locker.exec(`SELECT FROM {schema}.consumer_jobs WHERE id = 2 FOR UPDATE`)
+		w := f.worker(d)
+		// So large a claim takes several jobs of a key.
+		first := w.rescan(maxBatch)
+		checkNames(t, first, "a-0", "b-0")
+		w.apply(done(first...)...)
+		checkNames(t, w.rescan(maxBatch))
+		locker.rollback()
+		rest := w.rescan(maxBatch)
+		checkNames(t, rest, "a-1", "a-2")
+
+		f.publishKeyed(d, "a-3")
+		w.apply(done(rest[0])...)
+		checkNames(t, w.rescan(maxBatch))
+		w.apply(core.Settlement{D: rest[1], Verdict: core.VerdictRelease})
+		rest = w.rescan(maxBatch)
+		checkNames(t, rest, "a-2", "a-3")
+		w.apply(done(rest...)...)
+		f.awaitNoKeys()
+	})
+}
+
+func TestAFairKeyLeavesNothingBehind(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		f.binding.FairBy = "meta.partitionKey"
+		d := f.open(steady)
+		f.publishKeyed(d, "a-0", "a-1", "b-0", "c-0")
+		w := f.worker(d)
+		all := w.receive(4)
+		w.apply(append(done(all[1:]...), dead(all[0], "failed"))...)
+		w.receiveWhenIdle(func() {
+			f.awaitNoKeys()
+			f.publishKeyed(d, "a-2")
+		})
+	})
+}
+
+func TestADrainRemovesABlockedKey(t *testing.T) {
+	onOrderedQueues(t, core.RetryStrict, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		f.publishKeyed(d, "a-0", "a-1")
+		w := f.worker(d)
+		failed := w.receive(1)[0]
+		w.apply(core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Hour, KeepsPosition: true})
+		checkPeek(t, d, f.binding, 10, "a-0", "a-1")
+		moved := drainAll(t, d, f.binding, 0)
+		if !slices.Equal(namesOf(moved), []string{"a-0", "a-1"}) {
+			t.Errorf("moved %q", namesOf(moved))
+		}
+		f.awaitNoKeys()
+		f.publishKeyed(d, "a-2")
+		checkNames(t, w.receive(1), "a-2")
+	})
+}
+
+func TestAKeyGoesOnAfterItsRunningJobIsDeleted(t *testing.T) {
+	onOrderedQueues(t, core.RetryStrict, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		f.publishKeyed(d, "a-0", "a-1")
+		w := f.worker(d)
+		running := w.receive(1)
+		f.exec(`DELETE FROM {schema}.consumer_jobs WHERE owner <> 0`)
+		w.results(core.Settlement{D: running[0], Verdict: core.VerdictRetry, Next: running[0].Body, KeepsPosition: true})
+		checkNames(t, w.receive(1), "a-1")
+	})
+}
+
+func TestAUserWhoMayOnlyInsertPublishesToAKeyedQueue(t *testing.T) {
+	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		f.binding.Ordering = core.OrderingKey
+		producer, _ := f.server.Connect(t, f.url).NewUser("INSERT ON consumer_jobs")
+		f.publishKeyed(openURL(t, producer.URL, steady), "a-0", "a-1", "b-0")
+		w := f.worker(f.open(steady))
+		got := w.receive(2)
+		checkNames(t, got, "a-0", "b-0")
+		checkNames(t, w.rescan(2))
+	})
+}
+
+func TestOnlyAKeyedQueueNeedsItsMigration(t *testing.T) {
+	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		f.exec(`DELETE FROM {schema}.consumer_transport_migrations WHERE name = '012_keys'`)
+		f.exec(`DROP TABLE {schema}.consumer_job_keys, {schema}.consumer_job_claims`)
+		f.exec(`ALTER TABLE {schema}.consumer_jobs DROP key_id`)
+		d := f.open(steady)
+		f.publishKeyed(d, "a-0")
+		w := f.worker(d)
+		w.apply(done(w.receive(1)...)...)
+		checkStats(t, d, f.binding, "0 ready, 0 delayed, 0 in flight, 0 dead")
+
+		f.binding.FairBy = "type"
+		_, err := d.OpenSource(t.Context(), f.binding, &worker{})
+		if !core.IsSetup(err) || !strings.Contains(err.Error(), "012_keys") {
+			t.Errorf("got %v, want a setup error that names the migration", err)
+		}
+	})
+}
+
+// pagesOfAClaim returns how many pages of the jobs, the keys and their indexes a claim of four reads. It rolls back.
+func (f *fixture) pagesOfAClaim(w *worker) int64 {
+	f.t.Helper()
+	const fetched = `SELECT sum(pg_stat_get_xact_blocks_fetched(oid))::bigint FROM pg_class
+		WHERE relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = $1::text::regclass) AND relname LIKE 'consumer_job%'`
+	table := pgsql.Qualify(w.driver.options.Schema, jobsTable)
+	turns, _ := fromFront().columns()
+	var before, after int64
+	var rows []filedRow
+	tx := pgsql.Begin(w.driver.work)
+	defer tx.Close()
+	tx.Queue(
+		pgsql.Exec(fetched, table).Into(&before),
+		pgsql.Exec(chooseKeys, f.binding.Queue, turns, []string{}, 4, w.currentLease().id),
+		readFiledRows(&rows, claimFromKeys, f.binding.Queue, w.currentLease().id, 1, 4, maxBatchBytes, true, []string{}, []int{}, 1))
+	tx.Queue(tidy(nil, 1, new(int64))...)
+	must(f.t, tx.Send(f.t.Context(), pgsql.Exec(fetched, table).Into(&after)))
+	if len(rows) != 4 {
+		f.t.Fatalf("the claim has %d jobs, want 4", len(rows))
+	}
+	return after - before
+}
+
+func TestAClaimReadsFewPagesBesideADeepKeyAndManyKeys(t *testing.T) {
+	onServers(t, directKinds, func(t *testing.T, f *fixture) {
+		const many = 10_000
+		f.binding.Ordering = core.OrderingKey
+		w := f.measured()
+		w.stopFetching()
+		f.exec(`ALTER TABLE {schema}.consumer_job_keys SET (autovacuum_enabled = false)`)
+		f.exec(`ANALYZE {schema}.consumer_jobs, {schema}.consumer_job_keys`)
+		ids := []string{"a-0", "b-0", "c-0", "deep-first"}
+		f.publishKeyed(w.driver, ids...)
+		small := f.pagesOfAClaim(w)
+		ids = nil
+		for i := range many {
+			ids = append(ids, fmt.Sprint("deep-", i), fmt.Sprintf("key%d-0", i))
+		}
+		f.publishKeyed(w.driver, ids...)
+		for _, statistics := range []string{"stale", "fresh"} {
+			large := f.pagesOfAClaim(w)
+			if large > 3*small {
+				t.Errorf("with %s statistics a claim reads %d pages, and %d in a small queue", statistics, large, small)
+			}
+			f.exec(`ANALYZE {schema}.consumer_jobs, {schema}.consumer_job_keys`)
+		}
+	})
+}
