@@ -50,7 +50,8 @@ func (e *Engine) endReceive(tasks []*task) {
 
 // assignBulk marks a decoded task that is to run in a batch.
 func (e *Engine) assignBulk(t *task) {
-	e.batcher.assign(t, t.keyed || e.subscription.Load().caps.InPlace)
+	holdsItsKey := t.keyed && e.settings.Binding.Ordering == OrderingKey && t.job.OrderingKey() != ""
+	e.batcher.assign(t, holdsItsKey || e.subscription.Load().caps.InPlace)
 }
 
 // order takes decoded tasks.

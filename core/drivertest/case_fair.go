@@ -21,6 +21,7 @@ func fairCases() []Case {
 		Case{Name: "jobs without a key share one turn", run: keylessTurn},
 		Case{Name: "a key that a limit holds back is passed over and not rewritten", run: heldKey},
 		Case{Name: "more held keys than fit into memory rest at the broker", run: manyHeldKeys},
+		Case{Name: "a bulk handler waits for a full batch", run: fairBatch},
 		Case{Name: "a backlog runs after keys are turned on", run: keysTurnedOn},
 		Case{Name: "a backlog runs after keys are turned off", run: keysTurnedOff},
 		Case{Name: "workers with and without keys share a queue", run: mixedWorkers},
@@ -189,6 +190,29 @@ func manyHeldKeys(k *kit) {
 	k.checkNothingPostponed(others)
 	limit.isLifted.Store(true)
 	k.checkNothingPostponed(held)
+}
+
+func fairBatch(k *kit) {
+	k.useFairness()
+	registry, sizes := core.NewRegistry(), make(chan int, 2)
+	err := core.HandleBulk(registry, "kit.job", core.BulkOptions{Size: 2, Wait: 20 * time.Second}, func(_ context.Context, jobs []core.BulkJob[any]) error {
+		sizes <- len(jobs)
+		return nil
+	})
+	view, viewErr := registry.View(nil)
+	if err != nil || viewErr != nil {
+		k.Fatalf("register the bulk handler: %v, %v", err, viewErr)
+	}
+	k.start(nil, func(c *core.EngineConfig) { c.Handlers = view }).ready()
+	d, jobs := k.open(), k.jobsOf("a", 2)
+	k.publish(d, jobs[0])
+	<-time.After(quietPeriod)
+	k.publish(d, jobs[1])
+	k.awaitOutcomes("a-1", core.OutcomeSuccess)
+	size := <-sizes
+	if size != 2 {
+		k.Errorf("the first call has %d jobs, want 2", size)
+	}
 }
 
 func keysTurnedOn(k *kit) {

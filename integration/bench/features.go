@@ -87,6 +87,10 @@ func (f featureSet) contender(name, about string) contender {
 	if f.steps {
 		c.feeder = f.feeder
 	}
+	if f.queue.FairBy != "" {
+		c.feeder = f.feeder
+		c.held = heldOrFiled
+	}
 	if f.queue.Mapping != nil {
 		c.feeder = publishEvents
 		c.held = heldInSharedList

@@ -12,13 +12,13 @@ func featuresFamily() family {
 		idempotent, limited, all, throttled = "idempotency", "rate limit", "all three", "throttled"
 		stateless, debounced, steps, mapped = "no state store", "debounce", "workflow", "mapping"
 		guarded, keyed, concurrent          = "breaker", "concurrency limit", "enqueue 1, 32 callers"
-		notifying                           = "notify"
+		notifying, fair                     = "notify", "fair_by"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
 	reached := consumer.RateLimit{Limit: 10, Per: time.Second, By: "meta.tenantId"}
-	drained := []string{stateless, plainWorker, notifying, guarded, mapped, trackedWorker, debounced, steps, idempotent, limited, keyed, all}
+	drained := []string{stateless, plainWorker, notifying, guarded, mapped, fair, trackedWorker, debounced, steps, idempotent, limited, keyed, all}
 	cost := func(who string, least float64) target {
 		return target{what: who + " / plain", row: noop, who: who, value: rate, over: &divisor{noop, plainWorker}, least: least, goal: least}
 	}
@@ -33,6 +33,7 @@ func featuresFamily() family {
 			featureSet{notifying: true}.contender(notifying, "with a webhook, for which it checks the status"),
 			featureSet{queue: consumer.QueueConfig{Mapping: eventMapping()}}.contender(mapped, "on another program's messages"),
 			featureSet{queue: consumer.QueueConfig{CircuitBreaker: &consumer.CircuitBreaker{By: "meta.tenantId"}}}.contender(guarded, "with a closed breaker for each tenant"),
+			featureSet{queue: consumer.QueueConfig{FairBy: "meta.tenantId"}}.contender(fair, "with turns by tenant"),
 			featureSet{debounced: true}.contender(debounced, "with a debounce key for each job"),
 			featureSet{steps: true}.contender(steps, "with each job a step of a workflow"),
 			featureSet{tracked: true}.contender(trackedWorker, "with tracking"),
@@ -45,7 +46,7 @@ func featuresFamily() family {
 		rows: []row{
 			{trial{Row: noop, Kind: "weigh", Jobs: 50_000, Concurrency: 64}, drained},
 			{trial{Row: distant, Kind: "drain", Jobs: 50_000, Concurrency: 64, StoreLatency: time.Millisecond}, drained},
-			{trial{Row: behind, Kind: "behind", Jobs: 100_000, Concurrency: 64}, []string{plainWorker, throttled}},
+			{trial{Row: behind, Kind: "behind", Jobs: 100_000, Concurrency: 64}, []string{plainWorker, fair, throttled}},
 			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, trackedWorker, debounced, steps}},
 			{trial{Row: concurrent, Kind: "enqueue", Jobs: 30_000, Batch: 1, Callers: 32}, []string{plainWorker, trackedWorker}},
 			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, trackedWorker, debounced, steps}},

@@ -17,17 +17,18 @@ const (
 	singleKey, keysPublished = "one key", "enqueue 64, 1k keys"
 )
 
-func keysOnRedis() family {
-	held := func(ctx context.Context, p probe) (int64, error) {
-		inLists, err := heldInLists(ctx, p)
-		if err != nil {
-			return 0, err
-		}
-		filed, err := p.(*redisProbe).rdb.HLen(ctx, readyKey+":keys:jobs").Result()
-		return inLists + filed, err
+func heldOrFiled(ctx context.Context, p probe) (int64, error) {
+	inLists, err := heldInLists(ctx, p)
+	if err != nil {
+		return 0, err
 	}
+	filed, err := p.(*redisProbe).rdb.HLen(ctx, readyKey+":keys:jobs").Result()
+	return inLists + filed, err
+}
+
+func keysOnRedis() family {
 	f := family{name: "keys-redis", start: startRedis, probe: probeRedis}
-	return withKeyRows(f, redisDriver, held, 300_000, "keyed drain")
+	return withKeyRows(f, redisDriver, heldOrFiled, 300_000, "keyed drain")
 }
 
 func keysOnPostgres() family {

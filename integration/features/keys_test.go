@@ -28,8 +28,8 @@ func newBlockedKey(t *testing.T, b e2e.Broker) *lab {
 func (l *lab) awaitOutput(want string, args ...string) {
 	l.T.Helper()
 	e2e.Eventually(l.T, limit, fmt.Sprint(args, " prints ", want), func() bool {
-		_, stdout, _ := l.Run(e2e.Worker, args...)
-		return strings.Contains(stdout, want)
+		_, stdout, stderr := l.Run(e2e.Worker, args...)
+		return strings.Contains(stdout+stderr, want)
 	})
 }
 
@@ -46,7 +46,7 @@ func TestABlockedKeyShowsInStatusAndItsRemedyFreesIt(t *testing.T) {
 			t.Parallel()
 			e2e.EachKeyed(t, func(t *testing.T, b e2e.Broker) {
 				l := newBlockedKey(t, b)
-				l.awaitOutput(`key "k" is blocked by job "failing"`, "stats")
+				l.awaitOutput("key k is blocked by job failing", "stats")
 				if !strings.Contains(command, "--state") {
 					l.awaitOutput("consumer "+command, "status")
 				}
@@ -69,9 +69,9 @@ func TestCommandsSeeTheJobsThatWaitUnderKeys(t *testing.T) {
 		l.Edit("processes:\n", "processes:\n  plain: {transport: "+b.Transport()+", queue: plain}\n")
 		l.connect()
 		moved := l.publishMany("a", 3, tenant("a"))
-		l.awaitOutput(`most jobs wait for "a" (3)`, "stats")
+		l.awaitOutput("most jobs wait for a (3)", "stats")
 		l.awaitOutput(moved[2], "peek", "--process=play")
-		l.command("move", "--from=play", "--to=plain", "--yes")
+		l.command("move", "--from=play", "--to=plain")
 		l.Start(e2e.Worker, nil, "run", "--process=plain")
 		e2e.SameIDs(t, "runs after a move", idsOf(l.awaitRuns(3)), moved)
 
@@ -139,7 +139,7 @@ func TestJobsOfEverySourceWaitUnderTheirKey(t *testing.T) {
 		l.command("jobs", "retry", "failing")
 
 		ran := idsOf(l.awaitRuns(6))
-		if !slices.Equal(ran[:5], []string{"failing", "failing", "pushed", "published", "relayed"}) || !strings.Contains(ran[5], "step") {
+		if !slices.Equal(ran[:5], []string{"failing", "failing", "pushed", "published", "relayed"}) || !strings.HasPrefix(ran[5], "wf_") {
 			t.Errorf("the jobs ran as %v", ran)
 		}
 		l.awaitOutput("succeeded", "workflows", "ls")
@@ -150,10 +150,10 @@ func TestMappedMessagesAreFiledUnderTheirMappedKey(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
-		l := newLab(t, b, "ordering: key", "format: raw", "mapping: {type: play.job, id: body.id, meta: {partitionKey: body.account}}")
+		l := newLab(t, b, "ordering: key", "format: raw", "mapping: {type: body.type, id: body.id, meta: {partitionKey: body.account}}")
 		var bodies []string
 		for i := range 48 {
-			bodies = append(bodies, fmt.Sprintf(`{"id":"play-%06d","account":%q,"ms":%d}`, i, keyOf(i), 48-i))
+			bodies = append(bodies, fmt.Sprintf(`{"type":"play.job","id":"play-%06d","account":%q,"ms":%d}`, i, keyOf(i), 48-i))
 		}
 		b.Push(t, "play", bodies)
 		l.work()

@@ -386,6 +386,17 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 					}
 				}
 			})
+			t.Run("SizeAndClearOfAKeyedQueue", func(t *testing.T) {
+				site := site.on(t)
+				keyed := e2e.NewLab(t, site.Lab.Broker, "transports: {redis: {url: REDIS}}\nprocesses: {keyed: {transport: redis, queue: keyed, fair_by: type}}")
+				e2e.CLI{Lab: keyed, Binary: e2e.Stock}.Command("publish", "--process=keyed", "--type=any", "--count=2")
+				sizes := site.Post("/sizes?queue=keyed")
+				output := site.Run("php", "artisan", "queue:clear", "--queue=keyed", "--force")
+				left := e2e.Keys(t, keyed.Client, "*{keyed}:keys:[^s]*")
+				if sizes != "[2,2,0]" || !strings.Contains(output, "Cleared 2 jobs") || len(left) > 0 {
+					t.Errorf("the sizes are %s, queue:clear prints %q, and it leaves %q", sizes, output, left)
+				}
+			})
 			t.Run("QueueSize", func(t *testing.T) {
 				site := site.on(t)
 				site.dispatch("waiting", "succeed", `"delay":3600`)

@@ -110,7 +110,8 @@ func (h *harness) Open(t testing.TB) core.Driver { return openProxied(t, h.serve
 func (h *harness) Crash(_ testing.TB, d core.Driver) { d.(proxied).down() }
 
 func (h *harness) Held(t testing.TB, b core.Binding) (held drivertest.Held) {
-	const everything = `SELECT CASE WHEN owner <> 0 THEN 'running' WHEN due_at > now() THEN 'delayed' ELSE 'ready' END, body, id
+	// The retry of a filed job is ready once it is filed again.
+	const everything = `SELECT CASE WHEN owner <> 0 THEN 'running' WHEN due_at > now() OR key_id IS NOT NULL AND due_at >= ` + filedUntil + ` THEN 'delayed' ELSE 'ready' END, body, id
 		FROM {schema}.consumer_jobs WHERE queue = $1
 		UNION ALL SELECT 'dead', record, id FROM {schema}.consumer_dead_jobs WHERE queue = $1 ORDER BY id`
 	must(t, run(context.Background(), h.db, query(func(row pgsql.Row) error {

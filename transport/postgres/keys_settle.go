@@ -25,7 +25,7 @@ const (
 			held_job = coalesce($4, held_job), blocked_at = CASE WHEN $5::boolean THEN coalesce(blocked_at, now()) ELSE blocked_at END,
 			turn_at = CASE WHEN $3::bigint > 0 THEN clock_timestamp() + $3 * interval '1 microsecond'
 				WHEN idle OR turn_at <= now() THEN ` + firstTurn + ` ELSE turn_at END
-		WHERE id = $1 AND claim IS NOT DISTINCT FROM $2::bigint AND (claim IS NOT NULL OR idle OR $3 > 0)`
+		WHERE id = $1 AND claim IS NOT DISTINCT FROM $2::bigint AND (claim IS NOT NULL OR idle OR $3::bigint > 0)`
 
 	// freeKeyWithoutJob is freeKeys for a key whose claimed jobs may all be gone.
 	freeKeyWithoutJob = `UPDATE {schema}.consumer_job_keys known SET claim = NULL WHERE id = $1 AND claim = $2 AND (

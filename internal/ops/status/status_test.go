@@ -145,7 +145,7 @@ func TestDriverThatIgnoresItsDeadlineDoesNotDelayTheAnswer(t *testing.T) {
 			return nil
 		}
 		began := time.Now()
-		s.expect("critical schedule_failing tick", "? broker_down process_failing no_worker paused old_backlog")
+		s.expect("critical schedule_failing tick", "? broker_down process_failing no_worker paused key_blocked old_backlog")
 		if took := time.Since(began); took != timeout {
 			t.Errorf("the check took %s on the virtual clock", took)
 		}

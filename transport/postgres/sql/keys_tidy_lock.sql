@@ -2,7 +2,7 @@
 -- is adding to. With the probability $2 it also takes any other key, whose from_at then advances.
 -- $1 the key ids, or NULL for those of keys_choose.sql
 SELECT set_config('consumer.keys', ARRAY(
-    SELECT known.id FROM unnest(coalesce($1::uuid[], current_setting('consumer.keys', true)::uuid[])) AS given (id), LATERAL (
+    SELECT known.id FROM unnest(coalesce($1::uuid[], nullif(current_setting('consumer.keys', true), '')::uuid[])) AS given (id), LATERAL (
         SELECT id FROM {schema}.consumer_job_keys known WHERE id = given.id AND claim IS NULL AND (random() < $2::float8 OR (
             SELECT true FROM {schema}.consumer_jobs
             WHERE key_id = known.id AND due_at >= known.from_at AND due_at < {filed_until} AND coalesce(owner, 0) = 0
