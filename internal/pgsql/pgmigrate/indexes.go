@@ -37,12 +37,15 @@ var keyIndex = index{table: "consumer_jobs", name: pgsql.KeyIndex, of: "keys", c
 	return "CREATE INDEX " + mode + "IF NOT EXISTS " + pgsql.KeyIndex + " ON {schema}.consumer_jobs (key_id, due_at, id) WHERE key_id IS NOT NULL"
 }}
 
-func (m *migrator) buildIndexes(ctx context.Context, fields []jobmatch.Field) error {
-	indexes := []index{keyIndex}
+func indexesOf(fields []jobmatch.Field) (indexes []index) {
 	for _, field := range fields {
 		i := pgrecord.FieldIndex{Field: field}
 		indexes = append(indexes, index{table: pgrecord.Table, name: i.Name(), of: field.Name, create: i.Create, readsJSON: true})
 	}
+	return indexes
+}
+
+func (m *migrator) buildIndexes(ctx context.Context, indexes []index) error {
 	for _, i := range indexes {
 		var err error
 		for range buildTries { // Of two concurrent builds, the server ends one.

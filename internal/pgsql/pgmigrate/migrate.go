@@ -39,7 +39,7 @@ func Migrate(ctx context.Context, db pgsql.DB, fields ...jobmatch.Field) (applie
 		}
 		m.converted = append(m.converted, needed.before)
 	}
-	err = m.buildIndexes(ctx, fields)
+	err = m.buildIndexes(ctx, append(indexesOf(fields), keyIndex))
 	return m.applied, err
 }
 

@@ -58,7 +58,7 @@ func convertRecords(ctx context.Context, m *migrator) error {
 			fields = append(fields, field)
 		}
 	}
-	return m.buildIndexes(ctx, fields)
+	return m.buildIndexes(ctx, indexesOf(fields))
 }
 
 // oldEntry has the rows of one id in the table of release 0.4.0.
