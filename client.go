@@ -95,14 +95,14 @@ func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, erro
 //	Dead          *int64
 //	OldestSeconds *float64
 //	Lag           *int64
-//	Blocked       string        // Why no worker can receive some of the ready jobs, if the broker is the cause.
-//	Waiting       *core.Waiting // The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown.
+//	Blocked       string         // Why no worker can receive some of the ready jobs, if the broker is the cause.
+//	Waiting       *core.Waiting  // The ready and in-flight jobs that a limit or circuit breaker holds back. Absent if the process has neither, or if it is unknown.
 //	Keys          *core.KeyStats // Absent unless the process has ordering: key or fair_by on PostgreSQL or Redis.
-//	Scope         string        // One of fleet, host. Whose jobs the rates and times cover. Absent if no host reports them.
-//	FailureRate   *float64      // Failed attempts per second.
-//	WaitSeconds   *float64      // Mean time from due to start.
-//	RunSeconds    *float64      // Mean run time of the handler.
-//	Rate          *float64      // Completed, discarded and dead jobs per second.
+//	Scope         string         // One of fleet, host. Whose jobs the rates and times cover. Absent if no host reports them.
+//	FailureRate   *float64       // Failed attempts per second.
+//	WaitSeconds   *float64       // Mean time from due to start.
+//	RunSeconds    *float64       // Mean run time of the handler.
+//	Rate          *float64       // Completed, discarded and dead jobs per second.
 //	Paused        *bool
 //	Err           error // why the broker query failed
 //	Missing       bool  // there is no such queue

@@ -986,7 +986,85 @@ $$;
 
 INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['011_tracking_changes', '006_tracking']) WHERE to_regclass('consumer_tracking_unconverted') IS NULL ON CONFLICT DO NOTHING;
 
--- comments_11bc4f1b
+-- 012_keys
+-- A process with ordering: key or fair_by files each due job under its key. It sets key_id, and moves due_at
+-- 365,000 days into the past. So it finds the jobs that are not filed yet without a further index, and
+-- a worker without these options still runs the filed ones.
+--
+-- Writers queue behind a statement that waits for a lock, so each try is short. The first lock only stops autovacuum.
+-- "consumer db migrate" builds the index of a large table afterwards, without blocking them.
+DO $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'consumer_jobs'::regclass AND attname = 'key_id') THEN
+        RETURN;
+    END IF;
+    LOCK consumer_jobs IN SHARE UPDATE EXCLUSIVE MODE;
+    FOR try IN 1..120 LOOP
+        DECLARE
+            usual_timeout text := current_setting('lock_timeout');
+        BEGIN
+            SET LOCAL lock_timeout = '100ms';
+            ALTER TABLE consumer_jobs ADD key_id uuid;
+            PERFORM set_config('lock_timeout', usual_timeout, true);
+            IF pg_relation_size('consumer_jobs') < 8 * 1024 * 1024 THEN
+                CREATE INDEX consumer_jobs_key ON consumer_jobs (key_id, due_at, id) WHERE key_id IS NOT NULL;
+            END IF;
+            RETURN;
+        EXCEPTION WHEN lock_not_available THEN
+            PERFORM pg_sleep(0.4);
+        END;
+    END LOOP;
+    RAISE lock_not_available USING MESSAGE = 'a backup or an open transaction has been using consumer_jobs for a minute: migrate again when it has ended';
+END
+$$;
+
+-- The keys that have filed jobs, once for each priority. They take turns.
+CREATE TABLE IF NOT EXISTS consumer_job_keys (
+    id         uuid PRIMARY KEY,               -- A hash of queue, priority and key. It is the key_id of its jobs.
+    turn_at    timestamptz NOT NULL,           -- Orders the turns. The key has none before this time.
+    from_at    timestamptz NOT NULL,           -- None of its jobs has an earlier due_at.
+    claim      bigint,                         -- The claim of an ordering key's running job.
+    blocked_at timestamptz,                    -- When its first job first failed, under retry_order: strict.
+    priority   smallint NOT NULL,              -- As in consumer_jobs.
+    idle       boolean NOT NULL DEFAULT false, -- All its jobs are running, so a new one gives it a turn at once.
+    queue      text COLLATE "C" NOT NULL,      -- The queue of a process, not its name.
+    key        text COLLATE "C" NOT NULL,      -- The key as the jobs have it. A long one is cut and hashed.
+    held_job   text                            -- The id of the job that has returned to its front to wait.
+) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 10000);
+
+-- The condition holds for every row. It keeps lookups by id on the primary key.
+CREATE INDEX IF NOT EXISTS consumer_job_keys_turn ON consumer_job_keys (queue, priority, turn_at) WHERE isfinite(turn_at);
+
+CREATE INDEX IF NOT EXISTS consumer_job_keys_blocked ON consumer_job_keys (queue, blocked_at) WHERE blocked_at IS NOT NULL;
+
+-- The claims of filed jobs, until those are settled. Recovery finds the jobs of a crashed worker here.
+CREATE TABLE IF NOT EXISTS consumer_job_claims (
+    id    bigint NOT NULL,           -- The claim of its rows in consumer_jobs.
+    owner bigint NOT NULL,           -- The id of a lease.
+    queue text COLLATE "C" NOT NULL, -- The queue of a process, not its name.
+    jobs  bigint[] NOT NULL,         -- The ids of those rows.
+    keys  uuid[] NOT NULL,           -- The key_id of each of them.
+    PRIMARY KEY (queue, id)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);
+
+-- A claim lasts for moments, so compression would not pay.
+ALTER TABLE consumer_job_claims ALTER jobs SET STORAGE EXTERNAL, ALTER keys SET STORAGE EXTERNAL;
+
+-- Whoever may use the table of leases may use the new ones.
+DO $$
+DECLARE
+    granted record;
+BEGIN
+    FOR granted IN SELECT acl.* FROM pg_class, aclexplode(relacl) acl WHERE oid = 'consumer_leases'::regclass AND grantee <> relowner LOOP
+        EXECUTE format('GRANT %s ON consumer_job_keys, consumer_job_claims TO %s',
+            granted.privilege_type, CASE granted.grantee WHEN 0 THEN 'PUBLIC' ELSE granted.grantee::regrole::text END);
+    END LOOP;
+END
+$$;
+
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['012_keys']) WHERE true ON CONFLICT DO NOTHING;
+
+-- comments_3a8ed79b
 DO $$
 BEGIN
 COMMENT ON TABLE consumer_transport_migrations IS E'The migrations of the queues and stores that are applied.';
@@ -1395,7 +1473,24 @@ COMMENT ON COLUMN consumer_tracking_events.previous IS E'The position of the row
 COMMENT ON COLUMN consumer_tracking_events.total_events IS E'All events up to this row.';
 COMMENT ON COLUMN consumer_tracking_events.total_worked_micros IS E'The run time of all attempts up to this row.';
 COMMENT ON COLUMN consumer_tracking_events.events IS E'Internal: the events.';
+COMMENT ON TABLE consumer_job_keys IS E'The keys that have filed jobs, once for each priority. They take turns.';
+COMMENT ON COLUMN consumer_job_keys.id IS E'A hash of queue, priority and key. It is the key_id of its jobs.';
+COMMENT ON COLUMN consumer_job_keys.turn_at IS E'Orders the turns. The key has none before this time.';
+COMMENT ON COLUMN consumer_job_keys.from_at IS E'None of its jobs has an earlier due_at.';
+COMMENT ON COLUMN consumer_job_keys.claim IS E'The claim of an ordering key''s running job.';
+COMMENT ON COLUMN consumer_job_keys.blocked_at IS E'When its first job first failed, under retry_order: strict.';
+COMMENT ON COLUMN consumer_job_keys.priority IS E'As in consumer_jobs.';
+COMMENT ON COLUMN consumer_job_keys.idle IS E'All its jobs are running, so a new one gives it a turn at once.';
+COMMENT ON COLUMN consumer_job_keys.queue IS E'The queue of a process, not its name.';
+COMMENT ON COLUMN consumer_job_keys.key IS E'The key as the jobs have it. A long one is cut and hashed.';
+COMMENT ON COLUMN consumer_job_keys.held_job IS E'The id of the job that has returned to its front to wait.';
+COMMENT ON TABLE consumer_job_claims IS E'The claims of filed jobs, until those are settled. Recovery finds the jobs of a crashed worker here.';
+COMMENT ON COLUMN consumer_job_claims.id IS E'The claim of its rows in consumer_jobs.';
+COMMENT ON COLUMN consumer_job_claims.owner IS E'The id of a lease.';
+COMMENT ON COLUMN consumer_job_claims.queue IS E'The queue of a process, not its name.';
+COMMENT ON COLUMN consumer_job_claims.jobs IS E'The ids of those rows.';
+COMMENT ON COLUMN consumer_job_claims.keys IS E'The key_id of each of them.';
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_11bc4f1b']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_3a8ed79b']) WHERE true ON CONFLICT DO NOTHING;
