@@ -236,9 +236,9 @@ type Settlement struct {
 	Next  []byte
 	Delay time.Duration // minimum delay for VerdictRetry and VerdictDefer
 	Dead  *DeadRecord   // set for VerdictDead
-	// KeepsPosition is set only in a keyed queue, and for every VerdictRelease there. The job returns to the
+	// StaysFirst is set only in a keyed queue, and for every VerdictRelease there. The job returns to the
 	// front of its key, which rests for Delay. After VerdictRetry the key is blocked until the job has ended.
-	KeepsPosition bool
+	StaysFirst bool
 }
 
 // Notices is the set of callbacks from a source to its engine. It is safe for concurrent use.

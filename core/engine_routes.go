@@ -170,7 +170,7 @@ func (e *Engine) decide(t *task, d Decision) {
 	t.decision = d
 	unblocks := t.blockedSequence()
 	var behind []*task
-	if t.keepsPosition() {
+	if t.staysFirst() {
 		behind = e.withdrawBehind(t)
 	}
 	e.complete([]*task{t})

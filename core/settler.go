@@ -190,7 +190,7 @@ func (s *settler) takeResults() []settleResult {
 
 func (s *settler) settlement(t *task) Settlement {
 	d := t.decision
-	out := Settlement{D: t.delivery, Verdict: d.Verdict, Delay: t.delayLeft(), KeepsPosition: t.keepsPosition()}
+	out := Settlement{D: t.delivery, Verdict: d.Verdict, Delay: t.delayLeft(), StaysFirst: t.staysFirst()}
 	if t.admissionState != nil && t.keyRest > 0 && d.Verdict == VerdictRelease {
 		out.Delay = t.keyRest
 	}

@@ -114,8 +114,8 @@ func extract(list *[]*task, match func(*task) bool) (removed []*task) {
 // staysInMemory reports whether later jobs would overtake the task if it waited at the broker.
 func (t *task) staysInMemory() bool { return t.ordered && !t.keyed }
 
-// keepsPosition implements Settlement.KeepsPosition.
-func (t *task) keepsPosition() bool {
+// staysFirst implements Settlement.StaysFirst.
+func (t *task) staysFirst() bool {
 	d := &t.decision
 	switch {
 	case !t.keyed:

@@ -262,7 +262,7 @@ func releaseKeepsOrder(k *kit) {
 	first := k.source(d, nopNotices{})
 	delivery := k.receiveExactly(first, "a-0")[0]
 	changed := k.next(delivery)
-	k.mustSettle(first, core.Settlement{D: delivery, Verdict: core.VerdictRelease, Next: changed, KeepsPosition: true})
+	k.mustSettle(first, core.Settlement{D: delivery, Verdict: core.VerdictRelease, Next: changed, StaysFirst: true})
 	k.receiveExactly(first, "a-0")
 	k.closeSource(first)
 	body := k.receiveExactly(k.source(k.open(), nopNotices{}), "a-0")[0].Body

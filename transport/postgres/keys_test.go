@@ -112,7 +112,7 @@ func TestADrainRemovesABlockedKey(t *testing.T) {
 		f.publishKeyed(d, "a-0", "a-1")
 		w := f.worker(d)
 		failed := w.receive(1)[0]
-		w.apply(core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Hour, KeepsPosition: true})
+		w.apply(core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Hour, StaysFirst: true})
 		checkPeek(t, d, f.binding, 10, "a-0", "a-1")
 		moved := drainAll(t, d, f.binding, 0)
 		if !slices.Equal(namesOf(moved), []string{"a-0", "a-1"}) {
@@ -131,7 +131,7 @@ func TestAKeyGoesOnAfterItsRunningJobIsDeleted(t *testing.T) {
 		w := f.worker(d)
 		running := w.receive(1)
 		f.exec(`DELETE FROM {schema}.consumer_jobs WHERE owner <> 0`)
-		w.results(core.Settlement{D: running[0], Verdict: core.VerdictRetry, Next: running[0].Body, KeepsPosition: true})
+		w.results(core.Settlement{D: running[0], Verdict: core.VerdictRetry, Next: running[0].Body, StaysFirst: true})
 		checkNames(t, w.receive(1), "a-1")
 	})
 }

@@ -74,7 +74,7 @@ func TestAnEmptyKeyLeavesNothingBehind(t *testing.T) {
 			w.publishKeyed(change, slices.Repeat([]string{"a-0"}, 20)...)
 			s, _ := w.open(quick, change)
 			failed := w.receive(s, 1)[0]
-			w.settle(s, core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Millisecond, KeepsPosition: name == "ordered"})
+			w.settle(s, core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Millisecond, StaysFirst: name == "ordered"})
 			for range 20 {
 				w.settleAll(s, core.VerdictDone, w.receive(s, 1)...)
 			}
@@ -130,7 +130,7 @@ func TestDrainTakesTheJobsOfABlockedKeyInOrder(t *testing.T) {
 	w.publishKeyed(ordered, "a-0", "a-1", "a-2")
 	s, _ := w.open(quick, ordered)
 	failed := w.receive(s, 1)[0]
-	w.settle(s, core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Hour, KeepsPosition: true})
+	w.settle(s, core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Hour, StaysFirst: true})
 	w.close(s)
 	var got []string
 	for _, moved := range w.drainJobs(0) {
