@@ -32,6 +32,11 @@ const (
 	WhenAlways = workflow.WhenAlways
 	// WhenFailed runs a step if one of them failed, was cancelled, or was skipped because of a failure.
 	WhenFailed = workflow.WhenFailed
+	// WhenFallback runs a step if one of them failed, and in its place: that failure does not fail the workflow.
+	WhenFallback = workflow.WhenFallback
+	// WhenAny joins branches. It runs a step once they have ended, if at least one succeeded and none
+	// failed without a fallback.
+	WhenAny = workflow.WhenAny
 )
 
 // Steps is a part of a workflow: one step, a [Chain] or a [Batch]. The zero value is empty.
@@ -47,12 +52,13 @@ type Steps struct {
 type stepRequest struct {
 	Request
 	name, queue string
+	signal      *workflow.Wait // nil unless it is a signal step, which has only a name
 }
 
 // Step returns a step whose job is as for [Client.Publish]. Its name must be unique in the
 // workflow. The workflow chooses the job's id.
 func Step(name, queue, jobType string, payload any, options ...PublishOption) Steps {
-	return Steps{step: &stepRequest{Request{jobType, payload, options}, name, queue}}
+	return Steps{step: &stepRequest{Request: Request{jobType, payload, options}, name: name, queue: queue}}
 }
 
 // Step returns a workflow step that runs a job of this definition. See the function [Step].
@@ -122,6 +128,10 @@ func (b *builder) addStep(step *stepRequest, needs []string, when When) error {
 	b.needs += len(needs)
 	if b.needs-len(needs) > workflow.MaxNeeds {
 		return nil // the steps so far are enough for the error that names the limit
+	}
+	if step.signal != nil {
+		b.steps = append(b.steps, workflow.Step{Name: step.name, Needs: needs, When: when, Signal: step.signal})
+		return nil
 	}
 	process, err := b.service.Process(step.queue)
 	if err != nil {

@@ -84,6 +84,7 @@ type StepState = workflow.StepState
 // The states of a step.
 const (
 	StepWaiting   = workflow.StepWaiting
+	StepAwaiting  = workflow.StepAwaiting
 	StepQueued    = workflow.StepQueued
 	StepRunning   = workflow.StepRunning
 	StepSucceeded = workflow.StepSucceeded
@@ -161,7 +162,7 @@ func (c *Client) ForceCancelWorkflow(ctx context.Context, id string) error {
 }
 
 // RetryWorkflow publishes the failed, cancelled and stalled steps again. Steps that have succeeded are not
-// repeated. A workflow with nothing to retry is tracking.ErrWrongState.
+// repeated, and neither are those whose place a fallback has taken. A workflow with nothing to retry is tracking.ErrWrongState.
 func (c *Client) RetryWorkflow(ctx context.Context, id string) error {
 	return c.changeWorkflow(func(w *workflow.Workflows) error { return w.Retry(ctx, id) })
 }

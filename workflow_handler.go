@@ -38,8 +38,8 @@ func SetResult(ctx context.Context, value any) error {
 // StepResult returns the result of a step of the calling handler's workflow. It is the zero value
 // if that step succeeded without one, and tracking.ErrWrongState if it has not succeeded.
 //
-// If a handler returns the error of StepResult, [NeededSteps] or [AddSteps], an outage of the store
-// uses no attempt, and an invalid request makes the job a dead letter at once.
+// If a handler returns the error of StepResult, [NeededSteps], [AddSteps] or [SkipSteps], an outage of
+// the store uses no attempt, and an invalid request makes the job a dead letter at once.
 func StepResult[T any](ctx context.Context, name string) (result T, err error) {
 	run := workflow.RunOf(ctx)
 	if run == nil {
@@ -77,4 +77,15 @@ func AddSteps(ctx context.Context, steps Steps) error {
 		return workflow.AsResult(err)
 	}
 	return run.Add(ctx, built)
+}
+
+// SkipSteps chooses between branches: if the calling handler succeeds, the named steps are skipped,
+// and so are the steps that need their success. That is not a failure. Each must have the calling
+// step among its needs, or have been added by it. Join the branches with [WhenAny].
+func SkipSteps(ctx context.Context, names ...string) error {
+	run := workflow.RunOf(ctx)
+	if run == nil {
+		return Fail(ErrNotAStep)
+	}
+	return run.Skip(ctx, names)
 }

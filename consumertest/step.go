@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 )
 
 const (
@@ -27,6 +29,8 @@ type StepRun struct {
 	Value json.RawMessage
 	// Added has the steps that the handler has added. They have not run.
 	Added []consumer.StepStatus
+	// Skipped has the names that a successful handler has passed to consumer.SkipSteps. They are not checked.
+	Skipped []string
 }
 
 // RunStep is [Run] for a workflow step. The handler reads needs with consumer.StepResult and
@@ -46,14 +50,14 @@ func RunStep[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 	events.keyOf = stepName
 	events.results[stepUnderTest] = &run.Result
 	// This comes before the user's middleware, so that the latter sees only the step under test.
-	worker.Use(needs.answer)
+	worker.Use(needs.answer, run.recordSkips)
 	consumer.Handle(worker, neededType, func(context.Context, struct{}) error { return nil })
 	register(worker)
 	skipBulkWaits(worker, 1)
 
-	workflow := consumer.Workflow{Steps: needs.before(job.Step(stepUnderTest, payload))}
+	definition := consumer.Workflow{Steps: needs.before(job.Step(stepUnderTest, payload))}
 	err := whileRunning(t.Context(), worker, func(ctx context.Context) error {
-		id, err := worker.Client().SubmitWorkflow(ctx, workflow)
+		id, err := worker.Client().SubmitWorkflow(ctx, definition)
 		if err != nil {
 			return err
 		}
@@ -72,6 +76,30 @@ func RunStep[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 		t.Fatalf("consumertest: %v", err)
 	}
 	return run
+}
+
+// recordSkips is middleware that stands in for the dependants of the step.
+func (r *StepRun) recordSkips(next core.Handler) core.Handler {
+	return func(ctx context.Context, job *core.Job) error {
+		step := workflow.RunOf(ctx)
+		if step == nil {
+			return next(ctx, job)
+		}
+		var mu sync.Mutex
+		var skipped []string
+		step.DivertSkips(func(names []string) {
+			mu.Lock()
+			defer mu.Unlock()
+			skipped = append(skipped, names...)
+		})
+		err := next(ctx, job)
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil && ctx.Err() == nil {
+			r.Skipped = skipped
+		}
+		return err
+	}
 }
 
 func (r *StepRun) describe(steps []consumer.StepStatus) {

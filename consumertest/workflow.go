@@ -29,7 +29,13 @@ type WorkflowResult struct {
 }
 
 // RunWorkflow is [Run] for a workflow. It returns when the workflow has ended, in whatever state.
+// Its signal steps time out at once; see [RunWorkflowWithSignals].
 func RunWorkflow(t testing.TB, register func(*consumer.Worker), workflow consumer.Workflow, options ...consumer.Option) *WorkflowResult {
+	t.Helper()
+	return runWorkflow(t, register, workflow, nil, options)
+}
+
+func runWorkflow(t testing.TB, register func(*consumer.Worker), workflow consumer.Workflow, signals Signals, options []consumer.Option) *WorkflowResult {
 	t.Helper()
 	ctx, stop := context.WithCancelCause(t.Context())
 	defer stop(nil)
@@ -40,7 +46,7 @@ func RunWorkflow(t testing.TB, register func(*consumer.Worker), workflow consume
 	skipBulkWaits(worker, core.MaxBulkSize)
 	var result *WorkflowResult
 	err := whileRunning(ctx, worker, func(ctx context.Context) (err error) {
-		result, err = awaitWorkflow(ctx, worker.Client(), workflow)
+		result, err = awaitWorkflow(ctx, worker.Client(), workflow, signals)
 		return err
 	})
 	if err != nil {
@@ -97,13 +103,14 @@ func limitRuns(stop context.CancelCauseFunc) core.Listener {
 	}
 }
 
-func awaitWorkflow(ctx context.Context, client *consumer.Client, workflow consumer.Workflow) (*WorkflowResult, error) {
+func awaitWorkflow(ctx context.Context, client *consumer.Client, workflow consumer.Workflow, signals Signals) (*WorkflowResult, error) {
 	id, err := client.SubmitWorkflow(ctx, workflow)
 	if err != nil {
 		return nil, err
 	}
 	result := &WorkflowResult{Steps: map[string]consumer.StepStatus{}}
-	if result.WorkflowStatus, err = client.WaitWorkflow(ctx, id); err != nil {
+	result.WorkflowStatus, err = signals.answerUntilEnd(ctx, client, id)
+	if err != nil {
 		return nil, err
 	}
 	steps, err := allSteps(ctx, client, id)

@@ -33,7 +33,7 @@ func adminKey() schema.Key {
 		{Name: "token", Type: schema.String(), Secret: true, Doc: "Bearer token with full access. Unless the address is loopback, it or tokens is required."},
 		{Name: "tokens", Doc: "Named tokens with limited rights.", Each: &schema.Key{Name: "name", Keys: []schema.Key{
 			{Name: "token", Type: schema.String(), Secret: true, Doc: "The bearer token."},
-			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate)), Doc: "What it may do. operate includes read."},
+			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate), string(access.Signal)), Doc: "What it may do. operate includes read and signal."},
 			{Name: "processes", List: schema.Name(), Doc: "The processes that it may see and change. The default is all."},
 			{Name: "types", List: schema.NonEmpty(), Doc: "The job types or patterns that it may publish, follow and change. The default is all."},
 		}}},

@@ -10,6 +10,8 @@ import (
 var (
 	commentedTable  = regexp.MustCompile(`(?m)((?:^-- .*\n)+)CREATE TABLE IF NOT EXISTS (\w+) \(\n((?:    .*\n)+)`)
 	commentedColumn = regexp.MustCompile(`(?m)^    ([a-z_]+) .*? -- (.*)$`)
+	// laterComment matches the comment of a column that a later migration has added or given another meaning.
+	laterComment = regexp.MustCompile(`(?m)^COMMENT ON COLUMN .*;\n`)
 )
 
 // commentsOf returns a last migration, which stores the comments of all tables and columns in the database.
@@ -29,6 +31,7 @@ func commentsOf(all []Migration) Migration {
 			fmt.Fprintf(&text, "COMMENT ON COLUMN %s.%s IS %s;\n", name, column[1], Literal(column[2]))
 		}
 	}
+	text.WriteString(strings.Join(laterComment.FindAllString(definitions, -1), ""))
 	text.WriteString("END\n$$;\n")
 	return Migration{Name: fmt.Sprintf("comments_%08x", crc32.ChecksumIEEE([]byte(text.String()))), text: text.String()}
 }

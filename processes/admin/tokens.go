@@ -22,6 +22,8 @@ const (
 	ScopeRead Scope = "read"
 	// ScopeOperate includes ScopeRead, and makes every change other than publishing.
 	ScopeOperate Scope = "operate"
+	// ScopeSignal approves or rejects the workflow steps that wait for a signal, and reads nothing.
+	ScopeSignal Scope = "signal"
 )
 
 // Token is a bearer token with limited rights.

@@ -95,7 +95,7 @@ func TestEveryCommandHasTheFlagsOfItsKind(t *testing.T) {
 			"it concerns the program or the whole file": "init, demo, serve, version, config check, config show, config schema, db migrate",
 			"it concerns hosts or operators":            "hosts, hosts forget, audit",
 			"it takes --from and --to":                  "move, reassign",
-			"a workflow spans processes":                "workflows submit, workflows ls, workflows show, workflows cancel, workflows rm",
+			"a workflow spans processes":                "workflows submit, workflows ls, workflows show, workflows signal, workflows cancel, workflows rm",
 			"it names one schedule":                     "schedules show, schedules pause, schedules resume, schedules run, schedules rm",
 		}),
 		"type search where since until limit": append([]string{"jobs ls", "dlq ls", "dlq show", "dlq export", "failures"}, changeByFilter...),

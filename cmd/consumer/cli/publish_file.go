@@ -107,6 +107,11 @@ func (f *jobFile) jobs() iter.Seq2[core.Outgoing, error] {
 
 // readPayload resolves --payload, which may be @FILE, or @- or - for stdin.
 func readPayload(ctx context.Context, value string, stdin io.Reader, limit int) (string, error) {
+	return readValue(ctx, "payload", value, stdin, limit, ", which follows from max_size")
+}
+
+// readValue is readPayload for any flag. origin continues the error about the limit.
+func readValue(ctx context.Context, flag, value string, stdin io.Reader, limit int, origin string) (string, error) {
 	name, isFile := strings.CutPrefix(value, "@")
 	if !isFile && value != "-" {
 		return strings.TrimPrefix(value, "\ufeff"), nil
@@ -115,14 +120,14 @@ func readPayload(ctx context.Context, value string, stdin io.Reader, limit int) 
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
-			return "", usageErrorf("--payload: %w", err)
+			return "", usageErrorf("--%s: %w", flag, err)
 		}
 		defer func() { _ = file.Close() }()
 		source = file
 	}
 	text, err := interruptible(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(jobfile.UTF8(source), int64(limit)+1)) })
 	if len(text) > limit {
-		return "", usageErrorf("--payload=%s is longer than the limit of %d bytes, which follows from max_size", value, limit)
+		return "", usageErrorf("--%s=%s is longer than the limit of %d bytes%s", flag, value, limit, origin)
 	}
 	return string(text), err
 }

@@ -15,10 +15,10 @@ import (
 func (p *program) workflowsCommand() *cobra.Command {
 	return group(&cobra.Command{
 		Use:     "workflows",
-		Short:   "Submit, inspect, cancel, retry and delete graphs of jobs",
+		Short:   "Submit, inspect, signal, cancel, retry and delete graphs of jobs",
 		Example: "  consumer workflows submit video.yaml --wait\n  consumer workflows ls --state=failed",
 	}, p.workflowsSubmitCommand(), p.workflowsListCommand(), p.workflowsShowCommand(),
-		p.workflowsCancelCommand(), p.workflowsRetryCommand(), p.workflowsRemoveCommand())
+		p.workflowsSignalCommand(), p.workflowsCancelCommand(), p.workflowsRetryCommand(), p.workflowsRemoveCommand())
 }
 
 // withWorkflows runs fn with the workflows of the config's state store.
@@ -99,12 +99,17 @@ func (p *program) changingWorkflow(cmd *cobra.Command, change func(*workflow.Wor
 // stalledState is how commands name a running workflow that no host can continue.
 const stalledState = "stalled"
 
+// awaitingState is how commands name a running workflow with a step that waits for its signal.
+const awaitingState = "awaiting"
+
 func workflowState(s workflow.Status) string {
 	switch {
 	case s.Stalled != "":
 		return stalledState
 	case s.Stopping && s.State == workflow.Running:
 		return "stopping"
+	case s.Counts.Awaiting > 0:
+		return awaitingState
 	}
 	return string(s.State)
 }

@@ -22,7 +22,7 @@ func (p *program) workflowsListCommand() *cobra.Command {
 	var q workflow.Query
 	var state string
 	var limit int
-	states := append(workflow.States(), stalledState)
+	states := append(workflow.States(), stalledState, awaitingState)
 	addStateFlag(cmd, &state, states)
 	addSearchFlag(cmd, &q.Text, "in the id or name")
 	addLimitFlag(cmd, &limit, 50, zeroMeansAll)
@@ -35,6 +35,10 @@ func (p *program) workflowsListCommand() *cobra.Command {
 		if q.State == stalledState {
 			q.State = workflow.Running
 			q.Stalled = true
+		}
+		if q.State == awaitingState {
+			q.State = workflow.Running
+			q.Awaiting = true
 		}
 		return p.withWorkflows(func(workflows *workflow.Workflows) error {
 			all, more, err := collectPages(limit, func(cursor string, size int) ([]workflow.Status, string, error) {

@@ -98,7 +98,7 @@ func printWorkflow(w io.Writer, d workflowDetails) {
 	t := newTable(w, "step", "process", "type", "state", "needs", "duration", "error")
 	for _, s := range d.Steps {
 		t.AppendRow([]any{
-			oneLine(s.Name, math.MaxInt), oneLine(s.Process, 40), oneLine(s.Type, 40), s.State,
+			oneLine(s.Name, math.MaxInt), oneLine(s.Process, 40), oneLine(stepType(s), 40), stepState(s),
 			oneLine(stepNeeds(s, 2), 60), stepDuration(s), errorLine(s.Error, 60),
 		})
 	}
@@ -111,10 +111,25 @@ func printStep(w io.Writer, s workflow.StepStatus) {
 		attempt = strconv.Itoa(s.Attempt)
 	}
 	printLabelled(w, [][2]string{
-		{"step", s.Name}, {"process", s.Process}, {"type", s.Type}, {"job", s.JobID}, {"state", string(s.State)},
+		{"step", s.Name}, {"process", s.Process}, {"type", stepType(s)}, {"job", s.JobID}, {"state", stepState(s)},
 		{"reason", s.Reason}, {"error", s.Error}, {"needs", stepNeeds(s, math.MaxInt)}, {"when", string(s.When)}, {"added by", s.AddedBy},
-		{"attempt", attempt}, {"started", jobTime(s.StartedAt)}, {"finished", jobTime(s.FinishedAt)}, {"result", string(s.Result)},
+		{"attempt", attempt}, {"started", jobTime(s.StartedAt)}, {"finished", jobTime(s.FinishedAt)},
+		{"timeout", jobTime(s.TimeoutAt)}, {"signalled", jobTime(s.SignalledAt)}, {"sender", s.Sender}, {"result", string(s.Result)},
 	})
+}
+
+func stepType(s workflow.StepStatus) string {
+	if s.Signal {
+		return "(signal)"
+	}
+	return s.Type
+}
+
+func stepState(s workflow.StepStatus) string {
+	if s.Handled {
+		return string(s.State) + " (handled)"
+	}
+	return string(s.State)
 }
 
 // printLabelled prints a line for each label that has a value.
@@ -130,7 +145,7 @@ func printLabelled(w io.Writer, fields [][2]string) {
 func stepCounts(c workflow.Counts) string {
 	counts := map[workflow.StepState]int{
 		workflow.StepWaiting: c.Waiting, workflow.StepQueued: c.Queued, workflow.StepRunning: c.Running, workflow.StepSucceeded: c.Succeeded,
-		workflow.StepFailed: c.Failed, workflow.StepSkipped: c.Skipped, workflow.StepCancelled: c.Cancelled,
+		workflow.StepFailed: c.Failed, workflow.StepSkipped: c.Skipped, workflow.StepCancelled: c.Cancelled, workflow.StepAwaiting: c.Awaiting,
 	}
 	text, separator := strconv.Itoa(c.Total), ":"
 	for _, state := range workflow.StepStates() {

@@ -26,6 +26,8 @@ func ShapeOf(t reflect.Type) *Shape {
 		return &Shape{isText: true}
 	case reflect.Int, reflect.Int64:
 		return &Shape{isInteger: true}
+	case reflect.Pointer:
+		return ShapeOf(t.Elem())
 	case reflect.Slice, reflect.Map:
 		return &Shape{element: ShapeOf(t.Elem())}
 	case reflect.Struct:

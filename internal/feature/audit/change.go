@@ -65,6 +65,12 @@ func (c *Change) update(edit func()) {
 	}
 }
 
+// Caller returns who has asked for the change.
+func (c *Change) Caller() (caller Caller) {
+	c.update(func() { caller = c.entry.Caller })
+	return caller
+}
+
 // Describe adds a member to the target, unless it has no value. Do not pass a payload.
 func (c *Change) Describe(name string, values ...string) {
 	text := strings.Join(values[:min(len(values), shownIDs)], ", ")

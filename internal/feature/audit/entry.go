@@ -62,6 +62,19 @@ type Caller struct {
 	ForwardedFor string `json:"forwarded_for,omitempty" doc:"The X-Forwarded-For header, which is not verified."`
 }
 
+// Name returns the most telling names of a caller, such as "ann (token shop)".
+func (c Caller) Name() string {
+	switch {
+	case c.User != "" && c.Token != "":
+		return c.User + " (token " + c.Token + ")"
+	case c.User != "":
+		return c.User
+	case c.Token != "":
+		return "token " + c.Token
+	}
+	return c.Address
+}
+
 // Entry is one action, or the sum of several requests.
 type Entry struct {
 	ID      string            `json:"id"`

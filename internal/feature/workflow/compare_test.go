@@ -19,11 +19,15 @@ type caller struct {
 	*rand.Rand
 	ctx   context.Context
 	store store
+	// extended adds signal steps, branches and skips.
+	extended bool
 
 	names     int
 	runs      []string
-	jobs      []delivery // with the owner that was last given to them
-	pending   *addition  // the next part of a submission
+	jobs      []delivery     // with the owner that was last given to them
+	sizes     map[string]int // the steps of each run, at least
+	signals   []ref
+	pending   *addition // the next part of a submission
 	more      []string
 	removedAt time.Time
 }
@@ -44,6 +48,9 @@ func (c *caller) newSteps(parent, stored int) (steps []addedStep) {
 			job:  teststate.Pick(c.Rand, "0 {}", "0 {}", "0 \x00\xff", "9000000 {}"),
 		}
 		step.when = teststate.Pick(c.Rand, WhenSucceeded, WhenSucceeded, WhenAlways, WhenFailed)
+		if c.extended {
+			c.extend(&step)
+		}
 		for need := 1; need <= stored+i; need++ {
 			switch {
 			case c.IntN(3) > 0:
@@ -58,6 +65,41 @@ func (c *caller) newSteps(parent, stored int) (steps []addedStep) {
 	return steps
 }
 
+func (c *caller) extend(step *addedStep) {
+	step.when = teststate.Pick(c.Rand, step.when, step.when, step.when, WhenFallback, WhenAny)
+	step.hasFallback = c.IntN(4) == 0
+	if c.IntN(4) == 0 {
+		step.process, step.jobType, step.job = "", "", teststate.Pick(c.Rand, "0 ", "2500000 ", "40000000 ")
+	}
+}
+
+// add remembers the steps that it has stored.
+func (c *caller) add(a addition) (effects, error) {
+	e, err := c.store.add(c.ctx, a)
+	if !c.extended || e.refused() != "" {
+		return e, err
+	}
+	c.sizes[a.run] = max(c.sizes[a.run], e.base+len(a.steps))
+	for i, step := range a.steps {
+		if step.isSignal() || c.IntN(20) == 0 {
+			c.signals = append(c.signals, ref{run: a.run, index: e.base + i + 1})
+		}
+	}
+	return e, err
+}
+
+func (c *caller) signal() (any, effects, error) {
+	step := c.signals[max(len(c.signals)-1-c.IntN(4), 0)]
+	if c.IntN(8) == 0 {
+		timeout := event{jobRef: jobRef{ref: step}, kind: eventTimedOut, value: teststate.Pick(c.Rand, "", "early")}
+		e, err := c.store.record(c.ctx, "", []event{timeout}, "")
+		return timeout, e, err
+	}
+	sig := teststate.Pick(c.Rand, signal{}, signal{sender: "ann", result: "1"}, signal{result: `"\u0000"`}, signal{sender: "bob", rejection: "a\tb\x00"})
+	e, err := c.store.signal(c.ctx, step, sig)
+	return []any{step, sig}, e, err
+}
+
 func (c *caller) submit() (any, effects, error) {
 	a := c.pending
 	if a == nil {
@@ -69,7 +111,7 @@ func (c *caller) submit() (any, effects, error) {
 	}
 	a.steps, a.submission.isLast = c.newSteps(0, a.submission.stored), c.IntN(3) > 0
 	call := fmt.Sprintf("%+v %+v", *a, *a.submission)
-	e, err := c.store.add(c.ctx, *a)
+	e, err := c.add(*a)
 	if c.IntN(5) == 0 {
 		c.note(e)
 		e, err = c.store.add(c.ctx, *a)
@@ -119,6 +161,9 @@ func (c *caller) event(d delivery) event {
 		e.value = c.process()
 		e.queued = &queuedJob{delay: time.Duration(c.IntN(3)) * 10 * time.Second, attempt: c.IntN(3), abandoned: c.IntN(4) == 0}
 	}
+	if e.kind == eventSucceeded && c.sizes[d.run] > d.index && c.IntN(3) == 0 {
+		e.skipped = []int{d.index + 1 + c.IntN(c.sizes[d.run]-d.index)}
+	}
 	return e
 }
 
@@ -160,6 +205,8 @@ func (c *caller) change() (call any, e effects, err error) {
 	// Only Redis remembers the creation time of a workflow that was removed in this microsecond.
 	case len(c.jobs) == 0 || (n == 0 || c.pending != nil && n < 10) && !c.removedAt.Equal(time.Now()):
 		return c.submit()
+	case len(c.signals) > 0 && c.IntN(5) == 0:
+		return c.signal()
 	case n < 7:
 		deliveries := c.deliveries()
 		e, err = c.store.admit(c.ctx, c.process(), deliveries)
@@ -173,7 +220,7 @@ func (c *caller) change() (call any, e effects, err error) {
 			return "nothing", e, nil
 		}
 		a.steps[0].name = teststate.Pick(c.Rand, a.steps[0].name, a.steps[0].name, "taken")
-		e, err = c.store.add(c.ctx, a)
+		e, err = c.add(a)
 		return a, e, err
 	case n < 19:
 		return c.control()
@@ -216,7 +263,11 @@ func (c *caller) poll(t *testing.T) (answers []any) {
 		must(t, err)
 		answers = append(answers, c.note(e))
 	}
+	slices.SortFunc(a.timedOut, func(a, b ref) int { return strings.Compare(a.jobID(), b.jobID()) })
 	answers = append(answers, *a)
+	for _, step := range a.timedOut {
+		note(c.store.record(c.ctx, "", []event{{jobRef: jobRef{ref: step}, kind: eventTimedOut}}, ""))
+	}
 	note(c.store.maintain(c.ctx, a.dueOnce()))
 	if a.mustReconcile {
 		note(c.store.reconcile(c.ctx, a.toReconcile, c.IntN(4) > 0))
@@ -239,6 +290,9 @@ func (c *caller) poll(t *testing.T) (answers []any) {
 
 func (c *caller) read(t *testing.T) (answers []any) {
 	q := listing{state: teststate.Pick(c.Rand, "", "", Running, Failed), stalled: c.IntN(6) == 0, oldest: c.IntN(4) == 0, limit: 1 + c.IntN(3)}
+	if c.extended {
+		q.awaiting, q.active = c.IntN(4) == 0, c.IntN(4) == 0
+	}
 	q.before = teststate.Pick(c.Rand, time.Time{}, time.Time{}, time.Now().Add(-time.Minute))
 	headers, counts, err := c.store.headers(c.ctx, q)
 	must(t, err)
@@ -287,16 +341,18 @@ func TestTablesAnswerAsTheScriptsDo(t *testing.T) {
 		"without outages": {time.Second, 3 * time.Second, 5 * time.Second},
 	}
 	for name, pauses := range pauses {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			// The two split their work differently, so the calls must fit into one budget. The model test has a small one.
-			teststate.Compare(t, 250, pauses, func(t *testing.T, shared *state.Store) teststate.Step {
-				c := &caller{ctx: t.Context(), store: storeOn(shared)}
-				return func(r *rand.Rand) (string, any, error) {
-					c.Rand = r
-					return c.step(t)
-				}
+		for suffix, extended := range map[string]bool{"": false, ", with signals and branches": true} {
+			t.Run(name+suffix, func(t *testing.T) {
+				t.Parallel()
+				// The two split their work differently, so the calls must fit into one budget. The model test has a small one.
+				teststate.Compare(t, 250, pauses, func(t *testing.T, shared *state.Store) teststate.Step {
+					c := &caller{ctx: t.Context(), store: storeOn(shared), extended: extended, sizes: map[string]int{}}
+					return func(r *rand.Rand) (string, any, error) {
+						c.Rand = r
+						return c.step(t)
+					}
+				})
 			})
-		})
+		}
 	}
 }

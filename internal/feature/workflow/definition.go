@@ -36,16 +36,6 @@ const (
 	releaseBytes = 256
 )
 
-// When says after which outcome of its needs a step runs.
-type When string
-
-// The conditions of a step. The zero value means WhenSucceeded.
-const (
-	WhenSucceeded When = "succeeded"
-	WhenAlways    When = "always"
-	WhenFailed    When = "failed"
-)
-
 // Definition is a workflow to submit. A zero ID, Timeout or Retention gets its default.
 type Definition struct {
 	ID, Name           string
@@ -59,7 +49,12 @@ type Step struct {
 	Needs         []string
 	When          When
 	core.Outgoing
+	// Signal makes it a step that waits for a signal, and has neither a process nor a job.
+	Signal *Wait
 }
+
+// Wait describes a signal step. Without a Timeout, only that of the workflow ends it.
+type Wait struct{ Timeout time.Duration }
 
 func invalid(format string, args ...any) error { return host.Errorf(host.ErrInvalid, format, args...) }
 
@@ -83,8 +78,9 @@ func checkName(what, name string) error {
 // prepared is a checked step in its stored form.
 type prepared struct {
 	plan
-	needs []string
-	job   string // the delay in microseconds, a space and the envelope
+	needs       []string
+	job         string // the same form as addedStep.job
+	hasFallback bool
 }
 
 // prepare checks steps and puts each after those that it needs. It also returns the needs that are
@@ -116,18 +112,36 @@ func (w *Workflows) prepare(h *header, steps []Step) (ordered []prepared, outsid
 			return nil, nil, StepError(steps[position].Name, err)
 		}
 	}
-	return ordered, outside, nil
+	return ordered, outside, markFallbacks(ordered)
+}
+
+func prepareSignal(h *header, step Step, when When) (prepared, error) {
+	timeout := step.Signal.Timeout
+	switch {
+	case timeout != 0 && timeout < time.Millisecond:
+		return prepared{}, fmt.Errorf("its timeout of %s is less than 1 ms", timeout)
+	case timeout >= h.timeout:
+		return prepared{}, fmt.Errorf("its timeout of %s is not less than the workflow's timeout of %s", timeout, h.timeout)
+	}
+	p := prepared{plan: plan{when: when, name: step.Name}, needs: step.Needs, job: micros(timeout) + " "}
+	return p, checkName("its name", step.Name)
 }
 
 func (w *Workflows) prepareStep(h *header, step Step) (p prepared, err error) {
+	when := cmp.Or(step.When, WhenSucceeded)
+	err = when.check()
+	if err != nil {
+		return p, err
+	}
+	if step.Signal != nil {
+		return prepareSignal(h, step, when)
+	}
 	process, err := w.service.Process(step.Process)
 	if err != nil {
 		return p, err
 	}
-	job, when := *step.Job, cmp.Or(step.When, WhenSucceeded)
+	job := *step.Job
 	switch {
-	case when != WhenSucceeded && when != WhenAlways && when != WhenFailed:
-		return p, fmt.Errorf("when must be succeeded, always or failed, not %s", quote(string(when)))
 	case duplicate.UniqueKey(&job) != "" || duplicate.DebounceKey(&job) != "":
 		return p, errors.New("a workflow step cannot be unique (meta.uniqueKey) or debounced (meta.debounceKey), because another job could take its place")
 	case step.Delay >= h.timeout:
@@ -138,7 +152,8 @@ func (w *Workflows) prepareStep(h *header, step Step) (p prepared, err error) {
 	if err := cmp.Or(checkName("its name", step.Name), checkName("its process", process.Name), w.service.CheckJob(process, step.Outgoing)); err != nil {
 		return p, err
 	}
-	return prepared{plan{when: when, process: process.Name, name: step.Name, jobType: job.Type}, step.Needs, ""}.withJob(h, process, &job, step.Delay)
+	p = prepared{plan: plan{when: when, process: process.Name, name: step.Name, jobType: job.Type}, needs: step.Needs}
+	return p.withJob(h, process, &job, step.Delay)
 }
 
 func (p prepared) withJob(h *header, process *config.Process, job *core.Job, delay time.Duration) (prepared, error) {

@@ -41,7 +41,19 @@ func (h *header) explainFailure(stoppedBy, step string, state StepState, last at
 	}
 }
 
+// status has the parts of a step that every read returns.
+func (p plan) status(step ref, state StepState) StepStatus {
+	s := StepStatus{Name: p.name, Process: p.process, Type: p.jobType, When: p.when, State: state, Signal: p.isSignal()}
+	if !s.Signal {
+		s.JobID = step.jobID()
+	}
+	return s
+}
+
 func (s *storedStep) setAttempt(last attempt) {
+	s.TimeoutAt = last.due
+	s.SignalledAt = last.signalled
+	s.Sender = last.sender
 	if s.State != StepWaiting && s.State != StepSkipped { // otherwise any attempt is from before a retry
 		s.Attempt = last.number
 		s.Reason = last.reason

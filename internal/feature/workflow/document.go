@@ -28,7 +28,7 @@ type Document struct {
 
 // StepDocument is the JSON form of a Step.
 type StepDocument struct {
-	Type        string          `json:"type" minLength:"1"`
+	Type        string          `json:"type,omitempty" minLength:"1" doc:"Required unless the step has signal."`
 	Process     string          `json:"process,omitempty" doc:"Optional if exactly one process takes the type."`
 	Payload     json.RawMessage `json:"payload,omitempty" doc:"An object or an array."`
 	Meta        members         `json:"meta,omitempty" maxProperties:"100"`
@@ -36,8 +36,28 @@ type StepDocument struct {
 	DelayMS     integer         `json:"delay_ms,omitempty" minimum:"0" doc:"Counts from when the step is published."`
 	MaxAttempts integer         `json:"max_attempts,omitempty" minimum:"0"`
 	Needs       []string        `json:"needs,omitempty" doc:"Steps that must have ended first."`
-	When        When            `json:"when,omitempty" enum:"succeeded,always,failed"`
+	When        When            `json:"when,omitempty" enum:"succeeded,always,failed,fallback,any"`
+	Signal      *WaitDocument   `json:"signal,omitempty" doc:"The step waits for a signal, and has no job."`
 }
+
+// WaitDocument is the JSON form of a Wait.
+type WaitDocument struct {
+	TimeoutMS integer `json:"timeout_ms,omitempty" minimum:"0" doc:"When the step fails, from the start of its wait."`
+}
+
+// UnmarshalJSON also accepts [], as PHP writes an empty map.
+func (d *WaitDocument) UnmarshalJSON(text []byte) error {
+	if isEmptyList(text) {
+		return nil
+	}
+	if text[0] != '{' {
+		return errors.New(`signal must be an object, such as {} or {"timeout_ms": 60000}`)
+	}
+	type fields WaitDocument
+	return newDecoder(text).Decode((*fields)(d))
+}
+
+func isEmptyList(text []byte) bool { return string(bytes.Join(bytes.Fields(text), nil)) == "[]" }
 
 const maxMetaMembers = 100
 
@@ -57,7 +77,7 @@ func (n *integer) UnmarshalJSON(text []byte) error {
 type members map[string]json.RawMessage
 
 func (m *members) UnmarshalJSON(text []byte) error {
-	if string(bytes.Join(bytes.Fields(text), nil)) == "[]" {
+	if isEmptyList(text) {
 		return nil
 	}
 	return json.Unmarshal(text, (*map[string]json.RawMessage)(m))
@@ -130,8 +150,11 @@ func (w *Workflows) ParseSteps(object []byte) (steps []Step, err error) {
 }
 
 func (w *Workflows) stepOf(name string, d StepDocument) (Step, error) {
+	if d.Signal != nil {
+		return signalStepOf(name, d)
+	}
 	if d.Type == "" {
-		return Step{}, errors.New("type is required")
+		return Step{}, errors.New("type is required, or signal: {} for a step that waits for a signal")
 	}
 	request := jobrequest.Request{Type: d.Type, Payload: d.Payload, Meta: d.Meta, DelayMS: int64(d.DelayMS), MaxAttempts: int(d.MaxAttempts)}
 	if d.Priority != nil && json.Unmarshal(d.Priority, &request.Priority) != nil {
@@ -148,7 +171,41 @@ func (w *Workflows) stepOf(name string, d StepDocument) (Step, error) {
 		}
 		d.Process = process.Name
 	}
-	return Step{name, d.Process, d.Needs, d.When, core.Outgoing{Job: job, Delay: time.Duration(d.DelayMS) * time.Millisecond}}, nil
+	out := core.Outgoing{Job: job, Delay: time.Duration(d.DelayMS) * time.Millisecond}
+	return Step{Name: name, Process: d.Process, Needs: d.Needs, When: d.When, Outgoing: out}, nil
+}
+
+func signalStepOf(name string, d StepDocument) (Step, error) {
+	member := d.memberOfJob()
+	if member != "" {
+		return Step{}, fmt.Errorf("a step with signal has no job, so it cannot have %s", member)
+	}
+	if d.Signal.TimeoutMS < 0 || int64(d.Signal.TimeoutMS) > maxDuration.Milliseconds() {
+		return Step{}, errors.New("signal.timeout_ms must be between 0 and 10 years")
+	}
+	wait := &Wait{Timeout: time.Duration(d.Signal.TimeoutMS) * time.Millisecond}
+	return Step{Name: name, Needs: d.Needs, When: d.When, Signal: wait}, nil
+}
+
+// memberOfJob names a member that describes a job, or returns "".
+func (d StepDocument) memberOfJob() string {
+	switch {
+	case d.Type != "":
+		return "type"
+	case d.Process != "":
+		return "process"
+	case d.Payload != nil:
+		return "payload"
+	case len(d.Meta) > 0:
+		return "meta"
+	case d.Priority != nil:
+		return "priority"
+	case d.DelayMS != 0:
+		return "delay_ms"
+	case d.MaxAttempts != 0:
+		return "max_attempts"
+	}
+	return ""
 }
 
 func newDecoder(text []byte) *json.Decoder {

@@ -27,7 +27,7 @@ func (w *Workflows) recordWith(ctx context.Context, process string, events []eve
 		if err != nil {
 			return err
 		}
-		n := nextCall(events, func(e event) int { return len(e.value) })
+		n := nextCall(events, func(e event) int { return len(e.value) + skipBytes*len(e.skipped) })
 		effects, err := st.record(ctx, process, events[:n], "")
 		if err != nil {
 			return err

@@ -69,7 +69,7 @@ func fold(vertices []vertex) Graph {
 		v.node = folded[v.shape]
 		if v.node == 0 && len(g.Nodes) < maxNodes {
 			v.node = len(g.Nodes) + 1
-			g.Nodes = append(g.Nodes, Node{ID: v.node, Name: v.name, Process: v.process, Type: v.jobType, When: v.when})
+			g.Nodes = append(g.Nodes, Node{ID: v.node, Name: v.name, Process: v.process, Type: v.jobType, When: v.when, Signal: v.isSignal()})
 		}
 		if v.node == 0 {
 			g.Omitted++

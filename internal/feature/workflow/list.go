@@ -32,6 +32,10 @@ func describeFailure(state StepState, reason string) string {
 		return "was cancelled"
 	case reason == "discarded":
 		return "was discarded"
+	case reason == ReasonRejected:
+		return "was rejected"
+	case reason == ReasonTimedOut:
+		return "timed out"
 	case reason == "expired":
 		return "expired"
 	}
@@ -90,12 +94,15 @@ func (w *Workflows) Watch(ctx context.Context, id string, seen func(Status)) (la
 
 // List returns a page of workflows.
 func (w *Workflows) List(ctx context.Context, q Query) (Page, error) {
-	selected := listing{state: q.State, stalled: q.Stalled, limit: cmp.Or(q.Limit, 50)}
+	selected := listing{state: q.State, stalled: q.Stalled, awaiting: q.Awaiting, limit: cmp.Or(q.Limit, 50)}
 	if q.State != "" && !slices.Contains(States(), q.State) {
 		return Page{}, invalid("state must be running, succeeded, failed or cancelled, not %s", quote(string(q.State)))
 	}
 	if q.Stalled && cmp.Or(q.State, Running) != Running {
 		return Page{}, invalid("only running workflows can be stalled, not %s ones", q.State)
+	}
+	if q.Awaiting && (q.Stalled || cmp.Or(q.State, Running) != Running) {
+		return Page{}, invalid("awaiting cannot be combined with stalled, or with a state other than running")
 	}
 	cursor, err := checkPage(selected.limit, q.Cursor)
 	if err != nil {
@@ -142,19 +149,19 @@ func (w *Workflows) search(ctx context.Context, st store, q listing, text jobmat
 }
 
 func (w *Workflows) list(ctx context.Context, st store, q listing) (Page, error) {
-	oldest, counts, err := st.headers(ctx, listing{state: Running, oldest: true, limit: 1})
+	oldest, counts, err := st.headers(ctx, listing{active: true, oldest: true, limit: 1})
 	if err != nil {
 		return Page{}, err
 	}
 	w.explainStalls(ctx, oldest...)
-	page := Page{Workflows: []Status{}, Totals: counts.byState, Stalled: counts.stalled}
+	page := Page{Workflows: []Status{}, Totals: counts.byState, Stalled: counts.stalled, Awaiting: counts.awaiting}
 	noHost := len(oldest) > 0 && oldest[0].Stalled != "" && oldest[0].StalledProcess == ""
 	if noHost {
-		page.Stalled = counts.byState[Running]
+		page.Stalled = counts.byState[Running] - counts.parked
 	}
 	onlyStalled, limit := q.stalled, q.limit
 	if onlyStalled && noHost {
-		q.state = Running
+		q.active = true
 		q.stalled = false
 	}
 	q.limit++

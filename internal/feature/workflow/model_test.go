@@ -44,11 +44,14 @@ func withSmallBudget(shared *state.Store) store {
 // modelStep is a step with the behaviour of its handler.
 type modelStep struct {
 	Step
-	parent *modelStep
-	adds   []*modelStep
-	fails  bool
+	parent    *modelStep
+	adds      []*modelStep
+	fails     bool
+	skips     []string
+	fallbacks []*modelStep
 
 	added, succeeded bool
+	released         bool
 	owner            string // of its running job
 }
 
@@ -67,6 +70,9 @@ type model struct {
 	store store
 	h     *header
 	steps map[string]*modelStep
+	// extended adds signal steps, branches and skips.
+	extended bool
+	signals  []*modelStep
 
 	queued, running, dead []copyOfJob
 	early                 []copyOfJob // admitted early, and the result is not reported
@@ -82,8 +88,11 @@ func (m *model) generate(parent *modelStep, n, depth int) (steps []*modelStep) {
 		for range min(i, m.IntN(4)) {
 			s.Needs = append(s.Needs, steps[m.IntN(i)].Name)
 		}
+		if m.extended {
+			m.extend(s)
+		}
 		m.steps[s.Name], steps = s, append(steps, s)
-		if depth > 0 && m.IntN(5) == 0 {
+		if s.Signal == nil && depth > 0 && m.IntN(5) == 0 {
 			s.adds = m.generate(s, 1+m.IntN(4), depth-1)
 		}
 	}
@@ -97,36 +106,47 @@ func (m *model) shuffled(steps []*modelStep) (shuffled []Step) {
 	return shuffled
 }
 
-// expected is the reference: the state of a step, and whether a failure reaches its dependants.
-func (m *model) expected(s *modelStep) (state StepState, failure bool) {
-	state, failure = m.expectedAlone(s)
+// expected is the reference: the state of a step, and what its dependants make of it and of the steps that it added.
+func (m *model) expected(s *modelStep) (state StepState, outcome needOutcome) {
+	state, outcome = m.expectedAlone(s)
 	for _, added := range s.adds {
-		if s.added {
-			_, failed := m.expected(added)
-			failure = failure || failed
+		_, ofAdded := m.expected(added)
+		if s.added && ofAdded == needFailure {
+			outcome = needFailure
 		}
 	}
-	return state, failure
+	if outcome == needFailure && state != StepSkipped && len(s.fallbacks) > 0 {
+		return state, needHandled
+	}
+	return state, outcome
 }
 
-func (m *model) expectedAlone(s *modelStep) (state StepState, failure bool) {
-	skipped := false
+func (m *model) expectedAlone(s *modelStep) (StepState, needOutcome) {
+	has, isSkipped := map[needOutcome]bool{}, false
 	if s.parent != nil {
-		_, failure = m.expectedAlone(s.parent)
+		_, outcome := m.expectedAlone(s.parent)
+		has[needFailure] = outcome == needFailure
 	}
 	for _, name := range s.Needs {
-		state, failed := m.expected(m.steps[name])
-		skipped, failure = skipped || state == StepSkipped, failure || failed
+		state, outcome := m.expected(m.steps[name])
+		has[outcome] = true
+		isSkipped = isSkipped || state == StepSucceeded && slices.Contains(m.steps[name].skips, s.Name)
+	}
+	runs := map[When]bool{
+		WhenSucceeded: !has[needUnneeded] && !has[needHandled], WhenAlways: true, WhenFailed: has[needFailure] || has[needHandled],
+		WhenFallback: has[needHandled], WhenAny: has[needFine] || len(s.Needs) == 0,
 	}
 	switch {
-	case s.When == WhenSucceeded && (failure || skipped):
-		return StepSkipped, failure
-	case s.When == WhenFailed && !failure:
-		return StepSkipped, false
+	case isSkipped:
+		return StepSkipped, needUnneeded
+	case has[needFailure] && s.When != WhenAlways && s.When != WhenFailed:
+		return StepSkipped, needFailure
+	case !runs[s.When]:
+		return StepSkipped, needUnneeded
 	case s.fails:
-		return StepFailed, true
+		return StepFailed, needFailure
 	}
-	return StepSucceeded, false
+	return StepSucceeded, needFine
 }
 
 func (m *model) apply(e effects, err error) effects {
@@ -139,6 +159,7 @@ func (m *model) apply(e effects, err error) effects {
 		s := m.steps[out.Job.Meta.String(stepMember)]
 		m.queued = append(m.queued, copyOfJob{delivery: delivery{jobRef: released.jobRef}, step: s})
 		m.checkStart(s)
+		s.released = true
 	}
 	return e
 }
@@ -147,7 +168,7 @@ func (m *model) apply(e effects, err error) effects {
 func (m *model) checkStart(s *modelStep) {
 	early := s.When == WhenSucceeded && s.parent != nil && !s.parent.succeeded
 	for _, name := range s.Needs {
-		early = early || s.When == WhenSucceeded && !m.steps[name].succeeded || m.pending(m.steps[name])
+		early = early || s.When == WhenSucceeded && !m.hasSucceeded(m.steps[name]) || m.pending(m.steps[name])
 	}
 	if s.succeeded || early {
 		m.Fatalf("%s is released too early or again", s.Name)
@@ -156,7 +177,7 @@ func (m *model) checkStart(s *modelStep) {
 
 // pending reports whether a step, or one that it has added, has not ended.
 func (m *model) pending(s *modelStep) bool {
-	return slices.Contains([]StepState{StepWaiting, StepQueued, StepRunning}, m.state(s)) || s.added && slices.ContainsFunc(s.adds, m.pending)
+	return slices.Contains([]StepState{StepWaiting, StepAwaiting, StepQueued, StepRunning}, m.state(s)) || s.added && slices.ContainsFunc(s.adds, m.pending)
 }
 
 func (m *model) take(list *[]copyOfJob) copyOfJob {
@@ -196,6 +217,7 @@ func (m *model) run(c copyOfJob) {
 			m.Fatalf("%s starts while its dependant %s runs", c.step.Name, other.Name)
 		}
 	}
+	m.checkNoFallback(c.step)
 	c.step.owner = c.owner
 	m.running = append(m.running, c)
 	if m.state(c.step) != StepCancelled { // an early admission can be cancelled
@@ -220,7 +242,9 @@ func (m *model) finish() {
 		}
 	}
 	process, owner := []string{"p", "another"}[m.IntN(2)], state.NewOwner()
-	e, err := m.store.record(m.Context(), process, []event{{jobRef: c.jobRef, owner: c.owner, kind: kind}}, owner)
+	skipped, err := m.w.indexes(m.Context(), m.h.run, c.step.skips...)
+	must(m.T, err)
+	e, err := m.store.record(m.Context(), process, []event{{jobRef: c.jobRef, owner: c.owner, kind: kind, skipped: skipped}}, owner)
 	c.step.succeeded = c.step.succeeded || m.state(c.step) == StepSucceeded
 	m.apply(e, err)
 	if e.early == nil {
@@ -256,9 +280,11 @@ func (m *model) control(a action) {
 
 // play runs until nothing is left to do, with the given number of an operator's actions on the way.
 func (m *model) play(actions int) Status {
-	for m.more || len(m.queued)+len(m.running)+len(m.early)+actions > 0 {
+	for m.more || len(m.queued)+len(m.running)+len(m.early)+actions > 0 || m.isAwaiting() {
 		n := m.IntN(16)
 		switch {
+		case len(m.signals) > 0 && m.IntN(8) == 0:
+			m.signal()
 		case n < 2 && len(m.early) > 0:
 			m.reportEarly()
 		case n < 5 && len(m.queued) > 0:
@@ -290,19 +316,19 @@ func (m *model) play(actions int) Status {
 			m.Fatalf("%s is %s, want %s", s.Name, s.State, want)
 		}
 	}
-	failed := counts.Failed+counts.Cancelled > 0
-	if counts != status.Counts || counts.Waiting+counts.Queued+counts.Running > 0 || status.State == Running || failed == (status.State == Succeeded) || failed == (status.Error == "") {
+	failed := m.hasUnhandledFailure(page.Steps)
+	if counts != status.Counts || counts.Waiting+counts.Awaiting+counts.Queued+counts.Running > 0 || status.State == Running || failed == (status.State == Succeeded) || failed == (status.Error == "") {
 		m.Fatalf("got %+v with the steps %+v", status, counts)
 	}
 	return status
 }
 
-func playModel(t *testing.T, w *Workflows, small store, seed uint64) {
-	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), w: w, store: small, steps: map[string]*modelStep{}}
-	m.h = &header{Status: Status{ID: fmt.Sprint("seed-", seed)}, run: newRun(), timeout: time.Hour}
+func playModel(t *testing.T, w *Workflows, small store, seed uint64, extended bool) {
+	m := &model{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), w: w, store: small, steps: map[string]*modelStep{}, extended: extended}
+	m.h = &header{Status: Status{ID: fmt.Sprint("seed-", seed, extended)}, run: newRun(), timeout: time.Hour}
 	defer func() {
 		if t.Failed() {
-			t.Log("seed", seed)
+			t.Log("seed", seed, "extended", extended)
 		}
 	}()
 	steps, _, err := w.prepare(m.h, m.shuffled(m.generate(nil, 1+m.IntN(10), 2)))
@@ -313,10 +339,14 @@ func playModel(t *testing.T, w *Workflows, small store, seed uint64) {
 		s.fails = false
 	}
 	m.disturbed = true
-	m.control(actionRetry)
-	if m.play(0).State != Succeeded {
-		t.Fatal("the last retry has not succeeded")
+	// Each signal step may have kept a rejection, which fails one retry.
+	for range 1 + len(m.signals) {
+		m.control(actionRetry)
+		if m.play(0).State == Succeeded {
+			return
+		}
 	}
+	t.Fatal("the last retry has not succeeded")
 }
 
 func TestRandomGraphsMatchTheModel(t *testing.T) {
@@ -325,6 +355,9 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 		w, _ := open(t, backend)
 		small := withSmallBudget(state.New(backend, slog.New(slog.DiscardHandler)))
 		seeds := uint64(4)
+		if testenv.IsFull() && strings.HasSuffix(t.Name(), "/postgres") {
+			seeds = 60
+		}
 		if strings.HasSuffix(t.Name(), "redis") || strings.HasSuffix(t.Name(), "memory") {
 			seeds = 60
 			if testenv.IsFull() {
@@ -332,12 +365,13 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 			}
 		}
 		for seed := range seeds {
-			playModel(t, w, small, seed)
+			playModel(t, w, small, seed, false)
+			playModel(t, w, small, seed, true)
 		}
 		// In this one, a retry releases a step for the first time while its cleanup step is running.
 		const retryBesideCleanup = 1263
 		if seeds <= retryBesideCleanup {
-			playModel(t, w, small, retryBesideCleanup)
+			playModel(t, w, small, retryBesideCleanup, false)
 		}
 	})
 }

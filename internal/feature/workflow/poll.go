@@ -80,6 +80,9 @@ func (w *Workflows) maintain(ctx context.Context, st store, a *agenda) (pause ti
 	if a.byState[Succeeded]+a.byState[Failed]+a.byState[Cancelled] > 0 && w.evict(ctx, st) == evictBatch {
 		pause = 0
 	}
+	if w.timeOutSteps(ctx, st, a.timedOut) {
+		pause = 0
+	}
 	if len(a.due) > 0 {
 		e, err := st.maintain(ctx, a.dueOnce())
 		w.driveLater(e)

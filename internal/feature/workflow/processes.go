@@ -2,7 +2,7 @@ package workflow
 
 import "context"
 
-// RunsOnly reports whether allowed accepts the process and job type of every step. It reads all steps.
+// RunsOnly reports whether allowed accepts the process and job type of every step that has a job. It reads all steps.
 func (w *Workflows) RunsOnly(ctx context.Context, id string, allowed func(process, jobType string) bool) (bool, error) {
 	h, err := w.header(ctx, id)
 	if err != nil {
@@ -10,7 +10,7 @@ func (w *Workflows) RunsOnly(ctx context.Context, id string, allowed func(proces
 	}
 	only := true
 	err = w.scan(ctx, h.run, allIndexes(h), stepParts{}, func(s storedStep) bool {
-		only = only && allowed(s.Process, s.Type)
+		only = only && (s.Signal || allowed(s.Process, s.Type))
 		return only
 	})
 	return only && err == nil, err

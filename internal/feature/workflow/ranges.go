@@ -34,3 +34,13 @@ func indexesOf(ranges indexRanges) iter.Seq[int] {
 		}
 	}
 }
+
+func (r indexRanges) contains(index int) bool {
+	for part := range strings.SplitSeq(string(r), ",") {
+		first, last, _ := strings.Cut(part, "-")
+		if number(first) <= index && index <= number(last) {
+			return true
+		}
+	}
+	return false
+}

@@ -48,6 +48,13 @@ type Run struct {
 	result  string
 	steps   json.RawMessage // the steps that the handler's reply adds
 	failure error           // replaces a successful result, unless it is nil
+
+	// skipped has the indexes of the steps that a success skips.
+	skipped []int
+	// replySkips has the names in the handler's reply, which are not checked yet.
+	replySkips []string
+	// divertSkips is nil outside users' tests; see DivertSkips.
+	divertSkips func(names []string)
 }
 
 // RunOf returns the run of the step that ctx's handler runs, or nil.
@@ -65,6 +72,8 @@ func (w *Workflows) middleware(next core.Handler) core.Handler {
 		r.mu.Lock()
 		r.ctx = ctx
 		r.started = time.Now()
+		r.skipped = nil
+		r.replySkips = nil
 		r.mu.Unlock()
 		if err := next(core.WithReporter(context.WithValue(ctx, stepctx.Key{}, r), reporter{r, ctx}), job); err != nil {
 			return err
@@ -73,10 +82,10 @@ func (w *Workflows) middleware(next core.Handler) core.Handler {
 	}
 }
 
-// afterSuccess adds the steps of a reply. The handler's work is done, so it waits through an outage.
+// afterSuccess adds and then skips the steps of a reply. The handler's work is done, so it waits through an outage.
 func (r *Run) afterSuccess(ctx context.Context) error {
 	r.mu.Lock()
-	object, err := r.steps, r.failure
+	object, skips, err := r.steps, r.replySkips, r.failure
 	r.mu.Unlock()
 	var steps []Step
 	if err == nil && object != nil && string(object) != "null" {
@@ -85,13 +94,25 @@ func (r *Run) afterSuccess(ctx context.Context) error {
 	if err != nil {
 		return core.Fail(err)
 	}
-	for err = r.Add(ctx, steps); errors.Is(err, core.ErrUnavailable); err = r.Add(ctx, steps) {
+	err = untilAvailable(ctx, func() error { return r.Add(ctx, steps) })
+	if err != nil || len(skips) == 0 {
+		return err
+	}
+	return untilAvailable(ctx, func() error { return r.Skip(ctx, skips) })
+}
+
+// untilAvailable repeats a call of a handler's run through an outage of the store.
+func untilAvailable(ctx context.Context, call func() error) error {
+	for {
+		err := call()
+		if !errors.Is(err, core.ErrUnavailable) {
+			return err
+		}
 		core.RestartTimeout(ctx)
 		if !wait.Sleep(ctx, outageDelay) {
 			return ctx.Err()
 		}
 	}
-	return err
 }
 
 // reporter keeps the result, and passes all reports on to tracking.
@@ -164,12 +185,22 @@ func (r *Run) Result(ctx context.Context, name string) (json.RawMessage, error) 
 // Needs yields the steps that this one needs and those that they have added, without their own needs.
 func (r *Run) Needs(ctx context.Context) iter.Seq2[StepStatus, error] {
 	return func(yield func(StepStatus, error) bool) {
+		for step, err := range r.neededSteps(ctx) {
+			if !yield(step.StepStatus, err) {
+				return
+			}
+		}
+	}
+}
+
+func (r *Run) neededSteps(ctx context.Context) iter.Seq2[storedStep, error] {
+	return func(yield func(storedStep, error) bool) {
 		indexes, err := r.workflows.neededBy(ctx, r.run, r.index)
 		if err == nil {
-			err = r.workflows.scan(ctx, r.run, indexes, stepParts{attempt: true, result: true}, func(s storedStep) bool { return yield(s.StepStatus, nil) })
+			err = r.workflows.scan(ctx, r.run, indexes, stepParts{attempt: true, result: true}, func(s storedStep) bool { return yield(s, nil) })
 		}
 		if err != nil {
-			yield(StepStatus{}, AsResult(err))
+			yield(storedStep{}, AsResult(err))
 		}
 	}
 }
@@ -197,32 +228,44 @@ func AsResult(err error) error {
 	return err
 }
 
+// inlineNeed is a needed step in the meta of a job.
+type inlineNeed struct {
+	State  StepState       `json:"state"`
+	Result json.RawMessage `json:"result,omitempty"`
+	Error  string          `json:"error,omitempty"`
+	// Only a signal step has these.
+	Reason string `json:"reason,omitempty"`
+	Sender string `json:"sender,omitempty"`
+}
+
+func inline(step StepStatus) inlineNeed {
+	need := inlineNeed{State: step.State, Result: step.Result, Error: step.Error, Sender: step.Sender}
+	if step.Signal {
+		need.Reason = step.Reason
+	}
+	return need
+}
+
 // Describe implements stepctx.Step.
 func (r *Run) Describe(ctx context.Context, job *core.Job) (*core.Job, error) {
-	type outcome struct {
-		State  StepState       `json:"state"`
-		Result json.RawMessage `json:"result,omitempty"`
-		Error  string          `json:"error,omitempty"`
-	}
-	described, object, count, previous := *job, []byte{'{'}, 0, ""
-	for step, err := range r.Needs(ctx) {
+	described, object, count, previous := *job, []byte{'{'}, 0, 0
+	for step, err := range r.neededSteps(ctx) {
 		if err != nil {
 			return nil, err
 		}
 		count++
 		if count > maxInlineNeeds || len(object)+len(step.Result) > maxInlineBytes {
-			last, _ := refOf(previous)
-			_ = described.Meta.Set(needsNextMember, strconv.Itoa(last.index)) // a string always encodes
+			_ = described.Meta.Set(needsNextMember, strconv.Itoa(previous)) // a string always encodes
 			break
 		}
-		member, err := json.Marshal(map[string]outcome{step.Name: {step.State, step.Result, step.Error}})
+		member, err := json.Marshal(map[string]inlineNeed{step.Name: inline(step.StepStatus)})
 		if err != nil {
 			return nil, err
 		}
 		if count > 1 {
 			object = append(object, ',')
 		}
-		object, previous = append(object, member[1:len(member)-1]...), step.JobID
+		object, previous = append(object, member[1:len(member)-1]...), step.index
 	}
 	return &described, described.Meta.Set(needsMember, append(object, '}'))
 }

@@ -23,12 +23,12 @@ const maxKnownKeys = 16
 var sources embed.FS
 
 // changeScripts are the scripts that work within a budget. Tests give them a smaller one.
-type changeScripts struct{ add, admit, events, renew, advance, control, take, maintain, reconcile *state.Script }
+type changeScripts struct{ add, admit, events, renew, advance, control, signal, take, maintain, reconcile *state.Script }
 
 func loadChangeScripts(load func(name string) *state.Script) *changeScripts {
 	return &changeScripts{
 		add: load("add"), admit: load("admit"), events: load("events"), renew: load("renew"), advance: load("advance"),
-		control: load("control"), take: load("take"), maintain: load("maintain"), reconcile: load("reconcile"),
+		control: load("control"), signal: load("signal"), take: load("take"), maintain: load("maintain"), reconcile: load("reconcile"),
 	}
 }
 
@@ -141,7 +141,7 @@ func flag(set bool, text string) string {
 
 func (s *scripts) add(ctx context.Context, a addition) (effects, error) {
 	keys := []string{runKey(a.run)}
-	args := append(make([]string, 0, 9+5*len(a.steps)), a.run, strconv.Itoa(a.parent), strconv.Itoa(a.maxSteps))
+	args := append(make([]string, 0, 10+6*len(a.steps)), a.run, strconv.Itoa(a.parent), strconv.Itoa(a.maxSteps), flag(a.isExtended(), "1"))
 	if sub := a.submission; sub == nil {
 		args = append(args, make([]string, 6)...)
 	} else {
@@ -153,6 +153,7 @@ func (s *scripts) add(ctx context.Context, a addition) (effects, error) {
 	}
 	for _, step := range a.steps {
 		args = append(args, step.name, formatPlan(step.plan), step.job, string(formatRanges(step.storedNeeds)), string(formatRanges(step.newNeeds)))
+		args = append(args, flag(step.hasFallback, "1"))
 	}
 	return s.change(ctx, s.lua.add, keys, args...)
 }
@@ -176,14 +177,11 @@ func (s *scripts) admit(ctx context.Context, process string, deliveries []delive
 func (s *scripts) record(ctx context.Context, process string, events []event, earlyOwner string) (effects, error) {
 	args := append(make([]string, 0, 2+8*len(events)), process, earlyOwner)
 	for _, e := range events {
-		var queued, ended string
-		if q := e.queued; q != nil {
-			queued = micros(max(q.delay, 0)) + " " + strconv.Itoa(max(q.attempt, 0)) + " " + flag(q.abandoned, "keep")
-		}
+		var ended string
 		if e.ended != nil {
 			ended = formatAttempt(*e.ended)
 		}
-		args = append(e.appendTo(args), e.owner, string(e.kind), queued, ended, e.value)
+		args = append(e.appendTo(args), e.owner, string(e.kind), formatDetail(e), ended, e.value)
 	}
 	return s.change(ctx, s.lua.events, runKeys(events, func(e event) string { return e.run }), args...)
 }
@@ -208,6 +206,10 @@ func (s *scripts) control(ctx context.Context, run string, c command) (effects, 
 	return s.change(ctx, s.lua.control, []string{runKey(run)}, run, state.NewOwner(), string(c.action), c.from, c.to)
 }
 
+func (s *scripts) signal(ctx context.Context, step ref, sig signal) (effects, error) {
+	return s.change(ctx, s.lua.signal, []string{runKey(step.run)}, step.run, strconv.Itoa(step.index), sig.sender, sig.rejection, sig.result)
+}
+
 func (s *scripts) confirm(ctx context.Context, process string, jobs []jobRef, retryAfter time.Duration) error {
 	for part := range slices.Chunk(jobs, 4*callSteps) {
 		args := appendEntries([]string{process, micros(retryAfter)}, part)
@@ -219,7 +221,7 @@ func (s *scripts) confirm(ctx context.Context, process string, jobs []jobRef, re
 }
 
 func (s *scripts) poll(ctx context.Context) (*agenda, error) {
-	replies, err := s.Run(ctx, pollScript, state.Call{Key: storeKey, Args: []string{strconv.Itoa(maxReconciledRuns)}})
+	replies, err := s.Run(ctx, pollScript, state.Call{Key: storeKey, Args: []string{strconv.Itoa(maxReconciledRuns), strconv.Itoa(callSteps)}})
 	if len(replies) == 0 {
 		return nil, err
 	}
@@ -233,6 +235,8 @@ func (s *scripts) poll(ctx context.Context) (*agenda, error) {
 			a.byState[State(name)], a.ended[State(name)] = number(r[2]), number(r[3])
 		case kind == "due":
 			a.due = append(a.due, name)
+		case kind == "timed out":
+			a.timedOut = append(a.timedOut, parseEntry(name).ref)
 		case kind == "watched":
 			a.watched = append(a.watched, name)
 		case kind == "turn": // the caller has claimed the next reconciliation

@@ -40,8 +40,34 @@ func parseEntry(entry string) (j jobRef) {
 	return j
 }
 
+// formatDetail returns the argument of lua/events.lua that depends on the kind of an event.
+func formatDetail(e event) (detail string) {
+	if e.kind == eventSucceeded {
+		var indexes []byte
+		for _, index := range e.skipped {
+			indexes = append(strconv.AppendInt(indexes, int64(index), 10), ',')
+		}
+		return string(indexes)
+	}
+	if e.queued == nil {
+		return ""
+	}
+	return micros(max(e.queued.delay, 0)) + " " + strconv.Itoa(max(e.queued.attempt, 0)) + " " + flag(e.queued.abandoned, "keep")
+}
+
+// letter is the stored form of a condition.
+func (w When) letter() string {
+	switch w {
+	case WhenFallback:
+		return "b"
+	case WhenAny:
+		return "n"
+	}
+	return string(w[:1])
+}
+
 func formatPlan(p plan) string {
-	return string(p.when[:1]) + "\t" + p.process + "\t" + p.name + "\t" + strconv.Itoa(p.parent) + "\t" + p.jobType
+	return p.when.letter() + "\t" + p.process + "\t" + p.name + "\t" + strconv.Itoa(p.parent) + "\t" + p.jobType
 }
 
 func parsePlan(text string) (p plan) {
@@ -55,12 +81,16 @@ func parsePlan(text string) (p plan) {
 		p.when = WhenAlways
 	case "f":
 		p.when = WhenFailed
+	case "b":
+		p.when = WhenFallback
+	case "n":
+		p.when = WhenAny
 	}
 	return p
 }
 
 // stateLetters are the stored states, in the order of a header's counts.
-const stateLetters = "WQBARSDFCKU"
+const stateLetters = "WQBARSDFCKUG"
 
 // stateOf reads the state at the start of a step's record.
 func stateOf(record string) StepState {
@@ -80,6 +110,8 @@ func stateOf(record string) StepState {
 		return StepCancelled
 	case 'K', 'U':
 		return StepSkipped
+	case 'G':
+		return StepAwaiting
 	}
 	return StepWaiting
 }
@@ -97,18 +129,33 @@ func parseAttempt(text string) attempt {
 	return attempt{number: number(parts[0]), started: timeOf(parts[1] + "000"), ended: timeOf(parts[2] + "000"), reason: parts[3], err: parts[4]}
 }
 
+// parseLast reads the last attempt of a step, or the wait of a signal step; see lua/waits.lua.
+func parseLast(p plan, text string) attempt {
+	if !p.isSignal() {
+		return parseAttempt(text)
+	}
+	parts := strings.SplitN(text, "\t", 7)
+	if len(parts) < 7 {
+		return attempt{}
+	}
+	return attempt{
+		started: timeOf(parts[0] + "000"), ended: timeOf(parts[1] + "000"), due: timeOf(parts[2] + "000"), signalled: timeOf(parts[3] + "000"),
+		sender: parts[4], reason: parts[5], err: parts[6],
+	}
+}
+
 // headerWidth is the number of strings that lua/describe.lua has for one workflow.
-const headerWidth = 27
+const headerWidth = 28
 
 func parseHeader(f []string) (*header, error) {
 	run, now, reconciled, timer := f[0], f[1], f[2], f[3]
 	id, encoded, state, stopped, stalled := f[4], f[5], State(f[6]), f[7], f[8]
 	timeout, created, finished, version := f[9], f[10], f[11], f[12]
-	counts, causePlan, causeAttempt, causeRecord := f[13:24], f[24], parseAttempt(f[25]), f[26]
+	counts, causePlan, causeAttempt, causeRecord := f[13:25], parsePlan(f[25]), f[26], f[27]
 
 	var stored info
-	if version != "1" || json.Unmarshal([]byte(encoded), &stored) != nil {
-		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads version 1", quote(id), version)
+	if version != "1" && version != "2" || json.Unmarshal([]byte(encoded), &stored) != nil {
+		return nil, fmt.Errorf("workflow %s has format version %s, but this release reads versions 1 and 2", quote(id), version)
 	}
 	h := &header{run: run, timeout: timeOf(timeout).Sub(time.Unix(0, 0)), now: timeOf(now), reconciledAt: timeOf(reconciled)}
 	h.Status = Status{ID: id, Name: stored.Name, State: state, CreatedAt: timeOf(created), ExpiresAt: timeOf(timer)}
@@ -122,6 +169,6 @@ func parseHeader(f []string) (*header, error) {
 	for i, n := range counts {
 		h.Counts.add(stateOf(stateLetters[i:]), number(n))
 	}
-	h.explainFailure(stopped, parsePlan(causePlan).name, stateOf(causeRecord), causeAttempt)
+	h.explainFailure(stopped, causePlan.name, stateOf(causeRecord), parseLast(causePlan, causeAttempt))
 	return h, nil
 }

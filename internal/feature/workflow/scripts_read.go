@@ -30,8 +30,13 @@ func (s *scripts) header(ctx context.Context, id string) (*header, error) {
 
 func (s *scripts) headers(ctx context.Context, q listing) (found []*header, counts totals, err error) {
 	list, before := string(q.state), "+inf"
-	if q.stalled {
+	switch {
+	case q.stalled:
 		list = "stalled"
+	case q.awaiting:
+		list = "awaiting"
+	case q.active:
+		list = "active"
 	}
 	if q.oldest {
 		before = "oldest"
@@ -42,11 +47,8 @@ func (s *scripts) headers(ctx context.Context, q listing) (found []*header, coun
 	if err != nil {
 		return nil, counts, err
 	}
-	counts = totals{byState: map[State]int{}, stalled: number(replies[len(States())])}
-	for i, state := range States() {
-		counts.byState[state] = number(replies[i])
-	}
-	runs := replies[len(States())+1:]
+	counts = parseTotals(replies[:listCounts])
+	runs := replies[listCounts:]
 	if len(runs) == 0 {
 		return nil, counts, nil
 	}
@@ -59,6 +61,19 @@ func (s *scripts) headers(ctx context.Context, q listing) (found []*header, coun
 		found = append(found, h)
 	}
 	return found, counts, err
+}
+
+// listCounts is how many numbers a reply of lua/list.lua starts with.
+const listCounts = 7
+
+func parseTotals(f []string) totals {
+	all, succeeded, failed, cancelled := number(f[0]), number(f[1]), number(f[2]), number(f[3])
+	stalled, awaiting, active := number(f[4]), number(f[5]), number(f[6])
+	running := all - succeeded - failed - cancelled
+	return totals{
+		byState: map[State]int{Running: running, Succeeded: succeeded, Failed: failed, Cancelled: cancelled},
+		stalled: stalled, awaiting: awaiting, parked: running - active,
+	}
 }
 
 // readSome returns the values of at least the first of some fields. A missing one is empty.
@@ -129,9 +144,10 @@ func parseStep(r ref, letters string, values []string) storedStep {
 	p := parsePlan(field('p'))
 	s := storedStep{
 		index: r.index, parent: p.parent, complete: strings.HasPrefix(field('s'), "Sy"), needs: indexRanges(field('e')), added: indexRanges(field('c')),
-		StepStatus: StepStatus{Name: p.name, Process: p.process, Type: p.jobType, When: p.when, State: stateOf(field('s')), JobID: r.jobID()},
+		StepStatus: p.status(r, stateOf(field('s'))),
 	}
-	s.setAttempt(parseAttempt(field('o')))
+	s.Handled = strings.IndexByte(field('s'), 'h') == 1
+	s.setAttempt(parseLast(p, field('o')))
 	if s.State == StepSucceeded && field('r') != "" {
 		s.Result = []byte(field('r'))
 	}

@@ -120,6 +120,8 @@ func (r *Run) refuse(refused refusal) {
 		r.ticket.Reject(core.Discard(&duplicate.Error{JobID: r.job.ID}))
 	case refusedDead: // its worker may have crashed before it stored the dead letter
 		r.ticket.Reject(core.Fail(errors.New(refused.ended.err)))
+	case refusedHandled:
+		r.ticket.Reject(core.Discard(fmt.Errorf("this step of workflow %s has failed, and a fallback takes its place", id)))
 	case refusedEnded:
 		r.ticket.Reject(core.Discard(fmt.Errorf("this step of workflow %s has already failed or was cancelled", id)))
 	default:
@@ -244,6 +246,7 @@ func (r *Run) event(kind eventKind, end core.Completion) event {
 	switch kind {
 	case eventSucceeded:
 		e.value = r.result
+		e.skipped = r.skipped
 		last.err = ""
 	case eventReturned:
 		if !end.Started || end.Lost {

@@ -14,8 +14,10 @@ import (
 // unattendedAfter is how long no host may have reconciled the workflows before all count as stalled.
 const unattendedAfter = 30 * time.Second
 
+// isUnattended is false for a workflow that only waits for signals, which needs no host yet.
 func (h *header) isUnattended() bool {
-	return h.State == Running && h.now.Sub(h.reconciledAt) > unattendedAfter && h.now.Sub(h.CreatedAt) > unattendedAfter
+	isParked := h.Counts.Awaiting > 0 && h.Counts.Queued+h.Counts.Running == 0
+	return h.State == Running && !isParked && h.now.Sub(h.reconciledAt) > unattendedAfter && h.now.Sub(h.CreatedAt) > unattendedAfter
 }
 
 // explainStalls sets Status.Stalled. Hosts mark a workflow that waits for a process without a

@@ -24,8 +24,9 @@ type StepState string
 
 // The states of a step.
 const (
-	StepWaiting   StepState = "waiting" // a step that it needs is not complete
-	StepQueued    StepState = "queued"  // its job is ready, is delayed or waits for a retry
+	StepWaiting   StepState = "waiting"  // a step that it needs is not complete
+	StepAwaiting  StepState = "awaiting" // a signal step waits for its signal
+	StepQueued    StepState = "queued"   // its job is ready, is delayed or waits for a retry
 	StepRunning   StepState = "running"
 	StepSucceeded StepState = "succeeded"
 	StepFailed    StepState = "failed"
@@ -35,7 +36,7 @@ const (
 
 // StepStates returns all states of a step.
 func StepStates() []StepState {
-	return []StepState{StepWaiting, StepQueued, StepRunning, StepSucceeded, StepFailed, StepSkipped, StepCancelled}
+	return []StepState{StepWaiting, StepAwaiting, StepQueued, StepRunning, StepSucceeded, StepFailed, StepSkipped, StepCancelled}
 }
 
 // Counts has the number of steps in each state.
@@ -48,6 +49,7 @@ type Counts struct {
 	Failed    int `json:"failed"`
 	Skipped   int `json:"skipped"`
 	Cancelled int `json:"cancelled"`
+	Awaiting  int `json:"awaiting"`
 }
 
 func (c *Counts) add(state StepState, n int) {
@@ -55,6 +57,8 @@ func (c *Counts) add(state StepState, n int) {
 	switch state {
 	case StepWaiting:
 		c.Waiting += n
+	case StepAwaiting:
+		c.Awaiting += n
 	case StepQueued:
 		c.Queued += n
 	case StepRunning:
@@ -94,28 +98,35 @@ type StepStatus struct {
 	Process string    `json:"process"`
 	Type    string    `json:"type"`
 	JobID   string    `json:"job_id"`
-	When    When      `json:"when" enum:"succeeded,always,failed"`
-	State   StepState `json:"state" enum:"waiting,queued,running,succeeded,failed,skipped,cancelled"`
+	When    When      `json:"when" enum:"succeeded,always,failed,fallback,any"`
+	State   StepState `json:"state" enum:"waiting,awaiting,queued,running,succeeded,failed,skipped,cancelled"`
 
 	Needs     []string `json:"needs,omitempty" doc:"The first 20 steps that it needs."`
 	NeedCount int      `json:"need_count,omitempty"`
 	AddedBy   string   `json:"added_by,omitempty" doc:"The step that added it."`
 
 	Attempt    int             `json:"attempt,omitempty" doc:"The last attempt that has ended."`
-	Reason     string          `json:"reason,omitempty" doc:"Why it failed: a dead letter's reason, expired, discarded, cancelled, emptied, lost or not_published."`
+	Reason     string          `json:"reason,omitempty" doc:"Why it failed: a dead letter's reason, expired, discarded, cancelled, emptied, lost, not_published, signal_rejected or signal_timeout."`
 	Error      string          `json:"error,omitempty"`
 	Result     json.RawMessage `json:"result,omitempty"`
-	StartedAt  time.Time       `json:"started_at,omitzero" doc:"Of that attempt."`
+	StartedAt  time.Time       `json:"started_at,omitzero" doc:"Of that attempt, or of the wait for a signal."`
 	FinishedAt time.Time       `json:"finished_at,omitzero"`
+	Handled    bool            `json:"handled,omitempty" doc:"It or a step that it added has failed, and a fallback takes its place."`
+
+	Signal      bool      `json:"signal,omitempty" doc:"It waits for a signal, and has no process, type or job."`
+	TimeoutAt   time.Time `json:"timeout_at,omitzero" doc:"When an awaiting step fails."`
+	SignalledAt time.Time `json:"signalled_at,omitzero" doc:"When its signal or rejection came."`
+	Sender      string    `json:"sender,omitempty" doc:"Who sent that."`
 }
 
 // Query selects workflows, newest first.
 type Query struct {
-	State   State  // "" = all
-	Limit   int    // default 50, at most 1,000
-	Cursor  string // Page.Next
-	Stalled bool   // selects only the running workflows that no host can continue
-	Text    string // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
+	State    State  // "" = all
+	Limit    int    // default 50, at most 1,000
+	Cursor   string // Page.Next
+	Stalled  bool   // selects only the running workflows that no host can continue
+	Text     string // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
+	Awaiting bool   // selects only the running workflows with a step that waits for its signal
 }
 
 // Page is one page of workflows.
@@ -124,6 +135,7 @@ type Page struct {
 	Totals    map[State]int `json:"totals" doc:"The stored workflows in each state."`
 	Next      string        `json:"next,omitempty" doc:"The cursor of the next page."`
 	Stalled   int           `json:"stalled" doc:"How many of the running workflows no host can continue."`
+	Awaiting  int           `json:"awaiting" doc:"How many of the running workflows have a step that waits for its signal."`
 }
 
 // StepQuery selects the steps of a workflow. A step comes after those that it needs.
@@ -156,8 +168,9 @@ type Node struct {
 	Name    string `json:"name" doc:"Of its first step."`
 	Process string `json:"process"`
 	Type    string `json:"type"`
-	When    When   `json:"when" enum:"succeeded,always,failed"`
+	When    When   `json:"when" enum:"succeeded,always,failed,fallback,any"`
 	Counts  Counts `json:"counts"`
+	Signal  bool   `json:"signal,omitempty" doc:"Its steps wait for signals."`
 }
 
 // Edge says that the steps of one node wait for those of another.

@@ -39,6 +39,8 @@ type changer interface {
 	// advance continues the work that effects.more has left to the caller.
 	advance(ctx context.Context, runs []string) (effects, error)
 	control(ctx context.Context, run string, c command) (effects, error)
+	// signal ends the wait of a signal step, or keeps the signal until that wait begins.
+	signal(ctx context.Context, step ref, s signal) (effects, error)
 	// confirm records that the broker has released steps. With retryAfter it records that their
 	// publish has failed.
 	confirm(ctx context.Context, process string, jobs []jobRef, retryAfter time.Duration) error
@@ -98,6 +100,13 @@ type addition struct {
 	submission *submission
 }
 
+// isExtended reports whether the addition has a step that format version 1 on Redis lacks.
+func (a addition) isExtended() bool {
+	return slices.ContainsFunc(a.steps, func(s addedStep) bool {
+		return s.isSignal() || s.hasFallback || s.when == WhenFallback || s.when == WhenAny
+	})
+}
+
 type submission struct {
 	id                 string
 	info               info
@@ -109,9 +118,10 @@ type submission struct {
 
 type addedStep struct {
 	plan
-	job         string // the delay in microseconds, a space and the envelope
-	storedNeeds []int  // the indexes of needs that are already stored
-	newNeeds    []int  // the positions of needs in this addition, from 1
+	job         string // the delay in microseconds, a space and the envelope; for a signal step, its timeout and a space
+	hasFallback bool
+	storedNeeds []int // the indexes of needs that are already stored
+	newNeeds    []int // the positions of needs in this addition, from 1
 }
 
 // delivery is a job that a worker holds.
@@ -133,6 +143,8 @@ type event struct {
 	queued *queuedJob
 	// value is a result, or for eventMoved the process.
 	value string
+	// skipped has the steps that a success skips.
+	skipped []int
 }
 
 type eventKind string
@@ -153,6 +165,9 @@ const (
 
 	eventStarted   eventKind = "started" // the two ends of an early admission
 	eventUnstarted eventKind = "unstarted"
+
+	// eventTimedOut ends the wait of a signal step if its time has passed, or with a value before that.
+	eventTimedOut eventKind = "timed out"
 )
 
 type queuedJob struct {
@@ -161,12 +176,19 @@ type queuedJob struct {
 	abandoned bool // its handler may still be running, so the lease is left to expire
 }
 
-// attempt describes how a step's job last ended.
+// attempt describes how a step's job last ended, or the wait of a signal step.
 type attempt struct {
 	number         int
 	started, ended time.Time
 	reason, err    string
+
+	// Only a wait has these.
+	due, signalled time.Time
+	sender         string
 }
+
+// signal has a rejection or a result, or neither.
+type signal struct{ sender, rejection, result string }
 
 type command struct {
 	action   action
@@ -219,7 +241,8 @@ type refusal struct {
 	ended    attempt // set only with refusedDead
 }
 
-// refusalKind is one of these, or the State of a workflow that does not allow a command.
+// refusalKind is one of these, the State of a workflow that does not allow a command, or the EndedBy of
+// a wait that a signal is too late for.
 type refusalKind string
 
 const (
@@ -234,11 +257,15 @@ const (
 	refusedDead       refusalKind = "dead"
 	refusedStopped    refusalKind = "stopped"
 	refusedEnded      refusalKind = "ended"
+	refusedHandled    refusalKind = "handled" // a fallback takes the place of the step
 	refusedSuperseded refusalKind = "superseded"
 	refusedOwned      refusalKind = "owned"    // temporary: another delivery has the lease
 	refusedResuming   refusalKind = "resuming" // temporary: a retry is waiting for cleanup steps
 
 	refusedStepsRunning refusalKind = "steps running"
+
+	refusedNotSignal refusalKind = "not a signal"
+	refusedRepeated  refusalKind = "repeated" // the step has the same signal already
 )
 
 // refused returns the reason if the store refused the only request of a call, or "".
@@ -268,9 +295,10 @@ const (
 // agenda is the result of a poll.
 type agenda struct {
 	totals
-	ended   map[State]int // counts all workflows that have ever ended, by state
-	due     []string      // runs to maintain
-	watched []string      // processes whose queues reconciliation wants reports about
+	ended    map[State]int // counts all workflows that have ever ended, by state
+	due      []string      // runs to maintain
+	timedOut []ref         // up to callSteps signal steps whose time has passed
+	watched  []string      // processes whose queues reconciliation wants reports about
 
 	// mustReconcile is set if the caller has claimed the next call of reconcile. It must make that call even without runs.
 	mustReconcile bool
@@ -287,6 +315,9 @@ func (a *agenda) dueOnce() []string { return slices.Compact(slices.Sorted(slices
 type totals struct {
 	byState map[State]int
 	stalled int
+	// awaiting counts the workflows with a step that waits for its signal, and parked those of them that
+	// have nothing else to do. A poll leaves both 0.
+	awaiting, parked int
 }
 
 // unpublishedSteps describes the released steps of one process that no broker has confirmed.
@@ -303,13 +334,15 @@ type queueReport struct {
 	idleAt, emptyAt time.Time
 }
 
-// listing selects workflows by state or as stalled: the newest before a time, or the oldest.
+// listing selects workflows by state or by one of the flags: the newest before a time, or the oldest.
 type listing struct {
-	state   State
-	stalled bool
-	before  time.Time // zero = no bound
-	oldest  bool
-	limit   int
+	state    State
+	stalled  bool
+	awaiting bool
+	active   bool      // running and not parked
+	before   time.Time // zero = no bound
+	oldest   bool
+	limit    int
 }
 
 // header is a workflow without its steps.
@@ -338,6 +371,8 @@ type plan struct {
 	parent        int
 	jobType       string
 }
+
+func (p plan) isSignal() bool { return p.process == "" }
 
 // stepParts selects the optional parts of a storedStep.
 type stepParts struct{ attempt, result, needs, added bool }

@@ -68,7 +68,7 @@ func (w *Workflows) submit(ctx context.Context, h *header, steps []prepared, sub
 		return effects{}, err
 	}
 	for _, step := range steps {
-		if !slices.Contains(sub.processes, step.process) {
+		if !step.isSignal() && !slices.Contains(sub.processes, step.process) {
 			sub.processes = append(sub.processes, step.process)
 		}
 	}
@@ -172,7 +172,10 @@ func write(ctx context.Context, st store, a addition, steps []prepared, indexes 
 		for i, step := range steps[:n] {
 			step.parent = a.parent
 			own[step.name] = i + 1
-			a.steps[i] = addedStep{plan: step.plan, job: step.job, storedNeeds: indexesIn(step.needs, indexes), newNeeds: indexesIn(step.needs, own)}
+			a.steps[i] = addedStep{
+				plan: step.plan, job: step.job, hasFallback: step.hasFallback,
+				storedNeeds: indexesIn(step.needs, indexes), newNeeds: indexesIn(step.needs, own),
+			}
 		}
 		e, err := st.add(ctx, a)
 		if err != nil || e.refused() != "" || isLast {

@@ -144,7 +144,7 @@ func (w *openWorkflow) addSteps(parent *node, steps []addedStep) {
 		s.Parent = step.parent
 		delay, envelope, _ := strings.Cut(step.job, " ")
 		s.Delay = time.Duration(number(delay)) * time.Microsecond
-		s.JobBytes = len(step.job)
+		s.Fallback = fallbackOf(step, parent)
 		s.NeedCount = len(step.storedNeeds) + len(step.newNeeds)
 		s.OpenNeeds = s.NeedCount
 		needs = append(needs, step.storedNeeds...)
@@ -153,7 +153,10 @@ func (w *openWorkflow) addSteps(parent *node, steps []addedStep) {
 		}
 		dependants = append(dependants, slices.Repeat([]int{s.Step}, s.NeedCount)...)
 		nameRows.Put(w.tx, nameRow{Run: w.Run, Name: s.Name, Step: s.Step})
-		jobRows.Put(w.tx, jobRow{Run: w.Run, Step: s.Step, Envelope: envelope})
+		if !s.isSignal() {
+			s.JobBytes = len(step.job)
+			jobRows.Put(w.tx, jobRow{Run: w.Run, Step: s.Step, Envelope: envelope})
+		}
 		w.nodes[s.Step] = s
 	}
 	if len(needs) > 0 {
@@ -166,4 +169,14 @@ func (w *openWorkflow) addSteps(parent *node, steps []addedStep) {
 	w.Steps += len(steps)
 	w.Waiting += len(steps)
 	w.effects.base = base
+}
+
+func fallbackOf(step addedStep, parent *node) fallbackKind {
+	switch {
+	case step.hasFallback:
+		return ownFallback
+	case parent.Fallback != noFallback:
+		return inheritedFallback
+	}
+	return noFallback
 }

@@ -17,7 +17,7 @@ func (t *tables) admit(ctx context.Context, process string, deliveries []deliver
 			switch {
 			case s == nil:
 				withdrawnRows.Load(c.tx, d.withdrawnKey(process))
-			case d.replayed && s.State.hasFailed() && w.StopLevel == 0 && d.revision != s.Revision:
+			case d.replayed && w.mayRevive(s) && d.revision != s.Revision:
 				w.revive(s, d.revision)
 			}
 		}
@@ -30,6 +30,11 @@ func (t *tables) admit(ctx context.Context, process string, deliveries []deliver
 		}
 		c.advanceAll()
 	})
+}
+
+// mayRevive leaves a failure to its fallback, which may be running already.
+func (w *openWorkflow) mayRevive(s *node) bool {
+	return s.State.hasFailed() && w.StopLevel == 0 && !s.isSignal() && s.Fallback == noFallback
 }
 
 // revive makes a replayed job the current one of its failed step.
@@ -74,6 +79,8 @@ func (w *openWorkflow) leaseStep(s *node, process string, d delivery) refusalKin
 		return refusedDead
 	case s.State.hasFailed() && w.StopLevel > 0:
 		return refusedStopped
+	case s.State.hasFailed() && s.Fallback != noFallback:
+		return refusedHandled
 	case s.State.hasFailed():
 		return refusedEnded
 	case !s.State.isActive():

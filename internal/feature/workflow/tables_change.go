@@ -158,7 +158,7 @@ func (w *openWorkflow) countNeeds(first, last int) {
 func (w *openWorkflow) release(s *node) *released {
 	w.budget -= float64(s.JobBytes) / 2000
 	jobRows.Load(w.tx, s.jobKey())
-	step := released{jobRef: s.job(), conditional: s.Condition != WhenSucceeded}
+	step := released{jobRef: s.job(), conditional: s.Condition.cleansUp()}
 	w.releases = append(w.releases, release{released: step, process: s.Process, delay: s.Delay})
 	return &w.releases[len(w.releases)-1].released
 }
@@ -178,6 +178,7 @@ func (c *change) save() {
 	var delta totalsRow
 	for _, w := range c.opened {
 		w.saveTasks()
+		w.relist()
 		w.saveRow()
 		delta.add(w.totalsDelta())
 	}

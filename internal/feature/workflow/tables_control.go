@@ -74,7 +74,9 @@ func (w *openWorkflow) retry(cmd command) refusalKind {
 		cmd.from = w.StalledProcess
 		cmd.to = w.StalledProcess
 	}
-	hasFailed, level := w.Failed+w.Cancelled+w.StopLevel > 0, withdrawCleanup
+	// A failure that a fallback handles is not the FailedStep. A rescan may not have found that step yet.
+	hasFailed := w.StopLevel > 0 || w.Failed+w.Cancelled > 0 && w.FailedStep+w.RescanStep > 0
+	level := withdrawCleanup
 	switch {
 	case w.State == Succeeded || !hasFailed && cmd.from == "":
 		return refusalKind(w.State)

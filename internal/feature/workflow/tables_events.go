@@ -15,6 +15,9 @@ func (t *tables) record(ctx context.Context, process string, events []event, ear
 		c.lock(runsOf(events)...)
 		for _, e := range events {
 			c.announce(e.run, e.index, e.index)
+			for _, index := range e.skipped {
+				c.announce(e.run, index, index)
+			}
 		}
 		if len(events) == 1 && events[0].kind == eventSucceeded { // In a chain, the next step follows.
 			jobRows.Load(c.tx, jobRow{Run: events[0].run, Step: events[0].index + 1})
@@ -24,6 +27,8 @@ func (t *tables) record(ctx context.Context, process string, events []event, ear
 			switch {
 			case e.kind == eventDropped:
 				withdrawnRows.Delete(c.tx, e.withdrawnKey(process))
+			case s != nil && e.kind == eventTimedOut:
+				w.applyTimeout(s, e)
 			case s != nil:
 				e.revision = cmp.Or(e.revision, s.Revision)
 				w.apply(s, e)
@@ -68,6 +73,10 @@ func (w *openWorkflow) succeed(s *node, e event) {
 	if !s.isCleanup() { // a retry may repeat a cleanup step
 		s.JobBytes = 0
 		w.spentJobs = append(w.spentJobs, s.jobKey())
+	}
+	for _, index := range e.skipped {
+		w.step(index).SkipRequested = true
+		w.budget--
 	}
 	s.endLease()
 	w.finish(s, jobSucceeded)

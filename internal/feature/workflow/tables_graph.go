@@ -1,6 +1,9 @@
 package workflow
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file derives the transitions of a workflow from the states of its steps.
 //
@@ -73,6 +76,9 @@ func (w *openWorkflow) completeIfDone(s *node) {
 	if s.AddedFailed || s.State.hasFailed() || s.State == jobSkipped {
 		s.Phase = phaseFailed
 	}
+	if s.Phase == phaseFailed && s.State != jobSkipped && w.StopLevel == 0 && s.Fallback == ownFallback {
+		s.Phase = phaseHandled
+	}
 	if s.Step == 0 {
 		w.end(s.Phase == phaseComplete)
 		return
@@ -117,8 +123,9 @@ func (w *openWorkflow) finish(s *node, state jobState) {
 	}
 }
 
+// noteFailure makes the first failure that no fallback handles the cause of the workflow's failure.
 func (w *openWorkflow) noteFailure(s *node) {
-	if s.State.hasFailed() && w.FailedStep == 0 {
+	if s.State.hasFailed() && w.FailedStep == 0 && s.Fallback == noFallback {
 		w.FailedStep = s.Step
 	}
 }
@@ -148,12 +155,16 @@ func (w *openWorkflow) evaluate(s *node) {
 		return
 	}
 	switch {
-	case s.Condition == WhenSucceeded && s.WorstNeed == needFailure:
+	case s.SkipRequested:
+		w.finish(s, jobUnneeded)
+	case s.WorstNeed == needFailure && !s.Condition.cleansUp():
 		w.finish(s, jobSkipped)
-	case s.Condition == WhenSucceeded && s.WorstNeed == needUnneeded, s.Condition == WhenFailed && s.WorstNeed != needFailure:
+	case !s.isNeeded():
 		w.finish(s, jobUnneeded)
 	case w.stops(s):
 		w.finish(s, jobCancelled)
+	case s.isSignal():
+		w.beginWait(s)
 	case w.replayed[s.Step]:
 		w.setStepState(s, jobReleased)
 	default:
@@ -173,7 +184,7 @@ func (w *openWorkflow) activate(parent, s *node) {
 	case s.State == jobWaiting:
 		s.WorstNeed = worse(s.WorstNeed, outcomeOfParent(parent.State))
 		w.evaluate(s)
-	case s.Phase == phaseOpen && !s.State.isActive():
+	case s.Phase == phaseOpen && !s.State.isActive() && s.State != jobAwaiting:
 		w.conclude(s)
 	}
 }
@@ -189,7 +200,7 @@ func outcomeOfParent(state jobState) needOutcome {
 }
 
 func worse(a, b needOutcome) needOutcome {
-	if a == needFailure || b == needFine {
+	if slices.Index(needRanks, a) > slices.Index(needRanks, b) {
 		return a
 	}
 	return b

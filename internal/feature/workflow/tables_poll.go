@@ -50,6 +50,9 @@ func readAgenda(tx *table.Tx, sum totalsRow) (a *agenda, isClaimable bool) {
 			a.due = append(a.due, w.Run)
 		}
 	}
+	for _, s := range stepsBySignalDue.Scan(tx, table.Range{To: tx.Now(), Limit: callSteps}) {
+		a.timedOut = append(a.timedOut, s.job().ref)
+	}
 	for _, queue := range queueRows.Scan(tx, table.Range{}) {
 		a.watched = append(a.watched, queue.Process)
 	}
@@ -73,11 +76,11 @@ func claimReconciliation(tx *table.Tx) (a agenda) {
 	progress.NextClaimAt = tx.Now().Add(reconcileClaimTime)
 	a.mustReconcile = true
 	reconcilerRows.Put(tx, progress)
-	next := table.Range{Equal: []any{Running}, Limit: maxReconciledRuns}
+	next := table.Range{Limit: maxReconciledRuns}
 	if !progress.DoneUpTo.IsZero() {
 		next.After = progress.DoneUpTo
 	}
-	for _, w := range workflowsByState.Scan(tx, next) {
+	for _, w := range activeWorkflows.Scan(tx, next) {
 		if tx.Now().Sub(w.CreatedAt).Abs() > minReconcileAge {
 			a.toReconcile = append(a.toReconcile, w.Run)
 		}

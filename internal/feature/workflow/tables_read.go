@@ -29,9 +29,14 @@ func (t *tables) header(ctx context.Context, id string) (*header, error) {
 
 func (t *tables) headers(ctx context.Context, q listing) (found []*header, counts totals, err error) {
 	index, page := workflowsByAge, table.Range{Descending: !q.oldest, Limit: q.limit}
-	if q.stalled {
+	switch {
+	case q.stalled:
 		index = stalledWorkflows
-	} else if q.state != "" {
+	case q.awaiting:
+		index = awaitingWorkflows
+	case q.active:
+		index = activeWorkflows
+	case q.state != "":
 		index = workflowsByState
 		page.Equal = []any{q.state}
 	}
@@ -42,6 +47,8 @@ func (t *tables) headers(ctx context.Context, q listing) (found []*header, count
 		reconcilerRows.Load(tx, reconcilerRow{})
 		sum, _ := sumTotals(tx)
 		found, counts = describeAll(tx, index.Scan(tx, page)), sum.current()
+		counts.awaiting = sum.Awaiting
+		counts.parked = sum.Parked
 	})
 	if err != nil {
 		return nil, totals{}, err
@@ -66,7 +73,7 @@ func (w *workflowRow) describe(tx *table.Tx) *header {
 	h := &header{run: w.Run, timeout: w.Timeout, now: utc(tx.Now()), reconciledAt: utc(progress.ReconciledAt)}
 	h.Status = Status{ID: w.ID, Name: w.Name, State: w.State, CreatedAt: utc(w.CreatedAt), ExpiresAt: utc(w.DueAt), FinishedAt: utc(w.FinishedAt)}
 	h.Counts = Counts{
-		Total: w.Steps, Waiting: w.Waiting, Queued: w.Queued, Running: w.Running,
+		Total: w.Steps, Waiting: w.Waiting, Awaiting: w.Awaiting, Queued: w.Queued, Running: w.Running,
 		Succeeded: w.Succeeded, Failed: w.Failed, Cancelled: w.Cancelled, Skipped: w.Skipped,
 	}
 	if w.State == Running {
@@ -213,10 +220,12 @@ func (s *stepRow) announceParts(tx *table.Tx, wanted stepParts) (bytes int) {
 
 // describe reports false if the step has been deleted since it was read.
 func (s *stepRow) describe(tx *table.Tx, wanted stepParts) (step storedStep, found bool) {
+	p := plan{when: s.Condition, process: s.Process, name: s.Name, jobType: s.JobType}
 	step = storedStep{
 		index: s.Step, parent: s.Parent, complete: s.State == jobSucceeded && s.Phase == phaseComplete,
-		StepStatus: StepStatus{Name: s.Name, Process: s.Process, Type: s.JobType, When: s.Condition, State: s.State.public(), JobID: s.job().jobID()},
+		StepStatus: p.status(s.job().ref, s.State.public()),
 	}
+	step.Handled = s.Phase == phaseHandled
 	if wanted.attempt {
 		step.setAttempt(s.lastAttempt())
 	}

@@ -131,14 +131,27 @@ func (w *openWorkflow) rescan(s *node) {
 		s.Phase = phaseOpen
 		w.setStepState(s, jobWaiting)
 	}
-	if s.Phase == phaseComplete {
+	if s.isFinal() {
+		return
+	}
+	// The steps that a step has added stay as they are once a fallback has taken its place.
+	if s.Fallback != noFallback && w.hasFinalParent(s) {
+		s.Phase = phaseComplete
 		return
 	}
 	s.Phase = phaseOpen
 	s.Activated = false
-	if s.State == jobSkipped || w.Retrying && s.State.hasFailed() {
+	switch {
+	case s.State == jobSkipped:
 		w.setStepState(s, jobWaiting)
-	} else if s.State.isActive() {
+	case w.Retrying && s.State.hasFailed():
+		if s.isSignal() {
+			s.forgetWait()
+		}
+		w.setStepState(s, jobWaiting)
+	case s.State == jobAwaiting:
+		w.rescanAwaiting(s)
+	case s.State.isActive():
 		w.rescanActive(s)
 	}
 	if s.State == jobWaiting {
@@ -149,9 +162,20 @@ func (w *openWorkflow) rescan(s *node) {
 }
 
 // mayRepeat is for a step that has succeeded. Only a cleanup step still has its job. Nothing would
-// release it again under a parent that is complete.
+// release it again under a parent that is final, and its fallback has been skipped.
 func (w *openWorkflow) mayRepeat(s *node) bool {
-	return s.Condition != WhenSucceeded && s.JobBytes > 0 && (s.Parent == 0 || w.step(s.Parent).Phase != phaseComplete)
+	return s.Condition.cleansUp() && s.JobBytes > 0 && s.Fallback != ownFallback && !w.hasFinalParent(s)
+}
+
+func (w *openWorkflow) hasFinalParent(s *node) bool {
+	if s.Parent == 0 {
+		return false
+	}
+	// A parent that an earlier call has rescanned takes a round trip.
+	if w.nodes[s.Parent] == nil {
+		w.budget -= roundCost
+	}
+	return w.step(s.Parent).isFinal()
 }
 
 func (w *openWorkflow) rescanActive(s *node) {

@@ -6,20 +6,23 @@ import (
 	"github.com/goconsumer/consumer/internal/state/table"
 )
 
-// The migration 008_state_workflows.sql describes the columns.
+// The migrations 008_state_workflows.sql and 013_state_signals.sql describe the columns.
 var (
-	workflowRows     = table.New[workflowRow]("consumer_workflows")
-	workflowsByID    = workflowRows.By("id", "created_at")
-	workflowsByAge   = workflowRows.By("created_at")
-	workflowsByState = workflowRows.By("state", "created_at")
-	stalledWorkflows = workflowRows.By("created_at", "stalled_at")
-	workflowsByDue   = workflowRows.By("due_at")
-	workflowsByWork  = workflowRows.By("work_leased_until")
+	workflowRows      = table.New[workflowRow]("consumer_workflows")
+	workflowsByID     = workflowRows.By("id", "created_at")
+	workflowsByAge    = workflowRows.By("created_at")
+	workflowsByState  = workflowRows.By("state", "created_at")
+	stalledWorkflows  = workflowRows.By("created_at", "stalled_at")
+	activeWorkflows   = workflowRows.By("active_order")
+	awaitingWorkflows = workflowRows.By("awaiting_order")
+	workflowsByDue    = workflowRows.By("due_at")
+	workflowsByWork   = workflowRows.By("work_leased_until")
 
-	stepRows   = table.New[stepRow]("consumer_workflow_steps")
-	nameRows   = table.New[nameRow]("consumer_workflow_step_names")
-	jobRows    = table.New[jobRow]("consumer_workflow_jobs")
-	resultRows = table.New[resultRow]("consumer_workflow_results")
+	stepRows         = table.New[stepRow]("consumer_workflow_steps")
+	stepsBySignalDue = stepRows.By("signal_due_at")
+	nameRows         = table.New[nameRow]("consumer_workflow_step_names")
+	jobRows          = table.New[jobRow]("consumer_workflow_jobs")
+	resultRows       = table.New[resultRow]("consumer_workflow_results")
 
 	edgeRows     = table.New[edgeRow]("consumer_workflow_edges")
 	edgesByStep  = edgeRows.By("run", "step")
@@ -59,12 +62,17 @@ type workflowRow struct {
 
 	Steps     int `db:"steps"`
 	Waiting   int `db:"waiting"`
+	Awaiting  int `db:"awaiting"`
 	Queued    int `db:"queued"`
 	Running   int `db:"running"`
 	Succeeded int `db:"succeeded"`
 	Failed    int `db:"failed"`
 	Cancelled int `db:"cancelled"`
 	Skipped   int `db:"skipped"`
+
+	// These are CreatedAt while the workflow belongs into their index. relist sets them.
+	ActiveOrder   time.Time `db:"active_order"`
+	AwaitingOrder time.Time `db:"awaiting_order"`
 
 	FailedStep     int       `db:"failed_step"`
 	StoppedBy      string    `db:"stopped_by"`
@@ -90,6 +98,8 @@ type workflowRow struct {
 // counter returns the number of steps that share the public form of a state.
 func (w *workflowRow) counter(state jobState) *int {
 	switch state.public() {
+	case StepAwaiting:
+		return &w.Awaiting
 	case StepQueued:
 		return &w.Queued
 	case StepRunning:
@@ -111,6 +121,7 @@ type jobState string
 
 const (
 	jobWaiting   jobState = "waiting"
+	jobAwaiting  jobState = "awaiting" // a signal step waits for its signal
 	jobReleased  jobState = "released"
 	jobReturned  jobState = "returned" // the job has gone back to the broker
 	jobAdmitted  jobState = "admitted" // the step is admitted early
@@ -151,16 +162,31 @@ const (
 	phaseAwaiting phase = "awaiting" // it waits for the steps that it has added
 	phaseComplete phase = "complete" // it is complete, and this phase is final
 	phaseFailed   phase = "failed"   // it is complete, with a failure
+	phaseHandled  phase = "handled"  // it is complete with a failure that a fallback handles, and this phase is final
+)
+
+// fallbackKind says whether a fallback handles the failure of a step.
+type fallbackKind string
+
+const (
+	noFallback        fallbackKind = ""
+	ownFallback       fallbackKind = "own"
+	inheritedFallback fallbackKind = "inherited" // it is that of a step that has added this one
 )
 
 // needOutcome is what a step makes of a complete need.
 type needOutcome string
 
 const (
-	needFine     needOutcome = "fine"
-	needUnneeded needOutcome = "unneeded"
-	needFailure  needOutcome = "failure"
+	needFine      needOutcome = "fine"
+	needUnneeded  needOutcome = "unneeded"
+	needHandled   needOutcome = "handled"
+	needSucceeded needOutcome = "succeeded" // it stands for needFine with the condition any
+	needFailure   needOutcome = "failure"
 )
+
+// needRanks orders the outcomes. The last one that any need has counts.
+var needRanks = []needOutcome{needFine, needUnneeded, needHandled, needSucceeded, needFailure}
 
 type stepRow struct {
 	Run       string   `db:"run,key"`
@@ -171,6 +197,13 @@ type stepRow struct {
 	State     jobState `db:"state"`
 	Condition When     `db:"condition"`
 	Parent    int      `db:"parent"`
+
+	Fallback      fallbackKind `db:"fallback"`
+	SkipRequested bool         `db:"skip_requested"`
+
+	SignalDueAt time.Time `db:"signal_due_at"`
+	SignalledAt time.Time `db:"signalled_at"`
+	Sender      string    `db:"sender"`
 
 	NeedCount   int           `db:"need_count"`
 	LastAdded   int           `db:"last_added"`
@@ -277,6 +310,8 @@ type totalsRow struct {
 	Stored        int `db:"stored"`
 	Running       int `db:"running"`
 	Stalled       int `db:"stalled"`
+	Awaiting      int `db:"awaiting"`
+	Parked        int `db:"parked"`
 	Succeeded     int `db:"succeeded"`
 	Failed        int `db:"failed"`
 	Cancelled     int `db:"cancelled"`

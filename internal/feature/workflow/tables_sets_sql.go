@@ -71,7 +71,7 @@ func (s sqlSets) notifyDependants(tasks []taskRow, limit int) (result notified) 
 
 func (s sqlSets) addTotals(d totalsRow) {
 	s.tx.Queue(pgsql.Exec(addTotalsSQL, rand.Int64(),
-		d.Stored, d.Running, d.Stalled, d.Succeeded, d.Failed, d.Cancelled, d.EverSucceeded, d.EverFailed, d.EverCancelled))
+		d.Stored, d.Running, d.Stalled, d.Succeeded, d.Failed, d.Cancelled, d.EverSucceeded, d.EverFailed, d.EverCancelled, d.Awaiting, d.Parked))
 }
 
 func (s sqlSets) clearTotals() { s.tx.Send(pgsql.Exec(clearTotalsSQL)) }

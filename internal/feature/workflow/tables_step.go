@@ -40,16 +40,23 @@ func (j jobRef) withdrawnKey(process string) withdrawnRow {
 }
 
 // isCleanup reports whether a step was released after a failure among its needs.
-func (s *stepRow) isCleanup() bool { return s.Condition != WhenSucceeded && s.WorstNeed == needFailure }
+func (s *stepRow) isCleanup() bool { return s.Condition.cleansUp() && s.WorstNeed == needFailure }
+
+func (s *stepRow) isSignal() bool { return s.Process == "" }
 
 // isComplete reports whether a step and all that it added have ended.
-func (s *stepRow) isComplete() bool { return s.Phase == phaseComplete || s.Phase == phaseFailed }
+func (s *stepRow) isComplete() bool { return s.isFinal() || s.Phase == phaseFailed }
+
+// isFinal reports whether a step is complete in a way that no retry changes.
+func (s *stepRow) isFinal() bool { return s.Phase == phaseComplete || s.Phase == phaseHandled }
 
 // outcome is for a complete step.
 func (s *stepRow) outcome() needOutcome {
 	switch {
 	case s.Phase == phaseFailed:
 		return needFailure
+	case s.Phase == phaseHandled:
+		return needHandled
 	case s.State == jobUnneeded:
 		return needUnneeded
 	}
@@ -57,8 +64,24 @@ func (s *stepRow) outcome() needOutcome {
 }
 
 func (s *stepRow) closeNeed(outcome needOutcome) {
+	if outcome == needFine && s.Condition == WhenAny {
+		outcome = needSucceeded
+	}
 	s.OpenNeeds--
 	s.WorstNeed = worse(s.WorstNeed, outcome)
+}
+
+// isNeeded reports whether the outcomes of its needs meet the condition of a step.
+func (s *stepRow) isNeeded() bool {
+	switch s.Condition {
+	case WhenAlways:
+		return true
+	case WhenFailed:
+		return s.WorstNeed == needFailure || s.WorstNeed == needHandled
+	case WhenFallback:
+		return s.WorstNeed == needHandled
+	}
+	return s.WorstNeed == needFine || s.WorstNeed == needSucceeded
 }
 
 func (s *stepRow) isReady() bool { return s.State == jobWaiting && s.Activated && s.OpenNeeds == 0 }
@@ -73,7 +96,10 @@ func (s *stepRow) setResult(tx *table.Tx, result string) {
 }
 
 func (s *stepRow) lastAttempt() attempt {
-	return attempt{number: s.Attempt, started: utc(s.StartedAt), ended: utc(s.EndedAt), reason: s.Reason, err: s.Error}
+	return attempt{
+		number: s.Attempt, started: utc(s.StartedAt), ended: utc(s.EndedAt), reason: s.Reason, err: s.Error,
+		due: utc(s.SignalDueAt), signalled: utc(s.SignalledAt), sender: s.Sender,
+	}
 }
 
 // setAttempt keeps milliseconds, as every store does.
@@ -143,7 +169,7 @@ func (w *workflowRow) wasCleaning(s *node) bool {
 
 // stops reports whether a cancellation or timeout of the workflow covers a step.
 func (w *workflowRow) stops(s *node) bool {
-	return w.StopLevel == stopAll || w.StopLevel == stopQueued && s.Condition == WhenSucceeded
+	return w.StopLevel == stopAll || w.StopLevel == stopQueued && !s.Condition.cleansUp()
 }
 
 func isFromWrongClock(leasedUntil, now time.Time) bool { return leasedUntil.Sub(now) > 2*leaseTime }

@@ -129,7 +129,7 @@ func TestTablesOnPostgres(t *testing.T) {
 		t.Run("calls make few round trips", func(t *testing.T) { testRoundTrips(t, server.Tables(t)) })
 		t.Run("a full disk loses nothing", func(t *testing.T) { testFullDisk(t, server.Tables(t)) })
 		t.Run("every call works", func(t *testing.T) {
-			c := &caller{Rand: rand.New(rand.NewPCG(1, 2)), ctx: t.Context(), store: storeOnPostgres(server.Tables(t))}
+			c := &caller{Rand: rand.New(rand.NewPCG(1, 2)), ctx: t.Context(), store: storeOnPostgres(server.Tables(t)), extended: true, sizes: map[string]int{}}
 			for range 150 {
 				_, _, err := c.step(t)
 				must(t, err)

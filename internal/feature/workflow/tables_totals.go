@@ -21,6 +21,12 @@ func (t *totalsRow) count(w *workflowRow, n int) {
 	if !w.StalledAt.IsZero() {
 		t.Stalled += n
 	}
+	if w.Awaiting > 0 {
+		t.Awaiting += n
+	}
+	if w.isParked() {
+		t.Parked += n
+	}
 	switch w.State {
 	case Running:
 		t.Running += n
@@ -48,6 +54,8 @@ func (t *totalsRow) add(other totalsRow) {
 	t.Stored += other.Stored
 	t.Running += other.Running
 	t.Stalled += other.Stalled
+	t.Awaiting += other.Awaiting
+	t.Parked += other.Parked
 	t.Succeeded += other.Succeeded
 	t.Failed += other.Failed
 	t.Cancelled += other.Cancelled

@@ -123,11 +123,11 @@ func groupFailed(all []workflow.Status) (groups []*failedGroup, recent int) {
 }
 
 // explainWorkflow returns the cause of a failure, and the processes that it concerns. Without a
-// failed step those are all, so that a token for some processes does not learn the workflow's name.
+// failed job those are all, so that a token for some processes does not learn the workflow's name.
 func (f *facts) explainWorkflow(ctx context.Context, workflows *workflow.Workflows, status workflow.Status) (cause string, processes []string) {
 	if status.FailedStep != "" {
 		found, err := workflows.Steps(ctx, status.ID, workflow.StepQuery{Name: status.FailedStep})
-		if err == nil && len(found.Steps) == 1 {
+		if err == nil && len(found.Steps) == 1 && !found.Steps[0].Signal {
 			step := found.Steps[0]
 			cause = cmp.Or(f.recordedCause(step.Process, "", step.JobID), errtext.Cause(step.Error), step.Reason)
 			return fmt.Sprintf("in step %s of type %s: %s", strconv.Quote(step.Name), strconv.Quote(step.Type), cause), []string{step.Process}

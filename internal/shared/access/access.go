@@ -12,15 +12,16 @@ import (
 // Scope is a group of routes that a token may use.
 type Scope string
 
-// The scopes. Operate includes Read.
+// The scopes. Operate includes Read and Signal.
 const (
 	Publish Scope = "publish"
 	Read    Scope = "read"
 	Operate Scope = "operate"
+	Signal  Scope = "signal"
 )
 
 // Scopes returns all scopes.
-func Scopes() []Scope { return []Scope{Publish, Read, Operate} }
+func Scopes() []Scope { return []Scope{Publish, Read, Operate, Signal} }
 
 // MainName is the name of the token that has full access.
 const MainName = "admin.token"
@@ -40,7 +41,7 @@ func Full(name string) Grant { return Grant{Name: name, Scopes: Scopes()} }
 // Has reports whether the grant has one of the scopes.
 func (g Grant) Has(scopes ...Scope) bool {
 	return slices.ContainsFunc(g.Scopes, func(own Scope) bool {
-		return slices.Contains(scopes, own) || own == Operate && slices.Contains(scopes, Read)
+		return slices.Contains(scopes, own) || own == Operate && (slices.Contains(scopes, Read) || slices.Contains(scopes, Signal))
 	})
 }
 
@@ -103,11 +104,11 @@ func Check(tokens []Token, main string, processes []string) (faults []Fault) {
 		}
 
 		if len(token.Scopes) == 0 {
-			add("scopes", "is empty; list some of publish, read and operate")
+			add("scopes", "is empty; list some of publish, read, operate and signal")
 		}
 		for _, scope := range token.Scopes {
 			if !slices.Contains(Scopes(), scope) {
-				add("scopes", "has the unknown scope %q; the scopes are publish, read and operate", scope)
+				add("scopes", "has the unknown scope %q; the scopes are publish, read, operate and signal", scope)
 			}
 		}
 

@@ -14,10 +14,11 @@ func TestRights(t *testing.T) {
 		{Grant{}, "a b"},
 		{Grant{Scopes: []Scope{Publish}}, "publish a b"},
 		{Grant{Scopes: []Scope{Read}, Processes: []string{"a"}}, "read a"},
-		{Grant{Scopes: []Scope{Operate}}, "read operate a b"},
-		{Grant{Scopes: []Scope{Publish, Operate}}, "publish read operate a b full"},
-		{Grant{Scopes: Scopes(), Processes: []string{}}, "publish read operate"},
-		{Full("main"), "publish read operate a b full"},
+		{Grant{Scopes: []Scope{Operate}}, "read operate signal a b"},
+		{Grant{Scopes: []Scope{Publish, Operate}}, "publish read operate signal a b full"},
+		{Grant{Scopes: Scopes(), Processes: []string{}}, "publish read operate signal"},
+		{Grant{Scopes: []Scope{Signal}}, "signal a b"},
+		{Full("main"), "publish read operate signal a b full"},
 	} {
 		var got []string
 		add := func(has bool, right string) {

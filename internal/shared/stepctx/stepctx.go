@@ -14,6 +14,9 @@ type Step interface {
 	Describe(ctx context.Context, job *core.Job) (*core.Job, error)
 	// AddOnSuccess notes the steps of a reply. It does not block.
 	AddOnSuccess(steps json.RawMessage)
+	// SkipOnSuccess notes the names of the steps that a reply skips, which may include steps that it adds.
+	// It does not block. A name that cannot be skipped makes the step a dead letter.
+	SkipOnSuccess(names []string)
 	// FailOnSuccess makes the step a dead letter if its handler succeeds.
 	FailOnSuccess(cause error)
 }

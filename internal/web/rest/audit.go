@@ -17,7 +17,7 @@ import (
 )
 
 // userData names the members of request bodies that never enter the audit trail.
-var userData = []string{"payload", "meta"}
+var userData = []string{"payload", "meta", "result"}
 
 type auditInput struct {
 	Kind audit.Kind `query:"kind" enum:"change,traffic,refused" doc:"Default: all."`

@@ -96,6 +96,9 @@ func listsType(p *config.Process, jobType string) bool {
 func (a *API) checkSteps(ctx context.Context, steps []workflow.Step) error {
 	grant := grantOf(ctx)
 	for _, step := range steps {
+		if step.Signal != nil {
+			continue
+		}
 		if !grant.Covers(step.Process) {
 			return forbidden("%s, and step %q runs in another process", describeLimit(grant), step.Name)
 		}

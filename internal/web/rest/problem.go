@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/tracking"
@@ -39,6 +40,10 @@ func problemOf(err error) *huma.ErrorModel {
 	p := problem(statusOf(err), "%s", err)
 	if duplicate, ok := errors.AsType[*unique.DuplicateError](err); ok {
 		p.Errors = []*huma.ErrorDetail{{Location: "body.meta.uniqueKey", Message: "held by the job whose id is in value", Value: duplicate.JobID}}
+	}
+	late, isLate := errors.AsType[*workflow.SignalError](err)
+	if isLate {
+		p.Errors = []*huma.ErrorDetail{{Location: "body.step", Message: "value names what has ended its wait", Value: late.EndedBy}}
 	}
 	return p
 }

@@ -35,12 +35,13 @@ const (
 )
 
 var (
-	anyToken  = access.Scopes()
-	publish   = []access.Scope{access.Publish}
-	read      = []access.Scope{access.Read}
-	operate   = []access.Scope{access.Operate}
-	following = []access.Scope{access.Publish, access.Read} // one job or workflow, by its id
-	canceling = []access.Scope{access.Publish, access.Operate}
+	anyToken   = access.Scopes()
+	publish    = []access.Scope{access.Publish}
+	read       = []access.Scope{access.Read}
+	operate    = []access.Scope{access.Operate}
+	signalling = []access.Scope{access.Signal}
+	following  = []access.Scope{access.Publish, access.Read} // one job or workflow, by its id
+	canceling  = []access.Scope{access.Publish, access.Operate}
 )
 
 // rules has the rule of every route. A route that is missing here needs full access, and fails a test.
@@ -82,6 +83,7 @@ var rules = map[string]rule{
 	"GET /api/v1/workflows/{id}/graph":   {scopes: following, limit: byWorkflow},
 	"POST /api/v1/workflows/{id}/cancel": {scopes: canceling, limit: byWorkflow},
 	"POST /api/v1/workflows/{id}/retry":  {scopes: operate, limit: byWorkflow},
+	"POST /api/v1/workflows/{id}/signal": {scopes: signalling, limit: byWorkflow},
 	"DELETE /api/v1/workflows/{id}":      {scopes: operate, limit: byWorkflow},
 
 	"GET /api/v1/failures":                                   {scopes: read, limit: byQuery},

@@ -17,11 +17,12 @@ type WorkflowPath struct {
 }
 
 type listWorkflowsInput struct {
-	State   workflow.State `query:"state" enum:"running,succeeded,failed,cancelled"`
-	Stalled bool           `query:"stalled" doc:"Only the running workflows that no host can continue."`
-	Text    string         `query:"q" doc:"Text in the id or name, in any case. A page can be empty and still have a next."`
-	Limit   int            `query:"limit" default:"50" minimum:"1" maximum:"1000"`
-	Cursor  string         `query:"cursor" doc:"next of the previous page."`
+	State    workflow.State `query:"state" enum:"running,succeeded,failed,cancelled"`
+	Stalled  bool           `query:"stalled" doc:"Only the running workflows that no host can continue."`
+	Awaiting bool           `query:"awaiting" doc:"Only the running workflows with a step that waits for its signal."`
+	Text     string         `query:"q" doc:"Text in the id or name, in any case. A page can be empty and still have a next."`
+	Limit    int            `query:"limit" default:"50" minimum:"1" maximum:"1000"`
+	Cursor   string         `query:"cursor" doc:"next of the previous page."`
 }
 
 type listStepsInput struct {
@@ -29,7 +30,7 @@ type listStepsInput struct {
 	JobScope
 	Name     string             `query:"name" doc:"Only this step. An unknown name is an error."`
 	NeededBy string             `query:"needed_by" doc:"Only the steps that this one needs, and those that they added."`
-	State    workflow.StepState `query:"state" enum:"waiting,queued,running,succeeded,failed,skipped,cancelled"`
+	State    workflow.StepState `query:"state" enum:"waiting,awaiting,queued,running,succeeded,failed,skipped,cancelled"`
 	Results  bool               `query:"results" doc:"Include the results. A page with large results is shorter."`
 	Limit    int                `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 	Cursor   string             `query:"cursor" doc:"next of the previous page."`
@@ -56,6 +57,7 @@ type workflowCancellation struct {
 
 func (a *API) addWorkflows() {
 	a.addWorkflowDefinitions()
+	a.addWorkflowSignals()
 	onWorkflows(a, operation("GET /workflows", "list-workflows", "List workflows, newest first"), listWorkflows)
 	onWorkflows(a, operation("GET /workflows/{id}", "get-workflow", "Get a workflow"),
 		func(ctx context.Context, w *workflow.Workflows, in *WorkflowPath) (workflow.Status, error) {
@@ -101,7 +103,7 @@ func onWorkflows[In, Out any](a *API, op huma.Operation, fn func(context.Context
 }
 
 func listWorkflows(ctx context.Context, w *workflow.Workflows, in *listWorkflowsInput) (workflow.Page, error) {
-	found, err := w.List(ctx, workflow.Query{State: in.State, Stalled: in.Stalled, Text: in.Text, Limit: in.Limit, Cursor: in.Cursor})
+	found, err := w.List(ctx, workflow.Query{State: in.State, Stalled: in.Stalled, Awaiting: in.Awaiting, Text: in.Text, Limit: in.Limit, Cursor: in.Cursor})
 	found.Workflows = list(found.Workflows)
 	return found, err
 }

@@ -2,11 +2,11 @@
 -- and gets its id only with the last. One that is abandoned is deleted by its timer. The call
 -- declares the unpublished sets of all steps, so this script may write before save.
 --
--- After the named arguments, each step has five: name, plan, job, the needs that are stored, and
--- the needs in this call.
+-- After the named arguments, each step has six: name, plan, job, the needs that are stored, the
+-- needs in this call, and whether a fallback needs it.
 -- @include rescan
-local run, parentIndex, maxSteps, id, info, timeout, retention, submitted, isLast = ...
-local steps, WIDTH = {select(10, ...)}, 5
+local run, parentIndex, maxSteps, isExtended, id, info, timeout, retention, submitted, isLast = ...
+local steps, WIDTH = {select(11, ...)}, 6
 local submitting, count = parentIndex == '0', #steps / WIDTH
 
 if submitting then
@@ -38,13 +38,17 @@ if not submitting then -- this call may be resent, or another delivery of the pa
   end
 end
 
+local inherited = fallbackOf(w, parent) ~= '' and 'inherited'
+if isExtended ~= '' then w.version = EXTENDED end
+
 local function shifted(position) return decimal(base + position) end
 for i = 1, count do
-  local index, plan, job, storedNeeds, newNeeds = decimal(base + i), unpack(steps, WIDTH * (i - 1) + 2, WIDTH * i)
+  local index, plan, job, storedNeeds, newNeeds, hasFallback = decimal(base + i), unpack(steps, WIDTH * (i - 1) + 2, WIDTH * i)
   local needs = newNeeds == '' and storedNeeds or storedNeeds .. newNeeds:gsub('%d+', shifted)
   put(w, names[i], index)
   put(w, 'p' .. index, plan)
   put(w, 'j' .. index, job)
+  if hasFallback ~= '' or inherited then put(w, 'f' .. index, hasFallback ~= '' and 'own' or inherited) end
   if needs ~= '' then put(w, 'e' .. index, needs) end
   put(w, 's' .. index, (needs == '' and 'W-00 0 -1 -1 1 0 0' or 'W-00 0 -1 -1 1 0 1') .. plan:match('^.\t[^\t]*'))
 end

@@ -15,6 +15,9 @@ local function revive(w, s, rev)
   if w.sweep == 0 or w.resume == 0 or w.cause == s.index or isCleanup(s) then resume(w, RESUME) end
 end
 
+-- mayRevive leaves a failure to its fallback, which may be running already.
+local function mayRevive(w, s) return FAILED[s.state] and w.stop == 0 and not isSignal(s) and fallbackOf(w, s) == '' end
+
 -- isCleaningUp reports whether a cleanup step still runs that had started when the workflow was resumed.
 local function isCleaningUp(w)
   for index in w.cleaning:gmatch('%d+') do
@@ -35,7 +38,7 @@ end
 local function refusal(w, s, rev, owner, kind)
   if s.state == 'S' then return 'succeeded' end
   if s.state == 'D' and rev == s.rev then return 'dead', fieldOf(w, s, 'o') end
-  if FAILED[s.state] then return w.stop > 0 and 'stopped' or 'ended' end
+  if FAILED[s.state] then return w.stop > 0 and 'stopped' or fallbackOf(w, s) ~= '' and 'handled' or 'ended' end
   if not ACTIVE[s.state] then return 'superseded' end
   -- Even an older job waits, because the running one may succeed and make it a duplicate.
   if isOwnedByAnother(w, s, rev, owner, kind) then return 'owned' end
@@ -63,7 +66,7 @@ for at = 1, #deliveries, WIDTH do
     local run, index, rev = unpack(deliveries, at, at + 2)
     local w = open(run)
     local s = w and load(w, tonumber(index))
-    if s and FAILED[s.state] and w.stop == 0 and tonumber(rev) ~= s.rev then revive(w, s, tonumber(rev)) end
+    if s and mayRevive(w, s) and tonumber(rev) ~= s.rev then revive(w, s, tonumber(rev)) end
   end
 end
 advanceAll()

@@ -16,7 +16,8 @@ end
 
 local function retry()
   if from == '' then from, to = w.stalled, w.stalled end
-  local hasFailed = w.D + w.F + w.C + w.stop > 0
+  -- A failure that a fallback handles is not a cause. A rescan may not have found the cause yet.
+  local hasFailed = w.stop > 0 or w.D + w.F + w.C > 0 and w.cause + w.sweep > 0
   if w.state == 'succeeded' or not hasFailed and from == '' then return w.state end
   if action == 'repeat' and w.A + w.R > 0 then return 'steps running' end
   if hasFailed then

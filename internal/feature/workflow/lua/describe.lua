@@ -3,7 +3,7 @@
 local id = ...
 local runs = id == '' and {select(2, ...)} or {redis.call('HGET', key .. ':ids', id) or nil}
 local FIELDS = {'id', 'info', 'state', 'stopped', 'stalled', 'timeout', 'created', 'finished', 'version',
-  'W', 'Q', 'B', 'A', 'R', 'S', 'D', 'F', 'C', 'K', 'U', 'cause'}
+  'W', 'Q', 'B', 'A', 'R', 'S', 'D', 'F', 'C', 'K', 'U', 'G', 'cause'}
 
 local replies = {}
 local function add(value) replies[#replies + 1] = value or '' end

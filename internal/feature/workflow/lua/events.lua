@@ -2,14 +2,23 @@
 -- set, one released step of that process is admitted early for it.
 --
 -- After the named arguments, each event has eight: run, index, revision (0 for any), owner, kind,
--- "DELAY ATTEMPT KEEP" or "", the attempt that has ended, and a result or a process.
+-- a detail, the attempt that has ended, and a result or a process. The detail of a success has the
+-- indexes of the steps to skip. That of another event is "DELAY ATTEMPT KEEP" or "".
 -- @include rescan
 local process, earlyOwner = ...
 local events, WIDTH = {select(3, ...)}, 8
 
 local ENDINGS = {dead = 'D', crashed = 'D', failed = 'F', cancelled = 'C'}
 
-local function succeed(w, s)
+local function succeed(w, s, skipped)
+  if skipped ~= '' then
+    w.version = EXTENDED
+    for index in skipped:gmatch('%d+') do
+      put(w, 'k' .. index, '1')
+      load(w, tonumber(index)).k = '1'
+      budget = budget - 1
+    end
+  end
   if not isCleanup(s) then remove(w, 'j' .. s.id) end -- a retry may repeat a cleanup step
   remove(w, 'l' .. s.id)
   finish(w, s, 'S')
@@ -29,15 +38,15 @@ local function applyEarlyReport(w, s, owner, kind)
   requeue(w, s, 'Q')
 end
 
-local function applyEvent(w, s, rev, owner, kind, next, ended, value)
+local function applyEvent(w, s, rev, owner, kind, detail, ended, value)
   if kind == 'succeeded' and ACTIVE[s.state] then -- the success of any copy counts
     if ended ~= '' then put(w, 'o' .. s.id, ended) end
     if value ~= '' then put(w, 'r' .. s.id, value) end
-    return succeed(w, s)
+    return succeed(w, s, detail)
   end
   if kind == 'started' or kind == 'unstarted' then return applyEarlyReport(w, s, owner, kind) end
 
-  local delay, attempt, keep = next:match('^(%d+) (%d+) (%a*)$')
+  local delay, attempt, keep = detail:match('^(%d+) (%d+) (%a*)$')
   local overtaken = endLease(w, s, owner, keep == 'keep')
   if not ACTIVE[s.state] or rev < s.rev then return end
   if kind == 'result' then return put(w, 'r' .. s.id, value) end
@@ -55,13 +64,17 @@ end
 if earlyOwner ~= '' then early = {process = process, owner = earlyOwner} end
 fetchArguments(events, WIDTH)
 for at = 1, #events, WIDTH do
-  local run, index, rev, owner, kind, next, ended, value = unpack(events, at, at + WIDTH - 1)
+  local run, index, rev, owner, kind, detail, ended, value = unpack(events, at, at + WIDTH - 1)
   local w = open(run)
   local s = w and load(w, tonumber(index))
   if kind == 'dropped' then
     later('ZREM', withdrawnOf(process), run .. ' ' .. index .. ' ' .. rev)
+  elseif kind == 'timed out' and s and s.state == 'G' then
+    timeOut(w, s, value ~= '')
+  elseif kind == 'timed out' then -- the wait has ended, or Redis has evicted its workflow
+    later('ZREM', key .. ':signal_timers', run .. ' ' .. index)
   elseif s then
-    applyEvent(w, s, rev == '0' and s.rev or tonumber(rev), owner, kind, next, ended, value)
+    applyEvent(w, s, rev == '0' and s.rev or tonumber(rev), owner, kind, detail, ended, value)
   elseif kind == 'succeeded' then
     reply('missing', run)
   end

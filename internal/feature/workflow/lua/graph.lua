@@ -8,7 +8,12 @@
 local ACTIVE = {Q = true, B = true, A = true, R = true}
 local RUNNING = {A = true, R = true}
 local FAILED = {D = true, F = true, C = true}
-local FINE, UNNEEDED, FAILURE = '0', '1', '2' -- the worst that a step has seen among its needs
+local FINAL = {y = true, h = true} -- the phases that no retry changes
+
+-- What a step has seen among its needs. The highest rank counts. Only the condition any notes a success.
+local FINE, UNNEEDED, FAILURE, HANDLED, SUCCESS = '0', '1', '2', '3', '4'
+local RANKS = FINE .. UNNEEDED .. HANDLED .. SUCCESS .. FAILURE
+local FALLBACK, ANY = 'b', 'n' -- the conditions that do not have their first letter
 
 local early -- the process and the owner for an early admission, until a step has got it
 
@@ -45,7 +50,7 @@ local function setWorkflowState(w, state, timer)
   later('ZREM', key .. ':list:' .. (w.state == 'submitting' and 'running' or w.state), w.run)
   later('ZADD', key .. ':timers', decimal(timer), w.run)
   later('ZADD', key .. ':list:' .. state, setting(w, 'created'), w.run)
-  w.state = state
+  w.state, w.listed = state, math.min(w.listed, AWAITING)
 end
 
 local function endWorkflow(w, succeeded)
@@ -60,6 +65,7 @@ end
 -- complete lets the dependants of a step go on. The step and all that it added have ended.
 local function complete(w, s, failed)
   s.phase = (failed or FAILED[s.state] or s.state == 'K') and 'n' or 'y'
+  if s.phase == 'n' and s.state ~= 'K' and w.stop == 0 and fallbackOf(w, s) == 'own' then s.phase = 'h' end
   touch(w, s)
   if s.index == 0 then
     endWorkflow(w, s.phase == 'y')
@@ -75,17 +81,24 @@ local function conclude(w, s)
   push(w, s)
 end
 
+-- noteFailure makes the first failure that no fallback handles the cause of the workflow's failure.
+local function noteFailure(w, s)
+  if FAILED[s.state] and w.cause == 0 and fallbackOf(w, s) == '' then w.cause = s.index end
+end
+
 local function finish(w, s, state)
   setState(w, s, state)
-  if FAILED[state] and w.cause == 0 then w.cause = s.index end
+  noteFailure(w, s)
   if w.sweep == 0 then conclude(w, s) end -- otherwise its parent finds it after the rescan
 end
 
 -- stops reports whether a cancellation or timeout of the workflow covers a step.
-local function stops(w, s) return w.stop == 2 or w.stop == 1 and s.when == 's' end
+local function stops(w, s) return w.stop == 2 or w.stop == 1 and not cleansUp(s) end
 
 -- isCleanup reports whether a step was released after a failure among its needs.
-local function isCleanup(s) return s.when ~= 's' and s.seen == FAILURE end
+local function isCleanup(s) return cleansUp(s) and s.seen == FAILURE end
+
+-- @include waits
 
 -- each calls visit for the indexes in ranges, from the cursor of s. It returns false if visit does,
 -- or if the budget is used up.
@@ -112,17 +125,25 @@ local function each(w, s, ranges, visit)
   return true
 end
 
+local function see(s, outcome)
+  if RANKS:find(outcome, 1, true) > RANKS:find(s.seen, 1, true) then s.seen = outcome end
+end
+
 local function await(w, s, index)
   local need = peek(w, index)
   if need.phase == 'n' then
     s.seen = FAILURE
+  elseif need.phase == 'h' then
+    see(s, HANDLED)
   elseif need.phase ~= 'y' then
     need = load(w, index)
     s.link, need.waiters = need.waiters, s.index
     touch(w, need)
     return false
-  elseif need.state == 'U' and s.seen == FINE then
-    s.seen = UNNEEDED
+  elseif need.state == 'U' then
+    see(s, UNNEEDED)
+  elseif s.when == ANY then
+    see(s, SUCCESS)
   end
   return true
 end
@@ -145,15 +166,27 @@ local function start(w, s)
   end
 end
 
+-- isNeeded reports whether the outcomes of its needs meet the condition of a step.
+local function isNeeded(s)
+  if s.when == 'a' then return true end
+  if s.when == 'f' then return s.seen == FAILURE or s.seen == HANDLED end
+  if s.when == FALLBACK then return s.seen == HANDLED end
+  return s.seen == FINE or s.seen == SUCCESS
+end
+
 -- evaluate releases or skips a waiting step, if its needs are complete.
 local function evaluate(w, s)
   if s.hasNeeds and not each(w, s, fieldOf(w, s, 'e'), await) then return end
-  if s.when == 's' and s.seen == FAILURE then
+  if w.version == EXTENDED and fieldOf(w, s, 'k') ~= '' then
+    finish(w, s, 'U')
+  elseif s.seen == FAILURE and not cleansUp(s) then
     finish(w, s, 'K')
-  elseif s.when == 's' and s.seen == UNNEEDED or s.when == 'f' and s.seen ~= FAILURE then
+  elseif not isNeeded(s) then
     finish(w, s, 'U')
   elseif stops(w, s) then
     finish(w, s, 'C')
+  elseif isSignal(s) then
+    beginWait(w, s)
   elseif s.replayed then -- the caller holds its job
     setState(w, s, 'Q')
   else
@@ -168,7 +201,7 @@ local function activate(w, parent, index)
     local seen = parent.state == 'S' and FINE or parent.state == 'U' and UNNEEDED or FAILURE
     if s.seen ~= seen then s.seen = seen end
     evaluate(w, s)
-  elseif s.phase == '-' and not ACTIVE[s.state] then
+  elseif s.phase == '-' and not ACTIVE[s.state] and s.state ~= 'G' then
     conclude(w, s)
   end
   return true

@@ -19,9 +19,9 @@ local function delete(w)
   end
   while w.size > 0 and budget > 0 do
     local s = load(w, w.size)
-    later('ZREM', unpublishedOf(s.process), entryOf(w, s))
+    if not isSignal(s) then later('ZREM', unpublishedOf(s.process), entryOf(w, s)) end
     remove(w, 'n:' .. fieldOf(w, s, 'p'):match('^.\t[^\t]*\t([^\t]*)'))
-    for letter in ('spejcorld'):gmatch('.') do remove(w, letter .. s.id) end
+    for letter in (w.version == EXTENDED and 'spejcorldfk' or 'spejcorld'):gmatch('.') do remove(w, letter .. s.id) end
     w.size, budget = w.size - 1, budget - 3
   end
   if w.size > 0 then return reply('deleting', w.run) end
@@ -37,7 +37,7 @@ end
 for _, run in ipairs({select(2, ...)}) do
   local w = openAny(run)
   if not w then -- it is deleted, or Redis has evicted it
-    for _, set in ipairs({':timers', ':work', ':list:', ':list:running', ':list:succeeded', ':list:failed', ':list:cancelled'}) do
+    for _, set in ipairs({':timers', ':work', ':list:', ':list:running', ':list:awaiting', ':list:succeeded', ':list:failed', ':list:cancelled'}) do
       later('ZREM', key .. set, run)
     end
   elseif w.state ~= 'running' then

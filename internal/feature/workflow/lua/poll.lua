@@ -2,11 +2,12 @@
 -- one caller at a time the next runs to reconcile. Without any workflow the reply is empty.
 --
 -- The reply turn grants that claim, and each reply audit names a run. reconcile.lua describes :audit.
--- @keys :ids :timers :work :totals :audit :queues :list:running :list:succeeded :list:failed :list:cancelled :list:stalled
-local reconcileLimit = ...
+-- @keys :ids :timers :signal_timers :work :totals :audit :queues
+-- @keys :list: :list:running :list:succeeded :list:failed :list:cancelled :list:stalled
+local reconcileLimit, timeoutLimit = ...
 if not redis.call('GET', key) then return {} end
 if redis.call('ZCARD', key .. ':timers') == 0 then
-  redis.call('DEL', key, key .. ':totals', key .. ':ids', key .. ':audit', key .. ':queues', key .. ':list:stalled')
+  redis.call('DEL', key, key .. ':totals', key .. ':ids', key .. ':audit', key .. ':queues', key .. ':list:stalled', key .. ':signal_timers')
   return {}
 end
 
@@ -20,8 +21,16 @@ local function reply(kind, a, b, c)
   replies[n + 1], replies[n + 2], replies[n + 3], replies[n + 4] = kind, a or '', b or '', c or ''
 end
 
-for _, state in ipairs({'running', 'succeeded', 'failed', 'cancelled', 'stalled'}) do
-  reply('state', state, decimal(redis.call('ZCARD', key .. ':list:' .. state)), redis.call('HGET', key .. ':totals', state))
+local running = redis.call('ZCARD', key .. ':list:') -- the list of running workflows lacks the parked ones
+for _, state in ipairs({'succeeded', 'failed', 'cancelled'}) do
+  local count = redis.call('ZCARD', key .. ':list:' .. state)
+  running = running - count
+  reply('state', state, decimal(count), redis.call('HGET', key .. ':totals', state))
+end
+reply('state', 'running', decimal(running))
+reply('state', 'stalled', decimal(redis.call('ZCARD', key .. ':list:stalled')))
+for _, step in ipairs(redis.call('ZRANGE', key .. ':signal_timers', '-inf', decimal(now()), 'BYSCORE', 'LIMIT', 0, timeoutLimit)) do
+  reply('timed out', step)
 end
 for _, set in ipairs({':work', ':timers'}) do
   for _, run in ipairs(redis.call('ZRANGE', key .. set, '-inf', decimal(now()), 'BYSCORE', 'LIMIT', 0, 50)) do reply('due', run) end

@@ -2,14 +2,19 @@
 -- A script loads each record once, changes it in memory, and writes all changes in save. It finds
 -- out on the way which processes' keys it needs, so it must not write earlier.
 -- @keys :ids :timers :work :totals :list: :list:running :list:succeeded :list:failed :list:cancelled :list:stalled
+-- @keys :list:awaiting :signal_timers
 
 local LEASE = 15e6 -- microseconds for a running step, a publish, or the next part of a workflow's work
 local NONE = -1 -- ends a list of steps
+-- A workflow gets the second format version with its first signal step, branch or skip. Releases that
+-- would misread those refuse it.
+local EXTENDED = 2
+local AWAITING, PARKED = 1, 2 -- the values of the field listed above 0; see relist
 
 -- The fields of a workflow that scripts change. The single letters count the steps in each state.
 -- The field sweep is the next step that a rescan resets, or 0 without a rescan; see rescan.lua.
-local NUMBERS = {'version', 'size', 'stop', 'work', 'sweep', 'retry', 'resume', 'leased', 'cause',
-  'W', 'Q', 'B', 'A', 'R', 'S', 'D', 'F', 'C', 'K', 'U'}
+local NUMBERS = {'version', 'size', 'stop', 'work', 'sweep', 'retry', 'resume', 'leased', 'cause', 'listed',
+  'W', 'Q', 'B', 'A', 'R', 'S', 'D', 'F', 'C', 'K', 'U', 'G'}
 local TEXTS = {'state', 'stalled', 'cleaning'}
 
 local budget = 1000 -- work that this call may still do, in steps
@@ -70,7 +75,9 @@ local function openAny(run)
     local n = stored[#TEXTS + i] and stored[#TEXTS + i] + 0 or 0
     w[NUMBERS[i]], stored[#TEXTS + i] = n, n
   end
-  if w.version ~= 1 then error('workflow data has format version ' .. w.version .. ', but this release reads version 1') end
+  if w.version ~= 1 and w.version ~= EXTENDED then
+    error('workflow data has format version ' .. w.version .. ', but this release reads versions 1 and 2')
+  end
   opened[#opened + 1] = w
   return w
 end
@@ -160,6 +167,9 @@ local function setField(w, s, letter, value)
   if value == '' then remove(w, letter .. s.id) else put(w, letter .. s.id, value) end
 end
 
+-- fallbackOf returns 'own' if a fallback needs a step, 'inherited' if one needs a step that has added it, or ''.
+local function fallbackOf(w, s) return w.version == EXTENDED and fieldOf(w, s, 'f') or '' end
+
 -- unpublishedOf returns the key of the released steps of a process that no broker has confirmed.
 local function unpublishedOf(process) return declared(key .. ':outbox:' .. process) end
 
@@ -201,6 +211,9 @@ end
 -- delayOf returns the delay of a step's first job, in microseconds.
 local function delayOf(w, s) return tonumber(fieldOf(w, s, 'j'):match('^%d+') or 0) end
 
+-- cleansUp reports whether a step runs after a failure that nothing handles, or after a cancellation.
+local function cleansUp(s) return s.when == 'a' or s.when == 'f' end
+
 -- release hands a step to the caller, who must publish it and confirm that.
 local function release(w, s)
   local entry, job = entryOf(w, s), redis.call('HGET', w.hash, 'j' .. s.id)
@@ -209,7 +222,7 @@ local function release(w, s)
   releases[s.process], list[n + 1], list[n + 2] = list, list.expiry, entry
   budget = budget - #job / 2000
   reply('step', entry, s.process, job)
-  if s.when ~= 's' then reply('conditional') end
+  if cleansUp(s) then reply('conditional') end
 end
 
 local function format(s)

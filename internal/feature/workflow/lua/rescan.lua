@@ -66,12 +66,26 @@ local function requeue(w, s, state)
   if wasCleaning(w, s) then resume(w, RESUME) end
 end
 
--- mayRepeat is for a step that has succeeded. Only a cleanup step still has its job. Nothing would
--- release it again under a parent that is complete.
-local function mayRepeat(w, s)
-  if s.when == 's' or fieldOf(w, s, 'j') == '' then return false end
+local function hasFinalParent(w, s)
   local parent = tonumber(fieldOf(w, s, 'p'):match('^.\t[^\t]*\t[^\t]*\t(%d+)'))
-  return parent == 0 or peek(w, parent).phase ~= 'y'
+  return parent > 0 and FINAL[peek(w, parent).phase]
+end
+
+-- mayRepeat is for a step that has succeeded. Only a cleanup step still has its job. Nothing would
+-- release it again under a parent that is final, and its fallback has been skipped.
+local function mayRepeat(w, s)
+  if not cleansUp(s) or isSignal(s) or fieldOf(w, s, 'j') == '' then return false end
+  return fallbackOf(w, s) ~= 'own' and not hasFinalParent(w, s)
+end
+
+local function rescanAwaiting(w, s)
+  if stops(w, s) then
+    closeWait(w, s, waitOf(w, s))
+    setState(w, s, 'C')
+  elseif w.resume > 0 and isCleanup(s) then
+    forgetWait(w, s)
+    setState(w, s, 'W')
+  end
 end
 
 local function rescanActive(w, s)
@@ -120,16 +134,24 @@ local function rescanNext(w)
     s.phase = '-'
     setState(w, s, 'W')
   end
-  if s.phase == 'y' and s.waiters == NONE then return end
-  s.phase, s.waiters, s.position, s.at = s.phase == 'y' and 'y' or '-', NONE, 1, 0
+  if FINAL[s.phase] and s.waiters == NONE then return end
+  s.waiters, s.position, s.at = NONE, 1, 0
   touch(w, s)
-  if s.state == 'K' or w.retry == 1 and FAILED[s.state] then
+  -- The steps that a step has added stay as they are once a fallback has taken its place.
+  if not FINAL[s.phase] then s.phase = fallbackOf(w, s) ~= '' and hasFinalParent(w, s) and 'y' or '-' end
+  if FINAL[s.phase] then return end
+  if s.state == 'K' then
     setState(w, s, 'W')
+  elseif w.retry == 1 and FAILED[s.state] then
+    if isSignal(s) then forgetWait(w, s) end
+    setState(w, s, 'W')
+  elseif s.state == 'G' then
+    rescanAwaiting(w, s)
   elseif ACTIVE[s.state] then
     rescanActive(w, s)
   end
   reassign(w, s)
-  if FAILED[s.state] and w.cause == 0 then w.cause = s.index end
+  noteFailure(w, s)
 end
 
 -- stop cancels the steps of a level: 1 spares running steps and cleanup steps, and 2 spares none.
@@ -163,8 +185,31 @@ local function advance(w)
   end
 end
 
+-- relist lists a workflow that waits for a signal. One that has nothing else to do is parked: it leaves
+-- the list of running workflows, which reconciliation reads.
+local function relist(w)
+  local listed = w.G == 0 and 0 or w.Q + w.B + w.A + w.R + w.leased == 0 and PARKED or AWAITING
+  if listed == w.listed then return end
+  w.listed = listed
+  if listed == 0 then
+    later('ZREM', key .. ':list:awaiting', w.run)
+  else
+    later('ZADD', key .. ':list:awaiting', setting(w, 'created'), w.run)
+  end
+  if listed == PARKED then
+    later('ZREM', key .. ':list:running', w.run)
+    setStalled(w, '')
+    if setting(w, 'audit') ~= '' then setSetting(w, 'audit', '') end
+  elseif w.state == 'running' then
+    later('ZADD', key .. ':list:running', setting(w, 'created'), w.run)
+  end
+end
+
 local function advanceAll()
   for _, w in ipairs(opened) do
-    if w.state ~= 'deleting' then advance(w) end
+    if w.state ~= 'deleting' then
+      advance(w)
+      relist(w)
+    end
   end
 end

@@ -4,4 +4,5 @@ WITH free AS MATERIALIZED (
 )
 DELETE FROM {schema}.consumer_workflow_totals
 WHERE shard IN (SELECT shard FROM free)
-    AND (SELECT (sum(stored), sum(running), sum(stalled), sum(succeeded), sum(failed), sum(cancelled)) = (0, 0, 0, 0, 0, 0) FROM free)
+    AND (SELECT (sum(stored), sum(running), sum(stalled), sum(succeeded), sum(failed), sum(cancelled), sum(awaiting), sum(parked))
+        = (0, 0, 0, 0, 0, 0, 0, 0) FROM free)

@@ -2,8 +2,10 @@
 -- It returns no row.
 WITH counted AS (
     UPDATE {schema}.consumer_workflow_steps waiting SET (open_needs, worst_need) = (
-        SELECT count(*) FILTER (WHERE need.phase NOT IN ('complete', 'failed')),
+        SELECT count(*) FILTER (WHERE need.phase NOT IN ('complete', 'failed', 'handled')),
             CASE WHEN bool_or(need.phase = 'failed') THEN 'failure'
+                WHEN waiting.condition = 'any' AND bool_or(need.phase = 'complete' AND need.state <> 'unneeded') THEN 'succeeded'
+                WHEN bool_or(need.phase = 'handled') THEN 'handled'
                 WHEN bool_or(need.phase = 'complete' AND need.state = 'unneeded') THEN 'unneeded' ELSE 'fine' END
         -- The range and its order keep the planner from the other index of the edges.
         FROM (SELECT need FROM {schema}.consumer_workflow_edges

@@ -8,12 +8,16 @@ WITH edge AS MATERIALIZED (
             ORDER BY step LIMIT $6) dependant
     LIMIT $6
 ), closed AS (
-    SELECT run, step, count(*) AS needs, bool_or(outcome = 'failure') AS has_failure, bool_or(outcome = 'unneeded') AS has_unneeded
+    SELECT run, step, count(*) AS needs, bool_or(outcome = 'failure') AS has_failure, bool_or(outcome = 'unneeded') AS has_unneeded,
+        bool_or(outcome = 'handled') AS has_handled, bool_or(outcome = 'fine') AS has_success
     FROM edge GROUP BY run, step
 ), changed AS (
     UPDATE {schema}.consumer_workflow_steps stored SET
         open_needs = open_needs - closed.needs,
-        worst_need = CASE WHEN has_failure THEN 'failure' WHEN has_unneeded AND worst_need = 'fine' THEN 'unneeded' ELSE worst_need END
+        worst_need = CASE WHEN has_failure OR worst_need = 'failure' THEN 'failure'
+            WHEN has_success AND condition = 'any' OR worst_need = 'succeeded' THEN 'succeeded'
+            WHEN has_handled OR worst_need = 'handled' THEN 'handled'
+            WHEN has_unneeded THEN 'unneeded' ELSE worst_need END
     FROM closed, LATERAL (SELECT ctid FROM {schema}.consumer_workflow_steps WHERE run = closed.run AND step = closed.step LIMIT 1) found
     WHERE stored.ctid = found.ctid AND stored.state = 'waiting'
     RETURNING stored.*

@@ -60,6 +60,7 @@ const forToken = (info) => ({
   ...info,
   read_only: info.read_only || !info.access.scopes.includes("operate"),
   can_publish: !info.read_only && info.access.scopes.includes("publish"),
+  can_signal: !info.read_only && (info.access.scopes.includes("signal") || info.access.scopes.includes("operate")),
 });
 
 /** @param {{current?: string, info?: Info, lostHosts: number}} props */

@@ -4,7 +4,7 @@ import { isGroup, layOut } from "../lib/graph-layout.js";
 import { link, route } from "../lib/router.js";
 import { Store } from "../lib/store.js";
 import { html, useEffect, useLayoutEffect, useMemo, useRef, useState } from "../lib/view.js";
-import { conditions, describeCounts, presentStates, tones } from "../lib/workflow.js";
+import { conditions, describeCounts, presentStates, tones, typeOf } from "../lib/workflow.js";
 import { Alert, Loading, Note } from "./display.js";
 import { StepProgress, WorkflowState } from "./workflow-state.js";
 
@@ -19,24 +19,26 @@ phone.addEventListener("change", () => narrow.set(phone.matches));
  * A node takes the colour of the first of these states that one of its steps has.
  * @type {StepState[]}
  */
-const urgency = ["failed", "running", "queued", "waiting", "cancelled", "succeeded", "skipped"];
+const urgency = ["failed", "running", "queued", "awaiting", "waiting", "cancelled", "succeeded", "skipped"];
 
 /** @param {{node: GraphNode, box: Box, onGroup: () => void}} props */
 function NodeLink({ node, box, onGroup }) {
   const { page, query } = route.use();
   const { name, process, type, counts } = node;
+  const kind = typeOf(node);
+  const place = node.signal ? kind : `${type} on ${process}`;
   const state = urgency.find((s) => presentStates(counts).includes(s)) ?? "waiting";
   /** @param {string} subject */
   const details = (subject) => html`<small>${[conditions[node.when], subject, process].filter(Boolean).join(" · ")}</small>`;
   const shared = { class: "node", style: box, "data-tone": tones[state] };
   if (!isGroup(node)) {
-    return html`<a ...${shared} href=${link(page, { ...query, step: name })} title="${name}: ${type} on ${process}">
-      <b>${name}</b>${details(type)}<${WorkflowState} state=${state} />
+    return html`<a ...${shared} href=${link(page, { ...query, step: name })} title="${name}: ${place}">
+      <b>${name}</b>${details(kind)}<${WorkflowState} state=${state} />
     </a>`;
   }
-  return html`<a ...${shared} href=${link(page, { id: query.id, process, type })} title="${type} on ${process}: ${describeCounts(counts)}"
+  return html`<a ...${shared} href=${link(page, { id: query.id, process, type })} title="${place}: ${describeCounts(counts)}"
     aria-current=${query.process === process && query.type === type} onClick=${() => setTimeout(onGroup)}>
-    <b>${type}</b>${details(plural(counts.total, "step"))}<${StepProgress} counts=${counts} />
+    <b>${kind}</b>${details(plural(counts.total, "step"))}<${StepProgress} counts=${counts} />
   </a>`;
 }
 

@@ -6,9 +6,11 @@ import { Badge } from "./display.js";
 
 /** @import { StepCounts, StepState } from "../lib/types.js" */
 
-/** @param {{state: StepState, stopping?: boolean, stalled?: string}} props */
-export function WorkflowState({ state, stopping, stalled }) {
+/** @param {{state: StepState, stopping?: boolean, stalled?: string, awaiting?: number, handled?: boolean}} props */
+export function WorkflowState({ state, stopping, stalled, awaiting, handled }) {
   if (stalled) return html`<${Badge} state="Stalled" tone="amber" />`;
+  if (handled) return html`<${Badge} state="Handled by a fallback" tone="amber" />`;
+  if (state === "awaiting" || (awaiting && !stopping)) return html`<${Badge} state="Awaiting signal" tone=${tones.awaiting} />`;
   return stopping && state === "running" ? html`<${Badge} state="Stopping" tone="amber" />` : html`<${Badge} state=${capitalize(state)} tone=${tones[state]} />`;
 }
 

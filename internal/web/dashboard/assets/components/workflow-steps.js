@@ -3,7 +3,7 @@ import { path } from "../lib/api.js";
 import { capitalize, errorSummary, number, unknown } from "../lib/format.js";
 import { link, navigate, route, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
-import { conditions, elapsed, stepStates, useSteps } from "../lib/workflow.js";
+import { conditions, elapsed, stepStates, typeOf, useSteps } from "../lib/workflow.js";
 import { Dialog } from "./actions.js";
 import { Empty, Facts, Json, loaded, Time } from "./display.js";
 import { Choice, Filters } from "./filters.js";
@@ -26,8 +26,8 @@ const runTime = (step) => (step.started_at && step.finished_at ? elapsed(step.st
 
 /** @type {Column<Step>[]} */
 const columns = [
-  { name: "Step", kind: "title", cell: (step) => html`<${StepLink} name=${step.name} /><small>${step.type}</small>` },
-  { name: "State", cell: (step) => html`<${WorkflowState} state=${step.state} />` },
+  { name: "Step", kind: "title", cell: (step) => html`<${StepLink} name=${step.name} /><small>${typeOf(step)}</small>` },
+  { name: "State", cell: (step) => html`<${WorkflowState} state=${step.state} handled=${step.handled} />` },
   { name: "Process", kind: "wrap", cell: (step) => step.process },
   { name: "Error", kind: "text", cell: (step) => (step.error || step.reason) && html`<span class="clamp error">${errorSummary(step.error || step.reason)}</span>` },
   { name: "Run time", kind: "number", cell: (step) => runTime(step) ?? unknown },
@@ -43,8 +43,8 @@ export function StepTable({ workflow, nodes }) {
       <h2>Steps</h2>
       <${Filters}>
         <${Choice} name="state" label="State" options=${stepStates} format=${capitalize} />
-        <${Choice} name="process" label="Process" options=${nodes.map((node) => node.process).sort()} />
-        <${Choice} name="type" label="Type" options=${nodes.map((node) => node.type).sort()} />
+        <${Choice} name="process" label="Process" options=${nodes.map((node) => node.process).filter(Boolean).sort()} />
+        <${Choice} name="type" label="Type" options=${nodes.map((node) => node.type).filter(Boolean).sort()} />
       <//>
     </header>
     ${loaded(page, ({ steps, next }) => {
@@ -60,16 +60,20 @@ function StepDetails({ step, tracking }) {
   const { needs = [], need_count = 0 } = step;
   const published = step.state !== "waiting" && step.state !== "skipped";
   const jobID = html`<code>${step.job_id}</code>`;
+  const job = tracking && published ? html`<a href=${link("job", { id: step.job_id, process: step.process })}>${jobID}</a>` : jobID;
   return html`
     <${Facts} facts=${{
-      Type: step.type,
-      State: html`<${WorkflowState} state=${step.state} />`,
-      Job: tracking && published ? html`<a href=${link("job", { id: step.job_id, process: step.process })}>${jobID}</a>` : jobID,
-      Process: step.process,
+      Type: typeOf(step),
+      State: html`<${WorkflowState} state=${step.state} handled=${step.handled} />`,
+      Job: step.signal ? undefined : job,
+      Process: step.signal ? undefined : step.process,
       "Added by": step.added_by && html`<${StepLink} name=${step.added_by} />`,
       Runs: conditions[step.when],
       Attempt: step.attempt,
       Reason: step.reason,
+      "Times out": step.timeout_at && html`<${Time} at=${step.timeout_at} />`,
+      Signalled: step.signalled_at && html`<${Time} at=${step.signalled_at} />`,
+      Sender: step.sender,
       Finished: step.finished_at && html`<${Time} at=${step.finished_at} />`,
       "Run time": runTime(step),
     }} />

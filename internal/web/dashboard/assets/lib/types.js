@@ -3,7 +3,7 @@
 /** @import { Figure } from "./format.js" */
 
 /**
- * @typedef {{read_only: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string, access: Access, can_publish?: boolean}} Info
+ * @typedef {{read_only: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string, access: Access, can_publish?: boolean, can_signal?: boolean}} Info
  * @typedef {{token?: string, scopes: string[], processes?: string[]}} Access
  * @typedef {{info: Info, query: import("./router.js").Query, fleet: import("./live.js").Resource<Fleet>}} PageProps
  * @typedef {{at: string, scope?: string, processes: ProcessStats[]}} Stats
@@ -120,20 +120,21 @@
  */
 
 /**
- * @typedef {"waiting" | "queued" | "running" | "succeeded" | "failed" | "skipped" | "cancelled"} StepState
+ * @typedef {"waiting" | "awaiting" | "queued" | "running" | "succeeded" | "failed" | "skipped" | "cancelled"} StepState
  * @typedef {Record<StepState | "total", number>} StepCounts
  * @typedef {{
  *   id: string, name?: string, state: "running" | "succeeded" | "failed" | "cancelled", stopping?: boolean, error?: string, failed_step?: string,
  *   counts: StepCounts, trace_id?: string, created_at: string, finished_at?: string, expires_at: string, stalled?: string, stalled_process?: string,
  * }} Workflow
- * @typedef {{workflows: Workflow[], totals: Record<string, number>, stalled: number, next?: string}} WorkflowList
+ * @typedef {{workflows: Workflow[], totals: Record<string, number>, stalled: number, awaiting: number, next?: string}} WorkflowList
  * @typedef {{
  *   name: string, process: string, type: string, job_id: string, when: string, state: StepState,
  *   needs?: string[], need_count?: number, added_by?: string,
  *   attempt?: number, reason?: string, error?: string, result?: unknown, started_at?: string, finished_at?: string,
+ *   handled?: boolean, signal?: boolean, timeout_at?: string, signalled_at?: string, sender?: string,
  * }} Step
  * @typedef {{steps: Step[], next?: string}} StepList
- * @typedef {{id: number, name: string, process: string, type: string, when: string, counts: StepCounts}} GraphNode
+ * @typedef {{id: number, name: string, process: string, type: string, when: string, counts: StepCounts, signal?: boolean}} GraphNode
  * @typedef {{from: number, to: number, added?: boolean}} GraphEdge
  * @typedef {{nodes: GraphNode[], edges: GraphEdge[], omitted?: number}} Graph
  */

@@ -13,7 +13,9 @@ const pauseFactor = 10;
  * The colour of each state, in the order of a progress bar.
  * @type {Record<StepState, string>}
  */
-export const tones = { succeeded: "green", failed: "red", cancelled: "amber", skipped: "muted", running: "blue", queued: "accent", waiting: "muted" };
+export const tones = {
+  succeeded: "green", failed: "red", cancelled: "amber", skipped: "muted", running: "blue", queued: "accent", awaiting: "accent", waiting: "muted",
+};
 
 export const stepStates = /** @type {StepState[]} */ (Object.keys(tones));
 
@@ -21,7 +23,10 @@ export const stepStates = /** @type {StepState[]} */ (Object.keys(tones));
  * Says when a step runs. The default condition has no text.
  * @type {Record<string, string | undefined>}
  */
-export const conditions = { always: "always", failed: "on failure" };
+export const conditions = { always: "always", failed: "on failure", fallback: "as a fallback", any: "after any branch" };
+
+/** @param {{type: string, signal?: boolean}} step or a node of the graph */
+export const typeOf = ({ type, signal }) => (signal ? "signal" : type);
 
 /** @param {StepCounts} counts */
 export const presentStates = (counts) => stepStates.filter((state) => counts[state] > 0);

@@ -1,6 +1,7 @@
 import { Action, confirmed } from "../components/actions.js";
 import { Alert, Card, Facts, loaded, Note, PageHeader, Time } from "../components/display.js";
 import { WorkflowGraph } from "../components/workflow-graph.js";
+import { AwaitingSteps } from "../components/workflow-signals.js";
 import { StepProgress, WorkflowState } from "../components/workflow-state.js";
 import { StepDialog, StepLink, StepTable } from "../components/workflow-steps.js";
 import { path, request } from "../lib/api.js";
@@ -13,7 +14,7 @@ import { elapsed, useSteps } from "../lib/workflow.js";
 /** @import { Graph, PageProps, Workflow } from "../lib/types.js" */
 
 /** @param {{workflow: Workflow}} props */
-function Controls({ workflow: { id, state, stopping, counts } }) {
+function Controls({ workflow: { id, state, stopping, failed_step } }) {
   async function cancel() {
     const effect = "Queued steps are cancelled and running steps are asked to stop. Steps marked always or on failure then run.";
     if (!(await confirmed("Cancel this workflow?", effect, "Cancel workflow"))) return;
@@ -27,13 +28,13 @@ function Controls({ workflow: { id, state, stopping, counts } }) {
     return "Cancelled the workflow.";
   }
   async function retry() {
-    const effect = "Failed and cancelled steps run again, and skipped steps follow. Steps that have succeeded do not run again.";
+    const effect = "Failed and cancelled steps run again, and skipped steps follow. Steps that have succeeded or that a fallback has replaced do not run again.";
     if (!(await confirmed("Retry this workflow?", effect, "Retry"))) return;
     await request("POST", path`workflows/${id}/retry`);
     return "Retrying the workflow.";
   }
   const running = state === "running";
-  const retryable = running ? counts.failed + counts.cancelled > 0 && !stopping : state !== "succeeded";
+  const retryable = running ? failed_step != null : state !== "succeeded";
   return html`
     ${retryable && html`<${Action} key="retry" kind="primary" run=${retry}>Retry<//>`}
     ${running && !stopping && html`<${Action} key="cancel" run=${cancel}>Cancel workflow<//>`}
@@ -69,7 +70,7 @@ function Summary({ workflow: w }) {
     <${Cause} workflow=${w} />
     <section class="card workflow-summary">
       <${Facts} facts=${{
-        State: html`<${WorkflowState} state=${w.state} stopping=${w.stopping} stalled=${w.stalled} />`,
+        State: html`<${WorkflowState} state=${w.state} stopping=${w.stopping} stalled=${w.stalled} awaiting=${w.counts.awaiting} />`,
         Steps: number(w.counts.total),
         Created: html`<${Time} at=${w.created_at} />`,
         Duration: elapsed(w.created_at, w.finished_at),
@@ -101,6 +102,7 @@ function WorkflowDetails({ workflow, info, query }) {
       ${!info.read_only && html`<${Controls} workflow=${workflow} />`}
     <//>
     <${Summary} workflow=${workflow} />
+    ${workflow.counts.awaiting > 0 && html`<${AwaitingSteps} workflow=${workflow} canSignal=${info.can_signal} />`}
     <${Card} title="Graph" aside=${legend}>${loaded(graph, (data) => html`<${WorkflowGraph} graph=${data} onGroup=${showSteps} />`)}<//>
     <section class="card steps" ref=${steps} tabindex="-1" aria-label="Steps"><${StepTable} workflow=${workflow} nodes=${graph.data?.nodes ?? []} /></section>
     ${query.step && html`<${StepDialog} workflow=${workflow} name=${query.step} tracking=${info.tracking} />`}`;

@@ -21,7 +21,7 @@ const Problem = ({ text }) => (text ? html`<span class="clamp error">${errorSumm
 /** @type {Column<Workflow>[]} */
 const columns = [
   { name: "Workflow", kind: "title", cell: ({ id, name }) => html`<a href=${link("workflow", { id })}>${name || id}</a>${name && html`<small><code>${id}</code></small>`}` },
-  { name: "State", cell: (w) => html`<${WorkflowState} state=${w.state} stopping=${w.stopping} stalled=${w.stalled} />` },
+  { name: "State", cell: (w) => html`<${WorkflowState} state=${w.state} stopping=${w.stopping} stalled=${w.stalled} awaiting=${w.counts.awaiting} />` },
   { name: "Steps", kind: "text", cell: (w) => html`<${StepProgress} counts=${w.counts} /><${Problem} text=${w.stalled || w.error} />` },
   { name: "Duration", kind: "number", cell: (w) => elapsed(w.created_at, w.finished_at) },
   { name: "Created", kind: "number", cell: (w) => html`<${Time} at=${w.created_at} />` },
@@ -34,6 +34,8 @@ function List({ page, query: { state = "", q, cursor } }) {
     { value: "", label: "All", count: sum(Object.values(totals ?? {})) },
     ...states.map((value) => ({ value, label: capitalize(value), count: totals?.[value] })),
   ];
+  const awaiting = page.data?.awaiting;
+  if (awaiting || state === "awaiting") tabs.push({ value: "awaiting", label: "Awaiting signal", count: awaiting });
   const stalled = page.data?.stalled;
   if (stalled || state === "stalled") tabs.push({ value: "stalled", label: "Stalled", count: stalled });
   return html`
@@ -54,7 +56,7 @@ function List({ page, query: { state = "", q, cursor } }) {
 
 /** @param {PageProps} props */
 export function WorkflowsPage({ query }) {
-  const filter = query.state === "stalled" ? { stalled: "true" } : { state: query.state };
+  const filter = query.state === "stalled" || query.state === "awaiting" ? { [query.state]: "true" } : { state: query.state };
   /** @type {Resource<WorkflowList>} */
   const page = useResource(withQuery("workflows", { ...filter, q: query.q, cursor: query.cursor, limit: "25" }), () => !query.q && !rowsInUse());
   return html`

@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+func (p *program) workflowsSignalCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "signal ID STEP",
+		Short: "Approve or reject a step that waits for a signal",
+		Long: `End the wait of a signal step. The step succeeds, or with --reject it fails.
+
+A step whose needs have not ended keeps the signal. Repeating a signal changes
+nothing. If the wait has ended in another way, the exit code is 1.`,
+		Example: "  consumer workflows signal order-7 approve --result='{\"discount\": 5}'\n  consumer workflows signal order-7 approve --reject='too expensive'",
+	}
+	f := cmd.Flags()
+	result := f.String("result", "", "the step's result as JSON, @FILE to read it from a file, or @- for stdin")
+	reject := f.String("reject", "", "fail the step with this reason")
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) != 2 || args[0] == "" || args[1] == "":
+			return usageErrorf("%s takes a workflow id and a step name; see %s workflows ls --state=awaiting", commandName(cmd), p.opts.Name)
+		case f.Changed("reject") && *reject == "":
+			// A shell variable that is not set must not turn a rejection into an approval.
+			return usageErrorf("--reject is empty: give a reason")
+		}
+		value, err := readValue(cmd.Context(), "result", *result, cmd.InOrStdin(), workflow.MaxResultSize, "")
+		if err != nil {
+			return err
+		}
+		if f.Changed("result") && value == "" {
+			return usageErrorf("--result is empty")
+		}
+		signal := workflow.Signal{Result: []byte(value), Reject: *reject, Sender: p.caller().Name()}
+		return p.withWorkflows(func(workflows *workflow.Workflows) error {
+			receipt, err := workflows.Signal(cmd.Context(), args[0], args[1], signal)
+			if errors.Is(err, host.ErrInvalid) || errors.Is(err, core.ErrTooLarge) {
+				return usageErrorf("%w", err)
+			}
+			if err != nil {
+				return err
+			}
+			return render(cmd, *output, receipt, func(w io.Writer, r workflow.Receipt) {
+				fmt.Fprintln(w, "step", quoteUnsafe(args[1]), describeReceipt(r))
+			})
+		})
+	}
+	return cmd
+}
+
+func describeReceipt(r workflow.Receipt) string {
+	switch {
+	case r.Repeated:
+		return "had this signal before, nothing has changed"
+	case r.State == workflow.StepSucceeded:
+		return "has succeeded"
+	case r.State == workflow.StepFailed:
+		return "is rejected"
+	}
+	return "keeps the signal until its needs have ended"
+}

@@ -1,0 +1,85 @@
+package workflow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// When says after which outcome of its needs a step runs.
+type When string
+
+// The conditions of a step. The zero value means WhenSucceeded.
+const (
+	WhenSucceeded When = "succeeded"
+	WhenAlways    When = "always"
+	WhenFailed    When = "failed"
+	// WhenFallback runs a step in place of a need that has failed. That failure then counts as handled.
+	WhenFallback When = "fallback"
+	// WhenAny runs a step if a need has succeeded, and the others were not needed or their failures are handled.
+	WhenAny When = "any"
+)
+
+func (w When) check() error {
+	if slices.Contains([]When{WhenSucceeded, WhenAlways, WhenFailed, WhenFallback, WhenAny}, w) {
+		return nil
+	}
+	return fmt.Errorf("when must be succeeded, always, failed, fallback or any, not %s", quote(string(w)))
+}
+
+// cleansUp reports whether a step runs after a failure that nothing handles, or after a cancellation.
+func (w When) cleansUp() bool { return w == WhenAlways || w == WhenFailed }
+
+// markFallbacks tells the steps that a fallback needs about it. A step learns that when it is stored, so
+// the two must come together.
+func markFallbacks(steps []prepared) error {
+	if !slices.ContainsFunc(steps, func(s prepared) bool { return s.when == WhenFallback }) {
+		return nil
+	}
+	byName := make(map[string]*prepared, len(steps))
+	for i := range steps {
+		byName[steps[i].name] = &steps[i]
+	}
+	for _, step := range steps {
+		var err error
+		switch step.when {
+		case WhenFallback:
+			err = markNeeds(step, byName)
+		case WhenSucceeded:
+			err = checkCanRun(step, byName)
+		}
+		if err != nil {
+			return StepError(step.name, err)
+		}
+	}
+	return nil
+}
+
+func markNeeds(fallback prepared, byName map[string]*prepared) error {
+	if len(fallback.needs) == 0 {
+		return errors.New("a fallback must need the steps whose failure it handles")
+	}
+	for _, name := range fallback.needs {
+		need := byName[name]
+		if need == nil {
+			return fmt.Errorf("a fallback must be submitted or added together with the steps that it needs, and %s is not among them", quote(name))
+		}
+		need.hasFallback = true
+	}
+	return nil
+}
+
+// checkCanRun refuses a step that needs the success of a step and that of its fallback. It would
+// always be skipped, and its workflow would succeed without it.
+func checkCanRun(step prepared, byName map[string]*prepared) error {
+	for _, name := range step.needs {
+		fallback := byName[name]
+		if fallback == nil || fallback.when != WhenFallback {
+			continue
+		}
+		if len(fallback.needs) == 1 && slices.Contains(step.needs, fallback.needs[0]) {
+			return fmt.Errorf("it needs %s and its fallback %s, which never both succeed: give it when: any", quote(fallback.needs[0]), quote(name))
+		}
+	}
+	return nil
+}

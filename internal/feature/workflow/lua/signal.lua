@@ -1,0 +1,34 @@
+-- Gives a signal step its result, or with a rejection fails it. A step whose needs are not complete
+-- keeps the signal.
+-- @include rescan
+local run, index, sender, rejection, result = ...
+local w = open(run)
+local s = w and load(w, tonumber(index))
+if not s then return {'refused', 'missing', '', ''} end
+if not isSignal(s) then return {'refused', 'not a signal', '', ''} end
+
+-- refusal returns what has come before this signal, or nil.
+local function refusal(wait)
+  local hasSignal = wait.sent > 0
+  if hasSignal and wait.error == rejection and fieldOf(w, s, 'r') == result then return 'repeated' end
+  local isOpen = s.state == 'W' or s.state == 'G'
+  if s.state == 'C' or (isOpen or s.state == 'K') and stops(w, s) then
+    return setting(w, 'stopped') == 'timeout' and 'timeout' or 'cancellation'
+  end
+  if s.state == 'K' or s.state == 'U' then return 'skip' end
+  if hasSignal then return wait.reason == REJECTED and 'rejection' or 'signal' end
+  if not isOpen then return 'timeout' end
+end
+
+if s.state == 'G' then timeOut(w, s, false) end -- no host may have been running at that time
+local wait = waitOf(w, s)
+local why = refusal(wait)
+if why then
+  reply('refused', why)
+else
+  wait.sent, wait.sender, wait.reason, wait.error = millis(), sender, rejection == '' and '' or REJECTED, rejection
+  setField(w, s, 'r', result)
+  if s.state == 'G' then endWait(w, s, wait) else setWait(w, s, wait) end
+end
+advanceAll()
+return save()

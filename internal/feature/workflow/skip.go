@@ -1,0 +1,102 @@
+package workflow
+
+import (
+	"context"
+	"slices"
+)
+
+const (
+	// MaxSkipped is the most steps that one step can skip by name.
+	MaxSkipped = 1000
+	// skipBytes is what a skipped step counts for in the size of a call.
+	skipBytes = callBytes / MaxSkipped
+)
+
+// Skip has steps that need this one skipped, if this run succeeds.
+func (r *Run) Skip(ctx context.Context, names []string) error {
+	r.mu.Lock()
+	divert := r.divertSkips
+	r.mu.Unlock()
+	if divert != nil {
+		divert(names)
+		return nil
+	}
+	indexes, err := r.dependants(ctx, slices.Compact(slices.Sorted(slices.Values(names))))
+	if err == nil {
+		err = r.addSkipped(indexes)
+	}
+	return AsResult(err)
+}
+
+// DivertSkips gives the names of Skip to record, unchecked. It is for a test that runs a step without its dependants.
+func (r *Run) DivertSkips(record func(names []string)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.divertSkips = record
+}
+
+// SkipOnSuccess implements stepctx.Step.
+func (r *Run) SkipOnSuccess(names []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replySkips = names
+}
+
+var errTooManySkipped = invalid("a step can skip at most %d steps: skip one step that the others need", MaxSkipped)
+
+// dependants returns the indexes of steps that this one may skip.
+func (r *Run) dependants(ctx context.Context, names []string) ([]int, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	if len(names) > MaxSkipped {
+		return nil, errTooManySkipped
+	}
+	indexes, err := r.workflows.indexes(ctx, r.run, names...)
+	if err != nil {
+		return nil, err
+	}
+	refusals := make(map[string]error, len(indexes))
+	err = r.workflows.scan(ctx, r.run, indexes, stepParts{needs: true}, func(s storedStep) bool {
+		refusals[s.Name] = r.checkSkip(s)
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		refusal, exists := refusals[name]
+		if !exists {
+			return nil, invalid("cannot skip %s: the workflow has no step of that name", quote(name))
+		}
+		if refusal != nil {
+			return nil, refusal
+		}
+	}
+	return indexes, nil
+}
+
+// checkSkip accepts only a step that cannot start before this one has ended.
+func (r *Run) checkSkip(s storedStep) error {
+	_, own := r.Names()
+	if s.parent != r.index && !s.needs.contains(r.index) {
+		return invalid("cannot skip %s: it does not have %s among its needs", quote(s.Name), quote(own))
+	}
+	if s.When == WhenFallback {
+		return invalid("cannot skip %s: it is a fallback, which runs only after a failure", quote(s.Name))
+	}
+	return nil
+}
+
+func (r *Run) addSkipped(indexes []int) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := slices.Concat(r.skipped, indexes)
+	slices.Sort(all)
+	all = slices.Compact(all)
+	if len(all) > MaxSkipped {
+		return errTooManySkipped
+	}
+	r.skipped = all
+	return nil
+}

@@ -1,0 +1,85 @@
+package consumer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/host"
+)
+
+// SignalStep returns a step that runs no job, and waits for [Client.SignalWorkflow] instead. It fails if
+// no signal has come within the timeout after its needs have ended. With 0, only the workflow's timeout ends it.
+func SignalStep(name string, timeout time.Duration) Steps {
+	return Steps{step: &stepRequest{name: name, signal: &workflow.Wait{Timeout: timeout}}}
+}
+
+// Signal ends the wait of a [SignalStep]. The zero value lets the step succeed without a result.
+type Signal struct {
+	// Result becomes the step's result as JSON. A json.RawMessage is stored byte for byte.
+	Result any
+	// Reject fails the step with this reason, unless it is empty.
+	Reject string
+	// Sender is shown with the step. The default is the name of the program.
+	Sender string
+}
+
+// The values of StepStatus.Reason for a [SignalStep] that has failed.
+const (
+	ReasonSignalRejected = workflow.ReasonRejected
+	ReasonSignalTimeout  = workflow.ReasonTimedOut
+)
+
+// SignalError means that something else came before a signal, which has changed nothing. It matches
+// tracking.ErrWrongState.
+//
+// Its fields are:
+//
+//	WorkflowID string
+//	Step       string
+//	EndedBy    EndedBy
+//	Sender     string    // of the earlier signal or rejection
+//	SentAt     time.Time // of the earlier signal or rejection
+type SignalError = workflow.SignalError
+
+// EndedBy names what has ended the wait of a [SignalStep].
+type EndedBy = workflow.EndedBy
+
+// The ends of a wait. The timeout is that of the step or of its workflow.
+const (
+	EndedBySignal       = workflow.EndedBySignal
+	EndedByRejection    = workflow.EndedByRejection
+	EndedByTimeout      = workflow.EndedByTimeout
+	EndedByCancellation = workflow.EndedByCancellation
+	EndedBySkip         = workflow.EndedBySkip
+)
+
+// SignalWorkflow ends the wait of a [SignalStep]. A step whose needs have not ended keeps the signal.
+// Repeating a signal succeeds and changes nothing, so repeat it after an outage. If the wait has ended
+// in another way, the error is a [*SignalError]. An unknown workflow or step is tracking.ErrNotFound.
+func (c *Client) SignalWorkflow(ctx context.Context, id, step string, signal Signal) error {
+	if c.tx != nil {
+		return host.Errorf(ErrInvalid, "a signal cannot be part of a transaction: publish a job whose handler sends it")
+	}
+	result, err := signal.encodeResult()
+	if err != nil {
+		return host.Errorf(ErrInvalid, "encode the result: %w", err)
+	}
+	sender := cmp.Or(signal.Sender, filepath.Base(os.Args[0]))
+	return c.changeWorkflow(func(w *workflow.Workflows) error {
+		_, err := w.Signal(ctx, id, step, workflow.Signal{Result: result, Reject: signal.Reject, Sender: sender})
+		return err
+	})
+}
+
+func (s Signal) encodeResult() (json.RawMessage, error) {
+	raw, isRaw := s.Result.(json.RawMessage)
+	if isRaw || s.Result == nil {
+		return raw, nil
+	}
+	return json.Marshal(s.Result)
+}
