@@ -70,6 +70,7 @@ func measurements() map[string]measurement {
 		"full key":   {load: loadReady, run: fullKey},
 		"bulk retry": {load: loadFailed, run: bulkRetry},
 		"workflow":   {run: timeWorkflow},
+		"awaiting":   {run: waitingWorkflows},
 		"life":       {run: workflowLife},
 		"lateness":   {load: loadSpread, run: lateness},
 		"idle host":  {load: createQueues, run: idleHost("")},

@@ -1,5 +1,7 @@
 package main
 
+import "time"
+
 const bullMQ = "BullMQ"
 
 // Shapes of a workflow.
@@ -11,6 +13,7 @@ const (
 // workflowsFamily compares workflows with BullMQ's flows, on one Redis that is broker and state store.
 func workflowsFamily() family {
 	const small, large, chained = "fan-in 10k", "fan-in 100k", "chain 200"
+	const waiting = "waiting 100k"
 	both := []string{bullMQ, bare}
 	f := family{
 		name: "workflows", start: startRedisWithBullMQ, probe: probeRedis, limit: bullMQ,
@@ -22,6 +25,7 @@ func workflowsFamily() family {
 			{trial{Row: small, Kind: "workflow", Shape: fanIn, Jobs: 10_000, Concurrency: 64}, both},
 			{trial{Row: chained, Kind: "workflow", Shape: chain, Jobs: 200, Concurrency: 64}, both},
 			{trial{Row: large, Kind: "life", Shape: fanIn, Jobs: 100_000, Concurrency: 64}, []string{bare}},
+			{trial{Row: waiting, Kind: "awaiting", Jobs: 100_000, Concurrency: 64, Over: 36 * time.Second, Most: 1}, []string{bare}},
 		},
 		summary: []headline{
 			{label: "10,000 children and one parent, steps/s", row: small, value: "steps_per_s"},
@@ -32,6 +36,8 @@ func workflowsFamily() family {
 			{what: "rate with 10,000 children / BullMQ", row: small, value: "steps_per_s", over: &divisor{small, bullMQ}, least: 3, goal: 3},
 			{what: "time per step of a chain / BullMQ", row: chained, value: "ms_per_step", over: &divisor{chained, bullMQ}, atMost: true, least: 1, goal: 1},
 			{what: "time of 100,000 children / 10,000", row: large, value: "ms", over: &divisor{small, bare}, atMost: true, least: 12, goal: 12},
+			// A poll or a round of reconciliation may fall on either side of a period's end.
+			{what: "idle commands with 100,000 waiting workflows / without", row: waiting, value: "commands_ratio", atMost: true, least: 1.1, goal: 1.1},
 		},
 	}
 	for _, phase := range []struct{ label, value string }{

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
+	"github.com/goconsumer/consumer/internal/shared/stepctx"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -105,6 +106,9 @@ func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.C
 	}
 	report(r)
 	return func(ctx context.Context, work time.Duration) string {
+		if len(s.Skips) > 0 {
+			stepctx.From(ctx).SkipOnSuccess(s.Skips)
+		}
 		if wait.Sleep(ctx, work) {
 			r.Result = s.Results[min(r.Attempt+r.Deferrals, len(s.Results))-1]
 		}

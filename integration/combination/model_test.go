@@ -29,6 +29,8 @@ var workflowRules = map[string]func(model){
 	"workflow cancel": model.cancelledWorkflowsStartNothing,
 	"step needs":      model.stepsWaitForNeeds,
 	"step once":       model.succeededStepsNeverStart,
+	"signal":          model.sendersLearnWhatWon,
+	"branch":          model.branchesExcludeEachOther,
 	"step owner":      model.stepsHaveOneOwner,
 }
 

@@ -29,6 +29,9 @@ func (m model) mayBeResumed(w *workflowRun, by time.Time) bool {
 
 // succeededBy includes a step that idempotency finds done by another job.
 func (m model) succeededBy(s *stepSpec, at time.Time) bool {
+	if s.isSignal() {
+		return m.signalled(s.workflow, at, actApprove)
+	}
 	p := m.publishOf(s)
 	return slices.ContainsFunc(m.runs, func(r *run) bool {
 		sameKey := r.publish.idempotencyScope() == p.idempotencyScope() || r.publish.idempotencyKey == p.idempotencyKey && m.happened(at, actMove)
@@ -52,9 +55,9 @@ func (m model) workflowsEnd() {
 			continue
 		}
 		counts, stopped := w.status.Counts, m.mayBeStopped(w, now)
-		if counts.Succeeded+counts.Failed+counts.Skipped+counts.Cancelled != len(w.steps) || w.status.State == workflow.Running {
+		if counts.Succeeded+counts.Failed+counts.Skipped+counts.Cancelled != len(w.states) || len(w.states) < len(w.steps) || w.status.State == workflow.Running {
 			m.errorf("%s has not ended: %+v", w.id, w.status)
-		} else if failed := w.status.State == workflow.Failed; !stopped && (failed != (counts.Failed > 0) || w.status.State == workflow.Cancelled) {
+		} else if failed := w.status.State == workflow.Failed; !stopped && (failed != (w.unhandledFailures() > 0) || w.status.State == workflow.Cancelled) {
 			m.errorf("%s has ended as %+v", w.id, w.status)
 		}
 		for _, s := range w.steps {
@@ -73,7 +76,7 @@ func (m model) stepMatchesRuns(w *workflowRun, s *stepSpec, now time.Time) {
 	case status.State == workflow.StepFailed && !m.failedBy(s, now), status.State == workflow.StepCancelled,
 		!succeeded && m.publishOf(s).reached(tracking.StateComplete):
 		m.errorf("%s is %s (%s: %s)", s.Step, status.State, status.Reason, status.Error)
-	case status.State == workflow.StepSkipped && s.when != workflow.WhenFailed:
+	case status.State == workflow.StepSkipped && s.when != workflow.WhenFailed && s.when != workflow.WhenFallback && !s.mayBeSkipped():
 		if s.when == workflow.WhenAlways || !slices.ContainsFunc(s.needs, func(need *stepSpec) bool { return w.states[need.Step].State != workflow.StepSucceeded }) {
 			m.errorf("%s is skipped without a cause", s.Step)
 		}
@@ -159,7 +162,7 @@ func (m model) cancelledWorkflowsStartNothing() {
 			continue
 		}
 		for _, s := range e.target.workflow.steps {
-			if s.when != workflow.WhenSucceeded && !e.is(actForceCancel) {
+			if (s.when == workflow.WhenAlways || s.when == workflow.WhenFailed) && !e.is(actForceCancel) {
 				continue
 			}
 			for _, r := range m.publishOf(s).runs {

@@ -130,6 +130,7 @@ type jobSpec struct {
 type script struct {
 	Serial  int      // -1 for the step of a workflow
 	Step    string   `json:",omitempty"` // its name; it succeeds once its dead letter is replayed
+	Skips   []string `json:",omitempty"` // the steps that its success skips
 	Results []string // by attempt; the last one repeats
 	Work    time.Duration
 }
@@ -192,6 +193,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	s.addKeys(keys)
 	if s.hasWorkflows {
 		s.addWorkflows(workflows)
+		s.addApproval(rand.New(rand.NewPCG(uint64(seed), 9)))
 	}
 	if s.variant == longJobs || s.variant == outside && workflows.IntN(4) == 0 {
 		s.lengthenJobs(workflows)

@@ -26,6 +26,9 @@ const (
 type workflowSpec struct {
 	id    string
 	steps []*stepSpec
+	// signal is a further step that has no job, or nil.
+	signal        *stepSpec
+	signalTimeout time.Duration
 }
 
 type stepSpec struct {
@@ -105,6 +108,8 @@ func (c *client) performOnWorkflow(ctx context.Context, e *event) error {
 		return c.submit(ctx, e)
 	case actCancelWorkflow, actForceCancel:
 		return c.flows.Cancel(ctx, id, e.is(actForceCancel))
+	case actApprove, actReject:
+		return c.signal(ctx, e)
 	case actRetryWorkflow:
 		return c.flows.Retry(ctx, id)
 	default:
@@ -124,6 +129,10 @@ func (c *client) submit(ctx context.Context, e *event) error {
 	w := e.target.workflow
 	c.workflows = append(c.workflows, &workflowRun{workflowSpec: w, submission: e})
 	definition := workflow.Definition{ID: w.id}
+	if w.signal != nil {
+		c.stepPublishes = append(c.stepPublishes, &publish{jobSpec: w.signal.jobSpec, identity: stepIdentity(w.signal.Step), cause: e})
+		definition.Steps = append(definition.Steps, w.signalStep())
+	}
 	for _, s := range w.steps {
 		c.stepPublishes = append(c.stepPublishes, &publish{jobSpec: s.jobSpec, identity: stepIdentity(s.Step), cause: e})
 		next := workflow.Step{Name: s.Step, Process: s.process, When: s.when, Outgoing: core.Outgoing{Job: c.newJob(s.jobSpec), Delay: s.delay}}
@@ -172,7 +181,7 @@ func (c *client) readWorkflows(ctx context.Context) {
 		w.stored, w.states, w.records = true, map[string]workflow.StepStatus{}, map[string]tracking.Job{}
 		for _, s := range page.Steps {
 			w.states[s.Name] = s
-			if !c.tracked() {
+			if !c.tracked() || s.Signal {
 				continue
 			}
 			if record, err := c.jobs.In(s.Process).Get(ctx, s.JobID); !errors.Is(err, tracking.ErrNotFound) {

@@ -109,3 +109,19 @@ admin: {listen: "127.0.0.1:0"}
 		t.Errorf("a publish that bypasses no host has printed %s", unexpected)
 	}
 }
+
+func TestTheApprovalOfTheGuideRunsInANewProject(t *testing.T) {
+	t.Parallel()
+	lab := initLab(t)
+	env := []string{"REDIS_URL=" + embeddedURLs(startEmbedded(lab))["redis"]}
+	err := os.WriteFile(filepath.Join(lab.Dir, "order.yaml"), []byte(samples(t, "docs/guide/workflows.md", "yaml")[1]), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{"submit order.yaml", `signal order-7 approve --result={"discount":5}`, "submit order.yaml --wait"} {
+		command := lab.Start(e2e.Stock, env, strings.Fields("workflows "+line)...)
+		if command.Wait(patience) != 0 {
+			t.Fatal(line, command.Stdout.String(), command.Stderr.String())
+		}
+	}
+}

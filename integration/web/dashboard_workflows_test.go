@@ -20,6 +20,7 @@ import (
 func (b browser) testWorkflows(t *testing.T) {
 	t.Run("FanOut", b.testWorkflowFanOut)
 	t.Run("MarkupOnPhone", b.testWorkflowMarkup)
+	t.Run("Signals", b.testWorkflowSignals)
 	t.Run("Stalled", b.testStalledWorkflow)
 	t.Run("Unavailable", b.testWorkflowsUnavailable)
 }

@@ -31,6 +31,8 @@ admin:
     publish: {token: publish-secret, scopes: [publish]}
     read: {token: read-secret, scopes: [read]}
     operate: {token: operate-secret, scopes: [operate]}
+    signal: {token: signal-secret, scopes: [signal]}
+    approver: {token: approver-secret, scopes: [read, signal]}
     one: {token: one-secret, scopes: [publish, operate], processes: [play]}
     two: {token: two-secret, scopes: [publish, operate], processes: [second, play]}
 `
@@ -104,7 +106,7 @@ func TestEveryRouteAgainstEveryScope(t *testing.T) {
 		if id == "stream-events" {
 			route += "?job=none"
 		}
-		for _, scope := range []string{"publish", "read", "operate"} {
+		for _, scope := range []string{"publish", "read", "operate", "signal"} {
 			status := s.as(scope).status(route, "")
 			if status == 401 || slices.Contains(op.scopes(), scope) == (status == 403) {
 				t.Errorf("%s has the scopes %v, and answers %s with %d", route, op.scopes(), scope, status)

@@ -72,13 +72,16 @@ func markNeeds(fallback prepared, byName map[string]*prepared) error {
 // checkCanRun refuses a step that needs the success of a step and that of its fallback. It would
 // always be skipped, and its workflow would succeed without it.
 func checkCanRun(step prepared, byName map[string]*prepared) error {
+	fallbackOf := map[string]string{}
 	for _, name := range step.needs {
-		fallback := byName[name]
-		if fallback == nil || fallback.when != WhenFallback {
-			continue
+		need := byName[name]
+		if need != nil && need.when == WhenFallback && len(need.needs) == 1 {
+			fallbackOf[need.needs[0]] = name
 		}
-		if len(fallback.needs) == 1 && slices.Contains(step.needs, fallback.needs[0]) {
-			return fmt.Errorf("it needs %s and its fallback %s, which never both succeed: give it when: any", quote(fallback.needs[0]), quote(name))
+	}
+	for _, name := range step.needs {
+		if fallbackOf[name] != "" {
+			return fmt.Errorf("it needs %s and its fallback %s, which never both succeed: give it when: any", quote(name), quote(fallbackOf[name]))
 		}
 	}
 	return nil

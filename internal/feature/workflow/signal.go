@@ -33,11 +33,11 @@ type Signal struct {
 // EndedBy names what has ended the wait of a signal step.
 type EndedBy string
 
-// The ends of a wait.
+// The ends of a wait. The timeout is that of the step or of its workflow.
 const (
 	EndedBySignal       EndedBy = "signal"
 	EndedByRejection    EndedBy = "rejection"
-	EndedByTimeout      EndedBy = "timeout" // of the step or of its workflow
+	EndedByTimeout      EndedBy = "timeout"
 	EndedByCancellation EndedBy = "cancellation"
 	EndedBySkip         EndedBy = "skip"
 )
@@ -48,8 +48,9 @@ type SignalError struct {
 	WorkflowID string
 	Step       string
 	EndedBy    EndedBy
-	Sender     string    // of the earlier signal or rejection
-	SentAt     time.Time // of the earlier signal or rejection
+	// Sender and SentAt describe the earlier signal or rejection.
+	Sender string
+	SentAt time.Time
 }
 
 func (e *SignalError) Error() string {

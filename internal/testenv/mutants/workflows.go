@@ -47,6 +47,14 @@ func workflowMutants() []mutant {
 			old: "stats.Ready == nil || *stats.Ready > 0", new: "stats.Ready == nil",
 		},
 		{
+			bug: "workflow: an early signal is forgotten", file: dir + "lua/waits.lua", pkg: "./" + dir, test: "TestSignalSteps",
+			old: "if wait.sent > 0 then return endWait", new: "if false then return endWait",
+		},
+		{
+			bug: "workflow: a replay runs beside its fallback", file: dir + "tables_admit.go", pkg: "./" + dir, test: "TestBranches",
+			old: "!s.isSignal() && s.Fallback == noFallback", new: "!s.isSignal()",
+		},
+		{
 			bug: "workflow: a rescheduled job cancels its step", file: dir + "events.go", pkg: simulation, test: "TestEveryWorkflowEnds",
 			old: "storedRevision(job)+1", new: "storedRevision(job)",
 		},

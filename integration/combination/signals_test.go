@@ -1,0 +1,147 @@
+package combination
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+)
+
+const (
+	actApprove action = "approve"
+	actReject  action = "reject"
+)
+
+// addApproval adds a workflow with a signal step and branches, and sends its signals at any time after the submission.
+func (s *scenario) addApproval(r *rand.Rand) {
+	w, at := s.newApproval(r), r.IntN(len(s.steps))
+	s.steps = slices.Insert(s.steps, at, step{action: actSubmit, target: w.steps[0]})
+	operations := []action{actApprove, actApprove, actApprove, actApprove, actReject, actReject, actRetryWorkflow, actReplay, actCancelWorkflow}
+	for range pick(r, 0, 1, 2, 4) {
+		at += 1 + r.IntN(min(len(s.steps)-at, 4))
+		next := step{after: millis(r, 0, 40, 900), action: pick(r, operations...), target: pick(r, w.steps...)}
+		if next.action == actReplay {
+			next.job, next.target = next.target.jobSpec, nil
+		}
+		s.steps = slices.Insert(s.steps, at, next)
+	}
+}
+
+func (s settings) newApproval(r *rand.Rand) *workflowSpec {
+	w := &workflowSpec{id: "approval", signalTimeout: millis(r, 1000, 5000)}
+	add := func(name, results string, when workflow.When, needs ...*stepSpec) *stepSpec {
+		next := &stepSpec{jobSpec: s.newJob(r, nil), workflow: w, when: when, needs: needs}
+		next.Serial, next.Step, next.Results = -1, w.id+"."+name, strings.Fields(results)
+		next.id, next.idempotencyKey, next.delay, next.deadline = next.Step, next.Step, 0, 0
+		w.steps = append(w.steps, next)
+		return next
+	}
+	anyResults := func() string { return pick(r, "SUCCESS", "SUCCESS", "RETRY SUCCESS", "FAIL", "DISCARD") }
+	quote := add("quote", "SUCCESS", workflow.WhenSucceeded)
+	extra := add("extra", "SUCCESS", workflow.WhenSucceeded, quote)
+	if quote.jobType == "plain" { // the other handlers get no context of their step
+		quote.Skips = []string{extra.Step}
+	}
+	w.signal = &stepSpec{jobSpec: &jobSpec{script: script{Step: w.id + ".approve"}}, workflow: w, needs: []*stepSpec{quote}}
+	card := add("card", pick(r, "SUCCESS", "FAIL", "RETRY"), workflow.WhenSucceeded, w.signal)
+	branches := []*stepSpec{extra, card, add("invoice", anyResults(), workflow.WhenFallback, card)}
+	if r.IntN(3) > 0 {
+		branches = append(branches, add("decline", anyResults(), workflow.WhenFallback, w.signal))
+	}
+	add("close", "SUCCESS", workflow.WhenAny, branches...)
+	return w
+}
+
+func (s *stepSpec) isSignal() bool { return s == s.workflow.signal }
+
+// signalStep is the definition of the signal step, which is not among the steps of its workflowSpec.
+func (w *workflowSpec) signalStep() workflow.Step {
+	return workflow.Step{Name: w.signal.Step, Needs: []string{w.signal.needs[0].Step}, Signal: &workflow.Wait{Timeout: w.signalTimeout}}
+}
+
+func (c *client) signal(ctx context.Context, e *event) error {
+	signal := workflow.Signal{Result: []byte("1"), Sender: string(e.action)}
+	if e.is(actReject) {
+		signal = workflow.Signal{Reject: "no", Sender: string(e.action)}
+	}
+	_, err := c.flows.Signal(ctx, e.target.workflow.id, e.target.workflow.signal.Step, signal)
+	return err
+}
+
+// signalled reports whether such a signal may have been accepted by the given time.
+func (m model) signalled(w *workflowSpec, by time.Time, kind action) bool {
+	return m.has(func(e *event) bool { return e.is(kind) && e.target.workflow == w && !e.refused() && !e.begin.After(by) })
+}
+
+// mayBeSkipped reports whether a handler asks to skip a step.
+func (s *stepSpec) mayBeSkipped() bool {
+	return slices.ContainsFunc(s.needs, func(need *stepSpec) bool { return slices.Contains(need.Skips, s.Step) })
+}
+
+// sendersLearnWhatWon holds until an operator lets the step wait afresh.
+func (m model) sendersLearnWhatWon() {
+	now := time.Now()
+	for _, w := range m.workflows {
+		if w.signal == nil || !w.stored || m.operated(w, now, actRetryWorkflow) || m.happened(now, actRollback) {
+			continue
+		}
+		status := w.states[w.signal.Step]
+		approved, rejected := status.State == workflow.StepSucceeded, status.Reason == workflow.ReasonRejected
+		if approved && !m.signalled(w.workflowSpec, now, actApprove) || rejected && !m.signalled(w.workflowSpec, now, actReject) {
+			m.errorf("%s has ended as %+v without such a signal", w.signal.Step, status)
+		}
+		for _, e := range m.events {
+			if !e.is(actApprove, actReject) {
+				continue
+			}
+			_, isLate := errors.AsType[*workflow.SignalError](e.err)
+			hasWon := status.Sender == string(e.action)
+			if e.err == nil && (!hasWon || status.Reason == workflow.ReasonTimedOut) || isLate && hasWon {
+				m.errorf("%s at %s got %v, but the step is %+v", e.action, m.clock(e.begin), e.err, status)
+			}
+		}
+	}
+}
+
+func (m model) branchesExcludeEachOther() {
+	for _, w := range m.workflows {
+		for _, s := range w.steps {
+			runs := m.publishOf(s).runs
+			if len(runs) == 0 || m.happened(time.Now(), actRollback) {
+				continue
+			}
+			if s.mayBeSkipped() {
+				m.errorf("%s started at %s, although it was skipped", s.Step, m.clock(runs[0].Start))
+			}
+			if s.when == workflow.WhenFallback {
+				m.fallbackFollowsAFailure(w, s, runs[0].Start)
+			}
+		}
+	}
+}
+
+func (m model) fallbackFollowsAFailure(w *workflowRun, fallback *stepSpec, start time.Time) {
+	primary := fallback.needs[0]
+	if !w.states[primary.Step].Handled {
+		m.errorf("%s has run, but %s is %+v", fallback.Step, primary.Step, w.states[primary.Step])
+	}
+	for _, r := range m.publishOf(primary).runs {
+		if r.Start.Sub(start) > m.startLag+m.bulkLag(r) && !m.mayRunAlone(r) {
+			m.errorf("%s started at %s, after its fallback", primary.Step, m.clock(r.Start))
+		}
+	}
+}
+
+// unhandledFailures counts the failed steps whose place no fallback has taken.
+func (w *workflowRun) unhandledFailures() (n int) {
+	for _, status := range w.states {
+		if status.State == workflow.StepFailed && !status.Handled {
+			n++
+		}
+	}
+	return n
+}

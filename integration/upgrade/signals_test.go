@@ -1,0 +1,76 @@
+package upgrade
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/feature/workflow"
+)
+
+const refusedFormat = "format version 2"
+
+// The join of "branches" would run too early on the old host, which takes an unknown condition for always.
+const (
+	approvalFile = `id: approval
+steps:
+  approve: {signal: {}}
+  ship: {type: report, needs: [approve]}`
+	timeoutFile = `id: late
+timeout_ms: 1000
+steps:
+  approve: {signal: {timeout_ms: 1}}`
+	branchesFile = `id: branches
+steps:
+  card: {type: play.job, payload: {do: [FAIL]}}
+  invoice: {type: play.job, needs: [card], when: fallback}
+  ship: {type: play.job, needs: [card, invoice], when: any}`
+)
+
+func TestOldHostRefusesSignalsAndBranchesAndLeavesThemWhole(t *testing.T) {
+	t.Parallel()
+	old, current := deployRelease(t, postgresRelease)
+	submit(old, "plain", "a: {type: report}", "b: {type: report, needs: [a]}")
+	submitFile(current, approvalFile)
+	host := old.Work()
+	awaitWorkflows(old, "succeeded", 1)
+
+	submitFile(current, timeoutFile)
+	submitFile(current, branchesFile)
+	e2e.Eventually(t, limit, "the old host has refused a step and a timer", func() bool {
+		return strings.Count(host.Stderr.String(), refusedFormat) >= 3
+	})
+	for _, command := range []string{"show", "cancel", "retry", "rm"} {
+		code, _, stderr := old.Run(old.Binary, "workflows", command, "approval")
+		if code == 0 || !strings.Contains(stderr, refusedFormat) {
+			t.Errorf("the old workflows %s exits with %d: %s", command, code, stderr)
+		}
+	}
+	host.Stop(limit)
+	if len(current.ReadLedger()) > 0 {
+		t.Fatalf("the old host has run %+v", current.ReadLedger())
+	}
+	awaitWorkflows(current, "awaiting", 2)
+
+	current.Work()
+	current.Command("workflows", "signal", "approval", "approve")
+	awaitWorkflows(current, "succeeded", 3)
+	awaitWorkflows(current, "failed", 1)
+	var branches workflow.Status
+	current.Decode(&branches, "workflows", "show", "branches")
+	if branches.Counts != (workflow.Counts{Total: 3, Succeeded: 2, Failed: 1}) || len(current.ReadLedger()) != 3 {
+		t.Errorf("got %+v after the runs %+v", branches, current.ReadLedger())
+	}
+}
+
+func submitFile(c e2e.CLI, text string) {
+	c.T.Helper()
+	file := filepath.Join(c.T.TempDir(), "workflow.yaml")
+	err := os.WriteFile(file, []byte(strings.ReplaceAll(text, "{type:", "{process: play, type:")), 0o600)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	c.Command("workflows", "submit", file)
+}

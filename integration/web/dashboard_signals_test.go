@@ -1,0 +1,56 @@
+//go:build browser
+
+package web
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// testWorkflowSignals finds a workflow in the list of those that wait, approves one step and rejects another.
+func (b browser) testWorkflowSignals(t *testing.T) {
+	s := tenantsSite(t)
+	decline := playStep("decline", script{}, markup)
+	decline["when"] = "fallback"
+	s.submitWorkflow("other", "", object{"hold": playStep("hold", script{Steps: 1})})
+	s.submitWorkflow("w", "order", object{
+		"legal": object{"signal": object{"timeout_ms": 86_400_000}}, markup: object{"signal": object{}}, "decline": decline,
+	})
+	p := b.open(s, "workflows")
+	p.signIn("read")
+	p.press(".tabs a", "Awaiting signal 1")
+	p.see("tbody tr:only-child", "Awaiting signal")
+	p.checkAccessibility("list")
+	p.press("td a", "order")
+	p.see(".signals td a", "legal")
+	p.seeCount(".signals button", 0)
+	p.press(`[aria-label="Sign out"]`, "")
+
+	p.signIn("approver")
+	p.seeCount(".signals button", 4)
+	p.seeCount(".page-header button", 0)
+	p.checkAccessibility("awaiting")
+	p.openStep(`[aria-label="Approve legal"]`, "")
+	p.fill("dialog [name=result]", "{")
+	p.press("dialog form button", "Approve")
+	p.see("dialog .alert", "not JSON")
+	p.fill("dialog [name=result]", `{"n": 9007199254740993}`)
+	p.press("dialog form button", "Approve")
+	p.seeCount(".signals button", 2)
+
+	p.do(chromedp.EmulateViewport(390, 844))
+	p.openStep(".signals button", "Reject")
+	p.see("dialog h2", markup)
+	p.fill("dialog [name=reason]", markup)
+	p.checkAccessibility("reject")
+	p.press("dialog form button", "Reject")
+	p.see(".workflow-summary .badge", "Succeeded")
+	p.see(".steps .badge", "Handled by a fallback")
+	p.seeCount(".signals, .injected", 0)
+	p.openStep(".node", "legal")
+	p.see("dialog dd", "token approver")
+	p.see("dialog pre", "9007199254740993")
+	s.awaitNewest("traffic", `{"action":"signal-workflow-step","caller":{"via":"dashboard","token":"approver"}}`)
+	close(s.steps)
+}
