@@ -40,11 +40,12 @@ const (
 //
 // Its fields are:
 //
-//	State   WorkflowState // "" = all
-//	Limit   int           // default 50, at most 1,000
-//	Cursor  string        // Page.Next
-//	Stalled bool          // selects only the running workflows that no host can continue
-//	Text    string        // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
+//	State    WorkflowState // "" = all
+//	Limit    int           // default 50, at most 1,000
+//	Cursor   string        // Page.Next
+//	Stalled  bool          // selects only the running workflows that no host can continue
+//	Text     string        // matches the id or name, ignoring case; a call reads 10,000 workflows, so a short page can have a Next
+//	Awaiting bool          // selects only the running workflows with a step that waits for its signal
 type WorkflowQuery = workflow.Query
 
 // WorkflowPage is one page of [Client.Workflows].
@@ -55,27 +56,33 @@ type WorkflowQuery = workflow.Query
 //	Totals    map[WorkflowState]int // The stored workflows in each state.
 //	Next      string                // The cursor of the next page.
 //	Stalled   int                   // How many of the running workflows no host can continue.
+//	Awaiting  int                   // How many of the running workflows have a step that waits for its signal.
 type WorkflowPage = workflow.Page
 
 // StepStatus describes a step of a workflow.
 //
 // Its fields are:
 //
-//	Name       string
-//	Process    string
-//	Type       string
-//	JobID      string
-//	When       When      // One of succeeded, always, failed.
-//	State      StepState // One of waiting, queued, running, succeeded, failed, skipped, cancelled.
-//	Needs      []string  // The first 20 steps that it needs.
-//	NeedCount  int
-//	AddedBy    string // The step that added it.
-//	Attempt    int    // The last attempt that has ended.
-//	Reason     string // Why it failed: a dead letter's reason, expired, discarded, cancelled, emptied, lost or not_published.
-//	Error      string
-//	Result     json.RawMessage
-//	StartedAt  time.Time // Of that attempt.
-//	FinishedAt time.Time
+//	Name        string
+//	Process     string
+//	Type        string
+//	JobID       string
+//	When        When      // One of succeeded, always, failed, fallback, any.
+//	State       StepState // One of waiting, awaiting, queued, running, succeeded, failed, skipped, cancelled.
+//	Needs       []string  // The first 20 steps that it needs.
+//	NeedCount   int
+//	AddedBy     string // The step that added it.
+//	Attempt     int    // The last attempt that has ended.
+//	Reason      string // Why it failed: a dead letter's reason, expired, discarded, cancelled, emptied, lost, not_published, signal_rejected or signal_timeout.
+//	Error       string
+//	Result      json.RawMessage
+//	StartedAt   time.Time // Of that attempt, or of the wait for a signal.
+//	FinishedAt  time.Time
+//	Handled     bool      // It or a step that it added has failed, and a fallback takes its place.
+//	Signal      bool      // It waits for a signal, and has no process, type or job.
+//	TimeoutAt   time.Time // When an awaiting step fails.
+//	SignalledAt time.Time // When its signal or rejection came.
+//	Sender      string    // Who sent that.
 type StepStatus = workflow.StepStatus
 
 // StepState is the state of a step.
@@ -105,6 +112,7 @@ const (
 //	Failed    int
 //	Skipped   int
 //	Cancelled int
+//	Awaiting  int
 type StepCounts = workflow.Counts
 
 // StepQuery selects steps for [Client.WorkflowSteps].

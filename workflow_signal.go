@@ -42,8 +42,8 @@ const (
 //	WorkflowID string
 //	Step       string
 //	EndedBy    EndedBy
-//	Sender     string    // of the earlier signal or rejection
-//	SentAt     time.Time // of the earlier signal or rejection
+//	Sender     string // Sender and SentAt describe the earlier signal or rejection.
+//	SentAt     time.Time
 type SignalError = workflow.SignalError
 
 // EndedBy names what has ended the wait of a [SignalStep].
