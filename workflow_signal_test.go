@@ -1,9 +1,11 @@
 package consumer_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer"
@@ -13,7 +15,12 @@ import (
 
 func TestClientSignalsTheStepsOfABatchAndLearnsWhatCameFirst(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testClientSignals)
+}
+
+func testClientSignals(t *testing.T) {
 	worker := newWorker()
+	consumer.Handle(worker, "unused", func(context.Context, struct{}) error { return nil })
 	defer start(t, worker)()
 	client, ctx := worker.Client(), t.Context()
 	id, err := client.SubmitWorkflow(ctx, consumer.Workflow{Steps: consumer.Batch(consumer.SignalStep("legal", time.Hour), consumer.SignalStep("finance", 0))})

@@ -37,7 +37,7 @@ func TestSignalTokenCanOnlySignalAndIsNamedAsTheSender(t *testing.T) {
 	s.as("one").expect(signalRoute, `{"step":"veto","reject":"too dear"}`, `{"state":"failed"}`)
 	s.awaitNewest("change", `{"caller":{"token":"one"},"target":{"reject":"too dear"}}`)
 	s.await("/api/v1/workflows/w/steps", `{"steps":[{"sender":"ann via token signal"},{"sender":"token one","reason":"signal_rejected"},{"state":"succeeded"}]}`)
-	s.await("/api/v1/status", `{"problems":[{"check":"workflows_failed"}]}`)
+	s.await("/api/v1/status", `{"problems":[{"kind":"workflows_failed"}]}`)
 	for step, endedBy := range map[string]string{"a/b": "signal", "veto": "rejection"} {
 		late := decode[struct{ Errors []struct{ Value string } }](t, hook.call(signalRoute, `{"step":"`+step+`"}`, 409))
 		if len(late.Errors) != 1 || late.Errors[0].Value != endedBy {

@@ -355,9 +355,6 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 		w, _ := open(t, backend)
 		small := withSmallBudget(state.New(backend, slog.New(slog.DiscardHandler)))
 		seeds := uint64(4)
-		if testenv.IsFull() && strings.HasSuffix(t.Name(), "/postgres") {
-			seeds = 60
-		}
 		if strings.HasSuffix(t.Name(), "redis") || strings.HasSuffix(t.Name(), "memory") {
 			seeds = 60
 			if testenv.IsFull() {
@@ -366,6 +363,13 @@ func TestRandomGraphsMatchTheModel(t *testing.T) {
 		}
 		for seed := range seeds {
 			playModel(t, w, small, seed, false)
+		}
+		// Only PostgreSQL runs the statements that rank the outcomes of needs, so it gets more of these.
+		extendedSeeds := min(seeds/2, 200)
+		if testenv.IsFull() && strings.HasSuffix(t.Name(), "/postgres") {
+			extendedSeeds = 60
+		}
+		for seed := range extendedSeeds {
 			playModel(t, w, small, seed, true)
 		}
 		// In this one, a retry releases a step for the first time while its cleanup step is running.

@@ -27,7 +27,7 @@ type info struct {
 
 type rights struct {
 	Token     string         `json:"token,omitempty" doc:"Its name. Absent if the server requires none."`
-	Scopes    []access.Scope `json:"scopes" nullable:"false" enum:"publish,read,operate"`
+	Scopes    []access.Scope `json:"scopes" nullable:"false" enum:"publish,read,operate,signal"`
 	Processes []string       `json:"processes,omitempty" doc:"Absent if it is for all processes."`
 	Types     []string       `json:"types,omitempty" doc:"Job types or patterns. Absent if it is for all types."`
 }
