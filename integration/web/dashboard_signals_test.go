@@ -31,7 +31,7 @@ func (b browser) testWorkflowSignals(t *testing.T) {
 	p.seeCount(".signals button", 4)
 	p.seeCount(".page-header button", 0)
 	p.checkAccessibility("awaiting")
-	p.openStep(`[aria-label="Approve legal"]`, "")
+	p.openStep(".signals tr:last-child button", "Approve")
 	p.fill("dialog [name=result]", "{")
 	p.press("dialog form button", "Approve")
 	p.see("dialog .alert", "not JSON")

@@ -19,7 +19,7 @@ func combinationMutants() []mutant {
 		},
 		{
 			bug: "combination: a plain workflow cancel spares ordinary steps", file: "internal/feature/workflow/lua/graph.lua", pkg: pkg, test: test,
-			old: "w.stop == 2 or w.stop == 1 and s.when == 's' end", new: "w.stop == 2 end",
+			old: "w.stop == 2 or w.stop == 1 and not cleansUp(s) end", new: "w.stop == 2 end",
 		},
 		{
 			bug: "combination: a job is acknowledged before its record is stored", file: "tracking/stage.go", pkg: pkg, test: test,

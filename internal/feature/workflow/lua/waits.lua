@@ -55,10 +55,10 @@ local function beginWait(w, s)
   setState(w, s, 'G')
 end
 
--- timeOut ends a wait whose time has passed, or with early any wait that has a timeout.
-local function timeOut(w, s, early)
+-- timeOut ends a wait whose time has passed, or with isForced any wait that has a timeout.
+local function timeOut(w, s, isForced)
   local wait = waitOf(w, s)
-  if wait.due == 0 or wait.due > millis() and not early then return end
+  if wait.due == 0 or wait.due > millis() and not isForced then return end
   if stops(w, s) then -- the cancellation came first, and its rescan has not reached the step
     closeWait(w, s, wait)
     return finish(w, s, 'C')

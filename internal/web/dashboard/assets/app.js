@@ -78,7 +78,7 @@ function Sidebar({ current, info, lostHosts }) {
         </a>`)}
     </nav>
     <div class="row tools">
-      <span class="dot" data-tone=${status}>${status}${info?.read_only && ", read-only"}</span>
+      <span class="dot" data-tone=${status}>${status}${info?.read_only && !info.can_signal && ", read-only"}</span>
       <button aria-label="Switch theme" title="Switch theme" onClick=${toggleTheme}><${Icon} name="theme" /></button>
       ${hasToken() && html`<button aria-label="Sign out" title=${`Sign out ${info?.access.token ?? ""}`} onClick=${signOut}><${Icon} name="signOut" /></button>`}
     </div>

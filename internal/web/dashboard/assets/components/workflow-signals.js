@@ -64,8 +64,8 @@ export function AwaitingSteps({ workflow, canSignal }) {
     name: "Actions",
     kind: "buttons",
     cell: ({ name }) => html`<div class="row">
-      <button class="primary" aria-label="Approve ${name}" onClick=${() => approve(workflow.id, name)}>Approve</button>
-      <button aria-label="Reject ${name}" onClick=${() => reject(workflow.id, name)}>Reject</button>
+      <button class="primary" onClick=${() => approve(workflow.id, name)}>Approve</button>
+      <button onClick=${() => reject(workflow.id, name)}>Reject</button>
     </div>`,
   };
   const total = workflow.counts.awaiting;
