@@ -20,6 +20,8 @@ type ReplayOptions struct {
 	DryRun bool
 	// Rate is the most jobs in a second. Zero means no limit.
 	Rate float64
+	// DropCheckpoint makes the jobs start from the beginning.
+	DropCheckpoint bool
 	// Progress, if set, is called after each batch.
 	Progress func(deadletter.Report)
 }
@@ -40,6 +42,8 @@ type PurgeOptions struct {
 type EditOptions struct {
 	At time.Time // the entry's Record.At, if several have the id; default: the oldest
 	To string    // the queue that gets the job; default: its own
+	// DropCheckpoint makes the job start from the beginning.
+	DropCheckpoint bool
 }
 
 // DeadLetters iterates over the dead letters of a queue that match filter, oldest first, in
@@ -72,7 +76,9 @@ func (c *Client) ReplayDeadLetters(ctx context.Context, queue string, filter dea
 	if err != nil {
 		return deadletter.Report{}, err
 	}
-	return letters.Replay(ctx, options.To, filter, deadletter.ReplayOptions{DryRun: options.DryRun, Rate: options.Rate, Progress: options.Progress})
+	return letters.Replay(ctx, options.To, filter, deadletter.ReplayOptions{
+		DryRun: options.DryRun, Rate: options.Rate, DropCheckpoint: options.DropCheckpoint, Progress: options.Progress,
+	})
 }
 
 // PurgeDeadLetters deletes the dead letters that match filter, and their tracking records. It
@@ -96,7 +102,7 @@ func (c *Client) PurgeDeadLetters(ctx context.Context, queue string, filter dead
 // byte for byte, and any other value is marshalled. After [ErrInvalid], [ErrTooLarge],
 // [deadletter.ErrNotFound] or [deadletter.ErrUnreadable], nothing has changed.
 func (c *Client) EditDeadLetter(ctx context.Context, queue, id string, payload any, options EditOptions) error {
-	edit := ops.DeadEdit{ID: id, At: options.At, To: options.To}
+	edit := ops.DeadEdit{ID: id, At: options.At, To: options.To, DropCheckpoint: options.DropCheckpoint}
 	switch payload := payload.(type) {
 	case nil:
 		return host.Errorf(ErrInvalid, "the payload is nil")

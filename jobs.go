@@ -102,7 +102,8 @@ func (c *Client) Cancel(ctx context.Context, id string) error {
 	return c.useJobs(func(j *ops.Jobs) error { return j.Cancel(ctx, id) })
 }
 
-// Retry runs a finished job again, or a delayed job now. The job keeps its id.
+// Retry runs a finished job again, or a delayed job now. The job keeps its id, and its checkpoint
+// unless it has succeeded. [Client.RetryJobs] can drop that.
 func (c *Client) Retry(ctx context.Context, id string) error {
 	return c.useJobs(func(j *ops.Jobs) error { return j.Retry(ctx, id) })
 }

@@ -40,7 +40,7 @@ func newCollector(worker *consumer.Worker, jobs int, done func()) *collector {
 	return c
 }
 
-// keepError is middleware that records the handler's error, of which events have only the text.
+// keepError is middleware that records the handler's error, of which events have only the text, and its checkpoint.
 func (c *collector) keepError(next core.Handler) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
 		err := next(ctx, job)
@@ -48,7 +48,9 @@ func (c *collector) keepError(next core.Handler) core.Handler {
 		defer c.mu.Unlock()
 		delivered := core.DeliveredJob(ctx)
 		if i, running := c.running[delivered]; running {
-			c.results[c.keyOf(delivered)].Attempts[i].Err = err
+			result := c.results[c.keyOf(delivered)]
+			result.Attempts[i].Err = err
+			result.Checkpoint = core.WithCurrentCheckpoint(ctx, job).Checkpoint().Value
 		}
 		return err
 	}

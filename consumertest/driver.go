@@ -63,7 +63,8 @@ func (s source) Settle(batch []core.Settlement, done func(int, error)) {
 	s.Source.Settle(batch, done)
 }
 
-// underTest is the context key that marks the publish of the job under test.
+// underTest is the context key that marks the publish of the job under test. Its value is the
+// core.Checkpoint with which that job starts.
 type underTest struct{}
 
 type port struct {
@@ -73,9 +74,9 @@ type port struct {
 }
 
 func (p port) Publish(ctx context.Context, messages []core.Message) []error {
-	if ctx.Value(underTest{}) != nil {
-		p.broker.Push(p.queue, messages[0].Body)
-		return nil
+	start, isUnderTest := ctx.Value(underTest{}).(core.Checkpoint)
+	if isUnderTest {
+		return p.enqueue(messages[0].Body, start)
 	}
 	r := p.recorder
 	if r.runsStep != nil && workflow.IsStepID(messages[0].ID) { // steps are published apart from other jobs
@@ -104,5 +105,18 @@ func (p port) Publish(ctx context.Context, messages []core.Message) []error {
 		batch = append(batch, Published{job, p.queue, message.Delay, p.inTx})
 	}
 	r.jobs = append(r.jobs, batch...)
+	return nil
+}
+
+// enqueue gives the broker a job under test.
+func (p port) enqueue(body []byte, start core.Checkpoint) []error {
+	if !start.IsZero() {
+		job, err := core.DecodeAny(body)
+		if err != nil {
+			return []error{err}
+		}
+		body = job.WithCheckpoint(start).Append(nil)
+	}
+	p.broker.Push(p.queue, body)
 	return nil
 }

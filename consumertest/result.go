@@ -1,6 +1,7 @@
 package consumertest
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,13 +14,14 @@ import (
 // Outcome says how a job or one of its attempts ended.
 type Outcome = core.Outcome
 
-// The outcomes. Only an [Attempt] can be Retried or Deferred.
+// The outcomes. Only an [Attempt] can be Retried, Deferred or Yielded.
 const (
 	Succeeded = core.OutcomeSuccess
 	Dead      = core.OutcomeDead
 	Discarded = core.OutcomeDiscarded
 	Retried   = core.OutcomeRequeued
 	Deferred  = core.OutcomeDeferred
+	Yielded   = core.OutcomeReleased
 )
 
 // Result describes the job of a [Run].
@@ -31,6 +33,8 @@ type Result struct {
 	Err error
 	// Attempts has one entry for each run of the handler.
 	Attempts []Attempt
+	// Checkpoint is the job's last checkpoint, as JSON. It is nil if there is none.
+	Checkpoint json.RawMessage
 	// Published holds the jobs that all attempts have published.
 	Published *Recorder
 }

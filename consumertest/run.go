@@ -35,6 +35,12 @@ func RunBulk[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 	if len(payloads) == 0 {
 		t.Fatal("consumertest: RunBulk needs at least one payload")
 	}
+	return runJobs(t, register, job, payloads, core.Checkpoint{}, options)
+}
+
+// runJobs is RunBulk for jobs that start from a checkpoint.
+func runJobs[P any](t testing.TB, register func(*consumer.Worker), job consumer.Definition[P], payloads []P, start core.Checkpoint, options []consumer.Option) []*Result {
+	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	worker, recorder := newWorker(t, job.Queue(), options)
@@ -44,7 +50,7 @@ func RunBulk[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 
 	results := make([]*Result, len(payloads))
 	for i, payload := range payloads {
-		id, err := job.Publish(context.WithValue(ctx, underTest{}, true), worker.Client(), payload, consumer.Delay(0))
+		id, err := job.Publish(context.WithValue(ctx, underTest{}, start), worker.Client(), payload, consumer.Delay(0))
 		if err != nil {
 			t.Fatalf("consumertest: %v", err)
 		}

@@ -23,6 +23,9 @@ type bulkCall struct {
 	returns  chan bulkReturn // has room for every job
 	ended    chan struct{}
 
+	// mustYield is set once a save of one of the jobs has returned ErrYield.
+	mustYield atomic.Bool
+
 	// successors has the next job of an ordering key. It starts when its predecessor has
 	// arrived or returned, so that slow middleware cannot change their order.
 	successors map[*task]*task

@@ -176,10 +176,14 @@ type Delivery struct {
 	// Finished means that a handler has finished the job in a transaction that has committed; see
 	// TxFinisher. The job succeeds without a call of its handler.
 	Finished bool
+	// Returned means that the message may have been settled with KeepPosition before, so a store may have
+	// a later checkpoint than its body.
+	Returned bool
 	// Lost is closed when the source loses ownership. Deliveries of one lease or lane share
 	// the channel. It is nil if an open source cannot lose ownership.
 	Lost <-chan struct{}
-	// Native is private to the driver. The engine only checks it for Identifier and TxFinisher.
+	// Native is private to the driver. The engine only checks it for Identifier, TxFinisher, TxRewriter,
+	// HoldLimiter and Republisher.
 	Native any
 }
 
@@ -216,8 +220,8 @@ const (
 	// VerdictDead stores Dead in the transport's dead-letter queue, then removes the message.
 	VerdictDead
 	// VerdictRelease requeues the message immediately, to run next, without counting an
-	// attempt or a crash. If Next is set, it replaces the body to undo the crash that Isolate
-	// counted.
+	// attempt or a crash. If Next is set, it replaces the body, to store a checkpoint or to undo
+	// the crash that Isolate counted.
 	VerdictRelease
 )
 
@@ -225,8 +229,14 @@ const (
 type Settlement struct {
 	D       *Delivery
 	Verdict Verdict
+	// Progressed marks a VerdictRelease whose Next has a new checkpoint. Like a retry, it should reset
+	// Delivery.Found.
+	Progressed bool
+	// KeepPosition is set with Progressed for an ordered message of a Republisher. A store has the
+	// checkpoint, so the driver should requeue the message in place, and deliver it with Returned set.
+	KeepPosition bool
 	// Next is the envelope for the next delivery. InPlace drivers receive it only when the
-	// body must change: for VerdictDefer, which the envelope counts, and after Isolate.
+	// body must change: for VerdictDefer, which the envelope counts, for a new checkpoint, and after Isolate.
 	Next  []byte
 	Delay time.Duration // minimum delay for VerdictRetry and VerdictDefer
 	Dead  *DeadRecord   // set for VerdictDead

@@ -91,6 +91,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	e.health.setStopping(windDown)
 	endFetching()
 	e.stopFetching(sub.source)
+	e.signals.ending.raise()
 	if windDown {
 		e.waitForHandlers(ctx)
 		e.health.setStopping(false)

@@ -54,6 +54,8 @@ type settings struct {
 	EngineConfig
 	policy Policy
 	parser Parser
+	// checkpoints is nil if no extension has a store for them.
+	checkpoints CheckpointStore
 }
 
 func newSettings(cfg EngineConfig) (*settings, error) {
@@ -78,7 +80,13 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 	}
 	parser := Parser{Queue: cfg.Binding.Queue, Format: cfg.Format, Decoder: cfg.Decoder, DefaultJobType: cfg.DefaultJobType, MaxSize: cfg.MaxSize}
 	cfg.Binding = parser.Bind(cfg.Binding)
-	return &settings{EngineConfig: cfg, policy: policy, parser: parser}, nil
+	s := &settings{EngineConfig: cfg, policy: policy, parser: parser}
+	for _, x := range cfg.Extensions {
+		if s.checkpoints == nil {
+			s.checkpoints = x.Checkpoints
+		}
+	}
+	return s, nil
 }
 
 func (cfg *EngineConfig) validate() error {

@@ -89,9 +89,10 @@ func (e *Engine) requeueSurplus(tasks []*task) {
 	e.requeue(tasks)
 }
 
-// revoke requeues the unstarted jobs of lanes. The returned channel is closed when the others are
-// settled.
+// revoke requeues the unstarted jobs of lanes, and asks the others to yield. The returned channel is
+// closed when those are settled.
 func (e *Engine) revoke(lanes []Lane) <-chan struct{} {
 	e.requeue(e.withdraw(func(t *task) bool { return slices.Contains(lanes, t.delivery.Lane) }))
+	e.ledger.requestYield(lanes)
 	return e.lanes.whenEmpty(lanes)
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 )
@@ -26,7 +27,7 @@ const (
 func (e *Engine) Abort() { e.signals.abort.raise() }
 
 // WindDown ends Run so that another engine can replace this one. It stops fetching and lets
-// running handlers finish within their own time limits, ignoring ShutdownTimeout. The engine stays
+// running handlers finish or yield within their own time limits, ignoring ShutdownTimeout. The engine stays
 // ready meanwhile. Abort or cancelling Run's context still shuts it down as usual. WindDown is
 // idempotent and may be called at any time.
 func (e *Engine) WindDown() { e.signals.windDown.raise() }
@@ -35,6 +36,7 @@ func (e *Engine) WindDown() { e.signals.windDown.raise() }
 type signals struct {
 	windDown signal // Engine.WindDown was called
 	abort    signal // Engine.Abort was called
+	ending   signal // a shutdown or WindDown has stopped fetching
 	draining signal // a shutdown has stopped fetching
 	quit     signal // no job is in flight, or the shutdown has given up on it
 
@@ -59,7 +61,7 @@ func newSignals(s *settings) signals {
 			values = x.Context(values)
 		}
 	}
-	all := signals{windDown: newSignal(), abort: newSignal(), draining: newSignal(), quit: newSignal()}
+	all := signals{windDown: newSignal(), abort: newSignal(), ending: newSignal(), draining: newSignal(), quit: newSignal()}
 	all.handlerCtx, all.cancelHandlers = context.WithCancelCause(values)
 	return all
 }
@@ -96,7 +98,7 @@ func (e *Engine) drain() {
 	if !e.waitUntil(e.ledger.allDecided, e.settings.ShutdownTimeout, 0) {
 		e.signals.cancelHandlers(ErrStopping)
 		if !e.waitUntil(e.ledger.allDecided, max(cancelGrace, e.settings.Grace), abortWait) {
-			e.runner.abandonAll()
+			e.abandonHandlers()
 		}
 	}
 	e.waitUntil(e.ledger.isEmpty, settleWait, abortWait)
@@ -106,6 +108,20 @@ func (e *Engine) drain() {
 	e.background.Wait()
 	e.runner.stop()
 	e.completer.flush()
+}
+
+// abandonHandlers requeues the jobs whose handlers ignore their cancellation. A job that uses checkpoints
+// would continue elsewhere beside its handler, so it stays until that returns, its time limit passes, or
+// Abort is called.
+func (e *Engine) abandonHandlers() {
+	kept := e.runner.abandonExcept((*run).usesCheckpoints)
+	if kept == 0 {
+		return
+	}
+	e.settings.Logger.Warn("checkpoint.awaited", "process", e.settings.Binding.Process, "jobs", kept,
+		"detail", "the shutdown waits for the next save: make the handler save more often, or return when its context ends")
+	e.waitUntil(e.ledger.allDecided, math.MaxInt64, 0)
+	e.runner.abandonExcept(func(*run) bool { return false })
 }
 
 // waitUntil reports whether a condition of the ledger came true within limit. After Abort it waits

@@ -39,7 +39,7 @@ func (e *Engine) createParts() {
 	e.batcher = &batcher{settings: s, stages: e.stages, draining: draining, typesByPattern: bulkTypes(s.Handlers)}
 	e.batcher.load.Store(&batchLoad{})
 	e.runner = &runner{
-		settings: s, events: e.events, handlerCtx: handlerCtx, draining: draining,
+		settings: s, events: e.events, handlerCtx: handlerCtx, draining: draining, ending: e.signals.ending.Done(),
 		queue: newSlotQueue(), workers: map[*worker]struct{}{},
 	}
 	e.runner.setSlots(s.Binding.Concurrency)

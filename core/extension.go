@@ -15,6 +15,8 @@ type Extension struct {
 	Publish    PublishInterceptor // wraps every publish to the process's queue
 	// Context adds values for all handlers, including bulk handlers. It is called once.
 	Context func(context.Context) context.Context
+	// Checkpoints keeps checkpoints through a crash. The first extension that has a store counts.
+	Checkpoints CheckpointStore
 }
 
 // BatchCheck decides which jobs of a fetched batch run. It returns nil to run

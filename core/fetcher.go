@@ -139,7 +139,9 @@ func (f *fetcher) fetch(ctx context.Context, source Source, room int) error {
 	}
 	tasks, undecoded := f.prepareAll(interruptible, tasks)
 	f.undecoded = undecoded != nil
-	f.handOver(ctx, f.check(ctx, tasks))
+	tasks = f.check(ctx, tasks)
+	f.settings.restoreCheckpoints(ctx, tasks)
+	f.handOver(ctx, tasks)
 	return cmp.Or(err, undecoded)
 }
 

@@ -148,6 +148,17 @@ func (l *ledger) deliveries() []*Delivery {
 	return deliveries
 }
 
+// requestYield makes the jobs of lanes yield at their next checkpoint.
+func (l *ledger) requestYield(lanes []Lane) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, t := range l.tasks {
+		if slices.Contains(lanes, t.delivery.Lane) {
+			t.mustYield.Store(true)
+		}
+	}
+}
+
 func (l *ledger) allDecided() bool { return l.undecided.Load() == 0 }
 
 func (l *ledger) isEmpty() bool {

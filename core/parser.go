@@ -265,6 +265,9 @@ func (j *Job) inherit(stored *Job) {
 		}
 	}
 	j.Attempt = stored.Attempt
+	if stored.mayHaveCheckpoint() {
+		*j = *j.WithCheckpoint(stored.Checkpoint())
+	}
 	if stored.Type != TypeUndecoded {
 		j.CreatedAt = stored.CreatedAt
 		j.original = stored.original
@@ -272,7 +275,7 @@ func (j *Job) inherit(stored *Job) {
 }
 
 // Size returns the size of an encoded job as max_size measures it. For a job with an [Origin], that is
-// the original body, which its envelope repeats beside the decoded payload.
+// the original body, which its envelope repeats beside the decoded payload. A checkpoint does not count.
 func Size(envelope []byte) int {
 	job, _ := DecodeAny(envelope)
 	return sizeOf(job, envelope)
@@ -280,8 +283,11 @@ func Size(envelope []byte) int {
 
 // sizeOf is Size for a body that is decoded already. job may be nil.
 func sizeOf(job *Job, body []byte) int {
-	if job == nil || job.origin == nil {
+	if job == nil {
 		return len(body)
+	}
+	if job.origin == nil {
+		return len(body) - job.checkpointRoom()
 	}
 	const headerRoom = 256 << 10
 	size := max(len(job.origin.Body), (len(body)-headerRoom)/(2*maxExpansion))

@@ -20,6 +20,7 @@ type runner struct {
 	events     *emitter
 	handlerCtx context.Context // parent of the handlers' contexts
 	draining   <-chan struct{} // closed when a shutdown has stopped fetching
+	ending     <-chan struct{} // closed when a shutdown or WindDown has stopped fetching
 	queue      *slotQueue
 
 	concurrency atomic.Int64
@@ -119,10 +120,27 @@ func (r *runner) listWorkers() []*worker {
 	return slices.Collect(maps.Keys(r.workers))
 }
 
-// abandonAll abandons the running handlers and requeues their jobs.
-func (r *runner) abandonAll() {
+// abandonExcept abandons the running handlers and requeues their jobs, except for the runs that keep selects.
+// It returns the number of those.
+func (r *runner) abandonExcept(keep func(*run) bool) (kept int) {
 	for _, w := range r.listWorkers() {
+		current := w.current.Load()
+		if current != nil && keep(current) {
+			kept++
+			continue
+		}
 		w.abandon(func(*Job) Decision { return released() })
+	}
+	return kept
+}
+
+// isEnding reports whether the engine only waits for its running jobs.
+func (r *runner) isEnding() bool {
+	select {
+	case <-r.ending:
+		return true
+	default:
+		return false
 	}
 }
 

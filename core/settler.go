@@ -126,6 +126,7 @@ func (s *settler) dropDisowned(batch []*task) []*task {
 		return batch
 	}
 	for _, t := range dropped {
+		t.closeCheckpoints(false)
 		if !t.replaced {
 			s.events.emitTask(EventStale, t, nil)
 		}
@@ -193,14 +194,13 @@ func (s *settler) settlement(t *task) Settlement {
 	out := Settlement{D: t.delivery, Verdict: d.Verdict, Delay: t.delayLeft()}
 	switch d.Verdict {
 	case VerdictRetry, VerdictDefer:
+		next, hasNewCheckpoint := t.withCheckpoint(d.Next)
 		// A broker that retries in place gets a body only where it must change.
-		if !s.caps.InPlace || d.Verdict == VerdictDefer || t.restoreBody != nil || t.recoveries > 0 {
-			out.Next = d.Next.Append(make([]byte, 0, len(t.delivery.Body)+64))
+		if !s.caps.InPlace || d.Verdict == VerdictDefer || t.restoreBody != nil || t.recoveries > 0 || hasNewCheckpoint {
+			out.Next = next.Append(make([]byte, 0, len(t.delivery.Body)+64))
 		}
 	case VerdictRelease:
-		if !t.delivery.Charged { // a Charged copy keeps the crash counted for its next run
-			out.Next = t.restoreBody
-		}
+		t.describeRelease(&out)
 	case VerdictDead:
 		if t.inDeadSink {
 			out.Verdict = VerdictDone
@@ -211,11 +211,27 @@ func (s *settler) settlement(t *task) Settlement {
 	return out
 }
 
+// describeRelease sets the body with which a job is requeued, if that must change.
+func (t *task) describeRelease(out *Settlement) {
+	state := t.checkpointState()
+	if state.inDoubt { // the body at the broker may have the latest checkpoint
+		return
+	}
+	if state.progressed {
+		out.Next = t.progressBody()
+		out.Progressed = true
+		out.KeepPosition = t.keepsPosition()
+	} else if !t.delivery.Charged { // a Charged copy keeps the crash counted for its next run
+		out.Next = t.restoreBody
+	}
+}
+
 // deadRecord builds a task's dead letter.
 func (t *task) deadRecord() *DeadRecord {
 	s := t.settings
+	job, _ := t.withCheckpoint(t.job)
 	r := &DeadRecord{
-		Job: t.job, Error: t.decision.Error, Reason: t.decision.Reason, At: time.Now(),
+		Job: job, Error: t.decision.Error, Reason: t.decision.Reason, At: time.Now(),
 		Queue: s.Binding.Queue, Process: s.Binding.Process, Transport: s.Transport, Source: t.delivery.Ref,
 	}
 	if t.job == nil {
@@ -236,12 +252,15 @@ func (s *settler) apply(results []settleResult) {
 		t, err := result.task, result.err
 		switch {
 		case err == nil:
+			t.closeCheckpoints(true)
 			s.events.emitFinished(t)
 			finished = append(finished, t)
 		case errors.Is(err, ErrStale):
+			t.closeCheckpoints(false)
 			s.events.emitTask(EventStale, t, nil)
 			finished = append(finished, t)
-		case errors.Is(err, ErrTooLarge) && t.decision.Next != nil: // the error is permanent, so retrying cannot help
+		case errors.Is(err, ErrTooLarge) && (t.decision.Next != nil || t.isYielding()):
+			// The error is permanent, so retrying cannot help.
 			s.engine.redecide(t, dead(ReasonTooLarge, "the next envelope is larger than the broker allows"))
 		default:
 			failed = err

@@ -105,10 +105,7 @@ func (k *Ticket) Delivery() *Delivery { return k.task.delivery }
 
 // Redelivered reports whether the job was recovered from a worker that crashed or lost it, and has
 // had no outcome since. Unlike Delivery.Found, it stays true while the job is postponed or isolated.
-func (k *Ticket) Redelivered() bool {
-	d := k.task.delivery
-	return d.Found.N > 0 || d.Charged || k.task.recoveries > 0
-}
+func (k *Ticket) Redelivered() bool { return k.task.isRedelivered() }
 
 // Queue names the queue that the job came from.
 func (k *Ticket) Queue() (transport, queue string) {
@@ -136,13 +133,20 @@ type Completion struct {
 	Abandoned bool          // the handler ignored its cancellation and may still be running
 	Lost      bool          // the broker took the delivery back, so the decision has no effect
 	Rejection error         // the argument of Ticket.Reject, if a stage has ended the job with it
+	// Checkpointed is the job with its latest checkpoint. It is nil if the delivered body has that.
+	Checkpointed *Job
 }
 
 // Completion is valid in Stage.Commit and Stage.Complete.
 func (k *Ticket) Completion() Completion {
 	t := k.task
-	return Completion{
+	end := Completion{
 		Decision: t.decision, Started: t.ctx.run != nil, Cost: t.cost,
 		Abandoned: t.abandoned, Lost: t.isLost(), Rejection: t.rejected,
 	}
+	job, changed := t.withCheckpoint(t.job)
+	if changed {
+		end.Checkpointed = job
+	}
+	return end
 }

@@ -71,10 +71,12 @@ func (t *task) mustNotWait(now time.Time) bool {
 }
 
 // countedBody is the envelope with one more crash, to be stored before an isolated run.
-func (t *task) countedBody() []byte {
+func (t *task) countedBody() []byte { return t.countedJob().Append(nil) }
+
+func (t *task) countedJob() *Job {
 	counted := t.withRecoveries(t.recoveries)
 	counted.Meta.setCount("crashes", t.job.Meta.Crashes()+1)
-	return counted.Append(nil)
+	return counted
 }
 
 // withRecoveries returns a copy of the job with meta.crashRecoveries, unless n is 0.

@@ -40,6 +40,9 @@ type task struct {
 
 	runState
 
+	checkpointer atomic.Pointer[checkpointer] // any goroutine may set it, once
+	mustYield    atomic.Bool                  // any goroutine may set it; see ErrYield
+
 	decision      Decision
 	quiet         bool // it is requeued as a surplus, which has no EventFinished
 	failedSettles int
@@ -123,6 +126,11 @@ func (t *task) isLost() bool {
 	default:
 		return t.stale
 	}
+}
+
+// isRedelivered is Ticket.Redelivered.
+func (t *task) isRedelivered() bool {
+	return t.delivery.Found.N > 0 || t.delivery.Charged || t.recoveries > 0
 }
 
 func (t *task) isCancelled() bool { return t.staged && t.cancelled.Load() }

@@ -147,6 +147,9 @@ func (w *worker) attach(t *task, r *run) {
 		t.ctx.ctx = t.loss.ctx
 	}
 	t.handlerJob = *t.job
+	if t.job.mayHaveCheckpoint() {
+		t.beginCheckpoints()
+	}
 	// A broker that counts runs itself may redeliver the body with its first due time.
 	isFirstRun := t.delivery.Attempt <= 1 && t.delivery.Deferred == 0
 	if due, ok := t.job.DueAt(); ok && isFirstRun {
@@ -239,12 +242,20 @@ func (w *worker) decideResult(t *task, err error, limit time.Duration) {
 	if injected != nil {
 		err = injected
 	}
-	w.runner.engine.endRun(t, w.runner.decisionFor(t.job, err, cause, limit))
+	d := w.runner.decisionFor(t.job, err, cause, limit)
+	if err != nil {
+		d = t.endCheckpoints(d, err)
+	}
+	w.runner.engine.endRun(t, d)
 }
 
 // reportLateReturn records the return of an abandoned handler, whose result is ignored.
 func (w *worker) reportLateReturn(t *task, err error) {
 	t.ctx.cancel(nil)
+	c := t.checkpointer.Load()
+	if c != nil && c.decided != nil {
+		<-c.decided
+	}
 	w.runner.events.emitTask(EventStuckReturned, t, func(ev *Event) {
 		if ResultOf(err).Status == StatusSuccess {
 			ev.Outcome = OutcomeSuccess

@@ -1,7 +1,9 @@
 package core
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core/internal/goroutine"
@@ -24,8 +26,17 @@ func (w *worker) onDeadline() {
 	case !r.timedOut:
 		w.timeOutLocked(r)
 	default:
-		w.abandonLocked(func(job *Job) Decision { return w.runner.settings.policy.After(job, timedOut(r.limit)) })
+		w.abandonLocked(func(job *Job) Decision { return w.runner.decisionFor(job, ErrTimedOut, r.stuckCause(), r.limit) })
 	}
+}
+
+// stuckCause returns ErrStopping for a run that a shutdown had cancelled before its time limit, and
+// otherwise ErrTimedOut.
+func (r *run) stuckCause() error {
+	if errors.Is(r.ctx.cause(), ErrStopping) {
+		return ErrStopping
+	}
+	return ErrTimedOut
 }
 
 // timeOutLocked cancels the handlers of a run and starts the grace period.
@@ -70,7 +81,7 @@ func (w *worker) abandonLocked(decision func(*Job) Decision) {
 		if !t.returned {
 			t.abandoned = true
 			t.cost = time.Since(r.started)
-			runner.engine.endRun(t, decision(t.job))
+			w.endAbandonedLocked(t, decision(t.job))
 		}
 	}
 	if r.bulk != nil {
@@ -82,6 +93,27 @@ func (w *worker) abandonLocked(decision func(*Job) Decision) {
 		runner.startWorker()
 	}
 	runner.removeWorker(w)
+}
+
+// endAbandonedLocked decides the job of an abandoned handler. The end of its checkpoints may wait for the
+// broker or the store, so that happens outside the worker's lock.
+func (w *worker) endAbandonedLocked(t *task, d Decision) {
+	c := t.checkpointer.Load()
+	if c == nil {
+		w.runner.engine.endRun(t, d)
+		return
+	}
+	c.seal()
+	c.decided = make(chan struct{})
+	go func() {
+		defer close(c.decided)
+		w.runner.engine.endRun(t, t.endCheckpoints(d, nil))
+	}()
+}
+
+// usesCheckpoints reports whether a handler of the run has loaded or saved a checkpoint.
+func (r *run) usesCheckpoints() bool {
+	return slices.ContainsFunc(r.tasks, func(t *task) bool { return t.checkpointState().used })
 }
 
 // extend makes d the time limit, counted from now. See Extend.

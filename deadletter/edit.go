@@ -78,7 +78,7 @@ func (r *replay) edit(e *Entry, payload []byte) error {
 	}
 	edited := *e.Record.Job
 	edited.Payload = payload
-	revived, err := Revive(&edited, time.Now())
+	revived, err := r.options.Revive(&edited, time.Now())
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,16 @@ type ReplayOptions struct {
 	// Target is the parser of the target's process. With a decoder or a default job type, it also gets the
 	// messages that were not jobs.
 	Target core.Parser
+	// DropCheckpoint makes the jobs start from the beginning.
+	DropCheckpoint bool
+}
+
+// Revive is the function [Revive] with these options.
+func (o ReplayOptions) Revive(job *core.Job, now time.Time) (*core.Job, error) {
+	if o.DropCheckpoint {
+		job = job.WithCheckpoint(core.Checkpoint{})
+	}
+	return Revive(job, now)
 }
 
 // Default sizes of a batch.
@@ -145,7 +155,7 @@ func (r *replay) tooLarge(e *Entry) bool {
 	if limit := r.options.MaxSize; limit <= 0 || len(e.Stored)+growth <= limit {
 		return false
 	}
-	job, err := Revive(e.Record.Job, time.Now())
+	job, err := r.options.Revive(e.Record.Job, time.Now())
 	return err == nil && core.Size(job.As(r.options.Format).Append(nil)) > r.options.MaxSize
 }
 
@@ -171,7 +181,7 @@ func (r *replay) batch(page Page) int {
 func (r *replay) replay(ctx context.Context, page Page, batch []*Entry) error {
 	msgs := make([]core.Message, len(batch))
 	for i, e := range batch {
-		job, err := Revive(e.Record.Job, time.Now())
+		job, err := r.options.Revive(e.Record.Job, time.Now())
 		if err != nil {
 			return err
 		}
@@ -248,11 +258,14 @@ func (r *replay) notify(stored ...core.Message) {
 
 // Revive returns a copy of job for a replay. It resets the attempt to 1, increments meta.replayed
 // and sets an existing dueAt to now. It removes the crash and deferral counts, the last error and
-// an expired deadline. Another program's message is decoded again; see core.Job.DecodeAgain.
+// an expired deadline. Another program's message is decoded again; see core.Job.DecodeAgain. A job
+// with a checkpoint keeps that, and the payload to which it refers.
 func Revive(job *core.Job, now time.Time) (*core.Job, error) {
 	fresh := *job
 	fresh.Attempt = 1
-	fresh.DecodeAgain()
+	if fresh.Checkpoint().Value == nil {
+		fresh.DecodeAgain()
+	}
 	fresh.Meta.Delete("crashes", "deferred", "lastError")
 	if deadline, set := fresh.Meta.Deadline(); set && !now.Before(deadline) {
 		fresh.Meta.Delete("deadline")

@@ -86,9 +86,11 @@ type Job struct {
 	Payload json.RawMessage `json:"payload,omitempty"`
 	Meta    json.RawMessage `json:"meta,omitempty"`
 	// Origin describes the message of another program that the job came from. It is set only if the payload is stored.
-	Origin   json.RawMessage `json:"origin,omitempty"`
-	Result   json.RawMessage `json:"result,omitempty"`
-	Progress JobProgress     `json:"progress"`
+	Origin json.RawMessage `json:"origin,omitempty"`
+	// Checkpoint is where an unfinished or failed job continues. It is set only if the payload is stored.
+	Checkpoint json.RawMessage `json:"checkpoint,omitempty"`
+	Result     json.RawMessage `json:"result,omitempty"`
+	Progress   JobProgress     `json:"progress"`
 
 	Attempt     int       `json:"attempt"`      // number of the latest attempt; 0 before the first
 	MaxAttempts int       `json:"max_attempts"` // 0 until known

@@ -88,6 +88,9 @@ func (r *record) job() Job {
 		if r.hasPayload {
 			job.Payload = encodable(envelope.Payload)
 		}
+		if r.State != StateComplete {
+			job.Checkpoint = encodable(envelope.Checkpoint().Value)
+		}
 		if envelope.Origin() != nil {
 			job.Origin = encodable(core.Members(r.envelope)["origin"])
 		}

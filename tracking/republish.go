@@ -116,6 +116,9 @@ func (e *edit) lock(now time.Time) error {
 // nextRevision turns the stored envelope of old into its replacement. A finished job gets all
 // its attempts back; a waiting one keeps its count.
 func (t *Tracker) nextRevision(old *record, job *core.Job) (_ *core.Job, err error) {
+	if old.State == StateComplete { // it would find nothing left to do
+		job = job.WithCheckpoint(core.Checkpoint{})
+	}
 	if old.State.Finished() {
 		if job, err = deadletter.Revive(job, time.Now()); err != nil {
 			return nil, err

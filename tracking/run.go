@@ -107,8 +107,20 @@ func (r *run) finish(cancel bool) *update {
 	if end.Next != nil {
 		u.runAt = a.FinishedAt.Add(end.Delay)
 	}
+	r.addCheckpointLocked(u, end)
 	t.buffer.queue(u)
 	return u
+}
+
+// addCheckpointLocked has the record's envelope follow the job's checkpoint, so that a retry by an operator
+// keeps it.
+func (r *run) addCheckpointLocked(u *update, end core.Completion) {
+	if end.Checkpointed == nil || end.Lost || end.Outcome == core.OutcomeSuccess || !r.hasPayload {
+		return
+	}
+	if r.tracker.reserveLocked(u, len(end.Checkpointed.Checkpoint().Value)) {
+		u.checkpointed = end.Checkpointed
+	}
 }
 
 // traceGuess notes in both logs that a message was dropped for its content.

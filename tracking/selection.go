@@ -38,6 +38,8 @@ type ActionOptions struct {
 	DryRun bool
 	// Limit is the most jobs to act on, such as the count of a dry run. 0 = no limit.
 	Limit int
+	// DropCheckpoint makes retried jobs start from the beginning. Other actions ignore it.
+	DropCheckpoint bool
 	// Progress is called after each batch, on the caller's goroutine. It may be nil.
 	Progress func(ActionReport)
 }

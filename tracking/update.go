@@ -53,6 +53,9 @@ type update struct {
 	failed  bool      // the run has failed, although the job keeps its attempt
 	runAt   time.Time // end of the delay that follows
 
+	// checkpointed is the job with the checkpoint that its run has left. It is nil if that is unchanged.
+	checkpointed *core.Job
+
 	// handler is the context of the job's run. It is nil if no handler has started.
 	handler context.Context
 
@@ -275,6 +278,11 @@ func (e *edit) advance(u *update, now time.Time) {
 	e.addReport(u.report, now)
 	if u.attempt.Outcome == "" {
 		return
+	}
+	if u.checkpointed != nil {
+		latest := u.subject
+		latest.job = u.checkpointed
+		e.envelope = latest.storedEnvelope()
 	}
 	if !u.runAt.IsZero() {
 		e.RunAt = u.runAt

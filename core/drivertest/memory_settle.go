@@ -72,6 +72,9 @@ func (s *source) settleLocked(item core.Settlement) (dropped []string, err error
 			c.msg.body = bytes.Clone(item.Next)
 			c.msg.isolated = false
 		}
+		if item.Progressed {
+			c.msg.found = 0
+		}
 		c.settled = true
 		s.q.release(c)
 	default:

@@ -75,7 +75,7 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 	if s.IDs == nil && selectsWaiting && action != ActionRetry {
 		inserts.ReviewAll(ctx, j.service, j.Tracker, s.Process)
 	}
-	b := &bulk{Jobs: j, action: action, opts: opts}
+	b := &bulk{Jobs: j.DroppingCheckpoint(opts.DropCheckpoint), action: action, opts: opts}
 	if opts.DryRun {
 		err = b.count(ctx, s, q)
 	} else {

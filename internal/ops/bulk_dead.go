@@ -72,7 +72,7 @@ func (b *bulk) replayLetters(ctx context.Context, letters *DeadLetters, wanted *
 	replay, stop := finishing(ctx)
 	defer stop()
 	before := b.report.Done
-	report, err := letters.Replay(replay, "", wanted.filter(), deadletter.ReplayOptions{Progress: func(r deadletter.Report) {
+	report, err := letters.Replay(replay, "", wanted.filter(), deadletter.ReplayOptions{DropCheckpoint: b.dropsCheckpoint, Progress: func(r deadletter.Report) {
 		b.report.Done = before + r.Replayed
 		b.progress()
 		if ctx.Err() != nil {

@@ -84,6 +84,8 @@ type DeadEdit struct {
 	At      time.Time
 	Payload []byte
 	To      string // the process that gets the job; "" = its own
+	// DropCheckpoint makes the job start from the beginning.
+	DropCheckpoint bool
 }
 
 // ReplayEdited replays one dead letter with another payload.
@@ -99,7 +101,7 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 		filter.Since = edit.At.Truncate(time.Second)
 		filter.Until = filter.Since.Add(time.Second)
 	}
-	var opts deadletter.ReplayOptions
+	opts := deadletter.ReplayOptions{DropCheckpoint: edit.DropCheckpoint}
 	port, err := d.openTarget(ctx, edit.To, &opts)
 	if err != nil {
 		return err

@@ -21,6 +21,8 @@ type Jobs struct {
 	*tracking.Tracker
 	service *host.Service
 	process string // It is empty for any.
+	// dropsCheckpoint makes a retried job start from the beginning.
+	dropsCheckpoint bool
 }
 
 // JobsOf returns the job operations. The error wraps tracking.ErrDisabled.
@@ -49,7 +51,14 @@ func (j *Jobs) CheckVersion(ctx context.Context) error {
 
 // In returns the operations on the jobs of one process, or of any if it is empty.
 func (j *Jobs) In(process string) *Jobs {
-	return &Jobs{Tracker: j.Tracker.In(process), service: j.service, process: process}
+	return &Jobs{Tracker: j.Tracker.In(process), service: j.service, process: process, dropsCheckpoint: j.dropsCheckpoint}
+}
+
+// DroppingCheckpoint returns operations whose retries start from the beginning, if drop is set.
+func (j *Jobs) DroppingCheckpoint(drop bool) *Jobs {
+	changed := *j
+	changed.dropsCheckpoint = drop
+	return &changed
 }
 
 // Retry runs a job now. A dead job is replayed from its dead letter, another finished job
@@ -62,7 +71,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	// A broker can dead-letter a waiting job by itself, for example after a TTL.
 	if job.State == tracking.StateDead || job.State == tracking.StateInactive {
 		found, err := j.withDeadLetter(ctx, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
-			report, err := letters.Replay(ctx, "", filter, deadletter.ReplayOptions{})
+			report, err := letters.Replay(ctx, "", filter, deadletter.ReplayOptions{DropCheckpoint: j.dropsCheckpoint})
 			return report.Replayed, err
 		})
 		if found || err != nil {

@@ -19,9 +19,9 @@ func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
 	job, err := j.Tracker.Get(ctx, id)
 	mayBeInserted := errors.Is(err, tracking.ErrNotFound) || job.State.Finished()
 	if mayBeInserted && inserts.ReviewJobs(ctx, j.service, j.Tracker, cmp.Or(job.Process, j.process), id) {
-		return j.Tracker.Get(ctx, id)
+		job, err = j.Tracker.Get(ctx, id)
 	}
-	return job, err
+	return j.withStoredCheckpoint(ctx, job), err
 }
 
 // Resolve is Tracker.Resolve.

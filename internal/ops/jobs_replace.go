@@ -52,6 +52,9 @@ func (j *Jobs) publishTo(ctx context.Context, to route, jobs []core.Outgoing) []
 		return slices.Repeat([]error{err}, len(jobs))
 	}
 	for _, out := range jobs {
+		if j.dropsCheckpoint {
+			*out.Job = *out.Job.WithCheckpoint(core.Checkpoint{})
+		}
 		workflow.Replace(out.Job)
 	}
 	errs := publisher.PublishBatch(ctx, jobs)

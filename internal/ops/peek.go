@@ -54,6 +54,8 @@ type PeekedJob struct {
 	Type    string          `json:"type"`
 	Payload json.RawMessage `json:"payload"`
 	Meta    json.RawMessage `json:"meta"`
+
+	Checkpoint json.RawMessage `json:"checkpoint,omitempty"`
 }
 
 // PeekQuery selects messages. By default they are those that wait.
@@ -145,7 +147,7 @@ func peek(ctx context.Context, process *config.Process, handlers *core.RegistryV
 		m.Action = PeekDead
 		m.Detail = core.ReasonMalformed + ": " + err.Error()
 	default:
-		m.Job = &PeekedJob{ID: job.ID, Type: job.Type, Payload: job.Payload, Meta: job.Meta.JSON()}
+		m.Job = &PeekedJob{ID: job.ID, Type: job.Type, Payload: job.Payload, Meta: job.Meta.JSON(), Checkpoint: job.Checkpoint().Value}
 		m.Action, m.Detail = predict(process, handlers, job)
 	}
 	return m

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // Exec returns a handler that runs a command for each job, in its own process group, with
@@ -30,17 +29,13 @@ func (c *Commands) Exec(command ...string) core.Handler {
 
 // execHandler leaves starting the command and waiting for it to run; see Commands.run.
 func execHandler(command []string, run func(*exec.Cmd) (terminated bool, err error)) core.Handler {
-	return func(ctx context.Context, job *core.Job) error {
-		job, err := stepctx.Describe(ctx, job)
-		if err != nil {
-			return err
-		}
+	return continuing(func(ctx context.Context, job *core.Job) error {
 		stdout, stderr := newOutput(ctx), &excerpt{}
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 		cmd.Stdin = bytes.NewReader(job.As(core.FormatJob).Append(nil))
 		cmd.Stdout = stdout
 		cmd.Stderr = stderr
-		cmd.Env = append(os.Environ(),
+		cmd.Env = append(os.Environ(), checkpointsVariable,
 			"JOB_ID="+printable(job.ID), "JOB_TYPE="+printable(job.Type), "JOB_ATTEMPT="+strconv.Itoa(job.Attempt))
 		start := time.Now()
 		terminated, err := run(cmd)
@@ -55,14 +50,14 @@ func execHandler(command []string, run func(*exec.Cmd) (terminated bool, err err
 		}
 		state := cmd.ProcessState
 		if reply := stdout.reply(ctx); overridesExit(reply, state.ExitCode()) {
-			return reply.outcome(state.String())
+			return reply.endWith(ctx, reply.outcome(state.String()))
 		}
 		err = errors.New(cmp.Or(stderr.String(), state.String()))
 		if status, ok := exitStatuses[state.ExitCode()]; ok {
 			return result(status, err, 0)
 		}
 		return crashResult(ctx, state, time.Since(start), err)
-	}
+	})
 }
 
 var exitStatuses = map[int]core.ResultStatus{

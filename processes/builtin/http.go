@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 const (
@@ -50,11 +49,7 @@ type HTTPConfig struct {
 // response, is RETRY.
 func HTTP(cfg HTTPConfig) core.Handler {
 	cfg = cfg.withClient()
-	return func(ctx context.Context, job *core.Job) error {
-		job, err := stepctx.Describe(ctx, job)
-		if err != nil {
-			return err
-		}
+	return continuing(func(ctx context.Context, job *core.Job) error {
 		reply := &line{}
 		response, err := cfg.post(ctx, job.As(core.FormatJob).Append(nil), jobHeader(job), func(body io.Reader) (err error) {
 			reply, err = readReply(ctx, body)
@@ -63,8 +58,12 @@ func HTTP(cfg HTTPConfig) core.Handler {
 		if err != nil {
 			return err
 		}
-		return responseResult(response, reply, cfg.Result)
-	}
+		result := responseResult(response, reply, cfg.Result)
+		if !reply.decides() {
+			return result
+		}
+		return reply.endWith(ctx, result)
+	})
 }
 
 func (cfg HTTPConfig) withClient() HTTPConfig {
@@ -113,6 +112,7 @@ func (cfg *HTTPConfig) post(ctx context.Context, body []byte, header http.Header
 		return nil, requestFailure(ctx, err)
 	}
 	request.Header.Set("Content-Type", "application/json")
+	request.Header[checkpointsHeader] = checkpointsOffer
 	if cfg.Header != nil {
 		for name, values := range *cfg.Header {
 			request.Header[http.CanonicalHeaderKey(name)] = values

@@ -43,6 +43,9 @@ func HTTPBulk(cfg HTTPConfig) func(context.Context, []core.BulkJob[[]byte]) erro
 		}
 		reply, _ := readReply(ctx, bytes.NewReader(body)) // the reader cannot fail
 		result := responseResult(response, reply, cfg.Result)
+		if reply.decides() {
+			result = call.endWith(reply, result)
+		}
 		lastAttempt := call.hasLastAttempt()
 		if !reply.hasStatus && (core.ResultOf(result).Status == core.StatusFail || lastAttempt && response.StatusCode == http.StatusInternalServerError) {
 			return core.Split(result)
@@ -90,7 +93,7 @@ func resultsOf(jobs []taskJob, replies []json.RawMessage, source string) error {
 		}
 		reply.report(jobs[i].ctx)
 		reply.reportResult(jobs[i].ctx)
-		results[i] = reply.outcome(source)
+		results[i] = reply.endWith(jobs[i].ctx, reply.outcome(source))
 	}
 	return results
 }

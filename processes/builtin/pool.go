@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // WorkerConfig describes a pool of resident workers.
@@ -170,7 +169,7 @@ func (p *WorkerPool) reportLocked(err error) {
 func (p *WorkerPool) Handle(ctx context.Context, job *core.Job) error { return p.handle(ctx, job, 0) }
 
 func (p *WorkerPool) handle(ctx context.Context, job *core.Job, precedence int) error {
-	job, err := stepctx.Describe(ctx, job)
+	job, err := describe(ctx, job)
 	if err != nil {
 		return err
 	}
@@ -198,6 +197,7 @@ func (p *WorkerPool) run(ctx context.Context, t task) error {
 		if err != nil {
 			return core.Postpone(time.Second, fmt.Errorf("no free worker: %w", err))
 		}
+		t.replaced = m.generation.ctx.Done()
 		end := m.worker.run(ctx, t)
 		result := p.release(m, t, end)
 		if end.kind != endUnread {

@@ -31,6 +31,7 @@ type line struct {
 	spansLines bool
 
 	protocolMembers
+	checkpointMembers
 	hasLogLevel  bool // has one of logLevels
 	hasLevel     bool
 	level        slog.Level
@@ -83,7 +84,9 @@ func (l *line) set(key, value []byte, truncated bool) {
 	case `"log"`:
 		l.log = stringOf(value, truncated)
 	default:
-		l.setProtocolMember(name, value, truncated)
+		if !l.setCheckpointMember(name, value, truncated) {
+			l.setProtocolMember(name, value, truncated)
+		}
 	}
 }
 

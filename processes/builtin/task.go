@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // task is the jobs of one call: a single job, or those of a bulk call.
@@ -16,6 +15,8 @@ type task struct {
 	bulk bool
 	// precedence is that of the process; see WithPrecedence.
 	precedence int
+	// replaced is closed once a reload has replaced the workers of its release.
+	replaced <-chan struct{}
 }
 
 // taskJob is a job with the context that takes its reports.
@@ -33,7 +34,7 @@ func newTaskJob(ctx context.Context, job *core.Job) taskJob {
 func describeJobs(jobs []core.BulkJob[[]byte]) ([]taskJob, error) {
 	described := make([]taskJob, len(jobs))
 	for i, job := range jobs {
-		own, err := stepctx.Describe(job.Context(), job.Job)
+		own, err := describe(job.Context(), job.Job)
 		if err != nil && job.Context().Err() != nil { // this job is cancelled, but the others go on
 			own = job.Job
 		} else if err != nil {
@@ -109,6 +110,11 @@ func (t task) line(run int64) []byte {
 		text = strconv.AppendInt(append(text, `{"run":`...), run, 10)
 		text = append(t.withAttemptLimits().appendJSON(append(text, member...)), '}')
 	}
+	return asLine(text)
+}
+
+// asLine turns JSON into one line.
+func asLine(text []byte) []byte {
 	for _, pair := range lineBreaks {
 		if bytes.Contains(text, []byte(pair[0])) {
 			text = bytes.ReplaceAll(text, []byte(pair[0]), []byte(pair[1]))

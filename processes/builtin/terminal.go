@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 const (
@@ -51,14 +51,14 @@ func (t Terminal) Exec(command ...string) core.Handler {
 // It offers only protocol 2, in which a library runs the job as plainly as it can.
 func (t Terminal) Worker(command ...string) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
-		job, err := stepctx.Describe(ctx, job)
+		job, err := describe(ctx, job)
 		if err != nil {
 			return err
 		}
 		running, stop := context.WithCancel(ctx)
 		defer stop()
 		cmd := exec.CommandContext(running, command[0], command[1:]...)
-		cmd.Env = os.Environ()
+		cmd.Env = append(os.Environ(), checkpointsVariable)
 		cmd.Stdin = t.Stdin
 		cmd.Stdout = t.Stdout
 		cmd.Stderr = t.Stderr
@@ -103,6 +103,7 @@ type foregroundCall struct {
 
 	replied bool
 	result  error
+	saveErr error // why the first invalid checkpoint was refused
 }
 
 func (c *foregroundCall) overStdin(cmd *exec.Cmd) error {
@@ -160,11 +161,15 @@ func (c *foregroundCall) onLine(l *line) {
 		return
 	}
 	l.report(c.ctx)
+	if l.hasCheckpoint && !l.hasStatus && l.jobID != "" {
+		// Protocol 2 has no answers, so an invalid value ends the job afterwards.
+		c.saveErr = cmp.Or(c.saveErr, l.save(c.ctx))
+	}
 	if l.jobID == "" || !l.isObject || !l.hasStatus {
 		return
 	}
 	l.reportResult(c.ctx)
-	c.result = l.outcome("worker")
+	c.result = cmp.Or(c.saveErr, l.endWith(c.ctx, l.outcome("worker")))
 	c.replied = true
 	if c.input != nil {
 		_ = c.input.Close() // asks the worker to exit

@@ -81,7 +81,7 @@ func startWorker(commands *Commands, cfg WorkerConfig, dir string) (*worker, err
 	w.stderr.lines = scanner{emit: w.onStderr}
 	cmd := exec.CommandContext(ctx, cfg.Command[0], cfg.Command[1:]...)
 	cmd.Dir = existingDir(dir)
-	cmd.Env = append(os.Environ(), "CONSUMER_PROTOCOL=3", "CONSUMER_CONCURRENCY="+strconv.Itoa(cfg.Concurrency))
+	cmd.Env = append(os.Environ(), "CONSUMER_PROTOCOL=3", checkpointsVariable, "CONSUMER_CONCURRENCY="+strconv.Itoa(cfg.Concurrency))
 	err := errors.Join(w.stdin.open(), w.connect(cmd))
 	if err == nil {
 		// The boot probe: JSON parsers skip a space before the first envelope.

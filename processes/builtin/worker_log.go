@@ -37,7 +37,11 @@ func (w *worker) logOutputLocked(l *line, c *call) {
 }
 
 func (w *worker) ignoreReplyLocked(l *line, fix string) {
-	w.logLocked(slog.LevelWarn, "worker.reply_ignored", w.onlyJobLocked(), string(l.text), "fix", fix)
+	text := string(l.text)
+	if l.hasCheckpoint {
+		text = "(a reply with a checkpoint)"
+	}
+	w.logLocked(slog.LevelWarn, "worker.reply_ignored", w.onlyJobLocked(), text, "fix", fix)
 }
 
 // onlyJobLocked returns the id of the running job, or "" unless there is exactly one.

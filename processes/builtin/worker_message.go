@@ -105,6 +105,9 @@ func (w *worker) onMessageLocked(l *line) bool {
 	if c != nil {
 		c.report(l)
 	}
+	if l.request > 0 && l.isObject && !l.isReply() {
+		w.answerRequestLocked(c, l)
+	}
 	if !l.isReply() {
 		return true
 	}
@@ -185,5 +188,5 @@ func (c *call) resultOf(l *line) error {
 	if c.bulk && l.split {
 		return core.Split(l.outcome("worker"))
 	}
-	return l.outcome("worker")
+	return c.endWith(l, l.outcome("worker"))
 }

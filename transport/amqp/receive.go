@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/notify"
@@ -16,6 +17,7 @@ import (
 
 // deliver adds a delivery from the broker to the prefetch buffer, which Receive reads.
 func (s *source) deliver(h *consume.Delivery) {
+	h.YieldAt = time.Now().Add(s.longestHold)
 	if s.delays.TakeEarly(h, s.prefetch()/2) {
 		return
 	}
@@ -205,6 +207,7 @@ func (s *source) delivery(h *consume.Delivery) *core.Delivery {
 	d.Body = bytes.Clone(d.Body) // a handler may modify its payload, and the original may be republished
 	d.Found = s.reportedCrashes(h)
 	d.Charged = isIsolated(h)
+	d.Returned = s.binding.Ordering == core.OrderingQueue && (h.Redelivered || h.Returned.Load())
 	d.Lost = h.Session.Lost
 	d.Native = h
 	return &d

@@ -29,7 +29,11 @@ func (s *source) Settle(batch []core.Settlement, done func(i int, err error)) {
 			msg := message.DeadLetter(item.D, &h.Delivery, item.Dead, h.Session.Conn.AMQP.Config.FrameSize)
 			s.move(h, s.toDeadQueue, route.Exchange, route.Key, msg, report)
 		case core.VerdictRelease:
-			s.release(h, item.Next, report)
+			if item.Progressed {
+				s.continueLater(h, item, report)
+			} else {
+				s.release(h, item.Next, report)
+			}
 		default:
 			report(fmt.Errorf("unknown verdict %d", item.Verdict))
 		}
@@ -133,6 +137,21 @@ func (s *source) release(h *consume.Delivery, next []byte, report func(error)) {
 		s.nack(h, report)
 	default:
 		s.republish(h, nil, report)
+	}
+}
+
+// continueLater returns a job that has yielded. A copy with the new checkpoint goes to the tail of the queue,
+// without a crash count. With KeepPosition the message itself returns instead, unless it must leave
+// this channel and a nack would not keep its position either.
+func (s *source) continueLater(h *consume.Delivery, item core.Settlement, report func(error)) {
+	switch {
+	case item.KeepPosition && !h.MustYield():
+		h.Returned.Store(true)
+		s.release(h, nil, report)
+	case item.KeepPosition && s.nackInPlace:
+		s.nack(h, report)
+	default:
+		s.move(h, s.toJobQueue, "", s.topology.Jobs(), message.Copy(&h.Delivery, item.Next), report)
 	}
 }
 

@@ -26,6 +26,8 @@ type source struct {
 	caps        core.Capabilities
 	nackInPlace bool // a nack keeps the message's position
 	nackCounts  bool // a nack raises the delivery count
+	// longestHold is the time from a job's arrival until it yields at a checkpoint.
+	longestHold time.Duration
 	log         *slog.Logger
 	health      *health
 
@@ -118,6 +120,7 @@ func (s *source) open(ctx context.Context) (err error) {
 		s.nackInPlace = s.nackInPlace && nackKeepsPosition(mayBeQuorum(s.topology, queue), major)
 		s.nackCounts = s.nackCounts || queue.Type() != topology.Quorum || !since43(major, minor)
 	}
+	s.longestHold = longestHold(queues)
 	warnConsumerTimeout(s.binding, s.options)
 	if err := s.startKeepAlive(ctx); err != nil {
 		return err

@@ -20,7 +20,8 @@ const (
 			due_at = clock_timestamp() + $5::bigint * interval '1 microsecond'
 		WHERE id = $1 AND claim = $2 AND owner <> 0`
 
-	releaseRow = `UPDATE {schema}.consumer_jobs SET owner = NULL, body = coalesce($3, body), direct = direct AND $3 IS NULL
+	releaseRow = `UPDATE {schema}.consumer_jobs SET owner = NULL, body = coalesce($3, body), direct = direct AND $3 IS NULL,
+			crashes = CASE WHEN $4 THEN 0 ELSE crashes END
 		WHERE id = $1 AND claim = $2 AND owner <> 0`
 
 	// Claims of other workers lock a row for a moment. A handler's transaction may do so for long.
@@ -174,7 +175,7 @@ func (s *source) apply(ctx context.Context, items []*settlement, skipLocked bool
 func (s *source) statementFor(item *settlement) pgsql.Statement {
 	r := item.row
 	if item.Verdict == core.VerdictRelease {
-		return counted(&item.changed, releaseRow, r.id, r.claim, item.Next)
+		return counted(&item.changed, releaseRow, r.id, r.claim, item.Next, item.Progressed)
 	}
 	return counted(&item.changed, retryRow, r.id, r.claim, item.Next, retryLevel(r.level, item.Next), microseconds(item.Delay))
 }

@@ -97,9 +97,14 @@ func (p *program) debug(cmd *cobra.Command, flags debugFlags, command []string) 
 		p.logger.Warn("workflow.unreadable", "error", host.Masked(err), "detail", "the step runs without the results that it needs")
 	}
 	report := &debugReport{out: cmd.OutOrStdout()}
-	result := core.ResultOf(handler(core.WithReporter(ctx, report), job))
+	ctx = core.WithForegroundCheckpoint(ctx, job.Checkpoint())
+	result := core.ResultOf(handler(core.WithReporter(ctx, report), job.WithCheckpoint(core.Checkpoint{})))
 	if cmd.Context().Err() != nil {
 		return cmd.Context().Err()
+	}
+	checkpoint, _ := core.LoadCheckpoint(ctx) // only a worker's can fail
+	if checkpoint != nil {
+		report.print("checkpoint", string(safeJSON(deadletter.OneLine(checkpoint))))
 	}
 	return report.finish(job, result)
 }

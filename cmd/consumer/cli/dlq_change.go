@@ -19,6 +19,8 @@ type dlqChangeFlags struct {
 	dryRun, yes bool
 	rate        float64
 	output      *outputFlag
+	// dropCheckpoint is a flag of dlq replay only.
+	dropCheckpoint bool
 }
 
 func (f *dlqChangeFlags) register(cmd *cobra.Command) {

@@ -14,6 +14,7 @@ import (
 func (p *program) dlqEditCommand() *cobra.Command {
 	var name, payload, to string
 	var at timeValue
+	var dropCheckpoint bool
 	cmd := &cobra.Command{
 		Use:   "edit ID --process=NAME --payload=JSON",
 		Short: "Replay a dead letter with another payload",
@@ -31,6 +32,7 @@ The dead letter is removed only after the broker has confirmed the job.`,
 	f := cmd.Flags()
 	addProcessFlag(cmd, &name, "")
 	addPayloadFlag(cmd, &payload, "")
+	addDropCheckpointFlag(cmd, &dropCheckpoint)
 	output := addOutputFlag(cmd)
 	f.Var(&at, "at", "the time in dlq ls, if several dead letters have the id (default: the oldest)")
 	f.StringVar(&to, "to", "", "the process that gets the job (default: the one it comes from)")
@@ -38,7 +40,7 @@ The dead letter is removed only after the broker has confirmed the job.`,
 		if payload == "" {
 			return usageErrorf(`--payload is missing: write --payload='{"id":7}' or --payload=@FILE`)
 		}
-		edit := ops.DeadEdit{ID: args[0], At: at.at}
+		edit := ops.DeadEdit{ID: args[0], At: at.at, DropCheckpoint: dropCheckpoint}
 		service, process, err := p.openProcess(name)
 		if err != nil {
 			return err

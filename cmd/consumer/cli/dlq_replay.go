@@ -27,6 +27,7 @@ At a terminal, the command shows the count and asks first, unless ids are listed
 	}
 	flags.register(cmd)
 	to := cmd.Flags().String("to", "", "the process that gets the jobs (default: the one they come from)")
+	addDropCheckpointFlag(cmd, &flags.dropCheckpoint)
 	printOnly := cmd.Flags().Bool("stdout", false, "print the jobs instead of publishing them, and keep the dead letters")
 	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
 		if err := flags.takeIDs(ids); err != nil {
@@ -94,7 +95,7 @@ func (d *dlqChange) replay(target string) (deadletter.Report, error) {
 	bar := d.progress("replayed")
 	defer bar.end()
 	return d.Replay(d.cmd.Context(), target, d.filter, deadletter.ReplayOptions{
-		DryRun: d.flags.dryRun, Rate: d.flags.rate,
+		DryRun: d.flags.dryRun, Rate: d.flags.rate, DropCheckpoint: d.flags.dropCheckpoint,
 		Progress: func(r deadletter.Report) { bar.at(r.Visited, r.Replayed) },
 	})
 }
@@ -149,6 +150,7 @@ func (d *dlqChange) printJobs() error {
 	out := bufio.NewWriterSize(d.cmd.OutOrStdout(), exportBuffer)
 	var report deadletter.Report
 	now := time.Now()
+	options := deadletter.ReplayOptions{DropCheckpoint: d.flags.dropCheckpoint}
 	all := d.filter
 	// As in a replay, the limit counts only readable entries. The visitor applies it.
 	all.Limit = 0
@@ -158,7 +160,7 @@ func (d *dlqChange) printJobs() error {
 			report.Unreadable++
 			return nil
 		}
-		job, err := deadletter.Revive(e.Record.Job, now)
+		job, err := options.Revive(e.Record.Job, now)
 		if err != nil {
 			return err
 		}

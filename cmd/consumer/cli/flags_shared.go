@@ -87,3 +87,7 @@ func refuseEmpty(cmd *cobra.Command, names ...string) error {
 	}
 	return nil
 }
+
+func addDropCheckpointFlag(cmd *cobra.Command, drop *bool) {
+	cmd.Flags().BoolVar(drop, "drop-checkpoint", false, "start from the beginning, and not from the saved checkpoint")
+}

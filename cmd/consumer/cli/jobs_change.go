@@ -38,6 +38,13 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 	filter.register(cmd)
 	flags.register(cmd)
 	all := cmd.Flags().Bool("all", false, "select jobs without a filter")
+	var dropCheckpoint bool
+	if c.action == ops.ActionRetry {
+		addDropCheckpointFlag(cmd, &dropCheckpoint)
+		c.one = func(jobs *ops.Jobs, ctx context.Context, id string) error {
+			return jobs.DroppingCheckpoint(dropCheckpoint).Retry(ctx, id)
+		}
+	}
 	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
 		p.explainFailedState(&filter)
 		q, err := filter.query()
@@ -65,6 +72,7 @@ func (p *program) jobsChangeCommand(c jobsChange) *cobra.Command {
 		}
 		return p.withJobs(cmd.Context(), func(_ *host.Service, jobs *ops.Jobs) error {
 			return p.runAction(cmd, flags, bulkAction{label: c.label, done: c.done, run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {
+				options.DropCheckpoint = dropCheckpoint
 				return jobs.Apply(cmd.Context(), c.action, s, options)
 			}})
 		})

@@ -45,7 +45,7 @@ func printJob(w io.Writer, job tracking.Job) error {
 		{"progress", strings.TrimSpace(fmt.Sprintf("%d%% %s", job.Progress.Percent, job.Progress.Data))},
 		{"created", jobTime(job.CreatedAt)}, {"due", jobTime(job.RunAt)}, {"finished", jobTime(job.FinishedAt)},
 		{"payload", cmp.Or(string(job.Payload), "(not stored)")}, {"meta", string(job.Meta)},
-		{"origin", string(job.Origin)}, {"result", string(job.Result)},
+		{"origin", string(job.Origin)}, {"checkpoint", string(job.Checkpoint)}, {"result", string(job.Result)},
 	} {
 		if field[1] == "" {
 			continue

@@ -94,6 +94,7 @@ func printPeeked(w io.Writer, messages []ops.PeekedMessage) {
 			row("id", m.Job.ID)
 			row("payload", string(m.Job.Payload))
 			row("meta", string(m.Job.Meta))
+			row("checkpoint", string(m.Job.Checkpoint))
 		}
 		fmt.Fprintf(w, "%-12s  %s (%s)\n", "action", m.Action, oneLine(m.Detail, peekWidth))
 		for _, warning := range m.Warnings {

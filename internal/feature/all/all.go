@@ -4,6 +4,7 @@ package all
 import (
 	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
+	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/debounce"
@@ -37,6 +38,7 @@ func Features(sql databases.Options) []host.Feature {
 		concurrency.Feature,
 		ratelimit.Feature,
 		workflow.Feature,
+		checkpoint.Feature,
 		databases.Feature(sql),
 		outbox.Feature,
 		inserts.Feature,

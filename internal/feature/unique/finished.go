@@ -54,11 +54,11 @@ func outcomes(tickets []*core.Ticket, p *config.Process, tracked bool) (claims [
 		claim, origin, ok := claimOf(ticket.Job())
 		end := ticket.Completion()
 		switch {
-		case !ok, end.Lost, end.Verdict == core.VerdictRelease:
+		case !ok, end.Lost, end.Verdict == core.VerdictRelease && end.Checkpointed == nil:
 			continue
 		case tracked && end.Reason == core.ReasonCancelled:
 			continue // Tracker.Cancel has freed the key, or a replacement of this copy still needs it
-		case end.Next != nil:
+		case end.Next != nil, end.Verdict == core.VerdictRelease:
 			claim.TTL = expiryOf(ticket.Job(), p.UniqueWindow, end.Delay)
 			changes = append(changes, dueChanges(p.Name, origin, claim, end.Delay)...)
 		default:

@@ -32,6 +32,8 @@ type jobSelection struct {
 	Where    []string `json:"where,omitempty" minItems:"1" nullable:"false" doc:"Exact conditions such as payload.orderId=4711 or meta.tenantId=acme. All must hold."`
 	All      bool     `json:"all,omitempty" doc:"Required if there are no ids and no filter."`
 	ActionBounds
+
+	DropCheckpoint bool `json:"drop_checkpoint,omitempty" doc:"For retry: start the jobs from the beginning."`
 }
 
 type (
@@ -60,7 +62,9 @@ func (a *API) addBulk() {
 			if err != nil {
 				return report, err
 			}
-			return jobs.Apply(ctx, action, selection, in.Body.options(progress))
+			options := in.Body.options(progress)
+			options.DropCheckpoint = in.Body.DropCheckpoint
+			return jobs.Apply(ctx, action, selection, options)
 		})
 	}
 	handleAction(a, operation("POST /processes/{name}/empty", "empty-queue", "Delete the ready and delayed jobs of a queue"), running,

@@ -40,13 +40,16 @@ type DeadSelection struct {
 
 type replayRequest struct {
 	DeadSelection
-	To string `json:"to,omitempty" doc:"Publish to this process instead."`
+	To             string `json:"to,omitempty" doc:"Publish to this process instead."`
+	DropCheckpoint bool   `json:"drop_checkpoint,omitempty" doc:"Start the jobs from the beginning."`
 }
 
 type editRequest struct {
 	Payload json.RawMessage `json:"payload" doc:"An object or an array. It replaces the job's payload byte for byte."`
 	At      int64           `json:"at,omitempty" minimum:"0" doc:"The dead letter's at, to choose among several with the id. By default the oldest is replayed."`
 	To      string          `json:"to,omitempty" doc:"Publish to this process instead."`
+
+	DropCheckpoint bool `json:"drop_checkpoint,omitempty" doc:"Start the job from the beginning."`
 }
 
 type deadReport struct {
@@ -188,7 +191,8 @@ func (a *API) replayDead(ctx context.Context, in *changeDeadInput[replayRequest]
 		}
 	}
 	report, err := dead.Replay(ctx, target.Name, filter, deadletter.ReplayOptions{
-		DryRun: in.Body.DryRun, Rate: in.Body.Rate, Progress: func(r deadletter.Report) { progress(replayReport(r)) },
+		DryRun: in.Body.DryRun, Rate: in.Body.Rate, DropCheckpoint: in.Body.DropCheckpoint,
+		Progress: func(r deadletter.Report) { progress(replayReport(r)) },
 	})
 	if err != nil && !in.Body.DryRun {
 		err = fmt.Errorf("stopped after %s%d replayed; %d may run twice: %w", atLeast(isUnconfirmed(err)), report.Replayed, report.Doubled, err)
@@ -211,7 +215,7 @@ func (a *API) editDead(ctx context.Context, in *editDeadInput) (deadReport, erro
 	if err := a.checkReplay(ctx, dead, deadletter.Filter{ID: in.ID}, cmp.Or(in.Body.To, in.Name)); err != nil {
 		return deadReport{}, err
 	}
-	edit := ops.DeadEdit{ID: in.ID, Payload: in.Body.Payload, To: in.Body.To}
+	edit := ops.DeadEdit{ID: in.ID, Payload: in.Body.Payload, To: in.Body.To, DropCheckpoint: in.Body.DropCheckpoint}
 	if in.Body.At > 0 {
 		edit.At = time.Unix(in.Body.At, 0)
 	}

@@ -51,7 +51,7 @@ func (r *jobReader) fill(ctx context.Context) error {
 
 func valueBytes(jobs []tracking.Job) (n int) {
 	for _, job := range jobs {
-		n += len(job.Payload) + len(job.Meta) + len(job.Origin) + len(job.Result) + len(job.Progress.Data)
+		n += len(job.Payload) + len(job.Meta) + len(job.Origin) + len(job.Checkpoint) + len(job.Result) + len(job.Progress.Data)
 	}
 	return n
 }

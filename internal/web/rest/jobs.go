@@ -35,6 +35,11 @@ type jobInput[T any] struct {
 	Body T
 }
 
+type retryInput struct {
+	IDPath
+	DropCheckpoint bool `query:"drop_checkpoint" doc:"Start the job from the beginning."`
+}
+
 // JobScope narrows a listing or a count.
 type JobScope struct {
 	Process string `query:"process"`
@@ -103,7 +108,9 @@ func (a *API) addJobs() {
 	changeJob(a, operation("POST /jobs/{id}/cancel", "cancel-job", "Cancel a waiting or running job"),
 		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) error { return jobs.Cancel(ctx, in.ID) })
 	changeJob(a, operation("POST /jobs/{id}/retry", "retry-job", "Run a finished job again, or a delayed job now"),
-		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) error { return jobs.Retry(ctx, in.ID) })
+		func(ctx context.Context, jobs *ops.Jobs, in *retryInput) error {
+			return jobs.DroppingCheckpoint(in.DropCheckpoint).Retry(ctx, in.ID)
+		})
 	changeJob(a, operation("DELETE /jobs/{id}", "delete-job", "Cancel a job and delete its record"),
 		func(ctx context.Context, jobs *ops.Jobs, in *IDPath) error { return jobs.Remove(ctx, in.ID) })
 	changeJob(a, operation("PUT /jobs/{id}/state", "set-job-state", "Set a job's state"),

@@ -1,5 +1,8 @@
 "use strict";
+const { Checkpoint } = require("./checkpoint.cjs");
 const { Job } = require("./job.cjs");
+
+/** @import { Requests } from "./checkpoint.cjs" */
 
 /** @type {Record<string, [message: string, name: string]>} */
 const cancellations = {
@@ -12,13 +15,16 @@ const cancellations = {
 class Call {
   /** @type {AbortController | undefined} */
   #controller; // created on demand, because it costs more than a fast job
+  #requests;
   ended = false;
 
   /**
    * @param {{run?: number, job?: any, jobs?: any[]}} request
    * @param {(message: object) => void} send
+   * @param {Requests} [requests] is left out in a unit test
    */
-  constructor({ run, job, jobs }, send) {
+  constructor({ run, job, jobs }, send, requests) {
+    this.#requests = requests;
     this.run = run;
     this.isBulk = jobs !== undefined;
     /** @type {Job[]} */
@@ -32,6 +38,15 @@ class Call {
   address(index) {
     if (this.run === undefined) return { jobId: this.jobs[0].id };
     return { run: this.run, index: this.isBulk && index >= 0 ? index : undefined };
+  }
+
+  /**
+   * Returns the checkpoint of one of the call's jobs.
+   * @param {Job} job
+   * @param {unknown} value of its envelope
+   */
+  checkpointOf(job, value) {
+    return new Checkpoint(value, this.#requests, this.address(this.jobs.indexOf(job)));
   }
 
   get signal() {

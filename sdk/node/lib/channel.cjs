@@ -14,6 +14,8 @@ class Channel {
   constructor() {
     this.protocol = Number(takeVariable("CONSUMER_PROTOCOL")) >= 3 ? 3 : 2;
     this.concurrency = Number(takeVariable("CONSUMER_CONCURRENCY")) || 1;
+    this.hostKeepsCheckpoints = takeVariable("CONSUMER_CHECKPOINTS") === "1";
+    this.answersRequests = this.hostKeepsCheckpoints && this.protocol === 3;
     // On stdout, the newline ends a line that the application left open.
     this.#tag = `${this.#pipes ? "" : "\n"}{"consumerProtocol":${this.protocol}`;
   }

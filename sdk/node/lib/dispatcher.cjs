@@ -3,7 +3,7 @@
 const { types } = require("node:util");
 const { Batch } = require("./batch.cjs");
 const { context } = require("./context.cjs");
-const { Hold, Outcome } = require("./outcome.cjs");
+const { Hold, Outcome, Yielded } = require("./outcome.cjs");
 const { describe } = require("./reply.cjs");
 const { reportToSentry } = require("./sentry.cjs");
 
@@ -125,7 +125,8 @@ class Dispatcher {
   async #failure(error, job) {
     if (error instanceof Outcome) {
       const hold = error instanceof Hold || undefined;
-      return { status: error.status, error: error.message, retryAfterMs: error.delayMs, hold, thrown: error };
+      const continues = error instanceof Yielded || undefined;
+      return { status: error.status, error: error.message, retryAfterMs: error.delayMs, hold, continues, thrown: error };
     }
     const mapped = this.mappedErrors.find(({ type }) => error instanceof type);
     if (!isInterruption(error, job.signal)) {

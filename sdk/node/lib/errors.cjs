@@ -1,4 +1,4 @@
-// The errors of publishing and waiting.
+// The errors of publishing, waiting and checkpoints.
 "use strict";
 
 /** @import { JobRecord, JobRef, WorkflowStatus } from "./client.cjs" */
@@ -69,8 +69,14 @@ class WaitTimeout extends Error {
   name = "WaitTimeout";
 }
 
+/** A checkpoint was refused, for example for its size, or by a host that keeps none. */
+class CheckpointError extends Error {
+  name = "CheckpointError";
+}
+
 exports.ApiError = ApiError;
 exports.BatchError = BatchError;
+exports.CheckpointError = CheckpointError;
 exports.JobFailed = JobFailed;
 exports.ResultNotStored = ResultNotStored;
 exports.WaitTimeout = WaitTimeout;

@@ -1,4 +1,5 @@
 "use strict";
+const { Checkpoint } = require("./checkpoint.cjs");
 const { context } = require("./context.cjs");
 const { entriesOf, parse, stringify } = require("./json.cjs");
 const { Fail } = require("./outcome.cjs");
@@ -8,6 +9,7 @@ const { stepsDocument } = require("./workflow.cjs");
 /** @import { Part } from "./workflow.cjs" */
 /** @typedef {{state: string, result?: any, error?: string}} NeededStep */
 /** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
+/** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean): Promise<void>}} SavedCheckpoint */
 
 /**
  * One attempt at a job. `new Job({payload})` makes one for a unit test.
@@ -15,14 +17,17 @@ const { stepsDocument } = require("./workflow.cjs");
  */
 class Job {
   #send;
-  #cancellation;
+  #call;
+  #checkpoint;
+  /** @type {SavedCheckpoint | undefined} */
+  #saved;
 
   /**
-   * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin}} envelope
+   * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin, checkpoint?: unknown}} envelope
    * @param {(message: object) => void} [send]
-   * @param {{readonly signal: AbortSignal}} [cancellation]
+   * @param {{readonly signal: AbortSignal, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
    */
-  constructor({ payload, jobId = "", jobType = "", meta = {}, attempt = 1, maxAttempts = 0, origin }, send = () => {}, cancellation = new AbortController()) {
+  constructor({ payload, jobId = "", jobType = "", meta = {}, attempt = 1, maxAttempts = 0, origin, checkpoint }, send = () => {}, call = new AbortController()) {
     this.payload = payload;
     this.id = jobId;
     this.type = jobType;
@@ -39,7 +44,8 @@ class Job {
     /** @type {Map<string, object>} */
     this.addedSteps = new Map();
     this.#send = send;
-    this.#cancellation = cancellation;
+    this.#call = call;
+    this.#checkpoint = checkpoint;
   }
 
   /**
@@ -47,7 +53,7 @@ class Job {
    * @returns {AbortSignal}
    */
   get signal() {
-    return this.#cancellation.signal;
+    return this.#call.signal;
   }
 
   /**
@@ -66,6 +72,25 @@ class Job {
    */
   log(text) {
     this.#send({ log: text });
+  }
+
+  /**
+   * Returns what the job has last saved, in this run or an earlier one, or undefined.
+   * @returns {Promise<any>}
+   */
+  async loadCheckpoint() {
+    return await this.#savedCheckpoint().load();
+  }
+
+  /**
+   * Records how far the job has come, and restarts its time limit. null clears the checkpoint.
+   * Await it, and let its errors pass: it throws Yielded if the job must continue in another run.
+   * @param {unknown} value
+   * @param {{wait?: boolean}} [options] wait returns only once the state store has the value
+   * @returns {Promise<void>}
+   */
+  async saveCheckpoint(value, { wait = false } = {}) {
+    await this.#savedCheckpoint().save(value, wait);
   }
 
   /**
@@ -111,6 +136,11 @@ class Job {
   addSteps(steps) {
     if (!this.stepName) throw new Fail("only a step of a workflow can add steps");
     for (const [name, step] of parse(stringify([...stepsDocument(steps, this.addedSteps)]))) this.addedSteps.set(name, step);
+  }
+
+  #savedCheckpoint() {
+    this.#saved ??= this.#call.checkpointOf?.(this, this.#checkpoint) ?? new Checkpoint(this.#checkpoint);
+    return this.#saved;
   }
 
   /** @returns {[string, NeededStep][]} */

@@ -26,6 +26,9 @@ class Defer extends Outcome {
 /** Defer for a service that has asked for a pause. A circuit breaker holds all jobs of the key for the delay. */
 class Hold extends Defer {}
 
+/** Ends a run whose checkpoint is saved. The job continues at once in another run, without using an attempt. */
+class Yielded extends Outcome {}
+
 /** Makes the job a dead letter. */
 class Fail extends Outcome {
   status = "FAIL";
@@ -53,3 +56,4 @@ exports.Hold = Hold;
 exports.Outcome = Outcome;
 exports.Retry = Retry;
 exports.Split = Split;
+exports.Yielded = Yielded;

@@ -4,15 +4,15 @@ const { inspect, types } = require("node:util");
 const { stringify } = require("./json.cjs");
 
 /** @import { Job } from "./job.cjs" */
-/** @typedef {{status: string, result?: unknown, steps?: Map<string, object>, error?: string, retryAfterMs?: number, hold?: true, thrown?: unknown}} Reply */
+/** @typedef {{status: string, result?: unknown, steps?: Map<string, object>, error?: string, retryAfterMs?: number, hold?: true, continues?: true, thrown?: unknown}} Reply */
 
 /**
  * Returns the members of a reply as JSON, without the braces.
  * @param {Reply} reply
  * @param {Job} job
  */
-function encodeReply({ status, result, steps, error, retryAfterMs, hold }, job) {
-  if (result === undefined && steps === undefined) return members({ status, error, retryAfterMs, hold });
+function encodeReply({ status, result, steps, error, retryAfterMs, hold, continues }, job) {
+  if (result === undefined && steps === undefined) return members({ status, error, retryAfterMs, hold, continue: continues });
   try {
     return stringify({ status, result, steps }, { lenient: true }).slice(1, -1);
   } catch (cause) {

@@ -2,6 +2,7 @@
 "use strict";
 const { Call } = require("./call.cjs");
 const { Channel } = require("./channel.cjs");
+const { Requests } = require("./checkpoint.cjs");
 const { context } = require("./context.cjs");
 const { parse, stringify } = require("./json.cjs");
 const { Output } = require("./output.cjs");
@@ -17,6 +18,7 @@ const exitAfterMs = 2000;
 class Session {
   #dispatcher;
   #channel = new Channel();
+  #requests = new Requests(this.#channel);
   #output = new Output((json) => this.#channel.send(json));
   /** @type {Map<number | undefined, Call>} */
   #calls = new Map(); // by run, which protocol 2 lacks
@@ -39,6 +41,7 @@ class Session {
       if (this.#channel.protocol === 3) this.#output.capture();
       if (retirement !== undefined) this.retire(retirement);
       await listening;
+      this.#requests.end();
       if (this.#calls.size > 0) await new Promise((resolve) => (this.#onIdle = () => resolve(undefined)));
       await flushSentry();
     } finally {
@@ -81,7 +84,11 @@ class Session {
       if (call) context.run({ call, job: call.isBulk ? undefined : call.jobs[0] }, () => call.cancel(request.cancel));
       return;
     }
-    const call = new Call(request, (report) => this.#report(call, report));
+    if (request.answer) {
+      this.#requests.deliver(request);
+      return;
+    }
+    const call = new Call(request, (report) => this.#report(call, report), this.#requests);
     this.#calls.set(call.run, call);
     this.#dispatcher.run(call).then(
       (replies) => this.#end(call, replies),

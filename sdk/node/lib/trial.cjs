@@ -16,9 +16,9 @@ const { encodeReply } = require("./reply.cjs");
  * @returns {Promise<JobOutcome[]>}
  */
 async function runTrial(dispatcher, jobs, signal) {
-  const envelopes = jobs.map(({ type, id = newId(), payload = {}, meta, attempt, maxAttempts }) => {
+  const envelopes = jobs.map(({ type, id = newId(), payload = {}, meta, attempt, maxAttempts, checkpoint }) => {
     if (!type) throw new TypeError("a job needs a type");
-    return parse(stringify({ jobId: id, jobType: type, payload, meta, attempt, maxAttempts }), { keepOrder: true });
+    return parse(stringify({ jobId: id, jobType: type, payload, meta, attempt, maxAttempts, checkpoint }), { keepOrder: true });
   });
   /** @type {Pick<JobOutcome, "logs" | "progress" | "retired">[]} */
   const reports = jobs.map(() => ({ logs: [], progress: [] }));
@@ -33,10 +33,12 @@ async function runTrial(dispatcher, jobs, signal) {
   signal?.addEventListener("abort", abort);
   const replies = await dispatcher.run(call);
   signal?.removeEventListener("abort", abort);
+  const checkpoints = await Promise.all(call.jobs.map((job) => job.loadCheckpoint()));
   return replies.map((reply, index) => {
     const { retryAfterMs, log, ...members } = parse(`{${encodeReply(reply, call.jobs[index])}}`);
     if (log) reports[index].logs.push(log);
-    return { ...members, ...reports[index], delayMs: retryAfterMs || undefined, thrown: reply.thrown, steps: reply.steps };
+    const saved = checkpoints[index] === undefined ? {} : { checkpoint: checkpoints[index] };
+    return { ...members, ...reports[index], ...saved, delayMs: retryAfterMs || undefined, thrown: reply.thrown, steps: reply.steps };
   });
 }
 

@@ -9,7 +9,7 @@ const { runTrial } = require("./trial.cjs");
 
 /** @typedef {(job: Job, next: () => Promise<unknown>) => unknown} Middleware */
 /** @typedef {(error: unknown, job: Job | undefined) => unknown} ErrorHook */
-/** @typedef {{type: string, payload?: object, id?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number}} TestJob */
+/** @typedef {{type: string, payload?: object, id?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, checkpoint?: unknown}} TestJob */
 
 /**
  * @typedef {object} JobOutcome
@@ -21,6 +21,7 @@ const { runTrial } = require("./trial.cjs");
  * @property {string[]} logs
  * @property {{done: number, total: number, data?: any}[]} progress
  * @property {Map<string, object>} [steps] added to the workflow
+ * @property {any} [checkpoint] the job's last one
  * @property {string} [retired] the reason, if the job has retired its worker
  */
 

@@ -11,18 +11,22 @@ final class Channel
     public readonly int $protocol;
     /** Whether the host sends cancellations to descriptor 3, where it would otherwise terminate the worker. */
     public readonly bool $cancels;
+    public readonly bool $hostKeepsCheckpoints;
     /** @var resource has one call per line, and ends when the host stops the worker */
     public readonly mixed $calls;
     /** @var resource */
     private readonly mixed $replies;
     /** Starts a message. On stdout, its newline ends a line that the application left open. */
     private readonly string $prefix;
+    private int $lastRequest = 0;
 
     /** @param bool $wantsStopSignal asks for SIGTERM if the host begins to stop during a job */
     public function __construct(bool $wantsCancellations = false, bool $wantsStopSignal = false)
     {
         $this->protocol = (int) getenv('CONSUMER_PROTOCOL') >= 3 ? 3 : 2;
-        foreach (['CONSUMER_PROTOCOL', 'CONSUMER_CONCURRENCY'] as $name) { // not offered to child processes
+        $this->hostKeepsCheckpoints = getenv('CONSUMER_CHECKPOINTS') === '1';
+        // The offers are not meant for child processes.
+        foreach (['CONSUMER_PROTOCOL', 'CONSUMER_CONCURRENCY', 'CONSUMER_CHECKPOINTS'] as $name) {
             putenv($name);
             unset($_ENV[$name], $_SERVER[$name]);
         }
@@ -60,6 +64,32 @@ final class Channel
         }
         \fwrite($this->replies, $this->prefix . \substr($json, 1) . "\n");
         return true;
+    }
+
+    /** With cancellations, another process reads the host's lines during a job. */
+    public function answersRequests(): bool
+    {
+        return $this->hostKeepsCheckpoints && $this->protocol === 3 && !$this->cancels;
+    }
+
+    /**
+     * Sends a request and waits for its answer. The host sends nothing else during a job.
+     *
+     * @param non-empty-array<string, mixed> $message whose values have passed Json::convert
+     * @return array<string, mixed>
+     */
+    public function ask(array $message): array
+    {
+        $this->lastRequest++;
+        $this->send(['request' => $this->lastRequest] + $message);
+        do {
+            $line = \fgets($this->calls);
+            if ($line === false) {
+                return ['error' => 'the host has closed the connection'];
+            }
+            $answer = Json::decode($line);
+        } while (($answer['answer'] ?? 0) !== $this->lastRequest);
+        return $answer;
     }
 
     /**

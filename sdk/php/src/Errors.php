@@ -42,6 +42,9 @@ final class Errors
     public static function outcomeReply(Outcome $outcome): array
     {
         $reply = ['status' => $outcome::STATUS, 'error' => $outcome->getMessage(), 'retryAfterMs' => $outcome->delayMs];
+        if ($outcome instanceof Yielded) {
+            return $reply + ['continue' => true];
+        }
         return $outcome instanceof Hold ? $reply + ['hold' => true] : $reply;
     }
 

@@ -13,6 +13,7 @@ final class Job
     public array $reports = [];
     /** @internal Why the worker must be replaced after this job. */
     public ?string $retireReason = null;
+    private ?Checkpoint $saved = null;
 
     /**
      * @param array<mixed> $payload
@@ -20,6 +21,7 @@ final class Job
      * @param int $maxAttempts the limit in the job's envelope, or 0 if it has none
      * @param array<string, string|int> $address names the job in messages to the host
      * @param ?array<string, mixed> $origin the message of another program that the job was decoded from
+     * @param mixed $checkpoint what an earlier run has saved
      */
     public function __construct(
         public readonly array $payload,
@@ -31,7 +33,26 @@ final class Job
         public readonly int $maxAttempts = 0,
         private readonly array $address = [],
         public readonly ?array $origin = null,
+        private readonly mixed $checkpoint = null,
     ) {
+    }
+
+    /** Returns what the job has last saved, in this run or an earlier one, or null. */
+    public function loadCheckpoint(): mixed
+    {
+        return $this->saved()->load();
+    }
+
+    /**
+     * Records how far the job has come, and restarts its time limit. null clears the checkpoint.
+     *
+     * @param bool $wait returns only once the state store has the value
+     * @throws Yielded if the job must continue in another run; let it pass
+     * @throws CheckpointError if the value is refused
+     */
+    public function saveCheckpoint(mixed $value, bool $wait = false): void
+    {
+        $this->saved()->save($value, $wait);
     }
 
     /** Reports progress, which restarts the job's time limit. */
@@ -120,6 +141,11 @@ final class Job
         foreach ($added as $name => $step) { // += would copy a typed property on each call
             $this->addedSteps[$name] = $step;
         }
+    }
+
+    private function saved(): Checkpoint
+    {
+        return $this->saved ??= new Checkpoint($this->checkpoint, $this->channel, $this->address);
     }
 
     /** @param non-empty-array<string, mixed> $message */

@@ -50,6 +50,7 @@ final class Session
                 $in['maxAttempts'] ?? 0,
                 $address,
                 \is_array($in['origin'] ?? null) ? $in['origin'] : null,
+                $in['checkpoint'] ?? null,
             );
             $reply = $this->runner->run($job);
             $sent = ($this->retireReason ?? $job->retireReason) === null && $channel->sendExact($reply + $address);
@@ -139,6 +140,7 @@ final class Session
             $in['maxAttempts'] ?? 0,
             $address,
             \is_array($in['origin'] ?? null) ? $in['origin'] : null,
+            $in['checkpoint'] ?? null,
         );
     }
 

@@ -6,6 +6,7 @@ from .client import Client
 from .errors import (
     ApiError,
     BatchError,
+    CheckpointError,
     JobFailed,
     ResultNotStored,
     WaitTimeout,
@@ -13,7 +14,17 @@ from .errors import (
 )
 from .job import Job
 from .outbox import Outbox
-from .outcome import Cancelled, Defer, Discard, Fail, Hold, Outcome, Retry, Split
+from .outcome import (
+    Cancelled,
+    Defer,
+    Discard,
+    Fail,
+    Hold,
+    Outcome,
+    Retry,
+    Split,
+    Yielded,
+)
 from .postgres_queue import PostgresQueue
 from .publisher import JobRef, NewJob, Publisher
 from .redis_queue import RedisQueue
@@ -26,6 +37,7 @@ __all__ = [
     "ApiError",
     "BatchError",
     "Cancelled",
+    "CheckpointError",
     "Client",
     "Defer",
     "Discard",
@@ -52,6 +64,7 @@ __all__ = [
     "WaitTimeout",
     "Worker",
     "WorkflowFailed",
+    "Yielded",
     "batch",
     "chain",
     "register_encoder",

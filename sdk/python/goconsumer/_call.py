@@ -5,6 +5,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from typing import Protocol, TypeVar
 
+from ._checkpoint import Checkpoint, Requests
 from ._interrupt import Target, TaskTarget, ThreadTarget
 from .outcome import Cancelled
 
@@ -26,10 +27,13 @@ class Call:
     innermost is interrupted, and the others see its exception.
     """
 
-    def __init__(self, sink: Sink, run: int | None = None) -> None:
+    def __init__(
+        self, sink: Sink, run: int | None = None, requests: Requests | None = None
+    ) -> None:
         self.sink = sink
         self.run = run  # None before protocol 3
         self.cancel_reason = ""
+        self._requests = requests  # None in a unit test
         self._lock = threading.Lock()
         self._targets: list[Target] = []
 
@@ -37,8 +41,15 @@ class Call:
         self, job_id: str, index: int | None, message: dict[str, object]
     ) -> None:
         """Send a message about one of the call's jobs."""
+        self.sink.send(self._address(job_id, index) | message)
+
+    def checkpoint(self, job_id: str, index: int | None, value: object) -> Checkpoint:
+        """Return the checkpoint of one of the call's jobs, whose envelope has value."""
+        return Checkpoint(value, self._requests, self._address(job_id, index))
+
+    def _address(self, job_id: str, index: int | None) -> dict[str, object]:
         address = {"run": self.run, "index": index, "jobId": job_id or None}
-        self.sink.send({k: v for k, v in address.items() if v is not None} | message)
+        return {name: value for name, value in address.items() if value is not None}
 
     def cancel(self, reason: str) -> None:
         """Interrupt the running code, and keep further code from starting."""

@@ -18,6 +18,8 @@ class Channel:
         self.protocol = 3 if _take_number("CONSUMER_PROTOCOL") >= 3 else 2
         offered = _take_number("CONSUMER_CONCURRENCY")
         self.concurrency = max(offered, 1) if self.protocol == 3 else 1
+        self.host_keeps_checkpoints = _take_number("CONSUMER_CHECKPOINTS") == 1
+        self.answers_requests = self.host_keeps_checkpoints and self.protocol == 3
         self.retired = False
         self._muted = False
         self._reset_lock()

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from ._json import encode
 from .job import Job
-from .outcome import Hold, Outcome
+from .outcome import Hold, Outcome, Yielded
 
 _LIBRARY = str(Path(__file__).with_name("_"))  # the start of the private modules' paths
 _MAX_RESULTS_BYTES = 16 << 20  # the host's limit for the replies of a bulk call
@@ -56,6 +56,8 @@ class Reply:
             }
             present = {name: value for name, value in optional.items() if value}
             members += b"," + encode(present, lenient=True)[1:-1]
+        if isinstance(self.exception, Yielded):
+            members += b',"continue":true'
         return members + b',"result":' + self.result if self.result else members
 
 

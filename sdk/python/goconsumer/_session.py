@@ -14,6 +14,7 @@ from . import _output
 from ._call import Call
 from ._chain import Bridge
 from ._channel import Channel
+from ._checkpoint import Requests
 from ._connections import check_django_pools
 from ._execution import Execution, finish
 from ._interrupt import ThreadTarget
@@ -43,6 +44,7 @@ class Session:
         # A job needs another thread below each async middleware.
         threads = 1 + sum(layer.is_async for layer in registry.middleware)
         self._bridge = Bridge(loop, channel.concurrency * threads)
+        self._requests = Requests(channel)
         self._calls: dict[int, Call] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -113,7 +115,7 @@ class Session:
         task.add_done_callback(self._tasks.discard)
 
     def _read(self) -> Iterator[Execution]:
-        """Yield the calls of the input, and apply its cancellations."""
+        """Yield the calls of the input, and pass on its cancellations and answers."""
         for line in self._channel.lines:
             try:
                 message = _parse(line.decode().lstrip())[0]
@@ -130,9 +132,12 @@ class Session:
                 call = self._calls.get(message["run"])
                 if call:
                     call.cancel(message["cancel"])
+            elif "answer" in message:
+                self._requests.deliver(message)
+        self._requests.end()
 
     def _prepare(self, message: dict[str, Any]) -> Execution:
-        call = Call(self._channel, message["run"])
+        call = Call(self._channel, message["run"], self._requests)
         if call.run is not None:
             self._calls[call.run] = call
         is_bulk = "jobs" in message
@@ -227,4 +232,6 @@ def _job(envelope: dict[str, Any], call: Call, index: int | None) -> Job:
     )
     if isinstance(origin := envelope.get("origin"), dict):
         job.__dict__["origin"] = origin
+    if "checkpoint" in envelope:
+        job.__dict__["checkpoint"] = envelope["checkpoint"]
     return job

@@ -27,6 +27,7 @@ class JobResult:
     progress: list[dict[str, Any]] = field(default_factory=list)
     added_steps: dict[str, Any] = field(default_factory=dict)
     retire_reason: str | None = None
+    checkpoint: Any = None  # the job's last one
 
 
 class Trial:
@@ -67,6 +68,7 @@ class Trial:
             progress=[message["progress"] for message in own if "progress" in message],
             added_steps=reply.steps or {},
             retire_reason=self._retire_reason,
+            checkpoint=self._execution.jobs[index].load_checkpoint(),
         )
 
 

@@ -1,4 +1,4 @@
-"""The errors of publishing and waiting."""
+"""The errors of publishing, waiting and checkpoints."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -68,3 +68,7 @@ class WorkflowFailed(_PicklableError):
 
 class WaitTimeout(TimeoutError):
     """The awaited job or workflow has not finished in time. It is not cancelled."""
+
+
+class CheckpointError(Exception):
+    """A checkpoint was refused, such as for its size or by a host that keeps none."""

@@ -2,9 +2,11 @@
 
 import json
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 from ._call import Call
+from ._checkpoint import Checkpoint
 from ._json import encode
 from .client import Client
 from .outcome import Fail
@@ -24,6 +26,8 @@ class Job:
     _index: int | None = field(default=None, repr=False)  # in a bulk call
     # The message of another program that the job was decoded from.
     origin: dict[str, Any] | None = field(default=None, kw_only=True)
+    # The checkpoint in the envelope, for a unit test. A handler calls load_checkpoint.
+    checkpoint: Any = field(default=None, kw_only=True, repr=False)
     added_steps: dict[str, Any] = field(default_factory=dict, init=False, repr=False)
 
     @property
@@ -54,6 +58,18 @@ class Job:
     def log(self, text: str) -> None:
         """Add a line to the job's tracked log."""
         self._send(log=text)
+
+    def load_checkpoint(self) -> Any:  # noqa: ANN401 (JSON)
+        """Return what the job has last saved, in this run or an earlier, or None."""
+        return self._saved.load()
+
+    def save_checkpoint(self, value: object, *, wait: bool = False) -> None:
+        """Record how far the job has come, and restart its time limit. None clears it.
+
+        It raises Yielded if the job must continue in another run; let that pass. With
+        wait, it returns only once the state store has the value.
+        """
+        self._saved.save(value, wait)
 
     def needed_steps(self, client: Client | None = None) -> dict[str, dict[str, Any]]:
         """Return the state, result and error of the needed steps, by name.
@@ -89,6 +105,12 @@ class Job:
         if not self.step_name:
             raise Fail("only a step of a workflow can add steps")
         self.added_steps.update(json.loads(encode(_document(steps, self.added_steps))))
+
+    @cached_property
+    def _saved(self) -> Checkpoint:
+        if self._call:
+            return self._call.checkpoint(self.id, self._index, self.checkpoint)
+        return Checkpoint(self.checkpoint, None, {})
 
     def _send(self, **message: object) -> None:
         if self._call:

@@ -33,6 +33,13 @@ class Hold(Defer):
     """
 
 
+class Yielded(Outcome):
+    """Ends a run whose checkpoint is saved.
+
+    The job continues at once in another run, without using an attempt.
+    """
+
+
 class Fail(Outcome):
     """Make the job a dead letter."""
 

@@ -2,8 +2,11 @@ package consume
 
 import (
 	"sync/atomic"
+	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/goconsumer/consumer/core"
 )
 
 // Delivery is a message received by a session. The fields after Session hold the receiver's
@@ -13,6 +16,9 @@ type Delivery struct {
 	Session  *Session
 	Sequence uint64      // arrival order across sessions
 	Settling atomic.Bool // a settlement is under way
+	Returned atomic.Bool // the job has yielded, and is back in the buffer
+	// YieldAt is the time from which the job must not stay on its channel. It is zero if there is none.
+	YieldAt time.Time
 	// Early is set if the job reached the job queue before its due time, and waits in memory.
 	Early bool
 	// Settled is nil unless the job runs alone. It is closed once the job is settled.
@@ -24,6 +30,17 @@ type Delivery struct {
 	// Finished is set once the delivery is settled or stale. The receiver's lock guards it.
 	Finished bool
 }
+
+var (
+	_ core.HoldLimiter = (*Delivery)(nil)
+	_ core.Republisher = (*Delivery)(nil)
+)
+
+// MustYield implements core.HoldLimiter.
+func (h *Delivery) MustYield() bool { return !h.YieldAt.IsZero() && !time.Now().Before(h.YieldAt) }
+
+// CanRepublish implements core.Republisher.
+func (*Delivery) CanRepublish() bool { return true }
 
 // Ack removes the message from its queue. done is called once, from any goroutine.
 func (h *Delivery) Ack(done func(error)) {

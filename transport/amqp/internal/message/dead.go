@@ -15,7 +15,7 @@ import (
 const MaxRecordBytes = 4 << 10
 
 // DeadLetter returns the original message with r in its headers. A crash that was counted
-// in advance is removed from the body. frame is the connection's frame_max.
+// in advance is removed from the body, and a checkpoint is added. frame is the connection's frame_max.
 func DeadLetter(d *core.Delivery, m *amqp091.Delivery, r *core.DeadRecord, frame int) amqp091.Publishing {
 	if r.Job == nil {
 		return withRecord(undecoded(m), r)
@@ -27,7 +27,7 @@ func DeadLetter(d *core.Delivery, m *amqp091.Delivery, r *core.DeadRecord, frame
 		}
 	}
 	body := m.Body
-	if d.Charged || r.Job.Origin() != nil {
+	if d.Charged || r.Job.Origin() != nil || r.Job.Checkpoint().Saves > 0 {
 		body = r.Job.Append(nil)
 	}
 	p := Copy(m, body)

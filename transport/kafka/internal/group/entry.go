@@ -35,6 +35,8 @@ type entry struct {
 	detached bool
 }
 
+var _ core.Republisher = (*entry)(nil)
+
 // PoisonThreshold is the crash count from which the engine runs a job alone. It releases any
 // job that is received together with such a job.
 const PoisonThreshold = 2
@@ -82,6 +84,9 @@ func (e *entry) due() time.Time {
 // JobID implements core.Identifier. A copy in the due topic has the id of its original.
 func (e *entry) JobID() string { return message.ID(e.record) }
 
+// CanRepublish implements core.Republisher.
+func (e *entry) CanRepublish() bool { return e.key == nil }
+
 // delivery converts e for the engine. Found is its crash count, and Charged means that a crash
 // of this run is already counted.
 func (e *entry) delivery() *core.Delivery {
@@ -93,6 +98,7 @@ func (e *entry) delivery() *core.Delivery {
 	d.Lost = e.part.lost
 	d.Native = e
 	if r := e.retry; r != nil {
+		d.Returned = true
 		d.Attempt = r.Attempt
 		d.Deferred = r.Deferred
 		d.Crashes = r.Crashes

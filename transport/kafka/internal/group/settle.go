@@ -38,7 +38,8 @@ func (s *Source) SettleOne(item *core.Settlement, done func(error)) {
 		done(s.release(e))
 		return
 	}
-	if e.key != nil && item.Next != nil {
+	keepsPosition := item.KeepPosition && e.part.kind == jobTopic
+	if keepsPosition || e.key != nil && item.Next != nil {
 		s.retryInPlace(e, item, done)
 		return
 	}

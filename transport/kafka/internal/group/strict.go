@@ -13,7 +13,8 @@ import (
 )
 
 // With retry_order: strict, one record per key is in flight, and a failed record is retried in
-// place: it stays uncommitted, and its counters and due time go into the commit metadata.
+// place: it stays uncommitted, and its counters and due time go into the commit metadata. An ordered job
+// that yields at a checkpoint stays in place in the same way, with any retry_order.
 
 // keyQueue holds the records that wait for the oldest unfinished record of their key.
 type keyQueue struct {
@@ -111,6 +112,10 @@ func (s *Source) retryInPlace(e *entry, item *core.Settlement, done func(error))
 // nextRetry returns the retry state of e after a settlement. The release of an isolated job may
 // carry the body from the log, which lacks the counters, so they come from the current state.
 func nextRetry(e *entry, item *core.Settlement) (*offsets.Retry, error) {
+	if item.Progressed {
+		// A due time that is rounded up to the next millisecond would let the later records go first.
+		return newRetry(e.record.Offset, item.Next, time.Now().Add(-time.Millisecond))
+	}
 	if item.Verdict == core.VerdictRelease && e.retry != nil {
 		return e.retry.WithoutCrash(), nil
 	}

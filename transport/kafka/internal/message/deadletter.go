@@ -20,7 +20,7 @@ const (
 )
 
 // DeadLetter returns the original record with the failure details in its headers. An envelope is
-// re-encoded only if its crash or attempt count is out of date. A job that was decoded from another
+// re-encoded only if its counts or its checkpoint may be out of date. A job that was decoded from another
 // program's message is stored as that message, with the rest of the job in HeaderState.
 func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Record {
 	c := &kgo.Record{Key: r.Key, Value: r.Value}
@@ -35,7 +35,7 @@ func DeadLetter(d *core.Delivery, r *kgo.Record, dead *core.DeadRecord) *kgo.Rec
 		if len(headers) == 0 && parseRef(Origin(r)).topic != job.Origin().Route { // a move keeps only the envelope
 			headers = headersOf(job.Origin())
 		}
-	case job != nil && (d.Charged || d.Attempt > 0):
+	case job != nil && (d.Charged || d.Attempt > 0 || job.Checkpoint().Saves > 0):
 		c.Value = job.Append(nil)
 	}
 	room := MaxDeadHeaderBytes
@@ -120,7 +120,7 @@ func WithoutPayload(letter *kgo.Record) *kgo.Record {
 	bare := core.Undecoded(&core.Origin{Body: m.Body, Route: m.Route, Key: m.Key, Timestamp: m.Timestamp, Headers: m.Headers, Properties: m.Properties}, job.ID)
 	bare.Meta = job.Meta
 	bare.Attempt = job.Attempt
-	state, _ := bare.SplitOriginal()
+	state, _ := bare.WithCheckpoint(job.Checkpoint()).SplitOriginal()
 	headers := slices.DeleteFunc(slices.Clone(letter.Headers), func(h kgo.RecordHeader) bool { return h.Key == HeaderState })
 	return &kgo.Record{Topic: letter.Topic, Key: letter.Key, Value: letter.Value, Headers: append(headers, kgo.RecordHeader{Key: HeaderState, Value: state})}
 }

@@ -136,8 +136,8 @@ func (s *Settler) encodeArgs(c *lease.Consumer, items []item) ([]any, error) {
 	return args, nil
 }
 
-// encode returns the item's operation as settle.lua defines it. A release keeps the job's
-// crash count, and every other verdict clears it.
+// encode returns the item's operation as settle.lua defines it. A release without progress keeps
+// the job's crash count, and every other settlement clears it.
 func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err error) {
 	clearCount, moveCount := "", ""
 	if it.d.Found.N > 0 {
@@ -175,6 +175,9 @@ func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err er
 		}
 		if next == it.d.Stored {
 			moveCount = ""
+		}
+		if it.Progressed {
+			moveCount = clearCount
 		}
 		return "b" + moveCount, next, int64(list), nil
 	}

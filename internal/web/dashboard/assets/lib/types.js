@@ -37,7 +37,7 @@
 /**
  * @typedef {{
  *   id: string, process: string, type: string, state: string, priority: number,
- *   payload?: unknown, meta?: Record<string, unknown>, origin?: object, result?: unknown,
+ *   payload?: unknown, meta?: Record<string, unknown>, origin?: object, checkpoint?: unknown, result?: unknown,
  *   progress: {done: number, total: number, percent: number, data?: unknown},
  *   attempt: number, max_attempts: number, attempts: Attempt[] | null,
  *   error?: string, reason?: string, cancelled?: boolean,

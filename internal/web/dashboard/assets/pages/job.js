@@ -43,6 +43,11 @@ function Controls({ job }) {
     await request("POST", jobURL(job, "/retry"));
     return "The job is queued.";
   }
+  async function startOver() {
+    if (!(await confirmed("Start this job over?", "Its checkpoint is dropped, and it runs now from the beginning.", "Start over"))) return;
+    await request("POST", withQuery(path`jobs/${job.id}/retry`, { process: job.process, drop_checkpoint: "true" }));
+    return "The job is queued.";
+  }
   async function cancel() {
     await request("POST", jobURL(job, "/cancel"));
     return "Cancellation requested.";
@@ -57,6 +62,7 @@ function Controls({ job }) {
     ${isScheduled(job) && html`<${Action} key="now" run=${retry}>Run now<//>`}
     ${isWaiting(job) && html`<button key="reschedule" onClick=${() => reschedule(job)}>Reschedule</button>`}
     ${isFinished(job) ? html`<${Action} run=${retry}>Run again<//>` : html`<${Action} run=${cancel}>Cancel job<//>`}
+    ${job.checkpoint !== undefined && (isFinished(job) || isScheduled(job)) && html`<${Action} key="over" run=${startOver}>Start over<//>`}
     <${Action} key="delete" kind="danger" run=${remove}>Remove<//>`;
 }
 
@@ -158,6 +164,7 @@ function JobDetails({ job, fleet, readOnly }) {
       <div class="stack">
         <${Card} title="Payload">${job.payload ? html`<${Json} value=${job.payload} />` : html`<p class="muted">The payload is not stored.</p>`}<//>
         <${ValueCard} title="Result" value=${job.result} />
+        <${ValueCard} title="Checkpoint" value=${job.checkpoint} />
         <${ValueCard} title="Progress data" value=${job.progress.data} />
         <${ValueCard} title="Meta" value=${Object.keys(job.meta ?? {}).length ? job.meta : undefined} />
         <${ValueCard} title="Origin" value=${job.origin} />

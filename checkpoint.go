@@ -1,0 +1,125 @@
+package consumer
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
+)
+
+// MaxCheckpointSize is the size of the largest checkpoint, in bytes of JSON.
+const MaxCheckpointSize = core.MaxCheckpointSize
+
+// Errors of saving a checkpoint, for errors.Is.
+var (
+	// ErrYield means that the checkpoint is saved, and that the job should continue in another run, for
+	// example because the worker is stopping. Return it: the job is requeued without using an attempt.
+	ErrYield = core.ErrYield
+	// ErrInvalidCheckpoint means that the value has no JSON, or is too large. The previous checkpoint stays.
+	ErrInvalidCheckpoint = core.ErrInvalidCheckpoint
+)
+
+// LoadCheckpoint returns what the calling handler's job has last saved, in this run or an earlier one. It
+// is the zero value if there is no checkpoint. A number in an interface becomes a [json.Number].
+//
+// If the checkpoint does not fit T, returning the error makes the job a dead letter.
+func LoadCheckpoint[T any](ctx context.Context) (checkpoint T, err error) {
+	raw, err := core.LoadCheckpoint(ctx)
+	if raw == nil {
+		return checkpoint, err
+	}
+	decoder := json.NewDecoder(bytes.NewReader(raw))
+	decoder.UseNumber()
+	var decoded T
+	err = decoder.Decode(&decoded)
+	if err != nil {
+		return checkpoint, Fail(fmt.Errorf("decode the checkpoint: %w", withoutValue(err)))
+	}
+	return decoded, nil
+}
+
+// withoutValue keeps a number of the checkpoint out of an error, which reaches the log.
+func withoutValue(err error) error {
+	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if ok {
+		mismatch.Value, _, _ = strings.Cut(mismatch.Value, " ")
+	}
+	return err
+}
+
+// SaveCheckpoint records how far the calling handler has come, and restarts its time limit. The job gets
+// the value back after a retry or a deploy, and with a state store after a crash. nil clears it.
+//
+// It does no I/O, so it can follow every item. Return its error, which is usually [ErrYield]:
+//
+//	for i := next; i < len(rows); i++ {
+//		store(rows[i])
+//		if err := consumer.SaveCheckpoint(ctx, i+1); err != nil {
+//			return err
+//		}
+//	}
+//
+// A bulk handler passes the context of one job.
+func SaveCheckpoint(ctx context.Context, value any) error {
+	raw, err := encodeCheckpoint(value)
+	if err != nil {
+		return err
+	}
+	return core.SaveCheckpoint(ctx, raw)
+}
+
+// SaveCheckpointAndWait is [SaveCheckpoint] that waits until the state store has the value, so that no
+// crash repeats the work before it. While the store is down, returning the error postpones the job,
+// which keeps the value. Without a store the error wraps errors.ErrUnsupported.
+func SaveCheckpointAndWait(ctx context.Context, value any) error {
+	raw, err := encodeCheckpoint(value)
+	if err != nil {
+		return err
+	}
+	return core.AwaitCheckpoint(ctx, core.SaveCheckpoint(ctx, raw))
+}
+
+// SaveCheckpointInTx is [SaveCheckpoint] inside tx, so that the checkpoint and the handler's writes commit
+// together or not at all. The queue must be on the PostgreSQL transport, in the database of tx.
+//
+// Call it last before the commit. After an error, roll back and return it.
+func SaveCheckpointInTx(ctx context.Context, tx database.Tx, value any) error {
+	raw, err := encodeCheckpoint(value)
+	switch {
+	case err != nil:
+		return err
+	case isUnderTest(ctx):
+		return saveAsIfCommitted(ctx, raw)
+	case tx.Exec == nil || tx.Dialect != database.Postgres:
+		return fmt.Errorf("%w: SaveCheckpointInTx needs a transaction from postgres.Tx or postgres.PgxTx", ErrInvalid)
+	}
+	return core.SaveCheckpointInTx(ctx, tx.Exec, raw)
+}
+
+// saveAsIfCommitted never yields, because the handler would roll back the work that the value counts.
+func saveAsIfCommitted(ctx context.Context, value json.RawMessage) error {
+	err := core.SaveCheckpoint(ctx, value)
+	if errors.Is(err, ErrYield) {
+		return nil
+	}
+	return err
+}
+
+// encodeCheckpoint keeps a json.RawMessage as it is. A []byte becomes base64, as LoadCheckpoint expects.
+func encodeCheckpoint(value any) (json.RawMessage, error) {
+	binary, isBinary := value.([]byte)
+	if isBinary {
+		value = &binary
+	}
+	raw, err := rawjson.Marshal(value)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalidCheckpoint, err)
+	}
+	return raw, nil
+}

@@ -1,0 +1,63 @@
+package core
+
+import (
+	"context"
+	"time"
+)
+
+// CheckpointStore keeps the checkpoints of one process outside their envelopes, so that they survive a
+// crash. It must be safe for concurrent use.
+type CheckpointStore interface {
+	// Read returns the stored checkpoint of each job, which is zero if there is none or the store is
+	// down. It limits its own run time. returned means that the jobs are known to have been delivered before.
+	Read(ctx context.Context, jobs []*Job, returned bool) []Checkpoint
+	// Open returns the entry to which a run writes. It must not block.
+	Open(CheckpointRun) CheckpointEntry
+	// IsShared reports whether other OS processes can read the checkpoints.
+	IsShared() bool
+}
+
+// CheckpointRun describes the run that writes a CheckpointEntry.
+type CheckpointRun struct {
+	Job *Job
+	// Started orders the runs of a job. The store refuses a run's writes once a later one has written.
+	Started time.Time
+	// Lost is Delivery.Lost.
+	Lost <-chan struct{}
+	// Resumed means that an earlier run may have written the entry.
+	Resumed bool
+}
+
+// CheckpointEntry is one run's access to the stored checkpoint of its job.
+type CheckpointEntry interface {
+	// Put has the checkpoint written soon. It must not block.
+	Put(Checkpoint)
+	// Flush writes the checkpoint of the latest Put now. It returns ErrLost if the store refuses that.
+	Flush(context.Context) error
+	// Close is called when the delivery has left the engine. If the job has ended, the stored checkpoint is
+	// deleted soon. It must not block.
+	Close(jobEnded bool)
+}
+
+// HoldLimiter may be implemented by Delivery.Native if the broker takes a message back after some time.
+type HoldLimiter interface {
+	// MustYield reports whether the job should return to the broker at its next checkpoint.
+	MustYield() bool
+}
+
+// Republisher may be implemented by Delivery.Native if the driver changes a body only by publishing a
+// copy, which loses the message's position. See Settlement.KeepPosition.
+type Republisher interface {
+	// CanRepublish is false if even a retry keeps its position. Only a store can then keep a checkpoint.
+	CanRepublish() bool
+}
+
+// TxRewriter may be implemented by Delivery.Native if the broker is a database that handlers write to.
+type TxRewriter interface {
+	// RewriteIn replaces the message's body in a transaction. If the source has lost the message, RewriteIn
+	// fails and the transaction cannot commit.
+	RewriteIn(ctx context.Context, exec ExecFunc, body []byte) error
+	// CommittedBody returns the message's body. With wait, it first waits for an open transaction that has
+	// called RewriteIn.
+	CommittedBody(ctx context.Context, wait bool) ([]byte, error)
+}

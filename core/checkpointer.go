@@ -1,0 +1,272 @@
+package core
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// storeOutageDelay postpones a job whose handler has waited for the store in vain.
+const storeOutageDelay = time.Second
+
+var (
+	errNeedsSharedStore = fmt.Errorf("save the checkpoint: a queue in strict order cannot rewrite its jobs, "+
+		"so it needs a state store on Redis or PostgreSQL: %w", errors.ErrUnsupported)
+	errNoStore = fmt.Errorf("wait for the checkpoint: there is no state store: %w", errors.ErrUnsupported)
+)
+
+// checkpointer holds the checkpoint of one delivery. A task has one only if its handler has used the
+// checkpoint, or if the store may have one for it. It is safe for concurrent use.
+//
+// The task's job never changes once the stages have seen it. The settler adds the latest checkpoint to
+// the envelope that it stores; see task.withCheckpoint.
+type checkpointer struct {
+	task *task // nil outside an engine
+
+	// rewriting is held during a save in a transaction. It is taken before mu.
+	rewriting sync.Mutex
+	// decided is set if the run was abandoned and another goroutine decides the job. The worker's lock guards
+	// the field, and that goroutine closes the channel.
+	decided chan struct{}
+
+	// mu is a leaf, except for the calls of the store and the entry that do not block.
+	mu      sync.Mutex
+	current Checkpoint
+	// initial is the value with which the run has started.
+	initial []byte
+	// saves is the highest count that a save has used. It exceeds current.Saves after a save in a transaction.
+	saves int64
+	// used is set once the handler has loaded or saved.
+	used bool
+	// storeIsRead is set if the store cannot have a later checkpoint, or has been asked for it.
+	storeIsRead bool
+	// restored is set if the run starts from the store's checkpoint, which the delivered body lacks.
+	restored bool
+	// inDoubt is set while the body at the broker may have a later checkpoint than current.
+	inDoubt bool
+	// sealed is set once the run has ended.
+	sealed bool
+	entry  CheckpointEntry // nil until the first write
+}
+
+// useCheckpointer returns the task's checkpointer, and creates it if there is none.
+func (t *task) useCheckpointer() *checkpointer {
+	c := t.checkpointer.Load()
+	if c != nil {
+		return c
+	}
+	start := t.job.Checkpoint()
+	c = &checkpointer{task: t, current: start, initial: start.Value, saves: start.Saves}
+	t.checkpointer.CompareAndSwap(nil, c)
+	return t.checkpointer.Load()
+}
+
+// store returns nil if there is none.
+func (c *checkpointer) store() CheckpointStore {
+	if c.task == nil {
+		return nil
+	}
+	return c.task.settings.checkpoints
+}
+
+func (c *checkpointer) latest() Checkpoint {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.current
+}
+
+// load reads the store even for a job that is not known to have run. A broker does not report every
+// redelivery: a worker that has lost its connection gives its jobs back without counting a crash.
+func (c *checkpointer) load(ctx context.Context) ([]byte, error) {
+	c.mu.Lock()
+	c.used = true
+	readsStore := !c.storeIsRead && c.store() != nil
+	readsBroker := c.inDoubt
+	c.mu.Unlock()
+	if readsStore {
+		stored := c.store().Read(ctx, []*Job{c.task.job}, false)
+		c.restore(stored[0])
+		c.takeOver()
+	}
+	if readsBroker {
+		err := c.readCommitted(ctx, false)
+		if err != nil {
+			return nil, fmt.Errorf("load the checkpoint: %w", err)
+		}
+	}
+	return c.latest().Value, nil
+}
+
+// restore starts from the store's checkpoint if that is the later one, and reports whether it is.
+func (c *checkpointer) restore(stored Checkpoint) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	wasRead := c.storeIsRead
+	c.storeIsRead = true
+	if wasRead || stored.Saves <= c.saves {
+		return false
+	}
+	c.current = stored
+	c.initial = stored.Value
+	c.saves = stored.Saves
+	c.restored = true
+	return true
+}
+
+// takeOver writes the checkpoint with which a resumed run starts, so that the store refuses earlier runs.
+func (c *checkpointer) takeOver() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.current.Saves > 0 && c.isOpenLocked() {
+		c.putLocked()
+	}
+}
+
+// isOpenLocked reports whether the handler may still change the checkpoint.
+func (c *checkpointer) isOpenLocked() bool {
+	return c.task == nil || !c.sealed && c.task.phase() == phaseRunning && !c.task.isLost()
+}
+
+func (c *checkpointer) putLocked() {
+	store := c.store()
+	if store == nil {
+		return
+	}
+	if c.entry == nil {
+		c.entry = store.Open(c.describeLocked(c.task.ctx.run.started))
+	}
+	c.entry.Put(c.current)
+}
+
+func (c *checkpointer) describeLocked(started time.Time) CheckpointRun {
+	t := c.task
+	return CheckpointRun{Job: t.job, Started: started, Lost: t.delivery.Lost, Resumed: c.restored || t.job.Checkpoint().Saves > 0}
+}
+
+func (c *checkpointer) save(value []byte) error {
+	t := c.task
+	if t != nil && t.hasFixedBody() && !t.settings.sharesCheckpoints() {
+		return errNeedsSharedStore
+	}
+	c.mu.Lock()
+	saves, err := c.beginSaveLocked()
+	if err == nil {
+		c.current = Checkpoint{Value: value, Saves: saves}
+		c.putLocked()
+	}
+	c.mu.Unlock()
+	if err != nil || t == nil {
+		return err
+	}
+	return t.afterSave()
+}
+
+// beginSaveLocked returns the count of the next save.
+func (c *checkpointer) beginSaveLocked() (int64, error) {
+	if !c.isOpenLocked() {
+		return 0, fmt.Errorf("save the checkpoint: %w", ErrLost)
+	}
+	c.used = true
+	c.storeIsRead = true
+	c.saves++
+	return c.saves, nil
+}
+
+func (c *checkpointer) flush(ctx context.Context) error {
+	if c.task != nil && c.store() == nil {
+		return errNoStore
+	}
+	c.mu.Lock()
+	entry := c.entry
+	c.mu.Unlock()
+	if entry == nil {
+		return nil
+	}
+	err := entry.Flush(ctx)
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("wait for the checkpoint: %w", err)
+	if errors.Is(err, ErrLost) || ctx.Err() != nil {
+		return err
+	}
+	return Postpone(storeOutageDelay, err)
+}
+
+func (c *checkpointer) saveInTx(ctx context.Context, exec ExecFunc, value []byte) error {
+	t := c.task
+	rewriter, ok := t.delivery.Native.(TxRewriter)
+	if !ok {
+		return fmt.Errorf("save the checkpoint: the job's queue is not in a database: %w", errors.ErrUnsupported)
+	}
+	c.rewriting.Lock()
+	defer c.rewriting.Unlock()
+	c.mu.Lock()
+	saves, err := c.beginSaveLocked()
+	c.inDoubt = c.inDoubt || err == nil
+	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	body := t.jobAtBroker().WithCheckpoint(Checkpoint{Value: value, Saves: saves}).Append(nil)
+	err = rewriter.RewriteIn(ctx, exec, body)
+	if err != nil {
+		return fmt.Errorf("save the checkpoint: %w", err)
+	}
+	return t.afterSave()
+}
+
+// readCommitted takes the checkpoint of the latest transaction that has committed, unless a plain save has
+// followed it.
+func (c *checkpointer) readCommitted(ctx context.Context, wait bool) error {
+	body, err := c.task.delivery.Native.(TxRewriter).CommittedBody(ctx, wait)
+	if err != nil {
+		return err
+	}
+	var committed Checkpoint
+	// Another program's message is no envelope until the first commit.
+	job, _ := c.task.job.Format.Decode(body)
+	if job != nil && !bytes.Equal(body, c.task.delivery.Body) {
+		committed = job.Checkpoint()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if wait {
+		c.inDoubt = false
+	}
+	if committed.Saves > c.current.Saves {
+		c.current = committed
+	}
+	return nil
+}
+
+// checkpointState is what the engine needs to know about a delivery's checkpoint.
+type checkpointState struct {
+	latest Checkpoint
+	// changed means that the delivered body lacks latest.
+	changed bool
+	// progressed means that the run has saved another value than the one it started with.
+	progressed bool
+	used       bool
+	inDoubt    bool
+}
+
+// checkpointState is zero for a task without a checkpointer.
+func (t *task) checkpointState() checkpointState {
+	c := t.checkpointer.Load()
+	if c == nil {
+		return checkpointState{}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return checkpointState{
+		latest:     c.current,
+		changed:    c.restored || c.current.Saves != t.job.Checkpoint().Saves,
+		progressed: !bytes.Equal(c.current.Value, c.initial),
+		used:       c.used,
+		inDoubt:    c.inDoubt,
+	}
+}

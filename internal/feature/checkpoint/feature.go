@@ -1,0 +1,118 @@
+// Package checkpoint keeps the checkpoints of unfinished jobs in the state store, so that they survive a
+// crash. At any other end of a run, the engine puts the checkpoint into the job's envelope.
+//
+// A save only replaces a value in memory. The writer stores the latest values of all runs once a second,
+// and deletes those of the jobs that have ended.
+package checkpoint
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+// Feature gives every process the state store for its checkpoints, if there is one.
+func Feature(s *host.Service) (host.Attachment, error) {
+	shared := &sharedStore{service: s}
+	w := newWriter(shared.open, s.Logger())
+	extend := func(p *config.Process) core.Extension {
+		cfg := s.StateConfig().State
+		if cfg == nil {
+			return core.Extension{}
+		}
+		return core.Extension{Checkpoints: &processStore{writer: w, process: p.Name, isShared: cfg.Transport != ""}}
+	}
+	return host.Attachment{Name: "checkpoint", Value: shared, Extend: extend, Close: w.close}, nil
+}
+
+// Stored returns the checkpoint that the store has for a job of a process, for display. found is false if
+// there is none, or if the store does not answer.
+func Stored(ctx context.Context, s *host.Service, process string, job *core.Job) (value json.RawMessage, found bool) {
+	shared, attached := host.Lookup[*sharedStore](s)
+	if !attached || s.StateConfig().State == nil {
+		return nil, false
+	}
+	records, err := read(ctx, shared.open, []string{keyOf(process, job)})
+	if err != nil {
+		return nil, false
+	}
+	return records[0].Value, records[0].Saves > 0
+}
+
+// sharedStore opens the store on first use, because most clients never need it.
+type sharedStore struct {
+	service *host.Service
+
+	mu    sync.Mutex
+	store store
+}
+
+// open returns a store with its own health, so that its errors delay no other feature.
+func (s *sharedStore) open() (store, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.store != nil {
+		return s.store, nil
+	}
+	shared, err := s.service.State()
+	if err != nil {
+		return nil, err
+	}
+	s.store = storeOn(shared.Quiet())
+	return s.store, nil
+}
+
+// read fails at once if a call has just timed out.
+func read(ctx context.Context, open func() (store, error), keys []string) ([]record, error) {
+	st, err := open()
+	if err != nil {
+		return nil, err
+	}
+	err = st.Responsive()
+	if err != nil {
+		return nil, err
+	}
+	return st.read(ctx, keys)
+}
+
+// processStore is the store as one process sees it.
+type processStore struct {
+	writer   *writer
+	process  string
+	isShared bool
+}
+
+var _ core.CheckpointStore = (*processStore)(nil)
+
+// IsShared implements core.CheckpointStore.
+func (p *processStore) IsShared() bool { return p.isShared }
+
+// Read implements core.CheckpointStore.
+func (p *processStore) Read(ctx context.Context, jobs []*core.Job, returned bool) []core.Checkpoint {
+	keys := make([]string, len(jobs))
+	for i, job := range jobs {
+		keys[i] = keyOf(p.process, job)
+	}
+	records, err := read(ctx, p.writer.open, keys)
+	p.writer.observe(ctx, err)
+	checkpoints := make([]core.Checkpoint, len(jobs))
+	for i, r := range records {
+		if belongsTo(r, jobs[i], returned) {
+			checkpoints[i] = r.Checkpoint
+		}
+	}
+	return checkpoints
+}
+
+// Open implements core.CheckpointStore.
+func (p *processStore) Open(run core.CheckpointRun) core.CheckpointEntry {
+	return &entry{
+		writer: p.writer, key: keyOf(p.process, run.Job), created: createdOf(run.Job),
+		owner: state.NewOwner(), started: run.Started, lost: run.Lost, mayExist: run.Resumed,
+	}
+}

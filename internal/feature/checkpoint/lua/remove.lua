@@ -1,0 +1,3 @@
+-- Deletes the checkpoint of a job that has ended.
+redis.call('DEL', key)
+return ''

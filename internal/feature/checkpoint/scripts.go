@@ -1,0 +1,78 @@
+package checkpoint
+
+import (
+	"context"
+	"embed"
+	"strconv"
+	"strings"
+
+	"github.com/goconsumer/consumer/internal/state"
+)
+
+//go:embed lua/*.lua
+var sources embed.FS
+
+var (
+	readScript   = state.LoadScript(sources, "read")
+	writeScript  = state.LoadScript(sources, "write")
+	removeScript = state.LoadScript(sources, "remove")
+)
+
+// scripts is the store on Redis.
+type scripts struct{ *state.Store }
+
+func (s scripts) read(ctx context.Context, keys []string) ([]record, error) {
+	replies, err := s.Run(ctx, readScript, callsOf(keys)...)
+	records := make([]record, len(replies))
+	for i, reply := range replies {
+		records[i] = parseRecord(reply)
+	}
+	return records, err
+}
+
+// parseRecord reads the text that write.lua has stored.
+func parseRecord(text string) (r record) {
+	fields := strings.SplitN(text, " ", 5)
+	if len(fields) < 5 {
+		return r
+	}
+	r.Saves, _ = strconv.ParseInt(fields[2], 10, 64)
+	r.created, _ = strconv.ParseInt(fields[3], 10, 64)
+	if fields[4] != "" {
+		r.Value = []byte(fields[4])
+	}
+	return r
+}
+
+func (s scripts) write(ctx context.Context, writes []write) ([]result, error) {
+	shared := []string{formatInt(lifetime.Milliseconds())}
+	calls := make([]state.Call, len(writes))
+	for i, w := range writes {
+		args := []string{
+			w.owner, formatInt(w.age.Microseconds()), strconv.FormatBool(w.mayTake),
+			formatInt(w.Saves), formatInt(w.created), string(w.Value),
+		}
+		calls[i] = state.Call{Key: w.key, Args: args, Shared: shared}
+	}
+	replies, err := s.Run(ctx, writeScript, calls...)
+	results := make([]result, len(replies))
+	for i, reply := range replies {
+		results[i] = result(reply)
+	}
+	return results, err
+}
+
+func (s scripts) remove(ctx context.Context, keys []string) error {
+	_, err := s.Run(ctx, removeScript, callsOf(keys)...)
+	return err
+}
+
+func callsOf(keys []string) []state.Call {
+	calls := make([]state.Call, len(keys))
+	for i, key := range keys {
+		calls[i].Key = key
+	}
+	return calls
+}
+
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }

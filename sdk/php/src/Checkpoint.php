@@ -1,0 +1,88 @@
+<?php
+
+declare(strict_types=1);
+
+namespace GoConsumer;
+
+/** @internal The checkpoint of one job. Without a channel, as in a unit test, it stays in memory. */
+final class Checkpoint
+{
+    private const MAX_BYTES = 65536;
+    private const OUTAGE_DELAY_MS = 1000;
+
+    /**
+     * @param mixed $value the latest one that this worker knows
+     * @param array<string, string|int> $address names the job in messages to the host
+     */
+    public function __construct(
+        private mixed $value,
+        private readonly ?Channel $channel,
+        private readonly array $address,
+    ) {
+    }
+
+    public function load(): mixed
+    {
+        if ($this->channel?->answersRequests()) {
+            $this->value = $this->ask([])['checkpoint'] ?? null;
+        }
+        return $this->value;
+    }
+
+    public function save(mixed $value, bool $wait): void
+    {
+        $json = self::encode($value);
+        $channel = $this->channel;
+        if ($channel === null) {
+            $this->value = Json::decode($json);
+            return;
+        }
+        if (!$channel->hostKeepsCheckpoints) {
+            throw new CheckpointError('this host keeps no checkpoints: upgrade it, and pass on its environment');
+        }
+        if ($channel->cancels) {
+            throw new CheckpointError('this worker cannot save checkpoints, because another process reads its input');
+        }
+        // The value is taken from its text, because an iterator can be read only once.
+        $message = ['checkpoint' => json_decode($json, false, Json::DECODE_DEPTH)];
+        if (!$channel->answersRequests()) {
+            $this->value = Json::decode($json);
+            $channel->send($this->address + $message);
+            return;
+        }
+        $answer = $this->ask($message + ['wait' => $wait]);
+        if ($answer['yield'] ?? false) {
+            throw new Yielded('the job yields at its checkpoint');
+        }
+    }
+
+    /**
+     * @param array<string, mixed> $members
+     * @return array<string, mixed> the host's answer
+     */
+    private function ask(array $members): array
+    {
+        $answer = $this->channel->ask($this->address + $members);
+        if ($answer['unavailable'] ?? false) {
+            throw new Defer($answer['error'], self::OUTAGE_DELAY_MS);
+        }
+        if (isset($answer['error'])) {
+            throw new CheckpointError($answer['error']);
+        }
+        return $answer;
+    }
+
+    private static function encode(mixed $value): string
+    {
+        try {
+            $json = Json::encode($value);
+        } catch (\JsonException $error) {
+            throw new CheckpointError("invalid checkpoint: {$error->getMessage()}");
+        }
+        $size = strlen($json);
+        if ($size > self::MAX_BYTES) {
+            throw new CheckpointError("invalid checkpoint: it has $size bytes, and the limit is " . self::MAX_BYTES);
+        }
+        return $json;
+    }
+}
