@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,7 +35,9 @@ type connectPublisher = func(ctx context.Context, addr string) (publish, error)
 // worker is what a contender runs.
 type worker struct {
 	storeLatency time.Duration
-	concurrency  int
+	// storeCalls counts the round trips to a feature's store, if it is set.
+	storeCalls  *atomic.Int64
+	concurrency int
 	// jobs is the total number of jobs.
 	jobs int
 	// retryDelay is the wait before a failed job is tried again.

@@ -30,7 +30,7 @@ type featureSet struct {
 // open returns the broker's driver, the options, and a function that frees them.
 func (f featureSet) open(addr string, w worker) (core.Driver, []consumer.Option, func() error, error) {
 	broker, brokerErr := redisDriver(addr)
-	store, err := redis.NewFromOptions(&goredis.UniversalOptions{Addrs: []string{addr}, Dialer: dialWithLatency(w.storeLatency)}, redis.Options{})
+	store, err := redis.NewFromOptions(&goredis.UniversalOptions{Addrs: []string{addr}, Dialer: storeDialer(w)}, redis.Options{})
 	if err = errors.Join(brokerErr, err); err != nil {
 		return nil, nil, nil, err
 	}

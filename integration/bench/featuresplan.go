@@ -14,6 +14,7 @@ func featuresFamily() family {
 		guarded, keyed, concurrent          = "breaker", "concurrency limit", "enqueue 1, 32 callers"
 		notifying                           = "notify"
 		noop, distant, behind               = "drain noop c64", "drain noop c64, store +1ms", "behind 100k"
+		saving, waiting                     = "checkpoint each item", "checkpoint each item and wait"
 		single, batched, rate               = "enqueue 1", "enqueue 100", "jobs_per_s"
 	)
 	unreached := consumer.RateLimit{Limit: 1_000_000, Per: time.Second, By: "meta.tenantId"}
@@ -49,6 +50,8 @@ func featuresFamily() family {
 			{trial{Row: single, Kind: "enqueue", Jobs: 4000, Batch: 1}, []string{plainWorker, trackedWorker, debounced, steps}},
 			{trial{Row: concurrent, Kind: "enqueue", Jobs: 30_000, Batch: 1, Callers: 32}, []string{plainWorker, trackedWorker}},
 			{trial{Row: batched, Kind: "enqueue", Jobs: 30_000, Batch: 100}, []string{plainWorker, trackedWorker, debounced, steps}},
+			{trial{Row: saving, Kind: "save", Jobs: 100_000}, []string{plainWorker}},
+			{trial{Row: waiting, Kind: "save and wait", Jobs: 10_000}, []string{plainWorker}},
 		},
 		summary: []headline{
 			{label: "no-op jobs, jobs/s", row: noop, value: rate, only: []string{plainWorker}},
@@ -60,11 +63,13 @@ func featuresFamily() family {
 			{label: "publish one at a time, jobs/s", row: single, value: rate},
 			{label: "the same from 32 goroutines, jobs/s", row: concurrent, value: rate},
 			{label: "publish 100 at a time, jobs/s", row: batched, value: rate},
+			{label: "a checkpoint after each of 100,000 items, store calls/s", row: saving, value: "store_calls_per_s"},
 		},
 		targets: []target{
 			cost(trackedWorker, 0.4), cost(idempotent, 0.5), cost(limited, 0.7), cost(all, 0.35), cost(guarded, 0.9),
 			cost(debounced, 0.3), cost(keyed, 0.45), publishCost(single, 0.4), publishCost(concurrent, 0.6),
 			{what: "unused state store / none", row: noop, who: plainWorker, value: rate, over: &divisor{noop, stateless}, least: 0.95, goal: 0.95},
+			{what: "store calls/s with checkpoints", row: saving, who: plainWorker, value: "store_calls_per_s", atMost: true, least: 5, goal: 5},
 			{what: "bytes per record", row: noop, who: trackedWorker, value: "store_bytes_per_job", atMost: true, least: 900, goal: 900},
 			{what: "peak RSS with all three, MiB", row: noop, who: all, value: "peak_rss_mib", atMost: true, least: 80, goal: 80},
 			{what: "behind throttled jobs / plain", row: behind, who: throttled, value: "wait_ms", over: &divisor{behind, plainWorker}, atMost: true, least: 2.5, goal: 2.5},

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/goconsumer/consumer"
 )
 
 // trial is one measurement of one contender, done in a process of its own.
@@ -74,6 +76,9 @@ func measurements() map[string]measurement {
 		"lateness":   {load: loadSpread, run: lateness},
 		"idle host":  {load: createQueues, run: idleHost("")},
 		"stores":     {run: idleHost(idleStores)},
+
+		"save":          {run: saveEachItem(consumer.SaveCheckpoint)},
+		"save and wait": {run: saveEachItem(consumer.SaveCheckpointAndWait)},
 
 		"lock waits":     {load: loadTable, run: drainAndSampleLocks},
 		"idle tables":    {run: idleOnTables},

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
+	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/debounce"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
@@ -49,7 +50,7 @@ type environment interface {
 func features(deadLetters host.Feature) []host.Feature {
 	return []host.Feature{
 		trackingfeature.Feature, unique.Feature, debounce.Feature, idempotency.Feature, breaker.Feature, concurrency.Feature, ratelimit.Feature,
-		waiting.Feature,
+		waiting.Feature, checkpoint.Feature,
 		workflow.Feature, deadLetters, fleet.Feature, historyfeature.Feature, outcome.Feature, webhook.Feature(acceptingWebhook{}),
 	}
 }

@@ -65,6 +65,7 @@ type run struct {
 	Start, End, Deadline time.Time
 	Result               string // "" if it was interrupted
 	Call                 int64  // equal for the jobs of one bulk call; otherwise 0
+	checkpoints
 
 	publish *publish
 }
@@ -105,11 +106,14 @@ func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.C
 	}
 	report(r)
 	return func(ctx context.Context, work time.Duration) string {
-		if wait.Sleep(ctx, work) {
+		if s.Saves && r.workInParts(ctx, s, work) || !s.Saves && wait.Sleep(ctx, work) {
 			r.Result = s.Results[min(r.Attempt+r.Deferrals, len(s.Results))-1]
 		}
 		r.End = time.Now()
 		report(r)
+		if r.Yielded {
+			return yielded
+		}
 		return r.Result
 	}
 }
@@ -124,6 +128,7 @@ func (h *history) addRuns(t *testing.T, reports []run) {
 				return o.End.IsZero() && o.Identity == r.Identity && o.Host == r.Host && o.Start.Equal(r.Start)
 			})]
 			open.End, open.Result = r.End, r.Result
+			open.checkpoints = r.checkpoints
 			continue
 		}
 		r.publish = h.find(r.Identity)
@@ -196,7 +201,7 @@ func (h *history) String() string {
 		}
 	}
 	for _, r := range h.runs {
-		add(r.Start, r.End, "run %s on host %d, attempt %d: %s", r.publish, r.Host, r.Attempt, r.Result)
+		add(r.Start, r.End, "run %s on host %d, attempt %d: %s %v", r.publish, r.Host, r.Attempt, r.Result, r.checkpoints)
 	}
 	slices.SortStableFunc(lines, func(a, b string) int { return cmp.Compare(a[:8], b[:8]) })
 	for _, w := range h.workflows {

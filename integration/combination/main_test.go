@@ -43,8 +43,14 @@ func serveResident(path string) error {
 		if err != nil {
 			return err
 		}
-		status := handle(context.Background(), job, hostID, func(r run) { err = appendReport(ledger, r) })
-		if err := cmp.Or(err, json.NewEncoder(os.Stdout).Encode(map[string]string{"jobId": job.ID, "status": status})); err != nil {
+		ctx := core.WithForegroundCheckpoint(context.Background(), job.Checkpoint())
+		reply := map[string]any{"jobId": job.ID}
+		reply["status"] = handle(ctx, job, hostID, func(r run) { err = appendReport(ledger, r) })
+		if scriptOf(job).Saves {
+			reply["checkpoint"] = core.WithCurrentCheckpoint(ctx, job).Checkpoint().Value
+		}
+		err = cmp.Or(err, json.NewEncoder(os.Stdout).Encode(reply))
+		if err != nil {
 			return err
 		}
 	}

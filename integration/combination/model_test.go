@@ -29,6 +29,7 @@ var workflowRules = map[string]func(model){
 	"workflow cancel": model.cancelledWorkflowsStartNothing,
 	"step needs":      model.stepsWaitForNeeds,
 	"step once":       model.succeededStepsNeverStart,
+	"checkpoint":      model.checkpointsAreOwn,
 	"step owner":      model.stepsHaveOneOwner,
 }
 
@@ -43,6 +44,7 @@ var jobRules = map[string]func(model){
 	"limit":       model.concurrencyLimitHolds,
 	"time":        model.delaysAndDeadlinesHold,
 	"attempts":    model.attemptsAreCounted,
+	"resume":      model.runsResume,
 	"commit":      model.commitsAreFinal,
 	"idempotency": model.keysSucceedOnce,
 	"unique":      model.uniqueKeysHaveOneOwner,
@@ -259,6 +261,7 @@ func (m model) noKeyIsLeft() {
 	for key, value := range m.keys {
 		feature, _, _ := strings.Cut(key, ":")
 		switch {
+		case feature == "checkpoint" && m.mayLeaveCheckpoints():
 		case expiresUnused(feature), strings.HasPrefix(key, "{workflows}"), strings.HasPrefix(key, "{unique}"): // see noKeyOutlivesItsJob
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
@@ -276,7 +279,7 @@ func (m model) noKeyOutlivesItsJob() {
 	for key, value := range m.keys {
 		feature, _, _ := strings.Cut(key, ":")
 		switch {
-		case expiresUnused(feature), feature == "debounce", strings.HasPrefix(key, "{workflows}:withdrawn:"):
+		case expiresUnused(feature), feature == "debounce", feature == "checkpoint", strings.HasPrefix(key, "{workflows}:withdrawn:"):
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
 		case feature == "idempotency", m.hasWindow(key):

@@ -68,6 +68,7 @@ func realScenario(seed int, b e2e.Broker) scenario {
 		}
 		s.idempotency, s.unique, s.rate, s.limit = true, true, 10, max(s.limit, 2)
 		s.debounce, s.untilFinished, s.hasWorkflows, s.mapped = true, true, true, true
+		s.checkpoints = true
 		switch b.(type) {
 		case *e2e.Kafka:
 			s.ordering = core.OrderingKey

@@ -51,6 +51,8 @@ type settings struct {
 
 	breaker string // the keys of a circuit breaker; "" = none
 
+	checkpoints bool // most jobs save some
+
 	notices *notices // nil means no cancel_notices
 
 	variant variant
@@ -132,6 +134,7 @@ type script struct {
 	Step    string   `json:",omitempty"` // its name; it succeeds once its dead letter is replayed
 	Results []string // by attempt; the last one repeats
 	Work    time.Duration
+	Saves   bool `json:",omitempty"` // it does its work in parts, with a checkpoint after each
 }
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
@@ -160,6 +163,8 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	s.hasWorkflows = workflows.IntN(3) == 0
 	s.mapped = rand.New(rand.NewPCG(uint64(seed), 3)).IntN(3) == 0
 	s.breaker = pick(rand.New(rand.NewPCG(uint64(seed), 4)), "", "", "failures: 2", "failures: 1, by: meta.tenantId")
+	savers := rand.New(rand.NewPCG(uint64(seed), 9))
+	s.checkpoints = savers.IntN(2) == 0
 	adapt(r, &s.settings)
 
 	operations := []action{actReplay}
@@ -198,6 +203,9 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	}
 	if s.variant == outside {
 		s.addOutsideActions(workflows)
+	}
+	if s.checkpoints {
+		s.addCheckpoints(savers)
 	}
 	return s
 }

@@ -184,7 +184,7 @@ func (s *simulation) commits() []string { return nil }
 func errorOf(result string) error {
 	scripted := errors.New("scripted")
 	return map[string]error{
-		"": context.Canceled, "SUCCESS": nil, "RETRY": scripted,
+		"": context.Canceled, "SUCCESS": nil, "RETRY": scripted, yielded: core.ErrYield,
 		"FAIL": core.Fail(scripted), "DISCARD": core.Discard(scripted), "DEFER": core.Defer(scripted),
 	}[result]
 }

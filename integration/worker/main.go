@@ -41,6 +41,8 @@ type script struct {
 	MB int `json:"mb"`
 	// Commit makes the run write to $DATABASE_URL and finish the job there, before it acts on its word.
 	Commit bool `json:"commit"`
+	// Import makes the run write rows with checkpoints, before it acts on its word.
+	Import *importScript `json:"import"`
 }
 
 // run is one line of the ledger.
@@ -78,6 +80,12 @@ func play(ctx context.Context, job *core.Job) error {
 	}
 	if s.Commit {
 		if err := commit(ctx, job); err != nil {
+			return err
+		}
+	}
+	if s.Import != nil {
+		err := s.Import.run(ctx, job)
+		if err != nil {
 			return err
 		}
 	}

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace GoConsumer\Tests;
 
-use GoConsumer\{Defer, Fail, Job, Result, Split, Worker};
+use GoConsumer\{CheckpointError, Defer, Fail, Job, Result, Split, Worker};
 use PHPUnit\Framework\TestCase;
 
 final class WorkerTest extends TestCase
@@ -184,6 +184,22 @@ final class WorkerTest extends TestCase
         $results = $this->worker->runJobs([...self::rows(3, 4), new Job([], type: 'single'), ...self::rows(5)]);
         self::assertSame(['SUCCESS', 'FAIL', 'SUCCESS', 'SUCCESS'], array_column($results, 'status'));
         self::assertSame(1, $singles);
+    }
+
+    public function testARefusedCheckpointKeepsThePreviousOne(): void
+    {
+        $job = new Job([], checkpoint: ['id' => 2 ** 53 + 1]);
+        $job->saveCheckpoint([$job->loadCheckpoint()['id'] + 2]);
+        foreach ([str_repeat('x', 65535), NAN] as $value) {
+            try {
+                $job->saveCheckpoint($value);
+                self::fail('the value was saved');
+            } catch (CheckpointError) {
+                self::assertSame([2 ** 53 + 3], $job->loadCheckpoint());
+            }
+        }
+        $job->saveCheckpoint(null);
+        self::assertNull($job->loadCheckpoint());
     }
 
     /** @return list<Job> */

@@ -1,0 +1,356 @@
+package features
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer"
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// endlessImport runs until the lab's mark "end".
+const endlessImport = `{"import":{"ms":10}}`
+
+// onEveryKindOfQueue runs a test on Redis, and in the full tier on every broker and kind of queue.
+func onEveryKindOfQueue(t *testing.T, test func(*testing.T, e2e.Broker)) {
+	t.Parallel()
+	e2e.EachBrokerIfFull(t, test)
+	if testenv.IsFull() {
+		e2e.On(t, test, "KafkaShare", "RabbitMQ4Classic")
+	}
+}
+
+// deploy starts a host, and stops it once it has worked on a job.
+func (l *lab) deploy(id string) *e2e.Program {
+	l.T.Helper()
+	before := len(l.Imported(id))
+	host := l.work()
+	l.AwaitRows(id, before+5)
+	host.Stop(limit)
+	return host
+}
+
+// storedRow returns the next row according to the job's record, or 0.
+func (l *lab) storedRow(id string) int {
+	var at struct{ NextID int }
+	_ = json.Unmarshal(l.job(id).Checkpoint, &at) // there may be none yet
+	return max(at.NextID-e2e.FirstImportID, 0)
+}
+
+func TestRetriesResumeAndOperatorsKeepOrDropTheCheckpoint(t *testing.T) {
+	onEveryKindOfQueue(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, e2e.LongSessions(b))
+		commands := map[string][]string{
+			"replayed":        {"dlq", "replay", "--process=play"},
+			"replayed-afresh": {"dlq", "replay", "--process=play", "--drop-checkpoint"},
+			"retried":         {"jobs", "retry"},
+			"retried-afresh":  {"jobs", "retry", "--drop-checkpoint"},
+		}
+		for id := range commands {
+			// The second attempt fails before it has saved.
+			l.publish(id, `{"import":{"rows":8,"fail":[3,3,5]}}`)
+		}
+		host := l.work()
+		l.awaitCount(tracking.StateDead, len(commands))
+		e2e.Eventually(t, limit, "the dead letters", func() bool { return len(l.Contents("play").Dead) >= len(commands) })
+		for _, show := range [][]string{{"jobs", "show", "retried"}, {"dlq", "show", "replayed", "--process=play"}} {
+			shown := l.command(show...)
+			if !strings.Contains(shown, strconv.Itoa(e2e.FirstImportID+5)) {
+				t.Errorf("%v does not show the checkpoint:\n%s", show, shown)
+			}
+		}
+		for id, command := range commands {
+			l.WantEachRowOnce(id)
+			l.command(append(command, id)...)
+			if strings.HasSuffix(id, "afresh") {
+				l.AwaitRows(id, 10)
+				repeats := l.Repeats(id)
+				if len(repeats) != 1 || repeats[0].Rows != 5 {
+					t.Errorf("%s has repeated %+v, want its 5 rows", id, repeats)
+				}
+				continue
+			}
+			job := l.awaitState(id, tracking.StateComplete)
+			l.WantEachRowOnce(id)
+			if len(l.Imported(id)) != 8 || job.Checkpoint != nil {
+				t.Errorf("%s has ended with %d rows and the checkpoint %s", id, len(l.Imported(id)), job.Checkpoint)
+			}
+		}
+		if strings.Contains(host.Stderr.String(), "nextId") {
+			t.Errorf("the log has a checkpoint:\n%s", host.Stderr.Tail())
+		}
+	})
+}
+
+func TestDeploysCostALongJobNoAttemptKeyOrStep(t *testing.T) {
+	onEveryKindOfQueue(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, e2e.LongSessions(b), "idempotency: {ttl: 1h}", "circuit_breaker: {failures: 1}", "concurrency_limit: {limit: 2}")
+		l.Edit("max_attempts: 3", "max_attempts: 1", "max_crashes: 3", "max_crashes: 1")
+		l.publish("unique", endlessImport, consumer.UniqueUntilFinished("k"))
+		l.command("workflows", "submit", l.writeFile(`{"id":"w","steps":{
+			"long":{"process":"play","type":"play.job","payload":`+endlessImport+`},
+			"next":{"process":"play","type":"play.job","needs":["long"]}}}`))
+		page, err := l.client.WorkflowSteps(t.Context(), "w", consumer.StepQuery{})
+		must(t, err)
+		step := page.Steps[slices.IndexFunc(page.Steps, func(s consumer.StepStatus) bool { return s.Name == "long" })].JobID
+
+		for range 3 {
+			rows, stepRows := len(l.Imported("unique")), len(l.Imported(step))
+			host := l.work()
+			l.AwaitRows("unique", rows+5)
+			l.AwaitRows(step, stepRows+5)
+			host.Stop(limit)
+			bad := host.Entries("job.retry", "job.deferred", "job.dead", "breaker.opened")
+			_, err = l.client.Publish(t.Context(), "play", "play.job", struct{}{}, consumer.UniqueUntilFinished("k"))
+			if len(bad) > 0 || len(l.ReadLedger()) > 0 || !errors.Is(err, consumer.ErrDuplicate) {
+				t.Fatalf("the host logged %+v and finished %v, and a publish with the key returned %v", bad, l.RunIDs(), err)
+			}
+		}
+		l.Mark("end")
+		l.work()
+		l.awaitRuns(3)
+		for _, id := range []string{"unique", step} {
+			l.WantEachRowOnce(id)
+			for _, attempt := range l.awaitState(id, tracking.StateComplete).Attempts {
+				if attempt.Number != 1 || attempt.Outcome != core.OutcomeReleased && attempt.Outcome != core.OutcomeSuccess {
+					t.Errorf("%s had the run %+v", id, attempt)
+				}
+			}
+		}
+		e2e.Eventually(t, limit, "the store has no checkpoint", func() bool { return len(e2e.Keys(t, l.store.Client(), "*checkpoint:*")) == 0 })
+	})
+}
+
+func TestAnotherProgramsMessageSurvivesDeploysWithoutAStore(t *testing.T) {
+	testenv.Full(t)
+	onEveryKindOfQueue(t, func(t *testing.T, b e2e.Broker) {
+		l := &lab{Lab: e2e.NewPlay(t, e2e.LongSessions(b), "1")}
+		l.Edit("handler_timeout: 2s", "handler_timeout: 2m")
+		for _, key := range []string{"format: raw", "default_job_type: play.job", "mapping: {id: body.id}"} {
+			l.Extend(key)
+		}
+		b.Push(t, "play", []string{`{"id":"event","import":{"ms":10,"fail":[2]}}`})
+		for range 3 {
+			l.deploy("event")
+		}
+		l.Mark("end")
+		l.work()
+		l.AwaitSuccess(limit, "event")
+		l.WantEachRowOnce("event")
+	})
+}
+
+func TestKilledHostsJobResumesFromTheStore(t *testing.T) {
+	onEveryKindOfQueue(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b)
+		l.publish("job", endlessImport)
+		host := l.work()
+		l.AwaitRows("job", 250)
+		host.Kill()
+		before := len(l.Imported("job"))
+		l.work()
+		l.AwaitRows("job", before+1)
+		l.Mark("end")
+		l.awaitState("job", tracking.StateComplete)
+		repeats := l.Repeats("job")
+		if len(repeats) > 1 || len(repeats) == 1 && repeats[0].Work > 2*time.Second {
+			t.Errorf("the job has repeated %+v", repeats)
+		}
+	})
+}
+
+func TestFrozenHostCannotOverwriteTheCheckpointOfALaterRun(t *testing.T) {
+	testenv.Full(t)
+	onEveryKindOfQueue(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b)
+		l.publish("job", endlessImport)
+		frozen := l.work()
+		e2e.Eventually(t, limit, "the store has a checkpoint", func() bool { return len(l.Imported("job")) > 0 && l.storedRow("job") > 0 })
+		l.AwaitMoreRows("job", 10)
+		frozen.Signal(syscall.SIGSTOP)
+		l.work()
+		// The frozen run would reach this row only after three more seconds.
+		highest := len(l.Imported("job")) + 300
+		e2e.Eventually(t, 2*limit, "the next run is far ahead", func() bool { return l.storedRow("job") > highest })
+
+		frozen.Signal(syscall.SIGTERM)
+		frozen.Signal(syscall.SIGCONT)
+		lastRow := 0
+		e2e.Eventually(t, limit, "the stale host has exited, and the next run still writes", func() bool {
+			row := l.storedRow("job")
+			if row > 0 && row < highest {
+				t.Fatalf("the checkpoint has gone back from row %d to row %d", highest, row)
+			}
+			highest = max(highest, row)
+			if lastRow == 0 && frozen.Exited() {
+				lastRow = highest + 200
+			}
+			return lastRow > 0 && row > lastRow
+		})
+	})
+}
+
+func TestStoppingHostKeepsAJobUntilItsHandlerSaves(t *testing.T) {
+	onEveryKindOfQueue(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, e2e.LongSessions(b))
+		l.Edit("shutdown_timeout: 5s", "shutdown_timeout: 100ms")
+		l.publish("job", `{"import":{"rows":6,"stall":3}}`)
+		old := l.work()
+		l.AwaitRows("job", 4)
+		old.Signal(syscall.SIGTERM)
+		l.awaitLog(old, "checkpoint.awaited")
+		next := l.work()
+		if _, isKafka := b.(*e2e.Kafka); isKafka {
+			// The rebalance lasts until the old host has given the job back.
+			l.awaitLog(next, "host.start")
+		} else {
+			l.publish("other", `{}`)
+			l.AwaitSuccess(limit, "other")
+		}
+		if len(l.Imported("job")) != 4 || old.Exited() {
+			t.Fatalf("the job has run beside its stalled handler: %+v", l.Imported("job"))
+		}
+		l.Mark("go")
+		l.awaitState("job", tracking.StateComplete)
+		l.WantEachRowOnce("job")
+		if old.Wait(limit) != 0 {
+			t.Errorf("the old host has failed:\n%s", old.Stderr.Tail())
+		}
+	})
+}
+
+func TestYieldedJobStaysFirstInItsOrder(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	for name, open := range map[string]func(*testing.T) *lab{
+		"RabbitMQ": newOrderedQueue,
+		"Kafka":    func(t *testing.T) *lab { return newLab(t, newKafka(t), "ordering: key") },
+		"Kafka in strict order": func(t *testing.T) *lab {
+			l := newLab(t, newKafka(t), "ordering: key")
+			l.Edit("kafka: {group", "kafka: {retry_order: strict, group")
+			return l
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := open(t)
+			l.publish("first", endlessImport, consumer.Key("k"))
+			l.publish("second", `{}`, consumer.Key("k"))
+			for range 3 {
+				l.deploy("first")
+			}
+			l.Mark("end")
+			l.work()
+			wantRuns(t, l.awaitRuns(2), "first", "second")
+			l.WantEachRowOnce("first")
+		})
+	}
+}
+
+func TestStrictOrderKeepsCheckpointsOnlyWithAStore(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	for _, hasStore := range []bool{true, false} {
+		t.Run(fmt.Sprint("store=", hasStore), func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, newKafka(t), "ordering: key")
+			l.Edit("kafka: {group", "kafka: {retry_order: strict, group")
+			if !hasStore {
+				l.Edit("state: {transport: store}\n", "")
+			}
+			l.publish("job", `{"import":{"rows":8,"fail":[3,3,5]}}`, consumer.Key("k"))
+			l.work()
+			job := l.awaitState("job", tracking.StateDead)
+			if !hasStore {
+				if !strings.Contains(job.Error, "needs a state store") {
+					t.Errorf("the job has failed with %q", job.Error)
+				}
+				return
+			}
+			l.awaitDeadLetter()
+			l.command("dlq", "replay", "--process=play")
+			l.awaitState("job", tracking.StateComplete)
+			l.WantEachRowOnce("job")
+		})
+	}
+}
+
+func TestJobsYieldInARebalance(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	b := newKafka(t)
+	l := newLab(t, b)
+	l.Edit("concurrency: 8", "concurrency: 16")
+	var ids []string
+	for i := range 16 {
+		ids = append(ids, fmt.Sprint("job-", i))
+		l.publish(ids[i], `{"import":{"ms":50}}`, consumer.Key(ids[i]))
+	}
+	l.work()
+	for _, id := range ids {
+		l.AwaitRows(id, 1)
+	}
+	joined := l.work()
+	e2e.Eventually(t, limit, "a job has moved", func() bool {
+		return slices.ContainsFunc(ids, func(id string) bool {
+			return slices.ContainsFunc(l.Imported(id), func(r e2e.ImportedRow) bool { return r.PID == joined.Cmd.Process.Pid })
+		})
+	})
+	l.Mark("end")
+	l.AwaitSuccess(limit, ids...)
+	for _, id := range ids {
+		l.WantEachRowOnce(id)
+	}
+}
+
+func TestJobYieldsBeforeRabbitMQsConsumerTimeout(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	for _, ordering := range []string{"none", "queue"} {
+		t.Run("ordering="+ordering, func(t *testing.T) {
+			t.Parallel()
+			b := e2e.NewRabbitMQOn(testrabbit.Start(t, testrabbit.V4).Vhost(t), "quorum")
+			b.Server.Ctl(t, "eval", "application:set_env(rabbit, channel_tick_interval, 500).")
+			l := newLab(t, b, "ordering: "+ordering)
+			l.Edit("amqp: {", "amqp: {arguments: {x-consumer-timeout: 6000}, ", "concurrency: 8", "concurrency: 1")
+			l.connect()
+			l.publish("job", `{"import":{"rows":150,"ms":100}}`)
+			host := l.work()
+			job := l.awaitState("job", tracking.StateComplete)
+			l.WantEachRowOnce("job")
+			if len(job.Attempts) < 3 || strings.Contains(host.Stderr.String(), "PRECONDITION_FAILED") {
+				t.Errorf("the job had %d runs, and the log is:\n%s", len(job.Attempts), host.Stderr.Tail())
+			}
+		})
+	}
+}
+
+func TestJobYieldsWhenItsChildProcessIsReloaded(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newLab(t, newRedis(t), "isolation: os")
+	l.publish("job", endlessImport)
+	host := l.work()
+	l.AwaitRows("job", 5)
+	l.Edit("concurrency: 8", "concurrency: 7")
+	host.Signal(syscall.SIGHUP)
+	e2e.Eventually(t, limit, "another child has the job", func() bool {
+		rows := l.Imported("job")
+		return rows[len(rows)-1].PID != rows[0].PID
+	})
+	e2e.Eventually(t, limit, "the child writes to the store", func() bool { return l.storedRow("job") > 200 })
+	l.Mark("end")
+	l.awaitState("job", tracking.StateComplete)
+	l.WantEachRowOnce("job")
+}

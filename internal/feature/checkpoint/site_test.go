@@ -1,0 +1,325 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+)
+
+// stepTime is the time of one step of a site's jobs.
+const stepTime = 10 * time.Millisecond
+
+const siteConfig = `
+transports: {broker: {url: 'memory://broker'}}
+state: {store: memory}
+processes: {p: {transport: broker, queue: p, concurrency: 100}}
+`
+
+// site runs jobs whose payload is [steps]. They save after each step.
+type site struct {
+	*sim.World
+	broker *drivertest.Memory
+	client *host.Service
+	// waits makes each save wait for the store.
+	waits bool
+
+	mu     sync.Mutex
+	starts []int // the first step of each run
+	steps  int
+	ended  int
+}
+
+func onSite(t *testing.T, test func(*testing.T, *site)) {
+	t.Parallel()
+	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
+		sim.SkipToPresent()
+		w.Config = siteConfig
+		w.Features = []host.Feature{Feature}
+		s := &site{World: w, broker: w.AddBroker("broker", drivertest.Republishing())}
+		s.client = w.OpenForTest(sim.Program{Role: host.RoleClient})
+		test(t, s)
+	})
+}
+
+// worker is a host with its own connections.
+type worker struct {
+	*sim.Host
+	driver sim.Driver
+	store  *sim.Store
+}
+
+func (s *site) work() worker {
+	registry := core.NewRegistry()
+	err := errors.Join(registry.Handle("long", s.handle), registry.Handle("plain", func(context.Context, *core.Job) error { return nil }))
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	w := worker{driver: sim.Connect(s.broker), store: s.State.Connect()}
+	w.Host = s.Start(sim.Program{Registry: registry, Drivers: map[string]core.Driver{"broker": w.driver}, State: w.store})
+	return w
+}
+
+// kill cuts the worker off from the broker and the store.
+func (w worker) kill() {
+	w.store.Down.Store(true)
+	w.driver.Crash()
+	w.Shutdown()
+	w.Manager().Abort()
+}
+
+func (s *site) handle(ctx context.Context, job *core.Job) error {
+	value, err := core.LoadCheckpoint(ctx)
+	if err != nil {
+		return err
+	}
+	first, _ := strconv.Atoi(string(value))
+	steps, _ := strconv.Atoi(string(job.Payload[1 : len(job.Payload)-1]))
+	s.count(func() { s.starts = append(s.starts, first) })
+	for step := first; step < steps; step++ {
+		time.Sleep(stepTime)
+		s.count(func() { s.steps++ })
+		err = core.SaveCheckpoint(ctx, []byte(strconv.Itoa(step+1)))
+		if s.waits {
+			err = core.AwaitCheckpoint(ctx, err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.count(func() { s.ended++ })
+	return nil
+}
+
+func (s *site) count(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+func (s *site) publish(id, jobType string, steps int) *core.Job {
+	s.T.Helper()
+	job := &core.Job{ID: id, Type: jobType, Payload: fmt.Appendf(nil, "[%d]", steps)}
+	err := errors.Join(s.client.Publish(s.T.Context(), "p", []core.Outgoing{{Job: job}})...)
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	return job
+}
+
+// running returns the one job that is in flight.
+func (s *site) running() *core.Job {
+	s.T.Helper()
+	job, err := core.Decode(s.broker.Held("p").InFlight[0])
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	return job
+}
+
+func (s *site) stored(job *core.Job) string {
+	value, _ := Stored(s.T.Context(), s.client, "p", job)
+	return string(value)
+}
+
+func TestCrashRepeatsAboutASecondOfWork(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		const steps, kills = 10000, 5
+		s.publish("job", "long", steps)
+		for range kills {
+			w := s.work()
+			sim.Advance(7777 * time.Millisecond)
+			w.kill()
+		}
+		s.work()
+		sim.Advance(3 * time.Minute)
+		repeated := time.Duration(s.steps-steps) * stepTime
+		if s.ended != 1 || repeated < 0 || repeated > kills*(writeInterval+stepTime) {
+			t.Errorf("runs started at %v and repeated %v, and %d ended", s.starts, repeated, s.ended)
+		}
+	})
+}
+
+func TestCrashRepeatsNothingThatASaveHasWaitedFor(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.waits = true
+		s.publish("job", "long", 100)
+		w := s.work()
+		sim.Advance(37*stepTime + stepTime/2)
+		w.kill()
+		s.work()
+		sim.Advance(time.Minute)
+		if !slices.Equal(s.starts, []int{0, 37}) {
+			t.Errorf("runs started at %v", s.starts)
+		}
+	})
+}
+
+func TestSavesOfManyJobsCostOneCallASecond(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		for i := range 50 {
+			s.publish(strconv.Itoa(i), "long", 1500)
+		}
+		w := s.work()
+		sim.Advance(time.Second / 2)
+		before := w.store.Calls.Load()
+		sim.Advance(10 * time.Second)
+		calls := w.store.Calls.Load() - before
+		if calls != 10 {
+			t.Errorf("50,000 saves in 10 seconds made %d calls", calls)
+		}
+	})
+}
+
+func TestJobsWithoutCheckpointsAndIdleHostsMakeNoCalls(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		w := s.work()
+		s.publish("long", "long", 200)
+		sim.Advance(5 * time.Second)
+		before := w.store.Calls.Load()
+		for i := range 50 {
+			s.publish(strconv.Itoa(i), "plain", 0)
+		}
+		sim.Advance(20 * time.Second)
+		calls := w.store.Calls.Load() - before
+		if calls != 0 || len(s.broker.Held("p").Ready) > 0 {
+			t.Errorf("the host made %d calls, and left %d jobs", calls, len(s.broker.Held("p").Ready))
+		}
+	})
+}
+
+func TestCheckpointIsDeletedWhenItsJobEnds(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 300)
+		s.work()
+		sim.Advance(1500 * time.Millisecond)
+		job := s.running()
+		if s.stored(job) == "" {
+			t.Fatal("the store has no checkpoint of the running job")
+		}
+		sim.Advance(3 * time.Second)
+		if s.stored(job) != "" {
+			t.Errorf("the store still has %s", s.stored(job))
+		}
+	})
+}
+
+func TestCheckpointOfAJobThatNeverReturnsExpiresAndIsNotInherited(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 300)
+		w := s.work()
+		sim.Advance(1500 * time.Millisecond)
+		lost := s.running()
+		w.kill()
+		sim.Advance(time.Minute)
+		w.Stop()
+		s.broker.Purge("p", 0)
+		if s.stored(lost) == "" {
+			t.Fatal("the store has no checkpoint of the lost job")
+		}
+
+		// The second job has the same id and payload, and is killed before it writes.
+		s.publish("job", "long", 300)
+		w = s.work()
+		sim.Advance(100 * time.Millisecond)
+		w.kill()
+		w.Stop()
+		if !slices.Equal(s.starts, []int{0, 0}) {
+			t.Errorf("runs started at %v", s.starts)
+		}
+		sim.Advance(lifetime)
+		if s.stored(lost) != "" {
+			t.Errorf("the store still has %s", s.stored(lost))
+		}
+	})
+}
+
+func TestStoreThatHangsDoesNotStopAJobAndCatchesUpLater(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 20000)
+		w := s.work()
+		sim.Advance(time.Second / 2)
+		w.store.Hangs.Store(true)
+		sim.Advance(time.Minute)
+		if s.steps < int(time.Minute/stepTime) || s.Log.Count("checkpoint.unavailable") != 1 {
+			t.Errorf("the job did %d steps in a minute, and the log is:\n%s", s.steps, &s.Log)
+		}
+		w.store.Hangs.Store(false)
+		sim.Advance(time.Minute)
+		stored, _ := strconv.Atoi(s.stored(s.running()))
+		if s.steps-stored > int(2*time.Second/stepTime) || s.Log.Count("checkpoint.available") != 1 {
+			t.Errorf("the store has step %d of %d, and the log is:\n%s", stored, s.steps, &s.Log)
+		}
+	})
+}
+
+func TestDeployRepeatsNothingWhileTheStoreIsDown(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 500)
+		w := s.work()
+		sim.Advance(1500 * time.Millisecond)
+		w.store.Down.Store(true)
+		sim.Advance(time.Second)
+		w.Stop()
+		// The next host finds an older checkpoint in the store than in the envelope.
+		s.work()
+		sim.Advance(time.Minute)
+		if s.steps != 500 || len(s.starts) != 2 || s.ended != 1 {
+			t.Errorf("runs started at %v and did %d steps", s.starts, s.steps)
+		}
+	})
+}
+
+func TestSaveThatWaitsInVainPostponesItsJobWithTheValue(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.waits = true
+		s.publish("job", "long", 100)
+		w := s.work()
+		sim.Advance(10*stepTime + stepTime/2)
+		w.store.Down.Store(true)
+		sim.Advance(10 * time.Second)
+		if s.steps > 30 {
+			t.Errorf("the job did %d steps without the store", s.steps)
+		}
+		w.store.Down.Store(false)
+		sim.Advance(time.Minute)
+		if s.steps != 100 || s.ended != 1 {
+			t.Errorf("runs started at %v and did %d steps, and %d ended", s.starts, s.steps, s.ended)
+		}
+	})
+}
+
+func TestLateWriteOfAHostThatWasCutOffIsRefused(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 100000)
+		stale := s.work()
+		sim.Advance(1500 * time.Millisecond)
+		job := s.running()
+		stale.store.Down.Store(true)
+		sim.Advance(time.Minute)
+		stale.driver.Crash()
+		s.work()
+		sim.Advance(5 * time.Second)
+		// The stale host has made far more saves than the new one.
+		stale.store.Down.Store(false)
+		for range 100 {
+			sim.Advance(100 * time.Millisecond)
+			stored, _ := strconv.Atoi(s.stored(job))
+			if stored > 3000 {
+				t.Fatalf("the store has step %d of the stale run", stored)
+			}
+		}
+		if s.Log.Count("checkpoint.available") != 1 {
+			t.Errorf("the stale host has not written again:\n%s", &s.Log)
+		}
+	})
+}
