@@ -10,11 +10,19 @@ import (
 type CheckpointStore interface {
 	// Read returns the stored checkpoint of each job, which is zero if there is none or the store is
 	// down. It limits its own run time. returned means that the jobs are known to have been delivered before.
-	Read(ctx context.Context, jobs []*Job, returned bool) []Checkpoint
+	Read(ctx context.Context, jobs []*Job, returned bool) []StoredCheckpoint
 	// Open returns the entry to which a run writes. It must not block.
 	Open(CheckpointRun) CheckpointEntry
 	// IsShared reports whether other OS processes can read the checkpoints.
 	IsShared() bool
+}
+
+// StoredCheckpoint is what a CheckpointStore keeps for a job.
+type StoredCheckpoint struct {
+	Checkpoint
+	// Returns is 0 unless the job has yielded with Settlement.KeepPosition, which its broker may count as a
+	// crash. It is then 1 for the latest such yield, plus the runs that have started since.
+	Returns int
 }
 
 // CheckpointRun describes the run that writes a CheckpointEntry.
@@ -31,13 +39,25 @@ type CheckpointRun struct {
 // CheckpointEntry is one run's access to the stored checkpoint of its job.
 type CheckpointEntry interface {
 	// Put has the checkpoint written soon. It must not block.
-	Put(Checkpoint)
+	Put(StoredCheckpoint)
 	// Flush writes the checkpoint of the latest Put now. It returns ErrLost if the store refuses that.
 	Flush(context.Context) error
-	// Close is called when the delivery has left the engine. If the job has ended, the stored checkpoint is
-	// deleted soon. It must not block.
-	Close(jobEnded bool)
+	// Close is called when the delivery has left the engine. It must not block.
+	Close(CheckpointEnd)
 }
+
+// CheckpointEnd says what a job needs of its CheckpointEntry after a delivery.
+type CheckpointEnd uint8
+
+const (
+	// CheckpointNeeded means that the broker may lack the checkpoint, so a pending write is still made.
+	CheckpointNeeded CheckpointEnd = iota
+	// CheckpointInEnvelope means that the broker has it. A pending write is dropped, because it could
+	// arrive after the job has ended.
+	CheckpointInEnvelope
+	// CheckpointObsolete means that the job has ended. The stored checkpoint is deleted soon.
+	CheckpointObsolete
+)
 
 // HoldLimiter may be implemented by Delivery.Native if the broker takes a message back after some time.
 type HoldLimiter interface {

@@ -44,7 +44,10 @@ func (s *settings) restoreCheckpoints(ctx context.Context, tasks []*task) {
 	for i, stored := range s.checkpoints.Read(ctx, jobs, true) {
 		t := returned[i]
 		if stored.Saves > 0 && t.useCheckpointer().restore(stored) {
-			*t.job = *t.job.WithCheckpoint(stored)
+			*t.job = *t.job.WithCheckpoint(stored.Checkpoint)
+		}
+		if stored.Returns > 0 {
+			t.limitRecoveries(stored.Returns - 1)
 		}
 	}
 }
@@ -120,6 +123,9 @@ func (t *task) endCheckpoints(d Decision, result error) Decision {
 	state := t.checkpointState()
 	if isYield(result) && (state.progressed || t.isAskedToYield()) {
 		d = released()
+	}
+	if state.progressed && d.Verdict == VerdictRelease && t.keepsPosition() {
+		c.markYield()
 	}
 	if state.changed && d.Verdict != VerdictDead && t.keepsPosition() {
 		// The store logs a failure, and repeats the write.
@@ -203,14 +209,24 @@ func (t *task) closeCheckpoints(settled bool) {
 	if isUnused || t.settings.checkpoints == nil {
 		return
 	}
-	jobEnded := settled && (t.decision.Verdict == VerdictDone || t.decision.Verdict == VerdictDead)
+	end := t.checkpointEnd(settled)
 	c := t.useCheckpointer()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.entry == nil && jobEnded {
+	if c.entry == nil && end == CheckpointObsolete {
 		c.entry = c.store().Open(c.describeLocked(time.Now()))
 	}
 	if c.entry != nil {
-		c.entry.Close(jobEnded)
+		c.entry.Close(end)
 	}
+}
+
+func (t *task) checkpointEnd(settled bool) CheckpointEnd {
+	switch {
+	case settled && (t.decision.Verdict == VerdictDone || t.decision.Verdict == VerdictDead):
+		return CheckpointObsolete
+	case !settled || t.keepsPosition() || t.checkpointState().inDoubt:
+		return CheckpointNeeded
+	}
+	return CheckpointInEnvelope
 }

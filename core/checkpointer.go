@@ -39,6 +39,8 @@ type checkpointer struct {
 	initial []byte
 	// saves is the highest count that a save has used. It exceeds current.Saves after a save in a transaction.
 	saves int64
+	// returns is StoredCheckpoint.Returns.
+	returns int
 	// used is set once the handler has loaded or saved.
 	used bool
 	// storeIsRead is set if the store cannot have a later checkpoint, or has been asked for it.
@@ -101,15 +103,19 @@ func (c *checkpointer) load(ctx context.Context) ([]byte, error) {
 }
 
 // restore starts from the store's checkpoint if that is the later one, and reports whether it is.
-func (c *checkpointer) restore(stored Checkpoint) bool {
+func (c *checkpointer) restore(stored StoredCheckpoint) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wasRead := c.storeIsRead
 	c.storeIsRead = true
-	if wasRead || stored.Saves <= c.saves {
+	if wasRead {
 		return false
 	}
-	c.current = stored
+	c.returns = stored.Returns
+	if stored.Saves <= c.saves {
+		return false
+	}
+	c.current = stored.Checkpoint
 	c.initial = stored.Value
 	c.saves = stored.Saves
 	c.restored = true
@@ -117,12 +123,32 @@ func (c *checkpointer) restore(stored Checkpoint) bool {
 }
 
 // takeOver writes the checkpoint with which a resumed run starts, so that the store refuses earlier runs.
+// If the store counts the job's crashes, it waits for that write, because the handler may crash at once.
 func (c *checkpointer) takeOver() {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.current.Saves > 0 && c.isOpenLocked() {
+	isResumed := c.current.Saves > 0 && c.isOpenLocked()
+	isCounted := isResumed && c.returns > 0
+	if isCounted {
+		c.returns++
+	}
+	if isResumed {
 		c.putLocked()
 	}
+	c.mu.Unlock()
+	if isCounted {
+		// The store logs a failure, and repeats the write.
+		_ = c.flush(context.Background())
+	}
+}
+
+// markYield records that the job returns to its position without a crash. That counts as a save.
+func (c *checkpointer) markYield() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.returns = 1
+	c.saves++
+	c.current.Saves = c.saves
+	c.putLocked()
 }
 
 // isOpenLocked reports whether the handler may still change the checkpoint.
@@ -138,7 +164,7 @@ func (c *checkpointer) putLocked() {
 	if c.entry == nil {
 		c.entry = store.Open(c.describeLocked(c.task.ctx.run.started))
 	}
-	c.entry.Put(c.current)
+	c.entry.Put(StoredCheckpoint{Checkpoint: c.current, Returns: c.returns})
 }
 
 func (c *checkpointer) describeLocked(started time.Time) CheckpointRun {

@@ -35,8 +35,19 @@ func (t *task) readCrashCounts(gate *Gate) {
 	if notRunYet || gate.takeFalseCrash(t.falseCrash(t.job.Meta.Crashes())) {
 		t.uncountCrash()
 	}
-	t.suspect = t.restoreBody != nil || t.job.Meta.Crashes() > 0 ||
+	t.suspect = t.looksSuspect()
+}
+
+func (t *task) looksSuspect() bool {
+	found := t.delivery.Found.N
+	return t.restoreBody != nil || t.job.Meta.Crashes() > 0 ||
 		found >= isolateAfter || found+t.recoveries >= isolateAfterWaits
+}
+
+// limitRecoveries corrects the count of a broker that has taken the job's yields for crashes.
+func (t *task) limitRecoveries(crashes int) {
+	t.delivery.Found.N = min(t.delivery.Found.N, crashes)
+	t.suspect = t.looksSuspect()
 }
 
 // uncountCrash subtracts the crash that was counted in advance for this run.

@@ -235,7 +235,12 @@ func TestYieldedJobStaysFirstInItsOrder(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T) *lab{
 		"RabbitMQ": newOrderedQueue,
-		"Kafka":    func(t *testing.T) *lab { return newLab(t, newKafka(t), "ordering: key") },
+		"RabbitMQ4Classic": func(t *testing.T) *lab {
+			l := newLab(t, e2e.Open(t, "RabbitMQ4Classic"), "ordering: queue")
+			l.Edit("concurrency: 8", "concurrency: 1")
+			return l
+		},
+		"Kafka": func(t *testing.T) *lab { return newLab(t, newKafka(t), "ordering: key") },
 		"Kafka in strict order": func(t *testing.T) *lab {
 			l := newLab(t, newKafka(t), "ordering: key")
 			l.Edit("kafka: {group", "kafka: {retry_order: strict, group")
@@ -256,6 +261,22 @@ func TestYieldedJobStaysFirstInItsOrder(t *testing.T) {
 			l.WantEachRowOnce("first")
 		})
 	}
+}
+
+func TestOrderedJobThatCrashesItsHostsAfterAYieldBecomesADeadLetter(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	l := newLab(t, newRabbitMQ(t), "ordering: queue")
+	l.Edit("concurrency: 8", "concurrency: 1", "max_crashes: 3", "max_crashes: 1")
+	l.publish("job", `{"import":{"ms":10},"do":["KILL"]}`)
+	l.deploy("job")
+	l.Mark("end")
+	// Two crashes make it a suspect, and two more exceed max_crashes.
+	for range 4 {
+		l.work().AwaitKilled()
+	}
+	l.work()
+	l.awaitDeadLetter()
 }
 
 func TestStrictOrderKeepsCheckpointsOnlyWithAStore(t *testing.T) {
@@ -289,9 +310,9 @@ func TestStrictOrderKeepsCheckpointsOnlyWithAStore(t *testing.T) {
 func TestJobsYieldInARebalance(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	b := newKafka(t)
-	l := newLab(t, b)
-	l.Edit("concurrency: 8", "concurrency: 16")
+	l := newLab(t, newKafka(t))
+	l.Edit("concurrency: 8", "concurrency: 16", "kafka: {group", "kafka: {partitions: 4, group")
+	l.connect()
 	var ids []string
 	for i := range 16 {
 		ids = append(ids, fmt.Sprint("job-", i))

@@ -151,7 +151,7 @@ type Visit struct{ Path string }
 var CloseOrder = consumer.Define[Order]("orders", "order.close")
 var pool *pgxpool.Pool
 var errCardDeclined, errOrderDeleted, errGatewayBusy, errNotPaidYet error
-var charge, closeUnlessClosed func(context.Context, Order) error
+var charge func(context.Context, Order) error
 
 func checkout(ctx context.Context, client *consumer.Client) { CloseOrder.Publish(ctx, client, Order{ID: 7}) }
 `

@@ -23,7 +23,7 @@ type entry struct {
 	lost    <-chan struct{}
 
 	// The writer's lock guards the other fields.
-	latest core.Checkpoint
+	latest core.StoredCheckpoint
 	// storedSaves is the count of the latest checkpoint that the store has confirmed.
 	storedSaves int64
 	// mayExist is set if the store may have a record to delete.
@@ -35,7 +35,7 @@ type entry struct {
 }
 
 // Put implements core.CheckpointEntry.
-func (e *entry) Put(c core.Checkpoint) {
+func (e *entry) Put(c core.StoredCheckpoint) {
 	w := e.writer
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -70,17 +70,17 @@ func (e *entry) Flush(ctx context.Context) error {
 }
 
 // Close implements core.CheckpointEntry.
-func (e *entry) Close(jobEnded bool) {
+func (e *entry) Close(end core.CheckpointEnd) {
 	w := e.writer
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	e.closed = true
-	if !jobEnded {
+	if end == core.CheckpointNeeded {
 		return
 	}
-	e.jobEnded = true
-	e.latest = core.Checkpoint{}
-	if e.mayExist {
+	e.latest = core.StoredCheckpoint{}
+	e.jobEnded = end == core.CheckpointObsolete
+	if e.jobEnded && e.mayExist {
 		w.queueLocked(e)
 	} else {
 		delete(w.pending, e)
@@ -91,7 +91,7 @@ func (e *entry) Close(jobEnded bool) {
 func (e *entry) beginWriteLocked() write {
 	e.mayExist = true
 	return write{
-		record: record{Checkpoint: e.latest, created: e.created},
+		record: record{StoredCheckpoint: e.latest, created: e.created},
 		key:    e.key, owner: e.owner, age: time.Since(e.started), mayTake: !e.isOwner && !e.isLost(),
 	}
 }

@@ -93,17 +93,17 @@ var _ core.CheckpointStore = (*processStore)(nil)
 func (p *processStore) IsShared() bool { return p.isShared }
 
 // Read implements core.CheckpointStore.
-func (p *processStore) Read(ctx context.Context, jobs []*core.Job, returned bool) []core.Checkpoint {
+func (p *processStore) Read(ctx context.Context, jobs []*core.Job, returned bool) []core.StoredCheckpoint {
 	keys := make([]string, len(jobs))
 	for i, job := range jobs {
 		keys[i] = keyOf(p.process, job)
 	}
 	records, err := read(ctx, p.writer.open, keys)
 	p.writer.observe(ctx, err)
-	checkpoints := make([]core.Checkpoint, len(jobs))
+	checkpoints := make([]core.StoredCheckpoint, len(jobs))
 	for i, r := range records {
 		if belongsTo(r, jobs[i], returned) {
-			checkpoints[i] = r.Checkpoint
+			checkpoints[i] = r.StoredCheckpoint
 		}
 	}
 	return checkpoints

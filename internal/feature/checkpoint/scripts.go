@@ -32,14 +32,15 @@ func (s scripts) read(ctx context.Context, keys []string) ([]record, error) {
 
 // parseRecord reads the text that write.lua has stored.
 func parseRecord(text string) (r record) {
-	fields := strings.SplitN(text, " ", 5)
-	if len(fields) < 5 {
+	fields := strings.SplitN(text, " ", 6)
+	if len(fields) < 6 {
 		return r
 	}
 	r.Saves, _ = strconv.ParseInt(fields[2], 10, 64)
 	r.created, _ = strconv.ParseInt(fields[3], 10, 64)
-	if fields[4] != "" {
-		r.Value = []byte(fields[4])
+	r.Returns, _ = strconv.Atoi(fields[4])
+	if fields[5] != "" {
+		r.Value = []byte(fields[5])
 	}
 	return r
 }
@@ -50,7 +51,7 @@ func (s scripts) write(ctx context.Context, writes []write) ([]result, error) {
 	for i, w := range writes {
 		args := []string{
 			w.owner, formatInt(w.age.Microseconds()), strconv.FormatBool(w.mayTake),
-			formatInt(w.Saves), formatInt(w.created), string(w.Value),
+			formatInt(w.Saves), formatInt(w.created), strconv.Itoa(w.Returns), string(w.Value),
 		}
 		calls[i] = state.Call{Key: w.key, Args: args, Shared: shared}
 	}

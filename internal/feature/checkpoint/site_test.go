@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -32,6 +33,8 @@ type site struct {
 	client *host.Service
 	// waits makes each save wait for the store.
 	waits bool
+	// failsAt is the step before which a first attempt fails. 0 means none.
+	failsAt int
 
 	mu     sync.Mutex
 	starts []int // the first step of each run
@@ -86,6 +89,9 @@ func (s *site) handle(ctx context.Context, job *core.Job) error {
 	steps, _ := strconv.Atoi(string(job.Payload[1 : len(job.Payload)-1]))
 	s.count(func() { s.starts = append(s.starts, first) })
 	for step := first; step < steps; step++ {
+		if step > 0 && step == s.failsAt && job.Attempt == 1 {
+			return errors.New("fails once")
+		}
 		time.Sleep(stepTime)
 		s.count(func() { s.steps++ })
 		err = core.SaveCheckpoint(ctx, []byte(strconv.Itoa(step+1)))
@@ -209,6 +215,21 @@ func TestCheckpointIsDeletedWhenItsJobEnds(t *testing.T) {
 		sim.Advance(3 * time.Second)
 		if s.stored(job) != "" {
 			t.Errorf("the store still has %s", s.stored(job))
+		}
+	})
+}
+
+func TestWriteOfAnEarlierRunDoesNotOutlastItsJob(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.failsAt = 5
+		s.Config = strings.Replace(siteConfig, "queue: p", "queue: p, retry: {base_delay: 10ms}", 1)
+		s.publish("job", "long", 10)
+		s.work()
+		sim.Advance(2 * stepTime)
+		job := s.running()
+		sim.Advance(5 * time.Second)
+		if s.ended != 1 || len(s.starts) != 2 || s.stored(job) != "" {
+			t.Errorf("runs started at %v, and the store has %s", s.starts, s.stored(job))
 		}
 	})
 }

@@ -31,7 +31,7 @@ func storeOn(shared *state.Store) store {
 
 // record is a stored checkpoint.
 type record struct {
-	core.Checkpoint
+	core.StoredCheckpoint
 	// created is createdOf its job.
 	created int64
 }

@@ -26,6 +26,7 @@ func TestTablesAnswerLikeScripts(t *testing.T) {
 			}
 			w := write{key: key, owner: teststate.Pick(r, "x", "y"), age: time.Duration(r.IntN(4)) * time.Second, mayTake: r.IntN(2) == 0}
 			w.Saves = 1 + r.Int64N(4)
+			w.Returns = r.IntN(3)
 			w.created = r.Int64N(2)
 			w.Value = teststate.Pick(r, nil, []byte(`1`), []byte(`{"a": " 1 2 "}`))
 			results, err := s.write(t.Context(), []write{w})

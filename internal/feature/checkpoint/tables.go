@@ -14,6 +14,7 @@ type row struct {
 	StartedAt time.Time `db:"started_at"`
 	Created   int64     `db:"created_ms"`
 	Saves     int64     `db:"saves"`
+	Returns   int64     `db:"returns"`
 	Value     []byte    `db:"value"`
 	ExpiresAt time.Time `db:"expires_at"`
 }
@@ -30,6 +31,7 @@ func (s tables) read(ctx context.Context, keys []string) ([]record, error) {
 		for i, key := range keys {
 			stored, _ := rows.Get(tx, row{Key: key})
 			records[i].Saves = stored.Saves
+			records[i].Returns = int(stored.Returns)
 			records[i].created = stored.Created
 			if len(stored.Value) > 0 {
 				records[i].Value = stored.Value
@@ -70,7 +72,7 @@ func apply(tx *table.Tx, w write) result {
 	}
 	rows.Put(tx, row{
 		Key: w.key, Owner: w.owner, StartedAt: started, Created: w.created,
-		Saves: w.Saves, Value: w.Value, ExpiresAt: tx.Now().Add(lifetime),
+		Saves: w.Saves, Returns: int64(w.Returns), Value: w.Value, ExpiresAt: tx.Now().Add(lifetime),
 	})
 	return resultStored
 }

@@ -146,7 +146,7 @@ func (w *writer) write(ctx context.Context, entries []*entry) error {
 	var written []*entry
 	w.mu.Lock()
 	for _, e := range entries {
-		if !e.jobEnded {
+		if e.latest.Saves > 0 {
 			writes = append(writes, e.beginWriteLocked())
 			written = append(written, e)
 		}

@@ -1,6 +1,6 @@
--- Stores a checkpoint as "owner started saves created value". The type write in store.go has the rules,
+-- Stores a checkpoint as "owner started saves created returns value". The type write in store.go has the rules,
 -- and the type result the replies.
-local owner, age, mayTake, saves, created, value = ...
+local owner, age, mayTake, saves, created, returns, value = ...
 local lifetime = shared()
 local started = string.format('%.0f', now() - age)
 
@@ -15,5 +15,5 @@ elseif oldOwner and (mayTake ~= 'true' or tonumber(oldStarted) > tonumber(starte
   return 'refused'
 end
 
-set(key, table.concat({owner, started, saves, created, value}, ' '), 'PX', lifetime)
+set(key, table.concat({owner, started, saves, created, returns, value}, ' '), 'PX', lifetime)
 return 'stored'
