@@ -102,7 +102,8 @@ func (p *program) debug(cmd *cobra.Command, flags debugFlags, command []string) 
 	if cmd.Context().Err() != nil {
 		return cmd.Context().Err()
 	}
-	checkpoint, _ := core.LoadCheckpoint(ctx) // only a worker's can fail
+	// Outside an engine, a load cannot fail.
+	checkpoint, _ := core.LoadCheckpoint(ctx)
 	if checkpoint != nil {
 		report.print("checkpoint", string(safeJSON(deadletter.OneLine(checkpoint))))
 	}

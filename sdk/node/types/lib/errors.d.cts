@@ -1,5 +1,6 @@
 export { ApiError };
 export { BatchError };
+export { CheckpointError };
 export { JobFailed };
 export { ResultNotStored };
 export { WaitTimeout };
@@ -53,5 +54,9 @@ declare class WorkflowFailed extends Error {
 }
 /** The awaited job or workflow has not finished in time. It is not cancelled. */
 declare class WaitTimeout extends Error {
+    name: string;
+}
+/** A checkpoint was refused, for example for its size, or by a host that keeps none. */
+declare class CheckpointError extends Error {
     name: string;
 }

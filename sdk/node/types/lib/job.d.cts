@@ -17,10 +17,15 @@ export type Origin = {
     properties: Record<string, any>;
     body?: string | null;
 };
+export type SavedCheckpoint = {
+    load(): Promise<any>;
+    save(value: unknown, wait: boolean): Promise<void>;
+};
 /** @import { Client } from "./client.cjs" */
 /** @import { Part } from "./workflow.cjs" */
 /** @typedef {{state: string, result?: any, error?: string}} NeededStep */
 /** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
+/** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean): Promise<void>}} SavedCheckpoint */
 /**
  * One attempt at a job. `new Job({payload})` makes one for a unit test.
  * @template [Payload=any]
@@ -43,11 +48,11 @@ declare class Job<Payload = any> {
     /** @type {Map<string, object>} */
     addedSteps: Map<string, object>;
     /**
-     * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin}} envelope
+     * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin, checkpoint?: unknown}} envelope
      * @param {(message: object) => void} [send]
-     * @param {{readonly signal: AbortSignal}} [cancellation]
+     * @param {{readonly signal: AbortSignal, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
      */
-    constructor({ payload, jobId, jobType, meta, attempt, maxAttempts, origin }: {
+    constructor({ payload, jobId, jobType, meta, attempt, maxAttempts, origin, checkpoint }: {
         payload: Payload;
         jobId?: string;
         jobType?: string;
@@ -55,8 +60,10 @@ declare class Job<Payload = any> {
         attempt?: number;
         maxAttempts?: number;
         origin?: Origin;
-    }, send?: (message: object) => void, cancellation?: {
+        checkpoint?: unknown;
+    }, send?: (message: object) => void, call?: {
         readonly signal: AbortSignal;
+        checkpointOf?(job: Job, value: unknown): SavedCheckpoint;
     });
     /**
      * Aborts when the job times out (with a TimeoutError), is cancelled or outlasts a shutdown (with an AbortError).
@@ -75,6 +82,21 @@ declare class Job<Payload = any> {
      * @param {string} text
      */
     log(text: string): void;
+    /**
+     * Returns what the job has last saved, in this run or an earlier one, or undefined.
+     * @returns {Promise<any>}
+     */
+    loadCheckpoint(): Promise<any>;
+    /**
+     * Records how far the job has come, and restarts its time limit. null clears the checkpoint.
+     * Await it, and let its errors pass: it throws Yielded if the job must continue in another run.
+     * @param {unknown} value
+     * @param {{wait?: boolean}} [options] wait returns only once the state store has the value
+     * @returns {Promise<void>}
+     */
+    saveCheckpoint(value: unknown, { wait }?: {
+        wait?: boolean;
+    }): Promise<void>;
     /**
      * Asks the host to replace this worker once its running jobs have ended.
      * @param {string} [reason]

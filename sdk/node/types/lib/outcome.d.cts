@@ -5,6 +5,7 @@ export { Hold };
 export { Outcome };
 export { Retry };
 export { Split };
+export { Yielded };
 /** Base of the errors that choose a job's result. */
 declare class Outcome extends Error {
     delayMs: number;
@@ -26,6 +27,9 @@ declare class Defer extends Outcome {
 }
 /** Defer for a service that has asked for a pause. A circuit breaker holds all jobs of the key for the delay. */
 declare class Hold extends Defer {
+}
+/** Ends a run whose checkpoint is saved. The job continues at once in another run, without using an attempt. */
+declare class Yielded extends Outcome {
 }
 /** Makes the job a dead letter. */
 declare class Fail extends Outcome {

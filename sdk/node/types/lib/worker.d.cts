@@ -10,6 +10,7 @@ export type TestJob = {
     meta?: Record<string, unknown>;
     attempt?: number;
     maxAttempts?: number;
+    checkpoint?: unknown;
 };
 export type JobOutcome = {
     status: "SUCCESS" | "RETRY" | "DEFER" | "FAIL" | "DISCARD" | "UNREGISTERED";
@@ -37,6 +38,10 @@ export type JobOutcome = {
      */
     steps?: Map<string, object>;
     /**
+     * the job's last one
+     */
+    checkpoint?: any;
+    /**
      * the reason, if the job has retired its worker
      */
     retired?: string;
@@ -45,7 +50,7 @@ export type JobOutcome = {
 /** @import { Outcome } from "./outcome.cjs" */
 /** @typedef {(job: Job, next: () => Promise<unknown>) => unknown} Middleware */
 /** @typedef {(error: unknown, job: Job | undefined) => unknown} ErrorHook */
-/** @typedef {{type: string, payload?: object, id?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number}} TestJob */
+/** @typedef {{type: string, payload?: object, id?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, checkpoint?: unknown}} TestJob */
 /**
  * @typedef {object} JobOutcome
  * @property {"SUCCESS" | "RETRY" | "DEFER" | "FAIL" | "DISCARD" | "UNREGISTERED"} status
@@ -56,6 +61,7 @@ export type JobOutcome = {
  * @property {string[]} logs
  * @property {{done: number, total: number, data?: any}[]} progress
  * @property {Map<string, object>} [steps] added to the workflow
+ * @property {any} [checkpoint] the job's last one
  * @property {string} [retired] the reason, if the job has retired its worker
  */
 /** A resident worker. It runs as many jobs at once as the host's `worker.concurrency` allows. */
