@@ -91,7 +91,7 @@ func TestLibrariesResumeAfterAFailureAndAReload(t *testing.T) {
 		var shown struct{ Checkpoint json.RawMessage }
 		api.rest(t, "GET", "/jobs/"+failing, "", &shown)
 		contains(t, string(shown.Checkpoint), e2e.ImportCheckpoint(5)+`,"nested":{"a":[1,{"b":`, `"none":null}}`)
-		api.rest(t, "POST", "/jobs/"+failing+"/retry?drop_checkpoint=true", "", new(any))
+		api.rest(t, "POST", "/jobs/"+failing+"/retry?drop_checkpoint=true", "", nil)
 		l.AwaitRows(failing, 10)
 		l.AwaitState("dead", failing)
 
@@ -118,17 +118,17 @@ func TestCommandContinuesThroughADeployWithoutAnAttempt(t *testing.T) {
 	writeFile(t, filepath.Join(l.Dir, "step.sh"), `read -r job
 		case "$job" in *'"checkpoint":'*) row=${job#*'"checkpoint":'}; row=${row%%,*};; *) row=0;; esac
 		[ -e "$LEDGER.end" ] && exit 0
-		echo "job $row 1 $PPID 0" >> "$LEDGER.rows"
+		echo "$JOB_ID $row 1 $PPID 0" >> "$LEDGER.rows"
 		echo '{"status":"RETRY","continue":true,"checkpoint":'$((row + 1))'}'`)
-	l.Publish("--id=job")
+	id := l.Publish()
 	for range 3 {
-		before := len(l.Imported("job"))
+		before := len(l.Imported(id))
 		host := l.Work()
-		l.AwaitRows("job", before+5)
+		l.AwaitRows(id, before+5)
 		host.Stop(patience)
 	}
 	l.Mark("end")
 	l.Work()
-	l.AwaitState("complete", "job")
-	l.WantEachRowOnce("job")
+	l.AwaitState("complete", id)
+	l.WantEachRowOnce(id)
 }

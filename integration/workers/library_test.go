@@ -110,7 +110,8 @@ func (a *app) rest(t *testing.T, method, path, body string, reply any) {
 	response, err := http.DefaultClient.Do(request)
 	must(t, err)
 	defer response.Body.Close()
-	if text, _ := io.ReadAll(response.Body); response.StatusCode >= 300 || json.Unmarshal(text, reply) != nil {
+	text, _ := io.ReadAll(response.Body)
+	if response.StatusCode >= 300 || reply != nil && json.Unmarshal(text, reply) != nil {
 		t.Fatalf("%s %s: %s %s", method, path, response.Status, text)
 	}
 }
