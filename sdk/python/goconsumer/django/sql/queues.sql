@@ -986,7 +986,49 @@ $$;
 
 INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['011_tracking_changes', '006_tracking']) WHERE to_regclass('consumer_tracking_unconverted') IS NULL ON CONFLICT DO NOTHING;
 
--- comments_11bc4f1b
+-- 014_state_checkpoints
+-- The latest checkpoints of unfinished jobs, from which they continue after a crash.
+CREATE TABLE IF NOT EXISTS consumer_checkpoints (
+    key        text COLLATE "C" PRIMARY KEY, -- The process, and a hash of the job's id, type, payload and publish.
+    owner      text COLLATE "C" NOT NULL,    -- The run that has written it.
+    started_at timestamptz NOT NULL,         -- The start of that run. An earlier run cannot write.
+    created_ms bigint NOT NULL,              -- When the job was created, in Unix milliseconds, or 0 if it does not say.
+    saves      bigint NOT NULL,              -- The number of saves up to this one.
+    returns    bigint NOT NULL,              -- For an ordered job on RabbitMQ or Kafka: 1 after a yield, plus the runs since then.
+    value      bytea NOT NULL,               -- JSON, or empty if it is cleared. Read it with convert_from(value, 'UTF8').
+    expires_at timestamptz NOT NULL          -- The row counts as deleted from then on.
+) WITH (fillfactor = 50);
+
+-- Saves a checkpoint in a handler's transaction. The error keeps a worker that has lost the job from committing.
+CREATE OR REPLACE FUNCTION consumer_rewrite_job(jobs regclass, id bigint, claim bigint, body bytea) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    rewritten bigint;
+BEGIN
+    EXECUTE format('UPDATE %s SET body = $3, direct = false WHERE id = $1 AND claim = $2 AND owner <> 0', jobs)
+        USING id, claim, body;
+    GET DIAGNOSTICS rewritten = ROW_COUNT;
+    IF rewritten = 0 THEN
+        RAISE EXCEPTION 'this worker has lost the job' USING ERRCODE = 'object_not_in_prerequisite_state';
+    END IF;
+END
+$$;
+
+-- Whoever may use the older tables may use the new one.
+DO $$
+DECLARE
+    granted record;
+BEGIN
+    FOR granted IN SELECT acl.* FROM pg_class, aclexplode(relacl) acl WHERE oid = 'consumer_workflow_steps'::regclass AND grantee <> relowner LOOP
+        EXECUTE format('GRANT %s ON consumer_checkpoints TO %s',
+            granted.privilege_type, CASE granted.grantee WHEN 0 THEN 'PUBLIC' ELSE granted.grantee::regrole::text END);
+    END LOOP;
+END
+$$;
+
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['014_state_checkpoints']) WHERE true ON CONFLICT DO NOTHING;
+
+-- comments_72f2ade1
 DO $$
 BEGIN
 COMMENT ON TABLE consumer_transport_migrations IS E'The migrations of the queues and stores that are applied.';
@@ -1395,7 +1437,16 @@ COMMENT ON COLUMN consumer_tracking_events.previous IS E'The position of the row
 COMMENT ON COLUMN consumer_tracking_events.total_events IS E'All events up to this row.';
 COMMENT ON COLUMN consumer_tracking_events.total_worked_micros IS E'The run time of all attempts up to this row.';
 COMMENT ON COLUMN consumer_tracking_events.events IS E'Internal: the events.';
+COMMENT ON TABLE consumer_checkpoints IS E'The latest checkpoints of unfinished jobs, from which they continue after a crash.';
+COMMENT ON COLUMN consumer_checkpoints.key IS E'The process, and a hash of the job''s id, type, payload and publish.';
+COMMENT ON COLUMN consumer_checkpoints.owner IS E'The run that has written it.';
+COMMENT ON COLUMN consumer_checkpoints.started_at IS E'The start of that run. An earlier run cannot write.';
+COMMENT ON COLUMN consumer_checkpoints.created_ms IS E'When the job was created, in Unix milliseconds, or 0 if it does not say.';
+COMMENT ON COLUMN consumer_checkpoints.saves IS E'The number of saves up to this one.';
+COMMENT ON COLUMN consumer_checkpoints.returns IS E'For an ordered job on RabbitMQ or Kafka: 1 after a yield, plus the runs since then.';
+COMMENT ON COLUMN consumer_checkpoints.value IS E'JSON, or empty if it is cleared. Read it with convert_from(value, ''UTF8'').';
+COMMENT ON COLUMN consumer_checkpoints.expires_at IS E'The row counts as deleted from then on.';
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_11bc4f1b']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_72f2ade1']) WHERE true ON CONFLICT DO NOTHING;
