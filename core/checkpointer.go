@@ -14,7 +14,7 @@ const storeOutageDelay = time.Second
 
 var (
 	errNeedsSharedStore = fmt.Errorf("save the checkpoint: a queue in strict order cannot rewrite its jobs, "+
-		"so it needs a state store on Redis or PostgreSQL: %w", errors.ErrUnsupported)
+		"so it needs a state store that all hosts share: %w", errors.ErrUnsupported)
 	errNoStore = fmt.Errorf("wait for the checkpoint: there is no state store: %w", errors.ErrUnsupported)
 )
 

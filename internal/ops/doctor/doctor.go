@@ -189,6 +189,7 @@ func (c *checkup) shutdownTimeout() {
 	allowsLonger := p.HandlerTimeout <= 0 || p.HandlerTimeout > p.ShutdownTimeout
 	if allowsLonger && p.ShutdownTimeout < longerThanAnySupervisor {
 		c.Add("timeouts", transport.SeverityInfo, "handler_timeout allows jobs longer than shutdown_timeout ("+units.FormatDuration(p.ShutdownTimeout)+")",
-			"a shutdown interrupts such jobs, and they run again from the start", "if jobs take that long, raise shutdown_timeout and your supervisor's stop timeout")
+			"a shutdown interrupts such jobs, and they run again from the start",
+			"if jobs take that long, let them save checkpoints, or raise shutdown_timeout and your supervisor's stop timeout")
 	}
 }

@@ -54,8 +54,8 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "a requeue uses an attempt", file: "core/settler.go", pkg: pkg, test: "TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest",
-			old: "\t\tif !t.delivery.Charged { // a Charged",
-			new: "\t\tt.job.Attempt++\n\t\tt.restoreBody = t.job.Append(nil)\n\t\tif !t.delivery.Charged { // a Charged",
+			old: "\t\tt.describeRelease(&out)",
+			new: "\t\tt.job.Attempt++\n\t\tt.restoreBody = t.job.Append(nil)\n\t\tt.describeRelease(&out)",
 		},
 		{
 			bug: "a shutdown cancels handlers at once", file: "core/engine_shutdown.go", pkg: pkg, test: "TestGracefulShutdownFinishesRunningJobsAndRequeuesTheRest",

@@ -14,7 +14,7 @@ func featureMutants() []mutant {
 		},
 		{
 			bug: "feature: a retry frees its unique key", file: "internal/feature/unique/finished.go", pkg: "./integration/debounce", test: "TestUniqueKeyIsKept",
-			old: "case end.Next != nil:", new: "case false:",
+			old: "case end.Next != nil, end.Verdict == core.VerdictRelease:", new: "case false:",
 		},
 		{
 			bug: "feature: history counts a repeated write twice", file: "internal/feature/history/lua/add.lua",
