@@ -35,8 +35,19 @@ func (t *task) readCrashCounts(gate *Gate) {
 	if notRunYet || gate.takeFalseCrash(t.falseCrash(t.job.Meta.Crashes())) {
 		t.uncountCrash()
 	}
-	t.suspect = t.restoreBody != nil || t.job.Meta.Crashes() > 0 ||
+	t.suspect = t.looksSuspect()
+}
+
+func (t *task) looksSuspect() bool {
+	found := t.delivery.Found.N
+	return t.restoreBody != nil || t.job.Meta.Crashes() > 0 ||
 		found >= isolateAfter || found+t.recoveries >= isolateAfterWaits
+}
+
+// limitRecoveries corrects the count of a broker that has taken the job's yields for crashes.
+func (t *task) limitRecoveries(crashes int) {
+	t.delivery.Found.N = min(t.delivery.Found.N, crashes)
+	t.suspect = t.looksSuspect()
 }
 
 // uncountCrash subtracts the crash that was counted in advance for this run.
@@ -71,10 +82,12 @@ func (t *task) mustNotWait(now time.Time) bool {
 }
 
 // countedBody is the envelope with one more crash, to be stored before an isolated run.
-func (t *task) countedBody() []byte {
+func (t *task) countedBody() []byte { return t.countedJob().Append(nil) }
+
+func (t *task) countedJob() *Job {
 	counted := t.withRecoveries(t.recoveries)
 	counted.Meta.setCount("crashes", t.job.Meta.Crashes()+1)
-	return counted.Append(nil)
+	return counted
 }
 
 // withRecoveries returns a copy of the job with meta.crashRecoveries, unless n is 0.

@@ -87,6 +87,7 @@ func realScenario(seed int, b e2e.Broker, queue layout) scenario {
 		if queue == keyedQueue && !s.isFair {
 			s.ordering = core.OrderingKey
 		}
+		s.checkpoints = true
 		switch b.(type) {
 		case *e2e.Kafka:
 			s.ordering = core.OrderingKey

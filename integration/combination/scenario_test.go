@@ -52,6 +52,8 @@ type settings struct {
 
 	breaker string // the keys of a circuit breaker; "" = none
 
+	checkpoints bool // most jobs save some
+
 	notices *notices // nil means no cancel_notices
 
 	variant variant
@@ -134,6 +136,7 @@ type script struct {
 	Skips   []string `json:",omitempty"` // the steps that its success skips
 	Results []string // by attempt; the last one repeats
 	Work    time.Duration
+	Saves   bool `json:",omitempty"` // it does its work in parts, with a checkpoint after each
 }
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
@@ -162,6 +165,8 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	s.hasWorkflows = workflows.IntN(3) == 0
 	s.mapped = rand.New(rand.NewPCG(uint64(seed), 3)).IntN(3) == 0
 	s.breaker = pick(rand.New(rand.NewPCG(uint64(seed), 4)), "", "", "failures: 2", "failures: 1, by: meta.tenantId")
+	savers := rand.New(rand.NewPCG(uint64(seed), 9))
+	s.checkpoints = savers.IntN(2) == 0
 	adapt(r, &s.settings)
 
 	operations := []action{actReplay}
@@ -201,6 +206,9 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	}
 	if s.variant == outside {
 		s.addOutsideActions(workflows)
+	}
+	if s.checkpoints {
+		s.addCheckpoints(savers)
 	}
 	return s
 }

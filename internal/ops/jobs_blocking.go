@@ -32,6 +32,9 @@ func (j *Jobs) resumeInPlace(ctx context.Context, current tracking.Job, next *co
 	if delay > 0 {
 		return host.Errorf(tracking.ErrWrongState, "job %q cannot be rescheduled, because the later jobs of its key wait for it: retry it now, or cancel it", current.ID)
 	}
+	if j.dropsCheckpoint && !next.Checkpoint().IsZero() {
+		return host.Errorf(tracking.ErrWrongState, "job %q cannot drop its checkpoint while the later jobs of its key wait for it: cancel it first, and it then runs after them", current.ID)
+	}
 	binding := j.service.Binding(process)
 	isFirst, err := resumer.ResumeKey(ctx, binding, binding.KeyOfJob(next), current.ID)
 	if isFirst {

@@ -136,12 +136,15 @@ func (s *Settler) encodeArgs(c *lease.Consumer, items []item) ([]any, error) {
 	return args, nil
 }
 
-// encode returns the item's operation as settle.lua defines it. A release keeps the job's
-// crash count, and every other verdict clears it.
+// encode returns the item's operation as settle.lua defines it. A release without progress keeps
+// the job's crash count, and every other settlement clears it.
 func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err error) {
 	clearCount, moveCount := "", ""
 	if it.d.Found.N > 0 {
 		clearCount, moveCount = "+", ">"
+	}
+	if it.Progressed {
+		moveCount = clearCount
 	}
 	if it.returnsToKey(k) {
 		op, next = it.encodeReturn(k, moveCount)
@@ -177,7 +180,7 @@ func (it *item) encode(k *keyspace.Keys) (op string, next any, arg int64, err er
 		if list == 0 || it.Next != nil && k.IsForeign(list) {
 			list = k.ListForJob(it.d.Body)
 		}
-		if next == it.d.Stored {
+		if next == it.d.Stored && !it.Progressed {
 			moveCount = ""
 		}
 		return "b" + moveCount, next, int64(list), nil
