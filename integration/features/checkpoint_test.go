@@ -240,7 +240,9 @@ func TestYieldedJobStaysFirstInItsOrder(t *testing.T) {
 			l.Edit("concurrency: 8", "concurrency: 1")
 			return l
 		},
-		"Kafka": func(t *testing.T) *lab { return newLab(t, newKafka(t), "ordering: key") },
+		"Redis":      func(t *testing.T) *lab { return newLab(t, newRedis(t), "ordering: key") },
+		"PostgreSQL": func(t *testing.T) *lab { return newLab(t, e2e.Open(t, "PostgreSQL"), "ordering: key") },
+		"Kafka":      func(t *testing.T) *lab { return newLab(t, newKafka(t), "ordering: key") },
 		"Kafka in strict order": func(t *testing.T) *lab {
 			l := newLab(t, newKafka(t), "ordering: key")
 			l.Edit("kafka: {group", "kafka: {retry_order: strict, group")
