@@ -34,7 +34,7 @@ func (m *Meta) Deadline() (t time.Time, set bool) {
 // Backoff returns meta.backoff, or nil if the retry policy's delays apply.
 func (m *Meta) Backoff() *Backoff { return m.known.backoff }
 
-// PartitionKey returns the ordering key, or "".
+// PartitionKey returns the ordering key, or "". 7 and "7" are one key.
 func (m *Meta) PartitionKey() string { return m.known.partitionKey }
 
 // Crashes returns the number of worker crashes attributed to the job.

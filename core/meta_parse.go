@@ -52,10 +52,7 @@ func (k *metaKnown) read(name string, value []byte) {
 	case "backoff":
 		k.backoff = readBackoff(value)
 	case "partitionKey":
-		k.partitionKey = ""
-		if value[0] == '"' {
-			k.partitionKey = rawjson.Unquote(value)
-		}
+		k.partitionKey = readKey(value)
 	case "crashes":
 		k.crashes = readCounter(value)
 	case metaCrashRecoveries:
@@ -65,6 +62,18 @@ func (k *metaKnown) read(name string, value []byte) {
 	case "replayed":
 		k.replayed = readCounter(value)
 	}
+}
+
+// readKey takes a number as its text, because an id is the usual key.
+func readKey(value []byte) string {
+	if value[0] == '"' {
+		return rawjson.Unquote(value)
+	}
+	_, isNumber := rawjson.ScanNumber(value, 0)
+	if isNumber {
+		return string(value)
+	}
+	return ""
 }
 
 func readCounter(value []byte) int {

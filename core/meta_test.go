@@ -73,9 +73,19 @@ func TestMetaDeleteKeepsTheRest(t *testing.T) {
 
 func TestMetaLastDuplicateKeyWins(t *testing.T) {
 	t.Parallel()
-	m := metaOf(t, `{"crashes":1,"k":"a","crashes":2,"\u006b":"b","priority":"high","priority":[],"partitionKey":"x","partitionKey":1}`)
+	m := metaOf(t, `{"crashes":1,"k":"a","crashes":2,"\u006b":"b","priority":"high","priority":[],"partitionKey":"x","partitionKey":false}`)
 	if _, set := m.Priority(); m.Crashes() != 2 || m.String("k") != "b" || set || m.PartitionKey() != "" {
 		t.Errorf("got %+v", m.known)
+	}
+}
+
+func TestOnlyATextOrANumberIsAPartitionKey(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]string{`7`: "7", `"7"`: "7", `-9007199254740993`: "-9007199254740993", `null`: "", `true`: "", `[]`: ""} {
+		m := metaOf(t, `{"partitionKey":`+value+`}`)
+		if m.PartitionKey() != want {
+			t.Errorf("%s is the key %q, want %q", value, m.PartitionKey(), want)
+		}
 	}
 }
 

@@ -19,8 +19,8 @@ func checkKeys(p transport.Process, t transport.Transport) {
 	switch {
 	case isFair && !t.Traits.Keyed:
 		p.Unsupportedf("fair_by", "is not supported on %s, which delivers in the order of arrival: %s", title, core.FairnessAlternatives)
-	case strings.HasPrefix(fairBy, "payload."):
-		p.Errorf("fair_by", "cannot read the payload: use type, or a member of meta such as meta.tenantId")
+	case strings.HasPrefix(fairBy, "payload.") || fairBy == "meta.":
+		p.Errorf("fair_by", "must be type, or a member of meta such as meta.tenantId")
 	case isFair && ordering != core.OrderingNone:
 		p.Errorf("fair_by", "cannot be combined with an ordering, whose keys take turns already: remove one of them")
 	case isStrict && ordering != core.OrderingKey && ordering != core.OrderingPartition:

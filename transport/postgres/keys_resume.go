@@ -10,7 +10,10 @@ import (
 )
 
 const (
-	resumeKey = `UPDATE {schema}.consumer_job_keys SET turn_at = least(turn_at, clock_timestamp()) WHERE id = $1 AND held_job = $2`
+	// resumeKey returns the first job of the key. A worker without an ordering may have taken the held one.
+	resumeKey = `UPDATE {schema}.consumer_job_keys known SET turn_at = least(turn_at, clock_timestamp()) WHERE id = $1 AND held_job = $2
+		RETURNING (SELECT body FROM {schema}.consumer_jobs
+			WHERE key_id = known.id AND due_at >= known.from_at AND due_at < ` + filedUntil + ` ORDER BY due_at, id LIMIT 1)`
 
 	// selectEmptyKeys returns up to $2 keys of queue $1 that have no job.
 	selectEmptyKeys = `SELECT id FROM {schema}.consumer_job_keys known WHERE queue = $1 AND isfinite(turn_at) AND claim IS NULL AND (
@@ -28,10 +31,10 @@ func (d *Driver) ResumeKey(ctx context.Context, b core.Binding, key, jobID strin
 	if err != nil {
 		return false, err
 	}
-	var changed int64
-	err = run(ctx, d.shared, counted(&changed, resumeKey, idOfKey(b.Queue, 0, key), pgsql.Text(jobID)), d.notification(b.Queue))
+	var first []byte
+	err = run(ctx, d.shared, pgsql.Exec(resumeKey, idOfKey(b.Queue, 0, key), pgsql.Text(jobID)).Into(&first), d.notification(b.Queue))
 	d.watcher.announce(b.Queue)
-	return changed > 0, d.wrapSetup("resume a key of "+b.Queue, err)
+	return first != nil && keyqueue.JobID(first) == jobID, d.wrapSetup("resume a key of "+b.Queue, err)
 }
 
 // HeldRetries implements core.RetryHolder. After an error it returns none, and the keeper reports the outage.

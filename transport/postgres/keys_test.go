@@ -124,6 +124,29 @@ func TestADrainRemovesABlockedKey(t *testing.T) {
 	})
 }
 
+func TestOnlyAJobThatIsStillFirstIsResumed(t *testing.T) {
+	onOrderedQueues(t, core.RetryStrict, func(t *testing.T, f *fixture) {
+		d, ordered := f.open(steady), f.binding
+		f.publishKeyed(d, "a-0", "a-1")
+		w := f.worker(d)
+		failed := w.receive(1)[0]
+		w.apply(core.Settlement{D: failed, Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Hour, StaysFirst: true})
+		check := func(id string, want bool) {
+			t.Helper()
+			isFirst, err := d.ResumeKey(t.Context(), ordered, "a", id)
+			if isFirst != want || err != nil {
+				t.Errorf("%s is first: %v, %v; want %v", id, isFirst, err, want)
+			}
+		}
+		check("a-1", false)
+		check("a-0", true)
+		f.binding.Ordering, f.binding.RetryOrder = core.OrderingNone, ""
+		plain := f.worker(d)
+		plain.apply(core.Settlement{D: plain.receive(1)[0], Verdict: core.VerdictRetry, Next: failed.Body, Delay: time.Hour})
+		check("a-0", false)
+	})
+}
+
 func TestAKeyGoesOnAfterItsRunningJobIsDeleted(t *testing.T) {
 	onOrderedQueues(t, core.RetryStrict, func(t *testing.T, f *fixture) {
 		d := f.open(steady)

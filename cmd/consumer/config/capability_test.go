@@ -76,7 +76,7 @@ func TestKeySettingsThatContradictEachOtherAreRefused(t *testing.T) {
 		"processes.p.fair_by cannot be combined with an ordering":      {"ordering: key", "fair_by: type"},
 		"processes.p.retry_order cannot be strict with ordering: none": {"retry_order: strict"},
 		"processes.p.priority cannot be levels with ordering: key":     {"ordering: key", "priority: levels"},
-		"processes.p.fair_by cannot read the payload":                  {"fair_by: payload.tenant"},
+		"processes.p.fair_by must be type, or a member of meta":        {"fair_by: payload.tenant"},
 	} {
 		_, err := loadHosted(t, small(keys...))
 		got := errorLines(t, err)

@@ -81,6 +81,9 @@ func addPassedOver(w *core.Waiting, backlogs []core.KeyBacklog) {
 			reason.Jobs += backlog.Jobs
 			reason.Postponed += backlog.Jobs
 			w.Jobs += backlog.Jobs
+			reason.Keys[k].OldestSeconds = max(reason.Keys[k].OldestSeconds, backlog.OldestSeconds)
+			reason.OldestSeconds = max(reason.OldestSeconds, backlog.OldestSeconds)
+			w.OldestSeconds = max(w.OldestSeconds, backlog.OldestSeconds)
 			slices.SortStableFunc(reason.Keys, func(a, b core.WaitingKey) int { return cmp.Compare(b.Jobs, a.Jobs) })
 			break
 		}

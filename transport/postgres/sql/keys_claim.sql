@@ -27,7 +27,7 @@ claimed AS (
     RETURNING {row_columns}, key_id),
 -- The keys that were beyond the limit in bytes keep their turn.
 served AS (
-    UPDATE {schema}.consumer_job_keys SET idle = false,
+    UPDATE {schema}.consumer_job_keys SET idle = false, held_job = CASE WHEN $6 THEN held_job END, blocked_at = CASE WHEN $6 THEN blocked_at END,
         claim = CASE WHEN $6 AND key <> '' AND id IN (SELECT key_id FROM claimed) THEN $3::bigint END,
         turn_at = CASE WHEN $6 AND key <> '' AND id IN (SELECT key_id FROM claimed) THEN turn_at ELSE clock_timestamp() END
     WHERE ctid = ANY (ARRAY(SELECT key_ctid FROM offered WHERE bytes_before IS NULL OR bytes_before < $5))),
