@@ -112,6 +112,12 @@ func (s *site) count(change func()) {
 	change()
 }
 
+func (s *site) stepsDone() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.steps
+}
+
 func (s *site) publish(id, jobType string, steps int) *core.Job {
 	s.T.Helper()
 	job := &core.Job{ID: id, Type: jobType, Payload: fmt.Appendf(nil, "[%d]", steps)}
@@ -148,7 +154,7 @@ func TestCrashRepeatsAboutASecondOfWork(t *testing.T) {
 		}
 		s.work()
 		sim.Advance(3 * time.Minute)
-		repeated := time.Duration(s.steps-steps) * stepTime
+		repeated := time.Duration(s.stepsDone()-steps) * stepTime
 		if s.ended != 1 || repeated < 0 || repeated > kills*(writeInterval+stepTime) {
 			t.Errorf("runs started at %v and repeated %v, and %d ended", s.starts, repeated, s.ended)
 		}
@@ -271,14 +277,14 @@ func TestStoreThatHangsDoesNotStopAJobAndCatchesUpLater(t *testing.T) {
 		sim.Advance(time.Second / 2)
 		w.store.Hangs.Store(true)
 		sim.Advance(time.Minute)
-		if s.steps < int(time.Minute/stepTime) || s.Log.Count("checkpoint.unavailable") != 1 {
-			t.Errorf("the job did %d steps in a minute, and the log is:\n%s", s.steps, &s.Log)
+		if s.stepsDone() < int(time.Minute/stepTime) || s.Log.Count("checkpoint.unavailable") != 1 {
+			t.Errorf("the job did %d steps in a minute, and the log is:\n%s", s.stepsDone(), &s.Log)
 		}
 		w.store.Hangs.Store(false)
 		sim.Advance(time.Minute)
 		stored, _ := strconv.Atoi(s.stored(s.running()))
-		if s.steps-stored > int(2*time.Second/stepTime) || s.Log.Count("checkpoint.available") != 1 {
-			t.Errorf("the store has step %d of %d, and the log is:\n%s", stored, s.steps, &s.Log)
+		if s.stepsDone()-stored > int(2*time.Second/stepTime) || s.Log.Count("checkpoint.available") != 1 {
+			t.Errorf("the store has step %d of %d, and the log is:\n%s", stored, s.stepsDone(), &s.Log)
 		}
 	})
 }
@@ -294,8 +300,8 @@ func TestDeployRepeatsNothingWhileTheStoreIsDown(t *testing.T) {
 		// The next host finds an older checkpoint in the store than in the envelope.
 		s.work()
 		sim.Advance(time.Minute)
-		if s.steps != 500 || len(s.starts) != 2 || s.ended != 1 {
-			t.Errorf("runs started at %v and did %d steps", s.starts, s.steps)
+		if s.stepsDone() != 500 || len(s.starts) != 2 || s.ended != 1 {
+			t.Errorf("runs started at %v and did %d steps", s.starts, s.stepsDone())
 		}
 	})
 }
@@ -308,13 +314,13 @@ func TestSaveThatWaitsInVainPostponesItsJobWithTheValue(t *testing.T) {
 		sim.Advance(10*stepTime + stepTime/2)
 		w.store.Down.Store(true)
 		sim.Advance(10 * time.Second)
-		if s.steps > 30 {
-			t.Errorf("the job did %d steps without the store", s.steps)
+		if s.stepsDone() > 30 {
+			t.Errorf("the job did %d steps without the store", s.stepsDone())
 		}
 		w.store.Down.Store(false)
 		sim.Advance(time.Minute)
-		if s.steps != 100 || s.ended != 1 {
-			t.Errorf("runs started at %v and did %d steps, and %d ended", s.starts, s.steps, s.ended)
+		if s.stepsDone() != 100 || s.ended != 1 {
+			t.Errorf("runs started at %v and did %d steps, and %d ended", s.starts, s.stepsDone(), s.ended)
 		}
 	})
 }
