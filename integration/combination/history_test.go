@@ -107,8 +107,10 @@ func startRun(job *core.Job, r run, report func(run)) (finish func(ctx context.C
 	}
 	report(r)
 	return func(ctx context.Context, work time.Duration) string {
-		if len(s.Skips) > 0 {
-			stepctx.From(ctx).SkipOnSuccess(s.Skips)
+		// A resident worker has no step in its context, and sends the skips in its reply.
+		step := stepctx.From(ctx)
+		if step != nil {
+			step.SkipOnSuccess(s.Skips)
 		}
 		if s.Saves && r.workInParts(ctx, s, work) || !s.Saves && wait.Sleep(ctx, work) {
 			r.Result = s.Results[min(r.Attempt+r.Deferrals, len(s.Results))-1]

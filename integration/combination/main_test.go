@@ -46,6 +46,7 @@ func serveResident(path string) error {
 		ctx := core.WithForegroundCheckpoint(context.Background(), job.Checkpoint())
 		reply := map[string]any{"jobId": job.ID}
 		reply["status"] = handle(ctx, job, hostID, func(r run) { err = appendReport(ledger, r) })
+		reply["skip"] = scriptOf(job).Skips
 		if scriptOf(job).Saves {
 			reply["checkpoint"] = core.WithCurrentCheckpoint(ctx, job).Checkpoint().Value
 		}

@@ -43,7 +43,8 @@ func (s settings) newApproval(r *rand.Rand) *workflowSpec {
 	anyResults := func() string { return pick(r, "SUCCESS", "SUCCESS", "RETRY SUCCESS", "FAIL", "DISCARD") }
 	quote := add("quote", "SUCCESS", workflow.WhenSucceeded)
 	extra := add("extra", "SUCCESS", workflow.WhenSucceeded, quote)
-	if quote.jobType == "plain" { // the other handlers get no context of their step
+	// The other handlers get no context of their step.
+	if quote.jobType == "plain" || quote.jobType == "pooled" {
 		quote.Skips = []string{extra.Step}
 	}
 	w.signal = &stepSpec{jobSpec: &jobSpec{script: script{Step: w.id + ".approve"}}, workflow: w, needs: []*stepSpec{quote}}

@@ -32,6 +32,7 @@ type line struct {
 
 	protocolMembers
 	checkpointMembers
+	skipMember
 	hasLogLevel  bool // has one of logLevels
 	hasLevel     bool
 	level        slog.Level
@@ -79,6 +80,8 @@ func (l *line) set(key, value []byte, truncated bool) {
 		if l.badSteps = truncated; !truncated {
 			l.steps = bytes.Clone(value)
 		}
+	case `"skip"`:
+		l.setSkip(value, truncated)
 	case `"progress"`:
 		l.progress = core.Members(bytes.Clone(value))
 	case `"log"`:
@@ -139,7 +142,7 @@ func (l *line) isReport() bool { return l.isObject && (l.progress != nil || l.lo
 // resultDropped starts the log member of a reply whose result the library could not encode.
 const resultDropped = "result dropped: "
 
-// reportResult passes on the result and the workflow steps of a final line.
+// reportResult passes on the result of a final line, and the workflow steps that it adds or skips.
 func (l *line) reportResult(ctx context.Context) {
 	if !l.isObject {
 		return
@@ -154,7 +157,7 @@ func (l *line) reportResult(ctx context.Context) {
 	case strings.HasPrefix(l.log, resultDropped):
 		core.ReportResultError(ctx, l.log)
 	}
-	if !l.badResult && !l.badSteps && l.steps == nil {
+	if !l.badResult && !l.badSteps && l.steps == nil && l.skip == nil {
 		return
 	}
 	step := stepctx.From(ctx)
@@ -168,6 +171,7 @@ func (l *line) reportResult(ctx context.Context) {
 		step.FailOnSuccess(errors.New("the steps of a reply must have less than 1 MiB: add more through the REST API"))
 	default:
 		step.AddOnSuccess(l.steps)
+		l.reportSkip(ctx, step)
 	}
 }
 
