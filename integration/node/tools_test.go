@@ -10,7 +10,7 @@ import (
 // The unit tests of the library are in testdata/project/unit.
 func TestUnitTestsPassWithJestsDefaults(t *testing.T) {
 	p := newProject(t)
-	contains(t, p.run(p.bin+"/jest", "--runInBand", "--cacheDirectory="+t.TempDir()), "Test Suites: 4 passed")
+	contains(t, p.run(p.bin+"/jest", "--runInBand", "--cacheDirectory="+t.TempDir()), "Test Suites: 5 passed")
 }
 
 func TestTypesCompileInEachModuleSystem(t *testing.T) {

@@ -56,6 +56,10 @@ func TestWorkflowsInTheLibraries(t *testing.T) {
 			"NeededStepsAreNeverIncomplete":             workflowClient.testLargeNeeds,
 			"HandlerErrorsFailTheStep":                  workflowClient.testHandlerErrors,
 			"ClientControlsAWorkflow":                   workflowClient.testControl,
+			"ASignalApprovesAStep":                      workflowClient.testApproval,
+			"ARejectionStartsTheFallback":               workflowClient.testRejection,
+			"AHandlerSkipsSteps":                        workflowClient.testSkip,
+			"AnOlderHostGetsNoSkip":                     workflowClient.testSkipOnAnOlderHost,
 		} {
 			t.Run(language.Name+"/"+name, func(t *testing.T) {
 				test(workflowClient{&app{language, lab, host, "http://" + host.AdminAddr()}, t})

@@ -77,7 +77,7 @@ cp -r sdk/node "$project/nest/library"
 check_js --declaration --emitDeclarationOnly --outDir "$project/types" "$project"/nest/library/{index.js,lib/nestjs/index.js}
 cp sdk/node/lib/nestjs/worker-host.d.cts "$project/types/lib/nestjs"
 # These files are not exported.
-rm "$project"/types/lib/{batch,call,channel,checkpoint,connection,context,dispatcher,envelope,json,output,reply,sentry,session,termination,trial}.d.cts
+rm "$project"/types/lib/{batch,call,channel,checkpoint,connection,context,dispatcher,envelope,json,output,reply,sentry,session,signal,termination,trial}.d.cts
 rm "$project"/types/lib/nestjs/{host-config,timers,unsupported}.d.cts
 [ "${1:-}" != --write ] || cp -r "$project/types" sdk/node
 diff -ru sdk/node/types "$project/types" || {

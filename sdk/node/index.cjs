@@ -17,15 +17,20 @@ const { batch, chain, Steps } = require("./lib/workflow.cjs");
 /** @typedef {import("./lib/client.cjs").Publisher} Publisher */
 /** @typedef {import("./lib/client.cjs").Schedule} Schedule */
 /** @typedef {import("./lib/client.cjs").ScheduleStatus} ScheduleStatus */
+/** @typedef {import("./lib/client.cjs").SignalReceipt} SignalReceipt */
+/** @typedef {import("./lib/client.cjs").StepState} StepState */
 /** @typedef {import("./lib/client.cjs").StepStatus} StepStatus */
 /** @typedef {import("./lib/client.cjs").WorkflowStatus} WorkflowStatus */
+/** @typedef {import("./lib/errors.cjs").EndedBy} EndedBy */
 /** @typedef {import("./lib/job.cjs").NeededStep} NeededStep */
 /** @typedef {import("./lib/worker.cjs").ErrorHook} ErrorHook */
 /** @typedef {import("./lib/worker.cjs").JobOutcome} JobOutcome */
 /** @typedef {import("./lib/worker.cjs").Middleware} Middleware */
 /** @typedef {import("./lib/worker.cjs").TestJob} TestJob */
 /** @typedef {import("./lib/workflow.cjs").Part} Part */
+/** @typedef {import("./lib/workflow.cjs").SignalStep} SignalStep */
 /** @typedef {import("./lib/workflow.cjs").Step} Step */
+/** @typedef {import("./lib/workflow.cjs").When} When */
 
 exports.ApiError = ApiError;
 exports.BatchError = BatchError;

@@ -71,6 +71,8 @@ class Batch {
   /** @param {Entry[]} entries */
   async #run(entries) {
     const jobs = entries.map((entry) => entry.job);
+    // Middleware does not run again after a split, so the steps that it has added or skipped stay.
+    const before = jobs.map((job) => ({ job, added: job.addedSteps.size, skipped: job.skippedSteps }));
     try {
       this.#call.signal.throwIfAborted();
       const source = { call: this.#call, job: jobs.length === 1 ? jobs[0] : undefined };
@@ -79,6 +81,10 @@ class Batch {
       settle(entries, await scope.runInAsyncScope(() => context.run(source, this.#handler, jobs)));
     } catch (error) {
       if (error instanceof Split && entries.length > 1) {
+        for (const { job, added, skipped } of before) {
+          job.addedSteps = new Map([...job.addedSteps].slice(0, added));
+          job.skippedSteps = skipped;
+        }
         const half = Math.floor(entries.length / 2);
         await this.#run(entries.slice(0, half));
         await this.#run(entries.slice(half));

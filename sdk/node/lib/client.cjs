@@ -3,6 +3,7 @@
 const { setTimeout: sleep } = require("node:timers/promises");
 const { ApiError, BatchError, JobFailed, ResultNotStored, WaitTimeout, WorkflowFailed } = require("./errors.cjs");
 const { parse, stringify } = require("./json.cjs");
+const { approval, rejection } = require("./signal.cjs");
 const { stepsDocument } = require("./workflow.cjs");
 
 /** @import { Part } from "./workflow.cjs" */
@@ -30,7 +31,15 @@ const finishedStates = ["complete", "dead", "discarded"];
 /** @typedef {{id: string, process?: string}} JobRef */
 /** @typedef {{id: string, process: string, state: string, [field: string]: any}} JobRecord */
 /** @typedef {{id: string, state: string, error?: string, counts: Record<string, number>, [field: string]: any}} WorkflowStatus */
-/** @typedef {{name: string, state: string, result?: any, error?: string, [field: string]: any}} StepStatus */
+/** @typedef {"waiting" | "awaiting" | "queued" | "running" | "succeeded" | "failed" | "skipped" | "cancelled"} StepState */
+/** @typedef {{name: string, state: StepState | (string & {}), result?: any, error?: string, reason?: string, sender?: string, [field: string]: any}} StepStatus */
+
+/**
+ * The answer to a signal or rejection that a step has accepted.
+ * @typedef {object} SignalReceipt
+ * @property {StepState} state a waiting step keeps the signal until its needs have ended
+ * @property {boolean} repeated the step had the same signal before, so nothing has changed
+ */
 
 /**
  * @typedef {object} Schedule
@@ -177,7 +186,7 @@ class Client {
   /**
    * Yields the matching steps, reading a page at a time.
    * @param {string} id
-   * @param {{name?: string, neededBy?: string, state?: string, process?: string, type?: string, results?: boolean, cursor?: string}} [query]
+   * @param {{name?: string, neededBy?: string, state?: StepStatus["state"], process?: string, type?: string, results?: boolean, cursor?: string}} [query]
    * @returns {AsyncGenerator<StepStatus, void>}
    */
   async *workflowSteps(id, { neededBy, results = true, cursor, ...rest } = {}) {
@@ -196,6 +205,30 @@ class Client {
    */
   async addSteps(id, parent, steps) {
     await this.#request("POST", workflowPath(id, "/steps"), { parent, steps: stepsDocument(steps) });
+  }
+
+  /**
+   * Lets a step that waits for a signal succeed. Repeating the call succeeds and changes nothing, so repeat it after an outage.
+   * If the wait has ended in another way, it throws an ApiError with endedBy.
+   * @param {string} id
+   * @param {string} step
+   * @param {{result?: unknown, sender?: string}} [options] sender is shown with the step, beside the name of the token
+   * @returns {Promise<SignalReceipt>}
+   */
+  async signalWorkflow(id, step, options = {}) {
+    return await this.#request("POST", workflowPath(id, "/signal"), { step, ...approval(options) });
+  }
+
+  /**
+   * Fails a step that waits for a signal. It is otherwise like signalWorkflow.
+   * @param {string} id
+   * @param {string} step
+   * @param {string} reason becomes the step's error, and must not be empty
+   * @param {{sender?: string}} [options]
+   * @returns {Promise<SignalReceipt>}
+   */
+  async rejectStep(id, step, reason, options = {}) {
+    return await this.#request("POST", workflowPath(id, "/signal"), { step, ...rejection(reason, options) });
   }
 
   /**

@@ -92,7 +92,9 @@ class Dispatcher {
   async #attempt(job, handler) {
     try {
       const result = await this.#chain(job, handler, 0);
-      return { status: "SUCCESS", result, steps: job.addedSteps.size > 0 ? job.addedSteps : undefined };
+      const steps = job.addedSteps.size > 0 ? job.addedSteps : undefined;
+      const skip = job.skippedSteps.length > 0 ? job.skippedSteps : undefined;
+      return { status: "SUCCESS", result, steps, skip };
     } catch (error) {
       return await this.#failure(error, job);
     }

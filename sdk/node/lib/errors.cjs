@@ -3,19 +3,25 @@
 
 /** @import { JobRecord, JobRef, WorkflowStatus } from "./client.cjs" */
 
+/** @typedef {"signal" | "rejection" | "timeout" | "cancellation" | "skip"} EndedBy */
+
 /** A failed request. */
 class ApiError extends Error {
   name = "ApiError";
 
   /**
    * @param {number} status the HTTP status, or 0 without a response
-   * @param {{detail?: string, errors?: {value?: string}[]}} [problem]
+   * @param {{detail?: string, errors?: {location?: string, value?: string}[]}} [problem]
    */
   constructor(status, problem) {
     super(problem?.detail ?? `unexpected HTTP ${status} response`);
     this.status = status;
+    const conflict = status === 409 ? problem?.errors?.[0] : undefined;
+    const isSignal = conflict?.location === "body.step";
     /** The id of the job that holds the new job's uniqueKey. */
-    this.duplicateOf = status === 409 ? problem?.errors?.[0]?.value : undefined;
+    this.duplicateOf = isSignal ? undefined : conflict?.value;
+    /** What came before a refused signal. */
+    this.endedBy = isSignal ? /** @type {EndedBy} */ (conflict.value) : undefined;
   }
 }
 

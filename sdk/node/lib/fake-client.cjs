@@ -3,11 +3,15 @@ const { Client, finishedStates, resultOf, timeChange } = require("./client.cjs")
 const { Envelope, newId } = require("./envelope.cjs");
 const { ApiError, WaitTimeout, WorkflowFailed } = require("./errors.cjs");
 const { parse, stringify } = require("./json.cjs");
+const { approval, rejection } = require("./signal.cjs");
 const { stepsDocument } = require("./workflow.cjs");
 
-/** @import { JobRecord, JobRef, NewJob, ScheduleStatus, WorkflowStatus } from "./client.cjs" */
+/** @import { JobRecord, JobRef, NewJob, ScheduleStatus, SignalReceipt, StepState, WorkflowStatus } from "./client.cjs" */
+/** @import { EndedBy } from "./errors.cjs" */
 /** @import { Worker } from "./worker.cjs" */
 /** @import { Part } from "./workflow.cjs" */
+
+/** @typedef {{result?: any, reject?: string, sender?: string}} RecordedSignal */
 
 const states = { SUCCESS: "complete", RETRY: "failed", DEFER: "delayed", FAIL: "dead", UNREGISTERED: "dead", DISCARD: "discarded" };
 
@@ -24,7 +28,12 @@ class FakeClient extends Client {
    */
   workflows = new Map();
   /**
-   * Set it to make every publish fail.
+   * The signals and rejections, by workflow id and step.
+   * @type {Map<string, Map<string, RecordedSignal>>}
+   */
+  signals = new Map();
+  /**
+   * Set it to make every publish and signal fail.
    * @type {Error | undefined}
    */
   error;
@@ -101,7 +110,13 @@ class FakeClient extends Client {
 
   /** @type {Client["getWorkflow"]} */
   async getWorkflow(id) {
-    return { ...find(this.#workflows, "workflow", id), counts: { waiting: find(this.workflows, "workflow", id).size } };
+    /** @type {Record<string, number>} */
+    const counts = { waiting: 0 };
+    for (const name of find(this.workflows, "workflow", id).keys()) {
+      const { state } = this.#stepStatus(id, name);
+      counts[state] = (counts[state] ?? 0) + 1;
+    }
+    return { ...find(this.#workflows, "workflow", id), counts };
   }
 
   /** @type {Client["waitWorkflow"]} */
@@ -114,7 +129,7 @@ class FakeClient extends Client {
   async *workflowSteps(id, { name, neededBy, state, process, type } = {}) {
     const steps = find(this.workflows, "workflow", id);
     for (const [own, definition] of steps) {
-      const step = { ...definition, name: own, state: "waiting" };
+      const step = { ...definition, name: own, ...this.#stepStatus(id, own) };
       const isNeeded = neededBy === undefined || steps.get(neededBy)?.needs?.includes(own);
       if (isNeeded && matches(step, { name, state, process, type })) yield step;
     }
@@ -127,6 +142,16 @@ class FakeClient extends Client {
     for (const [name, step] of copySteps(steps, stored)) stored.set(name, step);
   }
 
+  /** @type {Client["signalWorkflow"]} */
+  async signalWorkflow(id, step, options = {}) {
+    return this.#signal(id, step, approval(options));
+  }
+
+  /** @type {Client["rejectStep"]} */
+  async rejectStep(id, step, reason, options = {}) {
+    return this.#signal(id, step, rejection(reason, options));
+  }
+
   /** @type {Client["cancelWorkflow"]} */
   async cancelWorkflow(id, _options) {
     find(this.#workflows, "workflow", id).state = "cancelled";
@@ -136,6 +161,9 @@ class FakeClient extends Client {
   /** @type {Client["retryWorkflow"]} */
   async retryWorkflow(id) {
     find(this.#workflows, "workflow", id).state = "running";
+    for (const name of this.signals.get(id)?.keys() ?? []) {
+      if (this.#stepStatus(id, name).state === "failed") this.signals.get(id)?.delete(name);
+    }
     return await this.getWorkflow(id);
   }
 
@@ -187,6 +215,45 @@ class FakeClient extends Client {
     this.#schedules.delete(name);
   }
 
+  /**
+   * @param {string} id
+   * @param {string} name
+   * @param {RecordedSignal} signal
+   * @returns {SignalReceipt}
+   */
+  #signal(id, name, signal) {
+    const sent = parse(stringify(signal));
+    if (this.error) throw this.error;
+    const step = find(find(this.workflows, "workflow", id), "step", name);
+    if (!step.signal) throw new ApiError(400, { detail: `step ${name} runs a job, and waits for no signal` });
+    const signals = this.signals.get(id) ?? new Map();
+    const earlier = signals.get(name);
+    if (earlier && contentOf(earlier) !== contentOf(sent)) throw lateSignal(name, earlier.reject ? "rejection" : "signal");
+    if (this.#stepStatus(id, name).state === "cancelled") throw lateSignal(name, "cancellation");
+    signals.set(name, earlier ?? sent);
+    this.signals.set(id, signals);
+    return { state: this.#stepStatus(id, name).state, repeated: earlier !== undefined };
+  }
+
+  /**
+   * Only a signal step without needs ever gets beyond waiting.
+   * @param {string} id
+   * @param {string} name
+   * @returns {{state: StepState, result?: any, error?: string, reason?: string, sender?: string}}
+   */
+  #stepStatus(id, name) {
+    const step = find(this.workflows, "workflow", id).get(name);
+    if (!step.signal) return { state: "waiting" };
+    const signal = this.signals.get(id)?.get(name);
+    const hasNeeds = step.needs?.length > 0;
+    if (signal && !hasNeeds) {
+      const { reject, ...members } = signal;
+      return reject ? { state: "failed", error: reject, reason: "signal_rejected", ...members } : { state: "succeeded", ...members };
+    }
+    if (find(this.#workflows, "workflow", id).state === "cancelled") return { state: "cancelled" };
+    return { state: hasNeeds ? "waiting" : "awaiting" };
+  }
+
   /** @param {JobRef} job */
   #unfinished(job) {
     const record = find(this.#jobs, "job", job.id);
@@ -222,6 +289,22 @@ function matches(item, filter) {
  */
 function copySteps(steps, taken) {
   return new Map(parse(stringify([...stepsDocument(steps, taken)])));
+}
+
+/**
+ * Returns what a host compares to recognise a repeat.
+ * @param {RecordedSignal} signal
+ */
+function contentOf({ result, reject }) {
+  return stringify({ result, reject });
+}
+
+/**
+ * @param {string} step
+ * @param {EndedBy} endedBy
+ */
+function lateSignal(step, endedBy) {
+  return new ApiError(409, { detail: `a ${endedBy} has ended the wait of ${step}`, errors: [{ location: "body.step", value: endedBy }] });
 }
 
 exports.FakeClient = FakeClient;

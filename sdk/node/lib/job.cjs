@@ -2,12 +2,15 @@
 const { Checkpoint } = require("./checkpoint.cjs");
 const { context } = require("./context.cjs");
 const { entriesOf, parse, stringify } = require("./json.cjs");
-const { Fail } = require("./outcome.cjs");
+const { Fail, Retry } = require("./outcome.cjs");
 const { stepsDocument } = require("./workflow.cjs");
 
-/** @import { Client } from "./client.cjs" */
+/** @import { Client, StepStatus } from "./client.cjs" */
 /** @import { Part } from "./workflow.cjs" */
-/** @typedef {{state: string, result?: any, error?: string}} NeededStep */
+/**
+ * A signal step can have a sender, and the reason signal_rejected or signal_timeout.
+ * @typedef {{state: StepStatus["state"], result?: any, error?: string, reason?: string, sender?: string}} NeededStep
+ */
 /** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
 /** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean): Promise<void>}} SavedCheckpoint */
 
@@ -25,7 +28,7 @@ class Job {
   /**
    * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin, checkpoint?: unknown}} envelope
    * @param {(message: object) => void} [send]
-   * @param {{readonly signal: AbortSignal, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
+   * @param {{readonly signal: AbortSignal, readonly hostIgnoresSkips?: boolean, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
    */
   constructor({ payload, jobId = "", jobType = "", meta = {}, attempt = 1, maxAttempts = 0, origin, checkpoint }, send = () => {}, call = new AbortController()) {
     this.payload = payload;
@@ -43,6 +46,8 @@ class Job {
     this.stepName = String(meta?.workflowStep ?? "");
     /** @type {Map<string, object>} */
     this.addedSteps = new Map();
+    /** @type {string[]} */
+    this.skippedSteps = [];
     this.#send = send;
     this.#call = call;
     this.#checkpoint = checkpoint;
@@ -136,6 +141,17 @@ class Job {
   addSteps(steps) {
     if (!this.stepName) throw new Fail("only a step of a workflow can add steps");
     for (const [name, step] of parse(stringify([...stepsDocument(steps, this.addedSteps)]))) this.addedSteps.set(name, step);
+  }
+
+  /**
+   * Skips steps that need this one, or that it adds, once the handler has returned.
+   * @param {...string} names
+   */
+  skipSteps(...names) {
+    if (!this.stepName) throw new Fail("only a step of a workflow can skip steps");
+    if (names.some((name) => typeof name !== "string")) throw new TypeError("skipSteps takes each name as a string of its own");
+    if (this.#call.hostIgnoresSkips) throw new Retry("this host cannot skip steps: upgrade it, and pass on its environment");
+    this.skippedSteps = [...new Set([...this.skippedSteps, ...names])];
   }
 
   #savedCheckpoint() {

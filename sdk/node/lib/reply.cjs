@@ -4,17 +4,17 @@ const { inspect, types } = require("node:util");
 const { stringify } = require("./json.cjs");
 
 /** @import { Job } from "./job.cjs" */
-/** @typedef {{status: string, result?: unknown, steps?: Map<string, object>, error?: string, retryAfterMs?: number, hold?: true, continues?: true, thrown?: unknown}} Reply */
+/** @typedef {{status: string, result?: unknown, steps?: Map<string, object>, skip?: string[], error?: string, retryAfterMs?: number, hold?: true, continues?: true, thrown?: unknown}} Reply */
 
 /**
  * Returns the members of a reply as JSON, without the braces.
  * @param {Reply} reply
  * @param {Job} job
  */
-function encodeReply({ status, result, steps, error, retryAfterMs, hold, continues }, job) {
-  if (result === undefined && steps === undefined) return members({ status, error, retryAfterMs, hold, continue: continues });
+function encodeReply({ status, result, steps, skip, error, retryAfterMs, hold, continues }, job) {
+  if (result === undefined && steps === undefined) return members({ status, skip, error, retryAfterMs, hold, continue: continues });
   try {
-    return stringify({ status, result, steps }, { lenient: true }).slice(1, -1);
+    return stringify({ status, result, steps, skip }, { lenient: true }).slice(1, -1);
   } catch (cause) {
     // The work is done, so it must not run again. Later steps of a workflow would miss the result.
     return members(job.stepName ? { status: "FAIL", error: `encode result: ${cause}` } : { status, log: `result dropped: ${cause}` });

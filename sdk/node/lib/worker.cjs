@@ -21,6 +21,7 @@ const { runTrial } = require("./trial.cjs");
  * @property {string[]} logs
  * @property {{done: number, total: number, data?: any}[]} progress
  * @property {Map<string, object>} [steps] added to the workflow
+ * @property {string[]} [skip] the names of the steps that it skips
  * @property {any} [checkpoint] the job's last one
  * @property {string} [retired] the reason, if the job has retired its worker
  */

@@ -1,6 +1,8 @@
 // The steps of a workflow, and shorthands that connect them.
 "use strict";
 
+/** @typedef {"succeeded" | "always" | "failed" | "fallback" | "any"} When */
+
 /**
  * A named job that is published once the steps that it needs have ended.
  * @typedef {object} Step
@@ -8,7 +10,7 @@
  * @property {string} type
  * @property {object} [payload]
  * @property {string[]} [needs]
- * @property {"succeeded" | "always" | "failed"} [when]
+ * @property {When} [when]
  * @property {string} [process] optional if exactly one process takes the type
  * @property {Record<string, unknown>} [meta]
  * @property {string | number} [priority]
@@ -16,12 +18,22 @@
  * @property {number} [maxAttempts]
  */
 
-/** @typedef {Step | Steps | Iterable<Step | Steps>} Part */
+/**
+ * A step that runs no job, and waits for Client.signalWorkflow or rejectStep.
+ * @typedef {object} SignalStep
+ * @property {string} name
+ * @property {{timeoutMs?: number}} signal the step fails timeoutMs after its needs have ended; by default it has no limit of its own
+ * @property {string[]} [needs]
+ * @property {When} [when]
+ * @property {undefined} [type]
+ */
+
+/** @typedef {Step | SignalStep | Steps | Iterable<Step | SignalStep | Steps>} Part */
 
 /** A chain or batch. first and last name the steps at its two ends. */
 class Steps {
   /**
-   * @param {Step[]} steps
+   * @param {(Step | SignalStep)[]} steps
    * @param {string[]} first
    * @param {string[]} last
    */
@@ -83,11 +95,19 @@ function group(part) {
  */
 function stepsDocument(part, taken) {
   const document = new Map();
-  for (const { name, delayMs, maxAttempts, ...rest } of group(part).steps) {
+  for (const { name, ...members } of group(part).steps) {
     if (document.has(name) || taken?.has(name)) throw new TypeError(`two steps are named ${name}`);
-    document.set(name, { delay_ms: delayMs, max_attempts: maxAttempts, ...rest });
+    document.set(name, definitionOf(members));
   }
   return document;
+}
+
+/** @param {Partial<Step> & Pick<Partial<SignalStep>, "signal">} members */
+function definitionOf({ delayMs, maxAttempts, ...rest }) {
+  const definition = { delay_ms: delayMs, max_attempts: maxAttempts, ...rest };
+  if (rest.signal?.timeoutMs === undefined) return definition;
+  const { timeoutMs, ...unknown } = rest.signal;
+  return { ...definition, signal: { timeout_ms: timeoutMs, ...unknown } };
 }
 
 exports.batch = batch;

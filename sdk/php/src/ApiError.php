@@ -9,14 +9,20 @@ final class ApiError extends \RuntimeException
 {
     /** The id of the job that holds the new job's uniqueKey. */
     public readonly ?string $duplicateOf;
+    /** @var 'signal'|'rejection'|'timeout'|'cancellation'|'skip'|null what came before a refused signal */
+    public readonly ?string $endedBy;
 
     /**
      * @param int $status the HTTP status, or 0 without a response
-     * @param array{detail?: string, errors?: list<array{value?: string}>} $problem
+     * @param array{detail?: string, errors?: list<array{location?: string, value?: string}>} $problem
      */
     public function __construct(public readonly int $status, array $problem = [], ?\Throwable $cause = null)
     {
         parent::__construct($problem['detail'] ?? "unexpected HTTP $status response", $status, $cause);
-        $this->duplicateOf = $status === 409 ? $problem['errors'][0]['value'] ?? null : null;
+        $conflict = $status === 409 ? $problem['errors'][0] ?? [] : [];
+        $isSignal = ($conflict['location'] ?? '') === 'body.step';
+        $value = $conflict['value'] ?? null;
+        $this->duplicateOf = $isSignal ? null : $value;
+        $this->endedBy = $isSignal ? $value : null;
     }
 }

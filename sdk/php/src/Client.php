@@ -5,8 +5,10 @@ declare(strict_types=1);
 namespace GoConsumer;
 
 /** Publishes and controls jobs, workflows and schedules through the host's REST API. It needs allow_url_fopen. */
-class Client implements ClientInterface
+class Client implements ClientInterface, SignalSender
 {
+    use SendsSignals;
+
     private const REQUEST_TIMEOUT_S = 30;
     private const WORKFLOW_CHANGE_TIMEOUT_S = 300; // for up to 200,000 steps
     private const POLL_MS = 15_000;
@@ -196,6 +198,11 @@ class Client implements ClientInterface
     public function deleteSchedule(string $name): void
     {
         $this->request('DELETE', self::schedulePath($name));
+    }
+
+    private function sendSignal(string $id, array $body): array
+    {
+        return $this->request('POST', self::workflowPath($id, '/signal'), Json::encode($body));
     }
 
     /**

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace GoConsumer;
 
-/** The methods of Client and FakeClient. A failed request throws ApiError. */
+/** The methods of Client and FakeClient, apart from those of SignalSender. A failed request throws ApiError. */
 interface ClientInterface extends Publisher
 {
     /** @return array<string, mixed> the job's tracking record */

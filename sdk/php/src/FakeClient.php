@@ -5,12 +5,16 @@ declare(strict_types=1);
 namespace GoConsumer;
 
 /** A client for unit tests. It keeps what it is given in memory, and refuses invalid jobs as a host does. */
-final class FakeClient implements ClientInterface
+final class FakeClient implements ClientInterface, SignalSender
 {
+    use SendsSignals;
+
     /** @var list<NewJob> with their ids, and with payloads as a handler would get them */
     public array $published = [];
     /** @var array<string, array<Step>> the steps by name, by workflow id; they never run */
     public array $workflows = [];
+    /** @var array<string, array<array{result?: mixed, reject?: string, sender?: string}>> by workflow id and step */
+    public array $signals = [];
     /** @var array<string, Schedule> by name; they never tick */
     public array $schedules = [];
 
@@ -121,11 +125,10 @@ final class FakeClient implements ClientInterface
         bool $results = true,
         ?string $cursor = null,
     ): \Generator {
-        $cancelled = $this->getWorkflow($id)['state'] === 'cancelled';
+        $this->getWorkflow($id);
         $filter = ['name' => $name, 'state' => $state, 'process' => $process, 'type' => $type];
         foreach ($this->workflows[$id] as $step) {
-            $stepState = $cancelled ? 'cancelled' : ($step->needs ? 'waiting' : 'queued');
-            $status = ['name' => $step->name, 'state' => $stepState];
+            $status = ['name' => $step->name] + $this->stepStatus($id, $step);
             $status += ['process' => $step->process, 'type' => $step->type];
             $needed = $neededBy === null || in_array($step->name, $this->workflows[$id][$neededBy]->needs ?? []);
             if ($needed && self::matches($status, $filter)) {
@@ -151,6 +154,11 @@ final class FakeClient implements ClientInterface
     public function retryWorkflow(string $id): array
     {
         $this->workflowStatuses[$id] = ['state' => 'running'] + $this->getWorkflow($id);
+        foreach ($this->workflows[$id] as $step) {
+            if ($this->stepStatus($id, $step)['state'] === 'failed') {
+                unset($this->signals[$id][$step->name]);
+            }
+        }
         return $this->workflowStatuses[$id];
     }
 
@@ -209,6 +217,51 @@ final class FakeClient implements ClientInterface
     {
         $this->getSchedule($name);
         unset($this->schedules[$name], $this->paused[$name]);
+    }
+
+    private function sendSignal(string $id, array $body): array
+    {
+        $signal = Json::decode(Json::encode($body));
+        unset($signal['step']);
+        $step = $this->workflows[$id][$body['step']] ?? throw self::notFound("step {$body['step']} of workflow $id");
+        if ($step->signal === null) {
+            throw new ApiError(400, ['detail' => "step $step->name runs a job, and waits for no signal"]);
+        }
+        $earlier = $this->signals[$id][$step->name] ?? null;
+        $content = static fn (array $sent): array => [$sent['result'] ?? null, $sent['reject'] ?? null];
+        if ($earlier !== null && $content($earlier) !== $content($signal)) {
+            throw self::lateSignal($step, isset($earlier['reject']) ? 'rejection' : 'signal');
+        }
+        if ($this->stepStatus($id, $step)['state'] === 'cancelled') {
+            throw self::lateSignal($step, 'cancellation');
+        }
+        $this->signals[$id][$step->name] ??= $signal;
+        return ['state' => $this->stepStatus($id, $step)['state'], 'repeated' => $earlier !== null];
+    }
+
+    /** @return array<string, mixed> the state, and what a signal has added to it */
+    private function stepStatus(string $id, Step $step): array
+    {
+        $signal = $this->signals[$id][$step->name] ?? null;
+        if ($signal !== null && !$step->needs) {
+            $rejection = $signal['reject'] ?? null;
+            unset($signal['reject']);
+            return $rejection === null
+                ? ['state' => 'succeeded'] + $signal
+                : ['state' => 'failed', 'error' => $rejection, 'reason' => 'signal_rejected'] + $signal;
+        }
+        return ['state' => match (true) {
+            $this->getWorkflow($id)['state'] === 'cancelled' => 'cancelled',
+            $step->needs !== [] => 'waiting',
+            $step->signal !== null => 'awaiting',
+            default => 'queued',
+        }];
+    }
+
+    private static function lateSignal(Step $step, string $endedBy): ApiError
+    {
+        $errors = [['location' => 'body.step', 'value' => $endedBy]];
+        return new ApiError(409, ['detail' => "a $endedBy has ended the wait of $step->name", 'errors' => $errors]);
     }
 
     /** @return array<string, mixed> */

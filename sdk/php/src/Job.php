@@ -9,6 +9,8 @@ final class Job
 {
     /** @var array<mixed> the JSON form of the steps that addSteps was given, by name */
     public array $addedSteps = [];
+    /** @var list<string> the names that skipSteps was given */
+    public array $skippedSteps = [];
     /** @var list<array{log?: string, progress?: array<string, mixed>}> in a unit test, the job's reports */
     public array $reports = [];
     /** @internal Why the worker must be replaced after this job. */
@@ -93,10 +95,11 @@ final class Job
     }
 
     /**
-     * Returns the needed steps by name.
+     * Returns the needed steps by name. A signal step can have a sender, and the reason signal_rejected or
+     * signal_timeout.
      *
      * @param ?ClientInterface $client reads those that did not fit into the job; without one that is a Fail
-     * @return array<array{state: string, result?: mixed, error?: string}>
+     * @return array<array{state: string, result?: mixed, error?: string, reason?: string, sender?: string}>
      */
     public function neededSteps(?ClientInterface $client = null): array
     {
@@ -141,6 +144,20 @@ final class Job
         foreach ($added as $name => $step) { // += would copy a typed property on each call
             $this->addedSteps[$name] = $step;
         }
+    }
+
+    /** Skips steps that need this one, or that it adds, once the handler has returned. */
+    public function skipSteps(string|int ...$names): void
+    {
+        if ($this->stepName() === '') {
+            throw new Fail('only a step of a workflow can skip steps');
+        }
+        // Hosts learned both in the same release. An older one would run the steps.
+        if ($this->channel?->hostKeepsCheckpoints === false) {
+            throw new Retry('this host cannot skip steps: upgrade it, and pass on its environment');
+        }
+        $texts = array_map(strval(...), array_values($names)); // array keys turn "7" into 7
+        $this->skippedSteps = array_values(array_unique([...$this->skippedSteps, ...$texts]));
     }
 
     private function saved(): Checkpoint

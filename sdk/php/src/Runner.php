@@ -31,7 +31,7 @@ final class Runner
         } catch (\Throwable $error) {
             return $this->errors->handle($error, $job);
         }
-        if ($job->addedSteps || $result !== null && !\is_string($result)) {
+        if ($job->addedSteps || $job->skippedSteps || $result !== null && !\is_string($result)) {
             return self::success($job, $result);
         }
         return $result === null ? ['status' => 'SUCCESS'] : ['status' => 'SUCCESS', 'result' => $result];
@@ -101,7 +101,9 @@ final class Runner
         $replies = [];
         foreach (array_chunk($jobs, intdiv(count($jobs) + 1, 2)) as $half) {
             foreach ($half as $job) {
-                $job->addedSteps = []; // of the call that was split
+                // These are from the call that was split.
+                $job->addedSteps = [];
+                $job->skippedSteps = [];
             }
             array_push($replies, ...$this->runBulk($handler, $half));
         }
@@ -154,6 +156,9 @@ final class Runner
         $reply = ['status' => 'SUCCESS'];
         if ($job->addedSteps) {
             $reply['steps'] = (object) $job->addedSteps;
+        }
+        if ($job->skippedSteps) {
+            $reply['skip'] = $job->skippedSteps;
         }
         if ($result === null) {
             return $reply;

@@ -4,19 +4,20 @@ declare(strict_types=1);
 
 namespace GoConsumer;
 
-/** A named job that is published once the steps that it needs have ended. */
+/** A named job that is published once the steps that it needs have ended, or a wait for a signal. */
 final class Step implements \JsonSerializable
 {
     /**
      * @param array<mixed>|object|null $payload
      * @param list<string> $needs
-     * @param 'succeeded'|'always'|'failed'|null $when
+     * @param 'succeeded'|'always'|'failed'|'fallback'|'any'|null $when
      * @param ?string $process optional if exactly one process takes the type
      * @param array<string, mixed> $meta
+     * @param ?Signal $signal takes the place of the type and of the job's other members
      */
     public function __construct(
         public readonly string $name,
-        public readonly string $type,
+        public readonly string $type = '',
         public readonly array|object|null $payload = null,
         public readonly array $needs = [],
         public readonly ?string $when = null,
@@ -25,7 +26,11 @@ final class Step implements \JsonSerializable
         public readonly string|int|null $priority = null,
         public readonly ?int $delayMs = null,
         public readonly ?int $maxAttempts = null,
+        public readonly ?Signal $signal = null,
     ) {
+        if (($type === '') === ($signal === null)) {
+            throw new \InvalidArgumentException("step $name needs either a type or a signal");
+        }
     }
 
     /**
@@ -42,7 +47,8 @@ final class Step implements \JsonSerializable
     public function jsonSerialize(): array
     {
         return array_filter([
-            'type' => $this->type,
+            'type' => $this->signal ? null : $this->type,
+            'signal' => $this->signal,
             'payload' => $this->payload,
             'needs' => array_map(strval(...), array_values($this->needs)) ?: null, // array keys turn "7" into 7
             'when' => $this->when,

@@ -31,7 +31,16 @@ from .redis_queue import RedisQueue
 from .schedule import Schedule
 from .testing import FakeClient
 from .worker import Next, Worker
-from .workflow import Step, Steps, batch, chain
+from .workflow import (
+    EndedBy,
+    Signal,
+    SignalReceipt,
+    Step,
+    Steps,
+    StepState,
+    batch,
+    chain,
+)
 
 __all__ = [
     "ApiError",
@@ -41,6 +50,7 @@ __all__ = [
     "Client",
     "Defer",
     "Discard",
+    "EndedBy",
     "Fail",
     "FakeClient",
     "Hold",
@@ -58,8 +68,11 @@ __all__ = [
     "ResultNotStored",
     "Retry",
     "Schedule",
+    "Signal",
+    "SignalReceipt",
     "Split",
     "Step",
+    "StepState",
     "Steps",
     "WaitTimeout",
     "Worker",

@@ -121,6 +121,7 @@ class Execution:
             return [self.split] * len(jobs)
         for job in jobs:
             job.added_steps.clear()
+            job.skipped_steps.clear()
         middle = len(jobs) // 2
         first_half = await self._run(route, jobs[:middle])
         return first_half + await self._run(route, jobs[middle:])

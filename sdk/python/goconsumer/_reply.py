@@ -21,6 +21,7 @@ class Reply:
     delay_ms: float = 0
     result: bytes = b""  # JSON
     steps: dict[str, object] | None = None
+    skip: list[str] | None = None
     log: str = ""
     exception: BaseException | None = None
 
@@ -30,7 +31,9 @@ class Reply:
             text = b"" if result is None else encode(result, lenient=True)
         except Exception as error:
             return cls.without_result(job, str(error))
-        return cls("SUCCESS", result=text, steps=job.added_steps)
+        return cls(
+            "SUCCESS", result=text, steps=job.added_steps, skip=job.skipped_steps
+        )
 
     @classmethod
     def without_result(cls, job: Job, cause: str) -> "Reply":
@@ -46,12 +49,13 @@ class Reply:
     def members(self) -> bytes:
         """Return the reply as a JSON object without its braces."""
         members = b'"status":"%b"' % self.status.encode()
-        if self.error or self.delay_ms or self.steps or self.log:
+        if self.error or self.delay_ms or self.steps or self.skip or self.log:
             optional = {
                 "error": self.error,
                 "retryAfterMs": self.delay_ms,
                 "hold": isinstance(self.exception, Hold),
                 "steps": self.steps,
+                "skip": self.skip,
                 "log": self.log,
             }
             present = {name: value for name, value in optional.items() if value}

@@ -229,6 +229,7 @@ def _job(envelope: dict[str, Any], call: Call, index: int | None) -> Job:
         _call=call,
         _index=index,
         added_steps={},
+        skipped_steps=[],
     )
     if isinstance(origin := envelope.get("origin"), dict):
         job.__dict__["origin"] = origin

@@ -28,6 +28,7 @@ class JobResult:
     added_steps: dict[str, Any] = field(default_factory=dict)
     retire_reason: str | None = None
     checkpoint: Any = None  # the job's last one
+    skipped_steps: list[str] = field(default_factory=list)
 
 
 class Trial:
@@ -67,6 +68,7 @@ class Trial:
             logs=[message["log"] for message in own if "log" in message],
             progress=[message["progress"] for message in own if "progress" in message],
             added_steps=reply.steps or {},
+            skipped_steps=reply.skip or [],
             retire_reason=self._retire_reason,
             checkpoint=self._execution.jobs[index].load_checkpoint(),
         )

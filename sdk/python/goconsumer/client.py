@@ -21,7 +21,7 @@ from .errors import (
 )
 from .publisher import JobRef, NewJob
 from .schedule import Schedule
-from .workflow import Part, _document
+from .workflow import Part, SignalReceipt, _document, _present
 
 __all__ = [
     "ApiError",
@@ -173,6 +173,24 @@ class Client:
         body = {"parent": parent, "steps": _document(steps)}
         self._request("POST", _workflow(id, "/steps"), body)
 
+    def signal_workflow(
+        self, id: str, step: str, result: object = None, *, sender: str | None = None
+    ) -> SignalReceipt:
+        """Let a step that waits for a signal succeed. sender is shown with the step.
+
+        Repeating the call succeeds and changes nothing, so repeat it after an outage.
+        If the wait has ended in another way, it raises an ApiError with ended_by.
+        """
+        return self._signal(id, step, _present(result=result, sender=sender))
+
+    def reject_step(
+        self, id: str, step: str, reason: str, *, sender: str | None = None
+    ) -> SignalReceipt:
+        """Fail a step that waits for a signal. It is otherwise like signal_workflow."""
+        if not isinstance(reason, str) or not reason:
+            raise ValueError("a rejection needs a reason")
+        return self._signal(id, step, _present(reject=reason, sender=sender))
+
     def cancel_workflow(self, id: str, *, force: bool = False) -> dict[str, Any]:
         """Cancel and return the status. force also cancels always and failed steps."""
         return self._request("POST", _workflow(id, "/cancel"), {"force": force})
@@ -225,6 +243,11 @@ class Client:
         """Delete a run-time schedule."""
         self._request("DELETE", _schedule(name))
 
+    def _signal(self, id: str, step: str, signal: dict[str, object]) -> SignalReceipt:
+        body = {"step": step, **signal}
+        reply = self._request("POST", _workflow(id, "/signal"), body)
+        return SignalReceipt(state=reply["state"], repeated=reply["repeated"])
+
     def _poll(
         self, path: Callable[..., str], timeout_ms: float
     ) -> Iterator[dict[str, Any]]:
@@ -273,10 +296,6 @@ class Client:
 
 def _fields(job: NewJob) -> dict[str, object]:
     return _present(**vars(job))
-
-
-def _present(**fields: object) -> dict[str, object]:
-    return {name: value for name, value in fields.items() if value is not None}
 
 
 def _new_time(at: datetime | None, delay_ms: int | None) -> dict[str, object]:

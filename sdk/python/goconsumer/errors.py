@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from .publisher import JobRef
+from .workflow import EndedBy
 
 
 class _PicklableError(Exception):
@@ -20,14 +21,18 @@ def _restore(cls: type[Exception], args: tuple[object, ...]) -> Exception:
 class ApiError(_PicklableError):
     """A failed request. status is the HTTP status, or 0 without a response.
 
-    duplicate_of is the id of the job that holds the new job's uniqueKey.
+    duplicate_of is the id of the job that holds the new job's uniqueKey. ended_by
+    names what came before a refused signal.
     """
 
     def __init__(self, status: int, problem: Mapping[str, Any]) -> None:
         super().__init__(problem.get("detail") or f"unexpected HTTP {status} response")
         self.status = status
         causes = problem.get("errors") if status == 409 else None
-        self.duplicate_of: str | None = causes[0].get("value") if causes else None
+        conflict = causes[0] if causes else {}
+        is_signal = conflict.get("location") == "body.step"
+        self.duplicate_of: str | None = None if is_signal else conflict.get("value")
+        self.ended_by: EndedBy | None = conflict.get("value") if is_signal else None
 
 
 class BatchError(_PicklableError):

@@ -9,7 +9,7 @@ from ._call import Call
 from ._checkpoint import Checkpoint
 from ._json import encode
 from .client import Client
-from .outcome import Fail
+from .outcome import Fail, Retry
 from .workflow import Part, _document
 
 
@@ -29,6 +29,7 @@ class Job:
     # The checkpoint in the envelope, for a unit test. A handler calls load_checkpoint.
     checkpoint: Any = field(default=None, kw_only=True, repr=False)
     added_steps: dict[str, Any] = field(default_factory=dict, init=False, repr=False)
+    skipped_steps: list[str] = field(default_factory=list, init=False, repr=False)
 
     @property
     def workflow_id(self) -> str:
@@ -74,6 +75,9 @@ class Job:
     def needed_steps(self, client: Client | None = None) -> dict[str, dict[str, Any]]:
         """Return the state, result and error of the needed steps, by name.
 
+        A signal step can have a sender, and the reason signal_rejected or
+        signal_timeout.
+
         A client reads those that did not fit into the job. Without one that is a Fail.
         """
         steps = dict(self.meta.get("workflowNeeds") or {})
@@ -105,6 +109,18 @@ class Job:
         if not self.step_name:
             raise Fail("only a step of a workflow can add steps")
         self.added_steps.update(json.loads(encode(_document(steps, self.added_steps))))
+
+    def skip_steps(self, *names: str) -> None:
+        """Skip steps that need this one, or that it adds, once the handler returns."""
+        if not self.step_name:
+            raise Fail("only a step of a workflow can skip steps")
+        if not all(isinstance(name, str) for name in names):
+            raise TypeError("skip_steps takes each name as a string of its own")
+        if self._call and self._call.host_ignores_skips:
+            raise Retry(
+                "this host cannot skip steps: upgrade it, and pass on its environment"
+            )
+        self.skipped_steps[:] = dict.fromkeys([*self.skipped_steps, *names])
 
     @cached_property
     def _saved(self) -> Checkpoint:

@@ -8,13 +8,13 @@ from typing import Any
 
 from ._envelope import Envelope, new_id
 from ._json import encode
-from .client import Client, _new_time, _present
+from .client import Client, _new_time
 from .errors import ApiError, JobFailed, ResultNotStored, WaitTimeout
 from .job import Job
 from .publisher import JobRef, NewJob
 from .schedule import Schedule
 from .worker import Worker
-from .workflow import Part, _document
+from .workflow import Part, SignalReceipt, StepState, _document, _present
 
 _STATES = {
     "SUCCESS": "complete",
@@ -31,14 +31,16 @@ class FakeClient(Client):
     """Keeps jobs, workflows and schedules in memory, and contacts no host.
 
     published has the jobs with their ids, and with payload and meta as a handler
-    would get them. workflows has the steps of each workflow by its id. Set error to
-    make every publish raise it.
+    would get them. workflows has the steps of each workflow by its id. signals has
+    the result or reject, and the sender, by workflow id and step. Set error to make
+    every publish and signal raise it.
     """
 
     def __init__(self, worker: Worker | None = None) -> None:
         """With a worker, wait runs one attempt at an unfinished job."""
         self.published: list[NewJob] = []
         self.workflows: dict[str, dict[str, Any]] = {}
+        self.signals: dict[str, dict[str, dict[str, Any]]] = {}
         self.error: Exception | None = None
         self._worker = worker
         self._records: dict[str, dict[str, Any]] = {}
@@ -160,6 +162,24 @@ class FakeClient(Client):
         _find(self._schedules, "schedule", name)
         del self._schedules[name]
 
+    def _signal(self, id: str, step: str, signal: dict[str, object]) -> SignalReceipt:
+        sent = json.loads(encode(signal))
+        if self.error:
+            raise self.error
+        definition = _find(_find(self.workflows, "workflow", id), "step", step)
+        if "signal" not in definition:
+            detail = f"step {step} runs a job, and waits for no signal"
+            raise ApiError(400, {"detail": detail})
+        first = self.signals.setdefault(id, {}).setdefault(step, sent)
+        if _content(first) != _content(sent):
+            ended_by = "rejection" if "reject" in first else "signal"
+            detail = f"a {ended_by} has ended the wait of {step}"
+            errors = [{"location": "body.step", "value": ended_by}]
+            raise ApiError(409, {"detail": detail, "errors": errors})
+        outcome: StepState = "failed" if "reject" in first else "succeeded"
+        state: StepState = "waiting" if "needs" in definition else outcome
+        return SignalReceipt(state=state, repeated=first is not sent)
+
     def _unfinished(self, job: JobRef) -> dict[str, Any]:
         record = _find(self._records, "job", job.id)
         if record["state"] in _FINISHED:
@@ -177,6 +197,11 @@ def _find(items: dict[str, dict[str, Any]], kind: str, key: str) -> dict[str, An
     if key not in items:
         raise ApiError(404, {"detail": f"there is no {kind} {key}"})
     return items[key]
+
+
+def _content(signal: dict[str, Any]) -> bytes:
+    """Return what a host compares to recognise a repeat."""
+    return encode([signal.get("result"), signal.get("reject")])
 
 
 def _attempt(worker: Worker, record: dict[str, Any]) -> None:

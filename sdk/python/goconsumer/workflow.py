@@ -2,28 +2,68 @@
 
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
-from typing import Literal
+from typing import Literal, TypedDict
+
+StepState = Literal[
+    "waiting",
+    "awaiting",
+    "queued",
+    "running",
+    "succeeded",
+    "failed",
+    "skipped",
+    "cancelled",
+]
+EndedBy = Literal["signal", "rejection", "timeout", "cancellation", "skip"]
+
+
+class SignalReceipt(TypedDict):
+    """The answer to a signal or rejection that a step has accepted."""
+
+    # A waiting step keeps the signal until its needs have ended.
+    state: StepState
+    # The step had the same signal before, so nothing has changed.
+    repeated: bool
+
+
+@dataclass(frozen=True)
+class Signal:
+    """Makes a Step wait for Client.signal_workflow or reject_step, and run no job.
+
+    The step fails timeout_ms after its needs have ended. By default it has no limit of
+    its own.
+    """
+
+    timeout_ms: int | None = None
 
 
 @dataclass(frozen=True)
 class Step:
-    """A named job that is published once the steps that it needs have ended."""
+    """A named job that is published once the steps that it needs have ended.
+
+    A step with a signal has no type, and none of a job's other members.
+    """
 
     name: str
-    type: str
+    type: str = ""
     payload: object = None
     _: KW_ONLY
     needs: Sequence[str] = ()
-    when: Literal["succeeded", "always", "failed"] | None = None
+    when: Literal["succeeded", "always", "failed", "fallback", "any"] | None = None
     process: str | None = None
     meta: Mapping[str, object] | None = None
     priority: str | int | None = None
     delay_ms: int | None = None
     max_attempts: int | None = None
+    signal: Signal | None = None
 
     def __post_init__(self) -> None:
         if isinstance(self.needs, str):
             raise TypeError(f"step {self.name}: needs must be a list of names")
+        if not isinstance(self.signal, Signal | None):
+            raise TypeError(f"step {self.name}: signal must be a Signal")
+        if bool(self.type) == bool(self.signal):
+            raise TypeError(f"step {self.name} needs either a type or a signal")
 
 
 @dataclass(frozen=True)
@@ -81,5 +121,12 @@ def _document(part: Part, taken: Container[str] = ()) -> dict[str, object]:
         if step.name in document or step.name in taken:
             raise ValueError(f"two steps are named {step.name}")
         fields = {**vars(step), "name": None, "needs": list(step.needs) or None}
-        document[step.name] = {k: v for k, v in fields.items() if v is not None}
+        if step.signal:
+            fields["type"] = None
+            fields["signal"] = _present(**vars(step.signal))
+        document[step.name] = _present(**fields)
     return document
+
+
+def _present(**fields: object) -> dict[str, object]:
+    return {name: value for name, value in fields.items() if value is not None}

@@ -21,11 +21,15 @@ worker.handle("node.collect", async (job) =>
   Array.from(await job.neededSteps(clientOf(job)), ([name, step]) => `${name} ${step.state} ${step.result?.length ?? 0}`).sort(),
 );
 worker.handle("node.circular", (job) => Object.assign(job.payload, { self: job.payload }));
+worker.handle("node.skip", (job) => job.skipSteps(...job.payload));
+worker.handle("node.needs", (job) => job.neededSteps());
 
 async function call() {
   const [url, method] = process.argv.slice(2);
   const client = new Client(url);
-  const { id, steps, parent, ...options } = JSON.parse(readFileSync(0, "utf8").replace(/_([a-z])/g, (_, c) => c.toUpperCase()));
+  const { id, steps, parent, step, reason, ...options } = JSON.parse(readFileSync(0, "utf8").replace(/_([a-z])/g, (_, c) => c.toUpperCase()));
+  if (method === "signal") return await client.signalWorkflow(id, step, { ...options, result: options.result && BigInt(options.result) });
+  if (method === "reject") return await client.rejectStep(id, step, reason, options);
   if (method === "submit") return await client.submitWorkflow(build(steps), { id, ...options });
   if (method === "add") return await client.addSteps(id, parent, build(steps));
   if (method === "wait") return await client.waitWorkflow(id, options);
@@ -37,4 +41,4 @@ async function call() {
 }
 
 if (process.argv.length === 2) await worker.run();
-else console.log(await call().then((value) => JSON.stringify(value ?? null), String));
+else console.log(await call().then((value) => JSON.stringify(value ?? null), (error) => `${error} [${error.endedBy ?? ""}|${error.duplicateOf ?? ""}]`));

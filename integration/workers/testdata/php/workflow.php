@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 // Runs steps, or calls the client method in argv with the JSON on stdin.
 
-use GoConsumer\{Client, Job, Step, Steps, Worker};
+use GoConsumer\{ApiError, Client, Job, Signal, Step, Steps, Worker};
 
 require __DIR__ . '/goconsumer/autoload.php';
 
@@ -12,6 +12,7 @@ $build = function (array $plan) use (&$build): Step|Steps {
     return match (true) {
         isset($plan['chain']) => Steps::chain(...array_map($build, $plan['chain'])),
         isset($plan['batch']) => Steps::batch(array_map($build, $plan['batch'])),
+        isset($plan['signal']) => new Step(...['signal' => new Signal(...$plan['signal'])] + $plan),
         default => new Step(...$plan),
     };
 };
@@ -39,6 +40,8 @@ $worker->handle('php.circular', function (): object {
     $value = new stdClass();
     return $value->self = $value;
 });
+$worker->handle('php.skip', fn (Job $job) => $job->skipSteps(...$job->payload));
+$worker->handle('php.needs', fn (Job $job): array => $job->neededSteps());
 if ($argc === 1) {
     $worker->run();
     exit;
@@ -51,11 +54,16 @@ try {
     if (isset($arg['steps'])) {
         $arg['steps'] = $build($arg['steps']);
     }
+    if (isset($arg['result'])) {
+        $arg['result'] = (int) $arg['result'];
+    }
     echo json_encode(match ($method) {
+        'reject' => $client->rejectStep(...$arg),
         'add' => $client->addSteps(...$arg),
         'steps' => array_column(iterator_to_array($client->workflowSteps(...$arg)), 'name'),
         default => $client->{"{$method}Workflow"}(...$arg),
     }, JSON_UNESCAPED_SLASHES);
 } catch (Throwable $error) {
     echo (new ReflectionClass($error))->getShortName(), ': ', $error->getMessage();
+    echo $error instanceof ApiError ? " [$error->endedBy|$error->duplicateOf]" : '';
 }

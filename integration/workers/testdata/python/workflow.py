@@ -4,7 +4,7 @@ import json
 import sys
 from typing import Any
 
-from goconsumer import Client, Job, Step, Steps, Worker, batch, chain
+from goconsumer import ApiError, Client, Job, Signal, Step, Steps, Worker, batch, chain
 
 worker = Worker()
 
@@ -12,6 +12,8 @@ worker = Worker()
 def build(part: dict[str, Any]) -> Step | Steps:
     if "chain" in part:
         return chain(*map(build, part["chain"]))
+    if "signal" in part:
+        part["signal"] = Signal(**part["signal"])
     return batch(map(build, part["batch"])) if "batch" in part else Step(**part)
 
 
@@ -52,8 +54,22 @@ def circular(job: Job) -> object:
     return value
 
 
+@worker.handle("python.skip")
+def skip(job: Job) -> None:
+    job.skip_steps(*job.payload)
+
+
+@worker.handle("python.needs")
+def needs(job: Job) -> object:
+    return job.needed_steps()
+
+
 def call(url: str, method: str) -> object:
     client, arg = Client(url), json.load(sys.stdin.buffer)
+    if "result" in arg:
+        arg["result"] = int(arg["result"])
+    if method == "reject":
+        return client.reject_step(**arg)
     if method == "submit":
         return client.submit_workflow(build(arg.pop("steps")), **arg)
     if method == "add":
@@ -69,5 +85,7 @@ if len(sys.argv) == 1:
 else:
     try:
         print(json.dumps(call(*sys.argv[1:]), separators=(",", ":")))
+    except ApiError as error:
+        print(f"ApiError: {error} [{error.ended_by or ''}|{error.duplicate_of or ''}]")
     except Exception as error:
         print(f"{type(error).__name__}: {error}")

@@ -34,12 +34,25 @@ export type WorkflowStatus = {
     counts: Record<string, number>;
     [field: string]: any;
 };
+export type StepState = "waiting" | "awaiting" | "queued" | "running" | "succeeded" | "failed" | "skipped" | "cancelled";
 export type StepStatus = {
     name: string;
-    state: string;
+    state: StepState | (string & {});
     result?: any;
     error?: string;
+    reason?: string;
+    sender?: string;
     [field: string]: any;
+};
+export type SignalReceipt = {
+    /**
+     * a waiting step keeps the signal until its needs have ended
+     */
+    state: StepState;
+    /**
+     * the step had the same signal before, so nothing has changed
+     */
+    repeated: boolean;
 };
 export type Schedule = {
     name: string;
@@ -156,13 +169,13 @@ declare class Client {
     /**
      * Yields the matching steps, reading a page at a time.
      * @param {string} id
-     * @param {{name?: string, neededBy?: string, state?: string, process?: string, type?: string, results?: boolean, cursor?: string}} [query]
+     * @param {{name?: string, neededBy?: string, state?: StepStatus["state"], process?: string, type?: string, results?: boolean, cursor?: string}} [query]
      * @returns {AsyncGenerator<StepStatus, void>}
      */
     workflowSteps(id: string, { neededBy, results, cursor, ...rest }?: {
         name?: string;
         neededBy?: string;
-        state?: string;
+        state?: StepStatus["state"];
         process?: string;
         type?: string;
         results?: boolean;
@@ -175,6 +188,29 @@ declare class Client {
      * @param {Part} steps
      */
     addSteps(id: string, parent: string, steps: Part): Promise<void>;
+    /**
+     * Lets a step that waits for a signal succeed. Repeating the call succeeds and changes nothing, so repeat it after an outage.
+     * If the wait has ended in another way, it throws an ApiError with endedBy.
+     * @param {string} id
+     * @param {string} step
+     * @param {{result?: unknown, sender?: string}} [options] sender is shown with the step, beside the name of the token
+     * @returns {Promise<SignalReceipt>}
+     */
+    signalWorkflow(id: string, step: string, options?: {
+        result?: unknown;
+        sender?: string;
+    }): Promise<SignalReceipt>;
+    /**
+     * Fails a step that waits for a signal. It is otherwise like signalWorkflow.
+     * @param {string} id
+     * @param {string} step
+     * @param {string} reason becomes the step's error, and must not be empty
+     * @param {{sender?: string}} [options]
+     * @returns {Promise<SignalReceipt>}
+     */
+    rejectStep(id: string, step: string, reason: string, options?: {
+        sender?: string;
+    }): Promise<SignalReceipt>;
     /**
      * Cancels a running workflow.
      * @param {string} id

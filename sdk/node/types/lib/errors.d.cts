@@ -6,20 +6,25 @@ export { ResultNotStored };
 export { WaitTimeout };
 export { WorkflowFailed };
 import type { JobRecord, JobRef, WorkflowStatus } from "./client.cjs";
+export type EndedBy = "signal" | "rejection" | "timeout" | "cancellation" | "skip";
 /** @import { JobRecord, JobRef, WorkflowStatus } from "./client.cjs" */
+/** @typedef {"signal" | "rejection" | "timeout" | "cancellation" | "skip"} EndedBy */
 /** A failed request. */
 declare class ApiError extends Error {
     status: number;
     /** The id of the job that holds the new job's uniqueKey. */
     duplicateOf: string | undefined;
+    /** What came before a refused signal. */
+    endedBy: EndedBy | undefined;
     name: string;
     /**
      * @param {number} status the HTTP status, or 0 without a response
-     * @param {{detail?: string, errors?: {value?: string}[]}} [problem]
+     * @param {{detail?: string, errors?: {location?: string, value?: string}[]}} [problem]
      */
     constructor(status: number, problem?: {
         detail?: string;
         errors?: {
+            location?: string;
             value?: string;
         }[];
     });

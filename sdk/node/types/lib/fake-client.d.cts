@@ -2,6 +2,11 @@ export { FakeClient };
 import { Client, finishedStates, resultOf, timeChange } from "./client.cjs";
 import type { NewJob } from "./client.cjs";
 import type { Worker } from "./worker.cjs";
+export type RecordedSignal = {
+    result?: any;
+    reject?: string;
+    sender?: string;
+};
 /** A Client for unit tests. It keeps jobs, workflows and schedules in memory, and contacts no host. */
 declare class FakeClient extends Client {
     #private;
@@ -19,7 +24,12 @@ declare class FakeClient extends Client {
      */
     workflows: Map<string, Map<string, any>>;
     /**
-     * Set it to make every publish fail.
+     * The signals and rejections, by workflow id and step.
+     * @type {Map<string, Map<string, RecordedSignal>>}
+     */
+    signals: Map<string, Map<string, RecordedSignal>>;
+    /**
+     * Set it to make every publish and signal fail.
      * @type {Error | undefined}
      */
     error: Error | undefined;

@@ -1,11 +1,13 @@
 export { currentJob };
 export { Job };
-import type { Client } from "./client.cjs";
+import type { Client, StepStatus } from "./client.cjs";
 import type { Part } from "./workflow.cjs";
 export type NeededStep = {
-    state: string;
+    state: StepStatus["state"];
     result?: any;
     error?: string;
+    reason?: string;
+    sender?: string;
 };
 export type Origin = {
     route: string;
@@ -21,9 +23,12 @@ export type SavedCheckpoint = {
     load(): Promise<any>;
     save(value: unknown, wait: boolean): Promise<void>;
 };
-/** @import { Client } from "./client.cjs" */
+/** @import { Client, StepStatus } from "./client.cjs" */
 /** @import { Part } from "./workflow.cjs" */
-/** @typedef {{state: string, result?: any, error?: string}} NeededStep */
+/**
+ * A signal step can have a sender, and the reason signal_rejected or signal_timeout.
+ * @typedef {{state: StepStatus["state"], result?: any, error?: string, reason?: string, sender?: string}} NeededStep
+ */
 /** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
 /** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean): Promise<void>}} SavedCheckpoint */
 /**
@@ -47,10 +52,12 @@ declare class Job<Payload = any> {
     stepName: string;
     /** @type {Map<string, object>} */
     addedSteps: Map<string, object>;
+    /** @type {string[]} */
+    skippedSteps: string[];
     /**
      * @param {{payload: Payload, jobId?: string, jobType?: string, meta?: Record<string, unknown>, attempt?: number, maxAttempts?: number, origin?: Origin, checkpoint?: unknown}} envelope
      * @param {(message: object) => void} [send]
-     * @param {{readonly signal: AbortSignal, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
+     * @param {{readonly signal: AbortSignal, readonly hostIgnoresSkips?: boolean, checkpointOf?(job: Job, value: unknown): SavedCheckpoint}} [call]
      */
     constructor({ payload, jobId, jobType, meta, attempt, maxAttempts, origin, checkpoint }: {
         payload: Payload;
@@ -63,6 +70,7 @@ declare class Job<Payload = any> {
         checkpoint?: unknown;
     }, send?: (message: object) => void, call?: {
         readonly signal: AbortSignal;
+        readonly hostIgnoresSkips?: boolean;
         checkpointOf?(job: Job, value: unknown): SavedCheckpoint;
     });
     /**
@@ -120,6 +128,11 @@ declare class Job<Payload = any> {
      * @param {Part} steps
      */
     addSteps(steps: Part): void;
+    /**
+     * Skips steps that need this one, or that it adds, once the handler has returned.
+     * @param {...string} names
+     */
+    skipSteps(...names: string[]): void;
 }
 /**
  * Returns the job whose handler or middleware has started the calling code, for example to add its id to a log record.

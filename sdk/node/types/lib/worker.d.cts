@@ -38,6 +38,10 @@ export type JobOutcome = {
      */
     steps?: Map<string, object>;
     /**
+     * the names of the steps that it skips
+     */
+    skip?: string[];
+    /**
      * the job's last one
      */
     checkpoint?: any;
@@ -61,6 +65,7 @@ export type JobOutcome = {
  * @property {string[]} logs
  * @property {{done: number, total: number, data?: any}[]} progress
  * @property {Map<string, object>} [steps] added to the workflow
+ * @property {string[]} [skip] the names of the steps that it skips
  * @property {any} [checkpoint] the job's last one
  * @property {string} [retired] the reason, if the job has retired its worker
  */

@@ -2,12 +2,13 @@ export { batch };
 export { chain };
 export { Steps };
 export { stepsDocument };
+export type When = "succeeded" | "always" | "failed" | "fallback" | "any";
 export type Step = {
     name: string;
     type: string;
     payload?: object;
     needs?: string[];
-    when?: "succeeded" | "always" | "failed";
+    when?: When;
     /**
      * optional if exactly one process takes the type
      */
@@ -17,7 +18,20 @@ export type Step = {
     delayMs?: number;
     maxAttempts?: number;
 };
-export type Part = Step | Steps | Iterable<Step | Steps>;
+export type SignalStep = {
+    name: string;
+    /**
+     * the step fails timeoutMs after its needs have ended; by default it has no limit of its own
+     */
+    signal: {
+        timeoutMs?: number;
+    };
+    needs?: string[];
+    when?: When;
+    type?: undefined;
+};
+export type Part = Step | SignalStep | Steps | Iterable<Step | SignalStep | Steps>;
+/** @typedef {"succeeded" | "always" | "failed" | "fallback" | "any"} When */
 /**
  * A named job that is published once the steps that it needs have ended.
  * @typedef {object} Step
@@ -25,25 +39,34 @@ export type Part = Step | Steps | Iterable<Step | Steps>;
  * @property {string} type
  * @property {object} [payload]
  * @property {string[]} [needs]
- * @property {"succeeded" | "always" | "failed"} [when]
+ * @property {When} [when]
  * @property {string} [process] optional if exactly one process takes the type
  * @property {Record<string, unknown>} [meta]
  * @property {string | number} [priority]
  * @property {number} [delayMs]
  * @property {number} [maxAttempts]
  */
-/** @typedef {Step | Steps | Iterable<Step | Steps>} Part */
+/**
+ * A step that runs no job, and waits for Client.signalWorkflow or rejectStep.
+ * @typedef {object} SignalStep
+ * @property {string} name
+ * @property {{timeoutMs?: number}} signal the step fails timeoutMs after its needs have ended; by default it has no limit of its own
+ * @property {string[]} [needs]
+ * @property {When} [when]
+ * @property {undefined} [type]
+ */
+/** @typedef {Step | SignalStep | Steps | Iterable<Step | SignalStep | Steps>} Part */
 /** A chain or batch. first and last name the steps at its two ends. */
 declare class Steps {
-    steps: Step[];
+    steps: (SignalStep | Step)[];
     first: string[];
     last: string[];
     /**
-     * @param {Step[]} steps
+     * @param {(Step | SignalStep)[]} steps
      * @param {string[]} first
      * @param {string[]} last
      */
-    constructor(steps: Step[], first: string[], last: string[]);
+    constructor(steps: (Step | SignalStep)[], first: string[], last: string[]);
 }
 /**
  * Runs the parts side by side. An array of steps is a batch too.
