@@ -1064,7 +1064,102 @@ $$;
 
 INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['012_keys']) WHERE true ON CONFLICT DO NOTHING;
 
--- comments_3a8ed79b
+-- 013_state_signals
+ALTER TABLE consumer_workflows ADD IF NOT EXISTS awaiting bigint NOT NULL DEFAULT 0,
+    ADD IF NOT EXISTS active_order timestamptz, ADD IF NOT EXISTS awaiting_order timestamptz;
+
+COMMENT ON COLUMN consumer_workflows.awaiting IS 'The steps in this state.';
+
+COMMENT ON COLUMN consumer_workflows.active_order IS 'Its created_at while it runs, unless it only waits for signals. The audit reads these workflows.';
+
+COMMENT ON COLUMN consumer_workflows.awaiting_order IS 'Its created_at while a step waits for its signal.';
+
+UPDATE consumer_workflows SET active_order = created_at WHERE state = 'running' AND awaiting = 0 AND active_order IS NULL;
+
+CREATE INDEX IF NOT EXISTS consumer_workflows_active ON consumer_workflows (active_order, run) WHERE active_order IS NOT NULL;
+
+CREATE INDEX IF NOT EXISTS consumer_workflows_awaiting ON consumer_workflows (awaiting_order, run) WHERE awaiting_order IS NOT NULL;
+
+ALTER TABLE consumer_workflow_steps ADD IF NOT EXISTS fallback text NOT NULL DEFAULT '', ADD IF NOT EXISTS skip_requested boolean NOT NULL DEFAULT false,
+    ADD IF NOT EXISTS signal_due_at timestamptz, ADD IF NOT EXISTS signalled_at timestamptz, ADD IF NOT EXISTS sender text NOT NULL DEFAULT '';
+
+COMMENT ON COLUMN consumer_workflow_steps.fallback IS 'own if a fallback needs it, inherited if one needs a step that has added it, or empty.';
+
+COMMENT ON COLUMN consumer_workflow_steps.skip_requested IS 'A step that it needs has succeeded, and has asked to skip it.';
+
+COMMENT ON COLUMN consumer_workflow_steps.signal_due_at IS 'The timeout of a signal step, while it waits for its signal.';
+
+COMMENT ON COLUMN consumer_workflow_steps.signalled_at IS 'When its signal came.';
+
+COMMENT ON COLUMN consumer_workflow_steps.sender IS 'Who sent its signal.';
+
+COMMENT ON COLUMN consumer_workflow_steps.process IS 'The name of the process. It is empty in a signal step.';
+
+COMMENT ON COLUMN consumer_workflow_steps.state IS 'waiting, awaiting (its signal), released, returned (to the broker), admitted (early), running, succeeded, dead (letter), failed, cancelled, skipped (after a failure) or unneeded (skipped without one).';
+
+COMMENT ON COLUMN consumer_workflow_steps.condition IS 'succeeded, always, failed, fallback or any.';
+
+COMMENT ON COLUMN consumer_workflow_steps.delay IS 'From its release until it is due. In a signal step, its timeout.';
+
+COMMENT ON COLUMN consumer_workflow_steps.phase IS 'open, starting or awaiting (its added steps), complete, failed or handled (by a fallback).';
+
+COMMENT ON COLUMN consumer_workflow_steps.worst_need IS 'The outcome that counts among its closed needs: fine, unneeded, handled, succeeded (with the condition any) or failure.';
+
+COMMENT ON COLUMN consumer_workflow_tasks.outcome IS 'In a report: fine, unneeded, handled or failure.';
+
+CREATE INDEX IF NOT EXISTS consumer_workflow_steps_signal_due ON consumer_workflow_steps (signal_due_at, run, step) WHERE signal_due_at IS NOT NULL;
+
+ALTER TABLE consumer_workflow_totals ADD IF NOT EXISTS awaiting bigint NOT NULL DEFAULT 0, ADD IF NOT EXISTS parked bigint NOT NULL DEFAULT 0;
+
+COMMENT ON COLUMN consumer_workflow_totals.awaiting IS 'The running workflows with a step that waits for its signal.';
+
+COMMENT ON COLUMN consumer_workflow_totals.parked IS 'Those of them that have nothing else to do.';
+
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['013_state_signals']) WHERE true ON CONFLICT DO NOTHING;
+
+-- 014_state_checkpoints
+-- The latest checkpoints of unfinished jobs, from which they continue after a crash.
+CREATE TABLE IF NOT EXISTS consumer_checkpoints (
+    key        text COLLATE "C" PRIMARY KEY, -- The process, and a hash of the job's id, type, payload and publish.
+    owner      text COLLATE "C" NOT NULL,    -- The run that has written it.
+    started_at timestamptz NOT NULL,         -- The start of that run. An earlier run cannot write.
+    created_ms bigint NOT NULL,              -- When the job was created, in Unix milliseconds, or 0 if it does not say.
+    saves      bigint NOT NULL,              -- The number of saves up to this one.
+    returns    bigint NOT NULL,              -- For an ordered job on RabbitMQ or Kafka: 1 after a yield, plus the runs since then.
+    value      bytea NOT NULL,               -- JSON, or empty if it is cleared. Read it with convert_from(value, 'UTF8').
+    expires_at timestamptz NOT NULL          -- The row counts as deleted from then on.
+) WITH (fillfactor = 50);
+
+-- Saves a checkpoint in a handler's transaction. The error keeps a worker that has lost the job from committing.
+CREATE OR REPLACE FUNCTION consumer_rewrite_job(jobs regclass, id bigint, claim bigint, body bytea) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    rewritten bigint;
+BEGIN
+    EXECUTE format('UPDATE %s SET body = $3, direct = false WHERE id = $1 AND claim = $2 AND owner <> 0', jobs)
+        USING id, claim, body;
+    GET DIAGNOSTICS rewritten = ROW_COUNT;
+    IF rewritten = 0 THEN
+        RAISE EXCEPTION 'this worker has lost the job' USING ERRCODE = 'object_not_in_prerequisite_state';
+    END IF;
+END
+$$;
+
+-- Whoever may use the older tables may use the new one.
+DO $$
+DECLARE
+    granted record;
+BEGIN
+    FOR granted IN SELECT acl.* FROM pg_class, aclexplode(relacl) acl WHERE oid = 'consumer_workflow_steps'::regclass AND grantee <> relowner LOOP
+        EXECUTE format('GRANT %s ON consumer_checkpoints TO %s',
+            granted.privilege_type, CASE granted.grantee WHEN 0 THEN 'PUBLIC' ELSE granted.grantee::regrole::text END);
+    END LOOP;
+END
+$$;
+
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['014_state_checkpoints']) WHERE true ON CONFLICT DO NOTHING;
+
+-- comments_a700c1d6
 DO $$
 BEGIN
 COMMENT ON TABLE consumer_transport_migrations IS E'The migrations of the queues and stores that are applied.';
@@ -1490,7 +1585,33 @@ COMMENT ON COLUMN consumer_job_claims.owner IS E'The id of a lease.';
 COMMENT ON COLUMN consumer_job_claims.queue IS E'The queue of a process, not its name.';
 COMMENT ON COLUMN consumer_job_claims.jobs IS E'The ids of those rows.';
 COMMENT ON COLUMN consumer_job_claims.keys IS E'The key_id of each of them.';
+COMMENT ON TABLE consumer_checkpoints IS E'The latest checkpoints of unfinished jobs, from which they continue after a crash.';
+COMMENT ON COLUMN consumer_checkpoints.key IS E'The process, and a hash of the job''s id, type, payload and publish.';
+COMMENT ON COLUMN consumer_checkpoints.owner IS E'The run that has written it.';
+COMMENT ON COLUMN consumer_checkpoints.started_at IS E'The start of that run. An earlier run cannot write.';
+COMMENT ON COLUMN consumer_checkpoints.created_ms IS E'When the job was created, in Unix milliseconds, or 0 if it does not say.';
+COMMENT ON COLUMN consumer_checkpoints.saves IS E'The number of saves up to this one.';
+COMMENT ON COLUMN consumer_checkpoints.returns IS E'For an ordered job on RabbitMQ or Kafka: 1 after a yield, plus the runs since then.';
+COMMENT ON COLUMN consumer_checkpoints.value IS E'JSON, or empty if it is cleared. Read it with convert_from(value, ''UTF8'').';
+COMMENT ON COLUMN consumer_checkpoints.expires_at IS E'The row counts as deleted from then on.';
+COMMENT ON COLUMN consumer_workflows.awaiting IS 'The steps in this state.';
+COMMENT ON COLUMN consumer_workflows.active_order IS 'Its created_at while it runs, unless it only waits for signals. The audit reads these workflows.';
+COMMENT ON COLUMN consumer_workflows.awaiting_order IS 'Its created_at while a step waits for its signal.';
+COMMENT ON COLUMN consumer_workflow_steps.fallback IS 'own if a fallback needs it, inherited if one needs a step that has added it, or empty.';
+COMMENT ON COLUMN consumer_workflow_steps.skip_requested IS 'A step that it needs has succeeded, and has asked to skip it.';
+COMMENT ON COLUMN consumer_workflow_steps.signal_due_at IS 'The timeout of a signal step, while it waits for its signal.';
+COMMENT ON COLUMN consumer_workflow_steps.signalled_at IS 'When its signal came.';
+COMMENT ON COLUMN consumer_workflow_steps.sender IS 'Who sent its signal.';
+COMMENT ON COLUMN consumer_workflow_steps.process IS 'The name of the process. It is empty in a signal step.';
+COMMENT ON COLUMN consumer_workflow_steps.state IS 'waiting, awaiting (its signal), released, returned (to the broker), admitted (early), running, succeeded, dead (letter), failed, cancelled, skipped (after a failure) or unneeded (skipped without one).';
+COMMENT ON COLUMN consumer_workflow_steps.condition IS 'succeeded, always, failed, fallback or any.';
+COMMENT ON COLUMN consumer_workflow_steps.delay IS 'From its release until it is due. In a signal step, its timeout.';
+COMMENT ON COLUMN consumer_workflow_steps.phase IS 'open, starting or awaiting (its added steps), complete, failed or handled (by a fallback).';
+COMMENT ON COLUMN consumer_workflow_steps.worst_need IS 'The outcome that counts among its closed needs: fine, unneeded, handled, succeeded (with the condition any) or failure.';
+COMMENT ON COLUMN consumer_workflow_tasks.outcome IS 'In a report: fine, unneeded, handled or failure.';
+COMMENT ON COLUMN consumer_workflow_totals.awaiting IS 'The running workflows with a step that waits for its signal.';
+COMMENT ON COLUMN consumer_workflow_totals.parked IS 'Those of them that have nothing else to do.';
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_3a8ed79b']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_a700c1d6']) WHERE true ON CONFLICT DO NOTHING;
