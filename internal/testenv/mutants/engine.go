@@ -30,7 +30,7 @@ func engineMutants() []mutant {
 		},
 		{
 			bug: "an ordered job that waits loses its position", file: "core/waitlist.go", pkg: pkg, test: "TestOrderedJobsWaitInPlace",
-			old: "!t.ordered && t.waitsFor.postpones()", new: "t.waitsFor.postpones()",
+			old: "!t.staysInMemory() && t.waitsFor.postpones()", new: "t.waitsFor.postpones()",
 		},
 		{
 			bug: "settle error swallowed", file: "core/settler.go", pkg: pkg, test: "TestFailedSettlementIsRetriedWithoutRerunningTheHandler",
