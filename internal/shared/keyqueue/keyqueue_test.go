@@ -21,8 +21,10 @@ func TestATurnHasSeveralJobsOnlyIfAClaimFarExceedsTheSlots(t *testing.T) {
 func TestLimitsCountDownAndReportARaise(t *testing.T) {
 	t.Parallel()
 	var l Limits
-	if l.Set(map[string]int{"a": 1}) || l.Set(map[string]int{"a": 1}) {
-		t.Error("a new or unchanged limit counts as raised")
+	for _, kind := range []string{"a new", "an unchanged"} {
+		if l.Set(map[string]int{"a": 1}) {
+			t.Errorf("%s limit counts as raised", kind)
+		}
 	}
 	l.Use("a")
 	l.Use("a")
