@@ -55,9 +55,10 @@ func (m model) workflowsEnd() {
 			continue
 		}
 		counts, stopped := w.status.Counts, m.mayBeStopped(w, now)
+		failed := w.status.State == workflow.Failed
 		if counts.Succeeded+counts.Failed+counts.Skipped+counts.Cancelled != len(w.states) || len(w.states) < len(w.steps) || w.status.State == workflow.Running {
 			m.errorf("%s has not ended: %+v", w.id, w.status)
-		} else if failed := w.status.State == workflow.Failed; !stopped && (failed != (w.unhandledFailures() > 0) || w.status.State == workflow.Cancelled) {
+		} else if !stopped && (failed != (w.unhandledFailures() > 0) || w.status.State == workflow.Cancelled) {
 			m.errorf("%s has ended as %+v", w.id, w.status)
 		}
 		for _, s := range w.steps {

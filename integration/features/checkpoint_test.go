@@ -211,7 +211,8 @@ func TestStoppingHostKeepsAJobUntilItsHandlerSaves(t *testing.T) {
 		old.Signal(syscall.SIGTERM)
 		l.awaitLog(old, "checkpoint.awaited")
 		next := l.work()
-		if _, isKafka := b.(*e2e.Kafka); isKafka {
+		_, isKafka := b.(*e2e.Kafka)
+		if isKafka {
 			// The rebalance lasts until the old host has given the job back.
 			l.awaitLog(next, "host.start")
 		} else {

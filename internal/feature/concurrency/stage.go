@@ -197,7 +197,8 @@ func (l *limiter) listen(ev *core.Event) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if k := l.keys[ev.Job.KeyBy(l.By)]; k != nil && k.running > 0 {
+	k := l.keys[ev.Job.KeyBy(l.By)]
+	if k != nil && k.running > 0 {
 		l.freeLocked(k)
 	}
 }

@@ -61,7 +61,8 @@ func formatNumber(n uint64) string { return strconv.FormatUint(n, 10) }
 // describe returns a job as the store sees it.
 func (k *keys) describe(job *core.Job) storedJob {
 	described := storedJob{key: k.storeKey(job), id: errtext.Cut(job.ID, maxIDBytes), sequence: sequenceOf(job)}
-	if id := job.Meta.Text("publishId"); id != "" {
+	id := job.Meta.Text("publishId")
+	if id != "" {
 		described.publish = xxhash.Sum64String(job.ID+"\xff"+id)>>12 | 1
 	}
 	return described

@@ -26,7 +26,8 @@ func TestEmbeddedRunsEveryOutcomeAndStopsClean(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if left := everyoutcome.Run(t, d, b); *left.InFlight != 0 {
+			left := everyoutcome.Run(t, d, b)
+			if *left.InFlight != 0 {
 				t.Errorf("left: in flight %d", *left.InFlight)
 			}
 		})

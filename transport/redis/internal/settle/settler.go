@@ -125,7 +125,8 @@ func (s *Settler) flush(c *lease.Consumer) (err error) {
 	for _, backoff := range backoffs {
 		time.Sleep(backoff)
 		var result any
-		if result, err = s.q.Eval(context.Background(), settle, keys, p.args...); result == "LOST" {
+		result, err = s.q.Eval(context.Background(), settle, keys, p.args...)
+		if result == "LOST" {
 			delete(s.pending, c)
 			s.leases.MarkLost(c)
 			return core.ErrStale
