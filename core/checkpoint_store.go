@@ -20,8 +20,8 @@ type CheckpointStore interface {
 // StoredCheckpoint is what a CheckpointStore keeps for a job.
 type StoredCheckpoint struct {
 	Checkpoint
-	// Returns is 0 unless the job has yielded with Settlement.KeepPosition, which its broker may count as a
-	// crash. It is then 1 for the latest such yield, plus the runs that have started since.
+	// Returns is 0, or limits the job's crash count. It is then 1 plus the runs that have started since a yield
+	// with Settlement.KeepPosition, which a broker may count as a crash, or since the start of a long run.
 	Returns int
 }
 

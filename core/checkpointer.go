@@ -180,6 +180,7 @@ func (c *checkpointer) save(value []byte) error {
 	c.mu.Lock()
 	saves, err := c.beginSaveLocked()
 	if err == nil {
+		c.forgiveCrashesLocked(value)
 		c.current = Checkpoint{Value: value, Saves: saves}
 		c.putLocked()
 	}
@@ -188,6 +189,15 @@ func (c *checkpointer) save(value []byte) error {
 		return err
 	}
 	return t.afterSave()
+}
+
+// forgiveCrashesLocked takes the value of a save. A run that still gets further after longestIsolation shows
+// that the job does not crash its host, so only the runs from this one on count.
+func (c *checkpointer) forgiveCrashesLocked(value []byte) {
+	const oneRun = 2
+	if c.task != nil && time.Since(c.task.ctx.run.started) >= longestIsolation && !bytes.Equal(value, c.current.Value) {
+		c.returns = oneRun
+	}
 }
 
 // beginSaveLocked returns the count of the next save.

@@ -44,6 +44,9 @@ func (f *fetcher) prepareAll(ctx context.Context, tasks []*task) (runnable []*ta
 			f.bodySize.Store(max(f.bodySize.Load(), int64(size)))
 		}
 		decision, decided := f.prepare(t, isNew, err)
+		if decided && decision.Reason == ReasonCrashed {
+			f.settings.restoreCheckpoints(ctx, []*task{t})
+		}
 		if decided {
 			f.engine.decide(t, decision)
 		} else {

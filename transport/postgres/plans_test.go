@@ -47,7 +47,7 @@ func TestPlansForAnEmptyTableStayFastBesideManyJobs(t *testing.T) {
 			"claim by priority": w.claimStatement(claimByPriority, fromFront()),
 			"delete":            pgsql.Exec(deleteDone, ids, claims),
 			"retry":             pgsql.Exec(retryRow, ids[0], 1, []byte("next"), 0, 0),
-			"release":           pgsql.Exec(releaseRow, ids[0], 1, []byte(nil)),
+			"release":           pgsql.Exec(releaseRow, ids[0], 1, []byte(nil), false),
 			"dead letter":       pgsql.Exec(moveToDeadLetters, ids[0], 1, "", "", "", "", []byte{}),
 			"isolate":           pgsql.Exec(replaceBody, ids[0], 1, []byte("next")),
 			"close":             pgsql.Exec(releaseRows, ids, claims),

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -157,6 +158,64 @@ func TestCrashRepeatsAboutASecondOfWork(t *testing.T) {
 		repeated := time.Duration(s.stepsDone()-steps) * stepTime
 		if s.ended != 1 || repeated < 0 || repeated > kills*(writeInterval+stepTime) {
 			t.Errorf("runs started at %v and repeated %v, and %d ended", s.starts, repeated, s.ended)
+		}
+	})
+}
+
+func TestKillsDoNotMakeALongJobASuspect(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 100_000)
+		for range 3 {
+			w := s.work()
+			sim.Advance(70 * time.Second)
+			w.kill()
+		}
+		s.work()
+		sim.Advance(10 * time.Second)
+		s.publish("other", "plain", 0)
+		sim.Advance(time.Second)
+		held := s.broker.Held("p")
+		if len(held.Ready) > 0 || len(held.InFlight) != 1 || len(s.starts) != 4 {
+			t.Errorf("%d jobs wait beside the long one, whose runs started at %v", len(held.Ready)+len(held.InFlight)-1, s.starts)
+		}
+	})
+}
+
+func TestDeadLetterOfAJobThatKeepsCrashingHasItsLastCheckpoint(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 100_000)
+		for range 12 {
+			w := s.work()
+			sim.Advance(5 * time.Second)
+			w.kill()
+		}
+		dead := s.broker.Held("p").Dead
+		if len(dead) != 1 {
+			t.Fatalf("%d dead letters after runs from %v", len(dead), s.starts)
+		}
+		saved, _ := strconv.Atoi(string(dead[0].Job.Checkpoint().Value))
+		if saved <= s.starts[len(s.starts)-1] {
+			t.Errorf("it has the checkpoint %d after runs from %v", saved, s.starts)
+		}
+	})
+}
+
+func TestDuplicateDoesNotDisplaceAJobThatYields(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.Config = strings.Replace(siteConfig, "concurrency: 100", "concurrency: 100, idempotency: {ttl: 1h}", 1)
+		s.Features = append(s.Features, idempotency.Feature)
+		first := s.work()
+		s.publish("job", "long", 1000)
+		sim.Advance(time.Second)
+		s.publish("job", "long", 1000)
+		sim.Advance(time.Second)
+		first.Shutdown()
+		sim.Advance(time.Second)
+		// The duplicate was requeued first.
+		s.work()
+		sim.Advance(time.Minute)
+		if s.ended != 1 || s.stepsDone() != 1000 {
+			t.Errorf("%d steps in runs from %v, of which %d ended", s.stepsDone(), s.starts, s.ended)
 		}
 	})
 }

@@ -5,6 +5,9 @@ package idempotency
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -60,6 +63,13 @@ func (k *keys) claim(job *core.Job) state.Claim {
 	return state.Claim{Key: k.keyOf(job), Owner: state.NewOwner(), JobID: job.ID}
 }
 
+// handover is the claim with which a job continues from a checkpoint. The run that yields leases the key
+// to it, so that a waiting duplicate does not start the work again.
+func (k *keys) handover(job *core.Job) state.Claim {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", job.Attempt, job.Checkpoint().Saves, job.ID))
+	return state.Claim{Key: k.keyOf(job), Owner: hex.EncodeToString(sum[:8]), JobID: job.ID}
+}
+
 func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if len(tickets) == 0 {
 		return k.store.Probe(ctx)
@@ -67,6 +77,9 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 	claims := make([]state.Claim, len(tickets))
 	for i, ticket := range tickets {
 		claims[i] = k.claim(ticket.Job())
+		if ticket.Job().Checkpoint().Saves > 0 && !ticket.Redelivered() {
+			claims[i] = k.handover(ticket.Job())
+		}
 	}
 	statuses, err := k.store.Hold(ctx, claims...)
 	for i, status := range statuses {
@@ -101,6 +114,7 @@ func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
 
 func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	claims, finish := make([]state.Claim, 0, len(tickets)), k.store.Release
+	var handovers []state.Claim
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
 		end := ticket.Completion()
@@ -117,10 +131,16 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		case end.Outcome == core.OutcomeSuccess:
 			claim.TTL = k.ttl
 			finish = k.store.Commit
+		case end.Verdict == core.VerdictRelease && end.Checkpointed != nil && !end.Lost:
+			handovers = append(handovers, k.handover(end.Checkpointed))
 		}
 		claims = append(claims, *claim)
 	}
 	finish(ctx, claims...)
+	if len(handovers) > 0 {
+		// After an error the key is free, as it is for a retry.
+		_, _ = k.store.Acquire(ctx, state.LeaseTime, handovers...)
+	}
 }
 
 // listen marks the key of an abandoned handler that succeeded after all, so its retry is skipped.

@@ -5,7 +5,7 @@ CREATE TABLE IF NOT EXISTS consumer_checkpoints (
     started_at timestamptz NOT NULL,         -- The start of that run. An earlier run cannot write.
     created_ms bigint NOT NULL,              -- When the job was created, in Unix milliseconds, or 0 if it does not say.
     saves      bigint NOT NULL,              -- The number of saves up to this one.
-    returns    bigint NOT NULL,              -- For an ordered job on RabbitMQ or Kafka: 1 after a yield, plus the runs since then.
+    returns    bigint NOT NULL,              -- 0, or one more than the runs that may count as crashes.
     value      bytea NOT NULL,               -- JSON, or empty if it is cleared. Read it with convert_from(value, 'UTF8').
     expires_at timestamptz NOT NULL          -- The row counts as deleted from then on.
 ) WITH (fillfactor = 50);
