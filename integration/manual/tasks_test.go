@@ -132,7 +132,8 @@ func TestTheJobsOfAKeyRunInOrderAsThePageSays(t *testing.T) {
 	first := strings.TrimSpace(p.command(publish))
 	p.follow(publish)
 
-	e2e.Eventually(t, patience, "the key is blocked", func() bool { return strings.Contains(p.command("consumer stats"), "with 1 behind it") })
+	p.awaitJobs("retrying", 1)
+	p.awaitJobs("ready", 1)
 	p.follow(strings.Replace(commandsOf(t, page, 1)[1], "ID", first, 1))
 	p.awaitJobs("discarded", 1)
 	p.write("fixed", "")
