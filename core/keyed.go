@@ -129,7 +129,7 @@ func isSameBy(a, b string) bool {
 func checkKeys(b Binding, c Capabilities, transport string) error {
 	switch {
 	case b.FairBy != "" && !c.Keyed:
-		return Setupf("process %s: transport %s does not support fair_by; %s", b.Process, transport, FairnessAlternatives)
+		return Setupf("process %s: transport %s does not support fair_by; use one that does, a concurrency_limit with by, or a process of its own for a busy tenant", b.Process, transport)
 	case b.FairBy != "" && b.Ordering != "" && b.Ordering != OrderingNone:
 		return Setupf("process %s: fair_by cannot be combined with an ordering, whose keys take turns already; remove one of them", b.Process)
 	case b.Ordering == OrderingKey && c.Keyed && b.Priority == PriorityLevels:
@@ -143,6 +143,3 @@ func checkKeys(b Binding, c Capabilities, transport string) error {
 	}
 	return nil
 }
-
-// FairnessAlternatives is the advice for a process whose broker does not support fair_by.
-const FairnessAlternatives = "use a PostgreSQL or Redis transport, a concurrency_limit with by, or a process of its own for a busy tenant"

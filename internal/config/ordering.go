@@ -18,7 +18,8 @@ func checkKeys(p transport.Process, t transport.Transport) {
 	hasLevels := transport.Get[string](p, "priority") == string(core.PriorityLevels)
 	switch {
 	case isFair && !t.Traits.Keyed:
-		p.Unsupportedf("fair_by", "is not supported on %s, which delivers in the order of arrival: %s", title, core.FairnessAlternatives)
+		p.Unsupportedf("fair_by", "is not supported on %s, which delivers in the order of arrival: "+
+			"use a PostgreSQL or Redis transport, a concurrency_limit with by, or a process of its own for a busy tenant", title)
 	case strings.HasPrefix(fairBy, "payload.") || fairBy == "meta.":
 		p.Errorf("fair_by", "must be type, or a member of meta such as meta.tenantId")
 	case isFair && ordering != core.OrderingNone:

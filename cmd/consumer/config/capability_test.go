@@ -28,12 +28,13 @@ func loadHosted(t *testing.T, text string) (*config.Config, error) {
 
 func TestMissingCapabilityOrHandlerFailsOnlyItsProcess(t *testing.T) {
 	t.Parallel()
+	const alternatives = "use a PostgreSQL or Redis transport, a concurrency_limit with by, or a process of its own for a busy tenant"
 	const handlers = "handlers: {\"demo.*\": {log: {}}}\n"
 	for name, test := range map[string]struct{ file, want string }{
 		"an order on Redis":        {small("ordering: partition"), `7: processes.p.ordering cannot be partition on Redis: use key, and give the jobs that belong together one meta.partitionKey`},
 		"an order by defaults":     {"defaults: {ordering: queue}\n" + small(), `1: processes.p.ordering cannot be queue on Redis: use key, and give the jobs that belong together one meta.partitionKey`},
-		"fairness on RabbitMQ":     {onRabbit("fair_by: type"), `7: processes.p.fair_by is not supported on RabbitMQ, which delivers in the order of arrival: ` + core.FairnessAlternatives},
-		"fairness on Kafka":        {onKafka("fair_by: type"), `7: processes.p.fair_by is not supported on Kafka, which delivers in the order of arrival: ` + core.FairnessAlternatives},
+		"fairness on RabbitMQ":     {onRabbit("fair_by: type"), `7: processes.p.fair_by is not supported on RabbitMQ, which delivers in the order of arrival: ` + alternatives},
+		"fairness on Kafka":        {onKafka("fair_by: type"), `7: processes.p.fair_by is not supported on Kafka, which delivers in the order of arrival: ` + alternatives},
 		"a cap on RabbitMQ":        {onRabbit("dead_letter: {max_len: 5}"), `7: processes.p.dead_letter.max_len cannot be kept by r, which keeps every dead letter: set 0, or dead_letter.driver: redis_list`},
 		"a cap on Kafka":           {onKafka("dead_letter: {max_len: 5}"), `7: processes.p.dead_letter.max_len cannot be kept by r, which keeps every dead letter: set 0, or dead_letter.driver: redis_list`},
 		"a type without a handler": {small(`types: ["mail.*", "nope.*"]`) + handlers, `7: processes.p.types: no handler is registered for "nope.*"; registered types: demo.*, mail.send`},

@@ -29,6 +29,8 @@ BEGIN
 END
 $$;
 
+COMMENT ON COLUMN consumer_jobs.key_id IS 'The row of consumer_job_keys under which the job was last filed.';
+
 -- The keys that have filed jobs, once for each priority. They take turns.
 CREATE TABLE IF NOT EXISTS consumer_job_keys (
     id         uuid PRIMARY KEY,               -- A hash of queue, priority and key. It is the key_id of its jobs.
