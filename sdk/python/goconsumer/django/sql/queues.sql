@@ -1018,6 +1018,8 @@ BEGIN
 END
 $$;
 
+COMMENT ON COLUMN consumer_jobs.key_id IS 'The row of consumer_job_keys under which the job was last filed.';
+
 -- The keys that have filed jobs, once for each priority. They take turns.
 CREATE TABLE IF NOT EXISTS consumer_job_keys (
     id         uuid PRIMARY KEY,               -- A hash of queue, priority and key. It is the key_id of its jobs.
@@ -1125,7 +1127,7 @@ CREATE TABLE IF NOT EXISTS consumer_checkpoints (
     started_at timestamptz NOT NULL,         -- The start of that run. An earlier run cannot write.
     created_ms bigint NOT NULL,              -- When the job was created, in Unix milliseconds, or 0 if it does not say.
     saves      bigint NOT NULL,              -- The number of saves up to this one.
-    returns    bigint NOT NULL,              -- For an ordered job on RabbitMQ or Kafka: 1 after a yield, plus the runs since then.
+    returns    bigint NOT NULL,              -- 0, or one more than the runs that may count as crashes.
     value      bytea NOT NULL,               -- JSON, or empty if it is cleared. Read it with convert_from(value, 'UTF8').
     expires_at timestamptz NOT NULL          -- The row counts as deleted from then on.
 ) WITH (fillfactor = 50);
@@ -1159,7 +1161,7 @@ $$;
 
 INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['014_state_checkpoints']) WHERE true ON CONFLICT DO NOTHING;
 
--- comments_a700c1d6
+-- comments_323799c4
 DO $$
 BEGIN
 COMMENT ON TABLE consumer_transport_migrations IS E'The migrations of the queues and stores that are applied.';
@@ -1591,9 +1593,10 @@ COMMENT ON COLUMN consumer_checkpoints.owner IS E'The run that has written it.';
 COMMENT ON COLUMN consumer_checkpoints.started_at IS E'The start of that run. An earlier run cannot write.';
 COMMENT ON COLUMN consumer_checkpoints.created_ms IS E'When the job was created, in Unix milliseconds, or 0 if it does not say.';
 COMMENT ON COLUMN consumer_checkpoints.saves IS E'The number of saves up to this one.';
-COMMENT ON COLUMN consumer_checkpoints.returns IS E'For an ordered job on RabbitMQ or Kafka: 1 after a yield, plus the runs since then.';
+COMMENT ON COLUMN consumer_checkpoints.returns IS E'0, or one more than the runs that may count as crashes.';
 COMMENT ON COLUMN consumer_checkpoints.value IS E'JSON, or empty if it is cleared. Read it with convert_from(value, ''UTF8'').';
 COMMENT ON COLUMN consumer_checkpoints.expires_at IS E'The row counts as deleted from then on.';
+COMMENT ON COLUMN consumer_jobs.key_id IS 'The row of consumer_job_keys under which the job was last filed.';
 COMMENT ON COLUMN consumer_workflows.awaiting IS 'The steps in this state.';
 COMMENT ON COLUMN consumer_workflows.active_order IS 'Its created_at while it runs, unless it only waits for signals. The audit reads these workflows.';
 COMMENT ON COLUMN consumer_workflows.awaiting_order IS 'Its created_at while a step waits for its signal.';
@@ -1614,4 +1617,4 @@ COMMENT ON COLUMN consumer_workflow_totals.parked IS 'Those of them that have no
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_a700c1d6']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_323799c4']) WHERE true ON CONFLICT DO NOTHING;
