@@ -166,7 +166,7 @@ func migrateWithAnInterruption(current e2e.CLI, db testsql.DB) {
 	first.Signal(syscall.SIGKILL)
 	first.AwaitKilled()
 	blocker.Rollback()
-	wantExit78(current, "lacks the migration 011", "run", "--all")
+	wantExit78(current, "lacks the migration 013", "run", "--all")
 	migrate(current)
 }
 
