@@ -9,6 +9,8 @@ import (
 type Claim struct {
 	Key   string
 	Owner string // unique to the request
+	// From is the owner whose lease Transfer gives to Owner.
+	From string
 	// JobID is stored with the key when Finish marks it done.
 	JobID string
 	// TTL is the time for which Finish keeps the key.
@@ -39,8 +41,8 @@ type claimStore interface {
 	Finish(ctx context.Context, claims ...Claim) error
 	// FreeDone frees owned keys that are done, and returns those that it has freed.
 	FreeDone(ctx context.Context, claims ...Claim) ([]Claim, error)
-	// extend renews the leases that the owners still hold.
-	extend(ctx context.Context, lease time.Duration, claims ...Claim) error
+	// Transfer leases each key to its claim's owner, if it is still leased to From.
+	Transfer(ctx context.Context, lease time.Duration, claims ...Claim) error
 	// forget frees each key that its claim's job has marked done.
 	forget(ctx context.Context, claims ...Claim) error
 }

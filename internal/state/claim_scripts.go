@@ -99,11 +99,11 @@ func (s claimScripts) FreeDone(ctx context.Context, claims ...Claim) (freed []Cl
 	return freed, err
 }
 
-func (s claimScripts) extend(ctx context.Context, lease time.Duration, claims ...Claim) error {
+func (s claimScripts) Transfer(ctx context.Context, lease time.Duration, claims ...Claim) error {
 	calls := make([]Call, len(claims))
 	for i, c := range claims {
-		leased := leasedPrefix + c.Owner
-		calls[i] = Call{Key: c.Key, Args: []string{leased, leased, leased, formatMillis(lease)}}
+		from := leasedPrefix + c.From
+		calls[i] = Call{Key: c.Key, Args: []string{from, from, leasedPrefix + c.Owner, formatMillis(lease)}}
 	}
 	_, err := s.store.Run(ctx, updateOwnedScript, calls...)
 	return err

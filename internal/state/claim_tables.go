@@ -175,10 +175,10 @@ func (s claimTables) FreeDone(ctx context.Context, claims ...Claim) ([]Claim, er
 	})
 }
 
-func (s claimTables) extend(ctx context.Context, lease time.Duration, claims ...Claim) error {
+func (s claimTables) Transfer(ctx context.Context, lease time.Duration, claims ...Claim) error {
 	return s.update(ctx, claims, func(keys Keys) {
 		for _, c := range claims {
-			if keys.is(c.leased()) {
+			if keys.is(keyRow{Key: c.Key, Owner: c.From}) {
 				keys.put(c.leased(), lease)
 			}
 		}

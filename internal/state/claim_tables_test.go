@@ -18,11 +18,11 @@ func TestKeysInTablesAnswerLikeScripts(t *testing.T) {
 			for i := range claims {
 				claims[i] = state.Claim{
 					Key: teststate.Pick(r, "k", "l"), Owner: teststate.Pick(r, "a", "b"), JobID: teststate.Pick(r, "1", "\x002"),
-					TTL: teststate.Pick(r, 0, 5*time.Second), Owned: r.IntN(2) == 0, WhileLeased: r.IntN(2) == 0,
+					From: teststate.Pick(r, "a", "b"), TTL: teststate.Pick(r, 0, 5*time.Second), Owned: r.IntN(2) == 0, WhileLeased: r.IntN(2) == 0,
 				}
 			}
 			call := fmt.Sprintf(" %+v", claims)
-			switch r.IntN(7) {
+			switch r.IntN(8) {
 			case 0, 1:
 				return "finish" + call, nil, s.Finish(t.Context(), claims...)
 			case 2:
@@ -30,6 +30,8 @@ func TestKeysInTablesAnswerLikeScripts(t *testing.T) {
 				return "free" + call, freed, err
 			case 3:
 				return "forget" + call, nil, s.Forget(t.Context(), claims...)
+			case 4:
+				return "transfer" + call, nil, s.Transfer(t.Context(), 3*time.Second, claims...)
 			}
 			statuses, err := s.Acquire(t.Context(), 3*time.Second, claims...)
 			return "acquire" + call, statuses, err

@@ -142,13 +142,13 @@ func (s *Store) renew() {
 	l.mu.Lock()
 	for owner, c := range l.heldByOwner {
 		if c.Owned {
-			owned = append(owned, c)
+			owned = append(owned, Claim{Key: c.Key, Owner: owner, From: owner})
 		} else {
 			claims = append(claims, Claim{Key: c.Key, Owner: owner})
 		}
 	}
 	l.mu.Unlock()
-	_ = s.extend(ctx, LeaseTime, owned...)
+	_ = s.Transfer(ctx, LeaseTime, owned...)
 	_, _ = s.Acquire(ctx, LeaseTime, claims...)
 	// A job can finish and free its key between the copy above and Acquire, which then takes the
 	// key again for an owner that is gone. Such keys are queued to be freed once more.

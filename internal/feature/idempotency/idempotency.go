@@ -63,11 +63,11 @@ func (k *keys) claim(job *core.Job) state.Claim {
 	return state.Claim{Key: k.keyOf(job), Owner: state.NewOwner(), JobID: job.ID}
 }
 
-// handover is the claim with which a job continues from a checkpoint. The run that yields leases the key
-// to it, so that a waiting duplicate does not start the work again.
-func (k *keys) handover(job *core.Job) state.Claim {
+// standIn is the owner of a key while its job waits to continue from a checkpoint, so that a duplicate
+// does not start the work again. No job runs as this owner: the first that takes the lease from it wins.
+func standIn(job *core.Job) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", job.Attempt, job.Checkpoint().Saves, job.ID))
-	return state.Claim{Key: k.keyOf(job), Owner: hex.EncodeToString(sum[:8]), JobID: job.ID}
+	return hex.EncodeToString(sum[:8])
 }
 
 func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
@@ -75,13 +75,21 @@ func (k *keys) admit(ctx context.Context, tickets []*core.Ticket) error {
 		return k.store.Probe(ctx)
 	}
 	claims := make([]state.Claim, len(tickets))
+	var resumed []state.Claim
 	for i, ticket := range tickets {
 		claims[i] = k.claim(ticket.Job())
-		if ticket.Job().Checkpoint().Saves > 0 && !ticket.Redelivered() {
-			claims[i] = k.handover(ticket.Job())
+		if ticket.Job().Checkpoint().Saves > 0 {
+			claims[i].From = standIn(ticket.Job())
+			resumed = append(resumed, claims[i])
 		}
 	}
-	statuses, err := k.store.Hold(ctx, claims...)
+	statuses, err := k.store.HoldWith(ctx, claims, func() ([]state.Status, error) {
+		err := k.store.Transfer(ctx, state.LeaseTime, resumed...)
+		if err != nil {
+			return nil, err
+		}
+		return k.store.Acquire(ctx, state.LeaseTime, claims...)
+	})
 	for i, status := range statuses {
 		switch {
 		case status.Acquired:
@@ -114,7 +122,7 @@ func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
 
 func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 	claims, finish := make([]state.Claim, 0, len(tickets)), k.store.Release
-	var handovers []state.Claim
+	var yielded, handovers []state.Claim
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
 		end := ticket.Completion()
@@ -132,14 +140,16 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 			claim.TTL = k.ttl
 			finish = k.store.Commit
 		case end.Verdict == core.VerdictRelease && end.Checkpointed != nil && !end.Lost:
-			handovers = append(handovers, k.handover(end.Checkpointed))
+			yielded = append(yielded, *claim)
+			handovers = append(handovers, state.Claim{Key: claim.Key, Owner: standIn(end.Checkpointed), From: claim.Owner})
+			continue
 		}
 		claims = append(claims, *claim)
 	}
 	finish(ctx, claims...)
-	if len(handovers) > 0 {
-		// After an error the key is free, as it is for a retry.
-		_, _ = k.store.Acquire(ctx, state.LeaseTime, handovers...)
+	if len(yielded) > 0 {
+		// After an error the key is freed, as it is for a retry.
+		k.store.ReleaseWith(yielded, func() error { return k.store.Transfer(ctx, state.LeaseTime, handovers...) })
 	}
 }
 
