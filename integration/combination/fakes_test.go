@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,7 +22,6 @@ var errNetwork = errors.New("injected network error")
 type network struct {
 	latency time.Duration
 	resends bool
-	scripts atomic.Int64
 
 	mu     sync.Mutex
 	faults []*event
@@ -72,12 +72,13 @@ func (l *link) call(ctx context.Context, s server, apply func() error) error {
 	return err
 }
 
-// connect returns the program's connection to the state store. With resends, every third call runs twice.
+// connect returns the program's connection to the state store. With resends, a third of the calls run twice.
+// They are chosen at random, because a fixed period can hit the same call of each poll for ever.
 func (l *link) connect(store *sim.Store) *sim.Store {
 	connection := store.Connect()
 	connection.Intercept(func(ctx context.Context, _ []state.Call, apply func() error) error {
 		return l.call(ctx, stateStore, func() error {
-			if l.resends && l.scripts.Add(1)%3 == 0 {
+			if l.resends && rand.IntN(3) == 0 {
 				_ = apply()
 			}
 			return apply()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -158,6 +159,9 @@ func (c *client) replayedStep(name string) {
 // still run. A step may be unpublished or lost while all queues are empty.
 func (c *client) awaitWorkflows(ctx context.Context) {
 	limit := time.Minute + 40*c.handlerLag
+	if c.variant == resends { // each resent call that takes a step over costs a lease
+		limit = 20 * state.LeaseTime
+	}
 	for reports, since := 0, time.Now(); time.Since(since) < limit; time.Sleep(time.Second) {
 		if page, err := c.flows.List(ctx, workflow.Query{State: workflow.Running}); err == nil && len(page.Workflows) == 0 {
 			return
