@@ -32,7 +32,10 @@ is_included() { grep -qE "^-- @include .*\b$(basename "$1" .lua)\b" "$(dirname "
 failed=0
 while read -r script; do
 	case $script in
-	transport/redis/*/lib.lua) ;;
+	transport/redis/*/lib.lua | transport/redis/*/keys.lua) ;;
+	transport/redis/*/keys_*.lua | transport/redis/*/settle.lua | transport/redis/*/recover.lua)
+		cat "$(dirname "$script")"/{lib,keys}.lua "$script" | check "$script" KEYS ARGV cjson || failed=1
+		;;
 	transport/redis/*) cat "$(dirname "$script")/lib.lua" "$script" | check "$script" KEYS ARGV cjson || failed=1 ;;
 	tracking/*) is_included "$script" || expand "$script" | check "$script" KEYS ARGV || failed=1 ;;
 	*/frame.lua) check "$script" KEYS ARGV <"$script" || failed=1 ;;
