@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -36,6 +38,8 @@ type site struct {
 	waits bool
 	// failsAt is the step before which a first attempt fails. 0 means none.
 	failsAt int
+	// stalls makes a handler wait for the end of its context before its next step.
+	stalls atomic.Bool
 
 	mu     sync.Mutex
 	starts []int // the first step of each run
@@ -93,6 +97,10 @@ func (s *site) handle(ctx context.Context, job *core.Job) error {
 		if step > 0 && step == s.failsAt && job.Attempt == 1 {
 			return errors.New("fails once")
 		}
+		if s.stalls.Load() {
+			<-ctx.Done()
+			return ctx.Err()
+		}
 		time.Sleep(stepTime)
 		s.count(func() { s.steps++ })
 		err = core.SaveCheckpoint(ctx, []byte(strconv.Itoa(step+1)))
@@ -117,6 +125,12 @@ func (s *site) stepsDone() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.steps
+}
+
+func (s *site) runsStarted() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.starts)
 }
 
 func (s *site) publish(id, jobType string, steps int) *core.Job {
@@ -200,22 +214,59 @@ func TestDeadLetterOfAJobThatKeepsCrashingHasItsLastCheckpoint(t *testing.T) {
 	})
 }
 
-func TestDuplicateDoesNotDisplaceAJobThatYields(t *testing.T) {
+// yieldIdempotentJob leaves a job at the broker that has yielded.
+func (s *site) yieldIdempotentJob() {
+	s.Config = strings.Replace(siteConfig, "concurrency: 100", "concurrency: 100, shutdown_timeout: 100ms, idempotency: {ttl: 1h}", 1)
+	s.Features = append(s.Features, idempotency.Feature)
+	s.publish("job", "long", 1000)
+	s.deploy()
+}
+
+// deploy runs a host for a second.
+func (s *site) deploy() {
+	w := s.work()
+	sim.Advance(time.Second)
+	w.Shutdown()
+	sim.Advance(time.Second)
+}
+
+// wantKeyKeptForALease replaces the queued job by a duplicate.
+func (s *site) wantKeyKeptForALease() {
+	s.T.Helper()
+	runs := s.runsStarted()
+	s.broker.Purge("p", 0)
+	s.publish("job", "long", 1000)
+	s.work()
+	sim.Advance(state.LeaseTime * 2 / 3)
+	early := s.runsStarted() - runs
+	sim.Advance(state.LeaseTime)
+	if early != 0 || s.runsStarted() != runs+1 {
+		s.T.Errorf("the duplicate ran %d times within the lease, and %d times in all", early, s.runsStarted()-runs)
+	}
+}
+
+func TestDuplicateWaitsForAJobThatHasYielded(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.yieldIdempotentJob()
+		s.wantKeyKeptForALease()
+	})
+}
+
+func TestDuplicateWaitsForAResumedJobThatIsRequeuedBeforeItSaves(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		s.yieldIdempotentJob()
+		s.stalls.Store(true)
+		s.deploy()
+		s.wantKeyKeptForALease()
+	})
+}
+
+func TestJobThatHasYieldedTakesItsKeyAtOnce(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
-		s.Config = strings.Replace(siteConfig, "concurrency: 100", "concurrency: 100, idempotency: {ttl: 1h}", 1)
-		s.Features = append(s.Features, idempotency.Feature)
-		first := s.work()
-		s.publish("job", "long", 1000)
-		sim.Advance(time.Second)
-		s.publish("job", "long", 1000)
-		sim.Advance(time.Second)
-		first.Shutdown()
-		sim.Advance(time.Second)
-		// The duplicate was requeued first.
-		s.work()
-		sim.Advance(time.Minute)
-		if s.ended != 1 || s.stepsDone() != 1000 {
-			t.Errorf("%d steps in runs from %v, of which %d ended", s.stepsDone(), s.starts, s.ended)
+		s.yieldIdempotentJob()
+		s.deploy()
+		if len(s.starts) != 2 || s.starts[1] == 0 {
+			t.Errorf("runs started at %v", s.starts)
 		}
 	})
 }

@@ -109,20 +109,45 @@ func takeClaim(ticket *core.Ticket) (claim *state.Claim, held bool) {
 	return claim, held
 }
 
+// freeing collects the claims that some tickets give up.
+type freeing struct {
+	ended []state.Claim
+	// paused has the claims of jobs that will continue from a checkpoint, and handovers their transfers.
+	paused, handovers []state.Claim
+}
+
+// pause gives up the claim of a job that will be admitted again.
+func (f *freeing) pause(claim *state.Claim, job *core.Job) {
+	if job.Checkpoint().Saves == 0 {
+		f.ended = append(f.ended, *claim)
+		return
+	}
+	f.paused = append(f.paused, *claim)
+	f.handovers = append(f.handovers, state.Claim{Key: claim.Key, Owner: standIn(job), From: claim.Owner})
+}
+
+// handOver frees the keys after an error, as a retry does.
+func (k *keys) handOver(ctx context.Context, f *freeing) {
+	if len(f.paused) > 0 {
+		k.store.ReleaseWith(f.paused, func() error { return k.store.Transfer(ctx, state.LeaseTime, f.handovers...) })
+	}
+}
+
 func (k *keys) release(ctx context.Context, tickets []*core.Ticket) {
-	var claims []state.Claim
+	var f freeing
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
 		if held {
-			claims = append(claims, *claim)
+			f.pause(claim, ticket.Job())
 		}
 	}
-	k.store.Release(ctx, claims...)
+	k.store.Release(ctx, f.ended...)
+	k.handOver(ctx, &f)
 }
 
 func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
-	claims, finish := make([]state.Claim, 0, len(tickets)), k.store.Release
-	var yielded, handovers []state.Claim
+	f := freeing{ended: make([]state.Claim, 0, len(tickets))}
+	finish := k.store.Release
 	for _, ticket := range tickets {
 		claim, held := takeClaim(ticket)
 		end := ticket.Completion()
@@ -131,6 +156,8 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 			claim, held = new(k.claim(ticket.Job())), true
 		}
 		switch {
+		case !held && hasEnded(end) && ticket.Job().Checkpoint().Saves > 0:
+			claim = &state.Claim{Key: k.keyOf(ticket.Job()), Owner: standIn(ticket.Job())}
 		case !held:
 			continue
 		case end.Abandoned: // the retry must not start at once beside the abandoned handler
@@ -139,18 +166,19 @@ func (k *keys) complete(ctx context.Context, tickets []*core.Ticket) {
 		case end.Outcome == core.OutcomeSuccess:
 			claim.TTL = k.ttl
 			finish = k.store.Commit
-		case end.Verdict == core.VerdictRelease && end.Checkpointed != nil && !end.Lost:
-			yielded = append(yielded, *claim)
-			handovers = append(handovers, state.Claim{Key: claim.Key, Owner: standIn(end.Checkpointed), From: claim.Owner})
+		case end.Verdict == core.VerdictRelease && !end.Lost:
+			f.pause(claim, cmp.Or(end.Checkpointed, ticket.Job()))
 			continue
 		}
-		claims = append(claims, *claim)
+		f.ended = append(f.ended, *claim)
 	}
-	finish(ctx, claims...)
-	if len(yielded) > 0 {
-		// After an error the key is freed, as it is for a retry.
-		k.store.ReleaseWith(yielded, func() error { return k.store.Transfer(ctx, state.LeaseTime, handovers...) })
-	}
+	finish(ctx, f.ended...)
+	k.handOver(ctx, &f)
+}
+
+// hasEnded reports whether a job that did not run will not return either.
+func hasEnded(end core.Completion) bool {
+	return !end.Lost && (end.Outcome == core.OutcomeDiscarded || end.Outcome == core.OutcomeDead)
 }
 
 // listen marks the key of an abandoned handler that succeeded after all, so its retry is skipped.
