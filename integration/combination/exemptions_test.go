@@ -83,6 +83,12 @@ func (m model) mayLoseReplay() bool {
 	})
 }
 
+// mayLoseStepEverywhere reports whether the store may have forgotten a step whose job the broker has lost too.
+// Nobody can finish its record then.
+func (m model) mayLoseStepEverywhere() bool {
+	return m.has(func(e *event) bool { return e.is(actRollback) }) && m.has(func(e *event) bool { return e.is(actPurge, actDrop) })
+}
+
 // runsUnchecked reports whether on_outage: run lets a job start without a check for cancellation.
 func (m model) runsUnchecked(r *run) bool {
 	return m.onOutage == tracking.OutageRun && m.downtime(trackingStore, r.Start, r.Start) > outageWait

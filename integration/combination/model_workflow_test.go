@@ -82,7 +82,8 @@ func (m model) stepMatchesRuns(w *workflowRun, s *stepSpec, now time.Time) {
 			m.errorf("%s is skipped without a cause", s.Step)
 		}
 	}
-	if record, exists := w.records[s.Step]; exists && !record.State.Finished() && !m.mayLoseRecords() && !m.mayLoseReplay() {
+	record, exists := w.records[s.Step]
+	if exists && !record.State.Finished() && !m.mayLoseRecords() && !m.mayLoseReplay() && !m.mayLoseStepEverywhere() {
 		m.errorf("%s is %s, but recorded as %s", s.Step, status.State, record.State)
 	}
 }
