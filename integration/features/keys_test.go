@@ -146,6 +146,33 @@ func TestJobsOfEverySourceWaitUnderTheirKey(t *testing.T) {
 	}, "Redis", "PostgreSQL")
 }
 
+func TestALostStepOfAKeyedQueueIsPublishedAgainAndABlockedOneIsNot(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	e2e.EachKeyed(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b, "ordering: key", "retry_order: strict")
+		l.Edit("base_delay: 100ms", "base_delay: 5m")
+		l.Edit("processes:\n", "processes:\n  fair: {transport: "+b.Transport()+", queue: fair, "+fairByTenant+"}\n")
+		l.publish("failing", `{"do":["RETRY","SUCCESS"]}`, consumer.Key("k"))
+		l.command("workflows", "submit", l.writeFile("id: blocked\nsteps: {step: {process: play, type: play.job, meta: {partitionKey: k}}}"))
+		l.command("workflows", "submit", l.writeFile("id: lost\nsteps: {step: {process: fair, type: play.job, meta: {tenantId: a}}}"))
+		// With another state, the command cannot tell the workflow that it has deleted its step.
+		config := l.ReadConfig()
+		l.Edit("tracking: {transport: store}", "", "state: {transport: store}", "state: {transport: store, prefix: other}")
+		l.command("empty", "--process=fair", "--yes")
+		l.Configure(config)
+
+		host := l.Start(e2e.Worker, nil, "run", "--all")
+		l.awaitOutput("lost", "workflows", "ls", "--state=succeeded")
+		l.awaitOutput("with 1 behind it", "stats")
+		l.command("jobs", "retry", "failing")
+		l.awaitOutput("blocked", "workflows", "ls", "--state=succeeded")
+		if len(host.Entries("workflow.step_lost")) != 1 || len(l.ReadLedger()) != 4 {
+			t.Errorf("%d runs, want 4 and one lost step:\n%s", len(l.ReadLedger()), host.Stderr.Tail())
+		}
+	})
+}
+
 func TestMappedMessagesAreFiledUnderTheirMappedKey(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()

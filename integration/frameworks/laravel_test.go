@@ -386,10 +386,16 @@ func TestLaravelCommandsKeepWorking(t *testing.T) {
 					}
 				}
 			})
-			t.Run("SizeAndClearOfAKeyedQueue", func(t *testing.T) {
+			t.Run("SizeAgeAndClearOfAKeyedQueue", func(t *testing.T) {
 				site := site.on(t)
 				keyed := e2e.NewLab(t, site.Lab.Broker, "transports: {redis: {url: REDIS}}\nprocesses: {keyed: {transport: redis, queue: keyed, fair_by: type}}")
+				before := time.Now().Unix()
 				e2e.CLI{Lab: keyed, Binary: e2e.Stock}.Command("publish", "--process=keyed", "--type=any", "--count=2")
+				answer := site.Post("/oldest/keyed")
+				oldest, _ := strconv.ParseInt(strings.Trim(answer, "[]"), 10, 64)
+				if oldest < before || oldest > time.Now().Unix() {
+					t.Errorf("the oldest job is from %s, want about %d", answer, before)
+				}
 				sizes := site.Post("/sizes?queue=keyed")
 				output := site.Run("php", "artisan", "queue:clear", "--queue=keyed", "--force")
 				left := e2e.Keys(t, keyed.Client, "*{keyed}:keys:[^s]*")

@@ -89,6 +89,8 @@ Route::post('/sizes', static function (): array {
     return [Queue::size($queue), Queue::pendingSize($queue), Queue::delayedSize($queue)];
 });
 
+Route::post('/oldest/{queue}', static fn (string $queue): array => [Queue::creationTimeOfOldestPendingJob($queue)]);
+
 Route::post('/reports/{subject}/{count}', static function (string $subject, string $count): void {
     for ($n = 0; $n < (int) $count; $n++) {
         Report::dispatch($subject)->onQueue(request('queue'))->delay((int) request('delay') ?: null);

@@ -1,0 +1,25 @@
+package checkpoint
+
+import "testing"
+
+func TestOutageKeepsEveryRunningCheckpointAndABoundedShareOfTheOthers(t *testing.T) {
+	t.Parallel()
+	const kept = 100
+	value := make([]byte, maxDelayedBytes/kept-entryOverhead)
+	var entries []*entry
+	for i := range 4 * kept {
+		e := &entry{closed: i%2 == 0}
+		e.latest.Value = value
+		e.latest.Saves = 1
+		entries = append(entries, e)
+	}
+	w := newWriter(nil, nil)
+	w.requeue(entries)
+	byClosed := map[bool]int{}
+	for e := range w.pending {
+		byClosed[e.closed]++
+	}
+	if byClosed[false] != 2*kept || byClosed[true] != kept {
+		t.Errorf("%d running and %d ended runs are pending, want %d and %d", byClosed[false], byClosed[true], 2*kept, kept)
+	}
+}
