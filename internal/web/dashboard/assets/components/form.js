@@ -3,7 +3,7 @@ import { parseJSON } from "../lib/api.js";
 import { jsonText } from "../lib/format.js";
 import { refresh } from "../lib/live.js";
 import { Store } from "../lib/store.js";
-import { html, useRef, useState, withFields } from "../lib/view.js";
+import { html, useLayoutEffect, useRef, useState, withFields } from "../lib/view.js";
 import { Dialog, notify } from "./actions.js";
 import { Alert } from "./display.js";
 
@@ -26,6 +26,11 @@ export const openForm = (spec) => opened.set(spec);
 function Form({ spec }) {
   const [{ busy, error }, setStatus] = useState({ busy: false, error: "" });
   const form = useRef(/** @type {HTMLFormElement | null} */ (null));
+  // This runs before the dialog opens, which would otherwise focus its button to close.
+  useLayoutEffect(() => {
+    const field = form.current?.querySelector("[autofocus]") ?? form.current?.querySelector("input, select, textarea");
+    field?.toggleAttribute("autofocus", true);
+  }, []);
   const submit = withFields(async (fields) => {
     if (busy) return;
     setStatus({ busy: true, error: "" });
