@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/shared/stepctx"
 )
 
 // MaxCheckpointSize is the size of the largest checkpoint, in bytes of JSON.
@@ -67,7 +68,7 @@ func withoutValue(err error) error {
 //
 // A bulk handler passes the context of one job.
 func SaveCheckpoint(ctx context.Context, value any) error {
-	raw, err := encodeCheckpoint(value)
+	raw, err := prepareCheckpoint(ctx, value)
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func SaveCheckpoint(ctx context.Context, value any) error {
 // crash repeats the work before it. While the store is down, returning the error postpones the job,
 // which keeps the value. Without a store the error wraps errors.ErrUnsupported.
 func SaveCheckpointAndWait(ctx context.Context, value any) error {
-	raw, err := encodeCheckpoint(value)
+	raw, err := prepareCheckpoint(ctx, value)
 	if err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func SaveCheckpointAndWait(ctx context.Context, value any) error {
 //
 // Call it last before the commit. After an error, roll back and return it.
 func SaveCheckpointInTx(ctx context.Context, tx database.Tx, value any) error {
-	raw, err := encodeCheckpoint(value)
+	raw, err := prepareCheckpoint(ctx, value)
 	switch {
 	case err != nil:
 		return err
@@ -109,6 +110,15 @@ func saveAsIfCommitted(ctx context.Context, value json.RawMessage) error {
 		return nil
 	}
 	return err
+}
+
+// prepareCheckpoint returns the JSON of a value that the calling handler may save.
+func prepareCheckpoint(ctx context.Context, value any) (json.RawMessage, error) {
+	err := stepctx.BeforeCheckpoint(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	return encodeCheckpoint(value)
 }
 
 // encodeCheckpoint keeps a json.RawMessage as it is. A []byte becomes base64, as LoadCheckpoint expects.

@@ -82,6 +82,8 @@ func AddSteps(ctx context.Context, steps Steps) error {
 // SkipSteps chooses between branches: if the calling handler succeeds, the named steps are skipped,
 // and so are the steps that need their success. That is not a failure. Each must have the calling
 // step among its needs, or have been added by it. Join the branches with [WhenAny].
+//
+// A handler that saves checkpoints calls it after the last. A later save is an error.
 func SkipSteps(ctx context.Context, names ...string) error {
 	run := workflow.RunOf(ctx)
 	if run == nil {

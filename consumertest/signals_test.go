@@ -83,6 +83,19 @@ func TestRunStepReportsTheSkippedSteps(t *testing.T) {
 	}
 }
 
+func TestACheckpointAfterASkipFailsTheStep(t *testing.T) {
+	t.Parallel()
+	handlers := func(w *consumer.Worker) {
+		route.Handle(w, func(ctx context.Context, _ amount) error {
+			return errors.Join(consumer.SaveCheckpoint(ctx, 1), consumer.SkipSteps(ctx, "approve"), consumer.SaveCheckpoint(ctx, 2))
+		})
+	}
+	run := consumertest.RunStep(t, handlers, route, amount{5}, nil)
+	if len(run.Attempts) != 1 || !strings.Contains(run.String(), "skip steps after the last save") {
+		t.Errorf("got %s", run)
+	}
+}
+
 func TestRunWorkflowFailsTheTestIfAWaitCannotEnd(t *testing.T) {
 	t.Parallel()
 	test := &fatalRecorder{TB: t}

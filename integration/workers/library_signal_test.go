@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 )
@@ -50,6 +51,17 @@ func (c workflowClient) testSkip() {
 	c.expect("wait", `{`+id+`}`, "WorkflowFailed", `cannot skip "close"`)
 	c.expect("signal", `{`+id+`,"step":"approve"}`, "ApiError", "[skip|]")
 	c.expectSteps("-skip", map[string]string{"close": `["7 skipped 0","approve skipped 0","small succeeded 1"]`})
+}
+
+// The handler adds a step, skips those of its payload, saves, and is deferred twice.
+func (c workflowClient) testCheckpoint() {
+	const steps = `,"steps":{"chain":[{"name":"import","type":"LANG.resume","payload":%s},{"name":"close","type":"LANG.collect"}]}}`
+	c.expect("submit", `{"id":"LANG-resume"`+fmt.Sprintf(steps, `[]`), `"LANG-resume"`)
+	c.expect("wait", `{"id":"LANG-resume"}`, `"state":"succeeded"`)
+	c.expectSteps("-resume", map[string]string{"close": `"part-0 succeeded 1","part-1 succeeded 1","part-2 succeeded 1"]`})
+
+	c.expect("submit", `{"id":"LANG-early"`+fmt.Sprintf(steps, `["close"]`), `"LANG-early"`)
+	c.expect("wait", `{"id":"LANG-early"}`, "WorkflowFailed", "skip steps after the last save")
 }
 
 // A worker without the host's variables behaves as it does on a host that would ignore the skip.

@@ -59,6 +59,7 @@ func TestWorkflowsInTheLibraries(t *testing.T) {
 			"ASignalApprovesAStep":                      workflowClient.testApproval,
 			"ARejectionStartsTheFallback":               workflowClient.testRejection,
 			"AHandlerSkipsSteps":                        workflowClient.testSkip,
+			"ACheckpointKeepsStepsAndRefusesSkips":      workflowClient.testCheckpoint,
 			"AnOlderHostGetsNoSkip":                     workflowClient.testSkipOnAnOlderHost,
 		} {
 			t.Run(language.Name+"/"+name, func(t *testing.T) {

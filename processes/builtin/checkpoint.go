@@ -54,12 +54,19 @@ func (m *checkpointMembers) setCheckpointMember(name, value []byte, truncated bo
 	return true
 }
 
-// save saves the line's checkpoint for the job of ctx.
-func (m *checkpointMembers) save(ctx context.Context) error {
-	if len(m.checkpoint) == 0 {
+// save saves the line's checkpoint for the job of ctx. It first adds the line's steps, which may wait for the store.
+func (l *line) save(ctx context.Context) error {
+	if len(l.checkpoint) == 0 {
 		return fmt.Errorf("%w: it must be JSON of at most %d bytes", core.ErrInvalidCheckpoint, core.MaxCheckpointSize)
 	}
-	return core.SaveCheckpoint(ctx, m.checkpoint)
+	if l.badSteps && stepctx.From(ctx) != nil {
+		return core.Fail(errStepsTooLarge)
+	}
+	err := stepctx.BeforeCheckpoint(ctx, l.steps)
+	if err != nil {
+		return err
+	}
+	return core.SaveCheckpoint(ctx, l.checkpoint)
 }
 
 // concernsCheckpoint reports whether a reply saves or continues. A job that has succeeded or is discarded

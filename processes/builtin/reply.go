@@ -142,6 +142,8 @@ func (l *line) isReport() bool { return l.isObject && (l.progress != nil || l.lo
 // resultDropped starts the log member of a reply whose result the library could not encode.
 const resultDropped = "result dropped: "
 
+var errStepsTooLarge = errors.New("the steps of a reply must have less than 1 MiB: add more through the REST API")
+
 // reportResult passes on the result of a final line, and the workflow steps that it adds or skips.
 func (l *line) reportResult(ctx context.Context) {
 	if !l.isObject {
@@ -168,7 +170,7 @@ func (l *line) reportResult(ctx context.Context) {
 	case l.badResult:
 		step.FailOnSuccess(errors.New("the result must be valid JSON of less than 1 MiB"))
 	case l.badSteps:
-		step.FailOnSuccess(errors.New("the steps of a reply must have less than 1 MiB: add more through the REST API"))
+		step.FailOnSuccess(errStepsTooLarge)
 	default:
 		step.AddOnSuccess(l.steps)
 		l.reportSkip(ctx, step)

@@ -1,8 +1,10 @@
 package builtin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -16,12 +18,19 @@ type notedStep struct {
 	added   json.RawMessage
 	skipped []string
 	failure error
+	// beforeSave has the steps that were added at once.
+	beforeSave json.RawMessage
 }
 
 func (*notedStep) Describe(_ context.Context, job *core.Job) (*core.Job, error) { return job, nil }
 func (s *notedStep) AddOnSuccess(steps json.RawMessage)                         { s.added = steps }
 func (s *notedStep) SkipOnSuccess(names []string)                               { s.skipped = names }
 func (s *notedStep) FailOnSuccess(cause error)                                  { s.failure = cause }
+
+func (s *notedStep) BeforeCheckpoint(_ context.Context, steps json.RawMessage) error {
+	s.beforeSave = steps
+	return s.failure
+}
 
 func (s *notedStep) String() string {
 	if s.failure != nil {
@@ -59,6 +68,21 @@ func TestAReplySkipsSteps(t *testing.T) {
 		got := stepAfter(t.Context(), output).String()
 		if got != want {
 			t.Errorf("%.80s gives %s, want %s", output, got, want)
+		}
+	}
+}
+
+func TestAReplyAddsItsStepsBeforeItSaves(t *testing.T) {
+	t.Parallel()
+	const reply = `{"status":"RETRY","continue":true,"checkpoint":1,"steps":{"a":{}}}`
+	for failure, want := range map[error]string{nil: "1", core.ErrUnavailable: ""} {
+		step := &notedStep{failure: failure}
+		ctx := core.WithForegroundCheckpoint(context.WithValue(t.Context(), stepctx.Key{}, step), core.Checkpoint{})
+		last, _ := readReply(ctx, strings.NewReader(reply))
+		err := last.endWith(ctx, nil)
+		saved := string(currentCheckpoint(ctx))
+		if string(step.beforeSave) != `{"a":{}}` || saved != want || !errors.Is(err, cmp.Or(failure, errContinue)) {
+			t.Errorf("with the failure %v, it adds %s, saves %q and returns %v", failure, step.beforeSave, saved, err)
 		}
 	}
 }

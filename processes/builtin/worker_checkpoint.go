@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,8 +16,8 @@ var (
 	errNoIndex   = errors.New(`a checkpoint belongs to one job: in a bulk call, name it with "index", or put it into "results"`)
 )
 
-// answerRequestLocked serves a worker's load or save. c is nil if the call has ended. A value is saved
-// before this returns, so that saves keep their order and precede the reply. All that may wait for the
+// answerRequestLocked serves a worker's load or save. c is nil if the call has ended. A value without steps
+// is saved before this returns, so that saves keep their order and precede the reply. All that may wait for the
 // store happens in another goroutine.
 func (w *worker) answerRequestLocked(c *call, l *line) {
 	to := requester{input: w.input(), run: l.run, request: l.request}
@@ -36,12 +37,25 @@ func (w *worker) answerRequestLocked(c *call, l *line) {
 	if isClosed(c.replaced) {
 		core.RequestYield(job.ctx)
 	}
+	if l.steps != nil {
+		request := *l // the reader reuses its line
+		go func() { to.answer(nil, request.awaitIfAsked(job.ctx, request.save(job.ctx))) }()
+		return
+	}
 	err := l.save(job.ctx)
 	if l.waits {
 		go func() { to.answer(nil, core.AwaitCheckpoint(job.ctx, err)) }()
 		return
 	}
 	to.answer(nil, err)
+}
+
+// awaitIfAsked returns the result of a request whose save has returned saved.
+func (l *line) awaitIfAsked(ctx context.Context, saved error) error {
+	if !l.waits {
+		return saved
+	}
+	return core.AwaitCheckpoint(ctx, saved)
 }
 
 // requester is where the answer to a request goes.

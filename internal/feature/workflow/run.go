@@ -53,6 +53,8 @@ type Run struct {
 	skipped []int
 	// replySkips has the names in the handler's reply, which are not checked yet.
 	replySkips []string
+	// hasSkips is set once the handler has asked for a skip in any way.
+	hasSkips bool
 	// divertSkips is nil outside users' tests; see DivertSkips.
 	divertSkips func(names []string)
 }
@@ -74,6 +76,7 @@ func (w *Workflows) middleware(next core.Handler) core.Handler {
 		r.started = time.Now()
 		r.skipped = nil
 		r.replySkips = nil
+		r.hasSkips = false
 		r.mu.Unlock()
 		if err := next(core.WithReporter(context.WithValue(ctx, stepctx.Key{}, r), reporter{r, ctx}), job); err != nil {
 			return err
@@ -87,18 +90,45 @@ func (r *Run) afterSuccess(ctx context.Context) error {
 	r.mu.Lock()
 	object, skips, err := r.steps, r.replySkips, r.failure
 	r.mu.Unlock()
-	var steps []Step
-	if err == nil && object != nil && string(object) != "null" {
-		steps, err = r.workflows.ParseSteps(object)
-	}
 	if err != nil {
 		return core.Fail(err)
+	}
+	steps, err := r.parseSteps(object)
+	if err != nil {
+		return err
 	}
 	err = untilAvailable(ctx, func() error { return r.Add(ctx, steps) })
 	if err != nil || len(skips) == 0 {
 		return err
 	}
 	return untilAvailable(ctx, func() error { return r.Skip(ctx, skips) })
+}
+
+// parseSteps reads the steps of a reply, which may be nil.
+func (r *Run) parseSteps(object json.RawMessage) ([]Step, error) {
+	if object == nil || string(object) == "null" {
+		return nil, nil
+	}
+	steps, err := r.workflows.ParseSteps(object)
+	if err != nil {
+		return nil, core.Fail(err)
+	}
+	return steps, nil
+}
+
+// BeforeCheckpoint implements stepctx.Step.
+func (r *Run) BeforeCheckpoint(ctx context.Context, object json.RawMessage) error {
+	r.mu.Lock()
+	hasSkips := r.hasSkips
+	r.mu.Unlock()
+	if hasSkips {
+		return core.Fail(errSaveAfterSkip)
+	}
+	steps, err := r.parseSteps(object)
+	if err != nil {
+		return err
+	}
+	return r.Add(ctx, steps)
 }
 
 // untilAvailable repeats a call of a handler's run through an outage of the store.

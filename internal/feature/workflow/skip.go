@@ -16,6 +16,7 @@ const (
 func (r *Run) Skip(ctx context.Context, names []string) error {
 	r.mu.Lock()
 	divert := r.divertSkips
+	r.hasSkips = r.hasSkips || len(names) > 0
 	r.mu.Unlock()
 	if divert != nil {
 		divert(names)
@@ -40,9 +41,13 @@ func (r *Run) SkipOnSuccess(names []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.replySkips = names
+	r.hasSkips = len(names) > 0
 }
 
-var errTooManySkipped = invalid("a step can skip at most %d steps: skip one step that the others need", MaxSkipped)
+var (
+	errTooManySkipped = invalid("a step can skip at most %d steps: skip one step that the others need", MaxSkipped)
+	errSaveAfterSkip  = invalid("a checkpoint does not keep skips: skip steps after the last save")
+)
 
 // dependants returns the indexes of steps that this one may skip.
 func (r *Run) dependants(ctx context.Context, names []string) ([]int, error) {

@@ -17,6 +17,9 @@ type Step interface {
 	// SkipOnSuccess notes the names of the steps that a reply skips, which may include steps that it adds.
 	// It does not block. A name that cannot be skipped makes the step a dead letter.
 	SkipOnSuccess(names []string)
+	// BeforeCheckpoint is called before a save, because a later run will not repeat what precedes that. It
+	// adds steps, which may be nil, and fails if the run has skipped any.
+	BeforeCheckpoint(ctx context.Context, steps json.RawMessage) error
 	// FailOnSuccess makes the step a dead letter if its handler succeeds.
 	FailOnSuccess(cause error)
 }
@@ -36,4 +39,13 @@ func Describe(ctx context.Context, job *core.Job) (*core.Job, error) {
 		return step.Describe(ctx, job)
 	}
 	return job, nil
+}
+
+// BeforeCheckpoint is Step.BeforeCheckpoint for a job that may not be a step.
+func BeforeCheckpoint(ctx context.Context, steps json.RawMessage) error {
+	step := From(ctx)
+	if step == nil {
+		return nil
+	}
+	return step.BeforeCheckpoint(ctx, steps)
 }

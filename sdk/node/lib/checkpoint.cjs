@@ -79,18 +79,28 @@ class Checkpoint {
   /**
    * @param {unknown} value
    * @param {boolean} wait
+   * @param {Map<string, object>} steps the host adds them first, and they are then removed
    */
-  async save(value, wait) {
+  async save(value, wait, steps) {
     const text = encode(value);
     const requests = this.#requests;
-    if (requests && !requests.channel.hostKeepsCheckpoints) throw new CheckpointError("this host keeps no checkpoints: upgrade it, and pass on its environment");
-    const members = `${this.#address},"checkpoint":${text}`;
-    if (!requests?.channel.answersRequests) {
+    if (!requests) {
       this.#text = text;
-      requests?.channel.send(`{${members}}`);
       return;
     }
-    const answer = await requests.ask(wait ? `${members},"wait":true` : members);
+    if (!requests.channel.hostKeepsCheckpoints) throw new CheckpointError("this host keeps no checkpoints: upgrade it, and pass on its environment");
+    const sent = [...steps.keys()];
+    let members = `${this.#address},"checkpoint":${text}`;
+    if (sent.length > 0) members += `,"steps":${stringify(steps, { lenient: true })}`;
+    /** @type {Answer} */
+    let answer = {};
+    if (requests.channel.answersRequests) {
+      answer = await requests.ask(wait ? `${members},"wait":true` : members);
+    } else {
+      this.#text = text;
+      requests.channel.send(`{${members}}`);
+    }
+    for (const name of sent) steps.delete(name);
     if (answer.yield) throw new Yielded("the job yields at its checkpoint");
   }
 }

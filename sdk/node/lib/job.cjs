@@ -12,7 +12,7 @@ const { stepsDocument } = require("./workflow.cjs");
  * @typedef {{state: StepStatus["state"], result?: any, error?: string, reason?: string, sender?: string}} NeededStep
  */
 /** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
-/** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean): Promise<void>}} SavedCheckpoint */
+/** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean, steps: Map<string, object>): Promise<void>}} SavedCheckpoint */
 
 /**
  * One attempt at a job. `new Job({payload})` makes one for a unit test.
@@ -95,7 +95,8 @@ class Job {
    * @returns {Promise<void>}
    */
   async saveCheckpoint(value, { wait = false } = {}) {
-    await this.#savedCheckpoint().save(value, wait);
+    if (this.skippedSteps.length > 0) throw new Fail("a checkpoint does not keep skips: skip steps after the last save");
+    await this.#savedCheckpoint().save(value, wait, this.addedSteps);
   }
 
   /**
@@ -135,7 +136,7 @@ class Job {
   }
 
   /**
-   * Adds steps to the job's workflow once the handler has returned.
+   * Adds steps to the job's workflow at the next checkpoint, or once the handler has returned.
    * @param {Part} steps
    */
   addSteps(steps) {

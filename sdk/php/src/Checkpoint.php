@@ -29,7 +29,8 @@ final class Checkpoint
         return $this->value;
     }
 
-    public function save(mixed $value, bool $wait): void
+    /** @param array<mixed> $steps the host adds them first */
+    public function save(mixed $value, bool $wait, array $steps): void
     {
         $json = self::encode($value);
         $channel = $this->channel;
@@ -45,6 +46,9 @@ final class Checkpoint
         }
         // The value is taken from its text, because an iterator can be read only once.
         $message = ['checkpoint' => json_decode($json, false, Json::DECODE_DEPTH)];
+        if ($steps) {
+            $message['steps'] = (object) $steps;
+        }
         if (!$channel->answersRequests()) {
             $this->value = Json::decode($json);
             $channel->send($this->address + $message);

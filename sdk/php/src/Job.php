@@ -54,7 +54,13 @@ final class Job
      */
     public function saveCheckpoint(mixed $value, bool $wait = false): void
     {
-        $this->saved()->save($value, $wait);
+        if ($this->skippedSteps) {
+            throw new Fail('a checkpoint does not keep skips: skip steps after the last save');
+        }
+        $this->saved()->save($value, $wait, $this->addedSteps);
+        if ($this->channel !== null) {
+            $this->addedSteps = [];
+        }
     }
 
     /** Reports progress, which restarts the job's time limit. */
@@ -130,7 +136,7 @@ final class Job
     }
 
     /**
-     * Adds steps to the job's workflow once the handler has returned.
+     * Adds steps to the job's workflow at the next checkpoint, or once the handler has returned.
      *
      * @param Step|Steps|iterable<Step|Steps> $steps
      */

@@ -79,23 +79,32 @@ class Checkpoint:
             return self._requests.ask(self._address).get("checkpoint")
         return json.loads(self._text)
 
-    def save(self, value: object, wait: bool) -> None:
+    def save(self, value: object, wait: bool, steps: dict[str, Any]) -> None:
+        """Save a value. The host first adds the steps, which are then removed."""
         text = _encode(value)
         requests = self._requests
-        if requests and not requests.channel.host_keeps_checkpoints:
+        if not requests:
+            self._text = text
+            return
+        if not requests.channel.host_keeps_checkpoints:
             raise CheckpointError(
                 "this host keeps no checkpoints: "
                 "upgrade it, and pass on its environment"
             )
         members = b'%b,"checkpoint":%b' % (self._address, text)
-        if requests and requests.channel.answers_requests:
+        sent = dict(steps)
+        if sent:
+            members += b',"steps":%b' % encode(sent)
+        answer: Message = {}
+        if requests.channel.answers_requests:
             answer = requests.ask(members + b',"wait":true' if wait else members)
-            if answer.get("yield"):
-                raise Yielded("the job yields at its checkpoint")
-            return
-        self._text = text
-        if requests:
+        else:
+            self._text = text
             requests.channel.send_members(members)
+        for name in sent:
+            steps.pop(name, None)
+        if answer.get("yield"):
+            raise Yielded("the job yields at its checkpoint")
 
 
 def _encode(value: object) -> bytes:

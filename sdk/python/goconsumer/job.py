@@ -70,7 +70,11 @@ class Job:
         It raises Yielded if the job must continue in another run; let that pass. With
         wait, it returns only once the state store has the value.
         """
-        self._saved.save(value, wait)
+        if self.skipped_steps:
+            raise Fail(
+                "a checkpoint does not keep skips: skip steps after the last save"
+            )
+        self._saved.save(value, wait, self.added_steps)
 
     def needed_steps(self, client: Client | None = None) -> dict[str, dict[str, Any]]:
         """Return the state, result and error of the needed steps, by name.
@@ -105,7 +109,7 @@ class Job:
         return step.get("result")
 
     def add_steps(self, steps: Part) -> None:
-        """Add steps to the job's workflow once the handler has returned."""
+        """Add steps to the job's workflow at the next checkpoint or on success."""
         if not self.step_name:
             raise Fail("only a step of a workflow can add steps")
         self.added_steps.update(json.loads(encode(_document(steps, self.added_steps))))

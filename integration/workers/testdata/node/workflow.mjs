@@ -1,6 +1,6 @@
 // Runs steps, or calls the client method in argv with the JSON on stdin.
 import { readFileSync } from "node:fs";
-import { batch, Client, chain, Worker } from "goconsumer";
+import { batch, Client, chain, Defer, Worker } from "goconsumer";
 
 /** @typedef {import("goconsumer").Step & {chain?: Plan[], batch?: Plan[]}} Plan */
 
@@ -22,6 +22,13 @@ worker.handle("node.collect", async (job) =>
 );
 worker.handle("node.circular", (job) => Object.assign(job.payload, { self: job.payload }));
 worker.handle("node.skip", (job) => job.skipSteps(...job.payload));
+worker.handle("node.resume", async (job) => {
+  const part = (await job.loadCheckpoint()) ?? 0;
+  job.addSteps({ name: `part-${part}`, type: "node.repeat", payload: { times: 1 } });
+  job.skipSteps(...job.payload);
+  await job.saveCheckpoint(part + 1);
+  if (part < 2) throw new Defer("to be continued", { delayMs: 1 });
+});
 worker.handle("node.needs", (job) => job.neededSteps());
 
 async function call() {

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 // Runs steps, or calls the client method in argv with the JSON on stdin.
 
-use GoConsumer\{ApiError, Client, Job, Signal, Step, Steps, Worker};
+use GoConsumer\{ApiError, Client, Defer, Job, Signal, Step, Steps, Worker};
 
 require __DIR__ . '/goconsumer/autoload.php';
 
@@ -41,6 +41,15 @@ $worker->handle('php.circular', function (): object {
     return $value->self = $value;
 });
 $worker->handle('php.skip', fn (Job $job) => $job->skipSteps(...$job->payload));
+$worker->handle('php.resume', function (Job $job): void {
+    $part = $job->loadCheckpoint() ?? 0;
+    $job->addSteps(new Step("part-$part", 'php.repeat', ['times' => 1]));
+    $job->skipSteps(...$job->payload);
+    $job->saveCheckpoint($part + 1);
+    if ($part < 2) {
+        throw new Defer('to be continued', 1);
+    }
+});
 $worker->handle('php.needs', fn (Job $job): array => $job->neededSteps());
 if ($argc === 1) {
     $worker->run();

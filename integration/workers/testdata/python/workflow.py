@@ -4,7 +4,18 @@ import json
 import sys
 from typing import Any
 
-from goconsumer import ApiError, Client, Job, Signal, Step, Steps, Worker, batch, chain
+from goconsumer import (
+    ApiError,
+    Client,
+    Defer,
+    Job,
+    Signal,
+    Step,
+    Steps,
+    Worker,
+    batch,
+    chain,
+)
 
 worker = Worker()
 
@@ -57,6 +68,17 @@ def circular(job: Job) -> object:
 @worker.handle("python.skip")
 def skip(job: Job) -> None:
     job.skip_steps(*job.payload)
+
+
+@worker.handle("python.resume")
+def resume(job: Job) -> None:
+    """Add one step in each run. It also skips the steps of the payload."""
+    part = job.load_checkpoint() or 0
+    job.add_steps(Step(f"part-{part}", "python.repeat", {"times": 1}))
+    job.skip_steps(*job.payload)
+    job.save_checkpoint(part + 1)
+    if part < 2:
+        raise Defer("to be continued", 1)
 
 
 @worker.handle("python.needs")

@@ -21,7 +21,7 @@ export type Origin = {
 };
 export type SavedCheckpoint = {
     load(): Promise<any>;
-    save(value: unknown, wait: boolean): Promise<void>;
+    save(value: unknown, wait: boolean, steps: Map<string, object>): Promise<void>;
 };
 /** @import { Client, StepStatus } from "./client.cjs" */
 /** @import { Part } from "./workflow.cjs" */
@@ -30,7 +30,7 @@ export type SavedCheckpoint = {
  * @typedef {{state: StepStatus["state"], result?: any, error?: string, reason?: string, sender?: string}} NeededStep
  */
 /** @typedef {{route: string, key?: string | {base64: string}, timestamp?: number, headers: Record<string, any>, properties: Record<string, any>, body?: string | null}} Origin */
-/** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean): Promise<void>}} SavedCheckpoint */
+/** @typedef {{load(): Promise<any>, save(value: unknown, wait: boolean, steps: Map<string, object>): Promise<void>}} SavedCheckpoint */
 /**
  * One attempt at a job. `new Job({payload})` makes one for a unit test.
  * @template [Payload=any]
@@ -124,7 +124,7 @@ declare class Job<Payload = any> {
      */
     stepResult(name: string, client?: Client): Promise<any>;
     /**
-     * Adds steps to the job's workflow once the handler has returned.
+     * Adds steps to the job's workflow at the next checkpoint, or once the handler has returned.
      * @param {Part} steps
      */
     addSteps(steps: Part): void;
