@@ -3,6 +3,7 @@ package kafka_test
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -222,8 +223,7 @@ func TestRunningWorkerFindsAPublishersTierWithoutListingAllTopics(t *testing.T) 
 	d.SetRiskInterval(time.Second)
 	var listings atomic.Int64
 	proxy.FilterMessages(func(m testkafka.Message) testproxy.Action {
-		// Such a request ends with empty tags, a null list of topics, two flags and empty tags.
-		if m.Request == kmsg.Metadata && m.Direction != testproxy.ToClient && bytes.HasSuffix(m.Bytes, make([]byte, 5)) {
+		if listsAllTopics(m) {
 			listings.Add(1)
 		}
 		return testproxy.Pass
@@ -241,6 +241,16 @@ func TestRunningWorkerFindsAPublishersTierWithoutListingAllTopics(t *testing.T) 
 	if listings.Load() > 0 && searchesByName(t, q) {
 		t.Errorf("all topics were listed %d times", listings.Load())
 	}
+}
+
+func listsAllTopics(m testkafka.Message) bool {
+	if m.Request != kmsg.Metadata || m.Direction == testproxy.ToClient {
+		return false
+	}
+	// The header ends with the client's id. Empty tags, a null list of topics, two flags and empty tags follow.
+	const idLengthAt = 8
+	idLength := int(binary.BigEndian.Uint16(m.Bytes[idLengthAt:]))
+	return bytes.Equal(m.Bytes[idLengthAt+2+idLength:], make([]byte, 5))
 }
 
 func searchesByName(t *testing.T, q *testqueue.Queue) bool {
