@@ -17,6 +17,8 @@ func TestLaravelBehavesAsUnderQueueWork(t *testing.T) {
 		shop := newProject(t, servers, "Shop", "QUEUE_CONNECTION="+stock)
 		blog := newProject(t, servers, "Blog", "QUEUE_CONNECTION="+stock, "CACHE_DRIVER=redis")
 		t.Log(shop.run("php artisan --version"))
+		// Laravel's file cache deletes a new entry that a worker reads before it is written, so the restart's entry must exist.
+		shop.run("php artisan queue:restart")
 		before := runMoveScenario(shop, blog, "queue:work")
 
 		for _, p := range []*project{shop, blog} {
