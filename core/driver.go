@@ -315,6 +315,8 @@ type Capabilities struct {
 	// Keyed means that the broker keeps a queue for each key if Binding.IsKeyed; see keyed.go. Such a
 	// source supports Binding.FairBy and RetryStrict.
 	Keyed bool
+	// StrictRetries means that a source which is not Keyed supports RetryStrict by its own means.
+	StrictRetries bool
 	// Notes describe the source's limitations to operators.
 	Notes []string
 }

@@ -138,7 +138,7 @@ func checkKeys(b Binding, c Capabilities, transport string) error {
 		return nil
 	case b.Ordering != OrderingKey && b.Ordering != OrderingPartition:
 		return Setupf("process %s: retry_order: strict needs ordering: key; add that, or remove retry_order", b.Process)
-	case !c.Keyed && !c.InPlace:
+	case !c.Keyed && !c.InPlace && !c.StrictRetries:
 		return Setupf("process %s: transport %s does not support retry_order: strict; remove it, or choose another transport", b.Process, transport)
 	}
 	return nil

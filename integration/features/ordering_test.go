@@ -110,8 +110,8 @@ func TestStrictKeyContinuesWhenItsFailedJobIsCancelledOrRetried(t *testing.T) {
 	}{"cancel": {tracking.StateDiscarded, 2}, "retry": {tracking.StateComplete, 3}} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t, newKafka(t), "ordering: key")
-			l.Edit("kafka: {group", "kafka: {retry_order: strict, group", "base_delay: 100ms", "base_delay: 5m")
+			l := newLab(t, newKafka(t), "ordering: key", "retry_order: strict")
+			l.Edit("base_delay: 100ms", "base_delay: 5m")
 			l.publish("failing", `{"do":["RETRY","SUCCESS"]}`, consumer.Key("k"))
 			l.publish("next", `{}`, consumer.Key("k"))
 			l.work()

@@ -19,12 +19,12 @@ func TestDriversAcceptEveryValidConfig(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "consumer.yaml")
 	valid := map[string]int{}
-	for _, url := range []string{"redis://h", "amqp://h", "kafka://h"} {
+	for _, url := range []string{"redis://h", "amqp://h", "kafka://h", "postgres://h/d"} {
 		for _, ordering := range []string{"none", "key", "partition", "queue"} {
 			for _, more := range []string{
 				"priority: none", "priority: levels", "priority: levels, accept: [priority]", "priority: levels, amqp: {queue_type: classic}",
 				"delay_tiers: [1h]", "delay_tiers: [1m, 1h]", "amqp: {delay: ttl, delay_queue: d}", "amqp: {delay: ttl, delay_queue: d}, accept: [delay]",
-				"kafka: {mode: share}", "kafka: {retry_order: strict}",
+				"kafka: {mode: share}", "kafka: {retry_order: strict}", "retry_order: strict", "fair_by: type",
 			} {
 				text := fmt.Sprintf("transports: {t: {url: %q}}\nprocesses:\n  p: {transport: t, queue: q, ordering: %s, %s}\n", url, ordering, more)
 				if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -44,7 +44,7 @@ func TestDriversAcceptEveryValidConfig(t *testing.T) {
 			}
 		}
 	}
-	if len(valid) != 3 {
+	if len(valid) != 4 {
 		t.Errorf("of all files these passed: %v", valid)
 	}
 }

@@ -57,7 +57,7 @@ func configKeys() []schema.Key {
 			Doc: "auto creates missing topics, passive checks that they exist, none does neither."},
 		{Name: "partitions", Type: schema.Int(1, 10_000), Doc: "Partitions of created topics. The default is the broker's."},
 		{Name: "replication", Type: schema.Int(1, 100), Doc: "Replication factor of created topics. The default is 3, or the number of brokers if lower."},
-		{Name: "retry_order", Type: schema.Enum("relaxed", "strict"), Default: string(d.RetryOrder), Doc: "Replaces the retry_order of the process."},
+		{Name: "retry_order", Type: schema.Enum("relaxed", "strict"), Default: string(d.RetryOrder), Doc: "strict has the effect of retry_order: strict on the process."},
 		{Name: "window", Type: schema.Int(1, group.MaxWindow), Default: d.Window, Doc: "Unfinished records held per partition."},
 		{Name: "protocol", Type: schema.Enum("classic", "next"), Default: string(d.Protocol), Doc: "Group protocol. next is KIP-848 and needs Kafka 4."},
 		{Name: "mode", Type: schema.Enum("group", "share"), Default: string(d.Mode), Doc: "Consumer group, or experimental share group (KIP-932)."},

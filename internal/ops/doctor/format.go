@@ -57,6 +57,6 @@ func (c *checkup) changeOrder() {
 	order, _ := c.Process.Setting("kafka.retry_order")
 	if order != "strict" {
 		c.Add("format", transport.SeverityWarning, "the later changes of a row overtake one that is retried",
-			"a copy of the table can end with stale rows", "set kafka.retry_order: strict")
+			"a copy of the table can end with stale rows", "set retry_order: strict")
 	}
 }

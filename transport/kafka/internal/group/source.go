@@ -184,6 +184,7 @@ func Capabilities(cfg *queue.Config) core.Capabilities {
 		CrashCount:     core.SupportWeaker,
 		SettleBatches:  1024, // a batch waits for the next commit and must not block later ones
 		Lanes:          true,
+		StrictRetries:  true,
 		Notes: []string{
 			order,
 			"crash counts are an upper bound: they cover every job that may have been in flight when a worker crashed or was disconnected for longer than the session timeout",
