@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -29,6 +30,7 @@ func TestDeadJobsAndALostHostAreAnnouncedOnce(t *testing.T) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
+			t.Log("posted:", m.State, m.Kind)
 			messages = append(messages, m.State+" "+m.Kind)
 		}))
 		t.Cleanup(chat.Close)
@@ -42,7 +44,8 @@ func TestDeadJobsAndALostHostAreAnnouncedOnce(t *testing.T) {
 		}
 
 		l := e2e.NewPlay(t, b, "1")
-		l.Edit("transports:\n", fmt.Sprintf("state: {transport: store}\nnotify: {url: %q}\ntransports:\n  store: {url: %q}\n", chat.URL, testredis.Start(t).URL()))
+		store := testredis.Start(t)
+		l.Edit("transports:\n", fmt.Sprintf("state: {transport: store}\nnotify: {url: %q}\ntransports:\n  store: {url: %q}\n", chat.URL, store.URL()))
 		cli := e2e.CLI{Lab: l, Binary: e2e.Worker}
 		first := cli.Work()
 		l.Push("play", "play.job", 0, 30, func(int) string { return `{"do":["FAIL"]}` })
@@ -50,6 +53,13 @@ func TestDeadJobsAndALostHostAreAnnouncedOnce(t *testing.T) {
 		cli.Work()
 		expectChat("open jobs_dead")
 
+		// A sender that is killed before it has marked its message makes the next one repeat it.
+		client := store.Client()
+		e2e.Eventually(t, time.Minute, "the message is marked", func() bool {
+			return slices.ContainsFunc(e2e.Keys(t, client, "*notify:1:{*}"), func(key string) bool {
+				return strings.Contains(fmt.Sprint(client.HVals(t.Context(), key).Val()), `"announced":true`)
+			})
+		})
 		first.Kill()
 		expectChat("open host_lost", "open jobs_dead")
 		machine, err := os.Hostname()
