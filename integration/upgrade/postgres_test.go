@@ -181,6 +181,10 @@ func migrateByScript(current e2e.CLI, db testsql.DB) {
 			current.T.Fatal(err)
 		}
 	}
+	_, err := db.Pool.Exec("INSERT INTO consumer_tracking_records (id) VALUES ('early')")
+	if err == nil || !strings.Contains(err.Error(), "not converted yet") {
+		current.T.Errorf("a record before the conversion: %v", err)
+	}
 	wantExit78(current, "lacks the migration 011", "run", "--all")
 	migrate(current)
 }

@@ -102,3 +102,22 @@ CREATE INDEX IF NOT EXISTS consumer_tracking_stale_due ON consumer_tracking_stal
 
 -- Release 0.4.0 kept records in a binary form. Its hosts cannot start without that table.
 ALTER TABLE IF EXISTS consumer_tracking_jobs RENAME TO consumer_tracking_unconverted;
+
+-- Until those records are converted, a new one could take the numeric id or the job id of one of them.
+DO $$
+BEGIN
+    IF to_regclass('consumer_tracking_unconverted') IS NULL THEN
+        RETURN;
+    END IF;
+    CREATE OR REPLACE FUNCTION consumer_tracking_converting() RETURNS trigger LANGUAGE plpgsql AS $body$
+    BEGIN
+        IF current_setting('consumer.converting', true) = 'on' THEN
+            RETURN NULL;
+        END IF;
+        RAISE undefined_table USING MESSAGE = 'the tracking records are not converted yet: run consumer db migrate';
+    END
+    $body$;
+    CREATE OR REPLACE TRIGGER consumer_tracking_converting BEFORE INSERT ON consumer_tracking_records
+        FOR EACH STATEMENT EXECUTE FUNCTION consumer_tracking_converting();
+END
+$$;

@@ -123,6 +123,7 @@ BEGIN
     FROM consumer_tracking_writes;
     INSERT INTO consumer_tracking_changes (worked_micros) SELECT worked_micros FROM consumer_tracking_writes ORDER BY position DESC LIMIT 1;
     PERFORM consumer_count_records('consumer_tracking_records');
+    DROP FUNCTION IF EXISTS consumer_tracking_converting CASCADE;
     DROP TABLE consumer_tracking_unconverted, consumer_tracking_writes, consumer_tracking_compaction, consumer_tracking_fields, consumer_tracking_terms;
 END
 $$;

@@ -16,6 +16,8 @@ import (
 const (
 	recordsConverted = "011_tracking_changes"
 	oldRecords       = "consumer_tracking_unconverted"
+	// passGuard lets a transaction insert records before the conversion has ended.
+	passGuard = "SET LOCAL consumer.converting = 'on'"
 
 	recordsBatch      = 2000
 	recordsBatchBytes = 16 << 20
@@ -45,7 +47,7 @@ func convertRecords(ctx context.Context, m *migrator) error {
 				return false, fmt.Errorf("job %q: %w; delete its rows from %s to go on without it", entry.ID, err, oldRecords)
 			}
 		}
-		tx.Queue(insertRecords.Of(rows))
+		tx.Queue(pgsql.Exec(passGuard), insertRecords.Of(rows))
 		return true, nil
 	})
 	if err != nil {

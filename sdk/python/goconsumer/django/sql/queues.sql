@@ -840,6 +840,25 @@ CREATE INDEX IF NOT EXISTS consumer_tracking_stale_due ON consumer_tracking_stal
 -- Release 0.4.0 kept records in a binary form. Its hosts cannot start without that table.
 ALTER TABLE IF EXISTS consumer_tracking_jobs RENAME TO consumer_tracking_unconverted;
 
+-- Until those records are converted, a new one could take the numeric id or the job id of one of them.
+DO $$
+BEGIN
+    IF to_regclass('consumer_tracking_unconverted') IS NULL THEN
+        RETURN;
+    END IF;
+    CREATE OR REPLACE FUNCTION consumer_tracking_converting() RETURNS trigger LANGUAGE plpgsql AS $body$
+    BEGIN
+        IF current_setting('consumer.converting', true) = 'on' THEN
+            RETURN NULL;
+        END IF;
+        RAISE undefined_table USING MESSAGE = 'the tracking records are not converted yet: run consumer db migrate';
+    END
+    $body$;
+    CREATE OR REPLACE TRIGGER consumer_tracking_converting BEFORE INSERT ON consumer_tracking_records
+        FOR EACH STATEMENT EXECUTE FUNCTION consumer_tracking_converting();
+END
+$$;
+
 INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['010_tracking_records']) WHERE true ON CONFLICT DO NOTHING;
 
 -- 011_tracking_changes
@@ -968,6 +987,7 @@ BEGIN
     FROM consumer_tracking_writes;
     INSERT INTO consumer_tracking_changes (worked_micros) SELECT worked_micros FROM consumer_tracking_writes ORDER BY position DESC LIMIT 1;
     PERFORM consumer_count_records('consumer_tracking_records');
+    DROP FUNCTION IF EXISTS consumer_tracking_converting CASCADE;
     DROP TABLE consumer_tracking_unconverted, consumer_tracking_writes, consumer_tracking_compaction, consumer_tracking_fields, consumer_tracking_terms;
 END
 $$;
