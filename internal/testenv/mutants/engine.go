@@ -112,7 +112,7 @@ func engineMutants() []mutant {
 		{
 			bug: "a Charged copy counts another crash at each delivery", file: "core/suspect.go", pkg: pkg, test: "TestCompletedIsolatedRunCountsNoCrash/retry/lanes",
 			old: "t.delivery.Charged && found == 0",
-			new: "false",
+			new: "t.delivery.Charged && found < 0",
 		},
 		{
 			bug: "a disconnect counts as a crash", file: "core/isolator.go", pkg: pkg, test: "TestDisconnectsDuringIsolationDoNotDeadLetter/upper_bound",
