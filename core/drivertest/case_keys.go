@@ -12,9 +12,11 @@ import (
 	"github.com/goconsumer/consumer/core"
 )
 
-// keyCases cover the order per key of a keyed queue.
+// keyCases cover the order per key.
 func keyCases() []Case {
-	return forKeyedQueues(
+	strict := Case{Name: "later jobs of a key wait for a retry under a strict order", Exercises: []string{"StrictRetries"},
+		needs: func(p Powers) bool { return p.StrictRetries }, run: strictRetry}
+	keyed := forKeyedQueues(
 		Case{Name: "three workers keep a strict order through retries while jobs arrive on two paths", run: strictOrderUnderLoad},
 		Case{Name: "a claim takes one job of an ordering key", run: oneJobOfAKey},
 		Case{Name: "a failed job blocks only its key under a strict order", run: blockedKey},
@@ -28,6 +30,7 @@ func keyCases() []Case {
 		Case{Name: "long and binary keys stay apart", run: unusualKeys},
 		Case{Name: "an ordered job that a limit holds back keeps its position at the broker", run: orderedJobsWaitAtTheBroker},
 	)
+	return append(keyed, strict)
 }
 
 func forKeyedQueues(cases ...Case) []Case {
@@ -190,15 +193,18 @@ func blockedKey(k *kit) {
 	}
 }
 
-func deadJobUnblocks(k *kit) {
+func strictRetry(k *kit) {
 	k.useOrdering(core.RetryStrict)
-	d := k.open()
-	k.publish(d, k.jobsOf("a", 2)...)
+	k.publish(k.open(), k.jobsOf("a", 2)...)
 	k.start(failing("a-0"))
 	k.awaitOutcomes("a-1", core.OutcomeSuccess)
 	k.awaitOutcomes("a-0", core.OutcomeRequeued, core.OutcomeRequeued, core.OutcomeDead)
 	k.checkSequence("a", 2)
-	keys := k.keyStats(d).Keys
+}
+
+func deadJobUnblocks(k *kit) {
+	strictRetry(k)
+	keys := k.keyStats(k.open()).Keys
 	if keys.BlockedKeys != 0 || len(keys.Largest) != 0 {
 		k.Errorf("the keys are %+v, want none", keys)
 	}
