@@ -71,7 +71,8 @@ func TestACeleryApplicationMovesUnchanged(t *testing.T) {
 				return runPythonScenario(app, neighbour, w)
 			}
 			compareScenarios(t, want, func(t *testing.T) observations {
-				return scenario(t, workers{command: "python -m celery -A shop worker -c 2"}, func(*pythonApp) {})
+				// Celery acknowledges a task after its pool has started it, and a stop in between requeues it.
+				return scenario(t, workers{command: "python -m celery -A shop worker -c 2", repeatsAtStop: true}, func(*pythonApp) {})
 			}, func(t *testing.T) observations {
 				return scenario(t, workers{command: celeryHost + " -c 2", reloads: true}, (*pythonApp).installLibrary)
 			})

@@ -21,6 +21,8 @@ type workers struct {
 	command string
 	// reloads says that a deploy is SIGHUP. Otherwise it is a graceful stop and a new start.
 	reloads bool
+	// repeatsAtStop says that a graceful stop can run a task twice. Such a repeat is not counted.
+	repeatsAtStop bool
 	// ready is a text that the ledger must have before tasks are published. It may be empty.
 	ready string
 }
@@ -68,7 +70,7 @@ func runPythonScenario(app, neighbour *pythonApp, w workers) observations {
 	stopGracefully(app, running)
 	seen["long"] = strings.Join(app.noted("long-"), ", ")
 	for each, n := range published {
-		seen["orders of "+each.name] = describeOrders(each, n)
+		seen["orders of "+each.name] = describeOrders(each, n, w)
 	}
 	return seen
 }
@@ -82,7 +84,7 @@ func stopGracefully(a *pythonApp, p *e2e.Program) {
 
 const everyOrderOnce = "each has run once, in its own application"
 
-func describeOrders(a *pythonApp, published int) string {
+func describeOrders(a *pythonApp, published int, w workers) string {
 	var got, want []string
 	for _, line := range a.noted(" order ") {
 		_, order, _ := strings.Cut(line, " order ")
@@ -93,6 +95,9 @@ func describeOrders(a *pythonApp, published int) string {
 	}
 	slices.Sort(got)
 	slices.Sort(want)
+	if w.repeatsAtStop {
+		got = slices.Compact(got)
+	}
 	if slices.Equal(got, want) {
 		return everyOrderOnce
 	}
