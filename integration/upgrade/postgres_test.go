@@ -166,7 +166,8 @@ func migrateWithAnInterruption(current e2e.CLI, db testsql.DB) {
 	first.Signal(syscall.SIGKILL)
 	first.AwaitKilled()
 	blocker.Rollback()
-	wantExit78(current, "lacks the migration 013", "run", "--all")
+	// The queue and the tracking store each lack one, and either can report first.
+	wantExit78(current, "lacks the migration", "run", "--all")
 	migrate(current)
 }
 
