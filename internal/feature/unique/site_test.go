@@ -125,6 +125,20 @@ func TestChangesThatAnOutageHasKeptAreWrittenLater(t *testing.T) {
 	})
 }
 
+func TestTheFirstKeyAfterAnOutageIsListedAtOnce(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		job := s.publish("a", "finished", nil)
+		s.State.Down.Store(true)
+		s.want(s.watcher.moved(t.Context(), "p", "q", []core.Outgoing{{Job: job}}), core.ErrUnavailable)
+		s.State.Down.Store(false)
+		next := s.publish("b", "finished", nil)
+		listed := s.State.Snapshot()[watchKey+":due:p"]
+		if !strings.Contains(listed, next.ID) {
+			t.Errorf("the list is %q, without %s", listed, next.ID)
+		}
+	})
+}
+
 func TestKeysHaveNoEffectWithoutAStateStore(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		owned := s.publish("k", "finished", nil)

@@ -55,6 +55,16 @@ func (w *watcher) open() (store, error) {
 // apply writes changes after those that are pending. Changes that the store misses become pending.
 // If they are lost too, a key expires by itself or is freed early.
 func (w *watcher) apply(ctx context.Context, changes ...change) error {
+	return w.submit(ctx, changes, false)
+}
+
+// applyAfterReply is apply for a caller whom the state store has just answered, so an earlier failure
+// does not delay the changes. A failover during that delay would leave a key that no host sees.
+func (w *watcher) applyAfterReply(ctx context.Context, changes ...change) error {
+	return w.submit(ctx, changes, true)
+}
+
+func (w *watcher) submit(ctx context.Context, changes []change, hasReplied bool) error {
 	w.mu.Lock()
 	changes = append(w.pending, changes...)
 	w.pending = nil
@@ -63,7 +73,7 @@ func (w *watcher) apply(ctx context.Context, changes ...change) error {
 		return nil
 	}
 	notify.Wake(w.used)
-	err := w.write(ctx, changes)
+	err := w.write(ctx, changes, hasReplied)
 	if err != nil {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -96,12 +106,13 @@ func (w *watcher) close(ctx context.Context) error {
 	return nil
 }
 
-func (w *watcher) write(ctx context.Context, changes []change) error {
+func (w *watcher) write(ctx context.Context, changes []change, hasReplied bool) error {
 	st, err := w.open()
 	if err != nil {
 		return err
 	}
-	if !st.Up(ctx) {
+	isBack := hasReplied && st.Responsive() == nil
+	if !isBack && !st.Up(ctx) {
 		return host.Errorf(core.ErrUnavailable, "the state store cannot list unique keys")
 	}
 	byProcess := map[string][]change{}
