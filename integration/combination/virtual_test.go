@@ -31,10 +31,16 @@ func TestVirtualClock(t *testing.T) {
 	if testing.Short() {
 		n = 10
 	}
+	// The flag does not stop parallel subtests. A mutant would run every seed, and could pass for caught by the timeout.
+	failFast := flag.Lookup("test.failfast").Value.String() == "true"
+	hasFailed := t.Failed
 	for v, count := range map[variant]int{ordinary: n, longJobs: n / 10, resends: n / 10, outside: n / 3} {
 		for seed := range count {
 			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {
 				t.Parallel()
+				if failFast && hasFailed() {
+					t.Skip("another seed has failed")
+				}
 				sim.Run(t, func(t *testing.T, w *sim.World) { simulate(t, w, v, seed) })
 			})
 		}
