@@ -89,6 +89,20 @@ func (m model) mayLoseStepEverywhere() bool {
 	return m.has(func(e *event) bool { return e.is(actRollback) }) && m.has(func(e *event) bool { return e.is(actPurge, actDrop) })
 }
 
+// mayLoseListing reports whether a unique key was taken during a fault of the store, which was then rolled back.
+// Its publisher lists the key late, and the rollback can undo that alone. The key then stays until it expires.
+func (m model) mayLoseListing(key string) bool {
+	return m.has(func(e *event) bool {
+		if e.job == nil || state.Key("unique", e.job.process, e.job.untilFinishedKey) != key {
+			return false
+		}
+		isRolledBack := m.has(func(later *event) bool {
+			return later.is(actRollback) && later.begin.Add(later.duration).After(e.begin)
+		})
+		return isRolledBack && m.downtime(stateStore, e.begin, e.end) > 0
+	})
+}
+
 // runsUnchecked reports whether on_outage: run lets a job start without a check for cancellation.
 func (m model) runsUnchecked(r *run) bool {
 	return m.onOutage == tracking.OutageRun && m.downtime(trackingStore, r.Start, r.Start) > outageWait

@@ -284,7 +284,7 @@ func (m model) noKeyOutlivesItsJob() {
 		case expiresUnused(feature), feature == "debounce", feature == "checkpoint", strings.HasPrefix(key, "{workflows}:withdrawn:"):
 		case strings.HasPrefix(value, "L"):
 			m.errorf("%s is still leased", key)
-		case feature == "idempotency", m.hasWindow(key):
+		case feature == "idempotency", m.hasWindow(key), m.mayLoseListing(key):
 		default:
 			m.errorf("key %s is left with value %s", key, value)
 		}
