@@ -1,6 +1,12 @@
 package checkpoint
 
-import "testing"
+import (
+	"context"
+	"log/slog"
+	"testing"
+
+	"github.com/goconsumer/consumer/internal/testenv/sim"
+)
 
 func TestOutageKeepsEveryRunningCheckpointAndABoundedShareOfTheOthers(t *testing.T) {
 	t.Parallel()
@@ -21,5 +27,17 @@ func TestOutageKeepsEveryRunningCheckpointAndABoundedShareOfTheOthers(t *testing
 	}
 	if byClosed[false] != 2*kept || byClosed[true] != kept {
 		t.Errorf("%d running and %d ended runs are pending, want %d and %d", byClosed[false], byClosed[true], 2*kept, kept)
+	}
+}
+
+func TestACancelledCallIsNotLoggedAsAnOutage(t *testing.T) {
+	t.Parallel()
+	var log sim.Log
+	w := newWriter(func() (store, error) { return nil, context.Canceled }, slog.New(slog.NewTextHandler(&log, nil)))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	err := w.remove(ctx, nil)
+	if err == nil || log.Count("checkpoint.unavailable") != 0 {
+		t.Errorf("the error is %v, and the log is:\n%s", err, &log)
 	}
 }
