@@ -3,7 +3,6 @@ package state
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -26,6 +25,10 @@ type leases struct {
 	// delayed holds outcomes that could not be written. Hold fails until they are, which
 	// bounds their number.
 	delayed []Claim
+	// renewing is set while a renewal is under way. It takes free keys again, in case the store has lost them.
+	renewing bool
+	// retaken has the keys that were freed beside a renewal. They are freed once more after it.
+	retaken []Claim
 	stop    func() // nil until the first use
 }
 
@@ -66,12 +69,27 @@ func (s *Store) startRenewalsLocked() {
 }
 
 // Abandon lets leases expire.
-func (s *Store) Abandon(claims ...Claim) {
+func (s *Store) Abandon(claims ...Claim) { s.stopRenewing(claims) }
+
+// stopRenewing returns the claims whose keys are to be freed, if a renewal under way may take them again.
+func (s *Store) stopRenewing(claims []Claim) (atRisk []Claim) {
+	l := &s.leases
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range claims {
+		delete(l.heldByOwner, c.Owner)
+		if l.renewing && c.TTL <= 0 {
+			atRisk = append(atRisk, c)
+		}
+	}
+	return atRisk
+}
+
+// freeAgain must follow the write of the claims' outcomes, which may need the leases.
+func (s *Store) freeAgain(claims []Claim) {
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()
-	for _, c := range claims {
-		delete(s.leases.heldByOwner, c.Owner)
-	}
+	s.leases.retaken = append(s.leases.retaken, claims...)
 }
 
 // Release is Finish for held leases. If the store fails, it is repeated in the background.
@@ -82,19 +100,21 @@ func (s *Store) Release(ctx context.Context, claims ...Claim) {
 // ReleaseWith is Release for a script that frees the leases as part of its work. During an outage
 // that script does not run, and the leases are freed later.
 func (s *Store) ReleaseWith(claims []Claim, free func() error) {
-	s.Abandon(claims...)
+	atRisk := s.stopRenewing(claims)
 	if s.health.Down() || free() != nil {
 		s.FinishLater(claims...)
 	}
+	s.freeAgain(atRisk)
 }
 
 // Commit is Release that waits through a short outage, for outcomes that must survive a crash.
 func (s *Store) Commit(ctx context.Context, claims ...Claim) {
-	s.Abandon(claims...)
+	atRisk := s.stopRenewing(claims)
 	if err := s.finishThroughOutage(ctx, claims); err != nil {
 		s.log.Warn("state.not_recorded", "jobId", claims[0].JobID, "jobs", len(claims), "error", err.Error())
 		s.FinishLater(claims...)
 	}
+	s.freeAgain(atRisk)
 }
 
 func (s *Store) finishThroughOutage(ctx context.Context, claims []Claim) error {
@@ -127,6 +147,10 @@ func (s *Store) flushOutcomes(ctx context.Context) error {
 	l.mu.Lock()
 	claims := l.delayed
 	l.delayed = nil
+	if !l.renewing {
+		claims = append(claims, l.retaken...)
+		l.retaken = nil
+	}
 	l.mu.Unlock()
 	err := s.Finish(ctx, claims...)
 	if err != nil {
@@ -140,6 +164,7 @@ func (s *Store) renew() {
 	ctx, l := context.Background(), &s.leases
 	var claims, owned []Claim
 	l.mu.Lock()
+	l.renewing = true
 	for owner, c := range l.heldByOwner {
 		if c.Owned {
 			owned = append(owned, Claim{Key: c.Key, Owner: owner, From: owner})
@@ -150,10 +175,8 @@ func (s *Store) renew() {
 	l.mu.Unlock()
 	_ = s.Transfer(ctx, LeaseTime, owned...)
 	_, _ = s.Acquire(ctx, LeaseTime, claims...)
-	// A job can finish and free its key between the copy above and Acquire, which then takes the
-	// key again for an owner that is gone. Such keys are queued to be freed once more.
 	l.mu.Lock()
-	l.delayed = append(l.delayed, slices.DeleteFunc(claims, func(c Claim) bool { return l.heldByOwner[c.Owner].Key != "" })...)
+	l.renewing = false
 	l.mu.Unlock()
 	_ = s.flushOutcomes(ctx)
 }
