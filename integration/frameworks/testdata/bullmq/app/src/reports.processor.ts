@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { JOB_REF, Processor, WorkerHost } from "@nestjs/bullmq";
 import { Inject, Scope } from "@nestjs/common";
 import type { Job } from "bullmq";
@@ -7,6 +8,8 @@ import { note } from "./notes";
 export class ReportsProcessor extends WorkerHost {
   async process(job: Job): Promise<void> {
     note("reports", job.name);
+    // Jobs that finish in the same millisecond are cleaned in the order of their ids.
+    await sleep(5);
   }
 }
 
