@@ -175,8 +175,10 @@ func TestAWorkerThatHasLostItsJobCannotCommit(t *testing.T) {
 
 func TestAJobThatCommitsAfterItsLastAttemptWasAbandonedIsNoDeadLetter(t *testing.T) {
 	t.Parallel()
-	const waiting = `SELECT EXISTS (SELECT FROM pg_stat_activity
-		WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%consumer_dead_jobs%')`
+	// Tests share the database. The lock on its own effects tells which handler a worker waits for.
+	const waiting = `SELECT EXISTS (SELECT FROM pg_stat_activity worker, pg_locks handler
+		WHERE worker.query LIKE '%consumer_dead_jobs%' AND handler.relation = 'effects'::regclass
+			AND handler.pid = ANY (pg_blocking_pids(worker.pid)))`
 	for name, late := range map[string]time.Duration{"while the worker waits for the row": 0, "after it has given up": time.Second} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
