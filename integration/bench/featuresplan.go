@@ -65,6 +65,8 @@ func featuresFamily() family {
 			{label: "the same from 32 goroutines, jobs/s", row: concurrent, value: rate},
 			{label: "publish 100 at a time, jobs/s", row: batched, value: rate},
 			{label: "a checkpoint after each of 100,000 items, store calls/s", row: saving, value: "store_calls_per_s"},
+			{label: "time of each save, µs", row: saving, value: "us_per_save"},
+			{label: "the same if it waits for the store, µs", row: waiting, value: "us_per_save"},
 		},
 		targets: []target{
 			cost(trackedWorker, 0.4), cost(idempotent, 0.5), cost(limited, 0.7), cost(all, 0.35), cost(guarded, 0.9),

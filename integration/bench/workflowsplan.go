@@ -50,6 +50,10 @@ func workflowsFamily() family {
 		f.summary = append(f.summary, headline{label: what, row: large, value: phase.value})
 		f.targets = append(f.targets, target{what: what, row: large, value: phase.value, atMost: true, least: 50, goal: 50})
 	}
+	f.summary = append(f.summary,
+		headline{label: "an idle worker, Redis commands/s", row: waiting, value: "commands_per_s_before"},
+		headline{label: "the same while 100,000 workflows wait for a signal", row: waiting, value: "commands_per_s"},
+	)
 	return f
 }
 
