@@ -33,12 +33,14 @@ func wantExit78(c e2e.CLI, text string, args ...string) {
 func TestMigrateRefusesLiveHostsAndLocksThemOut(t *testing.T) {
 	for name, sections := range map[string][]string{"both stores": nil, "only tracking": {"state: {transport: pg}\n", ""}} {
 		t.Run(name, func(t *testing.T) {
-			old, current, _ := deployOnPostgres(t)
+			old, current, db := deployOnPostgres(t)
 			old.Edit(sections...)
 			id := old.Publish()
 			host := old.Work()
 			old.AwaitState("complete", id)
 			wantExit78(current, "consumer db migrate", "run", "--all")
+			// The server has not yet counted the reads of a host that has just started.
+			db.Exec("SELECT pg_stat_reset_single_table_counters('consumer_tracking_jobs_due'::regclass)")
 			wantExit78(current, "an earlier release is using them", "db", "migrate")
 			old.AwaitState("complete", id, old.Publish())
 

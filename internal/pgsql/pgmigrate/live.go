@@ -11,8 +11,9 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
-// dueReadInterval covers an idle tracker's interval between two reads of the due records, and the delay of the server's statistics.
-const dueReadInterval = 3 * time.Second
+// dueReadInterval covers two reads of the due records by an idle tracker, which are up to 1.5 s apart.
+// The server may count the first only with the second.
+const dueReadInterval = 4 * time.Second
 
 const (
 	// A host that has been silent for 10 s counts as lost.
@@ -56,15 +57,15 @@ func findUsers(ctx context.Context, db pgsql.DB) (string, error) {
 	if len(names) > 0 {
 		return fmt.Sprintf("heartbeats within 10 s from %q", strings.Join(names, ", ")), nil
 	}
-	if hasHeartbeats || before == 0 {
+	if hasHeartbeats {
 		return "", nil
 	}
-	// Hosts whose state store is elsewhere leave only this trace.
+	// Hosts whose state store is elsewhere leave only this trace. A count of 0 proves nothing: the first reads are counted late.
 	if !wait.Sleep(ctx, dueReadInterval) {
 		return "", ctx.Err()
 	}
 	err = pgsql.Run(ctx, db, pgsql.Exec(countIndexScans, index).Into(&after))
-	if err != nil || after == before {
+	if err != nil || after <= before {
 		return "", err
 	}
 	return "a host or client reads the tracking records", nil
