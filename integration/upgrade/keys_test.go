@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 // withConfig returns c with a copy of its config, whose process has a further key.
@@ -73,7 +74,9 @@ func TestTheMigrationForKeysLetsWritersPassAndIndexesALargeTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	migration := current.Start(current.Binary, nil, "db", "migrate")
-	e2e.Eventually(t, limit, "the migration waits for the reader", func() bool { return !db.IsEmpty("pg_stat_activity WHERE wait_event = 'PgSleep'") })
+	// Other tests share the server. The lock on the version table identifies this schema's migration.
+	const waiting = "pg_stat_activity JOIN pg_locks USING (pid) WHERE wait_event = 'PgSleep' AND relation = '" + pgsql.VersionTable + "'::regclass"
+	e2e.Eventually(t, limit, "the migration waits for the reader", func() bool { return !db.IsEmpty(waiting) })
 	current.Publish()
 	reader.Rollback()
 	migration.Wait(limit)
