@@ -87,9 +87,12 @@ bench: ## compare with raw client loops; ARGS='-broker amqp', kafka or postgres 
 bench-docs: ## write the tables of integration/bench/results into docs/benchmarks.md and README.md
 	cd integration/bench && $(GO) run . -docs
 
+# The drains of features take under a second, so a median of three can be 30 % off.
+repetitions = $(if $(filter features,$(1)),11,3)
+
 .PHONY: bench-all
 bench-all: ## measure every generated table at full size and write the documents; narrow it with FAMILIES='redis workflows'
-	@for family in $(FAMILIES); do $(MAKE) bench ARGS="-broker $$family -summary -reps 3 -out results/$$family.json"; done
+	@$(foreach family,$(FAMILIES),$(MAKE) bench ARGS='-broker $(family) -summary -reps $(call repetitions,$(family)) -out results/$(family).json';)
 	@$(MAKE) bench-docs
 
 .PHONY: bench-smoke
