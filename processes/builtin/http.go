@@ -20,6 +20,10 @@ import (
 const (
 	maxRetryAfter  = 24 * time.Hour
 	maxIgnoredBody = 1 << 20 // bytes read with ResultCode, so that the connection can be reused
+
+	// maxIdleTime is shorter than the limits of common servers: 2 s in gunicorn, 5 s in Node.js and
+	// Apache. A request that crosses the server's close gets no response, and its job uses an attempt.
+	maxIdleTime = time.Second
 )
 
 // ResultMode selects the part of an HTTP response that decides a job's result.
@@ -83,6 +87,7 @@ func newClient(connections int, tlsConfig *tls.Config) *http.Client {
 	}
 	transport.MaxIdleConns = connections
 	transport.MaxIdleConnsPerHost = connections
+	transport.IdleConnTimeout = maxIdleTime
 	return &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

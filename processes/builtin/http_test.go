@@ -249,7 +249,7 @@ func TestHTTPReusesConnections(t *testing.T) {
 	}
 	server.Start()
 	defer server.Close()
-	handler := builtin.HTTP(builtin.HTTPConfig{URL: server.URL, Connections: jobs})
+	handler := builtin.HTTP(builtin.HTTPConfig{URL: server.URL, Connections: jobs}.WithoutIdleLimit())
 	for attempt := 1; attempt <= 5; attempt++ {
 		var all sync.WaitGroup
 		for range jobs {
@@ -266,5 +266,26 @@ func TestHTTPReusesConnections(t *testing.T) {
 	// A request may open a connection while another one is just becoming idle.
 	if n := opened.Load(); n > jobs+jobs/2 {
 		t.Errorf("%d connections for %d jobs at once", n, jobs)
+	}
+}
+
+func TestHTTPDoesNotUseAConnectionThatTheServerIsClosing(t *testing.T) {
+	t.Parallel()
+	const serverIdleLimit = 2 * time.Second // gunicorn's default
+	var connections sync.Map
+	handler := serve(t, builtin.HTTPConfig{}, func(_ http.ResponseWriter, r *http.Request) {
+		_, isReused := connections.LoadOrStore(r.RemoteAddr, true)
+		if isReused {
+			panic(http.ErrAbortHandler) // The request has crossed the close.
+		}
+	})
+	err := handler(t.Context(), decode(t, envelope))
+	if err != nil {
+		t.Fatalf("the first job: %v", err)
+	}
+	time.Sleep(serverIdleLimit) // The idle time is the test's input.
+	err = handler(t.Context(), decode(t, envelope))
+	if err != nil {
+		t.Errorf("the job after the pause: %v", err)
 	}
 }
