@@ -188,8 +188,7 @@ func (a *nestApp) signal(program *e2e.Program, signal syscall.Signal) {
 
 func (a *nestApp) post(path string) string {
 	a.t.Helper()
-	client := http.Client{Timeout: Patience}
-	response, err := client.Post("http://"+a.webAddr+path, "application/json", nil)
+	response, err := webClient.Post("http://"+a.webAddr+path, "application/json", nil)
 	a.must(err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)

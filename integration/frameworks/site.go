@@ -143,11 +143,14 @@ func (s *Site) StartWeb() {
 	})
 }
 
+// webClient opens a connection for each request. The applications' servers close an idle one within
+// seconds, and a POST that crosses the close fails.
+var webClient = &http.Client{Timeout: Patience, Transport: &http.Transport{DisableKeepAlives: true}}
+
 // Post sends an empty request to the web server and returns the body. The test fails unless the status is 2xx.
 func (s *Site) Post(path string) string {
 	s.t.Helper()
-	client := http.Client{Timeout: Patience}
-	response, err := client.Post("http://"+s.webAddr+path, "application/json", nil)
+	response, err := webClient.Post("http://"+s.webAddr+path, "application/json", nil)
 	s.must(err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
