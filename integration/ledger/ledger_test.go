@@ -87,19 +87,6 @@ func (s *site) startHosts(n int) {
 	}
 }
 
-// killHosts may interrupt the postponement of limited jobs, or the move of delayed ones, which pass
-// through a tier every five seconds. RabbitMQ and Kafka store the new message before the old one is
-// acknowledged, so both can remain.
-func (s *site) killHosts() {
-	if transport := s.Broker.Transport(); transport != "redis" && transport != "pg" {
-		s.possibleCopies = map[string]float64{"limited": float64(prefetch * len(s.hosts)), "later": delayedMessages}
-	}
-	for _, host := range s.hosts {
-		host.Kill()
-	}
-	s.hosts = nil
-}
-
 // publish returns the ids of n new jobs.
 func (s *site) publish(process string, n int, payload string, options ...consumer.PublishOption) (ids []string) {
 	s.T.Helper()
