@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 )
 
 // newLeveled returns a fixture with the keys of priority: levels.
@@ -232,6 +233,26 @@ func TestIdleSourceWakesForEveryPriorityList(t *testing.T) {
 		}
 		w.settleAll(s, core.VerdictDone, ds...)
 	}
+}
+
+// No invalidation announces a job that arrives between an empty claim and the read that arms the tracking.
+func TestSourceFindsAPriorityJobThatArrivesBeforeItTracksTheLists(t *testing.T) {
+	t.Parallel()
+	w := newLeveled(t)
+	list := w.keys.PriorityLists()[0]
+	push := sync.OnceFunc(func() { w.raw.LPush(context.Background(), list, job("early")) })
+	w.proxied().Filter(func(c testproxy.Chunk) testproxy.Action {
+		request := string(c.Bytes)
+		if c.Direction == testproxy.ToServer && strings.Contains(request, "\r\nexists\r\n") && strings.Contains(request, list) {
+			push()
+		}
+		return testproxy.Pass
+	})
+	o := quick
+	o.Block = 2 * waitTimeout
+	o.DelayPoll = 2 * waitTimeout
+	s, _ := w.open(o, byLevel)
+	w.settleAll(s, core.VerdictDone, w.receiveIDs(s, "early")...)
 }
 
 func TestPriorityListsArePolledWithoutClientTracking(t *testing.T) {

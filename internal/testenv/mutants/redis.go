@@ -77,7 +77,7 @@ func redisMutants() []mutant {
 			old: "push('RPUSH', KEYS[ready + list], next)", new: "push('RPUSH', KEYS[#KEYS - 1], next)",
 		},
 		{
-			bug: "Redis: an idle source blocks although a priority list has a job", file: "transport/redis/internal/claim/tracking.go", pkg: pkg, test: "TestIdleSourceWakesForEveryPriorityList",
+			bug: "Redis: an idle source blocks although a priority list has a job", file: "transport/redis/internal/claim/tracking.go", pkg: pkg, test: "TestSourceFindsAPriorityJobThatArrivesBeforeItTracksTheLists",
 			old: "	return n > 0, err\n", new: "	return n < 0, err\n",
 		},
 		{
