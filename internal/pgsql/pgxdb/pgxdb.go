@@ -43,6 +43,8 @@ type source struct {
 	watchdog *watchdog
 
 	needsShare atomic.Bool
+	// direct is the latest result of IsDirect.
+	direct atomic.Bool
 }
 
 var _ pgsql.DB = (*DB)(nil)
@@ -94,6 +96,7 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 		s.budget.size = minListeningSize
 		s.needsShare.Store(true)
 	}
+	drainBeforeClose(&config.ConnConfig.Config, &s.direct)
 	s.servers = newServerList(config, func() { s.pool.Reset() })
 	var err error
 	s.pool, err = pgxpool.NewWithConfig(context.Background(), config)
@@ -199,6 +202,7 @@ func (db *DB) connect(ctx context.Context) (*conn, error) {
 		pooled.Release()
 		return nil, err
 	}
+	db.direct.Store(direct)
 	c := &conn{db: db, pooled: pooled, prepares: direct}
 	db.learnShare(ctx, c)
 	return c, nil

@@ -51,7 +51,7 @@ func (s *Server) startPgBouncer(port string) error {
 	return s.programs.Await(s.pooler, "pgbouncer", db.Pool.PingContext)
 }
 
-// LimitPool gives a server of the kind PgBouncer one connection for each database and user.
+// LimitPool gives a server of the kind PgBouncer one connection for each database and user, which stays open when idle.
 func (s *Server) LimitPool(t testing.TB) {
 	t.Helper()
 	admin, err := pgconn.Connect(t.Context(), s.url("pgbouncer"))
@@ -59,8 +59,10 @@ func (s *Server) LimitPool(t testing.TB) {
 		t.Fatal(err)
 	}
 	defer admin.Close(t.Context())
-	err = admin.Exec(t.Context(), "SET default_pool_size = 1").Close()
-	if err != nil {
-		t.Fatal(err)
+	for _, setting := range []string{"default_pool_size = 1", "server_idle_timeout = 0"} {
+		err = admin.Exec(t.Context(), "SET "+setting).Close()
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }
