@@ -8,11 +8,13 @@ import (
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
 // The application has the pooler's only server connection, so calls time out in the pooler's queue.
 func TestCallsThatTimeOutCostAPoolerNoServerConnection(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	server := testsql.Start(t, testsql.PgBouncer)
 	server.LimitPool(t)
@@ -47,8 +49,8 @@ func TestCallsThatTimeOutCostAPoolerNoServerConnection(t *testing.T) {
 					t.Fatalf("a call without a server connection returns %v", err)
 				}
 			}
+			db.Close() // The stall outlasts the 15 s that pgx gives a connection to close.
 			must(t, tx.Commit())
-			db.Close()
 
 			after := application.Column("SELECT pg_backend_pid()")[0]
 			if after != before {

@@ -3,7 +3,9 @@ package pgxdb
 import (
 	"bytes"
 	"io"
+	"net"
 	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -12,6 +14,9 @@ import (
 // txIdle is the transaction status of a session that is in no transaction.
 const txIdle = 'I'
 
+// drainTimeout outlasts PgBouncer's default query_wait_timeout, after which that ends the call itself.
+const drainTimeout = 150 * time.Second
+
 // terminateMessage is what pgx writes before it closes a connection.
 var terminateMessage = []byte{'X', 0, 0, 0, 4}
 
@@ -19,8 +24,7 @@ var terminateMessage = []byte{'X', 0, 0, 0, 4}
 //
 // PgBouncer closes a server connection whose client leaves before the reply, even if the client gave up
 // while it was still in the queue. New server connections are slow, so the next calls would time out
-// too, and the pooler would never recover. pgx closes in the background and under a deadline, so no
-// caller waits for the reply.
+// too, and the pooler would never recover. pgx closes in the background, so no caller waits for the reply.
 type drainingStream struct {
 	reader   io.Reader
 	writer   io.Writer
@@ -50,28 +54,36 @@ func (s *drainingStream) Read(p []byte) (int, error) {
 
 func (s *drainingStream) Write(p []byte) (int, error) {
 	if s.unanswered.Load() && !s.direct.Load() && bytes.Equal(p, terminateMessage) {
-		s.drain()
+		err := s.drain()
+		if err != nil {
+			return 0, err
+		}
 	}
 	n, err := s.writer.Write(p)
 	s.unanswered.Store(err == nil)
 	return n, err
 }
 
-// drain leaves the session idle, unless the connection fails first.
-func (s *drainingStream) drain() {
+// drain leaves the session idle.
+func (s *drainingStream) drain() error {
+	socket, hasDeadline := s.writer.(net.Conn)
+	if hasDeadline {
+		_ = socket.SetDeadline(time.Now().Add(drainTimeout)) // the read reports a closed socket
+	}
 	status, err := s.discardReply()
 	if err != nil || status == txIdle {
-		return
+		return err
 	}
 	rollback, err := (&pgproto3.Query{String: "ROLLBACK"}).Encode(nil)
 	if err != nil {
-		return
+		return err
 	}
 	_, err = s.writer.Write(rollback)
 	if err != nil {
-		return
+		return err
 	}
-	_, _ = s.discardReply()
+	_, err = s.discardReply()
+	return err
 }
 
 func (s *drainingStream) discardReply() (txStatus byte, err error) {
