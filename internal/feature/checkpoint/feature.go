@@ -18,16 +18,17 @@ import (
 
 // Feature gives every process the state store for its checkpoints, if there is one.
 func Feature(s *host.Service) (host.Attachment, error) {
-	shared := &sharedStore{service: s}
-	w := newWriter(shared.open, s.Logger())
+	// Reads have their own health. Jobs return right after an outage, when a write may just have timed out.
+	reads, writes := &sharedStore{service: s}, &sharedStore{service: s}
+	w := newWriter(writes.open, s.Logger())
 	extend := func(p *config.Process) core.Extension {
 		cfg := s.StateConfig().State
 		if cfg == nil {
 			return core.Extension{}
 		}
-		return core.Extension{Checkpoints: &processStore{writer: w, process: p.Name, isShared: cfg.Transport != ""}}
+		return core.Extension{Checkpoints: &processStore{reads: reads, writer: w, process: p.Name, isShared: cfg.Transport != ""}}
 	}
-	return host.Attachment{Name: "checkpoint", Value: shared, Extend: extend, Close: w.close}, nil
+	return host.Attachment{Name: "checkpoint", Value: reads, Extend: extend, Close: w.close}, nil
 }
 
 // Stored returns the checkpoint that the store has for a job of a process, for display. found is false if
@@ -67,7 +68,7 @@ func (s *sharedStore) open() (store, error) {
 	return s.store, nil
 }
 
-// read fails at once if a call has just timed out.
+// read fails at once if another read has just timed out.
 func read(ctx context.Context, open func() (store, error), keys []string) ([]record, error) {
 	st, err := open()
 	if err != nil {
@@ -82,6 +83,7 @@ func read(ctx context.Context, open func() (store, error), keys []string) ([]rec
 
 // processStore is the store as one process sees it.
 type processStore struct {
+	reads    *sharedStore
 	writer   *writer
 	process  string
 	isShared bool
@@ -98,7 +100,7 @@ func (p *processStore) Read(ctx context.Context, jobs []*core.Job, returned bool
 	for i, job := range jobs {
 		keys[i] = keyOf(p.process, job)
 	}
-	records, err := read(ctx, p.writer.open, keys)
+	records, err := read(ctx, p.reads.open, keys)
 	p.writer.observe(ctx, err)
 	checkpoints := make([]core.StoredCheckpoint, len(jobs))
 	for i, r := range records {

@@ -460,3 +460,21 @@ func TestLateWriteOfAHostThatWasCutOffIsRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestJobThatReturnsRightAfterAWriteHasTimedOutResumesFromTheStore(t *testing.T) {
+	onSite(t, func(t *testing.T, s *site) {
+		s.publish("job", "long", 100000)
+		w := s.work()
+		sim.Advance(1500 * time.Millisecond)
+		w.store.Hangs.Store(true)
+		for s.Log.Count("checkpoint.unavailable") == 0 && s.stepsDone() < 1000 {
+			sim.Advance(stepTime)
+		}
+		w.store.Hangs.Store(false)
+		w.driver.Expire()
+		sim.Advance(10 * time.Second)
+		if len(s.starts) != 2 || s.starts[1] == 0 {
+			t.Errorf("runs started at %v", s.starts)
+		}
+	})
+}
