@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -38,6 +39,8 @@ func TestRealBrokers(t *testing.T) {
 	_, err := e2e.Stock()
 	must(t, err)
 	server := testsql.Start(t, testsql.Postgres)
+	// A deployment keeps a core busy. More of them would make calls to the stores time out without a fault.
+	cores := make(chan struct{}, runtime.GOMAXPROCS(0))
 	for i, system := range []struct{ broker, stores string }{
 		{"Redis", "Redis"}, {"RabbitMQ", "Redis"}, {"Kafka", "Redis"},
 		{"RabbitMQ", "PostgreSQL"}, {"PostgreSQL", "PostgreSQL"}, {"NewestPostgreSQL", "NewestPostgreSQL"}, {"PgBouncer", "PgBouncer"},
@@ -51,6 +54,8 @@ func TestRealBrokers(t *testing.T) {
 			t.Run(fmt.Sprintf("seed=%d,stores=%s,%s", seed, system.stores, queue), func(t *testing.T) {
 				t.Parallel()
 				e2e.On(t, func(t *testing.T, b e2e.Broker) {
+					cores <- struct{}{}
+					t.Cleanup(func() { <-cores })
 					s := realScenario(seed, b, queue)
 					const lag = 3 * time.Second // for a loaded machine; the virtual clock checks exact times
 					d := deploy(t, s.settings, b, e2e.Open(t, system.stores), server.Migrated(t))
