@@ -72,6 +72,14 @@ type Republisher interface {
 	CanRepublish() bool
 }
 
+// ProgressKeeper may be implemented by Delivery.Native if the source requeues the messages that it has lost
+// without counting a crash. Their next runs would not know that a store has a checkpoint.
+type ProgressKeeper interface {
+	// KeepProgress is called at a run's first save, and must not block. If the source requeues the message
+	// without a settlement, it stores the result of body, unless that is nil. Any goroutine may call body.
+	KeepProgress(body func() []byte)
+}
+
 // TxRewriter may be implemented by Delivery.Native if the broker is a database that handlers write to.
 type TxRewriter interface {
 	// RewriteIn replaces the message's body in a transaction. If the source has lost the message, RewriteIn

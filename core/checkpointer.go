@@ -32,7 +32,7 @@ type checkpointer struct {
 	// the field, and that goroutine closes the channel.
 	decided chan struct{}
 
-	// mu is a leaf, except for the calls of the store and the entry that do not block.
+	// mu is a leaf, except for the calls of the store, the entry and a ProgressKeeper that do not block.
 	mu      sync.Mutex
 	current Checkpoint
 	// initial is the value with which the run has started.
@@ -49,6 +49,8 @@ type checkpointer struct {
 	restored bool
 	// inDoubt is set while the body at the broker may have a later checkpoint than current.
 	inDoubt bool
+	// keepsProgress is set once a ProgressKeeper has been called.
+	keepsProgress bool
 	// sealed is set once the run has ended.
 	sealed bool
 	entry  CheckpointEntry // nil until the first write
@@ -81,7 +83,7 @@ func (c *checkpointer) latest() Checkpoint {
 }
 
 // load reads the store even for a job that is not known to have run. A broker does not report every
-// redelivery: a worker that has lost its connection gives its jobs back without counting a crash.
+// redelivery.
 func (c *checkpointer) load(ctx context.Context) ([]byte, error) {
 	c.mu.Lock()
 	c.used = true
@@ -183,12 +185,36 @@ func (c *checkpointer) save(value []byte) error {
 		c.forgiveCrashesLocked(value)
 		c.current = Checkpoint{Value: value, Saves: saves}
 		c.putLocked()
+		c.keepProgressLocked()
 	}
 	c.mu.Unlock()
 	if err != nil || t == nil {
 		return err
 	}
 	return t.afterSave()
+}
+
+// keepProgressLocked lets a source that loses the job requeue it with the latest checkpoint.
+func (c *checkpointer) keepProgressLocked() {
+	t := c.task
+	if t == nil || c.keepsProgress {
+		return
+	}
+	keeper, ok := t.delivery.Native.(ProgressKeeper)
+	if !ok {
+		return
+	}
+	c.keepsProgress = true
+	job := t.jobAtBroker()
+	keeper.KeepProgress(func() []byte {
+		c.mu.Lock()
+		latest, inDoubt := c.current, c.inDoubt
+		c.mu.Unlock()
+		if inDoubt {
+			return nil
+		}
+		return job.WithCheckpoint(latest).Append(nil)
+	})
 }
 
 // forgiveCrashesLocked takes the value of a save. A run that still gets further after longestIsolation shows

@@ -182,14 +182,14 @@ type Delivery struct {
 	// Finished means that a handler has finished the job in a transaction that has committed; see
 	// TxFinisher. The job succeeds without a call of its handler.
 	Finished bool
-	// Returned means that the message may have been settled with KeepPosition before, so a store may have
-	// a later checkpoint than its body.
+	// Returned means that the message may have run before although no crash is counted, as after a
+	// settlement with KeepPosition. A store may then have a later checkpoint than its body.
 	Returned bool
 	// Lost is closed when the source loses ownership. Deliveries of one lease or lane share
 	// the channel. It is nil if an open source cannot lose ownership.
 	Lost <-chan struct{}
 	// Native is private to the driver. The engine only checks it for Identifier, TxFinisher, TxRewriter,
-	// HoldLimiter and Republisher.
+	// HoldLimiter, Republisher and ProgressKeeper.
 	Native any
 }
 

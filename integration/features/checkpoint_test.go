@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/tracking"
@@ -165,6 +166,36 @@ func TestKilledHostsJobResumesFromTheStore(t *testing.T) {
 		l.awaitState("job", tracking.StateComplete)
 		repeats := l.Repeats("job")
 		if len(repeats) > 1 || len(repeats) == 1 && repeats[0].Work > 2*time.Second {
+			t.Errorf("the job has repeated %+v", repeats)
+		}
+	})
+}
+
+// importStep is a command that imports one row. It has no call that would load a checkpoint from the store.
+const importStep = `read -r job
+	case "$job" in *'"checkpoint":'*) row=${job#*'"checkpoint":'}; row=${row%%,*};; *) row=0;; esac
+	echo "$JOB_ID $row 1 $PPID $(date +%s%3N)" >> "$LEDGER.rows"
+	sleep 0.1
+	echo '{"status":"RETRY","continue":true,"checkpoint":'$((row + 1))'}'`
+
+func TestCommandResumesOnAHostThatHasOutlastedItsLease(t *testing.T) {
+	testenv.Full(t)
+	onEveryKindOfQueue(t, func(t *testing.T, b e2e.Broker) {
+		const freeze = 6 * time.Second // three leases or sessions
+		l := newLab(t, b)
+		l.addSections("handlers: {play.job: {exec: {command: [sh, '" + l.writeFile(importStep) + "']}}}")
+		l.publish("job", `{}`)
+		host := l.Start(e2e.Stock, nil, "run", "--all")
+		e2e.Eventually(t, limit, "the store has a checkpoint", func() bool {
+			return len(l.Imported("job")) > 0 && e2e.Number(string(l.job("job").Checkpoint)) > 5
+		})
+		host.Signal(syscall.SIGSTOP)
+		wait.Sleep(t.Context(), freeze)
+		host.Signal(syscall.SIGCONT)
+		l.AwaitMoreRows("job", 40)
+		startsAgain := slices.ContainsFunc(l.Imported("job")[1:], func(r e2e.ImportedRow) bool { return r.Row == 0 })
+		repeats := l.Repeats("job")
+		if startsAgain {
 			t.Errorf("the job has repeated %+v", repeats)
 		}
 	})

@@ -33,3 +33,25 @@ func (r *claimedRow) CommittedBody(ctx context.Context, wait bool) (body []byte,
 	err = run(ctx, r.driver.work, pgsql.Exec(limitLockWait), read)
 	return body, r.driver.wrap("read a job of "+r.lease.queue, err)
 }
+
+// storeProgress skips a row that a handler's open transaction has locked.
+const storeProgress = `UPDATE {schema}.consumer_jobs SET body = $3, direct = false
+	WHERE ctid = ANY (ARRAY(SELECT ctid FROM {schema}.consumer_jobs WHERE id = $1 AND claim = $2 AND owner <> 0 FOR UPDATE SKIP LOCKED))`
+
+var _ core.ProgressKeeper = (*claimedRow)(nil)
+
+// KeepProgress implements core.ProgressKeeper.
+func (r *claimedRow) KeepProgress(body func() []byte) { r.progress.Store(&body) }
+
+// appendProgress adds a statement that stores the row's latest checkpoint, if its run has saved one.
+func (r *claimedRow) appendProgress(statements []pgsql.Statement) []pgsql.Statement {
+	progress := r.progress.Load()
+	if progress == nil {
+		return statements
+	}
+	body := (*progress)()
+	if body == nil {
+		return statements
+	}
+	return append(statements, pgsql.Exec(storeProgress, r.id, r.claim, body))
+}

@@ -177,12 +177,16 @@ func (l *lease) markReported(claims []int64) {
 	l.unreported = !slices.Equal(claims, l.lostClaims)
 }
 
-// giveUp returns the statements that requeue the lease's jobs without counting a crash.
+// giveUp returns the statements that requeue the lease's jobs with their checkpoints, and count no crash.
 func (l *lease) giveUp() []pgsql.Statement {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ids, claims := keysOf(slices.Collect(maps.Keys(l.rows)))
-	statements := []pgsql.Statement{pgsql.Exec(closeLease, l.id), pgsql.Exec(releaseRows, ids, claims)}
+	statements := []pgsql.Statement{pgsql.Exec(closeLease, l.id)}
+	for r := range l.rows {
+		statements = r.appendProgress(statements)
+	}
+	statements = append(statements, pgsql.Exec(releaseRows, ids, claims))
 	if len(l.lostClaims) == 0 {
 		statements = append(statements, pgsql.Exec(deleteEmptyLease, ids, claims, l.id))
 	}

@@ -178,6 +178,26 @@ func TestAWorkerThatCannotRenewCancelsItsJobs(t *testing.T) {
 	})
 }
 
+func TestAJobThatIsLostInAnOutageReturnsWithItsProgress(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.openProxied(quick)
+		w := f.worker(d)
+		f.insert("now()", "saves", "in doubt", "plain")
+		lost := w.receive(3)
+		rowOf(lost[0]).KeepProgress(func() []byte { return []byte("saved") })
+		rowOf(lost[1]).KeepProgress(func() []byte { return nil })
+		d.down()
+		await(t, "the jobs are cancelled", isClosed(lost[0].Lost))
+		d.up()
+		await(t, "the jobs are requeued", func() bool { return f.countJobs("owner IS NULL") == 3 })
+		rewritten := f.countJobs("body = 'saved' AND NOT direct AND crashes = 0")
+		unchanged := f.countJobs("body IN ('in doubt', 'plain') AND direct")
+		if rewritten != 1 || unchanged != 2 {
+			t.Errorf("%d jobs are rewritten and %d are unchanged, want 1 and 2", rewritten, unchanged)
+		}
+	})
+}
+
 func TestAnIdleReceiveReportsAnOutageAndItsEnd(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
 		d := f.openProxied(steady)

@@ -94,6 +94,8 @@ type claimedRow struct {
 	claim  int64
 	level  int16
 	marked atomic.Bool // FinishIn has succeeded, in a transaction that may not have committed
+	// progress is the argument of KeepProgress, or nil.
+	progress atomic.Pointer[func() []byte]
 
 	// These are set in a keyed queue, and ofKey only for an ordering key.
 	key            keyID

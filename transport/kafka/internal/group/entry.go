@@ -24,6 +24,8 @@ type entry struct {
 	key     *keyQueue      // nil unless it is in strict order
 	retry   *offsets.Retry // nil unless it is retried in place
 
+	// mayHaveRun is set if an earlier assignment may have started the job.
+	mayHaveRun bool
 	// reserved is set once a sent or upcoming commit lists the record as in flight.
 	reserved bool
 	// dispatchable is set by applyCommit once that commit has succeeded.
@@ -97,6 +99,7 @@ func (e *entry) delivery() *core.Delivery {
 	d.Charged = e.isolated
 	d.Lost = e.part.lost
 	d.Native = e
+	d.Returned = e.mayHaveRun
 	if r := e.retry; r != nil {
 		d.Returned = true
 		d.Attempt = r.Attempt

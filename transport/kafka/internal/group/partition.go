@@ -48,6 +48,7 @@ type partition struct {
 	// positionIDs is set if release 0.4.0 has begun to read this log. Its keys and records then stay valid.
 	positionIDs bool
 	marker      message.LogMarker
+	handover    handover
 
 	// See commit.go.
 	progress     offsets.Progress
@@ -165,7 +166,7 @@ func (p *partition) load(r *kgo.Record) *entry {
 		return nil
 	}
 	p.unfinished++
-	e := &entry{part: p, record: r}
+	e := &entry{part: p, record: r, mayHaveRun: p.handover.mayHaveRun(r.Offset)}
 	if p.kind == jobTopic {
 		p.admit(e)
 	}

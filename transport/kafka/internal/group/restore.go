@@ -59,6 +59,9 @@ func (p *partition) restore(c kadm.Offset, log logState) {
 		logError("retention deleted %d records before they were finished: "+retentionFix, log.start-p.progress.Base)
 		p.finish(p.progress.Base, log.start)
 	}
+	if meta.Owner != [8]byte{} {
+		p.handover = handover{reserved: offsets.AfterCrash(meta, c.At, log.end), oldest: max(p.source.cfg.Binding.Concurrency, 1), end: log.end}
+	}
 	if meta.Owner == p.owner() {
 		p.crashes = offsets.AfterHandover(meta)
 	} else {

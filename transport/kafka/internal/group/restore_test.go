@@ -91,6 +91,39 @@ func TestRegainingAPartitionCountsNoCrash(t *testing.T) {
 	}
 }
 
+func TestRecordsThatAnEarlierAssignmentMayHaveRun(t *testing.T) {
+	t.Parallel()
+	own, other := [8]byte{9}, [8]byte{8}
+	for name, c := range map[string]struct {
+		meta offsets.Metadata
+		end  int64
+		want []int64
+	}{
+		"new group":      {end: 40},
+		"final commit":   {meta: offsets.Metadata{Owner: other}, end: 40, want: []int64{10, 11}},
+		"later records":  {meta: offsets.Metadata{Owner: other}, end: 11, want: []int64{10}},
+		"regained range": {meta: offsets.Metadata{Owner: own, DispatchLimit: 14}, end: 40, want: []int64{10, 11, 12, 13}},
+		"regained record": {
+			meta: offsets.Metadata{Owner: own, Records: []offsets.CrashRecord{{Offset: 15, InFlight: true}}}, end: 40, want: []int64{10, 11, 15},
+		},
+	} {
+		text, _ := c.meta.Encode(10)
+		p := testPartition(io.Discard)
+		p.source.id = own
+		p.source.cfg.Binding.Concurrency = 2
+		p.restore(kadm.Offset{At: 10, Metadata: text}, logState{end: c.end, epochEnd: math.MaxInt64})
+		var got []int64
+		for offset := int64(10); offset < 20; offset++ {
+			if p.handover.mayHaveRun(offset) {
+				got = append(got, offset)
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v may have run, want %v", name, got, c.want)
+		}
+	}
+}
+
 // A new group with start: latest would skip the waiting jobs.
 func TestOffsetFetchErrorIsNotANewGroup(t *testing.T) {
 	t.Parallel()
