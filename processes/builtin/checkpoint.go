@@ -131,11 +131,13 @@ func describe(ctx context.Context, job *core.Job) (*core.Job, error) {
 // continuing returns a handler that repeats call in the same slot for as long as its reply says "continue".
 func continuing(call core.Handler) core.Handler {
 	return func(ctx context.Context, job *core.Job) error {
+		// The needed steps are read only once, so that the job goes on while the store is down.
+		described, err := stepctx.Describe(ctx, job)
+		if err != nil {
+			return err
+		}
 		for {
-			described, err := describe(ctx, job)
-			if err == nil {
-				err = call(ctx, described)
-			}
+			err = call(ctx, core.WithCurrentCheckpoint(ctx, described))
 			if !errors.Is(err, errContinue) {
 				return err
 			}

@@ -2,6 +2,7 @@ package builtin_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/stepctx"
 	"github.com/goconsumer/consumer/processes/builtin"
 )
 
@@ -85,6 +87,33 @@ func TestEndpointThatContinuesFindsItsCheckpointInTheNextEnvelope(t *testing.T) 
 	if err != nil || !slices.Equal(got, []string{`1 "old"`, `1 [1]`, `1 [2]`}) {
 		t.Errorf("the endpoint received %q, and the result is %v", got, err)
 	}
+}
+
+// stepOfFailingStore can be described only once.
+type stepOfFailingStore struct {
+	stepctx.Step
+	isDown bool
+}
+
+func (s *stepOfFailingStore) Describe(_ context.Context, job *core.Job) (*core.Job, error) {
+	if s.isDown {
+		return nil, core.ErrUnavailable
+	}
+	s.isDown = true
+	return job, nil
+}
+
+func (*stepOfFailingStore) BeforeCheckpoint(context.Context, json.RawMessage) error { return nil }
+
+func TestStepContinuesWhileItsStoreIsDown(t *testing.T) {
+	t.Parallel()
+	ctx := context.WithValue(resumed(t), stepctx.Key{}, &stepOfFailingStore{})
+	handler := shell(`grep -q '"old"' && echo '{"status":"RETRY","continue":true,"checkpoint":2}'; exit 0`)
+	err := handler(ctx, decode(t, envelope))
+	if err != nil {
+		t.Error(err)
+	}
+	wantCheckpoint(ctx, t, "2")
 }
 
 func TestWorkerLoadsAndSavesDuringARun(t *testing.T) {
