@@ -124,6 +124,7 @@ func poisonJobIsIsolated(k *kit) {
 		select {
 		case <-kill:
 			<-time.After(work / 4) // let the healthy jobs start
+			k.awaitSingleCopy("poison")
 			w.crash()
 		case <-finished:
 		case <-limit:
@@ -141,6 +142,16 @@ func poisonJobIsIsolated(k *kit) {
 	if len(held.Dead) != 1 || held.Dead[0].Reason != core.ReasonCrashed || held.Dead[0].Job == nil || held.Dead[0].Job.ID != "poison" {
 		k.Errorf("dead letters are %+v, want only the poison job, reason crashed", held.Dead)
 	}
+}
+
+// awaitSingleCopy waits for a slow broker to remove the original of a job that the driver has copied. A crash
+// before that would leave both, each with its own count.
+func (k *kit) awaitSingleCopy(id string) {
+	k.Helper()
+	k.await("the broker has one copy of "+id, k.limits.Patience, func() bool {
+		copies := slices.DeleteFunc(k.h.Held(k, k.b).IDs(), func(other string) bool { return other != id })
+		return len(copies) <= 1
+	})
 }
 
 func isolateSurvivesCrash(k *kit) {
