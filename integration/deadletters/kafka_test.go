@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
@@ -34,10 +32,7 @@ func TestDeadLettersOfKafkaHaveNoCapAndOnesThatAreRefusedLeaveTheirJobs(t *testi
 		return strings.Contains(worker.Stderr.String(), b.DeadTopic("play")) && strings.Contains(worker.Stderr.String(), "too large")
 	})
 	e2e.Conserve(t, published, l.Contents("play"), l.ReadLedger)
-	limit := "4000000"
-	if _, err := b.Admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "max.message.bytes", Value: &limit}}, b.DeadTopic("play")); err != nil {
-		t.Fatal(err)
-	}
+	b.Server.SetTopicConfig(t, b.DeadTopic("play"), "max.message.bytes", "4000000")
 	worker.Signal(syscall.SIGTERM) // how large records may be is asked at start
 	worker.Wait(30 * time.Second)
 	worker = l.Start(e2e.Worker, nil, "run", "--process=play")

@@ -26,7 +26,7 @@ func kafkaMutants() []mutant {
 		},
 		{
 			bug: "Kafka: a crash is not counted", file: dir + "group/restore.go", pkg: pkg, test: "TestCrashCountsOnlyReservedRecordsAndShutdownNone",
-			old: "offsets.AfterCrash(meta, c.At, log.end)", new: "offsets.AfterHandover(meta)",
+			old: "p.crashes = offsets.AfterCrash(meta, c.At, log.end)", new: "p.crashes = offsets.AfterHandover(meta)",
 		},
 		{
 			bug: "Kafka: a revocation does not wait for pending forwards", file: dir + "group/delay.go", pkg: pkg, test: "TestFinalCommitIncludesPendingForwards",

@@ -81,7 +81,7 @@ func GroupType(ctx context.Context, adm *Admin, group string) (string, error) {
 }
 
 // DescribeGroupConfigs returns those of the named group configs that the broker knows.
-func DescribeGroupConfigs(ctx context.Context, client *kgo.Client, group string, names ...string) (map[string]string, error) {
+func DescribeGroupConfigs(ctx context.Context, client kmsg.Requestor, group string, names ...string) (map[string]string, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: names}}
 	resp, err := req.RequestWith(ctx, client)
@@ -102,12 +102,43 @@ func DescribeGroupConfigs(ctx context.Context, client *kgo.Client, group string,
 	return configs, nil
 }
 
-// AlterGroupConfigs sets group configs and leaves the others unchanged.
-func AlterGroupConfigs(ctx context.Context, client *kgo.Client, group string, configs map[string]string) error {
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
-	for name, value := range configs {
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+// SetGroupConfig sets a group config, and waits until every broker reports it. The controller confirms it earlier.
+func SetGroupConfig(ctx context.Context, client *kgo.Client, group, name, value string) error {
+	err := AlterGroupConfig(ctx, client, group, name, value)
+	if err != nil {
+		return err
 	}
+	brokers, err := kadm.NewClient(client).ListBrokers(ctx)
+	if err != nil {
+		return err
+	}
+	for _, id := range brokers.NodeIDs() {
+		err = awaitGroupConfig(ctx, client.Broker(int(id)), group, name, value)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func awaitGroupConfig(ctx context.Context, broker kmsg.Requestor, group, name, value string) error {
+	const interval = 50 * time.Millisecond
+	for {
+		configs, err := DescribeGroupConfigs(ctx, broker, group, name)
+		reported, isKnown := configs[name]
+		if err != nil || !isKnown || reported == value {
+			return err
+		}
+		if !wait.Sleep(ctx, interval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// AlterGroupConfig is SetGroupConfig without the wait.
+func AlterGroupConfig(ctx context.Context, client *kgo.Client, group, name, value string) error {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
+	resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, resource)
 	resp, err := req.RequestWith(ctx, client)

@@ -90,20 +90,21 @@ func configure(ctx context.Context, adm *cluster.Admin, cfg *queue.Config) error
 	if _, ok := current[configRenew]; !ok { // brokers without this config always allow renewal
 		current[configRenew] = "true"
 	}
-	changes := map[string]string{}
-	for _, want := range []struct{ name, value string }{{configOffsetReset, reset}, {configIsolation, "read_committed"}, {configRenew, "true"}} {
+	// A broker reports a config before it applies it, but applies it before it reports the next one. So the
+	// isolation level goes first: a fetch without it returns records of aborted transactions.
+	for _, want := range []struct{ name, value string }{{configIsolation, "read_committed"}, {configOffsetReset, reset}, {configRenew, "true"}} {
 		if current[want.name] == want.value {
 			continue
 		}
 		if cfg.Declare == topics.DeclarePassive {
 			return core.Setupf("share group %s has %s %s: set it to %s (kafka-configs.sh --alter --group %[1]s), or set kafka.declare: auto", cfg.Group, want.name, current[want.name], want.value)
 		}
-		changes[want.name] = want.value
+		err = cluster.SetGroupConfig(ctx, adm.Raw, cfg.Group, want.name, want.value)
+		if err != nil {
+			return wrapConfigError("set the configs of share group "+cfg.Group, err)
+		}
 	}
-	if len(changes) == 0 {
-		return nil
-	}
-	return wrapConfigError("set the configs of share group "+cfg.Group, cluster.AlterGroupConfigs(ctx, adm.Raw, cfg.Group, changes))
+	return nil
 }
 
 // wrapConfigError is cluster.Wrap with the permissions that group configs need.

@@ -57,7 +57,8 @@ func Crash(proxy *testkafka.Proxy) {
 // SetGroupConfig sets a group config on the broker.
 func SetGroupConfig(t testing.TB, client *kgo.Client, group, name, value string) {
 	t.Helper()
-	if err := cluster.AlterGroupConfigs(t.Context(), client, group, map[string]string{name: value}); err != nil {
+	err := cluster.SetGroupConfig(t.Context(), client, group, name, value)
+	if err != nil {
 		t.Fatalf("set %s of group %s: %v", name, group, err)
 	}
 }
