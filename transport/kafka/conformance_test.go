@@ -82,7 +82,7 @@ func (h *harness) Binding(t testing.TB) core.Binding {
 	topic := h.server.Name(t)
 	name := topic[max(len(topic)-60, 0):]
 	if h.protocol == kafka.ProtocolNext {
-		testqueue.FastHeartbeats(t, h.client, name)
+		testqueue.ShortSessions(t, h.client, name)
 	}
 	partitions := kitPartitions
 	if h.mode == kafka.ModeShare { // with several partitions, two members might not share any

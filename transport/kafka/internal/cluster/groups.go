@@ -104,7 +104,7 @@ func DescribeGroupConfigs(ctx context.Context, client kmsg.Requestor, group stri
 
 // SetGroupConfig sets a group config, and waits until every broker reports it. The controller confirms it earlier.
 func SetGroupConfig(ctx context.Context, client *kgo.Client, group, name, value string) error {
-	err := AlterGroupConfig(ctx, client, group, name, value)
+	err := alterGroupConfig(ctx, client, group, name, value)
 	if err != nil {
 		return err
 	}
@@ -135,8 +135,7 @@ func awaitGroupConfig(ctx context.Context, broker kmsg.Requestor, group, name, v
 	}
 }
 
-// AlterGroupConfig is SetGroupConfig without the wait.
-func AlterGroupConfig(ctx context.Context, client *kgo.Client, group, name, value string) error {
+func alterGroupConfig(ctx context.Context, client *kgo.Client, group, name, value string) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
 	resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()

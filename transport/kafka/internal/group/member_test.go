@@ -58,7 +58,7 @@ func TestStaticMemberRejoinsWithoutARebalance(t *testing.T) {
 func TestCrashedStaticMemberOfProtocolNextRejoinsAfterItsSession(t *testing.T) {
 	t.Parallel()
 	q := testqueue.New(t, 1, kafka.Options{StaticID: "only", Protocol: kafka.ProtocolNext, SessionTimeout: testqueue.ShortSession})
-	testqueue.FastHeartbeats(t, q.Client, q.Options.Group)
+	testqueue.ShortSessions(t, q.Client, q.Options.Group)
 	q.Push(0, testqueue.Jobs(2)...)
 	s, _, proxy := q.Open()
 	q.Receive(s, 1)

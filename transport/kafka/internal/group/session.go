@@ -70,7 +70,7 @@ func SetSessionTimeout(ctx context.Context, cfg *queue.Config) error {
 	err := fmt.Errorf("kafka.declare is %s", cfg.Declare)
 	if cfg.Declare == topics.DeclareAuto {
 		err = cfg.WithAdmin(ctx, func(ctx context.Context, adm *cluster.Admin) error {
-			return cluster.AlterGroupConfig(ctx, adm.Raw, cfg.Group, config, strconv.FormatInt(cfg.SessionTimeout.Milliseconds(), 10))
+			return cluster.SetGroupConfig(ctx, adm.Raw, cfg.Group, config, strconv.FormatInt(cfg.SessionTimeout.Milliseconds(), 10))
 		})
 	}
 	if err != nil {

@@ -23,7 +23,7 @@ func TestEvictedMemberProducesNothing(t *testing.T) {
 			t.Parallel()
 			q := testqueue.New(t, 1, kafka.Options{SessionTimeout: testqueue.ShortSession, Protocol: protocol})
 			if protocol == kafka.ProtocolNext {
-				testqueue.FastHeartbeats(t, q.Client, q.Options.Group)
+				testqueue.ShortSessions(t, q.Client, q.Options.Group)
 			}
 			q.Push(0, testqueue.Job("a"), testqueue.Job("b"))
 			first, _, proxy := q.Open()

@@ -3,6 +3,7 @@ package testqueue
 import (
 	"context"
 	"os"
+	"strconv"
 	"testing"
 	"time"
 
@@ -67,6 +68,14 @@ func SetGroupConfig(t testing.TB, client *kgo.Client, group, name, value string)
 func FastHeartbeats(t testing.TB, client *kgo.Client, group string) {
 	t.Helper()
 	SetGroupConfig(t, client, group, "consumer.heartbeat.interval.ms", "200")
+}
+
+// ShortSessions gives a KIP-848 group ShortSession and fast heartbeats before its first member joins.
+func ShortSessions(t testing.TB, client *kgo.Client, group string) {
+	t.Helper()
+	SetGroupConfig(t, client, group, "consumer.heartbeat.interval.ms", "300") // it must be below the session timeout
+	SetGroupConfig(t, client, group, "consumer.session.timeout.ms", strconv.FormatInt(ShortSession.Milliseconds(), 10))
+	FastHeartbeats(t, client, group) // a broker that reports this has applied the others
 }
 
 // RequireShareGroups skips the test if the driver rejects this broker's share groups.
