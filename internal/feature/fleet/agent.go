@@ -231,7 +231,7 @@ func (a *agent) leave(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.store != nil && !a.failing.Load() {
-		_ = a.store.removeHeartbeat(ctx, a.id) // the host is listed as lost if this fails
+		_, _ = a.store.removeHeartbeat(ctx, a.id) // the host is listed as lost if this fails
 	}
 }
 

@@ -24,7 +24,8 @@ func TestTablesAnswerAsTheScriptsDo(t *testing.T) {
 				status := HostStatus{ID: id, Name: teststate.Pick(r, "x", "y"), PID: r.IntN(3), UptimeSeconds: r.Float64() * 100, Health: HealthOK}
 				return "beat " + id, nil, store.writeHeartbeat(ctx, heartbeat{HostStatus: status})
 			case 2:
-				return "leave " + id, nil, store.removeHeartbeat(ctx, id)
+				_, err := store.removeHeartbeat(ctx, id) // the scripts also count an expired heartbeat as removed
+				return "leave " + id, nil, err
 			case 3, 4:
 				listed, err := store.readRoster(ctx)
 				return "roster", fmt.Sprint(listed.at, listed.gapFrom, listed.gapTo, listed.hosts), err

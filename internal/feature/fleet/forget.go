@@ -28,7 +28,8 @@ func Forget(ctx context.Context, s *host.Service, nameOrID string) (forgotten []
 		if h.Health != HealthLost || h.Name != nameOrID && h.ID != nameOrID {
 			continue
 		}
-		if err := store.removeHeartbeat(ctx, h.ID); err != nil {
+		_, err = store.removeHeartbeat(ctx, h.ID)
+		if err != nil {
 			return forgotten, err
 		}
 		forgotten = append(forgotten, h.HostStatus)
@@ -63,10 +64,14 @@ func (a *agent) forgetPredecessors(ctx context.Context, own HostStatus) {
 		if r.at.Sub(previous.SeenAt) < goneAfter {
 			return
 		}
-		if err := a.store.removeHeartbeat(ctx, previous.ID); err != nil {
+		removed, err := a.store.removeHeartbeat(ctx, previous.ID)
+		if err != nil {
 			return
 		}
 		others = slices.Delete(others, i, i+1)
+		if !removed { // another new host has replaced that one
+			continue
+		}
 		startedAt = previous.StartedAt.Add(time.Second) // StartedAt is rounded.
 	}
 }

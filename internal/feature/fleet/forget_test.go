@@ -63,6 +63,29 @@ func TestSuccessorClearsOneOfTwoHostsThatRanSideBySide(t *testing.T) {
 	})
 }
 
+func TestSuccessorsThatStartTogetherClearOneHostEach(t *testing.T) {
+	onSite(t, func(_ *testing.T, s *site) {
+		var crashed []*sim.Store
+		for range 4 {
+			_, connection := s.start()
+			crashed = append(crashed, connection)
+		}
+		sim.Advance(time.Minute)
+		for _, connection := range crashed {
+			connection.Down.Store(true)
+		}
+		sim.Advance(time.Minute)
+
+		for range 3 {
+			connection := s.State.Connect()
+			connection.Latency = 10 * time.Millisecond // all read the list before any changes it
+			s.startOn(connection)
+		}
+		sim.Advance(time.Minute)
+		s.equal("hosts", s.healths(), map[string]int{HealthOK: 3, HealthLost: 1})
+	})
+}
+
 func TestPredecessorHasTheSameMachineAndProcesses(t *testing.T) {
 	t.Parallel()
 	start := time.Now()

@@ -101,11 +101,18 @@ func nextContact(tx *table.Tx) contactRow {
 	return row
 }
 
-func (s tables) removeHeartbeat(ctx context.Context, id string) error {
-	return s.Update(ctx, func(tx *table.Tx) {
+func (s tables) removeHeartbeat(ctx context.Context, id string) (bool, error) {
+	var found bool
+	err := s.Update(ctx, func(tx *table.Tx) {
 		tx.CommitAsync()
+		hostRows.Lock(tx, onlyRow)
+		_, found = hostRows.Get(tx, hostRow{ID: id})
 		hostRows.Delete(tx, hostRow{ID: id})
 	})
+	if err != nil {
+		return false, err
+	}
+	return found, nil
 }
 
 func (s tables) readRoster(ctx context.Context) (roster, error) {

@@ -46,9 +46,12 @@ func (s scripts) writeHeartbeat(ctx context.Context, beat heartbeat) error {
 	return err
 }
 
-func (s scripts) removeHeartbeat(ctx context.Context, id string) error {
-	_, err := s.Run(ctx, leaveScript, state.Call{Key: hostsKey, Args: []string{id}})
-	return err
+func (s scripts) removeHeartbeat(ctx context.Context, id string) (bool, error) {
+	replies, err := s.Run(ctx, leaveScript, state.Call{Key: hostsKey, Args: []string{id}})
+	if err != nil {
+		return false, err
+	}
+	return replies[0] == "1", nil
 }
 
 func (s scripts) readRoster(ctx context.Context) (roster, error) {

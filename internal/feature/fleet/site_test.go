@@ -42,17 +42,22 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 	})
 }
 
-// start runs a host whose jobs take ten seconds. It returns the host with its connection to the store.
+// start waits for the start of a host, and returns it with its connection to the store.
 func (s *site) start() (*sim.Host, *sim.Store) {
+	connection := s.State.Connect()
+	h := s.startOn(connection)
+	sim.Advance(2 * pollInterval)
+	return h, connection
+}
+
+// startOn runs a host whose jobs take ten seconds.
+func (s *site) startOn(connection *sim.Store) *sim.Host {
 	registry := core.NewRegistry()
 	s.must(registry.Handle("t", func(context.Context, *core.Job) error {
 		time.Sleep(10 * time.Second)
 		return nil
 	}))
-	connection := s.State.Connect()
-	h := s.Start(sim.Program{Registry: registry, State: connection})
-	sim.Advance(2 * pollInterval)
-	return h, connection
+	return s.Start(sim.Program{Registry: registry, State: connection})
 }
 
 func (s *site) push() { s.broker.Push("p", []byte(`{"jobType":"t"}`)) }

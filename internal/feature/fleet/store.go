@@ -33,7 +33,8 @@ const (
 // store keeps the heartbeats of hosts and the overrides for all of them. Times are on its clock.
 type store interface {
 	writeHeartbeat(ctx context.Context, beat heartbeat) error
-	removeHeartbeat(ctx context.Context, id string) error
+	// removeHeartbeat returns true to only one of several hosts that remove the same heartbeat.
+	removeHeartbeat(ctx context.Context, id string) (removed bool, _ error)
 	readRoster(ctx context.Context) (roster, error)
 
 	// readRevision returns a value that differs after each change of a setting.

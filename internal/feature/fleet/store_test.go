@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -68,7 +69,8 @@ func TestHeartbeatsAndOverridesOnEveryBackend(t *testing.T) {
 		beat(t, store, "b")
 		beat(t, store, "a")
 		expectHosts(t, store, "a ok", "b ok")
-		must(t, storeOn(store).removeHeartbeat(ctx, "a"))
+		_, err := storeOn(store).removeHeartbeat(ctx, "a")
+		must(t, err)
 		expectHosts(t, store, "b ok")
 
 		expectOverrides(t, store, instructions{}, 0, nil)
@@ -113,6 +115,33 @@ func TestConcurrentHostsKeepEachOthersWrites(t *testing.T) {
 		hosts.Wait()
 		expectHosts(t, store, listed...)
 		expectOverrides(t, store, instructions{}, 0, want)
+	})
+}
+
+func TestOnlyOneOfConcurrentHostsRemovesAHeartbeat(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		const rounds = 20
+		var removals atomic.Int64
+		for range rounds {
+			beat(t, store, "crashed")
+			var hosts sync.WaitGroup
+			for range 4 {
+				hosts.Go(func() {
+					removed, err := storeOn(store).removeHeartbeat(t.Context(), "crashed")
+					if err != nil {
+						t.Error(err)
+					}
+					if removed {
+						removals.Add(1)
+					}
+				})
+			}
+			hosts.Wait()
+		}
+		if removals.Load() != rounds {
+			t.Errorf("%d heartbeats were removed %d times", rounds, removals.Load())
+		}
 	})
 }
 

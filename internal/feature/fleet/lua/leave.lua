@@ -1,6 +1,6 @@
--- Removes a heartbeat.
+-- Removes a heartbeat. Returns '1' if it was there.
 -- @keys :seen
 local id = ...
-redis.call('HDEL', key, id)
+local removed = redis.call('HDEL', key, id)
 redis.call('ZREM', key .. ':seen', id)
-return ''
+return tostring(removed)
