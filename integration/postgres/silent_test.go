@@ -57,8 +57,9 @@ func TestAHostThatIsCutOffWithinARequestStopsNoOther(t *testing.T) {
 
 			l.work()
 			l.AwaitSuccess(limit, l.push(100, 100)...)
+			// A session that timed out behind the silent one stays, but its aborted transaction holds nothing.
 			e2e.Eventually(t, limit, "the silent session is ended", func() bool {
-				return l.DB.IsEmpty("pg_stat_activity WHERE state <> 'idle' AND state_change < now() - interval '1 s' AND wait_event = 'ClientRead'")
+				return l.DB.IsEmpty("pg_stat_activity WHERE xact_start IS NOT NULL AND state_change < now() - interval '1 s' AND wait_event = 'ClientRead'")
 			})
 			l.AwaitEmpty("play", 3*limit)
 			l.AwaitSuccess(limit, earlier...)
