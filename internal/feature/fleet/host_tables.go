@@ -105,7 +105,7 @@ func (s tables) removeHeartbeat(ctx context.Context, id string) (bool, error) {
 	var found bool
 	err := s.Update(ctx, func(tx *table.Tx) {
 		tx.CommitAsync()
-		hostRows.Lock(tx, onlyRow)
+		hostRows.Lock(tx, id)
 		_, found = hostRows.Get(tx, hostRow{ID: id})
 		hostRows.Delete(tx, hostRow{ID: id})
 	})
