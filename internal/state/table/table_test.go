@@ -191,6 +191,9 @@ func testLocks(t *testing.T, db table.Postgres) {
 	}
 }
 
+// allowAnySilence lets a transaction keep its locks while a test runs others.
+var allowAnySilence = pgsql.Exec("SET LOCAL idle_in_transaction_session_timeout = 0")
+
 func testTryLock(t *testing.T, db table.Postgres) {
 	tryInAnother := func(name string) (locked bool) {
 		err := db.Transact(t.Context(), func(tx *table.Tx) { locked = items.TryLock(tx, name) })
@@ -200,6 +203,7 @@ func testTryLock(t *testing.T, db table.Postgres) {
 		return locked
 	}
 	err := db.Transact(t.Context(), func(tx *table.Tx) {
+		tx.Queue(allowAnySilence)
 		items.Lock(tx, "a")
 		tx.Now()
 		if tryInAnother("a") || !tryInAnother("b") {
@@ -231,6 +235,7 @@ type countingDB struct {
 	pgsql.DB
 	pgsql.Conn
 	roundTrips int
+	locks      int // in the server's lock table, after the first round trip
 }
 
 func (c *countingDB) Acquire(ctx context.Context) (_ pgsql.Conn, err error) {
@@ -240,18 +245,25 @@ func (c *countingDB) Acquire(ctx context.Context) (_ pgsql.Conn, err error) {
 
 func (c *countingDB) Send(ctx context.Context, statements []pgsql.Statement) error {
 	c.roundTrips++
+	if c.roundTrips == 1 {
+		statements = append(statements, pgsql.Exec("SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()").Into(&c.locks))
+	}
 	return c.Conn.Send(ctx, statements)
 }
 
 func testRoundTrips(t *testing.T, db table.Postgres) {
+	const rows = 100
 	counting := &countingDB{DB: db.DB}
 	var groups []string
-	for i := range 20_000 { // more than the server has locks
+	for i := range rows {
 		groups = append(groups, fmt.Sprint(i))
 	}
 	err := table.Postgres{DB: counting}.Transact(t.Context(), func(tx *table.Tx) { increment(tx, groups...) })
-	if err != nil || counting.roundTrips != 2 || total(t, db) != 20_000 {
+	if err != nil || counting.roundTrips != 2 || total(t, db) != rows {
 		t.Errorf("%d round trips: %v", counting.roundTrips, err)
+	}
+	if counting.locks >= rows {
+		t.Errorf("%d rows take %d locks, of which the server has only a few thousand", rows, counting.locks)
 	}
 }
 
@@ -287,7 +299,7 @@ func testOnlyEqualKeysWait(t *testing.T, db table.Postgres) {
 	}
 	var codes []string
 	err := db.Transact(t.Context(), func(tx *table.Tx) {
-		tx.Queue(pgsql.Exec("SET LOCAL idle_in_transaction_session_timeout = 0"))
+		tx.Queue(allowAnySilence)
 		items.Lock(tx, "name")
 		increment(tx, "key")
 		codes = []string{
