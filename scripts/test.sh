@@ -5,6 +5,7 @@
 # events of go test -json are kept in .build/test/PART.json.
 . "$(dirname "$0")/common.sh"
 events=$PWD/.build/test
+scratch=
 
 # The compiler and the linker need a quarter less CPU if they collect garbage only near 1 GiB. Their
 # output is the same, so the flag does not split the build cache.
@@ -53,7 +54,29 @@ check_full_only() {
 # compiles nothing while its three slots hold tests that wait.
 compile_ahead() {
 	nice -n 19 go list "$quick_tools" -export -test "$@" &>/dev/null &
-	trap 'kill $(jobs -pr) 2>/dev/null || true' EXIT
+}
+
+# memory_has_room reports whether /dev/shm can hold and run the tests' programs and databases.
+memory_has_room() {
+	local free options
+	read -r free options < <(findmnt --bytes --noheadings --output AVAIL,OPTIONS /dev/shm 2>/dev/null) || return
+	[ "$free" -ge $((2 << 30)) ] && [[ $options != *noexec* ]]
+}
+
+# trade_memory_for_cpu lasts until the part ends. A test's tables are created twice as fast in memory.
+trade_memory_for_cpu() {
+	export GOGC=400
+	if [ -z "${TMPDIR:-}" ] && memory_has_room; then
+		scratch=$(mktemp -d /dev/shm/consumer-test-XXXXXX)
+		chmod 1777 "$scratch" # root runs the servers as nobody
+		export TMPDIR=$scratch
+	fi
+}
+
+# clean_up ends a part's background jobs and removes its temporary files.
+clean_up() {
+	jobs -pr | xargs kill 2>/dev/null || true
+	[ -z "$scratch" ] || rm -rf "$scratch"
 }
 
 part_default() {
@@ -61,6 +84,7 @@ part_default() {
 	# The transports wait longest, so they start first.
 	list=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./transport/... ./... | grep -Ev "$full_only")
 	read -ra packages <<<"${list//$'\n'/ }"
+	trade_memory_for_cpu
 	compile_ahead "${packages[@]}"
 	go_test -p 3 "${packages[@]}" # three packages at a time: they mostly wait for servers
 	fault_points
@@ -156,7 +180,7 @@ for part; do
 	rm -f "$events/$part.json"
 	SECONDS=0 result=ok
 	# Not inside a condition, where the shell would ignore set -e.
-	(set -e && "part_$part")
+	(set -e && trap clean_up EXIT && "part_$part")
 	[ $? = 0 ] || result=FAIL status=1
 	summary+=$(printf '\n%-4s  %-12s %4d s' "$result" "$part" "$SECONDS")
 done

@@ -19,12 +19,20 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
-var seeds = flag.Int("seeds", 300, "number of ordinary scenarios on the virtual clock")
+var seeds = flag.Int("seeds", defaultSeeds(), "number of ordinary scenarios on the virtual clock")
+
+func defaultSeeds() int {
+	if testenv.IsFull() {
+		return 300
+	}
+	return 100
+}
 
 func TestVirtualClock(t *testing.T) {
 	n := *seeds

@@ -49,6 +49,7 @@ func TestExpiredJobsUseNoRate(t *testing.T) {
 }
 
 func TestCancelledBacklogDoesNotDelayTheNextJob(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		interval, age time.Duration
@@ -131,6 +132,7 @@ func TestThrottledJobsAreShownAsWaiting(t *testing.T) {
 
 // Return times are planned 15 minutes ahead, and these backlogs take longer.
 func TestLongBacklogUsesEveryToken(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	for _, interval := range []time.Duration{10 * time.Second, 2 * time.Minute} {
 		t.Run(interval.String(), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -36,6 +37,7 @@ func (s *site) expectHealthyFor(d time.Duration) {
 }
 
 func TestHourOfHealthyTrafficWithDeploysIsQuiet(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	processes := []process{
 		{name: "mail", keys: "concurrency: 4", schedule: "{every: 1m, process: mail, type: quick}"},

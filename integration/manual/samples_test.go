@@ -64,6 +64,7 @@ func buildProgram(t *testing.T, project, name, source string) e2e.Binary {
 }
 
 func TestInitWritesAProjectThatPassesItsTest(t *testing.T) {
+	testenv.Full(t)
 	goCommand(t, newProject(e2e.NewBareLab(t, nil)), "test", "-vet=off", "-run=TestCloseOrder")
 }
 

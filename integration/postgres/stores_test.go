@@ -7,6 +7,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
@@ -77,6 +78,7 @@ func TestSettingsOfRedisAreRefused(t *testing.T) {
 }
 
 func TestLeasesAndStoresOutlastALockOnTheJobs(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), stores)
 	l.Edit("lease: 2s", "lease: 9s", l.URL(), l.URL()+"&pool_max_conns=4")

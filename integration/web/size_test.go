@@ -17,6 +17,7 @@ import (
 )
 
 func TestLargeListingsAreComplete(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	s := startSite(t, redisLab(t, "\ntracking: {transport: redis, max_value_size: 1MiB}"), admin.HandlerOptions{})
 	var ids []string
@@ -55,6 +56,7 @@ func TestLargeListingsAreComplete(t *testing.T) {
 }
 
 func TestPublishAcceptsJobsUpToMaxSize(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	lab := redisLab(t, "  small: {transport: redis, queue: small, max_size: 1MiB, enabled: false}")
 	s := startSite(t, lab, admin.HandlerOptions{})

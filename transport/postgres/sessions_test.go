@@ -53,6 +53,7 @@ func (f *fixture) openSilent(url string, options Options) proxied {
 }
 
 func TestAClaimThatNobodyReadsLosesItsRows(t *testing.T) {
+	testenv.Full(t)
 	onDirectServers(t, func(t *testing.T, f *fixture) {
 		frozen := f.openSilent(f.url, Options{Lease: 3 * time.Second})
 		source, err := frozen.OpenSource(t.Context(), f.binding, &worker{})
@@ -136,6 +137,7 @@ func TestAnApplicationsSessionIsNeverEnded(t *testing.T) {
 }
 
 func TestAListenerThatReadsNothingIsEnded(t *testing.T) {
+	testenv.Full(t)
 	onDirectServers(t, func(t *testing.T, f *fixture) {
 		frozen := f.openSilent(f.url, steady)
 		started := make(chan struct{})
@@ -192,6 +194,7 @@ func TestAHostWorksWithTheConnectionsThatItGets(t *testing.T) {
 }
 
 func TestAHostTakesAQuarterOfALowLimit(t *testing.T) {
+	testenv.Full(t)
 	onServers(t, directKinds, func(t *testing.T, f *fixture) {
 		for limit, share := range map[int]int64{6: 2, 10: 2, 20: 5} {
 			url, user := f.limitedUser(limit)
@@ -224,6 +227,7 @@ func TestAHostStaysWithinItsBudgetAndGivesConnectionsBack(t *testing.T) {
 }
 
 func TestAFailoverEndsTheCallsThatHang(t *testing.T) {
+	testenv.Full(t)
 	onOwnServers(t, []testsql.Kind{testsql.Postgres}, nil, func(t *testing.T, primary *testsql.Server) {
 		f := newFixture(t, primary)
 		standby := primary.StartStandby(t)

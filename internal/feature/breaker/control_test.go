@@ -9,10 +9,12 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 func TestOperatorPausesOneTenant(t *testing.T) {
+	testenv.Full(t)
 	simulate(t, drivertest.Republishing(), "circuit_breaker: {by: meta.tenantId}", func(t *testing.T, l *lab) {
 		tenant := strings.Repeat("é", 200)
 		first := l.start()

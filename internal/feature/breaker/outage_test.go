@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -231,6 +232,7 @@ func TestProbesThatEndTheirJobGetRarer(t *testing.T) {
 }
 
 func TestOutageBeyondTheGraceSpreadsItsAttempts(t *testing.T) {
+	testenv.Full(t)
 	simulateByType(t, func(t *testing.T, l *lab) {
 		l.start()
 		l.down.Store(true)
