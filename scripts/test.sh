@@ -70,6 +70,7 @@ trade_memory_for_cpu() {
 		scratch=$(mktemp -d /dev/shm/consumer-test-XXXXXX)
 		chmod 1777 "$scratch" # root runs the servers as nobody
 		export TMPDIR=$scratch
+		export GOTMPDIR=${GOTMPDIR:-/tmp} # a cold build could fill the memory
 	fi
 }
 
