@@ -18,5 +18,5 @@ eval "$environment"
 
 prefix=${TESTCONTAINERS_HUB_IMAGE_NAME_PREFIX:+$TESTCONTAINERS_HUB_IMAGE_NAME_PREFIX/}
 CONSUMER_TEST_IMAGES="redis=${prefix}redis:8.0,kafka=${prefix}apache/kafka:4.0.1" \
-	go test -json -vet=off -count=1 -timeout=20m -run '^Test(AContainer|NoContainer|PackagesShare|ProgramEnds|Conformance$)' \
+	go test -json -vet=off -count=1 -timeout=20m -run '^Test(AContainer|AnImage|NoContainer|PackagesShare|ProgramEnds|Conformance$)' \
 	./transport/kafka ./integration ./internal/testenv/testserver | go run ./internal/testenv/report
