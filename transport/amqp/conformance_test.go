@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 )
 
@@ -72,7 +73,8 @@ const kitPrefetch = 16
 // kitTiers are short enough for some of the kit's delays to use them.
 var kitTiers = []time.Duration{250 * time.Millisecond, time.Hour}
 
-func (h *harness) Binding(testing.TB) core.Binding {
+func (h *harness) Binding(t testing.TB) core.Binding {
+	testserver.Admit(t)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.number++

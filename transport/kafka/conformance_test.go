@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
@@ -79,6 +80,7 @@ const (
 )
 
 func (h *harness) Binding(t testing.TB) core.Binding {
+	testserver.Admit(t)
 	topic := h.server.Name(t)
 	name := topic[max(len(topic)-60, 0):]
 	if h.protocol == kafka.ProtocolNext {

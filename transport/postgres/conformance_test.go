@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
@@ -101,7 +102,8 @@ func (p proxied) loseReply(text string) {
 	})
 }
 
-func (h *harness) Binding(testing.TB) core.Binding {
+func (h *harness) Binding(t testing.TB) core.Binding {
+	testserver.Admit(t)
 	return core.Binding{Queue: fmt.Sprintf("q%d", h.queues.Add(1)), Options: quick, FairBy: h.fairBy}
 }
 

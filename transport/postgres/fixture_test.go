@@ -27,33 +27,16 @@ const patience = 30 * time.Second
 var steady = Options{Lease: time.Hour, Poll: 50 * time.Millisecond}
 
 // servers are shared by the tests that neither stop a server nor depend on its other sessions.
-var servers = struct {
-	sync.Mutex
-	byKind map[testsql.Kind]*testsql.Server
-}{byKind: map[testsql.Kind]*testsql.Server{}}
+var servers testsql.Package
 
 func TestMain(m *testing.M) {
 	testserver.WaitInParallel(8)
-	os.Exit(testserver.LeakFree(testserver.Around(m, func() {
-		for _, server := range servers.byKind {
-			server.Close()
-		}
-	})).Run())
+	os.Exit(testserver.LeakFree(testserver.Around(m, servers.Close)).Run())
 }
-
-// outliving keeps a server running after the test that has started it.
-type outliving struct{ testing.TB }
-
-func (outliving) Cleanup(func()) {}
 
 func sharedServer(t testing.TB, kind testsql.Kind) *testsql.Server {
 	testenv.Transport(t, "postgres")
-	servers.Lock()
-	defer servers.Unlock()
-	if servers.byKind[kind] == nil {
-		servers.byKind[kind] = testsql.Start(outliving{t}, kind)
-	}
-	return servers.byKind[kind]
+	return servers.Server(t, kind)
 }
 
 // fixture is a migrated schema, and a queue in it.

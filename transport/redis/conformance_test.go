@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
 	"github.com/goconsumer/consumer/transport/redis/internal/keyspace"
 	"github.com/goconsumer/consumer/transport/redis/internal/lease"
@@ -134,7 +135,8 @@ func (h *redisHarness) next() int {
 	return h.number
 }
 
-func (h *redisHarness) Binding(testing.TB) core.Binding {
+func (h *redisHarness) Binding(t testing.TB) core.Binding {
+	testserver.Admit(t)
 	return core.Binding{Queue: fmt.Sprintf("q%d", h.next()), Options: quick, FairBy: h.fairBy}
 }
 

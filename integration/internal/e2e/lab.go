@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Lab is one broker, one config and the ledger of one test.
@@ -55,6 +56,7 @@ func NewRedisLabAt(t *testing.T, url string, client *redis.Client, config string
 // NewBareLab returns a lab without a config. The broker may be nil.
 func NewBareLab(t *testing.T, b Broker) *Lab {
 	testenv.NotShort(t)
+	testserver.Admit(t)
 	dir := t.TempDir()
 	l := &Lab{T: t, Broker: b, ConfigFile: filepath.Join(dir, "consumer.yaml"), LedgerFile: filepath.Join(dir, "ledger")}
 	l.started = filepath.Join(dir, "started")

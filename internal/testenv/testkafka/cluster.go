@@ -32,6 +32,7 @@ func startCluster(t testing.TB, n int, dir string) *Cluster {
 	t.Helper()
 	testenv.Full(t)
 	requireKafka(t)
+	testserver.AdmitHeavy(t)
 	c, err := newCluster(n, dir)
 	if err != nil {
 		t.Fatalf("start Kafka: %v", err)

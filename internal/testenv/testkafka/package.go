@@ -30,6 +30,7 @@ func (p *Package) Around(m testserver.Runner) testserver.Runner { return testser
 func (p *Package) Server(t testing.TB) *Server {
 	t.Helper()
 	requireKafka(t)
+	testserver.Admit(t)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.server == nil {

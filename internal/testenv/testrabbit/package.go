@@ -32,6 +32,7 @@ func (p *Package) Around(m testserver.Runner) testserver.Runner { return testser
 func (p *Package) Server(t testing.TB, release Release) *Server {
 	t.Helper()
 	found := release.find(t)
+	testserver.Admit(t)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s, ok := p.servers[release]

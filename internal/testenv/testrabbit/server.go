@@ -51,7 +51,9 @@ func Start(t testing.TB, release Release) *Server {
 func StartIn(t testing.TB, release Release, dir string) *Server {
 	t.Helper()
 	testenv.Full(t)
-	s, err := start(release.find(t), dir)
+	found := release.find(t)
+	testserver.AdmitHeavy(t)
+	s, err := start(found, dir)
 	if err != nil {
 		t.Fatalf("start RabbitMQ: %v", err)
 	}

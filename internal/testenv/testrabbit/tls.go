@@ -15,13 +15,15 @@ import (
 func StartTLS(t testing.TB, release Release, ca *testcert.CA) (s *Server, secure string) {
 	t.Helper()
 	testenv.Full(t)
+	found := release.find(t)
+	testserver.AdmitHeavy(t)
 	ports, err := testserver.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	secure = net.JoinHostPort("127.0.0.1", ports[0])
 	own := ca.Issue("rabbitmq-server", time.Now().Add(time.Hour))
-	s, err = newServer(release.find(t), t.TempDir(), nil, `listeners.ssl.1 = `+secure+`
+	s, err = newServer(found, t.TempDir(), nil, `listeners.ssl.1 = `+secure+`
 ssl_options.cacertfile = `+ca.File+`
 ssl_options.certfile = `+own.Cert+`
 ssl_options.keyfile = `+own.Key+`

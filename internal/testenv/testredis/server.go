@@ -94,6 +94,7 @@ func start(t testing.TB, kind Kind, trust *tls.Config, dir string, args []string
 // newServer prepares a server without starting it. It is killed with its test.
 func newServer(t testing.TB, p program, dir string) *Server {
 	t.Helper()
+	testserver.Admit(t)
 	addr, err := testserver.FreeAddress()
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,8 @@ package testsql
 import (
 	"sync"
 	"testing"
+
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // Package has the servers that the tests of one package share. Its zero value is ready for use.
@@ -15,6 +17,7 @@ type Package struct {
 func (p *Package) Server(t testing.TB, kind Kind) *Server {
 	t.Helper()
 	skipUnlessSelected(t, kind)
+	testserver.Admit(t)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.servers == nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/pgsql/pgmigrate"
 	"github.com/goconsumer/consumer/internal/pgsql/pgxdb"
+	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
 // PostgresKinds are the servers that the PostgreSQL transport and stores must work with.
@@ -20,6 +21,7 @@ func EachPostgres(t *testing.T, test func(*testing.T, *Server)) {
 // TransportURL returns the URL of a new schema with the tables of the transport and the stores.
 func (s *Server) TransportURL(t testing.TB) string {
 	t.Helper()
+	testserver.Admit(t)
 	url, err := s.Create()
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ func Start(t testing.TB, kind Kind, args ...string) *Server {
 func StartIn(t testing.TB, kind Kind, dir string, args ...string) *Server {
 	t.Helper()
 	skipUnlessSelected(t, kind)
+	testserver.Admit(t)
 	s := mustRun(t, kind, dir, args...)
 	t.Cleanup(s.Close)
 	return s
@@ -65,6 +66,7 @@ type DB struct {
 // Empty returns a new schema without tables.
 func (s *Server) Empty(t testing.TB) DB {
 	t.Helper()
+	testserver.Admit(t)
 	url, err := s.Create()
 	if err != nil {
 		t.Fatal(err)

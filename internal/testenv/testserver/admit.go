@@ -1,0 +1,121 @@
+package testserver
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	// heavyShare is the number of slots that AdmitHeavy takes.
+	heavyShare = slotsPerCore / 2
+	// longestHold rules out deadlocks. A holder may itself wait for a test that needs a slot, for
+	// example when its subtests queue behind -test.parallel.
+	longestHold = 90 * time.Second
+)
+
+var processGate = newGate(machineSlots(), longestHold)
+
+// Admit waits until the machine has room for the test's servers and programs, and takes one of the
+// slots that all test processes share. The helpers that provide a server or a lab call it, so a test
+// should start its clocks after the first of them. Further calls by the same test return at once.
+func Admit(t testing.TB) {
+	t.Helper()
+	processGate.admit(t, 1)
+}
+
+// AdmitHeavy is Admit for a test that keeps half a core or more busy. It waits again if the test has
+// only been through Admit.
+func AdmitHeavy(t testing.TB) {
+	t.Helper()
+	processGate.admit(t, heavyShare)
+}
+
+// gate admits the tests of one process.
+type gate struct {
+	slots   slots
+	maxHold time.Duration
+	turn    sync.Mutex // held by the one test that waits for slots
+
+	mu     sync.Mutex
+	shares map[string]int   // what each test was admitted with, by name
+	held   map[string]locks // the slots that have not been released, by test name
+}
+
+func newGate(s slots, maxHold time.Duration) *gate {
+	return &gate{slots: s, maxHold: maxHold, shares: map[string]int{}, held: map[string]locks{}}
+}
+
+func (g *gate) admit(t testing.TB, share int) {
+	t.Helper()
+	name := t.Name()
+	if !g.raiseShare(name, share) {
+		return
+	}
+	begun := time.Now()
+	err := g.take(name, share)
+	if err != nil {
+		t.Fatalf("take a test slot: %v", err)
+	}
+	if waited := time.Since(begun); waited > time.Second {
+		t.Logf("waited %.1f s for a slot", waited.Seconds())
+	}
+	expiry := time.AfterFunc(g.maxHold, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.release(name)
+	})
+	t.Cleanup(func() {
+		expiry.Stop()
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.release(name)
+		delete(g.shares, name)
+	})
+}
+
+// raiseShare reports whether the test asks for more than before. If so, it releases the slots of the
+// test and of its parents, because they all are about to wait.
+func (g *gate) raiseShare(name string, share int) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.shares[name] >= share {
+		return false
+	}
+	g.shares[name] = share
+	for holder := range g.held {
+		if strings.HasPrefix(name+"/", holder+"/") {
+			g.release(holder)
+		}
+	}
+	return true
+}
+
+// take lets a process that holds nothing go ahead at once, as the job server of make does. Otherwise
+// each of a package's short serial tests would queue behind the long tests of other packages.
+func (g *gate) take(name string, share int) error {
+	g.turn.Lock()
+	defer g.turn.Unlock()
+	g.mu.Lock()
+	holdsNothing := len(g.held) == 0
+	g.mu.Unlock()
+	acquire := g.slots.await
+	if holdsNothing {
+		acquire = g.slots.takeFree
+	}
+	taken, err := acquire(share)
+	if err != nil {
+		return err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.held[name] = append(g.held[name], taken...)
+	return nil
+}
+
+// release requires g.mu.
+func (g *gate) release(name string) {
+	g.held[name].release()
+	delete(g.held, name)
+}

@@ -1,0 +1,133 @@
+package testserver
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"syscall"
+	"time"
+)
+
+const (
+	// slotsPerCore is high because most tests wait for leases and timeouts.
+	slotsPerCore = 8
+	// busySlotsPerCore of them are given out while the machine is busy.
+	busySlotsPerCore = 3
+	// busyThreadsPerCore is the number of runnable threads above which the machine is busy.
+	busyThreadsPerCore = 2
+)
+
+// slots limit the tests that run at once in all processes. A slot is a lock on a file, so a killed
+// process frees its slots.
+type slots struct {
+	dir       string
+	total     int
+	whileBusy int
+	isBusy    func() bool // takes a moment, which paces the attempts of a waiting test
+}
+
+func machineSlots() slots {
+	total, err := strconv.Atoi(os.Getenv("CONSUMER_TEST_SLOTS"))
+	if err != nil || total < 1 {
+		total = slotsPerCore * runtime.GOMAXPROCS(0)
+	}
+	return slots{
+		dir:       filepath.Join(os.TempDir(), fmt.Sprint("consumer-slots-", os.Getuid())),
+		total:     total,
+		whileBusy: max(1, total*busySlotsPerCore/slotsPerCore),
+		isBusy:    machineIsBusy,
+	}
+}
+
+// await waits for n slots. One process waits at a time, so small requests cannot starve a large one.
+func (s slots) await(n int) (locks, error) {
+	n = min(n, s.total)
+	turn, err := s.lock("turn", syscall.LOCK_EX)
+	if err != nil {
+		return nil, err
+	}
+	defer turn.Close()
+	for busy := true; ; busy = s.isBusy() {
+		free, err := s.takeFree(s.total)
+		if err != nil {
+			return nil, err
+		}
+		inUse := s.total - len(free)
+		hasRoom := !busy || inUse < s.whileBusy
+		if hasRoom && len(free) >= n {
+			free[n:].release()
+			return free[:n], nil
+		}
+		free.release()
+	}
+}
+
+// takeFree takes up to n slots without waiting.
+func (s slots) takeFree(n int) (locks, error) {
+	var taken locks
+	for i := 0; i < s.total && len(taken) < n; i++ {
+		file, err := s.lock(strconv.Itoa(i), syscall.LOCK_EX|syscall.LOCK_NB)
+		if errors.Is(err, syscall.EWOULDBLOCK) {
+			continue
+		}
+		if err != nil {
+			taken.release()
+			return nil, err
+		}
+		taken = append(taken, file)
+	}
+	return taken, nil
+}
+
+func (s slots) lock(name string, how int) (*os.File, error) {
+	err := os.MkdirAll(s.dir, 0o700)
+	if err != nil {
+		return nil, err
+	}
+	file, err := os.OpenFile(filepath.Join(s.dir, name), os.O_CREATE|os.O_RDONLY, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	err = syscall.Flock(int(file.Fd()), how)
+	if err != nil {
+		file.Close()
+		return nil, err
+	}
+	return file, nil
+}
+
+// locks are locked files.
+type locks []*os.File
+
+func (l locks) release() {
+	for _, file := range l {
+		// Closing is not enough while a child process that is starting has a copy of the descriptor.
+		syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
+		file.Close()
+	}
+}
+
+// machineIsBusy counts runnable threads for a tenth of a second, because the load average reacts too
+// slowly. A system that does not report them counts as busy.
+func machineIsBusy() bool {
+	const samples = 5
+	sum := 0
+	for range samples {
+		time.Sleep(20 * time.Millisecond)
+		text, err := os.ReadFile("/proc/loadavg")
+		if err != nil {
+			return true
+		}
+		var average float64
+		var runnable int
+		_, err = fmt.Sscanf(string(text), "%f %f %f %d/", &average, &average, &average, &runnable)
+		if err != nil {
+			return true
+		}
+		sum += runnable - 1 // without this thread
+	}
+	return sum > samples*busyThreadsPerCore*runtime.GOMAXPROCS(0)
+}
