@@ -1,7 +1,7 @@
 // Command mutants runs the mutation tests: each mutant is a small edit of one source file
 // that the test named beside it must catch.
 //
-//	go run ./internal/testenv/mutants [-run REGEXP] [-parallel N]
+//	go run ./internal/testenv/mutants [-run REGEXP] [-parallel N] [-v]
 //
 // Edits are compiled in with -overlay, so the working tree is never changed. Mutants of the
 // transports need their brokers, which make mutants provides.
@@ -16,9 +16,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/goconsumer/consumer/internal/testenv"
 )
@@ -31,6 +28,7 @@ type mutant struct {
 	new  string
 	pkg  string // package of the test that must fail
 	test string // test name or go test -run pattern
+	says string // optional text that the output of the failing test must contain
 }
 
 func allMutants() []mutant {
@@ -40,6 +38,7 @@ func allMutants() []mutant {
 func main() {
 	pattern := flag.String("run", "", "only mutants whose description or file matches this regular expression")
 	parallel := flag.Int("parallel", 6, "how many mutants to run at once")
+	verbose := flag.Bool("v", false, "print the output of the tests that catch a mutant")
 	flag.Parse()
 	chosen, err := regexp.Compile(*pattern)
 	if err != nil {
@@ -47,9 +46,10 @@ func main() {
 		os.Exit(2)
 	}
 	all := slices.DeleteFunc(allMutants(), func(m mutant) bool {
-		return !m.selected() || !chosen.MatchString(m.bug) && !chosen.MatchString(m.file)
+		matches := chosen.MatchString(m.bug) || chosen.MatchString(m.file)
+		return !m.selected() || !matches
 	})
-	if err := run(all, max(*parallel, 1)); err != nil {
+	if err := run(all, max(*parallel, 1), *verbose); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
 		os.Exit(1)
 	}
@@ -63,7 +63,7 @@ func (m mutant) selected() bool {
 }
 
 // run tries every mutant and prints a line for each.
-func run(all []mutant, parallel int) error {
+func run(all []mutant, parallel int, verbose bool) error {
 	root, err := moduleRoot()
 	if err != nil {
 		return err
@@ -81,28 +81,8 @@ func run(all []mutant, parallel int) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 
 	r := &runner{root: root, dir: dir, switched: switchedSources(edits)}
-	slots := make(chan struct{}, parallel)
-	var missed atomic.Int64
-	var wg sync.WaitGroup
-	for _, e := range edits {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			start := time.Now()
-			if err := r.try(e); err != nil {
-				missed.Add(1)
-				fmt.Printf("NOT CAUGHT     %s (%s): %v\n", e.bug, e.test, err)
-				return
-			}
-			fmt.Printf("caught %5.1fs  %s\n", time.Since(start).Seconds(), e.bug)
-		})
-	}
-	wg.Wait()
-	if n := missed.Load(); n > 0 {
-		return fmt.Errorf("%d of %d mutants were not caught", n, len(all))
-	}
-	fmt.Printf("all %d mutants were caught\n", len(all))
-	return nil
+	s := &schedule{try: r.try, parallel: parallel, verbose: verbose, out: os.Stdout}
+	return s.run(edits)
 }
 
 func moduleRoot() (string, error) {

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-var errSurvived = errors.New("the test passes with the mutant, is skipped or does not exist")
+// timeoutPanic starts the message with which a test binary ends at its time limit.
+const timeoutPanic = "panic: test timed out after "
 
 // runner builds test binaries and runs mutants on them. Safe for concurrent use.
 type runner struct {
@@ -30,36 +31,46 @@ func once[T any](r *runner, key string, f func() (T, error)) (T, error) {
 	return first.(func() (T, error))()
 }
 
-// try returns nil if the mutant's test passes without it and fails with it. The full tier
-// runs only if the default tier, which has fewer broker variants, misses the mutant.
-func (r *runner) try(e edit) error {
-	clean, err := once(r, e.pkg, func() (binary, error) { return r.build(e.pkg, r.switched) })
-	mutated := clean
-	if err == nil && e.branch == "" {
-		mutated, err = r.build(e.pkg, map[string]string{e.path: e.mutate(e.source)})
-	}
+// try returns the run that has caught a mutant; see trial.judge. The full tier runs only if the
+// default tier, which has fewer broker variants, misses the mutant.
+func (r *runner) try(e edit, alone bool) (outcome, error) {
+	clean, mutated, err := r.binaries(e)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
+	var got outcome
 	for _, tier := range []string{"CONSUMER_TEST_FULL=0", "CONSUMER_TEST_FULL=1"} {
-		usual, err := once(r, e.pkg+" "+e.test+" "+tier, func() (time.Duration, error) {
-			start := time.Now()
-			err := r.test(clean, e, 5*time.Minute, tier)
-			return time.Since(start), err
-		})
-		if err != nil {
-			return fmt.Errorf("the test fails without the mutant: %w", err)
+		t := trial{says: e.says, alone: alone}
+		t.clean = func(limit time.Duration) outcome {
+			run := testRun{binary: clean, tier: tier, limit: limit}
+			if alone {
+				return r.test(e, run)
+			}
+			shared, _ := once(r, e.pkg+" "+e.test+" "+tier, func() (outcome, error) { return r.test(e, run), nil })
+			return shared
 		}
-		// A mutant that makes the test hang is caught too.
-		err = r.test(mutated, e, 3*usual+15*time.Second, tier, switchVariable+"="+e.bug)
-		if _, failed := errors.AsType[*exec.ExitError](err); failed {
-			return nil
+		t.mutated = func(limit time.Duration) outcome {
+			return r.testMutant(e, testRun{binary: mutated, tier: tier, limit: limit, active: e.bug})
 		}
-		if err != nil {
-			return err
+		got, err = t.judge()
+		isMissed := errors.Is(err, errSurvived) || errors.Is(err, errOtherFailure)
+		if !isMissed {
+			break
 		}
 	}
-	return errSurvived
+	return got, err
+}
+
+// binaries returns the same binary twice if the mutant can be switched on at run time.
+func (r *runner) binaries(e edit) (clean, mutated binary, err error) {
+	clean, err = once(r, e.pkg, func() (binary, error) { return r.build(e.pkg, r.switched) })
+	if err != nil || e.branch != "" {
+		return clean, clean, err
+	}
+	mutated, err = once(r, "mutant "+e.bug, func() (binary, error) {
+		return r.build(e.pkg, map[string]string{e.path: e.mutate(e.source)})
+	})
+	return clean, mutated, err
 }
 
 // build compiles a package's tests with some files replaced.
@@ -82,19 +93,54 @@ func (r *runner) build(pkg string, files map[string]string) (binary, error) {
 	return binary{path: path, overlay: overlay}, nil
 }
 
-func (r *runner) test(b binary, e edit, timeout time.Duration, env ...string) error {
-	cmd := exec.Command(b.path, "-test.failfast", "-test.timeout="+timeout.String(), "-test.run="+anchored(e.test))
+// testRun holds the settings of one run of a mutant's test.
+type testRun struct {
+	binary    binary
+	tier      string // an entry of the environment
+	limit     time.Duration
+	active    string // the mutant to switch on, if any
+	keepGoing bool   // after the first failure
+}
+
+// testMutant runs all subtests if the first one that fails does not print the required text.
+func (r *runner) testMutant(e edit, run testRun) outcome {
+	got := r.test(e, run)
+	if got.ending != failed || strings.Contains(got.output, e.says) {
+		return got
+	}
+	run.keepGoing = true
+	return r.test(e, run)
+}
+
+func (r *runner) test(e edit, run testRun) outcome {
+	cmd := exec.Command(run.binary.path, "-test.timeout="+run.limit.String(), "-test.run="+anchored(e.test))
+	if !run.keepGoing {
+		cmd.Args = append(cmd.Args, "-test.failfast")
+	}
 	cmd.Dir = filepath.Join(r.root, e.pkg)
-	cmd.Env = append(os.Environ(), env...)
+	cmd.Env = append(os.Environ(), run.tier, switchVariable+"="+run.active)
 	// Programs that the test builds get the switched sources too. Those of any other mutant would be
-	// built within its time limit, and a timeout counts as caught.
+	// built within its time limit, which would look like a hang.
 	if e.branch != "" {
-		cmd.Env = append(cmd.Env, "CONSUMER_MUTANT_OVERLAY="+b.overlay)
+		cmd.Env = append(cmd.Env, "CONSUMER_MUTANT_OVERLAY="+run.binary.overlay)
 	}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
+	start := time.Now()
+	printed, err := cmd.CombinedOutput()
+	output, stacks, isTimeout := strings.Cut(string(printed), timeoutPanic)
+	got := outcome{took: time.Since(start), output: output}
+	switch {
+	case err == nil:
+		got.ending = passed
+	case isTimeout:
+		got.ending = timedOut
+		got.stacks = timeoutPanic + stacks
+	case cmd.ProcessState.ExitCode() > 0:
+		got.ending = failed
+	default:
+		got.ending = aborted
+		got.output += err.Error()
 	}
-	return nil
+	return got
 }
 
 // anchored makes each element of a test's path match as a whole.
