@@ -72,14 +72,19 @@ func (h *memoryHarness) LoseReply(testing.TB, core.Driver) {
 }
 
 func (h *memoryHarness) Limits() Limits {
-	return Limits{Late: 0, Recovery: h.m.shape.Recovery + h.m.shape.Lease + h.m.shape.Drain, Patience: 20 * time.Second}
+	// On the virtual clock, a wait of exactly the recovery time would tie with the redelivery.
+	recovery := h.m.shape.Recovery + h.m.shape.Lease + h.m.shape.Drain + time.Nanosecond
+	return Limits{Late: 0, Recovery: recovery, Patience: 20 * time.Second}
 }
 
 func memoryOf(d core.Driver) *MemoryDriver { return d.(inspecting).d }
 
 func TestTheBrokerInMemoryKeepsTheContractInEveryShape(t *testing.T) {
 	t.Parallel()
-	for _, shape := range Shapes() {
+	keyed := Republishing()
+	keyed.Name = "keyed"
+	keyed.Keyed = true
+	for _, shape := range append(Shapes(), keyed) {
 		t.Run(shape.Name, func(t *testing.T) {
 			t.Parallel()
 			Run(t, newMemoryHarness(shape))

@@ -50,6 +50,8 @@ type Shape struct {
 	SettleBatches int
 	// MaxSize is the maximum body size in bytes; 0 = unlimited.
 	MaxSize int
+	// Keyed enables keyed queues; see core.Capabilities.Keyed. It excludes InPlace, Lease and Partitions.
+	Keyed bool
 }
 
 // Republishing is a list broker with atomic settlement and exact crash counts, like Redis.
@@ -104,6 +106,10 @@ func (m *Memory) Capabilities() core.Capabilities {
 		InPlace:       m.shape.InPlace,
 		SettleBatches: m.shape.SettleBatches,
 		Lanes:         m.shape.Partitions > 0,
+		Keyed:         m.shape.Keyed,
+	}
+	if c.Keyed {
+		c.OrderKey = core.SupportNative
 	}
 	if m.shape.Priority {
 		c.Priority = core.SupportNative
@@ -197,6 +203,11 @@ func (d *MemoryDriver) Inspect(ctx context.Context, b core.Binding) (core.QueueS
 	if len(held.Ready) > 0 {
 		age := d.m.oldest(b.Queue).Seconds()
 		stats.OldestSeconds = &age
+	}
+	if d.m.isKeyed(b) {
+		d.m.mu.Lock()
+		defer d.m.mu.Unlock()
+		d.m.queue(b.Queue).addKeyStats(b, &stats)
 	}
 	return stats, nil
 }

@@ -57,9 +57,9 @@ func (l *lane) requeue(msg *message) {
 	heap.Push(&l.ready, msg)
 }
 
-// take hands the next ready message to s.
-func (l *lane) take(s *source) *claim {
-	msg := heap.Pop(&l.ready).(*message)
+// take hands a ready message to s. The next one has the index 0.
+func (l *lane) take(s *source, index int) *claim {
+	msg := heap.Remove(&l.ready, index).(*message)
 	l.inFlight++
 	c := &claim{msg: msg, source: s, lost: l.lost}
 	if lease := l.q.m.shape.Lease; lease > 0 {
@@ -75,6 +75,7 @@ func (l *lane) take(s *source) *claim {
 
 // finish marks an offset and commits up to the first gap.
 func (l *lane) finish(msg *message) {
+	msg.unfile()
 	l.inFlight--
 	l.finished[msg.offset] = true
 	for l.finished[l.committed] {

@@ -25,6 +25,7 @@ type message struct {
 	lane     *lane // the lane in which it is ready or in flight
 	offset   int64 // position in the lane's log
 	claim    *claim
+	filed    *filingKey // nil unless a keyed source has seen the message
 }
 
 // claim is one delivery of a message to a source. Only the current claim may settle the
@@ -45,6 +46,7 @@ type queue struct {
 	members []*source
 	delayed messageHeap
 	claims  map[*claim]struct{}
+	keys    map[string]*filingKey
 	dead    []core.DeadRecord
 	paused  bool
 	spread  int           // round-robin counter for messages without a key
@@ -53,7 +55,7 @@ type queue struct {
 }
 
 func newQueue(m *Memory, name string) *queue {
-	q := &queue{m: m, name: name, claims: map[*claim]struct{}{}, changed: make(chan struct{})}
+	q := &queue{m: m, name: name, claims: map[*claim]struct{}{}, keys: map[string]*filingKey{}, changed: make(chan struct{})}
 	q.delayed.less = func(a, b *message) bool { return a.due.Before(b.due) || a.due.Equal(b.due) && a.seq < b.seq }
 	for i := range max(m.shape.Partitions, 1) {
 		q.lanes = append(q.lanes, newLane(q, i))
@@ -106,7 +108,7 @@ func (q *queue) notify() {
 	q.timer.Reset(wait)
 }
 
-// next returns the earliest due time, lease expiry or member removal.
+// next returns the earliest due time, lease expiry, member removal or end of a rest.
 func (q *queue) next() (at time.Time, ok bool) {
 	earliest := func(t time.Time) {
 		if !t.IsZero() && (!ok || t.Before(at)) {
@@ -121,6 +123,11 @@ func (q *queue) next() (at time.Time, ok bool) {
 	}
 	for _, s := range q.members {
 		earliest(s.removalAt)
+	}
+	for _, key := range q.keys {
+		if key.isResting() {
+			earliest(key.restsUntil)
+		}
 	}
 	return at, ok
 }

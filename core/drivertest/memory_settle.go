@@ -60,6 +60,10 @@ func (s *source) settleLocked(item core.Settlement) (dropped []string, err error
 		return nil, core.ErrStale
 	}
 	defer s.q.notify()
+	if item.StaysFirst && c.msg.filed != nil {
+		c.msg.filed.hold(c.msg, item)
+		item.Verdict = core.VerdictRelease // the message keeps its position
+	}
 	switch item.Verdict {
 	case core.VerdictDone:
 		s.q.finish(c)

@@ -23,11 +23,9 @@ type Held struct {
 func (h Held) IDs() []string {
 	var ids []string
 	for _, body := range slices.Concat(h.Ready, h.Delayed, h.InFlight) {
-		var envelope struct {
-			JobID string `json:"jobId"`
-		}
-		if json.Unmarshal(body, &envelope) == nil && envelope.JobID != "" {
-			ids = append(ids, envelope.JobID)
+		id := jobIDOf(body)
+		if id != "" {
+			ids = append(ids, id)
 		}
 	}
 	for _, record := range h.Dead {
@@ -37,6 +35,17 @@ func (h Held) IDs() []string {
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// jobIDOf returns "" for a body that is no envelope.
+func jobIDOf(body []byte) string {
+	var envelope struct {
+		JobID string `json:"jobId"`
+	}
+	if json.Unmarshal(body, &envelope) != nil {
+		return ""
+	}
+	return envelope.JobID
 }
 
 // Waiting returns the number of ready, delayed and in-flight messages.

@@ -26,6 +26,7 @@ type source struct {
 	removalAt      time.Time
 	laneCursor     int // round-robin lane index
 	paused         map[core.Lane]bool
+	keyLimits      map[string]int // see core.KeyLimiter
 	stopped        bool
 	closed         bool
 	wasCut         bool // the next Receive fails
@@ -50,6 +51,8 @@ var (
 
 func (s *source) withOptionalInterfaces() core.Source {
 	switch {
+	case s.m.isKeyed(s.binding):
+		return keyedSource{s}
 	case s.m.shape.CrashCount == core.SupportNone:
 		return struct{ core.Source }{s}
 	case s.m.shape.Lease > 0:
@@ -109,11 +112,11 @@ func (s *source) poll(limit int) ([]*core.Delivery, <-chan struct{}, error) {
 	s.q.advance()
 	var got []*core.Delivery
 	for !s.q.paused && len(got) < limit {
-		l := s.nextLane()
-		if l == nil {
+		c := s.claimNext()
+		if c == nil {
 			break
 		}
-		got = append(got, s.delivery(l.take(s)))
+		got = append(got, s.delivery(c))
 	}
 	if len(got) > 0 {
 		s.q.notify() // schedule the expiry of the new leases
@@ -121,13 +124,16 @@ func (s *source) poll(limit int) ([]*core.Delivery, <-chan struct{}, error) {
 	return got, s.q.changed, nil
 }
 
-// nextLane picks a lane with a ready message, round-robin.
-func (s *source) nextLane() *lane {
+// claimNext claims a ready message, or returns nil. Keys or lanes take turns.
+func (s *source) claimNext() *claim {
+	if s.m.isKeyed(s.binding) {
+		return s.takeTurn()
+	}
 	for i := range s.q.lanes {
 		l := s.q.lanes[(s.laneCursor+i)%len(s.q.lanes)]
 		if l.canFetch(s) {
 			s.laneCursor += i + 1
-			return l
+			return l.take(s, 0)
 		}
 	}
 	return nil

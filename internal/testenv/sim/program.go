@@ -14,7 +14,10 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-var transports = transport.Set{{Name: "memory", Schemes: []string{"memory"}}}
+var transports = transport.Set{
+	{Name: "memory", Schemes: []string{"memory"}},
+	{Name: "keyed", Schemes: []string{"keyed"}, Traits: transport.Traits{Keyed: true}},
+}
 
 // Program says how one client or host differs from the others. Each field that is not set takes
 // its value from the World.

@@ -19,8 +19,8 @@ import (
 // its fields. A change applies to the programs that are opened afterwards.
 type World struct {
 	T testing.TB
-	// Config is the YAML of every program. A transport's URL is memory://NAME, and its name is that
-	// of a broker. The sections state and tracking use State and Records.
+	// Config is the YAML of every program. A transport's URL is memory://NAME, or keyed://NAME for keyed
+	// queues, and its name is that of a broker. The sections state and tracking use State and Records.
 	Config   string
 	Features []host.Feature
 
