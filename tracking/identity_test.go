@@ -224,6 +224,37 @@ func TestLateRunOfACancelledForeignJobJoinsItsHistory(t *testing.T) {
 	})
 }
 
+func TestLateFirstRunOfAnUndatedJobIsNoFurtherPublish(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		first, retry := foreignJob("j"), foreignJob("j")
+		first.CreatedAt = 0
+		retry.Attempt = 2
+		retry.SetCreated(time.Now())
+		lateFailure := r.runUpdate("p", first, core.OutcomeRequeued)
+		time.Sleep(time.Second)
+		r.ran("p", retry, core.OutcomeReleased)
+		r.send(lateFailure)
+		r.ran("p", retry, core.OutcomeSuccess)
+		r.wantState("j", StateComplete)
+		equal(t, "attempts", len(r.get("j").Attempts), 3)
+		must(t, r.Remove(r.ctx, "j"))
+		r.wantDropped([]*core.Job{retry}, false)
+	})
+}
+
+func TestUndatedTwinDoesNotTakeTheOutcomeOfADatedJob(t *testing.T) {
+	withRig(t, Options{}, func(t *testing.T, r *rig) {
+		twin, dated := foreignJob("j"), foreignJob("j")
+		twin.CreatedAt = 0
+		dated.SetCreated(time.Now())
+		r.ran("p", dated, core.OutcomeReleased)
+		time.Sleep(time.Second)
+		r.ran("p", twin, core.OutcomeRequeued)
+		r.ran("p", dated, core.OutcomeSuccess)
+		r.wantState("j", StateComplete)
+	})
+}
+
 func TestDuplicateInheritsTheResultInEitherOrder(t *testing.T) {
 	withRig(t, Options{}, func(t *testing.T, r *rig) {
 		skip := func(job *core.Job) {

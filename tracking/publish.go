@@ -82,7 +82,9 @@ func (n *entry) find(u *update) (record *edit, found *publish) {
 			// A new run after the end of a foreign job means that the producer has sent the same content again.
 			isNewRun := u.runID != 0 && u.runID != p.owner && !u.redelivered && !u.at.Before(p.seenAt)
 			isSentAgain := p.foreign && p.finished && isNewRun
-			if !isSentAgain {
+			// An undated publish matches every revision, so it must not displace the one that has this revision.
+			isWeakerMatch := p.foreign && found != nil && found.revision == u.revision && p.revision != u.revision
+			if !isSentAgain && !isWeakerMatch {
 				record, found = e, p
 			}
 		}
@@ -90,15 +92,20 @@ func (n *entry) find(u *update) (record *edit, found *publish) {
 	return record, found
 }
 
-// outlived returns the record of a cancelled foreign job that was seen after u's run began, or
+// outlived returns the record of a foreign job that was seen after u's run began, or
 // nil. The run was probably an earlier delivery of that job, and nothing would finish it as a new
 // publish. If it was another job, its final outcome still records it.
 func (n *entry) outlived(u *update) *edit {
 	if state, _ := transition(u.attempt.Outcome); u.isPublish() || state.Finished() {
 		return nil
 	}
+	isSeenLater := func(p publish) bool {
+		// The first run of an undated job may be reported after its retry, which has a date.
+		isSameJob := p.matches(&u.identity) || u.matches(&p.identity)
+		return isSameJob && u.at.Before(p.seenAt)
+	}
 	for _, e := range n.records {
-		if slices.ContainsFunc(e.publishes, func(p publish) bool { return u.at.Before(p.seenAt) && p.matches(&u.identity) }) {
+		if slices.ContainsFunc(e.publishes, isSeenLater) {
 			return e
 		}
 	}
