@@ -101,9 +101,6 @@ func (b *board) awaitRecords(ctx context.Context) {
 // admitProbeLocked lets a job be the probe once the store has confirmed the lease.
 func (b *board) admitProbeLocked(ticket *core.Ticket, key string) {
 	e, job, now := b.entries[key], ticket.Job(), b.nowLocked()
-	if job.Attempt < ticket.MaxAttempts() {
-		e.attemptsLeftAt = now
-	}
 	rank := rankOf(job, ticket.MaxAttempts(), e.view)
 	earliest := e.view.ProbeAt.add(rank.handicap(now.since(e.view.Since), b.settings))
 	wait := b.waitFor(key, pollInterval)
@@ -190,13 +187,24 @@ func (b *board) endProbeLocked(job *core.Job) *probe {
 }
 
 func (b *board) postpone(_ context.Context, tickets []*core.Ticket) []time.Duration {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	delays := make([]time.Duration, len(tickets))
 	for i, ticket := range tickets {
-		delays[i] = b.delayLocked(b.viewLocked(b.keyOf(ticket.Job())))
+		key := b.keyOf(ticket.Job())
+		b.noteAttemptsLocked(key, ticket.Job(), ticket.MaxAttempts())
+		delays[i] = b.delayLocked(b.viewLocked(key))
 	}
 	return delays
+}
+
+// noteAttemptsLocked takes a job that the breaker has postponed or has let run. Admit also sees the jobs that an
+// earlier stage holds back. Those do not count, because they may be waiting for the job that would be spared.
+func (b *board) noteAttemptsLocked(key string, job *core.Job, maxAttempts int) {
+	e := b.entries[key]
+	if e != nil && job.Attempt < maxAttempts {
+		e.attemptsLeftAt = b.nowLocked()
+	}
 }
 
 // delayLocked spreads the returns of postponed jobs. The longer a breaker is open, the wider the spread, so that

@@ -60,7 +60,7 @@ type entry struct {
 	probe *probe
 	// wantAt is when a job last asked to be the probe.
 	wantAt time.Time
-	// attemptsLeftAt is when a job last waited whose next failure would not end it.
+	// attemptsLeftAt is when a job last returned to the broker whose next failure would not end it.
 	attemptsLeftAt instant
 	// started counts the jobs that have started in the current recovery.
 	started int

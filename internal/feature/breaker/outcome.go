@@ -24,6 +24,7 @@ func (b *board) ended(run core.Run) *core.Wait {
 	p := b.endProbeLocked(run.Job)
 	switch {
 	case p != nil:
+		b.noteAttemptsLocked(key, run.Job, run.MaxAttempts)
 		b.probeEndedLocked(p, run, text)
 	case d.Outcome == core.OutcomeSuccess:
 		b.applyLocked(key, record.succeeded)

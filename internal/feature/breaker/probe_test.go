@@ -2,12 +2,16 @@ package breaker
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/idempotency"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
@@ -93,6 +97,26 @@ func TestCancelledProbeIsFollowedAtOnce(t *testing.T) {
 		if n := len(l.since(probing, "call")); n != 2 {
 			t.Errorf("%d probes, want the cancelled one and another", n)
 		}
+	})
+}
+
+// The first job keeps its idempotency key while it waits with a checkpoint, so its duplicate cannot be a probe.
+func TestLastAttemptIsNotKeptForAJobThatWaitsForIt(t *testing.T) {
+	keys := "ordering: key, idempotency: {ttl: 1h}, retry: {type: fixed, max_attempts: 2, base_delay: 10ms}, circuit_breaker: {by: type, failures: 1, grace: 1s}"
+	simulate(t, drivertest.Lanes(), keys, func(t *testing.T, l *lab) {
+		l.Features = append([]host.Feature{idempotency.Feature}, l.Features...)
+		l.handle = func(ctx context.Context, job *core.Job) error {
+			if job.Type == "other" {
+				return nil
+			}
+			return errors.Join(errDown, core.SaveCheckpoint(ctx, fmt.Append(nil, time.Now().UnixMilli())))
+		}
+		l.start()
+		l.publish("bad", 1, "idempotencyKey", "same", "partitionKey", "a")
+		sim.Advance(2*interval + 2*time.Second)
+		l.publish("bad", 1, "idempotencyKey", "same", "partitionKey", "b")
+		l.flow(time.Minute, "other")
+		l.wantDrained(time.Second, 2)
 	})
 }
 
